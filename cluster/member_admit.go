@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/storage"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
 )
@@ -166,7 +168,7 @@ func (n *Node) reconcileMember(r *raft.Raft, server raft.Server) {
 // node knows of them, so a second change could create two majorities. Therefore this node ends.
 func (n *Node) waitMemberChange(members raft.IndexFuture) error {
 	err := members.Error()
-	if err != nil && strings.HasPrefix(err.Error(), "unable to store logs") { // raft does not export this error
+	if errors.Is(err, storage.ErrNotStored) {
 		n.fail(fmt.Errorf("a change of members was not written: %w", err))
 	}
 	return err

@@ -86,12 +86,6 @@ func (l watchedLog) DeleteRange(min, max uint64) error {
 	return l.LogStore.DeleteRange(min, max)
 }
 
-// IsMonotonic makes this a raft.MonotonicLogStore if the log below it is one.
-func (l watchedLog) IsMonotonic() bool {
-	m, ok := l.LogStore.(raft.MonotonicLogStore)
-	return ok && m.IsMonotonic()
-}
-
 // begin is called before each write. An error means that the write must not be tried.
 func (h *Health) begin(bytes int) error {
 	h.mu.Lock()

@@ -10,7 +10,7 @@ import (
 // away, raft reads up to 64 entries at a time, and together they could take more memory than the machine has. Raft itself
 // needs only their terms. Before it sends them, WithData has to add the data.
 type raftLog struct {
-	*raft.LogCache
+	*cachedLog
 	applied func() uint64 // raft never applies the entries up to this index again
 
 	mu    sync.Mutex
@@ -24,12 +24,12 @@ const (
 
 // ForRaft returns the log for raft. applied returns the index of the last entry that raft has applied.
 func (s *Storage) ForRaft(applied func() uint64) raft.LogStore {
-	return &raftLog{LogCache: s.Log, applied: applied, terms: map[uint64]uint64{}}
+	return &raftLog{cachedLog: s.Log, applied: applied, terms: map[uint64]uint64{}}
 }
 
 func (r *raftLog) GetLog(index uint64, l *raft.Log) error {
 	if index > r.applied() {
-		return r.LogCache.GetLog(index, l)
+		return r.cachedLog.GetLog(index, l)
 	}
 	r.mu.Lock()
 	term, known := r.terms[index]
@@ -38,7 +38,7 @@ func (r *raftLog) GetLog(index uint64, l *raft.Log) error {
 		*l = raft.Log{Index: index, Term: term, Type: raft.LogCommand}
 		return nil
 	}
-	err := r.LogCache.GetLog(index, l)
+	err := r.cachedLog.GetLog(index, l)
 	if err == nil && l.Type == raft.LogCommand && len(l.Data) > longEntry {
 		l.Data = nil
 		r.mu.Lock()

@@ -30,11 +30,6 @@ type Config struct {
 // RaftDir is the subdirectory of the data directory that has everything raft stores.
 const RaftDir = "raft"
 
-// cachedEntries is how many of the newest log entries are also kept in memory. Raft reads an
-// entry again soon after writing it: to send it to each follower, to apply it, and to find its
-// term when it sends the next one. The number is small because an entry may be large.
-const cachedEntries = 4
-
 // MaxEntryBytes is the size of the largest entry that the log accepts. It is raft-wal's limit.
 const MaxEntryBytes = 64 << 20
 
@@ -42,7 +37,7 @@ const MaxEntryBytes = 64 << 20
 // on the disk (fsync) before raft continues.
 type Storage struct {
 	Stable    stableStore
-	Log       *raft.LogCache
+	Log       *cachedLog
 	Snapshots raft.SnapshotStore
 
 	fs       FS
@@ -132,8 +127,8 @@ func (s *Storage) openLog(dir string, c Config) error {
 		return fmt.Errorf("open the log in %s: %w", dir, err)
 	}
 	s.closers = append(s.closers, log, s.late)
-	s.Log, err = raft.NewLogCache(cachedEntries, watchedLog{log, s.health, s.late, &s.sizes})
-	return err
+	s.Log = newCachedLog(watchedLog{log, s.health, s.late, &s.sizes})
+	return nil
 }
 
 func (s *Storage) openSnapshots(dir string, c Config) error {
