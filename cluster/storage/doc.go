@@ -1,7 +1,6 @@
 // Package storage is what a node keeps on its disk: everything that raft stores, and the node's
 // identity. It knows nothing of other nodes. Begin reading in storage.go: Open opens all files in
-// the right order, and says what makes a node refuse to start. It also keeps the last log entries
-// in memory.
+// the right order, and says what makes a node refuse to start.
 //
 // Term and vote:
 //
@@ -15,6 +14,8 @@
 //	log_list.go         the list of segments
 //	log_rotation.go     adds a segment that is missing from the list after a crash
 //	log_tail.go         the last segment; gives memory back when it is full
+//	log_cache.go        keeps the newest entries in memory
+//	log_late_sync.go    the leader's fsync runs while it sends the entry
 //	log_sizes.go        how many entries fit into so many bytes
 //	log_long.go         keeps the long entries that raft reads out of the memory
 //
@@ -29,6 +30,7 @@
 //	recovery.go         new files for a node that is left of a lost cluster
 //	health.go           whether the disk is full, has stalled, or is slow
 //	fs.go               the file system; tests replace it by a simulated one
+//	fs_direct_linux.go  writes the log past the page cache
 //
 // # Damaged files
 //

@@ -42,6 +42,10 @@ type FS interface {
 	Snapshots(dir string, retain int, log hclog.Logger) (raft.SnapshotStore, error)
 }
 
+// logWrites is a flag of FS.Open, for a file that is used as a log: only with ReadAt and WriteAt, and the bytes
+// behind a write do not matter. They may become zeros. An FS may ignore the flag.
+const logWrites = 1 << 30
+
 // File is an open file.
 type File interface {
 	io.Reader
@@ -70,9 +74,12 @@ type systemFile struct{ *os.File }
 func (f systemFile) Datasync() error { return datasync(f.File) }
 
 func (SystemFS) Open(path string, flag int) (File, error) {
-	f, err := os.OpenFile(path, flag, 0o600)
+	f, err := os.OpenFile(path, flag&^logWrites, 0o600)
 	if err != nil {
 		return nil, err
+	}
+	if flag&logWrites != 0 {
+		return withDirectWrites(systemFile{f}), nil
 	}
 	return systemFile{f}, nil
 }

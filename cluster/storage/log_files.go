@@ -122,7 +122,7 @@ func (f *segmentFiles) rename(from, path string) (*segmentFile, error) {
 }
 
 func (f *segmentFiles) open(path string) (*segmentFile, error) {
-	file, err := f.disk.Open(path, os.O_RDWR)
+	file, err := f.disk.Open(path, os.O_RDWR|logWrites)
 	if err != nil {
 		return nil, err
 	}
@@ -201,7 +201,7 @@ func (f *segmentFiles) fill(unfinished string) {
 }
 
 func (f *segmentFiles) writeZeros(path string) error {
-	file, err := f.disk.Open(path, os.O_WRONLY)
+	file, err := f.disk.Open(path, os.O_RDWR|logWrites)
 	if err != nil {
 		return err
 	}

@@ -84,7 +84,7 @@ func (s *tailSegment) Sealed() (bool, uint64, error) {
 	return sealed, index, err
 }
 
-// ForceSeal waits for the disk. Others can read meanwhile.
+// ForceSeal waits for the disk. It does not lock out readers meanwhile.
 func (s *tailSegment) ForceSeal() (index uint64, err error) {
 	s.mu.RLock()
 	if s.writer == nil {

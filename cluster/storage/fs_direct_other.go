@@ -1,0 +1,5 @@
+//go:build !linux
+
+package storage
+
+func withDirectWrites(f systemFile) File { return f }
