@@ -3,15 +3,15 @@ package cluster
 import (
 	"errors"
 	"net"
-	"os"
 	"sync"
 	"time"
+
+	"holdfast/cluster/socket"
 )
 
 // queuedConn is a connection whose Write does not wait for a peer that does not read. Small pieces
 // are written at once. While the connection is busy, everything goes into a queue. It is busy while
-// the queue is written, which begins when a piece is large or has taken longer than
-// directWriteTimeout.
+// the queue is written, which begins when a piece is large or the socket is full.
 //
 // TLS is on top of it, not below: a TLS connection cannot go on after a write that took too long.
 type queuedConn struct {
@@ -25,10 +25,9 @@ type queuedConn struct {
 }
 
 const (
-	directWriteBytes   = 17 << 10 // a TLS record, or less
-	directWriteTimeout = 2 * time.Millisecond
-	maxQueueBytes      = 256 << 20 // with more, the peer is given up
-	writeTimeout       = 10 * time.Second
+	directWriteBytes = maxJoinedBytes
+	maxQueueBytes    = 256 << 20 // with more, the peer is given up
+	writeTimeout     = 10 * time.Second
 )
 
 func newQueuedConn(conn net.Conn) *queuedConn { return &queuedConn{Conn: conn, direct: true} }
@@ -37,6 +36,7 @@ func newQueuedConn(conn net.Conn) *queuedConn { return &queuedConn{Conn: conn, d
 func (c *queuedConn) start() {
 	c.mu.Lock()
 	c.direct = false
+	c.Conn.SetWriteDeadline(time.Time{})
 	c.mu.Unlock()
 }
 
@@ -57,10 +57,8 @@ func (c *queuedConn) Write(b []byte) (int, error) {
 // to other nodes that are asked together with this one.
 func (c *queuedConn) send(b []byte) {
 	if !c.busy && len(b) <= directWriteBytes {
-		c.Conn.SetWriteDeadline(time.Now().Add(directWriteTimeout))
-		n, err := c.Conn.Write(b)
-		c.Conn.SetWriteDeadline(time.Time{})
-		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+		n, err := socket.TryWrite(c.Conn, b)
+		if err != nil {
 			c.fail(err)
 			return
 		}
@@ -96,6 +94,7 @@ func (c *queuedConn) flush() {
 			c.spare = pieces[:0]
 		}
 	}
+	c.Conn.SetWriteDeadline(time.Time{})
 	c.busy = false
 }
 

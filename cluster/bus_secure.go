@@ -17,7 +17,8 @@ import (
 // no credentials.
 type busConn struct {
 	net.Conn
-	queue *queuedConn
+	joiner recordJoiner // between TLS and the queue
+	queue  *queuedConn
 
 	n        *Node
 	began    time.Time
@@ -36,7 +37,7 @@ func (c *busConn) Write(b []byte) (int, error) {
 	if err := c.verify(); err != nil {
 		return 0, err
 	}
-	return c.Conn.Write(b)
+	return c.joiner.writeMessage(c.Conn, b)
 }
 
 // verify ends the connection if this node has new credentials that do not accept the other node: its
@@ -62,12 +63,12 @@ func (c *busConn) Close() error { return c.queue.Conn.Close() }
 // secure does the handshake of TLS on a new connection. Its caller has set a deadline.
 func (n *Node) secure(raw net.Conn, accepted bool) (*busConn, error) {
 	queue := newQueuedConn(raw)
-	conn := &busConn{Conn: queue, queue: queue, n: n, began: time.Now()}
+	conn := &busConn{Conn: queue, joiner: recordJoiner{Conn: queue}, queue: queue, n: n, began: time.Now()}
 	credentials := n.credentials.Load()
 	if credentials == nil {
 		return conn, nil
 	}
-	secure, err := credentials.Handshake(queue, accepted)
+	secure, err := credentials.Handshake(&conn.joiner, accepted)
 	conn.Conn = secure
 	conn.accepted.Store(credentials)
 	return conn, err

@@ -8,7 +8,9 @@
 package socket
 
 import (
+	"errors"
 	"net"
+	"os"
 	"time"
 )
 
@@ -38,4 +40,19 @@ func Dial(address string, timeout time.Duration) (net.Conn, error) {
 		return nil, err
 	}
 	return wrap(c), nil
+}
+
+// TryWrite writes as much as a connection takes now. It is no error if that is less than all. The connection must have
+// no write deadline. For connections of other packages and systems TryWrite needs a timer, and may wait for 2 ms.
+func TryWrite(c net.Conn, b []byte) (int, error) {
+	if direct, ok := c.(interface{ tryWrite([]byte) (int, error) }); ok {
+		return direct.tryWrite(b)
+	}
+	c.SetWriteDeadline(time.Now().Add(2 * time.Millisecond))
+	defer c.SetWriteDeadline(time.Time{})
+	n, err := c.Write(b)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		err = nil
+	}
+	return n, err
 }

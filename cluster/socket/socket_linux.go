@@ -15,7 +15,8 @@ const maxTransfer = 64 << 10
 
 type conn struct {
 	*net.TCPConn
-	in, out transfer
+	in, out  transfer
+	writeNow func(fd uintptr) (done bool) // like out.call, but done when the socket is full
 }
 
 // transfer is a Read or a Write. It is part of the connection, so that none needs new memory.
@@ -48,6 +49,7 @@ func wrap(c net.Conn) net.Conn {
 		}
 		return true
 	}
+	w.writeNow = func(fd uintptr) bool { w.out.call(fd); return true }
 	return w
 }
 
@@ -70,11 +72,11 @@ func (t *transfer) try(number, fd uintptr) bool {
 	}
 }
 
-func (c *conn) run(name string, t *transfer, data []byte) (int, error) {
+func (c *conn) run(name string, t *transfer, call func(fd uintptr) bool, data []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.data, t.n, t.err = data, 0, 0
-	err := t.wait(t.call)
+	err := t.wait(call)
 	t.data = nil
 	if err == nil && t.err != 0 {
 		err = &net.OpError{Op: name, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: os.NewSyscallError(name, t.err)}
@@ -91,11 +93,13 @@ func (c *conn) Read(b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
 	}
-	n, err := c.run("read", &c.in, b)
+	n, err := c.run("read", &c.in, c.in.call, b)
 	if n == 0 && err == nil {
 		return 0, io.EOF
 	}
 	return n, err
 }
 
-func (c *conn) Write(b []byte) (int, error) { return c.run("write", &c.out, b) }
+func (c *conn) Write(b []byte) (int, error) { return c.run("write", &c.out, c.out.call, b) }
+
+func (c *conn) tryWrite(b []byte) (int, error) { return c.run("write", &c.out, c.writeNow, b) }

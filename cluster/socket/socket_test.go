@@ -145,3 +145,29 @@ func BenchmarkEcho(b *testing.B) {
 		io.ReadFull(c, data)
 	}
 }
+
+// TryWrite returns when the other side does not read, and says how far it came.
+func TestTryWrite(t *testing.T) {
+	standard := func(address string, timeout time.Duration) (net.Conn, error) {
+		return net.DialTimeout("tcp", address, timeout)
+	}
+	sent := make([]byte, 40<<20)
+	rand.Read(sent)
+	for _, dial := range []func(string, time.Duration) (net.Conn, error){Dial, standard} {
+		a, b := pair(t, dial, Listen)
+		n, err := TryWrite(a, sent)
+		if err != nil || n == len(sent) {
+			t.Fatalf("%T: wrote %d bytes, %v", a, n, err)
+		}
+		go func() {
+			a.Write(sent[n:])
+			a.Close()
+		}()
+		if got, err := io.ReadAll(b); err != nil || !bytes.Equal(got, sent) {
+			t.Errorf("%T: got %d bytes that differ, %v", a, len(got), err)
+		}
+		if _, err := TryWrite(a, sent); !errors.Is(err, net.ErrClosed) {
+			t.Errorf("%T, closed: %v", a, err)
+		}
+	}
+}
