@@ -33,6 +33,7 @@
 //	bus_     Connections between nodes. bus.go has the port, and refuses wrong nodes.
 //	           hello        how a connection begins
 //	           secure       TLS on it: see package peertls
+//	           records      several records of TLS in one write
 //	           queue        writing without waiting for a peer that does not read
 //	           link         questions and answers on a connection; the list of all kinds
 //	           questions    which function answers which kind
@@ -45,6 +46,7 @@
 //	           fsm          applies log entries to the keyspace
 //	           snapshots    when snapshots are taken
 //	           transport    its connections
+//	           pacing       fewer requests to the followers that a majority does not need
 //	           filter       requests of other nodes that it would mishandle
 //	           spares       connections that an election needs, opened beforehand
 //	           check        requests of other nodes that are refused

@@ -118,6 +118,7 @@ func (n *Node) transferTo(id string) error {
 		return ErrNotVoter
 	}
 	n.log.Info("handing over leadership", "to", id)
+	n.transport.pacing.need(id)
 	if !n.keepsUp(r, id) {
 		return errBehind
 	}

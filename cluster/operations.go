@@ -74,7 +74,10 @@ func (n *Node) Wait(ctx context.Context, wantHere, wantOthers int) (here, others
 			here = 1
 		}
 		others = 0
-		voters, _ := n.otherVoters()
+		voters, majority := n.otherVoters()
+		if wantOthers > majority {
+			n.transport.pacing.need(voters...)
+		}
 		round, cancel := context.WithTimeout(n.ctx, probeTimeout)
 		for _, answer := range askAll(round, n.peers.links(voters), askLogState, nil) {
 			if state, err := decodeLogState(answer); err == nil && has(state) {

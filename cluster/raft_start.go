@@ -143,7 +143,16 @@ func (n *Node) newTransport() *transport {
 	return &transport{
 		NetworkTransport: network, requests: make(chan raft.RPC), closing: n.closing,
 		routine: n.isRoutine, unfit: n.logHealth.Unfit, await: n.awaitNode, storage: n.storage,
+		pacing: newPacing(), commitIndex: n.commitIndex,
 	}
+}
+
+// commitIndex returns raft's commit index, or 0 while raft starts.
+func (n *Node) commitIndex() uint64 {
+	if r := n.raft(); r != nil {
+		return r.CommitIndex()
+	}
+	return 0
 }
 
 // deliveryTimeout is how long a connection may deliver nothing before another one is opened.

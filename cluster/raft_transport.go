@@ -13,7 +13,7 @@ import (
 // maxPooled is how many idle connections to each node raft's transport keeps.
 const maxPooled = 3
 
-// transport is raft's network transport, with seven changes:
+// transport is raft's network transport, with eight changes:
 //
 //   - Requests of other nodes go through filterRPCs.
 //   - A vote is asked for again if the connection was dead. The transport keeps idle connections,
@@ -25,6 +25,7 @@ const maxPooled = 3
 //     awaitNode.
 //   - The leader tells the others of a commit only when the entry is on its own disk, too.
 //   - A request has a limited length, and more time if it is long: see requestConn.
+//   - Followers that a majority does not need get several entries at a time: see pacing.
 type transport struct {
 	*raft.NetworkTransport
 	requests chan raft.RPC     // from filterRPCs to raft
@@ -33,6 +34,9 @@ type transport struct {
 	unfit    func() error // returns why this node should not lead, nil if it may
 	await    func(string) // see awaitNode
 	storage  *storage.Storage
+
+	pacing      *pacing
+	commitIndex func() uint64
 }
 
 func (t *transport) Consumer() <-chan raft.RPC { return t.requests }
@@ -77,7 +81,10 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	}
 	err = t.NetworkTransport.AppendEntries(id, target, args, resp)
 	if err != nil {
+		t.pacing.endDelays()
 		t.await(string(id))
+	} else if resp.Success {
+		t.pacing.delay(string(id), args.Entries, t.commitIndex())
 	}
 	return checkTerm(err, resp.Term)
 }

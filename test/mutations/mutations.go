@@ -208,6 +208,22 @@ var mutations = []mutation{
 		file: "cluster/read.go", old: "if n.machine.Index() >= point.index && !n.quarantine.on() {\n\t\treplies", new: "if true {\n\t\treplies",
 		pkg: "cluster", test: "TestWriteAnywhereReadEverywhere",
 	}, {
+		name: "sync without the direct write",
+		file: "cluster/storage/fs_direct_linux.go", old: "return f.flushAnd(f.systemFile.Datasync)", new: "return f.systemFile.Datasync()",
+		pkg: "cluster/storage", test: "TestDirectWrites",
+	}, {
+		name: "leave old bytes behind a direct write",
+		file: "cluster/storage/fs_direct_linux.go", old: "clear(blocks[len(f.tail):])", new: "",
+		pkg: "cluster/storage", test: "TestDirectWrites",
+	}, {
+		name: "keep deleted entries in the cache",
+		file: "cluster/storage/log_cache.go", old: "return first <= l.Index && l.Index <= last", new: "return false",
+		pkg: "cluster/storage", test: "TestCachedLog",
+	}, {
+		name: "delay the follower that a commit waits for",
+		file: "cluster/raft_pacing.go", old: "entry.Index > commitIndex || ", new: "",
+		pkg: "cluster", test: "TestPacing",
+	}, {
 		name: "acknowledge before fsync",
 		file: "cluster/storage/log_files.go", old: "func (f *segmentFile) Sync() error { return f.late.sync(f.File) }", new: "func (f *segmentFile) Sync() error { return nil }",
 		pkg: "test/chaos", test: "TestPowerCut",
