@@ -75,12 +75,13 @@ type Node struct {
 	listener    atomic.Pointer[Listener]
 
 	// Raft. storage and transport are set before running, and used only after it.
-	running      atomic.Pointer[raft.Raft]
-	storage      *storage.Storage
-	transport    *transport
-	spares       spares
-	snapshots    *snapshots
-	leaderCommit atomic.Uint64 // the commit index that a leader has sent last
+	running       atomic.Pointer[raft.Raft]
+	storage       *storage.Storage
+	transport     *transport
+	spares        spares
+	snapshots     *snapshots
+	leaderCommit  atomic.Uint64 // the commit index that a leader has sent last
+	answeredIndex atomic.Uint64 // the entry with the last writes that this node has forwarded
 
 	// The keyspace.
 	machine       *fsm.Machine

@@ -32,7 +32,7 @@ func (n *Node) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Rep
 		case !n.formed():
 			err = ErrNotFormed
 		case leader == n.identity.NodeID:
-			replies, err = n.readLeading(ctx, calls, limit)
+			replies, err = n.readLeading(ctx, asker{}, calls, limit)
 		case leader != "":
 			replies, err = n.readFollowing(ctx, leader, changed, calls, limit)
 		}
@@ -59,9 +59,9 @@ func (n *Node) ReadLocal(ctx context.Context, calls []fsm.Call, limit int) ([]fs
 	return replies, nil
 }
 
-func (n *Node) readLeading(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
+func (n *Node) readLeading(ctx context.Context, from asker, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
 	for {
-		point, err := n.quorumReads.confirm(ctx)
+		point, err := n.readPointFor(ctx, from)
 		if err != nil {
 			return nil, err
 		}
@@ -91,6 +91,9 @@ func (n *Node) waitApplied(ctx context.Context, index uint64, clock fsm.Millis) 
 }
 
 func (n *Node) readFollowing(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
+	if n.machine.Index() < n.answeredIndex.Load() { // a read point would only show that this node is behind
+		return n.readAtLeader(ctx, leader, changed, calls, limit)
+	}
 	point, err := n.readIndexes.confirm(ctx)
 	if err != nil {
 		return nil, err
@@ -118,6 +121,7 @@ func (n *Node) readAtLeader(ctx context.Context, leader string, changed <-chan s
 	var e wire.Encoder
 	e.Uint(uint64(limit))
 	fsm.AppendCalls(&e, calls)
+	n.appendAsker(&e)
 	type outcome struct {
 		replies []fsm.Reply
 		err     error
@@ -154,10 +158,7 @@ func (n *Node) requestReadIndex(done func(readPoint, error)) {
 		return
 	}
 	var e wire.Encoder
-	if r := n.raft(); r != nil {
-		e.String(n.identity.NodeID)
-		e.Uint(r.CurrentTerm())
-	}
+	n.appendAsker(&e)
 	l.ask(askReadIndex, e.Buf, func(answer []byte, err error) {
 		d := wire.Decoder{Buf: answer}
 		point := readPoint{index: d.Uint(), now: fsm.Millis(d.Uint())}
@@ -168,25 +169,47 @@ func (n *Node) requestReadIndex(done func(readPoint, error)) {
 	})
 }
 
-func (n *Node) answerReadIndex(fields *wire.Decoder) answerFunc {
-	var asker string
-	var term uint64 // 0 from a node of an older version
-	if fields.Left() > 0 {
-		asker, term = fields.String(), fields.Uint()
+// asker is a follower that asks the leader on behalf of reads, with its term after they had arrived. It is empty for
+// the leader's own reads, and for a node of an older version.
+type asker struct {
+	id   string
+	term uint64
+}
+
+func (n *Node) appendAsker(e *wire.Encoder) {
+	if r := n.raft(); r != nil {
+		e.String(n.identity.NodeID)
+		e.Uint(r.CurrentTerm())
 	}
+}
+
+func readAsker(fields *wire.Decoder) asker {
+	if fields.Left() == 0 {
+		return asker{}
+	}
+	return asker{fields.String(), fields.Uint()}
+}
+
+// readPointFor returns a read point at the leader.
+func (n *Node) readPointFor(ctx context.Context, from asker) (readPoint, error) {
+	if r := n.raft(); from.id != "" && n.isQuorumWith(r, from.id, from.term) {
+		return readPoint{n.readIndex(r), n.now()}, nil
+	}
+	return n.quorumReads.confirm(ctx)
+}
+
+func (n *Node) answerReadIndex(fields *wire.Decoder) answerFunc {
+	from := readAsker(fields)
 	return func() ([]byte, error) {
 		if !n.leader.isSelf() {
 			return nil, errNotLeader
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), n.config.CommitTimeout)
 		defer cancel()
-		var point readPoint
-		var err error
-		if r := n.raft(); n.isQuorumWith(r, asker, term) {
-			point = readPoint{n.readIndex(r), n.now()}
-		} else {
-			point, err = n.quorumReads.confirm(ctx)
+		if _, ok := n.member(from.id); ok {
+			n.transport.pacing.need(from.id) // it can answer reads only if it has the latest entries
 		}
+		point, err := n.readPointFor(ctx, from)
 		var e wire.Encoder
 		e.Uint(point.index)
 		e.Uint(uint64(point.now))
@@ -195,14 +218,14 @@ func (n *Node) answerReadIndex(fields *wire.Decoder) answerFunc {
 }
 
 func (n *Node) answerRead(fields *wire.Decoder) answerFunc {
-	limit, calls := int(fields.Uint()), fsm.ReadCalls(fields)
+	limit, calls, from := int(fields.Uint()), fsm.ReadCalls(fields), readAsker(fields)
 	return func() ([]byte, error) {
 		if !n.leader.isSelf() {
 			return nil, errNotLeader
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), n.config.CommitTimeout)
 		defer cancel()
-		replies, err := n.readLeading(ctx, calls, limit)
+		replies, err := n.readLeading(ctx, from, calls, limit)
 		var e wire.Encoder
 		fsm.AppendReplies(&e, replies)
 		return e.Buf, err

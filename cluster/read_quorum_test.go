@@ -1,6 +1,11 @@
 package cluster
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+
+	"holdfast/fsm"
+)
 
 // A node that asks for a read point is a majority together with the leader, if both are voters of the same
 // term. A node of another term may have elected another leader already.
@@ -37,5 +42,24 @@ func TestAskerIsQuorum(t *testing.T) {
 		if leader.isQuorumWith(r, other, asked) {
 			t.Errorf("a leader that does not know yet what is committed answers a node of term %d", asked)
 		}
+	}
+}
+
+// A follower has not applied its client's write yet when the client reads. The leader then runs the read, and need
+// not ask another node.
+func TestReadAfterOwnWrite(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, nil)
+	at := c.leader()
+	const reads = 50
+	before := c.nodes[at].roundNumber.Load()
+	for i := range reads {
+		c.write((at+1)%3, fmt.Sprint("SET k ", i))
+		if got, want := c.read((at+1)%3, "GET k"), string(fsm.BulkString(fmt.Sprint(i))); got != want {
+			t.Fatalf("got %q, want %q", got, want)
+		}
+	}
+	if rounds := c.nodes[at].roundNumber.Load() - before; rounds > reads/2 {
+		t.Errorf("the leader has asked a quorum %d times for %d reads", rounds, reads)
 	}
 }

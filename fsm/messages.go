@@ -1,6 +1,10 @@
 package fsm
 
-import "holdfast/fsm/wire"
+import (
+	"slices"
+
+	"holdfast/fsm/wire"
+)
 
 // How command lines, replies and requests are written in messages: between nodes, and between nodes and
 // agents. What is decoded is part of the message, not a copy.
@@ -73,6 +77,11 @@ func MemoryOfAgentGroup(d wire.Decoder) (bytes int) {
 
 // AppendReplies encodes replies: count | { reply }.
 func AppendReplies(e *wire.Encoder, replies []Reply) {
+	size := 0
+	for _, reply := range replies {
+		size += len(reply) + 4
+	}
+	e.Buf = slices.Grow(e.Buf, size+16)
 	e.Uint(uint64(len(replies)))
 	for _, reply := range replies {
 		e.Bytes(reply)
