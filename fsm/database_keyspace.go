@@ -344,6 +344,7 @@ func (k *keyspace) walk(from uint64, visit func(*slot) bool) {
 func (k *keyspace) all(forget bool, visit func(*slot) bool) {
 	for i := 0; i < len(k.directory); {
 		b := k.directory[i]
+		b.prefetch()
 		for at := range b.slots {
 			if !visit(&b.slots[at]) {
 				return

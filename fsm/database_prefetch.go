@@ -7,6 +7,8 @@ package fsm
 const (
 	prefetchCalls = 64      // at a time: what more of them need would not fit into the cache
 	prefetchKeys  = 4 << 10 // the keys of a smaller database are in the cache anyway
+	prefetchBytes = 512     // of a value: the processor fetches the rest by itself when it is copied
+	cacheLine     = 64
 )
 
 // prefetch reads what some calls are about to use, as far as it belongs to their first keys. Then it is in the
@@ -31,8 +33,12 @@ func (m *Machine) prefetch(calls []Call) (sum uint64) {
 		}
 	}
 	for _, l := range lookups {
-		if len(l.bucket.slots) > 0 {
-			sum += l.bucket.slots[l.bucket.guess(l.hash)].hash
+		sum += uint64(len(l.bucket.slots))
+	}
+	for _, l := range lookups {
+		if slots := l.bucket.slots; len(slots) > 0 { // the key is often a few slots away from the guess
+			at := l.bucket.guess(l.hash)
+			sum += slots[max(at-2, 0)].hash + slots[at].hash + slots[min(at+2, len(slots)-1)].hash
 		}
 	}
 	found := 0
@@ -42,9 +48,11 @@ func (m *Machine) prefetch(calls []Call) (sum uint64) {
 		}
 		if i := l.bucket.first(l.hash); i < len(l.bucket.slots) && l.bucket.slots[i].hash == l.hash {
 			lookups[found].object = l.bucket.slots[i].object
-			sum += uint64(lookups[found].object.keyLen)
 			found++
 		}
+	}
+	for _, l := range lookups[:found] {
+		sum += uint64(l.object.keyLen)
 	}
 	for _, l := range lookups[:found] {
 		if key := l.object.key(); len(key) > 0 {
@@ -59,8 +67,28 @@ func (m *Machine) prefetch(calls []Call) (sum uint64) {
 		if !ok {
 			bytes = bytesInPlace(l.object.value())
 		}
-		if len(bytes) > 0 {
-			sum += uint64(bytes[0])
+		sum += prefetchValue(bytes)
+	}
+	return sum
+}
+
+func prefetchValue(bytes []byte) (sum uint64) {
+	for at := min(len(bytes), prefetchBytes) - 1; at >= 0; at -= cacheLine {
+		sum += uint64(bytes[at])
+	}
+	return sum
+}
+
+// prefetch is Machine.prefetch for the short strings of a bucket that a snapshot is about to write.
+//
+//go:noinline
+func (b *bucket) prefetch() (sum uint64) {
+	for i := range b.slots {
+		sum += uint64(b.slots[i].object.keyLen)
+	}
+	for i := range b.slots {
+		if o := b.slots[i].object; !o.isBoxed {
+			sum += prefetchValue(o.shortBytes())
 		}
 	}
 	return sum

@@ -19,6 +19,9 @@ type Call struct {
 	// NoTouch means that a read does not count as a use of its keys. It is not part of the log, and is lost if
 	// another node runs the read.
 	NoTouch bool
+
+	// Memory is where Machine.ReadSome may put the reply, or nil. It is not part of the log either.
+	Memory *ReplyMemory
 }
 
 // Request is one command, or all commands of a MULTI. It is applied as a whole, and only once

@@ -43,6 +43,7 @@ func (m *Machine) ReadSome(now Millis, seed uint64, calls []Call, limit int) (re
 			run = tx.run
 			tx.beginRequest()
 		}
+		tx.replyMemory = call.Memory
 		reply := run(call)
 		if reply == nil {
 			break

@@ -75,7 +75,7 @@ func getReply(tx *Tx, key []byte) (Reply, error) {
 		return tx.leftOut(), nil // do not copy it in vain
 	}
 	tx.copies(len(b))
-	return Bulk(b), nil
+	return tx.replyMemory.bulk(b), nil
 }
 
 func getCommand(tx *Tx, args [][]byte) (Reply, error) { return getReply(tx, args[1]) }

@@ -31,6 +31,8 @@ type Tx struct {
 	misses     uint64
 	touched    uint64 // touches that were answered
 	due        Millis // the latest deadline found that has passed at now, but not by the clock of the log
+
+	replyMemory *ReplyMemory // see Call.Memory
 }
 
 // Now returns the time of the command: the stamp of the entry or, for a read, the time that

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"holdfast/fsm"
@@ -64,6 +65,9 @@ func (c *conn) enqueue(row *row, args [][]byte, size int, inLog bool) {
 	b.bytes += size
 }
 
+// All connections share the memory for replies, so that an idle one has none.
+var replyMemories = sync.Pool{New: func() any { return new(fsm.ReplyMemory) }}
+
 // runBatch runs the commands of the batch, and answers them in their order.
 func (c *conn) runBatch() {
 	b := &c.batch
@@ -72,7 +76,11 @@ func (c *conn) runBatch() {
 	}
 	c.lastRow.Store(b.rows[len(b.rows)-1])
 	defer c.track(b.rows, b.calls)()
+	memory := replyMemories.Get().(*fsm.ReplyMemory)
+	defer replyMemories.Put(memory)
+	memory.Reset()
 	for i := range b.group {
+		b.calls[i].Memory = memory
 		b.group[i].Calls = b.calls[i : i+1 : i+1]
 	}
 	for b.replied < len(b.rows) && !c.closing { // nobody would see replies after that
