@@ -49,7 +49,7 @@
 // Snapshots and files:
 //
 //	snapshot*.go  taking, writing and restoring a snapshot
-//	rdb*.go       the RDB format of Redis, which snapshots, DUMP and imports share
+//	rdb*.go       the RDB format of Redis, which snapshots, DUMP and imports share; fsm/crc has its checksum
 //
 // The conversations in testdata say what commands answer. They run on a bare Machine, on a
 // cluster and on a real Redis.

@@ -1,8 +1,6 @@
 package fsm
 
-import (
-	"hash/crc64"
-)
+import "holdfast/fsm/crc"
 
 // Layout of an RDB file, the format of Redis. It is also the format of snapshots:
 //
@@ -31,6 +29,6 @@ const (
 
 // jones is the table of Redis's CRC-64: Jones's polynomial, reflected, without the inversions
 // of hash/crc64 at both ends.
-var jones = crc64.MakeTable(0x95ac9329ac4bc9b5)
+var jones = crc.MakeTable(0x95ac9329ac4bc9b5)
 
-func updateCRC(crc uint64, p []byte) uint64 { return ^crc64.Update(^crc, jones, p) }
+func updateCRC(sum uint64, p []byte) uint64 { return ^jones.Update(^sum, p) }

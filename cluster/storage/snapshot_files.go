@@ -3,10 +3,10 @@ package storage
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash"
 	"hash/crc64"
 	"io"
 	"log/slog"
@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"holdfast/fsm"
+	"holdfast/fsm/crc"
 )
 
 // snapshotFiles is the directory of a snapshot in raft's FileSnapshotStore:
@@ -174,14 +175,14 @@ func (s snapshotFiles) check(disk FS) error {
 		return errDamaged("%s is damaged (%v)", path, err)
 	}
 	defer f.Close()
-	sum := newStateChecksum()
+	sum := new(stateChecksum)
 	size, err := io.Copy(sum, f)
 	switch {
 	case err != nil:
 		return fmt.Errorf("read %s: %w", path, err)
 	case size != meta.Size:
 		return errDamaged("%s is cut off at offset %d of %d", path, size, meta.Size)
-	case bytes.Equal(sum.Sum(nil), meta.CRC):
+	case bytes.Equal(sum.bytes(), meta.CRC):
 		return nil
 	}
 	where := "its checksum is wrong"
@@ -196,11 +197,20 @@ func (s snapshotFiles) check(disk FS) error {
 // snapshotMeta is what raft's FileSnapshotStore writes to meta.json.
 type snapshotMeta struct {
 	raft.SnapshotMeta
-	CRC []byte // see newStateChecksum
+	CRC []byte // see stateChecksum
 }
 
-// newStateChecksum is raft's checksum of state.bin.
-func newStateChecksum() hash.Hash64 { return crc64.New(crc64.MakeTable(crc64.ECMA)) }
+// stateChecksum is raft's checksum of state.bin.
+type stateChecksum struct{ sum uint64 }
+
+var ecma = crc.MakeTable(crc64.ECMA)
+
+func (c *stateChecksum) Write(p []byte) (int, error) {
+	c.sum = ecma.Update(c.sum, p)
+	return len(p), nil
+}
+
+func (c *stateChecksum) bytes() []byte { return binary.BigEndian.AppendUint64(nil, c.sum) }
 
 // metaSum is the file with the checksum of meta.json. Raft writes none, although meta.json has the
 // list of members.

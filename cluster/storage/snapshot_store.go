@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"hash"
 	"io"
 	"os"
 	"path/filepath"
@@ -65,7 +64,7 @@ func (s syncedSnapshots) Create(version raft.SnapshotVersion, index, term uint64
 	if s.noteRoom(err); err != nil {
 		return nil, errors.Join(fmt.Errorf("open the new snapshot: %w", err), sink.Cancel())
 	}
-	return &syncedSink{SnapshotSink: sink, file: file, store: s, dir: dir, sum: newStateChecksum()}, nil
+	return &syncedSink{SnapshotSink: sink, file: file, store: s, dir: dir}, nil
 }
 
 // noteRoom sets hadNoRoom if an error means that the disk is full.
@@ -86,7 +85,7 @@ type syncedSink struct {
 	store    syncedSnapshots
 	dir      string // of the unfinished snapshot
 	size     int64
-	sum      hash.Hash64 // of everything written so far
+	sum      stateChecksum // of everything written so far
 	closed   bool
 }
 
@@ -110,7 +109,7 @@ func (s *syncedSink) Close() (err error) {
 	defer func() { s.store.noteRoom(err) }()
 	s.closed = true
 	s.file.Close()
-	if err := writeMetaSum(s.store.disk, s.dir, s.size, s.sum.Sum(nil)); err != nil {
+	if err := writeMetaSum(s.store.disk, s.dir, s.size, s.sum.bytes()); err != nil {
 		return errors.Join(fmt.Errorf("write the snapshot's checksum: %w", err), s.Cancel())
 	}
 	if err := s.SnapshotSink.Close(); err != nil {
