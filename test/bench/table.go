@@ -14,6 +14,14 @@ type goal struct {
 	share float64 // 0: no goal, only for information
 }
 
+// goals are the shares that loads should reach of the rate of redis-server with appendfsync always.
+var goals = map[string]float64{
+	"WEB c20 on 1 leader": 0.45, "WEB c100 on 1 leader": 0.42, "WEB c500 on 1 leader": 0.62, "WEB c100 on 10 leader": 0.4,
+	"WEB c20 on 1 follower": 0.35, "WEB c100 on 1 follower": 0.35, "WEB c500 on 1 follower": 0.5, "WEB c100 on 10 follower": 0.28,
+	"TOUCH c100 on 1 leader": 0.85, "TOUCH c100 on 1 follower": 0.65,
+	"SET c50 leader": 0.55, "SET c50 P16 leader": 0.6, "SET c500 leader": 0.6, "GET c50 leader": 0.65, "GET c50 P16 leader": 0.85,
+}
+
 // goalOf returns the goal of a row. ok is false if there is nothing to compare with.
 func goalOf(b benchmark) (g goal, ok bool) {
 	if t, ok := typedCommand(b.command); ok {
@@ -26,41 +34,14 @@ func goalOf(b benchmark) (g goal, ok bool) {
 		return goal{always, typeShare}, true
 	}
 	switch b.target {
-	case before:
+	case always, inMemory:
+		return goal{}, false
+	case before, plain:
 		return goal{leader, 0}, true
 	case beforeFollower:
 		return goal{follower, 0}, true
 	}
-	if b.connections > 0 {
-		return goal{always, webGoals[b.String()]}, b.target != always
-	}
-	reference, shares := always, [3]float64{0.7, 0.5, 0.9}
-	if b.command == "GET" {
-		reference, shares = inMemory, [3]float64{0.85, 0.7, 0}
-	}
-	if b.clients == 1 {
-		return goal{reference, 0}, b.target != always && b.target != inMemory
-	}
-	switch b.target {
-	case plain:
-		return goal{leader, 0}, true // what encryption between the nodes costs
-	case leader:
-		switch {
-		case b.pipeline > 1:
-			return goal{reference, shares[1]}, true
-		case b.clients >= 500:
-			return goal{reference, shares[2]}, true
-		}
-		return goal{reference, shares[0]}, true
-	case follower:
-		if b.command == "SET" {
-			return goal{leader, 0.85}, true
-		}
-		return goal{reference, 0}, true
-	case spread:
-		return goal{reference, 0}, true
-	}
-	return goal{}, false
+	return goal{always, goals[b.String()]}, true
 }
 
 // print prints the medians of all runs and the ratios.

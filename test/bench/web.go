@@ -44,13 +44,6 @@ func fillTouched(addr string, policies bool) error {
 	return harness.Fill(addr, 1, func(int) []string { return []string{"POLICY", "SET", touched, "TOUCH", "1%"} })
 }
 
-// webGoals are the shares that they should reach of the rate of redis-server with appendfsync always.
-var webGoals = map[string]float64{
-	"WEB c20 on 1 leader": 0.45, "WEB c100 on 1 leader": 0.42, "WEB c500 on 1 leader": 0.62, "WEB c100 on 10 leader": 0.4,
-	"WEB c20 on 1 follower": 0.35, "WEB c100 on 1 follower": 0.35, "WEB c500 on 1 follower": 0.5, "WEB c100 on 10 follower": 0.28,
-	"TOUCH c100 on 1 leader": 0.85, "TOUCH c100 on 1 follower": 0.65,
-}
-
 // webRequests runs a number of requests, on several connections at the same time.
 func webRequests(addr string, l load, keys, requests int) (s sample, err error) {
 	var mu sync.Mutex
