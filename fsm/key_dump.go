@@ -54,12 +54,18 @@ func (w *rdbWriter) finishDump(version uint16) {
 // dumpBody returns what comes before version and checksum, if those are right.
 func dumpBody(dump []byte) ([]byte, error) {
 	at := len(dump) - dumpFooter
-	if at < 0 || binary.LittleEndian.Uint16(dump[at:]) > rdbMaxVersion ||
+	if at < 0 || binary.LittleEndian.Uint16(dump[at:]) > maxDumpVersion ||
 		binary.LittleEndian.Uint64(dump[at+2:]) != updateCRC(0, dump[:at+2]) {
 		return nil, errPayload
 	}
 	return dump[:at], nil
 }
+
+// RESTORE takes what Redis 7.4 takes. It runs from the log, so nodes of all versions have to refuse the same.
+const (
+	maxDumpVersion = rdbVersionFieldDeadlines
+	maxDumpType    = rdbHashListpackEx
+)
 
 // readDump reads what dumpOf has written. Compressed strings in it may have most bytes together.
 func readDump(dump []byte, most int) (value, error) {
@@ -69,7 +75,7 @@ func readDump(dump []byte, most int) (value, error) {
 	}
 	in := &rdbReader{r: bytes.NewReader(body), unpackLimit: uint64(min(max(most, 0), maxStringBytes))}
 	kind, err := in.byte()
-	if err != nil {
+	if err != nil || kind > maxDumpType {
 		return nil, errData
 	}
 	v, err := in.value(kind)

@@ -13,6 +13,7 @@ const (
 	rdbVersion               = 10 // of Redis 7.0
 	rdbVersionFieldDeadlines = 12 // of Redis 7.4, the first with deadlines of hash fields
 
+	rdbKeyMeta      = 0xf3
 	rdbSlotInfo     = 0xf4
 	rdbFunction2    = 0xf5
 	rdbFunction     = 0xf6

@@ -10,7 +10,7 @@ import (
 	"strconv"
 )
 
-const rdbMaxVersion = 12 // of Redis 7.4
+const rdbMaxVersion = 14 // of Redis 8.8
 
 // rdbKey is a key as a file has it. The key and a short string are valid only until the next one is read.
 type rdbKey struct {
@@ -90,6 +90,8 @@ func (r *rdbReader) file(visit rdbVisitor) error {
 			err = errOldFunctions
 		case rdbModuleAux:
 			err = r.skipModuleAux()
+		case rdbKeyMeta:
+			err = r.skipKeyMeta()
 		case rdbAux:
 			err = r.aux(visit)
 		default:

@@ -12,7 +12,7 @@ type DumpedKey struct {
 	DB       uint64
 	Key      []byte
 	Deadline Millis // 0 means never
-	Type     string // as in the answer of TYPE; of unsupported values "module value"
+	Type     string // as in the answer of TYPE; of unsupported values the name in rdbForeign
 	Empty    bool   // a collection without elements: some versions of Redis have written them
 	Library  []byte // the source for FUNCTION LOAD, if this is a library. Then Key is its name, and nothing else is set
 

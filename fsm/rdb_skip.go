@@ -39,6 +39,16 @@ func (r *rdbReader) skipModuleAux() error {
 	return r.skipModuleFields()
 }
 
+// skipKeyMeta skips what modules have attached to the next key: for each of them 4 bytes, fields and an end.
+func (r *rdbReader) skipKeyMeta() error {
+	return r.repeat(func() error {
+		if _, err := r.fixed(4); err != nil {
+			return err
+		}
+		return r.skipModuleFields()
+	})
+}
+
 func (r *rdbReader) skipModuleFields() error {
 	for {
 		kind, err := r.length()
@@ -63,6 +73,60 @@ func (r *rdbReader) skipModuleFields() error {
 			return err
 		}
 	}
+}
+
+// skipArray skips an array of Redis 8.8:
+//
+//	elements | 0, or 1 and the index for ARINSERT | { index | kind | value }
+func (r *rdbReader) skipArray() error {
+	elements, err := r.length()
+	if err == nil {
+		err = r.repeat(func() error { return r.lengths(1) })
+	}
+	for ; elements > 0 && err == nil; elements-- {
+		err = r.skipArrayElement()
+	}
+	return err
+}
+
+func (r *rdbReader) skipArrayElement() error {
+	const longString, integer, double, shortString = 0, 1, 2, 3
+	if err := r.lengths(1); err != nil {
+		return err
+	}
+	kind, err := r.length()
+	switch {
+	case err != nil:
+	case kind == longString || kind == shortString:
+		_, err = r.string()
+	case kind == integer || kind == double:
+		_, err = r.fixed(8)
+	default:
+		err = fmt.Errorf("an array's element of unknown kind %d", kind)
+	}
+	return err
+}
+
+// skipProducers skips what a stream remembers for the option IDMP of XADD, which Holdfast does not have:
+//
+//	seconds | limit | producers | { name | messages | { name | id } } | added | duplicates
+func (r *rdbReader) skipProducers() error {
+	named := func(rest func() error) error {
+		return r.repeat(func() error {
+			if _, err := r.string(); err != nil {
+				return err
+			}
+			return rest()
+		})
+	}
+	twoNumbers := func() error { return r.lengths(2) }
+	if err := twoNumbers(); err != nil {
+		return err
+	}
+	if err := named(func() error { return named(twoNumbers) }); err != nil {
+		return err
+	}
+	return twoNumbers()
 }
 
 // repeat reads a number and calls do as often.

@@ -30,6 +30,9 @@ const (
 	rdbHashListpackPre = 23 // the same
 	rdbHashMetadata    = 24 // with deadlines of fields
 	rdbHashListpackEx  = 25 // the same
+	rdbStream4         = 26 // of Redis 8.6, with what XADD IDMP remembers
+	rdbStream5         = 27 // of Redis 8.8, with the entries that XNACK has released
+	rdbArray           = 28
 )
 
 // rdbLoaders read the values of each type that Holdfast supports.
@@ -57,6 +60,8 @@ var rdbLoaders = map[byte]func(r *rdbReader) (value, error){
 	rdbStream:          loadStream(1),
 	rdbStream2:         loadStream(2),
 	rdbStream3:         loadStream(3),
+	rdbStream4:         loadStream(4),
+	rdbStream5:         loadStream(5),
 }
 
 // rdbForeign are the types that Holdfast does not support: their names, and functions that
@@ -67,6 +72,7 @@ var rdbForeign = map[byte]struct {
 }{
 	rdbModule:  {"module value", nil},
 	rdbModule2: {"module value", (*rdbReader).skipModule},
+	rdbArray:   {"sparse array", (*rdbReader).skipArray},
 }
 
 // value reads a value of a supported type.

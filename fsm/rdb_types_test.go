@@ -229,7 +229,7 @@ func TestLoadDamaged(t *testing.T) {
 		{rdbZsetListpack, rdbText(packListpack("\x81a", "\x01", "\x81a", "\x02")), "a member is there twice"},
 		{rdbZsetZiplist, rdbText(packZiplist("\x01a", "\x01x")), `member "a" has the score "x"`},
 		{rdbModule, "x", "it is a module value (type 6), which Holdfast does not support"},
-		{26, "x", "unknown type 26"},
+		{99, "x", "unknown type 99"},
 	} {
 		if got := loadText(test.kind, test.data); !strings.HasPrefix(got, "error: ") || !strings.Contains(got, test.want) {
 			t.Errorf("type %d, %q: got %s, want %s", test.kind, test.data, got, test.want)

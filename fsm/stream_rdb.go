@@ -17,8 +17,11 @@ func (s *stream) rdbType() byte { return rdbStream2 }
 //	           pending | { id, delivered | deliveries } |                      16 and 8 bytes, and a number
 //	           consumers | { name | seen, [active] | pending | { id } } }      8 bytes each
 //
-// Type 15, of Redis 5.0, lacks the first id, the last deleted id, "added" and "read". Only type 21, of Redis 7.2, has
-// "active".
+// Type 15, of Redis 5.0, lacks the first id, the last deleted id, "added" and "read". Later types add:
+//
+//   - 21, of Redis 7.2: "active"
+//   - 26, of Redis 8.6: producers, at the end; see skipProducers
+//   - 27, of Redis 8.8: released | { id }, at the end of each group
 func (s *stream) writeRDB(w *rdbWriter) {
 	w.length(s.blocks.len())
 	for b := range s.blocks.from(0) {
@@ -80,7 +83,7 @@ func (r *rdbReader) streamID() (id streamID, err error) {
 	return id, err
 }
 
-// loadStream returns the loader for the first, second or third type of streams.
+// loadStream returns the loader for one of the five types of streams.
 func loadStream(version int) func(r *rdbReader) (value, error) {
 	return func(r *rdbReader) (value, error) {
 		s := newStream()
@@ -93,6 +96,9 @@ func loadStream(version int) func(r *rdbReader) (value, error) {
 		first := s.firstID()
 		if err := r.repeat(func() error { return r.streamGroup(s, first, version) }); err != nil {
 			return nil, err
+		}
+		if version >= 4 {
+			return s, r.skipProducers()
 		}
 		return s, nil
 	}
@@ -286,6 +292,11 @@ func (r *rdbReader) streamGroup(s *stream, first streamID, version int) error {
 	if err := r.repeat(func() error { return r.streamConsumer(s, group, version) }); err != nil {
 		return err
 	}
+	if version >= 5 {
+		if err := r.repeat(func() error { return r.releasedEntry(s, group) }); err != nil {
+			return err
+		}
+	}
 	if s.groups.owned.len()-owned != s.groups.countPending(group) {
 		return fmt.Errorf("group %q has pending entries without a consumer", name)
 	}
@@ -334,18 +345,31 @@ func (r *rdbReader) streamConsumer(s *stream, group streamGroup, version int) er
 		return fmt.Errorf("consumer %q is there twice", name)
 	}
 	c := s.groups.createConsumer(group, name, seen)
-	return r.repeat(func() error {
-		b, err := r.fixed(16)
-		if err != nil {
-			return err
-		}
-		p, ok := s.groups.pending.get(pendingEntry{group: group.number, id: streamKey(b)})
-		if !ok || p.consumer != nil {
-			return fmt.Errorf("consumer %q has the entry %s, which is not pending, or belongs to another one", name, streamKey(b))
-		}
-		p.consumer = c.consumerName
-		s.groups.pending.set(p)
-		s.groups.owned.set(ownedEntry{c.number, p.id})
-		return nil
-	})
+	return r.repeat(func() error { return r.ownedEntry(s, c) })
+}
+
+// releasedEntry reads the id of a pending entry that has no consumer. Here each has one. So it goes to the consumer
+// with the empty name, which is what XPENDING of Redis shows for it. Others can claim it at once.
+func (r *rdbReader) releasedEntry(s *stream, group streamGroup) error {
+	c, there := s.groups.consumer(group, nil)
+	if !there {
+		c = s.groups.createConsumer(group, nil, 0)
+	}
+	return r.ownedEntry(s, c)
+}
+
+// ownedEntry reads the id of a pending entry, and gives the entry to a consumer.
+func (r *rdbReader) ownedEntry(s *stream, c streamConsumer) error {
+	b, err := r.fixed(16)
+	if err != nil {
+		return err
+	}
+	p, ok := s.groups.pending.get(pendingEntry{group: c.group, id: streamKey(b)})
+	if !ok || p.consumer != nil {
+		return fmt.Errorf("consumer %q has the entry %s, which is not pending, or belongs to another one", c.name, streamKey(b))
+	}
+	p.consumer = c.consumerName
+	s.groups.pending.set(p)
+	s.groups.owned.set(ownedEntry{c.number, p.id})
+	return nil
 }

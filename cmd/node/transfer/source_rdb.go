@@ -10,7 +10,7 @@ import (
 	"holdfast/fsm"
 )
 
-// Foreign is the reason why values of modules are left out.
+// Foreign is the reason why values of modules and arrays are left out.
 const Foreign = "of an unsupported type"
 
 // rdb reads an RDB file of Redis, or a backup.
