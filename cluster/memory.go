@@ -23,7 +23,7 @@ func (n *Node) watchMemory() {
 			n.config.MemoryShare(now)
 		}
 		warnings.check(n.log, n.machine.Memory())
-		n.proposer.limitsWork.Store(allKnow(members, workLimitSince))
+		n.proposer.mark.Store(latestMark(members))
 		if n.leader.isSelf() && n.formed() {
 			n.setMemoryLimit(members)
 		}

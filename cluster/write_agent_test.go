@@ -178,7 +178,7 @@ func TestAgentRequestsPutOff(t *testing.T) {
 	}
 	c.write(0, "SADD s "+strings.Join(members, " "))
 	c.eventually(func() error {
-		if !c.nodes[0].proposer.limitsWork.Load() {
+		if c.nodes[0].proposer.mark.Load() == nil {
 			return fmt.Errorf("the leader does not limit the work of an entry")
 		}
 		return nil

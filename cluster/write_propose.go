@@ -29,7 +29,7 @@ type proposer struct {
 	wake  signal
 	ended chan struct{} // closed when run has returned
 
-	limitsWork atomic.Bool // all nodes know fsm.LimitsWork
+	mark atomic.Pointer[fsm.Section] // see latestMark
 
 	mu        sync.Mutex
 	forwarded []forwarded
@@ -250,11 +250,23 @@ func (p *proposer) noteTurn(f forwarded, replies []fsm.Reply) {
 	p.passed[f.section.Incarnation] = true
 }
 
+// latestMark returns the section that entries begin with, or nil. It names the latest rules for commands that all
+// members know.
+func latestMark(members []hello) *fsm.Section {
+	switch {
+	case allKnow(members, expiresAtZeroSince):
+		return &fsm.ExpiresAtZero
+	case allKnow(members, workLimitSince):
+		return &fsm.LimitsWork
+	}
+	return nil
+}
+
 // encodeEntry returns an entry with these requests, and how many they are.
 func (p *proposer) encodeEntry(batches []forwarded) (entry []byte, count int) {
 	sections := make([]fsm.Section, 0, 1+len(batches))
-	if p.limitsWork.Load() {
-		sections = append(sections, fsm.LimitsWork)
+	if mark := p.mark.Load(); mark != nil {
+		sections = append(sections, *mark)
 	}
 	for _, f := range batches {
 		sections = append(sections, f.section)

@@ -86,6 +86,10 @@ const (
 // the first limits, the low water is 0: see chargeNew.
 var LimitsWork = Section{LowWater: 1}
 
+// ExpiresAtZero is like LimitsWork. After it, a field of a hash also expires if a command gives it the Unix time 0. In
+// earlier entries, that removes the field's deadline.
+var ExpiresAtZero = Section{LowWater: 2}
+
 // AppendEntry encodes an entry of requests. at is the leader's clock, and seed the source of
 // random numbers. An entry without sections is a reap entry: it only deletes what has expired.
 func AppendEntry(buf []byte, at Millis, seed uint64, sections []Section) []byte {

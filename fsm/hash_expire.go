@@ -27,6 +27,14 @@ func fieldDeadlineArg(arg []byte, unit, base Millis, name string) (Millis, error
 	return Millis(n)*unit + base, nil
 }
 
+// askedDeadline returns the deadline for a time that a command names. It must not be 0, which means never.
+func (tx *Tx) askedDeadline(at Millis) Millis {
+	if tx.follows(ExpiresAtZero) {
+		return max(at, 1)
+	}
+	return at
+}
+
 // fieldsArg reads "FIELDS numfields field [field ...]", which must be all of args. badCount is
 // the command's error text for a numfields that is not a positive number.
 func fieldsArg(args [][]byte, badCount string) ([][]byte, error) {
@@ -111,7 +119,7 @@ func hexpireCommand(name string, unit Millis, absolute bool) Handler {
 			case !o.allow(f.deadline, deadline):
 				return fieldUnchanged
 			}
-			return c.setDeadline(tx, h, name, f.value, deadline)
+			return c.setDeadline(tx, h, name, f.value, tx.askedDeadline(deadline))
 		})
 		c.finish(tx, args[1], h, "hexpire")
 		return reply, nil

@@ -297,3 +297,18 @@ func TestFieldDeadlinesRDB(t *testing.T) {
 		}
 	}
 }
+
+// An entry of an earlier version has the same effect as it had then. Otherwise nodes would differ after an upgrade.
+func TestTimeZeroInOldEntries(t *testing.T) {
+	for _, test := range []struct {
+		mark Section
+		want Reply
+	}{{LimitsWork, Int(1)}, {ExpiresAtZero, Int(0)}} {
+		m := New()
+		m.Apply(1, AppendRegistration(nil, 1, "n1", 1, 0))
+		section, _ := groupOf(1, 1, "HSET h a 1;HEXPIREAT h 0 FIELDS 1 a;HDEL h a")
+		if got := m.Apply(2, AppendEntry(nil, 1000, 1, []Section{test.mark, section}))[2].Reply; string(got) != string(test.want) {
+			t.Errorf("mark %d: HDEL got %q, want %q", test.mark.LowWater, got, test.want)
+		}
+	}
+}

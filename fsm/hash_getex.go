@@ -92,6 +92,9 @@ func hgetexCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.hasExpiry {
+		o.deadline = tx.askedDeadline(o.deadline)
+	}
 	var c fieldChanges
 	reply := fieldValues(tx, h, there, o.names, func(f hashField) {
 		if o.hasExpiry || o.persist && f.deadline != 0 {

@@ -182,7 +182,9 @@ func (m *Machine) applyRequests(d *wire.Decoder, reads []*GroupReads) {
 	defer between.end()
 	for range d.Count() {
 		id, lowWater, count := d.Uint(), d.Uint(), d.Uint()
-		tx.limited, tx.countsAll, tx.putsOff = tx.limited || id == 0, tx.countsAll || id == 0 && lowWater > 0, false
+		if tx.putsOff = false; id == 0 {
+			tx.limited, tx.mark = true, max(tx.mark, lowWater)
+		}
 		requests := wire.Decoder{Buf: d.Bytes()}
 		if d.Err != nil {
 			return

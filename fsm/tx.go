@@ -21,7 +21,7 @@ type Tx struct {
 	readOnly   bool       // called by Machine.Read: now may be later than the machine's clock
 	touches    bool       // a read that answers touches, or gives them no reply: see Command.Touch
 	limited    bool       // the work of the entry is limited: see maxEntryWork
-	countsAll  bool       // all nodes count the same work: see chargeNew
+	mark       uint64     // which rules all nodes know: see follows
 	putsOff    bool       // the rest of the section is put off
 	work       int        // so far, in instructions
 	workBefore int        // before the present request
@@ -38,6 +38,9 @@ type Tx struct {
 // Now returns the time of the command: the stamp of the entry or, for a read, the time that
 // was passed to Machine.Read.
 func (tx *Tx) Now() Millis { return tx.now }
+
+// follows reports whether the entry has a mark such as LimitsWork, or a later one.
+func (tx *Tx) follows(mark Section) bool { return tx.mark >= mark.LowWater }
 
 // Rand returns the source of random numbers, which is seeded from the entry.
 func (tx *Tx) Rand() *Rand { return &tx.rand }

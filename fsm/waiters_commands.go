@@ -206,7 +206,7 @@ func awaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if w.waiting[id] != nil {
 		return Waiting, nil
 	}
-	if tx.countsAll { // earlier versions do neither
+	if tx.follows(LimitsWork) { // earlier versions do neither
 		if tx.full && cmd.Flags&DenyOOM != 0 {
 			return nil, errOOM
 		}

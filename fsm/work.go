@@ -64,7 +64,7 @@ func (tx *Tx) charge(work int) {
 // chargeNew counts work that the first version with limits did not count. It does not count in the entries of a leader of that
 // version. All nodes have to put off the same requests, because those come again: a node that ran them would run them twice.
 func (tx *Tx) chargeNew(work int) {
-	if tx.countsAll {
+	if tx.follows(LimitsWork) {
 		tx.charge(work)
 	}
 }
