@@ -95,6 +95,10 @@ func comparison(args, asked []string) compare {
 		return within(3)
 	case "pttl", "pexpiretime":
 		return within(3000)
+	case "httl", "hexpiretime":
+		return byElement(within(3))
+	case "hpttl", "hpexpiretime":
+		return byElement(within(3000))
 	case "xpending", "xinfo":
 		return sameButTimes
 	}
@@ -250,5 +254,15 @@ func within(slack int64) compare {
 			return conversation.Same(got, want, version, false)
 		}
 		return want.Kind == ':' && max(a-b, b-a) <= slack
+	}
+}
+
+// byElement compares the elements of arrays.
+func byElement(same compare) compare {
+	return func(got, want conversation.Value, version int) bool {
+		if len(got.Items) == 0 {
+			return same(got, want, version)
+		}
+		return slices.EqualFunc(got.Items, want.Items, func(a, b conversation.Value) bool { return same(a, b, version) })
 	}
 }
