@@ -341,7 +341,7 @@ var mutations = []mutation{
 		pkg: "cluster", test: "TestDamagedSnapshot",
 	}, {
 		name: "give a snapshot its name before its checksum",
-		file: "cluster/storage/snapshot_store.go", old: "if err := writeMetaSum(s.store.disk, s.dir, s.size, s.sum.Sum(nil)); err != nil {", new: "if _ = writeMetaSum; err != nil {",
+		file: "cluster/storage/snapshot_store.go", old: "if err := writeMetaSum(s.store.disk, s.dir, s.size, s.sum.bytes()); err != nil {", new: "if _ = writeMetaSum; err != nil {",
 		pkg: "cluster/storage", test: "TestSnapshotAfterCrash",
 	}, {
 		name: "send a damaged list of members to others",
@@ -373,7 +373,7 @@ var mutations = []mutation{
 		pkg: "cluster", test: "TestSilence",
 	}, {
 		name: "serve a damaged snapshot",
-		file: "cluster/storage/snapshot_files.go", old: "case bytes.Equal(sum.Sum(nil), meta.CRC):", new: "case true || bytes.Equal(sum.Sum(nil), meta.CRC):",
+		file: "cluster/storage/snapshot_files.go", old: "case bytes.Equal(sum.bytes(), meta.CRC):", new: "case true || bytes.Equal(sum.bytes(), meta.CRC):",
 		pkg: "cluster", test: "TestDamagedSnapshot",
 	}, {
 		name: "count the vote of a voter whose disk was emptied",
