@@ -161,7 +161,7 @@ func (a *arena) run(attack attack, n *harness.Node) (o outcome, err error) {
 		return o, err
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(patience))
+	conn.SetDeadline(time.Now().Add(time.Duration(a.slack) * patience)) // the nodes are busy until the attack has its reply
 	o.reply, o.broken = send(conn, attack)
 	o.took = time.Since(began)
 	if err := a.serves(); err != nil {
