@@ -204,6 +204,8 @@ func commandsPage(t *testing.T, ours, theirs map[string]string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Commands\n\nWhich commands of Redis 7.0 Holdfast has: %d done, %d different, %d refused. A command that is refused gets Redis's\nown error for an unknown command. A test makes this page from the command tables of a node and of Redis.\n",
 		counts["done"], counts["different"], counts["refused"])
+	b.WriteString("\nCommands that Redis 7.0 has answer as in 7.0, also where later versions differ: scores have up to 17 digits, and XINFO\n" +
+		"has no newer fields. Commands with FIELDS take their options only before it, as in 7.4.\n")
 	for _, group := range slices.Sorted(maps.Keys(byGroup)) {
 		lines := byGroup[group]
 		slices.SortFunc(lines, func(a, b line) int { return strings.Compare(a.name, b.name) })
