@@ -71,7 +71,8 @@ func (w *loadedWorld) fail(t *testing.T, b breakage) {
 }
 
 // A candidate may die as well. The other nodes have left the election to it. So another one stands
-// only when one of raft's own timers has run out.
+// only when one of raft's own timers has run out. Raft looks every 0.5 to 1 s whether it has heard
+// nothing for 0.5 s, so that can take 1.5 s.
 func TestCandidateDies(t *testing.T) {
 	withLoad(t, 5, func(w *loadedWorld) {
 		w.network.level(300 * time.Microsecond)
@@ -82,7 +83,7 @@ func TestCandidateDies(t *testing.T) {
 		left := slices.DeleteFunc(w.others(leader), func(h *host) bool { return h == candidate })
 		answers, refused, unknown, longest := w.during(2*time.Second, left...)
 		t.Logf("the longest wait was %v", longest)
-		if most := 1200 * time.Millisecond; answers == 0 || refused+unknown > 0 || longest > most {
+		if most := 1600 * time.Millisecond; answers == 0 || refused+unknown > 0 || longest > most {
 			t.Errorf("%d answers, %d refused, %d unknown, the longest wait was %v, want %v", answers, refused, unknown, longest, most)
 		}
 	})
