@@ -84,7 +84,7 @@ func (s *tailSegment) Sealed() (bool, uint64, error) {
 	return sealed, index, err
 }
 
-// ForceSeal waits for the disk. It does not lock out readers meanwhile.
+// ForceSeal waits for the disk. Readers wait only for a direct write: see directFile.
 func (s *tailSegment) ForceSeal() (index uint64, err error) {
 	s.mu.RLock()
 	if s.writer == nil {
