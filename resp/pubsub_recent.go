@@ -70,7 +70,7 @@ func (r *recent) add(m recentMessage) bool {
 	s.last, s.heard = m.at.Number, m.heard
 	r.list = append(r.list, m)
 	r.bytes += m.size()
-	for r.bytes > recentBytes || m.heard.Sub(r.list[0].heard) > recentTime {
+	for len(r.list) > 0 && (r.bytes > recentBytes || m.heard.Sub(r.list[0].heard) > recentTime) {
 		oldest := &r.list[0]
 		if s := r.sources[oldest.at.Source]; s != nil {
 			s.dropped = oldest.at.Number

@@ -3,6 +3,7 @@ package test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -105,4 +106,34 @@ func TestPublishBesidePausedNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	agree(t, c)
+}
+
+// A message may be longer than all that a node keeps for agents. If a script publishes it, it is in the log, and each
+// node has to cope with it at every start.
+func TestLongMessage(t *testing.T) {
+	c := start(t)
+	text := strings.Repeat("x", 9<<20)
+	var subscribers []*harness.Conn
+	for _, n := range append(slices.Clone(c.Nodes), startAgent(t, c, 1)) {
+		conn, err := n.Dial()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		do(t, conn, "SUBSCRIBE", "news")
+		subscribers = append(subscribers, conn)
+	}
+	for _, command := range [][]string{
+		{"EVAL", "return redis.call('PUBLISH', 'news', ARGV[1])", "0", text},
+		{"PUBLISH", "news", text},
+	} {
+		if _, err := c.Nodes[0].Do(command...); err != nil {
+			t.Fatalf("%s: %v", command[0], err)
+		}
+		for i, conn := range subscribers {
+			if got := hears(t, conn); got != "[message news "+text+"]" {
+				t.Errorf("%s: subscriber %d has got %.40s, %d bytes", command[0], i+1, got, len(got))
+			}
+		}
+	}
 }
