@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"sync"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -27,7 +26,7 @@ type directFile struct {
 
 const (
 	blockBytes     = 4 << 10
-	maxDirectBytes = 1 << 20 // longer writes go through the page cache
+	maxDirectBytes = hugePageBytes // longer writes go through the page cache
 )
 
 // withDirectWrites returns the file as it is unless it is on ext4. Btrfs, ZFS and XFS may copy on write. There a
@@ -45,18 +44,17 @@ func withDirectWrites(f systemFile) File {
 	return newDirectFile(f, direct, info.Size())
 }
 
-func newDirectFile(f systemFile, direct *os.File, size int64) *directFile {
-	return &directFile{systemFile: f, direct: direct, size: blockStart(size), tail: alignedBuffer(maxDirectBytes)}
+// newDirectFile returns the file as it is if there is no memory for direct writes.
+func newDirectFile(f systemFile, direct *os.File, size int64) File {
+	tail, err := directBuffers.take()
+	if err != nil {
+		direct.Close()
+		return f
+	}
+	return &directFile{systemFile: f, direct: direct, size: blockStart(size), tail: tail}
 }
 
 func blockStart(offset int64) int64 { return offset &^ (blockBytes - 1) }
-
-// alignedBuffer returns an empty buffer whose address is a multiple of blockBytes.
-func alignedBuffer(capacity int) []byte {
-	b := make([]byte, capacity+blockBytes)
-	skip := int(-uintptr(unsafe.Pointer(&b[0])) % blockBytes)
-	return b[skip : skip : skip+capacity]
-}
 
 func (f *directFile) WriteAt(b []byte, offset int64) (int, error) {
 	f.mu.Lock()
@@ -70,7 +68,7 @@ func (f *directFile) WriteAt(b []byte, offset int64) (int, error) {
 		return f.systemFile.WriteAt(b, offset)
 	}
 	before := f.tail[:offset-start]
-	if offset == f.start+int64(len(f.tail)) {
+	if f.start <= offset && offset <= f.start+int64(len(f.tail)) {
 		copy(before, f.tail[start-f.start:])
 	} else if _, err := f.systemFile.ReadAt(before, start); err != nil {
 		f.dropTail()
@@ -106,8 +104,16 @@ func (f *directFile) ReadAt(b []byte, offset int64) (int, error) {
 
 func (f *directFile) Sync() error     { return f.flushAnd(f.systemFile.Sync) }
 func (f *directFile) Datasync() error { return f.flushAnd(f.systemFile.Datasync) }
+
 func (f *directFile) Close() error {
-	return errors.Join(f.flushAnd(f.direct.Close), f.systemFile.Close())
+	err := errors.Join(f.flushAnd(f.direct.Close), f.systemFile.Close())
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.tail != nil {
+		directBuffers.put(f.tail)
+	}
+	f.tail, f.dirty, f.size = nil, false, 0 // a later write goes to the closed file, and fails
+	return err
 }
 
 func (f *directFile) flushAnd(next func() error) error {

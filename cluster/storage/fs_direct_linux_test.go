@@ -10,7 +10,7 @@ import (
 
 // A log with direct writes has the same bytes as any other: for its own reads at once, and for others after a sync.
 func TestDirectWrites(t *testing.T) {
-	const size = 6<<20 + 100
+	const size = 4*maxDirectBytes + 100
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -67,6 +67,9 @@ func TestDirectWrites(t *testing.T) {
 		}
 	}
 	check(f.Close())
+	if _, err := f.WriteAt([]byte("late"), 0); err == nil { // another file may have its buffer by now
+		t.Error("a closed file takes a write")
+	}
 }
 
 // A disk that refuses writes can still be read. A read does not repeat a write whose sync has failed.

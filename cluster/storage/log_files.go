@@ -7,18 +7,13 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"syscall"
 
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// segmentFiles creates the files of the log's segments for raft-wal. Each was filled with zeros
-// in advance: a write to blocks that have been written before changes no metadata, so an fsync has
-// less to write. It took half as long as in a file whose blocks were only reserved. While the log
-// fills one segment, the file for the next one (the spare file) is filled with zeros in the
-// background.
+// segmentFiles creates the files of the log's segments for raft-wal.
 //
-// The blocks of the spare file are reserved as soon as the previous one has become a segment.
+// The blocks of the next file (the spare file) are reserved as soon as the previous one has become a segment.
 // raft-wal never writes again after it has failed to create a segment, so a full disk must be
 // noticed one segment earlier: see Health.
 //
@@ -36,11 +31,7 @@ type segmentFiles struct {
 
 	mu        sync.Mutex
 	spareSize int64 // 0 while there is no spare file
-	filling   bool  // the next spare file has its blocks, and is being filled with zeros
 	closed    bool
-	fillers   sync.WaitGroup
-
-	preparing sync.Mutex
 }
 
 const segmentMargin = 16 // this part of each file is for the end of the segment
@@ -55,52 +46,23 @@ func newSegmentFiles(disk FS, spare string, size int64, late *lateSync, reportRo
 
 // Create returns a new file, all zero.
 func (f *segmentFiles) Create(dir, name string, _ uint64) (types.WritableFile, error) {
-	path := filepath.Join(dir, name)
-	file, err := f.useSpare(path)
-	if err == nil && file == nil { // this is the first segment, or the log is faster than the zeros
-		if file, err = f.reserve(path); err != nil {
-			f.waitForFiller() // the disk has no room for two files: use the one that is being filled
-			file, err = f.useSpare(path)
-		}
-	}
+	file, err := f.useSpare(filepath.Join(dir, name))
 	if err != nil {
 		return nil, err
-	}
-	if file == nil {
-		return nil, fmt.Errorf("create %s: %w", path, syscall.ENOSPC)
 	}
 	f.reportRoom(f.prepare())
 	return file, nil
 }
 
-// waitForFiller returns when no file is being filled with zeros.
-func (f *segmentFiles) waitForFiller() {
-	f.preparing.Lock()
-	defer f.preparing.Unlock()
-	f.fillers.Wait()
-}
-
-// useSpare makes the spare file a segment. It returns nil if there is no spare file of this size.
+// useSpare makes the spare file a segment.
 func (f *segmentFiles) useSpare(path string) (*segmentFile, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.spareSize != f.size {
-		return nil, nil
+	if err := f.reserve(); err != nil {
+		return nil, fmt.Errorf("create %s: %w", path, err)
 	}
 	f.spareSize = 0
 	return f.rename(f.spare, path)
-}
-
-// reserve makes a segment of a file whose blocks are only reserved.
-func (f *segmentFiles) reserve(path string) (*segmentFile, error) {
-	reserved := f.spare + ".reserved"
-	if err := f.disk.Remove(reserved); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	if err := f.disk.Reserve(reserved, f.size); err != nil {
-		return nil, err
-	}
-	return f.rename(reserved, path)
 }
 
 // rename gives a file the name of a segment, and opens it. The name has to be durable before the
@@ -122,11 +84,15 @@ func (f *segmentFiles) rename(from, path string) (*segmentFile, error) {
 }
 
 func (f *segmentFiles) open(path string) (*segmentFile, error) {
+	size, err := f.disk.Size(path)
+	if err != nil {
+		return nil, err
+	}
 	file, err := f.disk.Open(path, os.O_RDWR|logWrites)
 	if err != nil {
 		return nil, err
 	}
-	return &segmentFile{file, f.late}, nil
+	return &segmentFile{File: file, late: f.late, size: size}, nil
 }
 
 // OpenWriter opens the last segment, where the log continues. If the process before was killed, the
@@ -154,84 +120,41 @@ func (f *segmentFiles) Delete(dir, name string) error {
 	return f.disk.SyncDir(dir)
 }
 
-// prepare makes sure that there is a spare file, or will be soon: it reserves the blocks, and has
-// them filled with zeros in the background. It fails if the disk is full.
+// prepare makes sure that there is a spare file. It fails if the disk is full.
 func (f *segmentFiles) prepare() error {
-	f.preparing.Lock()
-	defer f.preparing.Unlock()
 	f.mu.Lock()
-	prepared := f.spareSize == f.size || f.filling || f.closed
-	f.mu.Unlock()
-	if prepared {
+	defer f.mu.Unlock()
+	if f.closed {
+		return nil
+	}
+	return f.reserve()
+}
+
+// reserve is prepare for the holder of mu.
+func (f *segmentFiles) reserve() error {
+	if f.spareSize == f.size {
 		return nil
 	}
 	unfinished := f.spare + ".tmp"
 	if err := f.disk.Remove(unfinished); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := f.disk.Reserve(unfinished, f.size); err != nil {
-		f.disk.Remove(unfinished)
-		return err
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.closed {
-		return nil
-	}
-	f.filling = true
-	f.fillers.Go(func() { f.fill(unfinished) })
-	return nil
-}
-
-// fill makes the spare file of one whose blocks are reserved. It reports no error: without a spare
-// file the log is only slower.
-func (f *segmentFiles) fill(unfinished string) {
-	err := f.writeZeros(unfinished)
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.filling = false
+	err := f.disk.Reserve(unfinished, f.size)
 	if err == nil {
 		err = f.disk.Rename(unfinished, f.spare)
 	}
-	if err == nil {
-		f.spareSize = f.size
-	} else {
-		f.disk.Remove(unfinished)
-	}
-}
-
-func (f *segmentFiles) writeZeros(path string) error {
-	file, err := f.disk.Open(path, os.O_RDWR|logWrites)
 	if err != nil {
+		f.disk.Remove(unfinished)
 		return err
 	}
-	zeros := make([]byte, 256<<10)
-	for at := int64(0); at < f.size && err == nil; at += int64(len(zeros)) {
-		_, err = file.WriteAt(zeros[:min(int64(len(zeros)), f.size-at)], at)
-		// Sync in small parts: otherwise the log's own fsyncs would wait for the whole file.
-		if at%(1<<20) == 0 {
-			file.Datasync()
-		}
-	}
-	if err == nil {
-		err = file.Sync()
-	}
-	return errors.Join(err, file.Close())
-}
-
-// Close waits until no file is being filled.
-func (f *segmentFiles) Close() error {
-	f.mu.Lock()
-	f.closed = true
-	f.mu.Unlock()
-	f.waitForFiller()
+	f.spareSize = f.size
 	return nil
 }
 
-// segmentFile is the open file of a segment.
-type segmentFile struct {
-	File
-	late *lateSync
+// Close makes sure that prepare creates no file any more.
+func (f *segmentFiles) Close() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.closed = true
+	return nil
 }
-
-func (f *segmentFile) Sync() error { return f.late.sync(f.File) }

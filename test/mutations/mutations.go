@@ -225,7 +225,7 @@ var mutations = []mutation{
 		pkg: "cluster", test: "TestPacing",
 	}, {
 		name: "acknowledge before fsync",
-		file: "cluster/storage/log_files.go", old: "func (f *segmentFile) Sync() error { return f.late.sync(f.File) }", new: "func (f *segmentFile) Sync() error { return nil }",
+		file: "cluster/storage/log_writes.go", old: "func (f *segmentFile) Sync() error { return f.late.sync(f.File) }", new: "func (f *segmentFile) Sync() error { return nil }",
 		pkg: "test/chaos", test: "TestPowerCut",
 	}, {
 		name: "sync a leader's configuration late",
