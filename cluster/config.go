@@ -64,7 +64,7 @@ type Config struct {
 	MaxClockSkew time.Duration
 
 	// SnapshotBytes is how many bytes of log entries are applied before the node takes a
-	// snapshot by itself. If the last snapshot was larger, its size counts instead. Default
+	// snapshot by itself. After a large snapshot it waits for more: see snapshots.enough. Default
 	// 64 MiB; at least 4 KiB.
 	SnapshotBytes int64
 

@@ -83,13 +83,28 @@ func (s *snapshots) due() bool {
 	return applied >= 2*enough || applied >= enough && !s.n.behind(s.n.machine.Index())
 }
 
-// enough returns after how many bytes of log the next snapshot is due.
+// logFactor is how many times as long as a snapshot the log after it should be. Then snapshots are a fifth of what the disk
+// has to write (Ongaro, "Consensus: Bridging Theory and Practice", section 5.1.2).
+const logFactor = 4
+
+// enough returns after how many bytes of log the next snapshot is due. Of a large snapshot only SnapshotBytes count
+// for logFactor, because a start has to apply that log.
 func (s *snapshots) enough() int64 {
-	enough := max(s.n.config.SnapshotBytes, s.size)
+	least := s.n.config.SnapshotBytes
+	return s.withinMemory(max(least, s.size, logFactor*min(s.size, least)))
+}
+
+// trailingBytes returns about how many bytes of log a snapshot leaves.
+func (s *snapshots) trailingBytes() int64 {
+	return 2 * s.withinMemory(max(s.n.config.SnapshotBytes, s.size))
+}
+
+// withinMemory limits a length of the log. After a restart, what is in the log may be in memory beside the keys.
+func (s *snapshots) withinMemory(bytes int64) int64 {
 	if share := s.n.memoryShare.Load(); share > 0 {
-		enough = min(enough, share/8) // after a restart, what is in the log may be in memory beside the keys
+		return min(bytes, share/8)
 	}
-	return enough
+	return bytes
 }
 
 // notePlace notes how far the node is, if it has applied much since the last time.
@@ -97,17 +112,17 @@ func (s *snapshots) notePlace() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := place{s.n.machine.Index(), s.n.appliedBytes.Load()}
-	if last := len(s.places) - 1; last < 0 || now.bytes-s.places[last].bytes >= s.enough()/8 {
+	if last := len(s.places) - 1; last < 0 || now.bytes-s.places[last].bytes >= s.trailingBytes()/16 {
 		s.places = append(s.places, now)
 	}
 }
 
 // trailing returns how many entries a snapshot leaves in the log, for nodes that were away: at most TrailingLogs, and not
-// many more bytes than between three snapshots. A few thousand long entries would fill the disk.
+// much more than trailingBytes. A few thousand long entries would fill the disk.
 func (s *snapshots) trailing(last uint64) uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	from := s.n.appliedBytes.Load() - 2*s.enough()
+	from := s.n.appliedBytes.Load() - s.trailingBytes()
 	for len(s.places) > 1 && s.places[1].bytes <= from {
 		s.places = s.places[1:]
 	}

@@ -33,6 +33,19 @@ func TestSnapshotWaitsForCatchingUp(t *testing.T) {
 	}
 }
 
+// The log between two snapshots is several times as long as a snapshot, unless a start would need too much time or memory.
+func TestLogBetweenSnapshots(t *testing.T) {
+	for _, test := range []struct{ size, memory, want int64 }{
+		{10, 0, 100}, {50, 0, 200}, {300, 0, 400}, {1000, 0, 1000}, {300, 1600, 200},
+	} {
+		s := &snapshots{n: &Node{config: Config{SnapshotBytes: 100}}, size: test.size}
+		s.n.memoryShare.Store(test.memory)
+		if got := s.enough(); got != test.want {
+			t.Errorf("%+v: got %d", test, got)
+		}
+	}
+}
+
 // fullDisk has no room for new files while it is full. The store for term and vote can still be
 // written.
 type fullDisk struct {

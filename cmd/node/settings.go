@@ -35,7 +35,7 @@ type settings struct {
 	CommitTimeout   time.Duration `group:"Cluster" help:"How long a command waits for its outcome." default:"${commitTimeout}"`
 	ElectionTimeout time.Duration `group:"Cluster" help:"How long followers hear nothing from the leader before they elect another." default:"${electionTimeout}"`
 	MaxClockSkew    time.Duration `group:"Cluster" help:"How early or late a key can expire because clocks are wrong. A leader whose clock is off by more than half of this hands over." default:"${maxClockSkew}"`
-	SnapshotBytes   size          `group:"Cluster" help:"Take a snapshot after this many bytes of log." default:"${snapshotBytes}"`
+	SnapshotBytes   size          `group:"Cluster" help:"Take a snapshot after this many bytes of log, or more if snapshots are large." default:"${snapshotBytes}"`
 	SnapshotRetain  int           `group:"Cluster" help:"How many snapshots to keep on disk." default:"${snapshotRetain}"`
 	TrailingLogs    uint64        `group:"Cluster" help:"How many log entries to keep at most that a snapshot includes already." default:"${trailingLogs}"`
 	DigestInterval  time.Duration `group:"Cluster" help:"How often the nodes compare their states. 0 means never." default:"${digestInterval}"`
