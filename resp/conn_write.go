@@ -81,11 +81,11 @@ func (c *conn) write(out []byte) error {
 // moveWriteDeadline gives the client at least Config.OutputTimeout from now. Each change of
 // a deadline resets a timer, so the deadline is set later than needed and changed rarely.
 func (c *conn) moveWriteDeadline() error {
-	now, timeout := time.Now(), c.server.cfg.OutputTimeout
-	if c.writeBy.Sub(now) >= timeout {
+	timeout := c.server.cfg.OutputTimeout
+	if time.Until(c.writeBy) >= timeout {
 		return nil
 	}
-	c.writeBy = now.Add(timeout + timeout/4)
+	c.writeBy = time.Now().Add(timeout + timeout/4)
 	return c.nc.SetWriteDeadline(c.writeBy)
 }
 

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"syscall"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // maxTransfer is how many bytes one system call copies. The garbage collector has to wait for it.
@@ -40,10 +42,10 @@ func wrap(c net.Conn) net.Conn {
 	}
 	w := &conn{TCPConn: tcp}
 	w.in.wait, w.out.wait = raw.Read, raw.Write
-	w.in.call = func(fd uintptr) bool { return w.in.try(syscall.SYS_READ, fd) }
+	w.in.call = func(fd uintptr) bool { return w.in.try(unix.SYS_RECVFROM, fd) }
 	w.out.call = func(fd uintptr) bool {
 		for len(w.out.data) > 0 && w.out.err == 0 {
-			if !w.out.try(syscall.SYS_WRITE, fd) {
+			if !w.out.try(unix.SYS_SENDTO, fd) {
 				return false
 			}
 		}
@@ -53,10 +55,11 @@ func wrap(c net.Conn) net.Conn {
 	return w
 }
 
-// try makes one system call. It returns false if the socket is not ready.
+// try makes one system call: recvfrom or sendto. They skip what read and write do for files. It returns false if the
+// socket is not ready.
 func (t *transfer) try(number, fd uintptr) bool {
 	for {
-		n, _, err := syscall.RawSyscall(number, fd, uintptr(unsafe.Pointer(&t.data[0])), uintptr(min(len(t.data), maxTransfer)))
+		n, _, err := syscall.RawSyscall6(number, fd, uintptr(unsafe.Pointer(&t.data[0])), uintptr(min(len(t.data), maxTransfer)), 0, 0, 0)
 		switch err {
 		case 0:
 			t.n += int(n)
