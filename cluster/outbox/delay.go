@@ -10,14 +10,15 @@ import "time"
 // comes when nobody has just been answered never waits.
 type Delay struct {
 	senders int           // that the next entry may have: connections of this node, and other nodes
-	at      time.Time     // when they were answered
-	took    time.Duration // from the start of their entry until then
+	took    time.Duration // from the start of their entry until they were answered
+	at      time.Time     // when they were answered; after that, when the first of them was back
+	back    bool          // one of them is back
 }
 
 // Answered is called after an entry. senders are those that it had, and those that wait already.
 func (d *Delay) Answered(senders int, start time.Time) {
 	const longest = 20 * time.Millisecond // a slower entry was an exception, and says nothing about the next
-	d.senders, d.at = senders, time.Now()
+	d.senders, d.at, d.back = senders, time.Now(), false
 	d.took = min(d.at.Sub(start), longest)
 }
 
@@ -28,11 +29,13 @@ func (d *Delay) Wait(waiting func(count int) int, wake <-chan struct{}) {
 		patience = 4 // if nobody comes for this part of took, no more are expected
 		limit    = 2 // times took
 	)
-	end := d.at.Add(limit * d.took)
-	for before := -1; time.Now().Before(end); {
+	for before := -1; time.Since(d.at) < limit*d.took; {
 		now := waiting(d.senders)
 		if now >= d.senders || now == before {
 			return
+		}
+		if now > 0 && !d.back { // to write many replies takes time, too
+			d.at, d.back = time.Now(), true
 		}
 		before = now
 		timer := time.NewTimer(d.took / patience)

@@ -21,6 +21,7 @@ func TestBatchDelay(t *testing.T) {
 		{"nobody comes", 0, nil, 2 * ms},
 		{"some have gone", 0, []time.Duration{0, 1 * ms}, 4 * ms},
 		{"they come one by one, but too slowly", 0, []time.Duration{0, 0, 3 * ms, 4 * ms}, 2 * ms},
+		{"the first is back late", 14 * ms, []time.Duration{0, 1 * ms, 3 * ms, 5 * ms}, 5 * ms},
 		{"a lone command in a quiet cluster", 20 * ms, []time.Duration{0}, 0},
 	}
 	for _, test := range tests {
