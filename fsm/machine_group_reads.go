@@ -35,9 +35,9 @@ func AppendRead(buf []byte, writes int, call Call) []byte {
 }
 
 // EncodeGroup encodes the writes of a group, with numbers from first on, and the reads between them as in
-// GroupReads. size is the expected length of the writes.
-func EncodeGroup(group []Request, first uint64, size int) (writes, reads []byte) {
-	writes = make([]byte, 0, size)
+// GroupReads. The writes are appended to buf.
+func EncodeGroup(buf []byte, group []Request, first uint64) (writes, reads []byte) {
+	writes = buf
 	between := 0
 	for _, r := range group {
 		if r.Read {

@@ -20,7 +20,7 @@ func groupOf(incarnation, first uint64, pipeline string) (Section, *GroupReads) 
 			section.Count++
 		}
 	}
-	section.Requests, reads.Encoded = EncodeGroup(group, first, 0)
+	section.Requests, reads.Encoded = EncodeGroup(nil, group, first)
 	return section, reads
 }
 

@@ -94,7 +94,7 @@ func (s *memoryStore) Write(ctx context.Context, group []fsm.Request, limit int)
 	s.groups = append(s.groups, sizes)
 	section := fsm.Section{Incarnation: 2, LowWater: s.seq, Count: writes}
 	reads := &fsm.GroupReads{Incarnation: 2, First: s.seq + 1}
-	section.Requests, reads.Encoded = fsm.EncodeGroup(group, s.seq+1, 0)
+	section.Requests, reads.Encoded = fsm.EncodeGroup(nil, group, s.seq+1)
 	s.seq += uint64(writes)
 	var answers []fsm.Reply
 	for _, r := range s.apply(fsm.AppendEntry(nil, fsm.Millis(time.Now().UnixMilli()), 1, []fsm.Section{section}), reads) {

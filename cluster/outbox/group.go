@@ -15,7 +15,7 @@ import (
 // writes without the reads.
 type group struct {
 	first      uint64 // number of the first write
-	encoded    []byte // the writes; nil until they can be sent
+	encoded    []byte // the writes; nil until they can be sent, and not valid after the end
 	reads      []byte // the reads between them, as in fsm.GroupReads
 	replyBytes int    // expected
 
@@ -26,17 +26,18 @@ type group struct {
 	readsOpen   bool        // replies to reads may still come
 	appliedBy   uint64      // if not 0: the writes have been applied with this entry, or before
 
-	batch uint64     // id of the batch in which it is on its way; 0 while it waits
-	sent  int        // number of batches that carried it and may have been applied
-	since time.Time  // when it was handed in
-	done  chan error // gets one value
-	ended bool       // done has got its value
+	batch uint64          // id of the batch in which it is on its way; 0 while it waits
+	sent  int             // number of batches that carried it and may have been applied
+	since time.Time       // when it was handed in
+	gone  <-chan struct{} // closed when its client has gone
+	done  chan error      // gets one value
+	ended bool            // done has got its value
 
 	putOff bool // no request has run, and all have to be sent again: see fsm.IsPutOff
 }
 
 func newGroup(requests []fsm.Request, replyBytes int) *group {
-	g := &group{replyBytes: replyBytes, since: time.Now(), done: make(chan error, 1)}
+	g := &group{replyBytes: replyBytes, since: time.Now()}
 	for _, r := range requests {
 		if r.Read {
 			g.readCount++

@@ -3,6 +3,7 @@
 //
 //	outbox.go  the requests, and the batches in which they are sent
 //	group.go   what one connection hands in at a time: writes, and reads between them
+//	memory.go  what a group leaves for the next one
 //	delay.go   how long a batch waits for more requests
 //	errors.go  what clients hear about a request that got no reply
 package outbox
@@ -27,7 +28,8 @@ type Outbox struct {
 	timeout time.Duration
 	room    *semaphore.Weighted // in bytes
 	max     int64
-	wake    func() // called when there is something to take
+	wake    func()    // called when there is something to take
+	spare   sync.Pool // of *groupMemory
 
 	mu          sync.Mutex
 	incarnation uint64   // 0 until this node is registered in the log
@@ -38,13 +40,17 @@ type Outbox struct {
 	lastBatch   uint64   // id of the last batch taken
 	closed      bool
 
-	appliedIndex uint64 // the last entry that applied was called for
+	watched      map[<-chan struct{}]bool // by the Done of a context: see watch
+	appliedIndex uint64                   // the last entry that applied was called for
 }
 
 // New returns an empty outbox. Requests are given up after timeout. wake is called when there is something
 // to take. The requests in the outbox have about maxBytes at most.
 func New(timeout time.Duration, maxBytes int64, wake func()) *Outbox {
-	return &Outbox{timeout: timeout, room: semaphore.NewWeighted(maxBytes), max: maxBytes, wake: wake, next: 1, minWaiting: 1}
+	return &Outbox{
+		timeout: timeout, room: semaphore.NewWeighted(maxBytes), max: maxBytes, wake: wake,
+		next: 1, minWaiting: 1, watched: map[<-chan struct{}]bool{},
+	}
 }
 
 // Write returns one reply to each request, in order, or an error that says what happened to all of them.
@@ -78,6 +84,10 @@ func (o *Outbox) Write(ctx context.Context, requests []fsm.Request, replyBytes i
 
 // send gives the writes of a group their numbers, and waits until the group has ended.
 func (o *Outbox) send(ctx context.Context, g *group, requests []fsm.Request, size int) error {
+	memory := o.takeMemory(size)
+	defer o.keepMemory(memory)
+	g.done = memory.done
+
 	o.mu.Lock()
 	if o.closed {
 		o.mu.Unlock()
@@ -86,9 +96,10 @@ func (o *Outbox) send(ctx context.Context, g *group, requests []fsm.Request, siz
 	g.first = o.next
 	o.next += uint64(len(g.replies))
 	o.groups = append(o.groups, g)
+	o.watch(ctx, g)
 	o.mu.Unlock()
 
-	writes, reads := fsm.EncodeGroup(requests, g.first, size)
+	writes, reads := fsm.EncodeGroup(memory.encoded, requests, g.first)
 
 	o.mu.Lock()
 	g.encoded, g.reads = writes, reads
@@ -100,13 +111,7 @@ func (o *Outbox) send(ctx context.Context, g *group, requests []fsm.Request, siz
 	if wake {
 		o.wake()
 	}
-
-	select {
-	case err := <-g.done:
-		return err
-	case <-ctx.Done():
-		return o.abandon(g)
-	}
+	return <-g.done
 }
 
 // enqueue makes a group wait until it is sent, before those that came later: it may be one that was put off.
@@ -343,16 +348,27 @@ func (o *Outbox) trim() {
 	}
 }
 
-// abandon gives up a group whose client has gone, and returns what is known of its outcome. That is
-// nil if the group has been answered meanwhile.
-func (o *Outbox) abandon(g *group) error {
+// watch makes sure that a group is given up when its context ends. A connection has one context for all its groups. To
+// watch that once costs less than a select for each group.
+func (o *Outbox) watch(ctx context.Context, g *group) {
+	gone := ctx.Done()
+	if g.gone = gone; gone != nil && !o.watched[gone] {
+		o.watched[gone] = true
+		context.AfterFunc(ctx, func() { o.abandon(gone) })
+	}
+}
+
+// abandon gives up the groups of a client that has gone.
+func (o *Outbox) abandon(gone <-chan struct{}) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !g.ended {
-		g.end(g.outcomeError())
-		o.trim()
+	delete(o.watched, gone)
+	for _, g := range o.groups {
+		if g.gone == gone && !g.ended {
+			g.end(g.outcomeError())
+		}
 	}
-	return <-g.done
+	o.trim()
 }
 
 // NotRun takes the news that a batch was refused. The reason ends its groups; without one they can be sent

@@ -139,3 +139,35 @@ func TestPutOff(t *testing.T) {
 		}
 	})
 }
+
+// A batch that is on its way keeps the writes of a client that has gone, while other groups use their memory. And nothing
+// is left of such clients.
+func TestMemoryOfGoneClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := New(time.Second, 1<<20, func() {})
+		o.Register(7)
+		var batches []Batch
+		for i := range 10 {
+			ctx, leave := context.WithCancel(t.Context())
+			go func() {
+				for _, want := range []error{ErrUncertain, ErrNoLeader} {
+					if _, err := o.Write(ctx, []fsm.Request{{Calls: []fsm.Call{call(fmt.Sprint("INCR k", i))}}}, 0); err != want {
+						t.Errorf("got %v, want %v", err, want)
+					}
+				}
+			}()
+			synctest.Wait()
+			batches = append(batches, o.Take(1000, new([]byte)))
+			leave()
+			synctest.Wait()
+		}
+		for i, b := range batches {
+			if !bytes.HasSuffix(b.Requests, fmt.Append(nil, "k", i)) {
+				t.Errorf("batch %d is %q", i, b.Requests)
+			}
+		}
+		if len(o.watched)+len(o.groups) > 0 {
+			t.Errorf("%d contexts and %d groups are left", len(o.watched), len(o.groups))
+		}
+	})
+}
