@@ -149,15 +149,14 @@ func (l *list) set(index int, element []byte) {
 
 // remove removes count elements from an index on. All of them must exist.
 func (l *list) remove(index, count int) {
-	if l.records(count) {
-		for i := range count {
-			old := slices.Clone(l.at(index + i))
-			l.owner.log.add(func() { l.insert(index, old) })
-		}
-	}
+	inverse := l.records(count)
 	for count > 0 {
 		i, within := l.locate(index)
 		n := min(count, l.chunks[i].n-within)
+		offset := l.chunks[i].skip(0, within)
+		if inverse {
+			l.recordRemoval(index, l.chunks[i], offset, n)
+		}
 		count -= n
 		l.n -= n
 		if n == l.chunks[i].n {
@@ -168,9 +167,19 @@ func (l *list) remove(index, count int) {
 		}
 		c := l.own(i)
 		l.bytes -= len(c.b)
-		c.splice(c.skip(0, within), n)
+		c.splice(offset, n)
 		l.bytes += len(c.b)
 		l.merge(i)
+	}
+}
+
+// recordRemoval records how to put back n elements at an index. They are in a chunk, from an offset on.
+func (l *list) recordRemoval(index int, c *chunk, offset, n int) {
+	for range n {
+		element, next := c.packed.at(offset)
+		old := slices.Clone(element)
+		l.owner.log.add(func() { l.insert(index, old) })
+		offset = next
 	}
 }
 

@@ -85,6 +85,11 @@ func BenchmarkApply(b *testing.B) {
 			return []string{"ZADD", "big", fmt.Sprint(i % 1000), fmt.Sprint(i * 7919 % 100_000)}
 		}},
 		{"SADD large", "SADD", 100_000, func(i int) []string { return []string{"SADD", "big", fmt.Sprint("new", i%100_000)} }},
+		{"SADD SREM many", "", 0, func(i int) []string {
+			mixed := hashOf(fmt.Append(nil, i))
+			return []string{[]string{"SADD", "SREM"}[i%2], fmt.Sprint("set", mixed%1000), fmt.Sprint("member", mixed>>32%1000)}
+		}},
+		{"RPUSH RPOP short", "RPUSH", 1_000, func(i int) []string { return [][]string{{"RPUSH", "big", "job"}, {"RPOP", "big"}}[i%2] }},
 		{"LPUSH RPOP 1000", "RPUSH", 1_000, func(i int) []string { return [][]string{{"LPUSH", "big", session}, {"RPOP", "big"}}[i%2] }},
 		{"LPUSH RPOP 100000", "RPUSH", 100_000, func(i int) []string { return [][]string{{"LPUSH", "big", session}, {"RPOP", "big"}}[i%2] }},
 		{"SETBIT 1 MB", "SETBIT", 1, func(i int) []string { return []string{"SETBIT", "big", fmt.Sprint(i * 7919 % 8_000_000), "1"} }},

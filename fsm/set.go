@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"math"
 	"strconv"
 	"strings"
 )
@@ -117,8 +118,40 @@ func (s *set) has(m []byte) bool {
 		_, ok := s.packed.find(m, 1)
 		return ok
 	}
-	_, ok := s.tree.get(newMember(m))
+	found := s.findHash(hashOf(m))
+	if found == nil || found.s == string(m) {
+		return found != nil
+	}
+	_, ok := s.tree.get(newMember(m)) // another member has the same hash
 	return ok
+}
+
+// findHash returns a member of the tree that has a hash, or nil. Hashes are spread evenly, so it begins in each node
+// where the hash should be (interpolation search). A binary search waits for memory at each of its steps.
+func (s *set) findHash(hash uint64) *member {
+	low, high := uint64(0), uint64(math.MaxUint64) // the hashes in n are between these
+	for n := s.tree.root; n != nil; {
+		i := int((hash - low) / ((high-low)/uint64(len(n.items)+1) + 1))
+		for i > 0 && n.items[i-1].hash >= hash {
+			i--
+		}
+		for i < len(n.items) && n.items[i].hash < hash {
+			i++
+		}
+		if i > 0 {
+			low = n.items[i-1].hash
+		}
+		if i < len(n.items) {
+			if high = n.items[i].hash; high == hash {
+				return &n.items[i]
+			}
+		}
+		if n.children == nil {
+			break
+		}
+		n = n.children[i]
+	}
+	return nil
 }
 
 // add adds m and reports whether it is new.
@@ -149,7 +182,7 @@ func (s *set) insert(m []byte) {
 func (s *set) insertOffset(m member) (offset int) {
 	for offset < len(s.packed.b) {
 		element, next := s.packed.at(offset)
-		if newMember(element).compare(m) > 0 {
+		if hash := hashOf(element); hash > m.hash || hash == m.hash && string(element) > m.s {
 			break
 		}
 		offset = next

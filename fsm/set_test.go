@@ -100,3 +100,24 @@ func TestRandomIndexes(t *testing.T) {
 		t.Errorf("%d of 10", got)
 	}
 }
+
+// Clients can choose members whose hashes are close together, or equal.
+func TestSetWithUnevenHashes(t *testing.T) {
+	s := &set{form: treeForm, tree: newTree[member]()}
+	for i := range uint64(3000) {
+		s.tree.set(member{hash: 2 * i})
+		s.tree.set(member{hash: ^(2 * i)})
+		s.tree.set(member{hashOf([]byte("m")), fmt.Sprint(i)})
+	}
+	for i := range uint64(6000) {
+		for _, hash := range []uint64{i, ^i} {
+			if found := s.findHash(hash); (found != nil) != (i%2 == 0) || found != nil && found.hash != hash {
+				t.Fatalf("hash %x: found %v", hash, found)
+			}
+		}
+	}
+	before := s.has([]byte("m"))
+	if s.insert([]byte("m")); before || !s.has([]byte("m")) {
+		t.Error("a member is taken for another one with the same hash")
+	}
+}

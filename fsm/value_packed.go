@@ -46,8 +46,15 @@ func (p *packed) find(s []byte, step int) (offset int, ok bool) {
 
 // skip returns the offset that is n elements after another one.
 func (p *packed) skip(offset, n int) int {
+	if n == p.n {
+		return len(p.b)
+	}
 	for range n {
-		_, offset = p.at(offset)
+		if size := p.b[offset]; size < 0x80 {
+			offset += 1 + int(size)
+		} else {
+			_, offset = p.at(offset)
+		}
 	}
 	return offset
 }
