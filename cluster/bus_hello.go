@@ -47,7 +47,7 @@ type hello struct {
 // busVersion is raised when nodes learn to understand something new. During an upgrade, a node must not
 // expect it from others whose version is lower.
 const (
-	busVersion         = 5
+	busVersion         = 6
 	groupReadsSince    = 1 // the leader runs reads between writes: see fsm.GroupReads
 	askUsersSince      = 1 // the leader answers askUsers
 	askBroadcastsSince = 1 // before, each message is a question of its own
@@ -59,6 +59,7 @@ const (
 	waitersSince            = 3 // clients can wait for an element: see await.go
 	workLimitSince          = 4 // the node puts off requests: see fsm.LimitsWork. Version 3 counted their work in another way
 	expiresAtZeroSince      = 5 // see fsm.ExpiresAtZero
+	keysAreNoFieldsSince    = 6 // see fsm.KeysAreNoFields
 )
 
 func (h hello) encode() []byte {

@@ -254,6 +254,8 @@ func (p *proposer) noteTurn(f forwarded, replies []fsm.Reply) {
 // members know.
 func latestMark(members []hello) *fsm.Section {
 	switch {
+	case allKnow(members, keysAreNoFieldsSince):
+		return &fsm.KeysAreNoFields
 	case allKnow(members, expiresAtZeroSince):
 		return &fsm.ExpiresAtZero
 	case allKnow(members, workLimitSince):

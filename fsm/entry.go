@@ -90,6 +90,10 @@ var LimitsWork = Section{LowWater: 1}
 // earlier entries, that removes the field's deadline.
 var ExpiresAtZero = Section{LowWater: 2}
 
+// KeysAreNoFields is like ExpiresAtZero. In earlier entries, the estimate of a reply takes the keys of any command for
+// fields of each hash among them: see valueBytes. That estimate decides whether a read is refused.
+var KeysAreNoFields = Section{LowWater: 3}
+
 // AppendEntry encodes an entry of requests. at is the leader's clock, and seed the source of
 // random numbers. An entry without sections is a reap entry: it only deletes what has expired.
 func AppendEntry(buf []byte, at Millis, seed uint64, sections []Section) []byte {

@@ -42,7 +42,7 @@ func (m *Machine) GroupLength(requests []Request, limit int, look bool) (n, repl
 					fetched = i + prefetchCalls
 				}
 				if replyBytes += longest; look {
-					replyBytes += m.valueBytes(cmd, call)
+					replyBytes += m.valueBytes(cmd, call, false)
 				} else {
 					replyBytes += limit / 16
 				}
@@ -88,28 +88,41 @@ func lineBytes(args [][]byte) (bytes int) {
 	return bytes
 }
 
-// valueBytes estimates how many bytes of values the reply to a command has.
-func (m *Machine) valueBytes(cmd *Command, call Call) (bytes int) {
+// valueBytes estimates how many bytes of values the reply to a command has. old is for entries before KeysAreNoFields.
+func (m *Machine) valueBytes(cmd *Command, call Call, old bool) (bytes int) {
+	const few = 16 // arguments. A script may have fields among them, but many are too slow to look up in many hashes.
+	selected := selection{args: call.Args, hasFields: cmd.Group == "hash" || len(call.Args) < few || old}
 	cmd.KeysIn(call.Args, func(key []byte, _ KeyRange) {
 		if s := m.dbs[call.DB].keys.get(hashOf(key), key); !s.missing() {
 			if cmd.isSlowRead(call.Args) {
 				bytes += s.value().memory() // it may return all of it
 			} else {
-				bytes += selectedBytes(s.value(), call.Args)
+				bytes += selected.bytes(s.value())
 			}
 		}
 	})
 	return bytes
 }
 
-// selectedBytes estimates how many bytes of a value a command line selects: a whole string, the fields of
+// selection is what a command line selects of its values.
+type selection struct {
+	args      [][]byte
+	hasFields bool  // the arguments may name fields of a hash
+	entries   int64 // of each stream; 0 until there is one
+}
+
+// bytes estimates how many bytes of a value a command line selects: a whole string, the fields of
 // a hash that it names, or as many elements as its last argument says, as in LPOP key 10.
-func selectedBytes(v value, args [][]byte) (bytes int) {
+func (s *selection) bytes(v value) (bytes int) {
+	args := s.args
 	switch v := v.(type) {
 	case short, *str:
 		b, _ := bytesOf(v)
 		return len(b)
 	case *hash:
+		if !s.hasFields {
+			return 0
+		}
 		for _, name := range args[min(2, len(args)):] {
 			f, _ := v.get(name)
 			bytes += len(f.value)
@@ -118,7 +131,10 @@ func selectedBytes(v value, args [][]byte) (bytes int) {
 	}
 	count, _ := ParseInt(args[len(args)-1])
 	if _, ok := v.(*stream); ok {
-		count = streamCount(args)
+		if s.entries == 0 {
+			s.entries = streamCount(args)
+		}
+		count = s.entries
 	}
 	return v.memory() / max(1, elements(v)) * min(elements(v), max(1, int(count)))
 }

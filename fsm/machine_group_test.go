@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // groupOf returns the writes and the reads of a pipeline, such as "GET k; INCR k". Reads begin with a
@@ -261,5 +262,50 @@ func TestLongTransactionOfReads(t *testing.T) {
 	}
 	if len(replies) != len(calls) {
 		t.Errorf("%d replies to %d commands", len(replies), len(calls))
+	}
+}
+
+// limitedMachine returns a machine that refuses replies of more than a megabyte in the log, and a function that applies
+// an entry with a mark.
+func limitedMachine() (*Machine, func(mark Section, pipeline string) Reply) {
+	m := New()
+	m.settings = settings{{MaxMemorySetting, "8388608"}}
+	m.applySettings()
+	m.Apply(1, AppendRegistration(nil, 1, "n1", 1, 0))
+	return m, func(mark Section, pipeline string) Reply {
+		section, _ := groupOf(1, 100*m.Index(), pipeline)
+		return m.Apply(m.Index()+1, AppendEntry(nil, 1000, 1, []Section{mark, section}))[0].Reply
+	}
+}
+
+// The estimate of a reply does not go through all arguments for each key. In the log, that would stop every node.
+func TestEstimateForManyKeys(t *testing.T) {
+	const keys = 50_000
+	m, apply := limitedMachine()
+	apply(KeysAreNoFields, "HSET hash f v;XADD stream 1 f v")
+	for _, key := range []string{" hash", " stream"} {
+		begun, all := time.Now(), strings.Repeat(key, keys)
+		m.GroupLength([]Request{{Calls: []Call{callOf("MGET" + all)}, Read: true}}, 1<<20, true)
+		m.Read(1, 1, []Call{callOf("EXISTS" + all)})
+		apply(KeysAreNoFields, "EXISTS"+all)
+		if took := time.Since(begun); took > 3*time.Second {
+			t.Errorf("%s: it took %v", key, took)
+		}
+	}
+}
+
+// What an earlier version has refused stays refused. Otherwise nodes would differ after an upgrade.
+func TestEstimateInOldEntries(t *testing.T) {
+	_, apply := limitedMachine()
+	apply(ExpiresAtZero, "HSET h h "+strings.Repeat("x", 100<<10))
+	names := strings.Repeat(" h", 20)
+	for _, test := range []struct {
+		mark    Section
+		command string
+		refused bool
+	}{{ExpiresAtZero, "EXISTS", true}, {KeysAreNoFields, "EXISTS", false}, {KeysAreNoFields, "HMGET", true}} {
+		if got := apply(test.mark, test.command+names); got.IsError() != test.refused {
+			t.Errorf("mark %d: %s got %.80q", test.mark.LowWater, test.command, got)
+		}
 	}
 }

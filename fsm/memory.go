@@ -179,7 +179,7 @@ func (tx *Tx) repliesTooMuch(cmd *Command, call Call) bool {
 		return false
 	}
 	most := tx.mostReply()
-	bytes := tx.m.valueBytes(cmd, call)
+	bytes := tx.m.valueBytes(cmd, call, !tx.readOnly && !tx.follows(KeysAreNoFields))
 	if strings.Contains(cmd.Name, "RAND") && len(call.Args) > 2 {
 		if count, _ := ParseInt(call.Args[2]); count < 0 && count >= -maxRepeated { // elements may repeat
 			s := tx.peek(int(call.DB), call.Args[1])
