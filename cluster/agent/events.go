@@ -281,6 +281,9 @@ func (e *events) isNew(source string, number uint64, to Subscription) bool {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if e.received == nil {
+		return true // the node has sent no positions, so it repeats no messages either
+	}
 	r := e.received[source]
 	if r == nil {
 		r = &received{}
