@@ -158,17 +158,19 @@ func (h *hub) publish(m recentMessage) (receivers int) {
 
 // sendTo sends a message to those who have subscribed to a name.
 func (m *recentMessage) sendTo(members map[*subscriber]int, kind subscriptionKind, name string) (receivers int) {
-	if len(members) == 0 {
-		return 0
-	}
-	reply := m.reply(kind, name)
+	var reply fsm.Reply
 	for s, clients := range members {
+		if receivers += clients; s.isClosed() {
+			continue // it may have very many patterns, and each has its own copy of the message
+		}
+		if reply == nil {
+			reply = m.reply(kind, name)
+		}
 		if s.agent {
 			s.push(agentMessage(m.at, kind, name, reply))
 		} else {
 			s.push(reply)
 		}
-		receivers += clients
 	}
 	return receivers
 }

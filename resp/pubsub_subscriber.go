@@ -72,6 +72,12 @@ func (s *subscriber) protocol() int {
 	return s.version
 }
 
+func (s *subscriber) isClosed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.closed
+}
+
 // maxSubscriptions is the limit of each kind for one client.
 const maxSubscriptions = 1 << 20
 

@@ -2,9 +2,11 @@ package resp
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 // The connection of a subscriber that does not read is closed, and nobody else waits for it. The limit of the flags holds
@@ -113,4 +115,34 @@ func TestMemoryOfSubscriptions(t *testing.T) {
 		defer s.hub.taken.mu.Unlock()
 		return s.hub.taken.total == 0
 	})
+}
+
+// A long message is not copied for each pattern of a subscriber that it has cut off. Nobody could publish meanwhile.
+func TestLongMessageForManyPatterns(t *testing.T) {
+	s, address := serve(t, DefaultConfig(), newMemoryStore())
+	subscriber := dial(t, address)
+	for i := range 500 {
+		subscriber.do("PSUBSCRIBE", "[a"+strings.Repeat("b", i)+"]")
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	s.hub.publish(recentMessage{channel: "a", payload: make([]byte, 4<<20)})
+	runtime.ReadMemStats(&after)
+	if bytes := after.TotalAlloc - before.TotalAlloc; bytes > 1<<30 {
+		t.Errorf("%d MB were allocated", bytes>>20)
+	}
+}
+
+// Whoever tells a tracking client of a change holds the lock of tracking, and takes that of the hub. So nobody may hold
+// the hub's while waiting for the other one.
+func TestOrderOfLocks(t *testing.T) {
+	s, _ := serve(t, DefaultConfig(), newMemoryStore())
+	s.tracking.mu.Lock()
+	defer s.tracking.mu.Unlock()
+	go s.stopChanges()
+	time.Sleep(50 * time.Millisecond)
+	if !s.hub.mu.TryLock() {
+		t.Fatal("the hub is locked")
+	}
+	s.hub.mu.Unlock()
 }

@@ -225,10 +225,10 @@ func (c *conn) trackChanges() error {
 // stopChanges makes the node forget the names of changed keys if nobody wants to hear them any more. Somebody who begins to
 // track keys, or to wait for entries, is noted first, and then calls TrackChanges.
 func (s *Server) stopChanges() {
+	s.tracking.mu.Lock() // before the hub's lock, as for tracker.send
+	defer s.tracking.mu.Unlock()
 	s.hub.mu.RLock()
 	defer s.hub.mu.RUnlock()
-	s.tracking.mu.Lock()
-	defer s.tracking.mu.Unlock()
 	s.entryWaiters.mu.Lock()
 	defer s.entryWaiters.mu.Unlock()
 	if len(s.hub.changes) == 0 && !s.tracking.on.Load() && len(s.entryWaiters.byKey) == 0 {
