@@ -25,6 +25,8 @@ type messageSource struct {
 	last    uint64 // the number of the last message
 	dropped uint64 // the list does not have messages up to this number any more
 	heard   time.Time
+
+	droppedHeard time.Time // when the message with the number dropped came
 }
 
 type recentMessage struct {
@@ -73,7 +75,7 @@ func (r *recent) add(m recentMessage) bool {
 	for len(r.list) > 0 && (r.bytes > recentBytes || m.heard.Sub(r.list[0].heard) > recentTime) {
 		oldest := &r.list[0]
 		if s := r.sources[oldest.at.Source]; s != nil {
-			s.dropped = oldest.at.Number
+			s.dropped, s.droppedHeard = oldest.at.Number, oldest.heard
 		}
 		r.bytes -= oldest.size()
 		*oldest = recentMessage{}
@@ -151,7 +153,7 @@ func (r *recent) missed(known map[string]uint64, away time.Duration) (missed []r
 		return nil, false
 	}
 	for name, s := range r.sources {
-		if last, ok := known[name]; ok && last < s.dropped {
+		if last, ok := known[name]; ok && last < s.dropped || !ok && time.Since(s.droppedHeard) < away {
 			return nil, false
 		}
 	}
