@@ -11,8 +11,8 @@ import "time"
 type Delay struct {
 	senders int           // that the next entry may have: connections of this node, and other nodes
 	took    time.Duration // from the start of their entry until they were answered
-	at      time.Time     // when they were answered; after that, when the first of them was back
-	back    bool          // one of them is back
+	at      time.Time     // when they were answered; after that, when the first sender was waiting
+	back    bool          // a sender has been waiting since they were answered
 }
 
 // Answered is called after an entry. senders are those that it had, and those that wait already.

@@ -9,7 +9,8 @@
 //
 // The write-ahead log (raft-wal), which consists of segments:
 //
-//	log_files.go        creates a segment's file in advance, filled with zeros
+//	log_files.go        creates a segment's file in advance
+//	log_writes.go       writes zeros ahead of short entries, for faster fsyncs
 //	log_segments.go     the format of a segment; tells damage from an interrupted write
 //	log_list.go         the list of segments
 //	log_rotation.go     adds a segment that is missing from the list after a crash
@@ -31,6 +32,7 @@
 //	health.go           whether the disk is full, has stalled, or is slow
 //	fs.go               the file system; tests replace it by a simulated one
 //	fs_direct_linux.go  writes the log past the page cache
+//	fs_buffers_linux.go the memory for these writes
 //
 // # Damaged files
 //
