@@ -25,20 +25,20 @@ func (d *Delay) Answered(senders int, start time.Time) {
 // Wait returns when it is time to send. waiting returns how many senders wait, and has wake
 // signalled as soon as they are count.
 func (d *Delay) Wait(waiting func(count int) int, wake <-chan struct{}) {
-	const (
-		patience = 4 // if nobody comes for this part of took, no more are expected
-		limit    = 2 // times took
-	)
+	const limit = 2 // times took
+	if waiting(1) == 0 {
+		return // the first sender wakes the caller
+	}
 	for before := -1; time.Since(d.at) < limit*d.took; {
 		now := waiting(d.senders)
 		if now >= d.senders || now == before {
 			return
 		}
-		if now > 0 && !d.back { // to write many replies takes time, too
+		if !d.back { // to write many replies takes time, too
 			d.at, d.back = time.Now(), true
 		}
 		before = now
-		timer := time.NewTimer(d.took / patience)
+		timer := time.NewTimer(d.patience())
 		select {
 		case <-wake: // enough senders wait, or another node has sent
 			before = -1
@@ -46,4 +46,14 @@ func (d *Delay) Wait(waiting func(count int) int, wake <-chan struct{}) {
 		}
 		timer.Stop()
 	}
+}
+
+// patience returns for how long nobody has to come until no more senders are expected. Many senders come with longer gaps,
+// because the first are back while the last still wait for their replies.
+func (d *Delay) patience() time.Duration {
+	const many = 16
+	if d.senders > many {
+		return d.took
+	}
+	return d.took / 4
 }

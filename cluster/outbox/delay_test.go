@@ -18,7 +18,7 @@ func TestBatchDelay(t *testing.T) {
 		{"all wait already", 0, []time.Duration{0, 0, 0, 0}, 0},
 		{"more than all", 0, []time.Duration{0, 0, 0, 0, 0}, 0},
 		{"the last of them decides", 0, []time.Duration{0, 1 * ms, 2 * ms, 3 * ms}, 3 * ms},
-		{"nobody comes", 0, nil, 2 * ms},
+		{"nobody comes", 0, nil, 0},
 		{"some have gone", 0, []time.Duration{0, 1 * ms}, 4 * ms},
 		{"they come one by one, but too slowly", 0, []time.Duration{0, 0, 3 * ms, 4 * ms}, 2 * ms},
 		{"the first is back late", 14 * ms, []time.Duration{0, 1 * ms, 3 * ms, 5 * ms}, 5 * ms},
@@ -58,6 +58,22 @@ func TestBatchDelay(t *testing.T) {
 				}
 				time.Sleep(time.Second) // the rest of the senders come
 			})
+		})
+	}
+}
+
+// Many senders get more patience, but the limit is the same.
+func TestDelayOfMany(t *testing.T) {
+	const took = 8 * time.Millisecond
+	for gap, want := range map[time.Duration]time.Duration{took / 2: 2 * took, time.Hour: took} {
+		synctest.Test(t, func(t *testing.T) {
+			var d Delay
+			begun := time.Now()
+			d.Answered(50, begun.Add(-took))
+			d.Wait(func(int) int { return 1 + int(time.Since(begun)/gap) }, nil)
+			if got := time.Since(begun); got != want {
+				t.Errorf("a sender every %v: waited %v, want %v", gap, got, want)
+			}
 		})
 	}
 }
