@@ -113,6 +113,8 @@ func (b *bus) accept(raw net.Conn) error {
 		return b.acceptLink(conn, theirs, refused)
 	case kind == stateConn:
 		return b.acceptState(conn, theirs, refused)
+	case kind == entriesConn:
+		return b.acceptEntries(conn, theirs, refused)
 	case kind == raftConn && refused == nil:
 		return b.acceptRaft(conn, theirs)
 	}
@@ -202,12 +204,19 @@ func (b *bus) answerHello(conn net.Conn, theirs hello, refused error) error {
 	return errors.Join(writeHello(conn, 0, mine), refused)
 }
 
-// acceptRaft hands a connection to raft's transport if this node is a member. A node that has lost
-// its votes must not vote.
-func (b *bus) acceptRaft(conn net.Conn, theirs hello) error {
+// refuseRaft returns an error unless both nodes are members. A node that has lost its votes must not vote.
+func (b *bus) refuseRaft(theirs hello) error {
 	if theirs.ClusterID == "" || theirs.ClusterID != b.n.clusterID() || b.n.raft() == nil {
-		conn.Close()
 		return errors.New("not a member yet")
+	}
+	return nil
+}
+
+// acceptRaft hands a connection to raft's transport.
+func (b *bus) acceptRaft(conn net.Conn, theirs hello) error {
+	if err := b.refuseRaft(theirs); err != nil {
+		conn.Close()
+		return err
 	}
 	conn = b.countRaft(conn, theirs.Boot)
 	select {

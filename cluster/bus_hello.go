@@ -21,10 +21,11 @@ import (
 // Raft's protocol follows the first hello at once, so that an election does not wait for a round
 // trip.
 const (
-	preamble       = "HOLDFAST\x01"
-	linkConn  byte = 'L'
-	raftConn  byte = 'R'
-	stateConn byte = 'S' // after the hellos come the leader's state, an RDB file, and the end
+	preamble         = "HOLDFAST\x01"
+	linkConn    byte = 'L'
+	raftConn    byte = 'R'
+	stateConn   byte = 'S' // after the hellos come the leader's state, an RDB file, and the end
+	entriesConn byte = 'E' // see entrySender
 
 	maxHelloBytes = 64 << 10
 	helloTimeout  = 2 * time.Second
@@ -47,7 +48,7 @@ type hello struct {
 // busVersion is raised when nodes learn to understand something new. During an upgrade, a node must not
 // expect it from others whose version is lower.
 const (
-	busVersion         = 6
+	busVersion         = 7
 	groupReadsSince    = 1 // the leader runs reads between writes: see fsm.GroupReads
 	askUsersSince      = 1 // the leader answers askUsers
 	askBroadcastsSince = 1 // before, each message is a question of its own
@@ -60,6 +61,7 @@ const (
 	workLimitSince          = 4 // the node puts off requests: see fsm.LimitsWork. Version 3 counted their work in another way
 	expiresAtZeroSince      = 5 // see fsm.ExpiresAtZero
 	keysAreNoFieldsSince    = 6 // see fsm.KeysAreNoFields
+	entriesConnSince        = 7 // see entrySender
 )
 
 func (h hello) encode() []byte {

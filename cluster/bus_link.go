@@ -67,6 +67,8 @@ type link struct {
 	conn net.Conn
 	peer hello // what the other side has said of itself
 
+	entries entrySender
+
 	mu      sync.Mutex
 	next    uint64
 	pending map[uint64]func(answer []byte, err error) // nil once the link is down
@@ -122,7 +124,7 @@ func (l *link) run() error {
 		var kind byte
 		var id uint64
 		var payload []byte
-		if kind, id, payload, err = readFrame(reader, maxAnswerBytes); err != nil {
+		if kind, id, payload, err = readFrame(reader, nil, maxAnswerBytes); err != nil {
 			break
 		}
 		l.mu.Lock()
@@ -143,7 +145,7 @@ func (l *link) run() error {
 			then(nil, &refusal{text: string(payload)})
 		}
 	}
-	l.conn.Close()
+	l.close()
 	l.mu.Lock()
 	pending := l.pending
 	l.pending = nil
@@ -154,7 +156,10 @@ func (l *link) run() error {
 	return err
 }
 
-func (l *link) close() { l.conn.Close() }
+func (l *link) close() {
+	l.conn.Close()
+	l.entries.close()
+}
 
 // address returns where the link leads: the address behind the node's name when it was dialled.
 func (l *link) address() string { return l.conn.RemoteAddr().String() }
@@ -182,7 +187,7 @@ func (a *inboundLink) answer(id uint64, payload []byte, err error) {
 func (a *inboundLink) serve(handle func(kind byte, id uint64, payload []byte)) error {
 	reader := bufio.NewReaderSize(a.conn, 64<<10)
 	for {
-		kind, id, payload, err := readFrame(reader, maxQuestionBytes)
+		kind, id, payload, err := readFrame(reader, nil, maxQuestionBytes)
 		if err != nil {
 			return err
 		}
@@ -219,8 +224,9 @@ func appendFrame(buf []byte, kind byte, id uint64, payload []byte) []byte {
 
 // readPayload reads size bytes. It takes memory for a large payload only as its bytes arrive,
 // because the size may have come from anybody.
-func readPayload(r io.Reader, size int) (payload []byte, err error) {
+func readPayload(r io.Reader, memory []byte, size int) (payload []byte, err error) {
 	const part = 1 << 20
+	payload = memory[:0]
 	for len(payload) < size && err == nil {
 		from, n := len(payload), min(part, size-len(payload))
 		payload = slices.Grow(payload, n)[:from+n]
@@ -240,7 +246,8 @@ func maxQuestionBytes(kind byte) uint32 {
 
 func maxAnswerBytes(byte) uint32 { return maxFrameBytes }
 
-func readFrame(r *bufio.Reader, most func(kind byte) uint32) (kind byte, id uint64, payload []byte, err error) {
+// readFrame puts the payload into memory if it fits there.
+func readFrame(r *bufio.Reader, memory []byte, most func(kind byte) uint32) (kind byte, id uint64, payload []byte, err error) {
 	var header [frameHeader]byte
 	if _, err = io.ReadFull(r, header[:]); err != nil {
 		return 0, 0, nil, err
@@ -249,6 +256,6 @@ func readFrame(r *bufio.Reader, most func(kind byte) uint32) (kind byte, id uint
 	if size > most(header[4]) {
 		return 0, 0, nil, fmt.Errorf("frame of kind %d with %d bytes", header[4], size)
 	}
-	payload, err = readPayload(r, int(size))
+	payload, err = readPayload(r, memory, int(size))
 	return header[4], binary.BigEndian.Uint64(header[5:]), payload, err
 }

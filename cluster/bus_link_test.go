@@ -49,7 +49,7 @@ func TestSendToPeerThatDoesNotRead(t *testing.T) {
 	peer.SetReadDeadline(time.Now().Add(time.Minute))
 	reader := bufio.NewReader(peer)
 	for id := range uint64(frames) {
-		kind, got, read, err := readFrame(reader, maxQuestionBytes)
+		kind, got, read, err := readFrame(reader, nil, maxQuestionBytes)
 		if err != nil || kind != askTerm || got != id || !bytes.Equal(read, payload) {
 			t.Fatalf("frame %d: kind %d, id %d, %d bytes, %v", id, kind, got, len(read), err)
 		}

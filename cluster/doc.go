@@ -46,6 +46,8 @@
 //	           fsm          applies log entries to the keyspace
 //	           snapshots    when snapshots are taken
 //	           transport    its connections
+//	           entries      a connection that sends entries at less cost
+//	           entries_codec  the messages on it
 //	           pacing       fewer requests to the followers that a majority does not need
 //	           filter       requests of other nodes that it would mishandle
 //	           spares       connections that an election needs, opened beforehand

@@ -109,7 +109,7 @@ func FuzzFrame(f *testing.F) {
 		bounded(t, data, func() {
 			r := bufio.NewReader(bytes.NewReader(data))
 			for rest := data; ; {
-				kind, id, payload, err := readFrame(r, maxAnswerBytes)
+				kind, id, payload, err := readFrame(r, nil, maxAnswerBytes)
 				if err != nil {
 					return
 				}

@@ -83,7 +83,9 @@ type parcel struct {
 func (w *cable) Write(b []byte) (int, error) {
 	if w.kind == 0 {
 		w.network.mu.Lock()
-		w.kind = b[len(preamble)]
+		if w.kind = b[len(preamble)]; w.kind == entriesConn {
+			w.kind = raftConn // it has requests of raft, too
+		}
 		w.network.mu.Unlock()
 	}
 	if late := w.late(); late >= 0 {

@@ -17,42 +17,44 @@ import (
 //   - entries that directly follow a snapshot: raft would refuse them for ever (skipSnapshotted);
 //   - a delayed snapshot: raft would go back to it (hasSnapshot);
 //   - a snapshot that arrives while this node takes one: raft would keep the wrong one (install).
-func (n *Node) filterRPCs(from <-chan raft.RPC, to chan<- raft.RPC) {
+func (n *Node) filterRPCs(from, entries <-chan raft.RPC, to chan<- raft.RPC) {
 	for {
+		var rpc raft.RPC
 		select {
-		case rpc := <-from:
-			if err := checkRequest(rpc.Command); err != nil {
-				n.refuseRPC(rpc, err)
+		case rpc = <-from:
+		case rpc = <-entries:
+		case <-n.closing:
+			return
+		}
+		if err := checkRequest(rpc.Command); err != nil {
+			n.refuseRPC(rpc, err)
+			continue
+		}
+		// The answer may confirm entries that this node has written as the leader. What it writes
+		// from now on did not exist when the request was sent.
+		if err := n.storage.WaitDurable(math.MaxUint64); err != nil {
+			n.refuseRPC(rpc, err)
+			continue
+		}
+		switch request := rpc.Command.(type) {
+		case *raft.AppendEntriesRequest:
+			if request.LeaderCommitIndex > 0 { // a heartbeat has none
+				n.leaderCommit.Store(request.LeaderCommitIndex)
+			}
+			boundCommit(request)
+			n.commitInSteps(request)
+			n.skipSnapshotted(request)
+		case *raft.InstallSnapshotRequest:
+			if n.hasSnapshot(request) {
+				io.Copy(io.Discard, rpc.Reader) // the next request follows on the same connection
+				rpc.Respond(&raft.InstallSnapshotResponse{Term: n.raft().CurrentTerm(), Success: true}, nil)
 				continue
 			}
-			// The answer may confirm entries that this node has written as the leader. What it writes
-			// from now on did not exist when the request was sent.
-			if err := n.storage.WaitDurable(math.MaxUint64); err != nil {
-				n.refuseRPC(rpc, err)
-				continue
-			}
-			switch request := rpc.Command.(type) {
-			case *raft.AppendEntriesRequest:
-				if request.LeaderCommitIndex > 0 { // a heartbeat has none
-					n.leaderCommit.Store(request.LeaderCommitIndex)
-				}
-				boundCommit(request)
-				n.commitInSteps(request)
-				n.skipSnapshotted(request)
-			case *raft.InstallSnapshotRequest:
-				if n.hasSnapshot(request) {
-					io.Copy(io.Discard, rpc.Reader) // the next request follows on the same connection
-					rpc.Respond(&raft.InstallSnapshotResponse{Term: n.raft().CurrentTerm(), Success: true}, nil)
-					continue
-				}
-				n.install(rpc, to)
-				continue
-			}
-			select {
-			case to <- rpc:
-			case <-n.closing:
-				return
-			}
+			n.install(rpc, to)
+			continue
+		}
+		select {
+		case to <- rpc:
 		case <-n.closing:
 			return
 		}

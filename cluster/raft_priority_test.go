@@ -27,7 +27,7 @@ func TestCatchUpPriority(t *testing.T) {
 		t.Fatal(err)
 	}
 	from, to := make(chan raft.RPC), make(chan raft.RPC)
-	go n.filterRPCs(from, to)
+	go n.filterRPCs(from, nil, to)
 	tell := func(commit uint64) {
 		from <- raft.RPC{Command: &raft.AppendEntriesRequest{LeaderCommitIndex: commit}}
 		<-to

@@ -13,7 +13,7 @@ import (
 // maxPooled is how many idle connections to each node raft's transport keeps.
 const maxPooled = 3
 
-// transport is raft's network transport, with eight changes:
+// transport is raft's network transport, with nine changes:
 //
 //   - Requests of other nodes go through filterRPCs.
 //   - A vote is asked for again if the connection was dead. The transport keeps idle connections,
@@ -26,8 +26,10 @@ const maxPooled = 3
 //   - The leader tells the others of a commit only when the entry is on its own disk, too.
 //   - A request has a limited length, and more time if it is long: see requestConn.
 //   - Followers that a majority does not need get several entries at a time: see pacing.
+//   - Most entries go on a connection of their own: see entrySender.
 type transport struct {
 	*raft.NetworkTransport
+	entries  chan raft.RPC     // from acceptEntries to filterRPCs
 	requests chan raft.RPC     // from filterRPCs to raft
 	routine  func(uint64) bool // see isRoutine
 	closing  <-chan struct{}
@@ -35,8 +37,9 @@ type transport struct {
 	await    func(string) // see awaitNode
 	storage  *storage.Storage
 
-	pacing      *pacing
-	commitIndex func() uint64
+	pacing        *pacing
+	commitIndex   func() uint64
+	appendEntries func(id string, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) (sent bool, err error)
 }
 
 func (t *transport) Consumer() <-chan raft.RPC { return t.requests }
@@ -79,7 +82,10 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	if args.Entries, err = t.storage.WithData(args.Entries, maxRequestBytes); err != nil {
 		return err
 	}
-	err = t.NetworkTransport.AppendEntries(id, target, args, resp)
+	sent, err := t.appendEntries(string(id), args, resp)
+	if !sent {
+		err = t.NetworkTransport.AppendEntries(id, target, args, resp)
+	}
 	if err != nil {
 		t.pacing.endDelays()
 		t.await(string(id))

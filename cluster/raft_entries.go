@@ -1,0 +1,198 @@
+package cluster
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// entrySender sends raft's AppendEntries to one node, on a connection of its own. Raft's transport would encode them by
+// reflection, and copy each entry several times. It is still used for heartbeats and long requests, for nodes of older
+// versions, and whenever this connection is not open. So nothing ever waits for a handshake here.
+//
+// The frames are those of a link, one at a time. The sender belongs to the link to the node, and ends with it.
+type entrySender struct {
+	mu     sync.Mutex
+	idle   *entryConn
+	exists bool // a connection is idle, in use, or about to be opened
+	closed bool
+}
+
+const (
+	askAppend byte = 1 // the only question on such a connection
+
+	maxAppendBytes = 2 << 20                // of its payload
+	entryDialDelay = 100 * time.Millisecond // a new leader has more urgent work than handshakes
+)
+
+// appendEntries sends a request with the entrySender of a node. sent is false if raft's transport has to do it.
+func (n *Node) appendEntries(id string, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) (sent bool, err error) {
+	l := n.peers.link(id)
+	if l == nil || l.peer.Version < entriesConnSince || !fitsEntryConn(request) {
+		return false, nil
+	}
+	conn, dial := l.entries.take()
+	if dial {
+		go func() { l.entries.put(n.dialEntries(l)) }()
+	}
+	if conn == nil {
+		return false, nil
+	}
+	if *response, err = conn.call(request, n.deliveryTimeout()); err != nil {
+		conn.Close()
+		conn = nil
+	}
+	l.entries.put(conn)
+	return true, err
+}
+
+func fitsEntryConn(request *raft.AppendEntriesRequest) bool {
+	const numbers = 128 // more than those of a request or of an entry take
+	bytes := numbers + len(request.ID) + len(request.Addr)
+	for _, entry := range request.Entries {
+		bytes += numbers + len(entry.Data) + len(entry.Extensions)
+	}
+	return bytes <= maxAppendBytes && request.PrevLogEntry > 0 // that of a heartbeat is 0
+}
+
+// dialEntries returns nil if it fails.
+func (n *Node) dialEntries(l *link) *entryConn {
+	select {
+	case <-time.After(entryDialDelay):
+	case <-n.closing:
+		return nil
+	}
+	conn, _, err := n.dial(entriesConn, l.address(), l.peer.NodeID, dialTimeout)
+	if err != nil {
+		return nil
+	}
+	return newEntryConn(&requestConn{Conn: conn})
+}
+
+// take returns the connection if it is idle, or whether the caller has to open one. In both cases put must follow.
+func (s *entrySender) take() (conn *entryConn, dial bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	conn, dial = s.idle, !s.exists && !s.closed
+	s.idle, s.exists = nil, true
+	return conn, dial
+}
+
+// put takes the connection back, or nil if there is none any more.
+func (s *entrySender) put(conn *entryConn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed && conn != nil {
+		conn.Close()
+		conn = nil
+	}
+	s.idle, s.exists = conn, conn != nil
+}
+
+// close lets a request end that is on its way.
+func (s *entrySender) close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.idle != nil {
+		s.idle.Close()
+	}
+	s.idle, s.closed = nil, true
+}
+
+// acceptEntries passes requests on to raft until the connection breaks.
+func (b *bus) acceptEntries(conn net.Conn, theirs hello, refused error) error {
+	conn = b.countRaft(conn, theirs.Boot)
+	defer conn.Close()
+	if refused == nil {
+		refused = b.refuseRaft(theirs)
+	}
+	if err := b.answerHello(conn, theirs, refused); err != nil {
+		return err
+	}
+	conn.SetWriteDeadline(time.Time{})
+	return newEntryConn(conn).serve(b.n.ctx, b.n.transport.entries)
+}
+
+// entryConn is either end of the connection.
+type entryConn struct {
+	net.Conn
+	reader  *bufio.Reader
+	in, out []byte // memory for a payload that is read, and for a frame that is written
+}
+
+func newEntryConn(conn net.Conn) *entryConn {
+	return &entryConn{Conn: conn, reader: bufio.NewReader(conn)}
+}
+
+func (c *entryConn) call(request *raft.AppendEntriesRequest, timeout time.Duration) (none raft.AppendEntriesResponse, err error) {
+	c.SetDeadline(time.Now().Add(timeout))
+	if err := c.send(appendEntriesRequest(c.header(askAppend), request)); err != nil {
+		return none, err
+	}
+	if err := c.receive(answerOK); err != nil {
+		return none, err
+	}
+	return decodeEntriesResponse(c.in)
+}
+
+func (c *entryConn) serve(ctx context.Context, to chan<- raft.RPC) error {
+	responses := make(chan raft.RPCResponse, 1)
+	for {
+		if err := c.receive(askAppend); err != nil {
+			return err
+		}
+		request, err := decodeEntriesRequest(c.in)
+		if err != nil {
+			return err
+		}
+		select {
+		case to <- raft.RPC{Command: request, RespChan: responses}:
+		case <-ctx.Done():
+			return nil
+		}
+		select {
+		case response := <-responses:
+			if err := c.answer(response); err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (c *entryConn) answer(r raft.RPCResponse) error {
+	if r.Error != nil {
+		return c.send(append(c.header(answerError), r.Error.Error()...))
+	}
+	return c.send(appendEntriesResponse(c.header(answerOK), r.Response.(*raft.AppendEntriesResponse)))
+}
+
+// header begins a frame. send fills in its length.
+func (c *entryConn) header(kind byte) []byte { return appendFrame(c.out[:0], kind, 0, nil) }
+
+func (c *entryConn) send(frame []byte) error {
+	binary.BigEndian.PutUint32(frame, uint32(len(frame)-frameHeader))
+	c.out = frame
+	_, err := c.Write(frame)
+	return err
+}
+
+// receive reads the payload of a frame of one kind into c.in.
+func (c *entryConn) receive(want byte) (err error) {
+	var kind byte
+	kind, _, c.in, err = readFrame(c.reader, c.in, func(byte) uint32 { return maxAppendBytes })
+	switch {
+	case err != nil || kind == want:
+		return err
+	case kind == answerError:
+		return &refusal{text: string(c.in)}
+	}
+	return errors.New("unexpected kind of frame")
+}
