@@ -95,10 +95,10 @@ func (h *hub) answerCounts(kind subscriptionKind, names [][]byte) (answer []byte
 // on this node. Other nodes apply the same log and do the same, so nothing is sent to them.
 // It does not block.
 func (s *Server) Events(index uint64, events []fsm.Event) {
-	sent := 0
+	sent, steps := 0, maxMatching
 	publish := func(shard bool, channel string, payload []byte) {
 		sent++
-		s.hub.publish(recentMessage{at: logPosition(index, sent), shard: shard, channel: channel, payload: payload})
+		s.hub.publishWithin(recentMessage{at: logPosition(index, sent), shard: shard, channel: channel, payload: payload}, &steps)
 	}
 	for _, e := range events {
 		if e.Message {

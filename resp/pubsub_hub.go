@@ -135,9 +135,17 @@ func confirmation(verb string, name fsm.Reply, count int) fsm.Reply {
 // applies no entries. Usual names need a few steps for each pattern. A name of 100,000 bytes could need billions.
 const maxMatching = 50_000_000
 
+// usualMatching is how many steps a message has for each pattern, also if those before it have used up maxMatching.
+const usualMatching = 256
+
 // publish sends a message to the subscribers on this node. It returns how many clients get it, and never waits
 // for one of them.
 func (h *hub) publish(m recentMessage) (receivers int) {
+	return h.publishWithin(m, new(maxMatching))
+}
+
+// publishWithin is publish for messages that share maxMatching.
+func (h *hub) publishWithin(m recentMessage, steps *int) (receivers int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.recent.add(m) {
@@ -147,9 +155,10 @@ func (h *hub) publish(m recentMessage) (receivers int) {
 		return m.sendTo(h.shards[m.channel], toShard, m.channel)
 	}
 	receivers = m.sendTo(h.channels[m.channel], toChannel, m.channel)
-	channel, steps := []byte(m.channel), maxMatching
+	channel := []byte(m.channel)
+	*steps = min(max(*steps, usualMatching*len(h.patterns)), maxMatching)
 	for pattern, members := range h.patterns {
-		if fsm.MatchWithin([]byte(pattern), channel, &steps) {
+		if fsm.MatchWithin([]byte(pattern), channel, steps) {
 			receivers += m.sendTo(members, toPattern, pattern)
 		}
 	}

@@ -3,10 +3,13 @@ package resp
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"holdfast/fsm"
 )
 
 // The connection of a subscriber that does not read is closed, and nobody else waits for it. The limit of the flags holds
@@ -85,6 +88,26 @@ func TestLongPattern(t *testing.T) {
 	client.want(":1\r\n", "PUBLISH", long+long, "x")
 	client.want("*0\r\n", "PUBSUB", "CHANNELS", "*"+long+"b")
 	client.want(":0\r\n", "PUBLISH", "other", "x")
+}
+
+// A script can publish many messages in one entry. They share the limit, and usual names still reach their subscribers.
+func TestSlowPatternsInOneEntry(t *testing.T) {
+	s, address := serve(t, DefaultConfig(), newMemoryStore())
+	long := strings.Repeat("a", 10_000)
+	dial(t, address).do("PSUBSCRIBE", "*"+long+"b")
+	subscriber := dial(t, address)
+	subscriber.do("PSUBSCRIBE", "news*")
+	slow := []fsm.Event{{Message: true, Channel: long + long}}
+	begun := time.Now()
+	s.Events(1, slow)
+	one := time.Since(begun)
+	s.Events(2, append(slices.Repeat(slow, 100), fsm.Event{Message: true, Channel: "news"}))
+	if all := time.Since(begun) - one; all > 25*one {
+		t.Errorf("one message took %v, a hundred took %v", one, all)
+	}
+	if got := subscriber.do("PING"); !strings.Contains(got, "pmessage") {
+		t.Errorf("got %q before the message", got)
+	}
 }
 
 // Subscriptions take a limited part of the memory, and give it back.
