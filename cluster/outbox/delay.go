@@ -26,15 +26,15 @@ func (d *Delay) Answered(senders int, start time.Time) {
 // signalled as soon as they are count.
 func (d *Delay) Wait(waiting func(count int) int, wake <-chan struct{}) {
 	const limit = 2 // times took
-	if waiting(1) == 0 {
-		return // the first sender wakes the caller
+	if d.senders <= 1 {
+		return // there are no others to wait for
 	}
 	for before := -1; time.Since(d.at) < limit*d.took; {
 		now := waiting(d.senders)
 		if now >= d.senders || now == before {
 			return
 		}
-		if !d.back { // to write many replies takes time, too
+		if now > 0 && !d.back { // to write many replies takes time, too
 			d.at, d.back = time.Now(), true
 		}
 		before = now

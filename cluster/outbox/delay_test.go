@@ -18,7 +18,7 @@ func TestBatchDelay(t *testing.T) {
 		{"all wait already", 0, []time.Duration{0, 0, 0, 0}, 0},
 		{"more than all", 0, []time.Duration{0, 0, 0, 0, 0}, 0},
 		{"the last of them decides", 0, []time.Duration{0, 1 * ms, 2 * ms, 3 * ms}, 3 * ms},
-		{"nobody comes", 0, nil, 0},
+		{"nobody comes", 0, nil, 2 * ms},
 		{"some have gone", 0, []time.Duration{0, 1 * ms}, 4 * ms},
 		{"they come one by one, but too slowly", 0, []time.Duration{0, 0, 3 * ms, 4 * ms}, 2 * ms},
 		{"the first is back late", 14 * ms, []time.Duration{0, 1 * ms, 3 * ms, 5 * ms}, 5 * ms},
