@@ -63,13 +63,18 @@ func fitsEntryConn(request *raft.AppendEntriesRequest) bool {
 
 // dialEntries returns nil if it fails.
 func (n *Node) dialEntries(l *link) *entryConn {
-	select {
-	case <-time.After(entryDialDelay):
-	case <-n.closing:
+	wait := func(d time.Duration) {
+		select {
+		case <-time.After(d):
+		case <-n.closing:
+		}
+	}
+	if wait(entryDialDelay); n.isClosing() {
 		return nil
 	}
 	conn, _, err := n.dial(entriesConn, l.address(), l.peer.NodeID, dialTimeout)
 	if err != nil {
+		wait(maxRedialWait) // until then, nobody else dials
 		return nil
 	}
 	return newEntryConn(&requestConn{Conn: conn})

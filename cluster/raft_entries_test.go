@@ -172,3 +172,33 @@ func TestWrongEntries(t *testing.T) {
 		}
 	}
 }
+
+// After the crash of a leader, a node says how long its log is only when it has read all entries of that process.
+func TestEntriesOfCrashedLeader(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, nil)
+	n, gone := c.nodes[0], c.nodes[1].identity.NodeID
+	c.stop(1)
+	const boot = 7
+	conn, err := net.Dial("tcp", c.bus[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	writeHello(conn, entriesConn, hello{NodeID: gone, ClusterID: n.clusterID(), Boot: boot})
+	if answer, err := readHello(conn); err != nil || answer.Refusal != "" {
+		t.Fatal(answer.Refusal, err)
+	}
+	ended := func() error {
+		select {
+		case <-n.bus.raftEnded(boot):
+			return nil
+		default:
+			return errors.New("entries may still come")
+		}
+	}
+	if ended() == nil {
+		t.Error("the open connection does not count")
+	}
+	conn.Close()
+	c.eventually(ended)
+}

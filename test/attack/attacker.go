@@ -277,6 +277,15 @@ var Attempts = []Attempt{
 		request := &raft.AppendEntriesRequest{RPCHeader: h, Term: 1000, Entries: []*raft.Log{{Index: 1, Term: 1000, Type: raft.LogNoop}}}
 		return t.AppendEntries(id, at, request, new(raft.AppendEntriesResponse))
 	})},
+	{"open a connection for entries", func(a *Attacker, target string) error {
+		conn, err := a.open(target, 'E', a.other(target))
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		_, err = greeted(conn)
+		return err
+	}},
 	{"vote", overRaft(func(t *raft.NetworkTransport, h raft.RPCHeader, id raft.ServerID, at raft.ServerAddress) error {
 		return t.RequestVote(id, at, &raft.RequestVoteRequest{RPCHeader: h, Term: 2000, LastLogIndex: 1 << 40, LastLogTerm: 2000}, new(raft.RequestVoteResponse))
 	})},
