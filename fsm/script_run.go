@@ -93,6 +93,7 @@ func (r *scriptRun) answer(before int, run func() (lua.Value, error)) (Reply, er
 	}
 	r.ended(reply, err)
 	r.end()
+	r.vm.Release()
 	return reply, err
 }
 

@@ -3,6 +3,7 @@ package lua
 import (
 	"fmt"
 	"strings"
+	"sync"
 )
 
 // VM runs one script, and is not used again: nothing that a script leaves behind can reach the
@@ -21,11 +22,12 @@ type VM struct {
 	steps, memory int // that are left
 	levels        int // of Go's stack: see enter
 
-	frame  *frame   // the innermost function of the script that runs
-	frames *frame   // that are free
-	site   *site    // where the script has called the innermost function of a library
-	direct bool     // that function was not called by another library function
-	locals []Value  // memory for the variables of functions: the free part
+	frame  *frame // the innermost function of the script that runs
+	frames *frame // that are free
+	site   *site  // where the script has called the innermost function of a library
+	direct bool   // that function was not called by another library function
+	stack  *stack
+	locals []Value  // the free part of stack
 	few    [3]Value // for results: see Results
 
 	thrown *Error // the error that is being raised
@@ -50,9 +52,22 @@ func (s *site) position() string {
 
 // NewVM returns a VM for one script.
 func (e *Environment) NewVM(host any) *VM {
-	vm := &VM{Host: host, env: e, steps: maxSteps, memory: maxMemory, levels: maxLevels, locals: make([]Value, 64)}
+	vm := &VM{Host: host, env: e, steps: maxSteps, memory: maxMemory, levels: maxLevels, stack: stacks.Get().(*stack)}
+	vm.locals = vm.stack[:]
 	vm.random.seed(0)
 	return vm
+}
+
+// stack is the memory for the first variables of a script. It is used again, because a short script needs little else.
+type stack [64]Value
+
+var stacks = sync.Pool{New: func() any { return new(stack) }}
+
+// Release leaves the memory of the variables to another script, empty. The VM must not run anything after that.
+func (vm *VM) Release() {
+	clear(vm.stack[:])
+	stacks.Put(vm.stack)
+	vm.stack, vm.locals = nil, nil
 }
 
 // Run runs a script and returns its first result. An error is an *Error. A script that exceeds a
