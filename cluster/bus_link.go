@@ -77,7 +77,11 @@ type link struct {
 // newLink takes over a connection on which hellos have been exchanged. The caller has to call run.
 func newLink(conn *busConn, peer hello) *link {
 	conn.queue.start()
-	return &link{conn: conn, peer: peer, pending: map[uint64]func([]byte, error){}}
+	l := &link{conn: conn, peer: peer, pending: map[uint64]func([]byte, error){}}
+	if peer.Version < entriesConnSince {
+		l.entries.close()
+	}
+	return l
 }
 
 // ask sends a question. then is called once, with the answer or with the reason why there is none.

@@ -34,7 +34,7 @@ const (
 // appendEntries sends a request with the entrySender of a node. sent is false if raft's transport has to do it.
 func (n *Node) appendEntries(id string, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) (sent bool, err error) {
 	l := n.peers.link(id)
-	if l == nil || l.peer.Version < entriesConnSince || !fitsEntryConn(request) {
+	if l == nil || !fitsEntryConn(request) {
 		return false, nil
 	}
 	conn, dial := l.entries.take()

@@ -202,3 +202,13 @@ func TestEntriesOfCrashedLeader(t *testing.T) {
 	conn.Close()
 	c.eventually(ended)
 }
+
+func TestEntriesToEarlierVersion(t *testing.T) {
+	for version, want := range map[uint64]bool{entriesConnSince - 1: false, entriesConnSince: true} {
+		conn, _ := net.Pipe()
+		l := newLink(&busConn{queue: newQueuedConn(conn)}, hello{Version: version})
+		if _, dial := l.entries.take(); dial != want {
+			t.Errorf("a node of version %d is dialled: %v", version, dial)
+		}
+	}
+}
