@@ -100,7 +100,7 @@ func (s *entrySender) put(conn *entryConn) {
 	s.idle, s.exists = conn, conn != nil
 }
 
-// close lets a request end that is on its way.
+// close closes an idle connection. If the connection is in use, put closes it.
 func (s *entrySender) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -48,7 +48,7 @@ func (d *Delay) Wait(waiting func(count int) int, wake <-chan struct{}) {
 	}
 }
 
-// patience returns for how long nobody has to come until no more senders are expected. Many senders come with longer gaps,
+// patience returns how long Wait waits for the next sender. Many senders come with longer gaps,
 // because the first are back while the last still wait for their replies.
 func (d *Delay) patience() time.Duration {
 	const many = 16

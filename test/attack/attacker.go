@@ -264,28 +264,12 @@ var Attempts = []Attempt{
 		_, err := a.ask(target, join, stranger.hello())
 		return err
 	}},
-	{"replace an address", func(a *Attacker, target string) error {
-		conn, err := a.open(target, 'L', a.other(target))
-		if err != nil {
-			return err
-		}
-		defer conn.Close()
-		_, err = greeted(conn)
-		return err
-	}},
+	{"replace an address", asOtherNode('L')},
 	{"append", overRaft(func(t *raft.NetworkTransport, h raft.RPCHeader, id raft.ServerID, at raft.ServerAddress) error {
 		request := &raft.AppendEntriesRequest{RPCHeader: h, Term: 1000, Entries: []*raft.Log{{Index: 1, Term: 1000, Type: raft.LogNoop}}}
 		return t.AppendEntries(id, at, request, new(raft.AppendEntriesResponse))
 	})},
-	{"open a connection for entries", func(a *Attacker, target string) error {
-		conn, err := a.open(target, 'E', a.other(target))
-		if err != nil {
-			return err
-		}
-		defer conn.Close()
-		_, err = greeted(conn)
-		return err
-	}},
+	{"open a connection for entries", asOtherNode('E')},
 	{"vote", overRaft(func(t *raft.NetworkTransport, h raft.RPCHeader, id raft.ServerID, at raft.ServerAddress) error {
 		return t.RequestVote(id, at, &raft.RequestVoteRequest{RPCHeader: h, Term: 2000, LastLogIndex: 1 << 40, LastLogTerm: 2000}, new(raft.RequestVoteResponse))
 	})},
@@ -297,6 +281,19 @@ var Attempts = []Attempt{
 	{"start an election", overRaft(func(t *raft.NetworkTransport, h raft.RPCHeader, id raft.ServerID, at raft.ServerAddress) error {
 		return t.TimeoutNow(id, at, &raft.TimeoutNowRequest{RPCHeader: h}, new(raft.TimeoutNowResponse))
 	})},
+}
+
+// asOtherNode makes an attempt to open a kind of connection in the name of another node.
+func asOtherNode(kind byte) func(*Attacker, string) error {
+	return func(a *Attacker, target string) error {
+		conn, err := a.open(target, kind, a.other(target))
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		_, err = greeted(conn)
+		return err
+	}
 }
 
 // overRaft makes an attempt of a call of raft's own transport.
