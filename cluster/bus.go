@@ -394,17 +394,12 @@ func (s stream) Close() error { return nil }
 // Dial takes a connection that is ready, if there is one.
 func (s stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	if conn := s.n.spares.take(string(address)); conn != nil {
-		go s.n.prepareRaftConn(string(address))
 		return conn, nil
-	}
-	target := string(address)
-	if target == s.n.advertised() {
-		target = s.listener.Addr().String() // this node dials itself: see campaign
 	}
 	// Raft passes the timeout of a whole request. While it waits for a connection, it does not ask
 	// again, although the node may be back, and it cannot stop. So it gets less time for a
 	// connection.
-	return s.n.dialRaft(target, min(timeout, dialTimeout))
+	return s.n.dialRaft(string(address), min(timeout, dialTimeout))
 }
 
 func (n *Node) dialRaft(address string, timeout time.Duration) (net.Conn, error) {

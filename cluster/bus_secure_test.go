@@ -135,8 +135,7 @@ func TestSpareConnection(t *testing.T) {
 	open := <-accepted
 	defer open.Close()
 	(<-accepted).Close()
-	ended := s.conns["closed"].ended
-	ended <- <-ended // take waits for it as well
+	<-s.conns["closed"].gone
 	if conn := s.take("closed"); conn != nil {
 		t.Error("a connection that has ended is handed out")
 	}
@@ -149,6 +148,26 @@ func TestSpareConnection(t *testing.T) {
 		t.Error(err)
 	}
 	s.close()
+}
+
+// The links of new nodes are there before their raft runs. They get spare connections all the same, and new ones for those
+// that end.
+func TestSparesAreKept(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, func(config *Config) { config.Credentials = credentials(t, oneSecret) })
+	for range 2 {
+		for i, n := range c.nodes {
+			for _, other := range []int{(i + 1) % 3, (i + 2) % 3} {
+				c.eventually(func() error {
+					conn := n.spares.take(c.bus[other])
+					if conn == nil {
+						return fmt.Errorf("n%d has no spare connection to n%d", i+1, other+1)
+					}
+					return conn.Close()
+				})
+			}
+		}
+	}
 }
 
 // replaceable returns credentials that a test replaces while the nodes run.

@@ -50,7 +50,7 @@ func (n *Node) replaceCrashedLeader(broken *link) {
 // link's address and not the node's name: a lookup takes time, and the name of a container ends
 // with the container.
 func (n *Node) provenDead(broken *link) bool {
-	for range proofAttempts {
+	for attempt := range proofAttempts {
 		l, err := n.dialLink(broken.address(), broken.peer.NodeID, proofDial)
 		var refused *refusal
 		switch {
@@ -62,7 +62,10 @@ func (n *Node) provenDead(broken *link) bool {
 		case errors.As(err, &refused):
 			return false
 		case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-			time.Sleep(time.Millisecond) // the process is ending, and its listener will close
+			// The process is ending, and its listener will close. Usually it has just done so.
+			if attempt > 0 {
+				time.Sleep(time.Millisecond)
+			}
 		default:
 			return false
 		}

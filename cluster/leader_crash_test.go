@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"errors"
+	"net"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -94,6 +96,44 @@ func TestCrashedLeaderIsReplacedAtOnce(t *testing.T) {
 	c.write(0, "SET before crash")
 	c.crash(2, network)
 	c.replaced(1)
+}
+
+// A handshake takes as long as the rest of an election. So the election does not wait for one, and none runs beside it.
+func TestElectionWithoutHandshakes(t *testing.T) {
+	var first atomic.Pointer[time.Time] // when n1 or n2 has opened a connection to one of them
+	var dead atomic.Value
+	c := newCluster(t, 3, func(config *Config) {
+		config.ElectionTimeout, config.Credentials = patience, credentials(t, oneSecret)
+		config.Dial = func(address string, timeout time.Duration) (net.Conn, error) {
+			if config.ID != "n3" && address != dead.Load() {
+				now := time.Now()
+				first.CompareAndSwap(nil, &now)
+			}
+			return net.DialTimeout("tcp", address, timeout)
+		}
+	})
+	dead.Store(c.bus[2])
+	c.lead(2)
+	for i := range 2 { // raft has no connections then
+		c.stop(i)
+		c.start(i)
+		c.ready()
+	}
+	for first.Swap(nil) != nil {
+		time.Sleep(time.Second)
+	}
+	began := time.Now()
+	c.crash(2, newNetwork())
+	c.replaced(0)
+	c.eventually(func() error {
+		if first.Load() == nil {
+			return errors.New("the new leader opens no further connection")
+		}
+		return nil
+	})
+	if after := first.Load().Sub(began); after < handshakeDelay {
+		t.Errorf("a handshake began %v after the crash", after)
+	}
 }
 
 // A node that has led keeps raft's connections to the others. If a process has ended, such a

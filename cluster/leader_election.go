@@ -116,10 +116,23 @@ func (n *Node) answerCampaign(fields *wire.Decoder) answerFunc {
 	}
 }
 
+// timeoutNow gives raft a TimeoutNow, as if another node had sent it.
 func (n *Node) timeoutNow() error {
-	id, address := raft.ServerID(n.identity.NodeID), raft.ServerAddress(n.advertised())
-	var response raft.TimeoutNowResponse
-	return n.transport.TimeoutNow(id, address, &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
-		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(address),
-	}}, &response)
+	ctx, cancel := context.WithTimeout(n.ctx, n.deliveryTimeout())
+	defer cancel()
+	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.identity.NodeID), Addr: []byte(n.advertised()),
+	}}
+	responses := make(chan raft.RPCResponse, 1)
+	select {
+	case n.transport.direct <- raft.RPC{Command: request, RespChan: responses}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case response := <-responses:
+		return response.Error
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }

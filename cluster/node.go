@@ -236,7 +236,7 @@ func (n *Node) linkUp(l *link) {
 	n.checkClientAddress(l.conn.LocalAddr(), l.conn.RemoteAddr())
 	n.askClock(l)
 	n.sender.wake.send()
-	go n.prepareRaftConn(l.address())
+	go n.keepSpare(l)
 }
 
 // linkDown is called when a link has broken.

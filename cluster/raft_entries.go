@@ -27,8 +27,7 @@ type entrySender struct {
 const (
 	askAppend byte = 1 // the only question on such a connection
 
-	maxAppendBytes = 2 << 20                // of its payload
-	entryDialDelay = 100 * time.Millisecond // a new leader has more urgent work than handshakes
+	maxAppendBytes = 2 << 20 // of its payload
 )
 
 // appendEntries sends a request with the entrySender of a node. sent is false if raft's transport has to do it.
@@ -69,7 +68,7 @@ func (n *Node) dialEntries(l *link) *entryConn {
 		case <-n.closing:
 		}
 	}
-	if wait(entryDialDelay); n.isClosing() {
+	if wait(handshakeDelay); n.isClosing() {
 		return nil
 	}
 	conn, _, err := n.dial(entriesConn, l.address(), l.peer.NodeID, dialTimeout)
@@ -121,7 +120,7 @@ func (b *bus) acceptEntries(conn net.Conn, theirs hello, refused error) error {
 		return err
 	}
 	conn.SetWriteDeadline(time.Time{})
-	return newEntryConn(conn).serve(b.n.ctx, b.n.transport.entries)
+	return newEntryConn(conn).serve(b.n.ctx, b.n.transport.direct)
 }
 
 // entryConn is either end of the connection.

@@ -17,12 +17,12 @@ import (
 //   - entries that directly follow a snapshot: raft would refuse them for ever (skipSnapshotted);
 //   - a delayed snapshot: raft would go back to it (hasSnapshot);
 //   - a snapshot that arrives while this node takes one: raft would keep the wrong one (install).
-func (n *Node) filterRPCs(from, entries <-chan raft.RPC, to chan<- raft.RPC) {
+func (n *Node) filterRPCs(from, direct <-chan raft.RPC, to chan<- raft.RPC) {
 	for {
 		var rpc raft.RPC
 		select {
 		case rpc = <-from:
-		case rpc = <-entries:
+		case rpc = <-direct:
 		case <-n.closing:
 			return
 		}

@@ -17,9 +17,14 @@ type spares struct {
 	closed bool
 }
 
+// handshakeDelay is how long a node waits before it opens a connection that it does not need yet. A candidate and a new
+// leader have more urgent work, and so have the nodes that answer them.
+const handshakeDelay = 100 * time.Millisecond
+
 type spare struct {
 	net.Conn
-	ended chan error // why the goroutine that waits for its end has stopped waiting
+	gone chan struct{} // closed when it was taken, or has ended
+	why  error         // says which of the two, after that
 }
 
 // take returns nil if there is no connection to an address, or if the other side has closed it.
@@ -32,7 +37,7 @@ func (s *spares) take(address string) net.Conn {
 		return nil
 	}
 	conn.SetReadDeadline(time.Unix(1, 0)) // stops the goroutine of put
-	if err := <-conn.ended; !errors.Is(err, os.ErrDeadlineExceeded) {
+	if <-conn.gone; !errors.Is(conn.why, os.ErrDeadlineExceeded) {
 		conn.Close()
 		return nil
 	}
@@ -40,24 +45,27 @@ func (s *spares) take(address string) net.Conn {
 	return conn.Conn
 }
 
-// put replaces the connection to an address.
-func (s *spares) put(address string, conn net.Conn) {
-	s.drop(address)
+// put replaces the connection to an address. The result is closed when the connection is taken, or ends.
+func (s *spares) put(address string, conn net.Conn) <-chan struct{} {
+	fresh := &spare{Conn: conn, gone: make(chan struct{})}
+	go func() {
+		_, fresh.why = conn.Read(make([]byte, 1)) // nothing comes before raft asks
+		close(fresh.gone)
+	}()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		conn.Close()
-		return
+		return fresh.gone
 	}
 	if s.conns == nil {
 		s.conns = map[string]*spare{}
 	}
-	fresh := &spare{conn, make(chan error, 1)}
+	if old := s.conns[address]; old != nil {
+		old.Close()
+	}
 	s.conns[address] = fresh
-	go func() {
-		_, err := conn.Read(make([]byte, 1)) // nothing comes before raft asks
-		fresh.ended <- err
-	}()
+	return fresh.gone
 }
 
 // drop closes the connection to an address: the node has gone.
@@ -77,12 +85,26 @@ func (s *spares) close() {
 	clear(s.conns)
 }
 
-// prepareRaftConn opens a connection for raft before it is needed.
-func (n *Node) prepareRaftConn(address string) {
-	if n.credentials.Load() == nil || n.raft() == nil {
-		return // there is no handshake, or no need
+// keepSpare opens a spare connection to the node of a link whenever there is none, as long as the link is in use. The first
+// attempts may fail: a link can be there before raft runs at both nodes.
+func (n *Node) keepSpare(l *link) {
+	if n.credentials.Load() == nil {
+		return // there are no handshakes
 	}
-	if conn, err := n.dialRaft(address, dialTimeout); err == nil {
-		n.spares.put(address, conn)
+	for wait := handshakeDelay; ; wait = min(2*wait, maxRedialWait) {
+		select {
+		case <-time.After(wait):
+		case <-n.closing:
+			return
+		}
+		if n.peers.link(l.peer.NodeID) != l {
+			return
+		}
+		if n.raft() == nil {
+			continue
+		}
+		if conn, err := n.dialRaft(l.address(), dialTimeout); err == nil {
+			<-n.spares.put(l.address(), conn)
+		}
 	}
 }

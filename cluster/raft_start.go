@@ -54,7 +54,7 @@ func (n *Node) startRaft(fresh, founder bool) error {
 	n.quarantine.load(disk)
 
 	n.transport = n.newTransport()
-	go n.filterRPCs(n.transport.NetworkTransport.Consumer(), n.transport.entries, n.transport.requests)
+	go n.filterRPCs(n.transport.NetworkTransport.Consumer(), n.transport.direct, n.transport.requests)
 	config := n.raftConfig()
 	if founder {
 		alone := raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: raft.ServerAddress(n.advertised())}}}
@@ -141,7 +141,7 @@ func (n *Node) newTransport() *transport {
 		Logger:          raftLogger(n.log),
 	})
 	return &transport{
-		NetworkTransport: network, entries: make(chan raft.RPC), requests: make(chan raft.RPC), closing: n.closing,
+		NetworkTransport: network, direct: make(chan raft.RPC), requests: make(chan raft.RPC), closing: n.closing,
 		routine: n.isRoutine, unfit: n.logHealth.Unfit, await: n.awaitNode, storage: n.storage,
 		pacing: newPacing(), commitIndex: n.commitIndex, appendEntries: n.appendEntries,
 	}

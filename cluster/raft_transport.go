@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"errors"
 	"io"
 	"net"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -29,7 +31,7 @@ const maxPooled = 3
 //   - Most entries go on a connection of their own: see entrySender.
 type transport struct {
 	*raft.NetworkTransport
-	entries  chan raft.RPC     // from acceptEntries to filterRPCs
+	direct   chan raft.RPC     // from acceptEntries and timeoutNow to filterRPCs
 	requests chan raft.RPC     // from filterRPCs to raft
 	routine  func(uint64) bool // see isRoutine
 	closing  <-chan struct{}
@@ -144,11 +146,11 @@ func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 
 // retry repeats a call once for each idle connection, because any of them may be dead, and once
 // more on a new one. A dead connection fails at once, so the error of a call that took longer is
-// returned as it is.
+// returned as it is. So is that of a new connection that was refused.
 func retry(call func() error) (err error) {
 	for range maxPooled + 1 {
 		began := time.Now()
-		if err = call(); err == nil || time.Since(began) > 50*time.Millisecond {
+		if err = call(); err == nil || errors.Is(err, syscall.ECONNREFUSED) || time.Since(began) > 50*time.Millisecond {
 			return err
 		}
 	}
