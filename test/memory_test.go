@@ -1,6 +1,7 @@
 package test
 
 import (
+	"errors"
 	"strconv"
 	"testing"
 	"time"
@@ -49,6 +50,26 @@ func TestMemoryFull(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// At its start, a node reads whole segments of its log. That memory must not stay: it makes the pause after a kill longer.
+func TestMemoryAfterRestart(t *testing.T) {
+	t.Parallel()
+	const segment = 16 << 20
+	n := start(t).Nodes[0]
+	before, err := n.RSS()
+	if err := errors.Join(err, n.Kill(), n.Start(), n.WaitReady(time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+	for end := time.Now().Add(5 * time.Second); ; time.Sleep(50 * time.Millisecond) {
+		rss, err := n.RSS()
+		if err == nil && rss < before+segment/2 {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("an empty node has %d MB of resident memory (%v), and had %d MB before", rss>>20, err, before>>20)
+		}
 	}
 }
 

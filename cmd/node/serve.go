@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"runtime/debug"
 	"strings"
 	"syscall"
 	"time"
@@ -56,6 +57,9 @@ func (s *serveCommand) Run() error {
 	if err != nil {
 		return err
 	}
+	// Open has read whole segments of the log. If a collection has seen one, the heap could grow to five times its size.
+	// After a kill, clients would wait until the kernel has freed all that.
+	go debug.FreeOSMemory()
 	server := resp.New(respConfig, node, log)
 	node.Listen(server)
 	failed := make(chan error, len(clients)+1)
