@@ -532,8 +532,8 @@ func agentPublish(c *conn, message *wire.Decoder) ([]byte, error) {
 //
 //	secret | incarnation
 //
-// and each answer is a string: number | reply. For a long reply, the agent has to ask again: this connection is for short
-// ones, and would be closed if an agent reads too slowly.
+// and each answer is a string: number | reply. If the connection has no room for a long reply, the agent has to ask again.
+// That is the second choice, because the keyspace keeps only so many bytes of replies.
 func agentAwait(c *conn, message *wire.Decoder) ([]byte, error) {
 	name, incarnation := agentName(message.Bytes()), message.Uint()
 	if message.Err != nil || c.stopAnswers != nil {
@@ -544,7 +544,7 @@ func agentAwait(c *conn, message *wire.Decoder) ([]byte, error) {
 	}
 	s := c.subscriber()
 	c.stopAnswers = c.server.node.AnswersFor(incarnation, func(number uint64, reply fsm.Reply) {
-		if len(reply) > outputChunk {
+		if len(reply) > outputChunk && !s.hasRoom(len(reply)) {
 			reply = fsm.Dropped
 		}
 		var e wire.Encoder

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -122,14 +123,25 @@ func (s *subscriber) push(m fsm.Reply) {
 	case s.overSoftSince.IsZero():
 		s.overSoftSince = time.Now()
 	}
-	if size > s.c.server.cfg.PubSubHardBytes || limit.hard != 0 && size > limit.hard ||
-		!s.overSoftSince.IsZero() && time.Since(s.overSoftSince) > time.Duration(limit.seconds)*time.Second {
+	if size > s.hardLimit() || !s.overSoftSince.IsZero() && time.Since(s.overSoftSince) > time.Duration(limit.seconds)*time.Second {
 		s.c.server.limitedLog.Warn("subscriber reads too slowly and is cut off", "client", s.c.nc.RemoteAddr().String(), "bytes", size)
 		s.closed, s.queue = true, nil
 		s.c.server.stats.outputLimit.Add(1)
 		go s.c.kill()
 	}
 	s.changed.Broadcast()
+}
+
+// hasRoom reports whether a message of this length leaves the queue well below its hard limit.
+func (s *subscriber) hasRoom(bytes int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return int64(len(s.queue)+s.writing+bytes) <= s.hardLimit()/4*3
+}
+
+func (s *subscriber) hardLimit() int64 {
+	most := s.c.server.cfg.PubSubHardBytes
+	return min(most, cmp.Or(s.c.server.settings.Load().output[pubsubClass].hard, most))
 }
 
 // send queues replies to the connection's own commands. It waits while the queue is long.

@@ -97,6 +97,28 @@ func TestBlockingClients(t *testing.T) {
 	agree(t, c)
 }
 
+// One command gives away more than the keyspace keeps for clients that ask again. All of them get their elements.
+func TestLongElementsThroughAgent(t *testing.T) {
+	t.Parallel()
+	c := start(t)
+	agent := startAgent(t, c, 1)
+	mustDo(t, c.Nodes[0], "CONFIG", "SET", "maxmemory", "16mb")
+	<-waitFor(t, agent, "BLPOP", "jobs", "1") // meanwhile the agent connects for the answers
+	var answers []<-chan string
+	var elements []string
+	for i := range 3 {
+		answers = append(answers, waitFor(t, agent, "BLPOP", "jobs", "8"))
+		elements = append(elements, strings.Repeat(fmt.Sprint(i), 1<<20))
+		waiting(t, c, i+1)
+	}
+	mustDo(t, c.Nodes[0], append([]string{"RPUSH", "jobs"}, elements...)...)
+	for i, answer := range answers {
+		if got := <-answer; got != "[jobs "+elements[i]+"]" {
+			t.Errorf("client %d got %.40s", i, got)
+		}
+	}
+}
+
 // Clients of agents follow a stream with XREAD while nodes die. Each sees every entry once, in order, and no error.
 func TestFollowersThroughFailover(t *testing.T) {
 	t.Parallel()
