@@ -98,7 +98,7 @@ func TestCrashedLeaderIsReplacedAtOnce(t *testing.T) {
 	c.replaced(1)
 }
 
-// A handshake takes as long as the rest of an election. So the election does not wait for one, and none runs beside it.
+// A handshake takes over a millisecond of processor time. So an election waits for none, and none runs beside it.
 func TestElectionWithoutHandshakes(t *testing.T) {
 	var first atomic.Pointer[time.Time] // when n1 or n2 has opened a connection to one of them
 	var dead atomic.Value
@@ -119,9 +119,21 @@ func TestElectionWithoutHandshakes(t *testing.T) {
 		c.start(i)
 		c.ready()
 	}
-	for first.Swap(nil) != nil {
-		time.Sleep(time.Second)
+	for i, n := range c.nodes[:2] {
+		c.eventually(func() error {
+			n.spares.mu.Lock()
+			defer n.spares.mu.Unlock()
+			if conn := n.spares.conns[c.bus[1-i]]; conn != nil {
+				select {
+				case <-conn.gone:
+				default:
+					return nil
+				}
+			}
+			return errors.New("there is no spare connection")
+		})
 	}
+	first.Store(nil)
 	began := time.Now()
 	c.crash(2, newNetwork())
 	c.replaced(0)
