@@ -13,23 +13,20 @@ const (
 
 // prefetch reads what some calls are about to use, as far as it belongs to their first keys. Then it is in the
 // processor's cache. It changes nothing. The sum has no meaning, but without it the compiler would leave out the reading.
+// With elements, prefetch also looks into lists and large sets.
 //
 //go:noinline
-func (m *Machine) prefetch(calls []Call) (sum uint64) {
+func (m *Machine) prefetch(calls []Call, elements bool) (sum uint64) {
 	if len(calls) < 2 {
 		return 0
 	}
-	type lookup struct {
-		hash   uint64
-		bucket *bucket
-		object *object
-	}
-	var memory [prefetchCalls]lookup
+	var memory [prefetchCalls]prefetched
 	lookups := memory[:0]
-	for _, call := range calls[:min(len(calls), prefetchCalls)] {
+	for i := range calls[:min(len(calls), prefetchCalls)] {
+		call := &calls[i]
 		if keys, key := m.dbs[call.DB].keys, likelyKey(call.Args); keys.keys >= prefetchKeys && key != nil {
 			hash := hashOf(key)
-			lookups = append(lookups, lookup{hash: hash, bucket: keys.directory[keys.index(hash)]})
+			lookups = append(lookups, prefetched{call: call, hash: hash, bucket: keys.directory[keys.index(hash)]})
 		}
 	}
 	for _, l := range lookups {
@@ -47,7 +44,7 @@ func (m *Machine) prefetch(calls []Call) (sum uint64) {
 			continue // many hashes are equal: see find
 		}
 		if i := l.bucket.first(l.hash); i < len(l.bucket.slots) && l.bucket.slots[i].hash == l.hash {
-			lookups[found].object = l.bucket.slots[i].object
+			lookups[found].call, lookups[found].object = l.call, l.bucket.slots[i].object
 			found++
 		}
 	}
@@ -62,14 +59,28 @@ func (m *Machine) prefetch(calls []Call) (sum uint64) {
 			sum += uint64(len(b))
 		}
 	}
+	collections := 0
 	for _, l := range lookups[:found] {
 		bytes, ok := bytesOf(l.object.value())
 		if !ok {
 			bytes = bytesInPlace(l.object.value())
+			lookups[collections] = l
+			collections++
 		}
 		sum += prefetchValue(bytes)
 	}
+	if elements && collections > 1 {
+		sum += prefetchListEnds(lookups[:collections]) + prefetchMembers(lookups[:collections])
+	}
 	return sum
+}
+
+// prefetched is what prefetch knows of the first key of a call.
+type prefetched struct {
+	call   *Call
+	hash   uint64
+	bucket *bucket
+	object *object
 }
 
 func prefetchValue(bytes []byte) (sum uint64) {
@@ -117,5 +128,5 @@ func (m *Machine) prefetchGroup(requests []Request) {
 	for _, r := range requests[:min(len(requests), prefetchCalls)] {
 		calls = append(calls, r.Calls[:min(len(r.Calls), 1)]...)
 	}
-	m.prefetch(calls)
+	m.prefetch(calls, false)
 }

@@ -198,7 +198,7 @@ func (m *Machine) applyRequests(d *wire.Decoder, reads []*GroupReads) {
 		for count > 0 && requests.Err == nil {
 			group := decodeGroup(&requests, count, &m.scratch)
 			count -= uint64(len(group))
-			m.prefetch(m.scratch.calls)
+			m.prefetch(m.scratch.calls, true)
 			for i := range group {
 				r := &group[i]
 				between.before(session, id, r.seq)

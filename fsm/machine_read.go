@@ -36,7 +36,7 @@ func (m *Machine) ReadSome(now Millis, seed uint64, calls []Call, limit int) (re
 	all := limit == math.MaxInt // a transaction: its scripts share one limit, as in the log
 	for i, call := range calls {
 		if i%prefetchCalls == 0 {
-			m.prefetch(calls[i:])
+			m.prefetch(calls[i:], true)
 		}
 		run := tx.answer
 		if !all {

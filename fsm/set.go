@@ -126,30 +126,51 @@ func (s *set) has(m []byte) bool {
 	return ok
 }
 
-// findHash returns a member of the tree that has a hash, or nil. Hashes are spread evenly, so it begins in each node
-// where the hash should be (interpolation search). A binary search waits for memory at each of its steps.
-func (s *set) findHash(hash uint64) *member {
-	low, high := uint64(0), uint64(math.MaxUint64) // the hashes in n are between these
-	for n := s.tree.root; n != nil; {
-		i := int((hash - low) / ((high-low)/uint64(len(n.items)+1) + 1))
-		for i > 0 && n.items[i-1].hash >= hash {
-			i--
+// findHash returns a member of the tree that has a hash, or nil.
+func (s *set) findHash(hash uint64) (found *member) {
+	for search := s.search(hash); search.node != nil; {
+		found = search.step()
+	}
+	return found
+}
+
+// memberSearch looks for a hash in the tree of a set. Hashes are spread evenly, so it begins in each node where
+// the hash should be (interpolation search). A binary search waits for memory at each of its steps.
+type memberSearch struct {
+	hash      uint64
+	node      *node[member] // nil when the search has ended
+	low, high uint64        // the hashes in node are between these
+}
+
+func (s *set) search(hash uint64) memberSearch {
+	return memberSearch{hash: hash, node: s.tree.root, high: math.MaxUint64}
+}
+
+// guess returns where the hash should be among the items of the node: from 0 to their number.
+func (s *memberSearch) guess() int {
+	return int((s.hash - s.low) / ((s.high-s.low)/uint64(len(s.node.items)+1) + 1))
+}
+
+// step returns the member if the node has it. Otherwise the search goes on at a child, if there is one.
+func (s *memberSearch) step() *member {
+	n, i := s.node, s.guess()
+	for i > 0 && n.items[i-1].hash >= s.hash {
+		i--
+	}
+	for i < len(n.items) && n.items[i].hash < s.hash {
+		i++
+	}
+	s.node = nil
+	if i > 0 {
+		s.low = n.items[i-1].hash
+	}
+	if i < len(n.items) {
+		if s.high = n.items[i].hash; s.high == s.hash {
+			return &n.items[i]
 		}
-		for i < len(n.items) && n.items[i].hash < hash {
-			i++
-		}
-		if i > 0 {
-			low = n.items[i-1].hash
-		}
-		if i < len(n.items) {
-			if high = n.items[i].hash; high == hash {
-				return &n.items[i]
-			}
-		}
-		if n.children == nil {
-			break
-		}
-		n = n.children[i]
+	}
+	if n.children != nil {
+		s.node = n.children[i]
 	}
 	return nil
 }

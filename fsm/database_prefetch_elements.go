@@ -1,0 +1,67 @@
+package fsm
+
+// prefetchListEnds continues Machine.prefetch for the commands of queues. They go through the whole chunk at one end of
+// a list. RPUSH does not.
+func prefetchListEnds(keys []prefetched) (sum uint64) {
+	var memory [prefetchCalls]*chunk
+	ends := memory[:0]
+	for _, key := range keys {
+		l, ok := key.object.value().(*list)
+		if !ok || len(l.chunks) == 0 {
+			continue
+		}
+		switch name := key.call.Args[0]; {
+		case is(name, "LPUSH"), is(name, "LPOP"):
+			ends = append(ends, l.chunks[0])
+		case is(name, "RPOP"), is(name, "RPOPLPUSH"):
+			ends = append(ends, l.chunks[len(l.chunks)-1])
+		}
+		sum += uint64(l.owner.changes)
+	}
+	for _, c := range ends {
+		sum += uint64(c.n)
+	}
+	for _, c := range ends {
+		for at := 0; at < min(len(c.b), chunkBytes); at += cacheLine {
+			sum += uint64(c.b[at])
+		}
+	}
+	return sum
+}
+
+// prefetchMembers continues Machine.prefetch for large sets. It takes the argument behind the key for a member. All
+// searches go down their trees together, level by level.
+func prefetchMembers(keys []prefetched) (sum uint64) {
+	var memory [prefetchCalls]memberSearch
+	searches := memory[:0]
+	for _, key := range keys {
+		s, ok := key.object.value().(*set)
+		if args := key.call.Args; ok && s.form == treeForm && s.n > 0 && len(args) > 2 && len(args[2]) <= prefetchBytes {
+			searches = append(searches, s.search(hashOf(args[2])))
+			sum += uint64(s.tree.owner.changes)
+		}
+	}
+	for len(searches) > 0 {
+		for _, s := range searches {
+			sum += uint64(s.node.count)
+		}
+		for _, s := range searches { // the member is often a few items away from the guess
+			items, at := s.node.items, s.guess()
+			sum += items[max(at-3, 0)].hash + items[min(at, len(items)-1)].hash + items[min(at+3, len(items)-1)].hash
+			if children := s.node.children; children != nil && children[at] != nil {
+				sum++
+			}
+		}
+		open := searches[:0]
+		for _, s := range searches {
+			if found := s.step(); found != nil && len(found.s) > 0 {
+				sum += uint64(found.s[0])
+			}
+			if s.node != nil {
+				open = append(open, s)
+			}
+		}
+		searches = open
+	}
+	return sum
+}
