@@ -142,3 +142,50 @@ func TestLongAnswersTogether(t *testing.T) {
 		t.Errorf("answers of %d, %d and %d bytes, %v, %v", len(first), len(second), len(third), err, d.Err)
 	}
 }
+
+// slowEcho receives no message until release is closed.
+type slowEcho struct {
+	echo
+	release chan struct{}
+}
+
+func (e *slowEcho) Receive(message []byte, at status.Position) []byte {
+	<-e.release
+	return e.echo.Receive(message, at)
+}
+
+// A client can make messages slow, with patterns. They travel on the same links as the questions of reads and writes,
+// and must not hold those up. Later the messages arrive in their order.
+func TestSlowMessagesStopNoCommands(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, nil)
+	release := make(chan struct{})
+	free := sync.OnceFunc(func() { close(release) })
+	defer free()
+	leader := c.leader()
+	listeners := []*slowEcho{{release: release}, {release: release}}
+	for i, l := range listeners {
+		c.nodes[(leader+1+i)%3].Listen(l)
+	}
+	want := []string{"first", "second", "third"}
+	for _, message := range want {
+		c.nodes[leader].Broadcast(t.Context(), []byte(message))
+	}
+	for i := range c.nodes {
+		c.write(i, "INCR visits")
+		if got := c.read(i, "EXISTS visits"); got != ":1\r\n" {
+			t.Errorf("n%d: got %q", i+1, got)
+		}
+	}
+	free()
+	for _, l := range listeners {
+		c.eventually(func() error {
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			if !slices.Equal(l.received, want) {
+				return fmt.Errorf("got %q, want %q", l.received, want)
+			}
+			return nil
+		})
+	}
+}

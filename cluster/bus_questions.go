@@ -12,8 +12,9 @@ import (
 // question is one kind of question between nodes. read takes the fields of a question and returns
 // the function that answers it. That function is not called if a field is malformed.
 type question struct {
-	read  func(n *Node, fields *wire.Decoder) answerFunc
-	waits bool // for a disk, a timer or other nodes: the answer needs a goroutine
+	read   func(n *Node, fields *wire.Decoder) answerFunc
+	waits  bool // for a disk, a timer or other nodes: the answer needs a goroutine
+	queued bool // behind the earlier ones of this sort: see inbox
 }
 
 type answerFunc func() (answer []byte, err error)
@@ -36,15 +37,15 @@ var questions = [...]question{
 	askForget:        {read: (*Node).answerForget, waits: true},
 	askDisk:          {read: (*Node).answerDisk},
 	askLogAfterProbe: {read: (*Node).answerLogAfterProbe, waits: true},
-	askBroadcast:     {read: (*Node).answerBroadcast},
+	askBroadcast:     {read: (*Node).answerBroadcast, queued: true},
 	askDigest:        {read: (*Node).answerDigest, waits: true},
 	askVerdict:       {read: (*Node).answerVerdict, waits: true},
 	askClock:         {read: (*Node).answerClock},
 	askUsers:         {read: (*Node).answerUsers, waits: true},
-	askBroadcasts:    {read: (*Node).answerBroadcasts},
+	askBroadcasts:    {read: (*Node).answerBroadcasts, queued: true},
 	askForgetAgent:   {read: (*Node).answerForgetAgent, waits: true},
 
-	askNumberedBroadcasts: {read: (*Node).answerNumberedBroadcasts},
+	askNumberedBroadcasts: {read: (*Node).answerNumberedBroadcasts, queued: true},
 	askServed:             {read: (*Node).answerServed},
 	askListening:          {read: (*Node).answerListening},
 }
@@ -80,6 +81,16 @@ func (n *Node) handle(from *inboundLink, kind byte, id uint64, payload []byte) {
 			payload, err := answer()
 			from.answer(id, payload, err)
 		}()
+	case questions[kind].queued:
+		err := n.inbox.add(len(payload), func() {
+			if !n.isClosing() {
+				payload, err := answer()
+				from.answer(id, payload, err)
+			}
+		})
+		if err != nil {
+			from.answer(id, nil, err)
+		}
 	default:
 		payload, err := answer()
 		from.answer(id, payload, err)

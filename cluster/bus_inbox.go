@@ -1,0 +1,56 @@
+package cluster
+
+import (
+	"errors"
+	"sync"
+)
+
+// inbox has the broadcasts of other nodes until the listener takes them. The listener may need long, because it
+// compares each message with the patterns of its clients. The goroutine that reads a link must not wait for that:
+// the questions of reads and writes come on the same link.
+type inbox struct {
+	mu      sync.Mutex
+	waiting []inboxQuestion // in the order in which they came
+	bytes   int             // of those that wait
+	running bool            // a goroutine answers them
+}
+
+type inboxQuestion struct {
+	bytes  int
+	answer func()
+}
+
+// questionBytes is what a question takes in the inbox beside its payload.
+const questionBytes = 256
+
+var errInboxFull = errors.New("too many messages wait for this node's subscribers")
+
+// add has answer called after those that were added before. It does not block. An inbox takes as much as the other end
+// of a link would keep for a node that does not read.
+func (b *inbox) add(payloadBytes int, answer func()) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.bytes > maxQueueBytes {
+		return errInboxFull
+	}
+	q := inboxQuestion{payloadBytes + questionBytes, answer}
+	b.waiting, b.bytes = append(b.waiting, q), b.bytes+q.bytes
+	if !b.running {
+		b.running = true
+		go b.run()
+	}
+	return nil
+}
+
+func (b *inbox) run() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for len(b.waiting) > 0 {
+		q := b.waiting[0]
+		b.waiting[0], b.waiting, b.bytes = inboxQuestion{}, b.waiting[1:], b.bytes-q.bytes
+		b.mu.Unlock()
+		q.answer()
+		b.mu.Lock()
+	}
+	b.running = false
+}
