@@ -22,7 +22,11 @@ const (
 
 // encodeQuestion returns a message for Store.Broadcast.
 func encodeQuestion(kind byte, fields ...[]byte) []byte {
-	e := wire.Encoder{Buf: []byte{kind}}
+	size := 1
+	for _, f := range fields {
+		size += binary.MaxVarintLen32 + len(f)
+	}
+	e := wire.Encoder{Buf: append(make([]byte, 0, size), kind)}
 	for _, f := range fields {
 		e.Bytes(f)
 	}
@@ -32,6 +36,7 @@ func encodeQuestion(kind byte, fields ...[]byte) []byte {
 // decodeFields returns nil if m is malformed.
 func decodeFields(m []byte) (fields [][]byte) {
 	d := wire.Decoder{Buf: m}
+	fields = make([][]byte, 0, 2) // as many as a message of PUBLISH has
 	for d.Left() > 0 && d.Err == nil {
 		fields = append(fields, d.Bytes())
 	}
@@ -95,10 +100,12 @@ func (h *hub) answerCounts(kind subscriptionKind, names [][]byte) (answer []byte
 // on this node. Other nodes apply the same log and do the same, so nothing is sent to them.
 // It does not block.
 func (s *Server) Events(index uint64, events []fsm.Event) {
+	s.hub.mu.Lock() // once: each time, the log could have to wait for a slow message of a client
+	defer s.hub.mu.Unlock()
 	sent, steps := 0, maxMatching
 	publish := func(shard bool, channel string, payload []byte) {
 		sent++
-		s.hub.publishWithin(recentMessage{at: logPosition(index, sent), shard: shard, channel: channel, payload: payload}, &steps)
+		s.hub.publishLocked(recentMessage{at: logPosition(index, sent), shard: shard, channel: channel, payload: payload}, &steps)
 	}
 	for _, e := range events {
 		if e.Message {

@@ -141,13 +141,13 @@ const usualMatching = 256
 // publish sends a message to the subscribers on this node. It returns how many clients get it, and never waits
 // for one of them.
 func (h *hub) publish(m recentMessage) (receivers int) {
-	return h.publishWithin(m, new(maxMatching))
-}
-
-// publishWithin is publish for messages that share maxMatching.
-func (h *hub) publishWithin(m recentMessage, steps *int) (receivers int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	return h.publishLocked(m, new(maxMatching))
+}
+
+// publishLocked is publish for messages that share maxMatching. The caller holds mu.
+func (h *hub) publishLocked(m recentMessage, steps *int) (receivers int) {
 	if !h.recent.add(m) {
 		return 0
 	}

@@ -6,9 +6,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"holdfast/cluster/status"
 	"holdfast/fsm"
 )
 
@@ -88,6 +90,38 @@ func TestLongPattern(t *testing.T) {
 	client.want(":1\r\n", "PUBLISH", long+long, "x")
 	client.want("*0\r\n", "PUBSUB", "CHANNELS", "*"+long+"b")
 	client.want(":0\r\n", "PUBLISH", "other", "x")
+}
+
+// The events of an entry do not take turns with the slow messages of a client.
+func TestEventsBesideSlowMessages(t *testing.T) {
+	s, address := serve(t, DefaultConfig(), newMemoryStore())
+	long := strings.Repeat("a", 1000)
+	dial(t, address).do("PSUBSCRIBE", "*"+long+"b")
+	var stop atomic.Bool
+	var messages atomic.Int64
+	var client sync.WaitGroup
+	started := make(chan struct{})
+	client.Go(func() {
+		for !stop.Load() {
+			s.Receive(encodeQuestion(askPublish, []byte(long+long), nil), status.Position{})
+			if messages.Add(1) == 1 {
+				close(started)
+			}
+		}
+	})
+	<-started
+	const entries = 20
+	between := int64(0)
+	for i := range uint64(entries) {
+		before := messages.Load()
+		s.Events(i+1, slices.Repeat([]fsm.Event{{Message: true, Channel: "news"}}, 20_000))
+		between += messages.Load() - before
+	}
+	stop.Store(true)
+	client.Wait()
+	if between > 15*entries { // usually two for each entry; fifty if they take turns
+		t.Errorf("%d entries have waited for %d messages", entries, between)
+	}
 }
 
 // A script can publish many messages in one entry. They share the limit, and usual names still reach their subscribers.
