@@ -70,7 +70,7 @@ type broadcast struct {
 	message []byte
 	at      status.Position
 	answers [][]byte
-	done    chan struct{} // closed when answers is complete
+	done    chan struct{} // closed when answers is complete; nil if the sender waits for a later message
 }
 
 const (
@@ -112,40 +112,40 @@ func (b *broadcaster) take() (next []*broadcast) {
 // answers that come in time. A node receives the messages of one goroutine in their order. A node
 // that cannot be reached never gets the message.
 func (n *Node) Broadcast(ctx context.Context, message []byte) (answers [][]byte) {
-	return n.broadcast(ctx, status.Position{}, [][]byte{message})[0]
+	return n.BroadcastEach(ctx, status.Position{}, [][]byte{message})[0]
 }
 
-// BroadcastFor is like Broadcast for several messages of an agent, which has numbered them itself: from first
-// on.
-func (n *Node) BroadcastFor(ctx context.Context, first status.Position, messages [][]byte) (answers [][][]byte) {
-	return n.broadcast(ctx, first, messages)
-}
-
-func (n *Node) broadcast(ctx context.Context, at status.Position, messages [][]byte) (answers [][][]byte) {
-	all := make([]*broadcast, len(messages))
+// BroadcastEach is like Broadcast for several messages. An agent has numbered its messages itself, from first
+// on. For all others, first is zero.
+func (n *Node) BroadcastEach(ctx context.Context, first status.Position, messages [][]byte) (answers [][][]byte) {
+	answers = make([][][]byte, len(messages))
+	if len(messages) == 0 {
+		return answers
+	}
+	all, done := make([]broadcast, len(messages)), make(chan struct{})
+	all[len(all)-1].done = done
 	b := &n.broadcasts
 	b.mu.Lock()
-	for i, message := range messages {
-		all[i] = &broadcast{message: message, at: at, done: make(chan struct{})}
-		if at.Number++; at.Source == "" {
-			b.last++
-			all[i].at = status.Position{Source: n.source, Number: b.last}
-		}
+	if first.Source == "" {
+		first = status.Position{Source: n.source, Number: b.last + 1}
+		b.last += uint64(len(messages))
 	}
-	b.waiting = append(b.waiting, all...)
+	for i, message := range messages {
+		all[i].message, all[i].at = message, status.Position{Source: first.Source, Number: first.Number + uint64(i)}
+		b.waiting = append(b.waiting, &all[i])
+	}
 	idle := !b.sending
 	b.sending = true
 	b.mu.Unlock()
 	if idle {
 		go n.sendBroadcasts()
 	}
-	answers = make([][][]byte, len(messages))
-	for i, one := range all {
-		select {
-		case <-one.done:
-			answers[i] = one.answers
-		case <-ctx.Done():
+	select {
+	case <-done:
+		for i := range all {
+			answers[i] = all[i].answers
 		}
+	case <-ctx.Done():
 	}
 	return answers
 }
@@ -154,7 +154,9 @@ func (n *Node) sendBroadcasts() {
 	for next := n.broadcasts.take(); len(next) > 0; next = n.broadcasts.take() {
 		n.broadcastTogether(next)
 		for _, b := range next {
-			close(b.done)
+			if b.done != nil {
+				close(b.done)
+			}
 		}
 	}
 }
@@ -188,8 +190,9 @@ func (n *Node) broadcastTogether(all []*broadcast) {
 			expected++
 		}
 	}
+	room := make([][]byte, len(all)*(1+expected))
 	for _, b := range all {
-		b.answers = append(b.answers, n.receive(b.message, b.at))
+		b.answers, room = append(room[:0:1+expected], n.receive(b.message, b.at)), room[1+expected:]
 	}
 	timer := time.NewTimer(broadcastTimeout)
 	defer timer.Stop()

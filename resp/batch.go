@@ -14,6 +14,8 @@ import (
 // batch collects consecutive commands of a pipeline for the keyspace. Its writes are replicated
 // together, and the reads between them run at their place. If there are only reads, they are
 // answered at one index of the log.
+//
+// A batch may have consecutive messages instead (PUBLISH). They go to the other nodes together.
 type batch struct {
 	rows  []*row        // one for each command
 	calls []fsm.Call    // one for each command
@@ -33,6 +35,9 @@ type earlyReply struct {
 
 func (b *batch) empty() bool { return len(b.rows) == 0 }
 
+// publishes reports whether the batch has messages.
+func (b *batch) publishes() bool { return !b.empty() && b.rows[0].publishes }
+
 func (b *batch) reset() {
 	clear(b.rows)
 	clear(b.calls)
@@ -47,15 +52,15 @@ func (b *batch) isFull(cfg *Config, size int) bool {
 	return !b.empty() && (len(b.rows) >= cfg.GroupCommands || len(b.early) >= cfg.GroupCommands || b.bytes+size > cfg.GroupBytes)
 }
 
-// enqueue adds a command for the keyspace to the batch. If the batch is full, enqueue runs it first. inLog means that the
-// command has to go through the log, even if it only reads.
-func (c *conn) enqueue(row *row, args [][]byte, size int, inLog bool) {
+// enqueue adds a command to the batch. If the batch is full or of the other kind, enqueue runs it first. asWrite means that
+// the command counts as a write, even if it changes no key: it goes through the log, or it is a message.
+func (c *conn) enqueue(row *row, args [][]byte, size int, asWrite bool) {
 	b := &c.batch
-	if b.isFull(&c.server.cfg, size) {
+	if b.isFull(&c.server.cfg, size) || b.publishes() != row.publishes {
 		// args stay valid: only execute reuses their memory.
 		c.runBatch()
 	}
-	request := fsm.Request{Read: !inLog && !row.Writes(args)}
+	request := fsm.Request{Read: !asWrite && !row.Writes(args)}
 	if c.needsACLInKeyspace(row) {
 		request.Read, request.User = false, c.user.Name
 	}
@@ -174,8 +179,12 @@ var errNoReply = errors.New("internal error: a command got no reply")
 // they are written, and a thousand GETs of a megabyte each would take a gigabyte. So there are fewer
 // replies if they are long.
 func (c *conn) callStore(group []fsm.Request) ([]fsm.Reply, error) {
+	calls := c.batch.calls[c.batch.replied:][:len(group)]
+	if c.batch.publishes() {
+		return c.publish(calls)
+	}
 	if !slices.ContainsFunc(group, func(r fsm.Request) bool { return !r.Read }) {
-		return c.read(c.ctx, c.batch.calls[c.batch.replied:][:len(group)])
+		return c.read(c.ctx, calls)
 	}
 	replies, err := c.store.Write(c.ctx, group, c.server.cfg.GroupBytes)
 	if err != nil {

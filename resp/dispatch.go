@@ -10,8 +10,8 @@ import (
 // dispatch handles one command, which took size bytes of input. It looks up the command's row
 // and checks the arity and the user's permissions. Then it does one of three things:
 //   - After MULTI, it queues the command.
-//   - If the command belongs to this package, it runs the command at once.
-//   - If the command belongs to the keyspace, it adds the command to the batch.
+//   - If the command belongs to the keyspace or publishes a message, it adds the command to the batch.
+//   - If it is another command of this package, it runs the command at once.
 func (c *conn) dispatch(args [][]byte, size int) {
 	row, err := c.server.table.lookup(args)
 	if err != nil {
@@ -52,6 +52,8 @@ func (c *conn) dispatch(args [][]byte, size int) {
 		c.reject(row, errMonitor)
 	case c.multi != nil && !runsInMulti[row.full]:
 		c.queue(row, args)
+	case row.publishes:
+		c.enqueue(row, args, size, true)
 	case row.run != nil:
 		c.runBatchUnlessEarly(row, size)
 		c.runLocal(row, args)
@@ -85,7 +87,7 @@ func (c *conn) runScript(r *row, args [][]byte, size int) {
 // need to if that command is answered with an error, or has nothing to do with those in the
 // batch. Then only its reply has to wait: see answer. row is nil if there is no such command.
 func (c *conn) runBatchUnlessEarly(row *row, size int) {
-	early := row == nil || row.run == nil || row.early
+	early := row == nil || row.run == nil || row.publishes || row.early
 	if b := &c.batch; !early || b.isFull(&c.server.cfg, size) || c.server.monitors.any.Load() {
 		c.runBatch()
 	} else if !b.empty() {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/cluster/status"
 	"holdfast/fsm"
 )
 
@@ -19,7 +20,7 @@ var pubsubCommands = []localCommand{
 	{Command: fsm.Command{Name: "PUBLISH", Arity: 3, Flags: pubsubFlags | fsm.Fast | fsm.MayReplicate, Group: "pubsub", Since: "2.0.0",
 		Summary: "Sends a message to all who listen to a channel, on every node.", Syntax: "channel message",
 		Cost: "O(N+M) where N is the number of clients subscribed to the receiving channel and M is the total number of subscribed patterns (by any client)."},
-		run: publishCommand},
+		run: publishCommand, publishes: true},
 	{Command: fsm.Command{Name: "PUBSUB", Arity: -2, Group: "pubsub", Since: "2.8.0",
 		Summary: "Commands about channels and who listens to them.", Cost: "Depends on subcommand."},
 		subs: []localCommand{
@@ -39,7 +40,7 @@ var pubsubCommands = []localCommand{
 		run: unsubscribeCommand(toPattern)},
 	{Command: fsm.Command{Name: "SPUBLISH", Arity: 3, Flags: pubsubFlags | fsm.Fast | fsm.MayReplicate, Keys: fsm.KeySpec{First: 1, Last: 1, Step: 1}, Group: "pubsub", Since: "7.0.0",
 		Summary: "Sends a message to all who listen to a shard channel, on every node.", Syntax: "shardchannel message",
-		Cost: "O(N) where N is the number of clients subscribed to the receiving shard channel."}, run: publishCommand},
+		Cost: "O(N) where N is the number of clients subscribed to the receiving shard channel."}, run: publishCommand, publishes: true},
 	{Command: fsm.Command{Name: "SSUBSCRIBE", Arity: -2, Flags: pubsubFlags | fsm.NoScript, Keys: fsm.KeySpec{First: 1, Last: -1, Step: 1}, Group: "pubsub", Since: "7.0.0",
 		Summary: "Listens to shard channels.", Syntax: "shardchannel [shardchannel ...]", Cost: "O(N) where N is the number of shard channels to subscribe to."},
 		run: subscribeCommand(toShard)},
@@ -111,17 +112,39 @@ func unsubscribeCommand(kind subscriptionKind) handler {
 	}
 }
 
-// publishCommand answers PUBLISH and SPUBLISH. Messages are not written to the log. As in
-// Redis, they reach only clients that are subscribed when the message is sent.
+// publishCommand answers PUBLISH and SPUBLISH in a transaction. Otherwise they are part of a batch.
 func publishCommand(c *conn, args [][]byte) (fsm.Reply, error) {
-	kind, shard := askPublish, strings.EqualFold(string(args[0]), "spublish")
+	replies, err := c.publish([]fsm.Call{{Args: args}})
+	if err != nil {
+		return nil, err
+	}
+	return replies[0], nil
+}
+
+// maxTogether is how many messages of a pipeline travel together. Each node compares them with all its patterns, and
+// the messages of other clients wait for that.
+const maxTogether = 64
+
+// publish runs the first of some PUBLISH and SPUBLISH commands, at least one, and returns their replies. Messages are
+// not written to the log. As in Redis, they reach only clients that are subscribed when the message is sent.
+func (c *conn) publish(calls []fsm.Call) ([]fsm.Reply, error) {
+	calls = calls[:min(len(calls), maxTogether)]
 	if upstream, ok := c.store.(Upstream); ok {
-		return upstream.Publish(c.ctx, shard, args[1], args[2])
+		return upstream.Publish(c.ctx, calls)
 	}
-	if shard {
-		kind = askPublishShard
+	messages := make([][]byte, len(calls))
+	for i, call := range calls {
+		kind := askPublish
+		if strings.EqualFold(string(call.Args[0]), "spublish") {
+			kind = askPublishShard
+		}
+		messages[i] = encodeQuestion(kind, call.Args[1], call.Args[2])
 	}
-	return fsm.Int(receivers(c.server.node.Broadcast(c.ctx, encodeQuestion(kind, args[1], args[2])))), nil
+	replies := make([]fsm.Reply, len(calls))
+	for i, answers := range c.server.node.BroadcastEach(c.ctx, status.Position{}, messages) {
+		replies[i] = fsm.Int(receivers(answers))
+	}
+	return replies, nil
 }
 
 // receivers adds up the answers of the nodes to a message.

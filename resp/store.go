@@ -98,9 +98,9 @@ type Node interface {
 	// the call. Writes continue meanwhile. The caller has to release the copy.
 	Snapshot(ctx context.Context) (*fsm.Snapshot, error)
 
-	// BroadcastFor is like Broadcast for several messages of an agent, which has numbered them itself: from
-	// first on.
-	BroadcastFor(ctx context.Context, first status.Position, messages [][]byte) (answers [][][]byte)
+	// BroadcastEach is like Broadcast for several messages. An agent has numbered its messages itself, from first
+	// on. For all others, first is zero.
+	BroadcastEach(ctx context.Context, first status.Position, messages [][]byte) (answers [][][]byte)
 
 	// TrackChanges makes the node call Server.Changed from now on, or not any more.
 	TrackChanges(on bool)
@@ -159,8 +159,8 @@ type Upstream interface {
 	// it returns when a node has confirmed it. Messages come through Server.Deliver.
 	Subscribe(ctx context.Context, kind uint64, name string, clients int) error
 
-	// Publish sends a message to all nodes, and returns the reply to PUBLISH.
-	Publish(ctx context.Context, shard bool, channel, payload []byte) (fsm.Reply, error)
+	// Publish runs PUBLISH and SPUBLISH commands in their order, and returns a reply to each.
+	Publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error)
 
 	// Dump returns what a node answers to SYNC, or to PSYNC if position is set.
 	Dump(ctx context.Context, position, eofMark bool) (io.ReadCloser, error)

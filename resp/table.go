@@ -17,7 +17,9 @@ type localCommand struct {
 	// early means that the command may run before those ahead of it in a pipeline: it neither sees nor
 	// changes what they do.
 	early bool
-	subs  []localCommand // subcommands, such as GET of CONFIG
+	// publishes means that the command sends a message. Consecutive ones of a pipeline share a batch.
+	publishes bool
+	subs      []localCommand // subcommands, such as GET of CONFIG
 }
 
 // handler runs one command. The number of args fits the row's arity. args are valid only
@@ -27,12 +29,13 @@ type handler func(c *conn, args [][]byte) (fsm.Reply, error)
 // row is a row of the joined table: a command of this package or of the keyspace.
 type row struct {
 	fsm.Command
-	full  string          // the full name in lower case: "config|get"
-	run   handler         // nil if the keyspace runs the command
-	early bool            // see localCommand
-	subs  map[string]*row // subcommands by upper case name; nil if there are none
-	list  []*row          // subs, sorted by name
-	stats rowStats
+	full      string          // the full name in lower case: "config|get"
+	run       handler         // nil if the keyspace runs the command
+	early     bool            // see localCommand
+	publishes bool            // see localCommand
+	subs      map[string]*row // subcommands by upper case name; nil if there are none
+	list      []*row          // subs, sorted by name
+	stats     rowStats
 }
 
 // table has all commands that clients can send.
@@ -82,7 +85,7 @@ func keyspaceRow(command fsm.Command) *row {
 }
 
 func localRow(l localCommand) *row {
-	r := &row{Command: l.Command, full: l.FullName(), run: l.run, early: l.early}
+	r := &row{Command: l.Command, full: l.FullName(), run: l.run, early: l.early, publishes: l.publishes}
 	if len(l.subs) > 0 {
 		r.subs = make(map[string]*row)
 		for _, sub := range l.subs {

@@ -181,7 +181,7 @@ func (s *memoryStore) Broadcast(_ context.Context, message []byte) [][]byte {
 	return [][]byte{s.listener.Receive(message, status.Position{})}
 }
 
-func (s *memoryStore) BroadcastFor(_ context.Context, first status.Position, messages [][]byte) (answers [][][]byte) {
+func (s *memoryStore) BroadcastEach(_ context.Context, first status.Position, messages [][]byte) (answers [][][]byte) {
 	for i, message := range messages {
 		at := status.Position{Source: first.Source, Number: first.Number + uint64(i)}
 		answers = append(answers, [][]byte{s.listener.Receive(message, at)})

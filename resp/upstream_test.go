@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -46,8 +47,8 @@ func (u *testUpstream) LearnRights(context.Context) error {
 
 func (u *testUpstream) Subscribe(context.Context, uint64, string, int) error { return nil }
 
-func (u *testUpstream) Publish(context.Context, bool, []byte, []byte) (fsm.Reply, error) {
-	return fsm.Int(0), nil
+func (u *testUpstream) Publish(_ context.Context, calls []fsm.Call) ([]fsm.Reply, error) {
+	return slices.Repeat([]fsm.Reply{fsm.Int(0)}, len(calls)), nil
 }
 
 func (u *testUpstream) Dump(context.Context, bool, bool) (io.ReadCloser, error) {

@@ -82,6 +82,54 @@ func TestPubSub(t *testing.T) {
 	agree(t, c)
 }
 
+// The messages of a pipeline travel together. Each gets its own reply, and all keep their place among the other commands.
+func TestPipelineOfMessages(t *testing.T) {
+	c := start(t)
+	servers := append(slices.Clone(c.Nodes), startAgent(t, c, 1))
+	dial := func(n *harness.Node) *harness.Conn {
+		conn, err := n.Dial()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { conn.Close() })
+		return conn
+	}
+	var subscribers []*harness.Conn
+	for _, n := range servers {
+		subscribers = append(subscribers, dial(n))
+		do(t, subscribers[len(subscribers)-1], "SUBSCRIBE", "news")
+	}
+	do(t, dial(c.Nodes[0]), "SSUBSCRIBE", "news")
+	for _, n := range servers {
+		var commands [][]string
+		var want []any
+		add := func(reply any, command ...string) { commands, want = append(commands, command), append(want, reply) }
+		const messages = 300
+		for i := range messages {
+			add(int64(len(servers)), "PUBLISH", "news", fmt.Sprint(i))
+			switch {
+			case i%100 == 99:
+				add(int64(i/100+1), "INCR", n.Name)
+				add(fmt.Sprint(i/100+1), "GET", n.Name)
+			case i%7 == 0:
+				add(int64(1), "spublish", "news", "x")
+				add("PONG", "PING")
+				add(int64(0), "PUBLISH", "nobody", "x")
+			}
+		}
+		if got, err := dial(n).Pipeline(commands...); err != nil || fmt.Sprint(got) != fmt.Sprint(want) {
+			t.Fatalf("%s: got %v, %v, want %v", n.Name, got, err, want)
+		}
+		for i, conn := range subscribers {
+			for k := range messages {
+				if got, want := hears(t, conn), fmt.Sprintf("[message news %d]", k); got != want {
+					t.Fatalf("from %s to %s: got %s, want %s", n.Name, servers[i].Name, got, want)
+				}
+			}
+		}
+	}
+}
+
 // Not every message waits for a node that is paused.
 func TestPublishBesidePausedNode(t *testing.T) {
 	c := start(t)

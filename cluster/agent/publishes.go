@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"strings"
 	"sync"
 
 	"holdfast/fsm"
@@ -18,17 +19,21 @@ type publishes struct {
 	last    uint64 // number of the last message sent
 }
 
+// publish has the messages of one client. They stay together in one question.
 type publish struct {
-	shard            bool
-	channel, payload []byte
-	reply            fsm.Reply
-	err              error
-	done             chan struct{}
+	calls   []fsm.Call
+	bytes   int // of the channels and the messages
+	replies []fsm.Reply
+	err     error
+	done    chan struct{}
 }
 
-// Publish sends a message to all nodes, and returns the reply to PUBLISH.
-func (u *User) Publish(ctx context.Context, shard bool, channel, payload []byte) (fsm.Reply, error) {
-	p := &publish{shard: shard, channel: channel, payload: payload, done: make(chan struct{})}
+// Publish runs PUBLISH and SPUBLISH commands in their order, and returns a reply to each.
+func (u *User) Publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error) {
+	p := &publish{calls: calls, done: make(chan struct{})}
+	for _, call := range calls {
+		p.bytes += len(call.Args[1]) + len(call.Args[2])
+	}
 	q := &u.publishes
 	q.mu.Lock()
 	q.waiting = append(q.waiting, p)
@@ -39,7 +44,7 @@ func (u *User) Publish(ctx context.Context, shard bool, channel, payload []byte)
 		u.sendPublishes()
 	}
 	<-p.done
-	return p.reply, p.err
+	return p.replies, p.err
 }
 
 // sendPublishes sends the next messages. If more wait after that, another goroutine goes on, because the caller
@@ -47,14 +52,15 @@ func (u *User) Publish(ctx context.Context, shard bool, channel, payload []byte)
 func (u *User) sendPublishes() {
 	q := &u.publishes
 	q.mu.Lock()
-	count, size := 0, 0
-	for ; count < len(q.waiting) && count < maxCalls; count++ {
-		if size += len(q.waiting[count].channel) + len(q.waiting[count].payload); count > 0 && size > maxBatchBytes {
+	taken, count, size := 0, 0, 0
+	for _, p := range q.waiting {
+		if taken > 0 && (count+len(p.calls) > maxCalls || size+p.bytes > maxBatchBytes) {
 			break
 		}
+		taken, count, size = taken+1, count+len(p.calls), size+p.bytes
 	}
-	batch := q.waiting[:count:count]
-	q.waiting = q.waiting[count:]
+	batch := q.waiting[:taken:taken]
+	q.waiting = q.waiting[taken:]
 	q.mu.Unlock()
 
 	var e wire.Encoder
@@ -62,9 +68,11 @@ func (u *User) sendPublishes() {
 	e.Uint(q.last + 1)
 	e.Uint(uint64(count))
 	for _, p := range batch {
-		e.Bool(p.shard)
-		e.Bytes(p.channel)
-		e.Bytes(p.payload)
+		for _, call := range p.calls {
+			e.Bool(strings.EqualFold(string(call.Args[0]), "spublish"))
+			e.Bytes(call.Args[1])
+			e.Bytes(call.Args[2])
+		}
 	}
 	q.last += uint64(count)
 	answer, err := u.ask(u.ctx, "PUBLISH", e.Buf)
@@ -73,9 +81,9 @@ func (u *User) sendPublishes() {
 	if err == nil && len(replies) != count {
 		err = wire.ErrMalformed
 	}
-	for i, p := range batch {
+	for _, p := range batch {
 		if p.err = err; err == nil {
-			p.reply = replies[i]
+			p.replies, replies = replies[:len(p.calls)], replies[len(p.calls):]
 		}
 		close(p.done)
 	}

@@ -43,7 +43,7 @@ func TestLongCommandsGoAlone(t *testing.T) {
 			if _, err := a.Read(t.Context(), []fsm.Call{{Args: [][]byte{[]byte("GET"), long}}}, 1); err != nil {
 				t.Error(err)
 			}
-			if _, err := a.Publish(t.Context(), false, long, nil); err != nil {
+			if _, err := a.Publish(t.Context(), []fsm.Call{{Args: [][]byte{[]byte("PUBLISH"), long, nil}}}); err != nil {
 				t.Error(err)
 			}
 		})
