@@ -12,7 +12,7 @@ import (
 )
 
 // Listener hears what a node has to report besides replies. Other goroutines wait for its methods,
-// so they must not block.
+// so they must not wait for clients, disks or the network.
 type Listener interface {
 	// Receive answers a message that a node, perhaps this one, has broadcast.
 	Receive(message []byte, at status.Position) (answer []byte)

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// inbox has the broadcasts of other nodes until the listener takes them. The listener may need long, because it
+// inbox has the broadcasts of one link until the listener takes them. The listener may need long, because it
 // compares each message with the patterns of its clients. The goroutine that reads a link must not wait for that:
 // the questions of reads and writes come on the same link.
 type inbox struct {

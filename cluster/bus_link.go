@@ -170,8 +170,9 @@ func (l *link) address() string { return l.conn.RemoteAddr().String() }
 
 // inboundLink is the side that answers.
 type inboundLink struct {
-	conn net.Conn
-	peer hello
+	conn  net.Conn
+	peer  hello
+	inbox inbox
 }
 
 func (a *inboundLink) answer(id uint64, payload []byte, err error) {

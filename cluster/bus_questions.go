@@ -14,7 +14,7 @@ import (
 type question struct {
 	read   func(n *Node, fields *wire.Decoder) answerFunc
 	waits  bool // for a disk, a timer or other nodes: the answer needs a goroutine
-	queued bool // behind the earlier ones of this sort: see inbox
+	queued bool // it is a broadcast, and waits behind the earlier ones of its link: see inbox
 }
 
 type answerFunc func() (answer []byte, err error)
@@ -82,13 +82,14 @@ func (n *Node) handle(from *inboundLink, kind byte, id uint64, payload []byte) {
 			from.answer(id, payload, err)
 		}()
 	case questions[kind].queued:
-		err := n.inbox.add(len(payload), func() {
+		err := from.inbox.add(len(payload), func() {
 			if !n.isClosing() {
 				payload, err := answer()
 				from.answer(id, payload, err)
 			}
 		})
 		if err != nil {
+			n.bus.log.Warn("messages are dropped", "from", from.peer.NodeID, "error", err)
 			from.answer(id, nil, err)
 		}
 	default:

@@ -41,7 +41,7 @@
 //	           peers        keeps a link to every other node
 //	           delivery     how long TCP tries to deliver
 //	           broadcast    messages to all nodes, such as those of PUBLISH
-//	           inbox        the messages of other nodes, until the listener takes them
+//	           inbox        the messages of another node, until the listener takes them
 //	raft_    What hashicorp/raft needs, and what it must be protected from.
 //	           start        its settings, and the start of all goroutines
 //	           fsm          applies log entries to the keyspace

@@ -51,7 +51,6 @@ type Node struct {
 	silence      silenceDetector
 	logHealth    storage.Health
 	broadcasts   broadcaster
-	inbox        inbox
 	diskMonitor  diskMonitor
 	clocks       *clocks
 	campaigned   atomic.Uint64 // the last term in which campaign started an election

@@ -36,7 +36,7 @@ func prefetchMembers(keys []prefetched) (sum uint64) {
 	searches := memory[:0]
 	for _, key := range keys {
 		s, ok := key.object.value().(*set)
-		if args := key.call.Args; ok && s.form == treeForm && s.n > 0 && len(args) > 2 && len(args[2]) <= prefetchBytes {
+		if args := key.call.Args; ok && s.form == treeForm && s.tree.root != nil && len(args) > 2 && len(args[2]) <= prefetchBytes {
 			searches = append(searches, s.search(hashOf(args[2])))
 			sum += uint64(s.tree.owner.changes)
 		}
