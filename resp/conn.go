@@ -43,6 +43,7 @@ type conn struct {
 	full     bool     // the last read filled buf, so there is probably more to read
 	args     [][]byte // memory for the arguments of the commands in batch
 	batch    batch
+	together int    // how many messages the next broadcast may have: see publish
 	out      []byte // replies that are not written yet
 	reserved int64  // bytes taken from Server.inflight: see reserve
 	kept     int64  // bytes taken from Server.kept while the client waits
@@ -93,7 +94,7 @@ func newConn(s *Server, nc net.Conn, id int64) *conn {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &conn{
 		server: s, store: s.store, nc: nc, raw: nc, id: id, since: time.Now(), ctx: ctx, cancel: cancel,
-		buf: make([]byte, firstBuffer), version: 2,
+		buf: make([]byte, firstBuffer), version: 2, together: 1,
 		parser: parser{maxArgs: s.cfg.MaxArguments, maxInline: s.cfg.MaxInlineBytes},
 	}
 	if secure, ok := nc.(tlsConn); ok {

@@ -47,7 +47,7 @@ func decodeFields(m []byte) (fields [][]byte) {
 }
 
 // Receive answers a message that a node, perhaps this one, has sent with Store.Broadcast. It
-// does not block.
+// waits for no client, but patterns can make it slow: see maxMatching.
 func (s *Server) Receive(m []byte, at status.Position) (answer []byte) {
 	if len(m) == 0 {
 		return nil
@@ -98,9 +98,9 @@ func (h *hub) answerCounts(kind subscriptionKind, names [][]byte) (answer []byte
 
 // Events sends keyspace events, and messages that scripts have published, to the subscribers
 // on this node. Other nodes apply the same log and do the same, so nothing is sent to them.
-// It does not block.
+// It waits for no client.
 func (s *Server) Events(index uint64, events []fsm.Event) {
-	s.hub.mu.Lock() // once: each time, the log could have to wait for a slow message of a client
+	s.hub.mu.Lock() // once for all events: each Lock may wait for a slow message of a client
 	defer s.hub.mu.Unlock()
 	sent, steps := 0, maxMatching
 	publish := func(shard bool, channel string, payload []byte) {

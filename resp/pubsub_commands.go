@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"holdfast/cluster/status"
 	"holdfast/fsm"
@@ -121,14 +122,31 @@ func publishCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return replies[0], nil
 }
 
-// maxTogether is how many messages of a pipeline travel together. Each node compares them with all its patterns, and
-// the messages of other clients wait for that.
-const maxTogether = 64
+const (
+	maxTogether    = 64                    // messages of a pipeline in one broadcast
+	quickBroadcast = 20 * time.Millisecond // far less than a node waits for the answers of the others
+)
 
-// publish runs the first of some PUBLISH and SPUBLISH commands, at least one, and returns their replies. Messages are
-// not written to the log. As in Redis, they reach only clients that are subscribed when the message is sent.
+// publish runs the first PUBLISH and SPUBLISH commands of a pipeline, at least one, and returns their replies.
+//
+// A message can take long, if a node has many subscribers or patterns. That node must answer in time, or its receivers
+// are not counted, and the client runs ahead of it. So a client begins with one message at a time. The number doubles
+// while broadcasts are quick.
 func (c *conn) publish(calls []fsm.Call) ([]fsm.Reply, error) {
-	calls = calls[:min(len(calls), maxTogether)]
+	calls = calls[:min(len(calls), c.together)]
+	start := time.Now()
+	replies, err := c.broadcast(calls)
+	if time.Since(start) > quickBroadcast {
+		c.together = 1
+	} else {
+		c.together = min(max(c.together, 2*len(calls)), maxTogether)
+	}
+	return replies, err
+}
+
+// broadcast sends messages to all nodes. They are not written to the log. As in Redis, a message reaches only clients
+// that are subscribed when it is sent.
+func (c *conn) broadcast(calls []fsm.Call) ([]fsm.Reply, error) {
 	if upstream, ok := c.store.(Upstream); ok {
 		return upstream.Publish(c.ctx, calls)
 	}
