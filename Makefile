@@ -50,11 +50,14 @@ lint:
 	go vet -trimpath -tags newredis ./...
 	GOFLAGS=-trimpath go tool staticcheck ./...
 
+# Nobody runs these programs, and they compile faster without optimization.
+quick = -gcflags 'all=-N -l -dwarf=false' -ldflags -w
+
 platforms: # the program compiles on every developer's machine; no file is for one kind of processor
 	@for platform in linux/arm64 darwin/arm64 freebsd/amd64; do \
 		export GOFLAGS=-trimpath GOOS=$${platform%/*} GOARCH=$${platform#*/} CGO_ENABLED=0; \
 		echo "build and vet for $$platform"; \
-		go build -o /dev/null ./cmd/node && go vet ./cmd/... ./cluster/... ./fsm/... ./resp/... || exit 1; \
+		go build $(quick) -o /dev/null ./cmd/node && go vet $(quick) ./cmd/... ./cluster/... ./fsm/... ./resp/... || exit 1; \
 	done
 
 deps: # what the tests need beside Go: installed, or named
