@@ -127,6 +127,36 @@ func TestAgentsOutliveNodes(t *testing.T) {
 	agree(t, c)
 }
 
+// A node that has just started does not know what the subscribers of an agent have missed. So the agent goes on at another
+// node, although it prefers that one.
+func TestSubscriberAvoidsNewNode(t *testing.T) {
+	t.Parallel()
+	c := start(t)
+	agent, err := c.StartAgentAt(c.Nodes[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer agent.Kill()
+	subscriber, err := agent.Dial()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer subscriber.Close()
+	do(t, subscriber, "SUBSCRIBE", "news")
+	time.Sleep(3 * time.Second) // until then, all nodes are new
+	for _, message := range []string{"first", "second"} {
+		if err := errors.Join(c.Start(), nodeOf(t, c, agent).Kill()); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := agent.Do("PUBLISH", "news", message); err != nil {
+			t.Fatal(err)
+		}
+		if got := hears(t, subscriber); got != "[message news "+message+"]" {
+			t.Fatalf("got %s", got)
+		}
+	}
+}
+
 // Clients of agents get every message and every keyspace event once, and in order, although their nodes die, and
 // those of the publishers as well.
 func TestMessagesOutliveNodes(t *testing.T) {

@@ -109,7 +109,7 @@ func (u *User) listen() {
 		if hasCode(err, "MISSED") && misses < maxMisses {
 			misses++ // another node may have all messages
 			if c != nil {
-				u.agent.nodes.leave(c.node, err)
+				u.agent.nodes.avoid(c.node, err)
 			}
 			continue
 		}

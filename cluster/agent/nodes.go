@@ -31,6 +31,8 @@ const (
 	quickLogin    = 200 * time.Millisecond // after which the agent uses a node that has not answered to its password yet
 	loginInterval = 5 * time.Second        // between two logins if the nodes refuse the agent's own user
 	leaderless    = 300 * time.Millisecond // after which the agent looks for a node that knows a leader
+	avoidedDelay  = 50 * time.Millisecond  // by which the agent asks a node later than the others: see avoid
+	avoidedTime   = time.Second            // for how long it does so
 	longestPause  = 500 * time.Millisecond // between two attempts to find a node
 )
 
@@ -40,9 +42,10 @@ type nodes struct {
 	busy  atomic.Int64 // Unix nanoseconds until when the nodes count as busy: see awaitLate
 
 	mu      sync.Mutex
-	said    welcome       // what a node has said last
-	current *node         // nil while there is none
-	changed chan struct{} // closed when current changes
+	said    welcome              // what a node has said last
+	current *node                // nil while there is none
+	changed chan struct{}        // closed when current changes
+	avoided map[string]time.Time // by address: until when
 }
 
 // node is a node for the time in which the agent uses it.
@@ -67,7 +70,7 @@ func newNodes(a *Agent) *nodes {
 	rand.Shuffle(len(a.config.Nodes), func(i, j int) { // so agents spread over the nodes
 		a.config.Nodes[i], a.config.Nodes[j] = a.config.Nodes[j], a.config.Nodes[i]
 	})
-	return &nodes{agent: a, changed: make(chan struct{})}
+	return &nodes{agent: a, changed: make(chan struct{}), avoided: map[string]time.Time{}}
 }
 
 // state returns the node in use, or nil, and a channel that is closed when that changes.
@@ -127,6 +130,26 @@ func (s *nodes) leave(n *node, why error) {
 	}
 }
 
+// avoid leaves a node that is alive, but of less use than others. Otherwise find would choose it again.
+func (s *nodes) avoid(n *node, why error) {
+	s.mu.Lock()
+	s.avoided[n.address] = time.Now().Add(avoidedTime)
+	s.mu.Unlock()
+	s.leave(n, why)
+}
+
+// delay returns when find asks the i-th address. If all nodes are equally near, their order decides.
+func (s *nodes) delay(i int, address string) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delay := time.Duration(i) * time.Millisecond
+	if time.Now().Before(s.avoided[address]) {
+		return delay + avoidedDelay
+	}
+	delete(s.avoided, address)
+	return delay
+}
+
 // run looks for a node whenever there is none, and watches the one in use.
 func (s *nodes) run() {
 	var n *node
@@ -167,7 +190,7 @@ func (s *nodes) find() (found *node) {
 	answers := make(chan *node)
 	for i, address := range addresses {
 		go func() {
-			sleep(ctx, time.Duration(i)*time.Millisecond) // if all are equally near, their order decides
+			sleep(ctx, s.delay(i, address))
 			n := s.try(ctx, address)
 			select {
 			case answers <- n:
