@@ -25,8 +25,8 @@ const questionBytes = 256
 
 var errInboxFull = errors.New("too many messages wait for this node's subscribers")
 
-// add has answer called after those that were added before. It does not block. An inbox takes as much as the other end
-// of a link would keep for a node that does not read.
+// add queues a question, and does not block. Another goroutine calls answer, in the order of the queue. The limit is
+// the same as that of the sender's queue: see queuedConn.
 func (b *inbox) add(payloadBytes int, answer func()) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

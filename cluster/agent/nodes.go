@@ -130,7 +130,7 @@ func (s *nodes) leave(n *node, why error) {
 	}
 }
 
-// avoid leaves a node that is alive, but of less use than others. Otherwise find would choose it again.
+// avoid leaves a node that is alive. For a short time, find prefers the others.
 func (s *nodes) avoid(n *node, why error) {
 	s.mu.Lock()
 	s.avoided[n.address] = time.Now().Add(avoidedTime)
