@@ -10,8 +10,9 @@ COPY --chown=65532:65532 docs /secret
 USER 65532:65532
 VOLUME /data
 
-# Flags, and variables that are set for the container, override these.
-ENV HOLDFAST_DIR=/data HOLDFAST_LISTEN=:6379 HOLDFAST_HTTP=:8080
+# Flags, and variables that are set for the container, override these. HOLDFAST_IMAGE_LISTEN yields to HOLDFAST_LISTEN,
+# and an agent follows it only with protected mode off.
+ENV HOLDFAST_DIR=/data HOLDFAST_IMAGE_LISTEN=:6379 HOLDFAST_HTTP=:8080
 # The ports for clients, for other nodes and for HTTP.
 EXPOSE 6379 16379 8080
 

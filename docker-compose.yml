@@ -4,10 +4,11 @@
 #     docker compose up --build -d         # docker-compose 1.29 does as well
 #
 # Open http://127.0.0.1:3000 and log in. Then kill any node, and reload the page: you are still
-# logged in.
+# logged in. The console at http://127.0.0.1:8001 shows the failover.
 #
 #     docker compose kill n2
 #     docker compose start n2              # it is back
+#     docker compose exec n1 /holdfast status
 #     redis-cli -p 7001                    # or 7002, 7003: any node answers
 #
 # `docker compose down` keeps the data, `docker compose down -v` removes it. Settings,
@@ -20,7 +21,7 @@
 #     HOLDFAST_HOST          name or address of this machine for its clients: 127.0.0.1. Nodes tell
 #                            it to clients that ask where the other nodes are.
 #     HOLDFAST_PORT_1 ...    ports of clients, 7001 to 7003
-#     HOLDFAST_HTTP_1 ...    ports of HTTP (/healthz, /readyz), 8001 to 8003
+#     HOLDFAST_HTTP_1 ...    ports of HTTP (the console, /healthz, /readyz), 8001 to 8003
 #     HOLDFAST_PORT_LOGIN    port of the application, 3000
 #     HOLDFAST_IMAGE         name of the image
 x-node: &node
@@ -53,7 +54,12 @@ services:
   n1:
     <<: *node
     build: . # once: all three run this image
-    environment: {<<: *settings, HOLDFAST_ID: n1, HOLDFAST_ADVERTISE: "n1:16379", HOLDFAST_ANNOUNCE: "${HOLDFAST_HOST:-127.0.0.1}:${HOLDFAST_PORT_1:-7001}"}
+    environment:
+      <<: *settings
+      HOLDFAST_ID: n1
+      HOLDFAST_ADVERTISE: "n1:16379"
+      HOLDFAST_ANNOUNCE: "${HOLDFAST_HOST:-127.0.0.1}:${HOLDFAST_PORT_1:-7001}"
+      HOLDFAST_CONSOLE_URL: "http://${HOLDFAST_HOST:-127.0.0.1}:${HOLDFAST_HTTP_1:-8001}"
     ports:
       - "${HOLDFAST_PUBLISH:-127.0.0.1}:${HOLDFAST_PORT_1:-7001}:6379"
       - "${HOLDFAST_PUBLISH:-127.0.0.1}:${HOLDFAST_HTTP_1:-8001}:8080"
@@ -61,7 +67,12 @@ services:
 
   n2:
     <<: *node
-    environment: {<<: *settings, HOLDFAST_ID: n2, HOLDFAST_ADVERTISE: "n2:16379", HOLDFAST_ANNOUNCE: "${HOLDFAST_HOST:-127.0.0.1}:${HOLDFAST_PORT_2:-7002}"}
+    environment:
+      <<: *settings
+      HOLDFAST_ID: n2
+      HOLDFAST_ADVERTISE: "n2:16379"
+      HOLDFAST_ANNOUNCE: "${HOLDFAST_HOST:-127.0.0.1}:${HOLDFAST_PORT_2:-7002}"
+      HOLDFAST_CONSOLE_URL: "http://${HOLDFAST_HOST:-127.0.0.1}:${HOLDFAST_HTTP_2:-8002}"
     ports:
       - "${HOLDFAST_PUBLISH:-127.0.0.1}:${HOLDFAST_PORT_2:-7002}:6379"
       - "${HOLDFAST_PUBLISH:-127.0.0.1}:${HOLDFAST_HTTP_2:-8002}:8080"
@@ -69,7 +80,12 @@ services:
 
   n3:
     <<: *node
-    environment: {<<: *settings, HOLDFAST_ID: n3, HOLDFAST_ADVERTISE: "n3:16379", HOLDFAST_ANNOUNCE: "${HOLDFAST_HOST:-127.0.0.1}:${HOLDFAST_PORT_3:-7003}"}
+    environment:
+      <<: *settings
+      HOLDFAST_ID: n3
+      HOLDFAST_ADVERTISE: "n3:16379"
+      HOLDFAST_ANNOUNCE: "${HOLDFAST_HOST:-127.0.0.1}:${HOLDFAST_PORT_3:-7003}"
+      HOLDFAST_CONSOLE_URL: "http://${HOLDFAST_HOST:-127.0.0.1}:${HOLDFAST_HTTP_3:-8003}"
     ports:
       - "${HOLDFAST_PUBLISH:-127.0.0.1}:${HOLDFAST_PORT_3:-7003}:6379"
       - "${HOLDFAST_PUBLISH:-127.0.0.1}:${HOLDFAST_HTTP_3:-8003}:8080"
@@ -79,20 +95,23 @@ services:
     image: ${HOLDFAST_IMAGE:-holdfast}-login
     build: {context: ., dockerfile: examples/go-login/Dockerfile}
     restart: unless-stopped
-    depends_on: [n1, n2, n3]
+    depends_on: [agent]
     ports: ["127.0.0.1:${HOLDFAST_PORT_LOGIN:-3000}:3000"]
+    environment: {AGENT_ADDRESS: /agent/agent.sock}
+    volumes: ["agent:/agent"]
 
-  # It shares the network of login, as in a pod of Kubernetes. So login finds it at 127.0.0.1:6379.
+  # login reaches it through a socket in a shared volume, so either may restart. With network_mode: service:login,
+  # a restart of login would leave the agent behind in the old network namespace.
   agent:
     <<: *node
-    command: agent --nodes n1,n2,n3
-    network_mode: service:login
+    command: agent --nodes n1,n2,n3 --unix-socket /data/agent.sock --http 127.0.0.1:8080
+    depends_on: [n1, n2, n3]
     environment: {HOLDFAST_PASSWORD: "${HOLDFAST_REQUIREPASS:-}"}
-    healthcheck: {disable: true} # that of the image is for nodes
-    tmpfs: /data # in place of the volume of the image
+    volumes: ["agent:/data"]
 
 volumes:
   n1:
   n2:
   n3:
   secret:
+  agent:

@@ -144,7 +144,7 @@ func BenchmarkDigest(b *testing.B) {
 	compare := func() {
 		begun := time.Now()
 		if lead := c.nodes[c.leader()]; lead.check(lead.raft()) != nil {
-			b.Error("the states were not compared")
+			b.Error("divergence check skipped")
 		}
 		took = time.Since(begun)
 	}

@@ -40,10 +40,11 @@ type Listener interface {
 // Listen sets the listener. Nothing is reported before that.
 func (n *Node) Listen(l Listener) { n.listener.Store(&l) }
 
-// watchScript returns the watcher of a script that a node has received. One that only reads has no origin.
+// watchScript returns the watcher of a script that this node or one of its agents has received.
+// One that only reads has no origin.
 func (n *Node) watchScript(origin uint64) fsm.ScriptWatcher {
 	l := n.listener.Load()
-	if l == nil || origin != 0 && origin != n.outbox.Incarnation() {
+	if l == nil || origin != 0 && origin != n.outbox.Incarnation() && !n.recentAgents.has(origin) {
 		return nil
 	}
 	return (*l).WatchScript()
@@ -60,7 +61,7 @@ const (
 	// broadcasts do not wait for it until it has answered one.
 	broadcastTimeout = 200 * time.Millisecond
 
-	// maxUnanswered bounds the questions with broadcasts that are on their way to such a node. Further
+	// maxUnanswered bounds the RPCs with broadcasts that are on their way to such a node. Further
 	// broadcasts are not sent to it.
 	maxUnanswered = 1024
 )
@@ -74,17 +75,17 @@ type broadcast struct {
 }
 
 const (
-	// maxSharedBytes is how long the messages in one question may be together. A longer message has a
-	// question of its own.
+	// maxSharedBytes is how long the messages in one RPC may be together. A longer message has an
+	// RPC of its own.
 	maxSharedBytes = 256 << 10
 
-	// maxSharedAnswers is how long the answers to them may be together. What is longer is left out, like
+	// maxSharedResponses is how long the answers to them may be together. What is longer is left out, like
 	// the answer of a node that is too slow.
-	maxSharedAnswers = 64 << 20
+	maxSharedResponses = 64 << 20
 )
 
-// broadcaster sends one question at a time. Messages that arrive meanwhile share the next one: a
-// question costs every node some system calls, however many messages it has.
+// broadcaster sends one RPC at a time. Messages that arrive meanwhile share the next one: an
+// RPC costs every node some system calls, however many messages it has.
 type broadcaster struct {
 	mu      sync.Mutex
 	last    uint64 // number of the last message of this node's own
@@ -161,7 +162,7 @@ func (n *Node) sendBroadcasts() {
 	}
 }
 
-// broadcastTogether sends messages in one question to each node, and waits for the answers.
+// broadcastTogether sends messages in one RPC to each node, and waits for the answers.
 func (n *Node) broadcastTogether(all []*broadcast) {
 	var e wire.Encoder
 	for _, b := range all {
@@ -221,16 +222,8 @@ func (n *Node) broadcastTogether(all []*broadcast) {
 // an answer to each, or nil if there was none.
 func (l *link) broadcast(all []*broadcast, together []byte, then func(answers [][]byte)) {
 	answers := make([][]byte, len(all))
-	if l.peer.Version >= askBroadcastsSince {
-		kind := askNumberedBroadcasts
-		if l.peer.Version < numberedBroadcastsSince {
-			var e wire.Encoder
-			for _, b := range all {
-				e.Bytes(b.message)
-			}
-			kind, together = askBroadcasts, e.Buf
-		}
-		l.ask(kind, together, func(answer []byte, _ error) {
+	if l.peer.supports() >= fsm.Version2 {
+		l.send(rpcNumberedBroadcasts, together, func(answer []byte, _ error) {
 			d := wire.Decoder{Buf: answer}
 			for i := range answers {
 				answers[i] = d.Bytes()
@@ -242,7 +235,7 @@ func (l *link) broadcast(all []*broadcast, together []byte, then func(answers []
 	var left atomic.Int32
 	left.Store(int32(len(all)))
 	for i, b := range all {
-		l.ask(askBroadcast, b.message, func(answer []byte, _ error) {
+		l.send(rpcBroadcast, b.message, func(answer []byte, _ error) {
 			if answers[i] = answer; left.Add(-1) == 0 {
 				then(answers)
 			}
@@ -250,20 +243,20 @@ func (l *link) broadcast(all []*broadcast, together []byte, then func(answers []
 	}
 }
 
-func (n *Node) answerBroadcast(fields *wire.Decoder) answerFunc {
+func (n *Node) handleBroadcast(fields *wire.Decoder) respondFunc {
 	return func() ([]byte, error) { return n.receive(fields.Buf, status.Position{}), nil }
 }
 
-func (n *Node) answerBroadcasts(fields *wire.Decoder) answerFunc {
+func (n *Node) handleBroadcasts(fields *wire.Decoder) respondFunc {
 	return n.answerEach(fields, func() status.Position { return status.Position{} })
 }
 
-func (n *Node) answerNumberedBroadcasts(fields *wire.Decoder) answerFunc {
+func (n *Node) handleNumberedBroadcasts(fields *wire.Decoder) respondFunc {
 	return n.answerEach(fields, func() status.Position { return status.Position{Source: fields.String(), Number: fields.Uint()} })
 }
 
 // answerEach answers messages. position reads what is before each of them.
-func (n *Node) answerEach(fields *wire.Decoder, position func() status.Position) answerFunc {
+func (n *Node) answerEach(fields *wire.Decoder, position func() status.Position) respondFunc {
 	return func() ([]byte, error) {
 		var e wire.Encoder
 		for fields.Left() > 0 {
@@ -272,7 +265,7 @@ func (n *Node) answerEach(fields *wire.Decoder, position func() status.Position)
 				break
 			}
 			answer := n.receive(message, at)
-			if len(e.Buf) > 0 && len(e.Buf)+len(answer) > maxSharedAnswers {
+			if len(e.Buf) > 0 && len(e.Buf)+len(answer) > maxSharedResponses {
 				answer = nil
 			}
 			e.Bytes(answer)
@@ -284,7 +277,7 @@ func (n *Node) answerEach(fields *wire.Decoder, position func() status.Position)
 // Settle returns when every node that this one has a link to has applied all writes acknowledged
 // before the call. It leaves out nodes that do not answer for settleTimeout.
 func (n *Node) Settle(ctx context.Context) error {
-	point, err := n.readPoint(ctx)
+	point, err := n.readIndex(ctx)
 	if err != nil {
 		return err
 	}
@@ -299,7 +292,7 @@ func (n *Node) Settle(ctx context.Context) error {
 				if l == nil {
 					return
 				}
-				answer, err := l.call(askLogState, nil, settleTimeout)
+				answer, err := l.call(rpcLogState, nil, settleTimeout)
 				if err != nil {
 					return
 				}
@@ -334,7 +327,7 @@ func (n *Node) Committed(ctx context.Context) uint64 {
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.config.ElectionTimeout)
 	defer cancel()
-	point, err := n.readPoint(ctx)
+	point, err := n.readIndex(ctx)
 	if err != nil {
 		return 0
 	}

@@ -41,21 +41,19 @@ func (*echo) WatchScript() fsm.ScriptWatcher { return nil }
 func (*echo) Changed(uint64, []string, bool) {}
 func (*echo) Took(string, time.Duration)     {}
 
-// Messages that are sent at the same time share questions. Each sender gets the answers to its own
+// Messages that are sent at the same time share RPCs. Each sender gets the answers to its own
 // messages, and every node receives them in their order.
-func TestBroadcastsTogether(t *testing.T) { testBroadcasts(t, busVersion) }
+func TestBroadcastsTogether(t *testing.T) { testBroadcasts(t, fsm.LatestVersion) }
 
-// During an upgrade, nodes of an earlier version get messages without numbers, or each in a question of its own.
-func TestBroadcastsWithoutNumbers(t *testing.T) { testBroadcasts(t, numberedBroadcastsSince-1) }
+// During an upgrade, nodes of version 1 get each message in an RPC of its own.
+func TestBroadcastsToEarlierVersion(t *testing.T) { testBroadcasts(t, fsm.Version1) }
 
-func TestBroadcastsToEarlierVersion(t *testing.T) { testBroadcasts(t, askBroadcastsSince-1) }
-
-func testBroadcasts(t *testing.T, version uint64) {
+func testBroadcasts(t *testing.T, version fsm.Version) {
 	t.Parallel()
 	c := newCluster(t, 3, nil)
 	links := c.nodes[0].peers.links([]string{"n2", "n3"})
 	for _, l := range links {
-		l.peer.Version = version
+		l.peer.Supports = uint64(version)
 	}
 	var nodes []*echo
 	for i, n := range c.nodes {
@@ -95,7 +93,7 @@ func testBroadcasts(t *testing.T, version uint64) {
 		l.mu.Lock()
 		asked := l.next
 		l.mu.Unlock()
-		if alone := asked >= senders*messages; alone != (version < askBroadcastsSince) {
+		if alone := asked >= senders*messages; alone != (version < fsm.Version2) {
 			t.Errorf("%d questions for %d messages", asked, senders*messages)
 		}
 	}
@@ -128,15 +126,15 @@ type long struct {
 
 func (l *long) Receive([]byte, status.Position) []byte { return l.answer }
 
-// The answers to messages that share a question fit into a frame. Those that do not are left out.
+// The answers to messages that share an RPC fit into a frame. Those that do not are left out.
 func TestLongAnswersTogether(t *testing.T) {
 	n := &Node{}
-	n.Listen(&long{answer: make([]byte, maxSharedAnswers*2/3)})
+	n.Listen(&long{answer: make([]byte, maxSharedResponses*2/3)})
 	var question wire.Encoder
 	for range 3 {
 		question.Bytes([]byte("m"))
 	}
-	answer, err := n.answerBroadcasts(&wire.Decoder{Buf: question.Buf})()
+	answer, err := n.handleBroadcasts(&wire.Decoder{Buf: question.Buf})()
 	d := wire.Decoder{Buf: answer}
 	if first, second, third := d.Bytes(), d.Bytes(), d.Bytes(); err != nil || d.Err != nil || len(first) == 0 || len(second)+len(third) > 0 {
 		t.Errorf("answers of %d, %d and %d bytes, %v, %v", len(first), len(second), len(third), err, d.Err)
@@ -154,7 +152,7 @@ func (e *slowEcho) Receive(message []byte, at status.Position) []byte {
 	return e.echo.Receive(message, at)
 }
 
-// A client can make messages slow, with patterns. They travel on the same links as the questions of reads and writes,
+// A client can make messages slow, with patterns. They travel on the same links as the RPCs of reads and writes,
 // and must not hold those up. Later the messages arrive in their order.
 func TestSlowMessagesStopNoCommands(t *testing.T) {
 	t.Parallel()

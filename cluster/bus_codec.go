@@ -8,10 +8,11 @@ import (
 
 // Fields that several messages between nodes contain. Package wire encodes the plain ones.
 
-// readSection also checks the requests: no node could apply an entry with malformed ones.
+// readSection also checks the requests: no node could apply an entry with malformed ones, and every node would
+// stop at an unknown command.
 func readSection(d *wire.Decoder) fsm.Section {
 	s := fsm.ReadSection(d)
-	if !s.Valid() {
+	if s.Check(fsm.LatestVersion) != nil {
 		d.Fail()
 	}
 	return s

@@ -43,26 +43,22 @@ type hello struct {
 	Refusal   string // in an answer: why the other node is refused; the connection then ends
 	Version   uint64 // what the node understands: see busVersion
 	Memory    Memory
+
+	// Cluster versions. All are 0 in the hello of a release that has none.
+	Supports uint64 // the highest one that the node's program can run
+	Allows   uint64 // the highest one that the node lets the cluster rise to: see Config.MaxClusterVersion
+	Runs     uint64 // the one that the node knows its cluster to have reached
+
+	// All are zero in the hello of a release before cluster version 3.
+	ToBoot          uint64 // the process that is dialled; 0 for any
+	Directory       string // the identity of the node's data directory
+	Term, LastIndex uint64 // how far that directory has come: see witness
+	Expect          uint64 // Config.BootstrapExpect
+	Rejoins         bool   // the node has superseded data of a cluster, and founds no other
 }
 
-// busVersion is raised when nodes learn to understand something new. During an upgrade, a node must not
-// expect it from others whose version is lower.
-const (
-	busVersion         = 7
-	groupReadsSince    = 1 // the leader runs reads between writes: see fsm.GroupReads
-	askUsersSince      = 1 // the leader answers askUsers
-	askBroadcastsSince = 1 // before, each message is a question of its own
-	memoryLimitSince   = 2 // the node refuses writes when the keys take too much memory
-
-	numberedBroadcastsSince = 3 // messages to all nodes say who sent them, and have numbers
-	movesSince              = 3 // the node answers CLIENT MAINT_NOTIFICATIONS
-	encodingsSince          = 3 // the limits of encodings are settings: see fsm/encoding.go
-	waitersSince            = 3 // clients can wait for an element: see await.go
-	workLimitSince          = 4 // the node puts off requests: see fsm.LimitsWork. Version 3 counted their work in another way
-	expiresAtZeroSince      = 5 // see fsm.ExpiresAtZero
-	keysAreNoFieldsSince    = 6 // see fsm.KeysAreNoFields
-	entriesConnSince        = 7 // see entrySender
-)
+// leads reports whether the node leads, as far as it knows.
+func (h hello) leads() bool { return h.Leader != "" && h.Leader == h.Bus }
 
 func (h hello) encode() []byte {
 	var e wire.Encoder
@@ -78,6 +74,15 @@ func (h hello) encode() []byte {
 	e.Uint(uint64(h.Memory.Bytes))
 	e.String(h.Memory.Host)
 	e.Uint(uint64(h.Memory.Keys))
+	e.Uint(h.Supports)
+	e.Uint(h.Allows)
+	e.Uint(h.Runs)
+	e.Uint(h.ToBoot)
+	e.String(h.Directory)
+	e.Uint(h.Term)
+	e.Uint(h.LastIndex)
+	e.Uint(h.Expect)
+	e.Bool(h.Rejoins)
 	return e.Buf
 }
 
@@ -93,13 +98,18 @@ func decodeHello(b []byte) (hello, error) {
 	if d.Left() > 0 {
 		h.Memory = Memory{Bytes: int64(d.Uint()), Host: d.String(), Keys: int64(d.Uint())}
 	}
+	if d.Left() > 0 {
+		h.Supports, h.Allows, h.Runs = d.Uint(), d.Uint(), d.Uint()
+		h.ToBoot, h.Directory, h.Term, h.LastIndex = d.Uint(), d.String(), d.Uint(), d.Uint()
+		h.Expect, h.Rejoins = d.Uint(), d.Bool()
+	}
 	return h, d.Err
 }
 
 // refusal is an error that another node has answered with.
 type refusal struct {
-	text     string
-	byLeader bool // the other node leads, as far as it knows
+	text string
+	by   hello // of that node; zero in the answer to an RPC
 }
 
 func (r *refusal) Error() string { return r.text }

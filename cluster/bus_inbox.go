@@ -7,25 +7,25 @@ import (
 
 // inbox has the broadcasts of one link until the listener takes them. The listener may need long, because it
 // compares each message with the patterns of its clients. The goroutine that reads a link must not wait for that:
-// the questions of reads and writes come on the same link.
+// the RPCs of reads and writes come on the same link.
 type inbox struct {
 	mu      sync.Mutex
-	waiting []inboxQuestion // in the order in which they came
-	bytes   int             // of those that wait
-	running bool            // a goroutine answers them
+	waiting []inboxRPC // in the order in which they came
+	bytes   int        // of those that wait
+	running bool       // a goroutine answers them
 }
 
-type inboxQuestion struct {
+type inboxRPC struct {
 	bytes  int
 	answer func()
 }
 
-// questionBytes is what a question takes in the inbox beside its payload.
-const questionBytes = 256
+// rpcBytes is what an RPC takes in the inbox beside its payload.
+const rpcBytes = 256
 
-var errInboxFull = errors.New("too many messages wait for this node's subscribers")
+var errInboxFull = errors.New("this node's broadcast queue is full")
 
-// add queues a question, and does not block. Another goroutine calls answer, in the order of the queue. The limit is
+// add queues an RPC, and does not block. Another goroutine calls answer, in the order of the queue. The limit is
 // the same as that of the sender's queue: see queuedConn.
 func (b *inbox) add(payloadBytes int, answer func()) error {
 	b.mu.Lock()
@@ -33,7 +33,7 @@ func (b *inbox) add(payloadBytes int, answer func()) error {
 	if b.bytes > maxQueueBytes {
 		return errInboxFull
 	}
-	q := inboxQuestion{payloadBytes + questionBytes, answer}
+	q := inboxRPC{payloadBytes + rpcBytes, answer}
 	b.waiting, b.bytes = append(b.waiting, q), b.bytes+q.bytes
 	if !b.running {
 		b.running = true
@@ -47,7 +47,7 @@ func (b *inbox) run() {
 	defer b.mu.Unlock()
 	for len(b.waiting) > 0 {
 		q := b.waiting[0]
-		b.waiting[0], b.waiting, b.bytes = inboxQuestion{}, b.waiting[1:], b.bytes-q.bytes
+		b.waiting[0], b.waiting, b.bytes = inboxRPC{}, b.waiting[1:], b.bytes-q.bytes
 		b.mu.Unlock()
 		q.answer()
 		b.mu.Lock()

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 )
 
-// A full inbox refuses questions. It answers the others in their order, and then has room again.
+// A full inbox refuses RPCs. It answers the others in their order, and then has room again.
 func TestInboxIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b inbox

@@ -12,62 +12,65 @@ import (
 	"time"
 )
 
-// A link is a connection on which one node asks and the other answers. Any number of questions may
-// be open at a time, and their answers come in any order:
+// A link is a connection on which one node sends RPC requests and the other responds. Any number may be
+// outstanding, and responses come in any order:
 //
 //	frame: length u32 | kind u8 | id u64 | payload
 //
-// An answer has the id of its question. Its kind is answerOK, or answerError with the error's text.
-// Two nodes keep two links, one for the questions of each.
+// A response has the id of its request. Its kind is responseOK, or responseError with the error's text.
+// Two nodes keep two links, one for the requests of each.
 //
-// Nodes of two versions talk to each other during an upgrade. So the numbers of the kinds stay as
-// they are, and so does the order of the fields. A new kind of question comes after the last one.
+// Releases mix during an upgrade, so kind numbers and field order never change. A new kind goes last.
 const (
-	askPropose            byte = iota + 1 // batch -> replies: see appendBatch, appendProposed
-	askRead                               // limit, calls -> replies
-	askReadIndex                          // -> index, now
-	askTerm                               // -> term
-	askLogState                           // -> log state: term, last term, last index, applied, campaigning, unfit
-	askFinalLog                           // boot of a dead process -> log state, with all that the process has sent
-	askSilent                             // leader, term -> log state, if the leader is silent
-	askRegistered                         // node id -> incarnation, nonce
-	askRegister                           // node id, nonce, incarnation to replace -> nothing
-	askJoin                               // hello -> cluster id
-	askPromise                            // node id -> whether the promise is given
-	askCampaign                           // leader that is gone, term -> whether the node stands for election
-	askLead                               // node id -> nothing, once that node has been given leadership
-	askForget                             // node id -> nothing, once that node is no member
-	askDisk                               // -> full, stalled, microseconds of a typical write, term if the node leads
-	askLogAfterProbe                      // -> log state, once a write has reached the disk
-	askBroadcast                          // message for the listener -> the listener's answer
-	askDigest                             // index of a check entry -> digest
-	askVerdict                            // check -> nothing
-	askClock                              // -> the node's own clock
-	askUsers                              // -> index | lines of ACL LIST as of this index
-	askBroadcasts                         // messages for the listener -> the listener's answer to each
-	askForgetAgent                        // name of an agent -> nothing
-	askNumberedBroadcasts                 // positions and messages for the listener -> the listener's answer to each
-	askServed                             // answer to a client that has waited: incarnation, number, reply -> nothing
-	askListening                          // -> incarnations whose clients would hear such an answer here
+	rpcPropose            byte = iota + 1 // batch -> replies: see appendBatch, appendProposed
+	rpcRead                               // limit, calls -> replies
+	rpcReadIndex                          // -> index, now
+	rpcTerm                               // -> term
+	rpcLogState                           // -> log state: term, last term, last index, applied, campaigning, unfit
+	rpcFinalLog                           // boot of a dead process -> log state, with all that the process has sent
+	rpcSilent                             // leader, term -> log state, if the leader is silent
+	rpcRegistered                         // node id -> incarnation, nonce
+	rpcRegister                           // node id, nonce, incarnation to replace -> nothing
+	rpcJoin                               // hello -> cluster id
+	rpcPromise                            // node id -> whether the promise is given
+	rpcCampaign                           // leader that is gone, term -> whether the node stands for election
+	rpcLead                               // node id -> nothing, once that node has been given leadership
+	rpcForget                             // node id -> nothing, once that node is no member
+	rpcDisk                               // -> full, stalled, microseconds of a typical write, term if the node leads
+	rpcLogAfterProbe                      // -> log state, once a write has reached the disk
+	rpcBroadcast                          // message for the listener -> the listener's answer
+	rpcDigest                             // index of a check entry -> digest
+	rpcVerdict                            // check -> nothing
+	rpcClock                              // -> the node's own clock
+	rpcUsers                              // -> index | lines of ACL LIST as of this index
+	rpcBroadcasts                         // messages for the listener -> the listener's answer to each
+	rpcForgetAgent                        // name of an agent -> nothing
+	rpcNumberedBroadcasts                 // positions and messages for the listener -> the listener's answer to each
+	rpcServed                             // answer to a client that has waited: incarnation, number, reply -> nothing
+	rpcListening                          // -> incarnations whose clients would hear such an answer here
+	rpcEvents                             // events for the timeline -> nothing
+	rpcHandingOver                        // leader, why, nanoseconds since it has taken no writes -> nothing
+	rpcLeave                              // node id, replicas -> nothing, once that node is no member
 )
 
 const (
-	// The kinds of answers have fixed numbers. Questions may use the same ones: no frame can be both.
-	answerOK    byte = 21
-	answerError byte = 22
+	// The kinds of responses have fixed numbers. Requests may use the same ones: no frame can be both.
+	responseOK    byte = 21
+	responseError byte = 22
 
 	frameHeader   = 4 + 1 + 8
 	maxFrameBytes = 1 << 30
 )
 
-var errLinkDown = errors.New("the link broke before the answer came")
+var errLinkDown = errors.New("the link broke before the response arrived")
 
 // link is the side that asks.
 type link struct {
 	conn net.Conn
 	peer hello // what the other side has said of itself
 
-	entries entrySender
+	entries  entrySender
+	progress followerProgress
 
 	mu      sync.Mutex
 	next    uint64
@@ -78,15 +81,15 @@ type link struct {
 func newLink(conn *busConn, peer hello) *link {
 	conn.queue.start()
 	l := &link{conn: conn, peer: peer, pending: map[uint64]func([]byte, error){}}
-	if peer.Version < entriesConnSince {
+	if !peer.takesEntryConn() {
 		l.entries.close()
 	}
 	return l
 }
 
-// ask sends a question. then is called once, with the answer or with the reason why there is none.
-// That may be in another goroutine, or before ask returns. then must not block.
-func (l *link) ask(kind byte, payload []byte, then func(answer []byte, err error)) {
+// send sends an RPC. then is called once, with the answer or with the reason why there is none.
+// That may be in another goroutine, or before send returns. then must not block.
+func (l *link) send(kind byte, payload []byte, then func(answer []byte, err error)) {
 	l.mu.Lock()
 	if l.pending == nil {
 		l.mu.Unlock()
@@ -98,28 +101,28 @@ func (l *link) ask(kind byte, payload []byte, then func(answer []byte, err error
 	l.pending[id] = then
 	l.mu.Unlock()
 
-	sendFrame(l.conn, kind, id, payload) // if this fails, run ends, and then all pending questions fail
+	sendFrame(l.conn, kind, id, payload) // if this fails, run ends, and then all pending RPCs fail
 }
 
-// call is ask for a goroutine that waits, at most for timeout.
+// call is send for a goroutine that waits, at most for timeout.
 func (l *link) call(kind byte, payload []byte, timeout time.Duration) ([]byte, error) {
 	type result struct {
 		answer []byte
 		err    error
 	}
 	done := make(chan result, 1)
-	l.ask(kind, payload, func(answer []byte, err error) { done <- result{answer, err} })
+	l.send(kind, payload, func(answer []byte, err error) { done <- result{answer, err} })
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
 	case r := <-done:
 		return r.answer, r.err
 	case <-timer.C:
-		return nil, fmt.Errorf("no answer from %s within %v", l.peer.NodeID, timeout)
+		return nil, fmt.Errorf("no response from %s within %v", l.peer.NodeID, timeout)
 	}
 }
 
-// run reads answers until the link breaks. Then all pending questions fail, and run returns the
+// run reads answers until the link breaks. Then all pending RPCs fail, and run returns the
 // reason.
 func (l *link) run() error {
 	reader := bufio.NewReaderSize(l.conn, 64<<10)
@@ -128,7 +131,7 @@ func (l *link) run() error {
 		var kind byte
 		var id uint64
 		var payload []byte
-		if kind, id, payload, err = readFrame(reader, nil, maxAnswerBytes); err != nil {
+		if kind, id, payload, err = readFrame(reader, nil, maxResponseBytes); err != nil {
 			break
 		}
 		l.mu.Lock()
@@ -139,7 +142,7 @@ func (l *link) run() error {
 			continue
 		}
 		switch {
-		case kind == answerOK:
+		case kind == responseOK:
 			then(payload, nil)
 		case string(payload) == errNotLeader.Error():
 			then(nil, errNotLeader)
@@ -175,10 +178,10 @@ type inboundLink struct {
 	inbox inbox
 }
 
-func (a *inboundLink) answer(id uint64, payload []byte, err error) {
-	kind := answerOK
+func (a *inboundLink) respond(id uint64, payload []byte, err error) {
+	kind := responseOK
 	if err != nil {
-		kind = answerError
+		kind = responseError
 		payload = []byte(err.Error())
 		if errors.Is(err, errNotLeader) {
 			payload = []byte(errNotLeader.Error())
@@ -187,12 +190,12 @@ func (a *inboundLink) answer(id uint64, payload []byte, err error) {
 	sendFrame(a.conn, kind, id, payload)
 }
 
-// serve reads questions and hands them to handle until the link breaks. handle must not block. It
+// serve reads RPCs and hands them to handle until the link breaks. handle must not block. It
 // may answer later.
 func (a *inboundLink) serve(handle func(kind byte, id uint64, payload []byte)) error {
 	reader := bufio.NewReaderSize(a.conn, 64<<10)
 	for {
-		kind, id, payload, err := readFrame(reader, nil, maxQuestionBytes)
+		kind, id, payload, err := readFrame(reader, nil, maxRPCBytes)
 		if err != nil {
 			return err
 		}
@@ -240,16 +243,16 @@ func readPayload(r io.Reader, memory []byte, size int) (payload []byte, err erro
 	return payload, err
 }
 
-// maxQuestionBytes and maxAnswerBytes bound the payload of each kind of frame.
-func maxQuestionBytes(kind byte) uint32 {
+// maxRPCBytes and maxResponseBytes bound the payload of each kind of frame.
+func maxRPCBytes(kind byte) uint32 {
 	switch kind {
-	case askPropose, askRead, askBroadcast, askBroadcasts, askNumberedBroadcasts: // what clients send
+	case rpcPropose, rpcRead, rpcBroadcast, rpcBroadcasts, rpcNumberedBroadcasts: // what clients send
 		return maxFrameBytes
 	}
 	return 1 << 20
 }
 
-func maxAnswerBytes(byte) uint32 { return maxFrameBytes }
+func maxResponseBytes(byte) uint32 { return maxFrameBytes }
 
 // readFrame puts the payload into memory if it fits there.
 func readFrame(r *bufio.Reader, memory []byte, most func(kind byte) uint32) (kind byte, id uint64, payload []byte, err error) {

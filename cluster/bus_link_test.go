@@ -10,11 +10,16 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"holdfast/test/need"
 )
 
 // A peer that does not read, or is cut off, does not delay those who ask it. When it reads again,
 // it gets everything, in order.
 func TestSendToPeerThatDoesNotRead(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -39,18 +44,18 @@ func TestSendToPeerThatDoesNotRead(t *testing.T) {
 	var longest time.Duration
 	for id := range uint64(frames) {
 		start := time.Now()
-		sendFrame(queue, askTerm, id, payload)
+		sendFrame(queue, rpcTerm, id, payload)
 		longest = max(longest, time.Since(start))
 	}
 	if longest > writeTimeout/4 {
-		t.Errorf("a question to a peer that does not read took %v", longest)
+		need.TooSlow(t, "a question to a peer that does not read took %v", longest)
 	}
 
 	peer.SetReadDeadline(time.Now().Add(time.Minute))
 	reader := bufio.NewReader(peer)
 	for id := range uint64(frames) {
-		kind, got, read, err := readFrame(reader, nil, maxQuestionBytes)
-		if err != nil || kind != askTerm || got != id || !bytes.Equal(read, payload) {
+		kind, got, read, err := readFrame(reader, nil, maxRPCBytes)
+		if err != nil || kind != rpcTerm || got != id || !bytes.Equal(read, payload) {
 			t.Fatalf("frame %d: kind %d, id %d, %d bytes, %v", id, kind, got, len(read), err)
 		}
 	}
@@ -70,9 +75,9 @@ func TestAnnouncedFrame(t *testing.T) {
 		conn.Write(append(binary.BigEndian.AppendUint32(nil, size), kind, 0, 0, 0, 0, 0, 0, 0, 1, 'x'))
 		return conn
 	}
-	for kind := range byte(answerError + 10) {
-		size := maxQuestionBytes(kind)
-		if size == maxFrameBytes != (kind == askPropose || kind == askRead || kind == askBroadcast || kind == askBroadcasts || kind == askNumberedBroadcasts) {
+	for kind := range byte(responseError + 10) {
+		size := maxRPCBytes(kind)
+		if size == maxFrameBytes != (kind == rpcPropose || kind == rpcRead || kind == rpcBroadcast || kind == rpcBroadcasts || kind == rpcNumberedBroadcasts) {
 			t.Errorf("a question of kind %d may have %d bytes", kind, size)
 		}
 		conn := announce(kind, size+1)
@@ -84,7 +89,7 @@ func TestAnnouncedFrame(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for range 10 {
-		announce(askPropose, maxFrameBytes)
+		announce(rpcPropose, maxFrameBytes)
 	}
 	time.Sleep(100 * time.Millisecond)
 	runtime.ReadMemStats(&after)

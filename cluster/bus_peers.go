@@ -1,11 +1,13 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,10 +30,12 @@ type peer struct {
 	n  *Node
 	id string
 
-	unanswered atomic.Int32 // questions with broadcasts
+	unanswered atomic.Int32 // RPCs with broadcasts
 	slow       atomic.Bool  // a broadcast has waited for it too long, and it has answered none since
 
 	log *slog.Logger // limited, because a node that is down is dialled again and again
+
+	verified atomic.Pointer[process] // nil until a link has reached the member
 
 	redial signal // dial now: the node may be back, or at another address
 	stop   chan struct{}
@@ -40,7 +44,15 @@ type peer struct {
 	address string // where to dial
 	said    hello  // what the node has said of itself last; empty until then
 	link    *link  // nil while it is down
-	refused error  // why TLS came to nothing at the last try; nil if it was not that
+	refused error  // why the last dial failed; nil while there is a link
+}
+
+// process is the process that a link has last shown to be a member. It stays while the link is down.
+type process struct {
+	hello
+	address string          // where the link led: an election must not wait for a name lookup
+	current context.Context // ends when another process takes its place
+	end     context.CancelFunc
 }
 
 func newPeers(n *Node) *peers { return &peers{n: n, byID: map[string]*peer{}} }
@@ -97,7 +109,7 @@ func (ps *peers) replace(h hello) {
 	if earlier != nil && earlier.peer.Boot != h.Boot {
 		earlier.close()
 	}
-	ps.n.bus.endLinks(h)
+	ps.n.bus.endLinks(func(from hello) bool { return from.NodeID == h.NodeID && from.Boot != h.Boot })
 	p.redial.send()
 }
 
@@ -175,7 +187,7 @@ func (ps *peers) otherProcessAnswers(h hello) bool {
 	if l == nil || l.peer.Boot == h.Boot {
 		return false
 	}
-	_, err := l.call(askTerm, nil, 300*time.Millisecond)
+	_, err := l.call(rpcTerm, nil, 300*time.Millisecond)
 	return err == nil || errors.Is(err, errNotLeader) // its raft has not started yet
 }
 
@@ -194,12 +206,26 @@ func (p *peer) current() *link {
 
 func (p *peer) set(l *link) {
 	p.mu.Lock()
-	p.link = l
-	if l != nil {
-		p.refused = nil
-		p.said = l.peer
+	defer p.mu.Unlock()
+	if p.link = l; l == nil {
+		return
 	}
-	p.mu.Unlock()
+	p.refused, p.said = nil, l.peer
+	next := &process{hello: l.peer, address: l.address()}
+	if before := p.verified.Load(); before != nil && before.Boot == next.Boot {
+		next.current, next.end = before.current, before.end
+	} else {
+		p.distrust()
+		next.current, next.end = context.WithCancel(context.Background())
+	}
+	p.verified.Store(next)
+}
+
+// distrust ends raft's connections to the verified process.
+func (p *peer) distrust() {
+	if before := p.verified.Swap(nil); before != nil {
+		before.end()
+	}
 }
 
 const (
@@ -209,52 +235,80 @@ const (
 )
 
 func (p *peer) run() {
+	defer p.distrust()
 	wait := minRedialWait
 	for {
-		p.mu.Lock()
-		address := p.address
-		p.mu.Unlock()
-		l, err := p.n.dialLink(address, p.id, dialTimeout)
+		l, err := p.dial()
 		if err == nil {
 			wait = minRedialWait
 			p.useLink(l)
 		} else {
-			p.noteRefusal(err)
-			if isFatal(err) {
-				p.n.setupRefused(err)
-			}
+			p.noteFailure(err)
 		}
 		timer := time.NewTimer(wait)
 		select {
 		case <-timer.C:
+			wait = min(2*wait, maxRedialWait)
 		case <-p.redial:
+			wait = minRedialWait
 		case <-p.stop:
 			timer.Stop()
 			return
 		}
 		timer.Stop()
-		wait = min(2*wait, maxRedialWait)
 	}
 }
 
-// noteRefusal keeps the reason for Ready if it is one that the operator can do something about.
-func (p *peer) noteRefusal(err error) {
+// dial opens a link to the member, and to nobody who only has its address or its id.
+func (p *peer) dial() (*link, error) {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.refused = nil; errors.As(err, new(*peertls.Error)) {
-		p.refused = err
+	address := p.address
+	p.mu.Unlock()
+	before := p.n.witness.of(p.id)
+	l, err := p.n.dialLink(address, p.id, dialTimeout)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.n.verifyMember(l.peer, before); err != nil {
+		l.close()
+		p.distrust()
+		if strings.HasPrefix(err.Error(), superseded) {
+			p.log.Error("member excluded from the quorum", "peer", p.id, "error", err)
+			p.n.bus.endLinks(func(from hello) bool { return from.Boot == l.peer.Boot })
+		}
+		return nil, err
+	}
+	return l, nil
+}
+
+// noteFailure keeps the reason for Ready, and logs it if waiting will not help.
+func (p *peer) noteFailure(err error) {
+	p.mu.Lock()
+	p.refused = err
+	p.mu.Unlock()
+	if p.n.isFinal(err) {
+		p.n.heedRefusal(err)
+	} else if errors.As(err, new(*peertls.Error)) || refusedAs(err, otherCluster, duplicateID) != nil {
 		p.log.Warn("no connection to a member", "peer", p.id, "error", err)
 	}
+}
+
+// failure returns why there is no link to a node, or nil if there is one or none was tried yet.
+func (ps *peers) failure(id string) error {
+	p := ps.get(id)
+	if p == nil {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.refused
 }
 
 // refusal returns why TLS to a node came to nothing, or nil.
 func (ps *peers) refusal() error {
 	for _, p := range ps.all() {
-		p.mu.Lock()
-		refused := p.refused
-		p.mu.Unlock()
-		if refused != nil {
-			return fmt.Errorf("%s: %w", p.id, refused)
+		if err := ps.failure(p.id); errors.As(err, new(*peertls.Error)) {
+			return fmt.Errorf("%s: %w", p.id, err)
 		}
 	}
 	return nil

@@ -53,7 +53,7 @@ func (c *queuedConn) Write(b []byte) (int, error) {
 	return len(b), c.failure
 }
 
-// send is called with mu held. So the next question to this peer waits for it, and so may questions
+// send is called with mu held. So the next RPC to this peer waits for it, and so may RPCs
 // to other nodes that are asked together with this one.
 func (c *queuedConn) send(b []byte) {
 	if !c.busy && len(b) <= directWriteBytes {
@@ -67,7 +67,7 @@ func (c *queuedConn) send(b []byte) {
 		}
 	}
 	if len(c.queue) > maxQueueBytes {
-		c.fail(errors.New("the other node does not read"))
+		c.fail(errors.New("the peer is not reading"))
 		return
 	}
 	c.queue = append(c.queue, b...)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/cluster/peertls"
+	"holdfast/cluster/tick"
 )
 
 // busConn is a connection to another node: TLS on top of a queue, or only the queue if the node has
@@ -49,7 +50,7 @@ func (c *busConn) verify() error {
 		return nil
 	}
 	if err := present.Verify(c.Conn.(*tls.Conn).ConnectionState(), c.began); err != nil {
-		c.n.bus.log.Warn("a connection between nodes was ended", "with", c.RemoteAddr(), "error", err)
+		c.n.bus.log.Warn("cluster bus connection closed: peer credentials are no longer trusted", "with", c.RemoteAddr(), "error", err)
 		c.Close()
 		return err
 	}
@@ -82,50 +83,29 @@ func hearOut(raw net.Conn) {
 	}
 }
 
-const (
-	credentialsInterval = 500 * time.Millisecond
-	expiryNotice        = 30 * 24 * time.Hour
-	expiryReminder      = 24 * time.Hour
-)
+const credentialsInterval = 500 * time.Millisecond
 
-// watchCredentials takes over new credentials, and says when the node's certificate expires. Only this
-// goroutine waits if their files are on a disk that hangs.
+// watchCredentials adopts reloaded credentials and warns of the certificate's expiry. If their files are on a
+// disk that hangs, only this goroutine blocks.
 func (n *Node) watchCredentials() {
-	ticker := time.NewTicker(credentialsInterval)
-	defer ticker.Stop()
-	var said time.Time // when the expiry of the present credentials was last logged
+	unwarned := peertls.ExpiryWarner{Log: n.log, Soon: "this node's cluster bus certificate expires soon: replace it", Expired: errExpired.Error()}
+	warner := unwarned
 	for {
 		present := n.credentials.Load()
-		if now := time.Now(); n.expiryIsDue(present.Expires, said, now) {
-			said = now
-		}
+		warner.Check(present.Expires)
 		select {
-		case <-ticker.C:
+		case <-tick.Next(credentialsInterval):
 		case <-n.closing:
 			return
 		}
 		if fresh := n.config.Credentials(); fresh != present {
 			n.credentials.Store(fresh)
-			said = time.Time{}
+			warner = unwarned
 		}
 	}
 }
 
-// expiryIsDue logs when the certificate expires: every day from 30 days before, and when it does.
-func (n *Node) expiryIsDue(expires, said, now time.Time) bool {
-	expired := !now.Before(expires)
-	switch {
-	case expires.IsZero(), expires.Sub(now) > expiryNotice, now.Sub(said) < expiryReminder && expired == !said.Before(expires):
-		return false
-	case expired:
-		n.log.Error(errExpired.Error(), "expired", expires)
-	default:
-		n.log.Warn("this node's certificate for the other nodes expires soon: replace it", "expires", expires, "days", int(expires.Sub(now).Hours()/24))
-	}
-	return true
-}
-
-var errExpired = errors.New("this node's certificate for the other nodes has expired: open connections go on, new ones are refused until it is replaced")
+var errExpired = errors.New("this node's cluster bus certificate has expired: open connections continue, new ones are refused until it is replaced")
 
 // certificateExpired returns errExpired, or nil if the other nodes accept this one's certificate.
 func (n *Node) certificateExpired() error {
@@ -135,8 +115,7 @@ func (n *Node) certificateExpired() error {
 	return nil
 }
 
-// maxUnauthenticated limits the connections that have not proven yet that they are from a node. If
-// there is one more, the oldest is closed. So a node can always connect.
+// maxUnauthenticated is the default of Config.MaxHandshakes.
 const maxUnauthenticated = 256
 
 type unauthenticated struct {
@@ -145,10 +124,10 @@ type unauthenticated struct {
 }
 
 // add returns the function that removes the connection.
-func (s *unauthenticated) add(conn net.Conn) (remove func()) {
+func (s *unauthenticated) add(conn net.Conn, limit int) (remove func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.conns) >= maxUnauthenticated {
+	if len(s.conns) >= limit {
 		s.conns[0].Close()
 		s.conns = slices.Delete(s.conns, 0, 1)
 	}

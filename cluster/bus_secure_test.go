@@ -82,10 +82,10 @@ func TestSecretOfOneNode(t *testing.T) {
 	}
 	defer n.Close()
 	c.eventually(func() error {
-		if err := n.Ready(); err == nil || !strings.Contains(err.Error(), "lacks the secret of the cluster") {
+		if err := n.Ready(); err == nil || !strings.Contains(err.Error(), "lacks the cluster secret") {
 			return fmt.Errorf("the new node says %v", err)
 		}
-		if !strings.Contains(log.String(), "give it the secret of the cluster") {
+		if !strings.Contains(log.String(), "give it the cluster secret") {
 			return fmt.Errorf("the old node has logged %s", log.String())
 		}
 		return nil
@@ -159,7 +159,7 @@ func TestSparesAreKept(t *testing.T) {
 		for i, n := range c.nodes {
 			for _, other := range []int{(i + 1) % 3, (i + 2) % 3} {
 				c.eventually(func() error {
-					conn := n.spares.take(c.bus[other])
+					conn := n.spares.take(c.config(other).ID)
 					if conn == nil {
 						return fmt.Errorf("n%d has no spare connection to n%d", i+1, other+1)
 					}
@@ -208,7 +208,7 @@ func TestRemovedSecret(t *testing.T) {
 	rest.Store(credentials(t, anotherSecret+" "+oneSecret)())
 	c.credentialsTaken()
 	for _, l := range links {
-		if _, err := l.call(askClock, nil, 5*time.Second); err != nil {
+		if _, err := l.call(rpcClock, nil, 5*time.Second); err != nil {
 			t.Errorf("a connection has ended although its secret is accepted: %v", err)
 		}
 	}
@@ -216,7 +216,7 @@ func TestRemovedSecret(t *testing.T) {
 	rest.Store(credentials(t, anotherSecret)())
 	c.eventually(func() error {
 		for _, l := range links {
-			if _, err := l.call(askClock, nil, 5*time.Second); err == nil {
+			if _, err := l.call(rpcClock, nil, 5*time.Second); err == nil {
 				return errors.New("the node with the old secret still gets answers")
 			}
 		}
@@ -259,6 +259,9 @@ func (l *logged) count(s string) int { return strings.Count(l.String(), s) }
 // An operator reads beforehand that the certificates expire. When they have, the nodes go on over the
 // connections that are open, also after one of the certificates was replaced. New connections fail.
 func TestExpiredCertificate(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	ca, err := harness.NewCA(t.TempDir(), "ca")
 	if err != nil {
@@ -301,12 +304,12 @@ func TestExpiredCertificate(t *testing.T) {
 		t.Fatalf("the certificate expires at %v, want %v, and it is %v", left, short.Expires, time.Now())
 	}
 	c.eventually(func() error {
-		if told := log.count("has expired: open connections go on"); told != 3 {
+		if told := log.count("has expired: open connections continue"); told != 3 {
 			return fmt.Errorf("%d of 3 nodes say that their certificate has expired", told)
 		}
 		return nil
 	})
-	if _, err := c.nodes[0].dialLink(c.bus[1], "n2", time.Second); err == nil || !strings.Contains(err.Error(), "not valid now") {
+	if _, err := c.nodes[0].dialLink(c.bus[1], "n2", time.Second); err == nil || !strings.Contains(err.Error(), "expired or not yet valid") {
 		t.Errorf("a new connection: %v", err)
 	}
 	for i := range c.nodes {
@@ -324,7 +327,7 @@ func TestExpiredCertificate(t *testing.T) {
 		}
 		c.write(i, "SET k v")
 	}
-	if log.count("was ended") > 0 {
+	if log.count("no longer trusted") > 0 {
 		t.Error("a connection was ended because its certificate has expired since")
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/tick"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
 )
@@ -30,18 +31,22 @@ type clocks struct {
 	// known at the same time. If fewer are known later, it keeps its value.
 	medianAt atomic.Int64
 
-	mu     sync.Mutex
-	latest int64 // the last timestamp in the log, converted like a clock
-	median clock
-	peers  map[string]*peerClock
-	warned map[string]time.Duration // when this node last warned of another node's clock, or its own
+	comparing sync.Mutex // keeps a timestamp from before a correction out of a comparison after it
+
+	mu      sync.Mutex
+	latest  int64      // the last timestamp in the log, converted like a clock
+	setBack fsm.Millis // Machine.ClockSetBack when latest was set
+	current bool       // the last comparison knew the clocks of a majority
+	median  clock
+	peers   map[string]*peerClock
+	warned  map[string]time.Duration // when this node last warned of another node's clock, or its own
 
 	handedOver time.Duration // when this node last tried to hand leadership over; only watchClocks uses it
 }
 
 // peerClock is what this node knows of another node's clock.
 type peerClock struct {
-	asking    bool // a question has no answer yet
+	asking    bool // an RPC has no answer yet
 	roundTrip time.Duration
 	samples   samples
 }
@@ -49,7 +54,7 @@ type peerClock struct {
 const (
 	unknown = math.MinInt64
 
-	clockInterval = 500 * time.Millisecond // between two questions to a node
+	clockInterval = 500 * time.Millisecond // between two RPCs to a node
 	warnInterval  = time.Minute            // between two warnings of the same clock
 
 	// handOverPause is the least time between two tries of a node to hand leadership over because
@@ -90,7 +95,7 @@ func (c *clocks) now() fsm.Millis {
 	return fsm.Millis(min(max(c.own(), median-c.maxSkew/2), median+c.maxSkew/2))
 }
 
-// ask records that a question to a node begins. It returns false if an earlier one has no answer
+// ask records that an RPC to a node begins. It returns false if an earlier one has no answer
 // yet.
 func (c *clocks) ask(id string) bool {
 	c.mu.Lock()
@@ -107,7 +112,7 @@ func (c *clocks) ask(id string) bool {
 	return true
 }
 
-// answer records the answer to a question. If it took longer than an election timeout, it was
+// answer records the answer to an RPC. If it took longer than an election timeout, it was
 // delayed on its way and says nothing about the clock: in a network that is always so slow, no node
 // could stay leader.
 func (c *clocks) answer(id string, asked time.Duration, reading int64, err error) {
@@ -127,7 +132,7 @@ func (c *clocks) answer(id string, asked time.Duration, reading int64, err error
 	}
 }
 
-// roundTrip is how long the last question to a node and its answer took.
+// roundTrip is how long the last RPC to a node and its answer took.
 func (c *clocks) roundTrip(id string) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -162,13 +167,33 @@ func (c *clocks) compare(self string, servers []raft.Server, latest fsm.Millis) 
 			delete(c.warned, id)
 		}
 	}
-	if voters == 0 || len(known) <= voters/2 {
+	if c.current = voters > 0 && len(known) > voters/2; !c.current {
 		return false
 	}
 	first = !c.known()
 	c.median = median(known, c.latest, c.maxSkew)
 	c.medianAt.Store(c.median.at)
 	return first
+}
+
+// corrected forgets the timestamps from before a correction of the log's clock. setBack is the sum of all corrections.
+func (c *clocks) corrected(setBack fsm.Millis) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if setBack != c.setBack {
+		c.setBack, c.latest = setBack, 0
+	}
+}
+
+// logAhead returns how far the log's clock is ahead of the voters' median. It returns 0 unless that is certainly more
+// than maxSkew.
+func (c *clocks) logAhead(log fsm.Millis) time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if by := int64(log) - c.elapsed().Milliseconds() - c.median.high; c.current && by > c.maxSkew {
+		return time.Duration(by) * time.Millisecond
+	}
+	return 0
 }
 
 // clockOf returns a node's clock, false if it is not known. It is called with mu held.
@@ -213,14 +238,14 @@ func (c *clocks) shouldLog(id string, off bool) bool {
 	return true
 }
 
-// askClock asks the node at the other end of a link for its clock.
-func (n *Node) askClock(l *link) {
+// rpcClock asks the node at the other end of a link for its clock.
+func (n *Node) rpcClock(l *link) {
 	id := l.peer.NodeID
 	if !n.clocks.ask(id) {
 		return
 	}
 	asked := n.clocks.elapsed()
-	l.ask(askClock, nil, func(answer []byte, err error) {
+	l.send(rpcClock, nil, func(answer []byte, err error) {
 		d := wire.Decoder{Buf: answer}
 		reading := int64(d.Uint())
 		if err == nil {
@@ -231,7 +256,7 @@ func (n *Node) askClock(l *link) {
 	})
 }
 
-func (n *Node) answerClock(*wire.Decoder) answerFunc {
+func (n *Node) handleClock(*wire.Decoder) respondFunc {
 	return func() ([]byte, error) {
 		var e wire.Encoder
 		e.Uint(uint64(n.config.Clock()))
@@ -241,6 +266,9 @@ func (n *Node) answerClock(*wire.Decoder) answerFunc {
 
 func (n *Node) compareClocks() {
 	members := n.members()
+	n.clocks.comparing.Lock()
+	defer n.clocks.comparing.Unlock()
+	n.clocks.corrected(n.machine.ClockSetBack())
 	if len(members) > 0 && n.clocks.compare(n.identity.NodeID, members, n.machine.Clock()) {
 		n.proposer.wake.send() // it waits until the clocks are known
 	}
@@ -249,20 +277,20 @@ func (n *Node) compareClocks() {
 // watchClocks runs as long as this node does. It measures the clocks, warns of those that are off,
 // and hands leadership over if this node's own is.
 func (n *Node) watchClocks() {
-	ticker := time.NewTicker(clockInterval)
-	defer ticker.Stop()
+	var corrector clockCorrector
 	for {
 		for _, p := range n.peers.all() {
 			if l := p.current(); l != nil {
-				n.askClock(l)
+				n.rpcClock(l)
 			}
 		}
 		n.compareClocks()
 		n.warnOfClocks()
 		n.leaveToBetterClock()
+		n.correctClock(&corrector)
 		n.reaper.schedule() // a clock may have been moved
 		select {
-		case <-ticker.C:
+		case <-tick.Next(clockInterval):
 		case <-n.closing:
 			return
 		}
@@ -277,9 +305,9 @@ func (n *Node) warnOfClocks() {
 			continue
 		}
 		if off {
-			n.log.Warn("a clock differs too much from the median of the voters' clocks", "of", id, "by", by, "max-clock-skew", n.config.MaxClockSkew)
+			n.log.Warn("clock skew from the voters' median exceeds the limit", "of", id, "by", by, "max-clock-skew", n.config.MaxClockSkew)
 		} else {
-			n.log.Info("a clock is right again", "of", id, "by", by)
+			n.log.Info("clock skew is within the limit again", "of", id, "by", by)
 		}
 	}
 }
@@ -304,8 +332,8 @@ func (n *Node) leaveToBetterClock() {
 		return // that node would be no better
 	}
 	n.clocks.handedOver = now
-	n.log.Warn("this node's clock is off: it hands leadership over", "by", by, "to", id)
-	if err := n.transferTo(id); err != nil {
-		n.log.Warn("leadership stays here", "error", err)
+	n.log.Warn("this node's clock is skewed; transferring leadership", "by", by, "to", id)
+	if err := n.transferTo(id, "clock skew"); err != nil {
+		n.log.Warn("leadership transfer failed", "error", err)
 	}
 }

@@ -17,7 +17,7 @@ func (c clock) ahead(of clock) int64 { return max(c.low-of.high, 0) + min(c.high
 
 // sample is one reading of another node's clock.
 type sample struct {
-	asked     time.Duration // when the question was sent: monotonic time since the start
+	asked     time.Duration // when the RPC was sent: monotonic time since the start
 	roundTrip time.Duration
 	at        int64 // see clock
 }

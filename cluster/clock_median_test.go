@@ -71,7 +71,7 @@ func TestSamples(t *testing.T) {
 			t.Errorf("at %d ms: %v %v, want %d", asked, best, ok, want)
 		}
 	}
-	answer(1000, 100, 11090, 10040)                     // 40 too much: the question took longer than the answer
+	answer(1000, 100, 11090, 10040)                     // 40 too much: the RPC took longer than the answer
 	answer(1500, 20, 11510, 10000)                      // a better sample
 	answer(2000, 200, 12190, 10000)                     // a worse one
 	answer(2500, 200, 13700, 11100)                     // the clock has been moved

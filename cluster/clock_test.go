@@ -72,8 +72,12 @@ func TestClockIsLimited(t *testing.T) {
 // A leader that cannot ask the others for their clocks proposes no entry, although raft would
 // accept it.
 func TestNothingBeforeClocksAreKnown(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	network := newNetwork()
+	network.greets = true // without a link, raft would not even elect
 	c := newCluster(t, 3, network.alter)
 	for i := range c.nodes {
 		c.stop(i)
@@ -94,6 +98,9 @@ func TestNothingBeforeClocksAreKnown(t *testing.T) {
 		t.Error("a write gets a timestamp before the time is known")
 	}
 	network.slow(nil)
+	for i, bus := range c.bus { // the links wait for answers to what was lost
+		network.cut(c.config(i).ID, bus)
+	}
 	c.write(0, "SET a 2")
 }
 

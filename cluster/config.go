@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"net"
@@ -10,6 +11,7 @@ import (
 	"holdfast/cluster/peertls"
 	"holdfast/cluster/socket"
 	"holdfast/cluster/storage"
+	"holdfast/fsm"
 )
 
 // Config has the settings of a node. Every field has a default, except where its comment says that
@@ -47,6 +49,25 @@ type Config struct {
 	// BootstrapExpect is how many new nodes must reach each other before they form a
 	// cluster. Default 1 without Join, else 3; 1 to 9.
 	BootstrapExpect int
+
+	// FirstUsers become the users of a cluster that this node helps to form. Optional.
+	FirstUsers *fsm.Users
+
+	// Seed returns the first state of a cluster that this node founds: see fsm.LoadBackup. It is not called at a
+	// node that has data or finds a cluster. Its error ends the node. Optional.
+	Seed func(context.Context) (*fsm.Machine, error)
+
+	// BootstrapForce lets new nodes form a cluster although an address of Join hangs or fails the
+	// handshake. Default false: a member of an existing cluster may be behind that address.
+	BootstrapForce bool
+
+	// Replicas returns how many nodes an orchestrator is to run, whose ids are SET-0, SET-1 and so on.
+	// The members then follow that count: see scaling. Optional.
+	Replicas func(context.Context) (int, error)
+
+	// MaxClusterVersion keeps the cluster version from rising above it, so that the nodes can be
+	// rolled back to the release of that version. Default 0: no limit.
+	MaxClusterVersion int
 
 	// CommitTimeout is the longest wait for the outcome of a write, or for a current answer to
 	// a read. Default 10 s; 100 ms to 10 min.
@@ -89,6 +110,10 @@ type Config struct {
 	// Write blocks when it is reached. Default 256 MiB; at least MaxEntryBytes.
 	MaxPendingBytes int64
 
+	// MaxHandshakes limits the bus connections that have not authenticated yet; one more closes the
+	// oldest, so a node can always connect. Default 256; at least 1.
+	MaxHandshakes int
+
 	// Memory is the memory that this node can use. The node with the least memory decides how much
 	// the keys of the cluster may take. Default: not known. Memory.Keys is 0 or at least 1 MiB.
 	Memory Memory
@@ -98,7 +123,7 @@ type Config struct {
 	MemoryShare func(bytes int64)
 
 	// UnsafeLocalReads answers reads without asking a quorum whether this node still leads. It
-	// is for a test, which shows that reads are not linearizable without that question.
+	// is for a test, which shows that reads are not linearizable without that RPC.
 	UnsafeLocalReads bool
 
 	// Logger receives the node's messages. Default slog.Default().
@@ -145,6 +170,7 @@ func DefaultConfig() Config {
 		DigestInterval:  time.Minute,
 		MaxEntryBytes:   480 << 10,
 		MaxPendingBytes: 256 << 20,
+		MaxHandshakes:   maxUnauthenticated,
 		MemoryShare:     func(int64) {},
 		MemoryShort:     func() bool { return false },
 		Logger:          slog.Default(),
@@ -194,6 +220,10 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("bootstrap-expect %d: want 1 to 9", c.BootstrapExpect)
 	case c.BootstrapExpect > 1 && len(c.Join) == 0:
 		return fmt.Errorf("bootstrap-expect %d needs join: the addresses of the other nodes", c.BootstrapExpect)
+	case c.Replicas != nil && c.BootstrapExpect != minReplicas:
+		return fmt.Errorf("stateful-set needs join, and bootstrap-expect %d: its first pods form the cluster", minReplicas)
+	case c.MaxClusterVersion < 0:
+		return fmt.Errorf("max-cluster-version %d: want a version, or 0 for no limit", c.MaxClusterVersion)
 	case c.CommitTimeout < 100*time.Millisecond || c.CommitTimeout > 10*time.Minute:
 		return fmt.Errorf("commit-timeout %v: want 100ms to 10m", c.CommitTimeout)
 	case c.ElectionTimeout < 50*time.Millisecond || c.ElectionTimeout > time.Minute:

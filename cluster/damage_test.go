@@ -4,17 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
-
-	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
 
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
@@ -104,6 +100,13 @@ func (d damaged) frame(key int) int {
 	return at
 }
 
+// endsWith reports whether only a commit frame follows the entry of a key.
+func (d damaged) endsWith(key int) bool {
+	at := d.frame(key)
+	size := (int(binary.LittleEndian.Uint32(d.data[at+4:])) + frameAlign - 1) / frameAlign * frameAlign
+	return at+frameAlign+size+frameAlign == d.end
+}
+
 // wantKeys starts the node. It must have all keys before k<missing>, and none from there on.
 func (d damaged) wantKeys(missing int) {
 	d.t.Helper()
@@ -128,7 +131,7 @@ func (d damaged) wantRefused(words ...string) {
 		n.Close()
 		d.t.Fatalf("the node starts; want a refusal with %q", words)
 	}
-	for _, word := range append(words, "empty the node's data directory", "Do not put back an older copy") {
+	for _, word := range append(words, "First check that a majority", "Do not put back an older copy") {
 		if !strings.Contains(err.Error(), word) {
 			d.t.Errorf("got %v, want %q in it", err, word)
 		}
@@ -140,6 +143,12 @@ func TestTornLog(t *testing.T) {
 	t.Parallel()
 	const last = damagedKeys - 1
 	whole := newDamaged(t, 0)
+	for tries := 1; !whole.endsWith(last); tries++ { // an entry of the leader's own may follow the last write
+		if tries == 20 {
+			t.Fatal("the log never ends with the last write")
+		}
+		whole = newDamaged(t, 0)
+	}
 	for name, tear := range map[string]func(d damaged, data []byte) []byte{
 		"a payload that was not written": func(d damaged, data []byte) []byte {
 			clear(data[d.offset(last) : d.offset(last)+4])
@@ -174,6 +183,9 @@ func TestTornLog(t *testing.T) {
 // A node refuses a log that is damaged before its end. It does not start with fewer or other
 // entries.
 func TestDamagedLog(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	const k = damagedKeys / 2
 	whole := newDamaged(t, 0)
@@ -223,6 +235,9 @@ func TestDamagedFullSegment(t *testing.T) {
 
 // A node refuses a damaged snapshot, unless the log or a newer snapshot has everything in it.
 func TestDamagedSnapshot(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	state := func(d damaged, i int) string {
 		files, _ := filepath.Glob(filepath.Join(d.config(0).Dir, "raft/snapshots/*/state.bin"))
@@ -235,7 +250,7 @@ func TestDamagedSnapshot(t *testing.T) {
 		d.change(state(d, 1), flip)
 		d.wantRefused(state(d, 1), "damaged", "offset")
 		d.change(state(d, 1), func(data []byte) []byte { return data[:len(data)/2] })
-		d.wantRefused(state(d, 1), "cut off at offset")
+		d.wantRefused(state(d, 1), "truncated at offset")
 		meta := filepath.Join(filepath.Dir(state(d, 1)), "meta.json")
 		d.change(meta, func(data []byte) []byte { return data[:len(data)/2] })
 		d.wantRefused(meta, "damaged")
@@ -264,7 +279,7 @@ func TestDamagedSnapshot(t *testing.T) {
 		if err := os.Remove(sum); err != nil {
 			t.Fatal(err)
 		}
-		d.wantRefused(filepath.Dir(sum), "damaged", "meta.sum")
+		d.wantRefused(sum, "is missing")
 	})
 	t.Run("an older one claims to be the newest", func(t *testing.T) {
 		for _, field := range []string{`"Term":`, `"Index":`} {
@@ -285,26 +300,26 @@ func TestDamagedSnapshot(t *testing.T) {
 }
 
 // unreadableDisk simulates damage to the newest snapshot after it was checked at the start.
-type unreadableDisk struct{ storage.SystemFS }
-
-type unreadableStore struct{ raft.SnapshotStore }
-
-func (d unreadableDisk) Snapshots(dir string, retain int, log hclog.Logger) (raft.SnapshotStore, error) {
-	s, err := d.SystemFS.Snapshots(dir, retain, log)
-	return unreadableStore{s}, err
+type unreadableDisk struct {
+	storage.SystemFS
+	damage func(path string)
+	opened *atomic.Int32
 }
 
-func (s unreadableStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	if list, err := s.List(); err != nil || list[0].ID == id {
-		return nil, nil, errors.Join(err, errors.New("CRC mismatch"))
+func (d unreadableDisk) Open(path string, flag int) (storage.File, error) {
+	if filepath.Base(path) == "state.bin" && d.opened.Add(1) == 2 {
+		d.damage(path)
 	}
-	return s.SnapshotStore.Open(id)
+	return d.SystemFS.Open(path, flag)
 }
 
 // Raft starts from the newest snapshot or not at all: the log does not continue from an older one.
 func TestNoOlderSnapshot(t *testing.T) {
-	config := newDamaged(t, 5, 10, 30).config(0)
-	config.FS = unreadableDisk{}
+	d := newDamaged(t, 5, 10, 30)
+	config := d.config(0)
+	config.FS = unreadableDisk{opened: new(atomic.Int32), damage: func(path string) {
+		d.change(path, func(data []byte) []byte { data[len(data)-1] ^= 1; return data })
+	}}
 	n, err := Open(context.Background(), config)
 	if err == nil {
 		n.Close()
@@ -338,6 +353,9 @@ func TestOlderSnapshotDamaged(t *testing.T) {
 // A snapshot that is damaged while the leader runs is not sent to a follower. The leader takes
 // another one.
 func TestSnapshotDamagedBeforeItIsSent(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	for _, damage := range []struct{ file, old, new string }{
 		{"meta.json", `"ID":"n2"`, `"ID":"n7"`},

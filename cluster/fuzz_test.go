@@ -100,7 +100,7 @@ func (p pipe) Read(b []byte) (int, error)  { return p.in.Read(b) }
 func (p pipe) Write(b []byte) (int, error) { return p.out.Write(b) }
 
 func FuzzFrame(f *testing.F) {
-	f.Add(appendFrame(appendFrame(nil, askTerm, 1, nil), askRead, 1<<40, []byte("payload")))
+	f.Add(appendFrame(appendFrame(nil, rpcTerm, 1, nil), rpcRead, 1<<40, []byte("payload")))
 	f.Add([]byte("\x3f\xff\xff\xff\x01\x00\x00\x00\x00\x00\x00\x00\x01x"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) > fuzzBytes {
@@ -109,7 +109,7 @@ func FuzzFrame(f *testing.F) {
 		bounded(t, data, func() {
 			r := bufio.NewReader(bytes.NewReader(data))
 			for rest := data; ; {
-				kind, id, payload, err := readFrame(r, nil, maxAnswerBytes)
+				kind, id, payload, err := readFrame(r, nil, maxResponseBytes)
 				if err != nil {
 					return
 				}

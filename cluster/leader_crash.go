@@ -8,6 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/status"
+	"holdfast/cluster/timeline"
 	"holdfast/fsm/wire"
 )
 
@@ -30,16 +32,17 @@ func (n *Node) replaceCrashedLeader(broken *link) {
 	if r == nil || r.State() != raft.Follower {
 		return
 	}
-	term := r.CurrentTerm()
+	term, broke := r.CurrentTerm(), time.Now()
 	if !n.provenDead(broken) {
 		return
 	}
+	n.history.Suspect(timeline.Loss{Leader: leader, Cause: status.Crash, Since: broke}, time.Now())
 	n.log.Info("leader's process is gone", "leader", leader, "term", term)
 	mine, err := n.finalLog(boot)
 	if err == nil {
 		var e wire.Encoder
 		e.Uint(boot)
-		err = n.replaceLeader(leader, term, mine, logQuery{askFinalLog, e.Buf, n.config.ElectionTimeout})
+		err = n.replaceLeader(leader, term, mine, logQuery{rpcFinalLog, e.Buf, n.config.ElectionTimeout})
 	}
 	if err != nil {
 		n.log.Info("not standing for election", "reason", err)
@@ -86,7 +89,7 @@ func (n *Node) finalLog(boot uint64) (logState, error) {
 	}
 }
 
-func (n *Node) answerFinalLog(fields *wire.Decoder) answerFunc {
+func (n *Node) handleFinalLog(fields *wire.Decoder) respondFunc {
 	boot := fields.Uint()
-	return logStateAnswer(func() (logState, error) { return n.finalLog(boot) })
+	return logStateResponse(func() (logState, error) { return n.finalLog(boot) })
 }

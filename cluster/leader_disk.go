@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/tick"
 	"holdfast/fsm/wire"
 )
 
@@ -18,6 +20,7 @@ import (
 //
 //   - Its disk is full: it hands over leadership. If no majority has room, it keeps leadership and
 //     refuses writes, so that reads go on.
+//   - Its data directory is gone: the same, so that the keys in memory can still be backed up.
 //   - A write to its disk has stalled: raft cannot even step down. If the disks of a majority
 //     without this node have just completed a write, one of those nodes is elected.
 //   - Its disk has been much slower than those of a majority for a long time: it hands over
@@ -33,7 +36,7 @@ type diskMonitor struct {
 
 const (
 	stallTimeouts = 2                     // election timeouts; on a busy disk some writes take that long
-	diskChecks    = 10                    // checks of the disk per election timeout
+	diskChecks    = 5                     // checks of the disk per election timeout
 	slowAtLeast   = 20 * time.Millisecond // per write; replacing a faster leader gains nothing
 	slowTimes     = 5                     // times as slow as the other disks
 	slowFor       = 20                    // comparisons in a row, one per election timeout
@@ -48,8 +51,11 @@ type diskReport struct {
 	link *link
 }
 
-func (n *Node) answerDisk(*wire.Decoder) answerFunc {
+func (n *Node) handleDisk(*wire.Decoder) respondFunc {
 	return func() ([]byte, error) {
+		if n.raft() != nil {
+			n.storage.CheckPresence() // a leader must not hand over to nodes that cannot vote
+		}
 		d := n.diskReport()
 		var e wire.Encoder
 		e.Bool(d.full)
@@ -78,12 +84,11 @@ func (n *Node) diskReport() diskReport {
 // watchDisks checks the disk for as long as the node runs.
 func (n *Node) watchDisks(r *raft.Raft) {
 	n.storage.CheckRoom()
-	ticker := time.NewTicker(n.config.ElectionTimeout / diskChecks)
-	defer ticker.Stop()
-	wasFit := true
+	go n.watchPresence()
+	wasFit, period := true, n.config.ElectionTimeout/diskChecks
 	for asked := (time.Time{}); ; {
 		select {
-		case <-ticker.C:
+		case <-tick.Next(period):
 		case <-n.closing:
 			return
 		}
@@ -91,10 +96,10 @@ func (n *Node) watchDisks(r *raft.Raft) {
 		if fit := unfit == nil; fit != wasFit {
 			wasFit, asked = fit, time.Time{}
 			if fit {
-				n.log.Info("the disk works again")
+				n.log.Info("disk recovered")
 				n.wakeWriter()
 			} else {
-				n.log.Error("unfit to lead", "error", unfit)
+				n.log.Error("this node is unfit to lead", "error", unfit)
 			}
 		}
 		if known := n.diskMonitor.otherLeader.Load(); known != nil && r.CurrentTerm() >= known.term {
@@ -107,12 +112,25 @@ func (n *Node) watchDisks(r *raft.Raft) {
 			n.proposer.refuseDiskFull()
 			n.outbox.NotRun(0, ErrDiskFull)
 		}
-		if (leads || unfit != nil || n.storage.HadNoRoom()) && time.Since(asked) >= n.config.ElectionTimeout && n.diskMonitor.asking.CompareAndSwap(false, true) {
+		if (leads || unfit != nil || n.storage.HadNoRoom()) && time.Since(asked) >= n.config.ElectionTimeout-period/2 && n.diskMonitor.asking.CompareAndSwap(false, true) {
 			asked = time.Now()
 			go func() {
 				defer n.diskMonitor.asking.Store(false)
 				n.compareDisks(r)
 			}()
+		}
+	}
+}
+
+// watchPresence checks that the data directory is still there. It has its own goroutine because the
+// check blocks while the file system does.
+func (n *Node) watchPresence() {
+	for {
+		select {
+		case <-tick.Next(min(n.config.ElectionTimeout, time.Second)):
+			n.storage.CheckPresence()
+		case <-n.closing:
+			return
 		}
 	}
 }
@@ -139,7 +157,7 @@ func (n *Node) compareDisks(r *raft.Raft) {
 func (n *Node) diskReports(ids []string) (reports []diskReport) {
 	ctx, cancel := context.WithTimeout(n.ctx, n.config.ElectionTimeout)
 	defer cancel()
-	for l, answer := range askAll(ctx, n.peers.links(ids), askDisk, nil) {
+	for l, answer := range callAll(ctx, n.peers.links(ids), rpcDisk, nil) {
 		if report, err := decodeDiskReport(answer); err == nil {
 			report.link = l
 			reports = append(reports, report)
@@ -173,14 +191,14 @@ func (n *Node) leaveBadDisk(r *raft.Raft, others []string, need int, reports []d
 	case number > 0:
 		err = n.electSuccessor(r, others, need, number, stalledFor)
 	case full && room > need:
-		err = n.transferTo(n.successor(others))
+		err = n.transferTo(n.successor(others), "disk full")
 	case n.diskMonitor.slowRounds >= slowFor:
 		n.diskMonitor.slowRounds = 0
 		n.log.Warn("the disk is slow", "write", n.logHealth.TypicalWrite(), "faster", faster)
-		err = n.transferTo(n.successor(faster))
+		err = n.transferTo(n.successor(faster), "disk slow")
 	}
 	if err != nil && err != errNoBetter {
-		n.log.Warn("this node keeps leading with a bad disk", "error", err)
+		n.log.Warn("remaining leader despite an unhealthy disk", "error", err)
 	}
 }
 
@@ -205,14 +223,14 @@ func (n *Node) setNoMajorityHasRoom(full bool) {
 		return
 	}
 	if full {
-		n.log.Error("writes are refused", "error", ErrDiskFull)
+		n.log.Error("rejecting writes", "error", cmp.Or(n.logHealth.Gone(), error(ErrDiskFull)))
 	} else {
-		n.log.Info("writes are accepted again")
+		n.log.Info("accepting writes again")
 		n.proposer.wake.send()
 	}
 }
 
-var errNoBetter = errors.New("the disks of the others are no better")
+var errNoBetter = errors.New("no other voter has a healthier disk")
 
 // electSuccessor has another node elected while a write to this node's log is stalled: the one with
 // the best log among those whose disks work. Raft on this node cannot vote meanwhile, so the others
@@ -224,7 +242,7 @@ func (n *Node) electSuccessor(r *raft.Raft, others []string, need int, number ui
 	var best *link
 	var bestState logState
 	fit := 0
-	for l, answer := range askAll(ctx, n.peers.links(others), askLogAfterProbe, nil) {
+	for l, answer := range callAll(ctx, n.peers.links(others), rpcLogAfterProbe, nil) {
 		state, err := decodeLogState(answer)
 		if err != nil || state.unfit || state.term != term {
 			continue
@@ -240,8 +258,9 @@ func (n *Node) electSuccessor(r *raft.Raft, others []string, need int, number ui
 	if now, _ := n.logHealth.Stalled(); now != number || r.State() != raft.Leader || r.CurrentTerm() != term {
 		return nil // the stall is over, or this node leads no longer
 	}
-	n.log.Warn("the disk has stalled: another node is to lead", "for", stalledFor, "to", best.peer.NodeID)
-	_, err := best.call(askCampaign, leadership{n.identity.NodeID, term}.encode(), n.config.ElectionTimeout)
+	n.log.Warn("disk stalled; yielding leadership", "for", stalledFor, "to", best.peer.NodeID)
+	n.history.handingOver("disk stalled", stalledFor)
+	_, err := best.call(rpcCampaign, leadership{n.identity.NodeID, term}.encode(), n.config.ElectionTimeout)
 	return err
 }
 
@@ -256,6 +275,6 @@ func (n *Node) logAfterDiskProbe() (logState, error) {
 	return n.logState()
 }
 
-func (n *Node) answerLogAfterProbe(*wire.Decoder) answerFunc {
-	return logStateAnswer(n.logAfterDiskProbe)
+func (n *Node) handleLogAfterProbe(*wire.Decoder) respondFunc {
+	return logStateResponse(n.logAfterDiskProbe)
 }

@@ -14,7 +14,7 @@ import (
 // lateLogsTimeout bounds the wait for further logs after those of a majority have come.
 const lateLogsTimeout = 30 * time.Millisecond
 
-// logQuery is a question about the logs of the other voters. A node that answers with an error does
+// logQuery is an RPC about the logs of the other voters. A node that answers with an error does
 // not count.
 type logQuery struct {
 	kind    byte
@@ -32,7 +32,7 @@ func (n *Node) replaceLeader(leader string, term uint64, mine logState, question
 		// That node may not have noticed that the leader is gone. If it says that it stands for
 		// election, nothing is left to do here. Two candidates would split the votes, and raft
 		// would wait an election timeout before the next try.
-		answer, err := best.call(askCampaign, leadership{leader, term}.encode(), n.config.ElectionTimeout/2)
+		answer, err := best.call(rpcCampaign, leadership{leader, term}.encode(), n.config.ElectionTimeout/2)
 		if d := (wire.Decoder{Buf: answer}); err == nil && d.Bool() {
 			return nil
 		}
@@ -53,7 +53,7 @@ func (n *Node) bestLog(gone string, term uint64, mine logState, question logQuer
 	links := slices.DeleteFunc(n.peers.links(others), func(l *link) bool { return l.peer.NodeID == gone })
 	best, bestState, bestID := (*link)(nil), mine, n.identity.NodeID
 	got := 0
-	for l, answer := range askAll(ctx, links, question.kind, question.payload) {
+	for l, answer := range callAll(ctx, links, question.kind, question.payload) {
 		state, err := decodeLogState(answer)
 		if err != nil {
 			continue
@@ -62,7 +62,7 @@ func (n *Node) bestLog(gone string, term uint64, mine logState, question logQuer
 		// Do not trust the leader's name that raft reports: a heartbeat that crosses a vote can
 		// leave the old leader's name in the new term.
 		if state.term > term || state.campaigning {
-			return nil, fmt.Errorf("%s leads or stands for election in term %d", id, state.term)
+			return nil, fmt.Errorf("%s is leader or candidate in term %d", id, state.term)
 		}
 		if state.betterThan(bestState, id < bestID) {
 			best, bestState, bestID = l, state, id
@@ -107,7 +107,7 @@ func (n *Node) campaign(dead string, term uint64) bool {
 	return true
 }
 
-func (n *Node) answerCampaign(fields *wire.Decoder) answerFunc {
+func (n *Node) handleCampaign(fields *wire.Decoder) respondFunc {
 	dead, term := fields.String(), fields.Uint()
 	return func() ([]byte, error) {
 		var e wire.Encoder

@@ -30,7 +30,7 @@ func (n *Node) successor(ids []string) string {
 	ctx, cancel := context.WithTimeout(n.ctx, successorTimeout)
 	defer cancel()
 	best, bestID, bestClock := logState{}, "", false
-	for l, answer := range askAll(ctx, n.peers.links(ids), askLogState, nil) {
+	for l, answer := range callAll(ctx, n.peers.links(ids), rpcLogState, nil) {
 		id, clock := l.peer.NodeID, n.clockIsRight(l.peer.NodeID)
 		state, err := decodeLogState(answer)
 		switch {
@@ -108,10 +108,10 @@ func (n *Node) logState() (logState, error) {
 	return s, nil
 }
 
-func (n *Node) answerLogState(*wire.Decoder) answerFunc { return logStateAnswer(n.logState) }
+func (n *Node) handleLogState(*wire.Decoder) respondFunc { return logStateResponse(n.logState) }
 
-// logStateAnswer answers a question with the result of get.
-func logStateAnswer(get func() (logState, error)) answerFunc {
+// logStateResponse answers an RPC with the result of get.
+func logStateResponse(get func() (logState, error)) respondFunc {
 	return func() ([]byte, error) {
 		s, err := get()
 		return s.encode(), err

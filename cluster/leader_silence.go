@@ -7,6 +7,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/status"
+	"holdfast/cluster/tick"
+	"holdfast/cluster/timeline"
 	"holdfast/fsm/wire"
 )
 
@@ -26,13 +29,15 @@ type silenceDetector struct {
 	leader     string
 	contact    time.Time     // when this node last heard the leader
 	checked    time.Time     // when update was last called
+	skipped    time.Duration // checks left out since then: see wait
 	gap        time.Duration // time since contact in which this process ran
 	longestGap time.Duration // recently, between two contacts
-	roundTrip  time.Duration // of a question to the leader
+	roundTrip  time.Duration // of an RPC to the leader
 }
 
 const (
-	silenceChecks = 20   // checks per election timeout
+	silenceChecks = 20   // checks per election timeout while a heartbeat is overdue
+	calmChecks    = 5    // otherwise
 	gapDecay      = 1024 // checks until a long gap counts for a third
 )
 
@@ -49,9 +54,9 @@ func (s *silenceDetector) limit() time.Duration {
 func (s *silenceDetector) update(leader string, contact, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	awake := min(now.Sub(s.checked), 2*s.timeout/silenceChecks)
-	s.checked = now
-	s.longestGap -= s.longestGap / gapDecay
+	awake := min(now.Sub(s.checked), 2*s.timeout/silenceChecks+s.skipped)
+	s.longestGap -= s.longestGap / gapDecay * (1 + s.skipped*silenceChecks/s.timeout)
+	s.checked, s.skipped = now, 0
 	switch {
 	case leader == "" || leader != s.leader: // this node leads, or follows another leader than before
 		s.leader, s.contact, s.gap = leader, contact, 0
@@ -64,6 +69,19 @@ func (s *silenceDetector) update(leader string, contact, now time.Time) bool {
 	return leader != "" && s.gap >= s.limit()
 }
 
+// wait returns the period of the next check. It is long while no heartbeat is overdue, since the limit is then more
+// than two such periods away.
+func (s *silenceDetector) wait() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	short, long := s.timeout/silenceChecks, s.timeout/calmChecks
+	if s.gap > long {
+		return short
+	}
+	s.skipped = long - short
+	return long
+}
+
 // isSilent reports whether this node has not heard the leader for too long.
 func (s *silenceDetector) isSilent(leader string, contact time.Time) bool {
 	s.mu.Lock()
@@ -71,7 +89,7 @@ func (s *silenceDetector) isSilent(leader string, contact time.Time) bool {
 	return leader == s.leader && !contact.After(s.contact) && s.gap >= s.limit()
 }
 
-// setRoundTrip records how long a question to the leader and its answer take.
+// setRoundTrip records how long an RPC to the leader and its answer take.
 func (s *silenceDetector) setRoundTrip(trip time.Duration) {
 	s.mu.Lock()
 	s.roundTrip = trip
@@ -80,25 +98,24 @@ func (s *silenceDetector) setRoundTrip(trip time.Duration) {
 
 // watchSilence checks the leader for as long as the node runs.
 func (n *Node) watchSilence(r *raft.Raft) {
-	ticker := time.NewTicker(n.config.ElectionTimeout / silenceChecks)
-	defer ticker.Stop()
 	for {
-		select {
-		case now := <-ticker.C:
-			leader, _ := n.leader.current()
-			n.silence.setRoundTrip(n.clocks.roundTrip(leader))
-			if r.State() == raft.Leader {
-				leader = ""
-			}
-			if !n.silence.update(leader, r.LastContact(), now) {
-				continue
-			}
+		leader, changed := n.leader.current()
+		n.silence.setRoundTrip(n.clocks.roundTrip(leader))
+		if r.State() == raft.Leader {
+			leader = ""
+		}
+		if now := time.Now(); n.silence.update(leader, r.LastContact(), now) {
 			switch r.State() {
 			case raft.Follower:
+				n.history.Suspect(timeline.Loss{Leader: leader, Cause: status.Silence, Since: r.LastContact()}, now)
 				n.replaceSilentLeader(r, leader)
 			case raft.Candidate:
 				n.forgetLeader(leader)
 			}
+		}
+		select {
+		case <-tick.Next(n.silence.wait()):
+		case <-changed:
 		case <-n.closing:
 			return
 		}
@@ -112,9 +129,9 @@ func (n *Node) replaceSilentLeader(r *raft.Raft, leader string) {
 	if err != nil || n.campaigned.Load() == term || !n.isVoter() {
 		return
 	}
-	question := logQuery{askSilent, leadership{leader, term}.encode(), n.config.ElectionTimeout / 4}
+	question := logQuery{rpcSilent, leadership{leader, term}.encode(), n.config.ElectionTimeout / 4}
 	if err := n.replaceLeader(leader, term, mine, question); err != nil {
-		n.log.Debug("silent leader is not replaced", "leader", leader, "term", term, "reason", err)
+		n.log.Debug("silent leader not replaced", "leader", leader, "term", term, "reason", err)
 		return
 	}
 	n.log.Info("leader is silent", "leader", leader, "term", term)
@@ -124,15 +141,15 @@ func (n *Node) replaceSilentLeader(r *raft.Raft, leader string) {
 // to stand for election, it can remember a leader of its own term. When that leader dies, raft
 // would refuse its vote to all others for ever. Only TimeoutNow makes it forget.
 func (n *Node) forgetLeader(leader string) {
-	n.log.Info("leader is silent: forgetting it", "leader", leader)
+	n.log.Info("leader is silent; forcing an election timeout", "leader", leader)
 	if err := n.timeoutNow(); err != nil {
-		n.log.Warn("forgetting the leader", "error", err)
+		n.log.Warn("forcing an election timeout failed", "error", err)
 	}
 }
 
-func (n *Node) answerSilent(fields *wire.Decoder) answerFunc {
+func (n *Node) handleSilent(fields *wire.Decoder) respondFunc {
 	leader, term := fields.String(), fields.Uint()
-	return logStateAnswer(func() (logState, error) { return n.silentLog(leader, term) })
+	return logStateResponse(func() (logState, error) { return n.silentLog(leader, term) })
 }
 
 var errNotSilent = errors.New("the leader of the term is not silent")

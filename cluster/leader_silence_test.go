@@ -42,6 +42,9 @@ func TestSilentLeaderIsReplaced(t *testing.T) {
 
 // If only one follower does not hear the leader, nothing changes.
 func TestUnheardByOne(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	const timeout = time.Second
 	c := quietCluster(t, timeout, 0)
 	term := c.nodes[2].raft().CurrentTerm()
@@ -54,6 +57,9 @@ func TestUnheardByOne(t *testing.T) {
 // If a network's delays are always close to the election timeout, that does not cost a leader its
 // place.
 func TestSlowNetworkKeepsLeader(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	const timeout = time.Second
 	c, network := newNetworkedCluster(t, timeout)
 	network.slow(func(from, to string, kind byte) time.Duration { return timeout / 2 })
@@ -152,5 +158,23 @@ func TestSilence(t *testing.T) {
 	hear()
 	if s.isSilent("a", contact) || s.isSilent("b", now.Add(tick)) {
 		t.Error("a leader that has been heard is silent")
+	}
+}
+
+// Fewer checks of a leader that is heard do not delay the verdict, whenever it falls silent.
+func TestCalmChecks(t *testing.T) {
+	const timeout, heard = time.Second, 10 * time.Second
+	for last := heard; last < heard+timeout; last += 7 * time.Millisecond {
+		s, start := silenceDetector{timeout: timeout}, time.Unix(1e9, 0)
+		var now time.Duration
+		checks := 0
+		for ; !s.update("a", start.Add(min(now, last)), start.Add(now)); now += s.wait() {
+			if now < heard {
+				checks++
+			}
+		}
+		if took, limit := now-last, 3*timeout/4; took < limit || took > limit+timeout/silenceChecks || checks > 10*calmChecks {
+			t.Fatalf("silent after %v, with %d checks while the leader was heard", took, checks)
+		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/tick"
+	"holdfast/fsm"
 	"holdfast/fsm/wire"
 )
 
@@ -65,12 +67,10 @@ func (r *leaderTracker) waitChange(ctx context.Context, changed <-chan struct{},
 
 // watchLeader follows the changes of leader for as long as the node runs.
 func (n *Node) watchLeader(r *raft.Raft, observations <-chan raft.Observation) {
-	ticker := time.NewTicker(100 * time.Millisecond) // an observation may have been dropped
-	defer ticker.Stop()
 	for {
 		select {
 		case <-observations:
-		case <-ticker.C:
+		case <-tick.Next(100 * time.Millisecond): // an observation may have been dropped
 		case <-n.closing:
 			return
 		}
@@ -87,6 +87,7 @@ func (n *Node) followLeader(r *raft.Raft) {
 	if !n.leader.set(known.leader) {
 		return
 	}
+	elected := n.history.Follow(known.leader, known.term, time.Now())
 	n.log.Info("leader", "leader", known.leader, "term", known.term)
 	n.sender.reset()
 	n.readIndexes.abort(time.Now(), errNotLeader)
@@ -94,6 +95,7 @@ func (n *Node) followLeader(r *raft.Raft) {
 	n.proposer.wake.send()
 	n.sender.wake.send()
 	n.reaper.schedule()
+	n.history.record(elected...)
 }
 
 // knownLeader returns the leader according to raft. While raft waits for a stalled disk, it returns
@@ -106,14 +108,13 @@ func (n *Node) knownLeader(r *raft.Raft) leadership {
 	return leadership{string(leader), r.CurrentTerm()}
 }
 
-// leaderVersion returns the busVersion of the leader, which can be lower than this node's during an
-// upgrade.
-func (n *Node) leaderVersion() uint64 {
+// leaderSupports returns the highest cluster version that the leader's program can run.
+func (n *Node) leaderSupports() fsm.Version {
 	leader, _ := n.leader.current()
 	if l := n.peers.link(leader); l != nil {
-		return l.peer.Version
+		return l.peer.supports()
 	}
-	return busVersion // this node leads, or the leader is not known
+	return fsm.LatestVersion // this node leads, or the leader is not known
 }
 
 type leadership struct {

@@ -15,17 +15,21 @@ import (
 // TransferLeadership hands leadership to the voter that is the best successor, if this node leads.
 // Requests wait meanwhile.
 func (n *Node) TransferLeadership(ctx context.Context) error {
+	why := "shutdown"
+	if n.quarantine.on() {
+		why = "quarantine"
+	}
 	for {
 		_, changed := n.leader.current()
 		if r := n.raft(); r == nil || r.State() != raft.Leader {
 			return nil
 		}
 		others, _ := n.otherVoters()
-		id := n.successor(others)
+		id := scaling{n}.successor(others)
 		if id == "" {
-			return errors.New("no other voter answers")
+			return errors.New("no other voter is reachable")
 		}
-		err := n.transferTo(id)
+		err := n.transferTo(id, why)
 		if err == nil {
 			n.leader.waitChange(ctx, changed, n.config.ElectionTimeout)
 			return nil
@@ -73,7 +77,7 @@ func (n *Node) Lead(ctx context.Context) error {
 		}
 		var e wire.Encoder
 		e.String(n.identity.NodeID)
-		_, err := n.askLeader(askLead, e.Buf, 2*n.config.ElectionTimeout)
+		_, err := n.callLeader(rpcLead, e.Buf, 2*n.config.ElectionTimeout)
 		wait := leaderRetry
 		if err == nil {
 			wait = n.config.ElectionTimeout
@@ -89,9 +93,9 @@ func (n *Node) Lead(ctx context.Context) error {
 
 const leaderRetry = 20 * time.Millisecond
 
-func (n *Node) answerLead(fields *wire.Decoder) answerFunc {
+func (n *Node) handleLead(fields *wire.Decoder) respondFunc {
 	id := fields.String()
-	return func() ([]byte, error) { return nil, n.transferTo(id) }
+	return func() ([]byte, error) { return nil, n.transferTo(id, "requested") }
 }
 
 // transferTo hands leadership to another voter, and returns when raft has done so or has given up.
@@ -102,7 +106,7 @@ func (n *Node) answerLead(fields *wire.Decoder) answerFunc {
 // During a transfer raft takes no entries until the next leader's log has all of them. If two
 // transfers in a row time out in this wait, raft may never take entries again. So keepsUp waits for
 // that log first.
-func (n *Node) transferTo(id string) error {
+func (n *Node) transferTo(id, why string) error {
 	select {
 	case n.transferring <- struct{}{}:
 		defer n.transferring.unlock()
@@ -117,12 +121,53 @@ func (n *Node) transferTo(id string) error {
 	if !ok || server.Suffrage != raft.Voter {
 		return ErrNotVoter
 	}
-	n.log.Info("handing over leadership", "to", id)
+	n.log.Info("transferring leadership", "to", id, "reason", why)
+	n.history.handingOver(why, 0)
 	n.transport.pacing.need(id)
 	if !n.keepsUp(r, id) {
 		return errBehind
 	}
-	return r.LeadershipTransferToServer(server.ID, server.Address).Error()
+	err := r.LeadershipTransferToServer(server.ID, server.Address).Error()
+	go n.watchTransfer(r)
+	return err
+}
+
+// ErrTransferStuck ends a leader that cannot finish a leadership transfer. The node is sound, and can be opened again at once.
+var ErrTransferStuck = errors.New("a leadership transfer is stuck and blocks all writes")
+
+// watchTransfer ends the node if raft never finishes a transfer that it has answered for (hashicorp/raft#696). Its goroutine
+// can block for good on the channel of a replication that has ended. Raft then refuses every entry and every further transfer,
+// in later terms too, and offers no way to reset that. So the watch lasts until this node, as leader, gets an entry accepted.
+func (n *Node) watchTransfer(r *raft.Raft) {
+	var refused time.Time // since when, without a break
+	for {
+		select {
+		case <-time.After(n.config.ElectionTimeout):
+		case <-n.closing:
+			return
+		}
+		select { // a later transfer refuses entries too, so the probe waits for its end
+		case n.transferring <- struct{}{}:
+			n.transferring.unlock()
+		case <-n.closing:
+			return
+		}
+		if r.State() != raft.Leader {
+			refused = time.Time{}
+			continue
+		}
+		switch err := r.Barrier(0).Error(); {
+		case err == nil:
+			return
+		case !errors.Is(err, raft.ErrLeadershipTransferInProgress):
+			refused = time.Time{}
+		case refused.IsZero():
+			refused = time.Now()
+		case time.Since(refused) > 2*n.deliveryTimeout(): // a TimeoutNow to a silent node takes one
+			n.fail(ErrTransferStuck)
+			return
+		}
+	}
 }
 
 var errBehind = errors.New("its log is behind the leader's")
@@ -136,7 +181,7 @@ func (n *Node) keepsUp(r *raft.Raft, id string) bool {
 	for {
 		_, changed := n.leader.current()
 		if l := n.peers.link(id); l != nil {
-			answer, err := l.call(askLogState, nil, n.config.ElectionTimeout)
+			answer, err := l.call(rpcLogState, nil, n.config.ElectionTimeout)
 			if state, decodeErr := decodeLogState(answer); err == nil && decodeErr == nil && state.lastTerm == term && state.lastIndex >= last {
 				return true
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -85,7 +86,7 @@ func TestTransferAfterClose(t *testing.T) {
 	ended := make(chan error, 10)
 	go func() {
 		for range cap(ended) {
-			ended <- n.transferTo(heir)
+			ended <- n.transferTo(heir, "requested")
 		}
 	}()
 	for range cap(ended) {
@@ -94,7 +95,7 @@ func TestTransferAfterClose(t *testing.T) {
 			if !errors.Is(err, ErrClosed) {
 				t.Errorf("got %v, want %v", err, ErrClosed)
 			}
-		case <-time.After(10 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatal("a transfer never ended")
 		}
 	}
@@ -142,11 +143,48 @@ func TestTransferToStalled(t *testing.T) {
 	disk.node.Store(&heir.Dir)
 	c.write(lead, "SET k w")
 	for range 2 {
-		if err := leader.transferTo(heir.ID); err == nil {
+		if err := leader.transferTo(heir.ID, "requested"); err == nil {
 			t.Fatal("a node leads whose log has stalled")
 		}
 	}
 	if err := leader.raft().Barrier(0).Error(); err != nil {
 		t.Errorf("the leader takes no more entries: %v", err)
+	}
+}
+
+// Raft's flag for a transfer outlives the term. Whether it sticks depends on a random select inside raft, so the test sets it.
+func TestStuckTransferEndsNode(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for two delivery timeouts")
+	}
+	t.Parallel()
+	c := newCluster(t, 3, nil)
+	i := c.leader()
+	n, heir := c.nodes[i], (i+1)%3
+	c.eventually(func() error { // this starts the node's watch
+		c.lead(i)
+		return n.transferTo(c.config(heir).ID, "requested")
+	})
+	flag := (*int32)(reflect.ValueOf(n.raft()).Elem().FieldByName("leaderState").FieldByName("leadershipTransferInProgress").Addr().UnsafePointer())
+	c.eventually(func() error {
+		if !atomic.CompareAndSwapInt32(flag, 0, 1) {
+			return errors.New("the transfer has not ended")
+		}
+		return nil
+	})
+	c.eventually(func() error { // only a leader notices, and on a busy machine it may lose an election first
+		if n.isClosing() {
+			return nil
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		return fmt.Errorf("the node runs on, and takes no writes; asked to lead: %v", n.Lead(ctx))
+	})
+	c.nodes[i] = nil
+	if err := n.Close(); !errors.Is(err, ErrTransferStuck) {
+		t.Errorf("got %v, want %v", err, ErrTransferStuck)
+	}
+	if got := c.write(heir, "SET k v"); got != "+OK\r\n" {
+		t.Errorf("got %q", got)
 	}
 }

@@ -1,17 +1,13 @@
 package cluster
 
 import (
-	"context"
 	"net"
 	"net/netip"
-	"time"
+	"slices"
 )
 
 // advertised returns the address at which other nodes dial this one.
 func (n *Node) advertised() string {
-	if n.config.Advertise != "" {
-		return n.config.Advertise
-	}
 	self, outbound := n.formation.addresses()
 	if self != "" {
 		return self
@@ -74,30 +70,51 @@ func unspecified(host string) bool {
 	return host == "" || ip != nil && ip.IsUnspecified()
 }
 
-// addresses returns this node's entry in --join, and its address in connections with other nodes.
-// Both are "" while unknown.
+// addresses returns the name by which others can dial this node, from --advertise or --join, and its
+// address in connections with other nodes. Both are "" while unknown.
 func (f *formation) addresses() (self, outbound string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if given := f.n.config.Advertise; given != "" && !slices.Contains(f.shared, given) {
+		return given, f.outbound
+	}
 	return f.self, f.outbound
 }
 
-const findSelfInterval = time.Second
+// noteName records what a discovery has shown of an entry of --join. The others can dial this node by
+// that entry if it leads to this node alone, and never has led to another one. A list with fewer
+// entries than nodes may name a service, whose other nodes are just not in DNS yet.
+func (f *formation) noteName(name string, self, alone bool) {
+	config := &f.n.config
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case self && alone && !slices.Contains(f.shared, name) && slices.Contains(config.Join, name) && len(config.Join) >= config.BootstrapExpect:
+		f.self = name
+	case (self || name == f.self) && !(self && alone) && name != config.Advertise:
+		f.share(name)
+	}
+}
 
-// findSelf looks for this node in --join until it is found, or until all entries are known to be
-// other nodes. Names may not be in DNS yet when a node starts.
-func (f *formation) findSelf(ctx context.Context) {
-	for {
-		found := f.discover(ctx)
-		found.close()
-		if self, _ := f.addresses(); self != "" || len(found.newNodes)+len(found.members) >= len(f.n.config.Join) {
-			return
-		}
-		select {
-		case <-time.After(findSelfInterval):
-		case <-ctx.Done():
-			return
-		}
+// noteAddressOf notices that another node advertises the same name as this one.
+func (f *formation) noteAddressOf(h hello) {
+	host, _, _ := net.SplitHostPort(h.Bus)
+	if h.NodeID == f.n.identity.NodeID || net.ParseIP(host) != nil || h.Bus != f.n.advertised() {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.share(h.Bus)
+}
+
+// share stops this node from advertising a name. The caller holds mu.
+func (f *formation) share(name string) {
+	if slices.Contains(f.shared, name) {
+		return
+	}
+	if f.shared = append(f.shared, name); name == f.self || name == f.n.config.Advertise {
+		f.self = ""
+		f.n.log.Warn("name resolves to several nodes; advertising this node's own address instead", "name", name)
 	}
 }
 

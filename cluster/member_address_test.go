@@ -41,6 +41,7 @@ func TestClientAddressOnlyLocal(t *testing.T) {
 	} {
 		var log bytes.Buffer
 		n := &Node{log: slog.New(slog.NewTextHandler(&log, nil))}
+		n.formation = &formation{n: n}
 		n.config.Client, n.config.Announce, n.config.Advertise = test.client, test.announce, "10.0.0.1:16379"
 		for range 2 {
 			n.checkClientAddress(tcpAddr(t, test.local), tcpAddr(t, test.remote))

@@ -1,25 +1,13 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/hashicorp/raft"
 
-	"holdfast/cluster/storage"
-	"holdfast/fsm"
+	"holdfast/cluster/status"
 	"holdfast/fsm/wire"
-)
-
-const (
-	memberInterval = 50 * time.Millisecond
-	configTimeout  = 5 * time.Second
-
-	// caughtUp is how many entries a non-voter may be behind the leader when it becomes a voter.
-	caughtUp = 64
 )
 
 // admit makes a new node a non-voter. The leader promotes it when it has caught up. The id may be
@@ -42,24 +30,49 @@ func (n *Node) admit(h hello) error {
 	if boot, ok := n.admitted[h.NodeID]; ok && boot != h.Boot && n.peers.otherProcessAnswers(h) {
 		return &refusal{text: errOtherProcess(h).Error()}
 	}
-	id, address := raft.ServerID(h.NodeID), raft.ServerAddress(h.Bus)
+	if !n.formed() { // so that a new cluster records the directories from its first admission on
+		if err := n.raiseVersion(append(n.formation.followers(), h)...); err != nil {
+			return err
+		}
+	}
+	id, address := raft.ServerID(h.NodeID), n.recordOf(h)
 	server, known := n.member(h.NodeID)
 	if known && server.Suffrage == raft.Voter {
-		n.log.Warn("a voter has come back without its data: it is a non-voter until it has caught up", "member", h.NodeID)
-		if err := n.waitMemberChange(r.DemoteVoter(id, 0, configTimeout)); err != nil {
+		// Without a majority of the others, the demotion would only take the vote from a directory
+		// that may still come back.
+		if err := n.confirmLeadership(); err != nil {
+			return errNotLeader
+		}
+		n.log.Warn("voter rejoined without its data; demoted until it catches up", "member", h.NodeID)
+		if err := n.history.changeMembers(status.Demote, h.NodeID, "rejoined without its data", r.DemoteVoter(id, 0, configTimeout)); err != nil {
 			return fmt.Errorf("demote %s: %w", id, err)
 		}
 	}
-	if err := n.waitMemberChange(r.AddNonvoter(id, address, 0, configTimeout)); err != nil {
+	if err := n.history.changeMembers(status.Admit, h.NodeID, "asked to join", r.AddNonvoter(id, address, 0, configTimeout)); err != nil {
 		return fmt.Errorf("admit %s: %w", id, err)
 	}
 	n.admitted[h.NodeID] = h.Boot
-	n.log.Info("node admitted as a non-voter", "member", h.NodeID, "address", address)
+	n.log.Info("node admitted as a non-voter", "member", h.NodeID, "address", h.Bus)
 	n.peers.replace(h)
 	return nil
 }
 
-func (n *Node) answerJoin(fields *wire.Decoder) answerFunc {
+// recordOf returns the address that the configuration should have for a node.
+func (n *Node) recordOf(h hello) raft.ServerAddress {
+	members := n.members()
+	// A new leader may not have applied the cluster version yet.
+	if n.recordsDirectories() || slices.ContainsFunc(members, func(s raft.Server) bool { return directoryOf(s) != "" }) {
+		return memberAddress(h.Bus, h.Directory)
+	}
+	// Raft refuses an address that another member still has on record. The links go by what the
+	// nodes say themselves, so the id does as a placeholder until that member has moved.
+	if slices.ContainsFunc(members, func(s raft.Server) bool { return string(s.ID) != h.NodeID && busOf(s) == h.Bus }) {
+		return raft.ServerAddress(h.NodeID)
+	}
+	return raft.ServerAddress(h.Bus)
+}
+
+func (n *Node) handleJoin(fields *wire.Decoder) respondFunc {
 	theirs, err := decodeHello(fields.Buf)
 	if err != nil {
 		fields.Fail()
@@ -67,137 +80,5 @@ func (n *Node) answerJoin(fields *wire.Decoder) answerFunc {
 	return func() ([]byte, error) {
 		err := n.admit(theirs)
 		return []byte(n.clusterID()), err
-	}
-}
-
-// reconcileMembers runs on every node, and keeps links to the members. At the leader it also does
-// the following:
-//
-//   - It promotes non-voters that have caught up.
-//   - It records new addresses of members.
-//   - It removes what the state keeps of former members.
-//   - It declares the cluster formed when it is complete.
-func (n *Node) reconcileMembers() {
-	ticker := time.NewTicker(memberInterval)
-	defer ticker.Stop()
-	r, begun := n.raft(), false
-	for {
-		select {
-		case <-ticker.C:
-		case <-n.closing:
-			return
-		}
-		if !begun && r.LastIndex() > 0 {
-			if err := n.storage.MarkBegun(); err != nil {
-				n.log.Error("mark the log as begun", "error", err)
-			} else {
-				begun = true
-			}
-		}
-		registered := n.machine.RegisteredNodes() // before the members: a node is a member when it registers
-		servers := n.followConfiguration()
-		if !n.leader.isSelf() || n.logHealth.IsFull() {
-			continue
-		}
-		voters := 0
-		for _, server := range servers {
-			if server.Suffrage == raft.Voter {
-				voters++
-			}
-			n.reconcileMember(r, server)
-		}
-		n.removeDepartedState(registered, servers)
-		n.agentUse.forgetOne(n, registered)
-		n.watchWaiters()
-		if !n.formed() && voters >= n.config.BootstrapExpect {
-			n.declareFormed()
-		}
-	}
-}
-
-// followConfiguration keeps a link to every member, and to no other node.
-func (n *Node) followConfiguration() []raft.Server {
-	servers := n.members()
-	members := map[string]bool{}
-	for _, server := range servers {
-		id := string(server.ID)
-		members[id] = true
-		// A new node reads the old lists of members first. Their addresses may have changed since.
-		if !n.peers.knowsFromItself(id) {
-			n.peers.add(id, string(server.Address))
-		}
-	}
-	if len(members) > 0 { // a node that has just been admitted does not know the members yet
-		n.peers.keep(members)
-	}
-	return servers
-}
-
-func (n *Node) reconcileMember(r *raft.Raft, server raft.Server) {
-	id := string(server.ID)
-	address := raft.ServerAddress(n.peers.address(id))
-	l := n.peers.link(id)
-	if id == n.identity.NodeID {
-		if address != server.Address {
-			n.changeMember("move", id, r.AddVoter(server.ID, address, 0, configTimeout))
-		}
-		return
-	}
-	if l == nil {
-		return
-	}
-	switch {
-	case server.Suffrage != raft.Voter:
-		committed := r.CommitIndex()
-		answer, err := l.call(askLogState, nil, probeTimeout)
-		if err != nil {
-			return
-		}
-		state, err := decodeLogState(answer)
-		if err != nil || state.lastIndex+caughtUp < committed || state.lastTerm == 0 {
-			return
-		}
-		n.changeMember("promote", id, r.AddVoter(server.ID, address, 0, configTimeout))
-	case address != server.Address:
-		n.changeMember("move", id, r.AddVoter(server.ID, address, 0, configTimeout))
-	}
-}
-
-// waitMemberChange waits for a change of members. If the leader cannot write the change to its own
-// log, raft on this node still uses the new members, even after it has lost leadership. No other
-// node knows of them, so a second change could create two majorities. Therefore this node ends.
-func (n *Node) waitMemberChange(members raft.IndexFuture) error {
-	err := members.Error()
-	if errors.Is(err, storage.ErrNotStored) {
-		n.fail(fmt.Errorf("a change of members was not written: %w", err))
-	}
-	return err
-}
-
-func (n *Node) changeMember(what, id string, future raft.IndexFuture) {
-	if err := n.waitMemberChange(future); err != nil {
-		n.log.Warn("membership: "+what, "member", id, "error", err)
-		return
-	}
-	n.log.Info("membership: "+what, "member", id)
-}
-
-// removeDepartedState removes what the state keeps of nodes that are no longer members: the replies
-// to their last requests.
-func (n *Node) removeDepartedState(registered map[string]uint64, servers []raft.Server) {
-	for id := range registered {
-		if strings.HasPrefix(id, agentPrefix) || slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == id }) {
-			continue
-		}
-		err := n.proposer.proposeAndWait(func(at fsm.Millis) []byte { return fsm.AppendDeparture(nil, at, id) })
-		n.log.Info("state of a former member removed", "member", id, "error", err)
-	}
-}
-
-func (n *Node) declareFormed() {
-	err := n.proposer.proposeAndWait(func(at fsm.Millis) []byte { return fsm.AppendFormed(nil, at, n.clusterID()) })
-	if err == nil {
-		n.log.Info("cluster formed", "cluster", n.clusterID())
-		n.proposer.wake.send()
 	}
 }

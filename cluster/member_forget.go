@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"holdfast/cluster/outbox"
+	"holdfast/cluster/status"
 	"holdfast/fsm/wire"
 )
 
@@ -15,7 +16,7 @@ import (
 var ErrForgetSelf = outbox.NewError("ERR", "I tried hard but I can't forget myself...")
 
 // Forget removes a node from the cluster that does not run. That node is no longer a member, and
-// does not count for a majority. It can come back as a new node, with an empty directory. Its old
+// does not count for a majority. It can come back as a new node, with another directory. Its old
 // data cannot be used again: it lacks everything decided since.
 func (n *Node) Forget(ctx context.Context, id string) error {
 	if id == n.identity.NodeID {
@@ -27,7 +28,7 @@ func (n *Node) Forget(ctx context.Context, id string) error {
 		_, changed := n.leader.current()
 		var e wire.Encoder
 		e.String(id)
-		_, err := n.askLeader(askForget, e.Buf, n.config.CommitTimeout)
+		_, err := n.callLeader(rpcForget, e.Buf, n.config.CommitTimeout)
 		var refused *refusal
 		if errors.As(err, &refused) {
 			return outbox.NewError("ERR", refused.text)
@@ -41,10 +42,10 @@ func (n *Node) Forget(ctx context.Context, id string) error {
 	}
 }
 
-func (n *Node) answerForget(fields *wire.Decoder) answerFunc {
+func (n *Node) handleForget(fields *wire.Decoder) respondFunc {
 	id := fields.String()
 	return func() ([]byte, error) {
-		err := n.removeMember(id)
+		err := n.removeMember(id, "requested")
 		if refused := (*refusal)(nil); err != nil && !errors.As(err, &refused) {
 			err = errNotLeader // Forget asks again
 		}
@@ -53,7 +54,17 @@ func (n *Node) answerForget(fields *wire.Decoder) answerFunc {
 }
 
 // removeMember is Forget at the leader. It does nothing if the node is not a member.
-func (n *Node) removeMember(id string) error {
+func (n *Node) removeMember(id, why string) error {
+	return n.removeMemberIf(id, why, func(raft.Server) error {
+		if n.peers.link(id) != nil {
+			return &refusal{text: fmt.Sprintf("node %q is running: stop it first", id)}
+		}
+		return nil
+	})
+}
+
+// removeMemberIf removes a member other than the leader, unless check objects. No other change comes between the two.
+func (n *Node) removeMemberIf(id, why string, check func(raft.Server) error) error {
 	r := n.raft()
 	if r == nil || r.State() != raft.Leader {
 		return errNotLeader
@@ -63,15 +74,17 @@ func (n *Node) removeMember(id string) error {
 	}
 	n.admitting.lock()
 	defer n.admitting.unlock()
-	switch _, member := n.member(id); {
+	server, member := n.member(id)
+	switch {
 	case !member:
 		return nil
 	case id == n.identity.NodeID:
-		return &refusal{text: fmt.Sprintf("node %q leads: stop it first", id)}
-	case n.peers.link(id) != nil:
-		return &refusal{text: fmt.Sprintf("node %q runs: stop it first", id)}
+		return &refusal{text: fmt.Sprintf("node %q is the leader: stop it first", id)}
 	}
-	if err := n.waitMemberChange(r.RemoveServer(raft.ServerID(id), 0, configTimeout)); err != nil {
+	if err := check(server); err != nil {
+		return err
+	}
+	if err := n.history.changeMembers(status.Remove, id, why, r.RemoveServer(raft.ServerID(id), 0, configTimeout)); err != nil {
 		return err
 	}
 	delete(n.admitted, id)

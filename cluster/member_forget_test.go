@@ -15,14 +15,25 @@ import (
 // After one of three nodes was removed because it does not run, two nodes are the whole cluster.
 // The removed node is refused with its old data, and can come back with an empty directory.
 func TestForget(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	c := newCluster(t, 3, nil)
 	c.lead(0)
 	c.write(0, "SET k v")
 	ctx := context.Background()
-	for id, want := range map[string]string{"n2": "I tried hard", "n3": `node "n3" runs`, "n1": `node "n1" leads`} {
-		if err := c.nodes[1].Forget(ctx, id); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("n2 forgets %s: %v, want %q", id, err, want)
-		}
+	for id, want := range map[string]string{"n2": "I tried hard", "n3": `node "n3" is running`, "n1": `node "n1" is the leader`} {
+		c.eventually(func() error {
+			c.lead(0) // the refusal depends on who leads
+			err := c.nodes[1].Forget(ctx, id)
+			if err == nil {
+				t.Fatalf("n2 has forgotten %s, want %q", id, want)
+			}
+			if !strings.Contains(err.Error(), want) {
+				return fmt.Errorf("n2 forgets %s: %v, want %q", id, err, want)
+			}
+			return nil
+		})
 	}
 	c.stop(2)
 	c.eventually(func() error { return c.nodes[1].Forget(ctx, "n3") })
@@ -51,7 +62,7 @@ func TestForget(t *testing.T) {
 			return errors.New("a forgotten node runs on")
 		}
 	})
-	if err := c.nodes[2].Err(); err == nil || !strings.Contains(err.Error(), "empty its directory") {
+	if err := c.nodes[2].Err(); err == nil || !strings.Contains(err.Error(), "move its directory aside") {
 		t.Errorf("a forgotten node has ended with %v", err)
 	}
 	c.nodes[2] = nil
@@ -80,7 +91,7 @@ func TestUnwrittenChange(t *testing.T) {
 		c.stop(lead)
 		c.start(lead)
 		c.ready()
-	case <-time.After(5 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("the node runs on")
 	}
 	if server, _ := c.nodes[lead].member(string(voter)); server.Suffrage != raft.Voter {

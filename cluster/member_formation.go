@@ -4,15 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
-	"net"
 	"slices"
-	"sort"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"holdfast/fsm"
 	"holdfast/fsm/wire"
 )
 
@@ -21,19 +20,25 @@ import (
 //   - If a member of a cluster answers, this node asks to be admitted.
 //   - If as many new nodes as expected see each other, the one with the lowest id founds a cluster
 //     of only itself. The others are then admitted like any later node. So there is one way in.
+//   - Nobody founds a cluster while a member of an existing one may be behind an address: see
+//     discovery.doubts.
 //
 // Requests of clients are refused until the cluster is complete.
 //
 // A member whose disk was emptied counts as a new node, because it has lost its votes. That is why
 // a new node starts its raft only after the leader has admitted it.
 type formation struct {
-	n *Node
+	n       *Node
+	offered atomic.Pointer[fsm.Users] // Config.FirstUsers of a node that has promised to follow this one
 
 	mu       sync.Mutex
 	promised string    // the node that this one has promised to follow
 	until    time.Time // when the promise ends
 	state    string    // what Ready reports
+	clear    bool      // the last discovery has shown no sign of an existing cluster
+	founders []hello   // the nodes that have promised to follow this one
 	self     string    // this node's entry in --join; "" while unknown
+	shared   []string  // names that have led to another node as well
 	outbound string    // this node's address in connections with others; "" while unknown
 }
 
@@ -47,35 +52,23 @@ const (
 // founded it.
 func (f *formation) run(ctx context.Context) (clusterID string, founder bool, err error) {
 	n := f.n
-	if len(n.config.Join) == 0 {
+	targets, old := n.config.Join, n.directory.superseded
+	if old != nil {
+		targets = slices.Concat(targets, old.Members)
+	}
+	if len(targets) == 0 {
 		return newClusterID(), true, nil
 	}
 	var report stateReport
 	for {
-		found := f.discover(ctx)
-		if found.err != nil {
-			return "", false, found.err
-		}
-		switch {
-		case len(found.members) > 0:
-			var id string
-			if id, err = f.join(found); err == nil {
-				return id, false, nil
-			}
-			if isFatal(err) {
-				return "", false, err
-			}
-			f.setState(fmt.Sprintf("asking to be admitted: %v", err))
-		case found.lowest() == n.identity.NodeID && len(found.newNodes)+1 >= n.config.BootstrapExpect && f.collectPromises(found):
-			return newClusterID(), true, nil
-		default:
-			state := fmt.Sprintf("waiting for new nodes to form a cluster: see %d of %d (%s)",
-				len(found.newNodes)+1, n.config.BootstrapExpect, strings.Join(found.names(), ", "))
-			f.setState(strings.Join(append([]string{state}, found.problems()...), "; "))
-		}
+		found := f.discover(ctx, targets)
+		clusterID, founder, err = f.try(found)
 		found.close()
-		if s := f.String(); report.wanted(s, time.Now()) {
-			n.log.Info(s)
+		if err == nil || n.isFinal(err) {
+			return clusterID, founder, err
+		}
+		if f.setState(err.Error()); report.wanted(err.Error(), time.Now()) {
+			n.log.Info(err.Error())
 		}
 		select {
 		case <-time.After(probeInterval):
@@ -83,6 +76,46 @@ func (f *formation) run(ctx context.Context) (clusterID string, founder bool, er
 			return "", false, ctx.Err()
 		}
 	}
+}
+
+// try joins or founds a cluster with the nodes that were found. Its error says what it waits for.
+func (f *formation) try(found *discovery) (clusterID string, founder bool, err error) {
+	n := f.n
+	members, doubts := found.members, found.doubts(n.config.BootstrapForce)
+	if old := n.directory.superseded; old != nil {
+		members = slices.DeleteFunc(slices.Clone(members), func(l *link) bool {
+			return l.peer.ClusterID != old.ClusterID && !IsReplaced(old.ClusterID, l.peer.ClusterID)
+		})
+	}
+	extra := scaling{n}.isExtra(n.identity.NodeID)
+	clear := !extra && len(found.members) == 0 && len(doubts) == 0 && found.rejoining() == "" && n.directory.superseded == nil
+	f.mu.Lock()
+	f.clear = clear
+	f.mu.Unlock()
+	switch {
+	case found.err != nil:
+		return "", false, found.err
+	case len(members) > 0:
+		if clusterID, err = f.join(members); errors.Is(err, ErrNoLeader) {
+			err = found.waiting("asking to be admitted: %s has data of a cluster, which has no leader. %s", members[0].peer.NodeID, lostDisksAdvice)
+		} else if err != nil && !n.isFinal(err) {
+			err = fmt.Errorf("asking to be admitted: %w", err)
+		}
+		return clusterID, false, err
+	case n.directory.superseded != nil:
+		return "", false, found.waiting("waiting to be admitted again (%s): no member answers. %s", n.directory.superseded.Reason, lostDisksAdvice)
+	case found.rejoining() != "":
+		return "", false, found.waiting("not forming a cluster, since %s has data of one and waits to be admitted again. %s", found.rejoining(), lostDisksAdvice)
+	case extra:
+		return "", false, found.waiting("waiting for a cluster to join: only the first %d replicas form one", minReplicas)
+	case len(found.newNodes)+1 < n.config.BootstrapExpect:
+	case len(doubts) > 0:
+		return "", false, found.waiting("not forming a cluster, since one may exist at %s: correct --join or the secret, or set --bootstrap-force", strings.Join(doubts, ", "))
+	case found.lowest() == n.identity.NodeID && f.collectPromises(found):
+		return newClusterID(), true, nil
+	}
+	return "", false, found.waiting("waiting for new nodes to form a cluster: see %d of %d (%s)%s",
+		len(found.newNodes)+1, n.config.BootstrapExpect, strings.Join(found.names(), ", "), found.expectations(n.config.BootstrapExpect))
 }
 
 // stateReport decides when to log the state of a formation: at once when it is another one, and at
@@ -104,119 +137,26 @@ func (r *stateReport) wanted(state string, now time.Time) bool {
 
 func (f *formation) String() string { f.mu.Lock(); defer f.mu.Unlock(); return f.state }
 
+// followers returns the nodes that this one has founded its cluster with, if it has.
+func (f *formation) followers() []hello {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.founders)
+}
+
 func (f *formation) setState(s string) { f.mu.Lock(); f.state = s; f.mu.Unlock() }
 
-// discovery says which nodes have answered at the addresses of --join.
-type discovery struct {
-	self     string
-	newNodes []*link // that belong to no cluster
-	members  []*link
-	err      error            // not nil if this node is set up wrongly
-	silent   map[string]error // why there is no answer from an address
-}
-
-func (s *discovery) lowest() string {
-	lowest := s.self
-	for _, l := range s.newNodes {
-		lowest = min(lowest, l.peer.NodeID)
-	}
-	return lowest
-}
-
-func (s *discovery) names() []string {
-	names := []string{s.self}
-	for _, l := range s.newNodes {
-		names = append(names, l.peer.NodeID)
-	}
-	sort.Strings(names)
-	return names
-}
-
-// problems says why addresses do not answer, in their order.
-func (s *discovery) problems() (texts []string) {
-	for _, address := range slices.Sorted(maps.Keys(s.silent)) {
-		err := s.silent[address]
-		var op *net.OpError
-		if errors.As(err, &op) {
-			err = op.Err // without the address
-		}
-		texts = append(texts, fmt.Sprintf("%s: %v", address, err))
-	}
-	return texts
-}
-
-func (s *discovery) close() {
-	for _, l := range append(s.newNodes, s.members...) {
-		l.close()
-	}
-}
-
-// discover dials every address of --join.
-func (f *formation) discover(ctx context.Context) *discovery {
-	found := &discovery{self: f.n.identity.NodeID, silent: map[string]error{}}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, name := range f.n.config.Join {
-		addresses := resolve(ctx, name)
-		for _, address := range addresses {
-			wg.Add(1)
-			go func() {
-				defer wg.Done()
-				l, err := f.n.dialLink(address, "", probeTimeout)
-				mu.Lock()
-				defer mu.Unlock()
-				if err != nil {
-					if isFatal(err) && !isReplaced(found.err) {
-						found.err = err
-					}
-					found.silent[address] = err
-					return
-				}
-				f.classify(found, l, name, len(addresses) == 1)
-			}()
-		}
-	}
-	wg.Wait()
-	return found
-}
-
-// classify adds a link to the new nodes or to the members. If a name leads only to this node, the
-// others can dial this node by that name.
-func (f *formation) classify(found *discovery, l *link, name string, unique bool) {
-	seen := func(list []*link) bool {
-		return slices.ContainsFunc(list, func(other *link) bool { return other.peer.Boot == l.peer.Boot })
-	}
-	switch {
-	case l.peer.Boot == f.n.boot:
-		if unique {
-			f.mu.Lock()
-			f.self = name
-			f.mu.Unlock()
-		}
-		l.close()
-		return
-	case seen(found.newNodes) || seen(found.members):
-		l.close()
-		return
-	case l.peer.ClusterID != "":
-		found.members = append(found.members, l)
-	default:
-		found.newNodes = append(found.newNodes, l)
-	}
-	go l.run()
-}
-
 // join asks the leader to admit this node.
-func (f *formation) join(found *discovery) (clusterID string, err error) {
-	for _, l := range found.members {
-		if l.peer.ClusterID != found.members[0].peer.ClusterID {
+func (f *formation) join(members []*link) (clusterID string, err error) {
+	for _, l := range members {
+		if l.peer.ClusterID != members[0].peer.ClusterID {
 			return "", &refusal{text: fmt.Sprintf("%s--join names nodes of two clusters, %s (node %q) and %s (node %q): list nodes of only one",
-				otherCluster, found.members[0].peer.ClusterID, found.members[0].peer.NodeID, l.peer.ClusterID, l.peer.NodeID)}
+				otherCluster, members[0].peer.ClusterID, members[0].peer.NodeID, l.peer.ClusterID, l.peer.NodeID)}
 		}
 	}
 	err = ErrNoLeader
 	asked := map[string]bool{}
-	for _, l := range found.members {
+	for _, l := range members {
 		if l.peer.Leader == "" || asked[l.peer.Leader] {
 			continue
 		}
@@ -227,12 +167,13 @@ func (f *formation) join(found *discovery) (clusterID string, err error) {
 		}
 		go leader.run()
 		var answer []byte
-		answer, err = leader.call(askJoin, f.n.hello("").encode(), f.n.config.CommitTimeout)
+		answer, err = leader.call(rpcJoin, f.n.hello("").encode(), f.n.config.CommitTimeout)
 		leader.close()
 		if err == nil {
+			f.n.admittedAt = leader.peer.LastIndex
 			return string(answer), nil
 		}
-		if isFatal(err) {
+		if f.n.isFinal(err) {
 			break
 		}
 	}
@@ -240,25 +181,30 @@ func (f *formation) join(found *discovery) (clusterID string, err error) {
 }
 
 // promise answers a new node that wants to found a cluster. This node promises to follow the first
-// one that asks, and keeps the promise for a while. So two nodes cannot found a cluster at once.
+// one that asks, and keeps the promise for a while. So two nodes cannot found a cluster at once. It
+// promises nothing while its own --join shows that a cluster may exist.
 func (f *formation) promise(to string) bool {
 	if f.n.clusterID() != "" {
 		return false
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.promised != "" && f.promised != to && time.Now().Before(f.until) {
+	if !f.clear || f.promised != "" && f.promised != to && time.Now().Before(f.until) {
 		return false
 	}
 	f.promised, f.until = to, time.Now().Add(promiseFor)
 	return true
 }
 
-func (n *Node) answerPromise(fields *wire.Decoder) answerFunc {
+func (n *Node) handlePromise(fields *wire.Decoder) respondFunc {
 	to := fields.String()
+	seeds := fields.Left() > 0 && fields.Bool()
 	return func() ([]byte, error) {
 		var e wire.Encoder
-		e.Bool(n.formation.promise(to))
+		e.Bool(n.mayFollow(to, seeds) && n.formation.promise(to))
+		if users := n.config.FirstUsers; users != nil && len(users.All()) > 0 {
+			encodeUsers(&e, users.All())
+		}
 		return e.Buf, nil
 	}
 }
@@ -272,33 +218,20 @@ func (f *formation) collectPromises(found *discovery) bool {
 	defer cancel()
 	var e wire.Encoder
 	e.String(f.n.identity.NodeID)
-	promises := 1
-	for _, answer := range askAll(ctx, found.newNodes, askPromise, e.Buf) {
+	e.Bool(f.n.config.Seed != nil)
+	var founders []hello
+	for l, answer := range callAll(ctx, found.newNodes, rpcPromise, e.Buf) {
 		if d := (wire.Decoder{Buf: answer}); d.Bool() {
-			promises++
+			founders = append(founders, l.peer)
+			if users, err := decodeUsers(&d); err == nil { // they are optional
+				f.offered.Store(users)
+			}
 		}
 	}
-	return promises >= f.n.config.BootstrapExpect
-}
-
-// resolve returns the addresses that a name stands for. If there is only one, it returns the name
-// itself, so that every dial looks it up again.
-func resolve(ctx context.Context, address string) []string {
-	host, port, err := net.SplitHostPort(address)
-	if err != nil || net.ParseIP(host) != nil {
-		return []string{address}
-	}
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	ips, err := net.DefaultResolver.LookupHost(ctx, host)
-	if err != nil || len(ips) <= 1 {
-		return []string{address}
-	}
-	addresses := make([]string, 0, len(ips))
-	for _, ip := range ips {
-		addresses = append(addresses, net.JoinHostPort(ip, port))
-	}
-	return addresses
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.founders = founders
+	return 1+len(founders) >= f.n.config.BootstrapExpect
 }
 
 func newClusterID() string { return fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64()) }

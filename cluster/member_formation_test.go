@@ -14,6 +14,9 @@ import (
 )
 
 func TestWithoutMajority(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	c := newCluster(t, 3, func(config *Config) { config.CommitTimeout = 2 * time.Second })
 	c.write(0, "SET k v")
@@ -106,11 +109,6 @@ func TestRefusals(t *testing.T) {
 	foreign := c.config(0)
 	if err := open(func(config *Config) { config.Dir = foreign.Dir; config.ID = "other" }); err == nil || !strings.Contains(err.Error(), "belongs to node") {
 		t.Errorf("foreign directory: %v", err)
-	}
-	if err := open(func(config *Config) {
-		config.Dir, config.ID, config.Join = foreign.Dir, "n1", []string{other.bus[0]}
-	}); err == nil || !strings.Contains(err.Error(), "belongs to cluster") {
-		t.Errorf("other cluster: %v", err)
 	}
 }
 

@@ -1,6 +1,10 @@
 package cluster
 
-import "github.com/hashicorp/raft"
+import (
+	"strings"
+
+	"github.com/hashicorp/raft"
+)
 
 // members returns the members of the cluster as raft on this node knows them, with the latest
 // change even if it is not committed yet. There are none until this node is a member.
@@ -21,10 +25,11 @@ func (n *Node) member(id string) (raft.Server, bool) {
 	return raft.Server{}, false
 }
 
-// isVoter reports whether this node is a voter.
+// isVoter reports whether this node is a voter. While it catches up after a readmission, it reads old
+// configurations, in which its former directory is one.
 func (n *Node) isVoter() bool {
 	server, member := n.member(n.identity.NodeID)
-	return member && server.Suffrage == raft.Voter
+	return member && server.Suffrage == raft.Voter && !n.beforeAdmission() && (directoryOf(server) == "" || directoryOf(server) == n.directory.id)
 }
 
 // otherVoters returns the voters except this node, and how many of them make a majority together
@@ -41,4 +46,31 @@ func (n *Node) otherVoters() (others []string, need int) {
 		}
 	}
 	return others, voters / 2
+}
+
+// From cluster version 3 on, a member's address in the Raft configuration also records the identity
+// of its data directory:
+//
+//	host:port#directory
+//
+// Raft reads the latest configuration at start, before any entry is applied, so a node knows whose
+// votes count before it counts one. The suffix also keeps the addresses distinct, as Raft demands,
+// while members swap hosts.
+func memberAddress(bus, directory string) raft.ServerAddress {
+	if directory == "" {
+		return raft.ServerAddress(bus)
+	}
+	return raft.ServerAddress(bus + "#" + directory)
+}
+
+// directoryOf returns the directory that the configuration records for a member, or "".
+func directoryOf(server raft.Server) string {
+	_, directory, _ := strings.Cut(string(server.Address), "#")
+	return directory
+}
+
+// busOf returns the host:port that the configuration records for a member.
+func busOf(server raft.Server) string {
+	bus, _, _ := strings.Cut(string(server.Address), "#")
+	return bus
 }

@@ -62,6 +62,9 @@ func (s *names) dial(address string, timeout time.Duration) (net.Conn, error) {
 // When the leader's process ends, the others elect another leader without looking up names, and
 // before an election timeout has passed.
 func TestElectionWithoutNames(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	c, s := newNamedCluster(t, func(config *Config) { config.ElectionTimeout = patience })
 	c.write(0, "SET k v")
@@ -85,13 +88,16 @@ func TestNameIsTold(t *testing.T) {
 }
 
 // A node finds its name later if lookups fail at first.
-func TestNameFoundLater(t *testing.T) {
+func TestNameFoundLaterNoRace(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	s := &names{where: map[string]string{}, slow: true}
 	c := newCluster(t, 1, func(config *Config) {
 		s.set(nameOf("n1"), config.Bus)
 		_, port, _ := net.SplitHostPort(config.Bus)
 		config.Bus, config.Client, config.Dial = ":"+port, ":6379", s.dial
-		config.Join, config.BootstrapExpect = []string{nameOf("n1")}, 1
+		config.Join, config.BootstrapExpect, config.BootstrapForce = []string{nameOf("n1")}, 1, true
 	})
 	s.setSlow(false)
 	c.eventually(func() error { return named(c.nodes[0]) })

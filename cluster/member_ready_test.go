@@ -12,6 +12,9 @@ import (
 // A node that has lost its data is ready only once it is a voter again. The snapshot that it gets
 // lists it as a voter too early. Scripts stop the next node when this one is ready.
 func TestReadyWhenEmptied(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	c, network := newNetworkedCluster(t, patience, forgetful)
 	c.lead(2)
 	c.fillSegments(2)

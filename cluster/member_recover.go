@@ -30,8 +30,12 @@ type Remains struct {
 	Keys      int
 	Diverged  bool // the node had found that its data was not that of the majority
 
-	recovery *storage.Recovery
-	machine  *fsm.Machine
+	// Superseded says why the cluster has told this directory not to vote again, or is "".
+	Superseded string
+
+	directory string
+	recovery  *storage.Recovery
+	machine   *fsm.Machine
 }
 
 // OpenRemains reads the data directory of a stopped node, and changes nothing in it. The caller
@@ -55,7 +59,13 @@ func openRemains(config *Config) (*Remains, error) {
 	case id.ClusterID == "":
 		err = fmt.Errorf("node %q has never been a member of a cluster: it has no data", id.NodeID)
 	default:
-		err = r.read()
+		var mark *storage.Superseded
+		if mark, err = storage.LoadSuperseded(config.storage(), id.ClusterID); mark != nil {
+			r.Superseded = mark.Reason
+		}
+		if err == nil {
+			err = r.read()
+		}
 	}
 	if err != nil {
 		r.Close()
@@ -78,6 +88,16 @@ func (r *Remains) Voters() (ids []string) {
 	return ids
 }
 
+// Bus returns the address that the cluster has on record for this node, or its id if there is none.
+func (r *Remains) Bus() string {
+	for _, server := range r.Members {
+		if string(server.ID) == r.NodeID {
+			return busOf(server)
+		}
+	}
+	return r.NodeID
+}
+
 // NeedsOthers reports whether the node cannot lead by itself. If it can, there is nothing to recover.
 func (r *Remains) NeedsOthers() bool {
 	voters := r.Voters()
@@ -90,6 +110,9 @@ func (r *Remains) read() error {
 		return err
 	}
 	defer disk.Close()
+	if r.directory, err = disk.DirectoryID(""); err != nil {
+		return err
+	}
 	if err := r.readSnapshot(disk.Snapshots); err != nil {
 		return err
 	}
@@ -138,6 +161,9 @@ func (r *Remains) readLog(log raft.LogStore) error {
 		}
 		switch entry.Type {
 		case raft.LogCommand:
+			if err := fsm.CheckEntry(entry.Data); err != nil {
+				return fmt.Errorf("entry %d of the log: %w", entry.Index, err)
+			}
 			r.machine.Apply(entry.Index, entry.Data)
 		case raft.LogConfiguration:
 			r.Members = raft.DecodeConfiguration(entry.Data).Servers
@@ -182,13 +208,8 @@ func (r *Remains) leaveCluster(clusterID string) {
 }
 
 func (r *Remains) writeSnapshot(disk *storage.Storage) error {
-	// The address may be an old one. The node corrects it when it leads.
-	self := raft.Server{ID: raft.ServerID(r.NodeID), Address: raft.ServerAddress(r.NodeID)}
-	for _, server := range r.Members {
-		if server.ID == self.ID {
-			self.Address = server.Address
-		}
-	}
+	// The address may be an old one, and lacks the identity of the new files. The node corrects it when it leads.
+	self := raft.Server{ID: raft.ServerID(r.NodeID), Address: memberAddress(r.Bus(), "")}
 	alone := raft.Configuration{Servers: []raft.Server{self}}
 	_, transport := raft.NewInmemTransport(self.Address) // only encodes the address
 	defer transport.Close()

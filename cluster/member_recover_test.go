@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -138,7 +139,7 @@ type unsyncedFS struct {
 
 func (u unsyncedFS) SyncDir(dir string) error {
 	identity, err := os.ReadFile(filepath.Join(u.dir, "node.json"))
-	if err == nil && dir == u.dir && strings.Contains(string(identity), `"replaces"`) && !u.failed.Swap(true) {
+	if err == nil && dir == u.dir && regexp.MustCompile(`"(replaces|recovering)": "\w`).Match(identity) && !u.failed.Swap(true) {
 		return errKilled
 	}
 	return u.SystemFS.SyncDir(dir)
@@ -163,6 +164,9 @@ func TestUncertainRecover(t *testing.T) {
 			t.Errorf("got %v, want %v", err, want)
 		}
 		r.Close()
+		if _, err := os.Stat(r.OldDir()); want == nil && err != nil {
+			t.Errorf("the old files were not replaced: %v", err)
+		}
 	}
 	if got := remainsIn(t, config); got.Keys != 1 || got.NeedsOthers() {
 		t.Errorf("after the recovery: %+v", got)

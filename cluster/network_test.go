@@ -9,9 +9,10 @@ import (
 // network connects the nodes of a test cluster. It can delay or lose what a node writes to a
 // connection that it has dialled. Answers are neither delayed nor lost.
 type network struct {
-	mu    sync.Mutex
-	wires map[*cable]struct{}
-	delay func(from, to string, kind byte) time.Duration // to is a bus address; negative: lost
+	mu     sync.Mutex
+	wires  map[*cable]struct{}
+	delay  func(from, to string, kind byte) time.Duration // to is a bus address; negative: lost
+	greets bool                                           // hellos are exempt from delay
 }
 
 func newNetwork() *network { return &network{wires: map[*cable]struct{}{}} }
@@ -86,7 +87,12 @@ func (w *cable) Write(b []byte) (int, error) {
 		if w.kind = b[len(preamble)]; w.kind == entriesConn {
 			w.kind = raftConn // it has requests of raft, too
 		}
+		greets := w.network.greets
 		w.network.mu.Unlock()
+		if greets {
+			w.parcels <- parcel{data: append([]byte(nil), b...)}
+			return len(b), nil
+		}
 	}
 	if late := w.late(); late >= 0 {
 		w.parcels <- parcel{append([]byte(nil), b...), time.Now().Add(late)}

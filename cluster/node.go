@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,7 +15,9 @@ import (
 
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/peertls"
+	"holdfast/cluster/status"
 	"holdfast/cluster/storage"
+	"holdfast/cluster/tick"
 	"holdfast/fsm"
 )
 
@@ -42,8 +43,8 @@ type Node struct {
 
 	// Reads.
 	quorumReads *readIndexBatcher // at the leader: asks a quorum whether this node still leads
-	readIndexes *readIndexBatcher // at a follower: asks the leader for a read point
-	roundNumber atomic.Uint64     // of the last question to a quorum
+	readIndexes *readIndexBatcher // at a follower: asks the leader for a read index
+	roundNumber atomic.Uint64     // of the last RPC to a quorum
 	progress    progress
 
 	// The leader, and reasons to replace it.
@@ -51,6 +52,7 @@ type Node struct {
 	silence      silenceDetector
 	logHealth    storage.Health
 	broadcasts   broadcaster
+	recentAgents recentAgents
 	diskMonitor  diskMonitor
 	clocks       *clocks
 	campaigned   atomic.Uint64 // the last term in which campaign started an election
@@ -59,12 +61,18 @@ type Node struct {
 	// Membership.
 	cluster       atomic.Pointer[string] // the cluster's id once this node is a member
 	formation     *formation
+	directory     directory
+	admittedAt    uint64 // the leader's last index before the admission; set before running
+	witness       witness
+	witnessing    sync.WaitGroup // for watchPositions, which writes to the storage
+	versions      versions
 	wasFormed     atomic.Bool // see formed
 	wasReady      atomic.Bool // see Ready
 	knowsCommits  atomic.Bool // see Committed
 	reachedMember atomic.Bool // another member has answered since the start
 	unwanted      refusals
 	onlyLocal     sync.Once // has warned: see checkClientAddress
+	unseeded      sync.Once // has warned: see mayFollow
 	admitting     chanMutex
 	admitted      map[string]uint64 // node id -> boot of the process that was admitted under it
 
@@ -97,14 +105,26 @@ type Node struct {
 	digests       *digests
 	quarantine    *quarantine
 
+	// Monitoring.
+	history         history
+	commits, fsyncs status.Recorder
+
 	// Closing.
-	ctx     context.Context // ends when closing is closed
-	cancel  context.CancelFunc
-	closing chan struct{}
-	done    chan struct{}
-	failure error // set before done is closed
-	ending  atomic.Bool
-	failing sync.Once
+	starting chanMutex       // see unlessClosing
+	ctx      context.Context // ends when closing is closed
+	cancel   context.CancelFunc
+	closing  chan struct{}
+	done     chan struct{}
+	failure  error // set before done is closed
+	ending   atomic.Bool
+	failing  sync.Once
+}
+
+// directory describes the files of a node as it has found them. It does not change once the bus runs.
+type directory struct {
+	id              string              // of a node that is no member: the one that it will be admitted with
+	term, lastIndex uint64              // at the start
+	superseded      *storage.Superseded // not nil: the node has to be admitted again
 }
 
 // Open starts a node. It returns once the node has loaded its data from disk and listens on its
@@ -113,6 +133,14 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	if err := config.Validate(); err != nil {
 		return nil, err
 	}
+	n, err := open(ctx, config)
+	if errors.Is(err, ErrRejoin) {
+		return open(ctx, config)
+	}
+	return n, err
+}
+
+func open(ctx context.Context, config Config) (*Node, error) {
 	lock, err := config.FS.Lock(config.Dir)
 	if err != nil {
 		return nil, err
@@ -125,7 +153,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	n := &Node{
 		config: config, log: config.Logger.With("node", id.NodeID), lock: lock, boot: rand.Uint64() | 1,
 		identity: id, machine: fsm.New(), leader: newLeaderTracker(id.NodeID), started: time.Now(),
-		admitting: newChanMutex(), transferring: newChanMutex(), admitted: map[string]uint64{}, closing: make(chan struct{}), done: make(chan struct{}),
+		starting: newChanMutex(), admitting: newChanMutex(), transferring: newChanMutex(), admitted: map[string]uint64{}, closing: make(chan struct{}), done: make(chan struct{}),
 	}
 	n.returned = id.ClusterID != ""
 	n.source = strconv.FormatUint(n.boot, 36)
@@ -139,14 +167,19 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	n.quorumReads, n.readIndexes = &readIndexBatcher{start: n.startQuorumRound}, &readIndexBatcher{start: n.requestReadIndex}
 	n.snapshots = &snapshots{n: n, turn: newChanMutex()}
 	n.silence.timeout = config.ElectionTimeout
-	n.logHealth.Latency, n.logHealth.Fatal, n.logHealth.StallAfter = n.took, n.fail, stallTimeouts*config.ElectionTimeout
+	n.logHealth.Latency, n.logHealth.Fatal, n.logHealth.StallAfter = n.synced, n.fail, stallTimeouts*config.ElectionTimeout
 	n.digests, n.quarantine = &digests{n: n, last: time.Now()}, newQuarantine(n)
 	n.clocks = newClocks(&n.config)
+	n.history = newHistory(n)
 	if config.Credentials != nil {
 		n.credentials.Store(config.Credentials())
 	}
 	if n.bus, err = openBus(n); err != nil {
 		lock.Close()
+		return nil, err
+	}
+	if err := n.openDirectory(); err != nil {
+		n.Close()
 		return nil, err
 	}
 	go n.bus.run()
@@ -155,18 +188,16 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	}
 	go n.expireRequests()
 
-	if id.ClusterID == "" {
+	if n.clusterID() == "" {
 		go n.form()
 		return n, nil
 	}
-	n.cluster.Store(&id.ClusterID)
-	err = n.preflight(ctx)
-	if err == nil {
-		err = n.startRaft(false, false)
+	if err = n.preflight(ctx); err == nil {
+		err = n.unlessClosing(func() error { return n.startRaft(false, nil) })
 	}
 	if err != nil {
-		n.Close()
-		return nil, err
+		n.fail(err)
+		return nil, n.Close() // an earlier failure, if there was one
 	}
 	return n, nil
 }
@@ -209,19 +240,17 @@ func (n *Node) wakeWriter() {
 	}
 }
 
-// expireRequests gives up requests and questions that have waited too long.
+// expireRequests gives up requests and RPCs that have waited too long.
 func (n *Node) expireRequests() {
-	ticker := time.NewTicker(max(n.config.CommitTimeout/100, 10*time.Millisecond))
-	defer ticker.Stop()
 	for {
 		select {
-		case now := <-ticker.C:
+		case now := <-tick.Next(max(n.config.CommitTimeout/100, 10*time.Millisecond)):
 			if n.outbox.Expire(now) {
 				n.sender.reset()
 				n.sender.wake.send()
 			}
 			n.quorumReads.abort(now.Add(-n.config.CommitTimeout), ErrNoLeader)
-			n.readIndexes.abort(now.Add(-askTimeout), ErrNoLeader)
+			n.readIndexes.abort(now.Add(-rpcTimeout), ErrNoLeader)
 		case <-n.closing:
 			return
 		}
@@ -230,11 +259,10 @@ func (n *Node) expireRequests() {
 
 // linkUp is called when a link to another node is established.
 func (n *Node) linkUp(l *link) {
-	if h := l.peer; h.ClusterID != "" && h.ClusterID == n.clusterID() {
-		n.reachedMember.Store(true)
-	}
+	n.reachedMember.Store(true)
 	n.checkClientAddress(l.conn.LocalAddr(), l.conn.RemoteAddr())
-	n.askClock(l)
+	n.rpcClock(l)
+	n.history.greet(l)
 	n.sender.wake.send()
 	go n.keepSpare(l)
 }
@@ -242,57 +270,10 @@ func (n *Node) linkUp(l *link) {
 // linkDown is called when a link has broken.
 func (n *Node) linkDown(p *peer, l *link, err error) {
 	n.log.Debug("link down", "peer", p.id, "error", err)
-	n.spares.drop(l.address())
+	n.spares.drop(p.id)
 	if leader, _ := n.leader.current(); leader == p.id && !n.isClosing() {
 		go n.replaceCrashedLeader(l)
 	}
-}
-
-// setupRefused is called when another node refuses this one for its configuration or its id. That
-// ends this node only if it has reached no other member since its start. There are three exceptions:
-//
-//   - Any node says that the cluster was replaced.
-//   - The leader says that this node was removed.
-//   - The leader says that another process has its id: this one hung or was cut off, and was replaced.
-//     Another follower could still take it for the member, and count its vote.
-func (n *Node) setupRefused(err error) {
-	n.bus.log.Error("refused by another node", "error", err) // it asks again several times in a second
-	if isReplaced(err) {
-		n.fail(err)
-		return
-	}
-	var r *refusal
-	if errors.As(err, &r) && (strings.HasPrefix(r.text, forgotten) || r.byLeader && strings.HasPrefix(r.text, duplicateID)) {
-		// An old leader, which does not know yet that it was replaced, may not know a new member.
-		// That is soon over. So refusals count only if they go on for a while.
-		if n.unwanted.lastFor(time.Now()) > 4*n.config.ElectionTimeout {
-			n.fail(err)
-		}
-		return
-	}
-	if !n.reachedMember.Load() && time.Since(n.started) > time.Second {
-		n.fail(err)
-	}
-}
-
-// refusals tells for how long a node has been refused without a break.
-type refusals struct {
-	mu          sync.Mutex
-	first, last time.Time
-}
-
-// refusalGap is longer than a refused node waits until it dials again.
-const refusalGap = 4 * (dialTimeout + maxRedialWait)
-
-// lastFor notes a refusal.
-func (r *refusals) lastFor(now time.Time) time.Duration {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if now.Sub(r.last) > refusalGap {
-		r.first = now
-	}
-	r.last = now
-	return now.Sub(r.first)
 }
 
 // Done is closed when the node has ended. Err then returns the reason, or nil after Close.
@@ -304,7 +285,7 @@ func (n *Node) Err() error { return n.failure }
 // fail ends the node for a reason that the operator has to know.
 func (n *Node) fail(err error) {
 	n.failing.Do(func() {
-		n.failure = err
+		n.failure = n.supersede(err)
 		go n.Close()
 	})
 }
@@ -333,9 +314,11 @@ func (n *Node) end() {
 	n.outbox.Close()
 	if n.raft() != nil && n.failure == nil {
 		n.drain()
+		scaling{n}.leave()
 	}
 	close(n.closing)
 	n.cancel()
+	n.starting.lock()
 	if r := n.raft(); r != nil {
 		n.transferring.lock()
 		select { // raft never answers for an entry that waits for the machine when it shuts down
@@ -353,7 +336,7 @@ func (n *Node) end() {
 		n.transport.Close()
 		n.spares.close()
 	}
-	if n.storage != nil {
+	if n.witnessing.Wait(); n.storage != nil {
 		if err := n.storage.Close(); err != nil {
 			n.log.Warn("close storage", "error", err)
 		}
@@ -366,7 +349,7 @@ func (n *Node) end() {
 func (n *Node) drain() {
 	if others, _ := n.otherVoters(); len(others) > 0 {
 		if err := n.transferWithin(n.config.ElectionTimeout); err != nil {
-			n.log.Warn("leadership stays here until the others notice", "error", err)
+			n.log.Warn("leadership transfer failed; followers will elect a leader after shutdown", "error", err)
 		}
 	}
 	for deadline := time.Now().Add(drainTimeout); n.outbox.Pending() > 0 && time.Now().Before(deadline); {

@@ -53,7 +53,7 @@ func checkNumbers(numbers ...uint64) error {
 // checkEntry checks an entry that a leader sends in a term. Its index has to be the next one.
 func checkEntry(entry *raft.Log, index, term uint64) error {
 	if entry == nil || entry.Index != index || entry.Term > term {
-		return errors.New("impossible: not the next one, or of a later term than its leader")
+		return errors.New("impossible: index out of sequence, or term later than the leader's")
 	}
 	switch entry.Type {
 	case raft.LogCommand:

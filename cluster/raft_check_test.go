@@ -111,7 +111,7 @@ func TestImpossibleAnswers(t *testing.T) {
 
 // A request of raft that announces gigabytes takes memory only as they arrive.
 func TestAnnouncedRequest(t *testing.T) {
-	c := newCluster(t, 1, nil)
+	c := newCluster(t, 2, nil)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for _, announced := range []string{
@@ -121,7 +121,7 @@ func TestAnnouncedRequest(t *testing.T) {
 		"\x00\xdf\xff\xff\xff\xff",                                // fields
 		"\x00\x81\xdb\xff\xff\xff\xff",                            // name of a field
 	} {
-		conn, err := c.nodes[0].dialRaft(c.bus[0], time.Second)
+		conn, err := c.nodes[0].dialRaft("n2", time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}

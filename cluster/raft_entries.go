@@ -25,7 +25,7 @@ type entrySender struct {
 }
 
 const (
-	askAppend byte = 1 // the only question on such a connection
+	askAppend byte = 1 // the only RPC on such a connection
 
 	maxAppendBytes = 2 << 20 // of its payload
 )
@@ -71,7 +71,11 @@ func (n *Node) dialEntries(l *link) *entryConn {
 	if wait(handshakeDelay); n.isClosing() {
 		return nil
 	}
-	conn, _, err := n.dial(entriesConn, l.address(), l.peer.NodeID, dialTimeout)
+	conn, theirs, err := n.dial(entriesConn, l.address(), l.peer.NodeID, dialTimeout)
+	if err == nil && theirs.Boot != l.peer.Boot { // only the link's process is known to be the member
+		conn.Close()
+		return nil
+	}
 	if err != nil {
 		wait(maxRedialWait) // until then, nobody else dials
 		return nil
@@ -139,7 +143,7 @@ func (c *entryConn) call(request *raft.AppendEntriesRequest, timeout time.Durati
 	if err := c.send(appendEntriesRequest(c.header(askAppend), request)); err != nil {
 		return none, err
 	}
-	if err := c.receive(answerOK); err != nil {
+	if err := c.receive(responseOK); err != nil {
 		return none, err
 	}
 	return decodeEntriesResponse(c.in)
@@ -173,9 +177,9 @@ func (c *entryConn) serve(ctx context.Context, to chan<- raft.RPC) error {
 
 func (c *entryConn) answer(r raft.RPCResponse) error {
 	if r.Error != nil {
-		return c.send(append(c.header(answerError), r.Error.Error()...))
+		return c.send(append(c.header(responseError), r.Error.Error()...))
 	}
-	return c.send(appendEntriesResponse(c.header(answerOK), r.Response.(*raft.AppendEntriesResponse)))
+	return c.send(appendEntriesResponse(c.header(responseOK), r.Response.(*raft.AppendEntriesResponse)))
 }
 
 // header begins a frame. send fills in its length.
@@ -195,7 +199,7 @@ func (c *entryConn) receive(want byte) (err error) {
 	switch {
 	case err != nil || kind == want:
 		return err
-	case kind == answerError:
+	case kind == responseError:
 		return &refusal{text: string(c.in)}
 	}
 	return errors.New("unexpected kind of frame")

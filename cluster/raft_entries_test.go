@@ -136,15 +136,15 @@ func TestWayOfEntries(t *testing.T) {
 // Requests are checked as on raft's own connections. What is no request ends the connection.
 func TestWrongEntries(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1, nil)
+	c := newCluster(t, 2, nil)
 	request, _ := exampleAppend()
 	request.Term = maxNumber + 1
 	for name, frame := range map[string][]byte{
 		"malformed":    appendFrame(nil, askAppend, 0, []byte("x")),
-		"another kind": appendFrame(nil, answerOK, 0, appendEntriesRequest(nil, request)),
+		"another kind": appendFrame(nil, responseOK, 0, appendEntriesRequest(nil, request)),
 		"too long":     append(binary.BigEndian.AppendUint32(nil, maxAppendBytes+1), appendFrame(nil, askAppend, 0, nil)[4:]...),
 	} {
-		raw, _, err := c.nodes[0].dial(entriesConn, c.bus[0], "", 5*time.Second)
+		raw, _, err := c.nodes[1].dial(entriesConn, c.bus[0], "", 5*time.Second)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -154,7 +154,7 @@ func TestWrongEntries(t *testing.T) {
 			t.Errorf("an impossible term: %v", err)
 		}
 		conn.Write(frame)
-		if err := conn.receive(answerOK); err != io.EOF {
+		if err := conn.receive(responseOK); err != io.EOF {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -177,14 +177,16 @@ func TestWrongEntries(t *testing.T) {
 func TestEntriesOfCrashedLeader(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, nil)
-	n, gone := c.nodes[0], c.nodes[1].identity.NodeID
+	n := c.nodes[0]
+	said := c.nodes[1].hello("")
 	c.stop(1)
 	const boot = 7
+	said.Boot, said.LastIndex = boot, said.LastIndex+10
 	conn, err := net.Dial("tcp", c.bus[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	writeHello(conn, entriesConn, hello{NodeID: gone, ClusterID: n.clusterID(), Boot: boot})
+	writeHello(conn, entriesConn, said)
 	if answer, err := readHello(conn); err != nil || answer.Refusal != "" {
 		t.Fatal(answer.Refusal, err)
 	}
@@ -204,7 +206,7 @@ func TestEntriesOfCrashedLeader(t *testing.T) {
 }
 
 func TestEntriesToEarlierVersion(t *testing.T) {
-	for version, want := range map[uint64]bool{entriesConnSince - 1: false, entriesConnSince: true} {
+	for version, want := range map[uint64]bool{0: false, busVersion: true} {
 		conn, _ := net.Pipe()
 		l := newLink(&busConn{queue: newQueuedConn(conn)}, hello{Version: version})
 		if _, dial := l.entries.take(); dial != want {

@@ -16,7 +16,8 @@ import (
 //     (commitInSteps);
 //   - entries that directly follow a snapshot: raft would refuse them for ever (skipSnapshotted);
 //   - a delayed snapshot: raft would go back to it (hasSnapshot);
-//   - a snapshot that arrives while this node takes one: raft would keep the wrong one (install).
+//   - a snapshot that arrives while this node takes one: raft would keep the wrong one (install);
+//   - a candidate whose promotion this node has missed: raft would never vote for it (missedPromotion).
 func (n *Node) filterRPCs(from, direct <-chan raft.RPC, to chan<- raft.RPC) {
 	for {
 		var rpc raft.RPC
@@ -27,6 +28,7 @@ func (n *Node) filterRPCs(from, direct <-chan raft.RPC, to chan<- raft.RPC) {
 			return
 		}
 		if err := checkRequest(rpc.Command); err != nil {
+			n.stopIfUnsupported(err)
 			n.refuseRPC(rpc, err)
 			continue
 		}
@@ -44,6 +46,14 @@ func (n *Node) filterRPCs(from, direct <-chan raft.RPC, to chan<- raft.RPC) {
 			boundCommit(request)
 			n.commitInSteps(request)
 			n.skipSnapshotted(request)
+		case *raft.RequestVoteRequest:
+			if n.missedPromotion(request.ID, request.LastLogTerm, request.LastLogIndex) {
+				request.ID = nil // raft checks no membership then, and remembers the vote by address
+			}
+		case *raft.RequestPreVoteRequest:
+			if voters, _ := n.otherVoters(); len(voters) > 0 && n.missedPromotion(request.ID, request.LastLogTerm, request.LastLogIndex) {
+				request.ID = []byte(voters[0]) // raft uses the id only to check membership
+			}
 		case *raft.InstallSnapshotRequest:
 			if n.hasSnapshot(request) {
 				io.Copy(io.Discard, rpc.Reader) // the next request follows on the same connection
@@ -62,7 +72,7 @@ func (n *Node) filterRPCs(from, direct <-chan raft.RPC, to chan<- raft.RPC) {
 }
 
 func (n *Node) refuseRPC(rpc raft.RPC, err error) {
-	n.log.Error("a request of another node was refused", "error", err)
+	n.log.Error("rejected a peer's Raft RPC", "error", err)
 	if rpc.Reader != nil {
 		io.Copy(io.Discard, rpc.Reader) // the next request follows on the same connection
 	}
@@ -95,6 +105,17 @@ func (n *Node) install(rpc raft.RPC, to chan<- raft.RPC) {
 	}
 }
 
+// missedPromotion reports whether a candidate that is no voter here has entries that this node lacks, which can have made it
+// one. It may then need this node's vote (Ongaro, "Consensus: Bridging Theory and Practice", section 4.1): if the leader
+// is lost right after a promotion, the new voter and this node are the majority, and only the new voter can win.
+func (n *Node) missedPromotion(candidate []byte, lastTerm, lastIndex uint64) bool {
+	if server, member := n.member(string(candidate)); member && server.Suffrage == raft.Voter {
+		return false
+	}
+	own, err := n.logState()
+	return err == nil && (lastTerm > own.lastTerm || lastTerm == own.lastTerm && lastIndex > own.lastIndex)
+}
+
 // boundCommit limits a request's commit index to the last entry that the request shows to be the
 // same as the leader's (Ongaro and Ousterhout, "In Search of an Understandable Consensus
 // Algorithm", figure 2). hashicorp/raft instead commits its own log up to the leader's commit
@@ -123,7 +144,7 @@ func (n *Node) commitInSteps(request *raft.AppendEntriesRequest) {
 	if request.LeaderCommitIndex <= applied+fewUnapplied {
 		return
 	}
-	if r := n.raft(); r != nil && n.readIndex(r) == applied {
+	if r := n.raft(); r != nil && n.leaderReadIndex(r) == applied {
 		applied = max(applied, r.CommitIndex()) // the entries in between are not for the machine
 	}
 	last := min(request.LeaderCommitIndex, applied+maxUnapplied)

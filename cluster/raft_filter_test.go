@@ -223,6 +223,36 @@ func TestHeartbeatOfLaterTerm(t *testing.T) {
 	c.same()
 }
 
+// A node votes for a candidate that it does not know as a voter, but only if the candidate's log is ahead of its own.
+func TestVoteAfterMissedPromotion(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, nil)
+	c.stop(1)
+	c.stop(2)
+	n := c.nodes[0]
+	c.eventually(func() error {
+		if n.raft().State() != raft.Candidate {
+			return errors.New("the node is no candidate")
+		}
+		return nil
+	})
+	send := func(request any) any {
+		response := make(chan raft.RPCResponse, 1)
+		n.transport.direct <- raft.RPC{Command: request, RespChan: response}
+		return (<-response).Response
+	}
+	own, _ := n.logState()
+	from := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("new"), Addr: []byte("new")}
+	for ahead := range uint64(2) {
+		term, last := own.term+100, own.lastIndex+ahead
+		pre := send(&raft.RequestPreVoteRequest{RPCHeader: from, Term: term, LastLogTerm: own.lastTerm, LastLogIndex: last}).(*raft.RequestPreVoteResponse)
+		vote := send(&raft.RequestVoteRequest{RPCHeader: from, Term: term, LastLogTerm: own.lastTerm, LastLogIndex: last}).(*raft.RequestVoteResponse)
+		if want := ahead > 0; pre.Granted != want || vote.Granted != want {
+			t.Errorf("%d entries ahead: pre-vote %v, vote %v", ahead, pre.Granted, vote.Granted)
+		}
+	}
+}
+
 // snapshot makes a node take a snapshot, and opens it.
 func (c *testCluster) snapshot(i int) (*raft.SnapshotMeta, io.Reader) {
 	c.t.Helper()

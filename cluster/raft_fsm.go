@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"fmt"
 	"io"
 	"math"
+	"runtime"
 	"slices"
 	"time"
 
@@ -45,11 +47,30 @@ func (s stateMachine) applyEntry(l *raft.Log) any {
 	if l.Type != raft.LogCommand || s.n.storage.WaitDurable(l.Index) != nil {
 		return nil // a change of the members, which raft has made itself; or the node ends
 	}
+	if !s.n.mayApply(l) {
+		return nil
+	}
 	s.n.awaitMemory()
 	return s.n.apply(l)
 }
 
+// mayApply prepares the data directory for an entry. If that fails, the node stops and applies nothing more.
+func (n *Node) mayApply(l *raft.Log) bool {
+	if n.versions.halted.Load() {
+		return false
+	}
+	if err := n.recordVersion(fsm.StampOf(l.Data)); err != nil {
+		n.versions.halted.Store(true)
+		n.fail(fmt.Errorf("entry %d of the log: %w", l.Index, err))
+		return false
+	}
+	return true
+}
+
 func (s stateMachine) Snapshot() (raft.FSMSnapshot, error) {
+	if s.n.versions.halted.Load() {
+		return nil, ErrClosed // raft takes the entries that were left out for applied
+	}
 	if err := s.n.storage.WaitDurable(math.MaxUint64); err != nil {
 		return nil, err // Apply may have left out an entry
 	}
@@ -63,16 +84,27 @@ func (s stateMachine) Snapshot() (raft.FSMSnapshot, error) {
 	return heldSnapshot{raftSnapshot{s.n.machine.Snapshot()}, s.n}, nil
 }
 
+// maxRestoreHelpers is more than the one goroutine that parses a snapshot can keep busy.
+const maxRestoreHelpers = 7
+
 func (s stateMachine) Restore(r io.ReadCloser) (err error) {
 	defer r.Close()
 	s.n.applyMu.Lock()
 	defer s.n.applyMu.Unlock()
+	helpers := 0 // a running node needs its other processors to answer peers and clients
+	if s.n.raft() == nil {
+		helpers = min(runtime.GOMAXPROCS(0)-1, maxRestoreHelpers)
+	}
 	s.n.applyThread.run(func() {
 		defer s.n.config.Restoring()()
-		err = s.n.machine.Restore(r)
+		err = s.n.machine.RestoreWith(r, helpers, withLowPriority)
 	})
 	if err != nil {
+		s.n.stopIfUnsupported(fmt.Errorf("the leader's snapshot: %w", err))
 		return err
+	}
+	if err := s.n.recordVersion(s.n.machine.Version()); err != nil {
+		s.n.fail(err)
 	}
 	s.n.outbox.Applied(s.n.machine.Index(), nil, nil)
 	s.n.awaited.own.Again()
@@ -97,7 +129,11 @@ func (n *Node) apply(l *raft.Log) any {
 			all = slices.Concat(own, n.proposer.readsOnTheirWay())
 		}
 	}
+	setBack := n.machine.ClockSetBack()
 	results := n.machine.ApplyWithReads(l.Index, l.Data, all)
+	if by := n.machine.ClockSetBack() - setBack; by > 0 {
+		n.reportCorrection(l.Index, by)
+	}
 	effort := entryEffort + max(len(l.Data), n.machine.Effort())
 	if n.quarantine.on() {
 		results, own = nil, nil // the replies come from the leader
@@ -128,7 +164,7 @@ func (n *Node) apply(l *raft.Log) any {
 
 // reportPanic is the alarm for a command that had to be undone. INFO raft and /metrics count them.
 func (n *Node) reportPanic(p fsm.Panic) {
-	n.log.Error("a command was undone because of a defect in this program: please report it",
+	n.log.Error("command panicked and was rolled back; please report this bug",
 		"command", p.Command, "entry", p.Index, "panic", p.Value, "stack", string(p.Stack))
 }
 
@@ -148,9 +184,7 @@ func (s heldSnapshot) Release() {
 }
 
 func (s raftSnapshot) Persist(sink raft.SnapshotSink) (err error) {
-	var thread lowPriorityThread
-	defer thread.end()
-	thread.run(func() { _, err = s.WriteTo(sink) })
+	withLowPriority(func() { _, err = s.WriteTo(sink) })
 	if err != nil {
 		sink.Cancel()
 		return err

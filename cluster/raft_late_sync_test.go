@@ -84,7 +84,7 @@ func TestLeaderCannotSync(t *testing.T) {
 	c.write((lead+1)%3, "SET k w")
 	select {
 	case <-leader.Done():
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("the leader goes on")
 	}
 	if leader.Err() == nil || leader.machine.Index() > before {

@@ -51,6 +51,13 @@ func (t *lowPriorityThread) run(f func()) {
 	<-t.done
 }
 
+// withLowPriority calls f on a lowPriorityThread of its own.
+func withLowPriority(f func()) {
+	var thread lowPriorityThread
+	defer thread.end()
+	thread.run(f)
+}
+
 // runJobs never unlocks its thread, so the thread ends with the goroutine: raising a priority again
 // takes a privilege.
 func runJobs(jobs <-chan func(), done chan<- struct{}) {

@@ -23,7 +23,7 @@ func TestCatchUpPriority(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	if n.storage, err = n.openStorage(true); err != nil {
+	if err := n.createDirectory(); err != nil {
 		t.Fatal(err)
 	}
 	from, to := make(chan raft.RPC), make(chan raft.RPC)

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"holdfast/fsm"
 )
 
@@ -164,8 +162,9 @@ func TestSnapshotAfterChangeOfMembers(t *testing.T) {
 			t.Fatalf("while members change: %v", err)
 		}
 	}
-	r := c.nodes[c.leader()].raft()
-	if err := r.AddVoter(raft.ServerID(c.config(lost).ID), raft.ServerAddress(c.bus[lost]), 0, 0).Error(); err != nil {
+	leader := c.nodes[c.leader()]
+	member, _ := leader.member(c.config(lost).ID) // with another address, raft would have a data race: see the Makefile
+	if err := leader.raft().AddVoter(member.ID, member.Address, 0, 0).Error(); err != nil {
 		t.Fatal(err)
 	}
 	for i, n := range c.nodes {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/tick"
 )
 
 // snapshots makes raft take a snapshot whenever enough has been written to the log. This limits the
@@ -45,12 +47,10 @@ type place struct {
 const snapshotInterval = 200 * time.Millisecond
 
 func (s *snapshots) run() {
-	ticker := time.NewTicker(snapshotInterval)
-	defer ticker.Stop()
 	wait := time.Duration(0)
 	for {
 		select {
-		case <-ticker.C:
+		case <-tick.Next(snapshotInterval):
 		case <-s.n.closing:
 			return
 		}

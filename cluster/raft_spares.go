@@ -13,7 +13,7 @@ import (
 // not wait for a handshake.
 type spares struct {
 	mu     sync.Mutex
-	conns  map[string]*spare // by address
+	conns  map[string]*spare // by node id
 	closed bool
 }
 
@@ -27,11 +27,11 @@ type spare struct {
 	why  error         // says which of the two, after that
 }
 
-// take returns nil if there is no connection to an address, or if the other side has closed it.
-func (s *spares) take(address string) net.Conn {
+// take returns nil if there is no connection to a node, or if the other side has closed it.
+func (s *spares) take(id string) net.Conn {
 	s.mu.Lock()
-	conn := s.conns[address]
-	delete(s.conns, address)
+	conn := s.conns[id]
+	delete(s.conns, id)
 	s.mu.Unlock()
 	if conn == nil {
 		return nil
@@ -45,8 +45,8 @@ func (s *spares) take(address string) net.Conn {
 	return conn.Conn
 }
 
-// put replaces the connection to an address. The result is closed when the connection is taken, or ends.
-func (s *spares) put(address string, conn net.Conn) <-chan struct{} {
+// put replaces the connection to a node. The result is closed when the connection is taken, or ends.
+func (s *spares) put(id string, conn net.Conn) <-chan struct{} {
 	fresh := &spare{Conn: conn, gone: make(chan struct{})}
 	go func() {
 		_, fresh.why = conn.Read(make([]byte, 1)) // nothing comes before raft asks
@@ -61,16 +61,16 @@ func (s *spares) put(address string, conn net.Conn) <-chan struct{} {
 	if s.conns == nil {
 		s.conns = map[string]*spare{}
 	}
-	if old := s.conns[address]; old != nil {
+	if old := s.conns[id]; old != nil {
 		old.Close()
 	}
-	s.conns[address] = fresh
+	s.conns[id] = fresh
 	return fresh.gone
 }
 
-// drop closes the connection to an address: the node has gone.
-func (s *spares) drop(address string) {
-	if conn := s.take(address); conn != nil {
+// drop closes the connection to a node that has gone.
+func (s *spares) drop(id string) {
+	if conn := s.take(id); conn != nil {
 		conn.Close()
 	}
 }
@@ -103,8 +103,8 @@ func (n *Node) keepSpare(l *link) {
 		if n.raft() == nil {
 			continue
 		}
-		if conn, err := n.dialRaft(l.address(), dialTimeout); err == nil {
-			<-n.spares.put(l.address(), conn)
+		if conn, err := n.dialRaft(l.peer.NodeID, dialTimeout); err == nil {
+			<-n.spares.put(l.peer.NodeID, conn)
 		}
 	}
 }

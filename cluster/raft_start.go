@@ -12,41 +12,102 @@ import (
 	"holdfast/cluster/storage"
 )
 
+// openDirectory opens the files of a member. A node that is none, or whose files are superseded, gets
+// new ones at its admission.
+func (n *Node) openDirectory() (err error) {
+	d, c := &n.directory, n.config.storage()
+	d.id = storage.NewDirectoryID()
+	if n.identity.ClusterID == "" {
+		return nil
+	}
+	if d.superseded, err = storage.LoadSuperseded(c, n.identity.ClusterID); err != nil {
+		return err
+	}
+	if d.superseded != nil {
+		n.log.Warn("this data directory must not vote again; rejoining as a new node", "reason", d.superseded.Reason)
+		return nil
+	}
+	n.cluster.Store(&n.identity.ClusterID)
+	if n.storage, err = storage.Open(c, n.clusterID(), false, &n.logHealth); err != nil {
+		return err
+	}
+	if err := checkStored(n.storage); err != nil {
+		return fmt.Errorf("start from %s: %w", c.Dir, err)
+	}
+	if d.id, err = n.storage.DirectoryID(d.id); err != nil {
+		return err
+	}
+	if err := n.storage.LoadPeers(&n.witness.marks); err != nil {
+		n.log.Warn("log positions of the other members ignored; an old copy of one of them may go unnoticed", "error", err)
+	}
+	d.term, d.lastIndex, err = n.storage.Position()
+	return err
+}
+
 // form joins a new node to a cluster, or forms one with other new nodes, and starts its raft.
 func (n *Node) form() {
-	clusterID, founder, err := n.formation.run(n.ctx)
+	clusterID, founder, first, err := n.runFormation(n.ctx)
 	if err == nil {
-		n.cluster.Store(&clusterID)
-		err = n.startRaft(true, founder)
+		err = n.unlessClosing(func() error {
+			n.cluster.Store(&clusterID)
+			if err := n.createDirectory(); err != nil {
+				return err
+			}
+			return n.startRaft(founder, first)
+		})
 	}
 	if err != nil && !n.isClosing() {
 		n.fail(err)
 	}
 }
 
-// preflight asks the other nodes whether this one may be a member, before its raft takes part in
-// elections. It returns the refusal if there is one and no member accepts this node. If the cluster
-// was replaced, it does not matter that others of its nodes are back as well.
-func (n *Node) preflight(ctx context.Context) error {
-	if len(n.config.Join) == 0 {
-		return nil
+// unlessClosing runs a step of the start. Close waits for it, so that it closes what the step opens.
+func (n *Node) unlessClosing(start func() error) error {
+	select {
+	case n.starting <- struct{}{}:
+		defer n.starting.unlock()
+		return start()
+	case <-n.closing:
+		return ErrClosed
 	}
-	found := n.formation.discover(ctx)
+}
+
+// createDirectory creates the files of a node that has just become a member.
+func (n *Node) createDirectory() (err error) {
+	c := n.config.storage()
+	if old := n.directory.superseded; old != nil {
+		if err := old.SetAside(c, n.identity); err != nil {
+			return fmt.Errorf("set the superseded files aside: %w", err)
+		}
+		n.log.Warn("superseded files set aside; remove them once this node is ready", "dir", filepath.Join(c.Dir, old.Aside))
+	}
+	// Files of an earlier try, which ended in a crash, have never been part of a cluster.
+	if err := c.FS.RemoveAll(filepath.Join(c.Dir, storage.RaftDir)); err != nil {
+		return err
+	}
+	if n.storage, err = storage.Open(c, n.clusterID(), true, &n.logHealth); err != nil {
+		return err
+	}
+	_, err = n.storage.DirectoryID(n.directory.id)
+	return err
+}
+
+// preflight asks the nodes in --join whether this one may be a member, before its raft takes part in
+// elections. A refusal counts unless another member accepts this node; one that says that the cluster
+// was replaced or the directory superseded always does.
+func (n *Node) preflight(ctx context.Context) error {
+	found := n.formation.discover(ctx, n.config.Join)
 	defer found.close()
-	if found.err != nil && len(found.members) == 0 || isReplaced(found.err) {
+	if len(found.members) == 0 || refusedAs(found.err, replacedCluster, superseded) != nil {
 		return found.err
 	}
 	return nil
 }
 
-// startRaft opens the storage and starts raft. fresh is true for a node that has just become a
-// member, founder is true if it is the cluster's first.
-func (n *Node) startRaft(fresh, founder bool) error {
-	disk, err := n.openStorage(fresh)
-	if err != nil {
-		return err
-	}
-	n.storage = disk
+// startRaft starts raft on the open storage. founder is true for the first node of a new cluster, which begins with
+// first if that is not nil.
+func (n *Node) startRaft(founder bool, first *seed) error {
+	disk := n.storage
 	disk.SyncLate(func() bool {
 		r := n.raft()
 		return r != nil && r.State() == raft.Leader
@@ -57,16 +118,22 @@ func (n *Node) startRaft(fresh, founder bool) error {
 	go n.filterRPCs(n.transport.NetworkTransport.Consumer(), n.transport.direct, n.transport.requests)
 	config := n.raftConfig()
 	if founder {
-		alone := raft.Configuration{Servers: []raft.Server{{ID: config.LocalID, Address: raft.ServerAddress(n.advertised())}}}
-		if err := raft.BootstrapCluster(config, disk.Log, disk.Stable, disk.Snapshots, n.transport, alone); err != nil {
-			return fmt.Errorf("found the cluster: %w", err)
+		if err := n.bootstrap(config, first); err != nil {
+			return fmt.Errorf("bootstrap the cluster: %w", err)
 		}
 	}
-	if fresh {
-		n.identity.ClusterID = n.clusterID()
-		if err := n.identity.Save(n.config.storage()); err != nil {
-			return err
-		}
+	_, last, err := disk.Position()
+	if err == nil {
+		n.admittedAt, err = disk.AdmittedAt(n.admittedAt)
+	}
+	if err != nil {
+		return err
+	}
+	if last < n.admittedAt {
+		config.HeartbeatTimeout, config.ElectionTimeout = never, never
+	}
+	if err := n.recordMembership(); err != nil {
+		return err
 	}
 	log := disk.ForRaft(func() uint64 {
 		if r := n.raft(); r != nil {
@@ -74,7 +141,7 @@ func (n *Node) startRaft(fresh, founder bool) error {
 		}
 		return 0
 	})
-	r, err := raft.NewRaft(config, stateMachine{n}, log, disk.Stable, disk.Snapshots, n.transport)
+	r, err := raft.NewRaft(config, stateMachine{n}, wakingLog{log, n.transport.idling}, disk.Stable, disk.AtStart(), n.transport)
 	if err != nil {
 		return fmt.Errorf("start from %s: %w", n.config.Dir, err)
 	}
@@ -83,9 +150,6 @@ func (n *Node) startRaft(fresh, founder bool) error {
 	n.followConfiguration()
 
 	n.startRoutines(r)
-	if self, _ := n.formation.addresses(); self == "" && n.config.Advertise == "" && len(n.config.Join) > 0 {
-		go n.formation.findSelf(n.ctx)
-	}
 	if others, _ := n.otherVoters(); len(others) == 0 && n.isVoter() {
 		go n.campaign("", r.CurrentTerm()) // no other node can lead, so there is nothing to wait for
 	}
@@ -93,13 +157,17 @@ func (n *Node) startRaft(fresh, founder bool) error {
 	return nil
 }
 
-func (n *Node) openStorage(fresh bool) (*storage.Storage, error) {
-	if fresh { // files of an earlier try, which ended in a crash, have never been part of a cluster
-		if err := n.config.FS.RemoveAll(filepath.Join(n.config.Dir, storage.RaftDir)); err != nil {
-			return nil, err
-		}
+// recordMembership makes the admission of a node durable. Until then a crash leaves it a new node.
+func (n *Node) recordMembership() error {
+	if n.identity.ClusterID != "" && n.directory.superseded == nil {
+		return nil
 	}
-	return storage.Open(n.config.storage(), n.clusterID(), fresh, &n.logHealth)
+	id := n.identity
+	id.ClusterID = n.clusterID()
+	if err := id.Save(n.config.storage()); err != nil {
+		return err
+	}
+	return storage.ClearSuperseded(n.config.storage())
 }
 
 // startRoutines starts the goroutines that run as long as this node is a member.
@@ -117,21 +185,25 @@ func (n *Node) startRoutines(r *raft.Raft) {
 	go n.watchDisks(r)
 	go n.watchClocks()
 	go n.watchMemory()
+	go n.watchVersion()
 	go n.proposer.run()
 	go n.sender.run()
 	go n.reaper.run()
 	go n.reconcileMembers()
+	go scaling{n}.run()
 	go n.snapshots.run()
 	go n.watchDigests(r)
 	go n.quarantine.run()
 	go n.writeUsed()
 	go n.register()
+	go n.formation.rediscover(n.ctx)
+	n.witnessing.Go(n.watchPositions)
 }
 
 func (n *Node) newTransport() *transport {
 	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:                stream{n.bus},
-		ServerAddressProvider: addressBook{n},
+		ServerAddressProvider: stream{n.bus},
 		MaxPool:               maxPooled,
 		// 1 disables pipelining. With pipelining, the goroutine that sends may wait for ever when a
 		// follower answers with a later term (github.com/hashicorp/raft/issues/612). It would gain
@@ -143,7 +215,7 @@ func (n *Node) newTransport() *transport {
 	return &transport{
 		NetworkTransport: network, direct: make(chan raft.RPC), requests: make(chan raft.RPC), closing: n.closing,
 		routine: n.isRoutine, unfit: n.logHealth.Unfit, await: n.awaitNode, storage: n.storage,
-		pacing: newPacing(), commitIndex: n.commitIndex, appendEntries: n.appendEntries,
+		pacing: newPacing(), idling: &idling{n: n}, commitIndex: n.commitIndex, appendEntries: n.appendEntries, process: n.memberProcess, witness: &n.witness,
 	}
 }
 
@@ -174,22 +246,4 @@ func (n *Node) raftConfig() *raft.Config {
 	c.NoLegacyTelemetry = true
 	c.Logger = raftLogger(n.log)
 	return c
-}
-
-// addressBook tells raft the present address of a node. Raft's configuration only has the address
-// from when the node joined. The address of an open link to the node comes first: an election must
-// not wait until a name is looked up.
-type addressBook struct{ n *Node }
-
-func (b addressBook) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
-	if l := b.n.peers.link(string(id)); l != nil {
-		return raft.ServerAddress(l.address()), nil
-	}
-	if address := b.n.peers.address(string(id)); address != "" {
-		return raft.ServerAddress(address), nil
-	}
-	if server, ok := b.n.member(string(id)); ok {
-		return server.Address, nil
-	}
-	return "", fmt.Errorf("no address of node %s", id)
 }

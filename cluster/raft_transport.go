@@ -15,8 +15,9 @@ import (
 // maxPooled is how many idle connections to each node raft's transport keeps.
 const maxPooled = 3
 
-// transport is raft's network transport, with nine changes:
+// transport is raft's network transport, with these changes:
 //
+//   - Only the answers of a member's verified process count: see memberProcess.
 //   - Requests of other nodes go through filterRPCs.
 //   - A vote is asked for again if the connection was dead. The transport keeps idle connections,
 //     and notices only when it uses one that the process at the other end is gone. Raft asks each
@@ -28,6 +29,7 @@ const maxPooled = 3
 //   - The leader tells the others of a commit only when the entry is on its own disk, too.
 //   - A request has a limited length, and more time if it is long: see requestConn.
 //   - Followers that a majority does not need get several entries at a time: see pacing.
+//   - Followers that have applied everything get only heartbeats: see idling.
 //   - Most entries go on a connection of their own: see entrySender.
 type transport struct {
 	*raft.NetworkTransport
@@ -39,7 +41,11 @@ type transport struct {
 	await    func(string) // see awaitNode
 	storage  *storage.Storage
 
+	process func(id string) (*process, error)
+	witness *witness
+
 	pacing        *pacing
+	idling        *idling
 	commitIndex   func() uint64
 	appendEntries func(id string, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) (sent bool, err error)
 }
@@ -66,8 +72,23 @@ func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	})
 }
 
+// call makes a request to a member, and returns the process that has answered it. The answer does not
+// count if another process has taken its place meanwhile.
+func (t *transport) call(id raft.ServerID, request func() error) (*process, error) {
+	process, err := t.process(string(id))
+	if err != nil {
+		return nil, err
+	}
+	if err := request(); err != nil {
+		return nil, err
+	}
+	return process, process.current.Err()
+}
+
 func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	err := retry(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
+	_, err := t.call(id, func() error {
+		return retry(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
+	})
 	return checkTerm(err, resp.Term)
 }
 
@@ -75,7 +96,9 @@ func (t *transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, 
 	if err := t.unfit(); err != nil {
 		return err // without pre-votes raft does not stand for election
 	}
-	err := retry(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+	_, err := t.call(id, func() error {
+		return retry(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+	})
 	return checkTerm(err, resp.Term)
 }
 
@@ -84,14 +107,28 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	if args.Entries, err = t.storage.WithData(args.Entries, maxRequestBytes); err != nil {
 		return err
 	}
-	sent, err := t.appendEntries(string(id), args, resp)
-	if !sent {
-		err = t.NetworkTransport.AppendEntries(id, target, args, resp)
+	send := func() error {
+		if sent, err := t.appendEntries(string(id), args, resp); sent {
+			return err
+		}
+		return t.NetworkTransport.AppendEntries(id, target, args, resp)
+	}
+	idle, isHeartbeat := t.idling.upToDate(string(id), args), args.PrevLogEntry == 0 && len(args.Entries) == 0
+	if isHeartbeat {
+		t.idling.alignHeartbeat(string(id))
+	}
+	process, err := t.call(id, send)
+	switch acknowledged := err == nil && resp.Success; {
+	case isHeartbeat:
+		t.idling.heartbeat(string(id), acknowledged)
+	case idle != nil && acknowledged && t.idling.withhold(idle, args):
+		process, err = t.call(id, send)
 	}
 	if err != nil {
 		t.pacing.endDelays()
 		t.await(string(id))
 	} else if resp.Success {
+		t.witness.saw(&process.hello, args.Term, args.PrevLogEntry+uint64(len(args.Entries)), 0)
 		t.pacing.delay(string(id), args.Entries, t.commitIndex())
 	}
 	return checkTerm(err, resp.Term)
@@ -129,7 +166,7 @@ func (c *requestConn) Write(b []byte) (int, error) {
 func (n *Node) awaitNode(id string) {
 	for n.leader.isSelf() && n.peers.get(id) != nil {
 		if l := n.peers.link(id); l != nil {
-			if _, err := l.call(askTerm, nil, roundTimeout); err == nil {
+			if _, err := l.call(rpcTerm, nil, roundTimeout); err == nil {
 				return
 			}
 		}
@@ -141,7 +178,8 @@ func (n *Node) awaitNode(id string) {
 }
 
 func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	return checkTerm(t.NetworkTransport.InstallSnapshot(id, target, args, resp, data), resp.Term)
+	_, err := t.call(id, func() error { return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data) })
+	return checkTerm(err, resp.Term)
 }
 
 // retry repeats a call once for each idle connection, because any of them may be dead, and once

@@ -37,6 +37,9 @@ func (c *slowConn) Write(b []byte) (written int, err error) {
 // A node comes back, and has missed more than it can get within raft's time for a request. Without another node, nothing
 // can be written until it has all.
 func TestReturnToLongEntries(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	var slow atomic.Value // the address of the node that comes back
 	c := newCluster(t, 3, func(config *Config) {

@@ -10,9 +10,9 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// readPoint says when a read is current: if it sees a state that includes the entry at index, at
+// readIndex says when a read is current: if it sees a state that includes the entry at index, at
 // the leader's clock now.
-type readPoint struct {
+type readIndex struct {
 	index uint64
 	now   fsm.Millis
 }
@@ -23,6 +23,9 @@ type readPoint struct {
 // same state. When the replies have reached limit bytes, it leaves out the rest. The caller owns
 // the replies.
 func (n *Node) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
+	if err := n.writeSeen(ctx, calls); err != nil {
+		return nil, err
+	}
 	start := time.Now()
 	for {
 		leader, changed := n.leader.current()
@@ -52,6 +55,9 @@ func (n *Node) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Rep
 // ReadLocal runs commands on this node's copy as it is, at this node's clock. On a quarantined node
 // it does the same as Read.
 func (n *Node) ReadLocal(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
+	if n.awaitsSeed() { // it must not wait: the caller may have checked its client's rights without the seed's users
+		return nil, ErrNotFormed
+	}
 	if n.quarantine.on() {
 		return n.Read(ctx, calls, limit)
 	}
@@ -61,7 +67,7 @@ func (n *Node) ReadLocal(ctx context.Context, calls []fsm.Call, limit int) ([]fs
 
 func (n *Node) readLeading(ctx context.Context, from asker, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
 	for {
-		point, err := n.readPointFor(ctx, from)
+		point, err := n.readIndexFor(ctx, from)
 		if err != nil {
 			return nil, err
 		}
@@ -74,7 +80,10 @@ func (n *Node) readLeading(ctx context.Context, from asker, calls []fsm.Call, li
 		}
 		// The key's deadline has passed, but no entry has removed the key yet.
 		n.proposer.wantReap()
-		if err := n.waitApplied(ctx, 0, due); err != nil {
+		reaped, cancel := context.WithTimeout(ctx, clockInterval) // if the clocks are set back, it is no longer due
+		err = n.waitApplied(reaped, 0, due)
+		cancel()
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -91,7 +100,7 @@ func (n *Node) waitApplied(ctx context.Context, index uint64, clock fsm.Millis) 
 }
 
 func (n *Node) readFollowing(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
-	if n.machine.Index() < n.answeredIndex.Load() { // a read point would only show that this node is behind
+	if n.machine.Index() < n.answeredIndex.Load() { // a read index would only show that this node is behind
 		return n.readAtLeader(ctx, leader, changed, calls, limit)
 	}
 	point, err := n.readIndexes.confirm(ctx)
@@ -127,7 +136,7 @@ func (n *Node) readAtLeader(ctx context.Context, leader string, changed <-chan s
 		err     error
 	}
 	done := make(chan outcome, 1)
-	l.ask(askRead, e.Buf, func(answer []byte, err error) {
+	l.send(rpcRead, e.Buf, func(answer []byte, err error) {
 		d := wire.Decoder{Buf: answer}
 		replies := fsm.ReadReplies(&d)
 		if err == nil {
@@ -145,23 +154,23 @@ func (n *Node) readAtLeader(ctx context.Context, leader string, changed <-chan s
 	}
 }
 
-// askTimeout bounds a follower's wait for a read point.
-const askTimeout = time.Second
+// rpcTimeout bounds a follower's wait for a read index.
+const rpcTimeout = time.Second
 
-// requestReadIndex asks the leader for a read point: see Node.readIndexes. If the leader has died
-// without an answer, followLeader or expireRequests ends the question.
-func (n *Node) requestReadIndex(done func(readPoint, error)) {
+// requestReadIndex asks the leader for a read index: see Node.readIndexes. If the leader has died
+// without an answer, followLeader or expireRequests ends the RPC.
+func (n *Node) requestReadIndex(done func(readIndex, error)) {
 	leader, _ := n.leader.current()
 	l := n.peers.link(leader)
 	if l == nil {
-		done(readPoint{}, errLinkDown)
+		done(readIndex{}, errLinkDown)
 		return
 	}
 	var e wire.Encoder
 	n.appendAsker(&e)
-	l.ask(askReadIndex, e.Buf, func(answer []byte, err error) {
+	l.send(rpcReadIndex, e.Buf, func(answer []byte, err error) {
 		d := wire.Decoder{Buf: answer}
-		point := readPoint{index: d.Uint(), now: fsm.Millis(d.Uint())}
+		point := readIndex{index: d.Uint(), now: fsm.Millis(d.Uint())}
 		if err == nil {
 			err = d.Err
 		}
@@ -190,15 +199,15 @@ func readAsker(fields *wire.Decoder) asker {
 	return asker{fields.String(), fields.Uint()}
 }
 
-// readPointFor returns a read point at the leader.
-func (n *Node) readPointFor(ctx context.Context, from asker) (readPoint, error) {
+// readIndexFor returns a read index at the leader.
+func (n *Node) readIndexFor(ctx context.Context, from asker) (readIndex, error) {
 	if r := n.raft(); from.id != "" && n.isQuorumWith(r, from.id, from.term) {
-		return readPoint{n.readIndex(r), n.now()}, nil
+		return readIndex{n.leaderReadIndex(r), n.now()}, nil
 	}
 	return n.quorumReads.confirm(ctx)
 }
 
-func (n *Node) answerReadIndex(fields *wire.Decoder) answerFunc {
+func (n *Node) handleReadIndex(fields *wire.Decoder) respondFunc {
 	from := readAsker(fields)
 	return func() ([]byte, error) {
 		if !n.leader.isSelf() {
@@ -209,7 +218,7 @@ func (n *Node) answerReadIndex(fields *wire.Decoder) answerFunc {
 		if _, ok := n.member(from.id); ok {
 			n.transport.pacing.need(from.id) // it can answer reads only if it has the latest entries
 		}
-		point, err := n.readPointFor(ctx, from)
+		point, err := n.readIndexFor(ctx, from)
 		var e wire.Encoder
 		e.Uint(point.index)
 		e.Uint(uint64(point.now))
@@ -217,7 +226,7 @@ func (n *Node) answerReadIndex(fields *wire.Decoder) answerFunc {
 	}
 }
 
-func (n *Node) answerRead(fields *wire.Decoder) answerFunc {
+func (n *Node) handleRead(fields *wire.Decoder) respondFunc {
 	limit, calls, from := int(fields.Uint()), fsm.ReadCalls(fields), readAsker(fields)
 	return func() ([]byte, error) {
 		if !n.leader.isSelf() {

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// readIndexBatcher shares one question among all reads that arrived before it was sent. Invariant:
-// at most one question is on its way, and the reads in waiting arrived after it was sent.
+// readIndexBatcher shares one RPC among all reads that arrived before it was sent. Invariant:
+// at most one RPC is on its way, and the reads in waiting arrived after it was sent.
 type readIndexBatcher struct {
-	// start sends a question. It calls done at least once, from any goroutine.
-	start func(done func(readPoint, error))
+	// start sends an RPC. It calls done at least once, from any goroutine.
+	start func(done func(readIndex, error))
 
 	channels sync.Pool // of chan result
 
@@ -20,17 +20,17 @@ type readIndexBatcher struct {
 	full    chan struct{} // closed when fullAt reads wait; nil unless sendNext waits for them
 	fullAt  int
 	spare   []chan result          // reused for waiting
-	done    func(readPoint, error) // answers the question on its way; nil without one
+	done    func(readIndex, error) // answers the RPC on its way; nil without one
 	asked   time.Time              // when it was sent
 }
 
 type result struct {
-	point readPoint
+	point readIndex
 	err   error
 }
 
-// confirm returns the answer to a question that is sent after the call.
-func (b *readIndexBatcher) confirm(ctx context.Context) (readPoint, error) {
+// confirm returns the answer to an RPC that is sent after the call.
+func (b *readIndexBatcher) confirm(ctx context.Context) (readIndex, error) {
 	ch, _ := b.channels.Get().(chan result)
 	if ch == nil {
 		ch = make(chan result, 1)
@@ -52,11 +52,11 @@ func (b *readIndexBatcher) confirm(ctx context.Context) (readPoint, error) {
 		b.channels.Put(ch)
 		return r.point, r.err
 	case <-ctx.Done():
-		return readPoint{}, ctx.Err() // ch is not reused: its answer may still come
+		return readIndex{}, ctx.Err() // ch is not reused: its answer may still come
 	}
 }
 
-// send sends a question for all reads that wait. The caller holds mu, and send unlocks it.
+// send sends an RPC for all reads that wait. The caller holds mu, and send unlocks it.
 func (b *readIndexBatcher) send() {
 	batch := b.waiting
 	if len(batch) == 0 {
@@ -66,7 +66,7 @@ func (b *readIndexBatcher) send() {
 	}
 	b.waiting, b.spare = b.spare, nil
 	var once sync.Once
-	done := func(point readPoint, err error) {
+	done := func(point readIndex, err error) {
 		once.Do(func() {
 			for _, ch := range batch {
 				ch <- result{point, err}
@@ -79,21 +79,21 @@ func (b *readIndexBatcher) send() {
 	b.start(done)
 }
 
-// minQuestionInterval is the least time between two questions, unless at least half as many reads
-// wait as the last question answered.
-const minQuestionInterval = 400 * time.Microsecond
+// minRPCInterval is the least time between two RPCs, unless at least half as many reads
+// wait as the last RPC answered.
+const minRPCInterval = 400 * time.Microsecond
 
-// sendNext sends the next question after a batch has been answered. A question costs this node and
+// sendNext sends the next RPC after a batch has been answered. An RPC costs this node and
 // another a few system calls and wakeups, so under load many reads should share it. The clients
 // that have just been answered run first, and half of them may send another read before the
-// question leaves. Do not wait for all of them: this node would be idle while the clients work, and
+// RPC leaves. Do not wait for all of them: this node would be idle while the clients work, and
 // the clients would be idle while it works.
 func (b *readIndexBatcher) sendNext(batch []chan result) {
 	runtime.Gosched()
 	clear(batch)
 	b.mu.Lock()
 	b.spare = batch[:0]
-	if wait := minQuestionInterval - time.Since(b.asked); wait > 0 && len(b.waiting) < len(batch)/2 {
+	if wait := minRPCInterval - time.Since(b.asked); wait > 0 && len(b.waiting) < len(batch)/2 {
 		b.fullAt = len(batch) / 2
 		enough := make(chan struct{})
 		b.full = enough
@@ -110,7 +110,7 @@ func (b *readIndexBatcher) sendNext(batch []chan result) {
 	b.send()
 }
 
-// abort answers the question on its way with an error, if it was sent before sentBefore.
+// abort answers the RPC on its way with an error, if it was sent before sentBefore.
 func (b *readIndexBatcher) abort(sentBefore time.Time, err error) {
 	b.mu.Lock()
 	done := b.done
@@ -119,5 +119,5 @@ func (b *readIndexBatcher) abort(sentBefore time.Time, err error) {
 		return
 	}
 	b.mu.Unlock()
-	done(readPoint{}, err)
+	done(readIndex{}, err)
 }

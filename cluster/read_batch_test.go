@@ -8,21 +8,21 @@ import (
 	"time"
 )
 
-// askedQuestions answers each question after a millisecond. The index in the answer is the number
-// of the question.
-type askedQuestions struct{ sent []time.Time }
+// sentRPCs answers each RPC after a millisecond. The index in the answer is the number
+// of the RPC.
+type sentRPCs struct{ sent []time.Time }
 
-func (q *askedQuestions) start(done func(readPoint, error)) {
+func (q *sentRPCs) start(done func(readIndex, error)) {
 	q.sent = append(q.sent, time.Now())
 	number := uint64(len(q.sent))
-	time.AfterFunc(time.Millisecond, func() { done(readPoint{index: number}, nil) })
+	time.AfterFunc(time.Millisecond, func() { done(readIndex{index: number}, nil) })
 }
 
-// A question never answers a read that came after it was sent. All reads that come while one is on
+// An RPC never answers a read that came after it was sent. All reads that come while one is on
 // its way share the next.
 func TestBatcherAsksAfterwards(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var q askedQuestions
+		var q sentRPCs
 		b := &readIndexBatcher{start: q.start}
 		answers := make(chan uint64, 10)
 		ask := func() {
@@ -34,7 +34,7 @@ func TestBatcherAsksAfterwards(t *testing.T) {
 		}
 		go ask()
 		time.Sleep(time.Millisecond / 2)
-		for range 5 { // the first question is on its way
+		for range 5 { // the first RPC is on its way
 			go ask()
 		}
 		time.Sleep(10 * time.Millisecond)
@@ -48,25 +48,25 @@ func TestBatcherAsksAfterwards(t *testing.T) {
 			}
 		}
 		if len(q.sent) != 2 {
-			t.Errorf("%d askedQuestions", len(q.sent))
+			t.Errorf("%d sentRPCs", len(q.sent))
 		}
 	})
 }
 
-// After a question for eight reads, the next one waits a short time for four reads.
+// After an RPC for eight reads, the next one waits a short time for four reads.
 func TestBatcherPace(t *testing.T) {
 	for _, test := range []struct {
 		again int
-		at    time.Duration // after the last question was sent; it took 100 µs
-	}{{1, minQuestionInterval}, {3, minQuestionInterval}, {4, 200 * time.Microsecond}, {8, 200 * time.Microsecond}} {
+		at    time.Duration // after the last RPC was sent; it took 100 µs
+	}{{1, minRPCInterval}, {3, minRPCInterval}, {4, 200 * time.Microsecond}, {8, 200 * time.Microsecond}} {
 		synctest.Test(t, func(t *testing.T) {
-			var q askedQuestions
-			b := &readIndexBatcher{start: func(done func(readPoint, error)) {
+			var q sentRPCs
+			b := &readIndexBatcher{start: func(done func(readIndex, error)) {
 				q.sent = append(q.sent, time.Now())
-				time.AfterFunc(100*time.Microsecond, func() { done(readPoint{}, nil) })
+				time.AfterFunc(100*time.Microsecond, func() { done(readIndex{}, nil) })
 			}}
 			ask := func() { b.confirm(t.Context()) }
-			go ask() // a question of its own
+			go ask() // an RPC of its own
 			synctest.Wait()
 			for i := range 8 {
 				go func() {
@@ -86,12 +86,12 @@ func TestBatcherPace(t *testing.T) {
 	}
 }
 
-// If a question is never answered, its reads do not wait for ever. A late answer to it does no
+// If an RPC is never answered, its reads do not wait for ever. A late answer to it does no
 // harm.
 func TestBatcherAbort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var late func(readPoint, error)
-		b := &readIndexBatcher{start: func(done func(readPoint, error)) { late = done }}
+		var late func(readIndex, error)
+		b := &readIndexBatcher{start: func(done func(readIndex, error)) { late = done }}
 		failed := make(chan error, 1)
 		go func() {
 			_, err := b.confirm(context.Background())
@@ -109,9 +109,9 @@ func TestBatcherAbort(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 		synctest.Wait()
-		late(readPoint{}, nil)
+		late(readIndex{}, nil)
 		go b.confirm(t.Context())
 		synctest.Wait()
-		late(readPoint{}, nil)
+		late(readIndex{}, nil)
 	})
 }

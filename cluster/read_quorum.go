@@ -10,10 +10,10 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// readIndex returns the index that a current read at the leader has to include: that of the last
+// leaderReadIndex returns the index that a current read at the leader has to include: that of the last
 // committed command. Raft's commit index may be that of a no-op, a barrier or a configuration.
 // Those never reach the machine, so that waiting for one would never end.
-func (n *Node) readIndex(r *raft.Raft) uint64 {
+func (n *Node) leaderReadIndex(r *raft.Raft) uint64 {
 	applied := n.machine.Index()
 	var l raft.Log
 	for i := r.CommitIndex(); i > applied; i-- {
@@ -34,11 +34,11 @@ const (
 )
 
 // startQuorumRound asks a quorum whether a later term has begun: see Node.quorumReads. The answer
-// is valid only for reads that arrived before the question.
-func (n *Node) startQuorumRound(done func(readPoint, error)) {
+// is valid only for reads that arrived before the RPC.
+func (n *Node) startQuorumRound(done func(readIndex, error)) {
 	r := n.raft()
 	if r == nil || r.State() != raft.Leader {
-		done(readPoint{}, errNotLeader)
+		done(readIndex{}, errNotLeader)
 		return
 	}
 	term := r.CurrentTerm()
@@ -46,7 +46,7 @@ func (n *Node) startQuorumRound(done func(readPoint, error)) {
 		// A leader does not know what is committed before an entry of its own term is.
 		n.afterBarrier(r, term, func(err error) {
 			if err != nil {
-				done(readPoint{}, err)
+				done(readIndex{}, err)
 				return
 			}
 			n.askQuorum(r, term, done)
@@ -57,17 +57,17 @@ func (n *Node) startQuorumRound(done func(readPoint, error)) {
 }
 
 // askQuorum asks other voters for their term. If enough of them for a majority with the leader are
-// still in its term, no other node was elected before the question.
-func (n *Node) askQuorum(r *raft.Raft, term uint64, done func(readPoint, error)) {
+// still in its term, no other node was elected before the RPC.
+func (n *Node) askQuorum(r *raft.Raft, term uint64, done func(readIndex, error)) {
 	finish := func(err error) {
 		if err == nil && (r.State() != raft.Leader || r.CurrentTerm() != term) {
 			err = errNotLeader
 		}
 		if err != nil {
-			done(readPoint{}, err)
+			done(readIndex{}, err)
 			return
 		}
-		done(readPoint{n.readIndex(r), n.now()}, nil)
+		done(readIndex{n.leaderReadIndex(r), n.now()}, nil)
 	}
 	others, need := n.otherVoters()
 	if need == 0 || n.config.UnsafeLocalReads {
@@ -86,7 +86,7 @@ func (n *Node) askQuorum(r *raft.Raft, term uint64, done func(readPoint, error))
 	round.start(links)
 }
 
-// isQuorumWith reports whether this node still led when another one asked it for a read point. The asker sends
+// isQuorumWith reports whether this node still led when another one asked it for a read index. The asker sends
 // its term after its reads have arrived. If both nodes are in that term, and are a majority, no other node had
 // been elected by then. So this node does not have to ask anybody.
 func (n *Node) isQuorumWith(r *raft.Raft, asker string, term uint64) bool {
@@ -95,7 +95,7 @@ func (n *Node) isQuorumWith(r *raft.Raft, asker string, term uint64) bool {
 		r != nil && r.State() == raft.Leader && r.CurrentTerm() == term && n.appliedTerm.Load() == term
 }
 
-// quorumRound is one question to a quorum.
+// quorumRound is one RPC to a quorum.
 type quorumRound struct {
 	term   uint64
 	finish func(error) // called once
@@ -123,7 +123,7 @@ func (q *quorumRound) start(links []*link) {
 
 func (q *quorumRound) ask(links []*link) {
 	for _, l := range links {
-		l.ask(askTerm, nil, q.answered)
+		l.send(rpcTerm, nil, q.answered)
 	}
 }
 
@@ -160,7 +160,7 @@ func (q *quorumRound) end(err error) {
 	}
 }
 
-func (n *Node) answerTerm(*wire.Decoder) answerFunc {
+func (n *Node) handleTerm(*wire.Decoder) respondFunc {
 	return func() ([]byte, error) {
 		r := n.raft()
 		if r == nil {

@@ -7,7 +7,7 @@ import (
 	"holdfast/fsm"
 )
 
-// A node that asks for a read point is a majority together with the leader, if both are voters of the same
+// A node that asks for a read index is a majority together with the leader, if both are voters of the same
 // term. A node of another term may have elected another leader already.
 func TestAskerIsQuorum(t *testing.T) {
 	t.Parallel()

@@ -8,10 +8,11 @@ import (
 
 // readTouches answers the first requests of a group without the log: as many as only read, or give a key
 // time that it has already by the policy touch. The order of the requests stays, because the others run
-// after them. If this node's copy says that one of them needs the log, it answers none.
+// after them. If this node's copy says that one of them needs the log, it answers none, and prepares
+// the reads to run between the writes.
 func (n *Node) readTouches(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
 	if !n.machine.AnswersTouches(n.now, group, limit) {
-		return nil, nil
+		return nil, n.writeSeenBetweenWrites(ctx, group)
 	}
 	return n.readGroup(ctx, group, limit)
 }

@@ -14,13 +14,17 @@ type leaderUsers struct {
 	users *fsm.Users
 }
 
-// Users returns the users that ACL SETUSER has made. The pointer changes with every change to them.
+// Users returns the users that ACL SETUSER has made. The pointer changes with every change to them. Until its
+// cluster has formed, a new node goes by Config.FirstUsers.
 func (n *Node) Users() *fsm.Users {
 	if ahead := n.leaderUsers.Load(); ahead != nil {
 		if n.machine.Index() < ahead.index {
 			return ahead.users
 		}
 		n.leaderUsers.CompareAndSwap(ahead, nil)
+	}
+	if n.config.FirstUsers != nil && n.forming() {
+		return n.config.FirstUsers
 	}
 	return n.machine.Users()
 }
@@ -31,12 +35,12 @@ func (n *Node) Users() *fsm.Users {
 // of later changes before it has applied them, or before the next call.
 func (n *Node) LearnUsers(ctx context.Context) (caughtUp bool, err error) {
 	for {
-		if n.leader.isSelf() || n.leaderVersion() < askUsersSince {
-			err := n.catchUp(ctx)
+		if n.leader.isSelf() || n.leaderSupports() < fsm.Version2 {
+			err := n.catchUpFormed(ctx)
 			return err == nil, err
 		}
 		_, changed := n.leader.current()
-		answer, err := n.askLeader(askUsers, nil, askTimeout)
+		answer, err := n.callLeader(rpcUsers, nil, rpcTimeout)
 		if err == nil {
 			return n.takeUsers(answer)
 		}
@@ -46,32 +50,35 @@ func (n *Node) LearnUsers(ctx context.Context) (caughtUp bool, err error) {
 	}
 }
 
+// catchUpFormed also waits for the cluster to form, because its users are not decided before: see commitFirstUsers.
+func (n *Node) catchUpFormed(ctx context.Context) error {
+	for {
+		_, changed := n.leader.current()
+		if err := n.catchUp(ctx); err != nil || n.formed() {
+			return err
+		}
+		if n.leader.waitChange(ctx, changed, 5*time.Millisecond) != nil || n.isClosing() {
+			return ErrNotFormed
+		}
+	}
+}
+
 func (n *Node) takeUsers(answer []byte) (caughtUp bool, err error) {
 	d := wire.Decoder{Buf: answer}
 	index := d.Uint()
-	lines := make([]string, d.Count())
-	for i := range lines {
-		lines[i] = d.String()
-	}
-	if d.Err != nil {
-		return false, d.Err
-	}
-	if n.machine.Index() >= index {
-		return true, nil
-	}
-	users, err := fsm.ParseUsers(lines)
-	if err != nil {
-		return false, err
+	users, err := decodeUsers(&d)
+	if err != nil || n.machine.Index() >= index {
+		return err == nil, err
 	}
 	n.leaderUsers.Store(&leaderUsers{index, users})
 	return false, nil
 }
 
-func (n *Node) answerUsers(*wire.Decoder) answerFunc {
+func (n *Node) handleUsers(*wire.Decoder) respondFunc {
 	return func() ([]byte, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), n.config.CommitTimeout)
 		defer cancel()
-		if err := n.catchUp(ctx); err != nil {
+		if err := n.catchUpFormed(ctx); err != nil {
 			return nil, err
 		}
 		n.applyMu.Lock()
@@ -79,10 +86,7 @@ func (n *Node) answerUsers(*wire.Decoder) answerFunc {
 		n.applyMu.Unlock()
 		var e wire.Encoder
 		e.Uint(index)
-		e.Uint(uint64(len(users)))
-		for _, user := range users {
-			e.String(user.String())
-		}
+		encodeUsers(&e, users)
 		return e.Buf, nil
 	}
 }

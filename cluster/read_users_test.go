@@ -40,15 +40,15 @@ func TestUsersOfNodeThatIsBehind(t *testing.T) {
 	c.write(c.leader(), "ACL DELUSER old")
 	learn(false, "new ")
 
-	// A leader of an older version does not know the question.
+	// A leader of an older version does not know the RPC.
 	link := behind.peers.link(c.nodes[c.leader()].identity.NodeID)
-	link.peer.Version = 0
+	link.peer.Supports = 1
 	short, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if caughtUp, err := behind.LearnUsers(short); err != ErrNoLeader {
 		t.Errorf("with an old leader: caught up %v, %v", caughtUp, err)
 	}
-	link.peer.Version = busVersion
+	link.peer.Supports = 2
 	release()
 	learn(true, "new ")
 	if behind.leaderUsers.Load() != nil || behind.Users() != behind.machine.Users() {

@@ -100,7 +100,7 @@ func (n *Node) watchDigests(r *raft.Raft) {
 			continue
 		}
 		if err := n.check(r); err != nil {
-			n.log.Info("the states were not compared", "error", err)
+			n.log.Info("divergence check skipped", "error", err)
 		}
 	}
 }
@@ -136,7 +136,7 @@ func (n *Node) check(r *raft.Raft) error {
 	}
 	for _, server := range servers {
 		if l := n.peers.link(string(server.ID)); l != nil {
-			l.ask(askVerdict, c.encode(), func([]byte, error) {})
+			l.send(rpcVerdict, c.encode(), func([]byte, error) {})
 		}
 	}
 	n.applyVerdict(c, own)
@@ -155,13 +155,13 @@ func (n *Node) askDigests(ctx context.Context, servers []raft.Server, index uint
 	var e wire.Encoder
 	e.Uint(index)
 	sums := map[string]string{}
-	for l, sum := range askAll(ctx, links, askDigest, e.Buf) {
+	for l, sum := range callAll(ctx, links, rpcDigest, e.Buf) {
 		sums[l.peer.NodeID] = string(sum)
 	}
 	return sums
 }
 
-func (n *Node) answerDigest(fields *wire.Decoder) answerFunc {
+func (n *Node) handleDigest(fields *wire.Decoder) respondFunc {
 	index := fields.Uint()
 	return func() ([]byte, error) {
 		sum, err := n.ownDigest(index)
@@ -169,7 +169,7 @@ func (n *Node) answerDigest(fields *wire.Decoder) answerFunc {
 	}
 }
 
-func (n *Node) answerVerdict(fields *wire.Decoder) answerFunc {
+func (n *Node) handleVerdict(fields *wire.Decoder) respondFunc {
 	c, err := decodeCheck(fields.Buf)
 	if err != nil {
 		fields.Fail()

@@ -74,7 +74,7 @@ func (q *quarantine) run() {
 		}
 		if q.on() {
 			if err := q.n.storage.MarkDiverged(true); err != nil {
-				q.n.log.Error("record the quarantine", "error", err)
+				q.n.log.Error("persisting the quarantine failed", "error", err)
 			}
 			q.n.repairState()
 			continue
@@ -85,7 +85,7 @@ func (q *quarantine) run() {
 			err = q.n.storage.MarkDiverged(false)
 		}
 		if err != nil {
-			q.n.log.Error("the quarantine has ended, but will begin again after a restart", "error", err)
+			q.n.log.Error("quarantine lifted, but not on disk; it will return after a restart", "error", err)
 		}
 	}
 }
@@ -107,7 +107,7 @@ func (n *Node) applyVerdict(c check, mine string) {
 	case mine == majority:
 		q.agreed = time.Now()
 		if q.state.Swap(healthy) != healthy {
-			n.log.Info("the state is the majority's again: the quarantine ends", "index", c.index)
+			n.log.Info("state matches the majority again; quarantine lifted", "index", c.index)
 			q.changed.send()
 		}
 	case c.index > q.repairedAt:
@@ -144,7 +144,7 @@ func (q *quarantine) alarm(c check, majority string) {
 	for _, r := range c.reports {
 		switch {
 		case q.disputed:
-			q.n.log.Error("states differ: no majority has the same state", "member", r.node, "index", c.index, "digest", r.sum)
+			q.n.log.Error("states differ: no majority agrees on a digest", "member", r.node, "index", c.index, "digest", r.sum)
 		case r.sum != majority:
 			q.n.log.Error("states differ: the node is quarantined", "member", r.node, "index", c.index, "digest", r.sum, "majority", majority)
 		}
@@ -160,9 +160,9 @@ func (q *quarantine) handOver() {
 	}
 	go func() {
 		defer q.handingOver.unlock()
-		q.n.log.Warn("this node is quarantined: it hands leadership to another one")
+		q.n.log.Warn("this node is quarantined; transferring leadership")
 		if err := q.n.transferWithin(q.n.config.ElectionTimeout); err != nil {
-			q.n.log.Warn("leadership was not handed over", "error", err)
+			q.n.log.Warn("leadership transfer failed", "error", err)
 		}
 	}()
 }

@@ -24,12 +24,12 @@ func (n *Node) repairState() {
 		leader, changed := n.leader.current()
 		index, err := n.replaceState(leader)
 		if err == nil {
-			n.log.Warn("the state was replaced by the leader's: the next check decides whether it is right", "leader", leader, "index", index)
+			n.log.Warn("state restored from the leader; the next divergence check verifies it", "leader", leader, "index", index)
 			return
 		}
 		if time.Since(logged) >= alarmInterval {
 			logged = time.Now()
-			n.log.Error("states differ: this node is quarantined", "replacing the state", err)
+			n.log.Error("states differ: this node is quarantined", "repair", err)
 		}
 		if n.leader.waitChange(n.ctx, changed, repairRetry) != nil {
 			return

@@ -13,16 +13,24 @@ import (
 // Status describes the cluster as this node sees it. It asks no other node.
 func (n *Node) Status() status.Status {
 	s := n.Membership()
-	s.ClusterID, s.Role, s.DiskErr = n.clusterID(), "follower", n.logHealth.Unfit()
+	s.Role, s.DiskErr = "follower", n.logHealth.Unfit()
 	s.AppliedIndex, s.PendingWrites, s.Agents = n.machine.Index(), n.outbox.Pending(), n.countAgents()
 	s.Counts, s.Memory = n.machine.Counts(), n.machine.Memory()
-	s.LimitsMemory, s.LimitsEncodings, s.KnowsMoves = n.limitsMemory(), n.allSince(encodingsSince), n.allSince(movesSince)
+	s.LogAhead, s.ClockSetBack = n.clocks.logAhead(n.machine.Clock()), time.Duration(n.machine.ClockSetBack())*time.Millisecond
+	s.Version = n.version()
+	for _, m := range s.Members {
+		if s.Version < fsm.LatestVersion && m.Allows <= s.Version {
+			s.HeldBackBy = append(s.HeldBackBy, m.ID)
+		}
+	}
+	v2 := s.Version >= fsm.Version2
+	s.LimitsMemory, s.LimitsEncodings, s.KnowsMoves = v2, v2, v2
 	for _, clients := range n.machine.Waiters() {
 		s.Waiting += clients
 	}
 	for db := range fsm.Databases {
 		if keys, expires := n.machine.Keys(db); keys > 0 || db == 0 {
-			ttl := time.Duration(n.machine.MeanTTL(db, n.now())) * time.Millisecond
+			ttl := time.Duration(n.machine.MeanTTL(db, max(n.now(), n.machine.Clock()))) * time.Millisecond
 			s.Keys = append(s.Keys, status.Keys{DB: db, Keys: keys, Expires: expires, FieldExpires: n.machine.FieldExpires(db), MeanTTL: ttl})
 		}
 	}
@@ -49,12 +57,29 @@ func (n *Node) Status() status.Status {
 	return s
 }
 
+// Measures returns what only monitoring needs. Unlike Status, it makes a system call.
+func (n *Node) Measures() status.Measures {
+	m := status.Measures{Commit: n.commits.Histogram(), Fsync: n.fsyncs.Histogram(), Elections: n.history.Won()}
+	if fs, ok := n.config.FS.(interface {
+		Space(string) (free, size uint64)
+	}); ok {
+		m.DiskFree, m.DiskSize = fs.Space(n.config.Dir)
+	}
+	return m
+}
+
+// synced is called after each write to the log.
+func (n *Node) synced(event string, since time.Time) {
+	n.fsyncs.Add(time.Since(since))
+	n.took(event, since)
+}
+
 // Membership returns the part of Status that says which nodes there are, and which one leads. It does not wait for the
 // keyspace, which a script can hold for half a second.
 func (n *Node) Membership() status.Status {
 	leader, _ := n.leader.current()
 	consistency, diverged := n.quarantine.status()
-	s := status.Status{NodeID: n.identity.NodeID, LeaderID: leader, Consistency: consistency}
+	s := status.Status{NodeID: n.identity.NodeID, ClusterID: n.clusterID(), LeaderID: leader, Consistency: consistency, Events: n.history.Events()}
 	for _, server := range n.members() {
 		m := n.memberStatus(server)
 		m.Leader = m.ID == leader
@@ -66,21 +91,17 @@ func (n *Node) Membership() status.Status {
 
 func (n *Node) memberStatus(server raft.Server) status.Member {
 	id := string(server.ID)
-	m := status.Member{ID: id, Bus: string(server.Address), Voter: server.Suffrage == raft.Voter}
+	m := status.Member{ID: id, Bus: busOf(server), Voter: server.Suffrage == raft.Voter}
 	if id == n.identity.NodeID {
-		m.Self, m.Reachable, m.Client = true, true, n.client()
+		m.Self, m.Reachable, m.Client, m.Allows = true, true, n.client(), n.allowedVersion()
 	} else if p := n.peers.get(id); p != nil {
 		p.mu.Lock()
 		m.Reachable, m.Client = p.link != nil, p.said.Client
+		if p.link != nil {
+			m.Allows = p.link.peer.allows()
+		}
 		p.mu.Unlock()
 	}
 	m.ClockSkew, _, m.ClockKnown = n.clocks.skew(id, n.identity.NodeID)
 	return m
-}
-
-// allSince reports whether no member is known to have a version before this one. During an upgrade, all nodes then give the
-// same answer. An example is CLIENT MAINT_NOTIFICATIONS: older versions of go-redis refuse a node that does not know this
-// command once another one has accepted it.
-func (n *Node) allSince(version uint64) bool {
-	return allKnow(n.hellos(), version)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"hash/fnv"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -23,7 +24,7 @@ const (
 
 var (
 	// ErrForgotten: the requests did not run, because the keyspace does not know the agent.
-	ErrForgotten = outbox.NewError("FORGOTTEN", "the cluster does not know this agent any more; the command did not run")
+	ErrForgotten = outbox.NewError("FORGOTTEN", "this agent is no longer registered with the cluster; the command did not run")
 
 	errTooManyAgents = outbox.NewError("CLUSTERDOWN", "this user has too many agents; the command did not run")
 )
@@ -70,11 +71,11 @@ func (n *Node) countAgents() (agents int) {
 func (n *Node) ForgetAgent(_ context.Context, name string) error {
 	var e wire.Encoder
 	e.String(agentPrefix + name)
-	_, err := n.askLeader(askForgetAgent, e.Buf, n.config.CommitTimeout)
+	_, err := n.callLeader(rpcForgetAgent, e.Buf, n.config.CommitTimeout)
 	return err
 }
 
-func (n *Node) answerForgetAgent(fields *wire.Decoder) answerFunc {
+func (n *Node) handleForgetAgent(fields *wire.Decoder) respondFunc {
 	name := fields.String()
 	return func() ([]byte, error) {
 		if !strings.HasPrefix(name, agentPrefix) {
@@ -98,6 +99,7 @@ func (n *Node) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit in
 	if err := n.CheckAgent(ctx, group.Agent, group.Incarnation); err != nil {
 		return nil, err
 	}
+	n.recentAgents.add(group.Incarnation, time.Now())
 	if !group.Again {
 		reads := group.Requests[:min(len(group.Requests), maxAgentReads)]
 		if touched, err := n.readTouches(ctx, reads, limit); err != nil || len(touched) > 0 {
@@ -106,7 +108,14 @@ func (n *Node) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit in
 	}
 	sent, bytes := false, 0
 	for len(replies) == 0 || group.Again && len(replies) < len(group.Requests) {
-		batch := n.nextForAgent(&group, len(replies), limit)
+		count, refusal := n.screen(ctx, group.Requests[len(replies):], true) // keeps what is too new for the cluster out of the log
+		if count == 0 {
+			replies = append(replies, refusal)
+			continue
+		}
+		allowed := group
+		allowed.Requests = group.Requests[:len(replies)+count]
+		batch := n.nextForAgent(&allowed, len(replies), limit)
 		if err := outbox.CheckSize(len(batch.Requests)); err != nil {
 			replies = append(replies, fsm.ErrorReply(err))
 			continue
@@ -115,11 +124,12 @@ func (n *Node) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit in
 		if err != nil {
 			return nil, err
 		}
+		replies = slices.Grow(replies, len(next))
 		for _, reply := range next {
-			if bytes += len(reply); bytes > maxAgentReplies {
+			if bytes > maxAgentReplies {
 				reply = fsm.LeftOut(reply)
 			}
-			replies = append(replies, reply)
+			replies, bytes = append(replies, reply), bytes+len(reply)
 		}
 		if fsm.IsPutOff(replies[len(replies)-1]) {
 			break // the agent sends the rest again, under new numbers
@@ -130,14 +140,15 @@ func (n *Node) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit in
 
 const (
 	maxAgentReads   = 1024     // of an agent's requests, that run together
-	maxAgentReplies = 32 << 20 // bytes of the replies to an agent's requests, beyond which long ones are left out
+	maxAgentReplies = 32 << 20 // bytes of the replies to an agent's requests, after which long ones are left out
 )
 
 // nextForAgent returns the next requests of a group that may share an entry, at least one. A slow read has one of its own:
 // agents do not send any in this way, unless what their user may do has just changed.
 func (n *Node) nextForAgent(group *fsm.AgentGroup, from, limit int) outbox.Batch {
-	s := fsm.Section{Incarnation: group.Incarnation, LowWater: group.LowWater}
-	var ends []int // of the encoded requests
+	usual := min(len(group.Requests)-from, maxAgentReads)
+	s := fsm.Section{Incarnation: group.Incarnation, LowWater: group.LowWater, Requests: make([]byte, 0, 96*usual)}
+	ends := make([]int, 0, usual) // of the encoded requests
 	for i, r := range group.Requests[from:] {
 		slow := r.Read && fsm.IsSlowRead(r.Calls[0].Args)
 		encoded := fsm.AppendRequest(s.Requests, group.Numbers[from+i], r)
@@ -209,7 +220,7 @@ func (n *Node) proposeForAgent(ctx context.Context, leader string, changed <-cha
 		}
 		var e wire.Encoder
 		appendBatch(&e, batch)
-		l.ask(askPropose, e.Buf, func(answer []byte, err error) {
+		l.send(rpcPropose, e.Buf, func(answer []byte, err error) {
 			d := wire.Decoder{Buf: answer}
 			proposed := readProposed(&d, 0)
 			if err == nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/test/need"
 )
 
 // testAgent sends requests with its own ids, like package agent.
@@ -143,6 +144,8 @@ func TestHostileAgentRequests(t *testing.T) {
 		{"slow reads", "LRANGE l 0 -1", true, 20, "*2 $1 a $1 b", 20},
 		{"long writes", "SET k " + strings.Repeat("v", 300<<10), false, 10, "+OK", 3},
 		{"long replies", "GET k", true, 300, "-UNCERTAIN the command was applied, but its reply was left out: too many long replies came at the same time", 50},
+		{"a long value", "SETRANGE long 40000000 x", false, 1, ":40000001", 1},
+		{"one reply that is longer than all should be", "GETDEL long", false, 1, "$40000001 " + strings.Repeat("\x00", 40_000_000) + "x", 1},
 		{"a request that no entry can hold", "SET k " + strings.Repeat("v", 49<<20), false, 1, "-ERR request of 51380240 bytes exceeds the 50331648 bytes that one log entry can hold", 0},
 	} {
 		g := a.group(strings.TrimSuffix(strings.Repeat(test.line+";", test.count), ";"))
@@ -165,7 +168,7 @@ func TestHostileAgentRequests(t *testing.T) {
 	}
 }
 
-// Requests behind much work are put off. An agent that has sent them before gets no answer to those behind them: they have
+// Requests behind much work are deferred. An agent that has sent them before gets no answer to those behind them: they have
 // not run either.
 func TestAgentRequestsPutOff(t *testing.T) {
 	t.Parallel()
@@ -177,16 +180,10 @@ func TestAgentRequestsPutOff(t *testing.T) {
 		members[i] = fmt.Sprint(i)
 	}
 	c.write(0, "SADD s "+strings.Join(members, " "))
-	c.eventually(func() error {
-		if c.nodes[0].proposer.mark.Load() == nil {
-			return fmt.Errorf("the leader does not limit the work of an entry")
-		}
-		return nil
-	})
 	g := a.group("INCR n; SUNIONSTORE d" + strings.Repeat(" s", 10) + "; INCR n; LRANGE l 0 -1; INCR n")
 	g.Requests[3].Read, g.Again = true, true // a slow read, which has an entry of its own
-	putOff := strings.TrimSpace(string(fsm.ErrorReply(fsm.ErrPutOff)))
-	if got, err := a.send(0, g); got != ":1 :10000 "+putOff || err != nil {
+	deferred := strings.TrimSpace(string(fsm.ErrorReply(fsm.ErrPutOff)))
+	if got, err := a.send(0, g); got != ":1 :10000 "+deferred || err != nil {
 		t.Errorf("got %q, %v", got, err)
 	}
 	if got := c.read(0, "GET n"); got != "$1\r\n1\r\n" {
@@ -209,7 +206,7 @@ func TestControlAfterWrite(t *testing.T) {
 		c.eventually(func() error { return c.nodes[i%3].ForgetAgent(context.Background(), name) }) // the leader may change
 	}
 	if took := time.Since(begun); took > 40*time.Second {
-		t.Errorf("100 agents came and went in %v", took)
+		need.TooSlow(t, "100 agents came and went in %v", took)
 	}
 	c.same()
 }

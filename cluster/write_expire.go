@@ -39,7 +39,7 @@ func (r *reaper) run() {
 		if !ok || !r.n.leader.isSelf() {
 			continue
 		}
-		wait := time.Duration(deadline-r.n.now()) * time.Millisecond
+		wait := time.Duration(deadline-max(r.n.now(), r.n.machine.Clock())) * time.Millisecond
 		wait = max(wait, reapInterval-time.Since(last))
 		if wait > 0 {
 			timer.Reset(min(wait, time.Hour))

@@ -81,7 +81,7 @@ func (s *sender) send() {
 	if s.message = nil; cap(e.Buf) <= maxSpareBytes {
 		s.message = e.Buf
 	}
-	l.ask(askPropose, e.Buf, func(answer []byte, err error) { s.answered(b, epoch, start, answer, err) })
+	l.send(rpcPropose, e.Buf, func(answer []byte, err error) { s.answered(b, epoch, start, answer, err) })
 }
 
 // answered takes the leader's answer to a batch that was sent at start.

@@ -115,7 +115,7 @@ func TestMixedGroupWithOldLeader(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	lead := c.leader()
 	follower := (lead + 1) % 3
-	c.nodes[follower].peers.link(c.nodes[lead].identity.NodeID).peer.Version = 0
+	c.nodes[follower].peers.link(c.nodes[lead].identity.NodeID).peer.Supports = 1
 	got, parts := c.pipeline(follower, "get k; INCR k; INCR k; get k; get k")
 	if want := "$-1 :1 :2 $1 2 $1 2"; got != want || parts != 3 {
 		t.Errorf("got %q in %d parts, want %q in 3", got, parts, want)
@@ -159,7 +159,7 @@ func testBatchesOfOlderVersions(t *testing.T) {
 	}
 	said := hello{NodeID: "n1", Version: 1, Memory: Memory{Bytes: 1, Host: "h", Keys: 1}}
 	encoded := said.encode()
-	for cut, want := range map[int]hello{0: said, 4: {NodeID: "n1", Version: 1}, 5: {NodeID: "n1"}} {
+	for cut, want := range map[int]hello{0: said, 9: said, 13: {NodeID: "n1", Version: 1}, 14: {NodeID: "n1"}} {
 		if h, err := decodeHello(encoded[:len(encoded)-cut]); err != nil || h != want {
 			t.Errorf("hello without the last %d bytes: %+v, %v, want %+v", cut, h, err, want)
 		}
@@ -257,7 +257,10 @@ func TestLongRepliesInBatches(t *testing.T) {
 }
 
 // The log cannot read an entry that is too long. So very long commands of several nodes do not share one.
-func TestLongCommandsTogether(t *testing.T) {
+func TestLongCommandsTogetherNoRace(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	t.Parallel()
 	c := newCluster(t, 1, nil)
 	n, long := c.nodes[0], strings.Repeat("v", 33<<20)

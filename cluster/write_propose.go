@@ -29,8 +29,6 @@ type proposer struct {
 	wake  signal
 	ended chan struct{} // closed when run has returned
 
-	mark atomic.Pointer[fsm.Section] // see latestMark
-
 	mu        sync.Mutex
 	forwarded []forwarded
 	control   []control
@@ -41,7 +39,7 @@ type proposer struct {
 	memory []byte          // reused for this node's requests in each entry
 	turn   bool            // the last entry was one without requests: next come the requests that wait
 	others bool            // the last entry had no room for those of other nodes: they come next
-	passed map[uint64]bool // incarnations whose requests were all put off in their last entry: they come first in the next one
+	passed map[uint64]bool // incarnations whose requests were all deferred in their last entry: they come first in the next one
 
 	reads atomic.Pointer[[]*fsm.GroupReads] // of other nodes, for the entry on its way
 }
@@ -167,9 +165,12 @@ func (p *proposer) proposeNext() bool {
 		return false // clients have to wait until the cluster is complete
 	}
 
+	if !p.knowsVersion() {
+		return true // leadership was lost, or is being handed over
+	}
 	p.delay.Wait(p.waiting, p.wake)
 	if len(p.passed) > 0 {
-		time.Sleep(2 * time.Millisecond) // what was put off comes again
+		time.Sleep(2 * time.Millisecond) // what was deferred comes again
 	}
 	own, others, reap := p.takeRequests()
 	if own.ID == 0 && len(others) == 0 && !reap {
@@ -215,6 +216,28 @@ func (p *proposer) proposeNext() bool {
 	return true
 }
 
+// knowsVersion waits until this leader can tell version 1 from version 2: an entry of an earlier term that it has not
+// applied yet may decide that. From version 3 on, the state overrides the stamp of a leader that is behind.
+func (p *proposer) knowsVersion() bool {
+	r := p.n.raft()
+	term := r.CurrentTerm()
+	if p.n.reachedVersion() >= fsm.Version2 || p.n.appliedTerm.Load() == term {
+		return true
+	}
+	done := make(chan error, 1)
+	p.n.afterBarrier(r, term, func(err error) { done <- err })
+	select {
+	case err := <-done:
+		if err == nil {
+			return true
+		}
+		_, changed := p.n.leader.current()
+		p.n.leader.waitChange(p.n.ctx, changed, 5*time.Millisecond)
+	case <-p.n.closing:
+	}
+	return false
+}
+
 // setReads keeps the reads of batches for the time when their entry is applied.
 func (p *proposer) setReads(batches []forwarded) {
 	var all []*fsm.GroupReads
@@ -250,26 +273,9 @@ func (p *proposer) noteTurn(f forwarded, replies []fsm.Reply) {
 	p.passed[f.section.Incarnation] = true
 }
 
-// latestMark returns the section that entries begin with, or nil. It names the latest rules for commands that all
-// members know.
-func latestMark(members []hello) *fsm.Section {
-	switch {
-	case allKnow(members, keysAreNoFieldsSince):
-		return &fsm.KeysAreNoFields
-	case allKnow(members, expiresAtZeroSince):
-		return &fsm.ExpiresAtZero
-	case allKnow(members, workLimitSince):
-		return &fsm.LimitsWork
-	}
-	return nil
-}
-
 // encodeEntry returns an entry with these requests, and how many they are.
 func (p *proposer) encodeEntry(batches []forwarded) (entry []byte, count int) {
-	sections := make([]fsm.Section, 0, 1+len(batches))
-	if mark := p.mark.Load(); mark != nil {
-		sections = append(sections, *mark)
-	}
+	sections := append(make([]fsm.Section, 0, 1+len(batches)), fsm.Marks(p.n.version())...)
 	for _, f := range batches {
 		sections = append(sections, f.section)
 	}
@@ -311,7 +317,7 @@ func (p *proposer) takeControl() (c control, ok bool) {
 const maxRequestsBytes = storage.MaxEntryBytes - 1<<20
 
 // takeRequests returns the requests for the next entry. It also returns whether an entry is wanted even without any. What was
-// put off comes without that of other nodes, if possible, because it may be their requests that take long.
+// deferred comes without that of other nodes, if possible, because it may be their requests that take long.
 func (p *proposer) takeRequests() (own outbox.Batch, others []forwarded, reap bool) {
 	mine := p.passed[p.n.outbox.Incarnation()]
 	if !p.others && (mine || len(p.passed) == 0) {
@@ -356,7 +362,8 @@ func (p *proposer) commit(entry []byte, count int) (index uint64, results []fsm.
 	if r == nil {
 		return 0, nil, errNotLeader
 	}
-	future := r.Apply(entry, 0)
+	began := time.Now()
+	future := r.Apply(fsm.Stamp(entry, max(fsm.StampOf(entry), p.n.machine.Version())), 0)
 	if err := future.Error(); err != nil {
 		if errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 			// Leadership is being handed over. What waits goes to the new leader in a moment.
@@ -365,6 +372,7 @@ func (p *proposer) commit(entry []byte, count int) (index uint64, results []fsm.
 		}
 		return 0, nil, err
 	}
+	p.n.commits.Add(time.Since(began))
 	results, applied := future.Response().([]fsm.Result)
 	if !applied || len(results) != count {
 		// The entry was applied just after this node had learned that it leads no longer. Such a
@@ -375,5 +383,6 @@ func (p *proposer) commit(entry []byte, count int) (index uint64, results []fsm.
 	return future.Index(), results, nil
 }
 
-// now returns the timestamp of the next entry. It is never before the last one.
-func (n *Node) now() fsm.Millis { return max(n.clocks.now(), n.machine.Clock()) }
+// now returns the time for an entry or a read. The machine uses its own clock where that is later. Taking the later one
+// here would let a node that has not applied a correction of that clock undo it.
+func (n *Node) now() fsm.Millis { return n.clocks.now() }

@@ -29,7 +29,7 @@ func (n *Node) register() {
 // exactly that one. So a delayed request has no effect if a later process of this node has
 // registered since.
 func (n *Node) registerAs(id string, nonce uint64) (incarnation uint64, err error) {
-	known, err := n.askRegistered(id)
+	known, err := n.rpcRegistered(id)
 	if err != nil || known.Nonce == nonce {
 		return known.Incarnation, err
 	}
@@ -37,17 +37,17 @@ func (n *Node) registerAs(id string, nonce uint64) (incarnation uint64, err erro
 	e.String(id)
 	e.Uint(nonce)
 	e.Uint(known.Incarnation)
-	if _, err := n.askLeader(askRegister, e.Buf, n.config.CommitTimeout); err != nil {
+	if _, err := n.callLeader(rpcRegister, e.Buf, n.config.CommitTimeout); err != nil {
 		return 0, err
 	}
-	known, err = n.askRegistered(id)
+	known, err = n.rpcRegistered(id)
 	if err == nil && known.Nonce != nonce {
 		err = errNotLeader // another process of this node was faster: try again
 	}
 	return known.Incarnation, err
 }
 
-func (n *Node) answerRegister(fields *wire.Decoder) answerFunc {
+func (n *Node) handleRegister(fields *wire.Decoder) respondFunc {
 	nodeID, nonce, replaces := fields.String(), fields.Uint(), fields.Uint()
 	return func() ([]byte, error) {
 		return nil, n.proposer.proposeAndWait(func(at fsm.Millis) []byte {
@@ -56,10 +56,10 @@ func (n *Node) answerRegister(fields *wire.Decoder) answerFunc {
 	}
 }
 
-func (n *Node) askRegistered(id string) (known fsm.Registration, err error) {
+func (n *Node) rpcRegistered(id string) (known fsm.Registration, err error) {
 	var e wire.Encoder
 	e.String(id)
-	answer, err := n.askLeader(askRegistered, e.Buf, n.config.CommitTimeout)
+	answer, err := n.callLeader(rpcRegistered, e.Buf, n.config.CommitTimeout)
 	if err != nil {
 		return known, err
 	}
@@ -68,7 +68,7 @@ func (n *Node) askRegistered(id string) (known fsm.Registration, err error) {
 	return known, fields.Err
 }
 
-func (n *Node) answerRegistered(fields *wire.Decoder) answerFunc {
+func (n *Node) handleRegistered(fields *wire.Decoder) respondFunc {
 	nodeID := fields.String()
 	return func() ([]byte, error) {
 		if n.quarantine.on() {

@@ -3,148 +3,68 @@ package fsm
 import (
 	"slices"
 	"strings"
+
+	"holdfast/fsm/internal/acl"
 )
 
-// User is what a client may do (Redis, "ACL"): which commands it may run, on which keys and
-// channels. Users are part of the state, so a change holds on every node. A User is never
-// changed after others can see it.
-type User struct {
-	Name      string
-	Enabled   bool
-	NoPass    bool     // any password is accepted
-	Sanitize  string   // "sanitize-payload", "skip-sanitize-payload" or ""; only stored and shown
-	Passwords []string // SHA-256 in hexadecimal digits
-	Selectors []Selector
+// User is an ACL user: see acl.User. It is a type of its own, not an alias, so that Check can take a Command.
+type User acl.User
 
-	unrestricted bool // may do everything, so nothing has to be checked
-}
+// The parts of a User, and what its rules may name.
+type (
+	Selector     = acl.Selector
+	KeyPattern   = acl.KeyPattern
+	CommandNames = acl.CommandNames
+)
 
-// Selector is a set of permissions. The first one of a user holds its own rules. A command is
-// allowed if one selector allows it with all its keys and channels.
-type Selector struct {
-	Commands    []string // rules; the last one that matches decides: "-@all" or "+@all" first, "+get", "-config|set"
-	AllKeys     bool
-	Keys        []KeyPattern
-	AllChannels bool
-	Channels    []string
-}
+// NewUser returns a disabled user without permissions.
+func NewUser(name string) *User { return (*User)(acl.NewUser(name)) }
 
-// KeyPattern is a pattern of keys that may be read, written or both.
-type KeyPattern struct {
-	Pattern     string
-	Read, Write bool
-}
-
-func (k KeyPattern) String() string {
-	switch {
-	case k.Read && k.Write:
-		return "~" + k.Pattern
-	case k.Read:
-		return "%R~" + k.Pattern
-	}
-	return "%W~" + k.Pattern
-}
-
-// NewUser returns a user that may do nothing and cannot log in.
-func NewUser(name string) *User {
-	return &User{Name: name, Selectors: []Selector{newSelector()}}
-}
-
-func newSelector() Selector { return Selector{Commands: []string{"-@all"}} }
-
-// DefaultUser returns the user of clients that name none, as it is before ACL SETUSER changes
-// it. It may do everything. It needs the password with the given hash, or none if hash is "".
-func DefaultUser(hash string) *User {
-	u := NewUser("default")
-	u.Enabled, u.NoPass, u.unrestricted = true, hash == "", true
-	if hash != "" {
-		u.Passwords = []string{hash}
-	}
-	u.Selectors[0] = Selector{Commands: []string{"+@all"}, AllKeys: true, AllChannels: true}
-	return u
-}
+// DefaultUser returns the initial user "default": unrestricted, with the given password hash, or nopass if it is "".
+func DefaultUser(hash string) *User { return (*User)(acl.DefaultUser(hash)) }
 
 // Unrestricted reports whether the user may do everything.
-func (u *User) Unrestricted() bool { return u.unrestricted }
-
-func (u *User) clone() *User {
-	c := *u
-	c.Passwords = slices.Clone(u.Passwords)
-	c.Selectors = slices.Clone(u.Selectors)
-	for i := range c.Selectors {
-		c.Selectors[i] = c.Selectors[i].clone()
-	}
-	return &c
-}
-
-func (s Selector) clone() Selector {
-	s.Commands, s.Keys, s.Channels = slices.Clone(s.Commands), slices.Clone(s.Keys), slices.Clone(s.Channels)
-	return s
-}
+func (u *User) Unrestricted() bool { return (*acl.User)(u).Unrestricted() }
 
 // String returns the user's line in ACL LIST. ParseUser reads it.
-func (u *User) String() string {
-	words := []string{"user", u.Name, "off"}
-	if u.Enabled {
-		words[2] = "on"
-	}
-	if u.NoPass {
-		words = append(words, "nopass")
-	}
-	if u.Sanitize != "" {
-		words = append(words, u.Sanitize)
-	}
-	for _, hash := range u.Passwords {
-		words = append(words, "#"+hash)
-	}
-	for i := range u.Selectors {
-		words = append(words, u.Selectors[i].describe(i > 0))
-	}
-	return strings.Join(words, " ")
+func (u *User) String() string { return (*acl.User)(u).String() }
+
+// With returns a copy of the user with rules applied: see acl.User.With.
+func (u *User) With(rules []string, names CommandNames) (changed *User, bad string, err error) {
+	user, bad, err := (*acl.User)(u).With(rules, names)
+	return (*User)(user), bad, err
 }
 
-func (s *Selector) describe(inParentheses bool) string {
-	var words []string
-	if keys := s.KeyList(); keys != "" {
-		words = append(words, keys)
-	}
-	if !s.AllChannels {
-		words = append(words, "resetchannels")
-	}
-	if channels := s.ChannelList(); channels != "" {
-		words = append(words, channels)
-	}
-	text := strings.Join(append(words, s.CommandList()), " ")
-	if inParentheses {
-		return "(" + text + ")"
-	}
-	return text
+// PasswordRule replaces the password in a rule ">password" or "<password" by its hash, and leaves other rules unchanged.
+func PasswordRule(rule string) string { return acl.PasswordRule(rule) }
+
+// PasswordHash returns the form in which passwords are stored.
+func PasswordHash(password string) string { return acl.PasswordHash(password) }
+
+// MergeSelectors joins selectors that were sent as several arguments: see acl.MergeSelectors.
+func MergeSelectors(words []string) (rules []string, bad string) { return acl.MergeSelectors(words) }
+
+// ErrRule answers ACL SETUSER with a rule that is wrong.
+func ErrRule(rule string, err error) error {
+	return NewError("ERR", "Error in ACL SETUSER modifier '"+rule+"': "+err.Error())
 }
 
-// KeyList, ChannelList and CommandList return the rules as ACL GETUSER shows them.
-func (s *Selector) KeyList() string {
-	if s.AllKeys {
-		return "~*"
+// ParseUser reads a line that User.String has written.
+func ParseUser(line string) (*User, error) {
+	words := strings.Fields(line)
+	if len(words) < 2 || words[0] != "user" {
+		return nil, NewError("ERR", "a line of users must begin with 'user' and a name")
 	}
-	var words []string
-	for _, k := range s.Keys {
-		words = append(words, k.String())
+	rules, bad := MergeSelectors(words[2:])
+	if bad != "" {
+		return nil, acl.ErrSyntax
 	}
-	return strings.Join(words, " ")
+	user, bad, err := NewUser(words[1]).With(rules, nil)
+	if err != nil {
+		return nil, ErrRule(bad, err)
+	}
+	return user, nil
 }
-
-func (s *Selector) ChannelList() string {
-	if s.AllChannels {
-		return "&*"
-	}
-	var words []string
-	for _, channel := range s.Channels {
-		words = append(words, "&"+channel)
-	}
-	return strings.Join(words, " ")
-}
-
-func (s *Selector) CommandList() string { return strings.Join(s.Commands, " ") }
 
 // Users are the users that ACL SETUSER has made. Each change makes a new Users.
 type Users struct{ list []*User }
@@ -164,6 +84,15 @@ func ParseUsers(lines []string) (*Users, error) {
 
 // All returns the users, sorted by name.
 func (u *Users) All() []*User { return u.list }
+
+// LoadCommand returns the internal command that replaces all users by these.
+func (u *Users) LoadCommand() [][]byte {
+	args := [][]byte{[]byte("ACL"), []byte("LOAD")}
+	for _, user := range u.list {
+		args = append(args, []byte(user.String()))
+	}
+	return args
+}
 
 // Get returns a user, or nil if there is none.
 func (u *Users) Get(name string) *User {

@@ -10,6 +10,8 @@ import (
 type Denial struct {
 	Reason string // "command", "key" or "channel"
 	Object string // the full name of the command, the key or the channel
+
+	position int // of the key or channel among those of the command line
 }
 
 // Code and Error make a denial the answer to the client.
@@ -32,16 +34,16 @@ func (d *Denial) Explain() string {
 // Check returns nil if the user may run a command line. Otherwise it returns the denial of the
 // selector that allows most of it.
 func (u *User) Check(c *Command, args [][]byte) *Denial {
-	if u.unrestricted {
+	if u.Unrestricted() {
 		return nil
 	}
 	var closest *Denial
 	for i := range u.Selectors {
-		d := u.Selectors[i].check(c, args)
+		d := checkSelector(&u.Selectors[i], c, args)
 		if d == nil {
 			return nil
 		}
-		if closest == nil || relevance[d.Reason] > relevance[closest.Reason] {
+		if closest == nil || relevance[d.Reason] > relevance[closest.Reason] || d.Reason == closest.Reason && d.position > closest.position {
 			closest = d
 		}
 	}
@@ -50,23 +52,25 @@ func (u *User) Check(c *Command, args [][]byte) *Denial {
 
 var relevance = map[string]int{"command": 0, "key": 1, "channel": 2}
 
-func (s *Selector) check(c *Command, args [][]byte) *Denial {
+func checkSelector(s *Selector, c *Command, args [][]byte) *Denial {
 	name := c.FullName()
-	if c.Flags&NoAuth == 0 && !s.allows(c, args) {
+	if c.Flags&NoAuth == 0 && !allowsCommand(s, c, args) {
 		return &Denial{Reason: "command", Object: name}
 	}
 	var denial *Denial
 	if !s.AllKeys {
+		position := 0
 		c.KeysIn(args, func(key []byte, r KeyRange) {
-			if denial == nil && !slices.Contains(r.Use, "not_key") && !s.allowsKey(key, r.UseIn(args)) {
-				denial = &Denial{Reason: "key", Object: string(key)}
+			if denial == nil && !slices.Contains(r.Use, "not_key") && !s.AllowsKey(key, r.UseIn(args)) {
+				denial = &Denial{Reason: "key", Object: string(key), position: position}
 			}
+			position++
 		})
 	}
 	if denial == nil && !s.AllChannels {
-		for _, channel := range channelsIn(name, args) {
+		for i, channel := range channelsIn(name, args) {
 			if !s.AllowsChannel(string(channel), name == "psubscribe") {
-				return &Denial{Reason: "channel", Object: string(channel)}
+				return &Denial{Reason: "channel", Object: string(channel), position: i}
 			}
 		}
 	}
@@ -76,14 +80,14 @@ func (s *Selector) check(c *Command, args [][]byte) *Denial {
 // readsAllKeys reports whether a selector that allows a command line also allows reading every
 // key.
 func (u *User) readsAllKeys(c *Command, args [][]byte) bool {
-	return u.unrestricted || slices.ContainsFunc(u.Selectors, func(s Selector) bool {
+	return u.Unrestricted() || slices.ContainsFunc(u.Selectors, func(s Selector) bool {
 		all := s.AllKeys || slices.ContainsFunc(s.Keys, func(k KeyPattern) bool { return k.Read && k.Pattern == "*" })
-		return all && s.check(c, args) == nil
+		return all && checkSelector(&s, c, args) == nil
 	})
 }
 
-// allows reports whether the rules allow a command. The last rule that matches decides.
-func (s *Selector) allows(c *Command, args [][]byte) bool {
+// allowsCommand reports whether the rules allow a command. The last rule that matches decides.
+func allowsCommand(s *Selector, c *Command, args [][]byte) bool {
 	full := c.FullName()
 	for _, rule := range slices.Backward(s.Commands) {
 		name := rule[1:]
@@ -95,34 +99,6 @@ func (s *Selector) allows(c *Command, args [][]byte) bool {
 		}
 		if fits {
 			return rule[0] == '+'
-		}
-	}
-	return false
-}
-
-// allowsKey reports whether a key may be used in the given ways, which are the flags that
-// COMMAND shows for it. "access" needs the permission to read. "update", "insert" and "delete"
-// need the permission to write. Any other use needs one of the two.
-func (s *Selector) allowsKey(key []byte, use []string) bool {
-	read := slices.Contains(use, "access")
-	write := slices.Contains(use, "update") || slices.Contains(use, "insert") || slices.Contains(use, "delete")
-	for _, k := range s.Keys {
-		if (k.Read || !read) && (k.Write || !write) && Match([]byte(k.Pattern), key) {
-			return true
-		}
-	}
-	return false
-}
-
-// AllowsChannel reports whether a channel may be used. A pattern of channels may be used only
-// if the same pattern is in the rules.
-func (s *Selector) AllowsChannel(channel string, pattern bool) bool {
-	if s.AllChannels {
-		return true
-	}
-	for _, allowed := range s.Channels {
-		if pattern && allowed == channel || !pattern && Match([]byte(allowed), []byte(channel)) {
-			return true
 		}
 	}
 	return false

@@ -24,7 +24,7 @@ func aclCommand(tx *Tx, args [][]byte) (Reply, error) {
 		if err != nil {
 			return nil, ErrRule(bad, err)
 		}
-		tx.m.users.Store(users.with(changed))
+		tx.m.users.set(&tx.m.rollback, users.with(changed))
 		return OK, nil
 	case is(args[1], "DELUSER"):
 		deleted := 0
@@ -34,14 +34,14 @@ func aclCommand(tx *Tx, args [][]byte) (Reply, error) {
 				deleted++
 			}
 		}
-		tx.m.users.Store(users)
+		tx.m.users.set(&tx.m.rollback, users)
 		return Int(int64(deleted)), nil
 	case is(args[1], "LOAD"):
 		loaded, err := ParseUsers(words)
 		if err != nil {
 			return nil, NewError("ERR", err.Error())
 		}
-		tx.m.users.Store(loaded)
+		tx.m.users.set(&tx.m.rollback, loaded)
 		return OK, nil
 	}
 	return nil, ErrSyntax

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"reflect"
 	"testing"
 	"time"
 
 	"holdfast/fsm"
 	"holdfast/test/conversation"
+	"holdfast/test/need"
 	"holdfast/test/random"
 )
 
@@ -21,9 +21,12 @@ var agreementSeed = flag.Uint64("agreement-seed", 0, "the seed of TestAgreement;
 // one snapshot is written long after it was taken. The entries contain all commands, also in
 // transactions. They come from nodes that restart and send some requests twice, while keys expire.
 func TestAgreement(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	seed := *agreementSeed
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = need.Seed(t)
 	}
 	t.Logf("-agreement-seed %d", seed)
 	for end := time.Now().Add(5 * time.Second); time.Now().Before(end) && !t.Failed(); seed++ {
@@ -54,6 +57,9 @@ func agree(t *testing.T, seed uint64) {
 			t.Fatalf("entry %d: got %q, want %q", i, got, want)
 		}
 		if i%10 == 0 {
+			if checked, _ := a.Read(0, 0, []fsm.Call{l.call("SESSION", "CHECK")}); checked[0].IsError() {
+				t.Fatalf("after entry %d: %s", i, checked[0])
+			}
 			now, dice, calls := l.clock+fsm.Millis(l.IntN(100)), l.Uint64(), []fsm.Call{l.call(l.Command()...), l.call(l.Command()...)}
 			want, due := a.Read(now, dice, calls)
 			for _, m := range []*fsm.Machine{b, c} {
@@ -155,7 +161,7 @@ type logNode struct {
 
 func newLog(seed uint64) *log {
 	l := &log{Source: random.New(seed), clock: 1_700_000_000_000}
-	l.Near = true
+	l.Near, l.Sessions = true, seed%2 == 0
 	return l
 }
 
@@ -182,7 +188,7 @@ func (l *log) next(index uint64) []byte {
 	case l.IntN(300) == 0:
 		return fsm.AppendCheck(nil, l.clock)
 	case l.IntN(20) == 0:
-		return fsm.AppendEntry(nil, l.clock, l.Uint64(), nil)
+		return fsm.Stamp(fsm.AppendEntry(nil, l.clock, l.Uint64(), nil), fsm.LatestVersion)
 	}
 	var sections []fsm.Section
 	for i := range l.nodes {
@@ -190,7 +196,7 @@ func (l *log) next(index uint64) []byte {
 			sections = append(sections, l.section(&l.nodes[i]))
 		}
 	}
-	return fsm.AppendEntry(nil, l.clock, l.Uint64(), sections)
+	return fsm.Stamp(fsm.AppendEntry(nil, l.clock, l.Uint64(), sections), fsm.LatestVersion)
 }
 
 // section returns new requests of a node, and some that it has sent before.

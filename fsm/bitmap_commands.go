@@ -6,22 +6,22 @@ import (
 
 var bitmapCommands = []Command{
 	{Name: "BITCOUNT", Arity: -2, Flags: ReadOnly | ChecksReply, Keys: firstKey, Group: "bitmap", Since: "2.6.0",
-		Summary: "Counts the bits that are set in a string.", Syntax: "key [start end [BYTE | BIT]]", Cost: "O(N)", Run: bitcountCommand},
-	{Name: "BITFIELD", Arity: -2, Flags: Write | DenyOOM | Partial | LongValue, Keys: firstKey, Group: "bitmap", Since: "3.2.0",
-		Summary: "Reads and writes integers of any width at any bit of a string.",
+		Summary: "Counts the set bits in a string.", Syntax: "key [start end [BYTE | BIT]]", Cost: "O(N)", Run: bitcountCommand},
+	{Name: "BITFIELD", Arity: -2, Flags: Write | DenyOOM | Partial | LongValue, Keys: firstKey, KeyFlags: "RW access update variable_flags", Group: "bitmap", Since: "3.2.0",
+		Summary: "Reads and writes integers of any width at any bit offset of a string.",
 		Syntax:  "key [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] <SET encoding offset value | INCRBY encoding offset increment>]",
 		Cost:    "O(1) for each subcommand specified", Run: bitfieldCommand(false)},
 	{Name: "BITFIELD_RO", Arity: -2, Flags: ReadOnly | Fast, Keys: firstKey, Group: "bitmap", Since: "6.0.0",
-		Summary: "Reads integers of any width at any bit of a string.", Syntax: "key [GET encoding offset [GET encoding offset ...]]",
+		Summary: "Reads integers of any width at any bit offset of a string.", Syntax: "key [GET encoding offset [GET encoding offset ...]]",
 		Cost: "O(1) for each subcommand specified", Run: bitfieldCommand(true)},
-	{Name: "BITOP", Arity: -4, Flags: Write | DenyOOM | LongValue, Keys: KeySpec{First: 2, Last: -1, Step: 1}, Group: "bitmap", Since: "2.6.0",
-		Summary: "Combines strings bit by bit and stores the result.", Syntax: "<AND | OR | XOR | NOT> destkey key [key ...]", Cost: "O(N)", Run: bitopCommand},
+	{Name: "BITOP", Arity: -4, Flags: Write | DenyOOM | LongValue, Keys: KeySpec{First: 2, Last: -1, Step: 1}, KeyFlags: "OW update, RO access", Group: "bitmap", Since: "2.6.0",
+		Summary: "Applies a bitwise operation to strings and stores the result.", Syntax: "<AND | OR | XOR | NOT> destkey key [key ...]", Cost: "O(N)", Run: bitopCommand},
 	{Name: "BITPOS", Arity: -3, Flags: ReadOnly | ChecksReply, Keys: firstKey, Group: "bitmap", Since: "2.8.7",
-		Summary: "Finds the first bit of a string that is set, or that is not.", Syntax: "key bit [start [end [BYTE | BIT]]]", Cost: "O(N)", Run: bitposCommand},
+		Summary: "Finds the first 1 or 0 bit in a string.", Syntax: "key bit [start [end [BYTE | BIT]]]", Cost: "O(N)", Run: bitposCommand},
 	{Name: "GETBIT", Arity: 3, Flags: ReadOnly | Fast, Keys: firstKey, Group: "bitmap", Since: "2.2.0",
 		Summary: "Returns a bit of a string.", Syntax: "key offset", Cost: "O(1)", Run: getbitCommand},
-	{Name: "SETBIT", Arity: 4, Flags: Write | DenyOOM | Partial | LongValue, Keys: firstKey, Group: "bitmap", Since: "2.2.0",
-		Summary: "Changes a bit of a string, and returns what it was.", Syntax: "key offset value", Cost: "O(1)", Run: setbitCommand},
+	{Name: "SETBIT", Arity: 4, Flags: Write | DenyOOM | Partial | LongValue, Keys: firstKey, KeyFlags: "RW access update", Group: "bitmap", Since: "2.2.0",
+		Summary: "Sets a bit of a string and returns its previous value.", Syntax: "key offset value", Cost: "O(1)", Run: setbitCommand},
 }
 
 var (

@@ -3,7 +3,7 @@ package fsm
 import "strings"
 
 // Command is one row of the command table. Dispatch, arity checks, key routing,
-// COMMAND, ACL categories and docs/commands.md are all derived from it.
+// COMMAND, ACL categories and docs/reference/commands.md are all derived from it.
 type Command struct {
 	Name    string  // upper case, as clients spell it; of a subcommand only its own word
 	Arity   int     // number of arguments including the name (and the container's); -n means at least n
@@ -14,6 +14,18 @@ type Command struct {
 	Summary string  // one sentence, shown by COMMAND DOCS
 	Syntax  string  // the arguments as on the Redis command page: "key value [NX | XX] [GET]"
 	Cost    string  // the complexity as on the Redis command page: "O(1)"
+
+	// KeyFlags are the flags of Redis's key specifications, with a comma between key ranges: "RO access, OW update".
+	// The default is "RW update" for a Write and "RO access" for other commands.
+	KeyFlags string
+
+	// Version is the first cluster version that has the command; 0 means all. A node keeps the command out of the log of
+	// an earlier version, and scripts of that version do not find it.
+	Version Version
+
+	// OptionsVersion returns the first cluster version that has the options of a command line. Only rows whose options
+	// are newer than the command have it. Their handlers refuse such options as the earlier version did: see Tx.since.
+	OptionsVersion func(args [][]byte) Version
 
 	// Container is the name of the command that a subcommand belongs to. newCommandTable sets
 	// it.
@@ -29,6 +41,8 @@ type Command struct {
 	// for, or the estimate of PFCOUNT. Otherwise it returns a nil reply, and the command goes through the log.
 	// Most rows have none.
 	Touch Handler
+
+	prefetch prefetchHint // what Machine.prefetch loads besides the first key; most rows have none
 
 	ranges     []KeyRange // set by Complete
 	categories []string

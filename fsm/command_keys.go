@@ -46,46 +46,6 @@ type KeyRange struct {
 	Use []string
 }
 
-// keyUses are the uses of keys that differ from the rule, one for each range of keys of the
-// command. The rule: a read accesses, and a write updates a value that exists.
-var keyUses = map[string][]string{
-	"append": {"RW insert"}, "copy": {"RO access", "OW update"}, "decr": {"RW access update"},
-	"decrby": {"RW access update"}, "del": {"RM delete"}, "exists": {"RO"}, "expiretime": {"RO access"},
-	"hdel": {"RW delete"}, "hexists": {"RO"}, "hgetdel": {"RW access delete"}, "hgetex": {"RW access update"}, "hincrby": {"RW access update"}, "hincrbyfloat": {"RW access update"},
-	"hlen": {"RO"}, "hsetnx": {"RW insert"}, "hstrlen": {"RO"},
-	"delex": {"RW delete variable_flags"}, "digest": {"RO access"}, "msetex": {"OW update"},
-	"getdel": {"RW access delete"}, "getex": {"RW access update"}, "getset": {"RW access update"},
-	"incr": {"RW access update"}, "incrby": {"RW access update"}, "incrbyfloat": {"RW access update"},
-	"move": {"RW access update"}, "mset": {"OW update"}, "msetnx": {"OW insert"}, "psetex": {"OW update"},
-	"rename": {"RW access delete", "OW update"}, "renamenx": {"RW access delete", "OW insert"}, "restore": {"OW update"},
-	"set": {"RW access update variable_flags"}, "setex": {"OW update"}, "setnx": {"OW insert"}, "setrange": {"RW update"},
-	"strlen": {"RO"}, "touch": {"RO"}, "type": {"RO"}, "unlink": {"RM delete"}, "watch": {"RO"},
-	"memory|usage": {"RO"}, "object|encoding": {"RO"}, "object|freq": {"RO"}, "object|idletime": {"RO"}, "object|refcount": {"RO"},
-	"linsert": {"RW insert"}, "llen": {"RO"}, "lmove": {"RW access delete", "RW insert"},
-	"lmpop": {"RW access delete"}, "lpop": {"RW access delete"}, "lpush": {"RW insert"}, "lpushx": {"RW insert"},
-	"lrem": {"RW delete"}, "ltrim": {"RW delete"}, "rpop": {"RW access delete"},
-	"rpoplpush": {"RW access delete", "RW insert"}, "rpush": {"RW insert"}, "rpushx": {"RW insert"},
-	"blmove": {"RW access delete", "RW insert"}, "blmpop": {"RW access delete"}, "blpop": {"RW access delete"}, "brpop": {"RW access delete"},
-	"brpoplpush": {"RW access delete", "RW insert"}, "bzmpop": {"RW access delete"}, "bzpopmax": {"RW access delete"}, "bzpopmin": {"RW access delete"},
-	"bitfield": {"RW access update variable_flags"}, "bitop": {"OW update", "RO access"}, "setbit": {"RW access update"},
-	"georadius": {"RO access", "OW update", "OW update"}, "georadiusbymember": {"RO access", "OW update", "OW update"},
-	"geosearchstore": {"OW update", "RO access"},
-	"pfadd":          {"RW insert"}, "pfcount": {"RW access"}, "pfmerge": {"RW access insert", "RO access"},
-	"sadd": {"RW insert"}, "scard": {"RO"}, "sdiffstore": {"OW update", "RO access"}, "sinterstore": {"RW update", "RO access"},
-	"sismember": {"RO"}, "smove": {"RW access delete", "RW insert"},
-	"spop": {"RW access delete"}, "srem": {"RW delete"}, "sunionstore": {"OW update", "RO access"},
-	"zcard": {"RO"}, "zdiffstore": {"OW update", "RO access"}, "zincrby": {"RW access update"},
-	"zinterstore": {"OW update", "RO access"}, "zmpop": {"RW access delete"}, "zpopmax": {"RW access delete"},
-	"zpopmin": {"RW access delete"}, "zrangestore": {"OW update", "RO access"}, "zrem": {"RW delete"},
-	"zremrangebylex": {"RW delete"}, "zremrangebyrank": {"RW delete"}, "zremrangebyscore": {"RW delete"},
-	"zunionstore": {"OW update", "RO access"},
-	"xack":        {"RW update"}, "xautoclaim": {"RW delete"}, "xdel": {"RW delete"}, "xlen": {"RO"}, "xreadgroup": {"RO access"}, "xtrim": {"RW delete"},
-	"xgroup|create": {"RW insert"}, "xgroup|createconsumer": {"RW insert"}, "xgroup|delconsumer": {"RW delete"}, "xgroup|destroy": {"RW delete"},
-	"spublish": {"not_key"}, "ssubscribe": {"not_key"}, "sunsubscribe": {"not_key"},
-	"sort": {"RO access", "RO access", "OW update"}, "sort_ro": {"RO access", "RO access"},
-	"eval": {"RW access update"}, "evalsha": {"RW access update"}, "fcall": {"RW access update"},
-}
-
 // KeyRanges returns the keys of a command by their use: RENAME's two keys are two ranges.
 // Complete must have been called.
 func (c *Command) KeyRanges() []KeyRange { return c.ranges }
@@ -95,12 +55,13 @@ func (c *Command) keyRanges() []KeyRange {
 	if k.First == 0 && k.NumKeys == 0 && k.Streams == 0 {
 		return nil
 	}
-	uses := keyUses[c.FullName()]
-	if uses == nil && c.Flags&Write != 0 {
-		uses = []string{"RW update"}
-	} else if uses == nil {
-		uses = []string{"RO access"}
+	flags := c.KeyFlags
+	if flags == "" && c.Flags&Write != 0 {
+		flags = "RW update"
+	} else if flags == "" {
+		flags = "RO access"
 	}
+	uses := strings.Split(flags, ",")
 	var ranges []KeyRange
 	for i, use := range uses {
 		r := KeyRange{First: k.First + i*k.Step, Last: k.First + i*k.Step, Step: k.Step, Use: strings.Fields(use)}

@@ -15,22 +15,14 @@ var commandTable = newCommandTable(
 	setCommands,
 	zsetCommands,
 	hashCommands,
-	streamCommands,
-	streamReadCommands,
-	streamGroupCommands,
-	streamPendingCommands,
-	streamInfoCommands,
 	bitmapCommands,
-	geoCommands,
-	hyperloglogCommands,
 	aclCommands,
 	scriptCommands,
-	functionCommands,
 	scriptOnlyCommands,
-	waiterCommands,
-	blockingCommands,
 	watchCommands,
-	policyCommands,
+	from(Version2, streamCommands, streamReadCommands, streamGroupCommands, streamPendingCommands, streamInfoCommands,
+		geoCommands, hyperloglogCommands, functionCommands, waiterCommands, blockingCommands, policyCommands),
+	from(Version3, migrationCommands, sessionCommands),
 )
 
 // newCommandTable returns the rows by name, with their derived columns.
@@ -43,8 +35,10 @@ func newCommandTable(rows ...[]Command) map[string]*Command {
 		for i := range cmd.Subcommands {
 			cmd.Subcommands[i].Container = cmd.Name
 			cmd.Subcommands[i].Complete(false)
+			cmd.Subcommands[i].followSessions()
 		}
 		cmd.Complete(cmd.Subcommands != nil)
+		cmd.followSessions()
 		table[cmd.Name] = &cmd
 	}
 	return table

@@ -146,7 +146,7 @@ func TestLongReplyFlag(t *testing.T) {
 		for i, call := range append(calls, command) {
 			requests = fsm.AppendRequest(requests, uint64(i+1), fsm.Request{Calls: []fsm.Call{call}})
 		}
-		results := m.Apply(2, fsm.AppendEntry(nil, 1, 1, []fsm.Section{{Incarnation: 1, Count: len(calls) + 1, Requests: requests}}))
+		results := m.Apply(2, fsm.Stamp(fsm.AppendEntry(nil, 1, 1, []fsm.Section{{Incarnation: 1, Count: len(calls) + 1, Requests: requests}}), fsm.LatestVersion))
 		reply := results[len(results)-1].Reply
 		if len(reply) >= len(long) {
 			t.Errorf("%.200q: a reply of %d bytes", args, len(reply))

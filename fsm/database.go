@@ -1,18 +1,23 @@
 package fsm
 
+import "holdfast/fsm/session"
+
 // database holds the keys of one database (Redis: SELECT), and finds those that expire next.
 type database struct {
 	keys        *keyspace
 	timedHashes heap[timedHash]
-	undo        *undoLog // of the machine
+	sessions    session.Index
+	rollback    *rollbackLog // of the machine
 }
 
-func newDatabase(undo *undoLog) *database { return &database{keys: newKeyspace(), undo: undo} }
+func newDatabase(rollback *rollbackLog) *database {
+	return &database{keys: newKeyspace(), rollback: rollback}
+}
 
 // put stores a key. It returns the slot that it replaces.
 func (d *database) put(s slot, epoch uint32) (old slot) {
 	old = d.keys.put(s, epoch)
-	d.undo.replaced(d, old, s)
+	d.rollback.replaced(d, old, s)
 	d.removeTimed(old)
 	d.addTimed(s)
 	return old
@@ -21,7 +26,7 @@ func (d *database) put(s slot, epoch uint32) (old slot) {
 // delete removes a key and returns its slot, or an empty one if there was none.
 func (d *database) delete(hash uint64, key []byte, epoch uint32) (old slot) {
 	old = d.keys.delete(hash, key, epoch)
-	d.undo.replaced(d, old, slot{hash: hash})
+	d.rollback.replaced(d, old, slot{hash: hash})
 	d.removeTimed(old)
 	return old
 }
@@ -38,22 +43,47 @@ func (d *database) removeTimed(s slot) {
 	}
 }
 
-// own returns the slot of a key whose object may be changed. If a snapshot or the undo log may hold the object, it
+// own returns the slot of a key whose object may be changed. If a snapshot or the rollback log may hold the object, it
 // is a copy. The slot is valid until the next change of the keyspace.
 func (d *database) own(hash uint64, key []byte, epoch uint32) *slot {
 	b := d.keys.own(hash, epoch)
 	i, _ := b.find(hash, key)
 	s := &b.slots[i]
-	if !s.shared && d.undo.mayChange(d, *s) {
+	if !s.shared && d.rollback.mayChange(d, *s) {
 		return s
 	}
 	old := *s
 	s.object, s.shared = old.object.clone(), false
-	d.undo.replaced(d, old, *s)
+	d.rollback.replaced(d, old, *s)
 	if s.fieldDeadlines() != nil {
 		d.timedHashes.replace(timedHash{hash, old.object}, timedHash{hash, s.object})
 	}
 	return s
+}
+
+// share makes the next change of a key copy its object, as if a snapshot held it. s may be empty.
+func (d *database) share(s slot, epoch uint32) {
+	if !s.missing() {
+		b := d.keys.own(s.hash, epoch)
+		i, _ := b.find(s.hash, s.keyBytes())
+		b.slots[i].shared = true
+		d.keys.recount(s.object) // the copy takes over what is counted for it
+	}
+}
+
+// putBack gives a key the slot that it had, which may be empty. Its object must not have changed: see share.
+func (d *database) putBack(hash uint64, key []byte, was slot, epoch uint32) {
+	if was.missing() {
+		d.delete(hash, key, epoch)
+		return
+	}
+	s := was
+	s.shared = true
+	if now := d.keys.get(hash, key); !now.missing() {
+		s.used, s.uses = now.used, now.uses // the rollback log expects only setUse to change them
+	}
+	d.put(s, epoch)
+	d.setUse(&was, epoch)
 }
 
 // setDeadline changes the deadline of an existing key. 0 means never.
@@ -70,7 +100,7 @@ func (d *database) moveDeadline(b *bucket, s *slot, deadline Millis) {
 		return
 	}
 	s.deadline = deadline
-	d.undo.replaced(d, old, *s)
+	d.rollback.replaced(d, old, *s)
 	switch {
 	case old.deadline == 0:
 		d.keys.expires++

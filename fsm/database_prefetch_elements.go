@@ -1,19 +1,41 @@
 package fsm
 
-// prefetchListEnds continues Machine.prefetch for the commands of queues. They go through the whole chunk at one end of
-// a list. RPUSH does not.
+// prefetchHint is the column of a command's row that names the part of a list that the command reads.
+type prefetchHint uint8
+
+const (
+	listHead prefetchHint = iota + 1 // the whole first chunk
+	listTail                         // the whole last chunk; RPUSH only appends to it, and has no hint
+)
+
+// prefetchHintOf returns the hint of the named command. Unlike Lookup, it allocates no error for an unknown name.
+func prefetchHintOf(name []byte) prefetchHint {
+	var upper [32]byte
+	name, _ = upperCase(upper[:0], name)
+	if cmd := commandTable[string(name)]; cmd != nil {
+		return cmd.prefetch
+	}
+	return 0
+}
+
+// prefetchListEnds continues Machine.prefetch for commands with a prefetchHint.
 func prefetchListEnds(keys []prefetched) (sum uint64) {
 	var memory [prefetchCalls]*chunk
 	ends := memory[:0]
+	var name []byte // pipelines repeat a command, so one lookup serves a run of calls
+	var hint prefetchHint
 	for _, key := range keys {
 		l, ok := key.object.value().(*list)
 		if !ok || len(l.chunks) == 0 {
 			continue
 		}
-		switch name := key.call.Args[0]; {
-		case is(name, "LPUSH"), is(name, "LPOP"):
+		if next := key.call.Args[0]; string(next) != string(name) {
+			name, hint = next, prefetchHintOf(next)
+		}
+		switch hint {
+		case listHead:
 			ends = append(ends, l.chunks[0])
-		case is(name, "RPOP"), is(name, "RPOPLPUSH"):
+		case listTail:
 			ends = append(ends, l.chunks[len(l.chunks)-1])
 		}
 		sum += uint64(l.owner.changes)

@@ -74,7 +74,7 @@ func TestEntriesOfManyCollections(t *testing.T) {
 			requests = fsm.AppendRequest(requests, seq, fsm.Request{Calls: []fsm.Call{call}})
 		}
 		section := fsm.Section{Incarnation: incarnation, LowWater: seq - 100, Count: 100, Requests: requests}
-		for i, got := range together.Apply(together.Index()+1, fsm.AppendEntry(nil, together.Clock, 1, []fsm.Section{section})) {
+		for i, got := range together.Apply(together.Index()+1, fsm.Stamp(fsm.AppendEntry(nil, together.Clock, 1, []fsm.Section{section}), fsm.LatestVersion)) {
 			if string(got.Reply) != string(want[i]) {
 				t.Fatalf("entry %d, request %d: got %q, want %q", entry, i, got.Reply, want[i])
 			}

@@ -1,56 +1,56 @@
-// Package fsm is the replicated state of Holdfast: the keyspace and everything that must be the
-// same on every node. It is a function of the log. Entries go in through Machine.Apply, replies
-// come out, and nodes that have applied the same entries are equal. So nothing here reads a
-// clock, rolls dice, does I/O or depends on the order of a Go map.
+// Package fsm is Holdfast's replicated state machine: the keyspace and everything else that must be identical on
+// every node. It is a pure function of the Raft log. Machine.Apply takes an entry and returns its replies, so nothing
+// here reads a clock, uses unseeded randomness, does I/O or depends on map iteration order.
 //
-// To see how a command works, begin with its row in X_commands.go, where X is the data type.
-// Its field Run is the handler, which works on a Tx (tx.go). The value itself is in X.go.
+// To follow a command, start at its row in X_commands.go, where X is the data type. The row's Run is the handler,
+// which works on a Tx (tx.go). The value itself is in X.go.
 //
 // Commands and data types:
 //
-//	string, list, set, zset, hash,
-//	stream                          X.go: the value in memory. X_commands.go: rows and handlers.
-//	                                X_rdb.go: its form in RDB files. Other X_*.go: one subject each.
-//	bitmap, hyperloglog             strings with a meaning: bits, and estimates of how many elements there are
-//	geo                             sorted sets with positions as scores. geo.go: positions. geo_cells.go: how a
-//	                                search finds the members near a position
-//	key                             commands for keys of any type: DEL, EXPIRE, SCAN, SORT, DUMP, ...
-//	script                          EVAL and redis.call; the Lua interpreter is in fsm/lua
-//	function                        libraries of functions: FUNCTION and FCALL
-//	policy                          rules for keys by prefix (POLICY); policy_touch: more time without the log
-//	acl, watch, settings, server    users, WATCH, CONFIG SET, FLUSHALL
-//	args, number, glob              reading of arguments, for all commands
-//	trigonometry                    sine and the like, with the same bits on every processor
-//	waiters                         clients that wait: BLPOP, XREADGROUP
-//	rand                            random numbers that are the same on every node
-//	encoding                        what OBJECT ENCODING answers, by the limits that are set
-//	reply, errors                   what clients get
-//	notifications                   keyspace events
+//	string, list, set, zset,      X.go: the value in memory. X_commands.go: rows and handlers.
+//	hash, stream                  X_rdb.go: its RDB encoding. Other X_*.go: one subject each.
+//	bitmap, hyperloglog           strings as bit arrays and as cardinality sketches (internal/hll)
+//	geo                           sorted sets with geohash scores (internal/geo)
+//	key                           commands for any type: DEL, EXPIRE, SCAN, SORT, DUMP, ...
+//	script, function              EVAL, redis.call, FUNCTION and FCALL; the interpreters are in lua and luav1
+//	policy                        key-prefix policies; policy_touch.go answers TTL refreshes without the log
+//	session                       the index of sessions, fences and limits; package session has their structures
+//	acl                           users and permission checks; the rules are in internal/acl
+//	watch, settings, server       WATCH, CONFIG SET, FLUSHALL
+//	blocking                      blocked clients: BLPOP, XREADGROUP; quota.go bounds their memory per user
+//	args, number, glob            argument parsing and pattern matching (internal/glob)
+//	rand                          deterministic random numbers
+//	encoding                      OBJECT ENCODING and its thresholds
+//	reply, errors, notifications  replies and keyspace events
 //
-// The command table, from which COMMAND, ACL checks and docs/commands.md are derived:
+// The command table, from which COMMAND, ACL checks and docs/reference/commands.md are derived:
 //
 //	command.go             the columns of a row
-//	command_table.go       all rows, and how a command line finds its row
-//	command_keys.go        which arguments are keys
+//	command_table.go       all rows, and lookup by name
+//	command_keys.go        key specifications
 //	command_categories.go  ACL categories
 //
 // The machine:
 //
-//	entry.go            the encoding of log entries; fsm/wire has the encoding of their fields
-//	machine*.go         applying entries, reads, reaping of expired keys, counters for INFO
-//	machine_group*.go   pipelines: what is sent together, and reads between writes
-//	client_sessions.go  why a request that is sent twice is applied once
-//	shares.go           one user cannot take all the memory for clients that wait
-//	object.go           a key with its value in memory
-//	database*.go        the keys of one database, their deadlines, undoing a command
-//	memory*.go          the limit of memory, what is deleted at it, and when keys were used
-//	value*.go           what every value must do, and the structures that values are built from
+//	state.go       the parts of the replicated state
+//	version.go     cluster versions
+//	entry.go       the encoding of log entries; wire encodes their fields
+//	call_codec.go  the encoding of commands and replies between nodes and agents
+//	machine*.go    applying entries, reads, pipelines, reaping expired keys, INFO counters
+//	dedup.go       exactly-once application of retried requests
+//	rollback.go    undoing a command that panics or exceeds a limit
+//	cost.go        deterministic accounting of a command's work
+//	object.go      a key and its value in memory
+//	database*.go   the keys of one database, their deadlines, and prefetching
+//	maxmemory.go   the memory limit; eviction*.go has the eviction policies and access statistics
+//	value*.go      the interface of all values, and the structures that they are built from
 //
 // Snapshots and files:
 //
 //	snapshot*.go  taking, writing and restoring a snapshot
-//	rdb*.go       the RDB format of Redis, which snapshots, DUMP and imports share; fsm/crc has its checksum
+//	rdb*.go       Redis's RDB format, shared by snapshots, DUMP and imports; internal/rdbenc has its
+//	              compact encodings and crc its checksum
 //
-// The conversations in testdata say what commands answer. They run on a bare Machine, on a
-// cluster and on a real Redis.
+// The conversations in testdata specify the commands' replies. They run against a bare Machine, a cluster and a
+// real Redis.
 package fsm

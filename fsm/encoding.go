@@ -3,6 +3,8 @@ package fsm
 import (
 	"math"
 	"strconv"
+
+	"holdfast/fsm/internal/rdbenc"
 )
 
 // Redis holds a small collection in a compact encoding, and a larger one in another. OBJECT ENCODING names it. The
@@ -148,7 +150,7 @@ func (l *list) listpackBytes() int {
 	const frame = 6 + 1
 	size, buf := frame, []byte(nil)
 	l.forward(0, func(_ int, element []byte) bool {
-		buf = appendListpack(buf[:0], element)
+		buf = rdbenc.AppendListpack(buf[:0], element)
 		size += len(buf)
 		return true
 	})

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -44,16 +45,37 @@ type Section struct {
 
 // Valid reports whether Requests holds exactly Count requests. An invalid section of another
 // node must not get into the log, because no node could apply the entry.
-func (s Section) Valid() bool {
+func (s Section) Valid() bool { return s.check(0) == nil }
+
+// Check is like Valid, for a section of an entry of a version. It also returns an error, ErrUnsupported, for a mark that
+// this program does not know, and from version 3 on for such a command. Earlier versions answer that with an error.
+func (s Section) Check(v Version) error {
+	if s.Incarnation == 0 && s.LowWater > KeysAreNoFields.LowWater {
+		return fmt.Errorf("mark %d: %w", s.LowWater, ErrUnsupported)
+	}
+	return s.check(v)
+}
+
+func (s Section) check(v Version) error {
 	d, memory := wire.Decoder{Buf: s.Requests}, scratch{}
 	for range s.Count {
 		memory.calls, memory.args = memory.calls[:0], memory.args[:0]
 		if decodeRequest(&d, &memory); d.Err != nil {
-			return false
+			return errMalformedRequests
+		}
+		for i := 0; v >= Version3 && i < len(memory.calls); i++ {
+			if _, err := Lookup(memory.calls[i].Args); err != nil {
+				return fmt.Errorf("command %.64q: %w", memory.calls[i].Args[0], ErrUnsupported)
+			}
 		}
 	}
-	return s.Count >= 0 && d.Left() == 0
+	if s.Count < 0 || d.Left() > 0 {
+		return errMalformedRequests
+	}
+	return nil
 }
+
+var errMalformedRequests = errors.New("an entry with malformed requests")
 
 // A log entry, in the encoding of package wire:
 //
@@ -63,8 +85,10 @@ func (s Section) Valid() bool {
 //	registration: node id | nonce | prev
 //	departure:    node id
 //	formed:       cluster id
-//	check:        nothing
-const entryVersion = 1
+//	check, clock: nothing
+//
+// version is the cluster version that the entry was written under, or unstamped: see Stamp.
+const unstamped = 1 // versions 1 and 2
 
 const (
 	requestsEntry byte = iota + 1
@@ -72,6 +96,7 @@ const (
 	departureEntry
 	formedEntry
 	checkEntry
+	clockEntry // from version 3 on
 )
 
 // Flags of a request.
@@ -80,19 +105,6 @@ const (
 	watchFlag
 	userFlag
 )
-
-// LimitsWork is a section without requests. After it, the work of an entry is limited: see maxEntryWork. Without it, what
-// ran before the limits were there runs again when the entry is applied after an upgrade. In entries of the version that had
-// the first limits, the low water is 0: see chargeNew.
-var LimitsWork = Section{LowWater: 1}
-
-// ExpiresAtZero is like LimitsWork. After it, a field of a hash also expires if a command gives it the Unix time 0. In
-// earlier entries, that removes the field's deadline.
-var ExpiresAtZero = Section{LowWater: 2}
-
-// KeysAreNoFields is like ExpiresAtZero. In earlier entries, the estimate of a reply takes the keys of any command for
-// fields of each hash among them: see valueBytes. That estimate decides whether a read is refused.
-var KeysAreNoFields = Section{LowWater: 3}
 
 // AppendEntry encodes an entry of requests. at is the leader's clock, and seed the source of
 // random numbers. An entry without sections is a reap entry: it only deletes what has expired.
@@ -181,22 +193,25 @@ func AppendCheck(buf []byte, at Millis) []byte { return entryHeader(buf, checkEn
 // IsCheck reports whether an entry was made by AppendCheck.
 func IsCheck(entry []byte) bool { return len(entry) > 1 && entry[1] == checkEntry }
 
-// CheckEntry returns an error if Apply would panic at an entry. Such an entry must not get into the
-// log: it would end every node, at every start.
+// CheckEntry returns an error if an entry must not be applied: ErrUnsupported if it holds a version, kind, mark or command
+// that this program does not know, and another error if it is malformed.
 func CheckEntry(data []byte) error {
 	d := wire.Decoder{Buf: data}
 	version, kind := d.Byte(), d.Byte()
 	d.Uint()
-	if d.Err == nil && version != entryVersion {
-		return fmt.Errorf("an entry of version %d, this program knows %d", version, entryVersion)
+	if d.Err != nil {
+		return d.Err
+	}
+	if !knownStamp(version) {
+		return fmt.Errorf("entry version %d: %w", version, ErrUnsupported)
 	}
 	switch kind {
 	case requestsEntry:
 		d.Fixed(8)
 		for range d.Count() {
 			s := Section{Incarnation: d.Uint(), LowWater: d.Uint(), Count: int(d.Uint()), Requests: d.Bytes()}
-			if d.Err == nil && !s.Valid() {
-				return fmt.Errorf("an entry with malformed requests")
+			if err := s.Check(StampOf(data)); d.Err == nil && err != nil {
+				return err
 			}
 		}
 	case registrationEntry:
@@ -205,9 +220,9 @@ func CheckEntry(data []byte) error {
 		d.Uint()
 	case departureEntry, formedEntry:
 		d.Bytes()
-	case checkEntry:
+	case checkEntry, clockEntry:
 	default:
-		return fmt.Errorf("an entry of unknown kind %d", kind)
+		return fmt.Errorf("entry kind %d: %w", kind, ErrUnsupported)
 	}
 	if d.Err == nil && d.Left() > 0 {
 		d.Fail()
@@ -216,7 +231,7 @@ func CheckEntry(data []byte) error {
 }
 
 func entryHeader(buf []byte, kind byte, at Millis) wire.Encoder {
-	e := wire.Encoder{Buf: append(buf, entryVersion, kind)}
+	e := wire.Encoder{Buf: append(buf, unstamped, kind)}
 	e.Uint(uint64(at))
 	return e
 }

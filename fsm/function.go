@@ -48,6 +48,8 @@ const (
 	functionBytes = 240
 )
 
+var errFunctionsFull = NewError("ERR", fmt.Sprintf("the function libraries would take more than %d bytes", maxFunctionBytes))
+
 func (l *library) memory() int {
 	bytes := libraryBytes + len(l.name) + len(l.source)
 	for _, f := range l.functions {
@@ -71,7 +73,7 @@ func newFunctions(libraries []*library) (*functions, error) {
 		}
 	}
 	if f.bytes > maxFunctionBytes {
-		return nil, NewError("ERR", fmt.Sprintf("the function libraries would take more than %d bytes", maxFunctionBytes))
+		return nil, errFunctionsFull
 	}
 	slices.SortFunc(f.libraries, func(a, b *library) int { return strings.Compare(a.name, b.name) })
 	return f, nil

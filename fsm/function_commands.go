@@ -6,26 +6,26 @@ import (
 )
 
 var functionCommands = []Command{
-	{Name: "FCALL", Arity: -3, Flags: Write | NoScript | Stale | SkipMonitor | NoMandatoryKeys | LongReply, Keys: KeySpec{NumKeys: 2}, Group: "scripting", Since: "7.0.0",
+	{Name: "FCALL", Arity: -3, Flags: Write | NoScript | Stale | SkipMonitor | NoMandatoryKeys | LongReply, Keys: KeySpec{NumKeys: 2}, KeyFlags: "RW access update", Group: "scripting", Since: "7.0.0",
 		Summary: "Calls a function.", Syntax: "function numkeys [key [key ...]] [arg [arg ...]]", Cost: "Depends on the function that is executed.", Run: fcallCommand(false)},
 	{Name: "FCALL_RO", Arity: -3, Flags: ReadOnly | NoScript | Stale | SkipMonitor | NoMandatoryKeys, Keys: KeySpec{NumKeys: 2}, Group: "scripting", Since: "7.0.0",
-		Summary: "Calls a function that does not write.", Syntax: "function numkeys [key [key ...]] [arg [arg ...]]", Cost: "Depends on the function that is executed.", Run: fcallCommand(true)},
+		Summary: "Calls a read-only function.", Syntax: "function numkeys [key [key ...]] [arg [arg ...]]", Cost: "Depends on the function that is executed.", Run: fcallCommand(true)},
 	{Name: "FUNCTION", Arity: -2, Group: "scripting", Since: "7.0.0",
-		Summary: "Commands about libraries of functions.", Cost: "Depends on subcommand.", Subcommands: []Command{
+		Summary: "Manages function libraries.", Cost: "Depends on subcommand.", Subcommands: []Command{
 			{Name: "DELETE", Arity: 3, Flags: Write | NoScript, Group: "scripting", Since: "7.0.0",
 				Summary: "Deletes a library with its functions.", Syntax: "library-name", Cost: "O(N) where N is the number of functions", Run: functionDeleteCommand},
 			{Name: "DUMP", Arity: 2, Flags: ReadOnly | NoScript, Group: "scripting", Since: "7.0.0",
-				Summary: "Returns all libraries in a form for FUNCTION RESTORE.", Cost: "O(N) where N is the number of functions", Run: functionDumpCommand},
+				Summary: "Serializes all libraries for FUNCTION RESTORE.", Cost: "O(N) where N is the number of functions", Run: functionDumpCommand},
 			{Name: "FLUSH", Arity: -2, Flags: Write | NoScript, Group: "scripting", Since: "7.0.0",
 				Summary: "Deletes all libraries.", Syntax: "[ASYNC | SYNC]", Cost: "O(1)", Run: functionFlushCommand},
 			{Name: "KILL", Arity: 2, Flags: ReadOnly | NoScript | AllowBusy, Group: "scripting", Since: "7.0.0",
-				Summary: "Does nothing: functions are ended by their limits.", Cost: "O(1)", Run: scriptKillCommand},
+				Summary: "Does nothing: functions are bounded by deterministic limits.", Cost: "O(1)", Run: scriptKillCommand},
 			{Name: "LIST", Arity: -2, Flags: ReadOnly | NoScript, Group: "scripting", Since: "7.0.0",
 				Summary: "Describes the libraries and their functions.", Syntax: "[LIBRARYNAME library-name-pattern] [WITHCODE]", Cost: "O(N) where N is the number of functions", Run: functionListCommand},
 			{Name: "LOAD", Arity: -3, Flags: Write | DenyOOM | NoScript, Group: "scripting", Since: "7.0.0",
-				Summary: "Adds a library, on every node.", Syntax: "[REPLACE] function-code", Cost: "O(N) where N is the length of the code, beside what the library does while it is loaded", Run: functionLoadCommand},
+				Summary: "Loads a library on every node.", Syntax: "[REPLACE] function-code", Cost: "O(N) where N is the length of the code, beside what the library does while it is loaded", Run: functionLoadCommand},
 			{Name: "RESTORE", Arity: -3, Flags: Write | DenyOOM | NoScript, Group: "scripting", Since: "7.0.0",
-				Summary: "Adds the libraries of a FUNCTION DUMP.", Syntax: "serialized-libraries [FLUSH | APPEND | REPLACE]", Cost: "O(N) where N is the length of the code", Run: functionRestoreCommand},
+				Summary: "Restores the libraries from a FUNCTION DUMP.", Syntax: "serialized-libraries [FLUSH | APPEND | REPLACE]", Cost: "O(N) where N is the length of the code", Run: functionRestoreCommand},
 			{Name: "STATS", Arity: 2, Flags: ReadOnly | NoScript | AllowBusy, Group: "scripting", Since: "7.0.0",
 				Summary: "Counts the libraries and the functions.", Cost: "O(1)", Run: functionStatsCommand},
 		}},
@@ -79,7 +79,8 @@ func errLibraryExists(name string) error {
 	return NewError("ERR", fmt.Sprintf("Library %s already exists", name))
 }
 
-// loadLibrary loads a library. It panics with a lua.LimitError if this exceeds a limit.
+// loadLibrary loads a library. It panics with a lua.LimitError if this exceeds a limit. The limits are the fixed ones
+// and not the settings, because a snapshot must be able to load the library again.
 func (tx *Tx) loadLibrary(name, source string) (*library, error) {
 	run := &scriptRun{tx: tx, name: name, vm: functionEnvironment.NewVM(nil), db: tx.db}
 	run.vm.Host, tx.script = run, run
@@ -95,7 +96,7 @@ func (tx *Tx) setFunctions(f *functions, err error) error {
 		err = errOOM
 	}
 	if err == nil {
-		tx.m.functions.Store(f)
+		tx.m.functions.set(&tx.m.rollback, f)
 	}
 	return err
 }
@@ -106,7 +107,7 @@ func functionDeleteCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if l == nil {
 		return nil, NewError("ERR", "Library not found")
 	}
-	tx.m.functions.Store(present.without(l))
+	tx.m.functions.set(&tx.m.rollback, present.without(l))
 	return OK, nil
 }
 
@@ -117,7 +118,7 @@ func functionFlushCommand(tx *Tx, args [][]byte) (Reply, error) {
 	case len(args) == 3 && !is(args[2], "SYNC") && !is(args[2], "ASYNC"):
 		return nil, NewError("ERR", "FUNCTION FLUSH only supports SYNC|ASYNC option")
 	}
-	tx.m.functions.Store(&functions{})
+	tx.m.functions.set(&tx.m.rollback, &functions{})
 	tx.m.libraries.Forget()
 	return OK, nil
 }

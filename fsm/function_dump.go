@@ -62,7 +62,7 @@ func functionRestoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 
 // readFunctions loads the libraries of a FUNCTION DUMP.
 func (tx *Tx) readFunctions(dump []byte) (libraries []*library, err error) {
-	body, err := dumpBody(dump)
+	body, _, err := dumpBody(dump, tx.since(Version3))
 	if err != nil {
 		return nil, err
 	}

@@ -114,7 +114,7 @@ func FuzzRestore(f *testing.F) {
 	var seq uint64
 	do := func(r Request) {
 		seq++
-		m.Apply(m.Index()+1, AppendEntry(nil, 1, 7, []Section{{Incarnation: 1, Count: 1, Requests: AppendRequest(nil, seq, r)}}))
+		m.Apply(m.Index()+1, Stamp(AppendEntry(nil, 1, 7, []Section{{Incarnation: 1, Count: 1, Requests: AppendRequest(nil, seq, r)}}), LatestVersion))
 	}
 	for _, line := range []string{"SET k v", "SET k2 12345 EX 100", "RPUSH l a b 1", "SADD e a b", "SADD i 1 2 3", "ZADD z 1 a 2.5 b",
 		"HSET h f v", "SETEX x 10 " + strings.Repeat("long", 30), "WATCH 1 k nosuch", "CONFIG SET notify-keyspace-events KEA", "SCRIPT LOAD x=1",
@@ -151,10 +151,10 @@ func FuzzRestore(f *testing.F) {
 	for _, n := range []uint64{1, 1, 1, 0, 1, 1 << 63, 1, 0} {
 		watches.Uint(n)
 	}
-	f.Add(aux(auxWatches, string(watches.Buf)))
-	f.Add(aux(auxSessions, "\x02\x02n1\x01\x01\x05\x02\x04\x01+\x03\x01+\x02n1\x01\x01\x00\x00"))
-	f.Add(aux(auxIndex, "18446744073709551615"))
-	f.Add(aux(auxClock, "-5"))
+	f.Add(aux("holdfast-watches", string(watches.Buf)))
+	f.Add(aux("holdfast-once", "\x02\x02n1\x01\x01\x05\x02\x04\x01+\x03\x01+\x02n1\x01\x01\x00\x00"))
+	f.Add(aux("holdfast-index", "18446744073709551615"))
+	f.Add(aux("holdfast-clock", "-5"))
 	f.Add(append(append([]byte("REDIS0003\xf5"), rdbText(counterLibrary)...), rdbEOF))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) > fuzzBytes {
@@ -290,136 +290,9 @@ func use(t *testing.T, m *Machine) {
 	for number := range uint64(5) {
 		requests = AppendRequest(requests, number+1, Request{Multi: true, Watch: number, Calls: []Call{commandCall("SET", "new", "x")}})
 	}
-	m.Apply(index+1, AppendEntry(nil, m.Clock(), 1, []Section{{Incarnation: index, Count: 5, Requests: requests}}))
+	m.Apply(index+1, Stamp(AppendEntry(nil, m.Clock(), 1, []Section{{Incarnation: index, Count: 5, Requests: requests}}), LatestVersion))
 	for _, w := range m.watches.sorted() {
 		(&Tx{m: m, now: m.clock, origin: w.id.origin}).watchedUnchanged(w.id.number)
 	}
-	m.Apply(index+2, AppendEntry(nil, 1<<62, 1, nil)) // all deadlines pass
-}
-
-// naiveMatch matches a pattern in the simplest way, however long it takes.
-func naiveMatch(p, s []byte) bool {
-	if len(p) == 0 {
-		return len(s) == 0
-	}
-	if p[0] == '*' {
-		for i := range len(s) + 1 {
-			if naiveMatch(p[1:], s[i:]) {
-				return true
-			}
-		}
-		return false
-	}
-	if len(s) == 0 {
-		return false
-	}
-	c, rest := s[0], s[1:]
-	switch {
-	case p[0] == '?':
-		return naiveMatch(p[1:], rest)
-	case p[0] == '\\' && len(p) > 1:
-		return p[1] == c && naiveMatch(p[2:], rest)
-	case p[0] != '[':
-		return p[0] == c && naiveMatch(p[1:], rest)
-	}
-	p = p[1:]
-	negated := len(p) > 0 && p[0] == '^'
-	if negated {
-		p = p[1:]
-	}
-	in := false
-	for ; len(p) > 0 && p[0] != ']'; p = p[1:] {
-		low, high := p[0], p[0]
-		switch {
-		case p[0] == '\\' && len(p) > 1:
-			p = p[1:]
-			low, high = p[0], p[0]
-		case len(p) > 2 && p[1] == '-':
-			high = p[2]
-			p = p[2:]
-		}
-		in = in || min(low, high) <= c && c <= max(low, high)
-	}
-	if len(p) > 0 {
-		p = p[1:]
-	}
-	return in != negated && naiveMatch(p, rest)
-}
-
-func FuzzMatch(f *testing.F) {
-	for _, seed := range [][2]string{{"h[^a-c]*o?", "hello!"}, {`a\*b[\]x]`, "a*b]"}, {"[", "["}, {"[^", "x"}, {"[a-", "-"}, {"**a*", "ba"}, {"[]]", "]"}, {"\\", "\\"}} {
-		f.Add([]byte(seed[0]), []byte(seed[1]))
-	}
-	f.Fuzz(func(t *testing.T, pattern, s []byte) {
-		if len(pattern) > 12 || len(s) > 12 {
-			Match(pattern, s) // must come to an end
-			return
-		}
-		if len(s) == 0 { // Redis is inconsistent there
-			return
-		}
-		if got, want := Match(pattern, s), naiveMatch(pattern, s); got != want {
-			t.Errorf("%q %q: %v, want %v", pattern, s, got, want)
-		}
-	})
-}
-
-// lzfCompress compresses in the simplest way: it always uses the longest earlier match.
-func lzfCompress(in []byte) (out []byte) {
-	var literals []byte
-	flush := func() {
-		for len(literals) > 0 {
-			n := min(32, len(literals))
-			out = append(append(out, byte(n-1)), literals[:n]...)
-			literals = literals[n:]
-		}
-	}
-	for i := 0; i < len(in); {
-		best, from := 0, 0
-		for j := max(0, i-8192); j < i; j++ {
-			n := 0
-			for i+n < len(in) && in[j+n] == in[i+n] && n < 264 {
-				n++
-			}
-			if n > best {
-				best, from = n, j
-			}
-		}
-		if best < 3 {
-			literals = append(literals, in[i])
-			i++
-			continue
-		}
-		flush()
-		back, length := i-from-1, best-2
-		if length < 7 {
-			out = append(out, byte(length<<5|back>>8), byte(back))
-		} else {
-			out = append(out, byte(7<<5|back>>8), byte(length-7), byte(back))
-		}
-		i += best
-	}
-	flush()
-	return out
-}
-
-func FuzzLZF(f *testing.F) {
-	for _, seed := range []string{"", "a", "aaaaaaaaaaaaaaaaaaaaaaaaaa", "abcabcabcabcabcabd", strings.Repeat("x", 600), "\x00aa\xe0\x07\x00", "\xff\xff\xff"} {
-		f.Add([]byte(seed), uint16(len(seed)))
-	}
-	f.Fuzz(func(t *testing.T, data []byte, size uint16) {
-		if len(data) > 400 {
-			return
-		}
-		if out, err := lzfDecompress(data, uint64(size)); err == nil && len(out) != int(size) {
-			t.Errorf("%d bytes, want %d", len(out), size)
-		}
-		packed := lzfCompress(data)
-		if out, err := lzfDecompress(packed, uint64(len(data))); err != nil || !bytes.Equal(out, data) {
-			t.Errorf("%q packed is %q, unpacked %q, %v", data, packed, out, err)
-		}
-		if _, err := lzfDecompress(packed, uint64(len(data))+1); err == nil {
-			t.Error("longer than it is")
-		}
-	})
+	m.Apply(index+2, Stamp(AppendEntry(nil, 1<<62, 1, nil), LatestVersion)) // all deadlines pass
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"math/big"
+
+	"holdfast/fsm/internal/geo"
 )
 
 const (
@@ -23,10 +25,10 @@ var geoCommands = []Command{
 		Summary: "Returns the positions of members as geohash strings.", Syntax: "key [member [member ...]]", Cost: "O(1) for each member", Run: geohashCommand},
 	{Name: "GEOPOS", Arity: -2, Flags: ReadOnly | Partial, Keys: firstKey, Group: "geo", Since: "3.2.0",
 		Summary: "Returns the longitudes and latitudes of members.", Syntax: "key [member [member ...]]", Cost: "O(1) for each member", Run: geoposCommand},
-	{Name: "GEORADIUS", Arity: -6, Flags: Write | DenyOOM | Partial | LongValue, Keys: KeySpec{First: 1, Last: 1, Step: 1, Store: true, StoreFrom: 6}, Group: "geo", Since: "3.2.0",
+	{Name: "GEORADIUS", Arity: -6, Flags: Write | DenyOOM | Partial | LongValue, Keys: KeySpec{First: 1, Last: 1, Step: 1, Store: true, StoreFrom: 6}, KeyFlags: "RO access, OW update, OW update", Group: "geo", Since: "3.2.0",
 		Summary: "Finds the members around a position, and can store them.", Syntax: "key longitude latitude" + unitSyntax + " [STORE key | STOREDIST key]",
 		Cost: searchCost, Run: searchCommand(byPosition, ifAsked)},
-	{Name: "GEORADIUSBYMEMBER", Arity: -5, Flags: Write | DenyOOM | Partial | LongValue, Keys: KeySpec{First: 1, Last: 1, Step: 1, Store: true, StoreFrom: 5}, Group: "geo", Since: "3.2.0",
+	{Name: "GEORADIUSBYMEMBER", Arity: -5, Flags: Write | DenyOOM | Partial | LongValue, Keys: KeySpec{First: 1, Last: 1, Step: 1, Store: true, StoreFrom: 5}, KeyFlags: "RO access, OW update, OW update", Group: "geo", Since: "3.2.0",
 		Summary: "Finds the members around a member, and can store them.", Syntax: "key member" + unitSyntax + " [STORE key | STOREDIST key]",
 		Cost: searchCost, Run: searchCommand(byMember, ifAsked)},
 	{Name: "GEORADIUSBYMEMBER_RO", Arity: -5, Flags: ReadOnly | Partial, Keys: firstKey, Group: "geo", Since: "3.2.10",
@@ -35,7 +37,7 @@ var geoCommands = []Command{
 		Summary: "Finds the members around a position.", Syntax: "key longitude latitude" + unitSyntax, Cost: searchCost, Run: searchCommand(byPosition, never)},
 	{Name: "GEOSEARCH", Arity: -7, Flags: ReadOnly | Partial, Keys: firstKey, Group: "geo", Since: "6.2.0",
 		Summary: "Finds the members in a circle or a box.", Syntax: "key " + areaSyntax + withSyntax, Cost: searchCost, Run: searchCommand(byOptions, never)},
-	{Name: "GEOSEARCHSTORE", Arity: -8, Flags: Write | DenyOOM | Partial | LongValue, Keys: twoKeys, Group: "geo", Since: "6.2.0",
+	{Name: "GEOSEARCHSTORE", Arity: -8, Flags: Write | DenyOOM | Partial | LongValue, Keys: twoKeys, KeyFlags: "OW update, RO access", Group: "geo", Since: "6.2.0",
 		Summary: "Stores the members in a circle or a box.", Syntax: "destination source " + areaSyntax + " [STOREDIST]", Cost: searchCost, Run: searchCommand(byOptions, always)},
 }
 
@@ -64,7 +66,7 @@ options:
 		if err != nil {
 			return nil, err
 		}
-		items = append(items, scored{p.score(), string(rest[2])})
+		items = append(items, scored{p.Score(), string(rest[2])})
 	}
 	return o.add(tx, args[1], items)
 }
@@ -86,25 +88,25 @@ func geodistCommand(tx *Tx, args [][]byte) (Reply, error) {
 		if !ok1 || !ok2 {
 			return Nil
 		}
-		return BulkString(formatDistance(pointOf(from).distance(pointOf(to)) / unit))
+		return BulkString(formatDistance(geo.PointOf(from).Distance(geo.PointOf(to)) / unit))
 	})
 }
 
 func geohashCommand(tx *Tx, args [][]byte) (Reply, error) {
-	return eachPoint(tx, args, func(b *Builder, p point) { b.BulkString(p.geohash()) }, (*Builder).Nil)
+	return eachPoint(tx, args, func(b *Builder, p geo.Point) { b.BulkString(p.Geohash()) }, (*Builder).Nil)
 }
 
 func geoposCommand(tx *Tx, args [][]byte) (Reply, error) {
-	return eachPoint(tx, args, func(b *Builder, p point) { p.writeTo(b) }, (*Builder).NilArray)
+	return eachPoint(tx, args, writePoint, (*Builder).NilArray)
 }
 
-func eachPoint(tx *Tx, args [][]byte, write func(*Builder, point), missing func(*Builder)) (Reply, error) {
-	return eachScore(tx, args, func(b *Builder, score float64) { write(b, pointOf(score)) }, missing)
+func eachPoint(tx *Tx, args [][]byte, write func(*Builder, geo.Point), missing func(*Builder)) (Reply, error) {
+	return eachScore(tx, args, func(b *Builder, score float64) { write(b, geo.PointOf(score)) }, missing)
 }
 
-func (p point) writeTo(b *Builder) {
+func writePoint(b *Builder, p geo.Point) {
 	b.Array(2)
-	for _, coordinate := range []float64{p.longitude, p.latitude} {
+	for _, coordinate := range []float64{p.Longitude, p.Latitude} {
 		b.DoubleText(formatLongDouble(big.NewFloat(coordinate)))
 	}
 }

@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"holdfast/fsm/internal/geo"
 )
 
 // geoSearch is a parsed command line of GEOSEARCH, GEORADIUS or a similar command.
 type geoSearch struct {
-	center        point
+	center        geo.Point
 	isBox         bool
 	radius        float64 // in the unit of the command, like the next two
 	width, height float64
@@ -156,7 +158,7 @@ func (p *geoParser) memberArg(member []byte, z *zset) error {
 	if !there {
 		return NewError("ERR", "could not decode requested zset member")
 	}
-	p.center = pointOf(score)
+	p.center = geo.PointOf(score)
 	return nil
 }
 
@@ -207,15 +209,15 @@ func unitArg(arg []byte) (float64, error) {
 }
 
 // pointArg reads a longitude and a latitude.
-func pointArg(longitude, latitude []byte) (p point, err error) {
-	if p.longitude, err = doubleArg(longitude); err != nil {
+func pointArg(longitude, latitude []byte) (p geo.Point, err error) {
+	if p.Longitude, err = doubleArg(longitude); err != nil {
 		return p, err
 	}
-	if p.latitude, err = doubleArg(latitude); err != nil {
+	if p.Latitude, err = doubleArg(latitude); err != nil {
 		return p, err
 	}
-	if p.longitude < -maxLongitude || p.longitude > maxLongitude || p.latitude < -maxLatitude || p.latitude > maxLatitude {
-		err = NewError("ERR", "invalid longitude,latitude pair "+sixDigits(p.longitude)+","+sixDigits(p.latitude))
+	if p.Longitude < -geo.MaxLongitude || p.Longitude > geo.MaxLongitude || p.Latitude < -geo.MaxLatitude || p.Latitude > geo.MaxLatitude {
+		err = NewError("ERR", "invalid longitude,latitude pair "+sixDigits(p.Longitude)+","+sixDigits(p.Latitude))
 	}
 	return p, err
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"holdfast/fsm/internal/geo"
 )
 
 // searchCommand returns the handler of GEOSEARCH, GEORADIUS or a similar command.
@@ -44,7 +46,7 @@ func searchCommand(form geoForm, stores geoStore) Handler {
 // located is a member that a search has found.
 type located struct {
 	scored
-	about float64 // its distance from the center: see point.about
+	about float64 // its distance from the center: see geo.Point.ApproxDistance
 	at    int     // its place in the order in which the members were found
 }
 
@@ -52,22 +54,30 @@ type located struct {
 func (s *geoSearch) run(tx *Tx, z *zset) (found []located) {
 	membersFrom := z.searcher()
 	for _, c := range s.cells() {
-		first, end := c.scores()
+		first, end := c.Scores()
 		for e := range membersFrom(first) {
 			if e.score >= end || s.any && len(found) >= int(s.count) {
 				break
 			}
 			tx.visits(2)
-			if about, ok := s.covers(pointOf(e.score)); ok {
+			if about, ok := s.covers(geo.PointOf(e.score)); ok {
 				found = append(found, located{e, about, len(found)})
 			}
 		}
 	}
 	if s.order != 0 || s.count > 0 && !s.any {
+		tx.surcharge(2 * elementWork * len(found))
+		distances := make([]float64, len(found)) // by place: each takes long, and close members need theirs many times
+		distance := func(l located) float64 {
+			if distances[l.at] == 0 {
+				distances[l.at] = s.distance(l)
+			}
+			return distances[l.at]
+		}
 		slices.SortFunc(found, func(a, b located) int {
-			byDistance := compareAbout(a.about, b.about)
-			if byDistance == 0 {
-				byDistance = cmp.Compare(s.distance(a), s.distance(b))
+			byDistance := geo.CompareApprox(a.about, b.about)
+			if byDistance == 0 && a.score != b.score {
+				byDistance = cmp.Compare(distance(a), distance(b))
 			}
 			if s.order < 0 {
 				byDistance = -byDistance
@@ -82,40 +92,40 @@ func (s *geoSearch) run(tx *Tx, z *zset) (found []located) {
 }
 
 // cells returns the cells of the map that have the area.
-func (s *geoSearch) cells() []cell {
+func (s *geoSearch) cells() []geo.Cell {
 	if s.isBox {
 		width, height := s.width/2, s.height/2
 		corner := math.Sqrt(float64(width*width) + float64(height*height))
-		return cellsAround(s.center, s.unit*width, s.unit*height, s.unit*corner)
+		return geo.CellsAround(s.center, s.unit*width, s.unit*height, s.unit*corner)
 	}
 	radius := s.unit * s.radius
-	return cellsAround(s.center, radius, radius, radius)
+	return geo.CellsAround(s.center, radius, radius, radius)
 }
 
 // distance returns the distance of a member from the center, in meters.
-func (s *geoSearch) distance(l located) float64 { return s.center.distance(pointOf(l.score)) }
+func (s *geoSearch) distance(l located) float64 { return s.center.Distance(geo.PointOf(l.score)) }
 
 // covers reports whether a point is in the area, and returns about its distance from the center.
-func (s *geoSearch) covers(p point) (about float64, ok bool) {
+func (s *geoSearch) covers(p geo.Point) (about float64, ok bool) {
 	if !s.isBox {
 		radius := s.unit * s.radius
-		if p.latitudeDistance(s.center) > radius*1.000001 { // no way is shorter, and this is computed quickly
+		if p.LatitudeDistance(s.center) > radius*1.000001 { // no way is shorter, and this is computed quickly
 			return 0, false
 		}
-		about = s.center.about(p)
+		about = s.center.ApproxDistance(p)
 		return about, isWithin(radius, about, s.center, p)
 	}
-	sameLatitude := point{s.center.longitude, p.latitude}
-	if p.latitudeDistance(s.center) > s.unit*s.height/2 || !isWithin(s.unit*s.width/2, p.about(sameLatitude), p, sameLatitude) {
+	sameLatitude := geo.Point{Longitude: s.center.Longitude, Latitude: p.Latitude}
+	if p.LatitudeDistance(s.center) > s.unit*s.height/2 || !isWithin(s.unit*s.width/2, p.ApproxDistance(sameLatitude), p, sameLatitude) {
 		return 0, false
 	}
-	return s.center.about(p), true
+	return s.center.ApproxDistance(p), true
 }
 
 // isWithin reports whether the distance of two points is at most most. It computes it only if about does not decide.
-func isWithin(most, about float64, p, q point) bool {
-	order := compareAbout(about, most)
-	return order < 0 || order == 0 && p.distance(q) <= most
+func isWithin(most, about float64, p, q geo.Point) bool {
+	order := geo.CompareApprox(about, most)
+	return order < 0 || order == 0 && p.Distance(q) <= most
 }
 
 func (s *geoSearch) reply(found []located) Reply {
@@ -139,7 +149,7 @@ func (s *geoSearch) reply(found []located) Reply {
 			b.Int(int64(l.score))
 		}
 		if s.withPosition {
-			pointOf(l.score).writeTo(&b)
+			writePoint(&b, geo.PointOf(l.score))
 		}
 	}
 	return b.Reply()

@@ -121,7 +121,7 @@ func (tx *Tx) liveFields(h *hash) iter.Seq[hashField] {
 // liveCount counts the fields that have not expired.
 func (tx *Tx) liveCount(h *hash) int {
 	switch {
-	case h.deadlines == nil || h.deadlines.earliest > tx.now:
+	case h.deadlines == nil || h.deadlines.earliest > tx.horizon():
 		return h.len()
 	case h.tree == nil:
 		n := 0

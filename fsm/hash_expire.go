@@ -29,7 +29,7 @@ func fieldDeadlineArg(arg []byte, unit, base Millis, name string) (Millis, error
 
 // askedDeadline returns the deadline for a time that a command names. It must not be 0, which means never.
 func (tx *Tx) askedDeadline(at Millis) Millis {
-	if tx.follows(ExpiresAtZero) {
+	if tx.since(Version2) {
 		return max(at, 1)
 	}
 	return at
@@ -133,7 +133,7 @@ type fieldChanges struct{ changed, deleted int }
 // setDeadline changes the deadline of an existing field. 0 means never. If the new deadline
 // has passed, the field is deleted.
 func (c *fieldChanges) setDeadline(tx *Tx, h *hash, name, value []byte, deadline Millis) int {
-	if deadline != 0 && deadline <= tx.now {
+	if deadline != 0 && deadline <= tx.horizon() {
 		h.delete(name)
 		c.deleted++
 		return fieldHasExpired
@@ -157,31 +157,17 @@ func (c *fieldChanges) finish(tx *Tx, key []byte, h *hash, event string) {
 // httlCommand returns the handler of HTTL or a similar command.
 func httlCommand(unit Millis, absolute bool) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
-		h, ok, err := get[*hash](tx, args[1])
+		h, _, err := get[*hash](tx, args[1])
 		if err != nil {
 			return nil, err
-		}
-		names, err := fieldsArg(args[2:], badFieldCount)
-		switch {
-		case err != nil:
-			return nil, err
-		case !ok:
-			return noFields(names), nil
 		}
 		base := tx.Now()
 		if absolute {
 			base = 0
 		}
-		return fieldReplies(names, func(name []byte) int {
-			f, ok := tx.liveField(h, name)
-			switch {
-			case !ok:
-				return noSuchField
-			case f.deadline == 0:
-				return fieldHasNoDeadline
-			}
-			return int((f.deadline - base + unit - 1) / unit)
-		}), nil
+		return tx.expiringFields(h, args[2:], func(_, _ []byte, deadline Millis) int {
+			return int((deadline - base + unit - 1) / unit)
+		})
 	}
 }
 
@@ -190,15 +176,27 @@ func hpersistCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	names, err := fieldsArg(args[2:], badFieldCount)
+	var c fieldChanges
+	reply, err := tx.expiringFields(h, args[2:], func(name, value []byte, _ Millis) int {
+		return c.setDeadline(tx, h, name, value, 0)
+	})
+	if ok && err == nil {
+		c.finish(tx, args[1], h, "hpersist")
+	}
+	return reply, err
+}
+
+// expiringFields parses "FIELDS n field ..." and replies with one integer per field: the result of visit if the
+// field has a deadline, or else the code for why it has none. h is nil if the key does not exist.
+func (tx *Tx) expiringFields(h *hash, args [][]byte, visit func(name, value []byte, deadline Millis) int) (Reply, error) {
+	names, err := fieldsArg(args, badFieldCount)
 	switch {
 	case err != nil:
 		return nil, err
-	case !ok:
+	case h == nil:
 		return noFields(names), nil
 	}
-	var c fieldChanges
-	reply := fieldReplies(names, func(name []byte) int {
+	return fieldReplies(names, func(name []byte) int {
 		f, ok := tx.liveField(h, name)
 		switch {
 		case !ok:
@@ -206,8 +204,6 @@ func hpersistCommand(tx *Tx, args [][]byte) (Reply, error) {
 		case f.deadline == 0:
 			return fieldHasNoDeadline
 		}
-		return c.setDeadline(tx, h, name, f.value, 0)
-	})
-	c.finish(tx, args[1], h, "hpersist")
-	return reply, nil
+		return visit(name, f.value, f.deadline)
+	}), nil
 }

@@ -41,7 +41,7 @@ func (m *timedMachine) apply(call Call) string {
 // reap applies an entry without requests.
 func (m *timedMachine) reap() {
 	m.index++
-	m.Apply(m.index, AppendEntry(nil, m.now, m.index, nil))
+	m.Apply(m.index, Stamp(AppendEntry(nil, m.now, m.index, nil), LatestVersion))
 }
 
 func (m *timedMachine) read(line string) (reply string, due Millis) {
@@ -183,7 +183,7 @@ func TestFieldExpiryWatched(t *testing.T) {
 		m.index++
 		m.seq++
 		requests := AppendRequest(nil, m.seq, Request{Calls: []Call{callOf("HLEN h")}, Multi: true, Watch: 7})
-		return string(m.Apply(m.index, AppendEntry(nil, m.now, 1, []Section{{1, m.seq - 1, 1, requests}}))[0].Reply)
+		return string(m.Apply(m.index, Stamp(AppendEntry(nil, m.now, 1, []Section{{1, m.seq - 1, 1, requests}}), LatestVersion))[0].Reply)
 	}
 	m.write("HSET h a 1 b 2")
 	m.write("HPEXPIRE h 10 FIELDS 1 a")
@@ -301,14 +301,14 @@ func TestFieldDeadlinesRDB(t *testing.T) {
 // An entry of an earlier version has the same effect as it had then. Otherwise nodes would differ after an upgrade.
 func TestTimeZeroInOldEntries(t *testing.T) {
 	for _, test := range []struct {
-		mark Section
-		want Reply
-	}{{LimitsWork, Int(1)}, {ExpiresAtZero, Int(0)}} {
+		version Version
+		want    Reply
+	}{{Version1, Int(1)}, {Version2, Int(0)}} {
 		m := New()
 		m.Apply(1, AppendRegistration(nil, 1, "n1", 1, 0))
 		section, _ := groupOf(1, 1, "HSET h a 1;HEXPIREAT h 0 FIELDS 1 a;HDEL h a")
-		if got := m.Apply(2, AppendEntry(nil, 1000, 1, []Section{test.mark, section}))[2].Reply; string(got) != string(test.want) {
-			t.Errorf("mark %d: HDEL got %q, want %q", test.mark.LowWater, got, test.want)
+		if got := m.Apply(2, AppendEntry(nil, 1000, 1, append(Marks(test.version), section)))[2].Reply; string(got) != string(test.want) {
+			t.Errorf("version %d: HDEL got %q, want %q", test.version, got, test.want)
 		}
 	}
 }

@@ -199,7 +199,7 @@ func hsetexCommand(tx *Tx, args [][]byte) (Reply, error) {
 		tx.setField(args[1], h, f)
 		switch {
 		case !o.hasExpiry:
-		case f.deadline <= tx.now:
+		case f.deadline <= tx.horizon():
 			h.delete(f.name)
 			c.deleted++
 		default:

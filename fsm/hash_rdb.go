@@ -3,6 +3,8 @@ package fsm
 import (
 	"encoding/binary"
 	"fmt"
+
+	"holdfast/fsm/internal/rdbenc"
 )
 
 func (h *hash) rdbType() byte {
@@ -55,8 +57,36 @@ func loadHashMetadataPre(r *rdbReader) (value, error) {
 	return r.hash(&earliest)
 }
 
+// loadValkeyHash reads a hash of Valkey 9. Deadline -1 means never.
+//
+//	count | { name | value | deadline i64 }
+func loadValkeyHash(r *rdbReader) (value, error) {
+	b := newHashBuilder()
+	err := r.repeat(func() (err error) {
+		var f hashField
+		if f.name, err = r.string(); err != nil {
+			return err
+		}
+		if f.value, err = r.string(); err != nil {
+			return err
+		}
+		at, err := r.fixed(8)
+		if err != nil {
+			return err
+		}
+		if deadline := Millis(binary.LittleEndian.Uint64(at)); deadline != -1 {
+			f.deadline = min(max(deadline, 1), maxFieldDeadline) // Valkey has no upper bound
+		}
+		return b.add(f)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return b.hash()
+}
+
 // loadHashOf returns the loader of hashes that are one packed string.
-func loadHashOf(unpack unpacker) func(r *rdbReader) (value, error) {
+func loadHashOf(unpack rdbenc.Unpacker) func(r *rdbReader) (value, error) {
 	return func(r *rdbReader) (value, error) {
 		b := newHashBuilder()
 		err := r.packedGroups(2, unpack, func(field [][]byte) error {
@@ -80,10 +110,10 @@ func loadHashListpackEx(r *rdbReader) (value, error) {
 // never.
 func loadHashListpackPre(r *rdbReader) (value, error) {
 	b := newHashBuilder()
-	err := r.packedGroups(3, unpackListpack, func(field [][]byte) error {
+	err := r.packedGroups(3, rdbenc.UnpackListpack, func(field [][]byte) error {
 		deadline, ok := ParseInt(field[2])
 		if !ok {
-			return fmt.Errorf("field %q has the deadline %q", field[0], field[2])
+			return fmt.Errorf("field %q has invalid deadline %q", field[0], field[2])
 		}
 		return b.add(hashField{name: field[0], value: field[1], deadline: Millis(deadline)})
 	})
@@ -136,10 +166,10 @@ func newHashBuilder() *hashBuilder { return &hashBuilder{newHash()} }
 // add adds a copy of a field.
 func (b *hashBuilder) add(f hashField) error {
 	if f.deadline < 0 || f.deadline > maxFieldDeadline {
-		return fmt.Errorf("field %q has the deadline %d", f.name, f.deadline)
+		return fmt.Errorf("field %q has invalid deadline %d", f.name, f.deadline)
 	}
 	if _, twice := b.h.set(f); twice {
-		return fmt.Errorf("field %q is there twice", f.name)
+		return fmt.Errorf("duplicate field %q", f.name)
 	}
 	return nil
 }

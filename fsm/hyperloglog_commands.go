@@ -1,27 +1,33 @@
 package fsm
 
 import (
-	"encoding/binary"
 	"slices"
+
+	"holdfast/fsm/internal/hll"
 )
 
 var hyperloglogCommands = []Command{
-	{Name: "PFADD", Arity: -2, Flags: Write | DenyOOM | Fast, Keys: firstKey, Group: "hyperloglog", Since: "2.8.9",
-		Summary: "Adds elements to a HyperLogLog, which estimates how many different ones it got.", Syntax: "key [element [element ...]]",
+	{Name: "PFADD", Arity: -2, Flags: Write | DenyOOM | Fast, Keys: firstKey, KeyFlags: "RW insert", Group: "hyperloglog", Since: "2.8.9",
+		Summary: "Adds elements to a HyperLogLog, a cardinality estimator.", Syntax: "key [element [element ...]]",
 		Cost: "O(1) to add every element", Run: pfaddCommand},
-	{Name: "PFCOUNT", Arity: -2, Flags: ReadOnly | MayReplicate | ChecksReply, Keys: allKeys, Group: "hyperloglog", Since: "2.8.9",
-		Summary: "Estimates how many different elements were added to one or more HyperLogLogs.", Syntax: "key [key ...]",
+	{Name: "PFCOUNT", Arity: -2, Flags: ReadOnly | MayReplicate | ChecksReply, Keys: allKeys, KeyFlags: "RW access", Group: "hyperloglog", Since: "2.8.9",
+		Summary: "Estimates the cardinality of the union of one or more HyperLogLogs.", Syntax: "key [key ...]",
 		Cost: "O(1), or O(N) for N keys", Run: pfcountCommand, Touch: pfcountTouch},
-	{Name: "PFMERGE", Arity: -2, Flags: Write | DenyOOM, Keys: allKeys, Group: "hyperloglog", Since: "2.8.9",
-		Summary: "Adds what several HyperLogLogs have counted to the first one.", Syntax: "destkey [sourcekey [sourcekey ...]]",
+	{Name: "PFMERGE", Arity: -2, Flags: Write | DenyOOM, Keys: allKeys, KeyFlags: "RW access insert, RO access", Group: "hyperloglog", Since: "2.8.9",
+		Summary: "Merges HyperLogLogs into the first one.", Syntax: "destkey [sourcekey [sourcekey ...]]",
 		Cost: "O(N) to merge N HyperLogLogs", Run: pfmergeCommand},
 }
 
+var (
+	errNotHyperloglog     = NewError("WRONGTYPE", "Key is not a valid HyperLogLog string value.")
+	errDamagedHyperloglog = NewError("INVALIDOBJ", "Corrupted HLL object detected")
+)
+
 // hyperloglogAt returns the HyperLogLog at a key. The bytes must not be changed. ok is false if there is no
 // key.
-func hyperloglogAt(tx *Tx, key []byte) (h hyperloglog, ok bool, err error) {
+func hyperloglogAt(tx *Tx, key []byte) (h hll.Sketch, ok bool, err error) {
 	b, ok, err := getString(tx, key)
-	if h = b; ok && !h.isValid() {
+	if h = b; ok && !h.IsValid() {
 		err = errNotHyperloglog
 	}
 	return h, ok, err
@@ -34,15 +40,15 @@ func pfaddCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	changes, copied := !ok, !ok
 	if !ok {
-		h = newHyperloglog()
+		h = hll.New()
 	}
 	for _, element := range args[2:] {
-		register, rank := rankOf(element)
-		if h.has(register, rank) {
+		register, rank := hll.RankOf(element)
+		if h.Has(register, rank) {
 			continue // most elements change nothing, and copy nothing
 		}
 		changes = true
-		if !copied && h.isDense() {
+		if !copied && h.IsDense() {
 			if err = tx.raiseInPlace(args[1], register, rank); err != nil {
 				return nil, err
 			}
@@ -51,12 +57,12 @@ func pfaddCommand(tx *Tx, args [][]byte) (Reply, error) {
 		if !copied {
 			h, copied = slices.Clone(h), true
 		}
-		if h, _, err = h.raise(firstRun, register, rank, tx.m.limits.sparseBytes); err != nil {
-			return nil, err
+		if h, err = h.Raise(register, rank, tx.m.limits.sparseBytes); err != nil {
+			return nil, errDamagedHyperloglog
 		}
 	}
 	if copied {
-		h.forgetEstimate()
+		h.ForgetEstimate()
 		tx.replaceString(args[1], h)
 	}
 	if changes {
@@ -68,13 +74,13 @@ func pfaddCommand(tx *Tx, args [][]byte) (Reply, error) {
 // raiseInPlace raises a register of the dense HyperLogLog at a key. It names the few bytes that change, so that
 // the others are not copied.
 func (tx *Tx) raiseInPlace(key []byte, register int, rank byte) error {
-	if _, err := tx.openString(key, hllEstimate, hllHeader); err != nil {
+	if _, err := tx.openString(key, hll.EstimateOffset, hll.HeaderBytes); err != nil {
 		return err
 	}
-	at := hllHeader + register*6/8
-	b, err := tx.openString(key, at, min(at+2, denseBytes))
+	from, to := hll.DenseSpan(register)
+	b, err := tx.openString(key, from, to)
 	if err == nil {
-		hyperloglog(b).raiseDense(register, rank)
+		hll.Sketch(b).RaiseDense(register, rank)
 	}
 	return err
 }
@@ -88,12 +94,12 @@ func pfcountCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	estimate := r.estimate()
-	b, err := tx.openString(args[1], hllEstimate, hllHeader)
+	estimate := r.Estimate()
+	b, err := tx.openString(args[1], hll.EstimateOffset, hll.HeaderBytes)
 	if err != nil {
 		return nil, err
 	}
-	binary.LittleEndian.PutUint64(b[hllEstimate:], uint64(estimate))
+	hll.Sketch(b).SetEstimate(estimate)
 	return Int(estimate), nil
 }
 
@@ -104,25 +110,26 @@ func pfcountTouch(tx *Tx, args [][]byte) (Reply, error) {
 		if err != nil {
 			return nil, err
 		}
-		return Int(r.estimate()), nil
+		return Int(r.Estimate()), nil
 	}
 	h, ok, err := hyperloglogAt(tx, args[1])
 	if err != nil || !ok {
 		return Int(0), err
 	}
-	if estimate, ok := h.kept(); ok {
+	if estimate, ok := h.CachedEstimate(); ok {
 		return Int(estimate), nil
 	}
 	return nil, nil
 }
 
 // mergedRegisters returns the highest rank of each register in the HyperLogLogs at the keys.
-func mergedRegisters(tx *Tx, keys [][]byte) (*registers, error) {
-	r := new(registers)
+func mergedRegisters(tx *Tx, keys [][]byte) (*hll.Registers, error) {
+	r := new(hll.Registers)
+	tx.surcharge(registersWork * (2 + len(keys)))
 	for _, key := range keys {
 		h, ok, err := hyperloglogAt(tx, key)
-		if err == nil && ok {
-			err = r.raiseTo(h)
+		if err == nil && ok && r.RaiseTo(h) != nil {
+			err = errDamagedHyperloglog
 		}
 		if err != nil {
 			return nil, err
@@ -138,21 +145,21 @@ func pfmergeCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	isDense := slices.ContainsFunc(args[1:], func(key []byte) bool {
 		h, ok, _ := hyperloglogAt(tx, key)
-		return ok && h.isDense()
+		return ok && h.IsDense()
 	})
 	h, ok, _ := hyperloglogAt(tx, args[1])
 	if h = slices.Clone(h); !ok {
-		h = newHyperloglog()
+		h = hll.New()
 	}
-	if isDense && !h.isDense() {
-		if h, err = h.toDense(); err != nil {
-			return nil, err
+	if isDense && !h.IsDense() {
+		if h, err = h.ToDense(); err != nil {
+			return nil, errDamagedHyperloglog
 		}
 	}
-	if h, err = h.raiseAll(r, tx.m.limits.sparseBytes); err != nil {
-		return nil, err
+	if h, err = h.RaiseAll(r, tx.m.limits.sparseBytes); err != nil {
+		return nil, errDamagedHyperloglog
 	}
-	h.forgetEstimate()
+	h.ForgetEstimate()
 	tx.replaceString(args[1], h)
 	tx.changed(stringEvent, "pfadd", args[1])
 	return OK, nil

@@ -1,51 +1,51 @@
 package fsm
 
 var keyCommands = []Command{
-	{Name: "COPY", Arity: -3, Flags: Write | DenyOOM | Partial | LongValue, Keys: twoKeys, Group: "generic", Since: "6.2.0",
-		Summary: "Copies a key's value and deadline to another key.", Syntax: "source destination [DB destination-db] [REPLACE]", Cost: "O(1)", Run: copyCommand},
-	{Name: "DEL", Arity: -2, Flags: Write | Partial, Keys: allKeys, Group: "generic", Since: "1.0.0",
+	{Name: "COPY", Arity: -3, Flags: Write | DenyOOM | Partial | LongValue, Keys: twoKeys, KeyFlags: "RO access, OW update", Group: "generic", Since: "6.2.0",
+		Summary: "Copies a key's value and TTL to another key.", Syntax: "source destination [DB destination-db] [REPLACE]", Cost: "O(1)", Run: copyCommand},
+	{Name: "DEL", Arity: -2, Flags: Write | Partial, Keys: allKeys, KeyFlags: "RM delete", Group: "generic", Since: "1.0.0",
 		Summary: "Deletes keys.", Syntax: "key [key ...]", Cost: "O(N) where N is the number of keys", Run: delCommand},
 	{Name: "DUMP", Arity: 2, Flags: ReadOnly, Keys: firstKey, Group: "generic", Since: "2.6.0",
-		Summary: "Returns the value at a key in a form that RESTORE takes.", Syntax: "key",
+		Summary: "Serializes the value at a key for RESTORE.", Syntax: "key",
 		Cost: "O(1) to access the key and additional O(N*M) to serialize it, where N is the number of Redis objects composing the value and M their average size",
 		Run:  dumpCommand},
-	{Name: "EXISTS", Arity: -2, Flags: ReadOnly | Fast | NoTouch, Keys: allKeys, Group: "generic", Since: "1.0.0",
-		Summary: "Counts the keys that are there.", Syntax: "key [key ...]", Cost: "O(N) where N is the number of keys", Run: existsCommand},
+	{Name: "EXISTS", Arity: -2, Flags: ReadOnly | Fast | NoTouch, Keys: allKeys, KeyFlags: "RO", Group: "generic", Since: "1.0.0",
+		Summary: "Counts the keys that exist.", Syntax: "key [key ...]", Cost: "O(N) where N is the number of keys", Run: existsCommand},
 	{Name: "EXPIRE", Arity: -3, Flags: Write | Fast, Keys: firstKey, Group: "generic", Since: "1.0.0",
-		Summary: "Sets how many seconds a key has left.", Syntax: "key seconds " + expireConditions, Cost: "O(1)",
+		Summary: "Sets a key's TTL in seconds.", Syntax: "key seconds " + expireConditions, Cost: "O(1)",
 		Run: expireCommand("expire", 1000, false), Touch: expireTouch("expire", 1000, false)},
 	{Name: "EXPIREAT", Arity: -3, Flags: Write | Fast, Keys: firstKey, Group: "generic", Since: "1.2.0",
 		Summary: "Sets the Unix time in seconds at which a key expires.", Syntax: "key unix-time-seconds " + expireConditions, Cost: "O(1)",
 		Run: expireCommand("expireat", 1000, true), Touch: expireTouch("expireat", 1000, true)},
-	{Name: "EXPIRETIME", Arity: 2, Flags: ReadOnly | Fast | NoTouch, Keys: firstKey, Group: "generic", Since: "7.0.0",
+	{Name: "EXPIRETIME", Arity: 2, Flags: ReadOnly | Fast | NoTouch, Keys: firstKey, KeyFlags: "RO access", Group: "generic", Since: "7.0.0",
 		Summary: "Returns the Unix time in seconds at which a key expires.", Syntax: "key", Cost: "O(1)", Run: ttlCommand(1000, true)},
 	{Name: "KEYS", Arity: 2, Flags: ReadOnly | Dangerous, Group: "generic", Since: "1.0.0",
 		Summary: "Lists the keys that match a pattern.", Syntax: "pattern", Cost: "O(N) where N is the number of keys in the database", Run: keysCommand},
 	{Name: "MEMORY", Arity: -2, Group: "server", Since: "4.0.0",
-		Summary: "Commands about memory.", Cost: "Depends on subcommand.", Subcommands: []Command{
-			{Name: "USAGE", Arity: -3, Flags: ReadOnly | NoTouch | ChecksReply, Keys: secondKey, Group: "server", Since: "4.0.0",
-				Summary: "Estimates the bytes that a key and its value take.", Syntax: "key [SAMPLES count]",
+		Summary: "Inspects memory use.", Cost: "Depends on subcommand.", Subcommands: []Command{
+			{Name: "USAGE", Arity: -3, Flags: ReadOnly | NoTouch | ChecksReply, Keys: secondKey, KeyFlags: "RO", Group: "server", Since: "4.0.0",
+				Summary: "Estimates the memory used by a key and its value, in bytes.", Syntax: "key [SAMPLES count]",
 				Cost: "O(N) where N is the number of samples", Run: memoryUsageCommand},
 		}},
-	{Name: "MOVE", Arity: 3, Flags: Write | Fast | LongValue, Keys: firstKey, Group: "generic", Since: "1.0.0",
+	{Name: "MOVE", Arity: 3, Flags: Write | Fast | LongValue, Keys: firstKey, KeyFlags: "RW access update", Group: "generic", Since: "1.0.0",
 		Summary: "Moves a key to another database.", Syntax: "key db", Cost: "O(1)", Run: moveCommand},
 	{Name: "OBJECT", Arity: -2, Group: "generic", Since: "2.2.3",
-		Summary: "Tells about the value at a key.", Cost: "Depends on the subcommand", Subcommands: []Command{
-			{Name: "ENCODING", Arity: 3, Flags: ReadOnly | Partial | NoTouch | ChecksReply, Keys: secondKey, Group: "generic", Since: "2.2.3",
-				Summary: "Returns how Redis would hold the value at a key.", Syntax: "key", Cost: "O(1)", Run: objectEncodingCommand},
-			{Name: "FREQ", Arity: 3, Flags: ReadOnly | Partial | NoTouch | ChecksReply, Keys: secondKey, Group: "generic", Since: "4.0.0",
-				Summary: "Tells how often a key is used, from 0 to 255. This needs a policy of maxmemory-policy that deletes the least used keys.", Syntax: "key", Cost: "O(1)", Run: objectFreqCommand},
+		Summary: "Inspects the value at a key.", Cost: "Depends on the subcommand", Subcommands: []Command{
+			{Name: "ENCODING", Arity: 3, Flags: ReadOnly | Partial | NoTouch | ChecksReply, Keys: secondKey, KeyFlags: "RO", Group: "generic", Since: "2.2.3",
+				Summary: "Returns the encoding that Redis would use for the value at a key.", Syntax: "key", Cost: "O(1)", Run: objectEncodingCommand},
+			{Name: "FREQ", Arity: 3, Flags: ReadOnly | Partial | NoTouch | ChecksReply, Keys: secondKey, KeyFlags: "RO", Group: "generic", Since: "4.0.0",
+				Summary: "Returns a key's access frequency, from 0 to 255. Requires an LFU maxmemory-policy.", Syntax: "key", Cost: "O(1)", Run: objectFreqCommand},
 			{Name: "HELP", Arity: 2, Flags: Loading | Stale, Group: "generic", Since: "6.2.0",
 				Summary: "Explains OBJECT.", Cost: "O(1)", Run: objectHelpCommand},
-			{Name: "IDLETIME", Arity: 3, Flags: ReadOnly | Partial | NoTouch | ChecksReply, Keys: secondKey, Group: "generic", Since: "2.2.3",
-				Summary: "Returns the seconds since a key was last used. Without a policy of maxmemory-policy that needs to know it, this is 0.", Syntax: "key", Cost: "O(1)", Run: objectIdletimeCommand},
-			{Name: "REFCOUNT", Arity: 3, Flags: ReadOnly | Partial | NoTouch | ChecksReply, Keys: secondKey, Group: "generic", Since: "2.2.3",
-				Summary: "Returns how many keys share the value at a key: one.", Syntax: "key", Cost: "O(1)", Run: objectRefcountCommand},
+			{Name: "IDLETIME", Arity: 3, Flags: ReadOnly | Partial | NoTouch | ChecksReply, Keys: secondKey, KeyFlags: "RO", Group: "generic", Since: "2.2.3",
+				Summary: "Returns the seconds since a key was last used. It is 0 unless maxmemory-policy tracks access times.", Syntax: "key", Cost: "O(1)", Run: objectIdletimeCommand},
+			{Name: "REFCOUNT", Arity: 3, Flags: ReadOnly | Partial | NoTouch | ChecksReply, Keys: secondKey, KeyFlags: "RO", Group: "generic", Since: "2.2.3",
+				Summary: "Returns the reference count of a value, which is always 1.", Syntax: "key", Cost: "O(1)", Run: objectRefcountCommand},
 		}},
 	{Name: "PERSIST", Arity: 2, Flags: Write | Fast, Keys: firstKey, Group: "generic", Since: "2.2.0",
-		Summary: "Lets a key live for ever.", Syntax: "key", Cost: "O(1)", Run: persistCommand},
+		Summary: "Removes a key's TTL.", Syntax: "key", Cost: "O(1)", Run: persistCommand},
 	{Name: "PEXPIRE", Arity: -3, Flags: Write | Fast, Keys: firstKey, Group: "generic", Since: "2.6.0",
-		Summary: "Sets how many milliseconds a key has left.", Syntax: "key milliseconds " + expireConditions, Cost: "O(1)",
+		Summary: "Sets a key's TTL in milliseconds.", Syntax: "key milliseconds " + expireConditions, Cost: "O(1)",
 		Run: expireCommand("pexpire", 1, false), Touch: expireTouch("pexpire", 1, false)},
 	{Name: "PEXPIREAT", Arity: -3, Flags: Write | Fast, Keys: firstKey, Group: "generic", Since: "2.6.0",
 		Summary: "Sets the Unix time in milliseconds at which a key expires.", Syntax: "key unix-time-milliseconds " + expireConditions, Cost: "O(1)",
@@ -53,35 +53,35 @@ var keyCommands = []Command{
 	{Name: "PEXPIRETIME", Arity: 2, Flags: ReadOnly | Fast | NoTouch, Keys: firstKey, Group: "generic", Since: "7.0.0",
 		Summary: "Returns the Unix time in milliseconds at which a key expires.", Syntax: "key", Cost: "O(1)", Run: ttlCommand(1, true)},
 	{Name: "PTTL", Arity: 2, Flags: ReadOnly | Fast | NoTouch, Keys: firstKey, Group: "generic", Since: "2.6.0",
-		Summary: "Returns how many milliseconds a key has left.", Syntax: "key", Cost: "O(1)", Run: ttlCommand(1, false)},
+		Summary: "Returns a key's TTL in milliseconds.", Syntax: "key", Cost: "O(1)", Run: ttlCommand(1, false)},
 	{Name: "RANDOMKEY", Arity: 1, Flags: ReadOnly, Group: "generic", Since: "1.0.0",
 		Summary: "Returns a random key.", Cost: "O(1)", Run: randomkeyCommand},
-	{Name: "RENAME", Arity: 3, Flags: Write | Partial | LongValue, Keys: twoKeys, Group: "generic", Since: "1.0.0",
-		Summary: "Renames a key, and replaces a key that already has the new name.", Syntax: "key newkey", Cost: "O(1)", Run: renameCommand},
-	{Name: "RENAMENX", Arity: 3, Flags: Write | Fast | LongValue, Keys: twoKeys, Group: "generic", Since: "1.0.0",
-		Summary: "Renames a key, if nothing has the new name.", Syntax: "key newkey", Cost: "O(1)", Run: renamenxCommand},
-	{Name: "RESTORE", Arity: -4, Flags: Write | DenyOOM | Dangerous | Partial | LongValue, Keys: firstKey, Group: "generic", Since: "2.6.0",
-		Summary: "Creates a key from what DUMP has returned.", Syntax: "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
+	{Name: "RENAME", Arity: 3, Flags: Write | Partial | LongValue, Keys: twoKeys, KeyFlags: "RW access delete, OW update", Group: "generic", Since: "1.0.0",
+		Summary: "Renames a key, overwriting the destination.", Syntax: "key newkey", Cost: "O(1)", Run: renameCommand},
+	{Name: "RENAMENX", Arity: 3, Flags: Write | Fast | LongValue, Keys: twoKeys, KeyFlags: "RW access delete, OW insert", Group: "generic", Since: "1.0.0",
+		Summary: "Renames a key if the destination does not exist.", Syntax: "key newkey", Cost: "O(1)", Run: renamenxCommand},
+	{Name: "RESTORE", Arity: -4, Flags: Write | DenyOOM | Dangerous | Partial | LongValue, Keys: firstKey, KeyFlags: "OW update", Group: "generic", Since: "2.6.0",
+		Summary: "Creates a key from a DUMP payload.", Syntax: "key ttl serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]",
 		Cost: "O(1) to create the new key and additional O(N*M) to reconstruct the serialized value, where N is the number of Redis objects composing the value and M their average size",
-		Run:  restoreCommand},
+		Run:  restoreCommand, OptionsVersion: payloadVersion},
 	{Name: "SCAN", Arity: -2, Flags: ReadOnly | Partial, Group: "generic", Since: "2.8.0",
-		Summary: "Visits the keys of a database bit by bit.", Syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]",
+		Summary: "Iterates over the keys of a database with a cursor.", Syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]",
 		Cost: "O(1) for each call", Run: scanCommand},
-	{Name: "SORT", Arity: -2, Flags: Write | DenyOOM | Dangerous | LongValue, Keys: KeySpec{First: 1, Last: 1, Step: 1, Derived: true, Store: true}, Group: "generic", Since: "1.0.0",
+	{Name: "SORT", Arity: -2, Flags: Write | DenyOOM | Dangerous | LongValue, Keys: KeySpec{First: 1, Last: 1, Step: 1, Derived: true, Store: true}, KeyFlags: "RO access, RO access, OW update", Group: "generic", Since: "1.0.0",
 		Summary: "Returns or stores the sorted elements of a list, a set or a sorted set, or the values of keys named after them.",
 		Syntax:  "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA] [STORE destination]",
 		Cost:    sortCost, Run: sortCommand},
-	{Name: "SORT_RO", Arity: -2, Flags: ReadOnly | Dangerous, Keys: KeySpec{First: 1, Last: 1, Step: 1, Derived: true}, Group: "generic", Since: "7.0.0",
+	{Name: "SORT_RO", Arity: -2, Flags: ReadOnly | Dangerous, Keys: KeySpec{First: 1, Last: 1, Step: 1, Derived: true}, KeyFlags: "RO access, RO access", Group: "generic", Since: "7.0.0",
 		Summary: "Returns the sorted elements of a list, a set or a sorted set, or the values of keys named after them.",
 		Syntax:  "key [BY pattern] [LIMIT offset count] [GET pattern [GET pattern ...]] [ASC | DESC] [ALPHA]",
 		Cost:    sortCost, Run: sortCommand},
-	{Name: "TOUCH", Arity: -2, Flags: ReadOnly | Fast, Keys: allKeys, Group: "generic", Since: "3.2.1",
-		Summary: "Counts the keys that are there, and marks them as used.", Syntax: "key [key ...]", Cost: "O(N) where N is the number of keys", Run: existsCommand},
+	{Name: "TOUCH", Arity: -2, Flags: ReadOnly | Fast, Keys: allKeys, KeyFlags: "RO", Group: "generic", Since: "3.2.1",
+		Summary: "Counts the keys that exist, and marks them as used.", Syntax: "key [key ...]", Cost: "O(N) where N is the number of keys", Run: existsCommand},
 	{Name: "TTL", Arity: 2, Flags: ReadOnly | Fast | NoTouch, Keys: firstKey, Group: "generic", Since: "1.0.0",
-		Summary: "Returns how many seconds a key has left.", Syntax: "key", Cost: "O(1)", Run: ttlCommand(1000, false)},
-	{Name: "TYPE", Arity: 2, Flags: ReadOnly | Fast | NoTouch, Keys: firstKey, Group: "generic", Since: "1.0.0",
+		Summary: "Returns a key's TTL in seconds.", Syntax: "key", Cost: "O(1)", Run: ttlCommand(1000, false)},
+	{Name: "TYPE", Arity: 2, Flags: ReadOnly | Fast | NoTouch, Keys: firstKey, KeyFlags: "RO", Group: "generic", Since: "1.0.0",
 		Summary: "Returns the type of the value at a key.", Syntax: "key", Cost: "O(1)", Run: typeCommand},
-	{Name: "UNLINK", Arity: -2, Flags: Write | Fast, Keys: allKeys, Group: "generic", Since: "4.0.0",
+	{Name: "UNLINK", Arity: -2, Flags: Write | Fast, Keys: allKeys, KeyFlags: "RM delete", Group: "generic", Since: "4.0.0",
 		Summary: "Deletes keys; their memory is freed in the background.", Syntax: "key [key ...]", Cost: "O(N) where N is the number of keys", Run: delCommand},
 }
 
@@ -213,7 +213,16 @@ func objectEncodingCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if s.missing() {
 		return Nil, nil
 	}
-	return BulkString(s.value().encoding(&tx.m.limits)), nil
+	name := s.value().encoding(&tx.m.limits)
+	if name == "listpack" && !tx.since(Version2) { // lists and sets have it from version 2 on
+		switch s.value().(type) {
+		case *list:
+			name = "quicklist"
+		case *set:
+			name = "hashtable"
+		}
+	}
+	return BulkString(name), nil
 }
 
 const whenSwitching = " Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."
@@ -223,10 +232,10 @@ func objectFreqCommand(tx *Tx, args [][]byte) (Reply, error) {
 	switch {
 	case s.missing():
 		return Nil, nil
-	case r.policy.first != leastFrequent:
+	case r.eviction.first != leastFrequent:
 		return nil, NewError("ERR", "An LFU maxmemory policy is not selected, access frequency not tracked."+whenSwitching)
 	}
-	return Int(int64(r.frequency(&s, tx.now.seconds()))), nil
+	return Int(int64(r.frequency(&s, tx.useTime()))), nil
 }
 
 func objectIdletimeCommand(tx *Tx, args [][]byte) (Reply, error) {
@@ -234,12 +243,12 @@ func objectIdletimeCommand(tx *Tx, args [][]byte) (Reply, error) {
 	switch {
 	case s.missing():
 		return Nil, nil
-	case r.policy.first == leastFrequent:
+	case r.eviction.first == leastFrequent:
 		return nil, NewError("ERR", "An LFU maxmemory policy is selected, idle time not tracked."+whenSwitching)
-	case r.policy.first != leastRecent:
+	case r.eviction.first != leastRecent:
 		return Int(0), nil
 	}
-	now := tx.now.seconds()
+	now := tx.useTime()
 	return Int(int64(now - min(now, r.usedAt(&s)))), nil
 }
 

@@ -51,34 +51,43 @@ func (w *rdbWriter) finishDump(version uint16) {
 	w.flush()
 }
 
-// dumpBody returns what comes before version and checksum, if those are right.
-func dumpBody(dump []byte) ([]byte, error) {
+// dumpBody returns what comes before version and checksum, if those are right, and the version. current means that the
+// cluster runs Version3: see payloadVersion.
+func dumpBody(dump []byte, current bool) (body []byte, version int, err error) {
 	at := len(dump) - dumpFooter
-	if at < 0 || binary.LittleEndian.Uint16(dump[at:]) > maxDumpVersion ||
-		binary.LittleEndian.Uint64(dump[at+2:]) != updateCRC(0, dump[:at+2]) {
-		return nil, errPayload
+	if at < 0 {
+		return nil, 0, errPayload
 	}
-	return dump[:at], nil
+	version = int(binary.LittleEndian.Uint16(dump[at:]))
+	if version > rdbVersionFieldDeadlines && !(current && isCurrentDump(version)) ||
+		binary.LittleEndian.Uint64(dump[at+2:]) != updateCRC(0, dump[:at+2]) {
+		return nil, 0, errPayload
+	}
+	return dump[:at], version, nil
 }
 
-// RESTORE takes what Redis 7.4 takes. It runs from the log, so nodes of all versions have to refuse the same.
-const (
-	maxDumpVersion = rdbVersionFieldDeadlines
-	maxDumpType    = rdbHashListpackEx
-)
+// isCurrentDump reports whether Version3 has added a version of payloads: those of Redis 8.6 to 8.10 and of Valkey 9. Before,
+// RESTORE took what Redis 7.4 takes. It runs from the log, so these numbers do not follow what files may have.
+func isCurrentDump(version int) bool {
+	return 13 <= version && version <= 15 || version == 80 || version == 81
+}
 
-// readDump reads what dumpOf has written. Compressed strings in it may have most bytes together.
-func readDump(dump []byte, most int) (value, error) {
-	body, err := dumpBody(dump)
+// readDump reads what DUMP has written. Compressed strings in it may have most bytes together. current stands for
+// Version3.
+func readDump(dump []byte, most int, current bool) (value, error) {
+	body, version, err := dumpBody(dump, current)
 	if err != nil {
 		return nil, err
 	}
-	in := &rdbReader{r: bytes.NewReader(body), unpackLimit: uint64(min(max(most, 0), maxStringBytes))}
+	in := &rdbReader{r: bytes.NewReader(body), valkey: version >= rdbVersionValkey, unpackLimit: uint64(min(max(most, 0), maxStringBytes))}
 	kind, err := in.byte()
-	if err != nil || kind > maxDumpType {
+	if err != nil || kind > rdbStream5 || kind > rdbHashListpackEx && !isCurrentDump(version) {
 		return nil, errData
 	}
 	v, err := in.value(kind)
+	if in.overLimit && current {
+		return nil, errOOM
+	}
 	if err != nil || in.n != int64(len(body)) {
 		return nil, errData
 	}
@@ -141,15 +150,18 @@ func restoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if ttl < 0 {
 		return nil, NewError("ERR", "Invalid TTL value, must be >= 0")
 	}
-	v, err := readDump(args[3], max(tx.m.room(), 1<<20))
+	v, err := readDump(args[3], max(tx.m.room(), 1<<20), tx.since(Version3))
 	if err != nil {
 		return nil, err
+	}
+	if !tx.since(payloadVersion(args)) {
+		return nil, errData
 	}
 	deadline := Millis(ttl)
 	if ttl != 0 && !o.absolute {
 		deadline += tx.Now()
 	}
-	if ttl != 0 && deadline <= tx.Now() || !tx.reapRestored(v) {
+	if ttl != 0 && deadline <= tx.horizon() || !tx.reapRestored(v) {
 		if there {
 			tx.del(args[1])
 			tx.changed(genericEvent, "del", args[1])
@@ -170,9 +182,22 @@ func (tx *Tx) reapRestored(v value) bool {
 	if !ok || h.deadlines == nil {
 		return true
 	}
-	h.deleteExpired(tx.Now(), math.MaxInt)
+	h.deleteExpired(tx.horizon(), math.MaxInt)
 	if !h.updateDeadlines() {
 		h.deadlines = nil
 	}
 	return h.len() > 0
+}
+
+// payloadVersion is the column OptionsVersion of RESTORE.
+func payloadVersion(args [][]byte) Version {
+	if len(args) > 3 && len(args[3]) > 0 {
+		if at := len(args[3]) - dumpFooter; at >= 0 && isCurrentDump(int(binary.LittleEndian.Uint16(args[3][at:]))) {
+			return Version3
+		}
+		if kind := args[3][0]; kind == rdbStream || kind == rdbStream2 || kind == rdbStream3 {
+			return Version2
+		}
+	}
+	return Version1
 }

@@ -36,7 +36,7 @@ func TestDumpRestore(t *testing.T) {
 		if (version == 12) != (key == "timed") || version != 10 && version != 12 {
 			t.Errorf("%s is dumped as of version %d", key, version)
 		}
-		back, err := readDump(dump, maxStringBytes)
+		back, err := readDump(dump, maxStringBytes, true)
 		if err != nil {
 			t.Fatalf("%s: %v", key, err)
 		}
@@ -44,13 +44,13 @@ func TestDumpRestore(t *testing.T) {
 			t.Errorf("%s: another value came back: %.200s, %.200s", key, contentOf(back), contentOf(v))
 		}
 		for _, n := range []int{0, 1, len(dump) / 2, len(dump) - 1} {
-			if _, err := readDump(dump[:n], maxStringBytes); err != errPayload {
+			if _, err := readDump(dump[:n], maxStringBytes, true); err != errPayload {
 				t.Errorf("%s, the first %d bytes: %v", key, n, err)
 			}
 		}
 		bad := slices.Clone(dump)
 		bad[len(bad)/2] ^= 1
-		if _, err := readDump(bad, maxStringBytes); err != errPayload {
+		if _, err := readDump(bad, maxStringBytes, true); err != errPayload {
 			t.Errorf("%s with another bit: %v", key, err)
 		}
 	}
@@ -68,8 +68,8 @@ func TestRestoreRefuses(t *testing.T) {
 			t.Errorf("%q: got %q", bad, got)
 		}
 	}
-	if got := m.apply(commandCall("RESTORE", "k", "0", string(withFooter("\x00\x01v", 13)), "REPLACE")); !strings.HasPrefix(got, "-ERR DUMP payload version") {
-		t.Errorf("of version 13: %q", got)
+	if got := m.apply(commandCall("RESTORE", "k", "0", string(withFooter("\x00\x01v", 16)), "REPLACE")); !strings.HasPrefix(got, "-ERR DUMP payload version") {
+		t.Errorf("of version 16: %q", got)
 	}
 	if got := m.apply(commandCall("GET", "k")); got != "$6\r\nbefore\r\n" {
 		t.Errorf("the key holds %q", got)
@@ -80,7 +80,7 @@ func TestRestoreRefuses(t *testing.T) {
 // of every node.
 func TestRestoreBomb(t *testing.T) {
 	in := &rdbReader{r: strings.NewReader("\xc3\x02\x44\x00\x00x\xc3\x02\x44\x00\x00x"), unpackLimit: 1500}
-	for _, want := range []string{"damaged LZF data", "compressed string of 1024 bytes: 476 are left to it"} {
+	for _, want := range []string{"corrupt LZF data", "compressed string of 1024 bytes exceeds the remaining limit of 476"} {
 		if _, err := in.string(); err == nil || err.Error() != want {
 			t.Errorf("got %v, want %s", err, want)
 		}

@@ -81,7 +81,7 @@ func (tx *Tx) expireArg(arg []byte, name string, unit Millis, absolute bool) (Mi
 // expireAndNotify sets the deadline of an existing key. If the deadline has passed, it deletes
 // the key.
 func (tx *Tx) expireAndNotify(key []byte, deadline Millis) {
-	if deadline <= tx.now {
+	if deadline <= tx.horizon() {
 		tx.del(key)
 		tx.changed(genericEvent, "del", key)
 		return

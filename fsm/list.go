@@ -76,7 +76,7 @@ func (l *list) at(index int) []byte {
 	return element
 }
 
-// records reports whether changes have to record their inverse: see undoLog.
+// records reports whether changes have to record their inverse: see rollbackLog.
 func (l *list) records(changes int) bool {
 	inverse, copy := l.owner.records(changes)
 	if copy {

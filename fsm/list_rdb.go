@@ -1,19 +1,23 @@
 package fsm
 
-import "fmt"
+import (
+	"fmt"
+
+	"holdfast/fsm/internal/rdbenc"
+)
 
 // Redis writes a list as a sequence of ziplists or listpacks.
 
 func loadListZiplist(r *rdbReader) (value, error) {
 	l := newList()
-	if err := r.packed(unpackZiplist, l.append); err != nil {
+	if err := r.packed(rdbenc.UnpackZiplist, l.append); err != nil {
 		return nil, err
 	}
 	return l, notEmpty(l.n)
 }
 
 func loadQuicklist(r *rdbReader) (value, error) {
-	return r.list(func(l *list) error { return r.packed(unpackZiplist, l.append) })
+	return r.list(func(l *list) error { return r.packed(rdbenc.UnpackZiplist, l.append) })
 }
 
 // loadQuicklist2 reads a list of nodes. The number before a node is 1 if the node is a single
@@ -31,9 +35,9 @@ func loadQuicklist2(r *rdbReader) (value, error) {
 			}
 			return l.append(element)
 		case form == 2:
-			return r.packed(unpackListpack, l.append)
+			return r.packed(rdbenc.UnpackListpack, l.append)
 		}
-		return fmt.Errorf("node of unknown form %d", form)
+		return fmt.Errorf("unknown quicklist container %d", form)
 	})
 }
 

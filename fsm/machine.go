@@ -2,11 +2,11 @@ package fsm
 
 import (
 	"fmt"
-	"runtime"
 	"sync"
 	"sync/atomic"
 
 	"holdfast/fsm/lua"
+	"holdfast/fsm/luav1"
 	"holdfast/fsm/wire"
 )
 
@@ -26,28 +26,16 @@ type Machine struct {
 
 	mu sync.RWMutex
 
-	// The state.
-	dbs      [Databases]*database
-	index    uint64
-	clock    Millis
-	formed   string
-	settings settings
-	sessions *clientSessions
-	watches  *watches
-	waiters  *waiters
-	users    atomic.Pointer[Users]
-	scripts  *scripts
-
-	functions  atomic.Pointer[functions] // never nil
-	policyList atomic.Pointer[policies]  // never nil
+	state
 
 	// What scripts need. It is not part of the state.
-	programs       lua.Programs
-	libraries      lua.Programs                          // of functions
-	readingScripts chan struct{}                         // holds one element for each script in a read
-	lookupCommand  func(args [][]byte) (*Command, error) // set to Lookup: a direct call would be an initialization cycle
+	programs      lua.Programs
+	libraries     lua.Programs                          // of functions
+	scriptsV1     luav1.Engine                          // only for entries, so the lock protects it
+	readingScript sync.Mutex                            // held by a read with a script
+	lookupCommand func(args [][]byte) (*Command, error) // set to Lookup: a direct call would be an initialization cycle
 
-	undo         undoLog
+	rollback     rollbackLog
 	wantedEvents EventClass // from the setting notify-keyspace-events
 	events       []Event
 	servedNow    []ServedWaiter
@@ -65,31 +53,35 @@ type Machine struct {
 	evicted   uint64
 	reads     readNotes
 
+	requestLimits requestLimits // from the settings
+
 	expired, expiredFields uint64
 	reapsCut               uint64 // entries that reached reapBudget
 	work                   int    // of the last entry: see Tx.charge
 	hits, misses, touched  atomic.Uint64
 	panics                 atomic.Uint64
 
-	// Copies of index and clock, for readers that do not take the lock.
+	// Copies of parts of the state, for readers that do not take the lock.
 	progress struct {
-		index atomic.Uint64
-		clock atomic.Int64
+		index   atomic.Uint64
+		clock   atomic.Int64
+		version atomic.Uint64
+		setBack atomic.Int64
 	}
 }
 
 // New returns an empty machine.
 func New() *Machine {
-	m := &Machine{sessions: &clientSessions{}, readingScripts: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
-	m.watches, m.waiters, m.scripts = newWatches(&m.undo), newWaiters(&m.undo), newScripts(&m.undo)
-	m.users.Store(&Users{})
-	m.functions.Store(&functions{})
-	m.policyList.Store(&policies{})
+	m := &Machine{state: state{dedup: &dedupTable{}}}
+	m.watches, m.waiters, m.scripts = newWatches(&m.rollback), newWaiters(&m.rollback), newScripts(&m.rollback)
+	m.users.set(nil, &Users{})
+	m.functions.set(nil, &functions{})
+	m.policyList.set(nil, &policies{})
 	m.memory, m.limits, m.reads.noted = settings(nil).memoryRules(), settings(nil).encodingLimits(), make(chan struct{}, 1)
 	m.programs.Environment, m.libraries.Environment = scriptEnvironment, functionEnvironment
-	m.lookupCommand = Lookup
+	m.lookupCommand, m.requestLimits = Lookup, settings(nil).requestLimits()
 	for i := range m.dbs {
-		m.dbs[i] = newDatabase(&m.undo)
+		m.dbs[i] = newDatabase(&m.rollback)
 	}
 	return m
 }
@@ -110,8 +102,8 @@ var errReplaced = NewError("UNCERTAIN", "the node that took the command was rest
 // Apply applies the entry at a log index. It returns the results in the order of the entry's
 // requests; they are valid until the next Apply. It does not keep data.
 //
-// Apply panics if it cannot decode the entry. Skipping the entry would make this node silently
-// different from the others.
+// The entry must pass CheckEntry. Apply panics if it cannot decode it: skipping it would make this node
+// silently different from the others.
 func (m *Machine) Apply(index uint64, data []byte) []Result {
 	return m.ApplyWithReads(index, data, nil)
 }
@@ -126,9 +118,10 @@ func (m *Machine) ApplyWithReads(index uint64, data []byte, reads []*GroupReads)
 		panic(fmt.Sprintf("fsm: entry %d after entry %d", index, m.index))
 	}
 	d := wire.Decoder{Buf: data}
-	if version := d.Byte(); version != entryVersion {
-		panic(fmt.Sprintf("fsm: entry %d has version %d, this program knows %d", index, version, entryVersion))
+	if version := d.Byte(); !knownStamp(version) {
+		panic(fmt.Sprintf("fsm: entry %d has version %d, this program supports up to %d", index, version, LatestVersion))
 	}
+	m.version = max(m.version, StampOf(data))
 	kind, at := d.Byte(), Millis(d.Uint())
 	m.index = index
 	m.waiters.wasSilent(at - m.clock)
@@ -137,8 +130,8 @@ func (m *Machine) ApplyWithReads(index uint64, data []byte, reads []*GroupReads)
 	m.events, m.servedNow = m.events[:0], m.servedNow[:0]
 	m.changes, m.allChanged, m.work = nil, false, 0
 	m.reap()
-	m.servedNow = append(m.servedNow, m.waiters.expire(m.clock)...)
-	m.waiters.forget(m.clock, m.maxReplies())
+	m.servedNow = append(m.servedNow, m.waiters.expire(m.steady(m.clock))...)
+	m.waiters.forget(m.steady(m.clock), m.maxReplies())
 	m.waiters.given, m.waiters.looked = 0, 0
 	m.serveWaiters(&Tx{m: m, now: m.clock}) // what the last entry has left, and what has expired now
 
@@ -150,13 +143,15 @@ func (m *Machine) ApplyWithReads(index uint64, data []byte, reads []*GroupReads)
 	case registrationEntry:
 		nodeID, nonce, prev := d.String(), d.Uint(), d.Uint()
 		if d.Err == nil {
-			m.endSession(m.sessions.register(index, nodeID, nonce, prev))
+			m.endOrigin(m.dedup.register(index, nodeID, nonce, prev))
 		}
 	case departureEntry:
-		m.endSession(m.sessions.drop(d.String()))
+		m.endOrigin(m.dedup.drop(d.String()))
 	case formedEntry:
 		m.formed = d.String()
 	case checkEntry:
+	case clockEntry:
+		m.correctClock(at)
 	default:
 		panic(fmt.Sprintf("fsm: entry %d is of unknown kind %d", index, kind))
 	}
@@ -166,8 +161,8 @@ func (m *Machine) ApplyWithReads(index uint64, data []byte, reads []*GroupReads)
 	return m.results
 }
 
-// endSession drops what the clients of a node's old incarnation have left.
-func (m *Machine) endSession(incarnation uint64) {
+// endOrigin drops what the clients of a node's old incarnation have left.
+func (m *Machine) endOrigin(incarnation uint64) {
 	m.watches.drop(incarnation)
 	m.waiters.drop(incarnation)
 }
@@ -178,22 +173,23 @@ func (m *Machine) applyRequests(d *wire.Decoder, reads []*GroupReads) {
 		seed = seed<<8 | uint64(b)
 	}
 	tx := Tx{m: m, now: m.clock, rand: Rand{seed}}
+	tx.follow(max(m.stamped(), Version1))
 	between := newBetweenWrites(m, seed, reads)
 	defer between.end()
 	for range d.Count() {
 		id, lowWater, count := d.Uint(), d.Uint(), d.Uint()
-		if tx.putsOff = false; id == 0 {
-			tx.limited, tx.mark = true, max(tx.mark, lowWater)
+		if tx.defers = false; id == 0 {
+			tx.follow(max(m.stamped(), Version2))
 		}
 		requests := wire.Decoder{Buf: d.Bytes()}
 		if d.Err != nil {
 			return
 		}
-		session := m.sessions.byID(id)
+		from := m.dedup.byID(id)
 		tx.origin = id
-		if session != nil {
-			tx.share = session.nonce
-			session.raiseLowWater(lowWater)
+		if from != nil {
+			tx.holder = from.nonce
+			from.raiseLowWater(lowWater)
 		}
 		for count > 0 && requests.Err == nil {
 			group := decodeGroup(&requests, count, &m.scratch)
@@ -201,8 +197,8 @@ func (m *Machine) applyRequests(d *wire.Decoder, reads []*GroupReads) {
 			m.prefetch(m.scratch.calls, true)
 			for i := range group {
 				r := &group[i]
-				between.before(session, id, r.seq)
-				m.results = append(m.results, Result{id, r.seq, m.applyOnce(&tx, session, r.seq, &r.request)})
+				between.before(from, id, r.seq)
+				m.results = append(m.results, Result{id, r.seq, m.applyOnce(&tx, from, r.seq, &r.request)})
 				between.after()
 			}
 		}
@@ -212,10 +208,10 @@ func (m *Machine) applyRequests(d *wire.Decoder, reads []*GroupReads) {
 		}
 	}
 	tx.makeRoom() // so the keys fit at the end of each entry, also if the limit is new
-	m.work = tx.work
+	m.work, m.version = tx.work, max(m.version, tx.version)
 }
 
-func (m *Machine) applyOnce(tx *Tx, session *clientSession, seq uint64, request *Request) Reply {
+func (m *Machine) applyOnce(tx *Tx, from *origin, seq uint64, request *Request) Reply {
 	tx.beginRequest()
 	tx.user = nil
 	if request.User != "" {
@@ -223,16 +219,19 @@ func (m *Machine) applyOnce(tx *Tx, session *clientSession, seq uint64, request 
 			tx.user = NewUser(request.User) // deleted since then: may do nothing
 		}
 	}
-	if session == nil {
+	if from == nil {
 		return ErrorReply(errReplaced)
 	}
-	if reply, answered := session.answered(seq); answered {
-		tx.putsOff = tx.putsOff || IsPutOff(reply) // what comes behind it will be sent again together with it
+	if reply, answered := from.answered(seq); answered {
+		tx.defers = tx.defers || IsPutOff(reply) // what comes behind it will be sent again together with it
 		return reply
 	}
-	if tx.putsOff || tx.limited && tx.work > maxEntryWork {
-		session.save(seq, putOffAnswer) // under this number it must not run later
-		return putOffAnswer
+	if request.Multi && tx.since(Version3) && tx.replied >= m.maxReplies() {
+		tx.defers = true // a transaction may add as many again: see exec
+	}
+	if tx.defers || tx.limited && tx.work > maxEntryWork {
+		from.save(seq, deferredReply) // under this number it must not run later
+		return deferredReply
 	}
 	var reply Reply
 	if tx.full = !tx.makeRoom(); tx.full {
@@ -243,21 +242,14 @@ func (m *Machine) applyOnce(tx *Tx, session *clientSession, seq uint64, request 
 	} else if !unchanged {
 		reply = NilArray
 	} else if request.Multi {
-		var b Builder
-		b.Array(len(request.Calls))
-		tx.multi = true
-		for _, call := range request.Calls {
-			b.Append(tx.answer(call))
-		}
-		tx.multi = false
-		reply = b.Reply()
+		reply = tx.exec(request.Calls)
 	} else {
 		reply = tx.answer(request.Calls[0])
 	}
 	tx.beginRequest() // what others get does not count for this one
 	m.serveWaiters(tx)
-	session.save(seq, reply)
-	m.sessions.limit(2 * m.maxReplies())
+	from.save(seq, reply)
+	m.dedup.limit(2 * m.maxReplies())
 	return reply
 }
 
@@ -291,8 +283,8 @@ func (tx *Tx) answer(call Call) Reply {
 
 // leftOut is what the client gets in place of a reply that is left out.
 func (tx *Tx) leftOut() Reply {
-	if tx.readOnly {
-		return ErrorReply(errLongReply)
+	if tx.readOnly || tx.atomic {
+		return tx.errorReply(errLongReply)
 	}
 	return ErrorReply(errLeftOut)
 }
@@ -332,12 +324,22 @@ func (tx *Tx) run(call Call) Reply {
 			return reply
 		}
 	}
+	return tx.errorReply(err)
+}
+
+// errorReply is ErrorReply, with the setting behind the limit of replies.
+func (tx *Tx) errorReply(err error) Reply {
+	if err == error(errLongReply) && tx.since(Version3) {
+		err = naming(errLongReply, MaxMemorySetting)
+	}
 	return ErrorReply(err)
 }
 
-// publishProgress updates the copies of index and clock. A reader that sees the new index and
+// publishProgress updates the copies for readers without the lock. A reader that sees the new index and
 // then takes the lock finds the entry applied.
 func (m *Machine) publishProgress() {
+	m.progress.version.Store(uint64(m.version))
 	m.progress.clock.Store(int64(m.clock))
+	m.progress.setBack.Store(int64(m.setBack))
 	m.progress.index.Store(m.index)
 }

@@ -26,7 +26,7 @@ func BenchmarkKeyspaces(b *testing.B) {
 				call := Call{Args: [][]byte{[]byte("SET"), fmt.Appendf(nil, "key:%012d", key(i)), value}}
 				requests = AppendRequest(requests, seq, Request{Calls: []Call{call}})
 			}
-			entry = AppendEntry(entry[:0], 1000, 1, []Section{{Incarnation: 1, LowWater: seq - pipeline, Count: pipeline, Requests: requests}})
+			entry = Stamp(AppendEntry(entry[:0], 1000, 1, []Section{{Incarnation: 1, LowWater: seq - pipeline, Count: pipeline, Requests: requests}}), LatestVersion)
 			start := time.Now()
 			m.Apply(m.Index()+1, entry)
 			return time.Since(start)
@@ -109,7 +109,7 @@ func BenchmarkApply(b *testing.B) {
 					requests = AppendRequest(requests, seq, Request{Calls: []Call{call}})
 				}
 				index++
-				entry := AppendEntry(nil, 1000, 1, []Section{{Incarnation: 1, LowWater: seq - uint64(len(lines)), Count: len(lines), Requests: requests}})
+				entry := Stamp(AppendEntry(nil, 1000, 1, []Section{{Incarnation: 1, LowWater: seq - uint64(len(lines)), Count: len(lines), Requests: requests}}), LatestVersion)
 				b.StartTimer()
 				results := m.Apply(index, entry)
 				b.StopTimer()
@@ -159,7 +159,7 @@ func BenchmarkGroupLength(b *testing.B) {
 			line = append(line, key(k), session)
 		}
 		requests := AppendRequest(nil, uint64(i/1000+1), Request{Calls: []Call{{Args: line}}})
-		m.Apply(uint64(i/1000+2), AppendEntry(nil, 1000, 1, []Section{{Incarnation: 1, Count: 1, Requests: requests}}))
+		m.Apply(uint64(i/1000+2), Stamp(AppendEntry(nil, 1000, 1, []Section{{Incarnation: 1, Count: 1, Requests: requests}}), LatestVersion))
 	}
 	groups := make([][]Request, 1000)
 	for i := range groups {

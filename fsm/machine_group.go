@@ -42,7 +42,7 @@ func (m *Machine) GroupLength(requests []Request, limit int, look bool) (n, repl
 					fetched = i + prefetchCalls
 				}
 				if replyBytes += longest; look {
-					replyBytes += m.valueBytes(cmd, call, false)
+					replyBytes += m.valueBytes(cmd, call)
 				} else {
 					replyBytes += limit / 16
 				}
@@ -88,10 +88,10 @@ func lineBytes(args [][]byte) (bytes int) {
 	return bytes
 }
 
-// valueBytes estimates how many bytes of values the reply to a command has. old is for entries before KeysAreNoFields.
-func (m *Machine) valueBytes(cmd *Command, call Call, old bool) (bytes int) {
+// valueBytes estimates how many bytes of values the reply to a command has.
+func (m *Machine) valueBytes(cmd *Command, call Call) (bytes int) {
 	const few = 16 // arguments. A script may have fields among them, but many are too slow to look up in many hashes.
-	selected := selection{args: call.Args, hasFields: cmd.Group == "hash" || len(call.Args) < few || old}
+	selected := selection{args: call.Args, hasFields: cmd.Group == "hash" || len(call.Args) < few}
 	cmd.KeysIn(call.Args, func(key []byte, _ KeyRange) {
 		if s := m.dbs[call.DB].keys.get(hashOf(key), key); !s.missing() {
 			if cmd.isSlowRead(call.Args) {

@@ -107,8 +107,8 @@ func (g *GroupReads) compare(incarnation, first uint64) int {
 	return cmp.Or(cmp.Compare(g.Incarnation, incarnation), cmp.Compare(g.First, first))
 }
 
-// before is called before each write is applied. session is that of the incarnation, or nil.
-func (b *betweenWrites) before(session *clientSession, incarnation, seq uint64) {
+// before is called before each write is applied. from is the incarnation's origin, or nil.
+func (b *betweenWrites) before(from *origin, incarnation, seq uint64) {
 	if b == nil || b.group != nil && incarnation == b.group.Incarnation && seq == b.next {
 		return
 	}
@@ -119,10 +119,10 @@ func (b *betweenWrites) before(session *clientSession, incarnation, seq uint64) 
 	}
 	g := b.groups[i]
 	g.Applied = true
-	if session == nil {
+	if from == nil {
 		return
 	}
-	if _, answered := session.answered(seq); answered {
+	if _, answered := from.answered(seq); answered {
 		return // the group has been applied by an earlier entry
 	}
 	b.group, b.next, b.left, b.groupBytes = g, seq, wire.Decoder{Buf: g.Encoded}, 0

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/test/need"
 )
 
 // groupOf returns the writes and the reads of a pipeline, such as "GET k; INCR k". Reads begin with a
@@ -47,7 +49,7 @@ func TestReadsBetweenWrites(t *testing.T) {
 	m.Apply(1, AppendRegistration(nil, 1, "a", 1, 0))
 	m.Apply(2, AppendRegistration(nil, 1, "b", 1, 0))
 	apply := func(sections []Section, reads ...*GroupReads) {
-		m.ApplyWithReads(m.Index()+1, AppendEntry(nil, 1, 1, sections), reads)
+		m.ApplyWithReads(m.Index()+1, Stamp(AppendEntry(nil, 1, 1, sections), LatestVersion), reads)
 	}
 	want := func(g *GroupReads, applied bool, want string) {
 		t.Helper()
@@ -102,7 +104,7 @@ func TestMalformedGroupReads(t *testing.T) {
 		first := uint64(i + 1)
 		section, _ := groupOf(1, first, "DEL x")
 		reads := &GroupReads{Incarnation: 1, First: first, Encoded: test.encoded}
-		m.ApplyWithReads(m.Index()+1, AppendEntry(nil, 1, 1, []Section{section}), []*GroupReads{reads})
+		m.ApplyWithReads(m.Index()+1, Stamp(AppendEntry(nil, 1, 1, []Section{section}), LatestVersion), []*GroupReads{reads})
 		if got := repliesOf(reads); got != test.want || !reads.Applied {
 			t.Errorf("%q: got %q, want %q", test.encoded, got, test.want)
 		}
@@ -118,7 +120,7 @@ func TestGroupLength(t *testing.T) {
 	m.Apply(1, AppendRegistration(nil, 1, "a", 1, 0))
 	long := strings.Repeat("x", 1000)
 	section, _ := groupOf(1, 1, fmt.Sprintf("SET long %s; SET short x; HSET hash a %s b x; RPUSH list %s x x", long, long, long))
-	m.Apply(2, AppendEntry(nil, 1, 1, []Section{section}))
+	m.Apply(2, Stamp(AppendEntry(nil, 1, 1, []Section{section}), LatestVersion))
 	for _, test := range []struct {
 		pipeline string
 		want     int
@@ -159,7 +161,7 @@ func TestGroupLength(t *testing.T) {
 // it can.
 func TestTooManyLongReplies(t *testing.T) {
 	long, short := Bulk(make([]byte, 1<<20)), OK
-	session := &clientSession{total: new(int)}
+	session := &origin{total: new(int)}
 	for seq := range uint64(100) {
 		session.save(2*seq+1, long)
 		session.save(2*seq+2, short)
@@ -207,7 +209,7 @@ func TestReadsOfTwoNodes(t *testing.T) {
 	a, readsA := groupOf(1, 1, "INCR n")
 	readsA.Encoded = AppendRead(nil, 2, callOf("GET n"))
 	b, readsB := groupOf(2, 2, "INCR n; get n")
-	m.ApplyWithReads(3, AppendEntry(nil, 1, 1, []Section{a, b}), []*GroupReads{readsA, readsB})
+	m.ApplyWithReads(3, Stamp(AppendEntry(nil, 1, 1, []Section{a, b}), LatestVersion), []*GroupReads{readsA, readsB})
 	if got := repliesOf(readsA) + repliesOf(readsB); got != "$1 2 " || !readsB.Applied {
 		t.Errorf("got %q, applied %v", got, readsB.Applied)
 	}
@@ -280,6 +282,7 @@ func limitedMachine() (*Machine, func(mark Section, pipeline string) Reply) {
 
 // The estimate of a reply does not go through all arguments for each key. In the log, that would stop every node.
 func TestEstimateForManyKeys(t *testing.T) {
+	need.Quiet(t)
 	const keys = 50_000
 	m, apply := limitedMachine()
 	apply(KeysAreNoFields, "HSET hash f v;XADD stream 1 f v")
@@ -294,18 +297,13 @@ func TestEstimateForManyKeys(t *testing.T) {
 	}
 }
 
-// What an earlier version has refused stays refused. Otherwise nodes would differ after an upgrade.
-func TestEstimateInOldEntries(t *testing.T) {
+// The keys of a command are not taken for fields of the hashes among them.
+func TestEstimateOfFields(t *testing.T) {
 	_, apply := limitedMachine()
-	apply(ExpiresAtZero, "HSET h h "+strings.Repeat("x", 100<<10))
-	names := strings.Repeat(" h", 20)
-	for _, test := range []struct {
-		mark    Section
-		command string
-		refused bool
-	}{{ExpiresAtZero, "EXISTS", true}, {KeysAreNoFields, "EXISTS", false}, {KeysAreNoFields, "HMGET", true}} {
-		if got := apply(test.mark, test.command+names); got.IsError() != test.refused {
-			t.Errorf("mark %d: %s got %.80q", test.mark.LowWater, test.command, got)
+	apply(KeysAreNoFields, "HSET h h "+strings.Repeat("x", 100<<10))
+	for command, refused := range map[string]bool{"EXISTS": false, "HMGET": true} {
+		if got := apply(KeysAreNoFields, command+strings.Repeat(" h", 20)); got.IsError() != refused {
+			t.Errorf("%s got %.80q", command, got)
 		}
 	}
 }

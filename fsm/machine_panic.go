@@ -35,6 +35,9 @@ func (tx *Tx) handle(cmd *Command, args [][]byte) (reply Reply, err error) {
 		}
 	}()
 	tx.charge(callWork + argumentWork*len(args))
+	if tx.atomic && cmd.Flags&Write != 0 && cmd.Group != "scripting" {
+		tx.keeps(keptPerCall + keptPerArgument*len(args))
+	}
 	if tx.touches && cmd.Touch != nil {
 		hits, misses := tx.hits, tx.misses
 		reply, err = cmd.Touch(tx, args)
@@ -53,15 +56,11 @@ func (tx *Tx) handle(cmd *Command, args [][]byte) (reply Reply, err error) {
 // undone. In a script, this ends the script.
 type refusal struct{ err error }
 
-// before is what the undo log does not record, because it is small.
+// before is what a rollback restores beside the state, which the rollback log records.
 type before struct {
 	rand                   Rand
-	events                 int
-	settings               settings
-	users                  *Users
-	scripts                *scripts
-	functions              *functions
-	policies               *policies
+	events, changes        int
+	allChanged             bool
 	expired, expiredFields uint64
 }
 
@@ -71,25 +70,25 @@ func (tx *Tx) begin() before {
 	if tx.readOnly {
 		return before{rand: tx.rand}
 	}
-	m.undo.begin(m.epoch)
-	return before{tx.rand, len(m.events), m.settings, m.users.Load(), m.scripts, m.functions.Load(), m.policyList.Load(), m.expired, m.expiredFields}
+	m.rollback.begin(m.epoch)
+	return before{tx.rand, len(m.events), len(m.changes), m.allChanged, m.expired, m.expiredFields}
 }
 
 func (tx *Tx) commit() {
-	if !tx.readOnly {
-		tx.m.undo.end()
+	switch {
+	case tx.atomic:
+		tx.m.rollback.settle()
+	case !tx.readOnly:
+		tx.m.rollback.end()
 	}
 }
 
 func (tx *Tx) rollback(b before) {
 	tx.script, tx.rand = nil, b.rand
 	if m := tx.m; !tx.readOnly {
-		m.undo.rollback()
-		m.events, m.settings, m.scripts = m.events[:b.events], b.settings, b.scripts
+		m.rollback.rollback()
 		m.applySettings()
-		m.users.Store(b.users)
-		m.functions.Store(b.functions)
-		m.policyList.Store(b.policies)
+		m.events, m.changes, m.allChanged = m.events[:b.events], m.changes[:b.changes], b.allChanged
 		m.expired, m.expiredFields = b.expired, b.expiredFields
 	}
 }

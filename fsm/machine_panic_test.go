@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/test/need"
 	"holdfast/test/random"
 )
 
@@ -114,7 +115,7 @@ func TestPanicIsUndone(t *testing.T) {
 func panicSeed(t *testing.T) uint64 {
 	seed := *agreementSeed
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = need.Seed(t)
 	}
 	t.Logf("-agreement-seed %d", seed)
 	return seed
@@ -167,6 +168,9 @@ func (p *planted) compare(t *testing.T, seed, entries uint64, next func(index ui
 
 // The same with large values, which record their changes in other ways than small ones.
 func TestPanicIsUndoneInLargeValues(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	seed := panicSeed(t)
 	for end := time.Now().Add(3 * time.Second); time.Now().Before(end) && !t.Failed(); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -183,7 +187,7 @@ func TestPanicIsUndoneInLargeValues(t *testing.T) {
 					call.Args = append(call.Args, []byte(word))
 				}
 				request := fsm.AppendRequest(nil, index, fsm.Request{Calls: []fsm.Call{call}})
-				return fsm.AppendEntry(nil, fsm.Millis(1000+10*index), seed, []fsm.Section{{Incarnation: 1, LowWater: index - 1, Count: 1, Requests: request}})
+				return fsm.Stamp(fsm.AppendEntry(nil, fsm.Millis(1000+10*index), seed, []fsm.Section{{Incarnation: 1, LowWater: index - 1, Count: 1, Requests: request}}), fsm.LatestVersion)
 			}, map[string]bool{})
 		})
 	}

@@ -17,7 +17,7 @@ func (m *Machine) Read(now Millis, seed uint64, calls []Call) (replies []Reply, 
 	return m.ReadSome(now, seed, calls, math.MaxInt)
 }
 
-// maxReadWork is the work after which a read lets others have the machine: a tenth of what one script may do.
+// maxReadWork is the work after which a read lets others have the machine: about 30 ms.
 const maxReadWork = 3_000_000
 
 // ReadSome is like Read, but stops after the call at which the replies have limit bytes
@@ -26,9 +26,9 @@ const maxReadWork = 3_000_000
 func (m *Machine) ReadSome(now Millis, seed uint64, calls []Call, limit int) (replies []Reply, due Millis) {
 	replies = make([]Reply, 0, len(calls))
 	if slices.ContainsFunc(calls, isScript) {
-		// While reads hold the lock, no entry is applied. So only few scripts run at a time.
-		m.readingScripts <- struct{}{}
-		defer func() { <-m.readingScripts }()
+		// A node has memory for one script at its limit.
+		m.readingScript.Lock()
+		defer m.readingScript.Unlock()
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -5,8 +5,9 @@ package fsm
 // the next entries. No command sees them, because they have expired by the clock.
 const reapBudget = 2048
 
-// reap deletes the keys and fields whose deadline is not after the clock.
+// reap deletes the keys and fields whose deadline is not after the clock, after what is due for sessions.
 func (m *Machine) reap() {
+	m.tendSessions()
 	for budget := reapBudget; budget > 0; {
 		switch db, next := m.nextDeadline(); {
 		case next == 0 || next > m.clock:
@@ -68,12 +69,14 @@ func (m *Machine) reapFields(db int, first timedHash, most int) int {
 	d.updateFieldDeadlines(s, h)
 	d.keys.recount(s.object)
 	m.reportExpiredFields(db, s.key())
+	m.fieldsLost(db, s)
 	return reaped
 }
 
 // reportExpiredKey counts a key that was deleted because it had expired, or because its last
 // field had, and sends the events.
 func (m *Machine) reportExpiredKey(db int, s slot) {
+	m.sessionLost(db, s)
 	if s.deadline != 0 && s.deadline <= m.clock {
 		m.expired++
 		m.touch(db, s.keyBytes())
@@ -92,7 +95,7 @@ func (m *Machine) reportExpiredFields(db int, key string) {
 }
 
 // NextDeadline returns when an entry without requests would have something to do: at the earliest deadline of all
-// keys and fields, or at once if memory is full and keys may be deleted, or if clients have to wait for the next entry. It
+// keys, fields, fences and caps, or at once if memory is full and keys may be deleted, or if clients have to wait for the next entry. It
 // returns false if there is none.
 func (m *Machine) NextDeadline() (deadline Millis, ok bool) {
 	m.mu.RLock()
@@ -100,8 +103,12 @@ func (m *Machine) NextDeadline() (deadline Millis, ok bool) {
 	if m.evictable || m.waiters.late() {
 		return m.clock, true
 	}
-	if _, deadline = m.nextDeadline(); deadline == 0 || m.waiters.deadline() != 0 && m.waiters.deadline() < deadline {
-		deadline = m.waiters.deadline()
+	_, deadline = m.nextDeadline()
+	if timeout := m.waiters.deadline(); timeout != 0 && (deadline == 0 || timeout-m.setBack < deadline) {
+		deadline = timeout - m.setBack
+	}
+	if next := m.nextTending(); next != 0 && (deadline == 0 || next < deadline) {
+		deadline = next
 	}
 	return deadline, deadline != 0
 }

@@ -5,7 +5,7 @@ import "strings"
 // Index returns the index of the last entry applied.
 func (m *Machine) Index() uint64 { return m.progress.index.Load() }
 
-// Clock returns the clock of the log: the latest time stamp of all entries applied.
+// Clock returns the clock of the log: the latest time stamp of the entries applied since its last correction.
 func (m *Machine) Clock() Millis { return Millis(m.progress.clock.Load()) }
 
 // Formed returns the cluster id of AppendFormed, or "" if the cluster is not formed yet.
@@ -43,15 +43,15 @@ type Registration struct {
 func (m *Machine) MayRegister(nonce uint64) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.sessions.hasRoom(nonce)
+	return m.dedup.hasRoom(nonce)
 }
 
 // Registered returns the present incarnation of a node, or false if it has none.
 func (m *Machine) Registered(nodeID string) (Registration, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if session := m.sessions.byNode(nodeID); session != nil {
-		return Registration{session.id, session.nonce}, true
+	if from := m.dedup.byNode(nodeID); from != nil {
+		return Registration{from.id, from.nonce}, true
 	}
 	return Registration{}, false
 }
@@ -60,8 +60,8 @@ func (m *Machine) Registered(nodeID string) (Registration, bool) {
 func (m *Machine) RegisteredAs(incarnation uint64) (nodeID string) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if session := m.sessions.byID(incarnation); session != nil {
-		return session.nodeID
+	if from := m.dedup.byID(incarnation); from != nil {
+		return from.nodeID
 	}
 	return ""
 }
@@ -70,9 +70,9 @@ func (m *Machine) RegisteredAs(incarnation uint64) (nodeID string) {
 func (m *Machine) RegisteredNodes() map[string]uint64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	registered := make(map[string]uint64, len(m.sessions.list))
-	for _, session := range m.sessions.list {
-		registered[session.nodeID] = session.id
+	registered := make(map[string]uint64, len(m.dedup.list))
+	for _, from := range m.dedup.list {
+		registered[from.nodeID] = from.id
 	}
 	return registered
 }
@@ -120,6 +120,7 @@ type Counts struct {
 	Libraries, Functions   int    // number of function libraries, and of the functions in them
 	FunctionBytes          int    // what the libraries take
 	Panics                 uint64 // commands whose handler has panicked: see Panic
+	Sessions               SessionCounts
 }
 
 // Counts returns the present counters.
@@ -127,7 +128,7 @@ func (m *Machine) Counts() Counts {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	functions := m.functions.Load()
-	return Counts{Libraries: len(functions.libraries), Functions: len(functions.all), FunctionBytes: functions.bytes,
+	return Counts{Sessions: m.sessionCounts(), Libraries: len(functions.libraries), Functions: len(functions.all), FunctionBytes: functions.bytes,
 		Expired: m.expired, ExpiredFields: m.expiredFields, ReapsCut: m.reapsCut,
 		Hits: m.hits.Load(), Misses: m.misses.Load(), Touches: m.touched.Load(), Scripts: len(m.scripts.byHash), ScriptBytes: m.scripts.bytes, Panics: m.panics.Load()}
 }

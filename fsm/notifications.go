@@ -117,6 +117,10 @@ func (m *Machine) touch(db int, key []byte) {
 
 // changedIn is like changed, for a key of another database.
 func (tx *Tx) changedIn(db int, class EventClass, event string, key []byte) {
+	if t := &tx.m.sessions; t.holds {
+		t.held = append(t.held, notification{db, class, event, string(key), true})
+		return
+	}
 	tx.m.touch(db, key)
 	if tx.m.wantedEvents&class != 0 {
 		tx.m.emit(db, class, event, string(key))

@@ -10,37 +10,12 @@ import (
 	"strings"
 
 	"holdfast/fsm/lua"
+	"holdfast/fsm/wire"
 )
 
 // ParseInt reads a number as Redis does: decimal, within 64 bits, without a plus sign, leading
 // zeros or blanks.
-func ParseInt(b []byte) (int64, bool) {
-	if len(b) == 1 && b[0] >= '0' && b[0] <= '9' {
-		return int64(b[0] - '0'), true
-	}
-	negative := len(b) > 0 && b[0] == '-'
-	digits := b
-	if negative {
-		digits = b[1:]
-	}
-	if len(digits) == 0 || len(digits) > 19 || digits[0] < '1' || digits[0] > '9' {
-		return 0, false
-	}
-	var n uint64
-	for _, c := range digits {
-		if c < '0' || c > '9' {
-			return 0, false
-		}
-		n = n*10 + uint64(c-'0')
-	}
-	switch {
-	case negative && n <= 1<<63:
-		return -int64(n), true
-	case !negative && n < 1<<63:
-		return int64(n), true
-	}
-	return 0, false
-}
+func ParseInt(b []byte) (int64, bool) { return wire.ParseInt(b) }
 
 // longDouble is the number of bits with which INCRBYFLOAT calculates. Redis uses C's long
 // double, which has 64 on x86. So 0.1 plus 0.2 is 0.3.

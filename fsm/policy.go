@@ -7,15 +7,16 @@ import (
 	"strconv"
 	"strings"
 
+	"holdfast/fsm/session"
 	"holdfast/fsm/wire"
 )
 
 // policies are rules for keys that begin with a prefix (POLICY). They are part of the state, so every
 // node follows a rule from the same entry on. They are sorted by kind, then by prefix. A change makes a
 // new slice, because others may hold the old one.
-type policies []policy
+type policies []prefixPolicy
 
-type policy struct {
+type prefixPolicy struct {
 	kind, prefix, value string
 	number              int64 // what value means to the commands that follow the rule
 }
@@ -23,15 +24,25 @@ type policy struct {
 // policies returns the present policies.
 func (m *Machine) policies() policies { return *m.policyList.Load() }
 
-// policyKinds are the kinds of rules, and how their values are read.
+// policyKinds are the kinds of rules beside those of package session, and how their values are read.
 var policyKinds = map[string]func(value string) (number int64, err error){
 	evictPolicy: parseEvictionClass,
-	touchPolicy: parseShare,
+	touchPolicy: parsePercent,
 }
 
-// KnowsPolicy reports whether this program follows a kind of policy. A node that does not would end up
-// with other keys than the others.
-func KnowsPolicy(kind string) bool { return policyKinds[strings.ToLower(kind)] != nil }
+// KnowsPolicy reports whether this program follows a kind of policy. A new kind needs a new cluster version.
+func KnowsPolicy(kind string) bool { return policyVersion(kind) != 0 }
+
+// policyVersion returns the first cluster version that has a kind of policy, or 0.
+func policyVersion(kind string) Version {
+	switch kind = strings.ToLower(kind); {
+	case policyKinds[kind] != nil:
+		return Version2
+	case session.IsKind(kind):
+		return Version3
+	}
+	return 0
+}
 
 func errUnknownPolicy(kind string) error {
 	return NewError("ERR", fmt.Sprintf("unknown policy '%.128s'. Try POLICY HELP.", kind))
@@ -42,16 +53,22 @@ const (
 	maxPolicyPrefix = 1024 // bytes
 )
 
-func newPolicy(prefix, kind, value string) (policy, error) {
+func newPolicy(prefix, kind, value string) (prefixPolicy, error) {
 	kind = strings.ToLower(kind)
 	if len(prefix) > maxPolicyPrefix {
-		return policy{}, NewError("ERR", fmt.Sprintf("the prefix is longer than %d bytes", maxPolicyPrefix))
+		return prefixPolicy{}, NewError("ERR", fmt.Sprintf("the prefix is longer than %d bytes", maxPolicyPrefix))
 	}
 	if !KnowsPolicy(kind) {
-		return policy{}, errUnknownPolicy(kind)
+		return prefixPolicy{}, errUnknownPolicy(kind)
+	}
+	if session.IsKind(kind) {
+		if err := session.CheckValue(kind, value); err != nil {
+			return prefixPolicy{}, NewError("ERR", strings.ToUpper(kind)+": "+err.Error())
+		}
+		return prefixPolicy{kind: kind, prefix: prefix, value: value}, nil
 	}
 	number, err := policyKinds[kind](value)
-	return policy{kind, prefix, value, number}, err
+	return prefixPolicy{kind, prefix, value, number}, err
 }
 
 // search returns how many policies are not after the one of this kind and prefix.
@@ -63,7 +80,7 @@ func (p policies) search(kind string, prefix []byte) int {
 
 // find returns the policy of a kind for a key: that with the longest prefix. It returns nil if there is
 // none.
-func (p policies) find(kind string, key []byte) *policy {
+func (p policies) find(kind string, key []byte) *prefixPolicy {
 	for {
 		// Every prefix of key in the list comes before this one, or is this one. If it is no prefix of key,
 		// the others are no longer than what it has in common with key.
@@ -84,11 +101,11 @@ func (p policies) find(kind string, key []byte) *policy {
 
 // has reports whether there are policies of a kind.
 func (p policies) has(kind string) bool {
-	return slices.ContainsFunc(p, func(one policy) bool { return one.kind == kind })
+	return slices.ContainsFunc(p, func(one prefixPolicy) bool { return one.kind == kind })
 }
 
 // with returns a copy in which a policy replaces that of the same kind and prefix.
-func (p policies) with(added policy) policies {
+func (p policies) with(added prefixPolicy) policies {
 	i := p.search(added.kind, []byte(added.prefix))
 	if i > 0 && p[i-1].kind == added.kind && p[i-1].prefix == added.prefix {
 		changed := slices.Clone(p)
@@ -115,11 +132,15 @@ func (p policies) encode() []byte {
 func decodePolicies(data []byte) (all policies, err error) {
 	d := wire.Decoder{Buf: data}
 	for range min(d.Count(), maxPolicies) {
-		one := policy{kind: d.String(), prefix: d.String(), value: d.String()}
-		if KnowsPolicy(one.kind) { // one of a later version stays as it is
-			if one, err = newPolicy(one.prefix, one.kind, one.value); err != nil {
-				return nil, err
-			}
+		one := prefixPolicy{kind: d.String(), prefix: d.String(), value: d.String()}
+		if d.Err != nil {
+			break
+		}
+		if !KnowsPolicy(one.kind) {
+			return nil, fmt.Errorf("policy %.64q: %w", one.kind, ErrUnsupported)
+		}
+		if one, err = newPolicy(one.prefix, one.kind, one.value); err != nil {
+			return nil, err
 		}
 		all = all.with(one)
 	}
@@ -129,21 +150,21 @@ func decodePolicies(data []byte) (all policies, err error) {
 	return all, d.Err
 }
 
-var errShare = NewError("ERR", "the value is not a percentage from 0% to 100%, such as 1% or 0.25%")
+var errPercent = NewError("ERR", "the value is not a percentage from 0% to 100%, such as 1% or 0.25%")
 
-// shareUnit is what parseShare returns for 100%.
-const shareUnit = 10_000
+// wholePercent is what parsePercent returns for 100%.
+const wholePercent = 10_000
 
-// parseShare reads a percentage with up to two decimals.
-func parseShare(text string) (int64, error) {
+// parsePercent reads a percentage with up to two decimals.
+func parsePercent(text string) (int64, error) {
 	number, isPercent := strings.CutSuffix(text, "%")
 	whole, decimals, hasDecimals := strings.Cut(number, ".")
 	if !isPercent || whole == "" || len(whole) > 3 || hasDecimals && decimals == "" || len(decimals) > 2 {
-		return 0, errShare
+		return 0, errPercent
 	}
 	n, err := strconv.ParseUint(whole+(decimals + "00")[:2], 10, 32)
-	if err != nil || n > shareUnit {
-		return 0, errShare
+	if err != nil || n > wholePercent {
+		return 0, errPercent
 	}
 	return int64(n), nil
 }

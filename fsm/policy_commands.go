@@ -3,69 +3,114 @@ package fsm
 import (
 	"slices"
 	"strings"
+
+	"holdfast/fsm/session"
 )
 
 var policyCommands = []Command{
 	{Name: "POLICY", Arity: -2, Group: "server", Since: notInRedis,
-		Summary: "Commands about rules for keys that begin with a prefix.", Cost: "Depends on subcommand.", Subcommands: []Command{
+		Summary: "Manages key-prefix policies.", Cost: "Depends on subcommand.", Subcommands: []Command{
 			{Name: "DEL", Arity: -3, Flags: Write | Admin | NoScript | NoMulti, Group: "server", Since: notInRedis,
-				Summary: "Deletes the policies of a prefix, or some kinds of them.", Syntax: "prefix [TOUCH] [EVICT]",
-				Cost: "O(N) where N is the number of policies", Run: policyDelCommand},
+				Summary: "Deletes the policies of a prefix, or some kinds of them.", Syntax: "prefix [kind ...]",
+				Cost: "O(N) where N is the number of policies", Run: policyDelCommand, OptionsVersion: policyDelVersion},
 			{Name: "LIST", Arity: 2, Flags: ReadOnly | Admin | NoScript, Group: "server", Since: notInRedis,
 				Summary: "Lists the prefix, the kind and the value of all policies.",
 				Cost:    "O(N) where N is the number of policies", Run: policyListCommand},
-			{Name: "SET", Arity: 5, Flags: Write | Admin | NoScript | NoMulti, Group: "server", Since: notInRedis,
-				Summary: "Sets a policy for all keys that begin with a prefix. If several prefixes fit, the longest one applies. TOUCH: a key may expire later than asked, by at most this percentage, so that fewer commands have to write. EVICT: when memory is full, a key is deleted before all others (first), or never.",
-				Syntax:  "prefix <TOUCH percentage | EVICT class>", Cost: "O(N) where N is the number of policies", Run: policySetCommand},
+			{Name: "SET", Arity: -5, Flags: Write | Admin | NoScript | NoMulti, Group: "server", Since: notInRedis,
+				Summary: "Sets policies for all keys that begin with a prefix. If several prefixes match, the longest one applies. TOUCH: a key may expire later than asked, by at most this percentage, so that fewer commands have to write. EVICT: at maxmemory, a key is evicted before all others (first), or never. The other kinds concern sessions; an empty value deletes such a policy.",
+				Syntax:  "prefix <TOUCH percentage | EVICT class | USER path | FIELD field | ENDED field | SHAPE shape | FENCE duration | LIFETIME duration | IDLE duration | CAP count | PROBATION duration> [kind value ...]",
+				Cost:    "O(N) where N is the number of policies", Run: policySetCommand, OptionsVersion: policySetVersion},
 			{Name: "TEST", Arity: 3, Flags: ReadOnly | Fast, Keys: KeySpec{First: 2, Last: 2, Step: 1}, Group: "server", Since: notInRedis,
-				Summary: "Returns the policies that hold for a key, in the form of POLICY LIST.", Syntax: "key",
+				Summary: "Returns the policies that apply to a key, in the form of POLICY LIST.", Syntax: "key",
 				Cost: "O(log N) where N is the number of policies", Run: policyTestCommand},
 		}},
 }
 
-func policySetCommand(tx *Tx, args [][]byte) (Reply, error) {
-	added, err := newPolicy(string(args[2]), string(args[3]), string(args[4]))
-	if err != nil {
-		return nil, err
+func policySetVersion(args [][]byte) Version {
+	if len(args) > 5 {
+		return Version3
 	}
-	changed := tx.m.policies().with(added)
+	return policyDelVersion(args[:min(4, len(args))])
+}
+
+func policyDelVersion(args [][]byte) (v Version) {
+	for _, kind := range args[min(3, len(args)):] {
+		v = max(v, policyVersion(string(kind)))
+	}
+	return v
+}
+
+func (tx *Tx) knowsPolicy(kind string) bool {
+	return KnowsPolicy(kind) && tx.since(Version3) || policyVersion(kind) == Version2
+}
+
+func policySetCommand(tx *Tx, args [][]byte) (Reply, error) {
+	if len(args)%2 == 0 || len(args) > 5 && !tx.since(Version3) {
+		return nil, ErrArity("policy|set")
+	}
+	prefix, changed := string(args[2]), tx.m.policies()
+	for i := 3; i < len(args); i += 2 {
+		if i > 3 { // version 2 has one pair, and charges nothing
+			tx.visits(len(changed))
+		}
+		kind, value := strings.ToLower(string(args[i])), string(args[i+1])
+		added, err := newPolicy(prefix, kind, value)
+		switch {
+		case !tx.knowsPolicy(kind) && len(prefix) <= maxPolicyPrefix:
+			return nil, errUnknownPolicy(kind)
+		case value == "" && session.IsKind(kind) && len(prefix) <= maxPolicyPrefix:
+			changed = slices.DeleteFunc(slices.Clone(changed), func(p prefixPolicy) bool { return p.prefix == prefix && p.kind == kind })
+		case err != nil:
+			return nil, err
+		default:
+			changed = changed.with(added)
+		}
+	}
 	if len(changed) > maxPolicies {
 		return nil, NewError("ERR", "too many policies: POLICY DEL deletes those that are not needed")
 	}
-	tx.m.policyList.Store(&changed)
+	tx.setPolicies(changed)
 	return OK, nil
 }
 
 func policyDelCommand(tx *Tx, args [][]byte) (Reply, error) {
 	prefix, kinds := string(args[2]), args[3:]
 	for _, kind := range kinds {
-		if !KnowsPolicy(string(kind)) {
+		if !tx.knowsPolicy(string(kind)) {
 			return nil, errUnknownPolicy(string(kind))
 		}
 	}
 	before := tx.m.policies()
-	left := slices.DeleteFunc(slices.Clone(before), func(p policy) bool {
+	left := slices.DeleteFunc(slices.Clone(before), func(p prefixPolicy) bool {
 		return p.prefix == prefix &&
 			(len(kinds) == 0 || slices.ContainsFunc(kinds, func(kind []byte) bool { return strings.EqualFold(p.kind, string(kind)) }))
 	})
-	tx.m.policyList.Store(&left)
+	tx.setPolicies(left)
 	return Int(int64(len(before) - len(left))), nil
 }
 
 func policyListCommand(tx *Tx, _ [][]byte) (Reply, error) {
 	byPrefix := slices.Clone(tx.m.policies())
-	slices.SortStableFunc(byPrefix, func(a, b policy) int { return strings.Compare(a.prefix, b.prefix) })
+	slices.SortStableFunc(byPrefix, func(a, b prefixPolicy) int { return strings.Compare(a.prefix, b.prefix) })
 	return byPrefix.reply(), nil
 }
 
 func policyTestCommand(tx *Tx, args [][]byte) (Reply, error) {
 	all := tx.m.policies()
 	var hold policies
+	rule := tx.m.ruleOf(view(args[2]))
 	for i, p := range all {
 		if i > 0 && all[i-1].kind == p.kind {
 			continue
 		}
-		if found := all.find(p.kind, args[2]); found != nil {
+		if session.IsKind(p.kind) {
+			if rule == nil {
+				continue
+			}
+			if found := all.find(p.kind, []byte(rule.Prefix)); found != nil && len(found.prefix) >= len(rule.App) {
+				hold = append(hold, *found)
+			}
+		} else if found := all.find(p.kind, args[2]); found != nil {
 			hold = append(hold, *found)
 		}
 	}

@@ -2,9 +2,9 @@ package fsm
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
-	"reflect"
 	"strings"
 	"testing"
 )
@@ -22,7 +22,7 @@ func TestLongestPrefix(t *testing.T) {
 		var all policies
 		set := map[[2]string]string{} // values by kind and prefix
 		for i := range dice.IntN(12) {
-			one := policy{kind: []string{"a", "b"}[dice.IntN(2)], prefix: word(), value: fmt.Sprint(i)}
+			one := prefixPolicy{kind: []string{"a", "b"}[dice.IntN(2)], prefix: word(), value: fmt.Sprint(i)}
 			all, set[[2]string{one.kind, one.prefix}] = all.with(one), one.value
 		}
 		if len(all) != len(set) {
@@ -43,7 +43,7 @@ func TestLongestPrefix(t *testing.T) {
 	}
 }
 
-// Policies are part of snapshots, also kinds that only a later version knows. Without any, a snapshot is
+// Policies are part of snapshots. Without any, a snapshot is
 // that of an earlier version, so that nodes of both versions agree during an upgrade.
 func TestPoliciesInSnapshots(t *testing.T) {
 	write := func(m *Machine) []byte {
@@ -58,21 +58,14 @@ func TestPoliciesInSnapshots(t *testing.T) {
 	m := newTimedMachine()
 	m.write("POLICY SET sess: touch 1%")
 	m.write("POLICY DEL sess:")
-	if bytes.Contains(write(m.Machine), []byte(auxPolicies)) {
+	if bytes.Contains(write(m.Machine), []byte("holdfast-policies")) {
 		t.Error("the snapshot has a field for no policies")
 	}
 	m.write("POLICY SET sess: touch 1%")
-	later := m.policies().with(policy{kind: "later", prefix: "a b ", value: "x y"})
-	m.policyList.Store(&later)
-	restored := New()
-	if err := restored.Restore(bytes.NewReader(write(m.Machine))); err != nil {
-		t.Fatal(err)
-	}
-	if got := restored.policies(); len(got) != 2 || !reflect.DeepEqual(got, later) {
-		t.Errorf("got %v, want %v", got, later)
-	}
-	if !bytes.Equal(write(restored), write(m.Machine)) {
-		t.Error("another snapshot came back")
+	later := m.policies().with(prefixPolicy{kind: "later", prefix: "a b ", value: "x y"})
+	m.policyList.set(nil, &later)
+	if err := New().Restore(bytes.NewReader(write(m.Machine))); !errors.Is(err, ErrUnsupported) {
+		t.Errorf("a policy of a later release: %v", err)
 	}
 }
 

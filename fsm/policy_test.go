@@ -11,6 +11,7 @@ import (
 
 	"holdfast/fsm"
 	"holdfast/test/conversation"
+	"holdfast/test/need"
 )
 
 var touchSeed = flag.Uint64("touch-seed", 0, "the seed of TestTouches; 0 chooses one")
@@ -40,7 +41,7 @@ func runTouch(m *conversation.Machine, args []string) (reply fsm.Reply, answered
 func TestTouches(t *testing.T) {
 	seed := *touchSeed
 	if seed == 0 {
-		seed = rand.Uint64()
+		seed = need.Seed(t)
 	}
 	t.Logf("-touch-seed %d", seed)
 	answered, commands := 0, 0

@@ -17,8 +17,8 @@ func (tx *Tx) latest(key []byte, asked Millis) Millis {
 	if rule == nil || asked <= tx.now {
 		return asked
 	}
-	time, share := asked-tx.now, Millis(rule.number)
-	more := time/shareUnit*share + time%shareUnit*share/shareUnit
+	time, percent := asked-tx.now, Millis(rule.number)
+	more := time/wholePercent*percent + time%wholePercent*percent/wholePercent
 	if sum, fits := addInts(int64(asked), int64(more)); fits {
 		return Millis(sum)
 	}
@@ -33,11 +33,12 @@ func (tx *Tx) extend(key []byte, asked Millis) Millis {
 	if latest == asked {
 		return asked
 	}
-	switch s := tx.lookup(key); {
-	case s.missing() || s.deadline == 0 || s.deadline > latest:
+	s := tx.lookup(key)
+	switch deadline := tx.wanted(&s); {
+	case deadline == 0 || deadline > latest:
 		return asked
-	case s.deadline >= asked:
-		return s.deadline
+	case deadline >= asked:
+		return deadline
 	}
 	return latest
 }
@@ -45,7 +46,8 @@ func (tx *Tx) extend(key []byte, asked Millis) Millis {
 // hasTime reports whether a key has the time that a command asks for. Then the command need not change
 // the deadline.
 func (tx *Tx) hasTime(key []byte, s slot, asked Millis) bool {
-	return asked > tx.now && s.deadline >= asked && s.deadline <= tx.latest(key, asked)
+	deadline := tx.wanted(&s)
+	return asked > tx.now && deadline >= asked && deadline <= tx.latest(key, asked)
 }
 
 // expireTouch returns the column Touch of EXPIRE or a similar command. With a condition, such as GT, the
@@ -124,7 +126,7 @@ func (tx *Tx) hasValueAndTime(key, value []byte, asked Millis) bool {
 // limit bytes. now returns the leader's clock. If it returns true, call ReadSome. The state may have changed by
 // then, so ReadSome checks again, and stops at a command that needs the log.
 func (m *Machine) AnswersTouches(now func() Millis, group []Request, limit int) bool {
-	if len(m.policies()) == 0 && !beginsWithCount(group) {
+	if !m.policies().has(touchPolicy) && !beginsWithCount(group) {
 		return false
 	}
 	m.mu.RLock()

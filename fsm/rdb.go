@@ -12,8 +12,10 @@ import "holdfast/fsm/crc"
 const (
 	rdbVersion               = 10 // of Redis 7.0
 	rdbVersionFieldDeadlines = 12 // of Redis 7.4, the first with deadlines of hash fields
+	rdbVersionValkey         = 80 // of Valkey 9.0, whose files begin with "VALKEY" and 3 digits
 
-	rdbKeyMeta      = 0xf3
+	rdbTemplates    = 0xf2 // the field names that hashes share, in Redis 8.10
+	rdbKeyMeta      = 0xf3 // in Valkey, a slot that is being imported
 	rdbSlotInfo     = 0xf4
 	rdbFunction2    = 0xf5
 	rdbFunction     = 0xf6

@@ -8,9 +8,14 @@ import (
 	"io"
 	"math"
 	"strconv"
+	"strings"
 )
 
-const rdbMaxVersion = 14 // of Redis 8.8
+// The latest versions of files that are read.
+const (
+	rdbMaxVersion       = 15 // of Redis 8.10
+	rdbMaxVersionValkey = 81 // of Valkey 9.2
+)
 
 // rdbKey is a key as a file has it. The key and a short string are valid only until the next one is read.
 type rdbKey struct {
@@ -36,10 +41,11 @@ type rdbVisitor struct {
 
 // readRDB reads a file and checks its checksum. An error names the offset.
 func readRDB(from io.Reader, visit rdbVisitor) error {
-	in := &rdbReader{r: bufio.NewReaderSize(from, 256<<10), unpackLimit: math.MaxUint64}
+	in := &rdbReader{r: bufio.NewReaderSize(from, DumpBuffer), unpackLimit: math.MaxUint64}
 	err := in.file(visit)
+	in.closeWindow()
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		err = errors.New("the file ends too early")
+		err = errors.New("unexpected end of file")
 	}
 	if err != nil {
 		return fmt.Errorf("RDB file, offset %d: %w", in.n, err)
@@ -47,17 +53,31 @@ func readRDB(from io.Reader, visit rdbVisitor) error {
 	return nil
 }
 
-func (r *rdbReader) file(visit rdbVisitor) error {
+// header reads the magic and the version.
+func (r *rdbReader) header() (version int, err error) {
 	magic, err := r.fixed(9)
 	if err != nil {
+		return 0, err
+	}
+	digits, ok := strings.CutPrefix(string(magic), "REDIS")
+	least, most := 1, rdbMaxVersion
+	if !ok {
+		digits, r.valkey = strings.CutPrefix(string(magic), "VALKEY")
+		least, most = rdbVersionValkey, rdbMaxVersionValkey
+	}
+	if version, err = strconv.Atoi(digits); !ok && !r.valkey || err != nil {
+		return 0, fmt.Errorf("not an RDB file: starts with %q", magic)
+	}
+	if version < least || version > most {
+		return 0, fmt.Errorf("unsupported RDB version %d: want %d to %d", version, least, most)
+	}
+	return version, nil
+}
+
+func (r *rdbReader) file(visit rdbVisitor) error {
+	version, err := r.header()
+	if err != nil {
 		return err
-	}
-	version, err := strconv.Atoi(string(magic[5:]))
-	if string(magic[:5]) != "REDIS" || err != nil {
-		return fmt.Errorf("it begins with %q: not an RDB file", magic)
-	}
-	if version < 1 || version > rdbMaxVersion {
-		return fmt.Errorf("version %d: this program reads 1 to %d", version, rdbMaxVersion)
 	}
 	k := rdbKey{idle: -1}
 	for {
@@ -91,7 +111,12 @@ func (r *rdbReader) file(visit rdbVisitor) error {
 		case rdbModuleAux:
 			err = r.skipModuleAux()
 		case rdbKeyMeta:
+			if r.valkey {
+				return errors.New("the file was saved during a slot migration: save it again when that has ended")
+			}
 			err = r.skipKeyMeta()
+		case rdbTemplates:
+			err = errors.New("unsupported opcode 242: the hash templates of Redis 8.10, or the inline updates of Valkey 9.2")
 		case rdbAux:
 			err = r.aux(visit)
 		default:
@@ -141,7 +166,7 @@ func (r *rdbReader) key(kind byte, k *rdbKey, visit rdbVisitor) (err error) {
 	if k.key, err = r.stringInto(k.key); err != nil {
 		return err
 	}
-	if foreign := rdbForeign[kind]; foreign.skip != nil {
+	if foreign := rdbForeign[kind]; foreign.skip != nil && r.knows(kind) {
 		k.value, k.foreign = nil, foreign.name
 		err = foreign.skip(r)
 	} else {
@@ -175,6 +200,7 @@ func (r *rdbReader) stringValue(key []byte) (value, error) {
 }
 
 func (r *rdbReader) checksum(version int) error {
+	r.closeWindow()
 	want := r.crc
 	if version < 5 {
 		return nil
@@ -184,7 +210,7 @@ func (r *rdbReader) checksum(version int) error {
 		return err
 	}
 	if got := binary.LittleEndian.Uint64(b); got != 0 && got != want { // 0: written without a checksum
-		return fmt.Errorf("checksum %016x, but the content has %016x: the file is damaged", got, want)
+		return fmt.Errorf("checksum mismatch (stored %016x, computed %016x): the file is corrupt", got, want)
 	}
 	return nil
 }

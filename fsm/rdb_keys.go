@@ -30,6 +30,18 @@ func (k *DumpedKey) Text() ([]byte, bool) {
 // Dump returns the value for RESTORE. The key must be neither foreign nor empty, and no library.
 func (k *DumpedKey) Dump() []byte { return dumpOf(k.value) }
 
+// dumped returns a copy that stays valid.
+func (k rdbKey) dumped() DumpedKey {
+	key := DumpedKey{DB: k.db, Key: slices.Clone(k.key), Deadline: k.deadline, Type: k.foreign, Empty: k.value == nil && k.foreign == ""}
+	if k.value != nil {
+		key.Type, key.value = k.value.kind(), newObject(k.key, k.value).value()
+	}
+	return key
+}
+
+// DumpBuffer is the size of a bufio.Reader that ReadDump and Replay.Load use as it is. Afterwards it holds what follows the file.
+const DumpBuffer = 256 << 10
+
 var errEnough = errors.New("enough")
 
 // ReadDump reads the keys and the libraries of an RDB file and checks the whole file. If there is an error, it
@@ -37,11 +49,7 @@ var errEnough = errors.New("enough")
 func ReadDump(r io.Reader) iter.Seq2[DumpedKey, error] {
 	return func(yield func(DumpedKey, error) bool) {
 		err := readRDB(r, rdbVisitor{mayBeEmpty: true, key: func(k rdbKey) error {
-			key := DumpedKey{DB: k.db, Key: slices.Clone(k.key), Deadline: k.deadline, Type: k.foreign, Empty: k.value == nil && k.foreign == ""}
-			if k.value != nil {
-				key.Type, key.value = k.value.kind(), newObject(k.key, k.value).value()
-			}
-			if !yield(key, nil) {
+			if !yield(k.dumped(), nil) {
 				return errEnough
 			}
 			return nil

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"encoding/hex"
 	"os"
 	"slices"
 	"strings"
@@ -41,6 +42,69 @@ func TestDumpsOfRedis8(t *testing.T) {
 		for length := range len(data) {
 			if readRDB(bytes.NewReader(data[:length]), rdbVisitor{key: func(rdbKey) error { return nil }}) == nil {
 				t.Errorf("%s: no error after %d bytes", test.file, length)
+			}
+		}
+	}
+}
+
+// valkey-server 9.1.0 has written the file. In hash h, field b has a deadline and field a has none.
+func TestDumpOfValkey9(t *testing.T) {
+	data, err := os.ReadFile("testdata/valkey-9.1.rdb")
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := newTimedMachine()
+	if err := m.Restore(bytes.NewReader(data)); err != nil {
+		t.Fatal(err)
+	}
+	replies, _ := m.Read(1, 1, []Call{commandCall("HPEXPIRETIME", "h", "FIELDS", "2", "a", "b"), commandCall("DBSIZE")})
+	if got := string(replies[0]) + string(replies[1]); got != "*2\r\n:-1\r\n:4102444800000\r\n:4\r\n" {
+		t.Errorf("got %q", got)
+	}
+	for file, want := range map[string]string{
+		"VALKEY080\xf3": "slot migration", "VALKEY081\x1c\x01k": "unknown type 28 of Valkey", "VALKEY082": "want 80 to 81",
+		"REDIS0080": "want 1 to 15", "REDIS0015\xf2": "hash templates",
+	} {
+		if err := New().Restore(strings.NewReader(file)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %s", file, err, want)
+		}
+	}
+}
+
+// redis-server 8.8.0 and valkey-server 9.1.0 have written these payloads. Entries of earlier versions still refuse them.
+func TestRestoreCurrentPayloads(t *testing.T) {
+	const (
+		deadlines = "HPEXPIRETIME|k|FIELDS|2|a|b"
+		stream    = "0110000000000000000100000000000000011d1d0000000a0001010001010181660200010201000100018176020401ff0101010101000001010167010101010000000000000001" +
+			"0000000000000001838b38b0a201000001010163838b38b0a2010000838b38b0a2010000010000000000000001000000000000000100406440640000000e00c29dcf1a0489805e"
+		library = "f5404123216c7561206e616d653d6c0a72656469732e72656769737465725f66756e6374696f6e282766272c66756e6374696f6e28292072657475726e203120656e6429"
+	)
+	for _, test := range []struct{ name, payload, ask, want string }{
+		{"string of Redis", "0001760e00e35316cd4a0b9ebf", "GET|k", "$1 v"},
+		{"string of Valkey", "00017650005e220723876aed3a", "GET|k", "$1 v"},
+		{"hash of Redis", "1900d8c32cbb0300001d1d00000006008162020201f400d8c32cbb0300000981610201010001ff0e009ca670864793915f", deadlines, "*2 :-1 :4102444800000"},
+		{"hash of Valkey", "16020161c001ffffffffffffffff0162c00200d8c32cbb03000050008b923ce88f643cf4", deadlines, "*2 :-1 :4102444800000"},
+		{"stream of Redis", "1b" + stream, "XPENDING|k|g", "*4 :1 $3 1-1"},
+		{"library of Redis", library + "0e009d6b9d9a96e599f3", "FCALL|f|0", ":1"},
+		{"library of Valkey", library + "5000201a8c745b84ea76", "FCALL|f|0", ":1"},
+	} {
+		payload, err := hex.DecodeString(test.payload)
+		if err != nil {
+			t.Fatal(err)
+		}
+		restore := Request{Calls: []Call{commandCall("RESTORE", "k", "0", string(payload))}}
+		if strings.HasPrefix(test.name, "library") {
+			restore.Calls[0] = commandCall("FUNCTION", "RESTORE", string(payload))
+		} else if CheckRequest(restore, Version2) == nil {
+			t.Errorf("%s may enter the log of version 2", test.name)
+		}
+		for v, want := range map[Version]Reply{Version2: ErrorReply(errPayload), Version3: OK} {
+			m := newVersioned(v)
+			if got := m.Apply(2, entryOf(v, m.now, 2, restore))[0].Reply; !bytes.Equal(got, want) {
+				t.Errorf("%s at version %d: got %q, want %q", test.name, v, got, want)
+			}
+			if got := m.do(test.ask); strings.HasPrefix(got, test.want) != (v == Version3) {
+				t.Errorf("%s at version %d: %s gives %q", test.name, v, test.ask, got)
 			}
 		}
 	}

@@ -1,28 +1,69 @@
 package fsm
 
 import (
+	"bufio"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"slices"
 	"strconv"
+
+	"holdfast/fsm/internal/rdbenc"
 )
 
 // rdbReader reads the parts of an RDB file. It does not trust lengths: it allocates memory
 // only for data that it has read.
 type rdbReader struct {
 	r   io.Reader // should be buffered: most reads are small
-	crc uint64
+	crc uint64    // without window[:taken]
 	n   int64
 	tmp [16]byte
+
+	// If r is a bufio.Reader, small reads are served from its buffer, and checksummed together.
+	window []byte
+	taken  int
+
+	valkey bool // the types from 22 on, and the opcode 0xf3, are those of Valkey 9
 
 	short str // the last value, if it was a short string
 
 	unpackLimit uint64 // how many bytes compressed strings may still produce
+	overLimit   bool   // one has asked for more
+}
+
+// take returns the next n bytes if the window has them. They are valid until the next read.
+func (r *rdbReader) take(n uint64) ([]byte, bool) {
+	if n > uint64(len(r.window)-r.taken) {
+		return nil, false
+	}
+	b := r.window[r.taken:][:n]
+	r.taken += int(n)
+	r.n += int64(n)
+	return b, true
+}
+
+// closeWindow brings r.r and r.crc up to date.
+func (r *rdbReader) closeWindow() {
+	if buffered, ok := r.r.(*bufio.Reader); ok {
+		r.crc = updateCRC(r.crc, r.window[:r.taken])
+		buffered.Discard(r.taken)
+		r.window, r.taken = nil, 0
+	}
+}
+
+func (r *rdbReader) openWindow() {
+	if buffered, ok := r.r.(*bufio.Reader); ok {
+		r.window, _ = buffered.Peek(buffered.Buffered())
+	}
 }
 
 // fixed reads up to 16 bytes. They are valid until the next read.
 func (r *rdbReader) fixed(n int) ([]byte, error) {
+	if b, ok := r.take(uint64(n)); ok {
+		return b, nil
+	}
+	r.closeWindow()
+	defer r.openWindow()
 	b := r.tmp[:n]
 	if _, err := io.ReadFull(r.r, b); err != nil {
 		return nil, err
@@ -50,6 +91,11 @@ func (r *rdbReader) read(buf []byte, n uint64) ([]byte, error) {
 	if uint64(cap(b)) < n || b == nil {
 		b = make([]byte, 0, min(n, chunk))
 	}
+	if data, ok := r.take(n); ok {
+		return append(b, data...), nil
+	}
+	r.closeWindow()
+	defer r.openWindow()
 	for uint64(len(b)) < n {
 		part := int(min(n-uint64(len(b)), chunk))
 		b = slices.Grow(b, part)
@@ -93,13 +139,13 @@ func (r *rdbReader) lengthOrEncoding() (n uint64, encoded bool, err error) {
 		}
 		return binary.BigEndian.Uint64(b), false, nil
 	}
-	return 0, false, fmt.Errorf("length that begins with %#x", first)
+	return 0, false, fmt.Errorf("invalid length prefix %#x", first)
 }
 
 func (r *rdbReader) length() (uint64, error) {
 	n, encoded, err := r.lengthOrEncoding()
 	if err == nil && encoded {
-		err = fmt.Errorf("encoding %d where a length belongs", n)
+		err = fmt.Errorf("expected a length, got encoding %d", n)
 	}
 	return n, err
 }
@@ -144,7 +190,7 @@ func (r *rdbReader) stringInto(buf []byte) ([]byte, error) {
 	case 3:
 		return r.compressed()
 	}
-	return nil, fmt.Errorf("string of unknown encoding %d", n)
+	return nil, fmt.Errorf("unknown string encoding %d", n)
 }
 
 func (r *rdbReader) compressed() ([]byte, error) {
@@ -161,8 +207,9 @@ func (r *rdbReader) compressed() ([]byte, error) {
 		return nil, err
 	}
 	if size > r.unpackLimit {
-		return nil, fmt.Errorf("compressed string of %d bytes: %d are left to it", size, r.unpackLimit)
+		r.overLimit = size <= 88*uint64(len(data)) // LZF does no better, so more is damage
+		return nil, fmt.Errorf("compressed string of %d bytes exceeds the remaining limit of %d", size, r.unpackLimit)
 	}
 	r.unpackLimit -= size
-	return lzfDecompress(data, size)
+	return rdbenc.DecompressLZF(data, size)
 }

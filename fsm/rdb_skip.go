@@ -31,7 +31,7 @@ func (r *rdbReader) skipModuleAux() error {
 		return err
 	}
 	if kind != moduleUnsigned {
-		return fmt.Errorf("a module's field of kind %d instead of %d", kind, moduleUnsigned)
+		return fmt.Errorf("module opcode %d, want %d", kind, moduleUnsigned)
 	}
 	if err := r.lengths(1); err != nil {
 		return err
@@ -67,7 +67,7 @@ func (r *rdbReader) skipModuleFields() error {
 		case moduleString:
 			_, err = r.string()
 		default:
-			err = fmt.Errorf("a module's field of unknown kind %d", kind)
+			err = fmt.Errorf("unknown module opcode %d", kind)
 		}
 		if err != nil {
 			return err
@@ -102,7 +102,7 @@ func (r *rdbReader) skipArrayElement() error {
 	case kind == integer || kind == double:
 		_, err = r.fixed(8)
 	default:
-		err = fmt.Errorf("an array's element of unknown kind %d", kind)
+		err = fmt.Errorf("unknown array element type %d", kind)
 	}
 	return err
 }

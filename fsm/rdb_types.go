@@ -1,6 +1,10 @@
 package fsm
 
-import "fmt"
+import (
+	"fmt"
+
+	"holdfast/fsm/internal/rdbenc"
+)
 
 // The types of values in an RDB file. Redis adds a type when it introduces a more compact
 // form, and still reads all older ones.
@@ -33,6 +37,8 @@ const (
 	rdbStream4         = 26 // of Redis 8.6, with what XADD IDMP remembers
 	rdbStream5         = 27 // of Redis 8.8, with the entries that XNACK has released
 	rdbArray           = 28
+
+	rdbValkeyHash = 22 // with deadlines of fields; Valkey shares only the types before it with Redis
 )
 
 // rdbLoaders read the values of each type that Holdfast supports.
@@ -43,20 +49,20 @@ var rdbLoaders = map[byte]func(r *rdbReader) (value, error){
 	rdbListQuicklist:   loadQuicklist,
 	rdbListQuicklist2:  loadQuicklist2,
 	rdbHash:            loadHash,
-	rdbHashZipmap:      loadHashOf(unpackZipmap),
-	rdbHashZiplist:     loadHashOf(unpackZiplist),
-	rdbHashListpack:    loadHashOf(unpackListpack),
+	rdbHashZipmap:      loadHashOf(rdbenc.UnpackZipmap),
+	rdbHashZiplist:     loadHashOf(rdbenc.UnpackZiplist),
+	rdbHashListpack:    loadHashOf(rdbenc.UnpackListpack),
 	rdbHashMetadataPre: loadHashMetadataPre,
 	rdbHashListpackPre: loadHashListpackPre,
 	rdbHashMetadata:    loadHashMetadata,
 	rdbHashListpackEx:  loadHashListpackEx,
 	rdbSet:             loadSet,
-	rdbSetIntset:       loadSetOf(unpackIntset),
-	rdbSetListpack:     loadSetOf(unpackListpack),
+	rdbSetIntset:       loadSetOf(rdbenc.UnpackIntset),
+	rdbSetListpack:     loadSetOf(rdbenc.UnpackListpack),
 	rdbZset:            loadZset,
 	rdbZset2:           loadZset2,
-	rdbZsetZiplist:     loadZsetOf(unpackZiplist),
-	rdbZsetListpack:    loadZsetOf(unpackListpack),
+	rdbZsetZiplist:     loadZsetOf(rdbenc.UnpackZiplist),
+	rdbZsetListpack:    loadZsetOf(rdbenc.UnpackListpack),
 	rdbStream:          loadStream(1),
 	rdbStream2:         loadStream(2),
 	rdbStream3:         loadStream(3),
@@ -75,8 +81,17 @@ var rdbForeign = map[byte]struct {
 	rdbArray:   {"sparse array", (*rdbReader).skipArray},
 }
 
+// knows reports whether the tables above apply to a type.
+func (r *rdbReader) knows(kind byte) bool { return !r.valkey || kind < rdbValkeyHash }
+
 // value reads a value of a supported type.
 func (r *rdbReader) value(kind byte) (value, error) {
+	if !r.knows(kind) {
+		if kind == rdbValkeyHash {
+			return loadValkeyHash(r)
+		}
+		return nil, fmt.Errorf("unknown type %d of Valkey", kind)
+	}
 	if load := rdbLoaders[kind]; load != nil {
 		return load(r)
 	}

@@ -8,13 +8,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"holdfast/fsm/internal/rdbenc"
 )
 
 // packListpack returns a listpack of encoded elements.
 func packListpack(elements ...string) string {
 	var b []byte
 	for _, element := range elements {
-		b = appendListpackBackLength(append(b, element...), len(element))
+		b = rdbenc.AppendListpackBackLength(append(b, element...), len(element))
 	}
 	head := binary.LittleEndian.AppendUint32(nil, uint32(len(b)+7))
 	head = binary.LittleEndian.AppendUint16(head, uint16(len(elements)))
@@ -187,47 +189,47 @@ func TestLoadDamaged(t *testing.T) {
 		kind       byte
 		data, want string
 	}{
-		{rdbListZiplist, rdbText("\x0f\x00"), "ziplist of 2 bytes, damaged at 2: it ends within its header"},
-		{rdbListZiplist, rdbText("\x0e\x00\x00\x00\x0c\x00\x00\x00\x02\x00\x00\xf3\x02\xf6\xff"), "damaged at 0: it says that it has 14 bytes"},
-		{rdbListZiplist, rdbText("\x0f\x00\x00\x00\x0a\x00\x00\x00\x02\x00\x00\xf3\x02\xf6\xff"), "damaged at 4: it says that the last element is at 10, and it is at 12"},
-		{rdbListZiplist, rdbText("\x0f\x00\x00\x00\x0c\x00\x00\x00\x03\x00\x00\xf3\x02\xf6\xff"), "damaged at 8: it says that it has 3 elements, and has 2"},
-		{rdbListZiplist, rdbText("\x0f\x00\x00\x00\x0c\x00\x00\x00\x02\x00\x00\xf3\x03\xf6\xff"), "damaged at 12: the element before has 2 bytes, not 3"},
-		{rdbListZiplist, rdbText("\x0f\x00\x00\x00\x0c\x00\x00\x00\x02\x00\x00\xf3\x02\x90\xff"), "damaged at 12: an element of no known form, or one that is cut off"},
-		{rdbListZiplist, rdbText("\x0f\x00\x00\x00\x0c\x00\x00\x00\x02\x00\x00\xf3\x02\x3f\xff"), "damaged at 12: an element of no known form, or one that is cut off"},
-		{rdbListZiplist, rdbText("\x0f\x00\x00\x00\x0c\x00\x00\x00\x02\x00\x00\xf3\x02\xf6\x00"), "damaged at 14: "},
-		{rdbListZiplist, rdbText("\x10\x00\x00\x00\x0c\x00\x00\x00\x02\x00\x00\xf3\x02\xf6\xff\xff"), "damaged at 14: its end is elsewhere"},
-		{rdbListZiplist, rdbText(packZiplist()), "a collection without elements"},
-		{rdbListQuicklist, "\x01" + rdbText(packZiplist()), "a collection without elements"},
-		{rdbListQuicklist, "\x00", "a collection without elements"},
-		{rdbListQuicklist2, "\x01\x03\x01a", "node of unknown form 3"},
-		{rdbHashListpack, rdbText("\x07"), "listpack of 1 bytes, damaged at 1: it ends within its header"},
-		{rdbHashListpack, rdbText("\x0c\x00\x00\x00\x02\x00\x05\x01\x06\x01\xff"), "damaged at 0: it says that it has 12 bytes"},
-		{rdbHashListpack, rdbText("\x0b\x00\x00\x00\x04\x00\x05\x01\x06\x01\xff"), "damaged at 4: it says that it has 4 elements, and has 2"},
-		{rdbHashListpack, rdbText("\x0b\x00\x00\x00\x02\x00\x05\x02\x06\x01\xff"), "damaged at 7: the length after an element is wrong"},
-		{rdbHashListpack, rdbText("\x0b\x00\x00\x00\x02\x00\x05\x01\xf8\x01\xff"), "damaged at 8: an element that begins with 0xf8"},
-		{rdbHashListpack, rdbText("\x0b\x00\x00\x00\x02\x00\x05\x01\x8f\x01\xff"), "damaged at 8: an element that begins with 0x8f"},
-		{rdbHashListpack, rdbText("\x0b\x00\x00\x00\x02\x00\x05\x01\xf0\xff\xff"), "damaged at 8: an element that begins with 0xf0"},
-		{rdbHashListpack, rdbText("\x0b\x00\x00\x00\x02\x00\x05\x01\xff\x01\xff"), "damaged at 8: its end is elsewhere"},
-		{rdbHashListpack, rdbText("\x0b\x00\x00\x00\x02\x00\x05\x01\x06\x01\x07"), "damaged at 11: the length after an element is wrong"},
-		{rdbHashListpack, rdbText(packListpack("\x81a")), "1 elements, where 2 belong together"},
-		{rdbHashListpack, rdbText(packListpack("\x81a", "\x01", "\x81a", "\x02")), `field "a" is there twice`},
-		{rdbHashListpackPre, rdbText(packListpack("\x81a", "\x01", "\x81x")), `field "a" has the deadline "x"`},
-		{rdbHashListpackPre, rdbText(packListpack("\x81a", "\x01", "\xdf\xff")), `field "a" has the deadline -1`},
-		{rdbHashZipmap, rdbText(""), "zipmap of 0 bytes, damaged at 0: its end is elsewhere"},
-		{rdbHashZipmap, rdbText("\x02\x03foo\x03\x00bar\xff"), "damaged at 0: it says that it has 2 fields, and has 1"},
-		{rdbHashZipmap, rdbText("\x01\x03foo\x0f\x00bar\xff"), "damaged at 1: a field that is cut off"},
-		{rdbHashZipmap, rdbText("\x01\x03foo\xff\x00bar\xff"), "damaged at 1: a field that is cut off"},
-		{rdbHashZipmap, rdbText("\x01\x03foo\x03\x00bar"), "damaged at 10: its end is elsewhere"},
-		{rdbSetIntset, rdbText("\x02\x00\x00"), "intset of 3 bytes, damaged at 3: it ends within its header"},
-		{rdbSetIntset, rdbText("\x03\x00\x00\x00\x01\x00\x00\x00\x01\x02\x03"), "damaged at 0: integers of 3 bytes"},
-		{rdbSetIntset, rdbText("\x02\x00\x00\x00\x00\x00\x00\x80"), "damaged at 4: 2147483648 integers of 2 bytes"},
-		{rdbSetIntset, rdbText("\x02\x00\x00\x00\x02\x00\x00\x00\x05\x00\x05\x00"), "damaged at 10: the integers do not ascend"},
-		{rdbSetIntset, rdbText("\x02\x00\x00\x00\x00\x00\x00\x00"), "a collection without elements"},
-		{rdbSetListpack, rdbText(packListpack("\x81a", "\x81a")), `member "a" is there twice`},
-		{rdbSet, "\x02\x01a\x01a", `member "a" is there twice`},
-		{rdbZsetListpack, rdbText(packListpack("\x81a", "\x83nan")), `member "a" has the score "nan"`},
-		{rdbZsetListpack, rdbText(packListpack("\x81a", "\x01", "\x81a", "\x02")), "a member is there twice"},
-		{rdbZsetZiplist, rdbText(packZiplist("\x01a", "\x01x")), `member "a" has the score "x"`},
+		{rdbListZiplist, rdbText("\x0f\x00"), "ziplist of 2 bytes, corrupt at offset 2: truncated header"},
+		{rdbListZiplist, rdbText("\x0e\x00\x00\x00\x0c\x00\x00\x00\x02\x00\x00\xf3\x02\xf6\xff"), "corrupt at offset 0: header declares 14 bytes"},
+		{rdbListZiplist, rdbText("\x0f\x00\x00\x00\x0a\x00\x00\x00\x02\x00\x00\xf3\x02\xf6\xff"), "corrupt at offset 4: header puts the last element at 10, found at 12"},
+		{rdbListZiplist, rdbText("\x0f\x00\x00\x00\x0c\x00\x00\x00\x03\x00\x00\xf3\x02\xf6\xff"), "corrupt at offset 8: header declares 3 elements, found 2"},
+		{rdbListZiplist, rdbText("\x0f\x00\x00\x00\x0c\x00\x00\x00\x02\x00\x00\xf3\x03\xf6\xff"), "corrupt at offset 12: previous element has 2 bytes, not 3"},
+		{rdbListZiplist, rdbText("\x0f\x00\x00\x00\x0c\x00\x00\x00\x02\x00\x00\xf3\x02\x90\xff"), "corrupt at offset 12: invalid or truncated element"},
+		{rdbListZiplist, rdbText("\x0f\x00\x00\x00\x0c\x00\x00\x00\x02\x00\x00\xf3\x02\x3f\xff"), "corrupt at offset 12: invalid or truncated element"},
+		{rdbListZiplist, rdbText("\x0f\x00\x00\x00\x0c\x00\x00\x00\x02\x00\x00\xf3\x02\xf6\x00"), "corrupt at offset 14: "},
+		{rdbListZiplist, rdbText("\x10\x00\x00\x00\x0c\x00\x00\x00\x02\x00\x00\xf3\x02\xf6\xff\xff"), "corrupt at offset 14: missing or misplaced terminator"},
+		{rdbListZiplist, rdbText(packZiplist()), "empty collection"},
+		{rdbListQuicklist, "\x01" + rdbText(packZiplist()), "empty collection"},
+		{rdbListQuicklist, "\x00", "empty collection"},
+		{rdbListQuicklist2, "\x01\x03\x01a", "unknown quicklist container 3"},
+		{rdbHashListpack, rdbText("\x07"), "listpack of 1 bytes, corrupt at offset 1: truncated header"},
+		{rdbHashListpack, rdbText("\x0c\x00\x00\x00\x02\x00\x05\x01\x06\x01\xff"), "corrupt at offset 0: header declares 12 bytes"},
+		{rdbHashListpack, rdbText("\x0b\x00\x00\x00\x04\x00\x05\x01\x06\x01\xff"), "corrupt at offset 4: header declares 4 elements, found 2"},
+		{rdbHashListpack, rdbText("\x0b\x00\x00\x00\x02\x00\x05\x02\x06\x01\xff"), "corrupt at offset 7: element back-length mismatch"},
+		{rdbHashListpack, rdbText("\x0b\x00\x00\x00\x02\x00\x05\x01\xf8\x01\xff"), "corrupt at offset 8: invalid element starting with 0xf8"},
+		{rdbHashListpack, rdbText("\x0b\x00\x00\x00\x02\x00\x05\x01\x8f\x01\xff"), "corrupt at offset 8: invalid element starting with 0x8f"},
+		{rdbHashListpack, rdbText("\x0b\x00\x00\x00\x02\x00\x05\x01\xf0\xff\xff"), "corrupt at offset 8: invalid element starting with 0xf0"},
+		{rdbHashListpack, rdbText("\x0b\x00\x00\x00\x02\x00\x05\x01\xff\x01\xff"), "corrupt at offset 8: missing or misplaced terminator"},
+		{rdbHashListpack, rdbText("\x0b\x00\x00\x00\x02\x00\x05\x01\x06\x01\x07"), "corrupt at offset 11: element back-length mismatch"},
+		{rdbHashListpack, rdbText(packListpack("\x81a")), "1 elements, want a multiple of 2"},
+		{rdbHashListpack, rdbText(packListpack("\x81a", "\x01", "\x81a", "\x02")), `duplicate field "a"`},
+		{rdbHashListpackPre, rdbText(packListpack("\x81a", "\x01", "\x81x")), `field "a" has invalid deadline "x"`},
+		{rdbHashListpackPre, rdbText(packListpack("\x81a", "\x01", "\xdf\xff")), `field "a" has invalid deadline -1`},
+		{rdbHashZipmap, rdbText(""), "zipmap of 0 bytes, corrupt at offset 0: missing or misplaced terminator"},
+		{rdbHashZipmap, rdbText("\x02\x03foo\x03\x00bar\xff"), "corrupt at offset 0: header declares 2 fields, found 1"},
+		{rdbHashZipmap, rdbText("\x01\x03foo\x0f\x00bar\xff"), "corrupt at offset 1: truncated field"},
+		{rdbHashZipmap, rdbText("\x01\x03foo\xff\x00bar\xff"), "corrupt at offset 1: truncated field"},
+		{rdbHashZipmap, rdbText("\x01\x03foo\x03\x00bar"), "corrupt at offset 10: missing or misplaced terminator"},
+		{rdbSetIntset, rdbText("\x02\x00\x00"), "intset of 3 bytes, corrupt at offset 3: truncated header"},
+		{rdbSetIntset, rdbText("\x03\x00\x00\x00\x01\x00\x00\x00\x01\x02\x03"), "corrupt at offset 0: integers of 3 bytes"},
+		{rdbSetIntset, rdbText("\x02\x00\x00\x00\x00\x00\x00\x80"), "corrupt at offset 4: 2147483648 integers of 2 bytes"},
+		{rdbSetIntset, rdbText("\x02\x00\x00\x00\x02\x00\x00\x00\x05\x00\x05\x00"), "corrupt at offset 10: integers out of order"},
+		{rdbSetIntset, rdbText("\x02\x00\x00\x00\x00\x00\x00\x00"), "empty collection"},
+		{rdbSetListpack, rdbText(packListpack("\x81a", "\x81a")), `duplicate member "a"`},
+		{rdbSet, "\x02\x01a\x01a", `duplicate member "a"`},
+		{rdbZsetListpack, rdbText(packListpack("\x81a", "\x83nan")), `member "a" has invalid score "nan"`},
+		{rdbZsetListpack, rdbText(packListpack("\x81a", "\x01", "\x81a", "\x02")), "duplicate member"},
+		{rdbZsetZiplist, rdbText(packZiplist("\x01a", "\x01x")), `member "a" has invalid score "x"`},
 		{rdbModule, "x", "it is a module value (type 6), which Holdfast does not support"},
 		{99, "x", "unknown type 99"},
 	} {
@@ -280,12 +282,12 @@ func TestFileFields(t *testing.T) {
 		t.Error("the function is missing")
 	}
 	for bad, want := range map[string]string{
-		strings.Replace(file, "\xfe\x03", "\xfe\x10", 1):         `key "k": database 16: there are 16`,
+		strings.Replace(file, "\xfe\x03", "\xfe\x10", 1):         `key "k": database 16 out of range: 16 databases exist`,
 		strings.Replace(file, "\xf5", "\xf6", 1):                 "it holds functions in a form that Redis 7.0 had before its release",
-		strings.Replace(file, "\x02\x01\x05", "\x03\x01\x05", 1): "a module's field of kind 3 instead of 2",
+		strings.Replace(file, "\x02\x01\x05", "\x03\x01\x05", 1): "module opcode 3, want 2",
 		strings.Replace(file, "end)", "end ", 1):                 `function library "l": Error compiling function: user_function:2: ')' expected near '<eof>'`,
-		strings.Replace(file, "abc\x00", "abc\x06", 1):           "a module's field of unknown kind 6",
-		strings.Replace(file, "\x01l", "\x01k", 1):               `key "k": it is there twice`,
+		strings.Replace(file, "abc\x00", "abc\x06", 1):           "unknown module opcode 6",
+		strings.Replace(file, "\x01l", "\x01k", 1):               `key "k": duplicate key`,
 	} {
 		if err := New().Restore(strings.NewReader(bad)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
@@ -305,7 +307,7 @@ func TestReadDump(t *testing.T) {
 		text, isText := k.Text()
 		got = append(got, fmt.Sprintf("%d %s %d %q %v %v %q %v", k.DB, k.Key, k.Deadline, k.Type, k.Empty, k.Foreign(), text, isText))
 		if k.Type == "set" {
-			if v, err := readDump(k.Dump(), maxStringBytes); err != nil || contentOf(v) != "a" {
+			if v, err := readDump(k.Dump(), maxStringBytes, true); err != nil || contentOf(v) != "a" {
 				t.Errorf("%v, %v", v, err)
 			}
 		}

@@ -14,7 +14,7 @@ import (
 //   - "&n" announces n pairs in the same way. RESP3 clients get a map, and RESP2 clients an array
 //     of arrays with two elements each.
 //
-// Nodes send each other replies in this form, and client sessions keep them.
+// Nodes send each other replies in this form, and the dedup table keeps them.
 type Reply []byte
 
 // Replies without data.

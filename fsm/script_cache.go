@@ -14,10 +14,10 @@ import (
 // finds a script on every node. Scripts that came with EVAL are dropped when there are too
 // many, because some programs write their data into the script. Those of SCRIPT LOAD stay.
 type scripts struct {
-	byHash  map[string]*script
-	passing []string // hashes of the scripts that came with EVAL, the oldest first
-	bytes   int      // of all scripts: see scriptBytes
-	undo    *undoLog // of the machine
+	byHash   map[string]*script
+	passing  []string     // hashes of the scripts that came with EVAL, the oldest first
+	bytes    int          // of all scripts: see scriptBytes
+	rollback *rollbackLog // of the machine
 }
 
 type script struct {
@@ -31,10 +31,25 @@ const (
 	maxScriptBytes = 64 << 20 // of all scripts
 )
 
-// scriptBytes returns what a script takes in memory. Most of a short one is its place in the cache.
-func scriptBytes(source string) int { return len(source) + 256 }
+var errScriptsFull = NewError("ERR", fmt.Sprintf("more than %d bytes of scripts are loaded: SCRIPT FLUSH forgets them", maxScriptBytes))
 
-func newScripts(undo *undoLog) *scripts { return &scripts{byHash: map[string]*script{}, undo: undo} }
+// scriptBytes returns what a script takes in memory. Most of a short one is its place in the cache.
+func scriptBytes(source string) int { return len(source) + scriptOverhead }
+
+const scriptOverhead = 256
+
+// fits reports whether there is room for one more script. Version 1 counts no overhead.
+func (s *scripts) fits(source string, overhead bool) bool {
+	bytes := s.bytes + scriptBytes(source)
+	if !overhead {
+		bytes -= scriptOverhead * (len(s.byHash) + 1)
+	}
+	return bytes <= maxScriptBytes
+}
+
+func newScripts(rollback *rollbackLog) *scripts {
+	return &scripts{byHash: map[string]*script{}, rollback: rollback}
+}
 
 func scriptHash(source []byte) string {
 	sum := sha1.Sum(source)
@@ -44,18 +59,18 @@ func scriptHash(source []byte) string {
 func (s *scripts) get(hash string) *script { return s.byHash[strings.ToLower(hash)] }
 
 // add adds a script, or marks a known one as loaded.
-func (s *scripts) add(hash, source string, loaded bool) error {
+func (s *scripts) add(hash, source string, loaded, overhead bool) error {
 	if known := s.byHash[hash]; known != nil {
 		if loaded && !known.loaded {
 			s.keep(known)
 		}
 		return nil
 	}
-	for s.bytes+scriptBytes(source) > maxScriptBytes && len(s.passing) > 0 {
+	for !s.fits(source, overhead) && len(s.passing) > 0 {
 		s.forgetOldest()
 	}
-	if s.bytes+scriptBytes(source) > maxScriptBytes {
-		return NewError("ERR", fmt.Sprintf("more than %d bytes of scripts are loaded: SCRIPT FLUSH forgets them", maxScriptBytes))
+	if !s.fits(source, overhead) {
+		return errScriptsFull
 	}
 	s.byHash[hash] = &script{hash: hash, source: source, loaded: loaded}
 	s.bytes += scriptBytes(source)
@@ -63,7 +78,7 @@ func (s *scripts) add(hash, source string, loaded bool) error {
 	if !loaded {
 		s.passing = append(s.passing, hash)
 	}
-	s.undo.add(func() {
+	s.rollback.add(func() {
 		delete(s.byHash, hash)
 		s.bytes -= scriptBytes(source)
 		s.passing = passing
@@ -77,14 +92,14 @@ func (s *scripts) add(hash, source string, loaded bool) error {
 // keep marks a script that came with EVAL as loaded.
 func (s *scripts) keep(known *script) {
 	passing := s.passing
-	s.undo.add(func() { known.loaded, s.passing = false, passing })
+	s.rollback.add(func() { known.loaded, s.passing = false, passing })
 	known.loaded = true
 	s.passing = slices.DeleteFunc(slices.Clone(passing), func(hash string) bool { return hash == known.hash })
 }
 
 func (s *scripts) forgetOldest() {
 	passing, oldest := s.passing, s.byHash[s.passing[0]]
-	s.undo.add(func() {
+	s.rollback.add(func() {
 		s.byHash[oldest.hash] = oldest
 		s.bytes += scriptBytes(oldest.source)
 		s.passing = passing
@@ -120,7 +135,7 @@ func decodeScripts(data []byte) (*scripts, error) {
 	d := wire.Decoder{Buf: data}
 	for range d.Count() {
 		loaded, source := d.Bool(), d.Bytes()
-		if err := s.add(scriptHash(source), string(source), loaded); err != nil {
+		if err := s.add(scriptHash(source), string(source), loaded, false); err != nil {
 			return nil, err
 		}
 	}

@@ -5,24 +5,24 @@ import (
 )
 
 var scriptCommands = []Command{
-	{Name: "EVAL", Arity: -3, Flags: Write | NoScript | Stale | SkipMonitor | NoMandatoryKeys | LongReply, Keys: KeySpec{NumKeys: 2}, Group: "scripting", Since: "2.6.0",
+	{Name: "EVAL", Arity: -3, Flags: Write | NoScript | Stale | SkipMonitor | NoMandatoryKeys | LongReply, Keys: KeySpec{NumKeys: 2}, KeyFlags: "RW access update", Group: "scripting", Since: "2.6.0",
 		Summary: "Runs a Lua script.", Syntax: "script numkeys [key [key ...]] [arg [arg ...]]", Cost: "Depends on the script that is executed.", Run: evalCommand(false, false)},
-	{Name: "EVALSHA", Arity: -3, Flags: Write | NoScript | Stale | SkipMonitor | NoMandatoryKeys | LongReply, Keys: KeySpec{NumKeys: 2}, Group: "scripting", Since: "2.6.0",
-		Summary: "Runs a Lua script that is known by its hash.", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]", Cost: "Depends on the script that is executed.", Run: evalCommand(true, false)},
+	{Name: "EVALSHA", Arity: -3, Flags: Write | NoScript | Stale | SkipMonitor | NoMandatoryKeys | LongReply, Keys: KeySpec{NumKeys: 2}, KeyFlags: "RW access update", Group: "scripting", Since: "2.6.0",
+		Summary: "Runs a cached Lua script by its SHA-1.", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]", Cost: "Depends on the script that is executed.", Run: evalCommand(true, false)},
 	{Name: "EVALSHA_RO", Arity: -3, Flags: ReadOnly | NoScript | Stale | SkipMonitor | NoMandatoryKeys, Keys: KeySpec{NumKeys: 2}, Group: "scripting", Since: "7.0.0",
-		Summary: "Runs a Lua script that is known by its hash, and does not write.", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]", Cost: "Depends on the script that is executed.", Run: evalCommand(true, true)},
+		Summary: "Runs a cached read-only Lua script by its SHA-1.", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]", Cost: "Depends on the script that is executed.", Run: evalCommand(true, true)},
 	{Name: "EVAL_RO", Arity: -3, Flags: ReadOnly | NoScript | Stale | SkipMonitor | NoMandatoryKeys, Keys: KeySpec{NumKeys: 2}, Group: "scripting", Since: "7.0.0",
-		Summary: "Runs a Lua script that does not write.", Syntax: "script numkeys [key [key ...]] [arg [arg ...]]", Cost: "Depends on the script that is executed.", Run: evalCommand(false, true)},
+		Summary: "Runs a read-only Lua script.", Syntax: "script numkeys [key [key ...]] [arg [arg ...]]", Cost: "Depends on the script that is executed.", Run: evalCommand(false, true)},
 	{Name: "SCRIPT", Arity: -2, Group: "scripting", Since: "2.6.0",
-		Summary: "Commands about the scripts that are known by their hash.", Cost: "Depends on subcommand.", Subcommands: []Command{
+		Summary: "Manages the script cache.", Cost: "Depends on subcommand.", Subcommands: []Command{
 			{Name: "EXISTS", Arity: -3, Flags: ReadOnly | NoScript, Group: "scripting", Since: "2.6.0",
-				Summary: "Tells which scripts are known.", Syntax: "sha1 [sha1 ...]", Cost: "O(N) with N being the number of scripts to check", Run: scriptExistsCommand},
+				Summary: "Checks which scripts are cached.", Syntax: "sha1 [sha1 ...]", Cost: "O(N) with N being the number of scripts to check", Run: scriptExistsCommand},
 			{Name: "FLUSH", Arity: -2, Flags: Write | NoScript, Group: "scripting", Since: "2.6.0",
-				Summary: "Forgets all scripts, on every node.", Syntax: "[ASYNC | SYNC]", Cost: "O(N) with N being the number of scripts in cache", Run: scriptFlushCommand},
+				Summary: "Empties the script cache on every node.", Syntax: "[ASYNC | SYNC]", Cost: "O(N) with N being the number of scripts in cache", Run: scriptFlushCommand},
 			{Name: "KILL", Arity: 2, Flags: ReadOnly | NoScript | AllowBusy, Group: "scripting", Since: "2.6.0",
-				Summary: "Does nothing: scripts are ended by their limits.", Cost: "O(1)", Run: scriptKillCommand},
+				Summary: "Does nothing: scripts are bounded by deterministic limits.", Cost: "O(1)", Run: scriptKillCommand},
 			{Name: "LOAD", Arity: 3, Flags: Write | NoScript | Stale, Group: "scripting", Since: "2.6.0",
-				Summary: "Makes a script known by its hash, on every node.", Syntax: "script", Cost: "O(N) with N being the length in bytes of the script body.", Run: scriptLoadCommand},
+				Summary: "Adds a script to the cache on every node.", Syntax: "script", Cost: "O(N) with N being the length in bytes of the script body.", Run: scriptLoadCommand},
 		}},
 }
 
@@ -51,10 +51,10 @@ func evalCommand(byHash, readOnly bool) Handler {
 		}
 		hash := scriptHash(args[1])
 		if !tx.readOnly && tx.m.scripts.get(hash) == nil {
-			if _, err := tx.m.programs.Compile(hash, string(args[1])); err != nil {
+			if err := tx.compile(hash, string(args[1])); err != nil {
 				return nil, err
 			}
-			if err := tx.m.scripts.add(hash, string(args[1]), false); err != nil {
+			if err := tx.m.scripts.add(hash, string(args[1]), false, tx.since(Version2)); err != nil {
 				return nil, err
 			}
 		}
@@ -98,10 +98,10 @@ func (m *Machine) CheckScript(args [][]byte) error {
 
 func scriptLoadCommand(tx *Tx, args [][]byte) (Reply, error) {
 	hash := scriptHash(args[2])
-	if _, err := tx.m.programs.Compile(hash, string(args[2])); err != nil {
+	if err := tx.compile(hash, string(args[2])); err != nil {
 		return nil, err
 	}
-	if err := tx.m.scripts.add(hash, string(args[2]), true); err != nil {
+	if err := tx.m.scripts.add(hash, string(args[2]), true, tx.since(Version2)); err != nil {
 		return nil, err
 	}
 	return BulkString(hash), nil
@@ -120,7 +120,9 @@ func scriptFlushCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if len(args) > 3 || len(args) == 3 && !is(args[2], "SYNC") && !is(args[2], "ASYNC") {
 		return nil, NewError("ERR", "SCRIPT FLUSH only support SYNC|ASYNC option")
 	}
-	tx.m.scripts = newScripts(&tx.m.undo)
+	m, old := tx.m, tx.m.scripts
+	m.rollback.add(func() { m.scripts = old })
+	m.scripts = newScripts(&m.rollback)
 	tx.m.programs.Forget()
 	return OK, nil
 }

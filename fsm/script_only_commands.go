@@ -20,8 +20,8 @@ var scriptOnlyCommands = []Command{
 			}
 			return nil, ErrArity("ping")
 		}},
-	{Name: "PUBLISH", Arity: 3, Flags: MayReplicate | Internal | ScriptOnly, Group: "pubsub", Since: "2.0.0", Summary: "Sends a message to all who listen to a channel.", Cost: "O(1)", Run: publishCommand(false)},
-	{Name: "SELECT", Arity: 2, Flags: ReadOnly | Internal | ScriptOnly, Group: "connection", Since: "1.0.0", Summary: "Changes the database of the rest of the script.", Cost: "O(1)",
+	{Name: "PUBLISH", Arity: 3, Flags: MayReplicate | Internal | ScriptOnly, Group: "pubsub", Since: "2.0.0", Summary: "Publishes a message to a channel.", Cost: "O(1)", Run: publishCommand(false)},
+	{Name: "SELECT", Arity: 2, Flags: ReadOnly | Internal | ScriptOnly, Group: "connection", Since: "1.0.0", Summary: "Selects the database for the rest of the script.", Cost: "O(1)",
 		Run: func(tx *Tx, args [][]byte) (Reply, error) {
 			db, err := databaseArg(args[1])
 			if err == nil {
@@ -29,7 +29,7 @@ var scriptOnlyCommands = []Command{
 			}
 			return OK, err
 		}},
-	{Name: "SPUBLISH", Arity: 3, Flags: MayReplicate | Internal | ScriptOnly, Group: "pubsub", Since: "7.0.0", Summary: "Sends a message to all who listen to a shard channel.", Cost: "O(1)", Run: publishCommand(true)},
+	{Name: "SPUBLISH", Arity: 3, Flags: MayReplicate | Internal | ScriptOnly, Group: "pubsub", Since: "7.0.0", Summary: "Publishes a message to a shard channel.", Cost: "O(1)", Run: publishCommand(true)},
 	{Name: "TIME", Arity: 1, Flags: ReadOnly | Internal | ScriptOnly, Group: "server", Since: "2.6.0", Summary: "Returns the time that the script runs at.", Cost: "O(1)",
 		Run: func(tx *Tx, _ [][]byte) (Reply, error) {
 			var b Builder

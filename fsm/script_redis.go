@@ -77,11 +77,14 @@ func constantly(results ...lua.Value) lua.Native {
 func redisCall(protected bool) lua.Native {
 	return func(vm *lua.VM, args []lua.Value) []lua.Value {
 		run := vm.Host.(*scriptRun)
+		before := vm.MemoryLeft() + run.tx.kept
 		reply, err := run.callValues(args)
+		garbage := before - vm.MemoryLeft() - run.tx.kept // the arguments and the reply, less what the command keeps
 		if err != nil {
 			reply = ErrorReply(err)
 		}
 		value, _ := run.value(reply)
+		vm.Free(garbage)
 		if reply.IsError() && !protected {
 			vm.Throw(value)
 		}
@@ -183,7 +186,7 @@ func aclCheckCommand(vm *lua.VM, args []lua.Value) []lua.Value {
 		return raise(vm, "Please specify at least one argument for this redis.acl_check_cmd() call")
 	}
 	tx := vm.Host.(*scriptRun).tx
-	cmd, err := tx.m.lookupCommand(line)
+	cmd, err := tx.scriptCommand(line)
 	if err != nil {
 		return raise(vm, "Invalid command passed to redis.acl_check_cmd()")
 	}

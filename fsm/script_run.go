@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -11,9 +12,9 @@ import (
 // scriptRun is one run of a script or of a function.
 type scriptRun struct {
 	tx       *Tx
-	vm       *lua.VM
-	name     string // in errors: the hash of the script, or the name of the function
-	chunk    string // as well: "user_script" or "user_function"
+	vm       *lua.VM // nil at version 1: see scriptV1
+	name     string  // in errors: the hash of the script, or the name of the function
+	chunk    string  // as well: "user_script" or "user_function"
 	readOnly bool
 	db       int  // the database of redis.call, which SELECT changes
 	resp3    bool // redis.setresp(3)
@@ -40,6 +41,9 @@ func (tx *Tx) newRun(env *lua.Environment, name string, flags lua.Flags, readOnl
 	}
 	run := &scriptRun{tx: tx, name: name, chunk: env.Chunk, readOnly: readOnly || flags&lua.NoWrites != 0, db: tx.db, wrote: flags&lua.AllowOOM != 0}
 	run.vm = env.NewVM(run)
+	if tx.since(Version3) && tx.m.requestLimits.forScripts {
+		run.vm.SetLimits(tx.scriptLimits())
+	}
 	run.watch()
 	tx.script = run
 	return run, nil
@@ -48,6 +52,9 @@ func (tx *Tx) newRun(env *lua.Environment, name string, flags lua.Flags, readOnl
 // runScript runs a script in the database of tx. If the script exceeds a limit, it panics with a
 // lua.LimitError: see Tx.handle.
 func (tx *Tx) runScript(hash, source string, keys, args [][]byte, readOnly bool) (Reply, error) {
+	if !tx.since(Version2) {
+		return tx.runScriptV1(hash, source, keys, args, readOnly)
+	}
 	program, err := tx.m.programs.Compile(hash, source)
 	if err != nil {
 		return nil, err
@@ -56,7 +63,7 @@ func (tx *Tx) runScript(hash, source string, keys, args [][]byte, readOnly bool)
 	if err != nil {
 		return nil, err
 	}
-	return run.answer(compileWork(tx.m.scripts.bytes, source), func() (lua.Value, error) { return run.vm.Run(program, keys, args) })
+	return run.answer(tx.compileWork(tx.m.scripts.bytes, hash, source), func() (lua.Value, error) { return run.vm.Run(program, keys, args) })
 }
 
 // callFunction is like runScript, for a function. It runs the library first: see functions.
@@ -69,7 +76,7 @@ func (tx *Tx) callFunction(f *function, keys, args [][]byte, readOnly bool) (Rep
 	if err != nil {
 		return nil, err
 	}
-	return run.answer(compileWork(tx.m.functions.Load().bytes, f.library.source), func() (lua.Value, error) {
+	return run.answer(tx.compileWork(tx.m.functions.Load().bytes, f.library.hash, f.library.source), func() (lua.Value, error) {
 		if err := run.vm.Load(program); err != nil {
 			return nil, err
 		}
@@ -116,18 +123,29 @@ func (r *scriptRun) explain(raised *lua.Error) error {
 	return NewError(code, fmt.Sprintf("%sscript: %s, on @%s:%d.", text, r.name, r.chunk, max(raised.Line, 1)))
 }
 
+// scriptCommand is Lookup without the commands of later versions.
+func (tx *Tx) scriptCommand(args [][]byte) (*Command, error) {
+	cmd, err := tx.m.lookupCommand(args)
+	if err == nil && !tx.since(cmd.Version) {
+		return nil, ErrUnknownCommand(args)
+	}
+	return cmd, err
+}
+
+var errScriptArity = NewError("ERR", "Wrong number of args calling Redis command from script")
+
 // call runs a command for a script. The reply is valid until the next command.
 func (r *scriptRun) call(args [][]byte) (Reply, error) {
 	tx := r.tx
-	r.vm.Charge(callWork + argumentWork*len(args))
-	cmd, err := tx.m.lookupCommand(args)
+	tx.charge(callWork + argumentWork*len(args))
+	cmd, err := tx.scriptCommand(args)
 	switch {
 	case err != nil && connectionOnly[strings.ToLower(string(args[0]))]:
 		return nil, NewError("ERR", "This Redis command is not allowed from script")
 	case err != nil:
 		return nil, NewError("ERR", "Unknown Redis command called from script")
 	case !cmd.Accepts(len(args)):
-		return nil, NewError("ERR", "Wrong number of args calling Redis command from script")
+		return nil, errScriptArity
 	case cmd.Flags&NoScript != 0 || cmd.Flags&Internal != 0 && cmd.Flags&ScriptOnly == 0:
 		return nil, NewError("ERR", "This Redis command is not allowed from script")
 	case cmd.Flags&(Write|MayReplicate) != 0 && (r.readOnly || tx.readOnly):
@@ -139,12 +157,29 @@ func (r *scriptRun) call(args [][]byte) (Reply, error) {
 	r.wrote = r.wrote || cmd.Flags&Write != 0
 	if tx.user != nil {
 		if denial := tx.user.Check(cmd, args); denial != nil {
+			if w, ok := r.watcher.(DenialWatcher); ok {
+				w.Denied(tx.user.Name, denial)
+			}
 			return nil, NewError("ERR", scriptDenials[denial.Reason])
 		}
 	}
 	tx.db, tx.ignoresUse, tx.usedKey, tx.command = r.db, cmd.Flags&NoTouch != 0, 0, cmd
+	if tx.since(Version3) && tx.repliesTooMuch(cmd, Call{DB: uint8(r.db), Args: args}) {
+		panic(refusal{errLongReply})
+	}
+	kept, d := tx.kept, tx.m.dbs[r.db]
+	keys := d.keys.keys
 	reply, err := cmd.Run(tx, args)
 	r.db = tx.db
+	if cmd.Flags&(Write|MayReplicate) != 0 { // it may have stored its arguments without saying so
+		tx.kept = max(tx.kept, kept+lineBytes(args)) + keptPerCall + keptPerArgument*len(args)
+		if r.vm != nil && (d.keys.keys != keys || cmd.Group == "sorted-set") {
+			r.vm.Surcharge(scatteredWork)
+		}
+	}
+	if tx.atomic && (err != nil && ExceedsLimit(ErrorReply(err)) || ExceedsLimit(reply)) {
+		panic(refusal{cmp.Or[error](err, errOOM)}) // no pcall must hide it. Only SORT has it as its reply.
+	}
 	return reply, err
 }
 

@@ -35,6 +35,7 @@ func (r *scriptRun) appendReply(b *Builder, value lua.Value, depth int) {
 		}
 	case *lua.Table:
 		r.vm.Charge(10)
+		r.vm.Surcharge(30)
 		if depth > maxReplyDepth {
 			b.Append(ErrorReply(NewError("ERR", "reached lua stack limit")))
 			return
@@ -97,7 +98,12 @@ func (r *scriptRun) appendTable(b *Builder, t *lua.Table, depth int) {
 
 // grow makes room in b for a text of length bytes, its header, and the header of what follows it. It has to be called
 // before anything is written: see lua.VM.Grow.
-func (r *scriptRun) grow(b *Builder, length int) { b.buf = r.vm.Grow(b.buf, length+64) }
+func (r *scriptRun) grow(b *Builder, length int) {
+	b.buf = r.vm.Grow(b.buf, length+64)
+	if len(b.buf)+length > r.tx.m.requestLimits.scriptReply() { // never within the memory of version 2
+		panic(refusal{errLongReply})
+	}
+}
 
 func (r *scriptRun) appendLine(b *Builder, kind byte, text string) {
 	r.grow(b, len(text))

@@ -11,10 +11,10 @@ var serverCommands = []Command{
 		Summary: "Deletes all keys of all databases.", Syntax: "[ASYNC | SYNC]", Cost: "O(1)", Run: flushallCommand},
 	{Name: "FLUSHDB", Arity: -1, Flags: Write | Dangerous, Group: "server", Since: "1.0.0",
 		Summary: "Deletes all keys of a database.", Syntax: "[ASYNC | SYNC]", Cost: "O(1)", Run: flushdbCommand},
-	{Name: "USED", Arity: 2, Flags: Write | Internal, Group: "server", Since: notInRedis,
-		Summary: "Marks keys as used that a node has read.", Syntax: "hashes", Cost: "O(N) where N is the number of keys", Run: usedCommand},
+	{Name: "USED", Arity: 2, Flags: Write | Internal, Group: "server", Since: notInRedis, Version: Version2,
+		Summary: "Records accesses to keys that a node has read.", Syntax: "hashes", Cost: "O(N) where N is the number of keys", Run: usedCommand},
 	{Name: "SWAPDB", Arity: 3, Flags: Write | Fast | Dangerous | LongValue, Group: "server", Since: "4.0.0",
-		Summary: "Exchanges two databases.", Syntax: "index1 index2", Cost: "O(1)", Run: swapdbCommand},
+		Summary: "Swaps two databases.", Syntax: "index1 index2", Cost: "O(1)", Run: swapdbCommand},
 }
 
 func configCommand(tx *Tx, args [][]byte) (Reply, error) {

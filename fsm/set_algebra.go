@@ -6,8 +6,10 @@ import "slices"
 // are valid during the visit. visit returns false to stop. A nil set counts as an empty one.
 type operation func(tx *Tx, sets []*set, visit func(m []byte) bool)
 
-func union(_ *Tx, sets []*set, visit func(m []byte) bool) {
-	sets = merged(sets)
+func union(tx *Tx, sets []*set, visit func(m []byte) bool) {
+	if tx.since(Version2) { // it changes the order of the members
+		sets = merged(sets)
+	}
 	for i, s := range sets {
 		if s == nil {
 			continue

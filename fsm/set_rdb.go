@@ -1,6 +1,10 @@
 package fsm
 
-import "fmt"
+import (
+	"fmt"
+
+	"holdfast/fsm/internal/rdbenc"
+)
 
 func (s *set) rdbType() byte { return rdbSet }
 
@@ -29,7 +33,7 @@ func loadSet(r *rdbReader) (value, error) {
 }
 
 // loadSetOf returns the loader of sets that are one packed string.
-func loadSetOf(unpack unpacker) func(r *rdbReader) (value, error) {
+func loadSetOf(unpack rdbenc.Unpacker) func(r *rdbReader) (value, error) {
 	return func(r *rdbReader) (value, error) {
 		s := newSet()
 		if err := r.packed(unpack, s.addOnce); err != nil {
@@ -42,7 +46,7 @@ func loadSetOf(unpack unpacker) func(r *rdbReader) (value, error) {
 // addOnce adds a member from a file, which must not have it twice.
 func (s *set) addOnce(m []byte) error {
 	if !s.add(m) {
-		return fmt.Errorf("member %q is there twice", m)
+		return fmt.Errorf("duplicate member %q", m)
 	}
 	return nil
 }

@@ -79,7 +79,7 @@ func checkSet(t *testing.T, s *set, model map[string]bool) {
 }
 
 func TestRandomIndexes(t *testing.T) {
-	tx := Tx{rand: Rand{3}}
+	tx := Tx{m: New(), rand: Rand{3}}
 	counts := make([]int, 10)
 	for range 10000 {
 		chosen := tx.randomIndexes(10, 3)

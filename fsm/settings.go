@@ -16,6 +16,16 @@ func (s settings) find(name string) (int, bool) {
 	return slices.BinarySearchFunc(s, name, func(s setting, name string) int { return strings.Compare(s.name, name) })
 }
 
+// number returns a setting that is a number of at least 0.
+func (s settings) number(name string, otherwise int) int {
+	if i, found := s.find(name); found {
+		if n, err := strconv.Atoi(s[i].value); err == nil && n >= 0 {
+			return n
+		}
+	}
+	return otherwise
+}
+
 // wantedEvents returns the classes of events that notify-keyspace-events selects.
 func (s settings) wantedEvents() EventClass {
 	if i, found := s.find(NotifySetting); found {
@@ -38,10 +48,11 @@ func (s *settings) set(name, value string) {
 
 // set stores a setting.
 func (tx *Tx) set(name, value string) {
-	m := tx.m
+	m, old := tx.m, tx.m.settings
+	m.rollback.add(func() { m.settings = old })
 	name = strings.ToLower(name)
-	if name == MaxMemoryPolicySetting && parseEvictionPolicy(value) != m.memory.policy {
-		m.settings.set(usedSinceSetting, strconv.Itoa(int(tx.now.seconds())))
+	if name == MaxMemoryPolicySetting && parseEvictionPolicy(value) != m.memory.eviction {
+		m.settings.set(usedSinceSetting, strconv.Itoa(int(tx.useTime())))
 	}
 	m.settings.set(name, value)
 	m.applySettings()
@@ -50,5 +61,6 @@ func (tx *Tx) set(name, value string) {
 // applySettings must be called after the settings have changed.
 func (m *Machine) applySettings() {
 	m.wantedEvents, m.memory, m.limits = m.settings.wantedEvents(), m.settings.memoryRules(), m.settings.encodingLimits()
-	m.evictable = m.memory.policy.first != noKeys && m.memory.limit > 0 && m.usedMemory() > m.memory.limit
+	m.requestLimits = m.settings.requestLimits()
+	m.evictable = m.memory.eviction.first != noKeys && m.memory.limit > 0 && m.usedMemory() > m.memory.limit
 }

@@ -4,24 +4,16 @@ import (
 	"crypto/sha1"
 	"encoding/binary"
 	"encoding/hex"
-	"slices"
 	"strings"
 )
 
 // Snapshot is the state after one entry. It does not change any more.
 type Snapshot struct {
-	dbs      [Databases]*keyspace
-	index    uint64
-	clock    Millis
-	formed   string
-	settings settings
-	sessions *clientSessions
-	watches  []byte // encoded
-	waiters  *waiters
-	users    *Users
-	scripts  []byte // encoded
-	policies policies
-
+	dbs       [Databases]*keyspace
+	index     uint64
+	clock     Millis
+	steady    Millis       // clock, on the scale of slot.used
+	parts     []frozenPart // in the order of the table
 	functions *functions
 
 	hasFieldDeadlines bool // the file needs the version that can hold them
@@ -31,7 +23,7 @@ type Snapshot struct {
 func (s *Snapshot) Index() uint64 { return s.index }
 
 // Release frees the memory. The snapshot must not be used again.
-func (s *Snapshot) Release() { s.dbs, s.sessions = [Databases]*keyspace{}, nil }
+func (s *Snapshot) Release() { s.dbs, s.parts = [Databases]*keyspace{}, nil }
 
 // Digest returns 40 hexadecimal digits that depend on every key, value and deadline. Without
 // any key it returns zeros.
@@ -59,7 +51,10 @@ func (s *Snapshot) Digest() string {
 func (m *Machine) Snapshot() *Snapshot {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := &Snapshot{index: m.index, clock: m.clock, formed: m.formed, settings: slices.Clone(m.settings), sessions: m.sessions.clone(), watches: m.watches.encode(), waiters: m.waiters.frozen(), users: m.users.Load(), scripts: m.scripts.encode(), policies: m.policies(), functions: m.functions.Load()}
+	s := &Snapshot{index: m.index, clock: m.clock, steady: m.steady(m.clock), functions: m.functions.Load()}
+	for _, p := range parts {
+		s.parts = append(s.parts, p.freeze(&m.state))
+	}
 	for i, d := range m.dbs {
 		s.dbs[i] = d.keys.snapshot()
 		s.hasFieldDeadlines = s.hasFieldDeadlines || len(d.timedHashes.items) > 0

@@ -28,7 +28,7 @@ func (c *SnapshotCheck) Write(p []byte) (int, error) {
 // Err returns why the snapshot is not whole, or nil. Call it at the end.
 func (c *SnapshotCheck) Err() error {
 	if len(c.tail) < 8 || binary.LittleEndian.Uint64(c.tail) != c.crc {
-		return errors.New("the snapshot is cut off or damaged: its checksum is wrong")
+		return errors.New("the snapshot is truncated or corrupt: checksum mismatch")
 	}
 	return nil
 }

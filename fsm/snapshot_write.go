@@ -8,46 +8,16 @@ import (
 	"strconv"
 )
 
-// The names of Holdfast's AUX fields. auxSessions keeps an old name, because files have it.
-const (
-	auxIndex     = "holdfast-index"
-	auxClock     = "holdfast-clock"
-	auxFormed    = "holdfast-cluster"
-	auxSessions  = "holdfast-once"
-	auxWatches   = "holdfast-watches"
-	auxWaiters   = "holdfast-waiters"
-	auxScripts   = "holdfast-scripts"
-	auxPolicies  = "holdfast-policies"  // left out without any: earlier versions do not write it
-	auxLibraries = "holdfast-functions" // the same
-	auxUser      = "holdfast-user"      // one field for each user: the line in ACL LIST
-	auxSetting   = "holdfast-setting:"  // the name of the setting follows
-)
-
 // WriteTo writes the snapshot as an RDB file for redis-server 7.0, or for 7.4 if a hash field
 // has a deadline. Equal states are written as equal bytes. Afterwards the snapshot has no keys any more: it holds old
 // values in memory while clients write new ones, so it forgets what is written.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	return s.write(w, true, func(out *rdbWriter) {
-		out.aux(auxIndex, strconv.FormatUint(s.index, 10))
-		out.aux(auxClock, strconv.FormatInt(int64(s.clock), 10))
-		out.aux(auxFormed, s.formed)
-		for _, setting := range s.settings {
-			out.aux(auxSetting+setting.name, setting.value)
-		}
-		out.aux(auxSessions, string(s.sessions.encode()))
-		out.aux(auxWatches, string(s.watches))
-		if waiters := s.waiters.encode(); len(waiters) > len(newWaiters(nil).encode()) { // an older version does not know them
-			out.aux(auxWaiters, string(waiters))
-		}
-		out.aux(auxScripts, string(s.scripts))
-		for _, user := range s.users.All() {
-			out.aux(auxUser, user.String())
-		}
-		if len(s.policies) > 0 {
-			out.aux(auxPolicies, string(s.policies.encode()))
-		}
-		if len(s.functions.libraries) > 0 {
-			out.aux(auxLibraries, string(s.functions.encode()))
+		for i, frozen := range s.parts {
+			frozen(func(suffix, value string) {
+				out.aux(parts[i].aux+suffix, value)
+				out.flushIfLarge()
+			})
 		}
 	})
 }
@@ -77,7 +47,7 @@ func (s *Snapshot) write(w io.Writer, forget bool, fields func(*rdbWriter)) (int
 	out.functions(s.functions)
 	for db, keys := range s.dbs {
 		if keys.keys > 0 {
-			out.database(db, keys, s.clock, forget)
+			out.database(db, keys, s.steady, forget)
 		}
 	}
 	out.buf = append(out.buf, rdbEOF)

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 
+	"holdfast/fsm/internal/rdbenc"
 	"holdfast/fsm/wire"
 )
 
@@ -41,11 +42,11 @@ func (a streamBlock) compare(b streamBlock) int { return a.first.compare(b.first
 // values.
 func newStreamBlock(id streamID, pairs [][]byte, o *owner) streamBlock {
 	b := streamBlock{first: id, owner: o, elements: 2 + len(pairs)/2}
-	b.b = appendListpackInt(nil, int64(len(pairs)/2))
+	b.b = rdbenc.AppendListpackInt(nil, int64(len(pairs)/2))
 	for i := 0; i < len(pairs); i += 2 {
-		b.b = appendListpack(b.b, pairs[i])
+		b.b = rdbenc.AppendListpack(b.b, pairs[i])
 	}
-	b.b = appendListpackInt(b.b, 0)
+	b.b = rdbenc.AppendListpackInt(b.b, 0)
 	return b
 }
 
@@ -61,18 +62,18 @@ func (b *streamBlock) add(id streamID, pairs [][]byte) {
 	if b.hasNames(pairs) {
 		marks, elements = sharesNames, 3+len(pairs)/2
 	}
-	buf := appendListpackInt(b.b, marks)
-	buf = appendListpackInt(buf, int64(id.ms-b.first.ms))
-	buf = appendListpackInt(buf, int64(id.seq-b.first.seq))
+	buf := rdbenc.AppendListpackInt(b.b, marks)
+	buf = rdbenc.AppendListpackInt(buf, int64(id.ms-b.first.ms))
+	buf = rdbenc.AppendListpackInt(buf, int64(id.seq-b.first.seq))
 	if marks == 0 {
-		buf = appendListpackInt(buf, int64(len(pairs)/2))
+		buf = rdbenc.AppendListpackInt(buf, int64(len(pairs)/2))
 	}
 	for i, s := range pairs {
 		if marks == 0 || i%2 == 1 {
-			buf = appendListpack(buf, s)
+			buf = rdbenc.AppendListpack(buf, s)
 		}
 	}
-	b.b = appendListpackInt(buf, int64(elements))
+	b.b = rdbenc.AppendListpackInt(buf, int64(elements))
 	b.elements += elements + 1
 	b.live++
 }
@@ -81,11 +82,11 @@ func (b *streamBlock) add(id streamID, pairs [][]byte) {
 func (b *streamBlock) hasNames(pairs [][]byte) bool {
 	var digits [20]byte
 	names := wire.Decoder{Buf: b.b}
-	if listpackNextInt(&names) != int64(len(pairs)/2) {
+	if rdbenc.ListpackNextInt(&names) != int64(len(pairs)/2) {
 		return false
 	}
 	for i := 0; i < len(pairs); i += 2 {
-		if !bytes.Equal(listpackNext(&names, digits[:0]), pairs[i]) {
+		if !bytes.Equal(rdbenc.ListpackNext(&names, digits[:0]), pairs[i]) {
 			return false
 		}
 	}
@@ -103,7 +104,7 @@ func (b *streamBlock) shrink() {
 func (b *streamBlock) listpack() []byte {
 	const manyElements = 65535 // Redis counts them when it needs to
 	lp := make([]byte, 6, listpackFrame+16+len(b.b))
-	lp = appendListpackInt(appendListpackInt(lp, int64(b.live)), int64(b.deleted))
+	lp = rdbenc.AppendListpackInt(rdbenc.AppendListpackInt(lp, int64(b.live)), int64(b.deleted))
 	lp = append(append(lp, b.b...), 0xff)
 	binary.LittleEndian.PutUint32(lp, uint32(len(lp)))
 	binary.LittleEndian.PutUint16(lp[4:], uint16(min(b.elements+2, manyElements)))
@@ -125,22 +126,22 @@ type streamEntry struct {
 func (b *streamBlock) entries() iter.Seq[streamEntry] {
 	return func(yield func(streamEntry) bool) {
 		d := wire.Decoder{Buf: b.b}
-		fields := int(listpackNextInt(&d))
+		fields := int(rdbenc.ListpackNextInt(&d))
 		names := d.At
-		listpackSkip(&d, fields+1)
+		rdbenc.ListpackSkip(&d, fields+1)
 		for d.Left() > 0 {
 			e := streamEntry{block: b.b, start: d.At, names: names, fields: fields}
-			marks := listpackNextInt(&d)
+			marks := rdbenc.ListpackNextInt(&d)
 			e.deleted = marks&isDeleted != 0
-			e.id.ms = b.first.ms + uint64(listpackNextInt(&d))
-			e.id.seq = b.first.seq + uint64(listpackNextInt(&d))
+			e.id.ms = b.first.ms + uint64(rdbenc.ListpackNextInt(&d))
+			e.id.seq = b.first.seq + uint64(rdbenc.ListpackNextInt(&d))
 			elements := e.fields
 			if marks&sharesNames == 0 {
-				e.names, e.fields = 0, int(listpackNextInt(&d))
+				e.names, e.fields = 0, int(rdbenc.ListpackNextInt(&d))
 				elements = 2 * e.fields
 			}
 			e.values = d.At
-			listpackSkip(&d, elements+1)
+			rdbenc.ListpackSkip(&d, elements+1)
 			if !yield(e) {
 				return
 			}
@@ -165,8 +166,8 @@ func (e *streamEntry) pairs(visit func(name, value []byte)) {
 		names = &wire.Decoder{Buf: e.block, At: e.names}
 	}
 	for range e.fields {
-		name := listpackNext(names, a[:0])
-		visit(name, listpackNext(values, b[:0]))
+		name := rdbenc.ListpackNext(names, a[:0])
+		visit(name, rdbenc.ListpackNext(values, b[:0]))
 	}
 }
 

@@ -2,19 +2,19 @@ package fsm
 
 var streamGroupCommands = []Command{
 	{Name: "XGROUP", Arity: -2, Group: "stream", Since: "5.0.0",
-		Summary: "Commands about the consumer groups of a stream.", Cost: "Depends on subcommand.", Subcommands: []Command{
-			{Name: "CREATE", Arity: -5, Flags: Write | DenyOOM | Partial, Keys: secondKey, Group: "stream", Since: "5.0.0",
+		Summary: "Manages the consumer groups of a stream.", Cost: "Depends on subcommand.", Subcommands: []Command{
+			{Name: "CREATE", Arity: -5, Flags: Write | DenyOOM | Partial, Keys: secondKey, KeyFlags: "RW insert", Group: "stream", Since: "5.0.0",
 				Summary: "Creates a consumer group.", Syntax: "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read]", Cost: "O(1)", Run: xgroupCreateCommand},
-			{Name: "CREATECONSUMER", Arity: 5, Flags: Write | DenyOOM | Partial, Keys: secondKey, Group: "stream", Since: "6.2.0",
+			{Name: "CREATECONSUMER", Arity: 5, Flags: Write | DenyOOM | Partial, Keys: secondKey, KeyFlags: "RW insert", Group: "stream", Since: "6.2.0",
 				Summary: "Creates a consumer in a group.", Syntax: "key group consumer", Cost: "O(1)", Run: xgroupCreateconsumerCommand},
-			{Name: "DELCONSUMER", Arity: 5, Flags: Write, Keys: secondKey, Group: "stream", Since: "5.0.0",
-				Summary: "Deletes a consumer of a group, and forgets which entries it has not acknowledged.", Syntax: "key group consumer", Cost: "O(1)", Run: xgroupDelconsumerCommand},
-			{Name: "DESTROY", Arity: 4, Flags: Write, Keys: secondKey, Group: "stream", Since: "5.0.0",
+			{Name: "DELCONSUMER", Arity: 5, Flags: Write, Keys: secondKey, KeyFlags: "RW delete", Group: "stream", Since: "5.0.0",
+				Summary: "Deletes a consumer of a group, and discards its pending entries.", Syntax: "key group consumer", Cost: "O(1)", Run: xgroupDelconsumerCommand},
+			{Name: "DESTROY", Arity: 4, Flags: Write, Keys: secondKey, KeyFlags: "RW delete", Group: "stream", Since: "5.0.0",
 				Summary: "Deletes a consumer group.", Syntax: "key group", Cost: "O(N) where N is the number of entries in the group's pending entries list (PEL).", Run: xgroupDestroyCommand},
 			{Name: "HELP", Arity: 2, Flags: Loading | Stale, Group: "stream", Since: "5.0.0",
 				Summary: "Explains XGROUP.", Cost: "O(1)", Run: xgroupHelpCommand},
 			{Name: "SETID", Arity: -5, Flags: Write | Partial, Keys: secondKey, Group: "stream", Since: "5.0.0",
-				Summary: "Sets after which entry a group goes on.", Syntax: "key group <id | $> [ENTRIESREAD entries-read]", Cost: "O(1)", Run: xgroupSetidCommand},
+				Summary: "Sets a group's last delivered id.", Syntax: "key group <id | $> [ENTRIESREAD entries-read]", Cost: "O(1)", Run: xgroupSetidCommand},
 		}},
 }
 

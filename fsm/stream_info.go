@@ -2,7 +2,7 @@ package fsm
 
 var streamInfoCommands = []Command{
 	{Name: "XINFO", Arity: -2, Group: "stream", Since: "5.0.0",
-		Summary: "Tells about streams and their consumer groups.", Cost: "Depends on subcommand.", Subcommands: []Command{
+		Summary: "Inspects streams and their consumer groups.", Cost: "Depends on subcommand.", Subcommands: []Command{
 			{Name: "CONSUMERS", Arity: 4, Flags: ReadOnly, Keys: secondKey, Group: "stream", Since: "5.0.0",
 				Summary: "Describes the consumers of a group.", Syntax: "key group", Cost: "O(1)", Run: xinfoConsumersCommand},
 			{Name: "GROUPS", Arity: 3, Flags: ReadOnly, Keys: secondKey, Group: "stream", Since: "5.0.0",

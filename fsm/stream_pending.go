@@ -6,17 +6,17 @@ import (
 )
 
 var streamPendingCommands = []Command{
-	{Name: "XACK", Arity: -4, Flags: Write | Fast, Keys: firstKey, Group: "stream", Since: "5.0.0",
-		Summary: "Acknowledges entries that a consumer of a group has got.", Syntax: "key group id [id ...]", Cost: "O(1) for each message ID processed.", Run: xackCommand},
-	{Name: "XAUTOCLAIM", Arity: -6, Flags: Write | Fast | LongReply, Keys: firstKey, Group: "stream", Since: "6.2.0",
-		Summary: "Gives entries that were not acknowledged for some time to another consumer.",
+	{Name: "XACK", Arity: -4, Flags: Write | Fast, Keys: firstKey, KeyFlags: "RW update", Group: "stream", Since: "5.0.0",
+		Summary: "Acknowledges pending entries of a consumer group.", Syntax: "key group id [id ...]", Cost: "O(1) for each message ID processed.", Run: xackCommand},
+	{Name: "XAUTOCLAIM", Arity: -6, Flags: Write | Fast | LongReply, Keys: firstKey, KeyFlags: "RW delete", Group: "stream", Since: "6.2.0",
+		Summary: "Transfers idle pending entries to another consumer.",
 		Syntax:  "key group consumer min-idle-time start [COUNT count] [JUSTID]", Cost: "O(1) if COUNT is small.", Run: xautoclaimCommand},
 	{Name: "XCLAIM", Arity: -6, Flags: Write | Fast | LongReply, Keys: firstKey, Group: "stream", Since: "5.0.0",
-		Summary: "Gives certain entries that were not acknowledged to another consumer.",
+		Summary: "Transfers the given pending entries to another consumer.",
 		Syntax:  "key group consumer min-idle-time id [id ...] [IDLE milliseconds] [TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID last-id]",
 		Cost:    "O(log N) with N being the number of messages in the PEL of the consumer group.", Run: xclaimCommand},
 	{Name: "XPENDING", Arity: -3, Flags: ReadOnly | Partial, Keys: firstKey, Group: "stream", Since: "5.0.0",
-		Summary: "Returns which entries the consumers of a group have not acknowledged.", Syntax: "key group [[IDLE min-idle-time] start end count [consumer]]",
+		Summary: "Returns the pending entries of a consumer group.", Syntax: "key group [[IDLE min-idle-time] start end count [consumer]]",
 		Cost: "O(N) with N being the number of elements returned, so asking for a small fixed number of entries per call is O(1).", Run: xpendingCommand},
 }
 
@@ -41,7 +41,7 @@ func xackCommand(tx *Tx, args [][]byte) (Reply, error) {
 	acknowledged := int64(0)
 	for _, id := range ids {
 		if p, ok := s.groups.pending.get(pendingEntry{group: group.number, id: id}); ok {
-			tx.chargeNew(pendingWork)
+			tx.charge(pendingWork)
 			s.groups.acknowledge(p)
 			acknowledged++
 		}
@@ -187,7 +187,7 @@ func (c *claim) take(p pendingEntry, e *streamEntry) bool {
 	if c.consumer.consumerName == nil {
 		c.consumer = c.tx.serves(c.key, c.s, c.group, c.name)
 	}
-	c.tx.chargeNew(pendingWork)
+	c.tx.charge(pendingWork)
 	p.consumer, p.delivered = c.consumer.consumerName, c.time
 	switch {
 	case c.retries >= 0:
@@ -295,7 +295,7 @@ func xclaimCommand(tx *Tx, args [][]byte) (Reply, error) {
 		e, exists := s.find(id)
 		switch {
 		case !exists && pending:
-			tx.chargeNew(pendingWork)
+			tx.charge(pendingWork)
 			s.groups.acknowledge(p)
 		case exists && pending:
 			c.take(p, &e)
@@ -364,11 +364,11 @@ func xautoclaimCommand(tx *Tx, args [][]byte) (Reply, error) {
 	p, more := s.groups.nextPending(group, o.from)
 	for looked := int64(0); more && looked < attempts*o.count && int64(c.claimed+len(deleted)) < o.count; looked++ {
 		tx.visits(1)
-		tx.chargeNew(s.elementsBeside(p.id) / 4)
+		tx.charge(s.elementsBeside(p.id) / 4)
 		if e, exists := s.find(p.id); exists {
 			c.take(p, &e)
 		} else {
-			tx.chargeNew(pendingWork)
+			tx.charge(pendingWork)
 			s.groups.acknowledge(p)
 			deleted = append(deleted, p.id)
 		}

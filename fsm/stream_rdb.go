@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"holdfast/fsm/internal/rdbenc"
 	"holdfast/fsm/wire"
 )
 
@@ -114,7 +115,7 @@ func (r *rdbReader) streamNumbers(s *stream, version int) error {
 		return err
 	}
 	if n != uint64(s.n) || s.last.before(newest) {
-		return fmt.Errorf("stream of %d entries up to %s, which has %d up to %s", n, s.last, s.n, newest)
+		return fmt.Errorf("stream declares %d entries up to %s, found %d up to %s", n, s.last, s.n, newest)
 	}
 	s.added = n
 	if version == 1 {
@@ -148,7 +149,7 @@ func (r *rdbReader) streamBlock(s *stream) error {
 		return err
 	}
 	if n := s.blocks.len(); n > 0 && (!s.last.before(b.first) || s.blocks.at(n-1).compare(b) >= 0) {
-		return fmt.Errorf("stream whose blocks are not in order: %s after %s", b.first, s.last)
+		return fmt.Errorf("stream blocks out of order: %s after %s", b.first, s.last)
 	}
 	// No setting allows such long blocks, except for one entry. The encoding of an entry can take some times as much as
 	// hasRoom counts.
@@ -160,7 +161,7 @@ func (r *rdbReader) streamBlock(s *stream) error {
 			continue
 		}
 		if !last.before(e.id) {
-			return fmt.Errorf("stream whose ids do not ascend: %s after %s", e.id, last)
+			return fmt.Errorf("stream ids out of order: %s after %s", e.id, last)
 		}
 		last = e.id
 		asItIs = asItIs && !e.id.before(b.first) && (n > 1 || e.id == b.first) // see stream.add and stream.find
@@ -189,7 +190,7 @@ func (e *streamEntry) copyPairs() (pairs [][]byte) {
 // readStreamBlock checks the listpack of a block, but not the ids in it.
 func readStreamBlock(first streamID, piece []byte) (b streamBlock, err error) {
 	elements := 0
-	if err := unpackListpack(piece, func([]byte) error { elements++; return nil }); err != nil {
+	if err := rdbenc.UnpackListpack(piece, func([]byte) error { elements++; return nil }); err != nil {
 		return b, err
 	}
 	c := blockChecker{d: wire.Decoder{Buf: piece[:len(piece)-1], At: 6}}
@@ -222,7 +223,7 @@ func readStreamBlock(first streamID, piece []byte) (b streamBlock, err error) {
 		c.expect(4 + 2*own)
 	}
 	if c.failed || live != b.live || deleted != b.deleted || live+deleted == 0 {
-		return b, damaged("stream block", piece, c.d.At, "the entries are not as they have to be")
+		return b, rdbenc.Corrupt("stream block", piece, c.d.At, "malformed entries")
 	}
 	return b, nil
 }
@@ -239,8 +240,8 @@ func (c *blockChecker) number() int {
 		return 0
 	}
 	from := c.d.At
-	text, n, _ := listpackValue(&c.d)
-	c.d.At += listpackBackBytes(c.d.At - from)
+	text, n, _ := rdbenc.ListpackValue(&c.d)
+	c.d.At += rdbenc.ListpackBackBytes(c.d.At - from)
 	c.failed = c.failed || text != nil
 	return int(n)
 }
@@ -261,7 +262,7 @@ func (c *blockChecker) skip(elements int) {
 			c.failed = true
 			return
 		}
-		listpackSkip(&c.d, 1)
+		rdbenc.ListpackSkip(&c.d, 1)
 	}
 }
 
@@ -282,7 +283,7 @@ func (r *rdbReader) streamGroup(s *stream, first streamID, version int) error {
 		}
 	}
 	if _, there := s.groups.group(name); there {
-		return fmt.Errorf("group %q is there twice", name)
+		return fmt.Errorf("duplicate group %q", name)
 	}
 	group := s.groups.createGroup(name, last, int64(read))
 	if err := r.repeat(func() error { return r.pendingEntry(s, group) }); err != nil {
@@ -320,7 +321,7 @@ func (r *rdbReader) pendingEntry(s *stream, group streamGroup) error {
 	}
 	p.deliveries = int64(deliveries)
 	if _, twice := s.groups.pending.set(p); twice {
-		return fmt.Errorf("group %q has the pending entry %s twice", group.name, p.id)
+		return fmt.Errorf("group %q has duplicate pending entry %s", group.name, p.id)
 	}
 	return nil
 }
@@ -342,7 +343,7 @@ func (r *rdbReader) streamConsumer(s *stream, group streamGroup, version int) er
 		}
 	}
 	if _, there := s.groups.consumer(group, name); there {
-		return fmt.Errorf("consumer %q is there twice", name)
+		return fmt.Errorf("duplicate consumer %q", name)
 	}
 	c := s.groups.createConsumer(group, name, seen)
 	return r.repeat(func() error { return r.ownedEntry(s, c) })
@@ -366,7 +367,7 @@ func (r *rdbReader) ownedEntry(s *stream, c streamConsumer) error {
 	}
 	p, ok := s.groups.pending.get(pendingEntry{group: c.group, id: streamKey(b)})
 	if !ok || p.consumer != nil {
-		return fmt.Errorf("consumer %q has the entry %s, which is not pending, or belongs to another one", c.name, streamKey(b))
+		return fmt.Errorf("consumer %q claims entry %s, which is not pending or belongs to another consumer", c.name, streamKey(b))
 	}
 	p.consumer = c.consumerName
 	s.groups.pending.set(p)

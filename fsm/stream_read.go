@@ -16,8 +16,8 @@ var streamReadCommands = []Command{
 		Summary: "Returns the entries of streams after given ids.", Syntax: "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
 		Cost: "For each stream mentioned: O(N) with N being the number of elements being returned, it means that XREAD-ing with a fixed COUNT is O(1).",
 		Run:  xreadCommand},
-	{Name: "XREADGROUP", Arity: -7, Flags: Write | Blocking | Partial | LongReply, Keys: KeySpec{Streams: 4}, Group: "stream", Since: "5.0.0",
-		Summary: "Returns entries that no other consumer of a group gets, or those that a consumer has not acknowledged.",
+	{Name: "XREADGROUP", Arity: -7, Flags: Write | Blocking | Partial | LongReply, Keys: KeySpec{Streams: 4}, KeyFlags: "RO access", Group: "stream", Since: "5.0.0",
+		Summary: "Returns new entries for a consumer of a group, or its pending ones.",
 		Syntax:  "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]",
 		Cost:    "For each stream mentioned: O(M) with M being the number of elements returned. If M is constant (e.g. always asking for the first 10 elements with COUNT), you can consider it O(1).",
 		Run:     xreadgroupCommand},
@@ -278,7 +278,7 @@ func (tx *Tx) deliver(s *stream, group streamGroup, c streamConsumer, o xreadOpt
 				if room -= pendingBytes; room < 0 {
 					panic(refusal{errOOM})
 				}
-				tx.chargeNew(pendingWork)
+				tx.charge(pendingWork)
 				s.groups.deliver(pendingEntry{group.number, e.id, c.consumerName, tx.Now(), 1})
 			}
 			if !yield(e) {
@@ -296,11 +296,11 @@ func (tx *Tx) history(s *stream, c streamConsumer, after streamID, count int64) 
 	var list Builder
 	var entries []pendingEntry
 	for p := range limited(s.groups.ownedBy(c.consumerName, from), count) {
-		tx.chargeNew(elementWork)
+		tx.charge(elementWork)
 		entries = append(entries, p)
 	}
 	for _, p := range entries {
-		tx.chargeNew(pendingWork + s.elementsBeside(p.id)/4)
+		tx.charge(pendingWork + s.elementsBeside(p.id)/4)
 		e, ok := s.find(p.id)
 		if !ok {
 			list.Array(2)

@@ -20,14 +20,25 @@ type condition struct {
 	value  []byte
 }
 
+var conditions = []string{"IFEQ", "IFNE", "IFDEQ", "IFDNE"}
+
+// conditionVersion is the column OptionsVersion of SET.
+func conditionVersion(args [][]byte) Version {
+	for _, arg := range args[min(3, len(args)):] {
+		if slices.ContainsFunc(conditions, func(option string) bool { return is(arg, option) }) {
+			return Version2
+		}
+	}
+	return Version1
+}
+
 // parse reads option i and its argument if it is a condition. Otherwise it returns false.
 func (c *condition) parse(args [][]byte, i int) bool {
-	options := []string{"IFEQ", "IFNE", "IFDEQ", "IFDNE"}
-	n := slices.IndexFunc(options, func(option string) bool { return is(args[i], option) })
+	n := slices.IndexFunc(conditions, func(option string) bool { return is(args[i], option) })
 	if n < 0 || i+1 == len(args) || c.option != "" {
 		return false
 	}
-	*c = condition{options[n], args[i+1]}
+	*c = condition{conditions[n], args[i+1]}
 	return true
 }
 

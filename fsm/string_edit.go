@@ -5,7 +5,7 @@ import "slices"
 // setString sets a key to a copy of a string. It uses the memory of the old one if that is neither too small nor much
 // too large: a session is usually replaced by one of about the same size.
 func (tx *Tx) setString(key, b []byte, deadline Millis) {
-	if deadline != 0 && deadline <= tx.now || !tx.overwrite(key, b, deadline) {
+	if deadline != 0 && deadline <= tx.horizon() || !tx.overwrite(key, b, deadline) {
 		if len(key)+len(b) > maxShort {
 			tx.put(key, &str{b: slices.Clone(b)}, deadline)
 			return
@@ -17,7 +17,7 @@ func (tx *Tx) setString(key, b []byte, deadline Millis) {
 // replaceString is like setString, but the key keeps its deadline.
 func (tx *Tx) replaceString(key, b []byte) { s := tx.lookup(key); tx.setString(key, b, s.deadline) }
 
-// maxOverwritten is the length of the longest string that overwrite replaces. The undo log keeps a
+// maxOverwritten is the length of the longest string that overwrite replaces. The rollback log keeps a
 // copy of it.
 const maxOverwritten = 64 << 10
 
@@ -42,11 +42,11 @@ func (tx *Tx) overwrite(key, b []byte, deadline Millis) bool {
 		return false
 	}
 	tx.stores(len(key), stringMemory(b))
-	if d.undo.mayChange(d, *s); tx.m.memory.tracksUse() {
+	if d.rollback.mayChange(d, *s); tx.m.memory.tracksUse() {
 		tx.uses(tx.db, *s)
 	}
 	if isLong {
-		d.undo.saveString(long, 0, len(long.b))
+		d.rollback.saveString(long, 0, len(long.b))
 		long.b = append(long.b[:0], b...)
 		d.keys.recount(s.object)
 	} else {
@@ -94,7 +94,7 @@ func (tx *Tx) openString(key []byte, from, to int) ([]byte, error) {
 		return s.object.shortBytes(), nil
 	}
 	long.own()
-	tx.m.undo.saveString(long, from, to)
+	tx.m.rollback.saveString(long, from, to)
 	if more := to - len(long.b); more > 0 {
 		tx.copies(more)
 		long.b = append(long.b, make([]byte, more)...)

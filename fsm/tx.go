@@ -10,22 +10,26 @@ type Tx struct {
 	user       *User      // whose permissions limit scripts and SORT; nil if the user may do everything
 	origin     uint64     // the incarnation of the node that received the command
 	command    *Command   // the command, or the one that the script has called last; nil before the first
-	share      uint64     // whose share of memory it counts against: see shares
+	holder     uint64     // whose quota it counts against: see originQuota
 	script     *scriptRun // the script that has called the command, or nil
 	full       bool       // the request came when memory was full
 	multi      bool       // the command is one of a transaction
+	atomic     bool       // and one rollback spans all of them: see exec
 	ignoresUse bool       // the command does not count as a use of its keys
 	usedKey    uint64     // hash of the key that the command has used last
 	noVictims  bool       // no key was found that may be deleted to make room
 	evictions  int        // keys deleted to make room, for the whole entry
 	readOnly   bool       // called by Machine.Read: now may be later than the machine's clock
+	replaying  bool       // nothing expires: see Replay
 	touches    bool       // a read that answers touches, or gives them no reply: see Command.Touch
+	version    Version    // of the entry whose requests run; 0 otherwise: see since
 	limited    bool       // the work of the entry is limited: see maxEntryWork
-	mark       uint64     // which rules all nodes know: see follows
-	putsOff    bool       // the rest of the section is put off
+	defers     bool       // the rest of the section is deferred
 	work       int        // so far, in instructions
 	workBefore int        // before the present request
 	scriptWork int        // of the scripts of the present request
+	kept       int        // bytes, by the present request: see keeps
+	compiled   compiled   // by the present request: see compileWork
 	replied    int        // bytes of the replies to commands of the entry
 	hits       uint64     // keys that reads have found
 	misses     uint64
@@ -39,8 +43,13 @@ type Tx struct {
 // was passed to Machine.Read.
 func (tx *Tx) Now() Millis { return tx.now }
 
-// follows reports whether the entry has a mark such as LimitsWork, or a later one.
-func (tx *Tx) follows(mark Section) bool { return tx.mark >= mark.LowWater }
+// horizon returns the latest deadline that has passed.
+func (tx *Tx) horizon() Millis {
+	if tx.replaying {
+		return 0
+	}
+	return tx.now
+}
 
 // Rand returns the source of random numbers, which is seeded from the entry.
 func (tx *Tx) Rand() *Rand { return &tx.rand }
@@ -100,7 +109,7 @@ func (tx *Tx) copyValue(key []byte) value {
 	if _, isShort := original.(short); isShort {
 		return original // put copies it
 	}
-	tx.m.undo.add(func() { d.restoreValue(s, original) })
+	tx.m.rollback.add(func() { d.restoreValue(s, original) })
 	s.object.box().value = original.clone()
 	return original.clone()
 }
@@ -146,7 +155,7 @@ func (tx *Tx) alive(s *slot) bool { return !tx.passed(s.expiry()) }
 // passed reports whether a deadline has passed. 0 never passes. If it has passed at the
 // leader's clock but not yet by the clock of the log, passed sets tx.due: see Machine.Read.
 func (tx *Tx) passed(deadline Millis) bool {
-	if deadline == 0 || deadline > tx.now {
+	if deadline == 0 || deadline > tx.horizon() {
 		return false
 	}
 	if tx.readOnly && deadline > tx.m.clock {
@@ -166,7 +175,7 @@ func (tx *Tx) putIn(db int, key []byte, v value, deadline Millis) {
 
 func (tx *Tx) putObject(db int, o *object, deadline Millis) {
 	key := o.keyBytes()
-	if deadline != 0 && deadline <= tx.now {
+	if deadline != 0 && deadline <= tx.horizon() {
 		tx.remove(db, key)
 		return
 	}
@@ -182,6 +191,10 @@ func (tx *Tx) putObject(db int, o *object, deadline Millis) {
 		return
 	default:
 		tx.m.reportExpiredKey(db, old)
+	}
+	if t := &tx.m.sessions; t.holds {
+		t.held = append(t.held, notification{db: db, class: newEvent, name: "new", key: o.key()})
+		return
 	}
 	tx.m.emit(db, newEvent, "new", o.key())
 }
@@ -208,7 +221,7 @@ func (tx *Tx) expire(key []byte, deadline Millis) {
 	if !tx.exists(key) {
 		return
 	}
-	if deadline != 0 && deadline <= tx.now {
+	if deadline != 0 && deadline <= tx.horizon() {
 		tx.del(key)
 		return
 	}
@@ -234,8 +247,8 @@ func (tx *Tx) flush(db int) {
 	tx.m.allChanged = true
 	tx.m.waiters.touchAll(db)
 	old := tx.m.dbs[db]
-	tx.m.dbs[db] = newDatabase(&tx.m.undo)
-	tx.m.undo.add(func() { tx.m.dbs[db] = old })
+	tx.m.dbs[db] = newDatabase(&tx.m.rollback)
+	tx.m.rollback.add(func() { tx.m.dbs[db] = old })
 }
 
 // swap exchanges two databases.
@@ -253,7 +266,7 @@ func (tx *Tx) swap(a, b int) {
 	tx.m.waiters.touchAll(a)
 	tx.m.waiters.touchAll(b)
 	tx.m.dbs[a], tx.m.dbs[b] = tx.m.dbs[b], tx.m.dbs[a]
-	tx.m.undo.add(func() { tx.m.dbs[a], tx.m.dbs[b] = tx.m.dbs[b], tx.m.dbs[a] })
+	tx.m.rollback.add(func() { tx.m.dbs[a], tx.m.dbs[b] = tx.m.dbs[b], tx.m.dbs[a] })
 }
 
 // deleteIfEmpty must be called after elements were removed from a collection. left is the

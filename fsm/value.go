@@ -34,7 +34,7 @@ type value interface {
 }
 
 // errEmpty is the error for a file with an empty collection. No key may have one.
-var errEmpty = errors.New("a collection without elements")
+var errEmpty = errors.New("empty collection")
 
 func notEmpty(n int) error {
 	if n == 0 {

@@ -74,7 +74,7 @@ func (t *tree[T]) own(n *node[T]) *node[T] {
 	return &node[T]{owner: t.owner, items: slices.Clone(n.items), children: slices.Clone(n.children), count: n.count}
 }
 
-// records reports whether a change has to record its inverse: see undoLog.
+// records reports whether a change has to record its inverse: see rollbackLog.
 func (t *tree[T]) records() bool {
 	inverse, copy := t.owner.records(1)
 	if copy {

@@ -13,10 +13,10 @@ import (
 // change of a key marks the clients that watch it as touched. EXEC runs only if its client is
 // not touched.
 type watches struct {
-	byID  map[watchID]*watcher
-	byKey map[watchedKey]map[*watcher]struct{} // perhaps without those that are touched
-	taken shares                               // of memory
-	undo  *undoLog                             // of the machine
+	byID     map[watchID]*watcher
+	byKey    map[watchedKey]map[*watcher]struct{} // perhaps without those that are touched
+	quota    originQuota
+	rollback *rollbackLog // of the machine
 }
 
 // watchID identifies a client: by the incarnation of its node, and by a number that the node
@@ -30,7 +30,7 @@ type watchedKey struct {
 
 type watcher struct {
 	id      watchID
-	share   uint64 // see shares
+	holder  uint64 // see originQuota
 	keys    []watched
 	touched bool
 }
@@ -52,8 +52,8 @@ const (
 
 var errTooManyWatched = NewError("ERR", "too many watched keys")
 
-func newWatches(undo *undoLog) *watches {
-	return &watches{byID: map[watchID]*watcher{}, byKey: map[watchedKey]map[*watcher]struct{}{}, undo: undo}
+func newWatches(rollback *rollbackLog) *watches {
+	return &watches{byID: map[watchID]*watcher{}, byKey: map[watchedKey]map[*watcher]struct{}{}, rollback: rollback}
 }
 
 // touch marks the clients that watch a key.
@@ -71,11 +71,11 @@ func (w *watches) mark(k watchedKey) {
 		return
 	}
 	delete(w.byKey, k)
-	w.undo.add(func() { w.byKey[k] = watchers })
+	w.rollback.add(func() { w.byKey[k] = watchers })
 	for watcher := range watchers {
 		if !watcher.touched {
 			watcher.touched = true
-			w.undo.add(func() { watcher.touched = false })
+			w.rollback.add(func() { watcher.touched = false })
 		}
 	}
 }
@@ -89,15 +89,15 @@ func (w *watches) touchAll(db int, fits func(key string) bool) {
 	}
 }
 
-func (w *watches) add(id watchID, share uint64, k watchedKey, existed bool) error {
+func (w *watches) add(id watchID, holder uint64, k watchedKey, existed bool) error {
 	entry := w.byID[id]
 	if entry == nil {
-		entry = &watcher{id: id, share: share}
+		entry = &watcher{id: id, holder: holder}
 		w.byID[id] = entry
-		w.taken.add(share, watcherMemory)
-		w.undo.add(func() {
+		w.quota.add(holder, watcherMemory)
+		w.rollback.add(func() {
 			delete(w.byID, id)
-			w.taken.add(share, -watcherMemory)
+			w.quota.add(holder, -watcherMemory)
 		})
 	}
 	if _, there := w.byKey[k][entry]; there || entry.touched { // its transaction fails anyway
@@ -108,11 +108,11 @@ func (w *watches) add(id watchID, share uint64, k watchedKey, existed bool) erro
 	}
 	entry.keys = append(entry.keys, watched{k, existed})
 	w.link(k, entry)
-	w.taken.add(share, watchedMemory+len(k.key))
-	w.undo.add(func() {
+	w.quota.add(holder, watchedMemory+len(k.key))
+	w.rollback.add(func() {
 		entry.keys = entry.keys[:len(entry.keys)-1]
 		w.unlink(k, entry)
-		w.taken.add(share, -watchedMemory-len(k.key))
+		w.quota.add(holder, -watchedMemory-len(k.key))
 	})
 	return nil
 }
@@ -146,13 +146,13 @@ func (w *watches) remove(id watchID) *watcher {
 		return nil
 	}
 	delete(w.byID, id)
-	w.taken.add(entry.share, -entry.bytes())
+	w.quota.add(entry.holder, -entry.bytes())
 	for _, k := range entry.keys {
 		w.unlink(k.watchedKey, entry)
 	}
-	w.undo.add(func() {
+	w.rollback.add(func() {
 		w.byID[id] = entry
-		w.taken.add(entry.share, entry.bytes())
+		w.quota.add(entry.holder, entry.bytes())
 		for _, k := range entry.keys {
 			w.link(k.watchedKey, entry)
 		}

@@ -6,7 +6,7 @@ import "strconv"
 // connection's own number for the client. Clients use the commands of the connection's table.
 var watchCommands = []Command{
 	{Name: "UNWATCH", Arity: 2, Flags: Write | Internal, Group: "transactions", Since: "2.2.0",
-		Summary: "Ends a client's watching.", Syntax: "number", Cost: "O(1)", Run: unwatchCommand},
+		Summary: "Clears a client's watched keys.", Syntax: "number", Cost: "O(1)", Run: unwatchCommand},
 	{Name: "WATCH", Arity: -3, Flags: Write | Internal, Group: "transactions", Since: "2.2.0",
 		Summary: "Watches keys for a client.", Syntax: "number key [key ...]", Cost: "O(1) for every key", Run: watchCommand},
 }
@@ -24,11 +24,11 @@ func watchCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !tx.m.watches.taken.fits(tx.share, lineBytes(args)+watchedMemory*len(args), tx.m.maxReplies()) {
+	if tx.since(Version2) && !tx.m.watches.quota.fits(tx.holder, lineBytes(args)+watchedMemory*len(args), tx.m.maxReplies()) {
 		return nil, errTooManyWatched
 	}
 	for _, key := range args[2:] {
-		if err := tx.m.watches.add(id, tx.share, watchedKey{tx.db, string(key)}, tx.exists(key)); err != nil {
+		if err := tx.m.watches.add(id, tx.holder, watchedKey{tx.db, string(key)}, tx.exists(key)); err != nil {
 			return nil, err
 		}
 	}

@@ -56,7 +56,7 @@ type zset struct {
 
 func newZset() *zset { return &zset{} }
 
-var errTwice = errors.New("a member is there twice")
+var errTwice = errors.New("duplicate member")
 
 // newZsetFrom makes a sorted set of the items, which it sorts. It keeps their strings. It
 // returns an error if there are no items, or if a member occurs twice.

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+
+	"holdfast/fsm/internal/rdbenc"
 )
 
 // writeRDB writes the members in order, each with its score as a double.
@@ -49,13 +51,13 @@ func (r *rdbReader) zset(score func(*rdbReader) (float64, error)) (value, error)
 
 // loadZsetOf returns the loader of sorted sets that are one packed string: each member comes
 // before its score, which is text.
-func loadZsetOf(unpack unpacker) func(r *rdbReader) (value, error) {
+func loadZsetOf(unpack rdbenc.Unpacker) func(r *rdbReader) (value, error) {
 	return func(r *rdbReader) (value, error) {
 		z := newZset()
 		err := r.packedGroups(2, unpack, func(pair [][]byte) error {
 			score, ok := strtod(string(pair[1]))
 			if !ok {
-				return fmt.Errorf("member %q has the score %q", pair[0], pair[1])
+				return fmt.Errorf("member %q has invalid score %q", pair[0], pair[1])
 			}
 			member := string(pair[0])
 			if _, there := z.score(member); there {

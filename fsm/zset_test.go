@@ -289,9 +289,9 @@ func TestLoadZset(t *testing.T) {
 		{rdbZset, "\x01\x01a\xfd", `member "a": the score is not a number`},
 		{rdbZset, "\x01\x01a\x01x", `"x" is not a score`},
 		{rdbZset2, "\x02\x01b" + two + "\x01a" + one, "[{1 a} {2 b}]"},
-		{rdbZset2, "\x02\x01a" + two + "\x01a" + one, "a member is there twice"},
+		{rdbZset2, "\x02\x01a" + two + "\x01a" + one, "duplicate member"},
 		{rdbZset2, "\x01\x01a\xff\xff\xff\xff\xff\xff\xff\xff", `member "a": the score is not a number`},
-		{rdbZset2, "\x00", "a collection without elements"},
+		{rdbZset2, "\x00", "empty collection"},
 		{rdbZset2, "\x02\x01a" + one, "EOF"},
 		{rdbZset2, "\x02\x01a\x00", "unexpected EOF"},
 	} {

@@ -81,6 +81,7 @@ func (c *conn) checkACL(row *row, args [][]byte) error {
 	if denial == nil {
 		return nil
 	}
+	c.lastRow.Store(row)
 	context := "toplevel"
 	if c.multi != nil {
 		context = "multi"

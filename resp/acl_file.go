@@ -1,12 +1,17 @@
 package resp
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"holdfast/fsm"
+	plain "holdfast/resp/text"
 )
 
 var errNoACLFile = fsm.NewError("ERR", "This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in order to store users in the Redis configuration.")
@@ -18,14 +23,14 @@ func aclSave(c *conn, _ [][]byte) (fsm.Reply, error) {
 	if path == "" {
 		return nil, errNoACLFile
 	}
-	var text strings.Builder
+	var lines strings.Builder
 	for _, user := range c.server.users() {
-		text.WriteString(user.String() + "\n")
+		lines.WriteString(user.String() + "\n")
 	}
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
 	if err == nil {
 		defer os.Remove(f.Name()) // fails if the file has been renamed
-		if _, err = f.WriteString(text.String()); err == nil {
+		if _, err = f.WriteString(lines.String()); err == nil {
 			err = f.Sync()
 		}
 		if closeErr := f.Close(); err == nil {
@@ -48,28 +53,80 @@ func aclLoad(c *conn, _ [][]byte) (fsm.Reply, error) {
 	if path == "" {
 		return nil, errNoACLFile
 	}
-	text, err := os.ReadFile(path)
-	if err != nil {
+	users, err := readACLFile(path, c.server.table)
+	if errors.As(err, new(*fs.PathError)) {
 		return nil, fsm.NewError("ERR", fmt.Sprintf("Error loading ACLs, opening file '%s': %v", path, err))
+	} else if err != nil {
+		return nil, fsm.NewError("ERR", err.Error()+". WARNING: ACL errors detected, no change to the previously active ACL rules was performed")
 	}
-	call := [][]byte{[]byte("ACL"), []byte("LOAD")}
-	for i, line := range strings.Split(string(text), "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
-			continue
+	return c.changeUsers(users.LoadCommand())
+}
+
+// ReadACLFile reads users in the format of Redis's aclfile. An error names the line but does not quote it, since any wrong word may
+// be a password.
+func ReadACLFile(path string) (*fsm.Users, error) { return readACLFile(path, newTable()) }
+
+func readACLFile(path string, commands fsm.CommandNames) (*fsm.Users, error) {
+	data, err := plain.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	lines, err := plain.Lines(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	var users []string
+	seen := map[string]bool{}
+	for _, line := range slices.DeleteFunc(lines, plain.Line.IsComment) {
+		user, err := parseACLLine(line, commands)
+		if err == nil && seen[user.Name] {
+			err = errors.New("duplicate user")
 		}
-		words := strings.Fields(line)
-		if len(words) < 2 || words[0] != "user" {
-			return nil, fsm.NewError("ERR", fmt.Sprintf("%s:%d: line should start with user keyword", path, i+1))
-		}
-		rules, bad := fsm.MergeSelectors(words[2:])
-		if bad != "" {
-			return nil, fsm.NewError("ERR", fmt.Sprintf("%s:%d: unmatched parenthesis", path, i+1))
-		}
-		user, bad, err := fsm.NewUser(words[1]).With(rules, c.server.table)
 		if err != nil {
-			return nil, fsm.NewError("ERR", fmt.Sprintf("%s:%d: %s: %v. WARNING: ACL errors detected, no change to the previously active ACL rules was performed", path, i+1, bad, err))
+			return nil, fmt.Errorf("%s:%d: %w", path, line.Number, err)
 		}
-		call = append(call, []byte(user.String()))
+		users, seen[user.Name] = append(users, user.String()), true
 	}
-	return c.changeUsers(call)
+	return fsm.ParseUsers(users)
+}
+
+func parseACLLine(line plain.Line, commands fsm.CommandNames) (*fsm.User, error) {
+	words := strings.Fields(line.Text)
+	if len(words) < 2 || !strings.EqualFold(words[0], "user") {
+		return nil, errors.New("line should start with user keyword followed by the username")
+	}
+	for i, word := range words {
+		switch password, is := strings.CutPrefix(word, ">"); {
+		case word == "#":
+			return nil, errors.New("a comment needs a line of its own")
+		case !is: // ACL SAVE writes hashes, so it may write any bytes in names and patterns
+		case i == 1:
+			return nil, errors.New("the username is missing")
+		case strings.IndexAny(password, `"'“„‘`) == 0 && strings.ContainsAny(password[1:], `"'“”‘’`):
+			return nil, errors.New("quotes would be part of the password: remove them, or give its SHA-256 as #HASH")
+		case line.Check() != nil:
+			return nil, line.Check()
+		}
+	}
+	rules, bad := fsm.MergeSelectors(words[2:])
+	if bad != "" {
+		return nil, errors.New("unmatched parenthesis")
+	}
+	user, bad, err := fsm.NewUser(words[1]).With(rules, commands)
+	if err != nil {
+		return nil, fmt.Errorf("rule %d: %w", slices.Index(rules, bad)+1, err)
+	}
+	return user, nil
+}
+
+// SameUsers reports whether two sets of users mean the same at this node, which supplies the user "default" where it is missing.
+func (s *Server) SameUsers(a, b *fsm.Users) bool {
+	describe := func(users *fsm.Users) map[string]string {
+		lines := map[string]string{"default": s.defaultUser.String()}
+		for _, user := range users.All() {
+			lines[user.Name] = user.String()
+		}
+		return lines
+	}
+	return maps.Equal(describe(a), describe(b))
 }

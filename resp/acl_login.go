@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"context"
 	"crypto/subtle"
 	"net"
@@ -55,6 +56,24 @@ func (s *Server) login(ctx context.Context, client net.Addr, name, pass string) 
 	return user, nil
 }
 
+// loginAtNode is login at an agent, which knows no passwords. It fails with CLUSTERDOWN if no node answers soon.
+func (s *Server) loginAtNode(ctx context.Context, upstream Upstream, client net.Addr, name, pass string) (*fsm.User, error) {
+	var err error
+	right := s.guesses.check(ctx, guesserAddress(client), name, func() bool {
+		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+		defer cancel()
+		var store Upstream
+		if store, err = upstream.Login(ctx, name, pass); err == nil {
+			store.Leave()
+		}
+		return err == nil
+	})
+	if user := s.user(name); right && user != nil {
+		return user, nil
+	}
+	return nil, cmp.Or(err, error(errWrongPass))
+}
+
 // hasPassword compares hashes, so the time it takes does not depend on the password or its length.
 // Nor does it tell whether there is such a user: user may be nil.
 func hasPassword(user *fsm.User, pass string) bool {
@@ -73,15 +92,23 @@ func hasPasswordHash(user *fsm.User, hash string) (right bool) {
 // as HTTP. Without name and password they are the default user. The codes of its errors are
 // NOAUTH, WRONGPASS, NOPERM, and DENIED for protected mode.
 func (s *Server) Authorize(ctx context.Context, client net.Addr, name, pass, command string) error {
-	user := s.user("default")
+	user := s.user(s.firstName())
 	switch {
 	case name != "" || pass != "":
 		if name == "" {
 			name = "default"
 		}
 		var err error
-		if user, err = s.login(ctx, client, name, pass); err != nil {
+		if upstream, ok := s.store.(Upstream); ok {
+			user, err = s.loginAtNode(ctx, upstream, client, name, pass)
+		} else {
+			user, err = s.login(ctx, client, name, pass)
+		}
+		if err != nil {
 			return err
+		}
+		if user.NoPass && s.isProtectedFrom(client) { // any password passes for such a user
+			return errProtected
 		}
 	case !s.isOpen():
 		return errNoAuth

@@ -2,7 +2,7 @@ package resp
 
 import "testing"
 
-// A password is replaced while clients use it, as docs/security.md says: for a time both are valid.
+// A password is replaced while clients use it, as docs/operate/security.md says: for a time both are valid.
 func TestReplacePassword(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.RequirePass = "old"

@@ -19,7 +19,7 @@ import (
 // both.
 var agentCommands = []localCommand{{
 	Command: fsm.Command{Name: "AGENT", Arity: -2, Group: "connection", Since: "7.2.0",
-		Summary: "What holdfast agent sends for its clients.", Cost: "Depends on subcommand."},
+		Summary: "Carries the internal protocol of holdfast agent.", Cost: "Depends on subcommand."},
 	subs: []localCommand{
 		agentCommand("OPEN", fsm.Stale, "Tells an agent about its user and the nodes.", agentOpen),
 		agentCommand("REGISTER", 0, "Gives an agent the number that the ids of its requests begin with.", agentRegister),
@@ -29,6 +29,9 @@ var agentCommands = []localCommand{{
 		agentCommand("AWAIT", 0, "Tells an agent what its clients get that have waited.", agentAwait),
 		agentCommand("LISTEN", 0, "Changes the subscriptions of an agent.", agentListen),
 		agentCommand("PUBLISH", 0, "Sends messages that every client gets once, however often an agent sends them.", agentPublish),
+		agentCommand("REPORT", 0, "Takes the named clients of an agent.", agentReport),
+		agentCommand("CLIENTS", 0, "Lists the named clients of all nodes and of other agents.", agentClients),
+		agentCommand("MIGRATION", 0, "Tells an agent how far a move from Redis has come.", agentMigration),
 		agentCommand("END", 0, "Forgets an agent.", agentEnd),
 	},
 }}
@@ -56,17 +59,20 @@ func agentCommand(name string, flags fsm.Flags, summary string, run func(c *conn
 }
 
 var (
-	errNotNode      = fsm.NewError("ERR", "this is an agent itself: name the nodes with --nodes")
-	errAgentMessage = fsm.NewError("ERR", "malformed message of an agent")
-	errAgentMemory  = fsm.NewError("ERR", "too many commands in a message of an agent")
+	errNotNode      = fsm.NewError("ERR", "this is an agent itself: list the nodes in --nodes")
+	errAgentMessage = fsm.NewError("ERR", "malformed agent message")
+	errAgentMemory  = fsm.NewError("ERR", "too many commands in an agent message")
 	errNotForAgents = fsm.NewError("ERR", "an agent cannot send this command")
 )
 
 // agentOpen answers with
 //
 //	protocol | Holdfast's version | user as in ACL LIST, without passwords | node id | has a leader | count | { address for clients } |
-//	number of commands
-func agentOpen(c *conn, _ *wire.Decoder) ([]byte, error) {
+//	number of commands | cluster id | leads
+//
+// Agents ignore fields after those that they know.
+func agentOpen(c *conn, message *wire.Decoder) ([]byte, error) {
+	noteSource(c, message.Buf)
 	now := c.server.node.Membership() // the agent leaves a node that does not answer soon
 	c.agent = true
 	user := *c.user
@@ -82,6 +88,8 @@ func agentOpen(c *conn, _ *wire.Decoder) ([]byte, error) {
 		e.String(m.Client)
 	}
 	e.Uint(uint64(fsm.CountCommands()))
+	e.String(now.ClusterID)
+	e.Bool(now.LeaderID == now.NodeID)
 	return e.Buf, nil
 }
 
@@ -136,10 +144,10 @@ func agentWrite(c *conn, message *wire.Decoder) ([]byte, error) {
 	if message.Err != nil || len(sent.Requests) == 0 {
 		return nil, errAgentMessage
 	}
-	allowed := fsm.AgentGroup{Agent: name, Incarnation: sent.Incarnation, LowWater: sent.LowWater, Again: sent.Again}
+	allowed := sent // filtered in place
+	allowed.Agent, allowed.Requests, allowed.Numbers = name, sent.Requests[:0], sent.Numbers[:0]
 	refusals := make([]fsm.Reply, len(sent.Requests))
-	var rows []*row
-	var calls []fsm.Call
+	rows, calls := make([]*row, 0, len(sent.Requests)), make([]fsm.Call, 0, len(sent.Requests))
 	for i, request := range sent.Requests {
 		request.User, request.Read = "", true
 		first := len(rows)
@@ -161,20 +169,45 @@ func agentWrite(c *conn, message *wire.Decoder) ([]byte, error) {
 	}
 	var replies []fsm.Reply
 	if len(allowed.Requests) > 0 {
-		if !c.server.pause.wait(c.ctx, true) {
+		if !c.waitForPauseOfAll(rows, calls) {
 			return nil, errNoReply
 		}
 		start := time.Now()
 		if replies, err = c.server.node.WriteForAgent(c.ctx, allowed, c.server.cfg.GroupBytes); err != nil {
 			return nil, err
 		}
-		c.countForAgent(rows, calls, replies, time.Since(start))
+		c.countWritesForAgent(allowed.Requests, rows, calls, replies, time.Since(start))
 	}
 	return encodeReplies(withRefusals(refusals, replies)), nil
 }
 
+// countWritesForAgent is countForAgent for requests, which may be transactions. Commands that have not run do not count.
+func (c *conn) countWritesForAgent(requests []fsm.Request, rows []*row, calls []fsm.Call, replies []fsm.Reply, took time.Duration) {
+	each := make([]fsm.Reply, 0, len(rows))
+	next := 0
+	for i, reply := range replies {
+		rest := reply
+		if requests[i].Multi && len(reply) > 0 {
+			_, rest, _ = nextHeader(reply) // nothing is left of an error or an abort
+		}
+		for range requests[i].Calls {
+			one := rest
+			if requests[i].Multi && len(rest) > 0 {
+				one, rest = nextReply(rest)
+			}
+			if len(one) > 0 {
+				rows[len(each)], calls[len(each)] = rows[next], calls[next]
+				each = append(each, one)
+			}
+			next++
+		}
+	}
+	c.countForAgent(rows[:len(each)], calls[:len(each)], each, took)
+}
+
 // withRefusals puts replies where there are no refusals, as far as there are any: the other commands have not run.
-func withRefusals(refusals, replies []fsm.Reply) (all []fsm.Reply) {
+func withRefusals(refusals, replies []fsm.Reply) []fsm.Reply {
+	all := refusals[:0]
 	for _, reply := range refusals {
 		if reply == nil {
 			if len(replies) == 0 {
@@ -195,6 +228,9 @@ func encodeReplies(replies []fsm.Reply) []byte {
 
 // checkForAgent checks a command line of an agent's client like dispatch.
 func (c *conn) checkForAgent(call fsm.Call) (*row, error) {
+	if c.server.settings.Load().migrating && c.movesFrom.Load() == nil {
+		return nil, errTakesNoPart
+	}
 	args := call.Args
 	if row := c.server.table.watchRow(args); row != nil { // it has the number of a client
 		return row, c.checkACL(row, append(args[:1:1], args[2:]...))
@@ -242,12 +278,12 @@ func (t *table) watchRow(args [][]byte) *row {
 	return nil
 }
 
-// countForAgent adds commands to the statistics. There may be several commands for one reply.
+// countForAgent adds commands to the statistics. Each has one reply.
 func (c *conn) countForAgent(rows []*row, calls []fsm.Call, replies []fsm.Reply, took time.Duration) {
 	took /= time.Duration(max(1, len(rows)))
 	for i, row := range rows {
 		failed := int64(0)
-		if len(rows) == len(replies) && replies[i].IsError() {
+		if replies[i].IsError() {
 			failed = 1
 			c.server.stats.countError(replies[i], 1)
 		}
@@ -323,7 +359,7 @@ func agentCall(c *conn, message *wire.Decoder) ([]byte, error) {
 	case err != nil:
 	case !found.Accepts(len(args)):
 		err = fsm.ErrArity(found.full)
-	case !found.isRanByNode():
+	case !found.isRanByNode() && found.full != "agent|report" && found.full != "agent|clients" && found.full != "agent|migration":
 		err = errNotForAgents
 	default:
 		err = c.checkACL(found, args)
@@ -357,7 +393,7 @@ func agentMessage(at status.Position, kind subscriptionKind, name string, reply 
 	return fsm.Bulk(e.Buf)
 }
 
-var errMissed = fsm.NewError("MISSED", "this node does not have all messages since then")
+var errMissed = fsm.NewError("MISSED", "this node has not retained all messages since that position")
 
 // agentListen begins or changes the subscriptions of an agent. The message is
 //

@@ -175,8 +175,10 @@ func TestRightsOfAgents(t *testing.T) {
 	}
 	var commands wire.Encoder
 	commands.Uint(uint64(fsm.CountCommands()))
+	commands.String(s.node.Membership().ClusterID)
+	commands.Bool(true)
 	if got := app.ask("OPEN", nil); !strings.HasSuffix(got, string(commands.Buf)) {
-		t.Errorf("an agent does not hear how many commands there are: %q", got)
+		t.Errorf("an agent does not hear how many commands there are, the cluster id, and that the node leads: %q", got)
 	}
 	admin.want("$6\r\nsecret\r\n", "GET", "other")
 	if got := s.table.byFullName([]byte("get")).stats.calls.Load(); got < 4 {
@@ -266,7 +268,7 @@ func TestSourcesOfMessages(t *testing.T) {
 			t.Fatalf("source %d: %s", i, got)
 		}
 	}
-	if got := publish(a, maxSources); got != "-ERR too many agents of this user send messages" {
+	if got := publish(a, maxSources); got != "-ERR too many agents of this user are publishing" {
 		t.Errorf("one too many: %s", got)
 	}
 	if got := publish(a, 7); got != ":0" {

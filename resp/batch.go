@@ -94,9 +94,11 @@ func (c *conn) runBatch() {
 			c.closing = true
 			break
 		}
+		release := c.holdMessages()
 		start := time.Now()
 		replies, err := c.callStore(part)
 		c.answerBatch(len(part), replies, err, time.Since(start))
+		release()
 	}
 	b.reset()
 }
@@ -108,14 +110,15 @@ func (c *conn) waitForPause(group []fsm.Request) (part []fsm.Request, ok bool) {
 	if !c.server.pause.on.Load() {
 		return group, true
 	}
-	read := group[0].Read
-	if other := slices.IndexFunc(group, func(r fsm.Request) bool { return r.Read != read }); other > 0 {
-		group = group[:other]
+	rows := c.batch.rows[c.batch.replied:]
+	write, n := c.server.pausesAsWrite(rows[0], group[0].Calls[0].Args), 1
+	for n < len(group) && c.server.pausesAsWrite(rows[n], group[n].Calls[0].Args) == write {
+		n++
 	}
 	if c.flush() != nil { // the wait may be long
 		return nil, false
 	}
-	return group, c.server.pause.wait(c.ctx, !read)
+	return group[:n], c.server.pause.wait(c.ctx, write)
 }
 
 // answerBatch answers as many of the next commands as there are replies. If there is an error, it is

@@ -18,6 +18,8 @@ type clientInfo struct {
 	version                   int
 	noEvict, noTouch          bool
 	readOnly, monitoring      bool
+	agent                     bool // the connection is an agent's
+	store                     Store
 	tracker                   *tracker
 	queued                    int    // commands since MULTI; -1 outside a transaction
 	watched                   int    // keys
@@ -33,7 +35,7 @@ func (c *conn) updateInfo() {
 	if c.info.queued = -1; c.multi != nil {
 		c.info.queued = len(c.multi.rows)
 	}
-	c.info.watched, c.info.tracker = len(c.watched), c.tracker
+	c.info.watched, c.info.tracker, c.info.agent, c.info.store = len(c.watched), c.tracker, c.agent, c.store
 	if c.sub != nil {
 		for kind, names := range c.sub.names[:toChanges] {
 			c.info.listening[kind] = len(names)
@@ -43,10 +45,27 @@ func (c *conn) updateInfo() {
 	c.mu.Unlock()
 }
 
-// describe returns the connection's line in CLIENT LIST, with the fields of Redis 7.4.
-// Fields that mean nothing here are 0.
+// describe returns the connection's line in CLIENT LIST.
 func (c *conn) describe(now time.Time) string {
-	info := c.currentInfo()
+	return clientLine{
+		clientInfo: c.currentInfo(), id: c.id, addr: c.address(), laddr: c.localAddress(), fd: c.fd, command: c.lastName(),
+		age: int64(now.Sub(c.since).Seconds()), idle: max(0, now.UnixMilli()-c.lastActive.Load()) / 1000,
+		blocked: c.blocked.Load() != nil, unix: isUnix(c.nc),
+	}.String()
+}
+
+// clientLine is what CLIENT LIST shows of a client.
+type clientLine struct {
+	clientInfo
+	id, age, idle        int64 // age and idle in seconds
+	addr, laddr, command string
+	fd                   int
+	blocked, unix        bool
+}
+
+// String has the fields of Redis 7.4. Those that mean nothing here are 0.
+func (l clientLine) String() string {
+	info := l.clientInfo
 	flags, redirect := "", int64(-1)
 	tracks, broken, bcast := info.tracker != nil, false, false
 	if tracks {
@@ -55,8 +74,8 @@ func (c *conn) describe(now time.Time) string {
 	for _, f := range []struct {
 		set  bool
 		flag string
-	}{{info.monitoring, "O"}, {info.kind() == "pubsub", "P"}, {info.queued >= 0, "x"}, {c.blocked.Load() != nil, "b"},
-		{tracks, "t"}, {broken, "R"}, {bcast, "B"}, {isUnix(c.nc), "U"}, {info.readOnly, "r"}, {info.noEvict, "e"}, {info.noTouch, "T"}} {
+	}{{info.monitoring, "O"}, {info.kind() == "pubsub", "P"}, {info.queued >= 0, "x"}, {l.blocked, "b"},
+		{tracks, "t"}, {broken, "R"}, {bcast, "B"}, {l.unix, "U"}, {info.readOnly, "r"}, {info.noEvict, "e"}, {info.noTouch, "T"}} {
 		if f.set {
 			flags += f.flag
 		}
@@ -64,13 +83,12 @@ func (c *conn) describe(now time.Time) string {
 	if flags == "" {
 		flags = "N"
 	}
-	idle := max(0, now.UnixMilli()-c.lastActive.Load()) / 1000
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d "+
 		"multi=%d watch=%d qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=0 rbs=%d rbp=%d obl=0 oll=0 omem=0 tot-mem=%d events=r "+
 		"cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
-		c.id, c.address(), c.localAddress(), c.fd, info.name, int(now.Sub(c.since).Seconds()), idle, flags, info.db, info.listening[toChannel], info.listening[toPattern], info.listening[toShard], info.queued, info.watched,
+		l.id, l.addr, l.laddr, l.fd, info.name, l.age, l.idle, flags, info.db, info.listening[toChannel], info.listening[toPattern], info.listening[toShard], info.queued, info.watched,
 		info.buffered, info.free, info.outCap, info.outCap, info.buffered+info.free+info.outCap,
-		c.lastName(), info.user, redirect, info.version, info.libName, info.libVersion)
+		l.command, info.user, redirect, info.version, info.libName, info.libVersion)
 }
 
 // kind returns the type of the client as CLIENT LIST names it. The types "master" and
@@ -126,7 +144,7 @@ func isUnix(nc net.Conn) bool { return nc.LocalAddr().Network() == "unix" }
 // maxClientName is the length of the longest name of a client or a library. The slow log and the ACL log keep copies.
 const maxClientName = 1024
 
-var errLongName = fsm.NewError("ERR", fmt.Sprintf("names of clients and libraries can have %d bytes at most", maxClientName))
+var errLongName = fsm.NewError("ERR", fmt.Sprintf("client and library names are limited to %d bytes", maxClientName))
 
 // checkClientName returns invalid if a name has characters that would break CLIENT LIST.
 func checkClientName(name []byte, invalid error) error {
@@ -143,8 +161,9 @@ func checkClientName(name []byte, invalid error) error {
 
 func (c *conn) setName(name []byte) {
 	c.mu.Lock()
-	c.info.name = string(name)
+	c.info.name, c.info.store = string(name), c.store
 	c.mu.Unlock()
+	c.server.nameChanged()
 }
 
 // lastName returns the name of the last command, for CLIENT LIST.

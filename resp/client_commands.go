@@ -13,16 +13,16 @@ const clientFlags = fsm.NoScript | fsm.Loading | fsm.Stale
 
 var clientCommands = []localCommand{{
 	Command: fsm.Command{Name: "CLIENT", Arity: -2, Group: "connection", Since: "2.4.0",
-		Summary: "Commands about the connections of clients.", Cost: "Depends on subcommand."},
+		Summary: "Manages client connections.", Cost: "Depends on subcommand."},
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "CACHING", Arity: 3, Flags: clientFlags, Group: "connection", Since: "6.0.0",
-			Summary: "Says whether the keys of the next command are tracked.", Syntax: "<YES | NO>", Cost: "O(1)"}, run: clientCaching},
+			Summary: "Sets whether the keys of the next command are tracked.", Syntax: "<YES | NO>", Cost: "O(1)"}, run: clientCaching},
 		{Command: fsm.Command{Name: "GETNAME", Arity: 2, Flags: clientFlags, Group: "connection", Since: "2.6.9",
 			Summary: "Returns the name of the connection.", Cost: "O(1)"}, run: clientGetName, early: true},
 		{Command: fsm.Command{Name: "GETREDIR", Arity: 2, Flags: clientFlags, Group: "connection", Since: "6.0.0",
-			Summary: "Returns who is told when a tracked key changes.", Cost: "O(1)"}, run: clientGetRedir},
+			Summary: "Returns the id of the client that receives this connection's invalidations.", Cost: "O(1)"}, run: clientGetRedir},
 		{Command: fsm.Command{Name: "ID", Arity: 2, Flags: clientFlags, Group: "connection", Since: "5.0.0",
-			Summary: "Returns the number of the connection, unique on this node.", Cost: "O(1)"}, run: clientID, early: true},
+			Summary: "Returns the id of the connection, unique on this node.", Cost: "O(1)"}, run: clientID, early: true},
 		{Command: fsm.Command{Name: "INFO", Arity: 2, Flags: clientFlags, Group: "connection", Since: "6.2.0",
 			Summary: "Describes the connection.", Cost: "O(1)"}, run: clientInfoCommand},
 		{Command: fsm.Command{Name: "KILL", Arity: -3, Flags: clientFlags | fsm.Admin, Group: "connection", Since: "2.4.0",
@@ -30,30 +30,30 @@ var clientCommands = []localCommand{{
 			Syntax:  "<ip:port | <[ID client-id] | [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] | [USER username] | [ADDR ip:port] | [LADDR ip:port] | [SKIPME <YES | NO>] | [MAXAGE maxage]> [...]>",
 			Cost:    "O(N) where N is the number of client connections"}, run: clientKill},
 		{Command: fsm.Command{Name: "LIST", Arity: -2, Flags: clientFlags | fsm.Admin, Group: "connection", Since: "2.4.0",
-			Summary: "Describes the connections of this node.",
+			Summary: "Describes the connections of this node, and the named ones of other nodes and agents.",
 			Syntax:  "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID client-id [client-id ...]]",
 			Cost:    "O(N) where N is the number of client connections"}, run: clientList},
 		{Command: fsm.Command{Name: "MAINT_NOTIFICATIONS", Arity: -3, Flags: clientFlags, Group: "connection", Since: "Redis Enterprise",
-			Summary: "Tells the client when this node is about to stop.", Syntax: "<ON | OFF> [MOVING-ENDPOINT-TYPE type]", Cost: "O(1)"}, run: clientMaintNotifications, early: true},
+			Summary: "Configures notifications that this node is about to stop.", Syntax: "<ON | OFF> [MOVING-ENDPOINT-TYPE type]", Cost: "O(1)"}, run: clientMaintNotifications, early: true},
 		{Command: fsm.Command{Name: "NO-EVICT", Arity: 3, Flags: clientFlags | fsm.Admin, Group: "connection", Since: "7.0.0",
 			Summary: "Excludes the connection from eviction, which this server does not do.", Syntax: "<ON | OFF>", Cost: "O(1)"}, run: clientNoEvict, early: true},
 		{Command: fsm.Command{Name: "NO-TOUCH", Arity: 3, Flags: clientFlags, Group: "connection", Since: "7.2.0",
-			Summary: "Keeps the connection's commands from counting as use of their keys.", Syntax: "<ON | OFF>", Cost: "O(1)"}, run: clientNoTouch, early: true},
+			Summary: "Keeps the connection's commands from updating LRU and LFU statistics.", Syntax: "<ON | OFF>", Cost: "O(1)"}, run: clientNoTouch, early: true},
 		{Command: fsm.Command{Name: "PAUSE", Arity: -3, Flags: clientFlags | fsm.Admin, Group: "connection", Since: "2.9.50",
-			Summary: "Makes commands on this node wait.", Syntax: "timeout [WRITE | ALL]", Cost: "O(1)"}, run: clientPause},
+			Summary: "Pauses command processing on this node.", Syntax: "timeout [WRITE | ALL]", Cost: "O(1)"}, run: clientPause},
 		{Command: fsm.Command{Name: "REPLY", Arity: 3, Flags: clientFlags, Group: "connection", Since: "3.2.0",
 			Summary: "Turns replies on or off.", Syntax: "<ON | OFF | SKIP>", Cost: "O(1)"}, run: clientReply},
 		{Command: fsm.Command{Name: "SETINFO", Arity: 4, Flags: clientFlags, Group: "connection", Since: "7.2.0",
-			Summary: "Tells which library the client uses.", Syntax: "<LIB-NAME libname | LIB-VER libver>", Cost: "O(1)"}, run: clientSetInfo, early: true},
+			Summary: "Sets the name or version of the client's library.", Syntax: "<LIB-NAME libname | LIB-VER libver>", Cost: "O(1)"}, run: clientSetInfo, early: true},
 		{Command: fsm.Command{Name: "SETNAME", Arity: 3, Flags: clientFlags, Group: "connection", Since: "2.6.9",
 			Summary: "Names the connection.", Syntax: "connection-name", Cost: "O(1)"}, run: clientSetName, early: true},
 		{Command: fsm.Command{Name: "TRACKING", Arity: -3, Flags: clientFlags, Group: "connection", Since: "6.0.0",
-			Summary: "Tells the client when keys change that it has read, or those with a prefix.",
+			Summary: "Turns invalidation messages for client-side caching on or off.",
 			Syntax:  "<ON | OFF> [REDIRECT client-id] [PREFIX prefix [PREFIX prefix ...]] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]", Cost: "O(1). Some options may introduce additional complexity."}, run: clientTracking},
 		{Command: fsm.Command{Name: "TRACKINGINFO", Arity: 2, Flags: clientFlags, Group: "connection", Since: "6.2.0",
-			Summary: "Tells how keys are tracked for the connection.", Cost: "O(1)"}, run: clientTrackingInfo},
+			Summary: "Returns the connection's client-side caching settings.", Cost: "O(1)"}, run: clientTrackingInfo},
 		{Command: fsm.Command{Name: "UNBLOCK", Arity: -3, Flags: clientFlags | fsm.Admin, Group: "connection", Since: "5.0.0",
-			Summary: "Ends a command of another connection that waits for an element.", Syntax: "client-id [TIMEOUT | ERROR]", Cost: "O(log N) where N is the number of client connections"}, run: clientUnblock},
+			Summary: "Unblocks a blocked client.", Syntax: "client-id [TIMEOUT | ERROR]", Cost: "O(log N) where N is the number of client connections"}, run: clientUnblock},
 		{Command: fsm.Command{Name: "UNPAUSE", Arity: 2, Flags: clientFlags | fsm.Admin, Group: "connection", Since: "6.2.0",
 			Summary: "Ends the effect of CLIENT PAUSE.", Cost: "O(N) where N is the number of paused clients"}, run: clientUnpause},
 	},
@@ -164,14 +164,17 @@ func clientInfoCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 func clientList(c *conn, args [][]byte) (fsm.Reply, error) {
 	c.updateInfo()
 	wanted := func(*conn) bool { return true }
+	var remote func(line string) bool // nil for ID, which is local
 	switch {
 	case len(args) == 2:
+		remote = func(string) bool { return true }
 	case len(args) == 4 && strings.EqualFold(string(args[2]), "type"):
 		kind, err := parseClientType(args[3])
 		if err != nil {
 			return nil, err
 		}
 		wanted = func(other *conn) bool { return other.currentInfo().kind() == kind }
+		remote = func(line string) bool { return remoteKind(line) == kind }
 	case len(args) > 3 && strings.EqualFold(string(args[2]), "id"):
 		var ids []int64
 		for _, arg := range args[3:] {
@@ -191,6 +194,13 @@ func clientList(c *conn, args [][]byte) (fsm.Reply, error) {
 		if wanted(other) {
 			list.WriteString(other.describe(now))
 			list.WriteByte('\n')
+		}
+	}
+	if remote != nil {
+		for line := range strings.Lines(c.remoteClients()) {
+			if remote(line) {
+				list.WriteString(line)
+			}
 		}
 	}
 	return verbatim(list.String()), nil

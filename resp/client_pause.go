@@ -93,6 +93,40 @@ func (p *pause) wait(ctx context.Context, write bool) bool {
 	return true
 }
 
+// pausesAsWrite reports whether a command line waits during CLIENT PAUSE WRITE. As in Redis, SCRIPT and scripts with the flag
+// no-writes do not, though they go through the log. An agent does not know the flags.
+func (s *Server) pausesAsWrite(r *row, args [][]byte) bool {
+	switch {
+	case r.run != nil:
+		return r.Flags&fsm.MayReplicate != 0
+	case r.Container == "SCRIPT" || !r.Writes(args):
+		return false
+	case r.Group == "scripting" && r.Container == "" && s.node != nil:
+		return s.node.ScriptWrites(args)
+	}
+	return true
+}
+
+// waitForPauseOfAll waits until commands may run together. It returns false if the connection ends first.
+func (c *conn) waitForPauseOfAll(rows []*row, calls []fsm.Call) bool {
+	if !c.server.pause.on.Load() {
+		return true
+	}
+	write := false
+	for i, r := range rows {
+		write = write || c.server.pausesAsWrite(r, calls[i].Args)
+	}
+	return c.server.pause.wait(c.ctx, write)
+}
+
+// waitForPauseOf is waitForPauseOfAll for one command. EXEC stands for the commands that it will run.
+func (c *conn) waitForPauseOf(r *row, args [][]byte) bool {
+	if r.full == "exec" && c.multi != nil && !c.multi.aborted {
+		return c.waitForPauseOfAll(c.multi.rows, c.multi.calls)
+	}
+	return c.waitForPauseOfAll([]*row{r}, []fsm.Call{{Args: args}})
+}
+
 // clientPause makes the commands of this node's clients wait. Other nodes are not affected.
 func clientPause(c *conn, args [][]byte) (fsm.Reply, error) {
 	all := true

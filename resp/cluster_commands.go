@@ -12,7 +12,7 @@ import (
 
 var clusterCommands = []localCommand{{
 	Command: fsm.Command{Name: "CLUSTER", Arity: -2, Group: "cluster", Since: "3.0.0",
-		Summary: "Commands about the cluster.", Cost: "Depends on subcommand."},
+		Summary: "Inspects and manages the cluster.", Cost: "Depends on subcommand."},
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "FAILOVER", Arity: -2, Flags: fsm.Admin | fsm.NoScript | fsm.Stale, Group: "cluster", Since: "3.0.0",
 			Summary: "Makes this node the leader.", Syntax: "[FORCE | TAKEOVER]", Cost: "O(1)"}, run: clusterFailover},
@@ -24,7 +24,7 @@ var clusterCommands = []localCommand{{
 			Summary: "Returns the hash slot that Redis Cluster would put a key in.", Syntax: "key",
 			Cost: "O(N) where N is the number of bytes in the key"}, run: clusterKeySlot},
 		{Command: fsm.Command{Name: "MEET", Arity: -4, Flags: fsm.Admin | fsm.NoScript | fsm.Stale, Group: "cluster", Since: "3.0.0",
-			Summary: "Says how a node joins the cluster.", Syntax: "ip port [cluster-bus-port]", Cost: "O(1)"}, run: clusterMeet},
+			Summary: "Explains how a node joins the cluster.", Syntax: "ip port [cluster-bus-port]", Cost: "O(1)"}, run: clusterMeet},
 		{Command: fsm.Command{Name: "MYID", Arity: 2, Flags: fsm.Stale, Group: "cluster", Since: "3.0.0",
 			Summary: "Returns the id of this node.", Cost: "O(1)"}, run: clusterMyID},
 		{Command: fsm.Command{Name: "NODES", Arity: 2, Flags: fsm.Stale, Group: "cluster", Since: "3.0.0",
@@ -35,7 +35,8 @@ var clusterCommands = []localCommand{{
 // errNoCluster is the answer of every Redis server that is not part of a Redis Cluster.
 var errNoCluster = fsm.NewError("ERR", "This instance has cluster support disabled")
 
-// slotCommands are the subcommands of CLUSTER that make sense only with slots.
+// slotCommands are the subcommands of CLUSTER that make sense only with slots. Cluster clients begin with one of them, and
+// its error keeps them out of cluster mode; see also refuseProbe.
 var slotCommands = func() map[string]bool {
 	names := map[string]bool{}
 	for _, name := range strings.Fields(`addslots addslotsrange bumpepoch count-failure-reports countkeysinslot delslots
@@ -45,19 +46,6 @@ var slotCommands = func() map[string]bool {
 	}
 	return names
 }()
-
-// isStackExchange reports whether the client uses the library StackExchange.Redis, for which
-// CLUSTER NODES has to fail.
-//
-// CLUSTER INFO and CLUSTER NODES are for operators. Client libraries must not take this
-// server for a Redis Cluster, because they would look for slots, and there are none. So INFO
-// says cluster_enabled:0 and redis_mode:standalone, and CLUSTER SLOTS and CLUSTER SHARDS,
-// with which cluster clients begin, return an error. But StackExchange.Redis sends CLUSTER
-// NODES to every server, and takes any answer except an error for a Redis Cluster. It sends
-// its name first, so only this library gets the error.
-func (c *conn) isStackExchange() bool {
-	return strings.HasPrefix(c.currentInfo().libName, "SE.Redis")
-}
 
 // nodeHash turns an id into the form of Redis: 40 hexadecimal digits.
 func nodeHash(id string) string {
@@ -79,7 +67,7 @@ func clusterFailover(c *conn, args [][]byte) (fsm.Reply, error) {
 	if len(args) == 3 {
 		switch option := strings.ToUpper(string(args[2])); option {
 		case "FORCE", "TAKEOVER":
-			return nil, fsm.NewError("ERR", option+" is not supported: only a majority of the nodes makes a leader")
+			return nil, fsm.NewError("ERR", option+" is not supported: only a quorum can elect a leader")
 		}
 		return nil, fsm.ErrSyntax
 	}
@@ -147,9 +135,6 @@ func clusterInfo(c *conn, args [][]byte) (fsm.Reply, error) {
 //   - "fail?": this node cannot reach the member. Other nodes may reach it.
 //   - "fail": the member's keyspace differs from that of a majority.
 func clusterNodes(c *conn, args [][]byte) (fsm.Reply, error) {
-	if c.isStackExchange() {
-		return nil, errNoCluster
-	}
 	status := c.server.store.Status()
 	var b strings.Builder
 	for _, m := range status.Members {

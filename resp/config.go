@@ -2,6 +2,7 @@ package resp
 
 import (
 	"fmt"
+	"math"
 	"time"
 )
 
@@ -27,6 +28,10 @@ type Config struct {
 	// MaxClients is the number of clients at a time (maxclients). Further ones get an error and
 	// are closed. Connections that have not authenticated do not count. Default 10000; 1 to 1000000.
 	MaxClients int
+
+	// MaxConnections is how many file descriptors the clients may take, authenticated or not. It
+	// caps MaxClients and CONFIG SET maxclients: see ClientCeiling. Default 0: no limit.
+	MaxConnections int
 
 	// AuthTimeout is the time after which a connection is closed that has not authenticated,
 	// although it has to. Default 10 s; 100 ms to 1 h.
@@ -176,4 +181,13 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("group-bytes %d: want 1024 to %d", c.GroupBytes, 16<<20)
 	}
 	return nil
+}
+
+// ClientCeiling returns the highest maxclients that MaxConnections allows. The rest is kept for connections that have yet
+// to authenticate.
+func (c *Config) ClientCeiling() int {
+	if c.MaxConnections == 0 {
+		return math.MaxInt
+	}
+	return c.MaxConnections - min(c.MaxConnections/8, maxUnauthenticated)
 }

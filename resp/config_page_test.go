@@ -1,52 +1,51 @@
 package resp
 
 import (
-	"flag"
-	"fmt"
-	"os"
 	"strings"
 	"testing"
+
+	"holdfast/test/golden"
 )
 
-var update = flag.Bool("update", false, "write docs/parameters.md")
+const parametersIntro = "What `CONFIG SET` does with each parameter of redis.conf (Redis 7.4). A change applies to the whole cluster and survives\n" +
+	"restarts, so `CONFIG REWRITE` is a no-op. The pairs of one `CONFIG SET` are applied atomically. Aliases are in brackets.\n"
 
-const pageOfParameters = "../docs/parameters.md"
-
-// docs/parameters.md lists all parameters. To write it: go test ./resp -run TestParametersPage -args -update
 func TestParametersPage(t *testing.T) {
-	var b strings.Builder
-	b.WriteString(`# Parameters
-
-What ` + "`CONFIG SET`" + ` does with each parameter of redis.conf (Redis 7.4). A change counts for the whole cluster and survives
-restarts, so ` + "`CONFIG REWRITE`" + ` has nothing to do. All pairs of one ` + "`CONFIG SET`" + ` are changed together, or none.
-A test makes this page from the table in the program.
-
-- **changes it**: the parameter works as in Redis.
-- **no effect**: the value is kept and shown, but has no meaning here.
-- **one value**: any other is refused with the reason.
-- **refused**: Redis refuses to change it as well.
-
-| parameter | CONFIG SET | |
-| --- | --- | --- |
-`)
-	kinds := map[parameterKind]string{replicated: "changes it", agreed: "changes it", unused: "no effect", fixed: "one value",
-		immutable: "refused", protected: "refused"}
+	const (
+		supported = "## Supported\n\nThese work as in Redis.\n"
+		ignored   = "## Ignored\n\nThe value is stored and shown, but has no effect.\n"
+		constant  = "## Fixed\n\nAny value but the current one is refused.\n"
+		refused   = "## Immutable\n\nRedis refuses to change these too.\n"
+	)
+	sections := map[parameterKind]string{replicated: supported, agreed: supported, unused: ignored, fixed: constant,
+		immutable: refused, protected: refused}
+	aliases := map[string]string{}
 	for _, name := range parameterNames {
-		p := findParameter(name)
-		kind, note := kinds[p.kind], p.note
-		if p.name != name {
-			kind, note = "as "+p.name, ""
+		if p := findParameter(name); p.name != name {
+			aliases[p.name] += " (" + name + ")"
 		}
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", name, kind, note)
 	}
-	page := b.String()
-	if *update {
-		if err := os.WriteFile(pageOfParameters, []byte(page), 0o644); err != nil {
-			t.Fatal(err)
+	page := parametersIntro
+	for _, section := range []string{supported, ignored, constant, refused} {
+		var notes []string
+		names := map[string][]string{}
+		for _, name := range parameterNames {
+			p := findParameter(name)
+			if sections[p.kind] == "" {
+				t.Fatalf("the page has no section for the kind of %s", name)
+			}
+			if p.name != name || sections[p.kind] != section {
+				continue
+			}
+			if names[p.note] == nil {
+				notes = append(notes, p.note)
+			}
+			names[p.note] = append(names[p.note], name+aliases[name])
 		}
-		return
+		page += "\n" + section + golden.Header("Parameters", "Note")
+		for _, note := range notes {
+			page += golden.Row(strings.Join(names[note], ", "), note)
+		}
 	}
-	if got, err := os.ReadFile(pageOfParameters); err != nil || string(got) != page {
-		t.Errorf("%s is not what the table of parameters makes (%v): run this test with -update and read the change", pageOfParameters, err)
-	}
+	golden.Reference(t, "parameters.md", "Parameters", page)
 }

@@ -23,7 +23,7 @@ const (
 	protected                       // always fails, as in Redis: it is about files of the node
 )
 
-// parameter is one parameter of CONFIG GET and SET. docs/parameters.md is made from these.
+// parameter is one parameter of CONFIG GET and SET. docs/reference/parameters.md is made from these.
 type parameter struct {
 	name  string
 	kind  parameterKind
@@ -33,15 +33,15 @@ type parameter struct {
 }
 
 // parameters has all parameters of redis.conf, up to Redis 7.4.
-var parameters = sortedParameters(unusedParameters, []parameter{
-	{"acl-pubsub-default", fixed, constant("resetchannels"), oneOf("allchannels", "resetchannels"), "ACL SETUSER gives a user its channels"},
+var parameters = sortedParameters(unusedParameters, limitParameters(), []parameter{
+	{"acl-pubsub-default", fixed, constant("resetchannels"), oneOf("allchannels", "resetchannels"), "grant channels with ACL SETUSER"},
 	{"aclfile", immutable, func(s *Server) string { return s.cfg.ACLFile }, text, ""},
 	{"acllog-max-len", replicated, func(s *Server) string { return fmt.Sprint(s.settings.Load().aclLogMax) }, integer(0, math.MaxInt64), ""},
 	{"appendfsync", fixed, constant("always"), oneOf("everysec", "always", "no"), inLog},
 	{"appendonly", fixed, constant("yes"), yesNo, inLog},
 	{"bind", fixed, func(s *Server) string { return s.cfg.Bind }, text, isFlag},
 	{outputLimits, replicated, func(s *Server) string { return s.settings.Load().output.String() }, text,
-		"only the limits of the class pubsub have an effect, and no more than the flags allow"},
+		"only the pubsub class has an effect, up to the limits set by flags"},
 	{"client-query-buffer-limit", fixed, func(s *Server) string { return fmt.Sprint(s.cfg.QueryBufferBytes) }, memory(1<<20, math.MaxInt64), isFlag},
 	{"cluster-enabled", immutable, constant("no"), yesNo, ""},
 	{"databases", immutable, constant("16"), integer(1, math.MaxInt32), ""},
@@ -64,7 +64,7 @@ var parameters = sortedParameters(unusedParameters, []parameter{
 	agreedParameter(fsm.MaxMemoryPolicySetting, "noeviction", oneOf("volatile-lru", "volatile-lfu", "volatile-random",
 		"volatile-ttl", "allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction")),
 	agreedParameter("maxmemory-samples", "5", integer(1, math.MaxInt32)),
-	{"min-replicas-to-write", fixed, constant("0"), integer(0, math.MaxInt32), "every write needs a majority of the nodes"},
+	{"min-replicas-to-write", fixed, constant("0"), integer(0, math.MaxInt32), "every write requires a quorum"},
 	{fsm.NotifySetting, replicated, func(s *Server) string {
 		letters, _ := s.store.Setting(fsm.NotifySetting)
 		classes, _ := fsm.ParseEventClasses(letters)
@@ -74,7 +74,7 @@ var parameters = sortedParameters(unusedParameters, []parameter{
 	{"proto-max-bulk-len", replicated, func(s *Server) string { return fmt.Sprint(s.settings.Load().maxBulk) }, memory(1<<20, math.MaxInt64), ""},
 	{"protected-mode", replicated, func(s *Server) string { return yesOrNo(s.settings.Load().protectedMode) }, yesNo, ""},
 	{"requirepass", replicated, (*Server).requirePass, password, ""},
-	{"save", fixed, constant(""), savePoints, "a node writes snapshots when its log is long enough"},
+	{"save", fixed, constant(""), savePoints, "snapshots are triggered by the size of the Raft log"},
 	encodingParameter("set-max-intset-entries", integer(0, math.MaxInt64)),
 	encodingParameter("set-max-listpack-entries", integer(0, math.MaxInt64)),
 	encodingParameter("set-max-listpack-value", memory(0, math.MaxInt64)),
@@ -95,7 +95,7 @@ var parameters = sortedParameters(unusedParameters, []parameter{
 	{"tls-cert-file", fixed, func(s *Server) string { return s.cfg.TLS.CertFile }, text, isFlag},
 	{"tls-key-file", fixed, func(s *Server) string { return s.cfg.TLS.KeyFile }, text, isFlag},
 	{"tls-port", fixed, func(s *Server) string { return fmt.Sprint(s.cfg.TLS.Port) }, integer(0, 65535), isFlag},
-	{"tls-protocols", fixed, constant("TLSv1.2 TLSv1.3"), text, "older versions of TLS are not safe"},
+	{"tls-protocols", fixed, constant("TLSv1.2 TLSv1.3"), text, "older TLS versions are insecure"},
 	{"tracking-table-max-keys", replicated, func(s *Server) string { return fmt.Sprint(s.settings.Load().trackedKeys) }, integer(0, math.MaxInt64), ""},
 	encodingParameter("zset-max-listpack-entries", integer(0, math.MaxInt64)),
 	encodingParameter("zset-max-listpack-value", memory(0, math.MaxInt64)),
@@ -103,8 +103,8 @@ var parameters = sortedParameters(unusedParameters, []parameter{
 
 // Reasons that several parameters share.
 const (
-	inLog  = "every write is on the disks of a majority before it is acknowledged"
-	isFlag = "it is a flag of the node"
+	inLog  = "every write is fsynced on a majority before it is acknowledged"
+	isFlag = "it is set by a command-line flag"
 )
 
 const (
@@ -164,6 +164,24 @@ func encodingParameter(name string, parse func(string) (string, error)) paramete
 	return agreedParameter(name, standard, parse)
 }
 
+// limitParameters returns the limits of one request, which Redis does not have.
+func limitParameters() (all []parameter) {
+	for _, l := range fsm.LimitSettings() {
+		parse := integer
+		if l.Name == fsm.ScriptMemorySetting {
+			parse = memory
+		}
+		p := agreedParameter(l.Name, fmt.Sprint(l.Default), parse(int64(l.Min), int64(l.Max)))
+		p.note = "not in Redis: see [Limits](limits.md#settings)"
+		all = append(all, p)
+	}
+	return all
+}
+
+func isLimit(name string) bool {
+	return slices.ContainsFunc(fsm.LimitSettings(), func(l fsm.LimitSetting) bool { return l.Name == name })
+}
+
 // stored returns the value of the last CONFIG SET.
 func stored(name, otherwise string) func(*Server) string {
 	return func(s *Server) string {
@@ -211,6 +229,8 @@ func (p *parameter) check(s *Server, value string) (string, error) {
 		return "", errors.New("a node of an earlier version does not know this parameter. Upgrade all nodes first")
 	case mostAllowed[p.name] != 0 && mustInt(value) > mostAllowed[p.name]:
 		return "", fmt.Errorf("this server allows at most %d", mostAllowed[p.name])
+	case p.name == "maxclients" && mustInt(value) > int64(s.cfg.ClientCeiling()):
+		return "", configError(fmt.Sprintf("The operating system is not able to handle the specified number of clients, try with %d", s.cfg.ClientCeiling()))
 	case p.name == "proto-max-bulk-len" && mustInt(value) > s.cfg.QueryBufferBytes:
 		return "", fmt.Errorf("argument must not exceed client-query-buffer-limit, which is %d", s.cfg.QueryBufferBytes)
 	case p.name == outputLimits:
@@ -234,6 +254,9 @@ func (p *parameter) isKnownSoon(s *Server) bool {
 func (p *parameter) isKnown(status Status) bool {
 	if _, ok := fsm.EncodingSetting(p.name); ok {
 		return status.LimitsEncodings
+	}
+	if isLimit(p.name) {
+		return status.Version >= fsm.Version3
 	}
 	return status.LimitsMemory
 }

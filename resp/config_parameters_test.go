@@ -77,7 +77,7 @@ func TestParametersOfRedis(t *testing.T) {
 	}
 	theirs, here := parametersOf(a), parametersOf(b)
 	for name := range here {
-		if _, known := theirs[name]; !known && !slices.Contains(newerParameters, name) {
+		if _, known := theirs[name]; !known && !slices.Contains(newerParameters, name) && !isLimit(name) {
 			t.Errorf("Redis has no parameter %s", name)
 		}
 	}

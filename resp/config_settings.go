@@ -16,6 +16,7 @@ type settings struct {
 	maxBulk     int64
 
 	protectedMode bool
+	migrating     bool // a move from Redis is under way
 
 	slowerThan       int64 // microseconds, for the slow log; negative: the log is off
 	slowLogMax       int64
@@ -52,13 +53,14 @@ func (s *Server) loadSettings() *settings {
 		output, _ = output.with(v)
 	}
 	set := &settings{
-		maxClients:  int(number("maxclients", int64(s.cfg.MaxClients))),
+		maxClients:  min(int(number("maxclients", int64(s.cfg.MaxClients))), s.cfg.ClientCeiling()),
 		aclLogMax:   int(number("acllog-max-len", 128)),
 		idleTimeout: seconds("timeout", s.cfg.IdleTimeout),
 		keepAlive:   seconds("tcp-keepalive", s.cfg.KeepAlive),
 		maxBulk:     number("proto-max-bulk-len", s.cfg.MaxBulkBytes),
 
 		protectedMode: yes("protected-mode", s.cfg.ProtectedMode),
+		migrating:     isMigrating(s.store),
 
 		slowerThan:       number("slowlog-log-slower-than", 10000),
 		slowLogMax:       number("slowlog-max-len", 128),

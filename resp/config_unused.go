@@ -24,7 +24,7 @@ var unusedParameters = unusedRows([]unusedGroup{
 	{fixed, "Go's garbage collector manages the memory", []unusedRow{
 		{"activedefrag", "no", yesNo},
 	}},
-	{unused, "the log of the cluster takes the place of an append-only file", []unusedRow{
+	{unused, "the Raft log replaces the append-only file", []unusedRow{
 		{"aof-disable-auto-gc", "no", yesNo},
 		{"aof-load-truncated", "yes", yesNo},
 		{"aof-rewrite-incremental-fsync", "yes", yesNo},
@@ -34,14 +34,14 @@ var unusedParameters = unusedRows([]unusedGroup{
 		{"auto-aof-rewrite-percentage", "100", integer(0, math.MaxInt32)},
 		{"no-appendfsync-on-rewrite", "no", yesNo},
 	}},
-	{unused, "a node writes snapshots in its own way", []unusedRow{
+	{unused, "nodes manage their own snapshots", []unusedRow{
 		{"rdb-del-sync-files", "no", yesNo},
 		{"rdb-save-incremental-fsync", "yes", yesNo},
 		{"rdbcompression", "yes", yesNo},
 		{"sanitize-dump-payload", "no", oneOf("no", "yes", "clients")},
 		{"stop-writes-on-bgsave-error", "yes", yesNo},
 	}},
-	{unused, "the nodes replicate by themselves, and none of them is a Redis replica", []unusedRow{
+	{unused, "nodes replicate with Raft, and none is a Redis replica", []unusedRow{
 		{"min-replicas-max-lag", "10", integer(0, math.MaxInt32)},
 		{"propagation-error-behavior", "ignore", oneOf("ignore", "panic", "panic-on-replicas")},
 		{"repl-backlog-size", "1048576", memory(1, math.MaxInt64)},
@@ -63,7 +63,7 @@ var unusedParameters = unusedRows([]unusedGroup{
 		{"replica-read-only", "yes", yesNo},
 		{"replica-serve-stale-data", "yes", yesNo},
 	}},
-	{fixed, "the nodes prove to each other who they are with certificates or a shared secret", []unusedRow{
+	{fixed, "nodes authenticate each other with certificates or a shared secret", []unusedRow{
 		{"masterauth", "", text},
 		{"masteruser", "", text},
 		{"tls-cluster", "no", yesNo},
@@ -87,7 +87,7 @@ var unusedParameters = unusedRows([]unusedGroup{
 		{"cluster-replica-validity-factor", "10", integer(0, math.MaxInt32)},
 		{"cluster-require-full-coverage", "yes", yesNo},
 	}},
-	{unused, "this server does it in its own way", []unusedRow{
+	{unused, "it tunes Redis internals that this server does not have", []unusedRow{
 		{"active-expire-effort", "1", integer(1, 10)},
 		{"crash-log-enabled", "yes", yesNo},
 		{"crash-memcheck-enabled", "yes", yesNo},
@@ -102,7 +102,7 @@ var unusedParameters = unusedRows([]unusedGroup{
 		{"proc-title-template", "{title} {listen-addr} {server-mode}", text},
 		{"shutdown-timeout", "10", integer(0, math.MaxInt32)},
 	}},
-	{unused, "the limits of scripts end them", []unusedRow{
+	{unused, "scripts are bounded by deterministic limits", []unusedRow{
 		{"busy-reply-threshold", "5000", integer(0, math.MaxInt64)},
 	}},
 	{fixed, "SORT compares bytes", []unusedRow{
@@ -112,7 +112,7 @@ var unusedParameters = unusedRows([]unusedGroup{
 		{"oom-score-adj", "no", oneOf("no", "yes", "relative", "absolute")},
 		{"oom-score-adj-values", "0 200 800", numbers(3, -2000, 2000, "Invalid oom-score-adj-values, elements must be between -2000 and 2000.")},
 	}},
-	{fixed, "a node that stops hands over first, and has every write on disk", []unusedRow{
+	{fixed, "a stopping node transfers leadership first, and every write is already on disk", []unusedRow{
 		{"shutdown-on-sigint", "default", oneOf("default", "save", "nosave", "now", "force")},
 		{"shutdown-on-sigterm", "default", oneOf("default", "save", "nosave", "now", "force")},
 	}},

@@ -15,7 +15,7 @@ import (
 func mustInt(value string) int64 {
 	n, err := strconv.ParseInt(value, 10, 64)
 	if err != nil {
-		panic("resp: a checked value is no integer: " + value)
+		panic("resp: a validated value is not an integer: " + value)
 	}
 	return n
 }

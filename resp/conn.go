@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/resp/internal/proto"
 )
 
 const (
@@ -37,7 +38,7 @@ type conn struct {
 	logins []Upstream      // at an agent: of all users that it has logged in as
 	cancel context.CancelFunc
 
-	parser   parser
+	parser   proto.Parser
 	buf      []byte // buf[r:w] has been read and not parsed yet
 	r, w     int
 	full     bool     // the last read filled buf, so there is probably more to read
@@ -63,12 +64,13 @@ type conn struct {
 	users         *fsm.Users        // the cluster's users when user was looked up
 	readOnly      bool              // since READONLY: reads may be answered from this node's copy
 	reply         replyMode
-	multi         *transaction // since MULTI, nil otherwise
-	executing     bool         // EXEC runs a command of this package
-	sub           *subscriber  // since the first SUBSCRIBE or MONITOR, nil before
-	monitoring    bool         // since MONITOR
-	agent         bool         // since AGENT OPEN: one argument has the commands of several clients
-	replconf      replconf     // options for SYNC and PSYNC
+	multi         *transaction           // since MULTI, nil otherwise
+	executing     bool                   // EXEC runs a command of this package
+	sub           *subscriber            // since the first SUBSCRIBE or MONITOR, nil before
+	monitoring    bool                   // since MONITOR
+	agent         bool                   // since AGENT OPEN: one argument has the commands of several clients
+	movesFrom     atomic.Pointer[string] // the source of an agent that takes part in a move; nil otherwise
+	replconf      replconf               // options for SYNC and PSYNC
 	maintenance   maintenance
 	blocked       atomic.Pointer[blocked]
 	tracker       *tracker // since CLIENT TRACKING ON, nil otherwise
@@ -95,10 +97,13 @@ func newConn(s *Server, nc net.Conn, id int64) *conn {
 	c := &conn{
 		server: s, store: s.store, nc: nc, raw: nc, id: id, since: time.Now(), ctx: ctx, cancel: cancel,
 		buf: make([]byte, firstBuffer), version: 2, together: 1,
-		parser: parser{maxArgs: s.cfg.MaxArguments, maxInline: s.cfg.MaxInlineBytes},
+		parser: proto.Parser{MaxArgs: s.cfg.MaxArguments, MaxInline: s.cfg.MaxInlineBytes},
 	}
 	if secure, ok := nc.(tlsConn); ok {
 		c.raw = secure.NetConn()
+	}
+	if s.node == nil {
+		c.ctx = context.WithValue(ctx, protocolKey{}, &c.version)
 	}
 	c.fd = descriptor(c.raw)
 	c.info.version, c.info.queued = 2, -1
@@ -186,16 +191,16 @@ func (c *conn) serve() {
 
 // execute runs every complete command that has arrived.
 func (c *conn) execute() {
-	if c.parser.maxBulk = c.server.settings.Load().maxBulk; c.agent {
-		c.parser.maxBulk = c.server.cfg.QueryBufferBytes
+	if c.parser.MaxBulk = c.server.settings.Load().maxBulk; c.agent {
+		c.parser.MaxBulk = c.server.cfg.QueryBufferBytes
 	}
 	if c.r < c.w { // not if awaitMoves has woken it
 		c.lastActive.Store(time.Now().UnixMilli())
 	}
 	for !c.closing {
-		c.parser.unauthenticated = !c.authenticated
+		c.parser.Unauthenticated = !c.authenticated
 		first := len(c.args)
-		n, args, err := c.parser.next(c.buf[c.r:c.w], c.args)
+		n, args, err := c.parser.Next(c.buf[c.r:c.w], c.args)
 		if err != nil {
 			c.runBatch()
 			c.answer(errorReply(err))

@@ -118,5 +118,5 @@ var errProtected = fsm.NewError("DENIED", "Redis is running in protected mode be
 	"1) Set a password for the default user, with the '--requirepass' option of every node or by sending 'CONFIG SET requirepass' from the loopback interface. "+
 	"2) Disable protected mode by sending the command 'CONFIG SET protected-mode no' from the loopback interface, "+
 	"however MAKE SURE that the nodes are not publicly accessible from internet if you do so. "+
-	"3) Disable it with the '--protected-mode no' option, HOLDFAST_PROTECTED_MODE=no in the environment, or 'protected-mode no' in the file of settings, and restart the nodes. "+
+	"3) Disable it with the '--protected-mode no' option, HOLDFAST_PROTECTED_MODE=no in the environment, or 'protected-mode no' in the configuration file, and restart the nodes. "+
 	"NOTE: You only need to do one of the above things in order for the server to start accepting connections from the outside.")

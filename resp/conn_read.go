@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"holdfast/resp/internal/proto"
 )
 
 var errStopping = errors.New("resp: server is stopping")
@@ -56,7 +58,7 @@ func (c *conn) makeRoom() error {
 		c.release()
 		c.buf = make([]byte, firstBuffer)
 		return nil
-	case !c.authenticated && c.w >= maxUnauthenticatedBytes:
+	case !c.authenticated && c.w >= proto.MaxUnauthenticatedBytes:
 		return c.refuse("unauthenticated command length")
 	case c.w < len(c.buf) && !(c.full && len(c.buf) < freeBuffer):
 		return nil
@@ -68,7 +70,7 @@ func (c *conn) makeRoom() error {
 		return c.refuse("client query buffer limit reached")
 	}
 	size := min(2*len(c.buf), max(limit, firstBuffer))
-	if err := c.reserve(int64(size + c.parser.buffered())); err != nil {
+	if err := c.reserve(int64(size + c.parser.Buffered())); err != nil {
 		return c.refuse("too many large commands in flight")
 	}
 	grown := make([]byte, size)
@@ -105,7 +107,7 @@ func (c *conn) release() {
 
 // refuse sends a protocol error before the connection is closed.
 func (c *conn) refuse(why string) error {
-	err := errProtocol(why)
+	err := proto.Error(why)
 	c.answer(errorReply(err))
 	c.flush()
 	c.linger()

@@ -9,7 +9,8 @@ import (
 
 // unauthenticated is the state of a connection that has not authenticated. Such a connection does
 // not take the place of a client: Config.MaxClients does not count it. It is closed after
-// Config.AuthTimeout, whatever it does, and earlier if there are more than maxUnauthenticated.
+// Config.AuthTimeout, whatever it does, and earlier if there are more than maxUnauthenticated
+// or a new connection needs its descriptor.
 type unauthenticated struct {
 	place *list.Element // in Server.unauthenticated; nil if the connection has authenticated
 	timer *time.Timer

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/resp/internal/proto"
 )
 
 // answer answers a command that is not in the batch. If commands before it are still there, the reply waits
@@ -29,7 +30,7 @@ func (c *conn) send(reply fsm.Reply) {
 	if len(reply) > outputChunk && c.flush() != nil {
 		return
 	}
-	out, ok := appendReply(c.out, reply, c.version)
+	out, ok := proto.AppendReply(c.out, reply, c.version)
 	if !ok {
 		c.server.log.Error("malformed reply", "command", c.lastName(), "bytes", len(reply))
 		out = append(c.out, "-ERR internal error: malformed reply\r\n"...)
@@ -95,7 +96,7 @@ func (c *conn) broken(err error) error {
 	if errors.Is(err, net.ErrClosed) || c.killed.Load() {
 		// This node has closed the connection.
 	} else if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() {
-		c.server.limitedLog.Warn("client does not read its replies", "client", c.nc.RemoteAddr().String())
+		c.server.limitedLog.Warn("client is not reading its replies", "client", c.nc.RemoteAddr().String())
 	}
 	c.out, c.closing = nil, true
 	c.kill()

@@ -23,7 +23,7 @@ func debugCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 			"DIGEST",
 			"    Returns a hash of the whole keyspace, equal on nodes that applied the same entries.",
 			"SLEEP <seconds>",
-			"    Makes this connection wait; the others are served meanwhile. Decimals allowed.",
+			"    Blocks this connection only. Decimals allowed.",
 			"HELP",
 			"    Prints this help.",
 		}), nil

@@ -51,7 +51,10 @@ func (c *conn) dispatch(args [][]byte, size int) {
 		c.runBatch()
 		c.reject(row, errMonitor)
 	case c.multi != nil && !runsInMulti[row.full]:
-		c.queue(row, args)
+		before := len(c.multi.rows)
+		if c.queue(row, args); len(c.multi.rows) == before {
+			row.stats.rejected.Add(1)
+		}
 	case row.publishes:
 		c.enqueue(row, args, size, true)
 	case row.run != nil:
@@ -85,10 +88,11 @@ func (c *conn) runScript(r *row, args [][]byte, size int) {
 
 // runBatchUnlessEarly runs the batch before another command, which took size bytes of input. There is no
 // need to if that command is answered with an error, or has nothing to do with those in the
-// batch. Then only its reply has to wait: see answer. row is nil if there is no such command.
+// batch. Then only its reply has to wait: see answer. row is nil if there is no such command. A
+// subscriber's reply must not overtake the messages that the batch causes: see holdMessages.
 func (c *conn) runBatchUnlessEarly(row *row, size int) {
 	early := row == nil || row.run == nil || row.publishes || row.early
-	if b := &c.batch; !early || b.isFull(&c.server.cfg, size) || c.server.monitors.any.Load() {
+	if b := &c.batch; !early || b.isFull(&c.server.cfg, size) || c.server.monitors.any.Load() || c.isSubscribed() {
 		c.runBatch()
 	} else if !b.empty() {
 		b.bytes += size
@@ -117,9 +121,12 @@ var errNoAuth = fsm.NewError("NOAUTH", "Authentication required.")
 // runLocal runs a command of this package: one about the connection or the node.
 func (c *conn) runLocal(r *row, args [][]byte) {
 	c.lastRow.Store(r)
-	if !c.server.pause.wait(c.ctx, r.Flags&fsm.MayReplicate != 0) {
+	if !c.waitForPauseOf(r, args) {
 		c.closing = true
 		return
+	}
+	if r.full == "exec" {
+		defer c.holdMessages()()
 	}
 	reply, took := c.call(r, args)
 	c.server.stats.commands.Add(1)
@@ -136,9 +143,18 @@ func (c *conn) runLocal(r *row, args [][]byte) {
 // call runs the handler of a row, and adds the call to the statistics.
 func (c *conn) call(r *row, args [][]byte) (reply fsm.Reply, took time.Duration) {
 	start := time.Now()
-	reply, err := r.run(c, args)
+	err := c.refuseProbe(r, args)
+	if err == nil {
+		reply, err = r.run(c, args)
+	}
 	if err != nil {
 		reply = errorReply(err)
+	}
+	if c.executing { // runLocal and send see only EXEC and its array
+		c.server.stats.commands.Add(1)
+		if reply.IsError() {
+			c.server.stats.countError(reply, 1)
+		}
 	}
 	took = time.Since(start)
 	r.stats.count(reply, took)

@@ -1,48 +1,44 @@
-// Package resp serves clients. It speaks the Redis protocol in both versions, RESP2 and RESP3.
-// It runs the commands that concern a connection or the node. All other commands, such as GET
-// and SET, are in package fsm; resp sends them to the replicated keyspace through the interface
-// Store.
+// Package resp serves Redis clients over RESP2 and RESP3. It runs the commands that concern a connection or the
+// node. Keyspace commands such as GET and SET are in package fsm, and reach it through the Store interface.
 //
-// Begin with the path of a command:
+// The path of a command:
 //
-//	server.go      accepts connections, and closes them at a shutdown
-//	conn_open.go   what comes before the first command: TLS, the login by certificate, protected mode
-//	conn.go        the loop of a connection: read (conn_read.go), run, write (conn_write.go)
-//	parser.go      splits the input into commands
-//	dispatch.go    finds the row of a command, checks it, and runs, queues or batches it
-//	batch.go       sends consecutive commands of a pipeline to the Store together
-//	store.go       what the Store has to do
-//	reply.go       builds replies; reply_transcode.go converts them to the client's version
+//	server.go       accepts connections; server_leave.go drains them at shutdown
+//	conn_open.go    connection setup: TLS, certificate login, protected mode
+//	conn.go         the connection loop: read (conn_read.go), run, write (conn_write.go)
+//	internal/proto  parses commands, and transcodes replies to the client's protocol version
+//	dispatch.go     looks up and checks a command, then runs, queues or batches it
+//	batch.go        sends consecutive commands of a pipeline to the Store together
+//	store.go        the Store interface
+//	reply.go        reply builders
+//	quota.go        per-user limits on memory that clients can hold indefinitely
 //
-// A command is a row in a file X_commands.go, with its handler below. The other files named X
-// have what the handlers work on:
+// A command is a row in X_commands.go, with its handler below. The other files named X hold the handlers' state:
 //
-//	acl            users and permissions; the ACL log and the ACL file; logins (acl_login.go), also
-//	               while passwords are guessed (acl_guesses.go), or when this node may not know
-//	               the present users (acl_confirm.go)
-//	agent          what an agent sends for its clients; upstream.go is the other side
-//	block          commands that wait: for an element, as BLPOP does, or for entries (block_entries.go)
-//	client         CLIENT: what connections know of each other, KILL, PAUSE
-//	cluster        CLUSTER, for operators
-//	config         limits and defaults (config.go), the parameters of CONFIG GET and SET that mean
-//	               something here (config_parameters.go) and those that do not (config_unused.go),
-//	               their current values (config_settings.go)
-//	conn           HELLO, AUTH, PING, SELECT, READONLY, RESET, QUIT; what holds before AUTH
-//	               (conn_unauthenticated.go)
-//	maintenance    tells clients to move when this node stops: see server_leave.go
-//	pubsub         subscriptions (pubsub_hub.go), the queue of a subscriber, and messages
-//	               between nodes (pubsub_broadcast.go)
-//	replication    SYNC and PSYNC, which send all keys as an RDB file
-//	sentinel       SENTINEL, and the messages of Sentinel; placement.go spreads the clients over the nodes
-//	server         SAVE, ROLE, TIME, WAIT and others; shutdown and debug have their own files
-//	table          the command table, and COMMAND, which describes it
-//	transaction    MULTI, EXEC, WATCH
+//	acl          users, the ACL log and file, logins (acl_login.go), throttling of password guesses
+//	             (acl_guesses.go), and logins on a node whose users may be stale (acl_confirm.go)
+//	agent        the node's side of the agent protocol; upstream.go is the agent's side
+//	blocking     blocking commands: BLPOP and its family, XREAD (blocking_streams.go)
+//	client       CLIENT: the connection list, KILL, PAUSE, named clients elsewhere (client_remote.go), tools
+//	             that probe for the server's mode (client_probes.go); tracking.go has client-side caching
+//	cluster      CLUSTER, for operators
+//	config       limits and defaults (config.go), effective CONFIG parameters (config_parameters.go),
+//	             ignored ones (config_unused.go), and current values (config_settings.go)
+//	conn         HELLO, AUTH, PING, SELECT, READONLY, RESET, QUIT; limits before AUTH
+//	             (conn_unauthenticated.go)
+//	maintenance  notifications that redirect clients before this node stops
+//	pubsub       subscriptions (pubsub_hub.go), subscriber queues, and delivery between nodes
+//	             (pubsub_broadcast.go)
+//	replication  SYNC and PSYNC, which send the keyspace as an RDB file
+//	sentinel     Sentinel emulation; placement.go balances clients across nodes
+//	server       SAVE, ROLE, TIME, WAIT and others; shutdown and debug have their own files
+//	table        the command table and COMMAND
+//	transaction  MULTI, EXEC, WATCH
 //
-// What operators look at:
+// Observability:
 //
-//	info.go        the sections of INFO
-//	stats          the counters of INFO; stats_observe.go feeds the next three, and script_watch.go
-//	               all of them with what scripts call
-//	latency, slowlog, monitor
-//	memory         MEMORY, and the section Memory of INFO
+//	info*.go   the sections of INFO
+//	stats*.go  INFO's counters; stats_observe.go feeds LATENCY, SLOWLOG and MONITOR, and
+//	           script_observer.go adds the commands that scripts call
+//	latency, slowlog, monitor, memory  the commands of those names
 package resp

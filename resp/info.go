@@ -18,7 +18,7 @@ import (
 type section struct {
 	name  string
 	extra bool // shown only for "all", "everything" and its own name
-	node  bool // about a node: an agent shows that of its node
+	node  bool // about the data or the cluster: an agent shows that of its node
 	lines func(s *Server, status *Status, add adder)
 }
 
@@ -28,7 +28,7 @@ type adder func(name string, value any)
 var infoSections = []section{
 	{"Server", false, false, infoServer},
 	{"Clients", false, false, infoClients},
-	{"Memory", false, false, infoMemory},
+	{"Memory", false, true, infoMemory},
 	{"Persistence", false, true, infoPersistence},
 	{"Stats", false, false, infoStats},
 	{"Replication", false, true, infoReplication},
@@ -57,37 +57,48 @@ func infoCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 			named[name] = true
 		}
 	}
-	text := c.server.info(func(s section) bool {
-		return all || standard && !s.extra || named[strings.ToLower(s.name)]
+	sections := slices.DeleteFunc(slices.Clone(infoSections), func(s section) bool {
+		return !(all || standard && !s.extra || named[strings.ToLower(s.name)])
 	})
-	if upstream, ok := c.store.(Upstream); ok {
-		return c.addNodeInfo(upstream, text, standard || all, named)
-	}
-	return verbatim(text), nil
+	return verbatim(c.infoText(sections)), nil
 }
 
-func (s *Server) info(wanted func(section) bool) string {
-	var b strings.Builder
-	status := s.store.Status()
-	for _, section := range infoSections {
-		if !wanted(section) || section.node && s.node == nil {
-			continue
-		}
-		if b.Len() > 0 {
-			b.WriteString("\r\n")
-		}
-		fmt.Fprintf(&b, "# %s\r\n", section.name)
-		section.lines(s, &status, func(name string, value any) {
-			if on, ok := value.(bool); ok {
-				value = 0
-				if on {
-					value = 1
-				}
-			}
-			fmt.Fprintf(&b, "%s:%v\r\n", name, value)
-		})
+func (c *conn) infoText(sections []section) string {
+	var theirs map[string]string
+	upstream, atAgent := c.store.(Upstream)
+	if atAgent {
+		theirs = c.nodeSections(upstream, sections)
 	}
+	status := c.server.store.Status()
+	var texts []string
+	for _, section := range sections {
+		lines, ok := "", true
+		if atAgent {
+			lines, ok = c.server.agentSection(section, &status, theirs)
+		} else {
+			lines = c.server.sectionLines(section, &status)
+		}
+		if ok {
+			texts = append(texts, "# "+section.name+"\r\n"+lines)
+		}
+	}
+	return strings.Join(texts, "\r\n")
+}
+
+func (s *Server) sectionLines(section section, status *Status) string {
+	var b strings.Builder
+	section.lines(s, status, func(name string, value any) { b.WriteString(infoLine(name, value)) })
 	return b.String()
+}
+
+func infoLine(name string, value any) string {
+	if on, ok := value.(bool); ok {
+		value = 0
+		if on {
+			value = 1
+		}
+	}
+	return fmt.Sprintf("%s:%v\r\n", name, value)
 }
 
 func infoServer(s *Server, status *Status, add adder) {
@@ -247,10 +258,28 @@ func infoStats(s *Server, status *Status, add adder) {
 	add("connection_panics", s.stats.panics.Load())
 }
 
-// infoReplication shows every node as a master without replicas, for the reason given at
-// Server.hello. The section Raft shows the real role.
+// masterGrace is how long a node without a leader still reports the role master. An election takes less, and clients wait
+// for it without an error, so a load balancer should not react.
+const masterGrace = 2 * time.Second
+
+// isCutOff reports whether this node has been without a leader for longer than masterGrace, or since its start.
+func (s *Server) isCutOff(status *Status) bool {
+	since := s.userState.leaderless.Load()
+	return status.LeaderID == "" && (!s.userState.known.Load() || since != 0 && time.Since(time.Unix(0, since)) > masterGrace)
+}
+
+// infoReplication shows every node as a master without replicas, for the reason given at Server.hello. The section Raft
+// shows the real role. A node that is cut off looks like a replica that has lost its master: it serves only stale reads, and
+// fails a load balancer's check for role:master.
 func infoReplication(s *Server, status *Status, add adder) {
-	add("role", "master")
+	if s.isCutOff(status) {
+		add("role", "slave")
+		add("master_host", "?")
+		add("master_port", 0)
+		add("master_link_status", "down")
+	} else {
+		add("role", "master")
+	}
 	add("connected_slaves", 0)
 	add("master_failover_state", "no-failover")
 	add("master_replid", nodeHash(status.ClusterID))
@@ -346,6 +375,7 @@ func infoRaft(s *Server, status *Status, add adder) {
 		state = "unknown"
 	}
 	add("raft_digest_state", state)
+	add("raft_version_held_back_by", strings.Join(status.HeldBackBy, " "))
 	infoPeers(status, add)
 }
 

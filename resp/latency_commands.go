@@ -10,14 +10,14 @@ import (
 
 var latencyCommands = []localCommand{{
 	Command: fsm.Command{Name: "LATENCY", Arity: -2, Group: "server", Since: "2.8.13",
-		Summary: "Commands about what took long on this node, and how long commands take.", Cost: "Depends on subcommand."},
+		Summary: "Inspects this node's latency.", Cost: "Depends on subcommand."},
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "DOCTOR", Arity: 2, Flags: inspectFlags | fsm.NoScript, Group: "server", Since: "2.8.13",
-			Summary: "Tells in words what took long, and what may be done.", Cost: "O(1)"}, run: latencyDoctor},
+			Summary: "Reports latency problems, with advice.", Cost: "O(1)"}, run: latencyDoctor},
 		{Command: fsm.Command{Name: "GRAPH", Arity: 3, Flags: inspectFlags | fsm.NoScript, Group: "server", Since: "2.8.13",
 			Summary: "Draws the history of an event.", Syntax: "event", Cost: "O(1)"}, run: latencyGraph},
 		{Command: fsm.Command{Name: "HISTOGRAM", Arity: -2, Flags: inspectFlags | fsm.NoScript, Group: "server", Since: "7.0.0",
-			Summary: "Returns how long commands have taken.", Syntax: "[command [command ...]]",
+			Summary: "Returns latency histograms by command.", Syntax: "[command [command ...]]",
 			Cost: "O(N) where N is the number of commands with latency information being retrieved."}, run: latencyHistogram},
 		{Command: fsm.Command{Name: "HISTORY", Arity: 3, Flags: inspectFlags | fsm.NoScript, Group: "server", Since: "2.8.13",
 			Summary: "Returns the samples of an event.", Syntax: "event", Cost: "O(1)"}, run: latencyHistory},
@@ -92,9 +92,9 @@ func latencyGraph(c *conn, args [][]byte) (fsm.Reply, error) {
 
 // advice is the text of LATENCY DOCTOR for each event.
 var advice = map[string]string{
-	"command":          "SLOWLOG GET shows which commands took so long. Those that visit many keys or elements are slow by nature; SCAN and its like do the same bit by bit.",
-	"fast-command":     "Commands that cost little took long, so they waited: for the other nodes, for a disk or for the processor. INFO raft and the nodes' metrics tell more.",
-	"aof-fsync-always": "The disk of this node takes long to make the log durable. Every write waits for a majority of the nodes' disks.",
+	"command":          "SLOWLOG GET lists the slow commands. Those that visit many keys or elements are inherently slow; the SCAN family does the same work incrementally.",
+	"fast-command":     "Cheap commands were slow, so they were waiting for replication, a disk or the CPU. See INFO raft and the nodes' metrics.",
+	"aof-fsync-always": "This node's disk is slow to fsync the Raft log. Every write waits for a majority of the nodes' disks.",
 	"rdb-snapshot":     "Writes have waited for a snapshot to begin.",
 }
 
@@ -106,7 +106,7 @@ func latencyDoctor(c *conn, _ [][]byte) (fsm.Reply, error) {
 	var b strings.Builder
 	switch {
 	case threshold == 0 && len(l.events) == 0:
-		b.WriteString("Nothing is recorded. To record what takes longer than 100 ms: CONFIG SET latency-monitor-threshold 100\n")
+		b.WriteString("Latency monitoring is disabled. To record events longer than 100 ms: CONFIG SET latency-monitor-threshold 100\n")
 	case len(l.events) == 0:
 		fmt.Fprintf(&b, "Nothing took %d ms or longer so far.\n", threshold)
 	}
@@ -116,7 +116,7 @@ func latencyDoctor(c *conn, _ [][]byte) (fsm.Reply, error) {
 		for _, s := range e.samples {
 			sum += s.took
 		}
-		fmt.Fprintf(&b, "%s: %d seconds in which it took long, %d ms on average, at most %d ms. %s\n",
+		fmt.Fprintf(&b, "%s: %d latency spikes, %d ms on average, at most %d ms. %s\n",
 			name, len(e.samples), (sum / time.Duration(len(e.samples))).Milliseconds(), e.longest.Milliseconds(), advice[name])
 	}
 	return verbatim(b.String()), nil

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/resp/internal/proto"
 )
 
 // Clients send CLIENT MAINT_NOTIFICATIONS to hear of planned work. When a node stops, it tells them
@@ -26,6 +27,10 @@ const (
 	// silentTime is for clients that have been told and do nothing: pools do not look at idle connections. One that
 	// moves at once needs less.
 	silentTime = time.Second
+
+	// settleTime is how long the node stays after the last client has moved. A pool that finds its connections busy with
+	// the move dials the old address again, and these new connections can be told only after their handshake.
+	settleTime = 250 * time.Millisecond
 
 	// returnSeconds is for clients that go back to the old address after some time: the node should be
 	// there again.
@@ -97,6 +102,7 @@ func (s *Server) awaitMoves(ctx context.Context) {
 	s.moving.Store(begun.Unix()) // redis-py ignores a number that it has seen
 	ctx, cancel := context.WithTimeout(ctx, moveTime)
 	defer cancel()
+	var lastMoving time.Time
 	for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
 		moving := false
 		for _, c := range s.clients() {
@@ -106,7 +112,9 @@ func (s *Server) awaitMoves(ctx context.Context) {
 				c.nc.SetReadDeadline(time.Unix(1, 0)) // the connection's own goroutine writes: see tellMove
 			}
 		}
-		if !moving {
+		if moving {
+			lastMoving = time.Now()
+		} else if time.Since(lastMoving) > settleTime {
 			return
 		}
 	}
@@ -135,7 +143,7 @@ func (c *conn) tellMove() {
 	message, next := c.moveMessage()
 	c.maintenance.state.Store(next)
 	if message != nil {
-		c.out, _ = appendReply(c.out, message, c.version)
+		c.out, _ = proto.AppendReply(c.out, message, c.version)
 		c.flush()
 	}
 }

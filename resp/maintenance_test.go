@@ -149,6 +149,28 @@ func TestMovingAfterTransaction(t *testing.T) {
 	}
 }
 
+// A pool dials the old address again while its connections move. The node must not close such a connection in its handshake.
+func TestStopWaitsForHandshake(t *testing.T) {
+	cfg := DefaultConfig()
+	cfg.Announce = "a:6379"
+	s, address := serve(t, cfg, newPairStore())
+	s.usePlaces(100, places{{"n2", "b:6379"}})
+	first, second := dial(t, address), dial(t, address)
+	first.do("HELLO", "3")
+	first.want("+OK\r\n", "CLIENT", "MAINT_NOTIFICATIONS", "ON")
+	second.do("HELLO", "3") // and no more yet
+	begun := time.Now()
+	done := make(chan error, 1)
+	go func() { done <- s.Shutdown(t.Context()) }()
+	first.reply()
+	first.Close()
+	waitFor(t, "the end of the drain", s.stopping.Load)
+	if took := time.Since(begun); took < settleTime {
+		t.Errorf("the node stopped serving after %v", took)
+	}
+	<-done
+}
+
 // A node that stops does not wait for clients that cannot move now: a pool does not look at idle connections, and who waits
 // for an element reads nothing else.
 func TestStopWithIdleClients(t *testing.T) {

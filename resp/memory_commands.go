@@ -12,14 +12,14 @@ import (
 // memoryCommands has the subcommands about the process. The keyspace answers MEMORY USAGE.
 var memoryCommands = []localCommand{{
 	Command: fsm.Command{Name: "MEMORY", Arity: -2, Group: "server", Since: "4.0.0",
-		Summary: "Commands about memory.", Cost: "Depends on subcommand."},
+		Summary: "Inspects memory use.", Cost: "Depends on subcommand."},
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "DOCTOR", Arity: 2, Group: "server", Since: "4.0.0",
-			Summary: "Tells in words what is wrong with the memory of this node.", Cost: "O(1)"}, run: memoryDoctor},
+			Summary: "Reports this node's memory problems.", Cost: "O(1)"}, run: memoryDoctor},
 		{Command: fsm.Command{Name: "MALLOC-STATS", Arity: 2, Group: "server", Since: "4.0.0",
-			Summary: "Tells what the Go runtime knows of this node's memory.", Cost: "O(1)"}, run: memoryMallocStats},
+			Summary: "Returns the Go runtime's memory statistics.", Cost: "O(1)"}, run: memoryMallocStats},
 		{Command: fsm.Command{Name: "PURGE", Arity: 2, Group: "server", Since: "4.0.0",
-			Summary: "Collects garbage and gives free memory back to the system.", Cost: "O(N) where N is the memory in use"}, run: memoryPurge},
+			Summary: "Collects garbage and returns free memory to the operating system.", Cost: "O(N) where N is the memory in use"}, run: memoryPurge},
 		{Command: fsm.Command{Name: "STATS", Arity: 2, Group: "server", Since: "4.0.0",
 			Summary: "Returns how much memory each part of this node uses.", Cost: "O(1)"}, run: memoryStats},
 	},
@@ -68,19 +68,19 @@ func memoryDoctor(c *conn, _ [][]byte) (fsm.Reply, error) {
 	connections := uint64(max(len(c.server.clients()), 1))
 	var findings []string
 	if m.peak > m.used+m.used/2 {
-		findings = append(findings, "At its peak the heap was more than half as large again as it is now. The system gets such memory back bit by bit, or at once by MEMORY PURGE.")
+		findings = append(findings, "The heap peaked at more than 150% of its current size. Free memory returns to the operating system gradually, or at once with MEMORY PURGE.")
 	}
 	if m.rss > 2*m.resident {
-		findings = append(findings, "The process has more than twice the memory that its heap takes. Something beside the heap has it, such as files that are mapped.")
+		findings = append(findings, "The process's RSS is more than twice its heap. The rest is outside the heap, for example in memory-mapped files.")
 	}
 	if m.clients/connections > 200<<10 {
-		findings = append(findings, "The buffers of connections are large on average: clients send long commands, or read their replies slowly. CLIENT LIST shows which (qbuf, tot-mem).")
+		findings = append(findings, "Client buffers are large on average: clients send large commands, or read their replies slowly. CLIENT LIST shows which (qbuf, tot-mem).")
 	}
 	switch {
 	case m.used < 5<<20:
-		findings = []string{"This node uses too little memory to say anything about it."}
+		findings = []string{"This node uses too little memory for a diagnosis."}
 	case findings == nil:
-		findings = []string{"There is nothing wrong with the memory of this node."}
+		findings = []string{"No memory issues found on this node."}
 	}
 	return verbatim(strings.Join(findings, "\n") + "\n"), nil
 }

@@ -7,20 +7,25 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"holdfast/cluster/status"
+	"holdfast/cluster/tick"
 	"holdfast/fsm/wire"
 )
 
 // Clients that ask where to connect are spread over the nodes: see SENTINEL. All nodes have to give a
 // client the same answer. So the leader decides which nodes take clients, and tells the list to all
-// nodes ten times a second. Their answers tell it which nodes are there:
+// nodes several times a second. Their answers tell it which nodes are there:
 //
 //	question askPlacement: term | nodes: { id | address }
 //	answer:                id | whether the node takes clients
+//
+// A node that stops sends the question with term 0, which changes no list, so that the leader asks without delay.
 const (
 	placementInterval = 100 * time.Millisecond
+	calmIntervals     = 3 // between two questions while every member answers and is on the list
 
 	// The leader takes a node off the list
 	//   - when the node says so, because it stops,
@@ -74,6 +79,8 @@ type placement struct {
 	term   uint64 // of the leader that has sent it
 	unled  int    // intervals since then
 	open   bool   // this node takes clients
+
+	urgent atomic.Bool // a node has said that it stops
 }
 
 func (p *placement) current() places {
@@ -103,22 +110,28 @@ type attendance struct {
 
 // place takes part in the placement of clients until the server stops.
 func (s *Server) place() {
-	ticker := time.NewTicker(placementInterval)
-	defer ticker.Stop()
 	var leading uint64 // the term for which seen is valid
 	var seen map[string]*attendance
-	for {
+	for interval := 0; ; interval++ {
 		select {
 		case <-s.stop:
 			return
-		case <-ticker.C:
+		case <-tick.Next(placementInterval):
 		}
 		if !s.placement.isOpen() {
 			s.placement.setOpen(s.node.Ready() == nil)
 		}
-		now := s.store.Status()
+		now := s.node.Membership()
 		if now.LeaderID != now.NodeID || now.NodeID == "" {
 			s.unled(now.NodeID)
+			seen = nil
+			continue
+		}
+		if !s.placement.urgent.Swap(false) && interval%calmIntervals != 0 && allAttend(now.Members, s.placement.current(), seen) {
+			continue
+		}
+		now = s.store.Status()
+		if now.LeaderID != now.NodeID {
 			continue
 		}
 		if leading != now.Term || seen == nil {
@@ -129,6 +142,21 @@ func (s *Server) place() {
 			next, changed = s.askPlaces(now, next, seen)
 		}
 	}
+}
+
+// allAttend reports whether every member is connected, is on the list and has answered the last question.
+func allAttend(members []status.Member, list places, seen map[string]*attendance) bool {
+	return len(members) == len(list) && !slices.ContainsFunc(members, func(m status.Member) bool {
+		return !m.Reachable || !slices.Contains(list, place{m.ID, m.Client}) || seen[m.ID] == nil || seen[m.ID].since.IsZero()
+	})
+}
+
+// announceLeaving makes the leader ask at its next interval.
+func (s *Server) announceLeaving() {
+	var e wire.Encoder
+	e.Uint(0)
+	s.placement.urgent.Store(true)
+	s.node.Broadcast(s.background, encodeQuestion(askPlacement, e.Buf))
 }
 
 // unled counts an interval in which this node did not lead.
@@ -201,7 +229,9 @@ func (s *Server) receivePlaces(question []byte) []byte {
 	for d.Left() > 0 && d.Err == nil {
 		list = append(list, place{d.String(), d.String()})
 	}
-	if d.Err == nil {
+	if term == 0 && len(list) == 0 {
+		s.placement.urgent.Store(true)
+	} else if d.Err == nil {
 		s.usePlaces(term, list)
 	}
 	var e wire.Encoder

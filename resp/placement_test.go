@@ -106,6 +106,8 @@ func (s placedStore) Status() Status {
 	return now
 }
 
+func (s placedStore) Membership() Status { return s.Status() }
+
 func (s placedStore) Ready() error {
 	s.all.mu.Lock()
 	defer s.all.mu.Unlock()
@@ -180,6 +182,21 @@ func TestPlacement(t *testing.T) {
 		time.Sleep(250 * time.Millisecond)
 		p.want("after the leader has died", "n1n3", 0, 2)
 	})
+}
+
+// A node that stops is off the list at the leader's next interval, however seldom the leader has been asking.
+func TestPlacementOfLeavingNode(t *testing.T) {
+	for phase := range time.Duration(calmIntervals) {
+		synctest.Test(t, func(t *testing.T) {
+			p := newPlacedNodes(t, 3)
+			time.Sleep(2*time.Second + phase*placementInterval + placementInterval/2)
+			p.servers[1].leaving.Store(true)
+			p.servers[1].announceLeaving()
+			p.want("before the leader asks", "n1n2n3", 0, 1, 2)
+			time.Sleep(placementInterval)
+			p.want("when n2 stops", "n1n3", 0, 1, 2)
+		})
+	}
 }
 
 // A node that catches up gets no clients.

@@ -2,15 +2,26 @@ package resp
 
 import (
 	"fmt"
+	"strings"
 
 	"holdfast/fsm"
+	"holdfast/fsm/session/preset"
 )
 
-// policyCommands has only what needs more than the keyspace. The other subcommands of POLICY are in
-// package fsm.
+// policyCommands makes POLICY SET a command of the connection, which an agent passes on as it is: nodes of version 2
+// refuse it among an agent's own requests. POLICY PRESET and SESSION REVOKEALL become other requests before they
+// enter the log. The other subcommands of both are in package fsm.
 var policyCommands = []localCommand{{
 	Command: fsm.Command{Name: "POLICY"},
-	subs:    []localCommand{{Command: keyspaceCommand("POLICY", "SET"), run: policySet}},
+	subs: []localCommand{
+		{Command: fsm.Command{Name: "PRESET", Arity: -3, Flags: fsm.Write | fsm.Admin | fsm.NoScript | fsm.NoMulti, Group: "server", Since: "Holdfast",
+			Summary: "Sets the policies that index and fence the sessions of a web framework.", Syntax: "framework [PREFIX prefix] [PATH path]",
+			Cost: "O(N) where N is the number of keys, in the background"}, run: policyPreset},
+		{Command: keyspaceCommand("POLICY", "SET"), run: policySet},
+	},
+}, {
+	Command: fsm.Command{Name: "SESSION"},
+	subs:    []localCommand{{Command: keyspaceCommand("SESSION", "REVOKEALL"), run: sessionRevokeAll}},
 }}
 
 // keyspaceCommand returns the row that the keyspace has for a subcommand.
@@ -22,20 +33,38 @@ func keyspaceCommand(container, name string) fsm.Command {
 	return *command
 }
 
-// policySet sets a policy if every member of the cluster follows policies of this kind. A node of
-// an earlier version ignores policies. Its keys would get other deadlines than those of the other nodes.
 func policySet(c *conn, args [][]byte) (fsm.Reply, error) {
-	if kind := args[3]; fsm.KnowsPolicy(string(kind)) {
-		know := 0
-		for _, answer := range c.server.node.Broadcast(c.ctx, encodeQuestion(askPolicy, kind)) {
-			if len(answer) > 0 {
-				know++
-			}
+	return c.writeRequest(fsm.Request{Calls: []fsm.Call{{Args: args}}})
+}
+
+// policyPreset expands a preset to one POLICY SET, so that the log does not depend on the table of presets.
+func policyPreset(c *conn, args [][]byte) (fsm.Reply, error) {
+	p, ok := preset.Lookup(string(args[2]))
+	if !ok {
+		var names []string
+		for _, p := range preset.All() {
+			names = append(names, p.Name)
 		}
-		if members := len(c.server.store.Status().Members); know < members {
-			return nil, fsm.NewError("CLUSTERDOWN", fmt.Sprintf("the policy was not set, because all %d nodes must know it, and only %d say so. The others do not answer, or run an earlier version",
-				members, know))
+		return nil, fsm.NewError("ERR", fmt.Sprintf("unknown preset '%.64s': the presets are %s", args[2], strings.Join(names, ", ")))
+	}
+	prefix, path := p.Prefix, ""
+	for options := args[3:]; len(options) > 0; options = options[2:] {
+		switch option := strings.ToUpper(string(options[0])); {
+		case option == "PREFIX" && len(options) > 1:
+			prefix = string(options[1])
+		case option == "PATH" && len(options) > 1:
+			path = string(options[1])
+		default:
+			return nil, fsm.ErrSyntax
 		}
 	}
-	return c.writeRequest(fsm.Request{Calls: []fsm.Call{{Args: args}}})
+	policies, err := p.Policies(path)
+	if err != nil {
+		return nil, fsm.NewError("ERR", err.Error())
+	}
+	var line [][]byte
+	for _, word := range append([]string{"POLICY", "SET", prefix}, policies...) {
+		line = append(line, []byte(word))
+	}
+	return policySet(c, line)
 }

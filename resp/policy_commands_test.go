@@ -1,40 +1,20 @@
 package resp
 
 import (
-	"context"
 	"strings"
 	"testing"
 
 	"holdfast/cluster/status"
 )
 
-// upgrading is the store of a cluster with a second node, which answers broadcasts or does not.
-type upgrading struct {
-	*memoryStore
-	other []byte
-}
-
-func (u *upgrading) Broadcast(ctx context.Context, message []byte) [][]byte {
-	return append(u.memoryStore.Broadcast(ctx, message), u.other)
-}
-
-// During an upgrade no policy is set: nodes of the earlier version would not follow it. They answer like
-// this one does when it does not know a kind.
-func TestPolicyNeedsAllNodes(t *testing.T) {
-	u := &upgrading{memoryStore: newMemoryStore()}
-	u.status.Members = append(u.status.Members, status.Member{ID: "n2"})
-	s, address := serve(t, DefaultConfig(), u)
-	u.listener = s
-	c := dial(t, address)
-	for _, u.other = range [][]byte{nil, s.Receive(encodeQuestion(askPolicy, []byte("later")), status.Position{})} {
-		if got := c.do("POLICY", "SET", "sess:", "touch", "1%"); !strings.HasPrefix(got, "-CLUSTERDOWN the policy was not set") {
-			t.Errorf("got %q", got)
+// A node of version 2 polls the others before POLICY SET, and refuses it unless all of them answer.
+func TestPolicyPollIsAnswered(t *testing.T) {
+	s, _ := serve(t, DefaultConfig(), newMemoryStore())
+	for kind, known := range map[string]bool{"touch": true, "later": false} {
+		if answer := s.Receive(encodeQuestion(askPolicy, []byte(kind)), status.Position{}); len(answer) > 0 != known {
+			t.Errorf("%s: answer %q", kind, answer)
 		}
 	}
-	c.want("*0\r\n", "POLICY", "LIST")
-	u.other = s.Receive(encodeQuestion(askPolicy, []byte("touch")), status.Position{})
-	c.want("+OK\r\n", "POLICY", "SET", "sess:", "touch", "1%")
-	c.want("*1\r\n*3\r\n$5\r\nsess:\r\n$5\r\ntouch\r\n$2\r\n1%\r\n", "POLICY", "TEST", "sess:1")
 }
 
 // Only operators change policies, and not in transactions and scripts.
@@ -55,7 +35,7 @@ func TestPolicyPermissions(t *testing.T) {
 		}
 	}
 	c.want("*0\r\n", "POLICY", "TEST", "sess:1")
-	if got := c.do("POLICY", "HELP"); !strings.Contains(got, "SET prefix <TOUCH percentage | EVICT class>") {
+	if got := c.do("POLICY", "HELP"); !strings.Contains(got, "SET prefix <TOUCH percentage | EVICT class |") {
 		t.Errorf("got %q", got)
 	}
 }

@@ -18,6 +18,8 @@ const (
 	askCounts                       // kind of subscription, names -> number of subscribers for each
 	askPolicy                       // kind of policy -> something if the node follows such policies
 	askPlacement                    // term, nodes -> id, whether the node takes clients: see placement.go
+	askClients                      // -> named clients: see client_remote.go
+	askAgents                       // -> agents: see migrationAgents
 )
 
 // encodeQuestion returns a message for Store.Broadcast.
@@ -61,6 +63,10 @@ func (s *Server) Receive(m []byte, at status.Position) (answer []byte) {
 		return []byte{1}
 	case question == askPlacement && len(fields) == 1:
 		return s.receivePlaces(fields[0])
+	case question == askClients:
+		return s.answerClients()
+	case question == askAgents:
+		return answerAgents(s)
 	case len(fields) == 0 || len(fields[0]) != 1 || fields[0][0] > byte(toShard):
 		return nil // the first field of the other questions is a kind of subscription
 	case question == askChannels && len(fields) == 2:

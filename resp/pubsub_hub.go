@@ -16,7 +16,7 @@ type hub struct {
 	shards   subscribers // of SSUBSCRIBE: their names are separate from those of channels
 	changes  subscribers
 	recent   recent
-	taken    keptMemory // by subscriptions
+	taken    userQuota // by subscriptions
 }
 
 // subscribers has the subscribers of each channel or pattern, and for how many clients each of them stands:

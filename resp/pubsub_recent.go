@@ -108,7 +108,7 @@ type publishers struct {
 // maxSources is how many sources a user may have at a node.
 const maxSources = 4096
 
-var errTooManySources = fsm.NewError("ERR", "too many agents of this user send messages")
+var errTooManySources = fsm.NewError("ERR", "too many agents of this user are publishing")
 
 // admit notes a message. It returns false if its source is new, and the user has too many.
 func (p *publishers) admit(user, source string, now time.Time) bool {

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"holdfast/cluster/status"
+	"holdfast/test/need"
 )
 
 // Every agent is a source of messages, and anybody can pose as many agents. A new source costs the same, however many there
 // are.
 func TestManySources(t *testing.T) {
+	need.Quiet(t)
 	r := newRecent()
 	begun := time.Now()
 	for i := range 100_000 {

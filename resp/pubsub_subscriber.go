@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/resp/internal/proto"
 )
 
 // subscriber is the output queue of a connection that can get messages at any time. From the
@@ -33,39 +34,47 @@ type subscriber struct {
 	overSoftSince time.Time // when the queue exceeded the soft limit; zero if it does not
 	closed        bool
 
-	holds bool        // pushAfterReplies waits for release
-	held  []fsm.Reply // until then
+	holds    int    // calls of hold without a release
+	holdsAll bool   // not only invalidations wait, but all messages
+	held     []byte // what waits for the last release
 }
 
-// hold makes pushAfterReplies wait until release.
-func (s *subscriber) hold() {
+// hold makes pushAfterReplies wait until release, and with all also push.
+func (s *subscriber) hold(all bool) {
 	s.mu.Lock()
-	s.holds = true
-	s.mu.Unlock()
+	defer s.mu.Unlock()
+	s.holds++
+	s.holdsAll = s.holdsAll || all
 }
 
 func (s *subscriber) release() {
 	s.mu.Lock()
-	held := s.held
-	s.holds, s.held = false, nil
-	s.mu.Unlock()
-	for _, m := range held {
-		s.push(m)
+	defer s.mu.Unlock()
+	if s.holds--; s.holds > 0 {
+		return
+	}
+	if len(s.held) > 0 && !s.closed {
+		s.queue = append(s.queue, s.held...)
+		s.changed.Broadcast()
+	}
+	s.holdsAll, s.held = false, nil
+}
+
+// holdMessages keeps a subscriber's messages back until release, which first sends the replies so far. So a message that
+// the connection's own commands cause in RESP3 overtakes no reply to them, nor to those before them.
+func (c *conn) holdMessages() (release func()) {
+	if !c.isSubscribed() {
+		return func() {}
+	}
+	c.sub.hold(true)
+	return func() {
+		c.flush()
+		c.sub.release()
 	}
 }
 
 // pushAfterReplies queues a message that must not come before the replies to commands that run now.
-func (s *subscriber) pushAfterReplies(m fsm.Reply) {
-	s.mu.Lock()
-	holds := s.holds
-	if holds {
-		s.held = append(s.held, m)
-	}
-	s.mu.Unlock()
-	if !holds {
-		s.push(m)
-	}
-}
+func (s *subscriber) pushAfterReplies(m fsm.Reply) { s.add(m, true) }
 
 func (s *subscriber) protocol() int {
 	s.mu.Lock()
@@ -108,15 +117,21 @@ func (s *subscriber) count(kind subscriptionKind) int {
 }
 
 // push queues a message. If too much is waiting already, it closes the connection.
-func (s *subscriber) push(m fsm.Reply) {
+func (s *subscriber) push(m fsm.Reply) { s.add(m, false) }
+
+func (s *subscriber) add(m fsm.Reply, afterReplies bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
 		return
 	}
-	s.queue, _ = appendReply(s.queue, m, s.version)
+	if s.holdsAll || afterReplies && s.holds > 0 {
+		s.held, _ = proto.AppendReply(s.held, m, s.version)
+	} else {
+		s.queue, _ = proto.AppendReply(s.queue, m, s.version)
+	}
 	limit := s.c.server.settings.Load().output[pubsubClass]
-	size := int64(len(s.queue) + s.writing)
+	size := int64(len(s.queue) + len(s.held) + s.writing)
 	switch {
 	case limit.soft == 0 || size <= limit.soft:
 		s.overSoftSince = time.Time{}
@@ -124,7 +139,7 @@ func (s *subscriber) push(m fsm.Reply) {
 		s.overSoftSince = time.Now()
 	}
 	if size > s.hardLimit() || !s.overSoftSince.IsZero() && time.Since(s.overSoftSince) > time.Duration(limit.seconds)*time.Second {
-		s.c.server.limitedLog.Warn("subscriber reads too slowly and is cut off", "client", s.c.nc.RemoteAddr().String(), "bytes", size)
+		s.c.server.limitedLog.Warn("disconnecting slow subscriber", "client", s.c.nc.RemoteAddr().String(), "bytes", size)
 		s.closed, s.queue = true, nil
 		s.c.server.stats.outputLimit.Add(1)
 		go s.c.kill()

@@ -12,6 +12,7 @@ import (
 
 	"holdfast/cluster/status"
 	"holdfast/fsm"
+	"holdfast/test/need"
 )
 
 // The connection of a subscriber that does not read is closed, and nobody else waits for it. The limit of the flags holds
@@ -137,7 +138,7 @@ func TestSlowPatternsInOneEntry(t *testing.T) {
 	one := time.Since(begun)
 	s.Events(2, append(slices.Repeat(slow, 100), fsm.Event{Message: true, Channel: "news"}))
 	if all := time.Since(begun) - one; all > 25*one {
-		t.Errorf("one message took %v, a hundred took %v", one, all)
+		need.TooSlow(t, "one message took %v, a hundred took %v", one, all)
 	}
 	if got := subscriber.do("PING"); !strings.Contains(got, "pmessage") {
 		t.Errorf("got %q before the message", got)
@@ -170,7 +171,7 @@ func TestMemoryOfSubscriptions(t *testing.T) {
 	waitFor(t, "all memory to come back", func() bool {
 		s.hub.taken.mu.Lock()
 		defer s.hub.taken.mu.Unlock()
-		return s.hub.taken.total == 0
+		return s.hub.taken.Total() == 0
 	})
 }
 

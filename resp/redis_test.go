@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"holdfast/test/harness"
+	"holdfast/test/need"
 )
 
 // startRedis starts a real redis-server and returns its address.
 func startRedis(t *testing.T, flags ...string) string {
 	t.Helper()
+	need.Programs(t, "redis-server")
 	redis, err := harness.StartRedis(t.TempDir(), append([]string{"--enable-debug-command", "yes"}, flags...)...)
 	if err != nil {
 		t.Fatal(err)

@@ -12,13 +12,14 @@ import (
 	"testing"
 
 	"holdfast/fsm"
+	"holdfast/test/need"
 )
 
 // Random commands on sorted sets get exactly the replies of a real Redis, in both versions of
 // the protocol. This also holds when the machine is restored from its own snapshot from time
 // to time. In the end Redis reads such a snapshot, too.
 func TestSortedSetsLikeRedis(t *testing.T) {
-	seed := rand.Uint64()
+	seed := need.Seed(t)
 	t.Logf("seed %d", seed)
 	g := zsetCommands{rand.New(rand.NewPCG(seed, 1))}
 	store := newMemoryStore()

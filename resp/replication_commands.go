@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"strings"
@@ -14,7 +15,7 @@ import (
 // backup and tools that copy keys. The nodes replicate in another way.
 var replicationCommands = []localCommand{
 	{Command: fsm.Command{Name: "PSYNC", Arity: -3, Flags: adminFlags | fsm.NoMulti, Group: "server", Since: "2.8.0",
-		Summary: "Sends all keys as an RDB file, and its position in the log before it.", Syntax: "replicationid offset",
+		Summary: "Sends the log position, then all keys as an RDB file.", Syntax: "replicationid offset",
 		Cost: "O(N) where N is the total number of keys in all databases"}, run: psyncCommand},
 	{Command: fsm.Command{Name: "REPLCONF", Arity: -1, Flags: adminFlags | fsm.Loading | fsm.Stale | fsm.AllowBusy, Group: "server", Since: "3.0.0",
 		Summary: "Sets options for the SYNC or PSYNC that follows.", Syntax: "[option value [option value ...]]", Cost: "O(1)"}, run: replconfCommand},
@@ -27,9 +28,10 @@ var replicationCommands = []localCommand{
 const maxDumps = 4
 
 var (
-	errDumps   = fsm.NewError("ERR", fmt.Sprintf("%d dumps are on their way already: try again later", maxDumps))
-	errReplica = fsm.NewError("ERR", "nodes replicate among themselves: this is no master for a replica, but sends a dump after REPLCONF rdb-only 1")
-	errDumping = fsm.NewError("ERR", "a connection that listens to channels gets no dump")
+	errDumps   = fsm.NewError("ERR", fmt.Sprintf("%d dumps are already in progress: try again later", maxDumps))
+	errReplica = fsm.NewError("ERR", "nodes replicate with Raft and accept no Redis replicas; REPLCONF rdb-only 1 requests a dump")
+	errRelayed = fsm.NewError("ERR", "an agent does not relay a full backup: connect to a node")
+	errDumping = fsm.NewError("ERR", "a subscribed connection cannot request a dump")
 )
 
 // replconf has the options that a client has set with REPLCONF.
@@ -37,6 +39,7 @@ type replconf struct {
 	replica bool // listening-port or ip-address: the client is a Redis replica
 	rdbOnly bool // rdb-only 1: it wants the file without later writes
 	eofMark bool // capa eof: the file can end with a mark instead of having a length
+	full    bool // full-backup 1: see fsm.Snapshot.WriteBackup. The file always ends with a mark
 }
 
 func replconfCommand(c *conn, args [][]byte) (fsm.Reply, error) {
@@ -50,6 +53,11 @@ func replconfCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 				return nil, fsm.ErrNotInteger
 			}
 			c.replconf.rdbOnly = value == "1"
+		case "full-backup":
+			if value != "0" && value != "1" {
+				return nil, fsm.ErrNotInteger
+			}
+			c.replconf.full = value == "1"
 		case "capa":
 			c.replconf.eofMark = c.replconf.eofMark || strings.EqualFold(value, "eof")
 		case "listening-port", "ip-address":
@@ -76,6 +84,9 @@ func (c *conn) sendKeys(position bool) error {
 	if upstream, ok := c.store.(Upstream); ok {
 		return c.relayDump(upstream, position)
 	}
+	if err := c.checkFullBackup(); err != nil {
+		return err
+	}
 	if c.server.dumps.Add(1) > maxDumps {
 		c.server.dumps.Add(-1)
 		return errDumps
@@ -94,13 +105,31 @@ func (c *conn) sendKeys(position bool) error {
 	n, err := c.sendDump(snapshot, position)
 	if err != nil {
 		c.broken(err)
+	} else {
+		c.server.lastDump.Store(&Dump{At: begun, Bytes: n, User: c.user.Name})
 	}
-	c.server.log.Info("dump sent", "client", c.nc.RemoteAddr().String(), "index", snapshot.Index(), "bytes", n, "duration", time.Since(begun), "error", err)
+	c.server.log.Info("dump sent", "client", c.nc.RemoteAddr().String(), "full", c.replconf.full, "index", snapshot.Index(), "bytes", n, "duration", time.Since(begun), "error", err)
+	return nil
+}
+
+// checkFullBackup requires, for a full backup, the rights to the commands that show its users and settings.
+func (c *conn) checkFullBackup() error {
+	if !c.replconf.full {
+		return nil
+	}
+	for _, name := range []string{"acl|list", "config|get"} {
+		if err := c.checkACL(c.server.table.byFullName([]byte(name)), bytes.Split([]byte(name), []byte("|"))); err != nil {
+			return fsm.NewError("NOPERM", "a full backup needs an administrator's rights: "+err.Error())
+		}
+	}
 	return nil
 }
 
 // relayDump passes on what a node answers to SYNC or PSYNC.
 func (c *conn) relayDump(upstream Upstream, position bool) error {
+	if c.replconf.full {
+		return errRelayed
+	}
 	dump, err := upstream.Dump(c.ctx, position, c.replconf.eofMark)
 	if err != nil {
 		return err
@@ -125,7 +154,7 @@ func (c *conn) sendDump(snapshot *fsm.Snapshot, position bool) (int64, error) {
 	if position {
 		header = fmt.Appendf(header, "+FULLRESYNC %s %d\r\n", nodeHash(c.server.store.Status().ClusterID), snapshot.Index())
 	}
-	if c.replconf.eofMark {
+	if c.replconf.eofMark || c.replconf.full {
 		mark = []byte(randomHex(20))
 		header = fmt.Appendf(header, "$EOF:%s\r\n", mark)
 	} else {
@@ -138,7 +167,11 @@ func (c *conn) sendDump(snapshot *fsm.Snapshot, position bool) (int64, error) {
 	if err := c.write(header); err != nil {
 		return 0, err
 	}
-	n, err := snapshot.WriteKeys(dumpWriter{c})
+	write := snapshot.WriteKeys
+	if c.replconf.full {
+		write = snapshot.WriteBackup
+	}
+	n, err := write(dumpWriter{c})
 	if err != nil {
 		return n, err
 	}

@@ -76,3 +76,27 @@ func TestDumpRefused(t *testing.T) {
 	c.want("+OK\r\n", "AUTH", "u", "x")
 	c.want("-NOPERM this user has no permissions to run the 'sync' command\r\n", "SYNC")
 }
+
+func TestFullBackupNeedsAdministrator(t *testing.T) {
+	_, address := serve(t, DefaultConfig(), newMemoryStore())
+	admin := dial(t, address)
+	for rules, allowed := range map[string]bool{"": false, "+acl|list": false, "+config|get": false, "+acl|list +config|get": true} {
+		admin.want("+OK\r\n", strings.Fields("ACL SETUSER keeper reset on nopass +sync +replconf "+rules)...)
+		c := dial(t, address)
+		c.want("+OK\r\n", "AUTH", "keeper", "x")
+		c.want("+OK\r\n", "REPLCONF", "full-backup", "1")
+		c.send("SYNC\r\nQUIT\r\n")
+		all := c.rest()
+		if !allowed {
+			if !strings.HasPrefix(all, "-NOPERM a full backup needs") || strings.Contains(all, "REDIS") {
+				t.Errorf("with %q: %q", rules, all)
+			}
+			continue
+		}
+		header, file, _ := strings.Cut(all, "\r\n")
+		m, err := fsm.LoadBackup(strings.NewReader(strings.TrimSuffix(file, strings.TrimPrefix(header, "$EOF:"))), true)
+		if err != nil || m.Users().Get("keeper") == nil {
+			t.Errorf("with %q: %v in %q", rules, err, all)
+		}
+	}
+}

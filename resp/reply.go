@@ -65,6 +65,19 @@ func nextHeader(reply fsm.Reply) (line, rest fsm.Reply, n int) {
 	return line, rest, n
 }
 
+// replyText returns the text of a bulk or verbatim string, and "" for any other reply.
+func replyText(reply fsm.Reply) string {
+	if len(reply) == 0 || reply[0] != '$' && reply[0] != '=' {
+		return ""
+	}
+	_, rest, n := nextHeader(reply)
+	text := string(rest[:min(max(n, 0), len(rest))])
+	if reply[0] == '=' {
+		return strings.TrimPrefix(text, "txt:")
+	}
+	return text
+}
+
 // nextReply splits a sequence of well-formed replies after the first one.
 func nextReply(replies fsm.Reply) (one, rest fsm.Reply) {
 	line, rest, n := nextHeader(replies)

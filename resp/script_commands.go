@@ -9,10 +9,10 @@ import (
 // scriptCommands are the commands about scripts that the keyspace has nothing to do with.
 var scriptCommands = []localCommand{{
 	Command: fsm.Command{Name: "SCRIPT", Arity: -2, Group: "scripting", Since: "2.6.0",
-		Summary: "Commands about the scripts that are known by their hash.", Cost: "Depends on subcommand."},
+		Summary: "Manages the script cache.", Cost: "Depends on subcommand."},
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "DEBUG", Arity: 3, Flags: fsm.NoScript, Group: "scripting", Since: "3.2.0",
-			Summary: "Turns the debugger for scripts off. There is none.", Syntax: "<YES | SYNC | NO>", Cost: "O(1)"}, run: scriptDebug},
+			Summary: "Accepts only NO: script debugging is not supported.", Syntax: "<YES | SYNC | NO>", Cost: "O(1)"}, run: scriptDebug},
 	},
 }}
 
@@ -21,7 +21,7 @@ func scriptDebug(_ *conn, args [][]byte) (fsm.Reply, error) {
 	case "no":
 		return fsm.OK, nil
 	case "yes", "sync":
-		return nil, fsm.NewError("ERR", "there is no debugger: a script runs on every node, and none may wait for a person")
+		return nil, fsm.NewError("ERR", "script debugging is not supported: a script runs on every node and cannot be paused")
 	}
 	return nil, fsm.NewError("ERR", "Use SCRIPT DEBUG YES/SYNC/NO")
 }

@@ -17,7 +17,7 @@ var sentinelCommands = []localCommand{{
 		Summary: "Tells clients which node to use, as Redis Sentinel does.", Cost: "Depends on subcommand."},
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "CKQUORUM", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "2.8.4",
-			Summary: "Tells whether a majority of the nodes takes clients.", Syntax: "master-name", Cost: "O(1)"}, run: sentinelQuorum},
+			Summary: "Checks whether a majority of the nodes accepts clients.", Syntax: "master-name", Cost: "O(1)"}, run: sentinelQuorum},
 		{Command: fsm.Command{Name: "GET-MASTER-ADDR-BY-NAME", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "2.8.4",
 			Summary: "Returns the address of the node that this client should use.", Syntax: "master-name", Cost: "O(1)"}, run: sentinelAddress},
 		{Command: fsm.Command{Name: "MASTER", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "2.8.4",
@@ -27,11 +27,11 @@ var sentinelCommands = []localCommand{{
 		{Command: fsm.Command{Name: "MYID", Arity: 2, Flags: sentinelFlags, Group: "sentinel", Since: "6.2.0",
 			Summary: "Returns the id of this node.", Cost: "O(1)"}, run: clusterMyID},
 		{Command: fsm.Command{Name: "REPLICAS", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "5.0.0",
-			Summary: "Lists the other nodes that take clients.", Syntax: "master-name", Cost: "O(N) where N is the number of nodes"}, run: sentinelReplicas},
+			Summary: "Lists the other nodes that accept clients.", Syntax: "master-name", Cost: "O(N) where N is the number of nodes"}, run: sentinelReplicas},
 		{Command: fsm.Command{Name: "SENTINELS", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "2.8.4",
 			Summary: "Lists the other nodes: each answers these commands.", Syntax: "master-name", Cost: "O(N) where N is the number of nodes"}, run: sentinelSentinels},
 		{Command: fsm.Command{Name: "SLAVES", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "2.8.0",
-			Summary: "Lists the other nodes that take clients.", Syntax: "master-name", Cost: "O(N) where N is the number of nodes"}, run: sentinelReplicas},
+			Summary: "Lists the other nodes that accept clients.", Syntax: "master-name", Cost: "O(N) where N is the number of nodes"}, run: sentinelReplicas},
 	},
 }}
 

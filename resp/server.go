@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"holdfast/cluster/lograte"
+	"holdfast/cluster/tick"
 	"holdfast/fsm"
 )
 
@@ -40,9 +41,12 @@ type Server struct {
 	monitors     monitors
 	tracking     tracking
 	entryWaiters entryWaiters
-	kept         keptMemory
+	kept         userQuota
 	placement    placement
 	switches     switches
+	reports      clientReports // at a node
+	reportSecret string        // at an agent: identifies its reports
+	renamed      chan struct{} // see nameChanged
 
 	defaultUser   *fsm.User                 // used until the cluster has a user "default"
 	enforcedUsers atomic.Pointer[fsm.Users] // see enforceACL
@@ -53,6 +57,7 @@ type Server struct {
 	waiting       atomic.Int64 // clients in WAIT
 	saving        atomic.Bool  // a client's SAVE or BGSAVE is running
 	dumps         atomic.Int32 // RDB files that are being sent
+	lastDump      atomic.Pointer[Dump]
 	leaving       atomic.Bool  // see leave
 	moving        atomic.Int64 // number of the event in MOVING; 0 while no client has to move
 	stopping      atomic.Bool
@@ -89,6 +94,8 @@ func newServer(cfg Config, store Store, node Node, table *table, log *slog.Logge
 		hub:           newHub(),
 		inflight:      semaphore.NewWeighted(cfg.InflightBytes),
 		runID:         randomHex(20),
+		reportSecret:  randomHex(20),
+		renamed:       make(chan struct{}, 1),
 		started:       time.Now(),
 		stop:          make(chan struct{}),
 		shutdownAsked: make(chan struct{}),
@@ -115,16 +122,15 @@ func randomHex(n int) string {
 
 // tick does ten times a second what would cost too much for each command.
 func (s *Server) tick() {
-	ticker := time.NewTicker(100 * time.Millisecond)
-	defer ticker.Stop()
 	for {
 		select {
 		case <-s.stop:
 			return
-		case now := <-ticker.C:
+		case now := <-tick.Next(100 * time.Millisecond):
 			s.loadSettings()
 			s.checkLeader(now)
 			s.enforceACL()
+			s.reports.expire(now)
 			s.stats.sample(now)
 			used, _, _ := heap()
 			s.stats.peak(used)
@@ -191,6 +197,9 @@ func (s *Server) accept(nc net.Conn) {
 		nc.Close()
 		return
 	}
+	if s.cfg.MaxConnections > 0 && len(s.conns) >= s.cfg.MaxConnections {
+		s.closeOldestUnauthenticated() // there is one, because maxclients is lower
+	}
 	s.lastID = c.id
 	s.conns[c.id] = c
 	if !c.authenticated {
@@ -208,6 +217,9 @@ func (s *Server) removeConn(c *conn) {
 	delete(s.conns, c.id)
 	s.removeUnauthenticated(c)
 	s.mu.Unlock()
+	if c.currentInfo().name != "" {
+		s.nameChanged()
+	}
 	s.wg.Done()
 }
 

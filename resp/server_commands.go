@@ -18,7 +18,7 @@ const (
 // serverCommands has the commands about the node that have no file of their own.
 var serverCommands = []localCommand{
 	{Command: fsm.Command{Name: "BGSAVE", Arity: -1, Flags: adminFlags, Group: "server", Since: "1.0.0",
-		Summary: "Begins to write a snapshot to disk.", Syntax: "[SCHEDULE]", Cost: "O(1)"}, run: bgsaveCommand},
+		Summary: "Writes a snapshot to disk in the background.", Syntax: "[SCHEDULE]", Cost: "O(1)"}, run: bgsaveCommand},
 	{Command: fsm.Command{Name: "INFO", Arity: -1, Flags: fsm.Loading | fsm.Stale | fsm.Dangerous, Group: "server", Since: "1.0.0",
 		Summary: "Describes the node and the cluster.", Syntax: "[section [section ...]]", Cost: "O(1)"}, run: infoCommand},
 	{Command: fsm.Command{Name: "LASTSAVE", Arity: 1, Flags: anytimeFlags | fsm.Dangerous, Group: "server", Since: "1.0.0",
@@ -26,7 +26,7 @@ var serverCommands = []localCommand{
 	{Command: fsm.Command{Name: "LOLWUT", Arity: -1, Flags: fsm.ReadOnly | fsm.Fast, Group: "server", Since: "5.0.0",
 		Summary: "Shows a picture and the version.", Syntax: "[VERSION version]", Cost: "O(1)"}, run: lolwutCommand},
 	{Command: fsm.Command{Name: "MODULE", Arity: -2, Group: "server", Since: "4.0.0",
-		Summary: "Commands about modules, of which there are none.", Cost: "Depends on subcommand."},
+		Summary: "Inspects modules; none can be loaded.", Cost: "Depends on subcommand."},
 		subs: []localCommand{{Command: fsm.Command{Name: "LIST", Arity: 2, Flags: adminFlags, Group: "server", Since: "4.0.0",
 			Summary: "Returns the loaded modules: none.", Cost: "O(1)"}, run: emptyCommand}}},
 	{Command: fsm.Command{Name: "ROLE", Arity: 1, Flags: fsm.NoScript | anytimeFlags | fsm.Dangerous, Group: "server", Since: "2.8.12",
@@ -59,9 +59,19 @@ func timeCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 // every node.
 func roleCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	var b fsm.Builder
+	status := c.server.store.Status()
+	if c.server.isCutOff(&status) { // as in infoReplication
+		b.Array(5)
+		b.BulkString("slave")
+		b.BulkString("?")
+		b.Int(0)
+		b.BulkString("connect")
+		b.Int(-1)
+		return b.Reply(), nil
+	}
 	b.Array(3)
 	b.BulkString("master")
-	b.Int(int64(c.server.store.Status().AppliedIndex))
+	b.Int(int64(status.AppliedIndex))
 	b.Array(0)
 	return b.Reply(), nil
 }

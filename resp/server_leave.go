@@ -25,6 +25,9 @@ const successorTimeout = 500 * time.Millisecond
 
 // awaitSuccessor reports whether clients are sent to other nodes now.
 func (s *Server) awaitSuccessor(ctx context.Context) bool {
+	if s.node != nil && s.hasPeers() {
+		s.announceLeaving()
+	}
 	ctx, cancel := context.WithTimeout(ctx, successorTimeout)
 	defer cancel()
 	for ; ctx.Err() == nil && s.hasPeers(); time.Sleep(5 * time.Millisecond) {

@@ -8,7 +8,7 @@ import (
 
 var shutdownCommands = []localCommand{
 	{Command: fsm.Command{Name: "SHUTDOWN", Arity: -1, Flags: adminFlags | fsm.NoMulti | fsm.Loading | fsm.Stale | fsm.AllowBusy, Group: "server", Since: "1.0.0",
-		Summary: "Ends this node as SIGTERM does: leadership moves away and what is in flight is answered.",
+		Summary: "Stops this node as SIGTERM does: it transfers leadership and drains its clients.",
 		Syntax:  "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]", Cost: "O(N) when saving, where N is the total number of keys in all databases"}, run: shutdownCommand},
 }
 
@@ -55,13 +55,13 @@ func shutdownCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	}
 	if o.save {
 		if err := c.server.node.Save(c.ctx); err != nil {
-			c.server.log.Error("save before a shutdown", "error", err)
+			c.server.log.Error("snapshot before shutdown failed", "error", err)
 			if !o.force {
 				return nil, errShutdown
 			}
 		}
 	}
-	c.server.log.Info("shutdown was asked for", "client", c.address())
+	c.server.log.Info("shutdown requested", "client", c.address())
 	c.closing = true
 	c.server.shutdownOnce.Do(func() { close(c.server.shutdownAsked) })
 	return nil, nil

@@ -12,12 +12,12 @@ import (
 
 var slowLogCommands = []localCommand{{
 	Command: fsm.Command{Name: "SLOWLOG", Arity: -2, Group: "server", Since: "2.2.12",
-		Summary: "Commands about the log of commands that took long on this node.", Cost: "Depends on subcommand."},
+		Summary: "Inspects this node's slow log.", Cost: "Depends on subcommand."},
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "GET", Arity: -2, Flags: inspectFlags, Group: "server", Since: "2.2.12",
 			Summary: "Returns the newest entries of the slow log.", Syntax: "[count]", Cost: "O(N) where N is the number of entries returned"}, run: slowLogGet},
 		{Command: fsm.Command{Name: "LEN", Arity: 2, Flags: inspectFlags, Group: "server", Since: "2.2.12",
-			Summary: "Returns how many entries the slow log has.", Cost: "O(1)"}, run: slowLogLen},
+			Summary: "Returns the length of the slow log.", Cost: "O(1)"}, run: slowLogLen},
 		{Command: fsm.Command{Name: "RESET", Arity: 2, Flags: inspectFlags, Group: "server", Since: "2.2.12",
 			Summary: "Empties the slow log.", Cost: "O(N) where N is the number of entries in the slowlog"}, run: slowLogReset},
 	},

@@ -45,6 +45,9 @@ func (s *Server) Traffic() Traffic {
 	return Traffic{int64(len(s.clients())), s.stats.connections.Load(), s.stats.rejected.Load(), s.stats.commands.Load()}
 }
 
+// Build returns Config.Build.
+func (s *Server) Build() string { return s.cfg.Build }
+
 // sample samples the counters. It has to be called ten times a second.
 func (s *stats) sample(now time.Time) {
 	commands, input, output := s.commands.Load(), s.input.Load(), s.output.Load()

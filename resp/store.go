@@ -67,6 +67,9 @@ type Node interface {
 	// them.
 	CheckBlocking() error
 
+	// ScriptWrites reports whether EVAL, EVALSHA or FCALL may write, because its script lacks the flag no-writes.
+	ScriptWrites(args [][]byte) bool
+
 	// Wait returns on which disks every write is that was acknowledged before the call: here is 1 if it is on that of
 	// this node, and others is the number of other nodes. It waits until there are as many as wanted. If ctx ends
 	// first, it returns the numbers reached, and no error.

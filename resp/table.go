@@ -54,7 +54,7 @@ func newTable() *table {
 	}
 	for _, group := range [][]localCommand{
 		aclCommands, agentCommands, clientCommands, clusterCommands, commandCommands, configCommands, connectionCommands,
-		debugCommands, latencyCommands, memoryCommands, monitorCommands, policyCommands, pubsubCommands, replicationCommands,
+		debugCommands, latencyCommands, memoryCommands, migrationCommands, monitorCommands, policyCommands, pubsubCommands, replicationCommands,
 		scriptCommands, sentinelCommands, serverCommands, shutdownCommands, slowLogCommands, transactionCommands,
 	} {
 		for _, l := range group {

@@ -13,7 +13,7 @@ var commandCommands = []localCommand{{
 	run: commandCommand,
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "COUNT", Arity: 2, Flags: fsm.Loading | fsm.Stale, Group: "server", Since: "2.8.13",
-			Summary: "Returns how many commands there are.", Cost: "O(1)"}, run: commandCount},
+			Summary: "Returns the number of commands.", Cost: "O(1)"}, run: commandCount},
 		{Command: fsm.Command{Name: "DOCS", Arity: -2, Flags: fsm.Loading | fsm.Stale, Group: "server", Since: "7.0.0",
 			Summary: "Returns the documentation of commands.", Syntax: "[command-name [command-name ...]]",
 			Cost: "O(N) where N is the number of commands to look up"}, run: commandDocs},

@@ -15,7 +15,7 @@ func describeKeys(command *row, r fsm.KeyRange) fsm.Reply {
 	case r.Derived:
 		notes = "What BY and GET read has names that are made of the elements."
 	case r.Store && r.Word == "":
-		notes = "STORE can stand anywhere."
+		notes = "STORE can appear anywhere."
 	}
 	var m mapBuilder
 	if notes != "" {

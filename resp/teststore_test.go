@@ -97,7 +97,7 @@ func (s *memoryStore) Write(ctx context.Context, group []fsm.Request, limit int)
 	section.Requests, reads.Encoded = fsm.EncodeGroup(nil, group, s.seq+1)
 	s.seq += uint64(writes)
 	var answers []fsm.Reply
-	for _, r := range s.apply(fsm.AppendEntry(nil, fsm.Millis(time.Now().UnixMilli()), 1, []fsm.Section{section}), reads) {
+	for _, r := range s.apply(fsm.Stamp(fsm.AppendEntry(nil, fsm.Millis(time.Now().UnixMilli()), 1, []fsm.Section{section}), fsm.LatestVersion), reads) {
 		answers = append(answers, r.Reply)
 	}
 	replies := fsm.GroupReplies(group, answers, reads.Replies)
@@ -122,7 +122,7 @@ func (s *memoryStore) read(calls []fsm.Call, limit int) []fsm.Reply {
 	now := fsm.Millis(time.Now().UnixMilli())
 	replies, due := s.machine.ReadSome(now, 1, calls, limit)
 	if due != 0 {
-		s.apply(fsm.AppendEntry(nil, now, 1, nil))
+		s.apply(fsm.Stamp(fsm.AppendEntry(nil, now, 1, nil), fsm.LatestVersion))
 		replies, _ = s.machine.ReadSome(now, 1, calls, limit)
 	}
 	s.reads = append(s.reads, len(replies))
@@ -247,7 +247,7 @@ func (s *memoryStore) WriteForAgent(_ context.Context, group fsm.AgentGroup, _ i
 	for i, r := range group.Requests {
 		section.Requests = fsm.AppendRequest(section.Requests, group.Numbers[i], r)
 	}
-	for _, result := range s.apply(fsm.AppendEntry(nil, now, 1, []fsm.Section{section})) {
+	for _, result := range s.apply(fsm.Stamp(fsm.AppendEntry(nil, now, 1, []fsm.Section{section}), fsm.LatestVersion)) {
 		replies = append(replies, result.Reply)
 	}
 	return replies, nil
@@ -270,7 +270,7 @@ func (s *memoryStore) Await(ctx context.Context, number uint64, call fsm.Call) (
 				return
 			case <-time.After(time.Millisecond):
 				s.mu.Lock()
-				s.apply(fsm.AppendEntry(nil, fsm.Millis(time.Now().UnixMilli()), 1, nil))
+				s.apply(fsm.Stamp(fsm.AppendEntry(nil, fsm.Millis(time.Now().UnixMilli()), 1, nil), fsm.LatestVersion))
 				s.mu.Unlock()
 			}
 		}
@@ -294,3 +294,5 @@ func (s *memoryStore) TrackChanges(on bool) { s.machine.TrackChanges(on) }
 func (s *memoryStore) Committed(context.Context) uint64 { return s.machine.Index() }
 
 func (s *memoryStore) CheckScript(args [][]byte) error { return s.machine.CheckScript(args) }
+
+func (s *memoryStore) ScriptWrites(args [][]byte) bool { return s.machine.ScriptWrites(args) }

@@ -31,8 +31,9 @@ type tracking struct {
 // tracker is a connection that tracks keys. The lock of tracking guards what changes.
 type tracker struct {
 	c        *conn
-	target   *conn // who is told: the connection itself, unless REDIRECT names another one
-	redirect int64 // 0 without REDIRECT
+	target   *conn       // who is told: the connection itself, unless REDIRECT names another one
+	redirect int64       // 0 without REDIRECT
+	broken   atomic.Bool // an invalidation has found the target gone
 	bcast    bool
 	prefixes []string
 	optIn    bool
@@ -178,18 +179,25 @@ func (s *Server) Changed(index uint64, keys []string, all bool) {
 		if !x.bcast {
 			continue
 		}
+		x.broadcast(keys)
+	}
+	for _, key := range keys {
+		t.tell(key, index)
+	}
+}
+
+// broadcast tells a client in the mode BCAST of changed keys, in one message for each of its prefixes.
+func (x *tracker) broadcast(keys []string) {
+	for _, prefix := range x.prefixes {
 		var changed []string
 		for _, key := range keys {
-			if !x.isOwn(key) && (len(x.prefixes) == 0 || slices.ContainsFunc(x.prefixes, func(p string) bool { return strings.HasPrefix(key, p) })) {
+			if strings.HasPrefix(key, prefix) && !x.isOwn(key) {
 				changed = append(changed, key)
 			}
 		}
 		if slices.Sort(changed); len(changed) > 0 {
 			x.send(slices.Compact(changed)...)
 		}
-	}
-	for _, key := range keys {
-		t.tell(key, index)
 	}
 }
 
@@ -292,6 +300,15 @@ func (x *tracker) send(keys ...string) {
 		list.Append(bulkStrings(keys))
 	}
 	sub := x.c.tracked.Load()
+	if x.redirect != 0 && x.target.ctx.Err() != nil {
+		if x.broken.Store(true); sub.protocol() == 3 {
+			m.Push(2)
+			m.BulkString("tracking-redir-broken")
+			m.Int(x.redirect)
+			sub.pushAfterReplies(m.Reply())
+		}
+		return
+	}
 	if x.redirect != 0 {
 		x.c.server.hub.mu.RLock()
 		sub = x.c.server.hub.byConn[x.target]
@@ -457,7 +474,9 @@ func clientGetRedir(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 // brokenRedirect reports whether the connection that should be told has gone.
-func (x *tracker) brokenRedirect() bool { return x.redirect != 0 && x.target.killed.Load() }
+func (x *tracker) brokenRedirect() bool {
+	return x.broken.Load() || x.redirect != 0 && x.target.killed.Load()
+}
 
 func clientTrackingInfo(c *conn, args [][]byte) (fsm.Reply, error) {
 	x, flags, redirect := c.tracker, []string{"off"}, int64(-1)
@@ -493,7 +512,7 @@ func (c *conn) track(rows []*row, calls []fsm.Call) (done func()) {
 		return func() {}
 	}
 	sub := c.tracked.Load()
-	sub.hold()
+	sub.hold(false)
 	var read [][]byte
 	caches := !x.bcast && (!x.optIn || x.caching == "yes") && !(x.optOut && x.caching == "no")
 	var changed [][]byte

@@ -1,8 +1,8 @@
 package resp
 
 import (
-	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"holdfast/fsm"
@@ -14,7 +14,8 @@ import (
 type transaction struct {
 	rows     []*row
 	calls    []fsm.Call // one for each row; EXEC sets the database
-	bytes    int64
+	bytes    int64      // in memory
+	encoded  int64      // in the log, at most
 	user     string
 	reserved int64 // bytes taken from Server.inflight, and from Server.kept for the user
 	aborted  bool  // a command could not be queued, so EXEC will fail
@@ -35,19 +36,19 @@ func (c *conn) queue(row *row, args [][]byte) {
 		}
 	}
 	const argument, command = 64, 256 // what they take on each node, beside their bytes
-	size := int64(command)
+	size, encoded := int64(command), int64(8)
 	for _, arg := range args {
-		size += int64(len(arg)) + argument
+		size, encoded = size+int64(len(arg))+argument, encoded+int64(len(arg))+4
 	}
-	switch {
-	case t.bytes+size > c.server.cfg.QueryBufferBytes:
+	switch limit := c.server.cfg.QueryBufferBytes; {
+	case t.encoded+encoded > limit || t.bytes+size > 4*limit:
 		c.abort(errTooQueued)
 		return
 	case !c.reserveQueued(t.bytes + size):
 		c.abort(errManyQueued)
 		return
 	}
-	t.bytes += size
+	t.bytes, t.encoded = t.bytes+size, t.encoded+encoded
 	own := make([][]byte, len(args))
 	for i, arg := range args {
 		own[i] = append([]byte(nil), arg...)
@@ -119,10 +120,6 @@ var forbiddenSince = map[string]string{
 
 // callTransaction runs the commands for the keyspace, and returns an array of their replies.
 func (c *conn) callTransaction(request fsm.Request, write bool) (fsm.Reply, error) {
-	if !c.server.pause.wait(c.ctx, write) {
-		c.closing = true
-		return nil, errors.New("the connection was closed")
-	}
 	switch {
 	case write || request.Watch != 0:
 		return c.writeRequest(request)
@@ -139,6 +136,9 @@ func (c *conn) callTransaction(request fsm.Request, write bool) (fsm.Reply, erro
 	}
 	if err != nil {
 		return nil, err
+	}
+	if i := slices.IndexFunc(replies, fsm.ExceedsLimit); i >= 0 {
+		return fsm.Aborted(replies[i]), nil
 	}
 	var b fsm.Builder
 	b.Array(len(replies))

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bytes"
 	"slices"
 	"strconv"
 	"time"
@@ -12,15 +13,15 @@ const transactionFlags = anytimeFlags | fsm.NoScript | fsm.AllowBusy
 
 var transactionCommands = []localCommand{
 	{Command: fsm.Command{Name: "DISCARD", Arity: 1, Flags: transactionFlags, Group: "transactions", Since: "2.0.0",
-		Summary: "Throws away the commands queued since MULTI, and ends WATCH.", Cost: "O(N), when N is the number of queued commands"}, run: discardCommand},
+		Summary: "Discards the commands queued since MULTI, and ends WATCH.", Cost: "O(N), when N is the number of queued commands"}, run: discardCommand},
 	{Command: fsm.Command{Name: "EXEC", Arity: 1, Flags: fsm.Loading | fsm.Stale | fsm.NoScript | fsm.SkipSlowlog, Group: "transactions", Since: "1.2.0",
-		Summary: "Runs the commands queued since MULTI as one, unless a watched key has changed.", Cost: "Depends on commands in the transaction"}, run: execCommand},
+		Summary: "Runs the commands queued since MULTI atomically, unless a watched key has changed.", Cost: "Depends on commands in the transaction"}, run: execCommand},
 	{Command: fsm.Command{Name: "MULTI", Arity: 1, Flags: transactionFlags, Group: "transactions", Since: "1.2.0",
 		Summary: "Queues the commands that follow, up to EXEC.", Cost: "O(1)"}, run: multiCommand},
 	{Command: fsm.Command{Name: "UNWATCH", Arity: 1, Flags: transactionFlags, Group: "transactions", Since: "2.2.0",
 		Summary: "Forgets the watched keys.", Cost: "O(1)"}, run: unwatchCommand},
-	{Command: fsm.Command{Name: "WATCH", Arity: -2, Flags: transactionFlags, Keys: fsm.KeySpec{First: 1, Last: -1, Step: 1}, Group: "transactions", Since: "2.2.0",
-		Summary: "Makes the next EXEC do nothing if one of the keys has changed by then.", Syntax: "key [key ...]", Cost: "O(1) for every key."}, run: watchCommand},
+	{Command: fsm.Command{Name: "WATCH", Arity: -2, Flags: transactionFlags, Keys: fsm.KeySpec{First: 1, Last: -1, Step: 1}, KeyFlags: "RO", Group: "transactions", Since: "2.2.0",
+		Summary: "Watches keys, so that the next EXEC aborts if one of them changes.", Syntax: "key [key ...]", Cost: "O(1) for every key."}, run: watchCommand},
 }
 
 // runsInMulti lists the commands that run at once after MULTI. All others are queued.
@@ -33,8 +34,8 @@ var (
 	errExecAlone   = fsm.NewError("ERR", "EXEC without MULTI")
 	errDiscard     = fsm.NewError("ERR", "DISCARD without MULTI")
 	errExecAbort   = fsm.NewError("EXECABORT", "Transaction discarded because of previous errors.")
-	errTooQueued   = fsm.NewError("ERR", "the commands of the transaction are longer than client-query-buffer-limit")
-	errManyQueued  = fsm.NewError("ERR", "too many long transactions are open")
+	errTooQueued   = fsm.NewError("ERR", "the transaction's queued commands exceed client-query-buffer-limit")
+	errManyQueued  = fsm.NewError("ERR", "too many large transactions are open")
 )
 
 var queued = fsm.Status("QUEUED")
@@ -85,6 +86,10 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	switch {
 	case err != nil:
 		return nil, err
+	case bytes.HasPrefix(reply, []byte("-EXECABORT")) && watch != 0:
+		c.watchID = watch // a request that is too new for the cluster does not reach the keyspace
+		c.unwatch()
+		return reply, nil
 	case reply.IsError() || string(reply) == string(fsm.NilArray):
 		return reply, nil
 	}

@@ -13,14 +13,16 @@ import (
 // NewAgent returns the server of an agent. It has no keys, and asks the nodes through upstream. cfg must be
 // valid.
 func NewAgent(cfg Config, upstream Upstream, log *slog.Logger) *Server {
-	return newServer(cfg, upstream, nil, newAgentTable(), log)
+	s := newServer(cfg, upstream, nil, newAgentTable(), log)
+	s.wg.Go(s.reportClients)
+	return s
 }
 
 // ranByNode lists the commands about a node or the cluster. A container stands for all its subcommands. An
 // agent has a node run them. All others are about the connection or this process; INFO is about both.
 var ranByNode = map[string]bool{
 	"acl": true, "cluster": true, "config": true, "debug": true, "failover": true, "memory": true, "module": true, "policy": true,
-	"pubsub": true, "sentinel": true,
+	"pubsub": true, "sentinel": true, "session": true,
 	"bgsave": true, "info": true, "lastsave": true, "lolwut": true, "role": true, "save": true, "time": true, "wait": true,
 }
 
@@ -36,34 +38,22 @@ func newAgentTable() *table {
 			r.run = callNode
 		}
 	})
+	t.byFullName([]byte("config|resetstat")).run = resetStatAtAgent
 	return t
+}
+
+// resetStatAtAgent resets the counters of both the node and the agent, since the agent's INFO has some of each.
+func resetStatAtAgent(c *conn, args [][]byte) (fsm.Reply, error) {
+	reply, err := callNode(c, args)
+	if err != nil || reply.IsError() {
+		return reply, err
+	}
+	return configResetStat(c, args)
 }
 
 // callNode has a node run a command.
 func callNode(c *conn, args [][]byte) (fsm.Reply, error) {
 	return c.store.(Upstream).Call(c.ctx, fsm.Call{DB: c.db, Args: args})
-}
-
-// addNodeInfo completes INFO at an agent with the sections about its node.
-func (c *conn) addNodeInfo(upstream Upstream, text string, standard bool, named map[string]bool) (fsm.Reply, error) {
-	args := [][]byte{[]byte("INFO")}
-	for _, section := range infoSections {
-		if name := strings.ToLower(section.name); section.node && (standard || named[name]) {
-			args = append(args, []byte(name))
-		}
-	}
-	if len(args) == 1 {
-		return verbatim(text), nil
-	}
-	reply, err := upstream.Call(c.ctx, fsm.Call{Args: args})
-	if err != nil || reply.IsError() {
-		return verbatim(text), nil // what this agent knows itself is more than nothing
-	}
-	_, theirs, _ := nextHeader(reply)
-	if text != "" {
-		text += "\r\n"
-	}
-	return verbatim(text + strings.TrimSuffix(strings.TrimPrefix(string(theirs), "txt:"), "\r\n")), nil
 }
 
 // nodesTimeout is how long the first commands of a connection to an agent wait for a node. Later ones wait as long, too, by

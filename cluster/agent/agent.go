@@ -1,27 +1,30 @@
-// Package agent gives programs beside applications the keyspace of a cluster. An agent has no keys, and is no
-// member. It sends what its clients want to one node, through the port for clients. If this node dies, it goes
-// on at another one, and no client notices.
+// Package agent is the upstream half of the sidecar proxy. An agent holds no keys and is not a Raft member: it forwards its
+// clients' commands to one node's client port, and fails over to another node without their noticing.
 //
-//	agent.go      starts an agent; the users that its clients have logged in as
-//	nodes.go      which node the agent uses, and when it leaves it
+//	agent.go      lifecycle, and the ACL users that its clients have authenticated as
+//	nodes.go      the node in use, its health check, and when to fail over
+//	search.go     finding the next node
+//	identity.go   which cluster the agent belongs to, and when that changes
 //	conn.go       a connection to a node
-//	user.go       the keyspace with the rights of one user
-//	writes.go     writes: each counts once, however often it is sent
-//	reads.go      reads
-//	events.go     subscriptions: messages of channels, and keyspace events
-//	publishes.go  messages to channels
-//	await.go      clients that wait for an element
+//	user.go       the keyspace with one user's rights, and that user's connection pool
+//	writes.go     writes, deduplicated by request id so that resending is safe
+//	reads.go      read batching
+//	events.go     subscriptions: Pub/Sub messages and keyspace events
+//	publishes.go  PUBLISH and SPUBLISH
+//	blocking.go   blocked clients
 //
 // The other side of the connection is in package resp (agent_commands.go) and package cluster
 // (write_agent.go).
 package agent
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"log/slog"
+	"math"
 	"net"
 	"slices"
 	"sync"
@@ -41,8 +44,10 @@ type Config struct {
 	Password func() (string, error)           // read for each connection, since it can change; "" if the nodes need none
 	TLS      func(address string) *tls.Config // nil without TLS
 	Name     string                           // of the connections, in CLIENT LIST
+	Source   string                           // of the move that the agent takes part in, without credentials; "" if none
 	Timeout  time.Duration                    // how long a command waits for its outcome
 	MaxBytes int64                            // of requests that wait
+	MaxConns int                              // to the node in use, besides the one that watches it; 0 means no limit
 	Listener Listener
 	Logger   *slog.Logger
 
@@ -55,6 +60,7 @@ type Agent struct {
 	config     Config
 	limitedLog *slog.Logger
 	nodes      *nodes
+	slots      chan struct{}   // one element for each connection that counts against MaxConns
 	ctx        context.Context // ends when the agent closes
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup
@@ -81,6 +87,7 @@ func Open(config Config) (*Agent, error) {
 		config.Dial = socket.Dial
 	}
 	a := &Agent{config: config, limitedLog: lograte.Limit(config.Logger), users: map[credentials]*User{}}
+	a.slots = make(chan struct{}, cmp.Or(config.MaxConns, math.MaxInt32))
 	a.rights.Store(&fsm.Users{})
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.nodes = newNodes(a)
@@ -124,7 +131,7 @@ func (a *Agent) tick() {
 		case now := <-ticker.C:
 			for _, u := range a.allUsers() {
 				u.outbox.Expire(now)
-				u.closeIdle(now)
+				u.closeIdle(now.Add(-idleTime), 1)
 			}
 			a.forgetUsers(now)
 		case <-a.ctx.Done():

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -30,8 +31,18 @@ type conn struct {
 	buf     []byte
 	since   atomic.Int64 // Unix nanoseconds since when it has waited for an answer; 0 if it does not wait
 	welcome welcome
+	cluster string // of the node; "" if unknown
 
 	idleSince time.Time
+	release   func() // frees its slot; nil if it has none
+}
+
+// Close may be called several times.
+func (c *conn) Close() error {
+	if c.release != nil {
+		defer c.release()
+	}
+	return c.Conn.Close()
 }
 
 // welcome is what a node says of itself and of the user: see agentOpen in package resp.
@@ -41,8 +52,12 @@ type welcome struct {
 	user      *fsm.User
 	nodeID    string
 	hasLeader bool
+	leads     bool     // false if the node is too old to say it
 	nodes     []string // where clients reach them
 	commands  uint64   // see fsm.CountCommands; 0 if the node is too old to say it
+
+	cluster      string // "" if the node is no member yet
+	namesCluster bool   // false if the node is too old to say it
 }
 
 // dial connects to a node and logs in. It gives up when the agent leaves the node. patience is how long the node may take
@@ -52,19 +67,26 @@ func dial(ctx context.Context, n *node, config *Config, user credentials, patien
 		if err := c.login(user, config, patience); err != nil {
 			return err
 		}
-		return c.open()
+		if err := c.open(config); err != nil {
+			return err
+		}
+		return c.identify()
 	})
 }
 
-// reach connects to a node that is alive, and begins something there.
+// reach connects to a node that is alive, and begins something there. Only the first connection looks the name up: the others
+// do not wait for a slow name server, and reach the same node if the name stands for several.
 func reach(ctx context.Context, n *node, config *Config, begin func(*conn) error) (*conn, error) {
 	timeout := dialTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline))
 	}
-	nc, err := config.Dial(n.address, timeout)
+	nc, err := config.Dial(*cmp.Or(n.endpoint.Load(), &n.address), timeout)
 	if err != nil {
 		return nil, err
+	}
+	if remote, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
+		n.endpoint.CompareAndSwap(nil, new(remote.String()))
 	}
 	if config.TLS != nil {
 		nc = tls.Client(nc, config.TLS(n.address))
@@ -78,6 +100,9 @@ func reach(ctx context.Context, n *node, config *Config, begin func(*conn) error
 	if _, err = c.do("RESET"); err == nil { // it needs no password
 		err = begin(c)
 	}
+	if hasCode(err, "ERR") && strings.HasPrefix(err.Error(), "unknown command") {
+		err = errNotHoldfast
+	}
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
@@ -89,11 +114,14 @@ func reach(ctx context.Context, n *node, config *Config, begin func(*conn) error
 	return c, nil
 }
 
+var errNotHoldfast = errors.New("a plain Redis, or a Holdfast node too old for agents: " +
+	"list Holdfast nodes in --nodes, or connect the application to that server without an agent")
+
 // loginTimeout is for the answer to a password. A node answers a wrong one up to five seconds late, and a right one up to
 // a second late if many wrong ones have come from this host: see guesses in package resp.
 const loginTimeout = 6 * time.Second
 
-var errSlowLogin = outbox.NewError("NOAUTH", "the node has not answered to the password in time: there may have been too many wrong ones")
+var errSlowLogin = outbox.NewError("NOAUTH", "AUTH timed out: the node may be throttling failed logins")
 
 func (c *conn) login(user credentials, config *Config, patience time.Duration) (err error) {
 	if user == (credentials{name: config.User}) {
@@ -118,12 +146,9 @@ func (c *conn) login(user credentials, config *Config, patience time.Duration) (
 }
 
 // open asks what the user may do, and which nodes there are.
-func (c *conn) open() error {
-	answer, err := c.ask("OPEN", nil)
+func (c *conn) open(config *Config) error {
+	answer, err := c.ask("OPEN", []byte(config.Source))
 	if err != nil {
-		if strings.HasPrefix(err.Error(), "unknown command") {
-			return errors.New("this node is too old for agents")
-		}
 		return err
 	}
 	c.welcome, err = readWelcome(answer)
@@ -141,6 +166,10 @@ func readWelcome(answer []byte) (w welcome, err error) {
 	if d.Left() > 0 {
 		w.commands = d.Uint()
 	}
+	if w.namesCluster = d.Left() > 0; w.namesCluster {
+		w.cluster = d.String()
+	}
+	w.leads = d.Left() > 0 && d.Bool()
 	if d.Err != nil {
 		return w, d.Err
 	}
@@ -192,7 +221,7 @@ func (c *conn) receive() ([]byte, error) {
 	case '$':
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 0 || n > maxAnswerBytes {
-			return nil, fmt.Errorf("an answer of length %q", text)
+			return nil, fmt.Errorf("invalid reply length %q", text)
 		}
 		answer := make([]byte, n+2)
 		_, err = io.ReadFull(c.r, answer)
@@ -200,7 +229,7 @@ func (c *conn) receive() ([]byte, error) {
 	case '+':
 		return []byte(text), nil
 	}
-	return nil, fmt.Errorf("an answer that begins with %q", line[0])
+	return nil, fmt.Errorf("unexpected reply starting with %q", line[0])
 }
 
 func appendArgument(b, arg []byte) []byte {

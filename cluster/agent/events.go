@@ -117,7 +117,7 @@ func (u *User) listen() {
 		if isAnswer(err) && ctx.Err() == nil { // messages are lost, or the user may not listen any more
 			u.events.forget()
 			u.agent.config.Listener.Missed(u)
-			u.agent.limitedLog.Warn("subscriptions end", "user", u.name, "reason", err)
+			u.agent.limitedLog.Warn("disconnecting subscribers", "user", u.name, "reason", err)
 			sleep(ctx, checkInterval)
 		}
 	}

@@ -191,3 +191,5 @@ func TestConnectionOutlivesCommand(t *testing.T) {
 		}
 	})
 }
+
+func (*instantConn) RemoteAddr() net.Addr { return nil }

@@ -3,8 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -38,20 +36,28 @@ const (
 
 // nodes knows the nodes of the cluster. The agent uses one of them at a time.
 type nodes struct {
-	agent *Agent
-	busy  atomic.Int64 // Unix nanoseconds until when the nodes count as busy: see awaitLate
+	agent    *Agent
+	busy     atomic.Int64                 // Unix nanoseconds until when the nodes count as busy: see awaitLate
+	accepted atomic.Bool                  // the last login of the agent's own user at a node in use succeeded
+	noNode   atomic.Pointer[outbox.Error] // what clients get while there is no node
 
-	mu      sync.Mutex
-	said    welcome              // what a node has said last
-	current *node                // nil while there is none
-	changed chan struct{}        // closed when current changes
-	avoided map[string]time.Time // by address: until when
+	mu        sync.Mutex
+	said      welcome              // what a node has said last
+	current   *node                // nil while there is none
+	left      int64                // how many nodes have been current before
+	changed   chan struct{}        // closed when current changes
+	avoided   map[string]time.Time // by address: until when
+	cluster   string               // the agent's own; "" until a node has named it
+	strangers map[string]stranger  // by address, since the last admitted connection
 }
 
 // node is a node for the time in which the agent uses it.
 type node struct {
 	address     string
-	used        context.Context // ends when the agent does not use it any more
+	endpoint    atomic.Pointer[string] // the IP address and port that address led to: see reach
+	cluster     string                 // that the agent has to adopt for this node
+	refusal     error                  // why the search got no monitor
+	used        context.Context        // ends when the agent does not use it any more
 	leave       context.CancelFunc
 	dialTimeout time.Duration // for the answers to a new connection
 	heard       atomic.Int64  // Unix nanoseconds: when it has last sent something
@@ -67,10 +73,12 @@ func newNode(address string) *node {
 }
 
 func newNodes(a *Agent) *nodes {
-	rand.Shuffle(len(a.config.Nodes), func(i, j int) { // so agents spread over the nodes
+	rand.Shuffle(len(a.config.Nodes), func(i, j int) { // so agents spread over the nodes while none leads
 		a.config.Nodes[i], a.config.Nodes[j] = a.config.Nodes[j], a.config.Nodes[i]
 	})
-	return &nodes{agent: a, changed: make(chan struct{}), avoided: map[string]time.Time{}}
+	s := &nodes{agent: a, changed: make(chan struct{}), avoided: map[string]time.Time{}, strangers: map[string]stranger{}}
+	s.noNode.Store(errNoNode)
+	return s
 }
 
 // state returns the node in use, or nil, and a channel that is closed when that changes.
@@ -90,7 +98,7 @@ func (s *nodes) wait(ctx context.Context) (*node, error) {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return nil, errNoNode
+			return nil, s.noNode.Load()
 		case <-s.agent.ctx.Done():
 			return nil, outbox.ErrClosed
 		}
@@ -99,6 +107,13 @@ func (s *nodes) wait(ctx context.Context) (*node, error) {
 
 var errNoNode = outbox.NewError("CLUSTERDOWN", "the agent cannot reach a node; the command did not run")
 
+// explain adds a cause that an operator has to remove to the error of clients.
+func (s *nodes) explain(cause string) {
+	if current, _ := s.state(); current == nil {
+		s.noNode.Store(outbox.NewError(errNoNode.Code(), errNoNode.Error()+": "+cause))
+	}
+}
+
 // replace makes n the node in use, if old has been that until now. It ends all connections to old.
 func (s *nodes) replace(old, n *node) bool {
 	s.mu.Lock()
@@ -106,7 +121,9 @@ func (s *nodes) replace(old, n *node) bool {
 		s.mu.Unlock()
 		return false
 	}
-	s.current = n
+	if s.current = n; old != nil {
+		s.left++
+	}
 	close(s.changed)
 	s.changed = make(chan struct{})
 	s.mu.Unlock()
@@ -126,7 +143,7 @@ func (s *nodes) replace(old, n *node) bool {
 // leave stops using a node.
 func (s *nodes) leave(n *node, why error) {
 	if s.replace(n, nil) && s.agent.ctx.Err() == nil {
-		s.agent.config.Logger.Info("leaving a node", "node", n.address, "reason", why)
+		s.agent.config.Logger.Info("disconnecting from node", "node", n.address, "reason", why)
 	}
 }
 
@@ -152,23 +169,24 @@ func (s *nodes) delay(i int, address string) time.Duration {
 
 // run looks for a node whenever there is none, and watches the one in use.
 func (s *nodes) run() {
-	var n *node
-	lost := time.Now()
-	for s.agent.ctx.Err() == nil {
-		if n == nil {
-			n = s.find()
+	for n := s.find(s.agent.ctx, nil); n != nil; {
+		s.use(n)
+		if n = s.watch(n); n == nil {
+			n = s.find(s.agent.ctx, nil)
 		}
-		if n == nil { // it may be for long: the settings of this agent may be wrong
-			sleep(s.agent.ctx, min(max(checkInterval, time.Since(lost)/10), longestPause))
-			continue
-		}
-		s.agent.config.Logger.Info("using a node", "node", n.address)
-		s.compareVersions(n)
-		s.replace(nil, n)
-		n = s.watch(n)
-		lost = time.Now()
 	}
-	n.close()
+}
+
+// use makes a node that find has returned the one in use.
+func (s *nodes) use(n *node) {
+	s.adopt(n.cluster)
+	if n.refusal != errSlowLogin { // watch tries again
+		s.loggedIn(n, n.monitor, n.refusal)
+	}
+	s.agent.config.Logger.Info("using a node", "node", n.address)
+	s.compareVersions(n)
+	s.noNode.Store(errNoNode)
+	s.replace(nil, n)
 }
 
 // compareVersions warns if the agent should be upgraded.
@@ -177,49 +195,8 @@ func (s *nodes) compareVersions(n *node) {
 		return
 	}
 	if w := &n.monitor.welcome; w.protocol > status.AgentProtocol || w.commands > uint64(fsm.CountCommands()) {
-		s.agent.limitedLog.Warn("this agent is older than the nodes: what is new there may be missing here", "node", n.address, "version", w.version)
+		s.agent.limitedLog.Warn("this agent is older than the nodes and may lack their newer commands; upgrade it", "node", n.address, "version", w.version)
 	}
-}
-
-// find connects to all nodes at the same time. It returns the first one that knows a leader, or else one that
-// answers, or nil.
-func (s *nodes) find() (found *node) {
-	ctx, cancel := context.WithTimeout(s.agent.ctx, s.timeout(dialTimeout))
-	defer cancel()
-	addresses := s.addresses()
-	answers := make(chan *node)
-	for i, address := range addresses {
-		go func() {
-			sleep(ctx, s.delay(i, address))
-			n := s.try(ctx, address)
-			select {
-			case answers <- n:
-			case <-ctx.Done():
-				n.close()
-			}
-		}()
-	}
-	var patience <-chan time.Time
-	for range addresses {
-		select {
-		case n := <-answers:
-			switch {
-			case n == nil:
-			case n.hasLeader():
-				found.close()
-				return n
-			case found == nil:
-				found, patience = n, time.After(20*time.Millisecond)
-			default:
-				n.close()
-			}
-		case <-patience:
-			return found
-		case <-ctx.Done(): // those that have not answered yet do not do so any more
-			return found
-		}
-	}
-	return found
 }
 
 // addresses returns those of the settings and those that nodes have told.
@@ -238,8 +215,14 @@ func (s *nodes) addresses() []string {
 // learn takes what a node has said. An address that means "this machine" is of no use on another one.
 func (s *nodes) learn(from *node, said welcome) {
 	local := isLocal(from.address)
+	incomplete := slices.Contains(said.nodes, "") // a restarted node lacks the addresses of members that are down
 	said.nodes = slices.DeleteFunc(said.nodes, func(address string) bool { return address == "" || isLocal(address) && !local })
 	s.mu.Lock()
+	for _, address := range s.said.nodes {
+		if incomplete && !slices.Contains(said.nodes, address) {
+			said.nodes = append(said.nodes, address)
+		}
+	}
 	s.said = said
 	s.mu.Unlock()
 }
@@ -248,27 +231,6 @@ func isLocal(address string) bool {
 	host, _, _ := net.SplitHostPort(address)
 	ip, err := netip.ParseAddr(host)
 	return host == "" || host == "localhost" || err == nil && (ip.IsLoopback() || ip.IsUnspecified())
-}
-
-// try connects to a node. It returns nil if the node does not answer.
-func (s *nodes) try(ctx context.Context, address string) *node {
-	n := newNode(address)
-	n.dialTimeout = s.timeout(dialTimeout)
-	monitor, err := dial(ctx, n, &s.agent.config, s.agent.credentials, quickLogin)
-	switch {
-	case err == errSlowLogin: // it is alive, and watch tries again
-	case err == nil, isRefusal(err):
-		s.loggedIn(n, monitor, err)
-	default:
-		if ctx.Err() == nil {
-			if errors.Is(err, io.EOF) { // also the answer of the port for other nodes
-				err = fmt.Errorf("it closed the connection: is this its port for clients, and does that need TLS? (%w)", err)
-			}
-			s.agent.limitedLog.Warn("cannot use a node", "node", address, "error", err)
-		}
-		return nil
-	}
-	return n
 }
 
 // isRefusal reports whether a node has refused a user or its password.
@@ -282,8 +244,9 @@ func (s *nodes) loggedIn(n *node, monitor *conn, refusal error) {
 	}
 	n.monitor = monitor
 	s.agent.refused.Store(refusal != nil)
+	s.accepted.Store(refusal == nil)
 	if refusal != nil {
-		s.agent.limitedLog.Warn("the nodes refuse this agent's user: its clients have to log in", "user", s.agent.name, "reason", refusal)
+		s.agent.limitedLog.Warn("the nodes refuse this agent's user; its clients must AUTH themselves", "user", s.agent.name, "reason", refusal)
 		return
 	}
 	s.agent.learnRights(monitor.welcome.user)
@@ -300,7 +263,7 @@ func (s *nodes) ask(ctx context.Context, n *node) error {
 		return err
 	}
 	n.monitor.SetDeadline(time.Now().Add(s.timeout(answerTimeout)))
-	err := n.monitor.open()
+	err := n.monitor.open(&s.agent.config)
 	switch {
 	case err == nil:
 		s.loggedIn(n, n.monitor, nil)
@@ -313,6 +276,8 @@ func (s *nodes) ask(ctx context.Context, n *node) error {
 }
 
 func (n *node) hasLeader() bool { return n != nil && n.monitor != nil && n.monitor.welcome.hasLeader }
+
+func (n *node) leads() bool { return n.hasLeader() && n.monitor.welcome.leads }
 
 func (n *node) close() {
 	if n != nil && n.monitor != nil {
@@ -332,6 +297,10 @@ func (s *nodes) login(n *node, outcome chan<- login) {
 	if err != nil && !isRefusal(err) {
 		return // watch asks whether the node is alive
 	}
+	if stranger := s.admit(n, monitor, err); stranger != err {
+		s.leave(n, stranger)
+		return
+	}
 	select {
 	case outcome <- login{monitor, err}:
 	case <-n.used.Done():
@@ -340,15 +309,17 @@ func (s *nodes) login(n *node, outcome chan<- login) {
 }
 
 // watch returns when the agent does not use the node any more. It leaves a node that does not answer in time.
-// It also leaves one that has known no leader for a while if another one does, and returns that.
+// It also leaves one that has known no leader for a while, or refuses the agent's user, for a better one, and returns that.
 func (s *nodes) watch(n *node) (next *node) {
 	defer n.close()
-	asked, led := time.Now(), time.Now()
+	asked, led, wasLeader := time.Now(), time.Now(), n.leads()
 	logins := make(chan login)
 	var tried time.Time // when the last login began
 	if s.agent.refused.Load() {
 		tried = asked
 	}
+	var better lookout
+	defer better.stop()
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	for {
@@ -362,6 +333,9 @@ func (s *nodes) watch(n *node) (next *node) {
 			continue
 		case l := <-logins:
 			s.loggedIn(n, l.monitor, l.refusal)
+		case other := <-better.found:
+			s.leave(n, errors.New("it knows no leader, or refuses this agent's user"))
+			return other
 		case <-s.agent.ctx.Done():
 			return nil
 		}
@@ -386,15 +360,13 @@ func (s *nodes) watch(n *node) (next *node) {
 			s.leave(n, err)
 			return nil
 		}
-		if n.hasLeader() || n.monitor == nil {
-			led = now
-		} else if now.Sub(led) > s.timeout(leaderless) {
-			other := s.find()
-			if other.hasLeader() && other.address != n.address {
-				s.leave(n, errors.New("it knows no leader"))
-				return other
-			}
-			other.close()
+		switch {
+		case n.hasLeader():
+			led, wasLeader = now, n.leads()
+			better.stop()
+		case n.monitor != nil && (wasLeader || now.Sub(led) > s.timeout(leaderless)), // a deposed leader may be cut off
+			now.Sub(led) > loginInterval:
+			better.start(s, n)
 		}
 	}
 }

@@ -27,7 +27,7 @@ func TestGoneClientKeepsNode(t *testing.T) {
 	a := &Agent{config: Config{Password: func() (string, error) { return "", nil }, Logger: slog.New(slog.DiscardHandler), Dial: socket.Dial}}
 	a.ctx, a.cancel = context.WithCancel(t.Context())
 	defer a.cancel()
-	a.nodes = newNodes(a)
+	a.nodes, a.slots = newNodes(a), make(chan struct{}, 1)
 	n := newNode(silent.Addr().String())
 	a.nodes.replace(nil, n)
 
@@ -155,7 +155,7 @@ func TestWrongPortIsNamed(t *testing.T) {
 	a := openWithLog(t, l.Addr().String(), slog.New(slog.NewTextHandler(&log, nil)))
 	<-asked
 	a.Close()
-	if !strings.Contains(log.String(), "is this its port for clients") {
+	if !strings.Contains(log.String(), "is this its client port") {
 		t.Errorf("the log is\n%s", log.String())
 	}
 }

@@ -26,9 +26,10 @@ type User struct {
 
 	refused atomic.Bool // the nodes do not let the user in
 
-	outbox *outbox.Outbox
-	wake   chan struct{}
-	secret atomic.Value // a []byte, which proves that the ids of this user's requests belong to this agent
+	outbox       *outbox.Outbox
+	wake         chan struct{}
+	secret       atomic.Value // a []byte, which proves that the ids of this user's requests belong to this agent
+	registeredIn string       // the cluster that gave the outbox its incarnation; only sendWrites uses it
 
 	reads     reads
 	events    events
@@ -38,12 +39,13 @@ type User struct {
 	publishes publishes
 	publisher []byte // secret of the source of this user's messages
 
-	mu   sync.Mutex
-	idle []*conn
+	mu      sync.Mutex
+	idle    []*conn
+	blocked map[uint64]context.CancelCauseFunc // clients in Await, by number
 }
 
 func newUser(a *Agent, who credentials) *User {
-	u := &User{agent: a, credentials: who, wake: make(chan struct{}, 1), publisher: newSecret()}
+	u := &User{agent: a, credentials: who, wake: make(chan struct{}, 1), publisher: newSecret(), blocked: map[uint64]context.CancelCauseFunc{}}
 	u.ctx, u.cancel = context.WithCancel(a.ctx)
 	u.outbox = outbox.New(a.config.Timeout, a.config.MaxBytes, u.wakeWriter)
 	u.awaiting.Write = u.writeCommand
@@ -104,6 +106,9 @@ func (u *User) Login(ctx context.Context, name, password string) (*User, error) 
 		return nil, err
 	}
 	other := u.agent.user(who)
+	if other != u.agent.User { // as in connect
+		other.refused.Store(false)
+	}
 	other.put(c)
 	return other, nil
 }
@@ -171,17 +176,23 @@ func (d dump) Close() error {
 
 // ask sends a message to a node, and to the next one if there is no answer.
 func (u *User) ask(ctx context.Context, kind string, message []byte) ([]byte, error) {
+	answer, _, err := u.askCluster(ctx, kind, message)
+	return answer, err
+}
+
+// askCluster is ask that also returns which cluster has answered.
+func (u *User) askCluster(ctx context.Context, kind string, message []byte) (answer []byte, cluster string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, u.agent.config.Timeout)
 	defer cancel()
 	for {
 		c, err := u.take(ctx)
 		if err != nil {
-			return nil, err
+			return nil, "", err
 		}
 		answer, err := c.ask(kind, message)
 		if isAnswer(err) {
 			u.put(c)
-			return answer, err
+			return answer, c.cluster, err
 		}
 		u.agent.drop(c, err)
 	}
@@ -228,12 +239,12 @@ func (u *User) put(c *conn) {
 	u.idle = append(u.idle, c)
 }
 
-// closeIdle closes the connections that have not been used for a while, but for the last one.
-func (u *User) closeIdle(now time.Time) {
+// closeIdle closes the connections that have been idle since a time, except for the keep newest.
+func (u *User) closeIdle(since time.Time, keep int) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	n := 0
-	for n < len(u.idle)-1 && now.Sub(u.idle[n].idleSince) > idleTime { // the oldest comes first
+	for n < len(u.idle)-keep && !u.idle[n].idleSince.After(since) { // the oldest comes first
 		u.agent.drop(u.idle[n], nil)
 		n++
 	}
@@ -247,8 +258,17 @@ func (a *Agent) connect(ctx context.Context, who credentials) (*conn, error) {
 		if err != nil {
 			return nil, err
 		}
+		release, ok := a.takeSlot(ctx)
+		if !ok {
+			return nil, errNoSlot
+		}
 		c, err := dial(ctx, n, &a.config, who, loginTimeout)
-		switch {
+		if err == nil {
+			c.release = release
+		} else {
+			release()
+		}
+		switch err = a.nodes.admit(n, c, err); {
 		case err == nil && n.add(c):
 			a.learnRights(c.welcome.user)
 			return c, nil
@@ -260,6 +280,29 @@ func (a *Agent) connect(ctx context.Context, who credentials) (*conn, error) {
 			return nil, errNoNode
 		default:
 			a.nodes.leave(n, err)
+		}
+	}
+}
+
+var errNoSlot = outbox.NewError("CLUSTERDOWN", "the agent has no file descriptor left for its node; the command did not run")
+
+// takeSlot waits until another connection fits into Config.MaxConns, and closes idle ones to that end: every login of a client
+// leaves one.
+func (a *Agent) takeSlot(ctx context.Context) (release func(), ok bool) {
+	for {
+		select {
+		case a.slots <- struct{}{}:
+			return sync.OnceFunc(func() { <-a.slots }), true
+		default:
+		}
+		if ctx.Err() != nil {
+			return nil, false
+		}
+		for _, u := range a.allUsers() {
+			u.closeIdle(time.Now(), 0)
+		}
+		if len(a.slots) == cap(a.slots) {
+			sleep(ctx, checkInterval)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -64,28 +65,46 @@ func (u *User) sendWrites() {
 				continue
 			}
 			delay.Wait(u.outbox.WakeAt, u.wake)
+			c := u.connForWrites()
+			if c == nil {
+				continue
+			}
 			b := u.outbox.Take(maxBatchBytes, &memory)
 			if b.ID == 0 {
+				u.put(c)
 				break
 			}
 			start := time.Now()
-			if u.send(b) {
+			if u.send(c, b) {
 				delay.Answered(b.Groups()+u.outbox.WakeAt(1), start)
 			}
 		}
 	}
 }
 
-// send sends a batch, and reports whether the requests have run. If not, they wait again or have an error.
-func (u *User) send(b outbox.Batch) bool {
+// connForWrites returns a connection to the cluster that the user is registered in, or nil if sendWrites has to start over.
+// It comes before the batch, because a request in a batch counts as sent: it would end as uncertain while there is no node.
+func (u *User) connForWrites() *conn {
 	c, err := u.take(u.ctx)
 	if err != nil {
-		u.notRun(b, err)
+		u.outbox.NotRun(0, err)
 		if !u.LoggedIn() && u != u.agent.User { // nobody can ask any more whether the requests have run that were sent before
 			u.outbox.Register(0)
 		}
-		return false
+		sleep(u.ctx, 2*time.Millisecond)
+		return nil
 	}
+	if u.registeredIn = cmp.Or(u.registeredIn, c.cluster); u.registeredIn != c.cluster {
+		// An incarnation is a log index of one cluster. Requests that the old one may have run end as uncertain.
+		u.put(c)
+		u.outbox.Register(0)
+		return nil
+	}
+	return c
+}
+
+// send sends a batch, and reports whether the requests have run. If not, they wait again or have an error.
+func (u *User) send(c *conn, b outbox.Batch) bool {
 	var e wire.Encoder
 	e.Bytes(u.secret.Load().([]byte))
 	fsm.AppendAgentGroup(&e, b.Again, b.Section)
@@ -129,9 +148,11 @@ func (u *User) register() bool {
 	u.secret.Store(secret)
 	var e wire.Encoder
 	e.Bytes(secret)
-	answer, err := u.ask(u.ctx, "REGISTER", e.Buf)
+	begun := time.Now()
+	answer, cluster, err := u.askCluster(u.ctx, "REGISTER", e.Buf)
 	d := wire.Decoder{Buf: answer}
 	if incarnation := d.Uint(); err == nil && incarnation > 0 {
+		u.registeredIn = cluster
 		u.outbox.Register(incarnation)
 		if c := u.answers.Swap(nil); c != nil {
 			c.Close() // it hears the answers for the old one
@@ -139,9 +160,9 @@ func (u *User) register() bool {
 		return true
 	}
 	if isAnswer(err) && err.Error() != outbox.ErrNoLeader.Error() {
-		u.outbox.NotRun(0, err) // the user may not log in any more, or there are too many agents
+		u.outbox.Refuse(begun, err) // the user may not log in any more, there are too many agents, or there is no node
 	}
-	u.agent.limitedLog.Warn("not registered", "user", u.name, "error", err)
+	u.agent.limitedLog.Warn("registration failed; retrying", "user", u.name, "error", err)
 	sleep(u.ctx, slowAnswer)
 	return false
 }
@@ -152,7 +173,7 @@ func (u *User) end(ctx context.Context) {
 		var e wire.Encoder
 		e.Bytes(u.secret.Load().([]byte))
 		if _, err := u.ask(ctx, "END", e.Buf); err != nil {
-			u.agent.config.Logger.Warn("the cluster will forget this agent only after a while", "error", err)
+			u.agent.config.Logger.Warn("deregistration failed; the cluster will expire this agent", "error", err)
 		}
 	}
 }

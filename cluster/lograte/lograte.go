@@ -1,4 +1,4 @@
-// Package lograte keeps a log short when anybody on the network can cause its messages.
+// Package lograte rate-limits log messages that unauthenticated peers can trigger.
 package lograte
 
 import (

@@ -33,7 +33,7 @@ type group struct {
 	done  chan error      // gets one value
 	ended bool            // done has got its value
 
-	putOff bool // no request has run, and all have to be sent again: see fsm.IsPutOff
+	deferred bool // no request has run, and all have to be sent again: see fsm.IsPutOff
 }
 
 func newGroup(requests []fsm.Request, replyBytes int) *group {
@@ -104,7 +104,7 @@ func (g *group) shorten(n int) {
 func (g *group) cut(n int) {
 	g.missing -= len(g.replies) - n
 	g.replies = g.replies[:n]
-	g.putOff = n == 0
+	g.deferred = n == 0
 	g.endIfAnswered()
 }
 

@@ -1,11 +1,12 @@
-// Package outbox keeps the requests of clients until they are answered, and gives each an id. So a request
-// can be sent again, to another leader or another node, and runs only once.
+// Package outbox holds clients' requests until they are answered. It gives each an id, so that a request can be
+// resubmitted to another leader or node and is still applied exactly once.
 //
-//	outbox.go  the requests, and the batches in which they are sent
-//	group.go   what one connection hands in at a time: writes, and reads between them
-//	memory.go  what a group leaves for the next one
-//	delay.go   how long a batch waits for more requests
-//	errors.go  what clients hear about a request that got no reply
+//	outbox.go    pending requests, and the batches in which they are sent
+//	group.go     what one connection submits at a time: writes, and the reads between them
+//	pool.go      memory that groups reuse
+//	delay.go     how long a batch waits for more requests
+//	blocking.go  blocked clients
+//	errors.go    the errors for a request that got no reply
 package outbox
 
 import (
@@ -71,7 +72,7 @@ func (o *Outbox) Write(ctx context.Context, requests []fsm.Request, replyBytes i
 	if err := o.send(ctx, g, requests, size); err != nil {
 		return nil, err
 	}
-	for g.putOff {
+	for g.deferred {
 		since := g.since
 		g = newGroup(requests, replyBytes)
 		g.since = since
@@ -114,7 +115,7 @@ func (o *Outbox) send(ctx context.Context, g *group, requests []fsm.Request, siz
 	return <-g.done
 }
 
-// enqueue makes a group wait until it is sent, before those that came later: it may be one that was put off.
+// enqueue makes a group wait until it is sent, before those that came later: it may be one that was deferred.
 func (o *Outbox) enqueue(g *group) {
 	at := len(o.waiting)
 	for at > 0 && o.waiting[at-1].since.After(g.since) {
@@ -385,6 +386,18 @@ func (o *Outbox) NotRun(id uint64, why error) {
 			g.sent--
 		}
 		if g.sent == 0 && why != nil {
+			g.end(why)
+		}
+	}
+	o.trim()
+}
+
+// Refuse ends the groups that have waited since a time without being sent. Later ones get an attempt of their own.
+func (o *Outbox) Refuse(since time.Time, why error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, g := range o.groups {
+		if !g.ended && g.encoded != nil && g.batch == 0 && g.sent == 0 && !g.since.After(since) {
 			g.end(why)
 		}
 	}

@@ -100,13 +100,13 @@ func TestGoneClients(t *testing.T) {
 
 func call(line string) fsm.Call { return fsm.Call{Args: bytes.Fields([]byte(line))} }
 
-// Requests that the keyspace puts off are sent again: before those that came later if none of their group has run.
+// Requests that the keyspace defers are sent again: before those that came later if none of their group has run.
 // Of a group that has run in part, the connection gets the first replies.
 func TestPutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := New(time.Second, 1<<20, func() {})
 		o.Register(7)
-		putOff := fsm.ErrorReply(fsm.ErrPutOff)
+		deferred := fsm.ErrorReply(fsm.ErrPutOff)
 		outcomes := make(chan string, 10)
 		write := func(lines ...string) {
 			var requests []fsm.Request
@@ -127,7 +127,7 @@ func TestPutOff(t *testing.T) {
 		write("INCR a", "INCR a", "INCR a")
 		write("INCR b", "INCR b")
 		write("INCR c")
-		answer(fsm.Int(1), putOff, putOff, putOff, putOff, putOff)
+		answer(fsm.Int(1), deferred, deferred, deferred, deferred, deferred)
 		write("INCR d")
 		answer(fsm.Int(2), fsm.Int(3), fsm.Int(4), fsm.Int(5))
 		got := []string{<-outcomes, <-outcomes, <-outcomes, <-outcomes}

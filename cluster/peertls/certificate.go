@@ -31,8 +31,13 @@ func FromFiles(f Files) (*Credentials, error) {
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("%s: there is no certificate in it", f.CA)
+		return nil, fmt.Errorf("%s: contains no certificate", f.CA)
 	}
+	return f.Credentials(certificate, roots)
+}
+
+// Credentials is FromFiles for a caller that has read the files itself.
+func (f Files) Credentials(certificate tls.Certificate, roots *x509.CertPool) (_ *Credentials, err error) {
 	// verify returns the ways from a node's certificate to a CA.
 	verify := func(peer []*x509.Certificate, at time.Time) ([][]*x509.Certificate, error) {
 		options := x509.VerifyOptions{

@@ -1,12 +1,11 @@
-// Package peertls lets two nodes of a cluster prove to each other that they belong to it, before
-// either reads a byte of the other's messages. Every connection is TLS 1.3 with a certificate on
-// both sides. There are two ways to have one:
+// Package peertls authenticates nodes to each other before either reads a byte of the other's messages. Every
+// connection is mutual TLS 1.3, with certificates from one of two sources:
 //
 //   - a shared secret, from which every node derives the same key (secret.go);
 //   - the operator's certificates and CA (certificate.go).
 //
-// A Credentials is one state of the files. The node makes another one when they change, so that a
-// secret or a certificate is replaced while the cluster runs.
+// A Credentials value is an immutable snapshot of those files. The node loads a new one when they change, so secrets
+// and certificates rotate without a restart.
 package peertls
 
 import (
@@ -58,7 +57,7 @@ func (c *Credentials) Verify(state tls.ConnectionState, at time.Time) error {
 	var invalid x509.CertificateInvalidError
 	switch {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		return &Error{"the certificate of the other node is not valid now: replace it, or check the clocks", err}
+		return &Error{"the peer's certificate is expired or not yet valid: replace it, or check the clocks", err}
 	case err != nil:
 		return &Error{"the other node does not belong to this cluster: both need the same secret, or certificates of the same CA", err}
 	}
@@ -95,7 +94,7 @@ func (e *Error) Error() string { return e.text + " (" + e.err.Error() + ")" }
 func (e *Error) Unwrap() error { return e.err }
 
 // ErrPlain is the error of a node without credentials when the other one has some.
-var ErrPlain = &Error{"the other node uses TLS, and this one does not: give it the secret of the cluster, or a certificate", errNoCertificate}
+var ErrPlain = &Error{"the other node uses TLS, and this one does not: give it the cluster secret or a certificate", errNoCertificate}
 
 // Explain turns an error of TLS into an *Error, and returns other errors as they are.
 func Explain(err error) error {
@@ -107,7 +106,7 @@ func Explain(err error) error {
 	case errors.As(err, &alert) && alert.Op == "remote error": // package tls exports no type for it
 		return &Error{"the other node does not accept this one: both need the same secret, or certificates of the same CA", err}
 	case errors.As(err, &record):
-		return &Error{"the other side does not use TLS: this is not its port for other nodes (--bus), or it lacks the secret of the cluster", err}
+		return &Error{"the peer does not use TLS: this is not its cluster bus port (--bus), or it lacks the cluster secret", err}
 	}
 	return err
 }

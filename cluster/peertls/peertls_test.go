@@ -120,7 +120,7 @@ func TestBadSecrets(t *testing.T) {
 			t.Errorf("%q: %v, want %q", text, err, want)
 		}
 	}
-	if a, b := NewSecret(), NewSecret(); a == b || len(a) < leastSecret {
+	if a, b := NewSecret(), NewSecret(); a == b || len(a) < MinSecret {
 		t.Errorf("new secrets: %q, %q", a, b)
 	}
 }
@@ -261,7 +261,7 @@ func TestCertificates(t *testing.T) {
 		}
 	}
 	time.Sleep(time.Until(short.Expires) + 10*time.Millisecond)
-	if dialled, accepted := meet(t, short, node); accepted == nil || !strings.Contains(accepted.Error(), "not valid now") {
+	if dialled, accepted := meet(t, short, node); accepted == nil || !strings.Contains(accepted.Error(), "expired or not yet valid") {
 		t.Errorf("an expired certificate: %v and %v", dialled, accepted)
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// leastSecret is how many characters a secret has at least: 128 random bits in base64.
-const leastSecret = 22
+// MinSecret is how many characters a secret has at least: 128 random bits in base64.
+const MinSecret = 22
 
 // NewSecret returns a secret of 130 random bits or more.
 func NewSecret() string { return rand.Text() }
@@ -27,13 +27,13 @@ func NewSecret() string { return rand.Text() }
 func FromSecrets(text string) (*Credentials, error) {
 	secrets := strings.Fields(text)
 	if len(secrets) == 0 {
-		return nil, errors.New("there is no secret in it")
+		return nil, errors.New("contains no secret")
 	}
 	accepted := map[string]bool{}
 	var own ed25519.PrivateKey
 	for i, secret := range secrets {
-		if len(secret) < leastSecret {
-			return nil, fmt.Errorf("secret %d has %d characters, want at least %d random ones", i+1, len(secret), leastSecret)
+		if len(secret) < MinSecret {
+			return nil, fmt.Errorf("secret %d has %d characters, want at least %d random ones", i+1, len(secret), MinSecret)
 		}
 		key, err := deriveKey(secret)
 		if err != nil {
@@ -51,7 +51,7 @@ func FromSecrets(text string) (*Credentials, error) {
 	return &Credentials{certificate: certificate, accepts: func(peer []*x509.Certificate, _ time.Time) error {
 		key, ok := peer[0].PublicKey.(ed25519.PublicKey)
 		if !ok || !accepted[string(key)] {
-			return errors.New("it has another secret")
+			return errors.New("it has a different secret")
 		}
 		return nil
 	}}, nil
@@ -75,7 +75,7 @@ func selfSigned(key ed25519.PrivateKey) (tls.Certificate, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, &template, &template, key.Public(), key)
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("make a certificate: %w", err)
+		return tls.Certificate{}, fmt.Errorf("create certificate: %w", err)
 	}
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
 }

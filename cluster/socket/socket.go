@@ -1,10 +1,8 @@
-// Package socket opens TCP connections whose reads and writes cost less than those of package net.
+// Package socket opens TCP connections whose reads and writes are cheaper than those of package net.
 //
-// Go expects that any system call may block. So it prepares for that each time, and wakes a thread
-// that watches the call. Go's sockets are non-blocking, so that calls for them always return at once.
-// On Linux, this package makes these calls directly. If a socket is not ready, the goroutine waits as
-// usual. A node reads and writes sockets for every command: with 50 clients, a follower answers a
-// quarter more GETs.
+// The Go runtime treats every system call as one that may block, and wakes its monitor thread for it. Sockets are
+// non-blocking, so on Linux this package makes raw system calls, and parks the goroutine as usual when a socket is not ready.
+// A node reads and writes a socket for every command: with 50 clients, a follower answers a quarter more GETs.
 package socket
 
 import (
@@ -27,15 +25,6 @@ type listener struct{ net.Listener }
 
 func (l listener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return wrap(c), nil
-}
-
-// Dial connects to a TCP address.
-func Dial(address string, timeout time.Duration) (net.Conn, error) {
-	c, err := net.DialTimeout("tcp", address, timeout)
 	if err != nil {
 		return nil, err
 	}

@@ -26,11 +26,11 @@ type Status struct {
 	Keys            []Keys
 	Counts          fsm.Counts
 	Memory          fsm.Memory
-	LimitsMemory    bool          // every member knows the settings of Memory; an older one would not follow them
-	LimitsEncodings bool          // every member knows the settings about encodings
+	LimitsMemory    bool          // the cluster version has the settings of Memory
+	LimitsEncodings bool          // the cluster version has the settings about encodings
 	Agents          int           // that the keyspace knows
 	Waiting         int           // clients of all nodes that wait for an element, as with BLPOP
-	KnowsMoves      bool          // no member is known to run a version that does not know CLIENT MAINT_NOTIFICATIONS
+	KnowsMoves      bool          // the cluster version has CLIENT MAINT_NOTIFICATIONS
 	PendingWrites   int           // requests of this node's clients that wait for an answer
 	DiskErr         error         // why this node's disk does not let it lead, or nil
 	LastSave        time.Time     // when the newest snapshot was written; zero without one
@@ -40,7 +40,13 @@ type Status struct {
 	SaveTook        time.Duration // how long the last snapshot took
 	Saves           int           // snapshots since the node started
 
+	Version      fsm.Version   // the cluster version
+	HeldBackBy   []string      // ids of the members that keep Version below fsm.LatestVersion
+	LogAhead     time.Duration // how far the log's clock is ahead of the voters' clocks; 0 within --max-clock-skew
+	ClockSetBack time.Duration // the sum of all corrections of the log's clock
+
 	CertificateExpires time.Time // the one between nodes; zero without one
+	Events             []Event   // the recent ones of the whole cluster, oldest first; read-only
 	Consistency
 }
 
@@ -63,6 +69,8 @@ type Member struct {
 	Reachable bool // there is a link to it
 	Diverged  bool // its state differed from that of a majority at the last comparison
 
+	Allows fsm.Version // the highest cluster version that it allows; 0 while it is not reachable
+
 	ClockSkew  time.Duration // its clock minus the median of the voters' clocks
 	ClockKnown bool          // ClockSkew is known
 }
@@ -74,6 +82,21 @@ type Keys struct {
 	MeanTTL           time.Duration // estimated, over the keys that expire
 }
 
+// FailuresTolerated returns how many more voters can fail before the quorum is lost, judged by this node's links.
+// It is negative without a quorum.
+func (s *Status) FailuresTolerated() int {
+	voters, reachable := 0, 0
+	for _, m := range s.Members {
+		if m.Voter {
+			voters++
+			if m.Reachable {
+				reachable++
+			}
+		}
+	}
+	return reachable - (voters/2 + 1)
+}
+
 // Number is one value of a Status for people and monitoring.
 type Number struct {
 	Name  string // INFO shows it as raft_NAME, /metrics as holdfast_NAME
@@ -83,16 +106,33 @@ type Number struct {
 
 // Numbers lists what INFO raft and /metrics have in common.
 func (s *Status) Numbers() []Number {
+	sessions := s.Counts.Sessions
 	numbers := []Number{
 		{"term", "Raft's term.", float64(s.Term)},
 		{"commit_index", "The last log entry that is known to be committed.", float64(s.CommitIndex)},
 		{"applied_index", "The last log entry that this node has applied.", float64(s.AppliedIndex)},
 		{"last_snapshot_index", "The last log entry in this node's newest snapshot.", float64(s.SnapshotIndex)},
 		{"voters", "Members of the cluster that vote.", float64(s.Voters)},
+		{"failures_tolerated", "Voters that this node reaches, itself included, beyond a quorum.", float64(s.FailuresTolerated())},
 		{"agents", "Agents that have written in the last minute.", float64(s.Agents)},
 		{"waiting_clients", "Clients of all nodes that wait for an element, as with BLPOP.", float64(s.Waiting)},
 		{"touches_without_log", "Commands that were answered without a log entry, because of the policy touch.", float64(s.Counts.Touches)},
+		{"session_keys", "Keys under a session policy.", float64(sessions.Keys)},
+		{"sessions", "Keys under a session policy that have a user.", float64(sessions.Sessions)},
+		{"session_users", "Distinct users with a session, summed over the databases.", float64(sessions.Users)},
+		{"sessions_unreadable", "Keys under a session policy whose value cannot be read. A revoke by user may miss them.", float64(sessions.Unreadable)},
+		{"session_fences", "Ended sessions whose late writes are dropped.", float64(sessions.Fences)},
+		{"session_index_bytes", "Memory of the session index and the fences, as it counts against maxmemory.", float64(sessions.Bytes)},
+		{"session_databases_indexing", "Databases in which changed session policies have not reached every key yet.", float64(sessions.Indexing)},
+		{"session_logins", "Keys that began to name a user since this node started.", float64(sessions.Logins)},
+		{"session_endings", "Sessions that were logged out, revoked, expired or evicted since this node started.", float64(sessions.Endings)},
+		{"session_dropped_writes", "Late writes that a fence has dropped since this node started.", float64(sessions.Dropped)},
 		{"command_panics", "Commands that were undone because of a defect in this program; the log names them.", float64(s.Counts.Panics)},
+		{"cluster_version", "The cluster version: which commands, limits and formats are in force.", float64(s.Version)},
+		{"supported_version", "The highest cluster version that this node's program can run.", float64(fsm.LatestVersion)},
+		{"members_holding_version", "Members that keep the cluster version from rising: older, held back or unreachable. INFO raft names them.", float64(len(s.HeldBackBy))},
+		{"clock_log_ahead_seconds", "How far the log's clock is ahead of the voters' clocks. Nothing expires meanwhile.", s.LogAhead.Seconds()},
+		{"clock_set_back_seconds", "By how much the log's clock has been set back in the cluster's history, after clocks were ahead.", s.ClockSetBack.Seconds()},
 		{"digest_index", "The log index at which the nodes' states were last compared.", float64(s.Checked)},
 	}
 	if !s.Agreed.IsZero() {

@@ -12,8 +12,23 @@ import (
 	"runtime/debug"
 	"syscall"
 
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"github.com/hashicorp/raft-wal/metadb"
+	"go.etcd.io/bbolt"
 )
+
+// openBolt checks a Bolt file and opens it. Bolt can use every file that passes the check, so its
+// own errors come from the operating system, although it does not wrap all of them.
+func openBolt(path string, options *bbolt.Options) (*raftboltdb.BoltStore, error) {
+	if err := checkBolt(path); err != nil {
+		return nil, err
+	}
+	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: options})
+	if err != nil && !errors.As(err, new(*fs.PathError)) {
+		err = &fs.PathError{Op: "open", Path: path, Err: err}
+	}
+	return store, err
+}
 
 // withBoltRecovery calls read, which opens a Bolt file and reads it. An error of read means that
 // the file is damaged, unless it comes from the operating system. If checkBolt has missed damage,
@@ -23,7 +38,9 @@ func withBoltRecovery(path string, read func() error) (err error) {
 	defer func() {
 		if problem := recover(); problem != nil {
 			err = fmt.Errorf("%v", problem)
-		} else if errors.As(err, new(*fs.PathError)) || errors.As(err, new(syscall.Errno)) {
+		} else if errors.As(err, new(*fs.PathError)) {
+			return
+		} else if errors.As(err, new(syscall.Errno)) {
 			err = fmt.Errorf("open %s: %w", path, err)
 			return
 		}
@@ -108,7 +125,7 @@ func checkBolt(path string) error {
 	}
 	c.pages = binary.LittleEndian.Uint64(meta[40:])
 	if most := uint64(info.Size()) / uint64(c.pageSize); c.pages > most {
-		return fmt.Errorf("it is cut off: %d of %d pages are left", most, c.pages)
+		return fmt.Errorf("it is truncated: %d of %d pages are left", most, c.pages)
 	}
 	if err := c.tree(binary.LittleEndian.Uint64(meta[16:]), boltBounds{}); err != nil {
 		return err
@@ -138,7 +155,7 @@ func (c *boltCheck) newestMeta() ([]byte, error) {
 func (c *boltCheck) read(at int64, size int) ([]byte, error) {
 	data := make([]byte, size)
 	if _, err := c.file.ReadAt(data, at); errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("it is cut off before offset %d", at+int64(size))
+		return nil, fmt.Errorf("it is truncated before offset %d", at+int64(size))
 	} else if err != nil {
 		return nil, err
 	}
@@ -155,7 +172,7 @@ func (c *boltCheck) meta(id uint64) ([]byte, error) {
 	sum.Write(meta[:56])
 	if binary.LittleEndian.Uint64(page) != id || binary.LittleEndian.Uint16(page[8:]) != boltMetaPage ||
 		binary.LittleEndian.Uint32(meta) != boltMagic || binary.LittleEndian.Uint64(meta[56:]) != sum.Sum64() {
-		return nil, fmt.Errorf("the checksum of page %d is wrong", id)
+		return nil, fmt.Errorf("checksum mismatch on page %d", id)
 	}
 	return meta, nil
 }
@@ -205,7 +222,7 @@ func (c *boltCheck) tree(id uint64, in boltBounds) error {
 // elements checks the content of a branch or leaf page, or of a bucket that has no page of its own.
 func (c *boltCheck) elements(id uint64, page []byte, in boltBounds) error {
 	if len(page) < boltPageHeader {
-		return fmt.Errorf("page %d is cut off", id)
+		return fmt.Errorf("page %d is truncated", id)
 	}
 	kind, count := binary.LittleEndian.Uint16(page[8:]), int(binary.LittleEndian.Uint16(page[10:]))
 	if kind != boltBranch && kind != boltLeaf || boltPageHeader+count*boltElement > len(page) {
@@ -267,11 +284,14 @@ func (c *boltCheck) bucket(name string, value []byte) error {
 // known reports whether Holdfast uses a key. With a flipped bit a key may still be in order, but
 // nobody would find it.
 func (in boltBounds) known(key []byte) bool {
+	if in.bucket == "logs" {
+		return len(key) == 8 // an index
+	}
 	return boltKeys[in.bucket][string(key)]
 }
 
-// boltKeys has the keys of each bucket. raft-boltdb also creates the bucket "logs", which stays
-// empty: the log is in segments.
+// boltKeys has the keys of each bucket. raft-boltdb also creates the bucket "logs", which is
+// empty except in boltLogFile.
 var boltKeys = map[string]map[string]bool{
 	"": {"logs": true, "conf": true, metadb.MetaBucket: true, metadb.StableBucket: true},
 	"conf": {
@@ -297,7 +317,7 @@ func (c *boltCheck) free(id uint64) error {
 	for i := range count {
 		free := binary.LittleEndian.Uint64(list[8*i:])
 		if free < 2 || free >= c.pages || c.used[free] {
-			return fmt.Errorf("page %d is in the list of free pages, but cannot be free", free)
+			return fmt.Errorf("page %d is on the freelist, but cannot be free", free)
 		}
 		c.used[free] = true
 	}

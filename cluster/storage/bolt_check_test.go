@@ -229,13 +229,13 @@ func TestEarlierSegmentList(t *testing.T) {
 	}
 }
 
-// An error of the operating system is not reported as damage: the operator would empty the node's
+// An error of the operating system is not reported as damage: the operator would replace an intact
 // directory.
 func TestErrorsThatAreNotDamage(t *testing.T) {
 	for err, damaged := range map[error]bool{
-		&os.PathError{Op: "open", Path: "x", Err: syscall.EACCES}: false,
-		fmt.Errorf("map: %w", syscall.ENOMEM):                     false,
-		errors.New("invalid database"):                            true,
+		&os.PathError{Op: "open", Path: "x.db", Err: syscall.EACCES}: false,
+		fmt.Errorf("map: %w", syscall.ENOMEM):                        false,
+		errors.New("invalid database"):                               true,
 	} {
 		if got := withBoltRecovery("x.db", func() error { return err }); strings.Contains(got.Error(), "damaged") != damaged || !strings.Contains(got.Error(), "x.db") {
 			t.Errorf("%v: %v", err, got)

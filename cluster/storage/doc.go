@@ -1,48 +1,53 @@
-// Package storage is what a node keeps on its disk: everything that raft stores, and the node's
-// identity. It knows nothing of other nodes. Begin reading in storage.go: Open opens all files in
-// the right order, and says what makes a node refuse to start.
+// Package storage is a node's on-disk state: everything that Raft persists, and the node's identity. It knows
+// nothing of other nodes. Start at Open in storage.go, which opens all files in order and lists the conditions
+// under which a node refuses to start.
 //
 // Term and vote:
 //
-//	stable.go           what a node must not forget, each value with a checksum
-//	bolt_check.go       finds damage in a Bolt file
+//	stable.go            Raft's stable store, with a checksum per value
+//	bolt_check.go        detects corruption in a Bolt file
 //
-// The write-ahead log (raft-wal), which consists of segments:
+// The segmented write-ahead log (raft-wal):
 //
-//	log_files.go        creates a segment's file in advance
-//	log_writes.go       writes zeros ahead of short entries, for faster fsyncs
-//	log_segments.go     the format of a segment; tells damage from an interrupted write
-//	log_list.go         the list of segments
-//	log_rotation.go     adds a segment that is missing from the list after a crash
-//	log_tail.go         the last segment; gives memory back when it is full
-//	log_cache.go        keeps the newest entries in memory
-//	log_late_sync.go    the leader's fsync runs while it sends the entry
-//	log_sizes.go        how many entries fit into so many bytes
-//	log_long.go         keeps the long entries that raft reads out of the memory
+//	log_files.go         preallocates segment files
+//	log_writes.go        writes zeros ahead of short entries, for faster fsyncs
+//	log_segments.go      the segment format; distinguishes corruption from a torn write
+//	log_list.go          the list of segments
+//	log_rotation.go      completes a segment rotation that a crash interrupted
+//	log_tail.go          the last segment; releases its memory when it is full
+//	log_cache.go         caches the newest entries
+//	log_late_sync.go     the leader's fsync, in parallel with replication
+//	log_watched.go       times writes, and stops the node when the log cannot continue
+//	log_bolt.go          migrates the Bolt log of format 1
+//	log_sizes.go         how many entries fit into a byte budget
+//	log_long.go          bounds the memory of large entries that Raft reads
 //
 // Snapshots:
 //
-//	snapshot_store.go   writes a snapshot in small parts, and opens it
-//	snapshot_files.go   the format of a snapshot's files; finds damaged ones, and removes them if it can
+//	snapshot_store.go    writes a snapshot in small chunks, and opens it
+//	snapshot_files.go    the file format; detects corrupt snapshots and removes those that are redundant
 //
 // The rest:
 //
-//	identity.go         whose data directory it is: node.json
-//	recovery.go         new files for a node that is left of a lost cluster
-//	health.go           whether the disk is full, has stalled, or is slow
-//	fs.go               the file system; tests replace it by a simulated one
-//	fs_direct_linux.go  writes the log past the page cache
-//	fs_buffers_linux.go the memory for these writes
+//	identity.go          the directory's owner and cluster version
+//	identity_file.go     node.json, and how it locks out earlier releases
+//	recovery.go          new files for the survivor of a lost cluster
+//	health.go            detects a full, stalled or slow disk
+//	presence.go          detects a data directory that was deleted, moved or replaced
+//	errors.go            distinguishes corruption from operating system errors
+//	fs.go                the file system interface, which tests simulate
+//	fs_kind_linux.go     unsupported file systems
+//	fs_direct_linux.go   direct I/O for the log
+//	fs_buffers_linux.go  buffers for direct I/O
 //
 // # Damaged files
 //
-// All files are read at the start. What a crash can leave is repaired: the remains of an
-// interrupted write are cut off the end of the log, an unfinished snapshot is removed, and a
-// missing segment is added to the list. A damaged snapshot does no harm if the log or a newer
-// snapshot has everything in it.
+// Every file is verified at startup, and the effects of a crash are repaired: a torn write is truncated from the end
+// of the log, an unfinished snapshot is removed, and a missing segment is added to the list. A corrupt snapshot is
+// harmless if the log or a newer snapshot covers it.
 //
-// Any other damage stops the start. The error names the file, where it is damaged, and what to do:
-// the node must not continue with less than it has acknowledged. Two cases look like an interrupted
-// write and are not noticed: damage to the last batch of the log, and the loss of its newest
-// segment.
+// Any other corruption aborts startup, because the node must not continue with less than it has acknowledged. The
+// error names the file, the offset and the remedy. Two cases are indistinguishable from a torn write and go
+// undetected: corruption of the log's last batch, and the loss of its newest segment. An operating system error also
+// aborts startup, but is not treated as corruption and removes nothing.
 package storage

@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"github.com/hashicorp/raft-wal/fs"
 )
 
@@ -109,6 +108,8 @@ func (SystemFS) Size(path string) (int64, error) {
 	return info.Size(), nil
 }
 
+func (SystemFS) Stat(path string) (os.FileInfo, error) { return os.Stat(path) }
+
 func (SystemFS) MkdirAll(dir string) error    { return os.MkdirAll(dir, 0o700) }
 func (SystemFS) Rename(from, to string) error { return os.Rename(from, to) }
 func (SystemFS) Remove(path string) error     { return os.Remove(path) }
@@ -124,24 +125,24 @@ func (SystemFS) SyncDir(dir string) error {
 
 func (SystemFS) Lock(dir string) (io.Closer, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, err
+		return nil, explainPermission(dir, err)
 	}
 	f, err := os.OpenFile(filepath.Join(dir, "LOCK"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, err
+		return nil, explainPermission(dir, err)
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		f.Close()
+		if err != syscall.EWOULDBLOCK {
+			return nil, &os.PathError{Op: "lock", Path: f.Name(), Err: err}
+		}
 		return nil, fmt.Errorf("the data directory %s is in use by another process: give every node a directory of its own (--dir)", dir)
 	}
 	return f, nil
 }
 
 func (SystemFS) Stable(path string) (StableStore, error) {
-	if err := checkBolt(path); err != nil {
-		return nil, err
-	}
-	s, err := raftboltdb.NewBoltStore(path)
+	s, err := openBolt(path, nil)
 	if err != nil {
 		return nil, err
 	}

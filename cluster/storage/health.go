@@ -1,15 +1,13 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"syscall"
 	"time"
-
-	"github.com/hashicorp/raft"
-	wal "github.com/hashicorp/raft-wal"
 )
 
 // Health is the condition of a node's disk, measured by the writes to the log.
@@ -20,6 +18,7 @@ type Health struct {
 
 	mu         sync.Mutex
 	diskErr    error               // why the disk takes no writes, nil if it does
+	gone       error               // see Gone
 	allowance  int                 // bytes that the log accepts in spite of diskErr: see allow
 	writeBegan time.Time           // of the write in progress, zero if there is none
 	writes     uint64              // how many have ended
@@ -36,60 +35,16 @@ const (
 	recentFor    = 5 * time.Second // an older write says nothing about the disk now
 )
 
-// watchedLog measures the writes to a log for Health. When the disk is full it does not even try
-// them: if raft-wal fails to create its next file, it accepts nothing until it is opened again.
-type watchedLog struct {
-	raft.LogStore
-	health *Health
-	late   *lateSync
-	sizes  *entrySizes
-}
-
-func (l watchedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
-
-func (l watchedLog) StoreLogs(entries []*raft.Log) error {
-	bytes := 0
-	for _, entry := range entries {
-		bytes += len(entry.Data) + 64
-		l.sizes.set(entry)
-	}
-	if err := l.late.lock(); err != nil {
-		return err
-	}
-	if err := l.health.begin(bytes); err != nil {
-		l.late.unlock()
-		return err
-	}
-	l.late.permit(entries)
-	err := l.LogStore.StoreLogs(entries)
-	if l.late.begin() {
-		return err
-	}
-	l.health.end(err)
-	l.late.unlock()
-	if errors.Is(err, wal.ErrSealed) {
-		l.health.Fatal(fmt.Errorf("the log could not start its next segment; it can after a restart: %w", err))
-	}
-	return err
-}
-
-// DeleteRange removes entries from the end of the log only if the disk has room: the log continues
-// in a new file after that.
-func (l watchedLog) DeleteRange(min, max uint64) error {
-	if first, err := l.FirstIndex(); err != nil || min > first && l.health.IsFull() {
-		return errors.Join(err, l.health.Unfit())
-	}
-	if err := l.late.lock(); err != nil {
-		return err
-	}
-	defer l.late.unlock()
-	return l.LogStore.DeleteRange(min, max)
-}
-
 // begin is called before each write. An error means that the write must not be tried.
-func (h *Health) begin(bytes int) error {
+//
+// A leader whose directory is gone proposes nothing, but may finish what is on its way: raft would
+// step down otherwise, and if no majority can vote, nobody could read or back up the keys any more.
+func (h *Health) begin(bytes int, leading bool) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.gone != nil && !leading {
+		return h.gone
+	}
 	if h.diskErr != nil {
 		if h.allowance -= bytes; h.allowance < 0 {
 			return h.diskErr
@@ -136,7 +91,7 @@ func (h *Health) setDiskErr(err error) {
 	case noRoom(err):
 		err = fmt.Errorf("the disk is full: %w", err)
 	case err != nil:
-		err = fmt.Errorf("the disk takes no writes: %w", err)
+		err = fmt.Errorf("the disk rejects writes: %w", err)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -150,7 +105,21 @@ func noRoom(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is
 func (h *Health) IsFull() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.diskErr != nil
+	return h.diskErr != nil || h.gone != nil
+}
+
+// Gone returns an error while the node's files are not in its data directory: see CheckPresence. The
+// node then acknowledges no entry, grants no vote, and creates no file.
+func (h *Health) Gone() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.gone
+}
+
+func (h *Health) setGone(err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.gone = err
 }
 
 // Stalled returns the number of the write that has stalled, and how long it has taken so far. Both
@@ -171,7 +140,7 @@ func (h *Health) Unfit() error {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.diskErr
+	return cmp.Or(h.gone, h.diskErr)
 }
 
 // TypicalWrite is how long a write to the log takes: the median of the last ones, or 0 if there

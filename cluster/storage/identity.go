@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,28 +9,31 @@ import (
 	"regexp"
 )
 
-// Identity says which node a data directory belongs to. It is written at the node's first start,
-// and again when the node becomes a member of a cluster. After that only Recovery changes it.
+// LatestVersion is the highest cluster version whose data this release can read.
+const LatestVersion = 3
+
+// Identity says which node a data directory belongs to. It is written at the node's first start, at
+// its admission to a cluster, when the cluster version rises, and by Recovery.
 type Identity struct {
-	NodeID    string `json:"node_id"`
-	ClusterID string `json:"cluster_id,omitempty"` // "" until the node is a member
-	LogStore  string `json:"log_store"`            // the format of the log: see logFormat
+	NodeID    string
+	ClusterID string // "" until the node is a member
+	LogStore  string // the format of the log: see logFormat
+
+	// ClusterVersion is what RecordVersion has recorded, or 0 while the releases that check no
+	// version may open the directory.
+	ClusterVersion uint64
 
 	// Replaces is the id of the lost cluster while a Recovery is not finished. The node must not
 	// start meanwhile.
-	Replaces string `json:"replaces,omitempty"`
+	Replaces string
 
-	// Sum is a checksum of the other fields; an older version wrote none. Without it, damage could
-	// make a member look like a node that has never been in a cluster. The log of such a node is
-	// removed.
-	Sum string `json:"sum,omitempty"`
+	Sum string // the checksum that the file had, if any; Save ignores it
 }
 
+// The formats of the log. Only the first release wrote a Bolt file.
 const (
-	identityFile = "node.json"
-
-	// logFormat is the only format of the log. Earlier versions could also use a Bolt file.
-	logFormat = "wal"
+	logFormat  = "wal"
+	boltFormat = "bolt"
 )
 
 var nodeIDs = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
@@ -40,9 +42,11 @@ var nodeIDs = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 func ValidNodeID(id string) bool { return nodeIDs.MatchString(id) }
 
 // LoadIdentity reads the identity from the data directory. An empty directory gets the id nodeID,
-// or a random one if nodeID is "". The directory of another node is refused.
-func LoadIdentity(c Config, nodeID string) (Identity, error) {
-	id, err := readIdentity(c)
+// or a random one if nodeID is "". The directory of another node is refused. A Bolt log is
+// migrated, so the caller must hold the directory's lock.
+func LoadIdentity(c Config, nodeID string) (id Identity, err error) {
+	defer func() { err = explainPermission(c.Dir, err) }()
+	id, err = readIdentity(c)
 	if errors.Is(err, fs.ErrNotExist) {
 		return newIdentity(c, nodeID)
 	}
@@ -54,21 +58,8 @@ func LoadIdentity(c Config, nodeID string) (Identity, error) {
 		return Identity{}, fmt.Errorf("\"holdfast recover\" was interrupted in %s: run it again with --confirm %s", c.Dir, id.Replaces)
 	case nodeID != "" && nodeID != id.NodeID:
 		return Identity{}, fmt.Errorf("the data directory %s belongs to node %q, not to %q: start it with --id %s, or give --dir a directory of its own", c.Dir, id.NodeID, nodeID, id.NodeID)
-	case id.LogStore != logFormat:
-		return Identity{}, fmt.Errorf("the log in %s has the format %q, which only earlier versions can read; nothing was changed there. Continue with the earlier version on all nodes, and replace one node at a time: wait until all other nodes are ready; then start this one with an empty directory and --log-store wal. It gets everything from the others. Upgrade when all nodes have the new format", c.Dir, id.LogStore)
-	}
-	return id, nil
-}
-
-// readIdentity returns fs.ErrNotExist if no node has used the data directory.
-func readIdentity(c Config) (id Identity, err error) {
-	path := filepath.Join(c.Dir, identityFile)
-	data, err := readFile(c.FS, path)
-	if err != nil {
-		return Identity{}, err
-	}
-	if err := json.Unmarshal(data, &id); err != nil || !ValidNodeID(id.NodeID) || id.Sum != "" && id.Sum != id.sum() {
-		return Identity{}, fmt.Errorf("%s is damaged: restore it from a copy, or empty the directory and let the node join again", path)
+	case id.LogStore == boltFormat:
+		return migrateBoltLog(c, id)
 	}
 	return id, nil
 }
@@ -76,8 +67,12 @@ func readIdentity(c Config) (id Identity, err error) {
 func newIdentity(c Config, nodeID string) (Identity, error) {
 	// A directory with a log but no identity is not that of a new node. A node that started there
 	// as a new one would have forgotten its vote, and could vote twice.
-	if entries, err := c.FS.List(filepath.Join(c.Dir, RaftDir)); err == nil && len(entries) > 0 {
-		return Identity{}, fmt.Errorf("%s has a log but no %s: restore the file from a copy, or empty the directory and let the node join again", c.Dir, identityFile)
+	entries, err := c.FS.List(filepath.Join(c.Dir, RaftDir))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return Identity{}, err
+	}
+	if len(entries) > 0 {
+		return Identity{}, errDamaged("%s has a log but no %s", c.Dir, identityFile)
 	}
 	id := Identity{NodeID: nodeID, LogStore: logFormat}
 	if id.NodeID == "" {
@@ -86,20 +81,43 @@ func newIdentity(c Config, nodeID string) (Identity, error) {
 	return id, id.Save(c)
 }
 
-func (id Identity) sum() string {
-	text := fmt.Appendf(nil, "%q %q %q", id.NodeID, id.ClusterID, id.LogStore)
-	if id.Replaces != "" {
-		text = fmt.Appendf(text, " %q", id.Replaces)
+// Save writes the identity to the data directory. It keeps a higher version that has been recorded
+// for the same cluster since id was loaded. A node that is no member has no version.
+func (id Identity) Save(c Config) error {
+	stored, err := readIdentity(c)
+	switch {
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return err
+	case id.ClusterID == "":
+		id.ClusterVersion = 0
+	case stored.ClusterID == id.ClusterID || stored.ClusterID == "":
+		id.ClusterVersion = max(id.ClusterVersion, stored.ClusterVersion)
 	}
-	return hexChecksum(text)
+	return writeIdentity(c, id)
 }
 
-// Save writes the identity to the data directory.
-func (id Identity) Save(c Config) error {
-	id.Sum = id.sum()
-	data, err := json.MarshalIndent(id, "", "  ")
-	if err != nil {
-		return err
+// RecordVersion durably records that the directory holds data of a cluster version, so that every
+// release that does not support the version refuses the directory. It never lowers the version, and
+// writes nothing for a version that the earlier releases can read. It must not run concurrently with
+// itself or with Save.
+func RecordVersion(c Config, version uint64) error {
+	if version > LatestVersion {
+		return fmt.Errorf("record cluster version %d: this release supports versions up to %d", version, LatestVersion)
 	}
-	return writeFileSync(c.FS, filepath.Join(c.Dir, identityFile), append(data, '\n'))
+	if version < firstRecordedVersion {
+		return nil
+	}
+	id, err := readIdentity(c)
+	switch {
+	case err != nil:
+	case id.ClusterVersion >= version:
+		err = c.FS.SyncDir(c.Dir) // an earlier call may have failed just before this step
+	default:
+		id.ClusterVersion = version
+		err = writeIdentity(c, id)
+	}
+	if err != nil {
+		return fmt.Errorf("record cluster version %d: %w", version, err)
+	}
+	return nil
 }

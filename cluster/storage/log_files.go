@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -28,6 +29,7 @@ type segmentFiles struct {
 	size       int64       // of a segment
 	reportRoom func(error) // called with nil if there is room for the next file, else with the reason
 	late       *lateSync
+	presence   *presence
 
 	mu        sync.Mutex
 	spareSize int64 // 0 while there is no spare file
@@ -36,8 +38,8 @@ type segmentFiles struct {
 
 const segmentMargin = 16 // this part of each file is for the end of the segment
 
-func newSegmentFiles(disk FS, spare string, size int64, late *lateSync, reportRoom func(error)) *segmentFiles {
-	f := &segmentFiles{disk: disk, spare: spare, size: size, late: late, reportRoom: reportRoom}
+func newSegmentFiles(disk FS, spare string, size int64, late *lateSync, presence *presence, reportRoom func(error)) *segmentFiles {
+	f := &segmentFiles{disk: disk, spare: spare, size: size, late: late, presence: presence, reportRoom: reportRoom}
 	if size, err := disk.Size(spare); err == nil {
 		f.spareSize = size
 	}
@@ -69,8 +71,8 @@ func (f *segmentFiles) useSpare(path string) (*segmentFile, error) {
 // first byte is written: otherwise the file could have its old name after a crash, and be taken for
 // one that has only zeros.
 func (f *segmentFiles) rename(from, path string) (*segmentFile, error) {
-	if _, err := f.disk.Size(path); err == nil {
-		return nil, fmt.Errorf("create %s: %w", path, os.ErrExist)
+	if found, err := exists(f.disk, path); found || err != nil {
+		return nil, fmt.Errorf("create %s: %w", path, cmp.Or(err, os.ErrExist))
 	}
 	if err := f.disk.Rename(from, path); err != nil {
 		return nil, err
@@ -88,6 +90,9 @@ func (f *segmentFiles) open(path string) (*segmentFile, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := f.presence.watchTail(path); err != nil {
+		return nil, err
+	}
 	file, err := f.disk.Open(path, os.O_RDWR|logWrites)
 	if err != nil {
 		return nil, err
@@ -95,14 +100,9 @@ func (f *segmentFiles) open(path string) (*segmentFile, error) {
 	return &segmentFile{File: file, late: f.late, size: size}, nil
 }
 
-// OpenWriter opens the last segment, where the log continues. If the process before was killed, the
-// disk may not have everything yet that this one can read.
+// OpenWriter opens the last segment, where the log continues.
 func (f *segmentFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
-	file, err := f.open(filepath.Join(dir, name))
-	if err != nil {
-		return nil, err
-	}
-	return file, file.Datasync()
+	return f.open(filepath.Join(dir, name))
 }
 
 // OpenReader opens a full segment.

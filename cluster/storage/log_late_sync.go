@@ -63,12 +63,14 @@ func (l *lateSync) lock() error {
 
 func (l *lateSync) unlock() { <-l.turn }
 
+func (l *lateSync) leading() bool { return l.leads != nil && l.leads() }
+
 // permit says that the next batch may be synced late, if that is so. This does not count as an
 // fsync under way. raft-wal may have to finish a segment before it writes the batch, and would wait
 // for ever.
 func (l *lateSync) permit(batch []*raft.Log) {
 	l.permitted = 0
-	if l.leads == nil || !l.leads() {
+	if !l.leading() {
 		return
 	}
 	for _, entry := range batch {
@@ -108,7 +110,7 @@ func (l *lateSync) run() {
 		if err == nil {
 			l.under.Store(0)
 		} else {
-			l.err = fmt.Errorf("the disk has not stored an entry that others may have: %w", err)
+			l.err = fmt.Errorf("fsync failed for an entry that followers may already hold: %w", err)
 		}
 		l.mu.Unlock()
 		l.ended.Broadcast()

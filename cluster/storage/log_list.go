@@ -21,11 +21,13 @@ type segmentList struct {
 	summedStore
 }
 
+const segmentListFile = "segments.db"
+
 var segmentsKey = []byte("segments")
 
 // Load returns the list. It is called once, before the other methods.
 func (l *segmentList) Load(dir string) (state types.PersistentState, err error) {
-	path := filepath.Join(dir, "segments.db")
+	path := filepath.Join(dir, segmentListFile)
 	err = withBoltRecovery(path, func() (err error) {
 		if l.StableStore, err = l.disk.Stable(path); err != nil {
 			return err
@@ -56,8 +58,8 @@ func (l *segmentList) Load(dir string) (state types.PersistentState, err error) 
 // migrate moves the list from raft-wal's own file, where earlier versions of Holdfast stored it.
 func (l *segmentList) migrate(dir string) (state types.PersistentState, err error) {
 	path := filepath.Join(dir, metadb.FileName)
-	if _, err := l.disk.Size(path); err != nil {
-		return state, nil // there is no such file
+	if found, err := exists(l.disk, path); !found {
+		return state, err
 	}
 	err = withBoltRecovery(path, func() (err error) {
 		if err := checkBolt(path); err != nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -55,11 +54,8 @@ func hexChecksum(text []byte) string { return fmt.Sprintf("%08x", crc32.Checksum
 func (c checkedSegments) Open(info types.SegmentInfo) (types.SegmentReader, error) {
 	path := c.path(info)
 	data, err := readFile(c.disk, path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errDamaged("%s is missing", path)
-	}
 	if err != nil {
-		return nil, err
+		return nil, missingIsDamage(path, err)
 	}
 	// The segment's index is in the last batch, so the good batches must end after it.
 	if end := validEnd(data); uint64(end) <= info.IndexStart {
@@ -77,17 +73,22 @@ func (c checkedSegments) RecoverTail(info types.SegmentInfo) (types.SegmentWrite
 		return nil, err // if the file does not exist yet, raft-wal creates it
 	}
 	if len(data) < int(info.SizeLimit) { // see the invariant of segmentFiles
-		return nil, errDamaged("%s is cut off at offset %d of %d", path, len(data), info.SizeLimit)
+		return nil, errDamaged("%s is truncated at offset %d of %d", path, len(data), info.SizeLimit)
 	}
-	end := validEnd(data)
+	begin, end := lastBatch(data)
 	if torn := len(bytes.TrimRight(data[end:], "\x00")); torn > 0 {
 		if later := laterWrite(data, end, end+torn); later > 0 {
-			return nil, errDamaged("%s is damaged at offset %d, and goes on at offset %d", path, end, later)
+			return nil, errDamaged("%s is damaged at offset %d, and continues at offset %d", path, end, later)
 		}
-		c.log.Warn("cut off what an interrupted write has left of the log", "file", path, "offset", end, "bytes", torn)
-		if err := clearFile(c.disk, path, int64(end), torn); err != nil {
+		c.log.Warn("truncated a torn write at the end of the log", "file", path, "offset", end, "bytes", torn)
+		if err := overwrite(c.disk, path, end, make([]byte, torn)); err != nil {
 			return nil, err
 		}
+	}
+	// The last batch may be only in the page cache: the previous process was killed before its fsync,
+	// or the fsync failed. In that case Linux marks the pages clean, and another fsync writes nothing.
+	if err := overwrite(c.disk, path, begin, data[begin:end]); err != nil {
+		return nil, err
 	}
 	return c.Filer.RecoverTail(info)
 }
@@ -96,22 +97,21 @@ func (c checkedSegments) path(info types.SegmentInfo) string {
 	return filepath.Join(c.dir, segment.FileName(info))
 }
 
-// errDamaged is the error for damaged files, on which raft must not start. It tells the operator
-// what to do. With an older copy of such a file, the node would have forgotten votes that it has
-// given, and entries that it has confirmed: acknowledged writes could be lost.
-func errDamaged(format string, args ...any) error {
-	return fmt.Errorf(format+": empty the node's data directory and let the node join again. If there are no others, import a backup. Do not put back an older copy of the file", args...)
+// validEnd returns where the good batches at the beginning of a segment end, 0 if there are none.
+func validEnd(data []byte) int {
+	_, end := lastBatch(data)
+	return end
 }
 
-// validEnd returns where the good batches at the beginning of a segment end, 0 if there are none.
-func validEnd(data []byte) (end int) {
+// lastBatch returns where the last of these batches begins and ends.
+func lastBatch(data []byte) (begin, end int) {
 	from := segmentHeader
 	for {
 		commit := findCommit(data, from)
 		if commit < 0 || !checksumMatches(data, end, commit) {
-			return end
+			return begin, end
 		}
-		end = commit + frameAlign
+		begin, end = end, commit+frameAlign
 		from = end
 	}
 }
@@ -165,15 +165,15 @@ func laterWrite(data []byte, bad, last int) int {
 	return 0
 }
 
-// clearFile overwrites a part of a file with zeros, durably.
-func clearFile(disk FS, path string, at int64, bytes int) error {
+// overwrite replaces a part of a file, durably.
+func overwrite(disk FS, path string, at int, data []byte) error {
 	f, err := disk.Open(path, os.O_WRONLY)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(make([]byte, bytes), at)
+	_, err = f.WriteAt(data, int64(at))
 	if err == nil {
-		err = f.Sync()
+		err = f.Datasync()
 	}
 	return errors.Join(err, f.Close())
 }

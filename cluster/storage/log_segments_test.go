@@ -1,29 +1,32 @@
 package storage
 
 import (
-	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
+
+	"holdfast/test/need"
 )
 
 // TestTornOrDamaged writes segments with random batches. Then it either tears the last write, which
 // must be cut off where it began, or damages an earlier one, which must be refused.
 func TestTornOrDamaged(t *testing.T) {
 	t.Parallel()
-	seed := rand.Uint64()
+	seed := need.Seed(t)
 	t.Logf("seed %d", seed)
 	dice := rand.New(rand.NewPCG(seed, 0))
 	dir := t.TempDir()
-	files := newSegmentFiles(SystemFS{}, filepath.Join(dir, "spare"), 256<<10, newLateSync(nil), func(error) {})
+	files := newSegmentFiles(SystemFS{}, filepath.Join(dir, "spare"), 256<<10, newLateSync(nil), &presence{}, func(error) {})
 	checked := checkedSegments{segment.NewFiler(dir, files), SystemFS{}, dir, slog.New(slog.NewTextHandler(io.Discard, nil))}
 	for round := range uint64(150) {
 		info := types.SegmentInfo{ID: round, BaseIndex: 1, MinIndex: 1, Codec: 1, SizeLimit: 256 << 10, CreateTime: time.Now()}
@@ -97,9 +100,66 @@ func TestTornOrDamaged(t *testing.T) {
 	files.Close()
 }
 
-func must(data []byte, err error) []byte {
+func must[T any](data T, err error) T {
 	if err != nil {
-		panic(fmt.Sprint("read back: ", err))
+		panic(err)
 	}
 	return data
+}
+
+// forgetfulDisk drops writes to the log when an fsync fails, as Linux does: they can still be read,
+// but no later fsync stores them.
+type forgetfulDisk struct {
+	FS
+	broken         bool
+	dirty, durable map[int64]byte
+}
+
+type forgetfulFile struct {
+	File
+	disk *forgetfulDisk
+}
+
+func (d *forgetfulDisk) Open(path string, flag int) (File, error) {
+	f, err := d.FS.Open(path, flag&^logWrites)
+	if err != nil || filepath.Ext(path) != ".wal" {
+		return f, err
+	}
+	return forgetfulFile{f, d}, nil
+}
+
+func (f forgetfulFile) WriteAt(b []byte, at int64) (int, error) {
+	for i := range b {
+		f.disk.dirty[at+int64(i)] = b[i]
+	}
+	return f.File.WriteAt(b, at)
+}
+
+func (f forgetfulFile) Datasync() error {
+	defer clear(f.disk.dirty)
+	if f.disk.broken {
+		return syscall.EIO
+	}
+	maps.Copy(f.disk.durable, f.disk.dirty)
+	return nil
+}
+
+// What a start finds in the log is on the disk afterwards, even if its fsync had failed.
+func TestRestartAfterFailedSync(t *testing.T) {
+	config, disk := testConfig(t), &forgetfulDisk{FS: SystemFS{}, dirty: map[int64]byte{}, durable: map[int64]byte{}}
+	config.FS = disk
+	s := newMember(t, config, 3)
+	disk.broken = true
+	s.Log.StoreLogs(testEntries(4, 5, 1))
+	s.Close()
+	disk.broken = false
+	s = must(startMember(config))
+	defer s.Close()
+	wantEntries(t, s.Log, 1, 5)
+	data := must(os.ReadFile(must(filepath.Glob(filepath.Join(s.dir, walDir, "*.wal")))[0]))
+	for at, b := range data {
+		if disk.durable[int64(at)] != b {
+			t.Fatalf("byte %d of the log is not on the disk", at)
+		}
+	}
 }

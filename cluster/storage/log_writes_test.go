@@ -35,7 +35,7 @@ func TestZerosAhead(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			path := filepath.Join(dir, "segment")
-			f, err := newSegmentFiles(SystemFS{}, filepath.Join(dir, "spare"), size, newLateSync(nil), nil).useSpare(path)
+			f, err := newSegmentFiles(SystemFS{}, filepath.Join(dir, "spare"), size, newLateSync(nil), &presence{}, nil).useSpare(path)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -33,10 +33,14 @@ const recoveryDir = "recovery"
 // OpenRecovery opens the data directory of a stopped node. It changes nothing there.
 func OpenRecovery(c Config) (*Recovery, error) {
 	if _, err := readIdentity(c); errors.Is(err, fs.ErrNotExist) { // Lock would create the directory
-		return nil, fmt.Errorf("there is no node in %s: give the data directory of a node that is left (--dir)", c.Dir)
+		return nil, fmt.Errorf("there is no node in %s: give the data directory of a surviving node (--dir)", c.Dir)
+	} else if err != nil {
+		return nil, explainPermission(c.Dir, err)
 	}
 	lock, err := c.FS.Lock(c.Dir)
-	if err != nil {
+	if errors.As(err, new(*fs.PathError)) {
+		return nil, err
+	} else if err != nil {
 		return nil, fmt.Errorf("stop the node first: %w", err)
 	}
 	r := &Recovery{config: c, lock: lock}
@@ -72,14 +76,20 @@ func (r *Recovery) Read() (*Storage, error) {
 	c.Dir = r.work("copy")
 	err := copyFiles(filepath.Join(r.config.Dir, RaftDir), filepath.Join(c.Dir, RaftDir))
 	if err != nil {
-		return nil, fmt.Errorf("copy the log: %w", err)
+		return nil, fmt.Errorf("copy the log: %w", explainPermission(r.config.Dir, err))
 	}
-	s, err := Open(c, r.Identity.ClusterID, false, &Health{})
-	if err != nil { // it names the file in the copy, and may say that the node can join again
-		return nil, fmt.Errorf("the data in %s cannot be used. Keep it, and try another node that is left. The reason: %s",
-			r.config.Dir, strings.ReplaceAll(err.Error(), c.Dir, r.config.Dir))
+	if r.Identity.LogStore == boltFormat {
+		err = copyBoltLog(c)
 	}
-	return s, nil
+	var s *Storage
+	if err == nil {
+		s, err = Open(c, r.Identity.ClusterID, false, &Health{})
+	}
+	if isDamage(err) { // it names the file in the copy
+		return nil, fmt.Errorf("the data in %s cannot be used. Keep it, and try another surviving node. The reason: %s",
+			r.config.Dir, strings.ReplaceAll(withoutAdvice(err), c.Dir, r.config.Dir))
+	}
+	return s, err
 }
 
 // copyFiles copies a directory of raft. Finished snapshots never change, so the copy has links to
@@ -181,7 +191,7 @@ func (r *Recovery) Finish(last func() error) error {
 		return err
 	}
 	id := r.Identity
-	id.Replaces = ""
+	id.Replaces, id.LogStore = "", logFormat // until here LogStore describes the old files
 	if err := id.Save(r.config); err != nil {
 		return err
 	}
@@ -193,10 +203,12 @@ func (r *Recovery) Finish(last func() error) error {
 // an earlier call has come.
 func (r *Recovery) exchange() error {
 	disk, present, fresh := r.config.FS, filepath.Join(r.config.Dir, RaftDir), r.work("new", RaftDir)
-	if _, err := disk.Size(fresh); errors.Is(err, fs.ErrNotExist) {
-		return nil // they are in their place
+	if found, err := exists(disk, fresh); !found {
+		return err // nil: they are in their place
 	}
-	if _, err := disk.Size(present); err == nil {
+	if found, err := exists(disk, present); err != nil {
+		return err
+	} else if found {
 		old := r.config
 		old.Dir = r.OldDir(r.Identity.Replaces)
 		id := r.Identity

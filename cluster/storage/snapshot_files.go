@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"hash/crc64"
 	"io"
@@ -57,6 +56,9 @@ func checkStart(disk FS, dir string, log raft.LogStore, logger *slog.Logger) (ui
 		if err == nil {
 			break
 		}
+		if !isDamage(err) {
+			return 0, err
+		}
 		damage = append(damage, err)
 	}
 	var good uint64 // the last entry in the newest good snapshot
@@ -71,7 +73,7 @@ func checkStart(disk FS, dir string, log raft.LogStore, logger *slog.Logger) (ui
 		return 0, damage[0]
 	}
 	for i, err := range damage {
-		logger.Warn("removing a damaged snapshot: the log has all of its entries", "error", err)
+		logger.Warn("removing a damaged snapshot: the log has all of its entries", "error", withoutAdvice(err))
 		if err := disk.RemoveAll(snapshots[i].dir); err != nil {
 			return 0, err
 		}
@@ -84,11 +86,13 @@ func checkStart(disk FS, dir string, log raft.LogStore, logger *slog.Logger) (ui
 // newest.
 func dropDamaged(disk FS, older []snapshotFiles, logger *slog.Logger) error {
 	for _, s := range older {
-		if _, err := s.meta(disk); err != nil {
-			logger.Warn("removing a damaged snapshot: there is a newer one", "error", err)
+		if _, err := s.meta(disk); isDamage(err) {
+			logger.Warn("removing a damaged snapshot: there is a newer one", "error", withoutAdvice(err))
 			if err := disk.RemoveAll(s.dir); err != nil {
 				return err
 			}
+		} else if err != nil {
+			return err
 		}
 	}
 	return nil
@@ -144,23 +148,26 @@ func listSnapshots(disk FS, dir string) ([]snapshotFiles, error) {
 	return list, nil
 }
 
-// meta reads the snapshot's meta.json. An error means that the file is damaged.
+// meta reads and verifies the snapshot's meta.json.
 func (s snapshotFiles) meta(disk FS) (meta snapshotMeta, err error) {
-	path := filepath.Join(s.dir, "meta.json")
+	path, sumPath := filepath.Join(s.dir, "meta.json"), filepath.Join(s.dir, metaSum)
 	data, err := readFile(disk, path)
-	if err == nil {
-		err = json.Unmarshal(data, &meta)
-	}
-	if err == nil && (meta.Term != s.term || meta.Index != s.index) {
-		err = fmt.Errorf("it describes a snapshot of entry %d in term %d", meta.Index, meta.Term)
-	}
-	if err == nil {
-		err = checkMeta(disk, s.dir, data)
-	}
 	if err != nil {
-		err = errDamaged("%s is damaged (%v)", path, err)
+		return meta, missingIsDamage(path, err)
 	}
-	return meta, err
+	sum, err := readFile(disk, sumPath)
+	if err != nil {
+		return meta, missingIsDamage(sumPath, err)
+	}
+	switch err := json.Unmarshal(data, &meta); {
+	case err != nil:
+		return meta, errDamaged("%s is damaged (%v)", path, err)
+	case meta.Term != s.term || meta.Index != s.index:
+		return meta, errDamaged("%s is damaged (it describes a snapshot of entry %d in term %d)", path, meta.Index, meta.Term)
+	case string(sum) != hexChecksum(data):
+		return meta, errDamaged("%s is damaged (checksum mismatch)", path)
+	}
+	return meta, nil
 }
 
 // check reads all of the snapshot's files. An error says which of them is damaged, and where.
@@ -172,7 +179,7 @@ func (s snapshotFiles) check(disk FS) error {
 	path := filepath.Join(s.dir, "state.bin")
 	f, err := disk.Open(path, os.O_RDONLY)
 	if err != nil {
-		return errDamaged("%s is damaged (%v)", path, err)
+		return missingIsDamage(path, err)
 	}
 	defer f.Close()
 	sum := new(stateChecksum)
@@ -181,11 +188,11 @@ func (s snapshotFiles) check(disk FS) error {
 	case err != nil:
 		return fmt.Errorf("read %s: %w", path, err)
 	case size != meta.Size:
-		return errDamaged("%s is cut off at offset %d of %d", path, size, meta.Size)
+		return errDamaged("%s is truncated at offset %d of %d", path, size, meta.Size)
 	case bytes.Equal(sum.bytes(), meta.CRC):
 		return nil
 	}
-	where := "its checksum is wrong"
+	where := "checksum mismatch"
 	if _, err := f.Seek(0, io.SeekStart); err == nil {
 		if err := fsm.New().Restore(f); err != nil {
 			where = err.Error()
@@ -235,12 +242,4 @@ func writeMetaSum(disk FS, dir string, size int64, crc []byte) error {
 		return err
 	}
 	return writeFileSync(disk, filepath.Join(dir, metaSum), []byte(hexChecksum(final.Bytes())))
-}
-
-func checkMeta(disk FS, dir string, meta []byte) error {
-	sum, err := readFile(disk, filepath.Join(dir, metaSum))
-	if err == nil && string(sum) != hexChecksum(meta) {
-		err = errors.New("its checksum is wrong")
-	}
-	return err
 }

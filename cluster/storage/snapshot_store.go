@@ -21,6 +21,7 @@ import (
 type syncedSnapshots struct {
 	raft.SnapshotStore
 	disk      FS
+	health    *Health
 	dir       string       // the directory of the store's files
 	damaged   *atomic.Bool // set when a snapshot could not be read: another one is needed
 	hadNoRoom *atomic.Bool // set when the disk had no room for a snapshot: see Storage.RecheckRoom
@@ -43,6 +44,32 @@ func (s syncedSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	return []*raft.SnapshotMeta{&meta.SnapshotMeta}, nil
 }
 
+// AtStart returns the snapshots for raft to start from. Open has just verified the newest one, so its first reading
+// skips the additional pass in which raft's store would compare the checksum again.
+func (s *Storage) AtStart() raft.SnapshotStore {
+	store := &startSnapshots{SnapshotStore: s.Snapshots, disk: s.fs, dir: filepath.Join(s.dir, "snapshots")}
+	if list, err := s.Snapshots.List(); err == nil && len(list) > 0 {
+		store.verified.Store(list[0])
+	}
+	return store
+}
+
+type startSnapshots struct {
+	raft.SnapshotStore
+	disk     FS
+	dir      string
+	verified atomic.Pointer[raft.SnapshotMeta]
+}
+
+func (s *startSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	if meta := s.verified.Swap(nil); meta != nil && meta.ID == id {
+		if state, err := s.disk.Open(filepath.Join(s.dir, id, "state.bin"), os.O_RDONLY); err == nil {
+			return meta, state, nil
+		}
+	}
+	return s.SnapshotStore.Open(id)
+}
+
 // Open opens a snapshot that List has returned or that was just taken. Raft's store compares the
 // state with its checksum.
 func (s syncedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
@@ -55,6 +82,9 @@ func (s syncedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, err
 
 func (s syncedSnapshots) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
+	if err := s.health.Gone(); err != nil {
+		return nil, err // raft's store would create the directory again
+	}
 	sink, err := s.SnapshotStore.Create(version, index, term, configuration, configurationIndex, trans)
 	if s.noteRoom(err); err != nil {
 		return nil, err

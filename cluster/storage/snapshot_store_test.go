@@ -84,7 +84,7 @@ func TestSnapshotsAreWrittenSteadily(t *testing.T) {
 func TestUnfinishedSnapshotsAreRemoved(t *testing.T) {
 	config := testConfig(t)
 	begin := func(s *Storage, store raft.SnapshotStore) raft.SnapshotSink {
-		sink, err := syncedSnapshots{store, config.FS, filepath.Join(s.dir, "snapshots"), &s.snapshotDamaged, &s.snapshotHadNoRoom}.Create(raft.SnapshotVersionMax, 7, 1, raft.Configuration{}, 1, nil)
+		sink, err := syncedSnapshots{store, config.FS, s.health, filepath.Join(s.dir, "snapshots"), &s.snapshotDamaged, &s.snapshotHadNoRoom}.Create(raft.SnapshotVersionMax, 7, 1, raft.Configuration{}, 1, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -160,7 +160,7 @@ func TestSnapshotAfterCrash(t *testing.T) {
 	members := raft.Configuration{Servers: []raft.Server{{ID: "n<1>", Address: "h:1"}, {ID: "n2", Address: "h:2", Suffrage: raft.Nonvoter}}}
 	_, trans := raft.NewInmemTransport("")
 	crashing := func(s raft.SnapshotSink) raft.SnapshotSink { return crashingSink{s} }
-	s := syncedSnapshots{endingStore{store, crashing}, disk, filepath.Join(dir, "snapshots"), new(atomic.Bool), new(atomic.Bool)}
+	s := syncedSnapshots{endingStore{store, crashing}, disk, &Health{}, filepath.Join(dir, "snapshots"), new(atomic.Bool), new(atomic.Bool)}
 	sink, err := s.Create(raft.SnapshotVersionMax, 7, 1, members, 1, trans)
 	if err != nil {
 		t.Fatal(err)

@@ -26,6 +26,7 @@ type summedStore struct{ StableStore }
 type stableStore struct {
 	summedStore
 	heldTerm *[]byte // of a vote whose candidate has not arrived yet; nil if there is none
+	health   *Health // nil while the store is being opened
 }
 
 var (
@@ -78,7 +79,15 @@ func openStable(disk FS, path string) (s stableStore, err error) {
 
 // Set is called by raft's goroutine for a vote. Other goroutines call it for the node's own keys:
 // for these it must not touch heldTerm, which no mutex protects.
+//
+// While the directory is gone it refuses a vote, which raft then does not grant. It still takes a
+// term, because raft panics otherwise.
 func (s stableStore) Set(key, value []byte) error {
+	if s.health != nil && (bytes.Equal(key, voteTermKey) || bytes.Equal(key, voteKey)) {
+		if err := s.health.Gone(); err != nil {
+			return err
+		}
+	}
 	switch {
 	case bytes.Equal(key, voteTermKey):
 		if _, err := s.Get(voteKey); err == nil { // otherwise there is no earlier vote to confuse it with
@@ -117,7 +126,7 @@ func (s summedStore) Get(key []byte) ([]byte, error) {
 	}
 	n := len(stored) - crc32.Size
 	if n < 0 || binary.BigEndian.Uint32(stored[n:]) != valueSum(key, stored[:n]) {
-		return nil, fmt.Errorf("the checksum of %s is wrong", key)
+		return nil, fmt.Errorf("checksum mismatch in %s", key)
 	}
 	return stored[:n], nil
 }

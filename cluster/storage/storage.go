@@ -30,6 +30,12 @@ type Config struct {
 // RaftDir is the subdirectory of the data directory that has everything raft stores.
 const RaftDir = "raft"
 
+// Names in RaftDir.
+const (
+	stableFile = "stable.db"
+	walDir     = "wal"
+)
+
 // MaxEntryBytes is the size of the largest entry that the log accepts. It is raft-wal's limit.
 const MaxEntryBytes = 64 << 20
 
@@ -46,6 +52,7 @@ type Storage struct {
 	late     *lateSync
 	sizes    entrySizes
 	segments *segmentFiles
+	presence presence
 	probing  chan struct{} // a mutex: Probe holds it while it waits for the disk, Close never releases it
 	closers  []io.Closer
 
@@ -56,40 +63,59 @@ type Storage struct {
 // Open opens the files of a node that is a member of a cluster. It refuses files that are damaged
 // or belong to another cluster. fresh is true for a node that has just become a member.
 func Open(c Config, clusterID string, fresh bool, health *Health) (*Storage, error) {
-	s := &Storage{fs: c.FS, dir: filepath.Join(c.Dir, RaftDir), health: health, late: newLateSync(health), probing: make(chan struct{}, 1)}
+	s := newStorage(c, health)
 	if err := s.open(c, clusterID, fresh); err != nil {
 		s.Close()
-		return nil, err
+		return nil, explainPermission(c.Dir, err)
+	}
+	if disk, ok := c.FS.(interface{ Unsupported(string) (string, string) }); ok {
+		if name, why := disk.Unsupported(s.dir); name != "" {
+			c.Logger.Warn("the data directory is on an unsupported file system", "dir", c.Dir, "type", name, "reason", why)
+		}
 	}
 	return s, nil
+}
+
+func newStorage(c Config, health *Health) *Storage {
+	s := &Storage{fs: c.FS, dir: filepath.Join(c.Dir, RaftDir), health: health, late: newLateSync(health), probing: make(chan struct{}, 1)}
+	s.presence.disk, _ = c.FS.(statFS)
+	return s
 }
 
 func (s *Storage) open(c Config, clusterID string, fresh bool) (err error) {
 	if err := s.fs.MkdirAll(s.dir); err != nil {
 		return err
 	}
-	stablePath := filepath.Join(s.dir, "stable.db")
+	stablePath := filepath.Join(s.dir, stableFile)
 	if s.Stable, err = openStable(s.fs, stablePath); err != nil {
 		return err
 	}
-	s.closers = append(s.closers, s.Stable)
+	s.closers, s.Stable.health = append(s.closers, s.Stable), s.health
 	if err := s.checkCluster(stablePath, clusterID, fresh); err != nil {
 		return err
 	}
-	if err := s.openLog(filepath.Join(s.dir, "wal"), c); err != nil {
+	log, err := s.openLog(c, s.hasBegun())
+	if err != nil {
 		return err
 	}
 	if err := s.openSnapshots(filepath.Join(s.dir, "snapshots"), c); err != nil {
 		return err
 	}
-	last, err := checkStart(s.fs, s.dir, s.Log, c.Logger)
+	last, err := checkStart(s.fs, s.dir, log, c.Logger)
 	if err != nil {
 		return err
 	}
 	if s.hasBegun() && last == 0 {
 		return errDamaged("the log in %s has lost its content", s.dir)
 	}
-	return s.dropStale()
+	if err := s.dropStale(log); err != nil {
+		return err
+	}
+	if err := s.dropBoltLog(c); err != nil {
+		return err
+	}
+	s.Log = newCachedLog(&watchedLog{LogStore: log, health: s.health, late: s.late, sizes: &s.sizes, segments: s.segments})
+	return s.watchFiles(c)
 }
 
 func (s *Storage) checkCluster(path, clusterID string, fresh bool) error {
@@ -98,37 +124,38 @@ func (s *Storage) checkCluster(path, clusterID string, fresh bool) error {
 	case err == nil && bytes.Equal(stored, []byte(clusterID)):
 		return nil
 	case err == nil:
-		return fmt.Errorf("%s belongs to cluster %s, but %s to cluster %s: the directory has files of two nodes; empty it and let the node join again", path, stored, identityFile, clusterID)
+		return errDamaged("%s belongs to cluster %s, but %s to cluster %s: the directory has files of two nodes", path, stored, identityFile, clusterID)
 	case !errors.Is(err, raftboltdb.ErrKeyNotFound):
 		return fmt.Errorf("read %s: %w", path, err)
 	case !fresh:
-		return fmt.Errorf("%s has lost its content: the node has forgotten its vote; empty the directory and let the node join again", path)
+		return errDamaged("%s has lost its content: the node has forgotten its vote", path)
 	}
 	return s.Stable.Set(clusterKey, []byte(clusterID))
 }
 
-func (s *Storage) openLog(dir string, c Config) error {
+// openLog opens the WAL. begun says that the node has had entries: see MarkBegun.
+func (s *Storage) openLog(c Config, begun bool) (raft.LogStore, error) {
+	dir := filepath.Join(s.dir, walDir)
 	if err := s.fs.MkdirAll(dir); err != nil {
-		return err
+		return nil, err
 	}
-	s.segments = newSegmentFiles(s.fs, filepath.Join(s.dir, "wal-spare"), int64(c.SegmentBytes), s.late, func(err error) {
+	s.segments = newSegmentFiles(s.fs, filepath.Join(s.dir, "wal-spare"), int64(c.SegmentBytes), s.late, &s.presence, func(err error) {
 		s.health.setDiskErr(err)
 		s.health.allow(c.SegmentBytes / 4)
 	})
 	s.closers = append(s.closers, s.segments)
 	rotated := &rotatedLog{
-		MetaStore:       &segmentList{disk: s.fs, begun: s.hasBegun()},
+		MetaStore:       &segmentList{disk: s.fs, begun: begun},
 		checkedSegments: checkedSegments{segment.NewFiler(dir, s.segments), s.fs, dir, c.Logger},
 		late:            s.late,
 	}
 	log, err := wal.Open(dir, wal.WithSegmentSize(c.SegmentBytes-c.SegmentBytes/segmentMargin), wal.WithLogger(c.RaftLogger), wal.WithMetaStore(rotated), wal.WithSegmentFiler(rotated))
 	if err != nil {
 		rotated.Close() // the log would close it, but there is none
-		return fmt.Errorf("open the log in %s: %w", dir, err)
+		return nil, fmt.Errorf("open the log in %s: %w", dir, err)
 	}
 	s.closers = append(s.closers, log, s.late)
-	s.Log = newCachedLog(watchedLog{log, s.health, s.late, &s.sizes})
-	return nil
+	return log, nil
 }
 
 func (s *Storage) openSnapshots(dir string, c Config) error {
@@ -136,12 +163,12 @@ func (s *Storage) openSnapshots(dir string, c Config) error {
 	if err != nil {
 		return err
 	}
-	s.Snapshots = syncedSnapshots{snapshots, s.fs, dir, &s.snapshotDamaged, &s.snapshotHadNoRoom}
+	s.Snapshots = syncedSnapshots{snapshots, s.fs, s.health, dir, &s.snapshotDamaged, &s.snapshotHadNoRoom}
 	return dropUnfinished(s.fs, dir, c.Logger)
 }
 
 // DropApplied clears the log if it ends before the last applied entry. Raft clears the log when
-// it installs a snapshot, but continues if that fails, for example on a full disk. The log cannot
+// it installs a snapshot, but continues if the log refuses that on a full disk. The log cannot
 // have gaps, so it would then refuse every new entry. DropApplied returns the log's first index,
 // or 0 if the log is empty.
 func (s *Storage) DropApplied(applied uint64) (first uint64, err error) {
@@ -161,29 +188,29 @@ func (s *Storage) DropApplied(applied uint64) (first uint64, err error) {
 //   - the log ends before the snapshot does: the next entry would leave a gap;
 //   - the log has another entry where the snapshot ends: nothing after that entry was ever
 //     committed (Raft, section 7).
-func (s *Storage) dropStale() error {
+func (s *Storage) dropStale(log raft.LogStore) error {
 	snapshots, err := s.Snapshots.List()
 	if err != nil || len(snapshots) == 0 {
 		return err
 	}
-	first, err := s.Log.FirstIndex()
+	first, err := log.FirstIndex()
 	if err != nil {
 		return err
 	}
-	last, err := s.Log.LastIndex()
+	last, err := log.LastIndex()
 	if err != nil || last == 0 || first > snapshots[0].Index {
 		return err
 	}
 	var end raft.Log
 	if last >= snapshots[0].Index {
-		if err := s.Log.GetLog(snapshots[0].Index, &end); err != nil {
+		if err := log.GetLog(snapshots[0].Index, &end); err != nil {
 			return err
 		}
 	}
 	if end.Term == snapshots[0].Term {
 		return nil
 	}
-	return s.Log.DeleteRange(first, last)
+	return log.DeleteRange(first, last)
 }
 
 // MarkBegun records that the node has had log entries. If the log is empty at a later start, its
@@ -224,7 +251,7 @@ func (s *Storage) RecheckRoom() {
 	if !s.snapshotHadNoRoom.Swap(false) && !s.health.IsFull() {
 		return
 	}
-	if err := s.Probe(); err != errProbing {
+	if err := s.Probe(); err != errProbing && s.health.Gone() == nil {
 		s.health.setDiskErr(err)
 	}
 }
@@ -239,6 +266,9 @@ func (s *Storage) Probe() error {
 		defer func() { <-s.probing }()
 	default:
 		return errProbing
+	}
+	if err := s.health.Gone(); err != nil {
+		return err
 	}
 	const bytes = 1 << 20
 	path := filepath.Join(s.dir, "probe")

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,43 +15,70 @@ import (
 	"github.com/mattn/go-isatty"
 	"github.com/schollz/progressbar/v3"
 
+	"holdfast/cluster/storage"
 	"holdfast/cmd/node/transfer"
 	"holdfast/fsm"
 )
 
-// backupCommand writes all keys to a file.
+// backupCommand writes a backup to a file or to standard output.
 type backupCommand struct {
-	File string `arg:"" type:"path" help:"File to write. An existing file is replaced when the new one is complete."`
+	File string `arg:"" type:"path" help:"Output file, or - for standard output. An existing file is replaced only once the backup is complete."`
 	From string `help:"Any node of the cluster; rediss:// for TLS. Default: ${default}." default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT"`
+	Full bool   `env:"-" help:"Include users, settings, policies and scripts."`
 	clientTLS
-	Patience time.Duration `env:"-" help:"How long to wait for a node that sends nothing." default:"1m"`
+	Timeout time.Duration `env:"-" aliases:"patience" help:"Give up when the node sends nothing for this long." default:"1m"`
 }
 
 func (backupCommand) Help() string {
-	return `The backup is an RDB file, which redis-server can read, too. It is a consistent snapshot with
-every write that was acknowledged before the command. Clients can write meanwhile. When the
-command succeeds, the file has been checked and is on disk. "holdfast import rdb" restores it.
+	return `The backup is an RDB file, which redis-server can also read. It is a consistent snapshot with
+every write acknowledged before the command began, and does not block clients. On success it has
+been verified, and a file fsynced. "holdfast import rdb" restores its keys, and --restore-from
+starts a new cluster from a full one.
 
     holdfast backup /backup/$(date +%F).rdb --from redis://admin:password@db1:6379
 
-To keep a password out of the command line, use the variable HOLDFAST_FROM for --from.
-The backup has no users and no settings: see ACL SAVE and CONFIG GET.`
+To keep a password out of the command line, use the variable HOLDFAST_FROM for --from.`
 }
 
 func (b *backupCommand) Run() error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	begun := time.Now()
-	keys, size, err := b.run(ctx)
+	begun, run, report := time.Now(), b.toFile, os.Stdout
+	if b.File == "-" {
+		run, report = b.toPipe, os.Stderr
+	}
+	keys, size, err := run(ctx)
 	if err != nil {
 		return err
 	}
-	fmt.Printf("%8d keys\n%8d bytes, in %v\n", keys, size, time.Since(begun).Round(time.Millisecond))
+	fmt.Fprintf(report, "%8d keys\n%8d bytes, in %v\n", keys, size, time.Since(begun).Round(time.Millisecond))
 	return nil
 }
 
-// run writes a temporary file, checks it and gives it its name.
-func (b *backupCommand) run(ctx context.Context) (keys int, size int64, err error) {
+// toPipe checks the backup while it passes. Only the exit status tells the reader whether it is whole.
+func (b *backupCommand) toPipe(ctx context.Context) (keys int, size int64, err error) {
+	if isatty.IsTerminal(os.Stdout.Fd()) {
+		return 0, 0, errors.New("standard output is a terminal: redirect it, or name a file")
+	}
+	r, w := io.Pipe()
+	checked := make(chan error, 1)
+	go func() {
+		var err error
+		keys, size, err = b.check(ctx, r)
+		r.CloseWithError(err)
+		checked <- err
+	}()
+	err = b.fetch(ctx, io.MultiWriter(w, os.Stdout))
+	w.CloseWithError(err)
+	err = cmp.Or(err, <-checked)
+	return keys, size, err
+}
+
+// toFile writes a temporary file, checks it and gives it its name.
+func (b *backupCommand) toFile(ctx context.Context) (keys int, size int64, err error) {
+	if old, err := os.Stat(b.File); err == nil && !old.Mode().IsRegular() {
+		return 0, 0, fmt.Errorf("%s is not a regular file: name one, or - for standard output", b.File)
+	}
 	temp, err := os.CreateTemp(filepath.Dir(b.File), "."+filepath.Base(b.File)+".*")
 	if err != nil {
 		return 0, 0, err
@@ -63,8 +92,11 @@ func (b *backupCommand) run(ctx context.Context) (keys int, size int64, err erro
 	if err := b.fetch(ctx, temp); err != nil {
 		return 0, 0, err
 	}
-	if keys, size, err = check(ctx, temp); err != nil {
-		return 0, 0, fmt.Errorf("the dump that was sent: %w", err)
+	if _, err := temp.Seek(0, io.SeekStart); err != nil {
+		return 0, 0, err
+	}
+	if keys, size, err = b.check(ctx, temp); err != nil {
+		return 0, 0, err
 	}
 	if err := temp.Sync(); err != nil {
 		return 0, 0, err
@@ -86,35 +118,55 @@ func (b *backupCommand) fetch(ctx context.Context, temp io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return transfer.Fetch(ctx, b.From, secure, b.Patience, temp)
+	var options []string
+	if b.Full {
+		options = []string{"full-backup", "1"}
+	}
+	return transfer.Fetch(ctx, b.From, secure, b.Timeout, temp, options...)
 }
 
-// check reads a whole dump, as a restore would, and counts its keys.
-func check(ctx context.Context, file *os.File) (keys int, size int64, err error) {
-	if _, err := file.Seek(0, io.SeekStart); err != nil {
-		return 0, 0, err
+// check reads a whole dump, as a restore would, and counts its keys and bytes.
+func (b *backupCommand) check(ctx context.Context, dump io.Reader) (keys int, size int64, err error) {
+	in := &countingReader{ctx: ctx, r: dump}
+	if b.Full {
+		keys, err = fsm.CheckBackup(in)
+	} else {
+		keys, err = countKeys(in)
 	}
-	for key, err := range fsm.ReadDump(file) {
-		if err == nil {
-			err = ctx.Err()
-		}
+	if err != nil {
+		return 0, 0, fmt.Errorf("the dump that was sent: %w", err)
+	}
+	_, err = io.Copy(io.Discard, in)
+	return keys, in.bytes, err
+}
+
+func countKeys(dump io.Reader) (keys int, err error) {
+	for key, err := range fsm.ReadDump(dump) {
 		if err != nil {
-			return 0, 0, err
+			return 0, err
 		}
 		if key.Library == nil {
 			keys++
 		}
 	}
-	size, err = file.Seek(0, io.SeekEnd)
-	return keys, size, err
+	return keys, nil
+}
+
+// countingReader also fails once ctx has ended.
+type countingReader struct {
+	ctx   context.Context
+	r     io.Reader
+	bytes int64
+}
+
+func (c *countingReader) Read(p []byte) (int, error) {
+	if err := c.ctx.Err(); err != nil {
+		return 0, err
+	}
+	n, err := c.r.Read(p)
+	c.bytes += int64(n)
+	return n, err
 }
 
 // syncDir makes a new file name durable.
-func syncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
-}
+func syncDir(path string) error { return storage.SystemFS{}.SyncDir(path) }

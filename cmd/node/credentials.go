@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,11 +11,25 @@ import (
 	"path/filepath"
 
 	"holdfast/cluster/peertls"
+	"holdfast/cmd/node/internal/certs"
+	"holdfast/cmd/node/internal/pemfile"
+	"holdfast/resp/text"
 )
 
-// credentials returns what the node shows to the other nodes, or nil if connections between nodes are
-// not encrypted. Only nodes that nobody can reach from another machine may do without.
-func (s *settings) credentials(log *slog.Logger, bus string) (func() *peertls.Credentials, error) {
+// busCredentials are the flags that authenticate a process on the bus. Commands embed it.
+type busCredentials struct {
+	SecretFile string `group:"Between nodes" help:"File with the cluster secret, identical on all nodes. A node generates it if it is missing." placeholder:"FILE"`
+	Secret     string `group:"Between nodes" help:"The cluster secret itself. Prefer the variable or a file, because flags are visible in the process list." placeholder:"SECRET"`
+	PeerCert   string `group:"Between nodes" help:"This node's bus certificate (PEM), instead of a secret." placeholder:"FILE"`
+	PeerKey    string `group:"Between nodes" help:"Private key of --peer-cert." placeholder:"FILE"`
+	PeerCA     string `group:"Between nodes" name:"peer-ca" help:"CA bundle for verifying the nodes' bus certificates." placeholder:"FILE"`
+	PeerName   string `group:"Between nodes" help:"DNS name required in every bus certificate. Set it if the CA also signs for others." placeholder:"NAME"`
+
+	upgrade upgrade // set by resolve
+}
+
+// load returns the current credentials, following changes of their files, or nil if no flag names any. It creates no file.
+func (s *busCredentials) load(log *slog.Logger) (func() *peertls.Credentials, error) {
 	files := peertls.Files{Certificate: s.PeerCert, Key: s.PeerKey, CA: s.PeerCA, Name: s.PeerName}
 	switch {
 	case s.Secret != "" && s.SecretFile != "":
@@ -25,16 +40,30 @@ func (s *settings) credentials(log *slog.Logger, bus string) (func() *peertls.Cr
 		if files.Certificate == "" || files.Key == "" || files.CA == "" {
 			return nil, errors.New("certificates between nodes need --peer-cert, --peer-key and --peer-ca")
 		}
-		return reloaded(log, []string{files.Certificate, files.Key, files.CA}, func() (*peertls.Credentials, error) { return peertls.FromFiles(files) })
+		return certs.Reloaded(log, []string{files.Certificate, files.Key, files.CA}, func() (*peertls.Credentials, error) { return readCertificates(files) })
 	case s.Secret != "":
-		c, err := peertls.FromSecrets(s.Secret)
-		return func() *peertls.Credentials { return c }, err
-	case s.SecretFile != "":
-		if err := makeSecret(log, s.SecretFile); err != nil {
-			return nil, fmt.Errorf("make a secret: %w", err)
+		c, err := s.upgrade.fromSecrets([]byte(s.Secret), []byte(cmp.Or(s.upgrade.secret, s.Secret)))
+		if err != nil {
+			return nil, fmt.Errorf("secret: %w", err)
 		}
-		return reloaded(log, []string{s.SecretFile}, func() (*peertls.Credentials, error) { return readSecret(s.SecretFile) })
-	case isLoopback(bus):
+		return func() *peertls.Credentials { return c }, nil
+	case s.SecretFile != "":
+		return certs.Reloaded(log, []string{s.SecretFile}, s.readSecret)
+	}
+	return nil, nil
+}
+
+// credentials is load for a node: it creates a missing secret file, and insists on credentials unless the bus is on loopback.
+func (s *settings) credentials(log *slog.Logger, bus string) (func() *peertls.Credentials, error) {
+	if s.SecretFile != "" && s.Secret+s.PeerCert+s.PeerKey+s.PeerCA+s.PeerName == "" { // load refuses a mix
+		if err := makeSecret(log, s.SecretFile); err != nil {
+			return nil, fmt.Errorf("secret-file: make a secret: %w", withoutPath(err))
+		}
+	}
+	if credentials, err := s.load(log); err != nil || credentials != nil {
+		return credentials, err
+	}
+	if isLoopback(bus) {
 		if len(s.Join) > 0 {
 			log.Warn("connections between nodes are not encrypted: give --secret-file to all of them", "bus", bus)
 		}
@@ -48,14 +77,26 @@ Give all nodes the same secret. The first node makes it:
 Copy FILE to the other nodes, and start them with --secret-file as well`, bus)
 }
 
-func readSecret(file string) (*peertls.Credentials, error) {
-	text, err := os.ReadFile(file)
+func readCertificates(files peertls.Files) (*peertls.Credentials, error) {
+	pair, err := pemfile.KeyPair(files.Certificate, files.Key)
 	if err != nil {
 		return nil, err
 	}
-	c, err := peertls.FromSecrets(string(text))
+	roots, err := pemfile.Pool(files.CA)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", file, err)
+		return nil, err
+	}
+	return files.Credentials(pair, roots)
+}
+
+func (s *busCredentials) readSecret() (*peertls.Credentials, error) {
+	data, err := text.ReadFile(s.SecretFile)
+	if err != nil {
+		return nil, fmt.Errorf("secret-file: %w", withoutPath(err))
+	}
+	c, err := s.upgrade.fromSecrets(data, data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", s.SecretFile, err)
 	}
 	return c, nil
 }
@@ -80,7 +121,7 @@ func makeSecret(log *slog.Logger, file string) error {
 		return nil
 	}
 	if err == nil {
-		log.Info("a new secret was made: all nodes of the cluster need this file", "file", file)
+		log.Info("generated a cluster secret; copy the file of --secret-file to every node")
 	}
 	return err
 }

@@ -38,17 +38,17 @@ func TestCredentialsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	secret := peertls.NewSecret()
-	for want, s := range map[string]settings{
+	for want, s := range map[string]busCredentials{
 		"not both":                   {Secret: secret, SecretFile: "file"},
 		"a secret or certificates":   {Secret: secret, PeerCert: "cert"},
 		"--peer-key and --peer-ca":   {PeerCert: "cert"},
 		"need --peer-cert":           {PeerName: "holdfast"},
-		"secret 1 has 8 characters":  {SecretFile: short},
-		"has 4 characters":           {Secret: "four"},
+		"short: line 1 is no secret": {SecretFile: short},
+		"secret: line 1 is no":       {Secret: "four"},
 		"no such file or directory":  {SecretFile: filepath.Join(t.TempDir(), "none", "secret")},
 		"certificate none with key ": {PeerCert: "none", PeerKey: "none", PeerCA: "none"},
 	} {
-		if _, err := s.credentials(slog.New(slog.DiscardHandler), "127.0.0.1:1"); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := (&settings{busCredentials: s}).credentials(slog.New(slog.DiscardHandler), "127.0.0.1:1"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
@@ -64,7 +64,7 @@ func TestPeerCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := settings{PeerCert: certificate, PeerKey: key, PeerCA: ca.File, PeerName: "n1"}
+	s := settings{busCredentials: busCredentials{PeerCert: certificate, PeerKey: key, PeerCA: ca.File, PeerName: "n1"}}
 	if c, err := s.credentials(slog.New(slog.DiscardHandler), ":16379"); err != nil || c() == nil {
 		t.Errorf("%v", err)
 	}

@@ -1,33 +1,41 @@
 package main
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/url"
+	"path"
 	"strings"
 	"time"
+
+	"holdfast/cluster/socket"
+	"holdfast/cmd/node/internal/typed"
 )
 
 // healthCommand is the health check of containers that have no shell and no curl.
 type healthCommand struct {
-	Address string `arg:"" help:"The node's --http address. With TLS: https://HOST:PORT." placeholder:"HOST:PORT"`
+	Address string `arg:"" help:"The node's --http address, or https://HOST:PORT for TLS." placeholder:"HOST:PORT"`
 	clientTLS
-	Timeout time.Duration `help:"How long to wait for the answer." default:"2s"`
+	Timeout time.Duration `help:"Timeout for the connect, and again for the response." default:"2s"`
 }
 
 func (h *healthCommand) Run() error {
-	address := h.Address
-	if !strings.Contains(address, "://") {
-		address = "http://" + address
+	target, err := readyURL(h.Address)
+	if err != nil {
+		return fmt.Errorf("<address>: %w", err)
 	}
-	secure, err := h.config(address)
+	secure, err := h.config(target.Scheme + "://")
 	if err != nil {
 		return err
 	}
-	client := http.Client{Timeout: h.Timeout, Transport: &http.Transport{TLSClientConfig: secure}}
-	response, err := client.Get(strings.TrimSuffix(address, "/") + "/readyz")
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: secure, DialContext: h.dial}}
+	response, err := client.Get(target.String())
 	if err != nil {
-		return err
+		return errors.Unwrap(err) // without the URL, which may hold a credential
 	}
 	defer response.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(response.Body, 4096))
@@ -35,4 +43,36 @@ func (h *healthCommand) Run() error {
 		return errors.New(strings.TrimSpace(string(text)))
 	}
 	return nil
+}
+
+// readyURL returns the URL of /readyz for [http[s]://][USER:PASSWORD@]HOST[:PORT][/PATH].
+func readyURL(address string) (u url.URL, err error) {
+	u.Scheme, address = "http", typed.Clean(address)
+	if scheme, rest, ok := strings.Cut(address, "://"); ok {
+		u.Scheme, address = strings.ToLower(scheme), rest
+	}
+	port := map[string]int{"http": 80, "https": 443}[u.Scheme]
+	if port == 0 {
+		return u, errors.New("want the node's --http address, or https://HOST:PORT")
+	}
+	if at := strings.LastIndexByte(address, '@'); at >= 0 { // for a proxy before the node
+		user, password, _ := strings.Cut(address[:at], ":")
+		if plain, err := url.PathUnescape(password); err == nil {
+			password = plain
+		}
+		u.User, address = url.UserPassword(user, password), address[at+1:]
+	}
+	host, prefix, _ := strings.Cut(address, "/")
+	u.Path = path.Join("/", strings.TrimSuffix(prefix, "readyz"), "readyz")
+	u.Host, err = typed.Address(host, port)
+	return u, err
+}
+
+// dial starts the timeout after the name lookup, so that a slow name server does not fail the check.
+func (h *healthCommand) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	c, err := socket.DialContext(ctx, address, h.Timeout)
+	if err != nil {
+		return nil, err
+	}
+	return c, c.SetDeadline(time.Now().Add(h.Timeout))
 }

@@ -16,34 +16,37 @@ import (
 
 // importCommand copies keys from another store. Each source is a subcommand.
 type importCommand struct {
-	FileStore importFileStore `cmd:"" set:"prefix=sess:" help:"Copy sessions from a folder of session-file-store."`
-	MongoDump importMongoDump `cmd:"" set:"prefix=sess:" help:"Copy sessions of connect-mongo from a dump of its collection."`
-	RDB       importRDB       `cmd:"" name:"rdb" set:"prefix=" help:"Copy keys of all types, and libraries of functions, from an RDB file: a dump of Redis 2.8 to 7.4, or a backup."`
+	FileStore importFileStore `cmd:"" set:"prefix=sess:" help:"Import sessions from a session-file-store directory."`
+	MongoDump importMongoDump `cmd:"" set:"prefix=sess:" help:"Import connect-mongo sessions from a dump of their collection."`
+	RDB       importRDB       `cmd:"" name:"rdb" set:"prefix=" help:"Import keys of all types and function libraries from the files of Redis or Valkey (RDB, AOF or appendonlydir), or from a backup."`
+	Redis     importRedis     `cmd:"" set:"prefix=" help:"Copy keys from a running Redis, Valkey or Holdfast, with SCAN and ordinary reads. The target may be a Redis too."`
 }
 
 func (importCommand) Help() string {
-	return `Keys keep their remaining time to live. Expired keys are left out. Keys that exist in the
-cluster already are not changed. So you can repeat an import after a failure, or to copy newer
-keys. --dry-run shows what would happen.
+	return `Keys keep their TTL, and expired ones are skipped. Existing keys are left unchanged, so an import
+can be repeated after a failure or to pick up newer keys. --dry-run shows what would happen.
 
     holdfast import file-store ./sessions --to redis://user:password@db1:6379 --dry-run
     holdfast import mongo-dump dump/app/sessions.bson
+    mongodump --db app --archive | holdfast import mongo-dump -
     holdfast import rdb /var/lib/redis/dump.rdb --prefix old:
+    holdfast import rdb /var/lib/redis/appendonlydir
+    holdfast import redis rediss://default:password@old:6380 --match 'sess:*' --mirror --verify
 
-To keep a password out of the command line, use the variable HOLDFAST_TO for --to.
-The exit status is 0 if only expired and existing keys were left out.`
+To keep passwords out of the command line, use the variables HOLDFAST_TO and HOLDFAST_FROM.
+The exit status is 0 if only expired and existing keys were skipped.`
 }
 
 // importFlags are the flags that all sources have.
 type importFlags struct {
-	To []string `help:"Any node of the cluster; rediss:// for TLS. Repeat the flag to name nodes that are tried when one fails. Default: ${default}." sep:"none" default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
+	To []string `help:"Any node of the cluster; rediss:// for TLS. Repeat the flag to add nodes to fail over to. Default: ${default}." sep:"none" default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
 	clientTLS
-	Prefix   string        `env:"-" help:"Text to put before every key." default:"${prefix}"`
-	DB       int           `env:"-" name:"db" help:"Database to write to. Default: the one in --to, else the one in the source." default:"-1" placeholder:"N"`
-	Replace  bool          `env:"-" help:"Overwrite keys that exist already."`
-	DryRun   bool          `env:"-" help:"Read the source and check which keys exist, but write nothing."`
-	Batch    int           `env:"-" help:"How many keys to send at once." default:"512"`
-	Patience time.Duration `env:"-" help:"How long to wait for a cluster that does not answer." default:"1m"`
+	Prefix  string        `env:"-" help:"Prefix added to every key." default:"${prefix}"`
+	DB      int           `env:"-" name:"db" help:"Target database. Default: the one in --to, otherwise the one in the source." default:"-1" placeholder:"N"`
+	Replace bool          `env:"-" help:"Overwrite existing keys."`
+	DryRun  bool          `env:"-" help:"Read the source and check which keys exist, but write nothing."`
+	Batch   int           `env:"-" help:"Number of keys per pipeline." default:"512"`
+	Timeout time.Duration `env:"-" aliases:"patience" help:"Give up when a server has been unavailable for this long." default:"1m"`
 }
 
 // run copies a source, shows its progress on a terminal, and prints a summary.
@@ -58,11 +61,12 @@ func (f *importFlags) run(source transfer.Source) error {
 	}
 	options := transfer.Options{
 		To: f.To, TLS: secure, Prefix: f.Prefix, DB: f.DB, Replace: f.Replace, DryRun: f.DryRun,
-		BatchKeys: f.Batch, BatchBytes: 1 << 20, Patience: f.Patience, Messages: os.Stderr,
+		BatchKeys: f.Batch, BatchBytes: 1 << 20, Patience: f.Timeout, Messages: os.Stderr,
 	}
 	finish := func() error { return nil }
 	if isatty.IsTerminal(os.Stderr.Fd()) {
-		bar := newBar(source)
+		_, total := source.Progress()
+		bar := newBar(total)
 		options.Progress, options.Messages, finish = bar.show, bar, bar.Clear
 	}
 	begun := time.Now()
@@ -72,8 +76,11 @@ func (f *importFlags) run(source transfer.Source) error {
 		return err
 	}
 	f.report(os.Stdout, summary, time.Since(begun))
+	for _, note := range summary.Notes {
+		fmt.Fprintln(os.Stderr, "note:", note)
+	}
 	if err == nil && summary.Failed() > 0 {
-		err = fmt.Errorf("%d of %d were left out that should not have been", summary.Failed(), summary.Read())
+		err = fmt.Errorf("import incomplete: %d of %d keys failed", summary.Failed(), summary.Read())
 	}
 	return err
 }
@@ -92,8 +99,7 @@ func (f *importFlags) report(w io.Writer, s transfer.Summary, took time.Duration
 // bar is a progress bar. Lines that are written to it appear above it.
 type bar struct{ *progressbar.ProgressBar }
 
-func newBar(source transfer.Source) bar {
-	_, total := source.Progress()
+func newBar(total int64) bar {
 	return bar{progressbar.NewOptions64(total, progressbar.OptionSetWriter(os.Stderr), progressbar.OptionClearOnFinish(),
 		progressbar.OptionFullWidth(), progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionShowCount())}
 }
@@ -112,9 +118,9 @@ func (b bar) Write(line []byte) (int, error) {
 
 type importFileStore struct {
 	importFlags
-	Dir       string        `arg:"" type:"existingdir" help:"Folder of the store (its option path)."`
-	TTL       time.Duration `env:"-" name:"ttl" help:"The store's option ttl: how long a session without an expiry date in its cookie lasts after its last use." default:"1h"`
-	Extension string        `env:"-" help:"The store's option fileExtension." default:".json"`
+	Dir       string        `arg:"" type:"existingdir" help:"Directory of the store (its path option)."`
+	TTL       time.Duration `env:"-" name:"ttl" help:"The store's ttl option: how long after its last use a session expires if its cookie has no expiry date." default:"1h"`
+	Extension string        `env:"-" help:"The store's fileExtension option." default:".json"`
 }
 
 func (i *importFileStore) Run() error {
@@ -127,12 +133,13 @@ func (i *importFileStore) Run() error {
 
 type importMongoDump struct {
 	importFlags
-	File string        `arg:"" type:"existingfile" help:"BSON of mongodump (gzipped or not), or JSON of mongoexport (lines or --jsonArray)."`
-	TTL  time.Duration `env:"-" name:"ttl" help:"How long a session without an expiry date lasts from now." default:"24h"`
+	File       string        `arg:"" type:"path" help:"BSON file, directory or archive of mongodump, or JSON of mongoexport; gzipped or not; - for standard input."`
+	Collection string        `env:"-" help:"Collection to read from a directory or archive. Default: the only one, otherwise sessions." placeholder:"[DB.]NAME"`
+	TTL        time.Duration `env:"-" name:"ttl" help:"TTL for sessions with an expiry date in neither document nor cookie." default:"24h"`
 }
 
 func (i *importMongoDump) Run() error {
-	source, err := transfer.OpenMongoDump(i.File, i.TTL)
+	source, err := transfer.OpenMongoCollection(i.File, i.Collection, i.TTL)
 	if err != nil {
 		return err
 	}
@@ -141,8 +148,8 @@ func (i *importMongoDump) Run() error {
 
 type importRDB struct {
 	importFlags
-	File        string `arg:"" type:"existingfile" help:"RDB file, for example dump.rdb of Redis."`
-	SkipUnknown bool   `env:"-" help:"Leave out values of modules, which Holdfast does not support. Without this flag, a file that has some is refused."`
+	File        string `arg:"" type:"path" help:"RDB file, AOF or appendonlydir; gzipped or not; - for standard input."`
+	SkipUnknown bool   `env:"-" help:"Skip module values, which Holdfast does not support, instead of refusing the file."`
 }
 
 func (i *importRDB) Run() error {

@@ -21,9 +21,10 @@ func TestLogIsReadable(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer file.Close()
-		log := newLogger(file, format, "info")
+		log, queue := newLogger(file, format, "info")
 		log.Info("sent", "duration", 1500*time.Millisecond, "from", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 80}, "bytes", 7, "error", nil)
 		log.Warn("not sent", "error", io.EOF)
+		queue.Flush(time.Minute)
 		text, err := os.ReadFile(file.Name())
 		if err != nil {
 			t.Fatal(err)

@@ -1,29 +1,41 @@
-// Holdfast is a replicated key-value store that speaks the Redis protocol. This program runs
-// one of its nodes, and has subcommands for operators. main.go has the list of subcommands.
-// Each of them has a file:
+// Holdfast is a Redis-compatible store, replicated with Raft. This command runs a node or an agent, and has the operators'
+// tools. Each subcommand has a file:
 //
-//	serve.go    starts a node and stops it; begin reading here
-//	health.go   checks whether a node is ready
-//	import.go   copies keys from another store (see package transfer)
-//	backup.go   writes all keys to an RDB file
-//	recover.go  makes a new cluster of a node that is left
+//	serve.go    starts and stops a node; begin reading here
+//	agent.go    starts and stops an agent
+//	health.go   the readiness probe
+//	status.go   the cluster as a table; status_api.go is its client of the console's API
+//	member.go   lists and removes members, and transfers leadership
+//	import.go   imports keys from another store (see package transfer)
+//	migrate.go  drives a move from Redis (see package move)
+//	backup.go   writes an RDB file
+//	sessions.go finds the web framework whose sessions a store holds
+//	recover.go  rebuilds a cluster from a surviving node
+//	template.go and completion.go derive the packages' settings files and shell completion from the flags
 //
-// The other files belong to serve:
+// They share:
 //
-//	settings.go        flags; where a new setting goes
-//	settings_access.go who gets in: protected mode, and which files TLS needs
-//	settings_file.go   the settings file and environment variables
-//	http.go            /healthz, /readyz, /status and profiles
-//	http_access.go     who may see what of them
-//	http_metrics.go    /metrics
-//	credentials.go     the secret or the certificates between nodes
-//	tls.go             certificates
-//	tls_listener.go    ports that take connections with TLS
-//	log.go             the format of the log
-//	gc.go              how often Go collects garbage
-//	timer_slack*.go    how exactly threads wake up
-//	reload.go          files that are read again when they change
-//	clock.go           a clock that is wrong, for tests
+//	settings.go         a node's flags; where a new setting goes
+//	settings_access.go  protected mode and TLS for clients
+//	settings_backup.go  scheduled backups, and the restore (see package backups)
+//	settings_client.go  TLS for connections to a node
+//	settings_sources.go the precedence of flags, variables and the settings file
+//	settings_file.go    the settings file
+//	settings_values.go  how a value of each kind is read, whatever its source
+//	settings_advice.go  what a wrong name should have been, without repeating a password
+//	settings_upgrade.go the readings of earlier releases, on their data
+//	settings_limits.go  client limits that follow the host's memory and descriptors
+//	credentials.go      the bus's secret or certificates
+//	credentials_text.go the formats of secret and password files
+//	acl_file.go         a new cluster's users
+//	daemon.go           signals, and the restart in place
+//	systemd.go          readiness and the exit status under systemd
+//	roots.go            CA certificates for a system without any
+//	log.go              the log format
+//	clock.go            a skewed clock, for tests
+//
+// Below internal, package certs reloads TLS files, conf parses the syntax of redis.conf, pemfile reads certificates and keys,
+// proc fits the process to its host, typed parses sizes, durations, addresses and URLs, and web serves the HTTP port.
 package main
 
 import (
@@ -33,72 +45,106 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"holdfast/cmd/node/internal/proc"
 )
 
-// version is set by the Makefile.
-var version = "dev"
+// version is the release, which scripts/chart/Chart.yaml repeats.
+var version = "0.1.0"
 
 // commands is the command line.
 type commands struct {
-	Serve   serveCommand   `cmd:"" default:"withargs" help:"Run a node (the default)."`
-	Agent   agentCommand   `cmd:"" help:"Run an agent: it gives the application beside it a Redis that outlives every node."`
-	Health  healthCommand  `cmd:"" help:"Check whether a node is ready. If not, the exit status is 1."`
-	Import  importCommand  `cmd:"" help:"Copy the keys of another store into a cluster."`
-	Backup  backupCommand  `cmd:"" help:"Write all keys to an RDB file."`
-	Recover recoverCommand `cmd:"" help:"Go on with a node that is left when the majority is lost for good."`
-	Version versionCommand `cmd:"" help:"Print the version."`
+	Serve    serveCommand    `cmd:"" default:"withargs" help:"Run a node (the default)."`
+	Agent    agentCommand    `cmd:"" help:"Run a sidecar proxy that fails over between nodes without the application noticing."`
+	Health   healthCommand   `cmd:"" help:"Check whether a node is ready; exit with status 1 if not."`
+	Status   statusCommand   `cmd:"" help:"Show the cluster's health and members."`
+	Member   memberCommand   `cmd:"" help:"List or remove members, or transfer leadership."`
+	Import   importCommand   `cmd:"" help:"Import keys from another store into a cluster."`
+	Migrate  migrateCommand  `cmd:"" help:"Move an application from Redis to the cluster without downtime."`
+	Backup   backupCommand   `cmd:"" help:"Write a consistent snapshot to an RDB file."`
+	Sessions sessionsCommand `cmd:"" help:"Find out which session preset fits the keys of a store."`
+	Recover  recoverCommand  `cmd:"" help:"Rebuild a cluster from a surviving node after the quorum is lost for good."`
+	Version  versionCommand  `cmd:"" help:"Print the version."`
+
+	Template   templateCommand   `cmd:"" help:"Print a commented settings file."`
+	Completion completionCommand `cmd:"" help:"Print a shell completion script."`
 
 	VersionFlag kong.VersionFlag `name:"version" hidden:"" env:"-"` // many people try it first
 }
 
-const description = `A replicated key-value store that speaks the Redis protocol.
+const description = `A highly available, Redis-compatible store, replicated with Raft.
 
-One durable node on 127.0.0.1:6379, its data in ./holdfast-data:
+One durable node on 127.0.0.1:6379, with its data in ./holdfast-data:
 
     holdfast
 
-Three nodes, on the hosts a, b and c. Only the id differs between them:
+Three nodes on the hosts a, b and c; only the id differs between them:
 
     holdfast --id a --dir /var/lib/holdfast --listen :6379 --join a,b,c --secret-file /etc/holdfast.secret
 
-The first node makes the secret. Copy the file to the others before you start them.
+The first node generates the secret; copy the file to the others before you start them.
 
-Clients on other machines get in only with a password (HOLDFAST_REQUIREPASS), the same on each node.
+Remote clients need a password (HOLDFAST_REQUIREPASS), which must be the same on every node.
 
-A setting can also be an environment variable (HOLDFAST_ID=a) or a line of a file (id a; see
---config). A flag overrides the variable, and the variable overrides the file. Sizes can end
-in kb, mb or gb, times in ms, s, m or h.`
+A setting can also be an environment variable (HOLDFAST_ID=a) or a line of the --config file
+(id a). A flag overrides the variable, which overrides the file. Sizes are written as in Redis or
+Kubernetes (512mb, 2Gi), and durations as seconds or with a unit (500ms, 5m, 14d).`
 
 func main() {
 	var c commands
 	parser := newParser(&c)
+	if len(os.Args) > 1 && os.Args[1] == completeArgument {
+		fmt.Println(strings.Join(complete(parser.Model, os.Args[2:]), "\n"))
+		return
+	}
 	context, err := parser.Parse(os.Args[1:])
 	if err != nil {
-		fail(fmt.Errorf("%w (see holdfast --help)", err))
+		fail(wrongSetting{fmt.Errorf("%w (see holdfast --help)", withoutArguments(err, os.Args[1:], parser.Model))})
 	}
-	if context.Command() == "serve" {
-		setTimerSlack() // before anything is printed: it may start the program again
+	switch context.Command() {
+	case "serve": // stays on the main thread, for daemon.restart
+		ignoreSignals()
+		proc.SetTimerSlack() // before anything is printed or read: it may start the program again
+	case "agent":
+		ignoreSignals()
+		fallthrough
+	default:
+		runtime.UnlockOSThread()
 	}
-	runtime.UnlockOSThread()
+	var warnings strings.Builder
 	for _, name := range unknownEnvironment(parser.Model, os.Environ()) {
-		fmt.Fprintf(os.Stderr, "holdfast: %s in the environment is no setting\n", name)
+		fmt.Fprintf(&warnings, "holdfast: ignoring unknown variable %s\n", name)
+	}
+	if warnings.Len() > 0 {
+		tell(warnings.String())
+	}
+	if err := resolve(context, &c); err != nil {
+		fail(wrongSetting{err})
 	}
 	if err := context.Run(); err != nil {
 		fail(err)
 	}
 }
 
+// newParser returns the parser of the command line. Its result is complete only after resolve.
 func newParser(c *commands, options ...kong.Option) *kong.Kong {
-	return kong.Must(c, append(options, kong.Name("holdfast"), kong.Description(description),
-		kong.DefaultEnvars("HOLDFAST"), kong.Configuration(readSettingsFile),
+	return takeOverValues(kong.Must(c, append(options, kong.Name("holdfast"), kong.Description(description),
+		kong.DefaultEnvars("HOLDFAST"), kong.ValueFormatter(helpWithVariable),
 		kong.ConfigureHelp(kong.HelpOptions{NoExpandSubcommands: true, WrapUpperBound: 100}),
-		kong.Vars{"version": "holdfast " + version}, defaults())...)
+		kong.Vars{"version": "holdfast " + version}, defaults())...))
 }
 
 // fail prints an error for the operator and ends the program.
 func fail(err error) {
-	fmt.Fprintf(os.Stderr, "holdfast: %s\n", strings.TrimSpace(err.Error()))
-	os.Exit(1)
+	tell("holdfast: " + strings.TrimSpace(err.Error()) + "\n")
+	os.Exit(exitStatus(err))
+}
+
+// tell writes to stderr, but waits only briefly for a pipe that is full.
+func tell(text string) {
+	queue := proc.NewLogQueue(os.Stderr, func(int) {})
+	fmt.Fprint(queue, text)
+	queue.Flush(exitWait)
 }
 
 type versionCommand struct{}

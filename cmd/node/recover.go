@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,29 +13,34 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/alecthomas/kong"
 	"golang.org/x/sys/unix"
 
 	"holdfast/cluster"
+	"holdfast/cmd/node/internal/typed"
 )
 
 // recoverCommand makes a new cluster of a stopped node that is left of a lost one.
 type recoverCommand struct {
-	Config     kong.ConfigFlag `help:"The settings file of the node." placeholder:"FILE"`
-	Dir        string          `help:"Data directory of the node. Default: ${default}." default:"holdfast-data" placeholder:"DIR"`
-	SecretFile string          `help:"File with the secret of the cluster. It gets a new secret." placeholder:"FILE"`
-	Confirm    string          `env:"-" help:"Do it. CLUSTER-ID is the id of the lost cluster; the command prints it." placeholder:"CLUSTER-ID"`
+	Config  string   `help:"The settings file of the node." placeholder:"FILE"`
+	Dir     string   `help:"Data directory of the node. Default: ${default}." default:"holdfast-data" placeholder:"DIR"`
+	Join    []string `help:"Nodes to ask beside the recorded members." sep:"none" placeholder:"HOST[:PORT]"`
+	Ignore  []string `env:"-" help:"Addresses not to ask, because what answers there is no node of this cluster." sep:"none" placeholder:"HOST:PORT"`
+	Confirm string   `env:"-" help:"Do it. CLUSTER-ID is the id of the lost cluster; the command prints it." placeholder:"CLUSTER-ID"`
+
+	busCredentials // a secret file also gets a new secret
 }
 
 func (recoverCommand) Help() string {
-	return `Use this only if so many nodes are lost for good that the rest has no majority. First the node has
-to be stopped. Without --confirm the command changes nothing: it says what the node has, what may be
-lost, and how to go on.
+	return `Makes a new cluster of one stopped node, when a majority is lost for good. It first asks the old
+members, and refuses while a majority lives or another survivor has been recovered. Without --confirm
+it changes nothing, and reports what the node has and what may be lost. The file in --secret-file
+gets a new secret.
 
     holdfast recover --dir /var/lib/holdfast --secret-file /etc/holdfast.secret`
 }
 
 func (r *recoverCommand) Run() error {
+	r.upgrade.warn(slog.Default())
 	if err := r.checkUser(); err != nil {
 		return err
 	}
@@ -58,11 +65,35 @@ func (r *recoverCommand) Run() error {
 	if err := r.checkSecret(); err != nil && !node.Interrupted {
 		return fmt.Errorf("nothing was changed: the secret cannot be replaced (%w). Give the file that the node uses, or leave out --secret-file: then the secret stays the same", err)
 	}
+	if !node.Interrupted {
+		if err := r.checkLost(node); err != nil {
+			return fmt.Errorf("%w. Nothing was changed", err)
+		}
+	}
 	if r.Confirm == "" {
 		r.explain(node)
 		return nil
 	}
 	return r.recover(node)
+}
+
+// checkLost asks the old members. An entry of --join without a port gets that of this node's bus.
+func (r *recoverCommand) checkLost(node *cluster.Remains) error {
+	_, port, _ := splitPort("bus", node.Bus())
+	join, joinErr := typed.Addresses(r.Join, port)
+	ignore, ignoreErr := typed.Addresses(r.Ignore, port)
+	if err := cmp.Or(joinErr, ignoreErr); err != nil {
+		return err
+	}
+	survey := cluster.Survey{Join: join, Ignore: ignore}
+	credentials, err := r.load(slog.New(slog.DiscardHandler))
+	if err != nil {
+		return err
+	}
+	if credentials != nil {
+		survey.Credentials = credentials()
+	}
+	return node.CheckLost(context.Background(), survey)
 }
 
 // checkSecret makes sure that replaceSecret can succeed: until it has, the node does not start.
@@ -71,7 +102,7 @@ func (r *recoverCommand) checkSecret() error {
 		return nil
 	}
 	if _, err := os.Stat(r.SecretFile); err != nil {
-		return err
+		return fmt.Errorf("secret-file: %w", withoutPath(err))
 	}
 	dir := filepath.Dir(r.SecretFile)
 	if err := unix.Access(dir, unix.W_OK); err != nil {
@@ -95,13 +126,25 @@ func (r *recoverCommand) checkUser() error {
 	return nil
 }
 
-// confirmed returns the command line that does it.
+// confirmed returns the command line that does it, without a --secret: that is never printed.
 func (r *recoverCommand) confirmed(node *cluster.Remains) string {
-	line := "    holdfast recover --dir " + r.Dir
-	if r.SecretFile != "" {
-		line += " --secret-file " + r.SecretFile
+	line := "    holdfast recover"
+	for _, flag := range [][2]string{
+		{"dir", r.Dir}, {"config", r.Config}, {"join", strings.Join(r.Join, ",")}, {"ignore", strings.Join(r.Ignore, ",")},
+		{"secret-file", r.SecretFile}, {"peer-cert", r.PeerCert}, {"peer-key", r.PeerKey}, {"peer-ca", r.PeerCA}, {"peer-name", r.PeerName},
+	} {
+		if flag[1] != "" {
+			line += " --" + flag[0] + " " + shellWord(flag[1])
+		}
 	}
 	return line + " --confirm " + node.ClusterID
+}
+
+func shellWord(value string) string {
+	if !strings.ContainsAny(value, " \t\n\"'\\;&|<>()$`*?[#~") {
+		return value
+	}
+	return "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
 }
 
 func (r *recoverCommand) explain(node *cluster.Remains) {
@@ -115,6 +158,9 @@ func (r *recoverCommand) explain(node *cluster.Remains) {
 
 `, node.NodeID, node.ClusterID, strings.Join(voters, ", "), len(voters)/2+1, node.Term, node.Index,
 		node.LastWrite.UTC().Format(time.DateTime+" UTC"), node.Keys)
+	if node.Superseded != "" {
+		fmt.Printf("WARNING: %s. Take another node if you can.\n\n", node.Superseded)
+	}
 	if node.Diverged {
 		fmt.Print("WARNING: this node had found that its data differs from that of the others. Take another node if you can.\n\n")
 	}
@@ -126,7 +172,7 @@ Otherwise this node can become a new cluster.
 - The last writes in the log may never have been answered. They count from now on.
 - If more nodes are left, run this command on each of them. Go on with the one whose last entry has the
   highest term. If the terms are equal, the highest index is the best.
-- All other nodes of the old cluster must stay off. They can join the new one with empty directories.
+- All other nodes of the old cluster must stay off. They can join the new one with new directories.
 `, len(voters)/2+1)
 	if r.SecretFile == "" {
 		fmt.Print("- No --secret-file was given, so the secret stays the same. Give the file if the nodes have one.\n")
@@ -155,8 +201,8 @@ func (r *recoverCommand) recover(node *cluster.Remains) error {
   2. Start this node as before. It serves all keys at once.
   3. Start new nodes with EMPTY directories, and this node in --join. They become voters by themselves.
 
-KEEP ALL OTHER NODES OF THE OLD CLUSTER OFF until their directories are empty. Several of them together
-could go on as the old cluster, and serve clients that know their addresses.
+KEEP ALL OTHER NODES OF THE OLD CLUSTER OFF until their directories are moved aside. Several of them
+together could go on as the old cluster, and serve clients that know their addresses.
 
 The old files are in %s.
 Remove them when the new cluster is complete.

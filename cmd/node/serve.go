@@ -7,122 +7,159 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
-	"os/signal"
 	"runtime/debug"
 	"strings"
-	"syscall"
 	"time"
 
 	"holdfast/cluster"
 	"holdfast/cluster/socket"
+	"holdfast/cmd/node/internal/certs"
+	"holdfast/cmd/node/internal/console"
+	"holdfast/cmd/node/internal/proc"
+	"holdfast/cmd/node/internal/web"
 	"holdfast/resp"
 )
 
 // serveCommand runs a node.
 type serveCommand struct{ settings }
 
-// Run runs a node until a signal, SHUTDOWN or a failure ends it. Then it closes everything in
-// the reverse order of opening.
+// Run runs a node, and restarts the process after a failure that only a new start mends.
 func (s *serveCommand) Run() error {
+	d := newDaemon(s.LogFormat, s.LogLevel)
+	defer d.flush()
+	err := s.serve(d)
+	if errors.Is(err, cluster.ErrRejoin) || errors.Is(err, cluster.ErrTransferStuck) {
+		return d.restart(err)
+	}
+	if err != nil && !d.configured {
+		return wrongSetting{err}
+	}
+	return err
+}
+
+// serve runs a node until a signal, SHUTDOWN or a failure ends it, and closes everything in the reverse order of opening.
+func (s *serveCommand) serve(d *daemon) error {
 	clusterConfig, respConfig, err := s.configs()
 	if err != nil {
 		return err
 	}
-	log := newLogger(os.Stderr, s.LogFormat, s.LogLevel)
+	log := d.log
 	slog.SetDefault(log)
 	clusterConfig.Logger = log
-	if clusterConfig.Credentials, err = s.credentials(log, clusterConfig.Bus); err != nil {
-		return err
-	}
-	var gc gcPolicy
-	clusterConfig.Restoring, clusterConfig.MemoryShare = gc.pause, limitHeap
-	clusterConfig.MemoryShort = gc.memoryShort
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
-
 	certificates, err := s.certificates(log)
 	if err != nil {
 		return err
 	}
+	consoleConfig, err := s.consoleConfig(certificates, log)
+	if err != nil {
+		return err
+	}
+	schedule, err := s.backups(&clusterConfig, log)
+	if err != nil {
+		return err
+	}
+	if consoleConfig.URL != "" {
+		log.Info("console", "url", consoleConfig.URL)
+	}
+	s.upgrade.warn(log)
+	warnOfPassword(log, s.Requirepass, "HOLDFAST_REQUIREPASS", "HOLDFAST_PASSWORD")
+	fileUsers, err := s.firstUsers(log)
+	if err != nil {
+		return err
+	}
+	clusterConfig.FirstUsers = s.keepPassword(fileUsers, log)
+	if clusterConfig.Credentials, err = s.credentials(log, clusterConfig.Bus); err != nil {
+		return err
+	}
+	d.configured = true
+	files, err := proc.NodeDescriptors()
+	if err != nil {
+		return err
+	}
+	fitDescriptors(&respConfig, files, log)
+	clusterConfig.MaxHandshakes = files.Handshakes
+	var gc proc.GCTuner
+	clusterConfig.Restoring, clusterConfig.MemoryShare = gc.Pause, proc.LimitHeap
+	clusterConfig.MemoryShort = gc.MemoryShort
+
 	clients, err := s.listenForClients(certificates)
 	if err != nil {
 		return fmt.Errorf("listen for clients: %w", err)
 	}
 	defer clients.Close()
-	gc.watch()
-	go trim()
+	gc.Watch()
+	go proc.Trim()
+	go proc.DeferTeardown(log)
 
+	// Before Open, which can fail or be killed after it has made the directory a node's. Open reports what is wrong with it.
+	if !holdsNode(s.Dir) && clusterConfig.FS.MkdirAll(s.Dir) == nil {
+		s.upgrade.settle(s.Dir)
+	}
 	node, err := cluster.Open(context.Background(), clusterConfig)
 	if err != nil {
 		return err
+	}
+	if err := s.upgrade.settle(s.Dir); err != nil {
+		log.Warn("mark the data directory", "file", settledFile, "error", err)
 	}
 	// Open has read whole segments of the log. If a collection has seen one, the heap could grow to five times its size.
 	// After a kill, clients would wait until the kernel has freed all that.
 	go debug.FreeOSMemory()
 	server := resp.New(respConfig, node, log)
-	node.Listen(server)
+	if s.upgrade.password != "" {
+		server.AcceptFormerPassword(s.upgrade.password)
+	}
+	if schedule != nil {
+		defer schedule.Start(node)()
+	}
+	consoleConfig.Node, consoleConfig.Server, consoleConfig.Backups = node, server, schedule
+	ui := console.New(consoleConfig) // it makes the server the node's listener
+	defer ui.Close()
+	if fileUsers != nil {
+		go s.compareUsers(node, server, fileUsers, log)
+	}
 	failed := make(chan error, len(clients)+1)
 	for _, l := range clients {
 		go func() { failed <- server.Serve(l) }()
 	}
 	if s.HTTP != "" {
-		web := newHTTPServer(httpHandler(node, server, certificates, s.Pprof), log)
+		routes := web.WithConsole(web.Handler(node, server, certificates, schedule, s.Pprof), ui, certificates)
+		httpServer := web.NewServer(routes, log, files.HTTP)
 		go func() {
-			l, err := certificates.listen(s.HTTP, tlsConfigs.forHTTP, true)
+			l, err := certificates.Listen(s.HTTP, certs.Configs.ForHTTP, true)
 			if err == nil {
-				err = web.Serve(l)
+				err = httpServer.Serve(l)
 			}
 			if !errors.Is(err, http.ErrServerClosed) {
 				failed <- fmt.Errorf("serve HTTP: %w", err)
 			}
 		}()
-		defer web.Close()
+		defer httpServer.Close()
 	}
 	if certificates != nil {
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
-		go warnOfExpiry(ctx, log, s.TLSCert, func() time.Time { return certificates().expiry })
+		go certs.WarnOfExpiry(ctx, log, s.TLSCert, func() time.Time { return certificates().Expiry })
 	}
 	log.Info("serving", "version", version, "clients", clients.String(), "tls", certificates != nil, "dir", s.Dir)
 
-	select {
-	case sig := <-signals:
-		log.Info("stopping", "signal", sig.String())
-	case <-server.ShutdownAsked():
-		log.Info("stopping", "command", "SHUTDOWN")
-	case err = <-failed:
-	case <-node.Done():
-	}
-	go awaitInterrupt(signals, func() { fail(errors.New("interrupted while stopping")) })
+	err = d.wait(server.ShutdownAsked(), node.Done(), failed)
 	return errors.Join(err, stop(node, server, log))
-}
-
-// awaitInterrupt calls end when somebody does not want to wait until the program has stopped, and sends
-// another signal. One that comes within a second is the same: timeout(1) sends it to the process and to
-// its group.
-func awaitInterrupt(signals <-chan os.Signal, end func()) {
-	for begun := time.Now(); ; {
-		if <-signals; time.Since(begun) > time.Second {
-			end()
-			return
-		}
-	}
 }
 
 // listeners are the ports for clients.
 type listeners []net.Listener
 
-func (s *settings) listenForClients(c certificates) (listeners, error) {
+func (s *settings) listenForClients(c certs.Source) (listeners, error) {
 	if s.TLSListen == "" || s.TLSListen == s.Listen {
-		l, err := c.listen(s.Listen, tlsConfigs.forClients, s.TLSListen == "")
+		l, err := c.Listen(s.Listen, certs.Configs.ForClients, s.TLSListen == "")
 		return listeners{l}, err
 	}
 	plain, err := socket.Listen(s.Listen)
 	if err != nil {
 		return nil, err
 	}
-	secure, err := c.listen(s.TLSListen, tlsConfigs.forClients, false)
+	secure, err := c.Listen(s.TLSListen, certs.Configs.ForClients, false)
 	if err != nil {
 		plain.Close()
 		return nil, err
@@ -154,12 +191,12 @@ func stop(node *cluster.Node, server *resp.Server, log *slog.Logger) error {
 	if len(node.Status().Members) > 1 {
 		transfer, cancel := context.WithTimeout(ctx, 2*time.Second)
 		if err := node.TransferLeadership(transfer); err != nil {
-			log.Warn("leadership stays here until the others notice", "error", err)
+			log.Warn("leadership transfer failed; followers will elect a leader after shutdown", "error", err)
 		}
 		cancel()
 	}
 	if err := server.Shutdown(ctx); err != nil {
-		log.Warn("clients cut off", "error", err)
+		log.Warn("drain timed out; closing the remaining clients", "error", err)
 		server.Close()
 	}
 	return node.Close()

@@ -7,8 +7,11 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"strings"
 
+	"holdfast/cmd/node/internal/certs"
+	"holdfast/cmd/node/internal/typed"
 	"holdfast/resp"
 )
 
@@ -29,7 +32,7 @@ func (s *settings) protect(r *resp.Config) error {
 	if err != nil {
 		return err
 	}
-	r.TLS = resp.TLSConfig{Port: port, CertFile: s.TLSCert, KeyFile: s.TLSKey, CAFile: s.TLSCA, AuthClients: redisAuthClients[files.clients]}
+	r.TLS = resp.TLSConfig{Port: port, CertFile: s.TLSCert, KeyFile: s.TLSKey, CAFile: s.TLSCA, AuthClients: redisAuthClients[files.Clients]}
 	if s.TLSListen == s.Listen {
 		r.Port = 0 // so Redis shows that there is no port without TLS
 	}
@@ -40,48 +43,58 @@ var redisAuthClients = map[tls.ClientAuthType]string{
 	tls.NoClientCert: "no", tls.VerifyClientCertIfGiven: "optional", tls.RequireAndVerifyClientCert: "yes"}
 
 // publishedLocally reports whether the node runs in a container whose ports only the host itself
-// can reach. A program in a container sees neither that nor where a client comes from, so --publish
+// can reach. A program in a container sees neither that nor where a client comes from, so --published-ip
 // says it.
 func (s *settings) publishedLocally() (bool, error) {
-	if s.Publish == "" {
+	if s.PublishedIP == "" {
 		return false, nil
 	}
-	ip := net.ParseIP(strings.Trim(s.Publish, "[]"))
+	ip := net.ParseIP(strings.Trim(s.PublishedIP, "[]"))
 	switch {
 	case ip == nil:
-		return false, fmt.Errorf("publish %q: want an IP address", s.Publish)
+		return false, errors.New("published-ip: want an IP address")
 	case ip.IsLoopback():
 		return true, nil
-	case s.Requirepass == "" && s.ProtectedMode == "":
-		return false, fmt.Errorf("the ports are published at %s (publish), so others can reach them, but there is no password. "+
-			"Set HOLDFAST_REQUIREPASS, or publish the ports at 127.0.0.1", s.Publish)
+	case s.Requirepass == "" && s.ACLFile == "" && s.ProtectedMode == "":
+		return false, fmt.Errorf("the ports are published at %s (published-ip), so others can reach them, but there is no password. "+
+			"Set HOLDFAST_REQUIREPASS, or publish the ports at 127.0.0.1", s.PublishedIP)
 	}
 	return false, nil
 }
 
+// warnOfPassword warns if the password is in the wrong variable, or has characters that were probably not meant.
+func warnOfPassword(log *slog.Logger, password, variable, mistaken string) {
+	if password == "" && os.Getenv(mistaken) != "" {
+		log.Warn("this command ignores a variable and has no password", "ignored", mistaken, "use", variable)
+	}
+	if typed.Clean(password) != password {
+		log.Warn("the password has quotes or white space around it, which are part of it")
+	}
+}
+
 // certificates reads the files for TLS. It returns nil without TLS.
-func (s *settings) certificates(log *slog.Logger) (certificates, error) {
+func (s *settings) certificates(log *slog.Logger) (certs.Source, error) {
 	files, err := s.serverTLS()
 	if err != nil || files == nil {
 		return nil, err
 	}
-	return reloaded(log, files.files(), files.load)
+	return files.Open(log)
 }
 
 // serverTLS returns the files for TLS, or nil without TLS.
-func (s *settings) serverTLS() (*serverTLS, error) {
-	files := &serverTLS{cert: s.TLSCert, key: s.TLSKey, ca: s.TLSCA}
+func (s *settings) serverTLS() (*certs.Files, error) {
+	files := &certs.Files{Cert: s.TLSCert, Key: s.TLSKey, CA: s.TLSCA}
 	switch s.TLSAuthClients {
 	case "optional":
-		files.clients = tls.VerifyClientCertIfGiven
+		files.Clients = tls.VerifyClientCertIfGiven
 	case "required", "yes":
-		files.clients = tls.RequireAndVerifyClientCert
+		files.Clients = tls.RequireAndVerifyClientCert
 	case "":
 		if s.TLSCA != "" {
-			files.clients = tls.RequireAndVerifyClientCert
+			files.Clients = tls.RequireAndVerifyClientCert
 		}
 	}
-	asked := files.clients != tls.NoClientCert
+	asked := files.Clients != tls.NoClientCert
 	switch {
 	case (s.TLSCert == "") != (s.TLSKey == ""):
 		return nil, errors.New("tls-cert and tls-key belong together")

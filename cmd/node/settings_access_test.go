@@ -52,11 +52,10 @@ func TestProtection(t *testing.T) {
 		{pair + " --tls-listen=6380", false, 0, none, "want host:port"},
 	} {
 		s, err := parse(t, strings.Fields(test.flags)...)
-		if err != nil {
-			t.Errorf("%s: %v", test.flags, err)
-			continue
+		var r resp.Config
+		if err == nil {
+			_, r, err = s.configs()
 		}
-		_, r, err := s.configs()
 		switch {
 		case test.err != "" && (err == nil || !strings.Contains(err.Error(), test.err)):
 			t.Errorf("%s: got %v, want %s", test.flags, err, test.err)

@@ -1,100 +1,82 @@
 package main
 
 import (
-	"bufio"
+	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"holdfast/cmd/node/internal/conf"
+	"holdfast/resp/text"
 )
 
-// fileSettings holds the values of a settings file by name. The format is that of redis.conf:
-//   - a line is a name and a value; a value with spaces around it needs double quotes
-//   - '#' begins a comment line
-//   - a list (join) has commas, or several lines
-type fileSettings map[string]string
-
-// readSettingsFile is a kong.ConfigurationLoader.
-func readSettingsFile(r io.Reader) (kong.Resolver, error) {
-	values := fileSettings{}
-	lines := bufio.NewScanner(r)
-	for n := 1; lines.Scan(); n++ {
-		line := strings.TrimSpace(lines.Text())
-		if line == "" || line[0] == '#' {
-			continue
-		}
-		name, value, _ := strings.Cut(line, " ")
-		value = strings.TrimSpace(value)
-		if value == "" {
-			return nil, fmt.Errorf("line %d: %q has no value: want a name, a space and the value", n, name)
-		}
-		if value[0] == '"' {
-			if len(value) < 2 || value[len(value)-1] != '"' {
-				return nil, fmt.Errorf("line %d: the quote of %s is not closed", n, name)
-			}
-			value = value[1 : len(value)-1]
-		}
-		if earlier, twice := values[name]; twice {
-			if name != "join" {
-				return nil, fmt.Errorf("line %d: %s is there twice", n, name)
-			}
-			value = earlier + "," + value
-		}
-		values[name] = value
-	}
-	return values, lines.Err()
+// settingsFile is the file of --config, in the syntax of package conf.
+type settingsFile struct {
+	lines   map[string]settingsLine // by the name of the flag
+	former  map[string]string       // see conf.Former
+	unknown error                   // about all lines that name no setting
 }
 
-// Validate refuses unknown names. Otherwise a typing error would silently leave a default.
-func (f fileSettings) Validate(app *kong.Application) error {
-	for name := range f {
-		known := slices.ContainsFunc(app.DefaultCmd.Flags, func(flag *kong.Flag) bool { return flag.Name == name })
-		if !known || name == "config" {
-			return fmt.Errorf("%s in the settings file is no setting", name)
-		}
-	}
-	return nil
+type settingsLine struct {
+	origin, value string
+	err           error
 }
 
-// Resolve returns the value of a flag, or nil if the environment has it: the environment
-// overrides the file.
-func (f fileSettings) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
-	for _, name := range flag.Envs {
-		if _, set := os.LookupEnv(name); set {
-			return nil, nil
-		}
+// readSettingsFile reads the file of a node with these flags. It fails only if the file cannot be read as text.
+func readSettingsFile(path string, flags []*kong.Flag) (settingsFile, error) {
+	data, err := text.ReadFile(path)
+	if err != nil {
+		return settingsFile{}, err
 	}
-	if value, ok := f[flag.Name]; ok {
-		return value, nil
+	if info, err := os.Stat(path); err == nil && len(data) == 0 && info.Mode()&os.ModeNamedPipe != 0 {
+		return settingsFile{}, errors.New("the pipe is empty; a node that restarts in place reads it again, so give a regular file")
 	}
-	return nil, nil
+	return parseSettings(path, data, flags)
 }
 
-// environmentOf lists the environment variables of a command and its subcommands.
-func environmentOf(command *kong.Node) (names []string) {
-	for _, flag := range command.Flags {
-		names = append(names, flag.Envs...)
+func parseSettings(path string, data []byte, flags []*kong.Flag) (settingsFile, error) {
+	lines, err := conf.Parse(data)
+	if err != nil {
+		return settingsFile{}, fmt.Errorf("%s: %w", path, err)
 	}
-	for _, sub := range command.Children {
-		names = append(names, environmentOf(sub)...)
-	}
-	return names
-}
-
-// unknownEnvironment lists variables that look like settings but are not. It ignores the
-// variables of scripts/cluster, which have the same prefix.
-func unknownEnvironment(app *kong.Application, environment []string) (unknown []string) {
-	known := []string{"HOLDFAST_BASE", "HOLDFAST_BIN", "HOLDFAST_FLAGS", "HOLDFAST_PATIENCE"}
-	known = append(known, environmentOf(app.Node)...)
-	for _, entry := range environment {
-		name, _, _ := strings.Cut(entry, "=")
-		if strings.HasPrefix(name, "HOLDFAST_") && !slices.Contains(known, name) {
-			unknown = append(unknown, name)
+	f := settingsFile{lines: map[string]settingsLine{}, former: conf.Former(data)}
+	var unknown []error
+	isRedis := false
+	for _, line := range lines {
+		at := slices.IndexFunc(flags, func(flag *kong.Flag) bool { return flag.Name == line.Name || slices.Contains(flag.Aliases, line.Name) })
+		where := fmt.Sprintf("%s line %d", path, line.Number)
+		if at >= 0 && !slices.Contains([]string{"config", "help"}, line.Name) {
+			f.add(flags[at], where+": "+line.Name, line)
+		} else if advice := redisCounterpart(line.Name); advice != "" {
+			unknown, isRedis = append(unknown, fmt.Errorf("%s: %s: %s", where, line.Name, advice)), true
+		} else {
+			unknown = append(unknown, fmt.Errorf("%s: unknown setting%s", where, suggest(line.Name, flags, "")))
 		}
 	}
-	slices.Sort(unknown)
-	return unknown
+	if isRedis {
+		unknown = slices.Insert(unknown, 0, fmt.Errorf("%s: this is a redis.conf. Remove or replace the lines below; "+
+			"CONFIG SET is replicated and durable, so run it once, on any node", path))
+	}
+	f.unknown = errors.Join(unknown...)
+	return f, nil
+}
+
+func (f settingsFile) add(flag *kong.Flag, origin string, line conf.Line) {
+	l := settingsLine{origin, strings.Join(line.Words, " "), line.Err}
+	switch earlier, twice := f.lines[flag.Name]; {
+	case earlier.err != nil:
+		return
+	case l.err != nil:
+	case twice && flag.IsSlice():
+		_, l.err = normalize(flag, l.value)
+		l.value = earlier.value + "," + l.value
+	case twice:
+		l.err = errors.New("the setting is there twice")
+	case len(line.Words) > 1 && isText(flag):
+		l.err = errors.New("want one value: put a value with spaces in quotes")
+	}
+	f.lines[flag.Name] = l
 }

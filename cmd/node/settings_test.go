@@ -10,12 +10,34 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// parse reads a command line as main does.
+// parseAll reads a command line as main does.
+func parseAll(t *testing.T, args ...string) (*commands, error) {
+	t.Helper()
+	c := new(commands)
+	return c, parseWith(newParser(c, kong.Exit(func(int) { t.Error("the command line ended the program") })), c, args)
+}
+
+func parseWith(parser *kong.Kong, c *commands, args []string) error {
+	ctx, err := parser.Parse(args)
+	if err != nil {
+		return withoutArguments(err, args, parser.Model)
+	}
+	return resolve(ctx, c)
+}
+
 func parse(t *testing.T, args ...string) (settings, error) {
 	t.Helper()
-	var c commands
-	_, err := newParser(&c, kong.Exit(func(int) { t.Error("the command line ended the program") })).Parse(args)
+	c, err := parseAll(t, args...)
 	return c.Serve.settings, err
+}
+
+func tempFile(t *testing.T, contents string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "holdfast.conf")
+	if err := os.WriteFile(file, []byte(contents), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
 }
 
 // A flag comes before the environment, and that before the file.
@@ -32,7 +54,7 @@ func TestSettingsFromEverywhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s.Dir != "/from/flag" || s.ID != "from-env" || s.CommitTimeout != 3*time.Second || s.MaxBulkBytes != 2<<20 ||
-		strings.Join(s.Join, " ") != "a b c" || s.Requirepass != "two words" {
+		strings.Join(s.Join, ",") != "a,b,c" || s.Requirepass != "two words" {
 		t.Errorf("got %+v", s)
 	}
 	c, r, err := s.configs()
@@ -46,17 +68,31 @@ func TestSettingsFromEverywhere(t *testing.T) {
 
 func TestSettingsRefused(t *testing.T) {
 	for _, test := range []struct{ file, flag, want string }{
-		{"nosuch 1", "", "nosuch in the settings file is no setting"},
-		{"prefix sess:", "", "prefix in the settings file is no setting"},
-		{"id=a", "", "has no value: want a name, a space and the value"},
+		{"nosuch 1", "", "line 1: unknown setting"},
+		{"prefix sess:", "", "line 1: unknown setting"},
+		{"\n# a\nmax_clients 1", "", "line 3: unknown setting; did you mean max-clients?"},
+		{"HOLDFAST_DIR=/data", "", "did you mean dir?"},
+		{"id=a", "", "line 1: id: no colon or equals sign"},
+		{"max-clients: 500", "", "no colon"},
+		{"requirepass = s3cret", "", "no colon or equals sign"},
+		{"requirepass s3cret # rotate", "", "a comment needs a line of its own"},
+		{`requirepass "s3cret" # rotate`, "--requirepass=x", "a comment needs a line of its own"},
+		{"requirepass “s3cret”", "", "typographic quotes"},
+		{"requirepass two words", "", "put a value with spaces in quotes"},
+		{"requirepass ${PASSWORD}", "", "not expanded"},
+		{"requirepass caf\xe9", "", "line 1: requirepass: the line is not UTF-8"},
+		{"dir $HOME/data", "", "write the whole path"},
+		{"max-clients many", "", "line 1: max-clients: want a whole number"},
+		{"maxmemory-policy allkeys-lru", "", "use CONFIG SET maxmemory-policy"},
+		{"id a", "--port=1", "unknown flag --port; for Redis's --port, use listen"},
+		{"id a", "--requirpass=x", "unknown flag in argument 3; did you mean --requirepass?"},
 		{"id a\nid b", "", "is there twice"},
 		{`id "a`, "", "is not closed"},
-		{"id a", "--max-bulk-bytes=lots", "is no size"},
+		{"id a", "--max-bulk-bytes=lots", "want a size"},
 		{"id a", "--commit-timeout=1ms", "commit-timeout"},
 		{"id a", "--listen=nowhere", "listen"},
 		{"id a", "--listen=:60000", "give --bus"},
-		{"id a", "--join=a,b:port", `join "b:port": want host:port`},
-		{"id a", "--join=a b,c", `join "a b:16379": want host:port`},
+		{"id a", "--join=a,b:port", "--join: address 2: want host:port"},
 		{"id a", "--bootstrap-expect=3", "needs join"},
 		{"id a", "--announce=db1", "want host:port"},
 		{"id a", "--announce=0.0.0.0:6379", "that clients can dial"},
@@ -108,7 +144,7 @@ func TestVersionFlag(t *testing.T) {
 	var out strings.Builder
 	status := -1
 	newParser(&commands{}, kong.Writers(&out, &out), kong.Exit(func(code int) { status = code })).Parse([]string{"--version"})
-	if out.String() != "holdfast dev\n" || status != 0 {
+	if out.String() != "holdfast "+version+"\n" || status != 0 {
 		t.Errorf("got %q and status %d", out.String(), status)
 	}
 }
@@ -124,9 +160,39 @@ func TestSize(t *testing.T) {
 			t.Errorf("%d is written %s", s, s)
 		}
 	}
-	for _, text := range []string{"", "x", "-1", "1tb", "9999999999gb"} {
+	for _, text := range []string{"", "x", "-1", "9999999999gb"} {
 		if err := new(size).UnmarshalText([]byte(text)); err == nil {
 			t.Errorf("%q is taken for a size", text)
 		}
+	}
+}
+
+// An old name works wherever the new one does, with the same precedence.
+func TestOldNames(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "holdfast.conf")
+	if err := os.WriteFile(file, []byte("publish file"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	want := func(value string, args ...string) {
+		t.Helper()
+		if s, err := parse(t, append(args, "--config", file)...); err != nil || s.PublishedIP != value {
+			t.Errorf("got %q, %v, want %q", s.PublishedIP, err, value)
+		}
+	}
+	want("file")
+	t.Setenv("HOLDFAST_PUBLISH", "old-variable")
+	want("old-variable")
+	t.Setenv("HOLDFAST_PUBLISHED_IP", "variable")
+	want("variable")
+	want("flag", "--publish=flag")
+	want("flag", "--published-ip=flag")
+
+	var c commands
+	parser := newParser(&c)
+	if _, err := parser.Parse([]string{"backup", "all.rdb", "--patience=7s"}); err != nil || c.Backup.Timeout.String() != "7s" {
+		t.Errorf("--patience: got %v, %v", c.Backup.Timeout, err)
+	}
+	if unknown := unknownEnvironment(parser.Model, []string{"HOLDFAST_PUBLISH=::1"}); len(unknown) > 0 {
+		t.Errorf("%v is reported as unknown", unknown)
 	}
 }

@@ -5,6 +5,7 @@ import { RedisStore } from 'connect-redis'
 import express from 'express'
 import session from 'express-session'
 import { createClient } from 'redis'
+import { devices } from './devices.js'
 import { home, loginForm } from './pages.js'
 
 const { PORT = 3000, REDIS_URL = 'redis://127.0.0.1:7000' } = process.env
@@ -24,8 +25,9 @@ await client.connect()
 const app = express()
 if (production) app.set('trust proxy', 1) // HTTPS ends at a proxy in front
 app.use(express.urlencoded())
+const store = new RedisStore({ client, prefix: 'login:' })
 app.use(session({
-  store: new RedisStore({ client, prefix: 'login:' }),
+  store,
   secret,
   name: 'login',
   resave: false, // do not save a session that has not changed
@@ -59,6 +61,8 @@ app.post('/logout', async (req, res) => {
   await call(req, 'destroy')
   res.clearCookie('login').redirect('/')
 })
+
+app.use('/devices', devices(client, store.prefix))
 
 const server = app.listen(PORT, '127.0.0.1', (err) => {
   if (err) throw err

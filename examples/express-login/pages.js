@@ -1,6 +1,6 @@
 // What the browser shows.
 
-const page = (body) => `<!doctype html>
+export const page = (body) => `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width">
@@ -26,4 +26,5 @@ export const loginForm = (wrong = '') => page(`<h1>Log in</h1>
 // user is one of ours, so there is nothing to escape in it.
 export const home = (user, visits) => page(`<h1>Hello ${user}</h1>
 <p>Visits since you logged in: <b>${visits}</b></p>
+<p><a href="/devices">Your devices</a></p>
 <form method="post" action="/logout"><button>Log out</button></form>`)

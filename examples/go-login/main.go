@@ -2,10 +2,12 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"html"
 	"log"
 	"net/http"
+	"os"
 	"time"
 
 	"github.com/alexedwards/scs/goredisstore"
@@ -16,7 +18,7 @@ import (
 func main() {
 	sessions := scs.New()
 	sessions.Store = goredisstore.New(redis.NewClient(&redis.Options{
-		Addr:        "127.0.0.1:6379", // the agent
+		Addr:        cmp.Or(os.Getenv("AGENT_ADDRESS"), "127.0.0.1:6379"), // or the path of the agent's Unix socket
 		ReadTimeout: 12 * time.Second,
 	}))
 

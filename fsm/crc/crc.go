@@ -1,6 +1,6 @@
-// Package crc computes the CRC-64 of snapshots. The results are those of hash/crc64. That package takes one byte at
-// a time from a short input unless the polynomial is one of its own two, and 8 from a long one. This one takes 16
-// (slicing-by-16).
+// Package crc computes the CRC-64 of snapshots, with the same results as hash/crc64. For a custom polynomial, that
+// package processes short inputs bytewise and long ones 8 bytes at a time; this one uses slicing-by-16, and on
+// amd64 carry-less multiplication.
 package crc
 
 import (
@@ -25,6 +25,28 @@ func MakeTable(polynomial uint64) *Table {
 // Update is like crc64.Update.
 func (t *Table) Update(sum uint64, p []byte) uint64 {
 	sum = ^sum
+	if canFold && len(p) >= 8*foldBytes {
+		whole := len(p) &^ (foldBytes - 1)
+		sum, p = t.folded(sum, p[:whole]), p[whole:]
+	}
+	return ^t.sliced(sum, p)
+}
+
+const foldBytes = 64
+
+// folded reduces p to 64 bytes with the same remainder (Gopal et al., "Fast CRC Computation for Generic Polynomials
+// Using PCLMULQDQ Instruction", 2009). Bits are reflected: 1 stands for x^63, and a product comes out one bit short.
+// So the factors are x^(512+63) and x^511.
+func (t *Table) folded(sum uint64, p []byte) uint64 {
+	var zeros [foldBytes]byte
+	state := [foldBytes]byte(p)
+	binary.LittleEndian.PutUint64(state[:], sum^binary.LittleEndian.Uint64(p))
+	fold(&state, p[foldBytes:], t.sliced(1, zeros[:]), t.sliced(1, zeros[8:]))
+	return t.sliced(0, state[:])
+}
+
+// sliced is Update without the inversions at both ends.
+func (t *Table) sliced(sum uint64, p []byte) uint64 {
 	for ; len(p) >= 16; p = p[16:] {
 		rest := t[7][p[8]] ^ t[6][p[9]] ^ t[5][p[10]] ^ t[4][p[11]] ^ t[3][p[12]] ^ t[2][p[13]] ^ t[1][p[14]] ^ t[0][p[15]]
 		sum ^= binary.LittleEndian.Uint64(p)
@@ -34,5 +56,5 @@ func (t *Table) Update(sum uint64, p []byte) uint64 {
 	for _, b := range p {
 		sum = t[0][byte(sum)^b] ^ sum>>8
 	}
-	return ^sum
+	return sum
 }

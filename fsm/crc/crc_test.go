@@ -13,7 +13,7 @@ func TestSameAsStandardLibrary(t *testing.T) {
 	dice := rand.NewChaCha8([32]byte{})
 	for _, polynomial := range []uint64{jones, crc64.ECMA} {
 		ours, theirs := MakeTable(polynomial), crc64.MakeTable(polynomial)
-		for length := range 500 {
+		for length := range 1000 {
 			data, before := make([]byte, length), dice.Uint64()
 			dice.Read(data)
 			if got, want := ours.Update(before, data), crc64.Update(before, theirs, data); got != want {

@@ -51,6 +51,7 @@ func (vm *VM) anyArg(args []Value, n int) Value {
 func (vm *VM) text(v Value) (string, bool) {
 	if _, ok := v.(float64); ok {
 		vm.Charge(20)
+		vm.Surcharge(10)
 	}
 	return Text(v)
 }
@@ -69,6 +70,7 @@ func (vm *VM) numberArg(args []Value, n int) float64 {
 		return f
 	}
 	vm.Charge(textLength(v) / 2)
+	vm.Surcharge(textLength(v) / 2)
 	f, ok := toNumber(v)
 	if !ok {
 		vm.failType(args, n, "number")

@@ -112,6 +112,7 @@ func setMetatable(vm *VM, args []Value) []Value {
 func rawEqual(vm *VM, args []Value) []Value {
 	a, b := vm.anyArg(args, 1), vm.anyArg(args, 2)
 	vm.Charge(min(textLength(a), textLength(b)) / 64)
+	vm.Surcharge(min(textLength(a), textLength(b)) / 64)
 	return vm.one(a == b)
 }
 
@@ -236,6 +237,7 @@ func baseToNumber(vm *VM, args []Value) []Value {
 	if base == 10 {
 		v := vm.anyArg(args, 1)
 		vm.Charge(10 + textLength(v)/2)
+		vm.Surcharge(textLength(v) / 2)
 		if f, ok := toNumber(v); ok {
 			return vm.one(number(f))
 		}
@@ -316,7 +318,9 @@ func load(vm *VM, args []Value) []Value {
 
 func (vm *VM) load(source, name string) []Value {
 	vm.Charge(300) // however short it is
+	vm.Surcharge(400)
 	vm.Allocate(parseBytes * len(source))
+	vm.Surcharge(25 * len(source))
 	code, err := vm.env.compile(source, name)
 	if err != nil {
 		return vm.Results(nil, err.Error())

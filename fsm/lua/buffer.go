@@ -13,6 +13,7 @@ func (vm *VM) Grow(buf []byte, n int) []byte {
 	}
 	size := 2*cap(buf) + n + 32
 	vm.Allocate(size)
+	vm.Free(cap(buf))
 	return append(make([]byte, 0, size), buf...)
 }
 

@@ -168,6 +168,7 @@ func (vm *VM) callMetamethod(f Value, at *site, args ...Value) []Value {
 
 func (vm *VM) callNative(fn *Function, args []Value, at *site) []Value {
 	vm.enter(nativeLevels, at)
+	vm.Surcharge(12)
 	site, direct := vm.site, vm.direct
 	if vm.direct = at != nil; vm.direct {
 		vm.site = at

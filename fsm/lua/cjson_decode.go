@@ -42,6 +42,7 @@ func jsonDecode(vm *VM, args []Value) []Value {
 	}
 	d := jsonDecoder{jsonSettings: vm.jsonSettings(), vm: vm, in: vm.stringArg(args, 1)}
 	vm.Charge(len(d.in) / 4)
+	vm.Surcharge(len(d.in) / 4)
 	if len(d.in) > 1 && strings.IndexByte(d.in[:2], 0) >= 0 {
 		vm.Fail("JSON parser does not support UTF-16 or UTF-32")
 	}
@@ -129,6 +130,7 @@ func (d *jsonDecoder) next() {
 		d.at++
 	}
 	d.vm.Charge(15)
+	d.vm.Surcharge(8)
 	d.start = d.at
 	rest := d.in[d.at:]
 	if rest == "" || rest[0] == 0 {

@@ -82,10 +82,26 @@ func (vm *VM) setIndex(object, key, value Value, at *site) {
 func (vm *VM) get(t *Table, key Value) Value {
 	if s, ok := key.(string); ok {
 		vm.chargeKey(s)
+		vm.chargeSearch(t)
 		return t.Get(s)
+	}
+	if len(t.entries) > 0 {
+		vm.chargeSearch(t)
 	}
 	return t.get(key)
 }
+
+// chargeSearch charges for finding a key among the entries of a table.
+func (vm *VM) chargeSearch(t *Table) {
+	if n := len(t.entries); n <= cachedEntries {
+		vm.Surcharge(min(n, fewEntries))
+	} else {
+		vm.Surcharge(50)
+	}
+}
+
+// cachedEntries is the number of entries up to which a table fits into the processor's cache.
+const cachedEntries = 10_000
 
 // chargeKey charges for hashing and comparing a long key.
 func (vm *VM) chargeKey(key string) {
@@ -115,12 +131,16 @@ func (vm *VM) set(t *Table, key, value Value, at *site) {
 	case string:
 		vm.chargeKey(k)
 	}
+	vm.chargeSearch(t)
 	switch t.put(key, value) {
 	case newElement:
 		vm.Allocate(elementBytes)
+		vm.Surcharge(8)
 	case newEntry:
 		vm.Allocate(entryBytes)
-		vm.Charge(100)
+		if !vm.exact || t.index != nil { // the index is what takes long
+			vm.Charge(100)
+		}
 	}
 }
 
@@ -137,6 +157,7 @@ const (
 // NewTable returns an empty table with room for a list and for other entries.
 func (vm *VM) NewTable(list, entries int) *Table {
 	vm.Allocate(tableBytes + 16*list + 32*entries)
+	vm.Surcharge(10)
 	t := &Table{}
 	if list > 0 {
 		t.array = make([]Value, 0, list)

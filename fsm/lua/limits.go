@@ -2,19 +2,13 @@ package lua
 
 import "fmt"
 
-// The limits of a script. They count what a script does instead of time, so that every node
-// stops it at the same place.
+// The limits of a script count what it does instead of time, so that every node stops it at the same place.
 //
-// Entries that are in the log already are applied with the present limits. So a change of a limit, or
-// of what something is charged, can give another outcome to a script near a limit, on the nodes that
-// apply its entry after the upgrade. The nodes then find by their digests that states differ, and the
-// minority replaces its state. Old entries do not keep the old limits, because those let some scripts run too long.
+// A limit, and what anything is charged, decide the outcome of entries that are already in a log. Changing either
+// takes a new cluster version, with the old values kept for earlier entries: see docs/internals/versions.md.
 const (
-	// maxSteps is the largest number of steps. A step is the evaluation of one node of the syntax
-	// tree: about 10 ns. Whatever takes longer is charged as several.
-	maxSteps = 30_000_000
-
-	// maxMemory bounds the bytes that a script allocates, whether it still uses them or not.
+	// maxSteps and maxMemory hold unless SetLimits is called: at cluster version 2, and while a library is registered.
+	maxSteps  = 30_000_000
 	maxMemory = 48 << 20
 
 	// maxLevels bounds the use of Go's stack, see VM.enter.
@@ -23,6 +17,25 @@ const (
 	// parseBytes is the memory of a compiled script for each byte of its source, in bad cases.
 	parseBytes = 100
 )
+
+// Limits bound one run.
+type Limits struct {
+	// Steps is the largest number of steps. A step is the evaluation of one node of the syntax tree: at most about
+	// 7 ns. Whatever takes longer is charged as several.
+	Steps int
+
+	// Memory bounds the bytes that a script allocates, whether it still uses them or not, less those passed to Free.
+	Memory int
+
+	// The settings behind the two, for errors.
+	StepsSetting, MemorySetting string
+}
+
+// SetLimits replaces the fixed limits, and selects the charges of cluster version 3: see Surcharge and Free. It must be
+// called before anything is charged.
+func (vm *VM) SetLimits(l Limits) {
+	vm.limits, vm.steps, vm.memory, vm.exact = l, l.Steps, l.Memory, true
+}
 
 // LimitError is the limit that a script has exceeded. Charge and Allocate panic with it, and no
 // pcall catches it. The caller of VM.Run must recover the panic and undo what the script has changed.
@@ -33,18 +46,50 @@ func (e LimitError) Error() string { return "Script exceeded the limit of " + st
 // Charge counts steps, and ends the script if there are too many.
 func (vm *VM) Charge(steps int) {
 	if vm.steps -= steps; vm.steps < 0 {
-		panic(LimitError(fmt.Sprintf("%d instructions", maxSteps)))
+		vm.exceeded()
+	}
+}
+
+// Surcharge is Charge for what cluster version 2 undercharges. It counts only after SetLimits.
+func (vm *VM) Surcharge(steps int) {
+	if vm.exact {
+		vm.Charge(steps)
 	}
 }
 
 // Work returns the number of instructions so far.
-func (vm *VM) Work() int { return maxSteps - vm.steps }
+func (vm *VM) Work() int { return vm.limits.Steps - vm.steps }
 
 // Allocate counts bytes of memory, and the time that it takes to fill and to collect them. It ends
 // the script if there are too many. It must be called before memory is allocated.
 func (vm *VM) Allocate(bytes int) {
 	if vm.memory -= bytes; vm.memory < 0 || bytes < 0 {
-		panic(LimitError(fmt.Sprintf("%d bytes of memory", maxMemory)))
+		vm.memory = -1
+		vm.exceeded()
 	}
 	vm.Charge(bytes / 16)
+	vm.Surcharge(bytes / 16)
+}
+
+// Free takes back bytes that are known to be garbage; a negative number adds to those in use. It counts only after
+// SetLimits.
+func (vm *VM) Free(bytes int) {
+	if vm.exact {
+		vm.memory += bytes
+		vm.Allocate(0)
+	}
+}
+
+// MemoryLeft returns how many bytes the script may still allocate.
+func (vm *VM) MemoryLeft() int { return vm.memory }
+
+func (vm *VM) exceeded() {
+	limit, setting := fmt.Sprintf("%d instructions", vm.limits.Steps), vm.limits.StepsSetting
+	if vm.memory < 0 {
+		limit, setting = fmt.Sprintf("%d bytes of memory", vm.limits.Memory), vm.limits.MemorySetting
+	}
+	if setting != "" {
+		limit += " (" + setting + ")"
+	}
+	panic(LimitError(limit))
 }

@@ -1,4 +1,4 @@
-//go:build !race
+//go:build long
 
 package lua
 
@@ -98,10 +98,12 @@ local t={} for i=1,5e3 do t[-i]=i end for i=2,5e3 do t[-i]=nil end while true do
 local function f(a,b,c,d,e,g,h,i,j,k) return function() return a,b,c,d,e,g,h,i,j,k end end while true do f() end
 `), "\n")
 
-// No script takes more than a second to reach a limit. Each one gets a tenth of the instructions here, and
-// may take a fifth of a second, because processors differ and others use them too. One that uses up the memory before may
-// take half a second.
+// No script takes more than two seconds to reach the default limit. Each one gets a twentieth of the instructions here, and
+// may take three times its share, because processors differ and others use them too.
 func TestLimitsBoundTime(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	env := NewEnvironment(nil)
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -112,16 +114,15 @@ func TestLimitsBoundTime(t *testing.T) {
 			continue
 		}
 		vm := env.NewVM(nil)
-		vm.steps = maxSteps / 10
+		vm.SetLimits(Limits{Steps: 12_500_000, Memory: 768 << 20})
 		began := harness.ThreadCPU(t)
 		if limit := untilLimit(func() { _, err = vm.Run(program, nil, nil) }); limit == nil {
 			t.Errorf("%s: ends without reaching a limit: %v", script, err)
 		}
-		most := 200 * time.Millisecond
-		if vm.memory < 0 {
-			most = 500 * time.Millisecond
-		}
-		if took := harness.ThreadCPU(t) - began; took > most {
+		const most = 300 * time.Millisecond
+		took := harness.ThreadCPU(t) - began
+		t.Logf("%4.1f ns for each instruction: %s", float64(took)/float64(vm.Work()), script)
+		if took > most {
 			t.Errorf("%s: takes %v, more than %v", script, took, most)
 		}
 	}
@@ -159,8 +160,11 @@ error,'x'
 `), "\n")
 
 // No function of a library takes much longer than it is charged for, whatever it is given. Each gets
-// some arguments by chance, and a thirtieth of the instructions.
+// some arguments by chance, and a million instructions.
 func TestFunctionsBoundTime(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	env := NewEnvironment(nil)
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -171,11 +175,13 @@ func TestFunctionsBoundTime(t *testing.T) {
 			t.Fatal(err)
 		}
 		vm := env.NewVM(nil)
-		vm.steps = maxSteps / 30
+		vm.SetLimits(Limits{Steps: 1_000_000, Memory: maxMemory})
 		began := harness.ThreadCPU(t)
 		untilLimit(func() { vm.Run(program, nil, nil) })
-		if took := harness.ThreadCPU(t) - began; took > 60*time.Millisecond {
-			t.Errorf("%s: a thirtieth of the instructions takes %v", script, took)
+		took := harness.ThreadCPU(t) - began
+		t.Logf("%4.1f ns for each instruction: %s", float64(took)/1e6, script)
+		if took > 60*time.Millisecond {
+			t.Errorf("%s: a million instructions take %v", script, took)
 		}
 	}
 	for _, global := range env.globals.entries {
@@ -194,6 +200,9 @@ func TestFunctionsBoundTime(t *testing.T) {
 // However a script calls itself, it uses less of Go's stack than 128 MB, an eighth of what a process
 // has. More would end this test's process.
 func TestLimitsBoundStack(t *testing.T) {
+	if testing.Short() {
+		t.Skip("slow")
+	}
 	defer debug.SetMaxStack(debug.SetMaxStack(128 << 20))
 	env := NewEnvironment(nil)
 	nested := func(begin, before, after string) string {

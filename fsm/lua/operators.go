@@ -49,11 +49,12 @@ func (p *parser) binary(symbol string, left, right expression, line int) express
 	case "..":
 		return p.concatenation(left, right, op)
 	default:
-		if symbol == "^" {
-			p.nodes += 10
-		}
 		op.event, op.compute = arithmetic[symbol].event, arithmetic[symbol].compute
 		eval = func(f *frame) Value { return op.apply(f.vm, a(f), b(f)) }
+		if symbol == "^" {
+			p.nodes += 10
+			eval = func(f *frame) Value { f.vm.Surcharge(10); return op.apply(f.vm, a(f), b(f)) }
+		}
 	}
 	return p.node(evaluated(eval), left, right)
 }
@@ -73,10 +74,11 @@ var arithmetic = map[string]operator{
 func (op *operator) apply(vm *VM, a, b Value) Value {
 	if x, ok := a.(float64); ok {
 		if y, ok := b.(float64); ok {
-			return number(op.compute(x, y))
+			return vm.number(op.compute(x, y))
 		}
 	}
 	vm.Charge(10 + (textLength(a)+textLength(b))/2)
+	vm.Surcharge((textLength(a) + textLength(b)) / 2)
 	x, ok := toNumber(a)
 	y, ok2 := toNumber(b)
 	if ok && ok2 {
@@ -169,6 +171,7 @@ func (vm *VM) equal(a, b Value) bool {
 			return false
 		}
 		vm.Charge(len(x) / 64)
+		vm.Surcharge(len(x) / 64)
 		return x == y
 	case *Table:
 		y, ok := b.(*Table)
@@ -193,6 +196,7 @@ func (vm *VM) less(a, b Value, at *site) bool {
 	case string:
 		if y, ok := b.(string); ok {
 			vm.Charge(min(len(x), len(y)) / 64)
+			vm.Surcharge(min(len(x), len(y)) / 64)
 			return x < y
 		}
 	}
@@ -213,6 +217,7 @@ func (vm *VM) lessOrEqual(a, b Value, at *site) bool {
 	case string:
 		if y, ok := b.(string); ok {
 			vm.Charge(min(len(x), len(y)) / 64)
+			vm.Surcharge(min(len(x), len(y)) / 64)
 			return x <= y
 		}
 	}

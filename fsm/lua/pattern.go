@@ -29,6 +29,7 @@ const maxMatchDepth = 200
 // newMatcher returns a matcher. A zero byte ends the pattern, as it does in C.
 func newMatcher(vm *VM, subject, pattern string) *matcher {
 	vm.Charge(50 + len(pattern)/16)
+	vm.Surcharge(150)
 	return &matcher{vm: vm, subject: subject, pattern: cString(pattern)}
 }
 
@@ -47,6 +48,7 @@ func cString(s string) string {
 func (m *matcher) count(steps int) {
 	if m.steps += steps; m.steps > 200 {
 		m.vm.Charge(m.steps)
+		m.vm.Surcharge(m.steps)
 		m.steps = 0
 	}
 }

@@ -160,13 +160,16 @@ func (p *parser) numericFor(name string, line int) statement {
 		for i, what := range []string{"initial value", "limit", "step"}[:len(bounds)] {
 			bound, ok := bounds[i](f), false
 			f.vm.Charge(textLength(bound) / 2)
+			f.vm.Surcharge(textLength(bound) / 2)
 			if values[i], ok = toNumber(bound); !ok {
 				f.vm.fail(at, "'for' %s must be a number", what)
 			}
 		}
 		limit, step := values[1], values[2]
 		for i := values[0]; step > 0 && i <= limit || step <= 0 && limit <= i; i += step {
-			f.declare(counter, number(i))
+			if counter.used || counter.boxed {
+				f.declare(counter, f.vm.number(i))
+			}
 			if flow := body.run(f); flow == leaveLoop {
 				break
 			} else if flow != goOn {

@@ -81,8 +81,8 @@ func stringChar(vm *VM, args []Value) []Value {
 
 func stringRepeat(vm *VM, args []Value) []Value {
 	s, n := vm.stringArg(args, 1), max(vm.intArg(args, 2), 0)
-	if len(s) > 0 && n > maxMemory/len(s) {
-		n = maxMemory/len(s) + 1 // too much
+	if len(s) > 0 && n > vm.limits.Memory/len(s) {
+		n = vm.limits.Memory/len(s) + 1 // too much
 	}
 	vm.Allocate(16 + len(s)*n)
 	return vm.one(strings.Repeat(s, n))
@@ -118,6 +118,7 @@ func (vm *VM) search(args []Value, find bool) []Value {
 	from := min(max(offset(vm.positionArg(args, 3, 1), len(s))-1, 0), len(s))
 	if find && (truth(argument(args, 4)) || isPlain(pattern)) {
 		vm.Charge((len(s) - from + len(pattern)) / 8)
+		vm.Surcharge(len(pattern) / 8)
 		i := strings.Index(s[from:], pattern)
 		if i < 0 {
 			return vm.one(nil)

@@ -115,6 +115,7 @@ const maxIntegral = 32
 func (f *structFormat) next() bool {
 	for f.at < len(f.text) {
 		f.vm.Charge(2)
+		f.vm.Surcharge(8)
 		c := f.text[f.at]
 		f.at++
 		f.option, f.size = c, 0

@@ -87,6 +87,7 @@ func tableInsert(vm *VM, args []Value) []Value {
 	if at >= 1 && at <= n {
 		vm.set(t, float64(n+1), t.array[n-1], nil)
 		vm.Charge((n - at) / 5)
+		vm.Surcharge((n - at) / 3)
 		copy(t.array[at:n], t.array[at-1:n-1])
 	} else {
 		for i := n + 1; i > at; i-- { // as Lua does
@@ -108,6 +109,7 @@ func tableRemove(vm *VM, args []Value) []Value {
 	vm.checkWritable(t, nil)
 	value := t.array[at-1]
 	vm.Charge((n - at) / 5)
+	vm.Surcharge((n - at) / 3)
 	copy(t.array[at-1:], t.array[at:])
 	vm.set(t, float64(n), nil, nil)
 	return vm.one(value)

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"unsafe"
 )
 
 // Value is a value of Lua: nil, a bool, a float64, a string, a *Table, a *Function or Null.
@@ -38,6 +39,22 @@ func number(f float64) Value {
 		return smallNumbers[i]
 	}
 	return f
+}
+
+// number is the function number for hot paths. Converting a float64 to a Value allocates, which takes longer than the
+// arithmetic; this allocates for four at a time. With more, one number could keep much more memory than it is charged for.
+func (vm *VM) number(f float64) Value {
+	if f < float64(len(smallNumbers)) && f > 0 && float64(int(f)) == f {
+		return smallNumbers[int(f)]
+	}
+	if len(vm.numbers) == 0 {
+		vm.numbers = new([4]float64)[:]
+	}
+	v := smallNumbers[0]
+	vm.numbers[0] = f
+	(*[2]unsafe.Pointer)(unsafe.Pointer(&v))[1] = unsafe.Pointer(&vm.numbers[0]) // an interface is a type and a pointer
+	vm.numbers = vm.numbers[1:]
+	return v
 }
 
 // truth reports whether a condition is met: everything is true except nil and false.

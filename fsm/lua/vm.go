@@ -19,16 +19,19 @@ type VM struct {
 	random     random
 	json       *jsonSettings // nil until a script needs them
 
-	steps, memory int // that are left
-	levels        int // of Go's stack: see enter
+	limits        Limits
+	exact         bool // SetLimits was called
+	steps, memory int  // that are left
+	levels        int  // of Go's stack: see enter
 
-	frame  *frame // the innermost function of the script that runs
-	frames *frame // that are free
-	site   *site  // where the script has called the innermost function of a library
-	direct bool   // that function was not called by another library function
-	stack  *stack
-	locals []Value  // the free part of stack
-	few    [3]Value // for results: see Results
+	frame   *frame // the innermost function of the script that runs
+	frames  *frame // that are free
+	site    *site  // where the script has called the innermost function of a library
+	direct  bool   // that function was not called by another library function
+	stack   *stack
+	locals  []Value   // the free part of stack
+	few     [3]Value  // for results: see Results
+	numbers []float64 // free memory for VM.number
 
 	thrown *Error // the error that is being raised
 }
@@ -52,7 +55,7 @@ func (s *site) position() string {
 
 // NewVM returns a VM for one script.
 func (e *Environment) NewVM(host any) *VM {
-	vm := &VM{Host: host, env: e, steps: maxSteps, memory: maxMemory, levels: maxLevels, stack: stacks.Get().(*stack)}
+	vm := &VM{Host: host, env: e, limits: Limits{Steps: maxSteps, Memory: maxMemory}, steps: maxSteps, memory: maxMemory, levels: maxLevels, stack: stacks.Get().(*stack)}
 	vm.locals = vm.stack[:]
 	vm.random.seed(0)
 	return vm
@@ -153,6 +156,7 @@ func (e *Error) Reply() (code, text string) {
 // throw raises an error with any value.
 func (vm *VM) throw(value Value, line int) {
 	vm.Charge(150)
+	vm.Surcharge(300)
 	vm.thrown = &Error{value, line}
 	panic(vm.thrown)
 }
@@ -197,6 +201,7 @@ func (vm *VM) try(f Value, args []Value) (results []Value, thrown *Error) {
 	levels := vm.levels
 	if results, thrown = vm.catch(f, args); thrown != nil {
 		vm.Charge((levels - vm.levels) / 2) // for the calls that have ended
+		vm.Surcharge(levels - vm.levels)
 		vm.levels = levels
 	}
 	return results, thrown
@@ -218,6 +223,9 @@ func (vm *VM) catch(f Value, args []Value) (results []Value, thrown *Error) {
 // maxLevels. A process does not survive the end of its stack, which is at 1 GB.
 func (vm *VM) enter(levels int, at *site) {
 	vm.Charge(10)
+	if vm.levels < maxLevels-shallowLevels {
+		vm.Surcharge(10)
+	}
 	if vm.levels < levels {
 		vm.fail(at, "stack overflow")
 	}
@@ -225,8 +233,9 @@ func (vm *VM) enter(levels int, at *site) {
 }
 
 const (
-	nativeLevels = 10
-	callLevels   = 6 // beside those of the function's own nodes
+	shallowLevels = 2000 // a deeper stack does not fit into the processor's cache
+	nativeLevels  = 10
+	callLevels    = 6 // beside those of the function's own nodes
 )
 
 // newLocals returns memory for n values, which have to be set. It is given back when vm.locals

@@ -15,28 +15,15 @@ import (
 
 	"holdfast/test/harness"
 	"holdfast/test/loadgen"
+	"holdfast/test/suite"
 )
 
-var program string
-
-func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "holdfast-attack-")
-	if err == nil {
-		program, err = harness.Build(dir)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	status := m.Run()
-	os.RemoveAll(dir)
-	os.Exit(status)
-}
+func TestMain(m *testing.M) { suite.Main(m) }
 
 // start starts a cluster with a treasure, and returns an attacker who knows all but its credentials.
 func start(t *testing.T, dir string, flags func(name string) []string) (*harness.Cluster, *Attacker) {
 	t.Helper()
-	c, err := harness.New(harness.Config{Binary: program, Dir: dir, Plain: true})
+	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: dir, Plain: true})
 	if err != nil {
 		t.Fatal(err)
 	}

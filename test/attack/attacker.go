@@ -62,9 +62,10 @@ const patience = 2 * time.Second
 
 // identity is what a node says of itself first.
 type identity struct {
-	id      string
-	cluster string // "" if it wants to join
-	boot    uint64 // of its process
+	id        string
+	cluster   string // "" if it wants to join
+	boot      uint64 // of its process
+	directory string
 }
 
 var stranger = identity{id: "stranger", boot: 4711}
@@ -72,17 +73,17 @@ var stranger = identity{id: "stranger", boot: 4711}
 // address is where the attacker would like the nodes to send everything.
 const address = "127.0.0.1:1"
 
-// other returns the identity of another node than the target. That node tells its boot to everybody
+// other returns the identity of another node than the target. That node tells its boot and directory to everybody
 // that it lets in.
 func (a *Attacker) other(target string) identity {
-	as := identity{"n1", a.Cluster, 4711}
+	as := identity{id: "n1", cluster: a.Cluster, boot: 4711}
 	if target == as.id {
 		as.id = "n2"
 	}
 	if conn, err := a.open(as.id, 'L', stranger); err == nil {
 		defer conn.Close()
-		if boot, err := greeted(conn); err == nil {
-			as.boot = boot
+		if said, err := greeted(conn); err == nil {
+			as = said
 		}
 	}
 	return as
@@ -117,32 +118,43 @@ func (i identity) hello() []byte {
 	for _, field := range []string{address, address, "", "", ""} { // for nodes, for clients, leader, target, refusal
 		e.String(field)
 	}
+	e.Uint(0) // the protocol version, which the cluster versions below override
+	e.Uint(0) // memory: bytes, host, keys
+	e.String("")
+	e.Uint(0)
+	for _, n := range []fsm.Version{fsm.LatestVersion, fsm.LatestVersion, 0, 0} { // supports, allows, runs; target's boot
+		e.Uint(uint64(n))
+	}
+	e.String(i.directory)
+	e.Buf = append(e.Buf, 0, 0, 0, 0) // term, last index, bootstrap-expect, rejoins
 	return e.Buf
 }
 
-// greeted reads the hello of a node, and returns the boot in it. It returns an error if the node
+// greeted reads the hello of a node, and returns who it is. It returns an error if the node
 // refuses the attacker.
-func greeted(conn net.Conn) (boot uint64, err error) {
+func greeted(conn net.Conn) (said identity, err error) {
 	var size [4]byte
 	if _, err := io.ReadFull(conn, size[:]); err != nil {
-		return 0, err
+		return said, err
 	}
 	length := binary.BigEndian.Uint32(size[:])
 	if length > 1<<16 {
-		return 0, errors.New("no hello")
+		return said, errors.New("no hello")
 	}
 	body := make([]byte, length)
 	if _, err := io.ReadFull(conn, body); err != nil {
-		return 0, err
+		return said, err
 	}
 	d := wire.Decoder{Buf: body}
-	_, _ = d.String(), d.String()
-	boot = d.Uint()
+	said = identity{id: d.String(), cluster: d.String(), boot: d.Uint()}
 	_, _, _, _ = d.String(), d.String(), d.String(), d.String()
 	if refusal := d.String(); refusal != "" || d.Err != nil {
-		return 0, fmt.Errorf("refused: %s, %w", refusal, d.Err)
+		return said, fmt.Errorf("refused: %s, %w", refusal, d.Err)
 	}
-	return boot, nil
+	_, _, _, _ = d.Uint(), d.Uint(), d.String(), d.Uint()
+	_, _, _, _ = d.Uint(), d.Uint(), d.Uint(), d.Uint()
+	said.directory = d.String()
+	return said, d.Err
 }
 
 // Question numbers of the protocol.

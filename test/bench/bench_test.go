@@ -7,12 +7,14 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"holdfast/test/harness"
+	"holdfast/test/need"
 )
 
 // Every load has a row for every target, with figures. It has a ratio if there is something to
@@ -31,12 +33,17 @@ func TestWeb(t *testing.T) {
 	testTable(t, options{keys: 1000, web: true, before: binary})
 }
 
+// The same beside an open console.
+func TestConsole(t *testing.T) { testTable(t, options{keys: 1000, web: true, console: true}) }
+
 // A report has a row for every load and a drawing. It leaves the rest of the page as it was.
 func TestReport(t *testing.T) {
 	t.Parallel()
+	need.Programs(t, "redis-server", "redis-benchmark")
+	need.NodeModules(t, filepath.Join(harness.Root(), "examples", "express-login"))
 	dir := t.TempDir()
 	page, drawing := filepath.Join(dir, "page.md"), filepath.Join(dir, "page.svg")
-	o := options{keys: 1000, report: page, only: regexp.MustCompile("WEB .* on 1 |PUBLISH"), rounds: 1, duration: 50 * time.Millisecond, warmUp: 1, others: 1e9, dir: dir}
+	o := options{keys: 1000, report: page, only: regexp.MustCompile("WEB|EXPRESS c20 (agent|default)$"), rounds: 1, duration: 50 * time.Millisecond, warmUp: 1, others: 1e9, dir: dir}
 	for _, marks := range []string{"", beginMark, endMark + beginMark} {
 		writeFile(t, page, "before\n"+marks+"after\n")
 		if err := run(o, io.Discard); err == nil || !strings.Contains(err.Error(), "has no lines") {
@@ -54,9 +61,13 @@ func TestReport(t *testing.T) {
 	if !strings.HasPrefix(string(text), "before\n"+beginMark) || !strings.HasSuffix(string(text), endMark+"after\n") || strings.Contains(string(text), "old\n") {
 		t.Errorf("the page:\n%s", text)
 	}
-	row := `(?m)^\| (web|PUBLISH).* \| \d+( \| \d+ \(\d+\.\d\d\)){2} \| \d+\.\d\d / \d+\.\d\d / \d+\.\d\d \| \d+\.\d( / \d+\.\d){1,2} \|$`
-	if rows := regexp.MustCompile(row).FindAll(text, -1); len(rows) != 5 {
-		t.Errorf("%d rows, want 5:\n%s", len(rows), text)
+	for row, want := range map[string]int{
+		`(?m)^\| (web|Express).* ÷ .* \| \d+\.\d\d \(\S+ to \S+\) \| \d+ \| \d+\.\d( / \d+\.\d){2} \|$`:         5,
+		`(?m)^\| web.* \| \d+ \(\d+\.\d\d\) \| \d+( \| \d+ \(\d+\.\d\d\)){2} \| \d+\.\d\d( / \d+\.\d\d){3} \|$`: 4,
+	} {
+		if rows := regexp.MustCompile(row).FindAll(text, -1); len(rows) != want {
+			t.Errorf("%d rows like %s, want %d:\n%s", len(rows), row, want, text)
+		}
 	}
 	if text, err = os.ReadFile(drawing); err != nil {
 		t.Fatal(err)
@@ -73,6 +84,42 @@ func TestReport(t *testing.T) {
 		if !regexp.MustCompile(`^(\d+\.\d,\d+\.\d ?){4}$`).MatchString(line.Points) {
 			t.Errorf("points of a line: %s", line.Points)
 		}
+	}
+}
+
+// The plan of --agent has what each comparison needs, and each divides the right pair, round by round.
+func TestSummary(t *testing.T) {
+	rates := map[target]float64{leader: 100, viaAgent: 85, leaderAgent: 95, stock: 200, before: 125, beforeAgent: 50, beforeLeaderAgent: 76}
+	summarize := func(o options) (rows []string) {
+		results := map[benchmark][]sample{}
+		for _, step := range o.plan() {
+			for _, to := range step.targets {
+				for _, speed := range []float64{1, 3, 2} { // of the machine
+					b := benchmark{step.load, to}
+					results[b] = append(results[b], sample{rate: rates[to] * speed, agent: 1, leader: 2, follower: 3})
+				}
+			}
+		}
+		for _, row := range summary(results)[1:] {
+			rows = append(rows, strings.Join(row, "|"))
+		}
+		return rows
+	}
+	rows := summarize(options{agent: true, before: "binary"})
+	for _, want := range []string{
+		"web: 100 requests, 1 connection|agent at a follower ÷ leader|0.85 (0.85 to 0.85)|0.40|170|1.0 / 2.0 / 3.0|≥ 0.90: missed",
+		"web: 20 requests, 1 connection|agent at the leader ÷ leader|0.95 (0.95 to 0.95)|0.61|190|1.0 / 2.0 / 3.0|≥ 0.80: reached",
+		"Express, 20 browsers|agent at a follower ÷ default Redis|0.42 (0.42 to 0.42)|0.25|170|1.0 / 2.0 / 3.0|≥ 0.85: missed",
+		"SET, 1 client|time: agent at a follower ÷ previous build|0.59 (0.59 to 0.59)||170|1.0 / 2.0 / 3.0|≤ 0.75: reached",
+		"SET, 1 client|time: agent at the leader ÷ previous build|0.80 (0.80 to 0.80)||190|1.0 / 2.0 / 3.0|≤ 0.75: missed",
+		"web: 20 requests, 1 connection|leader ÷ previous build|0.80 (0.80 to 0.80)||200|1.0 / 2.0 / 3.0|≥ 1.00: missed",
+	} {
+		if len(rows) != len(comparisons) || !slices.Contains(rows, want) {
+			t.Errorf("want %d rows, among them\n%s\ngot\n%s", len(comparisons), want, strings.Join(rows, "\n"))
+		}
+	}
+	if rows := summarize(options{agent: true}); len(rows) != 6 {
+		t.Errorf("without --before:\n%s", strings.Join(rows, "\n"))
 	}
 }
 
@@ -96,34 +143,35 @@ func TestTicks(t *testing.T) {
 
 func testTable(t *testing.T, o options) {
 	t.Parallel()
+	need.Programs(t, "redis-server", "redis-benchmark")
 	var out strings.Builder
 	o.rounds, o.duration, o.warmUp, o.others, o.dir = 1, 50*time.Millisecond, 1, 1e9, t.TempDir()
 	if err := run(o, &out); err != nil {
 		t.Fatal(err)
 	}
-	loads, targets := o.plan().loads, o.plan().targets
+	plan := o.plan()
 	blocks := strings.Split(strings.TrimSpace(out.String()), "\n\n")[1:] // without the heading
-	if len(blocks) != len(loads) {
-		t.Fatalf("%d blocks for %d loads:\n%s", len(blocks), len(loads), out.String())
+	if len(blocks) != len(plan) {
+		t.Fatalf("%d blocks for %d loads:\n%s", len(blocks), len(plan), out.String())
 	}
-	figures := `\s+[1-9]\d*(\s+\d+\.\d+){3}( / \d+\.\d+)?`
+	figures := `\s+\d+(\s+\d+\.\d+){3}( / \d+\.\d+){0,2}`
 	compared := `\s+\d+\.\d\d \(\d+\.\d\d \.\. \d+\.\d\d\) of `
 	for i, block := range blocks {
-		lines := strings.Split(block, "\n")
-		if len(lines) != 1+len(targets) || !strings.HasPrefix(lines[0], title(loads[i])) {
-			t.Errorf("block of %s:\n%s", title(loads[i]), block)
+		l, targets, lines := plan[i].load, plan[i].targets, strings.Split(block, "\n")
+		if len(lines) != 1+len(targets) || !strings.HasPrefix(lines[0], title(l)) {
+			t.Errorf("block of %s:\n%s", title(l), block)
 			continue
 		}
 		for k, to := range targets {
 			row := regexp.QuoteMeta(to.String()) + figures
-			if goal, ok := goalOf(benchmark{loads[i], to}); ok {
+			if goal, ok := goalOf(benchmark{l, to}); ok {
 				row += compared + goal.of.String()
 				if goal.share > 0 {
 					row += `, to reach 0\.\d\d: (reached|missed)$`
 				}
 			}
 			if !regexp.MustCompile(row).MatchString(lines[1+k]) {
-				t.Errorf("row of %s, %s: %q", title(loads[i]), to, lines[1+k])
+				t.Errorf("row of %s, %s: %q", title(l), to, lines[1+k])
 			}
 		}
 	}
@@ -132,6 +180,7 @@ func testTable(t *testing.T, o options) {
 // Every stage has a row. A session takes at least as many bytes as it contains.
 func TestMemory(t *testing.T) {
 	t.Parallel()
+	need.Programs(t, "redis-server", "redis-benchmark")
 	var out strings.Builder
 	if err := run(options{memory: true, sessions: 20_000, dir: t.TempDir()}, &out); err != nil {
 		t.Fatal(err)
@@ -152,6 +201,7 @@ func TestMemory(t *testing.T) {
 // Every policy has a row. It has hit rates and numbers of keys for each workload.
 func TestEviction(t *testing.T) {
 	t.Parallel()
+	need.Programs(t, "redis-server", "redis-benchmark")
 	var out strings.Builder
 	if err := run(options{eviction: true, duration: 50 * time.Millisecond, dir: t.TempDir()}, &out); err != nil {
 		t.Fatal(err)
@@ -166,6 +216,7 @@ func TestEviction(t *testing.T) {
 // Every outage has a row with figures. If a node returns, the row also has the time that it took.
 func TestOutages(t *testing.T) {
 	t.Parallel()
+	need.Programs(t, "redis-server", "redis-benchmark")
 	var out strings.Builder
 	if err := run(options{outages: true, rounds: 1, duration: 50 * time.Millisecond, sessions: 500, only: regexp.MustCompile("P16"), dir: t.TempDir()}, &out); err != nil {
 		t.Fatal(err)
@@ -182,6 +233,7 @@ func TestOutages(t *testing.T) {
 // Every type has a row. An element takes at least as many bytes as it contains.
 func TestElements(t *testing.T) {
 	t.Parallel()
+	need.Programs(t, "redis-server", "redis-benchmark")
 	var out strings.Builder
 	// Other memory changes by some 100 KB, which is two bytes per element here.
 	o := options{perElement: true, elements: 50_000, sizes: []int{100}, dir: t.TempDir()}
@@ -198,5 +250,17 @@ func TestElements(t *testing.T) {
 				t.Errorf("an element of 20 bytes is held in %s: %s", cost, row[0])
 			}
 		}
+	}
+}
+
+// Each cost of session policies has a row with figures.
+func TestPolicies(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	if err := run(options{policies: true, sessions: 2000, rounds: 1, warmUp: 1, duration: 50 * time.Millisecond, dir: t.TempDir()}, &out); err != nil {
+		t.Fatal(err)
+	}
+	if rows := regexp.MustCompile(`(maxmemory|second|revoke)( +\d+\.\d\d){3}`).FindAllString(out.String(), -1); len(rows) != 3 {
+		t.Errorf("rows are missing:\n%s", out.String())
 	}
 }

@@ -13,9 +13,10 @@ var lines = []struct {
 	name   string
 	style  string
 }{
-	{always, 60, "redis-server", `stroke="#d9622b"`},
-	{leader, 230, "Holdfast, through the leader", `stroke="#3b82d6"`},
-	{follower, 490, "Holdfast, through a follower", `stroke="#3b82d6" stroke-dasharray="6 4"`},
+	{stock, 60, "default Redis", `stroke="#d9622b" stroke-dasharray="6 4"`},
+	{always, 210, "Redis with fsync", `stroke="#d9622b"`},
+	{leader, 380, "Holdfast, at the leader", `stroke="#3b82d6" stroke-dasharray="6 4"`},
+	{viaAgent, 590, "Holdfast, through an agent", `stroke="#3b82d6"`},
 }
 
 // draw returns a drawing (SVG): the rate and the latency of a web application with one connection,
@@ -37,8 +38,8 @@ func drawPanel(svg *strings.Builder, left float64, name string, results map[benc
 	const top, width, height = 70, 330, 210
 	var loads []load
 	least, most := math.Inf(1), 0.0
-	for _, l := range webLoads {
-		if l.command != "WEB" || l.connections > 1 || !complete(l, results) {
+	for _, l := range reportLoads {
+		if l.command != "WEB" || !complete(l, results) {
 			continue
 		}
 		loads = append(loads, l)

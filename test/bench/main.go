@@ -6,11 +6,15 @@
 //   - measure.go, table.go: operations per second, and the table of results
 //   - types.go: the commands of each data type (--types)
 //   - web.go: the requests of a web application (--web)
-//   - report.go, draw.go: the table and the drawing of docs/performance.md (--report)
+//   - summary.go, express.go: what the path through an agent costs, also for a real application (--agent)
+//   - console.go: the same beside an open console (--console)
+//   - report.go, draw.go: the table and the drawing of docs/measurements.md (--report)
 //   - memory.go, elements.go: memory per session, and per element of each data type
 //   - eviction.go, cache.go, workloads.go: how often a cache has a key when memory is full (--eviction)
+//   - policies.go: what session policies cost (--policies)
 //   - outages.go: what clients lose while another node is away or returns (--outages)
-//   - servers.go, cpu.go: the servers, and how busy the machine was
+//   - idle.go, large.go, failover.go: idle nodes (--idle), and nodes with many sessions (--large)
+//   - servers.go, agents.go, cpu.go: the servers, and how busy the machine was
 package main
 
 import (
@@ -37,6 +41,8 @@ type options struct {
 	only       *regexp.Regexp // matches names such as "SET c50 P16 leader"; nil: all
 	types      bool
 	web        bool
+	agent      bool
+	console    bool
 	report     string // a Markdown page
 	plain      bool
 	before     string // another binary of the node
@@ -45,6 +51,9 @@ type options struct {
 	perElement bool
 	eviction   bool
 	outages    bool
+	idle       bool
+	large      bool
+	policies   bool
 	elements   int   // in all, for each type and size
 	sizes      []int // number of elements of a key
 	dir        string
@@ -61,13 +70,18 @@ func main() {
 	flag.BoolVar(&o.plain, "plain", false, "measure a second cluster as well, whose nodes do not encrypt their connections")
 	flag.StringVar(&o.before, "before", "", "measure a second cluster as well, which runs this `binary`: an earlier version")
 	flag.BoolVar(&o.web, "web", false, "measure instead a web application that has one connection for many requests, or ten")
-	flag.StringVar(&o.report, "report", "", "measure instead all that docs/performance.md shows, and write it into this `page`; needs two and a half minutes for each round")
+	flag.BoolVar(&o.agent, "agent", false, "measure instead what the path through an agent costs: the web load, an Express application, and (with --before) one write at a time")
+	flag.BoolVar(&o.console, "console", false, "measure instead the load of --web through the leader, with and without a console polling it")
+	flag.StringVar(&o.report, "report", "", "measure instead all that docs/measurements.md shows, and write it into this `page`; a round has up to 46 runs")
 	flag.BoolVar(&o.types, "types", false, "measure the main commands of each data type instead, at pipeline 16")
 	flag.BoolVar(&o.memory, "memory", false, "measure memory instead: resident bytes per session")
-	flag.IntVar(&o.sessions, "sessions", 1_000_000, "how many sessions --memory stores, and keys --outages")
+	flag.IntVar(&o.sessions, "sessions", 1_000_000, "how many sessions --memory, --large and --policies store, and keys --outages")
 	flag.BoolVar(&o.perElement, "elements", false, "measure memory instead: bytes per element of each data type")
 	flag.BoolVar(&o.eviction, "eviction", false, "measure instead how often keys are found when memory is full, under each maxmemory-policy")
 	flag.BoolVar(&o.outages, "outages", false, "measure instead what clients lose while another node is out, and while it catches up")
+	flag.BoolVar(&o.idle, "idle", false, "measure instead the processor time of idle nodes, and their failover")
+	flag.BoolVar(&o.large, "large", false, "measure instead writes, memory, disk, failover and restart as a cluster grows to --sessions; --only selects among \"restart\", \"grow present\" and \"grow before\"")
+	flag.BoolVar(&o.policies, "policies", false, "measure instead what POLICY PRESET express costs, beside a cluster without policies (which runs the binary of --before, if given)")
 	flag.StringVar(&o.dir, "dir", "", "where data is written (default a temporary directory)")
 	flag.Parse()
 	if o.plain && o.before != "" {
@@ -75,6 +89,7 @@ func main() {
 		os.Exit(2)
 	}
 	o.duration = time.Duration(*seconds * float64(time.Second))
+	o.web = o.web || o.console
 	o.flags = flag.Args()
 	o.warmUp, o.elements, o.sizes = 10, 300_000, []int{1, 10, 1000, 100_000}
 	if *only != "" {
@@ -122,6 +137,12 @@ func run(o options, out io.Writer) error {
 		return measureElements(s, binary, dir, o, out)
 	case o.eviction:
 		return measureEviction(binary, dir, o, out)
+	case o.policies:
+		return measurePolicies(s, binary, dir, o, out)
+	case o.idle:
+		return measureIdle(binary, dir, o, out)
+	case o.large:
+		return measureLarge(binary, dir, o, out)
 	case o.outages:
 		return measureOutages(s, binary, dir, o, out, os.Stderr)
 	}
@@ -132,9 +153,13 @@ func run(o options, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	print(out, o, results)
+	if o.agent {
+		printSummary(out, o, results)
+	} else {
+		print(out, o, results)
+	}
 	if o.report != "" {
-		return page.write(o, binary, results)
+		return page.write(o, results)
 	}
 	return nil
 }

@@ -37,36 +37,66 @@ func (l load) String() string {
 	return s
 }
 
+var loneWrite = load{"SET", 1, 1, 0}
+
 // stringLoads are the commands that sessions need, in the order of the table.
 var stringLoads = []load{
-	{"SET", 1, 1, 0}, {"SET", 50, 1, 0}, {"SET", 50, 16, 0}, {"SET", 500, 1, 0},
+	loneWrite, {"SET", 50, 1, 0}, {"SET", 50, 16, 0}, {"SET", 500, 1, 0},
 	{"GET", 50, 1, 0}, {"GET", 50, 16, 0}, {"GET", 500, 1, 0},
 }
 
-// plan says what is measured: every load on every target.
-type plan struct {
-	loads   []load
+// plan says what is measured, in the order of the table.
+type plan []step
+
+// step is a load and the targets that take turns with it.
+type step struct {
+	load
 	targets []target
 }
 
-func (o options) plan() plan {
-	p := plan{stringLoads, slices.Clone(targets)}
-	if o.types {
-		p = plan{typeLoads(), []target{leader, always, inMemory}}
-	}
-	if o.web {
-		p = plan{webLoads, []target{leader, follower, viaAgent, always}}
-	}
-	if o.report != "" {
-		p = plan{reportLoads(), []target{leader, follower, always}}
-	}
-	if o.plain {
-		p.targets = append(p.targets, plain)
-	}
-	if o.before != "" {
-		p.targets = append(p.targets, before, beforeFollower)
+// with adds every load on every target, unless the plan has it.
+func (p plan) with(loads []load, targets ...target) plan {
+	for _, l := range loads {
+		i := slices.IndexFunc(p, func(s step) bool { return s.load == l })
+		if i < 0 {
+			i, p = len(p), append(p, step{load: l})
+		}
+		for _, t := range targets {
+			if !slices.Contains(p[i].targets, t) {
+				p[i].targets = append(p[i].targets, t)
+			}
+		}
 	}
 	return p
+}
+
+func (p plan) has(t target) bool {
+	return slices.ContainsFunc(p, func(s step) bool { return slices.Contains(s.targets, t) })
+}
+
+func (o options) plan() plan {
+	loads, on := stringLoads, []target{leader, follower, viaAgent, spread, always, inMemory}
+	switch {
+	case o.report != "":
+		return summaryPlan(o.before != "").with(reportLoads, reportTargets...)
+	case o.agent:
+		return summaryPlan(o.before != "")
+	case o.console:
+		loads, on = webLoads, []target{leader, watched, always}
+	case o.web:
+		loads, on = webLoads, []target{leader, follower, viaAgent, leaderAgent, always, stock}
+	case o.types:
+		loads, on = typeLoads(), []target{leader, always, inMemory}
+	}
+	if o.plain {
+		on = append(on, plain)
+	}
+	if o.before != "" {
+		for _, t := range slices.Clone(on) {
+			on = append(on, t.earlier())
+		}
+	}
+	return plan{}.with(loads, on...)
 }
 
 // sample is the result of one run.
@@ -75,8 +105,8 @@ type sample struct {
 	p50, p99 float64 // ms
 	others   float64 // CPUs that other processes used
 
-	// CPU time per operation, in µs: of the leader, or of redis-server, and of one follower.
-	leader, follower float64
+	// CPU time per operation, in µs: of the leader, or of redis-server, of one follower, and of the agent.
+	leader, follower, agent float64
 }
 
 // benchmark is a load on a target.
@@ -93,16 +123,20 @@ func measure(s *servers, o options, progress io.Writer) (map[benchmark][]sample,
 	plan := o.plan()
 	rates := map[benchmark]float64{} // of the last run; they give the number of requests for the next one
 	for round := range o.rounds {
-		for _, l := range plan.loads {
+		for _, step := range plan {
 			// Each round begins with another target, so that no target always follows the same
 			// one.
-			for i := range plan.targets {
-				b := benchmark{l, plan.targets[(i+round)%len(plan.targets)]}
+			for i := range step.targets {
+				b := benchmark{step.load, step.targets[(i+round)%len(step.targets)]}
 				if o.only != nil && !o.only.MatchString(b.String()) {
 					continue
 				}
 				if rates[b] == 0 { // first a short run to warm up
-					first, err := s.run(b, o, o.warmUp*max(20, l.clients*l.pipeline))
+					requests := o.warmUp * max(20, b.clients*b.pipeline)
+					if b.load == expressLoad {
+						requests *= 10 // for the JIT compiler
+					}
+					first, err := s.run(b, o, requests)
 					if err != nil {
 						return nil, err
 					}
@@ -114,7 +148,7 @@ func measure(s *servers, o options, progress io.Writer) (map[benchmark][]sample,
 				}
 				rates[b] = got.rate
 				results[b] = append(results[b], got)
-				fmt.Fprintf(progress, "round %d: %-22s %9.0f ops/s  p50 %6.2f ms  p99 %6.2f ms  %12s µs  others %.2f CPUs\n", round+1, b, got.rate, got.p50, got.p99, costs(results[b][round:]), got.others)
+				fmt.Fprintf(progress, "round %d: %-38s %9.0f ops/s  p50 %6.2f ms  p99 %6.2f ms  %21s µs  others %.2f CPUs\n", round+1, b, got.rate, got.p50, got.p99, costs(results[b][round:]), got.others)
 			}
 		}
 	}
@@ -152,11 +186,27 @@ func (s *servers) runOnce(addrs []string, b benchmark, keys, requests int) (got 
 	if err != nil {
 		return got, err
 	}
+	if b.target == watched {
+		stop := openConsole(lead.HTTP)
+		defer func() { err = errors.Join(err, stop()) }()
+	}
+	agent, err := s.agent(b.target)
+	if err != nil {
+		return got, err
+	}
+	run := func() (sample, error) { return runAt(addrs, b.load, keys, requests) }
+	if b.load == expressLoad {
+		site, err := s.website(addrs[0])
+		if err != nil {
+			return got, err
+		}
+		run = func() (sample, error) { return site.visit(requests) }
+	}
 	begin, err := s.cpuTimes()
 	if err != nil {
 		return got, err
 	}
-	if got, err = runAt(addrs, b.load, keys, requests); err != nil {
+	if got, err = run(); err != nil {
 		return got, err
 	}
 	end, err := s.cpuTimes()
@@ -166,7 +216,7 @@ func (s *servers) runOnce(addrs []string, b benchmark, keys, requests int) (got 
 	cost := func(n *harness.Node) float64 {
 		return float64((end.each[n] - begin.each[n]).Microseconds()) / float64(requests)
 	}
-	got.others, got.leader, got.follower = end.others(begin), cost(lead), cost(other)
+	got.others, got.leader, got.follower, got.agent = end.others(begin), cost(lead), cost(other), cost(agent)
 	return got, nil
 }
 
@@ -227,7 +277,9 @@ func redisBenchmark(addr string, l load, keys, requests int) (sample, error) {
 	if err != nil { // an error reply ends redis-benchmark as well
 		return sample{}, fmt.Errorf("%v: %w\n%s", cmd.Args, err, out)
 	}
-	return parse(l.command, string(out))
+	s, err := parse(l.command, string(out))
+	s.rate = min(s.rate, 1000*float64(requests)) // it counts whole milliseconds, and prints inf for none
+	return s, err
 }
 
 // parse finds the line of a command in the output of redis-benchmark --csv. Its columns are name,

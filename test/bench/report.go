@@ -5,23 +5,19 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"holdfast/test/harness"
 )
 
-// reportLoads are the loads of docs/performance.md.
-func reportLoads() []load {
-	loads := slices.Concat(webLoads, stringLoads)
-	for _, name := range []string{"LPUSH", "RPOP", "SADD", "SREM", "EVAL", "PUBLISH"} {
-		loads = append(loads, load{name, 50, 16, 0})
-	}
-	return loads
-}
+// reportLoads and reportTargets are the rows and columns of the table that follows the summary in docs/measurements.md. Every
+// server does the same work for these loads, which rules out PUBLISH and touch policies.
+var (
+	reportLoads   = []load{expressLoad, web(1, 1), web(20, 1), web(100, 1), web(500, 1), loneWrite, {"SET", 50, 1, 0}, {"GET", 50, 1, 0}}
+	reportTargets = []target{stock, always, leader, viaAgent}
+)
 
 // page is a Markdown page. The text between the two marks is replaced.
 type page struct{ path, before, after string }
@@ -48,47 +44,55 @@ func readPage(path string) (p page, err error) {
 }
 
 // write writes the page, and a drawing beside it that has the same name.
-func (p page) write(o options, binary string, results map[benchmark][]sample) error {
-	version, err := exec.Command(binary, "version").Output()
-	if err != nil {
-		return err
-	}
+func (p page) write(o options, results map[benchmark][]sample) error {
 	drawing := strings.TrimSuffix(p.path, filepath.Ext(p.path)) + ".svg"
 	var text strings.Builder
 	text.WriteString(p.before + beginMark)
-	if l := webLoads[1]; complete(l, results) {
-		wait := func(t target) float64 { return median(results[benchmark{l, t}], sample.getP50) }
-		fmt.Fprintf(&text, "With %d requests at the same time, a request of a web application waits **%.1f ms** for its session (median).\nWith redis-server it waits %.1f ms.\n\n",
-			l.clients, wait(leader), wait(always))
+	if complete(expressLoad, results) && complete(web(20, 1), results) {
+		wait := func(t target) float64 { return median(results[benchmark{web(20, 1), t}], sample.getP50) }
+		share := func(l load) float64 {
+			return middle(comparison{load: l, mine: viaAgent, theirs: stock}.ratios(results))
+		}
+		fmt.Fprintf(&text, "Through an agent, an Express application serves **%.2f** of the requests that it serves on a default redis-server, which\n"+
+			"neither syncs nor replicates a write. The store alone, with 20 concurrent requests, serves **%.2f**: a request waits %.1f ms\n"+
+			"for its session (median) instead of %.1f ms.\n\n", share(expressLoad), share(web(20, 1)), wait(viaAgent), wait(stock))
 	}
-	fmt.Fprintf(&text, "![Requests per second and latency, by the number of concurrent requests](%s)\n\n", filepath.Base(drawing))
-	text.WriteString(table(results))
-	fmt.Fprintf(&text, "\nMeasured on %s with %s: medians of %d rounds of %v.\nMachine: %s. Nodes, redis-server and clients share it.\n",
-		time.Now().Format("2 January 2006"), strings.TrimSpace(string(version)), o.rounds, o.duration, harness.Machine())
+	rows := summary(results)
+	for i, row := range rows {
+		if rows[i] = row[:len(row)-1]; o.before == "" { // without the goals
+			rows[i] = slices.Delete(rows[i], previousColumn, previousColumn+1)
+		}
+	}
+	text.WriteString(markdown(rows))
+	fmt.Fprintf(&text, "\n![Requests per second and latency, by the number of concurrent requests](%s)\n\n", filepath.Base(drawing))
+	text.WriteString(markdown(table(results)))
+	fmt.Fprintf(&text, "\nMedians of %d rounds of %v. Machine: %s.\n", o.rounds, o.duration, harness.Machine())
 	text.WriteString(endMark + p.after)
 	return errors.Join(os.WriteFile(drawing, []byte(draw(results)), 0o644), os.WriteFile(p.path, []byte(text.String()), 0o644))
 }
 
-// table returns the results as a table in Markdown.
-func table(results map[benchmark][]sample) string {
-	var text strings.Builder
-	text.WriteString("| per second | Redis | leader | follower | p50, ms | CPU, µs |\n| --- | --- | --- | --- | --- | --- |\n")
-	for _, l := range reportLoads() {
+// table returns the rates of reportLoads, each with its ratio to the redis-server that syncs.
+func table(results map[benchmark][]sample) [][]string {
+	rows := [][]string{{"Per second (÷ Redis with fsync)", "Default Redis", "Redis with fsync", "Leader", "Agent at a follower", "p50, ms"}}
+	for _, l := range reportLoads {
 		if !complete(l, results) {
 			continue
 		}
-		redis, lead, other := results[benchmark{l, always}], results[benchmark{l, leader}], results[benchmark{l, follower}]
-		rate := func(samples []sample) string { return fmt.Sprintf("%.0f", median(samples, sample.getRate)) }
-		share := func(samples []sample) string {
-			return fmt.Sprintf("%s (%.2f)", rate(samples), median(compare(samples, redis), func(r float64) float64 { return r }))
+		row, waits := []string{title(l)}, []string{}
+		for _, t := range reportTargets {
+			samples := results[benchmark{l, t}]
+			cell := fmt.Sprintf("%.0f", median(samples, sample.getRate))
+			if t != always {
+				cell += fmt.Sprintf(" (%.2f)", middle(compare(samples, results[benchmark{l, always}])))
+			}
+			row, waits = append(row, cell), append(waits, fmt.Sprintf("%.2f", median(samples, sample.getP50)))
 		}
-		fmt.Fprintf(&text, "| %s | %s | %s | %s | %.2f / %.2f / %.2f | %s / %s |\n", title(l), rate(redis), share(lead), share(other),
-			median(redis, sample.getP50), median(lead, sample.getP50), median(other, sample.getP50), costs(redis), costs(lead))
+		rows = append(rows, append(row, strings.Join(waits, " / ")))
 	}
-	return text.String()
+	return rows
 }
 
 // complete reports whether a load was measured on all targets: --only can leave some out.
 func complete(l load, results map[benchmark][]sample) bool {
-	return len(results[benchmark{l, always}]) > 0 && len(results[benchmark{l, leader}]) > 0 && len(results[benchmark{l, follower}]) > 0
+	return !slices.ContainsFunc(reportTargets, func(t target) bool { return len(results[benchmark{l, t}]) == 0 })
 }

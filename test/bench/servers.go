@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"holdfast/test/harness"
@@ -15,33 +17,63 @@ import (
 type target string
 
 const (
-	leader   target = "leader"
-	follower target = "follower"
-	viaAgent target = "agent"
-	spread   target = "spread"
-	always   target = "always"
-	inMemory target = "memory"
-	plain    target = "plain"
+	leader      target = "leader"
+	follower    target = "follower"
+	viaAgent    target = "agent" // at a follower, like two agents in three
+	leaderAgent target = "agent at leader"
+	spread      target = "spread"
+	always      target = "always"
+	stock       target = "default"
+	inMemory    target = "memory"
+	plain       target = "plain"
+	watched     target = "console"
 
-	before         target = "before"
-	beforeFollower target = "before, follower"
+	before            target = "before"
+	beforeFollower    target = "before, follower"
+	beforeAgent       target = "before, agent"
+	beforeLeaderAgent target = "before, agent at leader"
 )
 
-// targets has them in the order of the table.
-var targets = []target{leader, follower, viaAgent, spread, always, inMemory}
+// earlierTargets are the counterparts on the build of --before.
+var earlierTargets = map[target]target{leader: before, follower: beforeFollower, viaAgent: beforeAgent, leaderAgent: beforeLeaderAgent}
+
+// earlier returns the counterpart on the build of --before, or t if it has none.
+func (t target) earlier() target { return cmp.Or(earlierTargets[t], t) }
+
+// current is the inverse of earlier.
+func (t target) current() target {
+	for current, earlier := range earlierTargets {
+		if t == earlier {
+			return current
+		}
+	}
+	return t
+}
+
+// redisFlags has the targets that are a redis-server. The harness turns snapshots off, so stock restores Redis's default.
+var redisFlags = map[target][]string{
+	always:   {"--appendonly", "yes", "--appendfsync", "always"},
+	stock:    {"--save", "3600", "1", "300", "100", "60", "10000"},
+	inMemory: nil,
+}
 
 func (t target) String() string {
 	return map[target]string{
-		leader:   "cluster, through the leader",
-		follower: "cluster, through a follower",
-		viaAgent: "cluster, through an agent",
-		spread:   "cluster, spread over all",
-		always:   "redis, appendfsync always",
-		inMemory: "redis, in memory",
-		plain:    "not encrypted, through the leader",
+		leader:      "cluster, through the leader",
+		follower:    "cluster, through a follower",
+		viaAgent:    "cluster, agent at a follower",
+		leaderAgent: "cluster, agent at the leader",
+		stock:       "redis, default settings",
+		spread:      "cluster, spread over all",
+		always:      "redis, appendfsync always",
+		inMemory:    "redis, in memory",
+		watched:     "cluster, with a console open",
+		plain:       "not encrypted, through the leader",
 
-		before:         "before, through the leader",
-		beforeFollower: "before, through a follower",
+		before:            "before, through the leader",
+		beforeFollower:    "before, through a follower",
+		beforeAgent:       "before, agent at a follower",
+		beforeLeaderAgent: "before, agent at the leader",
 	}[t]
 }
 
@@ -51,7 +83,11 @@ type servers struct {
 	cluster *harness.Cluster
 	second  *harness.Cluster // nil without --plain and --before
 	redis   map[target]*harness.Node
-	agent   *harness.Node // it begins at a follower
+
+	dir      string
+	binaries map[*harness.Cluster]string
+	agents   map[*harness.Node]*harness.Node // by the node that they use
+	websites map[string]*website             // by the address of their store
 }
 
 func (s *servers) startCluster(binary, dir string, o options) (err error) {
@@ -89,21 +125,19 @@ func (s *servers) start(binary, dir string, o options) (err error) {
 			return err
 		}
 	}
-	lead, err := s.cluster.Leader()
-	if err != nil {
-		return err
+	s.dir, s.redis, s.agents, s.websites = dir, map[target]*harness.Node{}, map[*harness.Node]*harness.Node{}, map[string]*website{}
+	s.binaries = map[*harness.Cluster]string{s.cluster: binary, s.second: cmp.Or(o.before, binary)}
+	filled := []target{leader}
+	for t, flags := range redisFlags {
+		if !o.plan().has(t) {
+			continue
+		}
+		redis, err := harness.StartRedis(filepath.Join(dir, string(t)), flags...)
+		if err != nil {
+			return err
+		}
+		s.redis[t], filled = redis, append(filled, t)
 	}
-	if s.agent, err = s.cluster.StartAgentAt(s.cluster.Others(lead)[0]); err != nil {
-		return err
-	}
-	s.redis = map[target]*harness.Node{}
-	if s.redis[always], err = harness.StartRedis(filepath.Join(dir, "always"), "--appendonly", "yes", "--appendfsync", "always"); err != nil {
-		return err
-	}
-	if s.redis[inMemory], err = harness.StartRedis(filepath.Join(dir, "memory")); err != nil {
-		return err
-	}
-	filled := []target{leader, always, inMemory}
 	if o.plain {
 		filled = append(filled, plain)
 	} else if o.before != "" {
@@ -114,13 +148,12 @@ func (s *servers) start(binary, dir string, o options) (err error) {
 		if err != nil {
 			return err
 		}
-		if o.types || o.report != "" {
+		if o.types {
 			err = fillTypes(addrs[0])
-		}
-		if err == nil && !o.types {
+		} else {
 			err = fill(addrs[0], o.keys)
 		}
-		if err == nil && (o.web || o.report != "") {
+		if err == nil && o.web {
 			if err = fillTouched(addrs[0], s.redis[t] == nil); t == before {
 				err = nil // an earlier version may have no policies
 			}
@@ -146,14 +179,16 @@ func (s *servers) addrs(t target) ([]string, error) {
 	if t == spread {
 		return s.cluster.Addrs(), nil
 	}
-	if t == viaAgent {
-		return []string{s.agent.Addr}, nil
+	if agent, err := s.agent(t); err != nil {
+		return nil, err
+	} else if agent != nil {
+		return []string{agent.Addr}, nil
 	}
 	lead, other, err := s.nodes(t)
 	if err != nil {
 		return nil, err
 	}
-	if t == follower || t == beforeFollower {
+	if t.current() == follower {
 		lead = other
 	}
 	return []string{lead.Addr}, nil
@@ -164,14 +199,18 @@ func (s *servers) nodes(t target) (lead, other *harness.Node, err error) {
 	if n := s.redis[t]; n != nil {
 		return n, nil, nil
 	}
-	cluster := s.cluster
-	if t == plain || t == before || t == beforeFollower {
-		cluster = s.second
-	}
+	cluster := s.clusterOf(t)
 	if lead, err = cluster.Leader(); err != nil {
 		return nil, nil, err
 	}
 	return lead, cluster.Others(lead)[0], nil
+}
+
+func (s *servers) clusterOf(t target) *harness.Cluster {
+	if t == plain || t != t.current() {
+		return s.second
+	}
+	return s.cluster
 }
 
 // all returns the servers that were started.
@@ -182,15 +221,10 @@ func (s *servers) all() (nodes []*harness.Node) {
 	if s.second != nil {
 		nodes = append(nodes, s.second.Others()...)
 	}
-	for _, t := range targets {
-		if n := s.redis[t]; n != nil {
-			nodes = append(nodes, n)
-		}
+	for _, w := range s.websites {
+		nodes = append(nodes, w.process)
 	}
-	if s.agent != nil {
-		nodes = append(nodes, s.agent)
-	}
-	return nodes
+	return slices.AppendSeq(slices.AppendSeq(nodes, maps.Values(s.redis)), maps.Values(s.agents))
 }
 
 func (s *servers) close() {

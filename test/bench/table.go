@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"text/tabwriter"
 )
 
 // goal is the rate that a row should reach: a share of another target's rate under the same load.
@@ -36,10 +37,10 @@ func goalOf(b benchmark) (g goal, ok bool) {
 	switch b.target {
 	case always, inMemory:
 		return goal{}, false
-	case before, plain:
+	case plain, watched:
 		return goal{leader, 0}, true
-	case beforeFollower:
-		return goal{follower, 0}, true
+	case before, beforeFollower, beforeAgent, beforeLeaderAgent:
+		return goal{b.target.current(), 0}, true
 	}
 	return goal{always, goals[b.String()]}, true
 }
@@ -51,33 +52,50 @@ func print(out io.Writer, o options, results map[benchmark][]sample) {
 		what = fmt.Sprintf("%d collections of %d elements of each type", collections, elements)
 	}
 	fmt.Fprintf(out, "%s, %d CPUs, medians of %d rounds of %v; ratios within a round: median (least .. most)\n"+
-		"µs: CPU time per operation, of the leader / of one follower\n",
+		"µs: CPU time per operation, of the leader / of one follower / of the agent\n",
 		what, runtime.NumCPU(), o.rounds, o.duration)
-	var all []sample
-	for _, samples := range results {
-		all = append(all, samples...)
-	}
-	fmt.Fprintf(out, "others took %.2f CPUs (median over all runs)\n", median(all, func(s sample) float64 { return s.others }))
-	plan := o.plan()
-	for _, l := range plan.loads {
-		headed := false
-		for _, t := range plan.targets {
+	printOthers(out, results)
+	for _, step := range o.plan() {
+		l, headed := step.load, false
+		for _, t := range step.targets {
 			b := benchmark{l, t}
 			samples := results[b]
 			if len(samples) == 0 {
 				continue
 			}
 			if !headed {
-				fmt.Fprintf(out, "\n%-34s %9s %8s %8s %13s   %s\n", title(l), "ops/s", "p50 ms", "p99 ms", "µs", "ratio")
+				fmt.Fprintf(out, "\n%-34s %9s %8s %8s %21s   %s\n", title(l), "ops/s", "p50 ms", "p99 ms", "µs", "ratio")
 				headed = true
 			}
-			fmt.Fprintf(out, "  %-32s %9.0f %8.2f %8.2f %13s   %s\n", t, median(samples, sample.getRate), median(samples, sample.getP50),
+			fmt.Fprintf(out, "  %-32s %9.0f %8.2f %8.2f %21s   %s\n", t, median(samples, sample.getRate), median(samples, sample.getP50),
 				median(samples, sample.getP99), costs(samples), ratio(b, results))
 		}
 	}
 }
 
+// printSummary prints the comparisons alone.
+func printSummary(out io.Writer, o options, results map[benchmark][]sample) {
+	fmt.Fprintf(out, "%d CPUs, medians of %d rounds of %v; ", runtime.NumCPU(), o.rounds, o.duration)
+	printOthers(out, results)
+	columns := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	for _, row := range summary(results) {
+		fmt.Fprintln(columns, strings.Join(row, "\t"))
+	}
+	columns.Flush()
+}
+
+func printOthers(out io.Writer, results map[benchmark][]sample) {
+	var all []sample
+	for _, samples := range results {
+		all = append(all, samples...)
+	}
+	fmt.Fprintf(out, "others took %.2f CPUs (median over all runs)\n", median(all, func(s sample) float64 { return s.others }))
+}
+
 func title(l load) string {
+	if l == expressLoad {
+		return "Express, " + count(l.clients, "browser")
+	}
 	if l.connections > 0 {
 		return fmt.Sprintf("%s: %s, %s", strings.ToLower(l.command), count(l.clients, "request"), count(l.connections, "connection"))
 	}
@@ -106,11 +124,10 @@ func ratio(b benchmark, results map[benchmark][]sample) string {
 		return "" // --only has left it out
 	}
 	ratios := compare(mine, theirs)
-	middle := median(ratios, func(r float64) float64 { return r })
-	s := fmt.Sprintf("%.2f (%.2f .. %.2f) of %s", middle, slices.Min(ratios), slices.Max(ratios), g.of)
+	s := fmt.Sprintf("%.2f (%.2f .. %.2f) of %s", middle(ratios), slices.Min(ratios), slices.Max(ratios), g.of)
 	switch {
 	case g.share == 0:
-	case middle >= g.share:
+	case middle(ratios) >= g.share:
 		s += fmt.Sprintf(", to reach %.2f: reached", g.share)
 	default:
 		s += fmt.Sprintf(", to reach %.2f: missed", g.share)
@@ -126,18 +143,27 @@ func compare(mine, theirs []sample) (ratios []float64) {
 	return ratios
 }
 
-// costs returns the CPU time per operation: of the leader and a follower, or of redis-server.
+// costs returns the CPU time per operation: of the leader, a follower and the agent, or of redis-server.
 func costs(samples []sample) string {
-	s := fmt.Sprintf("%.1f", median(samples, func(s sample) float64 { return s.leader }))
-	if follower := median(samples, func(s sample) float64 { return s.follower }); follower > 0 {
+	s := fmt.Sprintf("%.1f", median(samples, sample.getLeader))
+	follower, agent := median(samples, sample.getFollower), median(samples, sample.getAgent)
+	if follower > 0 || agent > 0 {
 		s += fmt.Sprintf(" / %.1f", follower)
+	}
+	if agent > 0 {
+		s += fmt.Sprintf(" / %.1f", agent)
 	}
 	return s
 }
 
-func (s sample) getRate() float64 { return s.rate }
-func (s sample) getP50() float64  { return s.p50 }
-func (s sample) getP99() float64  { return s.p99 }
+func (s sample) getRate() float64     { return s.rate }
+func (s sample) getP50() float64      { return s.p50 }
+func (s sample) getP99() float64      { return s.p99 }
+func (s sample) getLeader() float64   { return s.leader }
+func (s sample) getFollower() float64 { return s.follower }
+func (s sample) getAgent() float64    { return s.agent }
+
+func middle(values []float64) float64 { return median(values, func(v float64) float64 { return v }) }
 
 func median[T any](samples []T, of func(T) float64) float64 {
 	values := make([]float64, len(samples))

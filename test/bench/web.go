@@ -21,11 +21,11 @@ import (
 // TOUCH is the same for a few active users, whose sessions have the policy touch. It saves one
 // session in a hundred.
 var webLoads = []load{
-	{command: "WEB", clients: 1, pipeline: 1, connections: 1}, {command: "WEB", clients: 20, pipeline: 1, connections: 1},
-	{command: "WEB", clients: 100, pipeline: 1, connections: 1}, {command: "WEB", clients: 500, pipeline: 1, connections: 1},
-	{command: "WEB", clients: 20, pipeline: 1, connections: 10}, {command: "WEB", clients: 100, pipeline: 1, connections: 10},
-	{command: "WEB", clients: 500, pipeline: 1, connections: 10}, {command: "TOUCH", clients: 100, pipeline: 1, connections: 1},
+	web(1, 1), web(20, 1), web(100, 1), web(500, 1), web(20, 10), web(100, 10), web(500, 10),
+	{command: "TOUCH", clients: 100, pipeline: 1, connections: 1},
 }
+
+func web(requests, connections int) load { return load{"WEB", requests, 1, connections} }
 
 // activeUsers have a session that begins with touched.
 const (
@@ -52,10 +52,11 @@ func webRequests(addr string, l load, keys, requests int) (s sample, err error) 
 	begun := time.Now()
 	for i := range l.connections {
 		running.Go(func() {
-			a := &application{prefix: "key:", keys: keys, saves: 10, left: requests / l.connections, dice: rand.New(rand.NewPCG(uint64(i), uint64(requests)))}
+			a := &application{prefix: "key:", keys: keys, saves: 10, left: max(1, requests/l.connections), dice: rand.New(rand.NewPCG(uint64(i), uint64(requests)))}
 			if l.command == "TOUCH" {
 				a.prefix, a.keys, a.saves = touched, activeUsers, 100
 			}
+			a.express = l.command == "SESSION"
 			failed := a.run(addr, l.clients/l.connections)
 			mu.Lock()
 			defer mu.Unlock()
@@ -69,30 +70,37 @@ func webRequests(addr string, l load, keys, requests int) (s sample, err error) 
 	if err != nil {
 		return s, err
 	}
-	s.rate = float64(len(took)) / time.Since(begun).Seconds()
+	return sampleOf(took, time.Since(begun)), nil
+}
+
+// sampleOf summarizes the latencies of a run.
+func sampleOf(took []time.Duration, elapsed time.Duration) (s sample) {
+	s.rate = float64(len(took)) / elapsed.Seconds()
 	slices.Sort(took)
 	ms := func(share float64) float64 { return took[int(share*float64(len(took)-1))].Seconds() * 1000 }
 	s.p50, s.p99 = ms(0.5), ms(0.99)
-	return s, nil
+	return s
 }
 
 // application is one connection with its requests.
 type application struct {
-	prefix string // of its keys
-	keys   int
-	saves  int // one request in so many saves its session
-	left   int // requests to begin
-	dice   *rand.Rand
-	out    []byte
-	took   []time.Duration
+	prefix  string // of its keys
+	express bool   // keys and values are those of --policies
+	keys    int
+	saves   int // one request in so many saves its session
+	left    int // requests to begin
+	dice    *rand.Rand
+	out     []byte
+	took    []time.Duration
 
 	waiting []*request // for a reply, in the order of the commands
 }
 
 type request struct {
-	key   string
-	begun time.Time
-	read  bool // the session has been read
+	key    string
+	number int // of the key
+	begun  time.Time
+	read   bool // the session has been read
 }
 
 func (a *application) run(addr string, concurrent int) error {
@@ -139,16 +147,23 @@ func (a *application) begin() *request {
 		return nil
 	}
 	a.left--
-	return &request{key: fmt.Sprintf("%s%012d", a.prefix, a.dice.IntN(a.keys)), begun: time.Now()}
+	n := a.dice.IntN(a.keys)
+	if a.express {
+		return &request{key: expressKey(n), number: n, begun: time.Now()}
+	}
+	return &request{key: fmt.Sprintf("%s%012d", a.prefix, n), begun: time.Now()}
 }
 
 // save sends the second command of a request.
 func (a *application) save(r *request) {
 	r.read = true
-	if a.dice.IntN(a.saves) == 0 {
-		a.send(r, "SET", r.key, fmt.Sprintf("%08d", a.left)+keyValue[8:], "EX", "3600")
-	} else {
+	switch {
+	case a.dice.IntN(a.saves) != 0:
 		a.send(r, "EXPIRE", r.key, "3600")
+	case a.express:
+		a.send(r, "SET", r.key, expressValue(r.number, a.keys, a.left), "EX", "3600")
+	default:
+		a.send(r, "SET", r.key, fmt.Sprintf("%08d", a.left)+keyValue[8:], "EX", "3600")
 	}
 }
 

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package chaos breaks a cluster of real processes in every way at once, and judges what the
 // clients saw meanwhile. Each node runs on a host of its own: see package host. It needs root.
 //

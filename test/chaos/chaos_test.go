@@ -1,3 +1,5 @@
+//go:build linux
+
 package chaos
 
 import (
@@ -15,6 +17,7 @@ import (
 	"holdfast/test/consistency"
 	"holdfast/test/faults"
 	"holdfast/test/harness"
+	"holdfast/test/need"
 )
 
 // TestChaos breaks processes, disks and wires in every way. The cluster keeps its promises.
@@ -68,6 +71,7 @@ func TestChaos(t *testing.T) {
 
 // openChaos starts a cluster in a directory that is kept if the test fails.
 func openChaos(t *testing.T, nodes int, seed uint64) *arena {
+	need.Root(t)
 	dir, err := os.MkdirTemp("", "holdfast-chaos-")
 	if err != nil {
 		t.Fatal(err)
@@ -109,7 +113,7 @@ func openChaos(t *testing.T, nodes int, seed uint64) *arena {
 func (a *arena) judge() {
 	if !a.Failed() {
 		consistency.Judge(a.workloads, a.newClient(a.Nodes[0]))
-		if err := errors.Join(a.Agree(), a.compared()); err != nil {
+		if err := errors.Join(a.Agree(), a.compared(), a.indexed()); err != nil {
 			a.find("%v", err)
 		}
 	}
@@ -127,9 +131,26 @@ func (a *arena) judge() {
 	}
 }
 
+// indexed checks each node's own session index against a full scan.
+func (a *arena) indexed() error {
+	for _, n := range a.Nodes {
+		conn, err := n.Dial()
+		if err != nil {
+			return err
+		}
+		if _, err = conn.Do("READONLY"); err == nil {
+			_, err = conn.Do("SESSION", "CHECK")
+		}
+		if conn.Close(); err != nil {
+			return fmt.Errorf("the session index of %v: %w", n, err)
+		}
+	}
+	return nil
+}
+
 // compared waits until every node says that a majority has its state.
 func (a *arena) compared() error {
-	deadline := time.Now().Add(20 * time.Second)
+	deadline := time.Now().Add(time.Minute)
 	for _, n := range a.Nodes {
 		for {
 			info, err := n.Info("raft")

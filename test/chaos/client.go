@@ -1,3 +1,5 @@
+//go:build linux
+
 package chaos
 
 import (
@@ -133,7 +135,7 @@ func (c *connection) outcome(commands [][]string, last any, err error) (consiste
 		return consistency.Done, ""
 	case strings.HasPrefix(text, "UNCERTAIN"):
 		return consistency.Unknown, text
-	case !strings.HasPrefix(text, "CLUSTERDOWN"):
+	case !strings.HasPrefix(text, "CLUSTERDOWN") && !consistency.Postponed(text):
 		c.arena.find("%s answers %q with %q", c.node.Name, commands, text)
 	}
 	return consistency.Refused, text

@@ -1,3 +1,5 @@
+//go:build linux
+
 package chaos
 
 import (
@@ -6,6 +8,7 @@ import (
 
 	"holdfast/test/consistency"
 	"holdfast/test/harness"
+	"holdfast/test/need"
 )
 
 // A node that was cut off works again soon after the wires are mended. It does not wait until the
@@ -59,7 +62,9 @@ func TestHealedWire(t *testing.T) {
 	close(stop)
 	<-ended
 	t.Logf("it works again %v after it can be reached", took)
-	if took > soon {
-		t.Errorf("it works again only %v after it can be reached, want %v", took, soon)
+	if took > time.Minute {
+		t.Error("it does not work again")
+	} else if took > soon {
+		need.TooSlow(t, "it works again only %v after it can be reached, want %v", took, soon)
 	}
 }

@@ -1,13 +1,17 @@
+//go:build linux
+
 package chaos
 
 import (
 	"testing"
 
 	"holdfast/test/harness"
+	"holdfast/test/need"
 )
 
 // start starts an arena of three nodes that ends with the test. Findings make the test fail.
 func start(t *testing.T, flags ...string) *arena {
+	need.Root(t)
 	t.Helper()
 	dir := t.TempDir()
 	binary, err := harness.Build(dir)

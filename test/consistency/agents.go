@@ -48,7 +48,7 @@ func (c *Client) JudgeAgent(timeout time.Duration, command []string, said string
 	const enough = 3 * time.Second // to find a node that serves
 	waited := time.Duration(c.End-c.Call) * time.Microsecond
 	switch served := c.service.longest(c.Call, c.End); {
-	case strings.Contains(said, "disks are full"), command[0] == "POLICY": // which all nodes have to know
+	case strings.Contains(said, "disks are full"), Postponed(said), command[0] == "POLICY": // which all nodes have to know
 	case waited < timeout*9/10:
 		c.Find("%s gives up %q after %v: %s", c.Node, command, waited, said)
 	case served >= enough:

@@ -3,8 +3,8 @@
 // that does one thing at a time, loses nothing and does nothing twice.
 //
 //   - workload.go: the list of workloads. Begin there.
-//   - registers.go, counters.go, sets.go, lists.go, sessions.go, queues.go, pipelines.go, waiting.go: one
-//     workload each
+//   - registers.go, counters.go, sets.go, lists.go, sessions.go, queues.go, pipelines.go, waiting.go,
+//     logins.go: one workload each
 //   - serial.go: the check for strict serializability of lists
 //   - client.go: a client, and its connection to a node
 //   - agents.go: which errors clients of agents may see

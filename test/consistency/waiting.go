@@ -57,7 +57,7 @@ func (w *waiting) step(c *Client) {
 		s.key += fmt.Sprint(":", number)
 	}
 	if s.kind == "stream" {
-		if _, out := c.Do("EVAL", "redis.pcall('XGROUP', 'CREATE', KEYS[1], 'g', '0', 'MKSTREAM')", "1", s.key); out != Done {
+		if _, out := c.Do("EVAL", createGroup, "1", s.key); out != Done {
 			return
 		}
 	}
@@ -141,6 +141,11 @@ func (w *waiting) judge(c *Client) error {
 		}
 	}
 	for s := range left {
+		if s.kind == "stream" { // in a short run, no consumer may have got to create the group
+			if _, err := c.Must("EVAL", createGroup, "1", s.key); err != nil {
+				return err
+			}
+		}
 		for {
 			reply, err := c.Must(map[string][]string{"list": {"LPOP", s.key}, "zset": {"ZPOPMIN", s.key},
 				"stream": {"XREADGROUP", "GROUP", "g", "judge", "COUNT", "1", "STREAMS", s.key, ">"}}[s.kind]...)
@@ -173,3 +178,6 @@ func (w *waiting) judge(c *Client) error {
 	}
 	return nil
 }
+
+// createGroup is a script, so that an existing group is no error.
+const createGroup = "redis.pcall('XGROUP', 'CREATE', KEYS[1], 'g', '0', 'MKSTREAM')"

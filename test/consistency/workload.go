@@ -17,7 +17,7 @@ func Workloads() []Workload {
 	return []Workload{
 		&registers{}, &counters{}, &sets{sets: map[string]*growing{}}, &lists{keys: map[string]bool{}},
 		&sessions{}, &queues{jobs: map[string]*job{}, workers: map[*Client]bool{}},
-		&pipelines{counts: map[int64]int64{}}, &waiting{elements: map[string]*element{}},
+		&pipelines{counts: map[int64]int64{}}, &waiting{elements: map[string]*element{}}, &logins{},
 	}
 }
 

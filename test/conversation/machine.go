@@ -115,7 +115,7 @@ func (m *Machine) await(call fsm.Call) fsm.Reply {
 func (m *Machine) Write(request fsm.Request) fsm.Reply {
 	m.seq++
 	section := fsm.Section{Incarnation: m.incarnation, LowWater: m.seq - 1, Count: 1, Requests: fsm.AppendRequest(nil, m.seq, request)}
-	reply := m.Apply(m.Index()+1, fsm.AppendEntry(nil, m.Clock, m.Seed, []fsm.Section{fsm.KeysAreNoFields, section}))[0].Reply
+	reply := m.Apply(m.Index()+1, fsm.Stamp(fsm.AppendEntry(nil, m.Clock, m.Seed, []fsm.Section{section}), fsm.LatestVersion))[0].Reply
 	m.Seed++
 	m.serve()
 	return reply

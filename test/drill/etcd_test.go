@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"holdfast/test/loadgen"
+	"holdfast/test/need"
 )
 
 // The commands of the clients do the same in etcd as in Redis.
 func TestEtcdConn(t *testing.T) {
+	need.Programs(t, "etcd")
 	store, _, err := startEtcd(t.TempDir())
 	if store != nil {
 		defer store.close()

@@ -11,8 +11,6 @@ import (
 	"strings"
 	"syscall"
 
-	"golang.org/x/sys/unix"
-
 	"holdfast/test/harness"
 )
 
@@ -84,8 +82,8 @@ func (p *place) start() error {
 	failed := make(chan error)
 	go func() {
 		runtime.LockOSThread()
-		err := unix.Unshare(unix.CLONE_NEWNET)
-		thread <- unix.Gettid()
+		id, err := unshareNetwork()
+		thread <- id
 		failed <- err
 		for j := range p.jobs {
 			j.err <- j.run()

@@ -7,12 +7,15 @@ import (
 	"os/exec"
 	"testing"
 	"time"
+
+	"holdfast/test/need"
 )
 
 // A cut loses all packets between two places without an error. Connections stay open, and the data
 // arrives after the cut. The test needs root, or a kernel that allows user namespaces.
 func TestCut(t *testing.T) {
 	if !inside() {
+		need.Success(t, "unshare", "-rn", ipProgram(), "link", "add", "type", "bridge")
 		command := exec.Command("unshare", "-rn", "--", os.Args[0], "-test.run=^TestCut$", "-test.v")
 		command.Env = append(os.Environ(), insideVariable+"=1")
 		if out, err := command.CombinedOutput(); err != nil {

@@ -33,7 +33,7 @@ Exit status 1: an acknowledged write was lost, an increment counted twice, a rea
 stale, the nodes' states differ, or a client of a surviving node got an error.
 
 With --peers it does the same to Redis with Sentinel and to etcd, in turn with Holdfast, and
-sets them side by side. The method is described in docs/failover.md.
+sets them side by side. The method is described in test/README.md.
 
 `
 

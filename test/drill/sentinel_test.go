@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"holdfast/test/harness"
+	"holdfast/test/need"
 )
 
 // A replaced primary comes back only when no sentinel sends clients to it any more.
 func TestMendWaitsForSentinels(t *testing.T) {
 	t.Parallel()
+	need.Programs(t, "redis-server")
 	store, _, err := startSentinel(t.TempDir())
 	if store != nil {
 		defer store.close()

@@ -69,6 +69,16 @@ var kinds = []kind{
 	{name: "damage", breaks: "data", weight: 2, alone: true}, // a bit flips, or a file is cut short
 	{name: "leave", breaks: "data", weight: 1, alone: true},  // CLUSTER FORGET; the node comes back as a new one
 	{name: "join", breaks: "data", weight: 1, alone: true},   // one more node
+
+	// What people, orchestrators and DHCP do.
+	{name: "swap", breaks: "process", weight: 1},               // nodes trade their addresses
+	{name: "reuse", breaks: "process", weight: 1},              // a node starts at the address of a member that is off
+	{name: "flags", breaks: "process", weight: 2},              // a node starts with wrong ones
+	{name: "release", breaks: "process", weight: 2},            // a node starts with the cluster version held back, or free to rise
+	{name: "resize", breaks: "data", weight: 1},                // a member is added, or removed again
+	{name: "new-id", breaks: "data", weight: 1},                // a node is replaced by one with another id
+	{name: "late-volume", breaks: "data", weight: 2},           // a node starts with an empty directory, and then with its own
+	{name: "old-copy", breaks: "data", weight: 1, alone: true}, // a node is taken back to a snapshot of its disk
 }
 
 // Known reports whether the table has a fault of this name.

@@ -11,17 +11,22 @@ import (
 // StartAgent starts the i-th agent of the cluster, from 1 to 5, and returns when it serves. Close does not end
 // it.
 func (c *Cluster) StartAgent(i int, flags ...string) (*Node, error) {
-	return c.startAgent(Host{}, i, c.Addrs(), flags)
+	return c.StartAgentOf(c.config.Binary, i, flags...)
+}
+
+// StartAgentOf is like StartAgent with another binary.
+func (c *Cluster) StartAgentOf(binary string, i int, flags ...string) (*Node, error) {
+	return c.startAgent(binary, Host{}, i, c.Addrs(), flags)
 }
 
 // StartAgentAt starts an agent that first uses one node.
 func (c *Cluster) StartAgentAt(first *Node) (*Node, error) {
-	return c.startAgent(Host{}, 1, []string{first.Addr}, nil)
+	return c.startAgent(c.config.Binary, Host{}, 1, []string{first.Addr}, nil)
 }
 
 // StartAgentOn is like StartAgent on another host.
 func (c *Cluster) StartAgentOn(host Host, i int, flags ...string) (*Node, error) {
-	return c.startAgent(host, i, c.Addrs(), append([]string{"--protected-mode", "no"}, flags...))
+	return c.startAgent(c.config.Binary, host, i, c.Addrs(), append([]string{"--protected-mode", "no"}, flags...))
 }
 
 // UsedBy returns the node that an agent uses.
@@ -38,7 +43,7 @@ func (c *Cluster) UsedBy(agent *Node) (*Node, error) {
 	return nil, fmt.Errorf("%v uses node %v, which is none of the cluster", agent, id)
 }
 
-func (c *Cluster) startAgent(host Host, i int, nodes, flags []string) (*Node, error) {
+func (c *Cluster) startAgent(binary string, host Host, i int, nodes, flags []string) (*Node, error) {
 	name := fmt.Sprintf("agent%d", i)
 	address := host.address(c.Base + 10 - i) // the nodes have the ports from 1 on
 	dir := filepath.Join(c.config.Dir, name)
@@ -46,10 +51,10 @@ func (c *Cluster) startAgent(host Host, i int, nodes, flags []string) (*Node, er
 		return nil, err
 	}
 	flags = append([]string{"agent", "--nodes", strings.Join(nodes, ","), "--listen", address}, flags...)
-	agent := NewProcess(name, address, dir, c.config.Binary, flags...)
+	agent := NewProcess(name, address, dir, binary, flags...)
 	agent.host = host
 	if err := agent.Start(); err != nil {
 		return nil, err
 	}
-	return agent, agent.WaitServing(10 * time.Second)
+	return agent, agent.WaitServing(time.Minute)
 }

@@ -20,9 +20,11 @@ func Build(dir string) (string, error) {
 }
 
 // build compiles a program of this repository into a static binary.
-func build(binary, program string) error {
+func build(binary, program string) error { return buildIn(Root(), binary, program) }
+
+func buildIn(module, binary, program string) error {
 	command := exec.Command("go", "build", "-o", binary, program)
-	command.Dir = Root()
+	command.Dir = module
 	command.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := command.CombinedOutput(); err != nil {
 		return fmt.Errorf("build %s: %w\n%s", program, err, out)

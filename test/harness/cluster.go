@@ -10,6 +10,7 @@
 //   - certificates.go: certificates for TLS
 //   - setting.go: settings of tests, from the environment
 //   - build.go, cpu.go: the node's binary, and the time that processes use
+//   - release.go: the binaries of earlier releases
 //   - endwith_*.go: nodes end with the test
 package harness
 
@@ -110,7 +111,7 @@ func (c *Cluster) Start() error {
 			}
 		}
 	}
-	return c.WaitReady(30 * time.Second)
+	return c.WaitReady(time.Minute)
 }
 
 // WaitReady returns when every node is ready.
@@ -146,7 +147,7 @@ func (c *Cluster) Addrs() []string {
 // Leader waits until a node says that it leads and another one says that it follows that node. In
 // a cluster of one, the first is enough. Leave out nodes that are paused: they would not answer.
 func (c *Cluster) Leader(without ...*Node) (*Node, error) {
-	for deadline := time.Now().Add(15 * time.Second); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		leading := map[string]*Node{}
 		followed := map[string]bool{}
 		for _, n := range c.Others(without...) {

@@ -28,6 +28,7 @@ type Node struct {
 	Bus   string   // for the other nodes
 	Dir   string   // for data
 	Flags []string // all flags of the process
+	Env   []string // variables of the process, as NAME=value
 
 	Password string // of clients, if --requirepass is among the flags
 
@@ -50,13 +51,16 @@ type process struct {
 }
 
 // stopTimeout is how long a node may take to end after SIGTERM.
-const stopTimeout = 15 * time.Second
+const stopTimeout = time.Minute
 
 // NewProcess describes a process of another program that serves clients at an address, so that it
 // can be broken like a node. It logs into dir, which has to exist.
 func NewProcess(name, addr, dir, binary string, flags ...string) *Node {
 	return &Node{Name: name, Addr: addr, Dir: dir, Flags: flags, binary: binary, log: filepath.Join(dir, "log")}
 }
+
+// SetBinary sets the program that the next Start runs.
+func (n *Node) SetBinary(binary string) { n.binary = binary }
 
 // Start starts the process and returns at once.
 func (n *Node) Start() error {
@@ -76,7 +80,7 @@ func (n *Node) Start() error {
 	}
 	cmd := exec.Command(n.binary, n.Flags...)
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.Env = environment()
+	cmd.Env = append(environment(), n.Env...)
 	// The node ends with this process, however that ends.
 	cmd.SysProcAttr = EndWith(syscall.SIGKILL)
 	if err := n.host.enter(cmd.Start); err != nil {
@@ -214,7 +218,7 @@ func (n *Node) Pause() error {
 	if err := n.Signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
-	for range 1000 {
+	for range 30_000 {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.PID()))
 		if err != nil {
 			return err

@@ -1,11 +1,12 @@
 package harness
 
 import (
-	"math/rand/v2"
 	"os"
 	"strconv"
 	"strings"
 	"testing"
+
+	"holdfast/test/need"
 )
 
 // Setting returns the value of an environment variable, or a default if it is not set.
@@ -22,10 +23,10 @@ func Setting[T any](t *testing.T, name string, value T, parse func(string) (T, e
 	return value
 }
 
-// Seed returns HOLDFAST_SEED, or a random seed if it is not set.
+// Seed returns HOLDFAST_SEED, or need.Seed if it is not set.
 func Seed(t *testing.T) uint64 {
 	t.Helper()
-	return Setting(t, "HOLDFAST_SEED", rand.Uint64()>>1, func(text string) (uint64, error) { return strconv.ParseUint(text, 10, 64) })
+	return Setting(t, "HOLDFAST_SEED", need.Seed(t), func(text string) (uint64, error) { return strconv.ParseUint(text, 10, 64) })
 }
 
 // ParseList parses a list with commas.

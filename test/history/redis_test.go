@@ -5,10 +5,12 @@ import (
 	"time"
 
 	"holdfast/test/harness"
+	"holdfast/test/need"
 )
 
 // A redis-server is linearizable. So the model must be able to explain all its answers.
 func TestRedisIsLinearizable(t *testing.T) {
+	need.Programs(t, "redis-server")
 	server, err := harness.StartRedis(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -1,3 +1,5 @@
+//go:build linux
+
 package host
 
 import (
@@ -14,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"holdfast/test/need"
 )
 
 func init() { runtime.LockOSThread() } // TestMain then runs on the process's first thread
@@ -22,7 +26,7 @@ func init() { runtime.LockOSThread() } // TestMain then runs on the process's fi
 // first thread lives as long as the process, and would keep the host's namespaces and disk.
 func TestMain(m *testing.M) {
 	before, err := os.Readlink("/proc/thread-self/ns/mnt")
-	if err == nil {
+	if err == nil && os.Geteuid() == 0 { // otherwise the tests say what they need
 		first := &Host{Name: "first", jobs: make(chan job), done: make(chan struct{})}
 		failed := make(chan error)
 		go func() {
@@ -41,6 +45,7 @@ func TestMain(m *testing.M) {
 
 func network(t *testing.T, hosts int) *Network {
 	t.Helper()
+	need.Root(t)
 	n, err := NewNetwork(t.TempDir(), hosts, 32<<20, 1)
 	if err != nil {
 		t.Fatal(err)
@@ -207,6 +212,7 @@ func TestDisk(t *testing.T) {
 
 // Close leaves no disk behind.
 func TestClose(t *testing.T) {
+	need.Root(t)
 	dir := t.TempDir()
 	n, err := NewNetwork(dir, 2, 32<<20, 1)
 	if err != nil {

@@ -11,26 +11,47 @@ import (
 
 	"holdfast/test/harness"
 	"holdfast/test/loadgen"
+	"holdfast/test/need"
 )
 
 const (
 	// mostWait is how long a script may keep another client waiting on a machine that has nothing
 	// else to do.
-	mostWait = time.Second
+	mostWait = 2 * time.Second
 
 	// patience is how long the test waits for nodes that do not serve. Then it starts a new cluster.
-	patience = 15 * time.Second
+	patience = 30 * time.Second
 
 	// mostMemory is the resident memory of a node at which the test ends it, so that an attack
 	// cannot use up the machine.
 	mostMemory = 2 << 30
-
-	elements = 100_000 // see fill
 )
+
+// scale is how much the attacks have to work with.
+type scale struct {
+	elements int      // see fill
+	settings []string // for CONFIG SET
+}
+
+var (
+	// full has the default limits, and the maxmemory of a node that has mostMemory.
+	full = scale{100_000, []string{"maxmemory", "992mb", "script-max-memory", "768mb"}}
+
+	// small has limits that an attack reaches in a hundredth of the time.
+	small = scale{5000, []string{"script-max-instructions", "2500000", "script-max-memory", "8mb",
+		"write-max-instructions", "3000000", "read-max-instructions", "20000000"}}
+)
+
+// apply sets the limits of a node's cluster.
+func (s scale) apply(n *harness.Node) error {
+	_, err := n.Do(append([]string{"CONFIG", "SET"}, s.settings...)...)
+	return err
+}
 
 // arena is a cluster of three nodes with clients at all of them.
 type arena struct {
 	*harness.Cluster
+	scale      scale
 	slack      int // how many times as long as usual everything may take
 	load       *loadgen.Load
 	loads      int           // how many there have been
@@ -40,7 +61,7 @@ type arena struct {
 	stop   chan struct{}
 }
 
-func open(binary, dir string, slack int) (*arena, error) {
+func open(binary, dir string, scale scale, slack int) (*arena, error) {
 	// The nodes take no snapshots, so that a restart runs all scripts again. They do not compare
 	// their states either: the test does.
 	c, err := harness.New(harness.Config{Binary: binary, Dir: dir, Flags: []string{
@@ -49,7 +70,7 @@ func open(binary, dir string, slack int) (*arena, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &arena{Cluster: c, slack: slack, stop: make(chan struct{})}
+	a := &arena{Cluster: c, scale: scale, slack: slack, stop: make(chan struct{})}
 	go a.watchMemory()
 	if err := a.begin(); err != nil {
 		a.close()
@@ -63,7 +84,10 @@ func (a *arena) begin() error {
 	if err := a.Start(); err != nil {
 		return err
 	}
-	if err := fill(a.Nodes[0].Addr, elements); err != nil {
+	if err := fill(a.Nodes[0].Addr, a.scale.elements); err != nil {
+		return err
+	}
+	if err := a.scale.apply(a.Nodes[0]); err != nil {
 		return err
 	}
 	return a.startClients()
@@ -153,6 +177,7 @@ func (a *arena) run(attack attack, n *harness.Node) (o outcome, err error) {
 	o.name = attack.name
 	a.memory.Store(0)
 	errorsBefore := a.load.Findings().Errors
+	termBefore, _ := n.Index("raft_term")
 	before, began := a.processors(), time.Now()
 	a.load.Watch()
 
@@ -176,10 +201,13 @@ func (a *arena) run(attack attack, n *harness.Node) (o outcome, err error) {
 	now := a.processors()
 	o.used, o.limit = most(before, now), time.Duration(a.slack)*limit(before, now, time.Since(began))
 	findings := a.load.Findings()
+	term, _ := n.Index("raft_term")
 	switch {
 	case o.broken != nil:
-	case o.wait > o.limit:
+	case o.wait > o.limit && need.IsQuiet:
 		o.broken = fmt.Errorf("another client waited %v; the limit is %v", o.wait, o.limit)
+	case term != termBefore && need.IsQuiet:
+		o.broken = fmt.Errorf("there was an election: term %d, before %d", term, termBefore)
 	case findings.Errors > errorsBefore:
 		o.broken = fmt.Errorf("other clients got errors: %v", findings)
 	}

@@ -92,9 +92,9 @@ func loadFirst(c *harness.Conn, script, key string) (any, error) {
 	return c.Do("EVALSHA", sha.(string), "1", key)
 }
 
-// often sends the script many times in one pipeline.
+// often sends the script several times in one pipeline.
 func often(c *harness.Conn, script, key string) (any, error) {
-	return last(c.Pipeline(slices.Repeat([][]string{{"EVAL", script, "1", key}}, atOnce)...))
+	return last(c.Pipeline(slices.Repeat([][]string{{"EVAL", script, "1", key}}, inPipeline)...))
 }
 
 // transaction sends the script many times in one transaction.
@@ -107,7 +107,10 @@ func transaction(c *harness.Conn, script, key string) (any, error) {
 	return reply, err
 }
 
-const atOnce = 50
+const (
+	atOnce     = 50
+	inPipeline = 5 // each may run to its limit
+)
 
 func last(replies []any, err error) (any, error) {
 	if err != nil {

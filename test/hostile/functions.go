@@ -59,5 +59,5 @@ func callOften(c *harness.Conn, script, key string) (any, error) {
 	if _, err := c.Do("FUNCTION", "LOAD", "REPLACE", "#!lua name=hostile\n"+script); err != nil {
 		return nil, err
 	}
-	return last(c.Pipeline(slices.Repeat([][]string{{"FCALL", "f", "1", key}}, atOnce)...))
+	return last(c.Pipeline(slices.Repeat([][]string{{"FCALL", "f", "1", key}}, inPipeline)...))
 }

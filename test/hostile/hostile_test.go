@@ -3,7 +3,6 @@ package hostile
 import (
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -11,34 +10,22 @@ import (
 	"time"
 
 	"holdfast/test/harness"
+	"holdfast/test/need"
+	"holdfast/test/suite"
 )
 
-// binary is the path of the node's binary. It is built once.
-var binary string
-
-func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "holdfast-hostile-")
-	if err == nil {
-		binary, err = harness.Build(dir)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	status := m.Run()
-	os.RemoveAll(dir)
-	os.Exit(status)
-}
+func TestMain(m *testing.M) { suite.Main(m) }
 
 // Each attack is a script that works: with a harmless size, it has the same reply as on
 // redis-server. Otherwise a spelling mistake could look like a good defence.
 func TestAttacksAreScripts(t *testing.T) {
+	need.Programs(t, "redis-server")
 	redis, err := harness.StartRedis(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer redis.Kill()
-	c, err := harness.New(harness.Config{Binary: binary, Dir: t.TempDir(), Nodes: 1})
+	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir(), Nodes: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,19 +68,20 @@ func try(n *harness.Node, attack attack) (any, error) {
 // other client gets an error or waits longer than mostWait, and at the end all nodes have the same
 // state. Then all nodes are killed, run the scripts again from their logs, and have that state again.
 //
-// This is done with one random attack of each family. Other clients may wait five times as long, and an
+// This is done with one random attack of each family, and with low limits. Other clients may wait five times as long, and an
 // attack has three tries, because the tests of other packages run at the same time. HOLDFAST_HOSTILE says
-// how often it is done with all attacks, with one try and with mostWait as it is:
+// how often it is done with all attacks and the default limits, with one try and with mostWait as it is:
 //
 //	HOLDFAST_HOSTILE=1 go test ./test/hostile -run TestHostileScripts/patterns -v
 func TestHostileScripts(t *testing.T) {
 	rounds, slack, tries, families := harness.Setting(t, "HOLDFAST_HOSTILE", 0, strconv.Atoi), 1, 1, families
+	scale := full
 	if rounds == 0 {
 		seed := harness.Seed(t)
 		t.Logf("HOLDFAST_SEED=%d", seed)
-		rounds, slack, tries, families = 1, 5, 3, sample(seed)
+		rounds, slack, tries, families, scale = 1, 5, 3, sample(seed), small
 	}
-	a, err := open(binary, t.TempDir(), slack)
+	a, err := open(suite.Binary, t.TempDir(), scale, slack)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +96,7 @@ func TestHostileScripts(t *testing.T) {
 					t.Run(attack.name, func(t *testing.T) {
 						o, err := a.run(attack, a.Nodes[i%len(a.Nodes)])
 						for range tries - 1 {
-							if err == nil && o.wait > o.limit && o.limit > 0 {
+							if err == nil && need.IsQuiet && o.wait > o.limit && o.limit > 0 {
 								o, err = a.run(attack, a.Nodes[i%len(a.Nodes)])
 							}
 						}

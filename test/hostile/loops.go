@@ -6,7 +6,7 @@ var loops = []attack{
 	{name: "endless loop without a body", size: endless, script: lua(`while n > 3 do end return n`)},
 	{name: "endless for", size: endless, script: lua(`for _ = 1, n do end return n`)},
 	{name: "endless loop, only read", size: endless, send: read, script: lua(`while n > 3 do end return n`)},
-	{name: "endless loop, 50 times in a pipeline", size: endless, send: often, script: lua(`while n > 3 do end return n`)},
+	{name: "endless loop, 5 times in a pipeline", size: endless, send: often, script: lua(`while n > 3 do end return n`)},
 	{name: "endless loop, 50 times in a transaction", size: endless, send: transaction, script: lua(`while n > 3 do end return n`)},
 	{name: "five loops inside each other", size: 1000, script: lua(`
 		local count = 0

@@ -38,9 +38,11 @@ func most(before, now processors) (used time.Duration) {
 }
 
 // limit returns how long another client may wait, if a measurement began a while ago. Other programs
-// make everything slower: if they use half of the processors, a client may wait twice as long.
+// make everything slower: if they use half of the processors, a client may wait twice as long. So do nodes
+// that have to share a processor.
 func limit(before, now processors, elapsed time.Duration) time.Duration {
 	others := (now.busy - before.busy) - (now.own - before.own)
 	left := 1 - float64(others)/float64(elapsed*time.Duration(runtime.NumCPU()))
-	return time.Duration(float64(mostWait) / min(1, max(left, 0.1)))
+	sharing := max(1, float64(len(now.nodes))/float64(runtime.NumCPU()))
+	return time.Duration(sharing * float64(mostWait) / min(1, max(left, 0.1)))
 }

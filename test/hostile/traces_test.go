@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"holdfast/test/harness"
+	"holdfast/test/suite"
 )
 
 var (
@@ -22,27 +24,31 @@ var (
 	probe string
 )
 
-// runners is how many scripts a node may run at the same time.
+// runners is how many clients send scripts to a node at the same time.
 const runners = 8
 
 // No script leaves anything behind for the next one. The scripts of traces try to, and a probe calls
 // each function that a script can reach with everything that a script can reach. Afterwards, a
-// script sees on every node what the first script of a new node sees.
+// script sees on every node what the first script of a new node sees. Without HOLDFAST_HOSTILE there is one node.
 func TestTraces(t *testing.T) {
 	want := look(t, newCluster(t, 1), 1)[0].text
-	c := newCluster(t, 3)
+	nodes := 1
+	if harness.Setting(t, "HOLDFAST_HOSTILE", 0, strconv.Atoi) > 0 {
+		nodes = 3
+	}
+	c := newCluster(t, nodes)
 	leave := func(name string, scripts ...[]string) {
 		clean := t.Run(name, func(t *testing.T) {
 			for i, script := range scripts {
 				everywhere(c, 2, func(conn *harness.Conn) { conn.Do(append([]string{"EVAL_RO"}, script...)...) })
-				reply, err := c.Nodes[i%3].Do(append([]string{"EVAL"}, script...)...)
+				reply, err := c.Nodes[i%nodes].Do(append([]string{"EVAL"}, script...)...)
 				t.Logf("%s: %s", strings.Join(script[3:], ""), describe(reply, err))
 			}
 			compare(t, c, want, 1)
 		})
 		if !clean { // the next scripts get nodes without traces
 			c.Close()
-			c = newCluster(t, 3)
+			c = newCluster(t, nodes)
 		}
 	}
 	for _, attack := range traces {
@@ -85,7 +91,7 @@ func compare(t *testing.T, c *harness.Cluster, want string, reads int) {
 }
 
 func newCluster(t *testing.T, nodes int) *harness.Cluster {
-	c, err := harness.New(harness.Config{Binary: binary, Dir: t.TempDir(), Nodes: nodes, Flags: []string{"--digest-interval", "0"}})
+	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir(), Nodes: nodes, Flags: []string{"--digest-interval", "0"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,6 +99,7 @@ func newCluster(t *testing.T, nodes int) *harness.Cluster {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
+	suite.MustDo(t, c.Nodes[0], "CONFIG", "SET", "script-max-instructions", "30000000")
 	return c
 }
 

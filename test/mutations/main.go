@@ -5,7 +5,7 @@
 //	go run ./test/mutations            # all of them
 //	go run ./test/mutations low fsync  # those with one of these words in their name
 //
-// The mutations are in mutations.go.
+// The mutations are in rows_*.go.
 package main
 
 import (
@@ -78,19 +78,21 @@ func (m mutation) judge(dir string, before error) (verdict string, caught bool) 
 	if before != nil {
 		return fmt.Sprintf("the test fails without it: %.300v", before), false
 	}
-	path := filepath.Join(dir, m.file)
-	whole, err := os.ReadFile(path)
-	if err != nil {
-		return err.Error(), false
+	for _, e := range m.edits() {
+		path := filepath.Join(dir, e.file)
+		whole, err := os.ReadFile(path)
+		if err != nil {
+			return err.Error(), false
+		}
+		broken, err := e.apply(string(whole))
+		if err == nil {
+			err = os.WriteFile(path, []byte(broken), 0o600)
+		}
+		if err != nil {
+			return err.Error(), false
+		}
+		defer os.WriteFile(path, whole, 0o600)
 	}
-	broken, err := m.apply(string(whole))
-	if err == nil {
-		err = os.WriteFile(path, []byte(broken), 0o600)
-	}
-	if err != nil {
-		return err.Error(), false
-	}
-	defer os.WriteFile(path, whole, 0o600)
 	begun := time.Now()
 	var failure *exec.ExitError
 	switch err := m.try(dir); {
@@ -103,11 +105,11 @@ func (m mutation) judge(dir string, before error) (verdict string, caught bool) 
 }
 
 // apply makes the change. There must be exactly one place for it.
-func (m mutation) apply(text string) (string, error) {
-	if count := strings.Count(text, m.old); count != 1 {
-		return "", fmt.Errorf("%s has %d places like %q, want 1", m.file, count, m.old)
+func (e edit) apply(text string) (string, error) {
+	if count := strings.Count(text, e.old); count != 1 {
+		return "", fmt.Errorf("%s has %d places like %q, want 1", e.file, count, e.old)
 	}
-	return strings.Replace(text, m.old, m.new, 1), nil
+	return strings.Replace(text, e.old, e.new, 1), nil
 }
 
 const timeout = 10 * time.Minute
@@ -116,7 +118,11 @@ const timeout = 10 * time.Minute
 func (m mutation) try(dir string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "go", "test", "-trimpath", "-vet=off", "-count=1", "-run", "^"+m.test+"$", "./"+m.pkg)
+	args := []string{"test", "-trimpath", "-vet=off", "-count=1", "-tags=long", "-run", "^" + m.test + "$"}
+	if !m.slow { // compiling takes longer than the test, and five times less without optimization
+		args = append(args, "-gcflags=holdfast/...=-N -l -dwarf=false", "-ldflags=-w")
+	}
+	cmd := exec.CommandContext(ctx, "go", append(args, "./"+m.pkg)...)
 	cmd.Dir = dir
 	for _, entry := range os.Environ() {
 		if !strings.HasPrefix(entry, "HOLDFAST_") {

@@ -9,25 +9,32 @@ import (
 	"testing"
 
 	"holdfast/test/harness"
+	"holdfast/test/need"
 )
 
 // Each mutation still has its place in the source.
 func TestMutationsApply(t *testing.T) {
 	for _, m := range mutations {
-		text, err := os.ReadFile(filepath.Join(harness.Root(), m.file))
-		if err == nil {
-			_, err = m.apply(string(text))
-		}
-		if err != nil {
-			t.Errorf("%s: %v", m.name, err)
+		for _, e := range m.edits() {
+			text, err := os.ReadFile(filepath.Join(harness.Root(), e.file))
+			if err == nil {
+				_, err = e.apply(string(text))
+			}
+			if err != nil {
+				t.Errorf("%s: %v", m.name, err)
+			}
 		}
 	}
 }
 
-// Each run of the tests tries a random mutation that is not slow. To try all takes half an hour: go run ./test/mutations.
+// Each run of the tests tries a random mutation that is not slow; the gate always tries the same one, whose test has no goroutines.
+// To try all takes half an hour: go run ./test/mutations.
 // It has three tries to be caught, because some tests look at the right moment only if the machine is not busy.
 func TestOneMutation(t *testing.T) {
 	quick := slices.DeleteFunc(slices.Clone(mutations), func(m mutation) bool { return m.slow })
+	if need.InGate() {
+		quick = slices.DeleteFunc(quick, func(m mutation) bool { return m.test != "TestEntriesKeepTheirRules" })[:1]
+	}
 	one := quick[rand.IntN(len(quick))]
 	for range 3 {
 		var out strings.Builder

@@ -10,6 +10,7 @@
 package random
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -25,6 +26,9 @@ type Source struct {
 	// some milliseconds.
 	Near bool
 	Now  int64
+
+	// Sessions makes a third of the commands concern session policies.
+	Sessions bool
 
 	*rand.Rand
 	rows    []row
@@ -47,10 +51,10 @@ var weights = map[string]int{"flushall": 1, "flushdb": 2, "swapdb": 10, "del": 4
 func New(seed uint64, without ...string) *Source {
 	s := &Source{Rand: rand.New(rand.NewPCG(seed, 0))}
 	add := func(cmd *fsm.Command) {
-		if slices.Contains(without, cmd.FullName()) || cmd.Flags&(fsm.Write|fsm.ReadOnly) == 0 {
+		if slices.Contains(without, cmd.FullName()) || cmd.Flags&(fsm.Write|fsm.ReadOnly) == 0 || cmd.Container == "SESSION" {
 			return
 		}
-		r := row{cmd, parse(cmd.Syntax), 100}
+		r := row{cmd, parse(cmp.Or(plainPolicies[cmd.FullName()], cmd.Syntax)), 100}
 		if w, ok := weights[cmd.FullName()]; ok {
 			r.weight = w
 		}
@@ -72,6 +76,9 @@ var inLex = []string{"zadd", "zrem", "zcard", "zrange", "zrangestore"}
 
 // Command makes a command.
 func (s *Source) Command() (args []string) {
+	if s.Sessions && s.IntN(3) == 0 {
+		return s.sessionCommand()
+	}
 	r := s.rows[s.IntN(len(s.rows))]
 	for s.IntN(100) >= r.weight {
 		r = s.rows[s.IntN(len(s.rows))]

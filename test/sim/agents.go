@@ -25,7 +25,7 @@ func (p *process) serve(node *cluster.Node) *resp.Server {
 	server := resp.New(config, node, h.world.log.logger())
 	node.Listen(server)
 	alive := func() bool { return !p.dead.Load() }
-	l, err := h.world.network.listen(h.ip, h.ip+clientPort, alive)
+	l, err := h.world.network.listen(p.setup.ip, p.setup.ip+clientPort, alive)
 	if err == nil {
 		h.world.running.Go(func() { server.Serve(l) })
 	} else if alive() {
@@ -46,7 +46,7 @@ type agentHost struct {
 func (w *world) startAgents(count int) error {
 	var nodes []string
 	for _, h := range w.hosts {
-		nodes = append(nodes, h.ip+clientPort)
+		nodes = append(nodes, h.setupNow().ip+clientPort)
 	}
 	for i := range count {
 		h := &agentHost{world: w, name: fmt.Sprintf("agent%d", i+1), ip: fmt.Sprintf("10.0.1.%d", i+1)}
@@ -63,6 +63,7 @@ func (w *world) startAgents(count int) error {
 		}
 		w.agents = append(w.agents, h)
 	}
+	time.Sleep(100 * time.Millisecond) // they learn their cluster: a new agent cannot tell it from a stranger
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"holdfast/test/faults"
+	"holdfast/test/need"
 )
 
 // TestPlantedBugs plants bugs in the simulated disk. The judges of the clients find them.
@@ -28,10 +29,10 @@ func TestPlantedBugs(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			sum := &totals{faults: faults.Counts{}}
-			dir := t.TempDir()
+			dir, dice := t.TempDir(), rand.New(rand.NewPCG(need.Seed(t), 0))
 			for range 100 {
 				// A bug may be found before any client has sent a command. Then there is no history to check.
-				if found := run(t, rand.Uint64()>>1, 3, test.faults, test.bugs, sum, dir); len(found) > 0 && sum.commands > 0 {
+				if found := run(t, dice.Uint64()>>1, 3, test.faults, test.bugs, sum, dir); len(found) > 0 && sum.commands > 0 {
 					for name, want := range map[string]string{"history": " -> ", "log": found[0]} {
 						if kept, err := os.ReadFile(filepath.Join(dir, name)); !strings.Contains(string(kept), want) {
 							t.Errorf("%s has %d bytes (%v), and not %q", name, len(kept), err, want)

@@ -88,10 +88,10 @@ func runCommands(ctx context.Context, s store, c *consistency.Client, multi bool
 		value, _ := parse(string(answer))
 		if text, ok := value.(error); ok {
 			failure = text.Error()
-			switch code, _, _ := strings.Cut(failure, " "); code {
-			case "UNCERTAIN":
+			switch code, _, _ := strings.Cut(failure, " "); {
+			case code == "UNCERTAIN":
 				return nil, consistency.Unknown, failure
-			case "CLUSTERDOWN":
+			case code == "CLUSTERDOWN", consistency.Postponed(failure):
 			default:
 				c.Find("%s answers %q with %v", c.Node, commands, text)
 			}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"holdfast/cluster/status"
 )
 
 // othersHaveAll ends a host's process, and returns when everything that was acknowledged is on a
@@ -82,10 +84,11 @@ func (w *world) forget(h *host, dice *rand.Rand) {
 		return
 	}
 	others := w.others(h)
+	id := h.setupNow().id
 	by := others[dice.IntN(len(others))]
 	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
-		said := by.node().Forget(context.Background(), h.name) // it may refuse at first, because the other one seems to run
-		if by.node().Status().Voters == len(others) {
+		said := by.node().Forget(context.Background(), id) // it may refuse at first, because the other one seems to run
+		if !slices.ContainsFunc(by.node().Status().Members, func(m status.Member) bool { return m.ID == id }) {
 			break
 		}
 		if time.Since(began) > recovery {

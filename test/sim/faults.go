@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"holdfast/test/faults"
@@ -36,6 +37,14 @@ var actions = map[string]action{
 	"empty":       func(_ *world, victims []*host, _ *rand.Rand) { victims[0].empty() },
 	"damage":      func(w *world, victims []*host, dice *rand.Rand) { w.damage(victims[0], dice) },
 	"leave":       func(w *world, victims []*host, dice *rand.Rand) { w.forget(victims[0], dice) },
+	"swap":        swapAddresses,
+	"reuse":       reuseAddress,
+	"late-volume": mountLate,
+	"old-copy":    restoreCopy,
+	"new-id":      changeID,
+	"flags":       mistype,
+	"release":     changeRelease,
+	"resize":      resizeCluster,
 }
 
 func (w *world) Members() (nodes []*host, leader *host) { return w.hosts, w.leading() }
@@ -44,6 +53,10 @@ func (w *world) Do(fault string, victims []*host, dice *rand.Rand) { actions[fau
 
 // Mend ends all faults, but leaves the clocks as they were set.
 func (w *world) Mend() {
+	for _, undo := range slices.Backward(w.undo) {
+		undo()
+	}
+	w.undo = nil
 	for _, h := range w.hosts {
 		h.resume()
 		h.setFull(false)
@@ -100,6 +113,9 @@ func (w *world) setCut(cut bool, fault string, victims []*host) {
 	for _, h := range w.agents {
 		agents = append(agents, h.ip)
 	}
+	if extra := w.extra; extra != nil { // or it would keep nodes serving that no agent can reach
+		agents = append(agents, extra.setupNow().ip)
+	}
 	var wires []wire
 	for _, ends := range faults.CutWires(fault, addresses(w.hosts), agents, addresses(victims)) {
 		wires = append(wires, wire{ends[0], ends[1]})
@@ -109,7 +125,7 @@ func (w *world) setCut(cut bool, fault string, victims []*host) {
 
 func addresses(hosts []*host) (ips []string) {
 	for _, h := range hosts {
-		ips = append(ips, h.ip)
+		ips = append(ips, h.setupNow().ip)
 	}
 	return ips
 }

@@ -6,7 +6,10 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"holdfast/fsm"
 )
 
 // journal has the last lines that nodes have logged, and the faults between them. It also checks
@@ -15,6 +18,9 @@ type journal struct {
 	start time.Time
 	find  func(format string, args ...any)
 
+	mayRejoin     func(node string) bool
+	latestVersion atomic.Bool // the cluster has committed it
+
 	mu    sync.Mutex
 	lines []string
 	terms map[string]string // term -> its leader
@@ -22,8 +28,8 @@ type journal struct {
 
 const journalLines = 3000
 
-func newJournal(find func(format string, args ...any)) *journal {
-	return &journal{start: time.Now(), find: find, terms: map[string]string{}}
+func newJournal(find func(format string, args ...any), mayRejoin func(node string) bool) *journal {
+	return &journal{start: time.Now(), find: find, mayRejoin: mayRejoin, terms: map[string]string{}}
 }
 
 func (j *journal) add(who, text string) {
@@ -81,8 +87,11 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 	if r.Message == "leader" && values["leader"] != "" {
 		h.journal.lead(values["term"], values["leader"])
 	}
+	if r.Message == "cluster version committed" && values["version"] == fmt.Sprint(fsm.LatestVersion) {
+		h.journal.latestVersion.Store(true)
+	}
 	h.journal.add(h.node, b.String())
-	if strings.HasPrefix(r.Message, "states differ") {
+	if strings.HasPrefix(r.Message, "states differ") || strings.Contains(r.Message, "rejoining as a new node") && !h.journal.mayRejoin(h.node) {
 		h.journal.find("%s: %s", h.node, b.String())
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"holdfast/test/consistency"
 	"holdfast/test/faults"
 	"holdfast/test/harness"
+	"holdfast/test/need"
 )
 
 // life is how long a cluster lives, in virtual time.
@@ -33,6 +34,12 @@ type totals struct {
 // log are kept: see world.keep.
 func run(t *testing.T, seed uint64, nodes int, names []string, b bugs, sum *totals, dir string) (found []string) {
 	t.Helper()
+	return runFor(t, life, seed, nodes, names, b, sum, dir)
+}
+
+// runFor is run with a plan of another length.
+func runFor(t *testing.T, life time.Duration, seed uint64, nodes int, names []string, b bugs, sum *totals, dir string) (found []string) {
+	t.Helper()
 	plan, err := faults.Plan(faults.Options{
 		Seed: seed, Duration: life, Faults: names,
 		Hold: 700 * time.Millisecond, Longest: 6 * time.Second, Gap: 500 * time.Millisecond,
@@ -42,7 +49,8 @@ func run(t *testing.T, seed uint64, nodes int, names []string, b bugs, sum *tota
 	}
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(seed, nodes, b)
-		for _, h := range w.hosts {
+		for i, h := range w.hosts {
+			h.setup.held = slices.Contains(names, "release") && seed%3 == 0 && i%2 == 0
 			h.run()
 		}
 		workloads := consistency.Workloads()
@@ -100,8 +108,9 @@ func TestSim(t *testing.T) {
 	duration := harness.Setting(t, "HOLDFAST_SIM", 6*time.Minute, time.ParseDuration)
 	names := harness.Setting(t, "HOLDFAST_SIM_FAULTS", slices.Sorted(maps.Keys(actions)), harness.ParseList)
 	seeds := make([]uint64, max(1, int(duration/life)))
+	dice := rand.New(rand.NewPCG(need.Seed(t), 0))
 	for i := range seeds {
-		seeds[i] = rand.Uint64() >> 1
+		seeds[i] = dice.Uint64()>>3*3 + uint64(i+1)%3 // exactly every third starts at the previous cluster version
 	}
 	if os.Getenv("HOLDFAST_SEED") != "" {
 		seeds = []uint64{harness.Seed(t)}

@@ -3,6 +3,7 @@
 //
 //   - sim_test.go: TestSim breaks clusters at random. Begin there.
 //   - faults.go, damage.go: how each fault of package faults is done here
+//   - operator.go: the faults that people, orchestrators and DHCP make
 //   - world.go: the simulated cluster: hosts, processes, clocks, findings
 //   - network.go, conn.go: the network
 //   - disk.go, stores.go: disks that lose what was not fsynced, and what takes the place of Bolt
@@ -25,13 +26,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"holdfast/cluster"
+	"holdfast/fsm"
 	"holdfast/resp"
 	"holdfast/test/consistency"
 )
@@ -52,6 +57,15 @@ type world struct {
 
 	refusals int // how often a node did not start from a damaged disk
 
+	// What the operator has done.
+	extra     *host    // a member that was added; nil without one
+	leaving   []string // ids of members to remove
+	replaced  int      // how many new ids were given out
+	mistyped  bool     // a node runs with wrong flags
+	undo      []func() // see atMend
+	displaced atomic.Pointer[host]
+	recorded  atomic.Bool // the cluster has recorded the directories of its members
+
 	mu       sync.Mutex
 	findings []string
 	history  []question
@@ -65,15 +79,15 @@ type bugs struct {
 
 // host is a machine with a disk and a clock, and a process if one runs.
 type host struct {
-	world       *world
-	name        string
-	ip, address string
-	offset      atomic.Int64 // of its clock, in milliseconds
-	damaged     atomic.Bool  // the disk is damaged: the node may refuse to start
-	refused     atomic.Pointer[string]
-	stopping    atomic.Int32 // how many goroutines are stopping it
+	world    *world
+	name     string
+	offset   atomic.Int64 // of its clock, in milliseconds
+	damaged  atomic.Bool  // the disk is damaged: the node may refuse to start
+	refused  atomic.Pointer[string]
+	stopping atomic.Int32 // how many goroutines are stopping it
 
 	mu      sync.Mutex
+	setup   setup
 	disk    *disk
 	process *process
 	resumed chan struct{} // nil unless the host is paused; closed when it goes on
@@ -83,6 +97,7 @@ type host struct {
 // its disk is a copy, and clients ignore it.
 type process struct {
 	host   *host
+	setup  setup
 	disk   *disk
 	dead   atomic.Bool
 	node   atomic.Pointer[cluster.Node] // nil until it has started
@@ -96,17 +111,21 @@ func (h *host) String() string { return h.name }
 
 func newWorld(seed uint64, nodes int, b bugs) *world {
 	w := &world{seed: seed, bugs: b, start: time.Now()}
-	w.log = newJournal(w.find)
+	w.log = newJournal(w.find, w.mayRejoin)
 	w.book = &consistency.Book{Start: w.start, Seed: seed, Skew: maxSkew, Find: w.find}
 	w.network = newNetwork(w.dice(1))
 	for i := range nodes {
-		ip := fmt.Sprintf("10.0.0.%d", i+1)
-		h := &host{world: w, name: fmt.Sprintf("n%d", i+1), ip: ip, address: ip + ":17000"}
-		h.disk = newDisk(w.dice(uint64(100 + i)))
-		h.disk.lies = b.noFsync
-		w.hosts = append(w.hosts, h)
+		w.hosts = append(w.hosts, w.newHost(fmt.Sprintf("n%d", i+1), fmt.Sprintf("10.0.0.%d", i+1)))
 	}
 	return w
+}
+
+const busPort = ":17000"
+
+func (w *world) newHost(name, ip string) *host {
+	h := &host{world: w, name: name, setup: setup{id: name, ip: ip}, disk: newDisk(w.dice(uint64(100 + len(w.hosts))))}
+	h.disk.lies = w.bugs.noFsync
+	return h
 }
 
 // dice returns random numbers that depend on the seed. Each part of the world has its own.
@@ -136,9 +155,9 @@ func (h *host) config() cluster.Config {
 	p := h.process
 	alive := func() bool { return !p.dead.Load() }
 	c := cluster.DefaultConfig()
-	c.ID, c.Dir, c.Bus, c.FS = h.name, "/data", h.address, p.disk
-	for _, other := range h.world.hosts {
-		c.Join = append(c.Join, other.address)
+	c.ID, c.Dir, c.Bus, c.FS = p.setup.id, "/data", p.setup.ip+busPort, p.disk
+	for i := range h.world.hosts {
+		c.Join = append(c.Join, fmt.Sprintf("10.0.0.%d%s", i+1, busPort))
 	}
 	c.BootstrapExpect = len(h.world.hosts)
 	if c.BootstrapExpect == 1 {
@@ -149,10 +168,18 @@ func (h *host) config() cluster.Config {
 	// up, because the entries are gone from the log.
 	c.SegmentBytes, c.SnapshotBytes, c.TrailingLogs = 64<<10, 16<<10, 20
 	c.DigestInterval = 500 * time.Millisecond
-	c.Logger = h.world.log.logger()
-	c.Listen = func(at string) (net.Listener, error) { return h.world.network.listen(h.ip, at, alive) }
+	if c.Logger = h.world.log.logger(); p.setup.stranger {
+		c.Logger = slog.New(slog.DiscardHandler) // its terms are not the cluster's
+	}
+	if p.setup.held {
+		c.MaxClusterVersion = int(fsm.LatestVersion) - 1
+	}
+	if p.setup.wrong != nil {
+		p.setup.wrong(&c)
+	}
+	c.Listen = func(at string) (net.Listener, error) { return h.world.network.listen(p.setup.ip, at, alive) }
 	c.Dial = func(to string, timeout time.Duration) (net.Conn, error) {
-		return h.world.network.dial(h.ip, to, timeout, alive)
+		return h.world.network.dial(p.setup.ip, to, timeout, alive)
 	}
 	c.Clock = func() int64 { return time.Now().UnixMilli() + h.offset.Load() }
 	if h.world.alter != nil {
@@ -176,8 +203,8 @@ func (h *host) run() {
 	if h.process != nil {
 		return
 	}
-	h.world.network.revive(h.ip)
-	p := &process{host: h, disk: h.disk, over: make(chan struct{})}
+	h.world.network.revive(h.setup.ip)
+	p := &process{host: h, setup: h.setup, disk: h.disk, over: make(chan struct{})}
 	p.ctx, p.end = context.WithCancel(context.Background())
 	h.process = p
 	config := h.config()
@@ -192,7 +219,7 @@ func (h *host) run() {
 		if err != nil {
 			if said := err.Error(); h.damaged.Load() {
 				h.refused.Store(&said)
-			} else if !p.dead.Load() {
+			} else if !p.dead.Load() && !p.setup.refused {
 				h.world.find("%s does not start: %v", h.name, err)
 			}
 			return
@@ -202,7 +229,11 @@ func (h *host) run() {
 		select {
 		case <-p.ctx.Done():
 		case <-node.Done():
-			if err := node.Err(); err != nil && !p.dead.Load() {
+			if err := node.Err(); errors.Is(err, cluster.ErrRejoin) || errors.Is(err, cluster.ErrTransferStuck) {
+				defer h.restart(p) // the journal checks that a rejoin has a reason
+			} else if errors.Is(err, syscall.ENOSPC) && p.disk.full.Load() {
+				p.die(false) // a new member has no room for its log
+			} else if err != nil && !p.dead.Load() {
 				h.world.find("%s has ended by itself: %v", h.name, err)
 			}
 		}
@@ -211,12 +242,27 @@ func (h *host) run() {
 	})
 }
 
+// restart starts a process again that has ended by itself, as holdfast serve does.
+func (h *host) restart(p *process) {
+	h.mu.Lock()
+	same := h.process == p && !p.dead.Load()
+	h.mu.Unlock()
+	switch {
+	case !same:
+	case h.stopping.Load() > 0: // the next mend starts it
+		p.die(false)
+	default:
+		h.kill(false)
+		h.run()
+	}
+}
+
 // die ends the process. It may be called with the disk's mutex held.
 func (p *process) die(powerCut bool) {
 	if p.dead.Swap(true) {
 		return
 	}
-	p.host.world.network.die(p.host.ip, powerCut)
+	p.host.world.network.die(p.setup.ip, powerCut)
 	p.end()
 }
 
@@ -293,11 +339,7 @@ func (h *host) crashed() bool {
 // empty removes everything from the disk.
 func (h *host) empty() {
 	h.kill(true)
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	lies, dice := h.disk.lies, h.disk.dice
-	h.disk = newDisk(dice)
-	h.disk.lies = lies
+	h.mount(nil)
 }
 
 // setFull says whether the host's disk has room.
@@ -320,7 +362,7 @@ func (h *host) node() *cluster.Node {
 func (h *host) alive() *process {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if p := h.process; p != nil && !p.dead.Load() && p.node.Load() != nil {
+	if p := h.process; p != nil && !p.dead.Load() && p.node.Load() != nil && !p.setup.stranger {
 		return p
 	}
 	return nil
@@ -333,7 +375,7 @@ func (h *host) pause() {
 	defer h.mu.Unlock()
 	if h.process != nil && h.resumed == nil {
 		h.resumed = make(chan struct{})
-		h.world.network.setHeld(h.ip, true)
+		h.world.network.setHeld(h.setup.ip, true)
 	}
 }
 
@@ -348,7 +390,7 @@ func (h *host) unpause() {
 	if h.resumed != nil {
 		close(h.resumed)
 		h.resumed = nil
-		h.world.network.setHeld(h.ip, false)
+		h.world.network.setHeld(h.setup.ip, false)
 	}
 }
 
@@ -392,6 +434,14 @@ func (w *world) others(than *host) (others []*host) {
 	return others
 }
 
+// all returns the hosts, and the one that was added.
+func (w *world) all() []*host {
+	if w.extra == nil {
+		return w.hosts
+	}
+	return append(slices.Clone(w.hosts), w.extra)
+}
+
 // Failed reports whether anything was found.
 func (w *world) Failed() bool { return len(w.found()) > 0 }
 
@@ -412,7 +462,7 @@ func (w *world) Ready() bool {
 	began := time.Now()
 	for {
 		var why []error
-		for _, h := range w.hosts {
+		for _, h := range w.all() {
 			w.revive(h)
 			node := h.node()
 			if node == nil || h.stopping.Load() > 0 {
@@ -421,8 +471,15 @@ func (w *world) Ready() bool {
 				why = append(why, fmt.Errorf("%s, which is %s in term %d: %w", h.name, node.Status().Role, node.Status().Term, err))
 			}
 		}
+		if len(why) == 0 {
+			if err := w.checkMembers(w.all()); err != nil {
+				why = append(why, err)
+			}
+		}
 		switch {
 		case len(why) == 0:
+			w.displaced.Store(nil)
+			w.noteVersion()
 			return true
 		case w.Failed():
 			return false
@@ -434,7 +491,7 @@ func (w *world) Ready() bool {
 	}
 }
 
-// agree checks that the nodes' keyspaces are equal, when no key expires any more.
+// agree checks that the nodes' keyspaces are equal and their session indexes right, when no key expires any more.
 func (w *world) agree() {
 	time.Sleep(2 * consistency.MaxTTL)
 	digests := map[string]string{}
@@ -445,6 +502,10 @@ func (w *world) agree() {
 			return
 		}
 		digests[digest] += h.name + " "
+		checked, err := h.node().ReadLocal(context.Background(), []fsm.Call{call([]string{"SESSION", "CHECK"})}, 1)
+		if err != nil || checked[0].IsError() {
+			w.find("the session index of %s: %s %v", h.name, checked, err)
+		}
 	}
 	if len(digests) != 1 {
 		w.find("the nodes differ: %v", digests)
@@ -465,7 +526,7 @@ func (w *world) close() {
 	for _, h := range w.agents {
 		h.agent.Close()
 	}
-	for _, h := range w.hosts {
+	for _, h := range w.all() {
 		w.running.Go(func() {
 			h.stop()
 			h.kill(false)

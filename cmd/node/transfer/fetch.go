@@ -9,47 +9,38 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
+
+	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/cmd/node/internal/typed"
 )
 
 // Fetch writes all keys of a node, or of a Redis server, as an RDB file. The file is a consistent
 // snapshot with every write that was acknowledged before the call. If the URL begins with rediss://,
 // Fetch connects with TLS, as secure says. It gives up when nothing arrives for the time patience, or
-// when ctx ends. It does not check the file: see fsm.ReadDump.
-func Fetch(ctx context.Context, from string, secure *tls.Config, patience time.Duration, to io.Writer) error {
-	u, err := url.Parse(from)
-	if err != nil || u.Scheme != "redis" && u.Scheme != "rediss" || u.Host == "" {
-		return errNoURL("--from")
-	}
-	address := u.Host
-	if u.Port() == "" {
-		address = net.JoinHostPort(u.Hostname(), "6379")
-	}
-	dialing, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	var dialer interface {
-		DialContext(ctx context.Context, network, address string) (net.Conn, error)
-	} = &net.Dialer{}
-	if u.Scheme == "rediss" {
-		dialer = &tls.Dialer{Config: secure}
-	}
-	nc, err := dialer.DialContext(dialing, "tcp", address)
+// when ctx ends. It does not check the file: see fsm.ReadDump. options are further arguments of
+// REPLCONF, which the server must accept.
+func Fetch(ctx context.Context, from string, secure *tls.Config, patience time.Duration, to io.Writer, options ...string) error {
+	u, err := typed.ParseURL(from)
 	if err != nil {
-		return fmt.Errorf("connect to %s: %w", u.Redacted(), err)
+		return fmt.Errorf("--from is no URL: %w", err)
+	}
+	nc, err := keycopy.Dial(ctx, u, secure)
+	if err != nil {
+		return fmt.Errorf("connect to %s: %w", u, err)
 	}
 	defer nc.Close()
 	defer context.AfterFunc(ctx, func() { nc.Close() })()
 	f := fetcher{nc, patience, nil}
 	f.in = bufio.NewReaderSize(f, 256<<10)
-	err = f.fetch(u.User, to)
+	err = f.fetch(u, to, options)
 	if ctx.Err() != nil {
 		err = ctx.Err()
 	}
 	if err != nil {
-		return fmt.Errorf("dump from %s: %w", u.Redacted(), err)
+		return fmt.Errorf("dump from %s: %w", u, err)
 	}
 	return nil
 }
@@ -70,11 +61,11 @@ func (f fetcher) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (f fetcher) fetch(user *url.Userinfo, to io.Writer) error {
-	if password, ok := user.Password(); ok {
-		auth := []string{"AUTH", password}
-		if name := user.Username(); name != "" {
-			auth = []string{"AUTH", name, password}
+func (f fetcher) fetch(u typed.URL, to io.Writer, options []string) error {
+	if u.Password != "" || u.User != "" {
+		auth := []string{"AUTH", u.Password}
+		if u.User != "" {
+			auth = []string{"AUTH", u.User, u.Password}
 		}
 		if err := f.ask(auth...); err != nil {
 			return err
@@ -85,7 +76,7 @@ func (f fetcher) fetch(user *url.Userinfo, to io.Writer) error {
 	if err := f.ask("REPLCONF", "rdb-only", "1"); err != nil && !errors.As(err, &refusal) {
 		return err
 	}
-	if err := f.ask("REPLCONF", "capa", "eof"); err != nil {
+	if err := f.ask(append([]string{"REPLCONF", "capa", "eof"}, options...)...); err != nil {
 		return err
 	}
 	if err := f.send("SYNC"); err != nil {

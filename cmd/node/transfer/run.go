@@ -5,9 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
+
+	"holdfast/cmd/node/internal/typed"
 )
 
 // Options configure Run.
@@ -29,6 +30,7 @@ type Options struct {
 type Summary struct {
 	Taken   int
 	Skipped map[string]int // items left out, by reason
+	Notes   []string       // what the source did not find, did not read, or had to assume
 }
 
 // Read returns how many items were read.
@@ -55,9 +57,10 @@ func (s Summary) Failed() int {
 // is safe to run it again.
 func Run(source Source, options Options) (Summary, error) {
 	r := run{Options: options, summary: Summary{Skipped: map[string]int{}},
-		target: target{nodes: slices.Clone(options.To), secure: options.TLS, replace: options.Replace, dryRun: options.DryRun, patience: options.Patience}}
+		target: target{secure: options.TLS, replace: options.Replace, dryRun: options.DryRun, patience: options.Patience}}
 	defer r.target.Close()
-	if err := r.chooseDatabase(); err != nil {
+	var err error
+	if r.target.nodes, r.DB, err = ParseTargets(r.To, r.DB); err != nil {
 		return r.summary, err
 	}
 	if err := r.target.dial(); err != nil { // to report a wrong address at once
@@ -76,13 +79,18 @@ func Run(source Source, options Options) (Summary, error) {
 		}
 		var skip *Skip
 		switch {
-		case errors.Is(err, io.EOF):
-			return r.summary, r.flush()
 		case errors.As(err, &skip):
 			r.skip(*skip)
 			continue
+		case errors.Is(err, io.EOF):
+			if n, ok := source.(noter); ok {
+				r.summary.Notes = n.notes()
+			}
+			err = r.flush()
+			return r.summary, err
 		case err != nil:
-			return r.summary, errors.Join(err, r.flush())
+			err = errors.Join(err, r.flush())
+			return r.summary, err
 		}
 		if err := r.add(item); err != nil {
 			return r.summary, err
@@ -99,18 +107,28 @@ type run struct {
 	summary Summary
 }
 
-func (r *run) chooseDatabase() error {
-	if len(r.To) == 0 {
-		return errors.New("no node to write to")
+// ParseTargets parses the URLs of --to. It returns db, or if that is negative the database that they name, or -1.
+func ParseTargets(to []string, db int) (nodes []typed.URL, _ int, _ error) {
+	if len(to) == 0 {
+		return nil, 0, errors.New("no node to write to")
 	}
-	u, err := parseURL(r.To[0])
-	if err != nil {
-		return err
+	for _, url := range to {
+		u, err := typed.ParseURL(url)
+		if err != nil {
+			return nil, 0, fmt.Errorf("--to is no URL: %w", err)
+		}
+		nodes = append(nodes, u)
 	}
-	if db, named := urlDatabase(u); named && r.DB < 0 {
-		r.DB = db
+	if db >= 0 {
+		return nodes, db, nil
 	}
-	return nil
+	for _, u := range nodes {
+		if u.DB >= 0 && db >= 0 && u.DB != db {
+			return nil, 0, fmt.Errorf("--to names the databases %d and %d", db, u.DB)
+		}
+		db = max(db, u.DB)
+	}
+	return nodes, db, nil
 }
 
 func (r *run) add(item Item) error {

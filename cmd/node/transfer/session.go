@@ -7,8 +7,15 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
+	"unicode/utf8"
 )
+
+// maxSession bounds a session file, and a document of a JSON export. It is the default of proto-max-bulk-len.
+const maxSession = 32 << 20
+
+var errLongSession = fmt.Errorf("longer than the limit of %d MiB for one session", maxSession>>20)
 
 // session is a session of express-session as its stores write it: a JSON object with the field
 // cookie.
@@ -21,9 +28,42 @@ type field struct {
 	value json.RawMessage
 }
 
-// parseSession reads exactly one JSON object.
+// readSession parses what a store has saved. Its error is a *Skip with that name.
+func readSession(name string, text []byte) (session, error) {
+	s, err := parseSession(text)
+	switch {
+	case err == nil && s.isSealed(), err != nil && isCipher(text):
+		return s, &Skip{name, Encrypted, nil}
+	case !utf8.Valid(text):
+		return s, &Skip{name, Unreadable, errors.New("not UTF-8")}
+	case err != nil:
+		return s, &Skip{name, Unreadable, err}
+	}
+	return s, nil
+}
+
+// isSealed recognizes the envelope of kruptein, with which both stores encrypt.
+func (s *session) isSealed() bool { return s.has("ct") && s.has("hmac") && !s.has("cookie") }
+
+// isCipher recognizes encrypted sessions that are no JSON object: base64 or hexadecimal digits, after "IV;" in
+// session-file-store 1.2, and any form that was encoded once more as a JSON string, as in connect-mongo 3.
+func isCipher(text []byte) bool {
+	var inner string
+	if json.Unmarshal(text, &inner) == nil {
+		text = []byte(inner)
+		if s, err := parseSession(text); err == nil {
+			return s.isSealed()
+		}
+	}
+	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=-_;"
+	text = bytes.TrimSpace(text)
+	return len(text) >= 32 && len(bytes.Trim(text, alphabet)) == 0
+}
+
+// parseSession reads exactly one JSON object. If a name occurs twice, the last value counts, as in JSON.parse.
 func parseSession(text []byte) (session, error) {
 	var s session
+	places := map[string]int{}
 	in := json.NewDecoder(bytes.NewReader(text))
 	if open, err := in.Token(); err != nil {
 		return s, err
@@ -39,7 +79,12 @@ func parseSession(text []byte) (session, error) {
 		if err := in.Decode(&value); err != nil {
 			return s, err
 		}
-		s.set(name.(string), value)
+		if i, twice := places[name.(string)]; twice {
+			s.fields[i].value = value
+			continue
+		}
+		places[name.(string)] = len(s.fields)
+		s.fields = append(s.fields, field{name.(string), value})
 	}
 	if _, err := in.Token(); err != nil {
 		return s, err
@@ -48,15 +93,6 @@ func parseSession(text []byte) (session, error) {
 		return s, fmt.Errorf("more behind the object, at byte %d", in.InputOffset())
 	}
 	return s, nil
-}
-
-// set adds or replaces a field. If a name occurs twice, the last value counts, as in JSON.parse.
-func (s *session) set(name string, value json.RawMessage) {
-	if i := s.index(name); i >= 0 {
-		s.fields[i].value = value
-		return
-	}
-	s.fields = append(s.fields, field{name, value})
 }
 
 func (s *session) index(name string) int {
@@ -122,9 +158,21 @@ func (s *session) expires() (at int64, named bool, err error) {
 	case bool: // old versions write false
 		return 0, false, nil
 	case string:
-		if moment, err := time.Parse(time.RFC3339, expires); err == nil {
-			return max(moment.UnixMilli(), 1), true, nil // 0 would mean never
+		if at, ok := parseDate(expires); ok {
+			return at, true, nil
 		}
 	}
-	return 0, false, fmt.Errorf("its cookie expires at %v", cookie.Expires)
+	return 0, false, fmt.Errorf("its cookie expires at %v: %s", cookie.Expires, wantDate)
+}
+
+const wantDate = "want a date with a time zone, such as 2030-01-02T03:04:05Z"
+
+// parseDate reads an ISO 8601 date with a time zone as Unix milliseconds. The result is at least 1, as 0 means never.
+func parseDate(text string) (at int64, ok bool) {
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05Z0700"} {
+		if moment, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); err == nil {
+			return max(moment.UnixMilli(), 1), true
+		}
+	}
+	return 0, false
 }

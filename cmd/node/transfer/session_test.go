@@ -3,8 +3,12 @@ package transfer
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
+	"time"
+
+	"holdfast/test/need"
 )
 
 func TestParseSession(t *testing.T) {
@@ -28,6 +32,37 @@ func TestParseSession(t *testing.T) {
 	}
 }
 
+// The time is linear in the number of fields.
+func TestSessionWithManyFields(t *testing.T) {
+	text := []byte(`{"cookie":{}`)
+	for i := range 100_000 {
+		text = fmt.Appendf(text, `,"field%d":%d`, i, i)
+	}
+	text = append(text, '}')
+	begun := time.Now()
+	if s, err := readSession("a", text); err != nil || !bytes.Equal(s.encode(), text) {
+		t.Errorf("got %d fields, %v", len(s.fields), err)
+	}
+	if took := time.Since(begun); took > 5*time.Second {
+		need.TooSlow(t, "100,000 fields took %v", took)
+	}
+}
+
+func TestEncryptedSessions(t *testing.T) {
+	const sealed = `{"hmac":"00","ct":"11","iv":"22"}`
+	digits := strings.Repeat("0f", 40)
+	for _, text := range []string{sealed, marshal(t, sealed), digits, "IV;" + digits + "\n", marshal(t, "MIIB/+"+digits+"==")} {
+		if _, err := readSession("a", []byte(text)); err == nil || err.Error() != "a: encrypted" {
+			t.Errorf("%s: got %v", text, err)
+		}
+	}
+	for text, want := range map[string]string{marshal(t, `{"cookie":{}}`): "no JSON object", "{\"cookie\":{},\"a\":\"\xeb\"}": "not UTF-8"} {
+		if _, err := readSession("a", []byte(text)); err == nil || err.Error() != "a: unreadable: "+want {
+			t.Errorf("%s: got %v, want %s", text, err, want)
+		}
+	}
+}
+
 func TestSessionExpires(t *testing.T) {
 	for _, test := range []struct {
 		text, err string
@@ -36,6 +71,8 @@ func TestSessionExpires(t *testing.T) {
 	}{
 		{text: `{"cookie":{"expires":"2026-11-24T20:35:31.906Z"}}`, at: 1795552531906, named: true},
 		{text: `{"cookie":{"expires":"1970-01-01T00:00:00.000Z"}}`, at: 1, named: true},
+		{text: `{"cookie":{"expires":"2026-11-24 21:35:31.906+0100"}}`, at: 1795552531906, named: true},
+		{text: `{"cookie":{"expires":"2026-11-24T20:35:31"}}`, err: "want a date with a time zone"},
 		{text: `{"cookie":{"expires":null}}`},
 		{text: `{"cookie":{"expires":false}}`},
 		{text: `{"cookie":{"originalMaxAge":null}}`},

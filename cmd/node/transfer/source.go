@@ -4,15 +4,24 @@
 //	run.go                   copies every item of a source to the target, and counts
 //	target.go                writes to the cluster, again if the connection fails
 //	source.go                what a source is; a new one is a file source_NAME.go
+//	input.go                 files, pipes and gzip
 //	source_filestore.go      folders of session-file-store
-//	source_mongodump.go      dumps of connect-mongo's collection: BSON and JSON
+//	source_mongodump.go      dumps of connect-mongo's collection: finds it, and recognizes the format
 //	source_mongosession.go   the documents in these dumps
-//	source_rdb.go            RDB files
+//	mongo_bson.go            mongodump's BSON files and archives
+//	mongo_json.go            mongoexport's JSON
+//	source_rdb.go            the files of Redis: RDB, or an AOF replayed in memory
+//	aof.go                   replays an AOF
+//	aof_command.go           reads its commands, and translates newer ones
+//	aof_manifest.go          the files of an appendonlydir
 //	session.go               sessions of express-session, as JSON
 //	fetch.go                 gets an RDB file from a node or a Redis
 package transfer
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Item is a key with its value, or a library of functions.
 type Item struct {
@@ -30,10 +39,25 @@ type Source interface {
 	// item was left out; the next call continues after it. Any other error ends the source.
 	Next() (Item, error)
 
-	// Progress returns how much Next has read, and the total, both in the same unit.
+	// Progress returns how much Next has read, and the total, both in the same unit. An unknown total is -1.
 	Progress() (done, total int64)
 
 	Close() error
+}
+
+// noter is a Source with remarks that are no failures: what it did not read, and what it had to assume.
+type noter interface {
+	// notes may be called once Next has reached the end.
+	notes() []string
+}
+
+// some lists the first few names for a message.
+func some(names []string) string {
+	const few = 5
+	if len(names) > few {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
+	}
+	return strings.Join(names, ", ")
 }
 
 // Skip says why an item is left out.

@@ -3,11 +3,16 @@ package transfer
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
+
+	"holdfast/resp/text"
 )
 
 // fileStore reads a folder of session-file-store. Each session has a file with its id as the
@@ -17,23 +22,60 @@ type fileStore struct {
 	ttl            time.Duration
 	names          []string
 	next           int
+	others         []string // entries of the folder that are not read
 }
 
 // OpenFileStore lists the sessions of a folder. Sessions without an expiry date in their cookie
-// expire ttl after their last use.
+// expire ttl after their last use. A folder that has entries but no session is an error.
 func OpenFileStore(dir, extension string, ttl time.Duration) (Source, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
-	f := &fileStore{dir: dir, extension: extension, ttl: ttl}
+	f := &fileStore{dir: dir, extension: strings.TrimPrefix(extension, "*"), ttl: ttl}
 	for _, entry := range entries {
-		// Files with other names are temporary: the store writes a new file and renames it.
-		if !entry.IsDir() && strings.HasSuffix(entry.Name(), extension) {
-			f.names = append(f.names, entry.Name())
+		switch name := entry.Name(); {
+		case isFinderFile(name), name == ".gitkeep", name == ".gitignore", name == "lost+found":
+		case entry.IsDir():
+			f.others = append(f.others, name+"/")
+		case strings.HasSuffix(name, f.extension):
+			f.names = append(f.names, name)
+		case !strings.HasSuffix(strings.TrimRight(name, "0123456789"), f.extension+"."): // or the store has not renamed it yet
+			f.others = append(f.others, name)
 		}
 	}
+	if f.names == nil && f.others != nil {
+		return nil, fmt.Errorf("%s: %w", dir, f.misplaced())
+	}
+	// The store appends its option as it is, with or without a dot. No id ends in a dot, so one that all names have is meant.
+	if !slices.ContainsFunc(f.names, func(name string) bool { return !strings.HasSuffix(name, "."+f.extension) }) && f.names != nil {
+		f.extension = "." + f.extension
+	}
 	return f, nil
+}
+
+// misplaced says where to look for the sessions that the folder lacks.
+func (f *fileStore) misplaced() error {
+	var dirs []string
+	for _, file := range below(f.dir, "*") {
+		if dir := path.Dir(file); dir != "." && strings.HasSuffix(file, f.extension) {
+			dirs = append(dirs, dir+"/")
+		}
+	}
+	if dirs != nil {
+		return fmt.Errorf("no *%s here; there are some in %s", f.extension, some(slices.Compact(dirs)))
+	}
+	return fmt.Errorf("no name ends in %s (see --extension) among its entries: %s", f.extension, some(f.others))
+}
+
+func (f *fileStore) notes() []string {
+	switch {
+	case f.names == nil:
+		return []string{fmt.Sprintf("no session found in %s: check the store's path option", f.dir)}
+	case f.others != nil:
+		return []string{fmt.Sprintf("not read, as they are no files that end in %s (--extension): %s", f.extension, some(f.others))}
+	}
+	return nil
 }
 
 func (f *fileStore) Progress() (done, total int64) { return int64(f.next), int64(len(f.names)) }
@@ -44,25 +86,40 @@ func (f *fileStore) Next() (Item, error) {
 	for f.next < len(f.names) {
 		name := f.names[f.next]
 		f.next++
-		text, err := os.ReadFile(filepath.Join(f.dir, name))
+		saved, err := readSessionFile(filepath.Join(f.dir, name))
 		if errors.Is(err, os.ErrNotExist) {
 			continue // the session has ended since the folder was listed
 		}
 		if err != nil {
 			return Item{}, &Skip{name, Unreadable, err}
 		}
-		return f.read(name, text)
+		return f.read(name, saved)
 	}
 	return Item{}, io.EOF
 }
 
-func (f *fileStore) read(name string, text []byte) (Item, error) {
-	s, err := parseSession(text)
-	if err != nil {
-		return Item{}, &Skip{name, Unreadable, err}
+// readSessionFile returns the text of a file as UTF-8.
+func readSessionFile(name string) ([]byte, error) {
+	switch info, err := os.Stat(name); {
+	case err != nil:
+		return nil, err
+	case !info.Mode().IsRegular():
+		return nil, errors.New("not a regular file")
+	case info.Size() > maxSession:
+		return nil, errLongSession
 	}
-	if s.has("ct") && s.has("hmac") && !s.has("cookie") { // encrypted by kruptein
-		return Item{}, &Skip{name, Encrypted, nil}
+	data, err := os.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	decoded, err := text.Decode(data)
+	return []byte(decoded), err
+}
+
+func (f *fileStore) read(name string, saved []byte) (Item, error) {
+	s, err := readSession(name, saved)
+	if err != nil {
+		return Item{}, err
 	}
 	used := s.take("__lastAccess")
 	deadline, named, err := s.expires()

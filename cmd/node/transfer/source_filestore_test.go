@@ -5,13 +5,15 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/resp/text/texttest"
 )
 
-// all reads a source to its end, and writes down what it gave: "db key deadline value",
-// or what is wrong.
+// all reads a source to its end, and writes down what it gave: "key value", or what is wrong.
 func all(t *testing.T, source Source) (lines []string, items []Item) {
 	t.Helper()
 	defer source.Close()
@@ -20,7 +22,7 @@ func all(t *testing.T, source Source) (lines []string, items []Item) {
 		var skip *Skip
 		switch {
 		case err == io.EOF:
-			if done, total := source.Progress(); done != total {
+			if done, total := source.Progress(); done != total && total != -1 {
 				t.Errorf("at the end, %d of %d are done", done, total)
 			}
 			return lines, items
@@ -75,6 +77,78 @@ func TestFileStore(t *testing.T) {
 	if items[0].Deadline != 1795552531906 || items[1].Deadline != 3000 {
 		t.Errorf("deadlines %d and %d", items[0].Deadline, items[1].Deadline)
 	}
+}
+
+// folder writes files into a new directory.
+func folder(t testing.TB, files map[string]string) string {
+	t.Helper()
+	dir := t.TempDir()
+	for name, content := range files {
+		name = filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, []byte(content), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+// told returns all that an import would say of a source, a line for each item, error and note.
+func told(t *testing.T, source Source, err error) string {
+	t.Helper()
+	if err != nil {
+		return "refused: " + err.Error()
+	}
+	lines, _ := all(t, source)
+	for _, note := range source.(noter).notes() {
+		lines = append(lines, "note: "+note)
+	}
+	return strings.Join(lines, "\n")
+}
+
+// wantTold compares with a text in which … stands for any part of a line.
+func wantTold(t *testing.T, name, got, want string) {
+	t.Helper()
+	if !regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(want), "…", ".*") + "$").MatchString(got) {
+		t.Errorf("%s: got\n%.2000s\nwant\n%s", name, got, want)
+	}
+}
+
+const savedSession = `{"cookie":{},"__lastAccess":1000}`
+
+func TestFileStoreSaysWhereToLook(t *testing.T) {
+	for _, test := range []struct{ files, extension, want string }{
+		{"", ".json", "note: no session found in …"},
+		{".gitkeep", ".json", "note: no session found in …"},
+		{"sessions/a.json sessions/b.json app.js", ".json", "refused: …: no *.json here; there are some in sessions/"},
+		{"a.sess", ".json", "refused: …: no name ends in .json (see --extension) among its entries: a.sess"},
+		{"a.sess", "sess", `a {"cookie":{}}`},
+		{"a.sess", "*.sess", `a {"cookie":{}}`},
+		{"asess", "sess", `a {"cookie":{}}`},
+		{"a.json ._a.json a.json.17 b.sess old/c.json", ".json", `a {"cookie":{}}` + "\nnote: not read, …: b.sess, old/"},
+	} {
+		files := map[string]string{}
+		for name := range strings.FieldsSeq(test.files) {
+			files[name] = savedSession
+		}
+		source, err := OpenFileStore(folder(t, files), test.extension, time.Hour)
+		wantTold(t, test.files, told(t, source, err), test.want)
+	}
+}
+
+func TestFileStoreEncodings(t *testing.T) {
+	for name, saved := range texttest.Forms("{\n\t\"cookie\": {},\n\t\"user\": \"Zoë\", \"__lastAccess\": 1000\n}\n") {
+		source, err := OpenFileStore(folder(t, map[string]string{"a.json": string(saved)}), ".json", time.Hour)
+		wantTold(t, name, told(t, source, err), `a {"cookie":{},"user":"Zoë"}`)
+	}
+}
+
+func TestFileStoreLimit(t *testing.T) {
+	dir := folder(t, map[string]string{"a.json": "", "b.json": savedSession})
+	if err := os.Truncate(filepath.Join(dir, "a.json"), 1<<30); err != nil {
+		t.Fatal(err)
+	}
+	source, err := OpenFileStore(dir, ".json", time.Hour)
+	wantTold(t, "1 GiB", told(t, source, err), "a.json: unreadable: longer than the limit of 32 MiB for one session\nb …")
 }
 
 // A session may end between the listing of the folder and its turn.

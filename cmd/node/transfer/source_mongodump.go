@@ -2,190 +2,199 @@ package transfer
 
 import (
 	"bufio"
-	"bytes"
-	"compress/gzip"
-	"encoding/binary"
-	"encoding/json"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"maps"
 	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
+
+	"holdfast/resp/text"
 )
 
 // mongoDump reads a dump of connect-mongo's collection, written by mongodump (BSON) or
 // mongoexport (JSON). The documents are {_id, session, expires, ...}. The session is a JSON
 // string, or a document if the store had the option stringify: false.
 type mongoDump struct {
-	file      *os.File
-	size      int64
-	documents func() (bson.Raw, error) // returns the next document; errors are those of Source.Next
-	ttl       time.Duration
-	read      int // number of documents
+	*input
+	documents  func() (bson.Raw, error) // returns the next document; errors are those of Source.Next
+	collection string                   // as the user has named it, or ""
+	ttl        time.Duration
+
+	read, undated int      // documents; those that got the ttl
+	others        []string // collections that are not read
 }
 
-// maxDocument is MongoDB's limit of 16 MiB for a document, and some space for what its tools add.
-const maxDocument = 16<<20 + 16<<10
-
-// OpenMongoDump opens a dump of a collection, with or without gzip. Sessions without an expiry
-// date expire ttl from now.
+// OpenMongoDump is OpenMongoCollection for the default collection.
 func OpenMongoDump(name string, ttl time.Duration) (Source, error) {
-	file, err := os.Open(name)
-	if err != nil {
+	return OpenMongoCollection(name, "", ttl)
+}
+
+// OpenMongoCollection opens a file, directory or archive of mongodump, or a file of mongoexport; "-" is standard input.
+// collection, as NAME or DB.NAME, chooses among several. By default it is the only one, or else "sessions". Sessions without
+// an expiry date expire ttl from now.
+func OpenMongoCollection(name, collection string, ttl time.Duration) (_ Source, err error) {
+	m := &mongoDump{collection: collection, ttl: ttl}
+	if isDir(name) {
+		file, err := m.find(name)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		name = file
+	}
+	if m.input, err = openInput(name, false); err != nil {
 		return nil, err
 	}
-	m := &mongoDump{file: file, ttl: ttl}
-	if err := m.open(); err != nil {
-		file.Close()
-		return nil, fmt.Errorf("%s: %w", name, err)
+	if err := m.recognize(); err != nil {
+		m.Close()
+		return nil, fmt.Errorf("%s: %w", m.name, err)
 	}
 	return m, nil
 }
 
-func (m *mongoDump) open() error {
-	info, err := m.file.Stat()
-	if err != nil {
-		return err
-	}
-	m.size = info.Size()
-	in := bufio.NewReader(m.file)
-	if magic, _ := in.Peek(2); bytes.Equal(magic, []byte{0x1f, 0x8b}) {
-		unzipped, err := gzip.NewReader(in)
-		if err != nil {
-			return fmt.Errorf("gzip: %w", err)
-		}
-		in = bufio.NewReader(unzipped)
-	}
-	m.documents, err = documents(in)
-	return err
+func isDir(name string) bool {
+	info, err := os.Stat(name)
+	return name != "-" && err == nil && info.IsDir()
 }
 
-// documents recognizes BSON and JSON by the first four bytes. In BSON they are the length of a
-// document. The four bytes of any text would be a length far above the limit.
-func documents(in *bufio.Reader) (func() (bson.Raw, error), error) {
-	start, err := in.Peek(4)
-	if err == io.EOF && len(bytes.TrimSpace(start)) == 0 {
-		return func() (bson.Raw, error) { return nil, io.EOF }, nil // an empty collection
-	}
-	if err != nil && err != io.EOF {
-		return nil, err
-	}
-	if len(start) == 4 {
-		switch length := binary.LittleEndian.Uint32(start); {
-		case length == 0x8199e26d:
-			return nil, errors.New("an archive of mongodump; write the collection to a file instead, without --archive")
-		case length <= maxDocument:
-			return bsonDocuments(in), nil
+// find returns the collection's file in a directory of mongodump, which has DB/NAME.bson or DB/NAME.bson.gz.
+func (m *mongoDump) find(dir string) (string, error) {
+	files := map[string]string{}
+	for _, file := range below(dir, "*.bson", "*.bson.gz") {
+		file = filepath.Join(dir, file)
+		name := strings.TrimSuffix(strings.TrimSuffix(filepath.Base(file), ".gz"), ".bson")
+		name = filepath.Base(filepath.Dir(file)) + "." + name
+		if files[name] != "" {
+			return "", fmt.Errorf("%s is there twice: give %s or %s", name, files[name], file)
 		}
+		files[name] = file
 	}
-	return jsonDocuments(in)
+	if len(files) == 0 {
+		if exports := below(dir, "*.json", "*.json.gz", "*.archive", "*.archive.gz"); exports != nil {
+			return "", fmt.Errorf("no *.bson of mongodump here; to import a file, name it: %s", some(exports))
+		}
+		return "", errors.New("no *.bson of mongodump here")
+	}
+	chosen, err := m.choose(slices.Sorted(maps.Keys(files)))
+	return files[chosen], err
 }
 
-// bsonDocuments reads a sequence of BSON documents.
-func bsonDocuments(in io.Reader) func() (bson.Raw, error) {
-	var offset int64
-	return func() (bson.Raw, error) {
-		var head [4]byte
-		if _, err := io.ReadFull(in, head[:]); err == io.EOF {
-			return nil, io.EOF
-		} else if err == io.ErrUnexpectedEOF {
-			return nil, fmt.Errorf("the document at byte %d: cut off", offset)
-		} else if err != nil {
-			return nil, fmt.Errorf("the document at byte %d: %w", offset, err)
+// below returns the relative paths that match a pattern in a directory, and in the two levels under it.
+func below(dir string, patterns ...string) (paths []string) {
+	for _, level := range []string{"", "*", "*/*"} {
+		for _, pattern := range patterns {
+			matches, _ := fs.Glob(os.DirFS(dir), path.Join(level, pattern)) // only a bad pattern is an error
+			paths = append(paths, matches...)
 		}
-		length := binary.LittleEndian.Uint32(head[:])
-		if length < 5 || length > maxDocument {
-			return nil, fmt.Errorf("the document at byte %d: a length of %d", offset, length)
-		}
-		var document bytes.Buffer // grows with the data, because the length can be wrong
-		document.Write(head[:])
-		if _, err := io.CopyN(&document, in, int64(length)-4); err == io.EOF {
-			return nil, fmt.Errorf("the document at byte %d: cut off", offset)
-		} else if err != nil {
-			return nil, fmt.Errorf("the document at byte %d: %w", offset, err)
-		}
-		at := offset
-		offset += int64(length)
-		raw := bson.Raw(document.Bytes())
-		if err := raw.Validate(); err != nil {
-			return nil, &Skip{fmt.Sprintf("the document at byte %d", at), Unreadable, err}
-		}
-		return raw, nil
 	}
+	return slices.DeleteFunc(paths, isFinderFile)
 }
 
-// jsonDocuments reads extended JSON: a sequence of documents, or an array.
-func jsonDocuments(in *bufio.Reader) (func() (bson.Raw, error), error) {
-	decoder := json.NewDecoder(in)
-	array := false
-	for {
-		first, err := in.Peek(1)
-		if err == io.EOF {
-			return func() (bson.Raw, error) { return nil, io.EOF }, nil
-		} else if err != nil {
-			return nil, err
-		}
-		if bytes.ContainsAny(first, " \t\r\n") {
-			in.Discard(1)
-			continue
-		}
-		array = first[0] == '['
-		if !array && first[0] != '{' {
-			return nil, errors.New("neither BSON of mongodump nor JSON of mongoexport")
-		}
-		break
-	}
-	if array {
-		if _, err := decoder.Token(); err != nil {
-			return nil, err
-		}
-	}
-	return func() (bson.Raw, error) {
-		if array && !decoder.More() {
-			if _, err := decoder.Token(); err != nil {
-				return nil, fmt.Errorf("the array's end at byte %d: %w", decoder.InputOffset(), unexpected(err))
-			}
-			return nil, io.EOF
-		}
-		at := decoder.InputOffset()
-		var text json.RawMessage
-		if err := decoder.Decode(&text); err == io.EOF && !array {
-			return nil, io.EOF
-		} else if err != nil {
-			return nil, fmt.Errorf("the document behind byte %d: %w", at, unexpected(err))
-		}
-		var raw bson.Raw
-		if err := bson.UnmarshalExtJSON(text, false, &raw); err != nil {
-			return nil, &Skip{fmt.Sprintf("the document behind byte %d", at), Unreadable, err}
-		}
-		return raw, nil
-	}, nil
+// isFinderFile recognizes what macOS adds to directories and archives.
+func isFinderFile(name string) bool {
+	name = path.Base(name)
+	return strings.HasPrefix(name, "._") || name == ".DS_Store"
 }
 
-func unexpected(err error) error {
-	if err == io.EOF {
-		return io.ErrUnexpectedEOF
+// choose returns the one among collections, each DB.NAME, that holds the sessions.
+func (m *mongoDump) choose(collections []string) (string, error) {
+	want := cmp.Or(m.collection, "sessions")
+	var own, matches []string
+	for _, full := range collections {
+		_, name, _ := strings.Cut(full, ".")
+		if full == want || name == want || strings.HasSuffix(full, "."+want) && m.collection == "" {
+			matches = append(matches, full)
+		}
+		if !strings.HasPrefix(name, "system.") {
+			own = append(own, full)
+		}
+	}
+	if len(own) == 1 && m.collection == "" {
+		matches = own
+	}
+	switch {
+	case len(collections) == 0:
+		return "", errors.New("the dump has no collection: check mongodump's --db and --collection")
+	case len(matches) == 0:
+		return "", fmt.Errorf("no collection %s: choose with --collection among %s", want, some(collections))
+	case len(matches) > 1:
+		return "", fmt.Errorf("several collections match: choose with --collection among %s", some(matches))
+	}
+	for _, full := range own {
+		if full != matches[0] && !slices.Contains(m.others, full) {
+			m.others = append(m.others, full)
+		}
+	}
+	return matches[0], nil
+}
+
+// recognize tells the format by the first bytes.
+func (m *mongoDump) recognize() error {
+	switch {
+	case m.startsWith(archiveMagic):
+		a := &archive{in: m.input, choose: m.choose}
+		m.documents = a.next
+		return a.prelude()
+	case isBSON(m.input):
+		m.documents = func() (bson.Raw, error) { return nextBSON(m.input) }
+		return nil
+	case isRDB(m.input):
+		return errors.New("this is an RDB file: use holdfast import rdb")
+	}
+	e := &export{in: bufio.NewReader(text.NewReader(m.input)), line: 1}
+	m.documents = e.next
+	err := e.seek()
+	var encoding *text.Error
+	switch {
+	case err == io.EOF:
+		return nil
+	case errors.As(err, &encoding):
+		return fmt.Errorf("neither BSON of mongodump nor JSON of mongoexport: %w", err)
 	}
 	return err
 }
-
-func (m *mongoDump) Progress() (done, total int64) {
-	done, err := m.file.Seek(0, io.SeekCurrent)
-	if err != nil {
-		done = 0 // the file is a pipe
-	}
-	return done, m.size
-}
-
-func (m *mongoDump) Close() error { return m.file.Close() }
 
 func (m *mongoDump) Next() (Item, error) {
 	document, err := m.documents()
-	if err != nil {
+	var skip *Skip
+	switch {
+	case err == io.EOF:
 		return Item{}, err
+	case errors.As(err, &skip):
+		m.read++
+		return Item{}, err
+	case err != nil:
+		return Item{}, fmt.Errorf("%s: %w; nothing after it was read", m.name, err)
+	case m.read == 0 && document.Lookup("_id").IsZero() && !document.Lookup("indexes").IsZero():
+		name, _ := document.Lookup("collectionName").StringValueOK()
+		return Item{}, fmt.Errorf("%s: this is mongodump's metadata: give %s.bson", m.name, cmp.Or(name, "the collection's "))
 	}
 	m.read++
-	return readMongoSession(document, m.read, time.Now().Add(m.ttl).UnixMilli())
+	item, err := readMongoSession(document, m.read)
+	if err == nil && item.Deadline == 0 {
+		m.undated++
+		item.Deadline = time.Now().Add(m.ttl).UnixMilli()
+	}
+	return item, err
+}
+
+func (m *mongoDump) notes() (notes []string) {
+	if m.read == 0 {
+		notes = append(notes, fmt.Sprintf("no session found in %s: check the --db and --collection of the dump", m.name))
+	}
+	if m.undated > 0 {
+		notes = append(notes, fmt.Sprintf("sessions without an expiry date, which expire in %v (--ttl): %d", m.ttl, m.undated))
+	}
+	if m.others != nil {
+		notes = append(notes, "collections not read (see --collection): "+some(m.others))
+	}
+	return notes
 }

@@ -2,25 +2,25 @@ package transfer
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
 	"strconv"
-	"strings"
 	"time"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 )
 
-// readMongoSession turns a document of connect-mongo into an item. The deadline comes from the
-// document and not from the cookie, because connect-mongo's touch updates only the document.
-func readMongoSession(document bson.Raw, number int, fallback int64) (Item, error) {
+// readMongoSession turns a document of connect-mongo into an item. The document's deadline precedes the cookie's,
+// because connect-mongo's touch updates only the document. If neither has one, Deadline is 0.
+func readMongoSession(document bson.Raw, number int) (Item, error) {
 	id, ok := document.Lookup("_id").StringValueOK()
 	if !ok {
 		return Item{}, &Skip{fmt.Sprintf("document %d", number), Unreadable, errors.New("its _id is no string")}
 	}
-	deadline, err := mongoDeadline(document, fallback)
+	deadline, err := mongoDeadline(document.Lookup("expires"))
 	if err != nil {
 		return Item{}, &Skip{id, Unreadable, err}
 	}
@@ -28,29 +28,31 @@ func readMongoSession(document bson.Raw, number int, fallback int64) (Item, erro
 	if err != nil {
 		return Item{}, &Skip{id, Unreadable, err}
 	}
-	s, err := parseSession(text)
-	if err != nil && isCipher(text) {
-		return Item{}, &Skip{id, Encrypted, nil}
+	s, err := readSession(id, text)
+	if err != nil {
+		return Item{}, err
 	}
-	if err == nil {
-		_, _, err = s.expires()
-	}
+	cookie, _, err := s.expires()
 	if err != nil {
 		return Item{}, &Skip{id, Unreadable, err}
 	}
-	return Item{Key: []byte(id), Value: s.encode(), Deadline: deadline}, nil
+	return Item{Key: []byte(id), Value: s.encode(), Deadline: cmp.Or(deadline, cookie)}, nil
 }
 
-func mongoDeadline(document bson.Raw, fallback int64) (int64, error) {
-	expires, err := document.LookupErr("expires")
-	if err != nil || expires.Type == bson.TypeNull {
-		return fallback, nil
+// mongoDeadline reads a BSON date, or the string that JSON.stringify makes of one. It returns 0 if there is none.
+func mongoDeadline(expires bson.RawValue) (int64, error) {
+	if expires.IsZero() || expires.Type == bson.TypeNull {
+		return 0, nil
 	}
-	at, ok := expires.DateTimeOK()
-	if !ok {
-		return 0, fmt.Errorf("it expires at %s", expires)
+	if at, ok := expires.DateTimeOK(); ok {
+		return max(at, 1), nil
 	}
-	return max(at, 1), nil // 0 would mean never
+	if text, ok := expires.StringValueOK(); ok {
+		if at, ok := parseDate(text); ok {
+			return at, nil
+		}
+	}
+	return 0, fmt.Errorf("it expires at %s: %s", expires, wantDate)
 }
 
 func mongoText(value bson.RawValue) ([]byte, error) {
@@ -63,13 +65,6 @@ func mongoText(value bson.RawValue) ([]byte, error) {
 	var out bytes.Buffer
 	err := writeJSON(&out, value, 0)
 	return out.Bytes(), err
-}
-
-// isCipher recognizes encrypted sessions. The two encryption adapters of connect-mongo write
-// base64 or hexadecimal digits.
-func isCipher(text []byte) bool {
-	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/=-_"
-	return len(text) >= 32 && strings.Trim(string(text), alphabet) == ""
 }
 
 // maxDepth is MongoDB's limit for nested documents.

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"os"
+	"maps"
+	"regexp"
+	"slices"
 
 	"holdfast/fsm"
 )
@@ -13,78 +15,183 @@ import (
 // Foreign is the reason why values of modules and arrays are left out.
 const Foreign = "of an unsupported type"
 
-// rdb reads an RDB file of Redis, or a backup.
-type rdb struct {
-	file *os.File
-	size int64
-	read int64 // bytes
-	next func() (fsm.DumpedKey, error, bool)
-	stop func()
+// redisKeys is the source for the files of Redis and Valkey, and for backups.
+type redisKeys struct {
+	name    string
+	next    func() (fsm.DumpedKey, error, bool)
+	stop    func()
+	file    *input // the RDB file that the keys are read from; nil if they are in memory
+	read    int64  // keys
+	total   int64  // keys in memory
+	remarks []string
 }
 
-// OpenRDB opens an RDB file and checks all of it. So nothing is copied from a damaged file, nor
-// from one with unsupported values, unless skipForeign is set.
+// OpenRDB opens an RDB file, an AOF, or an appendonlydir or its manifest; "-" is standard input. It reads everything once before it
+// returns. So nothing is copied from a damaged file, nor from one with unsupported values, unless skipForeign is set.
 func OpenRDB(path string, skipForeign bool) (Source, error) {
-	file, err := os.Open(path)
+	files, listed, err := redisFiles(path)
 	if err != nil {
 		return nil, err
 	}
-	if err := checkRDB(file, skipForeign); err != nil {
-		file.Close()
-		return nil, fmt.Errorf("%s: %w", path, err)
+	if listed {
+		return openAppendOnlyDir(path, files, skipForeign)
 	}
-	size, err := file.Seek(0, io.SeekEnd)
-	if err == nil {
-		_, err = file.Seek(0, io.SeekStart)
-	}
+	in, err := openInput(path, true)
 	if err != nil {
-		file.Close()
 		return nil, err
 	}
-	r := &rdb{file: file, size: size}
-	r.next, r.stop = iter.Pull2(fsm.ReadDump(r))
-	return r, nil
+	source, err := openRedisFile(in, skipForeign)
+	if err != nil {
+		in.Close()
+		return nil, fmt.Errorf("%s: %w", in.name, err)
+	}
+	return source, nil
 }
 
-func checkRDB(file io.Reader, skipForeign bool) error {
-	first, foreign := "", 0
-	for key, err := range fsm.ReadDump(file) {
+func openAppendOnlyDir(name string, files []string, skipForeign bool) (Source, error) {
+	a := newAOF(skipForeign)
+	for i, file := range files {
+		in, err := openInput(file, false)
 		if err != nil {
-			return err
+			return nil, fmt.Errorf("a file of the manifest: %w", err)
 		}
-		if key.Foreign() && !skipForeign {
-			if foreign++; foreign == 1 {
-				first = fmt.Sprintf("key %q in database %d is a %s", key.Key, key.DB, key.Type)
+		err = a.load(in, i == len(files)-1)
+		in.Close()
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+	}
+	return replayed(name, a)
+}
+
+// openRedisFile takes over in, unless it fails. An RDB file is read as a stream, and only an AOF has to fit in memory.
+func openRedisFile(in *input, skipForeign bool) (Source, error) {
+	commands, err := checkRDB(in, skipForeign)
+	if err == nil {
+		err = in.rewind()
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !commands {
+		r := &redisKeys{name: in.name, file: in}
+		r.next, r.stop = iter.Pull2(fsm.ReadDump(in.Reader))
+		return r, nil
+	}
+	a := newAOF(skipForeign)
+	if err := a.load(in, true); err != nil {
+		return nil, err
+	}
+	in.Close()
+	return replayed(in.name, a)
+}
+
+func isRDB(in *input) bool { return in.startsWith("REDIS") || in.startsWith("VALKEY") }
+
+// aofStart matches the beginning of a command or an annotation, even if it is cut off.
+var aofStart = regexp.MustCompile(`^(\*(\d|$)|#(T|$))`)
+
+// harmlessTail matches what may follow an RDB file: the mark that redis-cli --rdb leaves on standard output, and blank lines.
+var harmlessTail = regexp.MustCompile(`^([0-9a-f]{40})?\s*$`)
+
+// checkRDB reads the RDB file that in begins with, if any, and reports whether commands follow.
+func checkRDB(in *input, skipForeign bool) (commands bool, err error) {
+	var unsupported foreignKeys
+	if isRDB(in) {
+		for key, err := range fsm.ReadDump(in.Reader) {
+			if err != nil {
+				return false, err
+			}
+			if key.Foreign() && !skipForeign {
+				unsupported.add(key)
 			}
 		}
 	}
-	if foreign > 0 {
-		return fmt.Errorf("%s, which Holdfast does not support (%d such keys; --skip-unknown leaves them out)", first, foreign)
+	tail, err := in.Peek(100)
+	switch at := in.offset(); {
+	case err != nil && err != io.EOF:
+		return false, err
+	case aofStart.Match(tail):
+		return true, unsupported.err()
+	case at == 0 && len(tail) == 0:
+		return false, errors.New("the file is empty")
+	case at == 0:
+		return false, fmt.Errorf("not an RDB file, nor an AOF: it begins with %s", excerpt(in.Reader))
+	case isRDB(in):
+		return false, fmt.Errorf("a second RDB file begins at byte %d: import them one by one", at)
+	case err == nil || !harmlessTail.Match(tail):
+		return false, fmt.Errorf("the RDB file ends at byte %d, and no command follows but %s; to ignore the rest, import head -c %d of it", at, excerpt(in.Reader), at)
+	}
+	return false, unsupported.err()
+}
+
+// foreignKeys counts the keys of unsupported types.
+type foreignKeys struct {
+	first fsm.DumpedKey
+	count int
+}
+
+func (f *foreignKeys) add(key fsm.DumpedKey) {
+	if f.count++; f.count == 1 {
+		f.first = key
+	}
+}
+
+func (f *foreignKeys) err() error {
+	if f.count == 0 {
+		return nil
+	}
+	return fmt.Errorf("key %q in database %d is a %s, which Holdfast does not support (%d such keys; --skip-unknown leaves them out)",
+		f.first.Key, f.first.DB, f.first.Type, f.count)
+}
+
+// replayed returns the keys that an AOF has left, if all its commands were replayed.
+func replayed(name string, a *aof) (Source, error) {
+	if err := a.complete(); err != nil {
+		return nil, err
+	}
+	r := &redisKeys{name: name, total: int64(len(a.foreign) + a.keys.Len()), remarks: a.remarks}
+	r.next, r.stop = iter.Pull2(func(yield func(fsm.DumpedKey, error) bool) {
+		for _, key := range slices.Sorted(maps.Keys(a.foreign)) {
+			if !yield(fsm.DumpedKey{Key: []byte(key), Type: a.foreign[key]}, nil) {
+				return
+			}
+		}
+		a.keys.All()(func(key fsm.DumpedKey) bool { return yield(key, nil) })
+	})
+	return r, nil
+}
+
+func (r *redisKeys) Progress() (done, total int64) {
+	if r.file != nil {
+		return r.file.Progress()
+	}
+	return r.read, r.total
+}
+
+func (r *redisKeys) notes() []string {
+	if r.read == 0 {
+		return append(r.remarks, fmt.Sprintf("no key found in %s: check CONFIG GET dir, and that the server has saved", r.name))
+	}
+	return r.remarks
+}
+
+func (r *redisKeys) Close() error {
+	r.stop()
+	if r.file != nil {
+		return r.file.Close()
 	}
 	return nil
 }
 
-// Read reads the file and counts the bytes.
-func (r *rdb) Read(p []byte) (int, error) {
-	n, err := r.file.Read(p)
-	r.read += int64(n)
-	return n, err
-}
-
-func (r *rdb) Progress() (done, total int64) { return r.read, r.size }
-
-func (r *rdb) Close() error {
-	r.stop()
-	return r.file.Close()
-}
-
-func (r *rdb) Next() (Item, error) {
+func (r *redisKeys) Next() (Item, error) {
 	key, err, ok := r.next()
-	switch {
-	case !ok:
+	if !ok {
 		return Item{}, io.EOF
+	}
+	switch r.read++; {
 	case err != nil:
-		return Item{}, err
+		return Item{}, fmt.Errorf("%s: %w", r.name, err)
 	case key.Library != nil:
 		return Item{Key: key.Key, Value: key.Library, Library: true}, nil
 	case key.Foreign():

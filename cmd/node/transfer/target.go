@@ -2,22 +2,26 @@ package transfer
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net/url"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
+
+	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/cmd/node/internal/typed"
 )
 
 // target writes to the cluster, through one node at a time. All its commands can safely be sent
 // twice.
 type target struct {
-	nodes    []string // URLs; the first one is in use
+	nodes    []typed.URL // the first one is in use
 	secure   *tls.Config
 	replace  bool
 	dryRun   bool
@@ -41,34 +45,22 @@ func (o outcome) decided() bool { return o != unsent && o != unknown }
 func (t *target) dial() error {
 	var errs []error
 	for range t.nodes {
-		u, err := parseURL(t.nodes[0])
-		if err != nil {
-			return err
-		}
-		t.conn, err = redis.DialURL(t.nodes[0], redis.DialTLSConfig(t.secure), redis.DialConnectTimeout(5*time.Second),
-			redis.DialReadTimeout(30*time.Second), redis.DialWriteTimeout(30*time.Second), redis.DialClientName("holdfast-import"))
+		err := t.connect(t.nodes[0])
 		if err == nil {
-			t.db, _ = urlDatabase(u)
 			return nil
 		}
-		errs = append(errs, fmt.Errorf("connect to %s: %w", u.Redacted(), err))
+		errs = append(errs, fmt.Errorf("connect to %s: %w", t.nodes[0], err))
 		t.nodes = append(t.nodes[1:], t.nodes[0])
 	}
 	return errors.Join(errs...)
 }
 
-func errNoURL(flag string) error {
-	return fmt.Errorf("%s is no URL: want redis://[user:password@]host:port, or rediss:// for TLS; "+
-		"in the password, write %%2F for / and %%40 for @", flag)
-}
-
-// parseURL does not repeat an invalid URL in its error, because it can contain a password.
-func parseURL(text string) (*url.URL, error) {
-	u, err := url.Parse(text)
-	if err != nil || u.Host == "" {
-		return nil, errNoURL("--to")
-	}
-	return u, nil
+func (t *target) connect(u typed.URL) (err error) {
+	t.db = 0
+	t.conn, err = redis.Dial("tcp", u.Address, redis.DialUsername(u.User), redis.DialPassword(u.Password),
+		redis.DialNetDial(func(_, _ string) (net.Conn, error) { return keycopy.Dial(context.Background(), u, t.secure) }),
+		redis.DialReadTimeout(30*time.Second), redis.DialWriteTimeout(30*time.Second), redis.DialClientName("holdfast-import"))
+	return err
 }
 
 // selects selects a database. It fails if the cluster does not have it.
@@ -78,12 +70,6 @@ func (t *target) selects(db int) error {
 	}
 	t.db = db
 	return nil
-}
-
-// urlDatabase returns the database in a URL, if there is one.
-func urlDatabase(u *url.URL) (db int, named bool) {
-	db, err := strconv.Atoi(strings.TrimPrefix(u.Path, "/"))
-	return db, err == nil
 }
 
 // write writes items of one database to the cluster. If a connection or the leader fails, it

@@ -1,0 +1,156 @@
+package agent
+
+import (
+	"bufio"
+	"io"
+	"log/slog"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/cluster/status"
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// serveNode starts something that speaks with agents like a node. answer returns the answer to a message, or to AUTH with a
+// password. It is an error if it begins with "-".
+func serveNode(t *testing.T, answer func(kind, message string) string) (address string) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for {
+			nc, err := l.Accept()
+			if err != nil {
+				return
+			}
+			go serveConn(nc, answer)
+		}
+	}()
+	return l.Addr().String()
+}
+
+// dialNode is serveNode without the network, for tests in testing/synctest.
+func dialNode(t *testing.T, answer func(kind, message string) string) func(string, time.Duration) (net.Conn, error) {
+	var served sync.WaitGroup
+	t.Cleanup(served.Wait)
+	return func(string, time.Duration) (net.Conn, error) {
+		here, there := net.Pipe()
+		served.Go(func() { serveConn(there, answer) })
+		return here, nil
+	}
+}
+
+func serveConn(nc net.Conn, answer func(kind, message string) string) {
+	defer nc.Close()
+	for r := bufio.NewReader(nc); ; {
+		args, err := readCommand(r)
+		if err != nil {
+			return
+		}
+		reply := "+OK"
+		if args[0] == "CLUSTER" {
+			args = []string{"AGENT", "CLUSTER", ""}
+		}
+		if args[0] == "AUTH" {
+			args[0], args[1] = "AGENT", args[0]
+		}
+		if args[0] == "AGENT" {
+			if reply = answer(args[1], args[2]); reply[0] != '-' {
+				reply = "$" + strconv.Itoa(len(reply)) + "\r\n" + reply
+			}
+		}
+		io.WriteString(nc, reply+"\r\n")
+	}
+}
+
+func readCommand(r *bufio.Reader) (args []string, err error) {
+	length := func() int {
+		var line string
+		if line, err = r.ReadString('\n'); err != nil {
+			return 0
+		}
+		n, _ := strconv.Atoi(strings.TrimSpace(line[1:]))
+		return n
+	}
+	for range length() {
+		arg := make([]byte, length()+2)
+		if _, err = io.ReadFull(r, arg); err != nil {
+			return nil, err
+		}
+		args = append(args, string(arg[:len(arg)-2]))
+	}
+	return args, err
+}
+
+// opened is the answer to AGENT OPEN.
+func opened() string { return openedBy(status.AgentProtocol, fsm.CountCommands()) }
+
+func openedBy(protocol, commands int, members ...string) string {
+	user := fsm.NewUser("default")
+	user.Enabled = true
+	var e wire.Encoder
+	e.Uint(uint64(protocol))
+	e.String("test")
+	e.String(user.String())
+	e.String("n1")
+	e.Bool(true)
+	e.Uint(uint64(len(members)))
+	for _, address := range members {
+		e.String(address)
+	}
+	if commands > 0 { // nodes of older versions do not say it
+		e.Uint(uint64(commands))
+	}
+	return string(e.Buf)
+}
+
+func openAt(t *testing.T, address string) *Agent {
+	t.Helper()
+	return openWithLog(t, address, slog.New(slog.DiscardHandler))
+}
+
+func openWithLog(t *testing.T, address string, log *slog.Logger) *Agent {
+	t.Helper()
+	a, err := Open(Config{Nodes: []string{address}, User: "default", Password: func() (string, error) { return "", nil },
+		Timeout: time.Second, MaxBytes: 1 << 20, Logger: log})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(a.Close)
+	return a
+}
+
+// The cluster forgets an agent that does nothing for a minute. The agent does not ask again and again for answers to
+// clients that it does not have.
+func TestForgottenAgentIsQuiet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var asked atomic.Int32
+		node := dialNode(t, func(kind, _ string) string {
+			switch kind {
+			case "OPEN":
+				return opened()
+			case "AWAIT":
+				asked.Add(1)
+				return "-FORGOTTEN this agent is no longer registered with the cluster"
+			}
+			return "-ERR unexpected"
+		})
+		a := openWithPassword(t, "", node, "n1:1")
+		a.secret.Store(newSecret())
+		a.outbox.Register(7)
+		a.wg.Go(a.hearAnswers)
+		time.Sleep(time.Minute)
+		if n := asked.Load(); n != 1 {
+			t.Errorf("it has asked %d times", n)
+		}
+	})
+}

@@ -1,0 +1,190 @@
+package agent
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"holdfast/cluster/outbox"
+	"holdfast/cluster/status"
+)
+
+var errNoMember = errors.New("it is not a member of a cluster yet")
+
+// identify sets c.cluster, or leaves it empty if the node cannot say. Nodes before cluster version 3 report their cluster
+// only in CLUSTER INFO, which the user may lack the right to run.
+func (c *conn) identify() error {
+	id, named := c.welcome.cluster, c.welcome.namesCluster
+	if !named {
+		c.SetDeadline(time.Now().Add(busyTimeout)) // CLUSTER INFO waits for a running script
+		info, err := c.do("CLUSTER", []byte("INFO"))
+		if !isAnswer(err) {
+			return err
+		}
+		_, id, named = strings.Cut(string(info), "\ncluster_id:")
+		id, _, _ = strings.Cut(id, "\r")
+	}
+	if named && id == "" {
+		return errNoMember // and may become a member of any
+	}
+	c.cluster = id
+	return nil
+}
+
+// stranger is what a login has revealed of a node that is not in the agent's cluster. A search cannot find that out itself at a
+// node that refuses the agent's own user.
+type stranger struct {
+	cluster string // "" if it has none
+	at      time.Time
+}
+
+// admit checks the outcome of a login at the node in use. Every connection is checked, because the process behind an
+// address can change between two of them. An admitted connection carries the agent's cluster.
+func (s *nodes) admit(n *node, c *conn, err error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case err == errNoMember:
+		s.strangers[n.address] = stranger{at: time.Now()}
+		return err
+	case err != nil:
+		return err
+	case s.cluster == "":
+		s.cluster = c.cluster
+	case c.cluster != "" && c.cluster != s.cluster:
+		c.Close()
+		s.strangers[n.address] = stranger{c.cluster, time.Now()}
+		return fmt.Errorf("it belongs to cluster %s, not to %s", c.cluster, s.cluster)
+	}
+	c.cluster = s.cluster
+	clear(s.strangers)
+	return nil
+}
+
+func (s *nodes) clusterID() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.cluster
+}
+
+func (s *nodes) stranger(address string) stranger {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.strangers[address]
+}
+
+// adopt makes a cluster the agent's own. It is called while no node is in use.
+func (s *nodes) adopt(cluster string) {
+	s.mu.Lock()
+	old := s.cluster
+	if cluster == "" || cluster == old {
+		s.mu.Unlock()
+		return
+	}
+	s.cluster, s.said.nodes = cluster, nil
+	s.mu.Unlock()
+	switch {
+	case old == "":
+		return
+	case status.IsReplaced(old, cluster):
+		s.agent.config.Logger.Warn("the cluster was recovered; following its successor", "old", old, "new", cluster)
+	default:
+		s.agent.config.Logger.Warn("all nodes belong to a new cluster; switching to it", "old", old, "new", cluster)
+	}
+	for _, u := range s.agent.allUsers() {
+		u.unblock(outbox.ErrUncertain) // the old cluster may have served them
+	}
+}
+
+// clusterOf returns the cluster of a node that has answered, or "" if it is unknown.
+func (f *search) clusterOf(n *node) string {
+	switch {
+	case n == nil:
+		return ""
+	case n.monitor == nil:
+		return f.stranger(n.address).cluster
+	}
+	return n.monitor.cluster
+}
+
+// isOf reports whether a node has let the agent in and may belong to a cluster.
+func (f *search) isOf(n *node, cluster string) bool {
+	return n.monitor != nil && (cluster == "" || n.monitor.cluster == "" || n.monitor.cluster == cluster)
+}
+
+// cluster returns the cluster whose nodes the agent may use:
+//   - the one that every address answers as;
+//   - else its own, or at the start the one that most addresses answer as; or the latest successor of that.
+//
+// The id is "" while no node has named one.
+func (f *search) cluster() (id string, decided bool) {
+	var named []string
+	for _, address := range f.addresses {
+		if id := f.clusterOf(f.answers[address]); id != "" {
+			named = append(named, id)
+		}
+	}
+	id = f.clusterID()
+	if len(named) == len(f.addresses) && !slices.ContainsFunc(named, func(id string) bool { return id != named[0] }) &&
+		!status.IsReplaced(named[0], id) {
+		return named[0], true
+	}
+	if id == "" && len(named) > 0 {
+		var votes int
+		if id, votes = mostNamed(named); id == "" && f.settled {
+			f.explain("the addresses in --nodes belong to different clusters")
+			f.agent.limitedLog.Error("the addresses in --nodes belong to different clusters; list only nodes of one", "nodes", f.describe())
+		}
+		if id == "" || !f.settled && 2*votes <= len(f.addresses) {
+			return "", false
+		}
+	}
+	for _, other := range named {
+		if status.IsReplaced(id, other) {
+			id = other
+		}
+	}
+	return id, true
+}
+
+// mostNamed returns the most frequent cluster, or "" after a tie. A cluster and its successors count as one.
+func mostNamed(clusters []string) (most string, votes int) {
+	counts := map[string]int{}
+	for _, id := range clusters {
+		origin, _ := status.Lineage(id)
+		switch counts[origin]++; {
+		case counts[origin] > votes:
+			most, votes = id, counts[origin]
+		case counts[origin] == votes:
+			most = ""
+		}
+	}
+	return most, votes
+}
+
+// reportStrangers says why the agent has no node although some answer.
+func (f *search) reportStrangers(cluster string) {
+	if !f.settled {
+		return
+	}
+	for _, n := range f.answers {
+		if id := f.clusterOf(n); id != "" && id != cluster {
+			f.explain(n.address + " belongs to another cluster")
+			f.agent.limitedLog.Warn("skipping nodes of another cluster; if it replaces this agent's cluster, restart the agent",
+				"cluster", cluster, "nodes", f.describe())
+			return
+		}
+	}
+}
+
+// describe lists each address with its cluster.
+func (f *search) describe() string {
+	var all []string
+	for _, address := range f.addresses {
+		all = append(all, address+"="+cmp.Or(f.clusterOf(f.answers[address]), "unknown"))
+	}
+	return strings.Join(all, " ")
+}

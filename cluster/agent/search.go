@@ -1,0 +1,205 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+)
+
+// leaderWait is how long a search that has found a node waits for the leader to answer.
+const leaderWait = 20 * time.Millisecond
+
+// search looks for the next node. It probes each address on its own schedule, so a slow lookup or a black hole delays no
+// other address, and judges by the latest answer of each.
+type search struct {
+	*nodes
+	addresses []string
+	current   *node            // to improve on; nil if the agent has no node
+	answers   map[string]*node // by address; nil for one that is down
+	waited    bool             // leaderWait has passed
+	settled   bool             // every address has answered, or has had its time
+}
+
+// find returns the node to use next, or nil when ctx ends. With a current node, it returns only another
+// one that accepts the agent's user and knows a leader.
+func (s *nodes) find(ctx context.Context, current *node) (found *node) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	f := &search{nodes: s, addresses: s.addresses(), current: current, answers: map[string]*node{}}
+	defer func() {
+		for _, n := range f.answers {
+			if n != found {
+				n.close()
+			}
+		}
+	}()
+	answers := make(chan answer)
+	for i, address := range f.addresses {
+		if current != nil && address == current.address {
+			f.answers[address] = nil
+			continue
+		}
+		go s.probe(ctx, address, s.delay(i, address), answers)
+	}
+	var waited, settled <-chan time.Time
+	for found == nil {
+		select {
+		case a := <-answers:
+			f.answers[a.address].close()
+			f.answers[a.address] = a.node
+			f.settled = f.settled || len(f.answers) == len(f.addresses)
+			if a.node != nil && settled == nil {
+				settled = time.Tick(s.timeout(dialTimeout)) // repeats, because a node that was set aside gets another turn
+			}
+			if a.node != nil && waited == nil && f.isOf(a.node, s.clusterID()) {
+				waited = time.After(leaderWait)
+			}
+		case <-waited:
+			f.waited = true
+		case <-settled:
+			f.settled = true
+		case <-ctx.Done():
+			return nil
+		}
+		found = f.choose()
+	}
+	return found
+}
+
+// choose prefers the leader, which saves every request two hops, then a node that knows a leader, then one that does not,
+// and last one that refuses the agent's user.
+func (f *search) choose() (chosen *node) {
+	cluster, decided := f.cluster()
+	if !decided {
+		return nil
+	}
+	for _, address := range f.addresses {
+		if n := f.answers[address]; n != nil && f.isOf(n, cluster) && (chosen == nil || n.hasLeader() && !chosen.hasLeader() || n.leads() && !chosen.leads()) {
+			chosen = n
+		}
+	}
+	switch {
+	case chosen.leads():
+	case f.current != nil && !chosen.hasLeader():
+		return nil
+	case chosen != nil && !f.waited && !f.settled:
+		return nil
+	case chosen == nil && f.settled:
+		chosen = f.refusing(cluster)
+	}
+	if chosen == nil {
+		f.reportStrangers(cluster)
+		return nil
+	}
+	chosen.cluster = cluster
+	return chosen
+}
+
+// refusing returns a node that has not let the agent's own user in, for clients that log in themselves. If the password has
+// worked so far, such a node more likely belongs to another cluster, so it takes a majority of the addresses to believe that
+// the password has changed.
+func (f *search) refusing(cluster string) *node {
+	var refusing []*node
+	for _, address := range f.addresses {
+		if n := f.answers[address]; n != nil && n.monitor == nil {
+			refusing = append(refusing, n)
+		}
+	}
+	if len(refusing) == 0 || f.accepted.Load() && 2*len(refusing) <= len(f.addresses) {
+		return nil
+	}
+	n := slices.MinFunc(refusing, func(a, b *node) int { return f.stranger(a.address).at.Compare(f.stranger(b.address).at) })
+	if i := slices.IndexFunc(refusing, func(n *node) bool { return cluster != "" && f.clusterOf(n) == cluster }); i >= 0 {
+		return refusing[i]
+	}
+	if time.Since(f.stranger(n.address).at) < avoidedTime {
+		return nil
+	}
+	return n
+}
+
+// answer is the outcome of one attempt to reach an address.
+type answer struct {
+	address string
+	node    *node
+}
+
+// probe tries an address until ctx ends: often at first, because clients wait, and then less so, because there may be many
+// agents.
+func (s *nodes) probe(ctx context.Context, address string, delay time.Duration, answers chan<- answer) {
+	begun, patience := time.Now(), quickLogin
+	for sleep(ctx, delay); ctx.Err() == nil; sleep(ctx, delay) {
+		n := s.try(ctx, address, patience)
+		delay = min(max(checkInterval, time.Since(begun)/10), longestPause)
+		switch {
+		case n == nil:
+		case n.refusal == errSlowLogin:
+			patience = loginTimeout
+		case n.refusal != nil:
+			delay = loginInterval // wrong passwords slow down all logins from this host
+		}
+		select {
+		case answers <- answer{address, n}:
+		case <-ctx.Done():
+			n.close()
+		}
+	}
+}
+
+// try connects to a node and logs in. It returns nil if no member of a cluster answers.
+func (s *nodes) try(ctx context.Context, address string, patience time.Duration) *node {
+	n := newNode(address)
+	n.dialTimeout = s.timeout(dialTimeout)
+	n.monitor, n.refusal = dial(ctx, n, &s.agent.config, s.agent.credentials, patience)
+	switch err := n.refusal; {
+	case err == nil, err == errSlowLogin:
+		return n
+	case isRefusal(err):
+		s.agent.limitedLog.Warn("a node refuses this agent's user", "node", address, "user", s.agent.name, "reason", err)
+		return n
+	case ctx.Err() != nil:
+	case err == errNotHoldfast:
+		s.explain(address + " is " + err.Error())
+		s.agent.limitedLog.Error("an address in --nodes is "+err.Error(), "node", address)
+	default:
+		if errors.Is(err, io.EOF) { // also the answer of the bus port
+			err = fmt.Errorf("it closed the connection: is this its client port, and does that require TLS? (%w)", err)
+		}
+		s.agent.limitedLog.Warn("cannot use a node", "node", address, "error", err)
+	}
+	return nil
+}
+
+// lookout searches in the background for a better node than the one in use. The zero value is stopped.
+type lookout struct {
+	found  chan *node // nil while stopped
+	cancel context.CancelFunc
+}
+
+func (l *lookout) start(s *nodes, current *node) {
+	if l.found != nil {
+		return
+	}
+	ctx, cancel := context.WithCancel(s.agent.ctx)
+	found := make(chan *node)
+	l.found, l.cancel = found, cancel
+	s.agent.wg.Go(func() {
+		if n := s.find(ctx, current); n != nil {
+			select {
+			case found <- n:
+			case <-ctx.Done():
+				n.close()
+			}
+		}
+	})
+}
+
+func (l *lookout) stop() {
+	if l.found != nil {
+		l.cancel()
+		*l = lookout{}
+	}
+}

@@ -1,0 +1,69 @@
+package cluster
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"holdfast/test/need"
+)
+
+// While a snapshot is written, a node that is short of memory waits with the next entry. It goes on when memory is
+// free again, when the snapshot is written, and in any case after a while.
+func TestPauseWhenMemoryIsShort(t *testing.T) {
+	t.Parallel()
+	var short atomic.Bool
+	c := newCluster(t, 1, func(config *Config) { config.MemoryShort = short.Load })
+	n := c.nodes[0]
+	for _, test := range []struct {
+		name string
+		end  func()
+	}{
+		{"memory is free", func() { short.Store(false) }},
+		{"the snapshot is written", func() { n.holdsSnapshot.Store(false) }},
+		{"it takes too long", func() {}},
+	} {
+		n.holdsSnapshot.Store(false)
+		c.write(0, "SET k v")
+		short.Store(true)
+		n.holdsSnapshot.Store(true)
+		written := make(chan struct{})
+		go func() { c.write(0, "SET k w"); close(written) }()
+		select {
+		case <-written:
+			t.Errorf("%s: the node did not wait", test.name)
+		case <-time.After(300 * time.Millisecond):
+		}
+		test.end()
+		select {
+		case <-written:
+		case <-time.After(time.Minute):
+			t.Fatalf("%s, but the node still waits", test.name)
+		}
+	}
+	n.holdsSnapshot.Store(false)
+}
+
+// Nothing waits for a snapshot that has not begun: the goroutine that applies entries begins it.
+func TestSnapshotBeginsWhenMemoryIsShort(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, func(config *Config) { config.MemoryShort = func() bool { return true } })
+	c.ready()
+	writing := make(chan struct{})
+	go func() {
+		defer close(writing)
+		for end := time.Now().Add(2 * time.Second); time.Now().Before(end); {
+			c.write(0, "SET k v")
+		}
+	}()
+	for end := time.Now().Add(time.Second); time.Now().Before(end); {
+		start := time.Now()
+		if err := c.nodes[0].snapshots.save(); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(start); took > time.Second {
+			need.TooSlow(t, "a snapshot of one key took %v", took)
+		}
+	}
+	<-writing
+}

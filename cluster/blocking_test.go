@@ -1,0 +1,116 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/fsm"
+)
+
+// A client waits at a node that has just been started, and is not registered yet. It hears of the next element like any
+// other client.
+func TestWaitAtNewNode(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, nil)
+	c.stop(2)
+	c.start(2)
+	answer := make(chan string, 1)
+	go func() {
+		reply, err := c.nodes[2].Await(context.Background(), 1, call("BLPOP q 0"))
+		answer <- fmt.Sprint(string(reply), err)
+	}()
+	for len(c.nodes[0].machine.Waiters()) == 0 {
+		time.Sleep(time.Millisecond)
+	}
+	time.Sleep(2 * absence) // the leader does not take the client for gone
+	c.write(0, "RPUSH q x")
+	select {
+	case got := <-answer:
+		if got != "*2\r\n$1\r\nq\r\n$1\r\nx\r\n<nil>" {
+			t.Errorf("got %q", got)
+		}
+	case <-time.After(3 * time.Second):
+		t.Error("the client still waits")
+	}
+}
+
+// A node leads again after a while. What it knew about absent nodes is out of date, so clients keep their place.
+func TestOldAbsenceDoesNotCount(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, nil)
+	leader := c.leader()
+	n := c.nodes[leader]
+	go c.nodes[(leader+1)%3].Await(t.Context(), 1, call("BLPOP q 0"))
+	c.eventually(func() error {
+		if len(n.machine.Waiters()) == 0 {
+			return errors.New("nobody waits")
+		}
+		return nil
+	})
+	time.Sleep(absence / 2) // until the leader knows that the client's node is there
+	before := n.machine.Index()
+	n.awaited.mu.Lock()
+	n.awaited.asked = time.Now().Add(-time.Hour)
+	for incarnation := range n.awaited.heard {
+		n.awaited.heard[incarnation] = n.awaited.asked
+	}
+	n.awaited.mu.Unlock()
+	time.Sleep(absence / 2)
+	if after := n.machine.Index(); after != before {
+		t.Errorf("%d more entries: the client was dropped and asked again", after-before)
+	}
+}
+
+// Any number of connections may ask for the answers to an agent's clients. Only the last one gets them: each answer can be
+// long, and the log would have to wait.
+func TestOneConnectionHearsAnswers(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, nil)
+	n, heard := c.nodes[0], []int{0, 0, 0}
+	var stops []func()
+	for i := range heard {
+		stops = append(stops, n.AnswersFor(7, func(uint64, fsm.Reply) { heard[i]++ }))
+	}
+	n.passOn(fsm.ServedWaiter{Origin: 7})
+	stops[0]()
+	n.passOn(fsm.ServedWaiter{Origin: 7})
+	stops[2]()
+	n.passOn(fsm.ServedWaiter{Origin: 7})
+	if fmt.Sprint(heard) != "[0 0 2]" {
+		t.Errorf("the connections have heard %v answers", heard)
+	}
+}
+
+// A client at another node gets a long element. The leader does not send that over the link, which is for short messages
+// and would break.
+func TestLongAnswer(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, nil)
+	leader := c.leader()
+	n, other := c.nodes[leader], c.nodes[(leader+1)%3]
+	answer := make(chan int, 1)
+	go func() {
+		reply, _ := other.Await(t.Context(), 1, call("BLPOP q 0"))
+		answer <- len(reply)
+	}()
+	c.eventually(func() error {
+		if len(n.machine.Waiters()) == 0 {
+			return errors.New("nobody waits")
+		}
+		return nil
+	})
+	link := n.peers.link(other.identity.NodeID)
+	c.write(leader, "RPUSH q "+strings.Repeat("x", 2<<20))
+	if got := <-answer; got < 2<<20 {
+		t.Errorf("the client gets %d bytes", got)
+	}
+	broken := make(chan error, 1)
+	link.send(rpcListening, nil, func(_ []byte, err error) { broken <- err })
+	if err := <-broken; err != nil {
+		t.Errorf("the link is broken: %v", err)
+	}
+}

@@ -1,0 +1,109 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/peertls"
+	"holdfast/cluster/socket"
+	"holdfast/cluster/storage"
+	"holdfast/fsm"
+)
+
+// Survey says whom CheckLost asks beside the recorded members, and how.
+type Survey struct {
+	Join        []string             // more bus addresses, as in Config.Join
+	Ignore      []string             // addresses not to ask
+	Credentials *peertls.Credentials // nil: the bus is not encrypted
+}
+
+// CheckLost asks the old members whether the cluster really is lost. It returns an error if a majority
+// lives, if another survivor has been recovered, or if a node answers that cannot be asked and so may be
+// either. An address that stays silent is no obstacle.
+func (r *Remains) CheckLost(ctx context.Context, s Survey) error {
+	names := slices.Clone(s.Join)
+	for _, server := range r.Members {
+		names = append(names, busOf(server))
+	}
+	answers, refusals := s.ask(ctx, names)
+	var alive []string
+	if r.Superseded == "" {
+		answers = append(answers, hello{NodeID: r.NodeID, ClusterID: r.ClusterID, Directory: r.directory})
+	}
+	for _, h := range answers {
+		switch {
+		case IsReplaced(r.ClusterID, h.ClusterID):
+			return fmt.Errorf("node %q at %s has already been recovered, as cluster %s. Keep this directory, and let this node join that cluster with another --dir", h.NodeID, h.Bus, h.ClusterID)
+		case h.ClusterID != r.ClusterID:
+		case h.Leader != "":
+			return fmt.Errorf("the cluster is not lost: node %q follows a leader at %s, so a quorum is alive. Start this node as it is", h.NodeID, h.Leader)
+		case slices.ContainsFunc(r.Members, func(m raft.Server) bool { return votesAs(m, h) }) && !slices.Contains(alive, h.NodeID):
+			alive = append(alive, h.NodeID)
+		}
+	}
+	if slices.Sort(alive); len(alive) > len(r.Voters())/2 {
+		return fmt.Errorf("the cluster is not lost: %s are a majority, and have their data. Start this node as it is", strings.Join(alive, ", "))
+	}
+	return errors.Join(refusals...)
+}
+
+// votesAs reports whether a node is this voter.
+func votesAs(server raft.Server, h hello) bool {
+	return server.Suffrage == raft.Voter && string(server.ID) == h.NodeID && (directoryOf(server) == "" || directoryOf(server) == h.Directory)
+}
+
+// ask returns the hellos of the nodes behind these names, and an error for each that refuses the handshake.
+func (s Survey) ask(ctx context.Context, names []string) (answers []hello, refusals []error) {
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		wg.Go(func() {
+			addresses, _ := resolve(ctx, name)
+			for _, address := range addresses {
+				if slices.Contains(s.Ignore, name) || slices.Contains(s.Ignore, address) {
+					continue
+				}
+				wg.Go(func() {
+					h, err := s.greet(ctx, address)
+					mu.Lock()
+					defer mu.Unlock()
+					if err == nil {
+						answers = append(answers, h)
+					} else if err = peertls.Explain(err); errors.As(err, new(*peertls.Error)) {
+						refusals = append(refusals, fmt.Errorf("a node answers at %s but cannot be asked: %w. It may be a live member, or a survivor that was recovered and has a new secret. "+
+							"Give the secret or certificates of the cluster; if that node is neither, add --ignore %[1]s", address, err))
+					}
+				})
+			}
+		})
+	}
+	wg.Wait()
+	return answers, refusals
+}
+
+// greet introduces itself as a new node, which changes nothing at the other one.
+func (s Survey) greet(ctx context.Context, address string) (hello, error) {
+	conn, err := socket.DialContext(ctx, address, helloTimeout)
+	if err != nil {
+		return hello{}, err
+	}
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(helloTimeout))
+	if s.Credentials != nil {
+		if conn, err = s.Credentials.Handshake(conn, false); err != nil {
+			return hello{}, err
+		}
+	}
+	h := hello{NodeID: "recover-" + storage.NewDirectoryID(), Version: busVersion, Supports: uint64(fsm.LatestVersion)}
+	if err := writeHello(conn, linkConn, h); err != nil {
+		return hello{}, err
+	}
+	return readHello(conn)
+}

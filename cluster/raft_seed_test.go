@@ -1,0 +1,102 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+func seedOf(lines ...string) (*fsm.Machine, error) {
+	m := fsm.New()
+	m.Apply(40, fsm.Stamp(fsm.AppendRegistration(nil, 1, "old", 1, 0), fsm.Version3))
+	section := fsm.Section{Incarnation: 40, Count: len(lines)}
+	for i, line := range lines {
+		section.Requests = fsm.AppendRequest(section.Requests, uint64(i+1), fsm.Request{Calls: []fsm.Call{call(line)}})
+	}
+	m.Apply(41, fsm.AppendEntry(nil, 1, 0, []fsm.Section{section}))
+	var file bytes.Buffer
+	m.Snapshot().WriteBackup(&file)
+	return fsm.LoadBackup(&file, true)
+}
+
+func TestSeedReachesEveryNodeOnce(t *testing.T) {
+	var loads atomic.Int32
+	c := newCluster(t, 3, func(config *Config) {
+		config.Seed = func(context.Context) (*fsm.Machine, error) {
+			loads.Add(1)
+			return seedOf("SET k old", "SET other 1", "ACL SETUSER app on")
+		}
+	})
+	c.hold(2)
+	before := loads.Load()
+	c.write(0, "SET k new")
+	for i := range c.nodes {
+		c.stop(i)
+	}
+	for i := range c.nodes {
+		c.start(i)
+	}
+	c.ready()
+	for i, n := range c.nodes {
+		if got := c.read(i, "GET k"); got != "$3\r\nnew\r\n" || n.Users().Get("app") == nil {
+			t.Errorf("n%d has %q, and the users %v", i+1, got, n.Users().All())
+		}
+	}
+	if loads.Load() != before {
+		t.Error("a restart has loaded the seed again")
+	}
+}
+
+func TestNobodyIsServedBeforeTheSeed(t *testing.T) {
+	config, failure, loading := DefaultConfig(), make(chan error, 1), make(chan struct{})
+	config.Dir, config.Bus, config.CommitTimeout, config.Logger = t.TempDir(), "127.0.0.1:0", 10*time.Minute, slog.New(slog.DiscardHandler)
+	config.Seed = func(context.Context) (*fsm.Machine, error) {
+		close(loading)
+		return nil, <-failure
+	}
+	n, err := Open(t.Context(), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	<-loading
+	if err := n.Ready(); err == nil || !strings.Contains(err.Error(), "restoring") {
+		t.Errorf("Ready: %v", err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if replies, err := n.ReadLocal(ctx, []fsm.Call{call("GET k")}, 1); err != ErrNotFormed || ctx.Err() != nil {
+		t.Errorf("a local read: %q, %v; it has waited for the seed: %v", replies, err, ctx.Err() != nil)
+	}
+	ctx, cancel = context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	if replies, err := n.Write(ctx, []fsm.Request{{Calls: []fsm.Call{call("SET k v")}}}, 1); err == nil {
+		t.Errorf("a write: %q", replies)
+	}
+	damaged := errors.New("damaged")
+	failure <- damaged
+	if <-n.Done(); !errors.Is(n.Err(), damaged) || n.clusterID() != "" {
+		t.Errorf("the node has ended with %v, in cluster %q", n.Err(), n.clusterID())
+	}
+}
+
+func TestNoPromiseToFounderWithoutSeed(t *testing.T) {
+	for _, request := range [][]byte{nil, {0}, {1}} { // an earlier release sends no flag
+		n := &Node{log: slog.New(slog.DiscardHandler), config: Config{Seed: func(context.Context) (*fsm.Machine, error) { return seedOf() }}}
+		n.formation = &formation{n: n, clear: true}
+		var e wire.Encoder
+		e.String("n1")
+		answer, err := n.handlePromise(&wire.Decoder{Buf: append(e.Buf, request...)})()
+		if d := (wire.Decoder{Buf: answer}); err != nil || d.Bool() != bytes.Equal(request, []byte{1}) {
+			t.Errorf("to a founder with the flag %v: %v, %v", request, answer, err)
+		}
+	}
+}

@@ -1,0 +1,56 @@
+package socket
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"time"
+)
+
+// LookupTimeout bounds a name lookup. It outlasts a dead first name server (5 s by default), and a search list of slow ones.
+const LookupTimeout = 10 * time.Second
+
+// Lookup returns the IP addresses of a host, within LookupTimeout. An IP address is returned as it is.
+func Lookup(ctx context.Context, host string) ([]string, error) {
+	return lookup(ctx, net.DefaultResolver.LookupHost, host)
+}
+
+// resolver is net.Resolver.LookupHost, except in tests.
+type resolver func(ctx context.Context, host string) ([]string, error)
+
+func lookup(ctx context.Context, resolve resolver, host string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, LookupTimeout)
+	defer cancel()
+	return resolve(ctx, host)
+}
+
+// Dial connects to a TCP address. The timeout bounds the connect to each of the host's IP addresses, tried in turn, but not
+// the lookup: callers choose it for a round trip, and a slower name server would prevent every connection.
+func Dial(address string, timeout time.Duration) (net.Conn, error) {
+	return DialContext(context.Background(), address, timeout)
+}
+
+// DialContext is Dial that also gives up when ctx ends.
+func DialContext(ctx context.Context, address string, timeout time.Duration) (net.Conn, error) {
+	return dial(ctx, net.DefaultResolver.LookupHost, address, timeout)
+}
+
+func dial(ctx context.Context, resolve resolver, address string, timeout time.Duration) (net.Conn, error) {
+	host, port, err := net.SplitHostPort(address)
+	ips := []string{host}
+	if host != "" {
+		ips, err = lookup(ctx, resolve, host)
+	}
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
+	}
+	dialer := net.Dialer{Timeout: timeout}
+	for _, ip := range ips {
+		c, failed := dialer.DialContext(ctx, "tcp", net.JoinHostPort(ip, port))
+		if failed == nil {
+			return wrap(c), nil
+		}
+		err = cmp.Or(err, failed)
+	}
+	return nil, err
+}

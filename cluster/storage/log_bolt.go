@@ -1,0 +1,126 @@
+package storage
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"path/filepath"
+
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"go.etcd.io/bbolt"
+)
+
+// boltLogFile is the log of format 1 with --log-store bolt. It is migrated in three steps:
+//
+//  1. copyBoltLog writes its entries to a new WAL.
+//  2. LoadIdentity sets the format in node.json. This commits the migration: until then the Bolt
+//     file is the log, the release that wrote it can go on with it, and step 1 starts over.
+//  3. dropBoltLog removes the file, once Open has found the WAL complete.
+//
+// Term, vote and snapshots are in the same files with either log.
+const boltLogFile = "log.db"
+
+// migrateBoltLog takes steps 1 and 2.
+func migrateBoltLog(c Config, id Identity) (Identity, error) {
+	if id.ClusterID != "" { // otherwise the node has no log
+		c.Logger.Info("migrating the Bolt log to a WAL", "dir", c.Dir)
+		if err := copyBoltLog(c); err != nil {
+			return Identity{}, err
+		}
+	}
+	id.LogStore = logFormat
+	return id, id.Save(c)
+}
+
+// copyBoltLog replaces the WAL by a durable copy of the Bolt log, which it only reads.
+func copyBoltLog(c Config) error {
+	s := newStorage(c, &Health{})
+	path, dir := filepath.Join(s.dir, boltLogFile), filepath.Join(s.dir, walDir)
+	if _, err := c.FS.Size(path); err != nil {
+		return missingIsDamage(path, err)
+	}
+	if err := c.FS.RemoveAll(dir); err != nil {
+		return err
+	}
+	log, err := s.openLog(c, false)
+	if err == nil {
+		err = readBoltLog(path, log.StoreLogs)
+	}
+	if err = errors.Join(err, s.Close()); err == nil {
+		err = c.FS.SyncDir(s.dir)
+	}
+	if err != nil {
+		return fmt.Errorf("migrate the Bolt log: %w", err)
+	}
+	return nil
+}
+
+// readBoltLog passes all entries to store, in batches.
+func readBoltLog(path string, store func([]*raft.Log) error) error {
+	var log *raftboltdb.BoltStore
+	var first, last uint64
+	err := withBoltRecovery(path, func() (err error) {
+		if log, err = openBolt(path, &bbolt.Options{ReadOnly: true}); err != nil {
+			return err
+		}
+		if first, err = log.FirstIndex(); err == nil {
+			last, err = log.LastIndex()
+		}
+		return err
+	})
+	if log != nil {
+		defer log.Close()
+	}
+	for next := max(first, 1); err == nil && next <= last; {
+		var batch []*raft.Log
+		err = withBoltRecovery(path, func() (err error) {
+			batch, err = readBoltBatch(log, next, last)
+			return err
+		})
+		if err == nil {
+			next += uint64(len(batch))
+			err = store(batch)
+		}
+	}
+	return err
+}
+
+// readBoltBatch reads about a megabyte of entries, and at least one.
+func readBoltBatch(log raft.LogStore, first, last uint64) (batch []*raft.Log, err error) {
+	for index, size := first, 0; index <= last && size < 1<<20; index++ {
+		entry := new(raft.Log)
+		if err := log.GetLog(index, entry); err != nil {
+			return nil, fmt.Errorf("entry %d: %w", index, err)
+		}
+		if entry.Index != index || !bytes.Equal(entry.Extensions, boltEntrySum(entry)) {
+			return nil, fmt.Errorf("checksum mismatch in entry %d", index)
+		}
+		entry.Extensions = nil
+		batch, size = append(batch, entry), size+len(entry.Data)+64
+	}
+	return batch, nil
+}
+
+// boltEntrySum is what a Bolt log has in an entry's Extensions: the CRC-32C of
+// index u64 | term u64 | type u8 | data, all big-endian.
+func boltEntrySum(entry *raft.Log) []byte {
+	head := binary.BigEndian.AppendUint64(nil, entry.Index)
+	head = append(binary.BigEndian.AppendUint64(head, entry.Term), byte(entry.Type))
+	return binary.BigEndian.AppendUint32(nil, crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, entry.Data))
+}
+
+// dropBoltLog takes step 3, if it is still to be taken.
+func (s *Storage) dropBoltLog(c Config) error {
+	path := filepath.Join(s.dir, boltLogFile)
+	if found, err := exists(s.fs, path); !found {
+		return err
+	}
+	// An earlier start may have ended between renaming node.json and syncing its directory.
+	if err := s.fs.SyncDir(c.Dir); err != nil {
+		return err
+	}
+	return s.fs.Remove(path)
+}

@@ -1,0 +1,114 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/cluster/storage"
+	"holdfast/fsm"
+)
+
+// runs waits until every running node is at a version.
+func (c *testCluster) runs(want fsm.Version) {
+	c.t.Helper()
+	c.eventually(func() error {
+		for i, n := range c.nodes {
+			if n != nil && n.machine.Version() != want {
+				return fmt.Errorf("node %d runs version %d, want %d", i+1, n.machine.Version(), want)
+			}
+		}
+		return nil
+	})
+}
+
+// NoRace: rising to version 3 changes the members' addresses in raft.
+func TestVersionRisesWhenAllMembersAllowNoRace(t *testing.T) {
+	t.Parallel()
+	limit := 2
+	c := newCluster(t, 3, func(config *Config) { config.MaxClusterVersion = limit })
+	c.write(0, "SET k v")
+	c.runs(fsm.Version2)
+	for _, n := range c.nodes { // without entries after it, a snapshot does not name the version
+		if err := n.Save(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i := range c.nodes {
+		c.stop(i)
+	}
+
+	limit = 0
+	c.start(0)
+	c.start(1)
+	c.eventually(c.nodes[0].Ready)
+	if got := c.write(0, "SET k w IFEQ v"); got != "+OK\r\n" {
+		t.Errorf("a command of version 2 with a member down: %q", got)
+	}
+	time.Sleep(3 * versionInterval)
+	c.runs(fsm.Version2)
+	c.eventually(func() error {
+		if got := c.nodes[0].Status().HeldBackBy; !slices.Equal(got, []string{"n3"}) {
+			return fmt.Errorf("held back by %q, want the member that is down", got)
+		}
+		return nil
+	})
+	released := hello{NodeID: "n4", Version: busVersion}
+	if err := c.nodes[0].checkVersion(released); err != nil {
+		t.Errorf("a node of version 2 is refused at version 2: %v", err)
+	}
+
+	c.start(2)
+	c.runs(fsm.LatestVersion)
+	for i := range c.nodes {
+		c.stop(i)
+		config := c.config(i)
+		if id, err := storage.LoadIdentity(config.storage(), config.ID); err != nil || id.ClusterVersion != uint64(fsm.LatestVersion) {
+			t.Errorf("directory %d records version %d, %v", i+1, id.ClusterVersion, err)
+		}
+	}
+	c.start(0) // alone, it applies nothing
+	if err := c.nodes[0].checkVersion(released); err == nil || refusedAs(&refusal{text: err.Error()}, otherCluster) == nil {
+		t.Errorf("a node of version 2 gets %v, want a final refusal", err)
+	}
+}
+
+func TestNodeStopsBelowItsClustersVersion(t *testing.T) {
+	t.Parallel()
+	n := newCluster(t, 1, nil).nodes[0]
+	next := uint64(fsm.LatestVersion + 1)
+	if err := n.checkVersion(hello{NodeID: "n2", ClusterID: "another", Supports: next, Runs: next}); err != nil {
+		t.Fatalf("the version of another cluster matters: %v", err)
+	}
+	n.checkVersion(hello{NodeID: "n2", ClusterID: n.clusterID(), Supports: next, Runs: next})
+	<-n.Done()
+	if err := n.Err(); !strings.Contains(err.Error(), "start a newer release") {
+		t.Errorf("stopped with %v", err)
+	}
+}
+
+func TestStorageSupportsTheLatestVersion(t *testing.T) {
+	if uint64(storage.LatestVersion) != uint64(fsm.LatestVersion) {
+		t.Errorf("storage supports version %d, the state machine %d", storage.LatestVersion, fsm.LatestVersion)
+	}
+}
+
+func TestNewerCommandsStayOutOfTheLog(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, func(config *Config) { config.MaxClusterVersion = 1 })
+	c.write(0, "SET k v")
+	index := c.nodes[0].machine.Index()
+	for line, want := range map[string]string{"XADD s * f v": "needs cluster version 2", "SET k w IFEQ v": "needs cluster version 2", "LATER": "unknown command"} {
+		if got := c.write(0, line); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", line, got, want)
+		}
+	}
+	if now := c.nodes[0].machine.Index(); now != index {
+		t.Errorf("%d entries were written", now-index)
+	}
+	if got, _ := c.pipeline(0, "INCR n; PFADD h a; INCR n"); !strings.HasPrefix(got, ":1 -ERR 'pfadd'") || !strings.HasSuffix(got, " :2") {
+		t.Errorf("in a pipeline: %q", got)
+	}
+}

@@ -1,0 +1,32 @@
+package cluster
+
+import (
+	"strconv"
+	"testing"
+
+	"holdfast/fsm"
+)
+
+// A read that postpones the end of a session is in the log when it is answered, also between the writes of a pipeline.
+func TestReadsThatPostponeAreCommitted(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, nil)
+	c.runs(fsm.LatestVersion)
+	c.write(0, "POLICY SET s USER @json.user PROBATION 1h")
+	for i := range 2 * len(c.nodes) {
+		key, node := "s"+strconv.Itoa(i), i/2
+		c.write(0, "SET "+key+" {}")
+		c.caughtUp()
+		if got := c.read(node, "TTL "+key); got == string(fsm.Int(-1)) {
+			t.Fatalf("%s is not on probation", key)
+		}
+		if i%2 == 0 {
+			c.read(node, "GET "+key)
+		} else {
+			c.pipeline(node, "INCR n; GET "+key+"; INCR n")
+		}
+		if got := c.read(c.leader(), "TTL "+key); got != string(fsm.Int(-1)) {
+			t.Errorf("after a read at n%d, %s has the TTL %q", node+1, key, got)
+		}
+	}
+}

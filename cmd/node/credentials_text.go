@@ -1,0 +1,77 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"holdfast/cluster/peertls"
+	"holdfast/resp/text"
+)
+
+// parseSecrets returns the words of a secret file outside its comments.
+func parseSecrets(data []byte) (secrets []string, err error) {
+	lines, err := text.Lines(data)
+	if err != nil {
+		return nil, err
+	}
+	for _, line := range lines {
+		words := strings.FieldsFunc(line.Text, text.IsBlank)
+		if line.IsComment() && (len(words) > 1 || isShortSecret(line.Text) || strings.Trim(line.Text, "#-=") == "") {
+			continue
+		}
+		if line.IsComment() && len(lines) > 1 {
+			return nil, fmt.Errorf("line %d could be a secret or a comment: put a space after the # of a comment", line.Number)
+		}
+		if err := line.Check(); err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(words, isShortSecret) {
+			return nil, fmt.Errorf("line %d is no secret: want at least %d random characters without spaces; a comment needs a line of its own",
+				line.Number, peertls.MinSecret)
+		}
+		secrets = append(secrets, words...)
+	}
+	return secrets, nil
+}
+
+func isShortSecret(word string) bool { return len(word) < peertls.MinSecret }
+
+// fromSecrets makes credentials of a secret file's contents. former is what the earlier releases read in its place.
+func (u upgrade) fromSecrets(data, former []byte) (*peertls.Credentials, error) {
+	secrets, err := parseSecrets(data)
+	for _, secret := range secrets { // an upgraded node may present it so, until its file is saved without the BOM
+		secrets = append(secrets, "\ufeff"+secret)
+	}
+	if old := formerSecrets(former, data); len(u.differing) > 0 && len(old) > 0 {
+		secrets, err = append(old, secrets...), nil // first, because the nodes that are not upgraded accept no other
+	}
+	if err != nil {
+		return nil, err
+	}
+	return peertls.FromSecrets(strings.Join(secrets, "\n"))
+}
+
+// parsePassword returns the password in a password file, without the white space around it. If the file is not text, it
+// returns a *text.Error, and the bytes that the password then consists of.
+func parsePassword(data []byte) (string, error) {
+	decoded, err := text.Decode(data)
+	if err != nil {
+		return strings.TrimSpace(string(data)), err
+	}
+	lines, _ := text.Lines(data)
+	if at := slices.IndexFunc(lines, text.Line.IsComment); at >= 0 && len(lines) > 1 {
+		return "", fmt.Errorf("line %d looks like a comment: the file must hold only the password", lines[at].Number)
+	}
+	return strings.TrimFunc(decoded, text.IsBlank), nil
+}
+
+// withoutPath removes the path from an error of the file system, for a flag that is easily given the credential itself.
+func withoutPath(err error) error {
+	if pathError, ok := errors.AsType[*fs.PathError](err); ok {
+		return pathError.Err
+	}
+	return err
+}

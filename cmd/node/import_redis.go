@@ -1,0 +1,249 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/mattn/go-isatty"
+
+	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/cmd/node/internal/typed"
+	"holdfast/cmd/node/transfer"
+)
+
+type importRedis struct {
+	importFlags
+	URL  string `arg:"" optional:"" name:"url" help:"The source: redis://[USER:PASSWORD@]HOST:PORT[/DB], rediss:// for TLS; any node of a Redis Cluster. Without DB, all databases."`
+	From string `help:"The source, instead of the argument." placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
+	sourceTLS
+	Match  string `env:"-" help:"Only keys that match this glob, and no function libraries." placeholder:"PATTERN"`
+	Rate   int    `env:"-" help:"Most keys per second. Default: no limit." placeholder:"N"`
+	Verify bool   `env:"-" help:"Compare both sides and name what differs: instead of copying, or after it with --replace or --mirror."`
+	Mirror bool   `env:"-" help:"Like --replace, and remove the keys within --prefix, --match and the database that the source lacks."`
+}
+
+func (i *importRedis) Run() error {
+	options, db, err := i.options()
+	if err != nil {
+		return err
+	}
+	r := liveImport{importRedis: i, out: os.Stdout, messages: os.Stderr, terminal: isatty.IsTerminal(os.Stderr.Fd())}
+	err = r.run(context.Background(), options, db)
+	if errors.As(err, new(x509.UnknownAuthorityError)) {
+		err = fmt.Errorf("%w (--source-tls-ca verifies the source, --tls-ca the target)", err)
+	}
+	return err
+}
+
+// options also returns the databases that the command line names, or -1.
+func (i *importRedis) options() (o keycopy.Options, db keycopy.DB, err error) {
+	from := cmp.Or(i.URL, i.From)
+	switch {
+	case from == "":
+		return o, db, errors.New("no source: give its URL, or set HOLDFAST_FROM")
+	case i.Batch < 1:
+		return o, db, fmt.Errorf("batch %d: want at least 1", i.Batch)
+	case i.Rate < 0:
+		return o, db, fmt.Errorf("rate %d: want keys per second, or 0 for no limit", i.Rate)
+	case (i.SourceTLSCert == "") != (i.SourceTLSKey == ""):
+		return o, db, errors.New("--source-tls-cert and --source-tls-key belong together")
+	}
+	source, err := typed.ParseURL(from)
+	if err != nil {
+		return o, db, fmt.Errorf("the source is no URL: %w", err)
+	}
+	o = keycopy.Options{Match: i.Match, Prefix: i.Prefix, Replace: i.Replace || i.Mirror, DryRun: i.DryRun, DistrustEmpty: true,
+		Batch: i.Batch, Rate: i.Rate, Patience: i.Timeout}
+	o.Source.URLs, db.From = []typed.URL{source}, source.DB
+	if o.Target.URLs, db.To, err = transfer.ParseTargets(i.To, i.DB); err != nil {
+		return o, db, err
+	}
+	if o.Target.TLS, err = i.config(i.To...); err != nil {
+		return o, db, err
+	}
+	o.Source.TLS, err = clientTLS{i.SourceTLSCA, i.SourceTLSCert, i.SourceTLSKey}.config(from)
+	return o, db, err
+}
+
+// liveImport is one run of importRedis.
+type liveImport struct {
+	*importRedis
+	out, messages io.Writer
+	terminal      bool
+
+	copier    *keycopy.Copier
+	databases []keycopy.DB
+	total     int64 // keys in them at the source; -1 if the pattern leaves that open
+
+	counts    map[keycopy.Outcome]int // of the present phase
+	done, end int64                   // of the bar; end is -1 if unknown
+	bar       *bar                    // nil between phases, and without a terminal
+}
+
+func (r *liveImport) run(ctx context.Context, o keycopy.Options, named keycopy.DB) (err error) {
+	o.Report, o.Notice = r.count, func(text string) { r.say("note: %s", text) }
+	if r.copier, err = keycopy.Open(ctx, o); err != nil {
+		return err
+	}
+	defer r.copier.Close()
+	if err := r.chooseDatabases(ctx, named); err != nil {
+		return err
+	}
+	if o.Replace || !r.Verify {
+		if err := r.copy(ctx); err != nil || !r.Verify {
+			return err
+		}
+	}
+	return r.verify(ctx)
+}
+
+func (r *liveImport) chooseDatabases(ctx context.Context, named keycopy.DB) error {
+	sizes, err := r.copier.Databases(ctx)
+	if err != nil {
+		return err
+	}
+	numbers := slices.Sorted(maps.Keys(sizes))
+	if named.From >= 0 || len(numbers) == 0 {
+		numbers = []int{max(named.From, 0)}
+	}
+	for _, from := range numbers {
+		db := keycopy.DB{From: from, To: named.To}
+		if db.To < 0 {
+			db.To = from
+		}
+		r.databases, r.total = append(r.databases, db), r.total+sizes[from]
+	}
+	if r.total == 0 {
+		r.say("note: the source has no keys in database %d", numbers[0])
+	}
+	if r.Match != "" || r.total == 0 {
+		r.total = -1
+	}
+	switch {
+	case !r.Mirror && !r.Verify:
+	case len(numbers) > 1 && named.To >= 0:
+		return fmt.Errorf("--mirror and --verify cannot merge the source's databases %v into one: name one in its URL", numbers)
+	case named.From < 0 && named.To < 0:
+		others, _ := r.copier.TargetDatabases(ctx) // only for the note
+		for _, db := range slices.Sorted(maps.Keys(others)) {
+			if !slices.Contains(numbers, db) {
+				r.say("note: database %d is left out, since only the target has keys in it", db)
+			}
+		}
+	}
+	return nil
+}
+
+// phase runs a method on each database, with a progress bar.
+func (r *liveImport) phase(ctx context.Context, total int64, method func(context.Context, keycopy.DB) error) error {
+	if r.done, r.end = 0, total; r.terminal {
+		r.bar = new(newBar(total))
+		defer func() { r.bar.Clear(); r.bar = nil }()
+	}
+	for _, db := range r.databases {
+		if err := method(ctx, db); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *liveImport) copy(ctx context.Context) error {
+	r.counts = map[keycopy.Outcome]int{}
+	begun := time.Now()
+	err := r.phase(ctx, r.total, r.copier.Copy)
+	if err == nil && r.Match == "" {
+		err = r.copier.CopyFunctions(ctx)
+	}
+	s := transfer.Summary{Taken: r.counts[keycopy.Copied], Skipped: map[string]int{
+		"there already": r.counts[keycopy.Present], "expired or deleted meanwhile": r.counts[keycopy.Gone], "failed": r.counts[keycopy.Failed]}}
+	maps.DeleteFunc(s.Skipped, func(_ string, n int) bool { return n == 0 })
+	if err != nil && s.Read() == 0 {
+		return err
+	}
+	if s.Read() == 0 && r.Match != "" {
+		r.say("note: no key matches %q", r.Match)
+	}
+	r.report(r.out, s, time.Since(begun))
+	if err == nil && r.Mirror {
+		err = r.phase(ctx, -1, r.copier.Prune)
+		verb := "removed"
+		if r.DryRun {
+			verb = "would be removed"
+		}
+		fmt.Fprintf(r.out, "%8d %s\n", r.counts[keycopy.Removed], verb)
+	}
+	if failed := r.counts[keycopy.Failed]; err == nil && failed > 0 {
+		err = fmt.Errorf("import incomplete: %d keys failed", failed)
+	}
+	return err
+}
+
+func (r *liveImport) verify(ctx context.Context) error {
+	r.counts = map[keycopy.Outcome]int{}
+	begun := time.Now()
+	err := r.phase(ctx, r.total, r.copier.Compare)
+	all := 0
+	for _, n := range r.counts {
+		all += n
+	}
+	if err != nil && all == 0 {
+		return err
+	}
+	fmt.Fprintf(r.out, "%8d compared, in %v\n", all, time.Since(begun).Round(time.Millisecond))
+	for _, outcome := range []keycopy.Outcome{keycopy.Equal, keycopy.Differs, keycopy.Missing, keycopy.Extra, keycopy.Failed} {
+		if n := r.counts[outcome]; n > 0 || outcome == keycopy.Equal {
+			fmt.Fprintf(r.out, "%8d %s\n", n, cmp.Or(findings[outcome], string(outcome)))
+		}
+	}
+	if unequal := all - r.counts[keycopy.Equal]; err == nil && unequal > 0 {
+		err = fmt.Errorf("verification failed for %d of %d keys", unequal, all)
+	}
+	return err
+}
+
+// findings are the outcomes for which each key is named.
+var findings = map[keycopy.Outcome]string{
+	keycopy.Failed: "failed", keycopy.Differs: "different", keycopy.Missing: "only at the source", keycopy.Extra: "only at the target",
+}
+
+func (r *liveImport) count(e keycopy.Event) {
+	r.counts[e.Outcome]++
+	if r.done++; r.bar != nil {
+		if r.end >= 0 && r.done > r.end { // the source has grown
+			r.end = r.done + r.done/100
+			r.bar.ChangeMax64(r.end)
+		}
+		r.bar.Set64(r.done)
+	}
+	finding := findings[e.Outcome]
+	if e.Outcome == keycopy.Removed && r.DryRun {
+		finding = "would be removed"
+	}
+	if finding == "" {
+		return
+	}
+	name := fmt.Sprintf("%q in database %d", e.Key, e.DB)
+	if e.DB < 0 {
+		name = fmt.Sprintf("library %q", e.Key)
+	}
+	if e.Detail != "" {
+		name += ": " + e.Detail
+	}
+	r.say("%s: %s", finding, name)
+}
+
+func (r *liveImport) say(format string, args ...any) {
+	if r.bar != nil {
+		r.bar.Clear()
+	}
+	fmt.Fprintf(r.messages, format+"\n", args...)
+}

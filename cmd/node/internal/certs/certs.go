@@ -1,0 +1,105 @@
+// Package certs serves TLS from files that can be replaced while the process runs.
+package certs
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"holdfast/cluster/peertls"
+	"holdfast/cmd/node/internal/pemfile"
+)
+
+// Files names the files for TLS between this node and its clients.
+type Files struct {
+	Cert, Key string // this node's certificate with its chain, and its private key
+	CA        string // certificates that sign those of clients; "" if clients need none
+	Clients   tls.ClientAuthType
+}
+
+// Configs has the configurations that Files.Open reads from the files.
+type Configs struct {
+	clients, http *tls.Config
+	Expiry        time.Time // of the first certificate in the chain that expires
+}
+
+// ForClients is for the Redis port.
+func (c Configs) ForClients() *tls.Config { return c.clients }
+
+// ForHTTP completes the handshake with any certificate or none, because health checks have none. See CheckHTTPClient.
+func (c Configs) ForHTTP() *tls.Config { return c.http }
+
+// CheckHTTPClient applies the Redis port's demand for a certificate, if there is one, to a connection of ForHTTP.
+func (c Configs) CheckHTTPClient(state tls.ConnectionState) error {
+	if c.clients.ClientAuth != tls.RequireAndVerifyClientCert {
+		return nil
+	}
+	if len(state.PeerCertificates) == 0 {
+		return errors.New("none was presented")
+	}
+	options := x509.VerifyOptions{Roots: c.clients.ClientCAs, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+	for _, signer := range state.PeerCertificates[1:] {
+		options.Intermediates.AddCert(signer)
+	}
+	_, err := state.PeerCertificates[0].Verify(options)
+	return err
+}
+
+// Open reads the files, and follows their changes: see Reloaded.
+func (s Files) Open(log *slog.Logger) (Source, error) { return Reloaded(log, s.files(), s.load) }
+
+// files lists the files to watch.
+func (s Files) files() []string {
+	return slices.DeleteFunc([]string{s.Cert, s.Key, s.CA}, func(file string) bool { return file == "" })
+}
+
+// load reads the files. It returns new configurations each time, so no session can be resumed
+// that began with a certificate which has been replaced since.
+func (s Files) load() (Configs, error) {
+	pair, err := pemfile.KeyPair(s.Cert, s.Key)
+	if err != nil {
+		return Configs{}, err
+	}
+	c := Configs{
+		Expiry:  pair.Leaf.NotAfter,
+		clients: &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12, ClientAuth: s.Clients},
+		http:    &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12},
+	}
+	for _, der := range pair.Certificate[1:] {
+		signer, err := x509.ParseCertificate(der)
+		if err != nil {
+			return Configs{}, fmt.Errorf("certificate %s: %w", s.Cert, err)
+		}
+		if signer.NotAfter.Before(c.Expiry) {
+			c.Expiry = signer.NotAfter
+		}
+	}
+	if s.CA != "" {
+		c.clients.ClientCAs, err = pemfile.Pool(s.CA)
+	}
+	if s.Clients == tls.RequireAndVerifyClientCert {
+		c.http.ClientAuth, c.http.ClientCAs = tls.RequestClientCert, c.clients.ClientCAs
+	}
+	return c, err
+}
+
+// WarnOfExpiry logs a line each day while a certificate is about to expire or has expired, and at
+// the moment when it expires. It returns when ctx ends.
+func WarnOfExpiry(ctx context.Context, log *slog.Logger, certificate string, expiry func() time.Time) {
+	warner := peertls.ExpiryWarner{
+		Log:     log.With("certificate", certificate),
+		Soon:    "certificate expires soon",
+		Expired: "certificate has expired: clients that verify it will refuse this node",
+	}
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-time.After(warner.Check(expiry())):
+		}
+	}
+}

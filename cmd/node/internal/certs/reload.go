@@ -1,0 +1,94 @@
+package certs
+
+import (
+	"log/slog"
+	"os"
+	"os/signal"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// Reloaded calls load, and returns a function that returns its latest result. It calls load again at SIGHUP, and when that
+// function finds one of the files changed; it looks at most once a second. If load fails, the last good value stays, the
+// error is logged once, and each look tries again, because only one of several files may have been replaced so far.
+//
+// The function is safe for concurrent use. While one caller looks, the others get the present value at once.
+func Reloaded[T any](log *slog.Logger, files []string, load func() (T, error)) (func() T, error) {
+	get, reload, err := reloaded(log, files, load)
+	if err != nil {
+		return nil, err
+	}
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	go func() { // for the life of the process, like the value
+		for range hangups {
+			reload()
+		}
+	}()
+	return get, nil
+}
+
+func reloaded[T any](log *slog.Logger, files []string, load func() (T, error)) (get func() T, reload func(), err error) {
+	seen := statAll(files) // before load, so that a change during load is noticed
+	first, err := load()
+	if err != nil {
+		return nil, nil, err
+	}
+	var value atomic.Pointer[T]
+	value.Store(&first)
+	var looking sync.Mutex // guards the variables below, and seen
+	looked, failure := time.Now(), ""
+	look := func(always bool) {
+		looked = time.Now()
+		now := statAll(files)
+		if !always && failure == "" && slices.EqualFunc(seen, now, unchanged) {
+			return
+		}
+		seen = now
+		fresh, err := load()
+		switch {
+		case err == nil:
+			value.Store(&fresh)
+			failure = ""
+			log.Info("files read again", "files", files)
+		case always || err.Error() != failure:
+			failure = err.Error()
+			log.Error("changed files are not used", "files", files, "error", err)
+		}
+	}
+	reload = func() {
+		looking.Lock()
+		defer looking.Unlock()
+		look(true)
+	}
+	return func() T {
+		if looking.TryLock() {
+			if time.Since(looked) >= time.Second {
+				look(false)
+			}
+			looking.Unlock()
+		}
+		return *value.Load()
+	}, reload, nil
+}
+
+// statAll returns nil for a file that cannot be found.
+func statAll(files []string) []os.FileInfo {
+	infos := make([]os.FileInfo, len(files))
+	for i, file := range files {
+		if info, err := os.Stat(file); err == nil {
+			infos[i] = info
+		}
+	}
+	return infos
+}
+
+func unchanged(a, b os.FileInfo) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
+}

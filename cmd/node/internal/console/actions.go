@@ -1,0 +1,123 @@
+package console
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+
+	"holdfast/cluster/status"
+)
+
+const (
+	leadTimeout = 30 * time.Second
+	leadRetry   = 5 * time.Second // a broadcast can be lost, and a transfer can time out
+)
+
+// moveLeader has a member do what CLUSTER FAILOVER does there.
+func moveLeader(r *request) (any, error) {
+	if err := r.may("cluster|failover"); err != nil {
+		return nil, err
+	}
+	id, node := r.Form.Get("id"), r.console.Node
+	if !slices.ContainsFunc(node.Membership().Members, func(m status.Member) bool { return m.ID == id && m.Voter && m.Reachable }) {
+		return nil, badRequest("%q is not a reachable voter", clip(id, 256))
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), leadTimeout)
+	defer cancel()
+	for asked := (time.Time{}); node.Membership().LeaderID != id; {
+		if time.Since(asked) > leadRetry {
+			node.Broadcast(ctx, append([]byte{askLead}, id...))
+			asked = time.Now()
+		}
+		select {
+		case <-time.After(20 * time.Millisecond):
+		case <-ctx.Done():
+			return nil, &apiError{http.StatusServiceUnavailable, "UNCERTAIN " + id + " has not taken over: see its log, or run CLUSTER FAILOVER there"}
+		}
+	}
+	return object{}, nil
+}
+
+func (c *Console) lead() {
+	ctx, cancel := context.WithTimeout(c.ctx, leadTimeout)
+	defer cancel()
+	if err := c.Node.Lead(ctx); err != nil {
+		c.Log.Warn("take over leadership for the console", "error", err)
+	}
+}
+
+func forgetMember(r *request) (any, error) {
+	_, err := r.do("CLUSTER", "FORGET", r.Form.Get("id"))
+	return object{}, err
+}
+
+func setPolicy(r *request) (any, error) {
+	if err := r.need("prefix", "kind", "value"); err != nil {
+		return nil, err
+	}
+	_, err := r.do("POLICY", "SET", r.Form.Get("prefix"), r.Form.Get("kind"), r.Form.Get("value"))
+	return object{}, err
+}
+
+func setPreset(r *request) (any, error) {
+	args := redis.Args{"PRESET", r.Form.Get("name")}
+	for _, option := range []string{"prefix", "path"} {
+		if value := r.Form.Get(option); value != "" {
+			args = args.Add(option, value)
+		}
+	}
+	_, err := r.do("POLICY", args...)
+	return object{}, err
+}
+
+func revokeSessions(r *request) (any, error) {
+	user, handle, all := r.Form.Get("user"), r.Form.Get("handle"), r.Form.Get("all") == "1"
+	if user == "" || all == (handle != "") {
+		return nil, badRequest("want user, and either handle or all=1")
+	}
+	args := redis.Args{"REVOKE", "USER", user}
+	if !all {
+		args = args.Add("HANDLE", handle)
+	}
+	revoked, err := redis.Int(r.do("SESSION", args...))
+	return object{"revoked": revoked}, err
+}
+
+// sendBackup streams the reply to SYNC. It has a Content-Length, so a browser does not take a cut-off file for a whole one.
+func sendBackup(r *request) (any, error) {
+	if _, err := r.connect(); err != nil {
+		return nil, err
+	}
+	r.pipe.left = math.MaxInt
+	r.pipe.SetReadDeadline(time.Time{})
+	io.WriteString(r.pipe, "SYNC\r\n")
+	in := bufio.NewReader(r.pipe)
+	header, err := in.ReadString('\n')
+	if err != nil {
+		return nil, err
+	}
+	text := strings.TrimSpace(header[1:])
+	length, err := strconv.ParseInt(text, 10, 64)
+	if header[0] != '$' || err != nil {
+		return nil, redis.Error(text)
+	}
+	h := r.w.Header()
+	h.Set("Content-Type", "application/octet-stream")
+	h.Set("Content-Length", text)
+	h.Set("Content-Disposition", time.Now().UTC().Format(`attachment; filename="holdfast-20060102-150405.rdb"`))
+	for length > 0 && r.aborted == nil {
+		http.NewResponseController(r.w).SetWriteDeadline(time.Now().Add(replyTimeout))
+		var n int64
+		n, r.aborted = io.CopyN(r.w, in, min(length, 1<<20))
+		length -= n
+	}
+	return nil, nil
+}

@@ -1,0 +1,147 @@
+// @ts-check
+import { ask, may, notPermitted, post } from './api.js'
+import { chart } from './chart.js'
+import { button, bytes, card, code, count, duration, empty, h, loading, number, render, table, time } from './dom.js'
+import { historyTime, watched } from './watch.js'
+
+/** @typedef {import('./watch.js').Member} Member */
+/** @typedef {import('./watch.js').Change} Change */
+
+/** @param {AbortSignal} signal */
+export function clusterView(signal) {
+  if (!may('info')) return [card('Health', notPermitted('info'))]
+  const health = h('div', { role: 'status' }, loading())
+  const [nodes, timeline, agents, backup] = [h('div.nodes'), h('div'), h('div'), h('div')]
+  const migration = h('div.stack')
+  const throughput = chart({ names: ['commands per second'], format: (n) => number(n, n < 10 ? 1 : 0), signal })
+  const latency = chart({ names: ['median', '99th percentile'], format: duration, signal })
+
+  function update() {
+    const { cluster, history } = watched
+    if (!cluster) return
+    const { level, summary, remedy } = cluster.health
+    render(health, h(`div.health.${level}`, {}, h('div', {}, h('strong', {}, summary), remedy && h('p', {}, remedy))))
+    render(migration, cluster.migration && move(cluster.migration, cluster.at))
+    render(nodes, cluster.members.map((m) => node(m, cluster.at)))
+    render(timeline, cluster.events.length
+      ? h('ol.timeline', { tabindex: '0', 'aria-label': 'Events, newest first' }, cluster.events.toReversed().map(change))
+      : empty('Nothing has happened yet'))
+    render(agents, agentTable(cluster.members))
+    render(backup, scheduledBackup(cluster.members), lastBackup(cluster.members), may('sync') && button('Download a backup', download))
+    const from = Math.max(cluster.at - historyTime, Math.min(history[0]?.at ?? Infinity, cluster.at - 30_000))
+    const marks = cluster.events.filter((e) => e.kind === 'election' && e.cause !== 'start')
+      .map((e) => ({ at: e.at, label: `${e.node} leads · ${duration(e.waited)}` }))
+    throughput.show(history.map((t) => [t.at, t.rate]), from, cluster.at, marks)
+    latency.show(history.map((t) => [t.at, t.p50, t.p99]), from, cluster.at, marks)
+  }
+  addEventListener('cluster', update, { signal })
+  update()
+  return [health, migration, nodes,
+    h('div.columns', {}, card('Throughput', throughput.element), card('Latency', latency.element)),
+    h('div.columns', {}, card('Timeline', timeline), h('div.stack', {}, card('Agents', agents), card('Backup', backup)))]
+}
+
+/** @type {(m: Member, now: number) => HTMLElement} */
+function node(m, now) {
+  const r = m.report
+  const role = !m.up ? 'down' : m.diverged ? 'quarantined' : m.leader ? 'leader' : m.voter ? 'follower' : 'non-voter'
+  const facts = m.up && r && [
+    ['Lag', count(m.lag, 'entry', 'entries')],
+    ['Memory', bytes(r.memory) + (r.memoryLimit ? ` of ${bytes(r.memoryLimit)}` : '')],
+    ['Disk', r.diskError || (r.diskSize ? `${bytes(r.diskFree)} free` : 'unknown')],
+    ['Clock', m.skew === null ? 'unknown' : `${m.skew < 0 ? '−' : '+'}${number(Math.abs(m.skew))} ms`],
+    ['Certificate', !r.certificate ? 'none' : r.certificate > now ? `${duration(r.certificate - now)} left` : 'expired'],
+    ['Version', r.version],
+  ]
+  return h(`section.card.node.${role}`, { 'aria-label': `Node ${m.id}` },
+    h('div.title', {}, h('h2', {}, m.id), h('span.badge', {}, role), h('span.address', {}, m.address)),
+    facts ? h('dl', {}, facts.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value))))
+      : m.up ? empty('No details yet', 'A node of an earlier release sends none.') : empty('No connection', 'It catches up by itself when it returns.'),
+    h('div.foot', {}, h('span.muted', {}, m.self && 'Serves this page'),
+      role === 'follower' && may('cluster|failover') && button('Make leader', () => lead(m.id)),
+      role === 'down' && may('cluster|forget') && button('Remove', () => forget(m.id))))
+}
+
+/**
+ * Shows a move from Redis until a day after its end.
+ * @type {(m: import('./watch.js').Migration, now: number) => HTMLElement | false}
+ */
+function move(m, now) {
+  const keys = count(m.keys, 'key')
+  /** @type {Record<string, string[]>} */
+  const words = {
+    copying: [`Copying: ${keys} so far.`, 'The source is the only truth. If the count stands still, run holdfast migrate start again.'],
+    copied: [`Ready to switch: ${keys} copied.`, 'The source is the only truth until holdfast migrate switch.'],
+    holding: ['Switching.', 'Agents hold commands while the last keys are copied.'],
+    switched: ['Switched.', 'This cluster is the truth. Remove --move-from from the agents.'],
+    aborted: ['Aborted.', 'The copy was deleted, and the source is the only truth.'],
+  }
+  const [state, meaning] = words[m.phase] ?? [m.phase]
+  const over = ['switched', 'aborted'].includes(m.phase) && now - m.at > 24 * 3600_000
+  return !over && card('Move from Redis', h('p', {}, h('strong', {}, state), ' ', meaning), h('p.muted', {}, code(m.source), ' · ', time(m.at)))
+}
+
+/** @param {Change} e */
+function change(e) {
+  const before = e.previous || 'The leader'
+  /** @type {Record<string, string>} */
+  const words = {
+    election: 'became leader', admit: 'joined', promote: 'became a voter', demote: 'lost its vote', remove: 'was removed',
+    crash: `${before} crashed`, silence: `${before} fell silent`, transfer: `${before} handed over`, start: 'The cluster started',
+    timeout: 'An election timer ran out',
+  }
+  const cause = [words[e.cause] ?? e.cause, e.detail].filter(Boolean).join(': ')
+  const failed = ['crash', 'silence', 'timeout'].includes(e.cause)
+  return h(failed ? 'li.failed' : 'li', {},
+    h('div', {}, h('strong', {}, `${e.node} ${words[e.kind] ?? e.kind}`), h('p', {}, cause, e.term > 0 && ` · term ${e.term}`)),
+    h('div.when', {}, time(e.at), e.waited > 0 && h('p', {}, 'writes waited ', h('b', {}, duration(e.waited)))))
+}
+
+/** @param {Member[]} members */
+function agentTable(members) {
+  const rows = members.flatMap((m) => (m.up && m.report?.agents || []).map((a) => [code(a.host), m.id, a.user, a.connections]))
+  return rows.length ? table('Agents by host', ['Host', 'Node', 'User', 'Connections'], rows)
+    : empty('No agent is connected', 'Run holdfast agent beside an application to hide failovers from it.')
+}
+
+/** @param {Member[]} members */
+function scheduledBackup(members) {
+  const [last] = members.flatMap((m) => m.up && m.report?.scheduled ? [m.report.scheduled] : []).sort((a, b) => b.at - a.at)
+  if (!last) return h('p.muted', {}, 'No backups are scheduled: see --backup-to.')
+  const failure = last.error && ` The last attempt failed: ${last.error}`
+  return last.at ? h('p', {}, 'Last scheduled backup: ', time(last.at), `, ${bytes(last.bytes)}, verified.${failure}`)
+    : h('p', {}, `No scheduled backup yet.${failure}`)
+}
+
+/** @param {Member[]} members */
+function lastBackup(members) {
+  const [last] = members.flatMap((m) => m.report?.backup ? [{ ...m.report.backup, node: m.id }] : []).sort((a, b) => b.at - a.at)
+  return last ? h('p', {}, 'Last download: ', time(last.at), `, ${bytes(last.bytes)}, from ${last.node} by user ${last.user}.`)
+    : h('p.muted', {}, 'No backup has been downloaded since the nodes started.')
+}
+
+/** @param {string} id */
+const lead = (id) => ask({
+  title: `Make ${id} the leader?`, verb: 'Move the leader',
+  effect: `The leader hands over to ${id}. Commands wait for a moment, and no write is lost.`,
+  run: () => post('cluster/leader', { id }).then(() => `${id} leads.`),
+})
+
+/** @param {string} id */
+const forget = (id) => ask({
+  title: `Remove ${id} from the cluster?`, verb: 'Remove the node', danger: true,
+  effect: `${id} stops counting towards the quorum, and is refused if it returns with its data directory. Do this only if it is gone for good.`,
+  run: () => post('cluster/forget', { id }).then(() => `${id} was removed.`),
+})
+
+const download = () => ask({
+  title: 'Download a backup?', verb: 'Download',
+  effect: 'You get all keys as an RDB file, unencrypted and with every session. Clients are served meanwhile.',
+  async run() { // by a form, so that the browser streams it to disk
+    const request = /** @type {HTMLFormElement} */ (h('form', { method: 'post', action: '/api/v1/backup', hidden: true }))
+    document.body.append(request)
+    request.submit()
+    setTimeout(() => request.remove(), 1000)
+    return 'The download was requested.'
+  },
+})

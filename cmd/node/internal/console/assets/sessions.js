@@ -1,0 +1,112 @@
+// @ts-check
+import { ask, fill, get, may, notPermitted, post } from './api.js'
+import { chart } from './chart.js'
+import { button, card, choice, code, count, empty, field, form, h, loading, number, table, time } from './dom.js'
+
+/**
+ * @typedef {{handle: string, prefix: string, db: number, began: number, seen: number, expires: number | null}} Session
+ * @typedef {{prefix: string, kind: string, value: string}} Policy
+ * @typedef {{name: string, prefix: string, path: string, users: number, anonymous: number}} Framework
+ * @typedef {{at: number, logins: number, endings: number, dropped: number}} Minute
+ */
+
+const sessionKinds = ['user', 'fence', 'lifetime', 'idle', 'cap', 'probation', 'shape', 'field', 'ended']
+
+/** @param {AbortSignal} signal */
+export function sessionsView(signal) {
+  const offer = h('div.stack')
+  return [offer, ...may('info') ? figures(signal) : [card('Figures', notPermitted('info'))],
+    card('Find a user', ...may('session|list') ? finder() : [notPermitted('session|list')]),
+    card('Policies', ...may('policy|list') ? policies(offer) : [notPermitted('policy|list')])]
+}
+
+/** @param {AbortSignal} signal */
+function figures(signal) {
+  const tiles = h('div', {}, loading())
+  const minutes = chart({ names: ['logins', 'endings', 'late writes dropped'], format: (n) => number(n, 1), signal, bars: true })
+  const update = () => fill(tiles, async () => {
+    const s = await get('sessions')
+    /** @type {Minute[]} */
+    const all = s.minutes
+    const now = all.at(-1)?.at ?? Date.now()
+    minutes.show(all.map((m) => [m.at, m.logins, m.endings, m.dropped]), Math.min(all[0]?.at ?? now, now - 15 * 6e4), now + 6e4)
+    return [h('dl.tiles', {}, [['Sessions', s.sessions], ['Users', s.users], ['Active fences', s.fences], ['Late writes dropped', s.dropped]]
+      .map(([name, n]) => h('div.card', {}, h('dt', {}, name), h('dd', {}, number(n))))),
+    s.indexing && h('p.muted', {}, 'Existing keys are being indexed, so these figures are incomplete.'),
+    s.unreadable > 0 && h('p.muted', {}, `${count(s.unreadable, 'value')} cannot be read, and a revoke by user may miss them.`)]
+  })
+  const timer = setInterval(() => document.hidden || update(), 2000)
+  signal.addEventListener('abort', () => clearInterval(timer))
+  update()
+  return [tiles, card('By the minute', minutes.element)]
+}
+
+function finder() {
+  const found = h('div', { 'aria-live': 'polite' })
+
+  /** @type {(user: string, handle?: string) => void} */
+  const revoke = (user, handle) => ask({
+    title: handle ? 'Revoke this session?' : 'Revoke all sessions of this user?', verb: 'Revoke', danger: true,
+    effect: `${user} is logged out ${handle ? `of session ${handle}` : 'everywhere'}. A request that is still running cannot undo that.`,
+    async run() {
+      const { revoked } = await post('sessions/revoke', handle ? { user, handle } : { user, all: '1' })
+      await find(user)
+      return `Revoked ${count(revoked, 'session')}.`
+    },
+  })
+
+  /** @param {string} user */
+  const find = (user) => fill(found, async () => {
+    /** @type {{total: number, sessions: Session[]}} */
+    const { total, sessions } = await get('sessions/list', { user })
+    if (!total) return empty(`${user} has no sessions`, 'The id must be exactly what the application stores in the session.')
+    const revocable = may('session|revoke')
+    return [
+      h('div.foot', {}, h('p', {}, h('strong', {}, user), ` has ${count(total, 'session')}`, total > sessions.length && `; the newest ${sessions.length} are shown`),
+        revocable && button('Revoke all', () => revoke(user), 'danger')),
+      table('Sessions of the user', ['Handle', 'Prefix', 'Database', 'Began', 'Last seen', 'Expires', ...revocable ? ['Action'] : []], sessions.map((s) => [
+        code(s.handle), code(s.prefix), s.db, s.began ? time(s.began) : 'before the policy', s.seen ? time(s.seen) : '–', s.expires ? time(s.expires) : 'never',
+        ...revocable ? [button('Revoke', () => revoke(user, s.handle))] : []]))]
+  })
+  return [form('row', ({ user }) => find(user), field('User id', 'user', { required: true }), h('button.primary', {}, 'Find sessions')), found]
+}
+
+/** @param {HTMLElement} offer for the presets, while there is no session policy */
+function policies(offer) {
+  const list = h('div', {}, loading())
+
+  /** @type {(path: string, values: Record<string, string>) => Promise<string>} */
+  const change = (path, values) => post(path, values).then(update).then(() => 'The policies were changed.')
+
+  const update = () => fill(list, async () => {
+    /** @type {Policy[]} */
+    const all = (await get('policies')).policies
+    const none = !all.some((p) => sessionKinds.includes(p.kind))
+    fill(offer, async () => none && detected((await get('sessions/detect')).frameworks))
+    return all.length ? table('Policies by prefix', ['Prefix', 'Kind', 'Value'], all.map((p) => [code(p.prefix), p.kind, code(p.value)])) : empty('No policy is set')
+  })
+
+  /** @param {Framework[]} frameworks */
+  const detected = (frameworks) => frameworks.length ? frameworks.map((f) => h('div.health.info', {},
+    h('div', {}, h('strong', {}, `These look like ${f.name} sessions.`),
+      h('p', {}, `${count(f.users + f.anonymous, 'sampled key')} under `, code(f.prefix), `, ${number(f.users)} with a user. `,
+        f.users ? 'The preset lets you find and revoke them.' : 'Log in to the application and reload, so that the user can be located.')),
+    f.users > 0 && may('policy|preset') && button('Use the preset', () => ask({
+      title: `Use the ${f.name} preset?`, verb: 'Set the policies',
+      effect: `Keys under ${f.prefix} are indexed by user, and a late write can no longer undo a logout. No session ends.`,
+      run: () => change('policies/preset', { name: f.name, prefix: f.prefix, path: f.path }),
+    }), 'primary')))
+    : h('div.health.info', {}, h('div', {}, h('strong', {}, 'No session policy is set, and no known framework was found.'),
+      h('p', {}, 'Log in to your application and reload, or set the policy "user" below.')))
+
+  /** @param {Record<string, string>} values */
+  const set = (values) => ask({
+    title: values.value ? 'Set this policy?' : 'Delete this policy?', verb: 'Change the policy',
+    effect: `${values.prefix ? `Keys under ${values.prefix}` : 'All keys'} ${values.value ? `get ${values.kind} ${values.value}` : `lose their ${values.kind} policy`}, in all databases.`
+      + (values.value && ['lifetime', 'idle', 'cap'].includes(values.kind) ? ' Existing sessions beyond the limit end.' : ''),
+    run: () => change('policies', values),
+  })
+  update()
+  return [list, may('policy|set') && form('row', set, field('Prefix', 'prefix', { placeholder: 'sess:' }),
+    choice('Kind', 'kind', [...sessionKinds, 'touch', 'evict']), field('Value', 'value', { placeholder: 'empty deletes it' }), h('button.plain', {}, 'Set policy'))]
+}

@@ -1,0 +1,255 @@
+package console
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"holdfast/cluster/status"
+	"holdfast/fsm"
+	"holdfast/resp"
+)
+
+// The questions between consoles. They share the broadcasts with those of package resp, which counts up from 1 and, in
+// earlier releases too, ignores what it does not know.
+const (
+	askReport byte = 0x80 + iota // -> report as JSON
+	askLead                      // id of the member that shall lead
+)
+
+type listener struct {
+	*resp.Server
+	console *Console
+}
+
+func (l listener) Receive(message []byte, at status.Position) (answer []byte) {
+	switch {
+	case len(message) > 0 && message[0] == askReport:
+		answer, _ = json.Marshal(l.console.own.Load())
+		l.console.refresh()
+	case len(message) > 0 && message[0] == askLead:
+		if string(message[1:]) == l.console.Node.Membership().NodeID {
+			go l.console.lead()
+		}
+	default:
+		answer = l.Server.Receive(message, at)
+	}
+	return answer
+}
+
+// report is what only a node itself knows. Times are Unix milliseconds, and 0 means none.
+type report struct {
+	ID          string  `json:"id"`
+	At          int64   `json:"at"`
+	URL         string  `json:"url"`
+	Version     string  `json:"version"`
+	Lag         uint64  `json:"lag"` // entries that it knows to be committed and has not applied
+	Commit      uint64  `json:"commit"`
+	Memory      int64   `json:"memory"`
+	MemoryLimit int64   `json:"memoryLimit"`
+	Evicts      bool    `json:"evicts"`
+	DiskFree    uint64  `json:"diskFree"`
+	DiskSize    uint64  `json:"diskSize"`
+	DiskError   string  `json:"diskError"`
+	Certificate int64   `json:"certificate"` // the earlier expiry of the two
+	Agents      []agent `json:"agents"`
+	Backup      *backup `json:"backup"` // the last download from this node
+
+	Scheduled *scheduled `json:"scheduled"` // nil without a schedule
+
+	Latency status.Histogram `json:"latency,omitzero"` // only between nodes
+}
+
+type agent struct {
+	Host        string `json:"host"`
+	User        string `json:"user"`
+	Connections int    `json:"connections"`
+}
+
+type backup struct {
+	At    int64  `json:"at"`
+	Bytes int64  `json:"bytes"`
+	User  string `json:"user"`
+}
+
+// scheduled is the last scheduled backup, and the error of a later attempt.
+type scheduled struct {
+	At    int64  `json:"at"`
+	Bytes int64  `json:"bytes"`
+	Name  string `json:"name"`
+	Error string `json:"error"`
+}
+
+// refresh prepares the report for the next question. Status can wait for a script, and published messages must not queue
+// behind that.
+func (c *Console) refresh() {
+	if c.refreshing.CompareAndSwap(false, true) {
+		go func() {
+			defer c.refreshing.Store(false)
+			c.own.Store(c.report())
+		}()
+	}
+}
+
+func (c *Console) report() *report {
+	s, measures := c.Node.Status(), c.Node.Measures()
+	r := &report{ID: s.NodeID, At: time.Now().UnixMilli(), URL: c.URL, Version: c.Version, Commit: s.CommitIndex,
+		Memory: s.Memory.Used, MemoryLimit: s.Memory.Limit, Evicts: s.Memory.Policy != "noeviction",
+		DiskFree: measures.DiskFree, DiskSize: measures.DiskSize, Agents: []agent{}}
+	latency := c.Server.CommandLatency()
+	r.Latency, r.Lag = latency.All(), s.CommitIndex-min(s.AppliedIndex, s.CommitIndex)
+	if s.DiskErr != nil {
+		r.DiskError = s.DiskErr.Error()
+	}
+	expires := s.CertificateExpires
+	if c.Certificate != nil && (expires.IsZero() || c.Certificate().Before(expires)) {
+		expires = c.Certificate()
+	}
+	if !expires.IsZero() {
+		r.Certificate = expires.UnixMilli()
+	}
+	agents, dump := resp.Report(c.Server)
+	for _, a := range agents {
+		r.Agents = append(r.Agents, agent{a.Host, printable(a.User), a.Connections})
+	}
+	if dump != nil {
+		r.Backup = &backup{dump.At.UnixMilli(), dump.Bytes, printable(dump.User)}
+	}
+	if c.Backups != nil {
+		last := c.Backups.Record()
+		r.Scheduled = &scheduled{max(last.At.UnixMilli(), 0), last.Bytes, last.Name, last.Error}
+	}
+	return r
+}
+
+// survey asks all nodes for their reports, at a rate that does not depend on the number of open pages.
+type survey struct {
+	mu      sync.Mutex
+	at      time.Time
+	reports map[string]report // the last of each member, also of one that is down
+	answers int               // to the last question
+	traffic *traffic
+}
+
+// traffic is the whole cluster's, between the last two reports.
+type traffic struct {
+	At   int64   `json:"at"`
+	Rate float64 `json:"rate"` // commands per second
+	P50  float64 `json:"p50"`  // milliseconds
+	P99  float64 `json:"p99"`
+}
+
+const (
+	surveyInterval = 400 * time.Millisecond
+	surveyTimeout  = 200 * time.Millisecond // a node that hangs must not hold up the page that shows it
+	maxTrafficGap  = 5000                   // milliseconds between two reports that are still compared
+)
+
+func (c *Console) ask(members []status.Member) (map[string]report, *traffic) {
+	s := &c.survey
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if time.Since(s.at) < surveyInterval {
+		return s.reports, s.traffic
+	}
+	if time.Since(s.at) > 2*time.Second { // the prepared reports are old
+		c.gather()
+		time.Sleep(50 * time.Millisecond)
+	}
+	s.at = time.Now()
+	answers, reports := c.gather(), map[string]report{}
+	t, latency, compared := traffic{At: s.at.UnixMilli()}, status.Histogram{}, false
+	for _, m := range members {
+		last, known := s.reports[m.ID]
+		if r, ok := answers[m.ID]; ok {
+			if gap := r.At - last.At; gap > 0 && gap < maxTrafficGap {
+				since := r.Latency.Since(last.Latency)
+				t.Rate, latency, compared = t.Rate+float64(since.Count())*1000/float64(gap), latency.Plus(since), true
+			}
+			last, known = r, true
+		}
+		if known {
+			reports[m.ID] = last
+		}
+	}
+	lost := len(answers) < s.answers // a node took its last commands with it, which would look like an outage
+	if s.reports, s.answers, s.traffic = reports, len(answers), nil; compared && !lost {
+		t.P50, t.P99 = latency.Quantile(0.5).Seconds()*1000, latency.Quantile(0.99).Seconds()*1000
+		s.traffic = &t
+	}
+	return s.reports, s.traffic
+}
+
+func (c *Console) gather() map[string]report {
+	ctx, cancel := context.WithTimeout(c.ctx, surveyTimeout)
+	defer cancel()
+	reports := map[string]report{}
+	for _, answer := range c.Node.Broadcast(ctx, []byte{askReport}) {
+		var r report
+		if json.Unmarshal(answer, &r) == nil && r.ID != "" {
+			reports[r.ID] = r
+		}
+	}
+	return reports
+}
+
+// member is a node as the console's node sees it.
+type member struct {
+	ID       string  `json:"id"`
+	Address  string  `json:"address"`
+	Self     bool    `json:"self"`
+	Up       bool    `json:"up"`
+	Leader   bool    `json:"leader"`
+	Voter    bool    `json:"voter"`
+	Diverged bool    `json:"diverged"`
+	Lag      uint64  `json:"lag"`
+	Skew     *int64  `json:"skew"`   // milliseconds
+	Report   *report `json:"report"` // nil if it has never answered, as an earlier release does not
+}
+
+type event struct {
+	At       int64   `json:"at"`
+	Kind     string  `json:"kind"`
+	Node     string  `json:"node"`
+	Term     uint64  `json:"term"`
+	Previous string  `json:"previous"`
+	Cause    string  `json:"cause"`
+	Detail   string  `json:"detail"`
+	Waited   float64 `json:"waited"` // milliseconds
+}
+
+func describeCluster(r *request) (any, error) {
+	if err := r.may("info"); err != nil {
+		return nil, err
+	}
+	reports, traffic := r.console.ask(r.console.Node.Membership().Members)
+	s := r.console.Node.Membership() // again: a node may have died meanwhile
+	members, events := []member{}, []event{}
+	for _, m := range s.Members {
+		shown := member{ID: m.ID, Address: m.Client, Self: m.Self, Up: m.Reachable, Leader: m.Leader, Voter: m.Voter, Diverged: m.Diverged}
+		if m.ClockKnown {
+			shown.Skew = new(m.ClockSkew.Milliseconds())
+		}
+		if own, ok := reports[m.ID]; ok {
+			own.Latency = status.Histogram{}
+			shown.Report, shown.Lag = &own, own.Lag+max(reports[s.LeaderID].Commit, own.Commit)-own.Commit
+		}
+		members = append(members, shown)
+	}
+	slices.SortFunc(members, func(a, b member) int { return strings.Compare(a.ID, b.ID) })
+	for _, e := range s.Events {
+		events = append(events, event{e.At.UnixMilli(), string(e.Kind), e.Node, e.Term, e.Previous, string(e.Cause), e.Detail, e.Waited.Seconds() * 1000})
+	}
+	now := time.Now()
+	var migration *status.Migration
+	text, _ := r.console.Node.Setting(fsm.MigrationSetting)
+	if record, _ := status.ParseMigration(text); record.Phase != "" {
+		migration = &record
+	}
+	return object{"at": now.UnixMilli(), "health": judge(members, s.Disputed, now), "failuresTolerated": s.FailuresTolerated(),
+		"members": members, "events": events, "traffic": traffic,
+		"migration": migration}, nil
+}

@@ -1,0 +1,231 @@
+// Package console serves the web console and its JSON API (docs/reference/api.md) at a node's HTTP port.
+//
+// It has no rights of its own. Whatever touches keys or settings runs as ordinary commands over an in-process client
+// connection that is logged in as the console's user; the rest is checked against the command that stands for it.
+package console
+
+import (
+	"cmp"
+	"context"
+	"crypto/cipher"
+	"embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"holdfast/cluster"
+	"holdfast/cluster/lograte"
+	"holdfast/cmd/node/internal/backups"
+	"holdfast/resp"
+)
+
+//go:embed assets
+var assets embed.FS
+
+// Config connects a console to its node.
+type Config struct {
+	Node    *cluster.Node
+	Server  *resp.Server
+	Log     *slog.Logger
+	Version string   // of the program
+	URL     string   // at which browsers reach this node's console; "" without an HTTP port
+	Hosts   []string // names of this node, which the Host header may carry
+
+	Backups     *backups.Schedule   // nil without one
+	Certificate func() time.Time    // when the one for clients expires; nil without one
+	Authorized  func(*http.Request) // called for each request of a known user
+}
+
+// Console is an http.Handler. It also answers the consoles of other nodes, so a node without an HTTP port has one too.
+type Console struct {
+	Config
+	mux        *http.ServeMux
+	limitedLog *slog.Logger // for what strangers can cause
+	cookie     string       // its name: browsers share cookies between the ports of a host
+	refs       cipher.AEAD  // see seal
+	pipes      *pipeListener
+	logins     logins
+	survey     survey
+	minutes    minutes
+	own        atomic.Pointer[report] // see refresh
+	refreshing atomic.Bool
+
+	ctx     context.Context
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+}
+
+// New returns a console, and makes it the node's listener in place of the server, to which it passes everything else.
+func New(cfg Config) *Console {
+	c := &Console{Config: cfg, mux: http.NewServeMux(), limitedLog: lograte.Limit(cfg.Log), refs: newSealer(), pipes: newPipeListener()}
+	c.cookie = fmt.Sprintf("holdfast-%x", cfg.Node.Membership().NodeID)
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.routes()
+	cfg.Node.Listen(listener{cfg.Server, c})
+	c.running.Go(func() { cfg.Server.Serve(c.pipes) })
+	c.running.Go(c.countMinutes)
+	return c
+}
+
+// Close ends the background work.
+func (c *Console) Close() {
+	c.cancel()
+	c.pipes.Close()
+	c.running.Wait()
+}
+
+func (c *Console) routes() {
+	c.mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, assets, "assets/index.html") })
+	c.mux.Handle("GET /assets/", http.FileServerFS(assets))
+	c.mux.HandleFunc("/api/", func(w http.ResponseWriter, r *http.Request) {
+		respond(w, nil, &apiError{http.StatusNotFound, "ERR no such route, or not with this method"})
+	})
+	c.mux.Handle("POST /api/v1/login", c.open(login))
+	c.mux.Handle("POST /api/v1/logout", c.open(logout))
+	for pattern, h := range map[string]handler{
+		"GET /api/v1/me":               me,
+		"GET /api/v1/cluster":          describeCluster,
+		"GET /api/v1/sessions":         countSessions,
+		"GET /api/v1/sessions/list":    listSessions,
+		"GET /api/v1/sessions/detect":  detectFrameworks,
+		"GET /api/v1/policies":         listPolicies,
+		"GET /api/v1/keys":             searchKeys,
+		"GET /api/v1/slowlog":          slowLog,
+		"POST /api/v1/slowlog/reveal":  audited(revealSlowLog),
+		"POST /api/v1/keys/value":      showValue,
+		"POST /api/v1/keys/reveal":     audited(revealValue, "db"),
+		"POST /api/v1/sessions/revoke": audited(revokeSessions, "user", "handle", "all"),
+		"POST /api/v1/policies":        audited(setPolicy, "prefix", "kind", "value"),
+		"POST /api/v1/policies/preset": audited(setPreset, "name", "prefix", "path"),
+		"POST /api/v1/cluster/leader":  audited(moveLeader, "id"),
+		"POST /api/v1/cluster/forget":  audited(forgetMember, "id"),
+		"POST /api/v1/backup":          audited(sendBackup),
+	} {
+		c.mux.Handle(pattern, c.open(identified(h)))
+	}
+}
+
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
+
+func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h := w.Header()
+	h.Set("Content-Security-Policy", contentSecurityPolicy)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Referrer-Policy", "same-origin") // under no-referrer, a form is posted with Origin: null
+	h.Set("Cache-Control", "no-store")
+	if err := checkOrigin(r, c.URL, c.Hosts); err != nil {
+		c.limitedLog.Warn("console request refused", "client", r.RemoteAddr, "error", err)
+		respond(w, nil, err)
+		return
+	}
+	c.mux.ServeHTTP(w, r)
+}
+
+// handler returns what to send as JSON; nil if it has answered by itself.
+type handler func(r *request) (any, error)
+
+// object is a JSON object.
+type object = map[string]any
+
+const maxBodyBytes = 1 << 20
+
+// open serves a handler to everybody whom protected mode lets in.
+func (c *Console) open(h handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, httpRequest *http.Request) {
+		httpRequest.Body = http.MaxBytesReader(w, httpRequest.Body, maxBodyBytes)
+		r := &request{Request: httpRequest, w: w, console: c}
+		defer r.hangUp()
+		var result any
+		err := r.admit()
+		if err == nil {
+			result, err = h(r)
+		}
+		respond(w, result, err)
+	})
+}
+
+// audited logs an action with its user, the named parameters and its outcome.
+func audited(h handler, parameters ...string) handler {
+	return func(r *request) (_ any, err error) {
+		for _, name := range parameters {
+			if r.Form.Has(name) {
+				r.audit = append(r.audit, slog.String(name, clip(r.Form.Get(name), 256)))
+			}
+		}
+		defer func() { // also when a download is aborted
+			r.console.Log.Info("console action", "action", strings.TrimPrefix(r.URL.Path, "/api/v1/"), "user", r.userName(),
+				"client", r.RemoteAddr, slog.GroupAttrs("with", r.audit...), "error", cmp.Or(err, r.aborted))
+		}()
+		return h(r)
+	}
+}
+
+// apiError is a refusal. Like an error reply, its text begins with a code.
+type apiError struct {
+	status int
+	text   string
+}
+
+func (e *apiError) Error() string { return e.text }
+
+func badRequest(format string, args ...any) error {
+	return &apiError{http.StatusBadRequest, "ERR " + fmt.Sprintf(format, args...)}
+}
+
+// explain gives an error of the server, or an error reply, its HTTP status.
+func explain(err error) *apiError {
+	if known, ok := errors.AsType[*apiError](err); ok {
+		return known
+	}
+	text := err.Error()
+	if coded, ok := errors.AsType[interface {
+		error
+		Code() string
+	}](err); ok && !strings.HasPrefix(text, coded.Code()+" ") {
+		text = coded.Code() + " " + text
+	}
+	switch code, _, _ := strings.Cut(text, " "); code {
+	case "NOAUTH", "WRONGPASS":
+		return &apiError{http.StatusUnauthorized, text}
+	case "NOPERM", "DENIED":
+		return &apiError{http.StatusForbidden, text}
+	case "ERR", "WRONGTYPE":
+		return &apiError{http.StatusBadRequest, text}
+	case "CLUSTERDOWN", "UNCERTAIN", "TRYAGAIN", "OOM":
+		return &apiError{http.StatusServiceUnavailable, text}
+	}
+	return &apiError{http.StatusServiceUnavailable, "UNCERTAIN " + text} // the connection broke
+}
+
+func respond(w http.ResponseWriter, result any, err error) {
+	if result == nil && err == nil {
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	if err != nil {
+		refusal := explain(err)
+		code, text, _ := strings.Cut(refusal.text, " ")
+		w.WriteHeader(refusal.status)
+		result = object{"code": code, "error": text}
+	}
+	json.NewEncoder(w).Encode(result)
+}
+
+// ParseURL checks the address of a console, and returns it without a trailing slash.
+func ParseURL(text string) (string, error) {
+	u, err := url.Parse(text)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
+		!strings.EqualFold(strings.TrimSuffix(text, "/"), u.Scheme+"://"+u.Host) {
+		return "", errors.New("want http://HOST[:PORT] or https://HOST[:PORT], without a path")
+	}
+	return u.Scheme + "://" + strings.ToLower(u.Host), nil
+}

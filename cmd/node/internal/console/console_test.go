@@ -1,0 +1,164 @@
+package console
+
+import (
+	"encoding/json"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+)
+
+func TestCheckOrigin(t *testing.T) {
+	for _, test := range []struct {
+		host, path, origin, site string
+		ok                       bool
+	}{
+		{"127.0.0.1:8001", "/api/", "http://127.0.0.1:8001", "same-origin", true},
+		{"[::1]:8001", "/api/", "", "", true},
+		{"LocalHost", "/api/", "", "none", true},
+		{"db1:8080", "/api/", "", "", true},
+		{"ops.example", "/api/", "https://ops.example", "", true},
+		{"10.0.0.1:8080", "/api/", "https://ops.example", "same-origin", true}, // a proxy has replaced Host
+		{"127.0.0.1:8001", "/", "", "cross-site", true},
+		{"127.0.0.1:8001", "/api/", "", "cross-site", false},
+		{"127.0.0.1:8001", "/api/", "", "same-site", false},
+		{"127.0.0.1:8001", "/api/", "http://127.0.0.1:3000", "", false},
+		{"127.0.0.1:8001", "/api/", "null", "", false},
+		{"rebound.example:8001", "/api/", "http://rebound.example:8001", "same-origin", false},
+		{"127.0.0.1.rebound.example", "/", "", "", false},
+		{"", "/", "", "", false},
+	} {
+		r := httptest.NewRequest("POST", test.path, nil)
+		r.Host = test.host
+		r.Header.Set("Origin", test.origin)
+		r.Header.Set("Sec-Fetch-Site", test.site)
+		if err := checkOrigin(r, "https://ops.example", []string{"db1", ""}); (err == nil) != test.ok {
+			t.Errorf("%+v: %v", test, err)
+		}
+	}
+}
+
+func TestParseURL(t *testing.T) {
+	for text, want := range map[string]string{"https://Ops.example/": "https://ops.example", "http://[::1]:80": "http://[::1]:80",
+		"ops.example": "", "javascript://x": "", "http://a/b": "", "http://u:p@a": "", "http://a?b": "", "http://:80": ""} {
+		if got, err := ParseURL(text); got != want || (err != nil) != (want == "") {
+			t.Errorf("%q: %q, %v", text, got, err)
+		}
+	}
+}
+
+func TestLogins(t *testing.T) {
+	var l logins
+	now, ada, bob := time.Now(), credentials{"ada", "a"}, credentials{"bob", "b"}
+	adas, first := l.add(ada, now), l.add(bob, now)
+	for range maxLoginsPerUser {
+		l.add(bob, now.Add(time.Second))
+	}
+	if l.find(adas, now) != ada || l.find(first, now) == bob || l.find(adas, now.Add(loginLifetime)) == ada {
+		t.Error("a login must end with its lifetime, and give way only to its own user's")
+	}
+	if l.add(ada, now.Add(2*loginLifetime)); len(l.byToken) != 1 {
+		t.Errorf("%d logins are kept, want 1", len(l.byToken))
+	}
+}
+
+func TestMask(t *testing.T) {
+	policy := func(kind string) any { return []any{[]any{[]byte("app:"), []byte(kind), []byte("1")}} }
+	for _, test := range []struct {
+		name     string
+		policies any
+		want     string
+	}{
+		{"app:cookie", policy("fence"), "app:••••"},
+		{"app:cookie", policy("evict"), "app:cookie"},
+		{"app:cookie", redis.Error("NOPERM"), "••••"},
+		{"sess:cookie", []any{}, "sess:••••"},
+		{"a\u202eb\xff", []any{}, `"a\u202eb\xff"`},
+	} {
+		if got, masked := mask(test.name, test.policies); !strings.HasPrefix(got, test.want) || masked != strings.HasSuffix(test.want, "•") || masked && strings.Contains(got, "cookie") {
+			t.Errorf("%+v: %q, %v", test, got, masked)
+		}
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	for _, value := range []string{"", `{"a":[1,null,true,"x"],"a":{}}`, "[", "\xff\x00", strings.Repeat("[", 99) + strings.Repeat("]", 99), strings.Repeat("é", maxTextBytes)} {
+		f.Add(value)
+	}
+	f.Fuzz(func(t *testing.T, value string) {
+		var check func(tree, int)
+		check = func(shown tree, depth int) {
+			if !isText(shown.Name) || !isText(shown.Text) || depth > maxDepth {
+				t.Fatalf("%q is shown as %+v at depth %d", value, shown, depth)
+			}
+			for _, child := range shown.Children {
+				check(child, depth+1)
+			}
+		}
+		shown := decode(value, value, maxTextBytes)
+		check(shown, 0)
+		if shown.Kind == "text" && !strings.HasPrefix(value, strings.TrimSuffix(shown.Text, "…")) || shown.Children != nil && !json.Valid([]byte(value)) {
+			t.Errorf("%q is shown as %+v", value, shown)
+		}
+	})
+}
+
+func TestMinutes(t *testing.T) {
+	var m minutes
+	for i := range int64(100) {
+		m.add(tally{At: i, Logins: 2 * i})
+	}
+	got := m.until(tally{At: 100, Logins: 205, Dropped: 1})
+	if want := []tally{{98, 2, 0, 0}, {99, 7, 0, 1}}; len(got) != keptMinutes || !slices.Equal(got[keptMinutes-2:], want) {
+		t.Errorf("%v, want %d minutes that end with %v", got, keptMinutes, want)
+	}
+}
+
+func TestJudge(t *testing.T) {
+	now := time.Now()
+	for want, change := range map[string]func(m []member){
+		"ok Healthy: a leads, and any 1 of the 3":  func([]member) {},
+		"warning b is down":                        func(m []member) { m[1].Up = false },
+		"critical No quorum":                       func(m []member) { m[1].Up, m[2].Up = false, false },
+		"critical The nodes are electing":          func(m []member) { m[0].Up = false },
+		"critical c is quarantined":                func(m []member) { m[1].Up, m[2].Diverged = false, true },
+		"critical The disk of b fails":             func(m []member) { m[1].Report = &report{DiskError: "full"} },
+		"critical A certificate of b has expired":  func(m []member) { m[1].Report = &report{Certificate: 1} },
+		"warning A certificate of b expires":       func(m []member) { m[1].Report = &report{Certificate: now.Add(time.Hour).UnixMilli()} },
+		"warning Memory is 95% full":               func(m []member) { m[1].Report = &report{Memory: 95, MemoryLimit: 100} },
+		"ok Healthy":                               func(m []member) { m[1].Report = &report{Memory: 95, MemoryLimit: 100, Evicts: true} },
+		"warning The disk of b is nearly full":     func(m []member) { m[1].Report = &report{DiskFree: 1, DiskSize: 100} },
+		"warning The clock of b is off":            func(m []member) { m[1].Report, m[1].Skew = &report{}, new(int64(-900)) },
+		"warning The last scheduled backup failed": func(m []member) { m[0].Report = &report{Scheduled: &scheduled{Error: "refused"}} },
+		"warning b is 20000 entries behind":        func(m []member) { m[1].Report, m[1].Lag = &report{}, 20_000 },
+	} {
+		members := []member{{ID: "a", Up: true, Voter: true, Leader: true}, {ID: "b", Up: true, Voter: true}, {ID: "c", Up: true, Voter: true}}
+		change(members)
+		if h := judge(members, false, now); !strings.HasPrefix(h.Level+" "+h.Summary, want) || h.Level != "ok" && h.Remedy == "" {
+			t.Errorf("%+v, want %q", h, want)
+		}
+	}
+}
+
+func TestHealthNamesTheLastFailure(t *testing.T) {
+	for voters, want := range map[int]bool{3: true, 4: true, 5: false} {
+		members := slices.Repeat([]member{{ID: "n", Up: true, Voter: true}}, voters)
+		members[0].Leader, members[1].Up = true, false
+		if h := judge(members, false, time.Now()); strings.Contains(h.Summary, "One more failure") != want {
+			t.Errorf("one of %d is down: %q", voters, h.Summary)
+		}
+	}
+}
+
+// Decoded JSON is twenty times its size, so the elements of a value share one budget.
+func TestElementsAreBounded(t *testing.T) {
+	list := slices.Repeat([]any{[]byte("[" + strings.Repeat("0,", 30_000) + "0]")}, 20)
+	all := elements("list", list, new(maxValueBytes))
+	encoded, _ := json.Marshal(all)
+	if last := all[len(all)-1]; len(all) != len(list) || all[0].Kind != "array" || !strings.HasSuffix(last.Text, "…") || len(encoded) > 32*maxValueBytes {
+		t.Errorf("%d elements in %d bytes, the first an %s, the last %q", len(all), len(encoded), all[0].Kind, last.Text)
+	}
+}

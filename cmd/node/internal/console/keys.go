@@ -1,0 +1,207 @@
+package console
+
+import (
+	"cmp"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/rand"
+	"encoding/base64"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+
+	"holdfast/fsm/session"
+	"holdfast/fsm/session/preset"
+)
+
+// A page of a search ends after pageKeys matches or maxScans short SCANs, between which other clients have their turn.
+const (
+	pageKeys     = 50
+	maxScans     = 100
+	maxScanCount = 500
+	scanPause    = time.Millisecond
+	maxRefBytes  = 64 << 10 // longer keys are listed but cannot be opened
+)
+
+// key is a row of a search.
+type key struct {
+	Name   string `json:"name"`
+	Masked bool   `json:"masked"`
+	Ref    string `json:"ref"`
+	Type   string `json:"type"`  // "" if the user may not read it
+	Bytes  *int64 `json:"bytes"` // likewise nil
+	TTL    *int64 `json:"ttl"`   // milliseconds; -1: none
+}
+
+func searchKeys(r *request) (any, error) {
+	cursor, pattern := cmp.Or(r.Form.Get("cursor"), "0"), cmp.Or(r.Form.Get("pattern"), "*")
+	var names []string
+	for i, count := 0, pageKeys; i < maxScans && len(names) < pageKeys && (i == 0 || cursor != "0"); i++ {
+		var found []string
+		reply, err := redis.Values(r.do("SCAN", cursor, "MATCH", pattern, "COUNT", count))
+		if err == nil {
+			_, err = redis.Scan(reply, &cursor, &found)
+		}
+		if err != nil {
+			return nil, err
+		}
+		names, count = append(names, found...), min(2*count, maxScanCount)
+		time.Sleep(scanPause)
+	}
+	keys, err := r.describeKeys(names)
+	return object{"keys": slices.DeleteFunc(keys, func(k key) bool { return k.Type == "none" }), "cursor": cursor}, err
+}
+
+func (r *request) describeKeys(names []string) ([]key, error) {
+	conn, err := r.connect()
+	if err != nil {
+		return nil, err
+	}
+	keys := []key{}
+	for batch := range slices.Chunk(names, pageKeys) {
+		for _, name := range batch { // if Send fails, so does Do
+			conn.Send("TYPE", name)
+			conn.Send("MEMORY", "USAGE", name)
+			conn.Send("PTTL", name)
+			conn.Send("POLICY", "TEST", name)
+		}
+		replies, err := redis.Values(conn.Do(""))
+		if err != nil {
+			return nil, err
+		}
+		for i, name := range batch {
+			own := replies[4*i:]
+			if refusal, ok := own[0].(redis.Error); ok && !isDenial(refusal) {
+				return nil, refusal
+			}
+			k := key{Type: asString(own[0]), Bytes: asInt(own[1]), TTL: asInt(own[2]), Ref: r.console.seal(name)}
+			k.Name, k.Masked = mask(name, own[3])
+			keys = append(keys, k)
+		}
+	}
+	return keys, nil
+}
+
+// mask replaces the id in a session's key, which is often its cookie, by its handle. policies is the reply to POLICY TEST.
+// A key is taken for a session if it has a session policy or a framework's prefix, or if the user may not ask.
+func mask(name string, policies any) (shown string, masked bool) {
+	all, known := policies.([]any)
+	prefix := ""
+	under := func(p string) {
+		if masked = true; len(p) > len(prefix) {
+			prefix = p
+		}
+	}
+	for _, reply := range all {
+		if p, _ := redis.Strings(reply, nil); len(p) == 3 && session.IsKind(p[1]) {
+			under(p[0])
+		}
+	}
+	for _, p := range preset.All() {
+		for _, start := range []string{p.Prefix, p.OtherPrefix} {
+			if start != "" && strings.HasPrefix(name, start) {
+				under(start)
+			}
+		}
+	}
+	if known && !masked {
+		return printable(clip(name, 1024)), false
+	}
+	return printable(prefix) + "••••" + session.HandleOf([]byte(name)).String(), true
+}
+
+func newSealer() cipher.AEAD {
+	secret := make([]byte, 32)
+	rand.Read(secret)
+	block, _ := aes.NewCipher(secret) // the size is valid
+	sealer, _ := cipher.NewGCMWithRandomNonce(block)
+	return sealer
+}
+
+// seal returns a reference by which the page names a masked or binary key. It grants no rights.
+func (c *Console) seal(name string) string {
+	if len(name) > maxRefBytes {
+		return ""
+	}
+	return base64.RawURLEncoding.EncodeToString(c.refs.Seal(nil, nil, []byte(name), nil))
+}
+
+func (c *Console) unseal(ref string) (string, error) {
+	name, err := base64.RawURLEncoding.DecodeString(ref)
+	if err == nil {
+		name, err = c.refs.Open(nil, nil, name, nil)
+	}
+	if err != nil {
+		return "", badRequest("ref is not from a search at this node since its start: search again")
+	}
+	return string(name), nil
+}
+
+func showValue(r *request) (any, error)   { return r.openKey(false) }
+func revealValue(r *request) (any, error) { return r.openKey(true) }
+
+func (r *request) openKey(reveal bool) (any, error) {
+	name, err := r.console.unseal(r.Form.Get("ref"))
+	if err != nil {
+		return nil, err
+	}
+	r.audit = append(r.audit, slog.String("handle", session.HandleOf([]byte(name)).String()))
+	keys, err := r.describeKeys([]string{name})
+	if err != nil {
+		return nil, err
+	}
+	k := keys[0]
+	switch {
+	case k.Type == "":
+		return nil, redis.Error("NOPERM this user may not read the key")
+	case k.Masked && !reveal:
+		return object{"key": k}, nil
+	}
+	k.Name, k.Masked = printable(name), false
+	value, partial, err := r.readValue(name, k.Type)
+	return object{"key": k, "value": value, "partial": partial}, err
+}
+
+const slowEntries = 128
+
+func slowLog(r *request) (any, error)       { return r.readSlowLog(false) }
+func revealSlowLog(r *request) (any, error) { return r.readSlowLog(true) }
+
+// readSlowLog withholds arguments until they are asked for, since sessions are among them.
+func (r *request) readSlowLog(reveal bool) (any, error) {
+	all, err := redis.Values(r.do("SLOWLOG", "GET", slowEntries))
+	entries := []object{}
+	for _, reply := range all {
+		var id, at, micros int64
+		var args []string
+		var client, name string
+		fields, _ := reply.([]any)
+		if _, err := redis.Scan(fields, &id, &at, &micros, &args, &client, &name); err != nil || len(args) == 0 {
+			continue
+		}
+		for i := range args {
+			args[i] = printable(args[i])
+		}
+		entry := object{"id": id, "at": at * 1000, "micros": micros, "command": strings.ToUpper(args[0]), "client": client, "name": printable(name)}
+		if reveal {
+			entry["args"] = args[1:]
+		}
+		entries = append(entries, entry)
+	}
+	return object{"entries": entries}, err
+}
+
+func asString(reply any) string {
+	text, _ := redis.String(reply, nil)
+	return text
+}
+
+func asInt(reply any) *int64 {
+	if n, ok := reply.(int64); ok {
+		return &n
+	}
+	return nil
+}

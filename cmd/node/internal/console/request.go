@@ -1,0 +1,152 @@
+package console
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+)
+
+// request is a call of the API, with the client connection that it opens on demand.
+type request struct {
+	*http.Request
+	credentials
+	w       http.ResponseWriter
+	console *Console
+	client  net.Addr
+	audit   []slog.Attr // see audited
+	aborted error       // why a response that has begun was cut off
+
+	pipe *clientEnd
+	conn redis.Conn
+}
+
+const (
+	replyTimeout  = time.Minute
+	maxReplyBytes = 80 << 20 // of all replies to a request together; a sample for detection takes up to 64 MiB
+)
+
+// connect returns the request's connection, logged in and in the database of the parameter db.
+func (r *request) connect() (redis.Conn, error) {
+	if r.conn != nil {
+		return r.conn, nil
+	}
+	pipe, err := r.console.pipes.dial(r.Context(), r.client)
+	if err != nil {
+		return nil, err
+	}
+	r.pipe, r.conn = pipe, redis.NewConn(pipe, replyTimeout, 0)
+	if r.credentials != (credentials{}) {
+		if _, err := r.conn.Do("AUTH", r.userName(), r.password); err != nil {
+			return nil, err
+		}
+	}
+	r.conn.Do("CLIENT", "NO-TOUCH", "ON") // looking at a session is no use of it, if the user may say so
+	if db := r.Form.Get("db"); db != "" && db != "0" {
+		if _, err := r.conn.Do("SELECT", db); err != nil {
+			return nil, err
+		}
+	}
+	return r.conn, nil
+}
+
+func (r *request) hangUp() {
+	if r.pipe != nil {
+		r.pipe.Close()
+	}
+}
+
+func (r *request) do(command string, args ...any) (any, error) {
+	conn, err := r.connect()
+	if err != nil {
+		return nil, err
+	}
+	return conn.Do(command, args...)
+}
+
+// need returns an error if a parameter is missing. It may be empty.
+func (r *request) need(names ...string) error {
+	for _, name := range names {
+		if !r.Form.Has(name) {
+			return badRequest("the parameter %s is missing", name)
+		}
+	}
+	return nil
+}
+
+// pipeListener hands in-process connections to the server.
+type pipeListener struct {
+	accepted chan net.Conn
+	closed   chan struct{}
+	once     sync.Once
+}
+
+func newPipeListener() *pipeListener {
+	return &pipeListener{accepted: make(chan net.Conn), closed: make(chan struct{})}
+}
+
+func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
+
+func (l *pipeListener) Accept() (net.Conn, error) {
+	select {
+	case conn := <-l.accepted:
+		return conn, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *pipeListener) Close() error {
+	l.once.Do(func() { close(l.closed) })
+	return nil
+}
+
+// dial returns a connection that the server takes for one from client. It ends with ctx.
+func (l *pipeListener) dial(ctx context.Context, client net.Addr) (*clientEnd, error) {
+	ours, theirs := net.Pipe()
+	select {
+	case l.accepted <- serverEnd{theirs, client}:
+		context.AfterFunc(ctx, func() { ours.Close() })
+		return &clientEnd{Conn: ours, left: maxReplyBytes}, nil
+	case <-l.closed:
+		return nil, &apiError{http.StatusServiceUnavailable, "CLUSTERDOWN the node is about to stop"}
+	}
+}
+
+type serverEnd struct {
+	net.Conn
+	client net.Addr
+}
+
+func (e serverEnd) RemoteAddr() net.Addr { return e.client }
+
+// clientEnd sends its commands only while it reads. A pipe has no buffer, so both ends of a pipeline would otherwise block
+// in a write.
+type clientEnd struct {
+	net.Conn
+	unsent []byte
+	left   int // bytes that may still be read
+}
+
+func (e *clientEnd) Write(p []byte) (int, error) {
+	e.unsent = append(e.unsent, p...)
+	return len(p), nil
+}
+
+func (e *clientEnd) Read(p []byte) (int, error) {
+	if e.left <= 0 {
+		return 0, &apiError{http.StatusBadRequest, "ERR the reply exceeds " + strconv.Itoa(maxReplyBytes>>20) + " MiB: use a Redis client"}
+	}
+	if len(e.unsent) > 0 {
+		go e.Conn.Write(e.unsent) // it ends with the pipe at the latest; the read reports a failure
+		e.unsent = nil
+	}
+	n, err := e.Conn.Read(p)
+	e.left -= n
+	return n, err
+}

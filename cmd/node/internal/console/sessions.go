@@ -1,0 +1,125 @@
+package console
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+
+	"holdfast/cmd/node/transfer"
+	"holdfast/fsm/session/preset"
+)
+
+// tally counts what happened to sessions.
+type tally struct {
+	At      int64 `json:"at"` // Unix milliseconds
+	Logins  int64 `json:"logins"`
+	Endings int64 `json:"endings"`
+	Dropped int64 `json:"dropped"`
+}
+
+// minutes has the node's counters at the start of each of the last minutes.
+type minutes struct {
+	mu     sync.Mutex
+	totals []tally
+}
+
+const keptMinutes = 60
+
+func (m *minutes) add(total tally) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.totals = append(m.totals[max(0, len(m.totals)-keptMinutes+1):], total)
+}
+
+// until returns what happened in each minute. The last one ends at now.
+func (m *minutes) until(now tally) []tally {
+	m.mu.Lock()
+	all := append(slices.Clone(m.totals), now)
+	m.mu.Unlock()
+	for i, next := range all[1:] {
+		all[i] = tally{all[i].At, max(0, next.Logins-all[i].Logins), max(0, next.Endings-all[i].Endings), max(0, next.Dropped-all[i].Dropped)}
+	}
+	return all[:len(all)-1]
+}
+
+func (c *Console) tally() tally {
+	s := c.Node.Status().Counts.Sessions
+	return tally{time.Now().UnixMilli(), int64(s.Logins), int64(s.Endings), int64(s.Dropped)}
+}
+
+// countMinutes begins when the node has caught up, or the log that it replays would count as logins of the first minute.
+func (c *Console) countMinutes() {
+	for begun := false; ; {
+		wait := 200 * time.Millisecond
+		if begun = begun || c.Node.Ready() == nil; begun {
+			c.minutes.add(c.tally())
+			wait = time.Until(time.Now().Add(time.Second).Truncate(time.Minute).Add(time.Minute))
+		}
+		select {
+		case <-time.After(wait):
+		case <-c.ctx.Done():
+			return
+		}
+	}
+}
+
+func countSessions(r *request) (any, error) {
+	if err := r.may("info"); err != nil {
+		return nil, err
+	}
+	s := r.console.Node.Status().Counts.Sessions
+	return object{"sessions": s.Sessions, "users": s.Users, "keys": s.Keys, "unreadable": s.Unreadable, "fences": s.Fences,
+		"dropped": s.Dropped, "indexing": s.Indexing > 0, "minutes": r.console.minutes.until(r.console.tally())}, nil
+}
+
+const maxListedSessions = 1000
+
+func listSessions(r *request) (any, error) {
+	if err := r.need("user"); err != nil {
+		return nil, err
+	}
+	all, err := redis.Values(r.do("SESSION", "LIST", r.Form.Get("user")))
+	sessions := []object{}
+	for _, reply := range all[max(0, len(all)-maxListedSessions):] {
+		fields, _ := reply.([]any)
+		session := object{}
+		for pair := range slices.Chunk(fields, 2) {
+			if text, ok := pair[1].([]byte); ok {
+				pair[1] = printable(string(text))
+			}
+			session[asString(pair[0])] = pair[1]
+		}
+		sessions = append(sessions, session)
+	}
+	return object{"total": len(all), "sessions": sessions}, err
+}
+
+func listPolicies(r *request) (any, error) {
+	all, err := redis.Values(r.do("POLICY", "LIST"))
+	policies := []object{}
+	for _, reply := range all {
+		if p, _ := redis.Strings(reply, nil); len(p) == 3 {
+			policies = append(policies, object{"prefix": printable(p[0]), "kind": p[1], "value": printable(p[2])})
+		}
+	}
+	return object{"policies": policies}, err
+}
+
+const sampledKeys = 1000
+
+func detectFrameworks(r *request) (any, error) {
+	conn, err := r.connect()
+	if err != nil {
+		return nil, err
+	}
+	sampled, err := transfer.SampleConn(conn, sampledKeys)
+	found := []object{}
+	for _, f := range preset.Detect(sampled.Samples) {
+		found = append(found, object{"name": f.Preset.Name, "prefix": strings.ToValidUTF8(f.Prefix, "?"), "path": f.Guess,
+			"users": f.Users, "anonymous": f.None, "unreadable": f.Unreadable})
+	}
+	return object{"sampled": sampled.Keys, "frameworks": found}, err
+}

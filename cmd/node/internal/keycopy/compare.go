@@ -1,0 +1,180 @@
+package keycopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// Tolerance is how far two deadlines may be apart and still be equal, beside the time that it took to read them.
+const Tolerance = 2 * time.Second
+
+// Compare compares the keys that match, on both sides. It reports a key that is written meanwhile as it finds it.
+func (c *Copier) Compare(ctx context.Context, db DB) error {
+	if err := c.scanSource(ctx, db, c.compare); err != nil {
+		return err
+	}
+	return c.scanTarget(ctx, db, func(ctx context.Context, db DB, items []*item) error {
+		if err := c.ignoreExisting(ctx, db, items); err != nil {
+			return err
+		}
+		return c.compare(ctx, db, undecided(items))
+	})
+}
+
+// CompareKeys compares the given keys. One that neither side has is Equal.
+func (c *Copier) CompareKeys(ctx context.Context, db DB, keys []string) error {
+	return c.each(ctx, db, keys, c.compare)
+}
+
+// digest is the sink that sums up a value, whatever its encoding and its pieces. Of a stream it leaves out idle times and the
+// counters of Redis 7, which versions compute differently.
+type digest struct {
+	sum       uint64
+	position  int                  // in a string, list or stream
+	seen      map[uint64]bool      // the elements of the other types, which a scan can repeat
+	deadlines map[string]time.Time // of a hash's fields
+}
+
+func (d *digest) restart() { *d = digest{} }
+
+func (d *digest) add(_ context.Context, elements []element) error {
+	if d.seen == nil {
+		d.seen, d.deadlines = map[uint64]bool{}, map[string]time.Time{}
+	}
+	for _, e := range elements {
+		if e.verb == "HPEXPIRE" {
+			d.deadlines[text(e.args[0])] = e.at
+			continue
+		}
+		h := xxhash.New()
+		for _, arg := range e.args {
+			fmt.Fprintf(h, "%d %s", lengthOf(arg), arg)
+		}
+		if e.verb != "SADD" && e.verb != "HSET" && e.verb != "ZADD" {
+			fmt.Fprint(h, e.verb, d.position)
+			d.position++
+		} else if d.seen[h.Sum64()] {
+			continue
+		} else {
+			d.seen[h.Sum64()] = true
+		}
+		d.sum += h.Sum64()
+	}
+	return nil
+}
+
+// digests reads items, and returns the digest of each.
+func (r reader) digests(ctx context.Context, items []*item) (map[*item]*digest, error) {
+	digests := map[*item]*digest{}
+	if err := r.survey(ctx, items); err != nil {
+		return nil, err
+	}
+	for _, group := range groups(items) {
+		group = where(group, func(it *item) bool { return it.kind != "stream" })
+		if err := r.whole(ctx, where(group, func(it *item) bool { return !it.foreign() })); err != nil {
+			return nil, err
+		}
+		if err := r.dumps(ctx, where(group, (*item).foreign), (*item).fail); err != nil {
+			return nil, err
+		}
+		for _, it := range group {
+			d := &digest{}
+			if it.dump != nil {
+				d.sum = xxhash.Sum64(it.dump[:max(len(it.dump)-10, 0)]) // without version and checksum
+			}
+			d.add(ctx, it.elements)
+			digests[it], d.seen, it.dump, it.elements = d, nil, nil, nil
+		}
+	}
+	for _, it := range where(items, func(it *item) bool { return it.exists() && digests[it] == nil }) {
+		d := &digest{}
+		if err := r.pieces(ctx, it, d); errors.As(err, new(keyError)) {
+			it.fail(err)
+		} else if err != nil {
+			return nil, err
+		}
+		digests[it], d.seen = d, nil
+	}
+	return digests, nil
+}
+
+func (c *Copier) compare(ctx context.Context, db DB, items []*item) error {
+	copies := make([]*item, len(items))
+	for i, it := range items {
+		copies[i] = &item{key: c.options.Prefix + it.key}
+	}
+	ours, err := reader{c.source, db.From, c.pace}.digests(ctx, items)
+	if err != nil {
+		return err
+	}
+	theirs, err := reader{c.target, db.To, c.pace}.digests(ctx, copies)
+	if err != nil {
+		return err
+	}
+	var timed []*item // only their deadlines differ
+	details := map[*item]string{}
+	for i, a := range items {
+		b := copies[i]
+		tolerance := Tolerance + a.slack + b.slack
+		near := func(x, y time.Time) bool { return x.IsZero() == y.IsZero() && x.Sub(y).Abs() <= tolerance }
+		ending := func(it *item) bool {
+			return !it.exists() || !it.deadline.IsZero() && time.Until(it.deadline) <= tolerance
+		}
+		switch {
+		case a.outcome != "":
+		case b.outcome != "":
+			a.outcome, a.detail = b.outcome, b.detail
+		case a.exists() != b.exists() && ending(a) && ending(b), !a.exists() && !b.exists():
+			a.outcome = Equal
+		case !b.exists():
+			a.outcome = Missing
+		case !a.exists():
+			a.outcome = Extra
+		case a.kind != b.kind:
+			a.outcome, a.detail = Differs, fmt.Sprintf("type %s at the source, %s at the target", a.kind, b.kind)
+		case ours[a].sum != theirs[b].sum:
+			a.outcome, a.detail = Differs, "value"
+		case !maps.EqualFunc(ours[a].deadlines, theirs[b].deadlines, near):
+			a.outcome, a.detail = Differs, "deadlines of fields"
+		case !near(a.deadline, b.deadline):
+			timed, details[a] = append(timed, a), fmt.Sprintf("deadline %s at the source, %s at the target", when(a.deadline), when(b.deadline))
+		default:
+			a.outcome = Equal
+		}
+	}
+	err = c.excuseDeadlines(ctx, db, timed)
+	for _, it := range where(timed, func(*item) bool { return err == nil }) {
+		it.outcome, it.detail = Differs, details[it]
+	}
+	return err
+}
+
+// excuseDeadlines counts as Equal the items whose deadlines a policy of the target shortens.
+func (c *Copier) excuseDeadlines(ctx context.Context, db DB, items []*item) error {
+	if !c.writer.policies {
+		return nil
+	}
+	return c.target.try(ctx, db.To, items, func(it *item) *call { return newCall("", command{"POLICY", "TEST", c.options.Prefix + it.key}) },
+		func(it *item, test *call) {
+			limits := func(policy any) bool {
+				kind := text(nth(policy, 1))
+				return slices.Contains([]string{"lifetime", "idle", "probation"}, kind) && text(nth(policy, 2)) != "off"
+			}
+			if slices.ContainsFunc(list(test.replies[0]), limits) {
+				it.outcome = Equal
+			}
+		})
+}
+
+func when(deadline time.Time) string {
+	if deadline.IsZero() {
+		return "never"
+	}
+	return "in " + time.Until(deadline).Round(time.Second).String()
+}

@@ -1,0 +1,169 @@
+package keycopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/gomodule/redigo/redis"
+)
+
+// command is a name and its arguments.
+type command []any
+
+// call is one command, or several in a transaction, with the replies.
+type call struct {
+	key      string // decides which node of a Redis Cluster gets it
+	commands []command
+	replies  []any // at least one per command
+	atomic   bool  // EXEC has run the commands
+	refusal  error // the first error reply, which concerns only this call
+}
+
+func newCall(key string, commands ...command) *call { return &call{key: key, commands: commands} }
+
+// finalError is an error that a retry would meet again.
+type finalError struct{ error }
+
+func (e finalError) Unwrap() error { return e.error }
+
+// errChanged asks for another attempt at a key.
+var errChanged = errors.New("a key was replaced, or its temporary copy evicted, while it was copied")
+
+// errAborted is the refusal of a transaction whose watched key has changed.
+var errAborted = errors.New("the transaction was aborted")
+
+// link is a connection to one node.
+type link struct {
+	conn    redis.Conn
+	db      int
+	process string // the node's run_id, or else a name for this connection: SCAN cursors hold only within it
+}
+
+// exchange runs calls in one pipeline. After an error the link is unusable.
+func (l *link) exchange(ctx context.Context, calls ...*call) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { l.conn.Close() })()
+	for _, c := range calls { // if a Send fails, so does Flush
+		if len(c.commands) > 1 {
+			l.conn.Send("MULTI")
+		}
+		for _, command := range c.commands {
+			l.conn.Send(command[0].(string), command[1:]...)
+		}
+		if len(c.commands) > 1 {
+			l.conn.Send("EXEC")
+		}
+	}
+	if err := l.conn.Flush(); err != nil {
+		return err
+	}
+	for _, c := range calls {
+		if err := l.receive(c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *link) receive(c *call) error {
+	n := len(c.commands)
+	if n > 1 {
+		n += 2
+	}
+	replies := make([]any, n)
+	for i := range replies {
+		reply, err := l.conn.Receive()
+		if refusal, ok := err.(redis.Error); ok {
+			reply, err = refusal, severity(refusal)
+		}
+		if err != nil {
+			return err
+		}
+		replies[i] = reply
+	}
+	switch results := list(replies[n-1]); {
+	case n == 1:
+		c.replies = replies
+	case replies[0] != "OK": // a user without MULTI, whose commands have run one by one
+		c.replies = replies[1 : n-1]
+	case len(results) == n-2:
+		c.replies, c.atomic = results, true
+	default: // the cause is the first error, if there is one
+		c.replies, c.refusal = replies[1:], errAborted
+	}
+	for _, reply := range c.replies {
+		if refusal, ok := reply.(redis.Error); ok {
+			c.refusal = withoutArguments(refusal)
+			return severity(refusal)
+		}
+	}
+	return nil
+}
+
+// severity returns nil for an error reply that concerns only its command, and else the error that ends the pipeline.
+func severity(refusal redis.Error) error {
+	text := strings.TrimPrefix(string(refusal), "EXECABORT Transaction discarded because of: ")
+	switch code, _, _ := strings.Cut(text, " "); code {
+	case "CLUSTERDOWN", "UNCERTAIN", "LOADING", "TRYAGAIN", "BUSY", "MASTERDOWN", "READONLY", "NOREPLICAS", "MOVED", "ASK":
+		return refusal
+	case "OOM", "NOAUTH", "MISCONF", "DENIED":
+		return finalError{refusal}
+	}
+	return nil
+}
+
+// withoutArguments cuts off what the error for an unknown command echoes: a password, or a value.
+func withoutArguments(refusal redis.Error) redis.Error {
+	text, _, _ := strings.Cut(string(refusal), ", with args")
+	return redis.Error(text)
+}
+
+func refusedWith(refusal error, prefix string) bool {
+	return refusal != nil && strings.HasPrefix(refusal.Error(), prefix)
+}
+
+// text returns a reply that is a string or a number, and "" for any other.
+func text(reply any) string {
+	switch reply := reply.(type) {
+	case []byte:
+		return string(reply)
+	case string:
+		return reply
+	case int64:
+		return fmt.Sprint(reply)
+	}
+	return ""
+}
+
+// list returns a reply that is an array, and nil for any other.
+func list(reply any) []any {
+	elements, _ := reply.([]any)
+	return elements
+}
+
+// nth returns an element of an array, or nil.
+func nth(reply any, i int) any {
+	if elements := list(reply); i < len(elements) {
+		return elements[i]
+	}
+	return nil
+}
+
+// field returns a value from an array of names and values, or nil.
+func field(reply any, name string) any {
+	for i := 0; i < len(list(reply)); i += 2 {
+		if text(nth(reply, i)) == name {
+			return nth(reply, i+1)
+		}
+	}
+	return nil
+}
+
+func number(reply any) int64 {
+	n, _ := reply.(int64)
+	return n
+}

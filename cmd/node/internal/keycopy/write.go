@@ -1,0 +1,293 @@
+package keycopy
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	temporaryMark = "holdfast-import:" // in the name of each temporary key
+	temporaryTTL  = 10 * time.Minute   // after its last piece, in case the copier dies
+)
+
+var errFenced = errors.New("target: a fence drops the write, because the session has ended there")
+
+// writer writes values to the target. What takes several commands is built under a temporary key and then renamed.
+// Under policies every value is: a fence drops a write without saying so, but a dropped RENAME leaves its source behind.
+type writer struct {
+	*side
+	prefix  string
+	replace bool
+
+	longest int             // the longest argument that it accepts; 0 until needed
+	beside  bool            // its ACL refuses temporaryMark as a prefix, so temporary keys begin with the real key
+	litter  map[string]bool // temporary keys that may exist
+}
+
+// store writes values that have been read. It passes the refusal of a payload to refused.
+func (w *writer) store(ctx context.Context, db int, items []*item, refused func(*item, error)) error {
+	for _, it := range items {
+		if err := w.checkLengths(ctx, it.dump, it.elements); errors.As(err, new(keyError)) {
+			refused(it, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	items = where(items, func(it *item) bool { return it.exists() && (it.dump != nil || it.elements != nil) })
+	direct := func(it *item) bool {
+		return !w.policies && (it.dump != nil || it.kind == "string" && len(it.elements) == 1)
+	}
+	staged := where(items, func(it *item) bool { return !direct(it) })
+	err := w.try(ctx, db, where(items, direct), w.put, func(it *item, c *call) {
+		switch {
+		case refusedWith(c.refusal, "BUSYKEY"), c.refusal == nil && c.replies[0] == nil:
+			it.outcome = Present
+		case c.refusal != nil:
+			refused(it, w.blame(c.refusal))
+		default:
+			it.outcome = Copied
+		}
+	})
+	if err != nil {
+		return err
+	}
+	var filled []*item
+	again := false
+	err = w.try(ctx, db, staged, func(it *item) *call {
+		if it.dump != nil {
+			return w.fill(it, func(key string) []command { return []command{{"RESTORE", key, 0, it.dump}} })
+		}
+		return w.fill(it, func(key string) []command { return w.commands(key, it.elements) })
+	}, func(it *item, c *call) {
+		switch {
+		case c.refusal == nil:
+			filled = append(filled, it)
+		case w.renames(it, c.refusal):
+			again = true
+		default:
+			refused(it, w.blame(c.refusal))
+		}
+	})
+	if err == nil {
+		err = w.commit(ctx, db, filled)
+	}
+	if err == nil && again {
+		return errChanged
+	}
+	return err
+}
+
+// put returns the call that writes a payload or a short string.
+func (w *writer) put(it *item) *call {
+	key := w.prefix + it.key
+	clock := w.clockOf(key)
+	if it.dump != nil {
+		restore := command{"RESTORE", key, 0, it.dump}
+		if !it.deadline.IsZero() {
+			if restore[2] = clock.write(it.deadline); clock.known {
+				restore = append(restore, "ABSTTL")
+			}
+		}
+		if w.replace {
+			restore = append(restore, "REPLACE")
+		}
+		return newCall(key, restore)
+	}
+	set := command{"SET", key, it.elements[0].args[0]}
+	if !it.deadline.IsZero() {
+		set = append(set, clock.either("PXAT", "PX"), clock.write(it.deadline))
+	}
+	if !w.replace {
+		set = append(set, "NX")
+	}
+	return newCall(key, set)
+}
+
+// fill returns the call that adds to an item's temporary key. Its first reply says whether that existed.
+func (w *writer) fill(it *item, commands func(key string) []command) *call {
+	if it.temporary == "" {
+		it.temporary = w.temporaryFor(w.prefix + it.key)
+		w.litter[it.temporary] = true
+	}
+	key := it.temporary
+	return newCall(key, slices.Concat([]command{{"EXISTS", key}}, commands(key), []command{{"PEXPIRE", key, temporaryTTL.Milliseconds()}})...)
+}
+
+// temporaryFor returns a new name in a key's slot. No attempt reuses one, since a piece whose reply was lost may still arrive.
+func (w *writer) temporaryFor(key string) string {
+	name := temporaryMark + rand.Text()
+	if w.beside {
+		name = key + ":" + name
+	}
+	if w.owners == nil {
+		return name
+	}
+	for slot, i := slotOf(key), 0; ; i++ {
+		if candidate := name + strconv.Itoa(i); slotOf(candidate) == slot {
+			return candidate
+		}
+	}
+}
+
+// renames reports whether an item's temporary key deserves another attempt under a name that begins with the real key.
+func (w *writer) renames(it *item, refusal error) bool {
+	if !refusedWith(refusal, "NOPERM") || !strings.Contains(refusal.Error(), "key") || !strings.HasPrefix(it.temporary, temporaryMark) ||
+		strings.HasPrefix(w.prefix+it.key, temporaryMark) {
+		return false
+	}
+	w.beside = true
+	return true
+}
+
+// commands returns the commands that add elements to a key.
+func (w *writer) commands(key string, elements []element) (all []command) {
+	for i, e := range elements {
+		if i > 0 && e.verb == elements[i-1].verb && slices.Contains([]string{"RPUSH", "SADD", "HSET", "ZADD", "XDEL"}, e.verb) {
+			all[len(all)-1] = append(all[len(all)-1], e.args...)
+			continue
+		}
+		var c command
+		for word := range strings.FieldsSeq(e.verb) {
+			c = append(c, word)
+		}
+		if c = append(c, key); e.verb == "HPEXPIRE" {
+			clock := w.clockOf(key)
+			c = command{clock.either("HPEXPIREAT", "HPEXPIRE"), key, clock.write(e.at), "FIELDS", 1}
+		}
+		if c = append(c, e.args...); e.verb == "XCLAIM" {
+			c = append(c, "IDLE", time.Since(e.at).Milliseconds())
+		}
+		if w.major >= 7 {
+			c = append(c, e.counters...)
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// commit gives temporary keys their deadlines and their real names.
+func (w *writer) commit(ctx context.Context, db int, items []*item) error {
+	if slices.ContainsFunc(items, func(it *item) bool { return it.temporary == "" }) { // it was absent while its pieces were read
+		return errChanged
+	}
+	vanished := false
+	err := w.try(ctx, db, items, func(it *item) *call {
+		commands := []command{{"PERSIST", it.temporary}} // always, or a TOUCH policy would see an extension and add its slack
+		if clock := w.clockOf(it.temporary); !it.deadline.IsZero() {
+			commands = append(commands, command{clock.either("PEXPIREAT", "PEXPIRE"), it.temporary, clock.write(it.deadline)})
+		}
+		rename := command{"RENAMENX", it.temporary, w.prefix + it.key}
+		if w.replace {
+			rename[0] = "RENAME"
+		}
+		return newCall(it.temporary, append(commands, rename, command{"DEL", it.temporary})...)
+	}, func(it *item, c *call) {
+		renamed, leftBehind := c.replies[len(c.replies)-2], c.replies[len(c.replies)-1]
+		switch {
+		case refusedWith(c.refusal, "ERR no such key"): // evicted, or its deadline has just passed
+			vanished = true
+		case c.refusal != nil:
+			it.fail(w.blame(c.refusal))
+			return
+		case renamed == int64(0):
+			it.outcome = Present
+		case leftBehind == int64(1):
+			it.fail(errFenced)
+		default:
+			it.outcome = Copied
+		}
+		delete(w.litter, it.temporary)
+	})
+	if err == nil && vanished {
+		return errChanged
+	}
+	return err
+}
+
+// sweep deletes the temporary keys of failed attempts. If it fails too, they expire.
+func (w *writer) sweep(ctx context.Context, db int) {
+	var calls []*call
+	for key := range w.litter {
+		calls = append(calls, newCall(key, command{"DEL", key}))
+	}
+	if clear(w.litter); calls != nil {
+		w.run(ctx, db, calls...)
+	}
+}
+
+// checkLengths refuses an argument for which the target would close the connection.
+func (w *writer) checkLengths(ctx context.Context, dump []byte, elements []element) error {
+	longest := len(dump)
+	for _, e := range elements {
+		for _, arg := range e.args {
+			longest = max(longest, lengthOf(arg))
+		}
+	}
+	if longest <= 2*pieceBytes {
+		return nil
+	}
+	if w.longest == 0 {
+		get := newCall("", command{"CONFIG", "GET", "proto-max-bulk-len"})
+		if err := w.run(ctx, anyDB, get); err != nil {
+			return err
+		}
+		if w.longest, _ = strconv.Atoi(text(nth(get.replies[0], 1))); w.longest == 0 { // the defaults
+			if w.longest = 512 << 20; w.holdfast {
+				w.longest = 32 << 20
+			}
+		}
+	}
+	if longest > w.longest {
+		return w.blame(fmt.Errorf("an argument of %d bytes, above its proto-max-bulk-len of %d", longest, w.longest))
+	}
+	return nil
+}
+
+func lengthOf(arg any) int {
+	if content, ok := arg.([]byte); ok {
+		return len(content)
+	}
+	return len(text(arg))
+}
+
+// stage is the sink that builds one large value at the target.
+type stage struct {
+	*writer
+	db int
+	it *item
+}
+
+func (s stage) restart() { s.it.temporary = "" }
+
+func (s stage) add(ctx context.Context, elements []element) error {
+	if err := s.checkLengths(ctx, nil, elements); err != nil {
+		return err
+	}
+	for len(elements) > 0 {
+		n := 0
+		for size := 0; n < min(len(elements), pieceElements) && size < pieceBytes; n++ {
+			size += elements[n].size()
+		}
+		if err := s.syncClocks(ctx); err != nil {
+			return err
+		}
+		begun := s.it.temporary != ""
+		piece := s.fill(s.it, func(key string) []command { return s.commands(key, elements[:n]) })
+		switch err := s.run(ctx, s.db, piece); {
+		case err != nil:
+			return err
+		case s.renames(s.it, piece.refusal), begun && piece.replies[0] == int64(0):
+			return errChanged
+		case piece.refusal != nil:
+			return s.blame(piece.refusal)
+		}
+		elements = elements[n:]
+	}
+	return nil
+}

@@ -1,0 +1,78 @@
+package move
+
+import (
+	"bufio"
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/fsm"
+)
+
+func TestMarks(t *testing.T) {
+	for command, want := range map[string]string{
+		"GET k":                   "",
+		"PUBLISH c m":             "",
+		"SCRIPT LOAD s":           "",
+		"EVAL_RO s 1 k":           "",
+		"EXPIRE k 1":              "2 k",
+		"GETEX k PERSIST":         "2 k",
+		"RENAME a b":              "2 a,2 b",
+		"MOVE k 3":                "2 k,3 k",
+		"COPY a b REPLACE DB 1":   "2 a,2 b,1 b",
+		"SORT a STORE b":          "2 a,2 b",
+		"EVALSHA s 1 k argument":  "2 k,scripts",
+		"FCALL f 0":               "scripts",
+		"FLUSHDB":                 "refused",
+		"SWAPDB 0 1":              "refused",
+		"FUNCTION DELETE library": "refused",
+
+		"XREADGROUP GROUP g c STREAMS s >": "2 s",
+	} {
+		tx := newTransaction(requestsOf([]fsm.Call{{DB: 2, Args: line(strings.Fields(command)...)}}))
+		got := string(bytes.Join(tx.marks, []byte(",")))
+		if tx.unmarked != nil {
+			got = "refused"
+		}
+		if got != want {
+			t.Errorf("%s: marks %q, want %q", command, got, want)
+		}
+	}
+}
+
+func TestGateText(t *testing.T) {
+	held := gate{gateHeld, "id", "owner.1", 750 * time.Millisecond}
+	if got, err := parseGate(held.String()); got != held || err != nil {
+		t.Errorf("%v becomes %v, %v", held, got, err)
+	}
+	for _, text := range []string{"value", "open id owner 0", "held id owner soon"} {
+		if _, err := parseGate(text); err == nil {
+			t.Errorf("%q passes for a gate", text)
+		}
+	}
+}
+
+// A reply is a prefix of the input, and its elements are replies that make up the rest of it.
+func FuzzReadReply(f *testing.F) {
+	for _, seed := range []string{"*3\r\n$1\r\na\r\n*-1\r\n%1\r\n+k\r\n_\r\n:1\r\n", "=5\r\ntxt:a\r\n", "$-1\r\n", "*2\r\n:1\r\n", "$-2\r\n", "HTTP/1.1\r\n"} {
+		f.Add([]byte(seed))
+	}
+	read := func(input []byte) (fsm.Reply, error) { return readReply(bufio.NewReader(bytes.NewReader(input))) }
+	f.Fuzz(func(t *testing.T, input []byte) {
+		reply, err := read(input)
+		if err != nil {
+			return
+		}
+		var joined []byte
+		for _, element := range elementsOf(reply) {
+			if again, err := read(element); err != nil || !bytes.Equal(again, element) {
+				t.Fatalf("the element %q reads as %q, %v", element, again, err)
+			}
+			joined = append(joined, element...)
+		}
+		if _, rest, _ := bytes.Cut(reply, []byte("\n")); !bytes.HasPrefix(input, reply) || joined != nil && !bytes.Equal(joined, rest) {
+			t.Fatalf("%q reads as %q with the elements %q", input, reply, joined)
+		}
+	})
+}

@@ -1,0 +1,84 @@
+// Package pemfile reads certificates and keys from PEM files in any encoding of package text, also indented or concatenated.
+package pemfile
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"strings"
+
+	"holdfast/resp/text"
+)
+
+// KeyPair is tls.LoadX509KeyPair.
+func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := read(certFile)
+	var key []byte
+	if err == nil {
+		key, err = read(keyFile)
+	}
+	var pair tls.Certificate
+	if err == nil {
+		pair, err = tls.X509KeyPair(cert, key)
+	}
+	if err != nil && bytes.Contains(key, []byte("ENCRYPTED")) {
+		err = errors.New("the key has a passphrase: remove it with openssl pkey")
+	}
+	if err != nil {
+		return pair, fmt.Errorf("certificate %s with key %s: %w", certFile, keyFile, err)
+	}
+	return pair, nil
+}
+
+// Pool reads a bundle of CA certificates.
+func Pool(file string) (*x509.CertPool, error) {
+	data, err := read(file)
+	if err != nil {
+		return nil, err
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(data) {
+		return nil, fmt.Errorf("%s has no certificate", file)
+	}
+	return pool, nil
+}
+
+// boundaries puts each BEGIN and END on its own line, where line ends were lost or escaped.
+var boundaries = strings.NewReplacer("-----BEGIN ", "\n-----BEGIN ", "-----END ", "\n-----END ", "-----", "-----\n", `\r`, "", `\n`, "\n")
+
+// read returns a file in the form that package pem needs, with at least one block.
+func read(file string) ([]byte, error) {
+	data, err := text.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	lines, notText := text.Lines(data)
+	var clean strings.Builder
+	begin := 0
+	for _, line := range lines {
+		if line.IsComment() {
+			continue
+		}
+		if begin == 0 && strings.Contains(line.Text, "BEGIN ") {
+			begin = line.Number
+		}
+		clean.WriteString(boundaries.Replace(line.Text) + "\n")
+	}
+	if notText == nil {
+		data = []byte(clean.String())
+	}
+	switch block, _ := pem.Decode(data); {
+	case block != nil:
+		return data, nil
+	case bytes.HasPrefix(data, []byte{0x30}): // an ASN.1 SEQUENCE
+		return nil, fmt.Errorf("%s is not PEM: convert DER with openssl x509 or pkey, and PKCS #12 with openssl pkcs12", file)
+	case notText != nil:
+		return nil, fmt.Errorf("%s: %w", file, notText)
+	case begin > 0:
+		return nil, fmt.Errorf("%s: the PEM block that begins in line %d is damaged or has no END line", file, begin)
+	}
+	return nil, fmt.Errorf("%s is not PEM: it has no BEGIN line", file)
+}

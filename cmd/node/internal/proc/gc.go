@@ -1,0 +1,163 @@
+package proc
+
+import (
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync"
+	"time"
+
+	"holdfast/cluster/tick"
+)
+
+// By default Go lets the heap double between two garbage collections. Then a keyspace of 1 GB
+// would take 2 GB, and one of 10 MB would be collected ten times a second under load. So here
+// the heap grows by headroom, but by at least minPercent and at most maxPercent.
+//
+// Measured with a million sessions and pipelines of 16 SETs:
+//
+//	growth in percent            15    20    60
+//	processor time of a SET, µs  8.1   6.8   6.5
+//	resident memory, MB          620   640   800
+const (
+	headroom   = 80 << 20
+	minPercent = 20
+	maxPercent = 400
+)
+
+// gcPercent returns by how many percent a heap with that many live bytes may grow.
+func gcPercent(live uint64) int {
+	if live == 0 {
+		return maxPercent
+	}
+	return int(min(max(headroom*100/live, minPercent), maxPercent))
+}
+
+// A collection takes a cache miss for each key, and in a large heap a TLB miss too. With minPercent, a keyspace that
+// is being filled is marked six times over, which is more than a third of a write's processor time. So a large heap
+// gets more room while it grows: the keys are about to need that memory anyway.
+const (
+	largeHeap      = 512 << 20
+	growingPercent = 50
+)
+
+// growing reports whether a large heap has grown by a twentieth between two collections.
+func growing(before, live uint64) bool { return live >= largeHeap && live >= before+before/20 }
+
+// GCTuner sets how far the heap grows between two collections, unless GOGC is set.
+type GCTuner struct {
+	mu     sync.Mutex
+	paused bool
+	live   uint64    // after the last collection
+	looked time.Time // when MemoryShort last collected
+}
+
+// Watch adjusts the growth after each collection.
+func (t *GCTuner) Watch() {
+	if os.Getenv("GOGC") == "" {
+		runtime.SetFinalizer(&collection{}, func(*collection) {
+			t.adjust()
+			t.Watch()
+		})
+	}
+}
+
+// collection is an unreachable object. Its finalizer runs after the next collection.
+type collection struct{ _ [16]byte }
+
+// Pause stops garbage collection until resume is called or the limit of LimitHeap is reached. A node uses
+// it while it restores a snapshot: the keyspace only grows then, and leaves almost no garbage.
+func (t *GCTuner) Pause() (resume func()) {
+	set := func(paused bool) {
+		t.mu.Lock()
+		t.paused = paused
+		t.mu.Unlock()
+		t.adjust()
+	}
+	set(true)
+	return func() {
+		set(false)
+		go debug.FreeOSMemory()
+	}
+}
+
+func (t *GCTuner) adjust() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	before := t.live
+	t.live = liveHeap()
+	switch {
+	case os.Getenv("GOGC") != "":
+	case t.paused:
+		debug.SetGCPercent(-1)
+	case growing(before, t.live):
+		debug.SetGCPercent(growingPercent)
+	default:
+		debug.SetGCPercent(gcPercent(t.live))
+	}
+}
+
+// LimitHeap makes the collector work harder when this process has taken 90 % of the memory that it can
+// use. The rest is for what Go does not manage, such as mapped files. GOMEMLIMIT comes first.
+func LimitHeap(memory int64) {
+	if memory > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(memory / 10 * 9)
+	}
+}
+
+// MemoryShort reports whether what is in use leaves little room below the limit of LimitHeap.
+func (t *GCTuner) MemoryShort() bool {
+	short := func() bool { return liveHeap() > uint64(debug.SetMemoryLimit(-1))/5*4 }
+	if !short() {
+		return false
+	}
+	// While the node waits for memory, hardly anything is allocated. So there may be no collection that finds it.
+	const interval = 250 * time.Millisecond
+	t.mu.Lock()
+	look := time.Since(t.looked) > interval
+	if look {
+		t.looked = time.Now()
+	}
+	t.mu.Unlock()
+	if look {
+		runtime.GC()
+	}
+	return short()
+}
+
+// While a node is busy, its heap has garbage. Trim returns that memory to the system when the node has had little to do
+// for ten seconds. Not earlier: to take memory again costs time, and work often comes in bursts.
+func Trim() {
+	const (
+		quiet = 4 << 20  // bytes that a quiet node allocates in a second, at most
+		worth = 16 << 20 // bytes by which the heap has grown since the last time
+	)
+	samples := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	read := func() (allocated, resident uint64) {
+		metrics.Read(samples)
+		return samples[0].Value.Uint64(), samples[1].Value.Uint64() - samples[2].Value.Uint64()
+	}
+	before, trimmed := read()
+	seconds := 0 // that were quiet
+	for {
+		<-tick.Next(time.Second)
+		allocated, resident := read()
+		if seconds++; allocated-before >= quiet {
+			seconds = 0
+		}
+		if seconds >= 10 && resident > trimmed+worth {
+			debug.FreeOSMemory()
+			allocated, resident = read()
+			trimmed = resident
+		}
+		before, trimmed = allocated, min(trimmed, resident)
+	}
+}
+
+// liveHeap returns how many bytes the last collection found in use.
+func liveHeap() uint64 {
+	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
+}

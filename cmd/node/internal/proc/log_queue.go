@@ -1,0 +1,96 @@
+package proc
+
+import (
+	"bytes"
+	"io"
+	"sync"
+	"time"
+)
+
+const (
+	maxQueuedBytes = 1 << 20
+
+	// lineWait is how long a Write waits for its line, so that a crash right after it does not lose it.
+	lineWait = 10 * time.Millisecond
+)
+
+// LogQueue is a writer for log lines that a stalled or closed destination cannot block. It queues up to 1 MiB, and drops
+// and counts what exceeds that. It is safe for concurrent use.
+type LogQueue struct {
+	out    io.Writer
+	report func(dropped int)
+
+	mu      sync.Mutex
+	lines   [][]byte
+	bytes   int
+	dropped int
+	drained chan struct{} // closed when the queue is empty again; nil while it is empty
+}
+
+// NewLogQueue returns a queue in front of out. When out takes lines again after some were dropped, the queue calls report,
+// which has to write to out directly.
+func NewLogQueue(out io.Writer, report func(dropped int)) *LogQueue {
+	return &LogQueue{out: out, report: report}
+}
+
+// Write queues one line. Only a line that finds the queue empty waits, so a stall costs one lineWait.
+func (q *LogQueue) Write(line []byte) (int, error) {
+	q.mu.Lock()
+	if q.bytes > 0 && q.bytes+len(line) > maxQueuedBytes {
+		q.dropped++
+		q.mu.Unlock()
+		return len(line), nil
+	}
+	q.lines, q.bytes = append(q.lines, bytes.Clone(line)), q.bytes+len(line)
+	idle := q.drained == nil
+	if idle {
+		q.drained = make(chan struct{})
+		go q.drain()
+	}
+	q.mu.Unlock()
+	if idle {
+		q.Flush(lineWait)
+	}
+	return len(line), nil
+}
+
+// Flush waits until the queue is empty, for timeout at most.
+func (q *LogQueue) Flush(timeout time.Duration) {
+	q.mu.Lock()
+	drained := q.drained
+	q.mu.Unlock()
+	if drained != nil {
+		select {
+		case <-drained:
+		case <-time.After(timeout):
+		}
+	}
+}
+
+func (q *LogQueue) drain() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for len(q.lines) > 0 {
+		lines, dropped, works := q.lines, q.dropped, false
+		q.lines, q.dropped = nil, 0
+		q.mu.Unlock()
+		written := 0
+		for _, line := range lines { // one by one: a pipe keeps short writes of several processes apart
+			_, err := q.out.Write(line)
+			if works = err == nil; !works {
+				dropped++
+			}
+			written += len(line)
+		}
+		q.mu.Lock()
+		q.bytes -= written
+		if q.dropped += dropped; works && q.dropped > 0 {
+			dropped, q.dropped = q.dropped, 0
+			q.mu.Unlock()
+			q.report(dropped)
+			q.mu.Lock()
+		}
+	}
+	close(q.drained)
+	q.drained = nil
+}

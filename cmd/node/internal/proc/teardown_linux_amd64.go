@@ -1,0 +1,30 @@
+package proc
+
+import (
+	"fmt"
+	"math"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// keepAddressSpace starts a process that shares this one's memory and exits shortly after it.
+func keepAddressSpace() error {
+	if err := unix.CloseRange(math.MaxUint32, math.MaxUint32, 0); err != nil { // Linux 5.9
+		return fmt.Errorf("close_range: %w", err)
+	}
+	var pipe [2]int // the writing end stays open until this process ends, or starts again in place
+	if err := unix.Pipe2(pipe[:], unix.O_CLOEXEC); err != nil {
+		return fmt.Errorf("pipe: %w", err)
+	}
+	defer unix.Close(pipe[0])
+	if pid := cloneKeeper(pipe[0]); pid < 0 {
+		unix.Close(pipe[1])
+		return fmt.Errorf("clone: %w", syscall.Errno(-pid))
+	}
+	return nil
+}
+
+// cloneKeeper returns the pid of the new process, or a negated errno. The process closes every descriptor but fd, and
+// exits 100 ms after fd has reached its end.
+func cloneKeeper(fd int) (pid int)

@@ -1,0 +1,7 @@
+//go:build !linux || !amd64
+
+package proc
+
+import "errors"
+
+func keepAddressSpace() error { return errors.ErrUnsupported }

@@ -1,0 +1,35 @@
+package web
+
+import (
+	"net/http"
+
+	"holdfast/cmd/node/internal/certs"
+)
+
+// WithConsole adds a console to the routes of Handler. If the node has a certificate, other machines need TLS.
+// If the Redis port demands a client certificate, so does the console, which reaches the same data.
+func WithConsole(handler, console http.Handler, secure certs.Source) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/", handler)
+	for _, pattern := range []string{"/{$}", "/assets/", "/api/"} {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			if refusePlain(w, r, secure != nil) {
+				return
+			}
+			if secure != nil {
+				if err := secure().CheckHTTPClient(r.Context().Value(peer{}).(*peer).tlsState()); err != nil {
+					http.Error(w, "the console needs https with a client certificate of --tls-ca: "+err.Error(), http.StatusForbidden)
+					return
+				}
+			}
+			console.ServeHTTP(w, r)
+		})
+	}
+	return mux
+}
+
+// Authorized counts the connection of a request as a user's: see NewServer.
+func Authorized(r *http.Request) {
+	client := r.Context().Value(peer{}).(*peer)
+	client.conns.authorized(client.Conn)
+}

@@ -1,0 +1,111 @@
+package web
+
+import (
+	"net/http"
+	"strconv"
+	"time"
+
+	"holdfast/cluster"
+	"holdfast/cluster/status"
+	"holdfast/cmd/node/internal/backups"
+	"holdfast/cmd/node/internal/certs"
+	"holdfast/resp"
+)
+
+// Metrics serves the node's status, how much clients use it, and what the client library of Prometheus measures
+// about the process. schedule may be nil.
+func Metrics(node *cluster.Node, server *resp.Server, secure certs.Source, schedule *backups.Schedule) http.Handler {
+	return collector{"holdfast_", func(m samples) {
+		s := node.Status()
+		for _, n := range s.Numbers() {
+			m.gauge(n.Name, n.Help, n.Value)
+		}
+		m.server(server)
+		m.health(&s)
+		m.keyspace(&s)
+		m.measures(node.Measures())
+		m.certificates(s.CertificateExpires, secure)
+		if schedule != nil {
+			m.backups(schedule.Every, schedule.Record())
+		}
+
+		// Released under these names, so they stay beside their counters.
+		t := server.Traffic()
+		m.gauge("evicted_keys", "Keys that were deleted because others needed their memory.", float64(s.Memory.Evicted))
+		m.gauge("total_connections_received", "Connections that clients have opened.", float64(t.ConnectionsReceived))
+		m.gauge("rejected_connections", "Connections that were refused because too many were open.", float64(t.RejectedConnections))
+		m.gauge("total_commands_processed", "Commands of clients that this node has answered.", float64(t.CommandsProcessed))
+	}}.handler()
+}
+
+func (m samples) health(s *status.Status) {
+	m.gauge("leads", "Whether this node is the leader.", flag(s.LeaderID == s.NodeID))
+	m.gauge("has_leader", "Whether this node knows a leader.", flag(s.LeaderID != ""))
+	m.gauge("disk_fit", "Whether this node's disk lets it lead: it has room and takes writes.", flag(s.DiskErr == nil))
+	m.gauge("diverged", "Whether this node's state is not that of a majority: it is quarantined.", flag(s.Diverged))
+	m.gauge("disputed", "Whether the nodes' states differ and none is that of a majority.", flag(s.Disputed))
+	m.gauge("pending_writes", "Writes of this node's clients that wait for their outcome.", float64(s.PendingWrites))
+	for _, member := range s.Members {
+		if !member.Self {
+			m.gauge("peer_reachable", "Whether there is a link to another member.", flag(member.Reachable), "peer", member.ID)
+		}
+		if member.ClockKnown {
+			m.gauge("clock_skew_seconds", "How far a member's clock, this node's included, is from the median of the voters'.",
+				member.ClockSkew.Seconds(), "member", member.ID)
+		}
+	}
+}
+
+func (m samples) keyspace(s *status.Status) {
+	m.gauge("dataset_bytes", "Memory that the keys take.", float64(s.Memory.Used))
+	m.gauge("maxmemory_bytes", "Memory that the keys may take. 0 means no limit.", float64(s.Memory.Limit))
+	m.gauge("eviction_enabled", "Whether maxmemory-policy is other than noeviction.", flag(s.Memory.Policy != "noeviction"))
+	for _, db := range s.Keys {
+		m.gauge("keys", "Keys of a database.", float64(db.Keys), "db", strconv.Itoa(db.DB))
+	}
+	c := s.Counts
+	m.counter("evicted_keys_total", "Keys evicted.", float64(s.Memory.Evicted))
+	m.counter("expired_keys_total", "Keys expired.", float64(c.Expired))
+	m.counter("keyspace_hits_total", "Keys that reads found.", float64(c.Hits))
+	m.counter("keyspace_misses_total", "Keys that reads did not find.", float64(c.Misses))
+	m.counter("touches_without_log_total", "Commands answered without a log entry.", float64(c.Touches))
+	m.counter("command_panics_total", "Commands rolled back after a panic.", float64(c.Panics))
+	m.counter("session_logins_total", "Keys that began to name a user.", float64(c.Sessions.Logins))
+	m.counter("session_endings_total", "Sessions logged out, revoked, expired or evicted.", float64(c.Sessions.Endings))
+	m.counter("session_dropped_writes_total", "Late writes dropped by a fence.", float64(c.Sessions.Dropped))
+	m.counter("snapshots_total", "Snapshots of this node.", float64(s.Saves))
+	m.gauge("snapshot_failed", "Whether this node's last snapshot failed.", flag(s.LastSaveErr != nil))
+}
+
+func (m samples) measures(node status.Measures) {
+	m.histogram("commit_duration_seconds", "Time from proposing an entry until it is applied, while this node leads.", node.Commit)
+	m.histogram("fsync_duration_seconds", "Time of a durable write to the Raft log.", node.Fsync)
+	for cause, won := range node.Elections {
+		m.counter("elections_total", "Elections won by this node: start, crash, silence, transfer or timeout.", float64(won), "cause", cause)
+	}
+	if node.DiskSize > 0 {
+		m.gauge("disk_free_bytes", "Free space on the data directory's file system (Linux).", float64(node.DiskFree))
+		m.gauge("disk_size_bytes", "Size of the data directory's file system (Linux).", float64(node.DiskSize))
+	}
+}
+
+func (m samples) backups(every time.Duration, last backups.Record) {
+	m.gauge("backup_interval_seconds", "Interval of the scheduled backups.", every.Seconds())
+	m.gauge("backup_last_success_timestamp_seconds", "Time of the last verified backup, or 0.", float64(max(last.At.Unix(), 0)))
+	m.gauge("backup_size_bytes", "Size of the last verified backup.", float64(last.Bytes))
+	m.gauge("backup_failed", "Whether the last scheduled backup failed.", flag(last.Error != ""))
+}
+
+func (m samples) certificates(peers time.Time, clients certs.Source) {
+	expiry := func(use string, at time.Time) {
+		m.gauge("certificate_expiry_timestamp_seconds", "When the certificate for clients or peers expires.", float64(at.Unix()), "use", use)
+	}
+	if !peers.IsZero() {
+		expiry("peers", peers)
+	}
+	if clients != nil {
+		at := clients().Expiry
+		expiry("clients", at)
+		m.gauge("tls_certificate_days_left", "Days until this node's certificate for clients expires.", time.Until(at).Hours()/24)
+	}
+}

@@ -1,0 +1,82 @@
+package web
+
+import (
+	"net/http"
+	"runtime"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"holdfast/cluster/status"
+	"holdfast/resp"
+)
+
+// collector reads its source once for each scrape.
+type collector struct {
+	prefix  string
+	collect func(samples)
+}
+
+// handler serves the collector's metrics, and what the client library of Prometheus measures about the process.
+func (c collector) handler() http.Handler {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(c, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
+}
+
+// Describe names no metrics beforehand, because members and databases come and go.
+func (c collector) Describe(chan<- *prometheus.Desc) {}
+
+func (c collector) Collect(ch chan<- prometheus.Metric) { c.collect(samples{c.prefix, ch}) }
+
+// samples takes the values of one scrape. Labels are given as their names, followed by their values.
+type samples struct {
+	prefix string
+	ch     chan<- prometheus.Metric
+}
+
+func (m samples) describe(name, help string, labels []string) (*prometheus.Desc, []string) {
+	return prometheus.NewDesc(m.prefix+name, help, labels[:len(labels)/2], nil), labels[len(labels)/2:]
+}
+
+func (m samples) gauge(name, help string, value float64, labels ...string) {
+	desc, values := m.describe(name, help, labels)
+	m.ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, values...)
+}
+
+func (m samples) counter(name, help string, value float64, labels ...string) {
+	desc, values := m.describe(name, help, labels)
+	m.ch <- prometheus.MustNewConstMetric(desc, prometheus.CounterValue, value, values...)
+}
+
+func (m samples) histogram(name, help string, h status.Histogram, labels ...string) {
+	buckets, sum := map[float64]uint64{}, uint64(0)
+	for i, bound := range status.Bounds() {
+		sum += uint64(h.Counts[i])
+		buckets[bound.Seconds()] = sum
+	}
+	desc, values := m.describe(name, help, labels)
+	m.ch <- prometheus.MustNewConstHistogram(desc, uint64(h.Count()), h.Sum.Seconds(), buckets, values...)
+}
+
+// server adds what nodes and agents have in common.
+func (m samples) server(s *resp.Server) {
+	m.gauge("build_info", "Always 1; the labels give the release.", 1, "version", "goversion", s.Build(), runtime.Version())
+	t, l := s.Traffic(), s.CommandLatency()
+	m.gauge("connected_clients", "Connections of clients that are open.", float64(t.ConnectedClients))
+	m.counter("connections_received_total", "Connections opened by clients.", float64(t.ConnectionsReceived))
+	m.counter("connections_rejected_total", "Connections refused at maxclients.", float64(t.RejectedConnections))
+	m.counter("commands_total", "Commands answered.", float64(l.All().Count()))
+	m.counter("command_errors_total", "Commands that failed or were rejected.", float64(l.Errors))
+	for kind, h := range map[string]status.Histogram{"read": l.Read, "write": l.Write, "other": l.Other} {
+		m.histogram("command_duration_seconds", "Command latency, for the kinds read, write and other. Time spent blocked is excluded.", h, "kind", kind)
+	}
+}
+
+func flag(set bool) float64 {
+	if set {
+		return 1
+	}
+	return 0
+}

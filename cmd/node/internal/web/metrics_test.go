@@ -1,0 +1,87 @@
+package web
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/cluster"
+	"holdfast/fsm"
+	"holdfast/resp"
+)
+
+func TestMetrics(t *testing.T) {
+	config := cluster.DefaultConfig()
+	config.ID, config.Dir, config.Bus = "n1", t.TempDir(), "127.0.0.1:0"
+	config.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))
+	node, err := cluster.Open(context.Background(), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer node.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	set := []fsm.Request{{Calls: []fsm.Call{{DB: 3, Args: [][]byte{[]byte("SET"), []byte("k"), []byte("v")}}}}}
+	for {
+		_, err := node.Write(ctx, set, 1<<20)
+		if err == nil {
+			break
+		}
+		if ctx.Err() != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+
+	// Some counters follow the reply to the write.
+	for metrics := Metrics(node, resp.New(resp.DefaultConfig(), node, config.Logger), nil, nil); ; time.Sleep(10 * time.Millisecond) {
+		answer := httptest.NewRecorder()
+		metrics.ServeHTTP(answer, httptest.NewRequest("GET", "/metrics", nil))
+		fault := faultOfMetrics(answer.Body.String())
+		if fault == "" {
+			return
+		} else if ctx.Err() != nil {
+			t.Fatalf("%s in\n%s", fault, answer.Body)
+		}
+	}
+}
+
+func faultOfMetrics(text string) string {
+	for _, line := range []string{
+		"holdfast_leads 1", "holdfast_has_leader 1", "holdfast_voters 1", "holdfast_pending_writes 0",
+		"holdfast_connected_clients 0", "holdfast_total_commands_processed 0", "holdfast_maxmemory_bytes 0", "holdfast_evicted_keys 0",
+		"holdfast_digest_index 0", "holdfast_diverged 0", "holdfast_disputed 0",
+		"holdfast_failures_tolerated 0", "holdfast_eviction_enabled 0", "# TYPE holdfast_commands_total counter",
+		`holdfast_elections_total{cause="crash"} 0`, `holdfast_command_duration_seconds_bucket{kind="read",le="0.001"} 0`,
+		`holdfast_keys{db="0"} 0`, `holdfast_keys{db="3"} 1`,
+	} {
+		if !strings.Contains(text, line+"\n") {
+			return "no line " + line
+		}
+	}
+	for _, name := range []string{`elections_total{cause="start"}`, "commit_duration_seconds_count", "fsync_duration_seconds_count"} {
+		if !regexp.MustCompile(`(?m)^holdfast_` + name + ` [1-9]`).MatchString(text) {
+			return name + " is not above 0"
+		}
+	}
+	// Two clocks are read one after the other, in milliseconds.
+	if !regexp.MustCompile(`(?m)^holdfast_clock_skew_seconds{member="n1"} (0|-?0\.001)$`).MatchString(text) {
+		return "no skew of the only clock, or too much"
+	}
+	return ""
+}
+
+// A user without a password accepts any, which must not get a stranger past protected mode.
+func TestMetricsWithMadeUpPassword(t *testing.T) {
+	n := newWebNode(t, "", false)
+	n.acl("SETUSER", "prometheus", "on", ">scrape", "+info")
+	n.want(http.StatusOK, "http://"+n.near+"/metrics", "default:anything")
+	n.want(http.StatusForbidden, "http://"+n.far+"/metrics", "default:anything")
+	n.want(http.StatusOK, "http://"+n.far+"/metrics", "prometheus:scrape")
+}

@@ -1,0 +1,113 @@
+package main
+
+import (
+	"bufio"
+	"crypto/tls"
+	"io"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"holdfast/cmd/node/internal/certs"
+	"holdfast/cmd/node/internal/pemfile"
+	"holdfast/test/harness"
+)
+
+// issue makes an authority, and a certificate for the given name.
+func issue(t *testing.T, name string) (*harness.CA, certs.Files) {
+	t.Helper()
+	dir := t.TempDir()
+	ca, err := harness.NewCA(dir, "ca")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cert, key, err := ca.Issue(filepath.Join(dir, "node"), name, time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ca, certs.Files{Cert: cert, Key: key}
+}
+
+// echo accepts connections and sends back each line, until the test ends.
+func echo(t *testing.T, l net.Listener) {
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for {
+			nc, err := l.Accept()
+			if err != nil {
+				return
+			}
+			go func() {
+				defer nc.Close()
+				in := bufio.NewReader(nc)
+				for {
+					line, err := in.ReadString('\n')
+					if err != nil {
+						return
+					}
+					io.WriteString(nc, line)
+				}
+			}()
+		}
+	}()
+}
+
+func wantEcho(t *testing.T, nc net.Conn, lines ...string) {
+	t.Helper()
+	nc.SetDeadline(time.Now().Add(20 * time.Second))
+	in := bufio.NewReader(nc)
+	for _, line := range lines {
+		io.WriteString(nc, line)
+		if got, err := in.ReadString('\n'); got != line {
+			t.Errorf("got %q, %v, want %q", got, err, line)
+		}
+	}
+}
+
+// With --tls-listen, one port takes only TLS, and the other only clients without it.
+func TestSeparatePorts(t *testing.T) {
+	ca, files := issue(t, "node")
+	s := settings{Listen: "127.0.0.1:0", TLSListen: "localhost:0", TLSCert: files.Cert, TLSKey: files.Key}
+	current, err := s.certificates(slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ports, err := s.listenForClients(current)
+	if err != nil || len(ports) != 2 {
+		t.Fatalf("%d ports, %v", len(ports), err)
+	}
+	roots, err := pemfile.Pool(ca.File)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, l := range ports {
+		echo(t, l)
+		nc, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer nc.Close()
+		if i == 1 {
+			nc = tls.Client(nc, &tls.Config{RootCAs: roots, ServerName: "node"})
+		}
+		wantEcho(t, nc, "x\n")
+		other, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer other.Close()
+		other.SetDeadline(time.Now().Add(300 * time.Millisecond)) // each kind waits for more from the other
+		if i == 0 {
+			if err := tls.Client(other, &tls.Config{RootCAs: roots, ServerName: "node"}).Handshake(); err == nil {
+				t.Error("the port without TLS takes it")
+			}
+			continue
+		}
+		io.WriteString(other, "x\n")
+		if got, _ := io.ReadAll(other); len(got) > 0 {
+			t.Errorf("the port for TLS answers %q without it", got)
+		}
+	}
+}

@@ -1,0 +1,51 @@
+package main
+
+import (
+	"crypto/tls"
+	"errors"
+	"slices"
+	"strings"
+
+	"holdfast/cmd/node/internal/pemfile"
+	"holdfast/cmd/node/internal/typed"
+)
+
+// clientTLS are the flags of subcommands that connect to a node.
+type clientTLS struct {
+	TLSCA   string `name:"tls-ca" help:"CA bundle for verifying the nodes when TLS is used. Default: the system's." placeholder:"FILE"`
+	TLSCert string `name:"tls-cert" help:"Client certificate to present to the node." placeholder:"FILE"`
+	TLSKey  string `name:"tls-key" help:"Private key of --tls-cert." placeholder:"FILE"`
+}
+
+func (c clientTLS) files() []string {
+	return slices.DeleteFunc([]string{c.TLSCA, c.TLSCert, c.TLSKey}, func(file string) bool { return file == "" })
+}
+
+// config returns nil if no URL needs TLS. Then it reads no files: the environment of a node has
+// these settings for the node itself.
+func (c clientTLS) config(urls ...string) (*tls.Config, error) {
+	if !slices.ContainsFunc(urls, needsTLS) {
+		return nil, nil
+	}
+	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	if (c.TLSCert == "") != (c.TLSKey == "") {
+		return nil, errors.New("--tls-cert and --tls-key belong together")
+	}
+	if c.TLSCert != "" {
+		pair, err := pemfile.KeyPair(c.TLSCert, c.TLSKey)
+		if err != nil {
+			return nil, err
+		}
+		config.Certificates = []tls.Certificate{pair}
+	}
+	var err error
+	if c.TLSCA != "" {
+		config.RootCAs, err = pemfile.Pool(c.TLSCA)
+	}
+	return config, err
+}
+
+func needsTLS(url string) bool {
+	u, _ := typed.ParseURL(url)
+	return u.TLS || strings.HasPrefix(url, "rediss://") || strings.HasPrefix(url, "https://")
+}

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"cmp"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"holdfast/resp/text"
+)
+
+// upgrade keeps an upgrade from locking anybody out or moving data. The releases before cluster version 3 took values literally:
+// quotes, comments, line ends, BOMs and ~ were part of them, and an empty variable overrode the settings file. On a directory of
+// such a release a node keeps to that reading, and also accepts the present one of a password or secret. That ends for good at the
+// first start at which both readings agree.
+type upgrade struct {
+	differing []string // where the settings are that the two releases read differently
+	password  string   // the former reading, if it is accepted beside the present one
+	secret    string   // likewise
+}
+
+// settledFile marks a data directory whose settings are read by the present rules alone.
+const settledFile = "settings-settled"
+
+func exists(path ...string) bool {
+	_, err := os.Stat(filepath.Join(path...))
+	return err == nil
+}
+
+func holdsNode(dir string) bool { return dir != "" && exists(dir, "node.json") }
+
+func isUnsettled(dir string) bool { return holdsNode(dir) && !exists(dir, settledFile) }
+
+// honourFormer changes the readings of a node's settings as upgrade describes.
+func honourFormer(readings []*reading) (u upgrade) {
+	dir := readings[slices.IndexFunc(readings, func(r *reading) bool { return r.flag.Name == "dir" })]
+	if !isUnsettled(dir.former) && !isUnsettled(cmp.Or(dir.value, dir.flag.Default)) {
+		return u
+	}
+	for _, r := range readings {
+		if u.honour(r) || r.flag.Name == "secret-file" && r.err == nil && secretFileDiffers(r.value) {
+			u.differing = append(u.differing, r.origin)
+		}
+	}
+	return u
+}
+
+// honour reports whether a setting has a former reading that is different and was usable, and puts that into effect.
+func (u *upgrade) honour(r *reading) bool {
+	if r.flag.Name == "requirepass" && r.origin == "" && r.former != "" { // only a line end or a BOM, which was a password
+		r.origin = r.flag.Name
+	}
+	if !r.hasFormer || r.origin == "" || r.err == nil && r.former == r.value {
+		return false
+	}
+	both := r.err == nil && r.value != "" && r.former != ""
+	switch name := r.flag.Name; {
+	case name == "config", name == "dir" && !holdsNode(r.former):
+		return false
+	case name == "requirepass" && both:
+		u.password = r.former
+		return true
+	case name == "secret" && both:
+		u.secret = r.former
+		return formerSecrets([]byte(r.former), []byte(r.value)) != nil
+	case isCredential(r.flag), isPath(r.flag) && r.former != "" && (exists(r.former) || name == "acl-file" && r.err != nil):
+	case r.former == "" && r.flag.Default == "" && (isText(r.flag) || r.flag.IsSlice() || r.flag.Enum != ""):
+		r.origin += ", overridden by an empty value"
+	default:
+		return false
+	}
+	r.value, r.err = r.former, nil
+	return true
+}
+
+func secretFileDiffers(file string) bool {
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
+		return false
+	}
+	data, _ := text.ReadFile(file)
+	return formerSecrets(data, data) != nil
+}
+
+// formerSecrets returns the secrets that the earlier releases took from former, unless they refused it or present has the same.
+func formerSecrets(former, present []byte) []string {
+	secrets := strings.Fields(string(former))
+	now, _ := parseSecrets(present)
+	if slices.Equal(secrets, now) || slices.ContainsFunc(secrets, isShortSecret) {
+		return nil
+	}
+	return secrets
+}
+
+func (u upgrade) warn(log *slog.Logger) {
+	for _, origin := range u.differing {
+		log.Warn("the release that wrote this data read a setting differently, and its reading stays in force; see docs/operate/upgrade.md",
+			"setting", origin)
+	}
+}
+
+// settle marks a data directory, unless a former reading is in force.
+func (u upgrade) settle(dir string) error {
+	if len(u.differing) > 0 || exists(dir, settledFile) {
+		return nil
+	}
+	if err := os.WriteFile(filepath.Join(dir, settledFile), nil, 0o600); err != nil {
+		return err
+	}
+	return syncDir(dir)
+}

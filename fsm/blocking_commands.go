@@ -1,0 +1,259 @@
+package fsm
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"strconv"
+)
+
+// waiterCommands let a connection wait for its client. number is the connection's own number for the client.
+var waiterCommands = []Command{
+	{Name: "AWAIT", Arity: -4, Flags: Write | Internal | LongReply, Group: "generic", Since: "2.0.0",
+		Summary: "Runs a command such as BLPOP, or blocks its client until it can be served.", Syntax: "number command [argument ...]", Cost: "O(1)", Run: awaitCommand},
+	{Name: "UNAWAIT", Arity: -2, Flags: Write | Internal | LongReply, Group: "generic", Since: "2.0.0",
+		Summary: "Unblocks clients.", Syntax: "number [incarnation]", Cost: "O(1)", Run: unawaitCommand},
+}
+
+// blockingCommands do not wait here: in transactions and scripts they answer at once. See AWAIT.
+var blockingCommands = []Command{
+	{Name: "BLMOVE", Arity: 6, Flags: Write | DenyOOM | NoScript | Blocking | Partial | LongReply, Keys: twoKeys, KeyFlags: "RW access delete, RW insert", Group: "list", Since: "6.2.0",
+		Summary: "Moves an element from an end of one list to an end of another, and returns it. Blocks until one is available.",
+		Syntax:  "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout", Cost: "O(1)", Run: waitingFor(lmoveCommand)},
+	{Name: "BLMPOP", Arity: -5, Flags: Write | Blocking | Partial | LongReply, Keys: timedKeys, KeyFlags: "RW access delete", Group: "list", Since: "7.0.0",
+		Summary: "Pops elements from the first non-empty list. Blocks until one is available.", Syntax: "timeout numkeys key [key ...] <LEFT | RIGHT> [COUNT count]",
+		Cost: "O(N+M) where N is the number of provided keys and M is the number of elements returned.", Run: afterTimeout(lmpopCommand, "LEFT", "RIGHT")},
+	{Name: "BLPOP", Arity: -3, Flags: Write | NoScript | Blocking | LongReply | Partial, Keys: allButLast, KeyFlags: "RW access delete", Group: "list", Since: "2.0.0",
+		Summary: "Pops the head of the first non-empty list. Blocks until one is available.", Syntax: "key [key ...] timeout", Cost: "O(N) where N is the number of provided keys.",
+		Run: waitingFor(popFirstList(left))},
+	{Name: "BRPOP", Arity: -3, Flags: Write | NoScript | Blocking | LongReply | Partial, Keys: allButLast, KeyFlags: "RW access delete", Group: "list", Since: "2.0.0",
+		Summary: "Pops the tail of the first non-empty list. Blocks until one is available.", Syntax: "key [key ...] timeout", Cost: "O(N) where N is the number of provided keys.",
+		Run: waitingFor(popFirstList(right))},
+	{Name: "BRPOPLPUSH", Arity: 4, Flags: Write | DenyOOM | NoScript | Blocking | Partial | LongReply, Keys: twoKeys, KeyFlags: "RW access delete, RW insert", Group: "list", Since: "2.2.0",
+		Summary: "Moves the tail of one list to the head of another, and returns it. Blocks until one is available.", Syntax: "source destination timeout", Cost: "O(1)",
+		Run: waitingFor(rpoplpushCommand)},
+	{Name: "BZMPOP", Arity: -5, Flags: Write | Blocking | Partial | LongReply, Keys: timedKeys, KeyFlags: "RW access delete", Group: "sorted-set", Since: "7.0.0",
+		Summary: "Pops members from the first non-empty sorted set. Blocks until one is available.", Syntax: "timeout numkeys key [key ...] <MIN | MAX> [COUNT count]",
+		Cost: "O(K) + O(M*log(N)) where K is the number of provided keys, N being the number of elements in the sorted set, and M being the number of elements popped.",
+		Run:  afterTimeout(zmpopCommand, "MIN", "MAX")},
+	{Name: "BZPOPMAX", Arity: -3, Flags: Write | NoScript | Blocking | Fast | LongReply, Keys: allButLast, KeyFlags: "RW access delete", Group: "sorted-set", Since: "5.0.0",
+		Summary: "Pops the highest-scoring member of the first non-empty sorted set. Blocks until one is available.", Syntax: "key [key ...] timeout",
+		Cost: "O(log(N)) with N being the number of elements in the sorted set.", Run: waitingFor(popFirstZset(true))},
+	{Name: "BZPOPMIN", Arity: -3, Flags: Write | NoScript | Blocking | Fast | LongReply, Keys: allButLast, KeyFlags: "RW access delete", Group: "sorted-set", Since: "5.0.0",
+		Summary: "Pops the lowest-scoring member of the first non-empty sorted set. Blocks until one is available.", Syntax: "key [key ...] timeout",
+		Cost: "O(log(N)) with N being the number of elements in the sorted set.", Run: waitingFor(popFirstZset(false))},
+}
+
+var (
+	allButLast = KeySpec{First: 1, Last: -2, Step: 1}
+	timedKeys  = KeySpec{NumKeys: 2} // BLMPOP timeout numkeys key ...
+)
+
+// afterTimeout makes the handler of a command like LMPOP one for BLMPOP, which has its time before the keys. A wrong time is
+// the last error that Redis reports.
+func afterTimeout(run Handler, ends ...string) Handler {
+	return func(tx *Tx, args [][]byte) (Reply, error) {
+		_, wrongTime := WaitingTime(args)
+		if wrongTime == nil {
+			return run(tx, args[1:])
+		}
+		_, rest, err := countedKeys(args[2:])
+		if err != nil {
+			return nil, err
+		}
+		if len(rest) == 0 || !slices.ContainsFunc(ends, func(end string) bool { return is(rest[0], end) }) {
+			return nil, ErrSyntax
+		}
+		if _, err := popCount(rest[1:]); err != nil {
+			return nil, err
+		}
+		return nil, wrongTime
+	}
+}
+
+// waitingFor checks the time of a command before it runs. As in Redis, a wrong side of BLMOVE is reported before a wrong time.
+func waitingFor(run Handler) Handler {
+	return func(tx *Tx, args [][]byte) (Reply, error) {
+		if _, err := WaitingTime(args); err != nil {
+			if is(args[0], "BLMOVE") {
+				for _, arg := range args[3:5] {
+					if _, wrong := sideArg(arg); wrong != nil {
+						return nil, wrong
+					}
+				}
+			}
+			return nil, err
+		}
+		return run(tx, args)
+	}
+}
+
+var (
+	errTimeout         = NewError("ERR", "timeout is not a float or out of range")
+	errNegativeTimeout = NewError("ERR", "timeout is negative")
+)
+
+// Waits reports whether a command line is one of AWAIT, or one of UNAWAIT for a single client.
+func Waits(args [][]byte) bool {
+	return is(args[0], "AWAIT") && len(args) > 3 || is(args[0], "UNAWAIT") && len(args) == 2
+}
+
+// TimeLeft returns the command line of a client that has waited for a while already.
+func TimeLeft(args [][]byte, waited Millis) [][]byte {
+	wait, err := WaitingTime(args)
+	if err != nil || wait == 0 || waited == 0 {
+		return args
+	}
+	wait = max(1, wait-waited)
+	args = slices.Clone(args)
+	if at, inMillis := waitingTimeAt(args); inMillis {
+		args[at] = strconv.AppendInt(nil, int64(wait), 10)
+	} else {
+		args[at] = strconv.AppendFloat(nil, float64(wait)/1000, 'f', 3, 64)
+	}
+	return args
+}
+
+// waitingTimeAt returns the index of the argument that says how long a command waits: in seconds, or in milliseconds.
+func waitingTimeAt(args [][]byte) (at int, inMillis bool) {
+	switch {
+	case is(args[0], "BLMPOP"), is(args[0], "BZMPOP"):
+		return 1, false
+	case is(args[0], "XREAD"), is(args[0], "XREADGROUP"):
+		_, _, at = streamWords(args)
+		return at, true
+	}
+	return len(args) - 1, false
+}
+
+// WaitingTime returns how long a command waits; 0 means for ever.
+func WaitingTime(args [][]byte) (Millis, error) {
+	at, inMillis := waitingTimeAt(args)
+	if inMillis {
+		return blockTime(args[at])
+	}
+	seconds, err := strconv.ParseFloat(string(args[at]), 64)
+	switch {
+	case err != nil && !errors.Is(err, strconv.ErrRange) || math.IsNaN(seconds):
+		return 0, errTimeout
+	case seconds < 0 || seconds > math.MaxInt64/2000: // Redis computes a negative number
+		return 0, errNegativeTimeout
+	}
+	return Millis(math.Ceil(seconds * 1000)), nil
+}
+
+func popFirstList(s side) Handler {
+	return func(tx *Tx, args [][]byte) (Reply, error) {
+		for _, key := range args[1 : len(args)-1] {
+			l, ok, err := get[*list](tx, key)
+			if err != nil {
+				return nil, err
+			}
+			if ok {
+				var b Builder
+				b.Array(2)
+				b.Bulk(key)
+				b.Bulk(l.at(l.index(s)))
+				l, _, _ := edit[*list](tx, key)
+				tx.dropElements(key, l, s, 1)
+				return b.Reply(), nil
+			}
+		}
+		return NilArray, nil
+	}
+}
+
+func popFirstZset(fromTop bool) Handler {
+	return func(tx *Tx, args [][]byte) (Reply, error) {
+		for _, key := range args[1 : len(args)-1] {
+			z, ok, err := get[*zset](tx, key)
+			if err != nil {
+				return nil, err
+			}
+			if ok {
+				popped := popScored(tx, key, z, 1, fromTop)
+				var b Builder
+				b.Array(3)
+				b.Bulk(key)
+				b.BulkString(popped[0].member)
+				b.Double(popped[0].score)
+				return b.Reply(), nil
+			}
+		}
+		return NilArray, nil
+	}
+}
+
+func awaitCommand(tx *Tx, args [][]byte) (Reply, error) {
+	id, err := tx.watchID(args[1])
+	if err != nil {
+		return nil, err
+	}
+	call := Call{DB: uint8(tx.db), Args: args[2:]}
+	cmd, err := tx.m.lookupCommand(call.Args)
+	switch {
+	case err != nil:
+		return nil, err
+	case !cmd.waitsInKeyspace(call.Args):
+		return nil, ErrSyntax
+	case !cmd.Accepts(len(call.Args)):
+		return nil, ErrArity(cmd.FullName())
+	}
+	w := tx.m.waiters
+	if s, served := w.served[id]; served { // it asks again
+		return s.Reply, nil
+	}
+	if w.waiting[id] != nil {
+		return Waiting, nil
+	}
+	if tx.full && cmd.Flags&DenyOOM != 0 {
+		return nil, errOOM
+	}
+	tx.command = cmd // not AWAIT: the flags say what a command visits
+	reply, err := cmd.Run(tx, call.Args)
+	if err != nil || !isNull(reply) {
+		return reply, err
+	}
+	x := newWaiter(id, cmd, call)
+	if x.holder = tx.holder; !w.quota.fits(x.holder, x.bytes(), tx.m.maxReplies()) {
+		return nil, ErrTooManyWaiters
+	}
+	if wait, _ := WaitingTime(call.Args); wait > 0 {
+		x.deadline = tx.m.steady(tx.now) + wait
+	}
+	w.arrivals++
+	x.arrival = w.arrivals
+	w.add(x)
+	w.rollback.add(func() {
+		w.remove(x)
+		w.arrivals--
+	})
+	return Waiting, nil
+}
+
+// unawaitCommand ends the waiting of a client. If the client has been served, the reply is its answer, and otherwise OK.
+// With an incarnation the command ends the waiting of all its clients: their node is gone.
+func unawaitCommand(tx *Tx, args [][]byte) (Reply, error) {
+	id, err := tx.watchID(args[1])
+	if err != nil {
+		return nil, err
+	}
+	w := tx.m.waiters
+	if len(args) > 2 {
+		origin, err := strconv.ParseUint(string(args[2]), 10, 64)
+		if err != nil {
+			return nil, ErrNotInteger
+		}
+		for _, x := range w.drop(origin) {
+			tx.m.servedNow = append(tx.m.servedNow, ServedWaiter{origin, x.id.number, Dropped, tx.m.steady(tx.now)})
+		}
+		return OK, nil
+	}
+	if s, served := w.served[id]; served {
+		return s.Reply, nil
+	}
+	if x := w.waiting[id]; x != nil {
+		w.remove(x)
+	}
+	return OK, nil
+}

@@ -1,0 +1,53 @@
+package fsm
+
+import "math"
+
+var (
+	errStreamGone = NewError("UNBLOCKED", "the stream key no longer exists")
+	errGroupGone  = NewError("NOGROUP", "the consumer group this client was blocked on no longer exists")
+)
+
+// serveGroups gives new entries of a stream to those who wait for them. In each consumer group, the client that has waited
+// longest comes first, and gets all entries unless it has set COUNT.
+//
+// If the stream or the group is gone, its clients get an error, as in Redis 7.0. One thing differs from that version and is
+// as in later ones: a client goes on waiting if an entry was added and deleted again.
+func (m *Machine) serveGroups(tx *Tx, k awaitedKey) {
+	w := m.waiters
+	for at := 0; w.byKey[k] != nil && at < w.byKey[k].len(); {
+		if w.given >= maxGiven {
+			w.note(k)
+			return
+		}
+		x := w.byKey[k].at(at)
+		reply := tx.readForWaiter(x, k)
+		if isNull(reply) { // it is the same for all clients of the group
+			w.looked++
+			at = w.byKey[k].rank(&waiter{group: x.group, arrival: math.MaxUint64})
+			continue
+		}
+		m.servedNow = append(m.servedNow, w.answer(x, reply, m.steady(m.clock)))
+	}
+}
+
+// readForWaiter returns what a client gets that waits for entries of a stream, or null.
+func (tx *Tx) readForWaiter(x *waiter, k awaitedKey) Reply {
+	slot := tx.peek(k.db, []byte(k.key))
+	if slot.missing() {
+		return ErrorReply(errStreamGone)
+	}
+	s, ok := slot.value().(*stream)
+	if !ok {
+		return ErrorReply(errStreamGone)
+	}
+	group, ok := s.groups.group([]byte(x.group))
+	if !ok {
+		return ErrorReply(errGroupGone)
+	}
+	if !s.hasAfter(group.last) {
+		return NilArray
+	}
+	defer func(replied int) { tx.replied = replied }(tx.replied)
+	tx.replied = 0 // the client is not to blame for other replies of this entry
+	return tx.run(Call{DB: x.call.DB, Args: onlyKey(x.call.Args, k.key)})
+}

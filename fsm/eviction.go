@@ -1,0 +1,165 @@
+package fsm
+
+import "math"
+
+const (
+	maxEvictions = 4096 // keys that are deleted to make room in one entry. If that is not enough, the next ones go on.
+
+	// As many keys are looked at for each one of maxmemory-samples. Redis looks at one, because there each is somewhere
+	// else in memory.
+	neighbours = 4
+
+	firstLooks = 256  // how many keys are looked at to find one that a policy "evict" lets go first
+	maxLooks   = 4096 // and to find any that may be deleted
+)
+
+// makeRoom deletes keys until the others fit into the limit. It returns false if commands that take memory have to be
+// refused, because no key may be deleted, or because what is deleted is not enough by far.
+func (tx *Tx) makeRoom() bool {
+	m, limit := tx.m, tx.m.memory.limit
+	m.evictable = false
+	for used := m.usedMemory(); limit > 0 && used > limit; used = m.usedMemory() {
+		if tx.evictions == maxEvictions {
+			m.evictable = true
+			return used <= limit+limit/overrun
+		}
+		if m.memory.eviction.first == noKeys || tx.noVictims || !m.evict(&tx.rand) {
+			tx.noVictims = true
+			return false
+		}
+		tx.evictions++
+	}
+	return true
+}
+
+// evict deletes one key. It returns false if none may be deleted.
+func (m *Machine) evict(dice *Rand) bool {
+	db, s := m.victim(dice)
+	if s.missing() {
+		return false
+	}
+	m.dbs[db].delete(s.hash, s.keyBytes(), m.epoch)
+	m.sessionLost(db, s)
+	m.evicted++
+	m.touch(db, s.keyBytes())
+	m.emit(db, evictedEvent, "evicted", s.key())
+	return true
+}
+
+// victim returns the key that is to be deleted next, or an empty slot if none may be.
+func (m *Machine) victim(dice *Rand) (db int, best slot) {
+	if m.memory.eviction.first == anyKey {
+		db = m.randomDatabase(dice)
+		if best, _ = m.victimIn(db, dice); !best.missing() {
+			return db, best
+		}
+	}
+	var most urgency
+	for i, d := range m.dbs {
+		if d.keys.keys == 0 || m.memory.eviction.timed && d.keys.expires == 0 {
+			continue
+		}
+		if s, how := m.victimIn(i, dice); !s.missing() && (best.missing() || most.less(how)) {
+			db, best, most = i, s, how
+		}
+	}
+	return db, best
+}
+
+// randomDatabase chooses a database by its number of keys that may be deleted.
+func (m *Machine) randomDatabase(dice *Rand) (db int) {
+	count := func(k *keyspace) int {
+		if m.memory.eviction.timed {
+			return k.expires
+		}
+		return k.keys
+	}
+	all := 0
+	for _, d := range m.dbs {
+		all += count(d.keys)
+	}
+	if all == 0 {
+		return 0
+	}
+	at := dice.IntN(all)
+	for at >= count(m.dbs[db].keys) {
+		at -= count(m.dbs[db].keys)
+		db++
+	}
+	return db
+}
+
+// urgency says how soon a key should be deleted.
+type urgency struct {
+	class evictionClass
+	rank  uint64
+}
+
+func (u urgency) less(other urgency) bool {
+	return u.class < other.class || u.class == other.class && u.rank < other.rank
+}
+
+// victimIn returns the key of a database that should be deleted first, among some that follow a random hash. The
+// choice depends only on the keys, and not on how the table stores them.
+func (m *Machine) victimIn(db int, dice *Rand) (best slot, most urgency) {
+	all, classes := m.policies(), m.policies().has(evictPolicy)
+	looks, left := 0, max(1, m.memory.samples*neighbours)
+	m.dbs[db].keys.around(dice.Uint64(), m.memory.eviction.timed, func(s *slot) bool {
+		looks++
+		how := urgency{normalClass, m.rank(s, dice)}
+		if classes {
+			how.class = all.evictionClass(s.keyBytes())
+		}
+		if how.class != neverClass && (how.class == firstClass || left > 0) {
+			if left--; best.missing() || most.less(how) {
+				best, most = *s, how
+			}
+		}
+		return left > 0 && looks < maxLooks || classes && most.class != firstClass && looks < firstLooks
+	})
+	return best, most
+}
+
+// rank returns a higher number for keys that should be deleted earlier.
+func (m *Machine) rank(s *slot, dice *Rand) uint64 {
+	now := m.steady(m.clock).seconds()
+	idle := uint64(now - min(now, m.memory.usedAt(s)))
+	switch m.memory.eviction.first {
+	case leastRecent:
+		return idle
+	case leastFrequent:
+		return uint64(mostUses-m.memory.frequency(s, now))<<32 | idle
+	case nextToExpire:
+		return math.MaxUint64 - uint64(s.deadline)
+	}
+	return dice.Uint64() // the first key after a random hash would be one with few neighbours
+}
+
+// evictPolicy says which keys are deleted before others, and which never.
+const evictPolicy = "evict"
+
+type evictionClass int64
+
+const (
+	neverClass evictionClass = iota
+	normalClass
+	firstClass
+)
+
+var errEvictionClass = NewError("ERR", "the value is not first, normal or never")
+
+func parseEvictionClass(text string) (int64, error) {
+	for class, name := range []string{"never", "normal", "first"} {
+		if is([]byte(text), name) {
+			return int64(class), nil
+		}
+	}
+	return 0, errEvictionClass
+}
+
+func (p policies) evictionClass(key []byte) evictionClass {
+	if rule := p.find(evictPolicy, key); rule != nil {
+		return evictionClass(rule.number)
+	}
+	return normalClass
+}

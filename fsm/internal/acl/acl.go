@@ -1,0 +1,179 @@
+// Package acl models Redis ACL users: the rules of ACL SETUSER, the permissions that they grant, and their text in
+// ACL LIST. Checking a command line against them needs the command table, and is in package fsm.
+package acl
+
+import (
+	"slices"
+	"strings"
+
+	"holdfast/fsm/internal/glob"
+)
+
+// User is what a client may do (Redis, "ACL"): which commands it may run, on which keys and
+// channels. Users are part of the state, so a change holds on every node. A User is never
+// changed after others can see it.
+type User struct {
+	Name      string
+	Enabled   bool
+	NoPass    bool     // any password is accepted
+	Sanitize  string   // "sanitize-payload", "skip-sanitize-payload" or ""; only stored and shown
+	Passwords []string // SHA-256 in hexadecimal digits
+	Selectors []Selector
+
+	unrestricted bool // may do everything, so nothing has to be checked
+}
+
+// Selector is a set of permissions. The first one of a user holds its own rules. A command is
+// allowed if one selector allows it with all its keys and channels.
+type Selector struct {
+	Commands    []string // rules; the last one that matches decides: "-@all" or "+@all" first, "+get", "-config|set"
+	AllKeys     bool
+	Keys        []KeyPattern
+	AllChannels bool
+	Channels    []string
+}
+
+// KeyPattern is a pattern of keys that may be read, written or both.
+type KeyPattern struct {
+	Pattern     string
+	Read, Write bool
+}
+
+func (k KeyPattern) String() string {
+	switch {
+	case k.Read && k.Write:
+		return "~" + k.Pattern
+	case k.Read:
+		return "%R~" + k.Pattern
+	}
+	return "%W~" + k.Pattern
+}
+
+// NewUser returns a user that may do nothing and cannot log in.
+func NewUser(name string) *User {
+	return &User{Name: name, Selectors: []Selector{newSelector()}}
+}
+
+func newSelector() Selector { return Selector{Commands: []string{"-@all"}} }
+
+// DefaultUser returns the user of clients that name none, as it is before ACL SETUSER changes
+// it. It may do everything. It needs the password with the given hash, or none if hash is "".
+func DefaultUser(hash string) *User {
+	u := NewUser("default")
+	u.Enabled, u.NoPass, u.unrestricted = true, hash == "", true
+	if hash != "" {
+		u.Passwords = []string{hash}
+	}
+	u.Selectors[0] = Selector{Commands: []string{"+@all"}, AllKeys: true, AllChannels: true}
+	return u
+}
+
+// Unrestricted reports whether the user may do everything.
+func (u *User) Unrestricted() bool { return u.unrestricted }
+
+func (u *User) clone() *User {
+	c := *u
+	c.Passwords = slices.Clone(u.Passwords)
+	c.Selectors = slices.Clone(u.Selectors)
+	for i := range c.Selectors {
+		c.Selectors[i] = c.Selectors[i].clone()
+	}
+	return &c
+}
+
+func (s Selector) clone() Selector {
+	s.Commands, s.Keys, s.Channels = slices.Clone(s.Commands), slices.Clone(s.Keys), slices.Clone(s.Channels)
+	return s
+}
+
+// String returns the user's line in ACL LIST. fsm.ParseUser reads it.
+func (u *User) String() string {
+	words := []string{"user", u.Name, "off"}
+	if u.Enabled {
+		words[2] = "on"
+	}
+	if u.NoPass {
+		words = append(words, "nopass")
+	}
+	if u.Sanitize != "" {
+		words = append(words, u.Sanitize)
+	}
+	for _, hash := range u.Passwords {
+		words = append(words, "#"+hash)
+	}
+	for i := range u.Selectors {
+		words = append(words, u.Selectors[i].describe(i > 0))
+	}
+	return strings.Join(words, " ")
+}
+
+func (s *Selector) describe(inParentheses bool) string {
+	var words []string
+	if keys := s.KeyList(); keys != "" {
+		words = append(words, keys)
+	}
+	if !s.AllChannels {
+		words = append(words, "resetchannels")
+	}
+	if channels := s.ChannelList(); channels != "" {
+		words = append(words, channels)
+	}
+	text := strings.Join(append(words, s.CommandList()), " ")
+	if inParentheses {
+		return "(" + text + ")"
+	}
+	return text
+}
+
+// KeyList, ChannelList and CommandList return the rules as ACL GETUSER shows them.
+func (s *Selector) KeyList() string {
+	if s.AllKeys {
+		return "~*"
+	}
+	var words []string
+	for _, k := range s.Keys {
+		words = append(words, k.String())
+	}
+	return strings.Join(words, " ")
+}
+
+func (s *Selector) ChannelList() string {
+	if s.AllChannels {
+		return "&*"
+	}
+	var words []string
+	for _, channel := range s.Channels {
+		words = append(words, "&"+channel)
+	}
+	return strings.Join(words, " ")
+}
+
+func (s *Selector) CommandList() string { return strings.Join(s.Commands, " ") }
+
+// AllowsKey reports whether a key may be used in the given ways, which are the flags that
+// COMMAND shows for it. "access" needs the permission to read. "update", "insert" and "delete"
+// need the permission to write. Any other use needs one of the two.
+func (s *Selector) AllowsKey(key []byte, use []string) bool {
+	read := slices.Contains(use, "access")
+	write := slices.Contains(use, "update") || slices.Contains(use, "insert") || slices.Contains(use, "delete")
+	for _, k := range s.Keys {
+		if (k.Read || !read) && (k.Write || !write) && glob.Match([]byte(k.Pattern), key) {
+			return true
+		}
+	}
+	return false
+}
+
+// AllowsChannel reports whether a channel may be used. A pattern of channels may be used only
+// if the same pattern is in the rules.
+func (s *Selector) AllowsChannel(channel string, pattern bool) bool {
+	if s.AllChannels {
+		return true
+	}
+	for _, allowed := range s.Channels {
+		if pattern && allowed == channel || !pattern && glob.Match([]byte(allowed), []byte(channel)) {
+			return true
+		}
+	}
+	return false
+}

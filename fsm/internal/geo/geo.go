@@ -1,0 +1,91 @@
+// Package geo implements the geometry of the GEO commands: 52-bit geohash scores, great-circle distances, and the
+// cells that a search must scan. Except for Point.ApproxDistance, results are bit-identical on every architecture.
+package geo
+
+import (
+	"cmp"
+	"math"
+)
+
+// Point is a position on the earth, in degrees. In a sorted set it is a score: see Score.
+type Point struct{ Longitude, Latitude float64 }
+
+const (
+	MaxLongitude = 180
+	MaxLatitude  = 85.05112878    // that of web maps, which are square
+	earthRadius  = 6372797.560856 // in meters
+	radian       = float64(math.Pi) / 180
+)
+
+// finest is the level at which a cell is one score: see Cell.
+const finest = 26
+
+// Score returns the number of the finest cell that has the point.
+func (p Point) Score() float64 { return float64(cellOf(p, finest).number()) }
+
+// PointOf returns the middle of the cell that a score stands for. Other scores than those of GEOADD are
+// converted to integers as C does on x86.
+func PointOf(score float64) Point {
+	low, high := cellWith(cBits(score), finest).corners()
+	middle := func(low, high, most float64) float64 { return min(max((low+high)/2, -most), most) }
+	return Point{middle(low.Longitude, high.Longitude, MaxLongitude), middle(low.Latitude, high.Latitude, MaxLatitude)}
+}
+
+// cBits converts a number to an integer of 64 bits without a sign.
+func cBits(f float64) uint64 {
+	switch {
+	case f >= 1<<64:
+		return 0
+	case f >= 1<<63:
+		return uint64(int64(f-1<<63)) | 1<<63
+	case f < -1<<63:
+		return 1 << 63
+	}
+	return uint64(int64(f))
+}
+
+// Distance returns the length of the shortest way between two points, in meters (the haversine formula).
+func (p Point) Distance(q Point) float64 {
+	v := sine((float64(q.Longitude*radian) - float64(p.Longitude*radian)) / 2)
+	if v == 0 {
+		return p.LatitudeDistance(q)
+	}
+	from, to := float64(p.Latitude*radian), float64(q.Latitude*radian)
+	u := sine((to - from) / 2)
+	square := float64(u*u) + float64(cosine(from)*cosine(to)*v*v)
+	return 2 * earthRadius * arcsine(min(math.Sqrt(square), 1))
+}
+
+// ApproxDistance returns the distance with an error of less than a millionth. It takes a tenth of the time of Distance, but the last bits
+// differ from processor to processor.
+func (p Point) ApproxDistance(q Point) float64 {
+	from, to := float64(p.Latitude*radian), float64(q.Latitude*radian)
+	v, u := math.Sin((float64(q.Longitude*radian)-float64(p.Longitude*radian))/2), math.Sin((to-from)/2)
+	square := u*u + math.Cos(from)*math.Cos(to)*v*v
+	return 2 * earthRadius * math.Asin(min(math.Sqrt(square), 1))
+}
+
+// CompareApprox compares two distances of which it only knows about how long they are. It returns 0 if they may be equal.
+func CompareApprox(a, b float64) int {
+	if math.Abs(a-b) <= 1e-6*max(a, b) {
+		return 0
+	}
+	return cmp.Compare(a, b)
+}
+
+// LatitudeDistance returns the distance of the circles of latitude that two points are on.
+func (p Point) LatitudeDistance(q Point) float64 {
+	return earthRadius * math.Abs(float64(q.Latitude*radian)-float64(p.Latitude*radian))
+}
+
+// Geohash returns the point in the form of geohash.org: 11 characters with 5 bits each. There, latitudes go up
+// to 90 degrees. Scores have no bits for the last character, which is always 0.
+func (p Point) Geohash() string {
+	const alphabet = "0123456789bcdefghjkmnpqrstuvwxyz"
+	number := Cell{finest, share(p.Longitude, MaxLongitude, finest), share(p.Latitude, 90, finest)}.number()
+	text := []byte("00000000000")
+	for i := range 10 {
+		text[i] = alphabet[number>>(47-5*i)&31]
+	}
+	return string(text)
+}

@@ -1,0 +1,122 @@
+package geo
+
+import "math"
+
+// The functions of package math give other bits on other processors: some are written in assembler, and the
+// compiler may merge a product and a sum. The functions here give the same bits everywhere. They calculate with
+// about 100 bits, so the result is the nearest float64 in almost all cases, as in the C library.
+
+// sine returns the sine of an angle. It is made for angles within a turn.
+func sine(angle float64) float64 { return turnedSine(angle, 0).value() }
+
+func cosine(angle float64) float64 { return turnedSine(angle, 1).value() }
+
+// turnedSine returns the sine of an angle plus a number of quarter turns.
+func turnedSine(angle float64, quarters int) double {
+	turns := math.RoundToEven(angle / quarterTurn.high)
+	rest := plus(angle-float64(turns*quarterTurn.high), float64(-turns*quarterTurn.low))
+	rest.low -= float64(turns * quarterTurnRest)
+	quarters += int(turns)
+	square := rest.times(rest)
+	result := square.negative().series(evenTerms)
+	if quarters&1 == 0 {
+		result = square.negative().series(oddTerms).times(rest)
+	}
+	if quarters&2 != 0 {
+		return result.negative()
+	}
+	return result
+}
+
+// arcsine returns the angle from 0 to a quarter turn that has a sine.
+func arcsine(sine float64) float64 {
+	if sine <= 0.5 {
+		return smallArcsine(double{high: sine}).value()
+	}
+	square := (1 - sine) / 2 // of the sine of half the angle between this one and a quarter turn
+	if square <= 0 {
+		return quarterTurn.high
+	}
+	root := math.Sqrt(square)
+	half := smallArcsine(plus(root, math.FMA(-root, root, square)/(2*root)))
+	return quarterTurn.plus(double{-2 * half.high, -2 * half.low}).value()
+}
+
+// smallArcsine is for sines up to 0.5. It begins with the series, and corrects the angle by the sine that it has.
+func smallArcsine(sine double) double {
+	square, angle := float64(sine.high*sine.high), 0.0
+	for i := len(arcsineTerms) - 1; i >= 0; i-- {
+		angle = float64(angle*square) + arcsineTerms[i]
+	}
+	angle = float64(angle * sine.high)
+	cosine := math.Sqrt(float64((1 - sine.high) * (1 + sine.high)))
+	more := sine.plus(turnedSine(angle, 0).negative()).value() / cosine
+	return plus(angle, more-float64(more*more*sine.high/(2*cosine)))
+}
+
+// double is the sum of two numbers, of which low is much smaller than high.
+type double struct{ high, low float64 }
+
+// plus returns the sum of two numbers without an error.
+func plus(a, b float64) double {
+	sum := a + b
+	part := sum - a
+	return double{sum, (a - (sum - part)) + (b - part)}
+}
+
+func (a double) plus(b double) double {
+	sum := plus(a.high, b.high)
+	return plus(sum.high, sum.low+(a.low+b.low))
+}
+
+func (a double) times(b double) double {
+	product := float64(a.high * b.high)
+	low := math.FMA(a.high, b.high, -product) // exact
+	return plus(product, low+(float64(a.high*b.low)+float64(a.low*b.high)))
+}
+
+func (a double) negative() double { return double{-a.high, -a.low} }
+func (a double) value() float64   { return a.high + a.low }
+
+// inverse returns 1/n.
+func inverse(n float64) double { return double{1 / n, math.FMA(-1/n, n, 1) / n} }
+
+// series returns the sum of all terms[i] * x^i. The later terms are so small that float64 is enough for them.
+func (x double) series(terms []double) (sum double) {
+	const exact = 4
+	for i := len(terms) - 1; i >= exact; i-- {
+		sum.high = float64(sum.high*x.high) + terms[i].high
+	}
+	for i := exact - 1; i >= 0; i-- {
+		sum = sum.times(x).plus(terms[i])
+	}
+	return sum
+}
+
+var (
+	quarterTurn     = double{0x1.921fb54442d18p+0, 0x1.1a62633145c07p-54} // pi/2
+	quarterTurnRest = -0x1.f1976b7ed8fbcp-110                             // what is missing in it
+
+	oddTerms     = inverseFactorials(1, 21) // 1/1!, 1/3!, ...: the series of the sine
+	evenTerms    = inverseFactorials(0, 22) // 1/0!, 1/2!, ...: the series of the cosine
+	arcsineTerms = newArcsineTerms(10)
+)
+
+func inverseFactorials(first, last int) (terms []double) {
+	factorial := 1.0
+	for n := first; n <= last; n += 2 {
+		terms = append(terms, inverse(factorial))
+		factorial *= float64((n + 1) * (n + 2))
+	}
+	return terms
+}
+
+// newArcsineTerms returns the first terms of the series of the arcsine: 1, 1/2/3, (1*3)/(2*4)/5, ...
+func newArcsineTerms(count int) (terms []float64) {
+	product := 1.0
+	for n := 1; len(terms) < count; n += 2 {
+		terms = append(terms, product/float64(n))
+		product *= float64(n) / float64(n+1)
+	}
+	return terms
+}

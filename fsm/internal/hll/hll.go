@@ -1,0 +1,184 @@
+// Package hll implements Redis's HyperLogLog in its sparse and dense encodings, byte for byte, so that sketches
+// can move between Holdfast and Redis. Estimates are identical on every architecture.
+package hll
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"math"
+	"math/bits"
+)
+
+// Sketch estimates how many different elements were added to it. It is a string with the bytes that
+// Redis gives it:
+//
+//	"HYLL" | form u8 | 3 unused bytes | estimate u64 | registers
+//
+// The estimate is that of the last PFCOUNT. Its highest bit means that the registers have changed since.
+//
+// There are 16384 registers. The hash of an element chooses one of them, and the register keeps the highest
+// rank of its elements: see RankOf. In the dense form, each register takes 6 bits, the lowest first. The
+// sparse form has runs of equal registers:
+//
+//	00xxxxxx            x+1 registers are 0
+//	01xxxxxx xxxxxxxx   x+1 registers are 0
+//	1vvvvvxx            x+1 registers are v+1
+//
+// A sparse one becomes dense when a register exceeds 32, or when it would be longer than the setting hll-sparse-max-bytes.
+type Sketch []byte
+
+const (
+	formOffset     = 4
+	EstimateOffset = 8
+	HeaderBytes    = 16
+
+	denseForm  = 0
+	sparseForm = 1
+
+	registerCount = 1 << 14
+	rankBits      = 64 - 14 // of a hash, after those that choose the register
+	denseBytes    = HeaderBytes + registerCount*6/8
+	maxSparseRank = 32
+	maxSparseRun  = 4 // Registers with a rank
+)
+
+// ErrCorrupt means that the runs of a sparse sketch do not add up to the number of registers.
+var ErrCorrupt = errors.New("corrupt HyperLogLog")
+
+// New returns an empty sketch in the sparse form.
+func New() Sketch {
+	h := make(Sketch, HeaderBytes)
+	copy(h, "HYLL")
+	h[formOffset] = sparseForm
+	return appendRun(h, registerRun{length: registerCount})
+}
+
+// IsValid checks the header. The runs of the sparse form are checked when they are read.
+func (h Sketch) IsValid() bool {
+	return len(h) >= HeaderBytes && bytes.HasPrefix(h, []byte("HYLL")) &&
+		(h[formOffset] == sparseForm || h[formOffset] == denseForm && len(h) == denseBytes)
+}
+
+// IsDense reports whether h has the dense form.
+func (h Sketch) IsDense() bool { return h[formOffset] == denseForm }
+
+// CachedEstimate returns the estimate in the header. ok is false if the registers have changed since.
+func (h Sketch) CachedEstimate() (estimate int64, ok bool) {
+	estimate = int64(binary.LittleEndian.Uint64(h[EstimateOffset:]))
+	return estimate, estimate >= 0
+}
+
+// SetEstimate caches an estimate in the header.
+func (h Sketch) SetEstimate(estimate int64) {
+	binary.LittleEndian.PutUint64(h[EstimateOffset:], uint64(estimate))
+}
+
+// ForgetEstimate marks the cached estimate as stale.
+func (h Sketch) ForgetEstimate() { h[EstimateOffset+7] |= 1 << 7 }
+
+// RankOf returns the register of an element, and its rank: how many bits the rest of its hash has up to the
+// first 1.
+func RankOf(element []byte) (register int, rank byte) {
+	hash := murmur(element)
+	return int(hash % registerCount), byte(bits.TrailingZeros64(hash>>14|1<<rankBits) + 1)
+}
+
+// murmur is MurmurHash64A by Austin Appleby, with the seed of Redis.
+func murmur(b []byte) uint64 {
+	const m = 0xc6a4a7935bd1e995
+	hash := 0xadc83b19 ^ uint64(len(b))*m
+	for ; len(b) >= 8; b = b[8:] {
+		k := binary.LittleEndian.Uint64(b) * m
+		hash = (hash ^ (k^k>>47)*m) * m
+	}
+	if len(b) > 0 {
+		var last [8]byte
+		copy(last[:], b)
+		hash = (hash ^ binary.LittleEndian.Uint64(last[:])) * m
+	}
+	hash = (hash ^ hash>>47) * m
+	return hash ^ hash>>47
+}
+
+// Registers are the ranks of all registers.
+type Registers [registerCount]byte
+
+// RaiseTo raises each register to that of h, if it is lower.
+func (r *Registers) RaiseTo(h Sketch) error {
+	if h.IsDense() {
+		for i, b := 0, h[HeaderBytes:]; len(b) >= 3; i, b = i+4, b[3:] { // 3 bytes have 4 registers
+			four := r[i : i+4]
+			four[0] = max(four[0], b[0]&63)
+			four[1] = max(four[1], (b[0]>>6|b[1]<<2)&63)
+			four[2] = max(four[2], (b[1]>>4|b[2]<<4)&63)
+			four[3] = max(four[3], b[2]>>2)
+		}
+		return nil
+	}
+	i := 0
+	for at := HeaderBytes; at < len(h); {
+		run, size := h.runAt(at)
+		if at += size; i+run.length > registerCount {
+			return ErrCorrupt
+		}
+		if run.rank > 0 {
+			for k := range run.length {
+				r[i+k] = max(r[i+k], run.rank)
+			}
+		}
+		i += run.length
+	}
+	if i < registerCount {
+		return ErrCorrupt
+	}
+	return nil
+}
+
+// Estimate returns the number of different elements. It follows Otmar Ertl, "New cardinality estimation
+// algorithms for HyperLogLog sketches", section 4. The conversions to float64 forbid the compiler to merge
+// a product and a sum, which it does for some processors only.
+func (r *Registers) Estimate() int64 {
+	var counts [64]int // of registers by rank
+	for _, rank := range r {
+		counts[rank]++
+	}
+	const m = float64(registerCount)
+	z := float64(m * tau((m-float64(counts[rankBits+1]))/m))
+	for rank := rankBits; rank >= 1; rank-- {
+		z = (z + float64(counts[rank])) * 0.5
+	}
+	z += float64(m * sigma(float64(counts[0])/m))
+	const alpha = 0.721347520444481703680 // 1 / (2 ln 2)
+	estimate := math.Round(alpha * m * m / z)
+	if estimate >= 1<<63 { // somebody has written to the registers
+		return math.MinInt64
+	}
+	return int64(estimate)
+}
+
+func sigma(x float64) float64 {
+	if x == 1 {
+		return math.Inf(1)
+	}
+	z := x
+	for y, before := 1.0, math.NaN(); z != before; y += y {
+		x *= x
+		before = z
+		z += float64(x * y)
+	}
+	return z
+}
+
+func tau(x float64) float64 {
+	if x == 0 || x == 1 {
+		return 0
+	}
+	z := 1 - x
+	for y, before := 0.5, math.NaN(); z != before; y *= 0.5 {
+		x = math.Sqrt(x)
+		before = z
+		z -= float64(float64((1-x)*(1-x)) * y)
+	}
+	return z / 3
+}

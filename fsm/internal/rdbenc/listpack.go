@@ -1,0 +1,176 @@
+package rdbenc
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"strconv"
+
+	"holdfast/fsm/wire"
+)
+
+// UnpackListpack unpacks Redis's listpack:
+//
+//	bytes u32 | count u16, 65535 for many | { element | its length, backwards } | 0xff
+//
+// The length after an element is for reading backwards: see AppendListpackBackLength.
+func UnpackListpack(piece []byte, visit func(element []byte) error) error {
+	if len(piece) < 7 {
+		return Corrupt("listpack", piece, len(piece), "truncated header")
+	}
+	if size := binary.LittleEndian.Uint32(piece); uint64(size) != uint64(len(piece)) {
+		return Corrupt("listpack", piece, 0, fmt.Sprintf("header declares %d bytes", size))
+	}
+	d := wire.Decoder{Buf: piece, At: 6}
+	count := 0
+	var digits [20]byte
+	for d.Left() > 0 && piece[d.At] != 0xff {
+		from := d.At
+		element, ok := listpackElement(&d, digits[:0])
+		if !ok {
+			return Corrupt("listpack", piece, from, fmt.Sprintf("invalid element starting with %#x", piece[from]))
+		}
+		end := d.At
+		if back := AppendListpackBackLength(nil, end-from); !bytes.Equal(d.Fixed(len(back)), back) {
+			return Corrupt("listpack", piece, end, "element back-length mismatch")
+		}
+		if err := visit(element); err != nil {
+			return err
+		}
+		count++
+	}
+	if d.Left() != 1 {
+		return Corrupt("listpack", piece, d.At, "missing or misplaced terminator")
+	}
+	if n := int(binary.LittleEndian.Uint16(piece[4:])); n != 65535 && n != count {
+		return Corrupt("listpack", piece, 4, fmt.Sprintf("header declares %d elements, found %d", n, count))
+	}
+	return nil
+}
+
+// listpackElement reads an element as text. An integer is written into digits.
+func listpackElement(d *wire.Decoder, digits []byte) (element []byte, ok bool) {
+	text, n, ok := ListpackValue(d)
+	if ok && text == nil {
+		text = strconv.AppendInt(digits, n, 10)
+	}
+	return text, ok
+}
+
+// ListpackValue reads an element, which is an integer if text is nil. Its first byte tells its type.
+func ListpackValue(d *wire.Decoder) (text []byte, n int64, ok bool) {
+	first := d.Byte()
+	switch {
+	case first < 0x80: // 7 bits
+		n = int64(first)
+	case first < 0xc0:
+		text = d.Fixed(int(first & 0x3f))
+	case first < 0xe0: // 13 bits
+		n = int64(int16(uint16(first)<<11|uint16(d.Byte())<<3)) >> 3
+	case first < 0xf0:
+		text = d.Fixed(int(first&0xf)<<8 | int(d.Byte()))
+	case first == 0xf0:
+		text = d.Fixed(int(littleEndian(d, 4)))
+	case first == 0xf1:
+		n = int64(int16(littleEndian(d, 2)))
+	case first == 0xf2:
+		n = int64(int32(littleEndian(d, 3))<<8) >> 8
+	case first == 0xf3:
+		n = int64(int32(littleEndian(d, 4)))
+	case first == 0xf4:
+		n = int64(littleEndian(d, 8))
+	default:
+		return nil, 0, false
+	}
+	return text, n, d.Err == nil
+}
+
+// AppendListpack appends an element. Like Redis, it stores digits as an integer.
+func AppendListpack(buf, element []byte) []byte {
+	if n, ok := wire.ParseInt(element); ok {
+		return AppendListpackInt(buf, n)
+	}
+	from := len(buf)
+	switch n := len(element); {
+	case n < 1<<6:
+		buf = append(buf, 0x80|byte(n))
+	case n < 1<<12:
+		buf = append(buf, 0xe0|byte(n>>8), byte(n))
+	default:
+		buf = binary.LittleEndian.AppendUint32(append(buf, 0xf0), uint32(n))
+	}
+	buf = append(buf, element...)
+	return AppendListpackBackLength(buf, len(buf)-from)
+}
+
+func AppendListpackInt(buf []byte, n int64) []byte {
+	from := len(buf)
+	switch {
+	case 0 <= n && n < 1<<7:
+		buf = append(buf, byte(n))
+	case -1<<12 <= n && n < 1<<12:
+		buf = append(buf, 0xc0|byte(n>>8)&0x1f, byte(n))
+	case n == int64(int16(n)):
+		buf = binary.LittleEndian.AppendUint16(append(buf, 0xf1), uint16(n))
+	case -1<<23 <= n && n < 1<<23:
+		buf = append(buf, 0xf2, byte(n), byte(n>>8), byte(n>>16))
+	case n == int64(int32(n)):
+		buf = binary.LittleEndian.AppendUint32(append(buf, 0xf3), uint32(n))
+	default:
+		buf = binary.LittleEndian.AppendUint64(append(buf, 0xf4), uint64(n))
+	}
+	return AppendListpackBackLength(buf, len(buf)-from)
+}
+
+// littleEndian reads a number of n bytes, the lowest first.
+func littleEndian(d *wire.Decoder, n int) (v uint64) {
+	for i, b := range d.Fixed(n) {
+		v |= uint64(b) << (8 * i)
+	}
+	return v
+}
+
+// AppendListpackBackLength appends the length of an element as it is written after the element, for
+// readers that come from the end. Each byte has 7 bits of it, the last byte the lowest. All bytes
+// except the first have the top bit set.
+func AppendListpackBackLength(buf []byte, n int) []byte {
+	bytes := ListpackBackBytes(n)
+	buf = append(buf, byte(n>>(7*(bytes-1)))&0x7f)
+	for i := bytes - 2; i >= 0; i-- {
+		buf = append(buf, byte(n>>(7*i))|0x80)
+	}
+	return buf
+}
+
+// ListpackBackBytes returns how many bytes this length takes. Redis uses one more than necessary if all
+// bits would be set, unless it is a single byte.
+func ListpackBackBytes(n int) int {
+	bytes := 1
+	for ; n > 127 && n >= 1<<(7*bytes)-1; bytes++ {
+	}
+	return bytes
+}
+
+// The functions below read on in a listpack that is known to be valid.
+
+// ListpackNext reads an element as text. An integer is written into digits.
+func ListpackNext(d *wire.Decoder, digits []byte) []byte {
+	from := d.At
+	element, _ := listpackElement(d, digits)
+	d.At += ListpackBackBytes(d.At - from)
+	return element
+}
+
+// ListpackNextInt reads an element that is an integer.
+func ListpackNextInt(d *wire.Decoder) int64 {
+	from := d.At
+	_, n, _ := ListpackValue(d)
+	d.At += ListpackBackBytes(d.At - from)
+	return n
+}
+
+func ListpackSkip(d *wire.Decoder, elements int) {
+	for range elements {
+		ListpackNextInt(d)
+	}
+}

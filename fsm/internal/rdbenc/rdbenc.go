@@ -1,0 +1,16 @@
+// Package rdbenc implements the compact encodings that Redis embeds in RDB files and DUMP payloads: listpack,
+// ziplist, zipmap, intset and LZF. The decoders validate untrusted input. Listpacks can also be written, because
+// streams keep their entries in that form.
+package rdbenc
+
+import "fmt"
+
+// Unpacker decodes a collection that Redis has serialized as a single string. It passes each element to visit,
+// integers in decimal; the slice is valid only during that call. It validates the whole string, and its error
+// names the offset of the corruption.
+type Unpacker func(piece []byte, visit func(element []byte) error) error
+
+// Corrupt returns the error for a piece in the named encoding that is invalid at offset at.
+func Corrupt(encoding string, piece []byte, at int, problem string) error {
+	return fmt.Errorf("%s of %d bytes, corrupt at offset %d: %s", encoding, len(piece), at, problem)
+}

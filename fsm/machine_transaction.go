@@ -1,0 +1,71 @@
+package fsm
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+)
+
+// exec runs the commands of a transaction. As in Redis, an error of a command is that command's reply. But Redis would have
+// run a command that exceeds one of our limits, and its clients do not expect half a transaction. So from version 3 on one
+// rollback spans all commands, and such a limit undoes them and fails the EXEC.
+func (tx *Tx) exec(calls []Call) Reply {
+	var b Builder
+	b.Array(len(calls))
+	tx.multi = true
+	defer func() { tx.multi, tx.atomic = false, false }()
+	if !tx.since(Version3) {
+		for _, call := range calls {
+			b.Append(tx.answer(call))
+		}
+		return b.Reply()
+	}
+	before, wasFull, others := tx.begin(), tx.full, tx.replied
+	tx.atomic, tx.replied = true, 0 // the outcome must not depend on the replies to other clients
+	for _, call := range calls {
+		var reply Reply
+		if !wasFull && tx.m.room() < 0 && mayGrow(call) {
+			reply = ErrorReply(errOOM)
+		} else {
+			reply = tx.answer(call)
+		}
+		if !tx.m.rollback.recording || ExceedsLimit(reply) { // Tx.handle may have rolled back already
+			tx.rollback(before)
+			tx.replied = others
+			return Aborted(reply)
+		}
+		b.Append(reply)
+	}
+	tx.m.rollback.end()
+	tx.replied += others
+	return b.Reply()
+}
+
+// mayGrow reports whether a command line may take more memory.
+func mayGrow(call Call) bool {
+	cmd, err := Lookup(call.Args)
+	return err == nil && (cmd.Flags&DenyOOM != 0 || cmd.Group == "scripting" && cmd.Flags&LongReply != 0 && cmd.Writes(call.Args))
+}
+
+// limitErrors are the beginnings of the errors about limits that Redis does not have.
+var limitErrors = []string{
+	errOOM.Error() + "\r\n", // with more text it is a script's, which Redis has
+	errLongReply.Error(),
+	errLongRead.Error(),
+	errScriptsFull.Error(),
+	errFunctionsFull.Error(),
+	"ERR Script exceeded the limit of ",
+	"ERR Error compiling script (new function): the script is longer than ",
+	"ERR Error compiling function: the script is longer than ",
+	"ERR Error registering functions: this takes ",
+}
+
+// ExceedsLimit reports whether the reply to a command of a transaction must fail the EXEC.
+func ExceedsLimit(reply Reply) bool {
+	return reply.IsError() && slices.ContainsFunc(limitErrors, func(text string) bool { return bytes.HasPrefix(reply[1:], []byte(text)) })
+}
+
+// Aborted returns the reply to an EXEC that has changed nothing because of the error of one of its commands.
+func Aborted(cause Reply) Reply {
+	return ErrorReply(NewError("EXECABORT", "Transaction discarded because of: "+strings.TrimSpace(string(cause[1:]))))
+}

@@ -1,0 +1,80 @@
+package fsm
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"strings"
+)
+
+// Replay rebuilds a keyspace from the append-only file of Redis, outside any log. As while Redis loads such a file, no key
+// or field expires: a later command may extend a deadline that has passed by now, and every expiry is a command of its own.
+type Replay struct{ tx Tx }
+
+// ErrNotReplayed says that a command is none of the commands on keys that Holdfast has.
+var ErrNotReplayed = errors.New("unsupported command")
+
+// MaxFieldDeadline is the latest deadline that a replayed command may give a hash field.
+const MaxFieldDeadline = maxFieldDeadline
+
+// NewReplay returns an empty keyspace. Relative TTLs count from now.
+func NewReplay(now Millis) *Replay {
+	return &Replay{Tx{m: New(), now: now, version: LatestVersion, replaying: true}}
+}
+
+// Load reads the RDB file that the commands build on. It passes keys of unsupported types to foreign, and ignores empty ones.
+func (r *Replay) Load(from io.Reader, foreign func(DumpedKey)) error {
+	keys := restorer{Machine: r.tx.m}
+	return readRDB(from, rdbVisitor{mayBeEmpty: true, key: func(k rdbKey) error {
+		if k.value != nil {
+			return keys.key(k)
+		}
+		if k.foreign != "" {
+			foreign(k.dumped())
+		}
+		return nil
+	}, library: func(source []byte) error {
+		return r.Run(0, [][]byte{[]byte("FUNCTION"), []byte("LOAD"), source})
+	}})
+}
+
+// Run runs a command. It returns ErrNotReplayed, or the command's error reply.
+func (r *Replay) Run(db int, args [][]byte) error {
+	if db < 0 || db >= Databases {
+		return fmt.Errorf("database %d: there are %d", db, Databases)
+	}
+	if cmd, err := Lookup(args); err != nil || cmd.Run == nil || cmd.Flags&Internal != 0 || cmd.Since == notInRedis {
+		return ErrNotReplayed
+	}
+	r.tx.beginRequest()
+	if reply := r.tx.run(Call{DB: uint8(db), Args: args}); len(reply) > 0 && reply[0] == '-' {
+		return errors.New(strings.TrimSpace(string(reply[1:])))
+	}
+	return nil
+}
+
+// Len returns the number of libraries and keys.
+func (r *Replay) Len() int {
+	n := len(r.tx.m.functions.Load().libraries)
+	for _, d := range r.tx.m.dbs {
+		n += d.keys.keys
+	}
+	return n
+}
+
+// All returns the libraries and the keys, expired ones too.
+func (r *Replay) All() iter.Seq[DumpedKey] {
+	return func(yield func(DumpedKey) bool) {
+		more := true
+		for _, l := range r.tx.m.functions.Load().libraries {
+			more = more && yield(DumpedKey{Key: []byte(l.name), Library: []byte(l.source)})
+		}
+		for db, d := range r.tx.m.dbs {
+			d.keys.walk(0, func(s *slot) bool {
+				more = more && yield(rdbKey{db: uint64(db), key: s.keyBytes(), deadline: s.deadline, value: s.value()}.dumped())
+				return more
+			})
+		}
+	}
+}

@@ -1,0 +1,24 @@
+package fsm
+
+import "holdfast/fsm/lua"
+
+// ScriptWrites reports whether EVAL, EVALSHA or FCALL may write: it does unless the script or function is known to have
+// the flag no-writes. It is safe for concurrent use.
+func (m *Machine) ScriptWrites(args [][]byte) bool {
+	var source string
+	switch {
+	case is(args[0], "FCALL"):
+		f := m.functions.Load().find(args[1])
+		return f == nil || f.flags&lua.NoWrites == 0
+	case is(args[0], "EVAL"):
+		source = string(args[1])
+	default:
+		m.mu.RLock()
+		if known := m.scripts.get(string(args[1])); known != nil {
+			source = known.source
+		}
+		m.mu.RUnlock()
+	}
+	program, err := m.programs.Compile(scriptHash([]byte(source)), source)
+	return err != nil || program.Flags&lua.NoWrites == 0
+}

@@ -1,0 +1,72 @@
+package fsm
+
+import (
+	"errors"
+
+	"holdfast/fsm/luav1"
+)
+
+// scriptV1 is a script in an entry of version 1, and the luav1.Host that runs its commands.
+type scriptV1 struct {
+	*scriptRun
+	defect any // what a command has panicked with; the interpreter would turn it into an error of the script
+}
+
+// compile returns the error that a script gets if it cannot be compiled.
+func (tx *Tx) compile(hash, source string) (err error) {
+	if tx.since(Version2) {
+		_, err = tx.m.programs.Compile(hash, source)
+	} else {
+		_, err = tx.m.scriptsV1.Compile(hash, source)
+	}
+	return err
+}
+
+// runScriptV1 is runScript for version 1. At a limit, that version undoes only the script's changes of keys: the script
+// stays cached, watched keys stay touched, and random numbers stay drawn.
+func (tx *Tx) runScriptV1(hash, source string, keys, args [][]byte, readOnly bool) (Reply, error) {
+	m := tx.m
+	program, err := m.scriptsV1.Compile(hash, source)
+	if err != nil {
+		return nil, err
+	}
+	m.rollback.end()
+	m.rollback.begin(m.epoch)
+	m.watches.rollback = nil
+	events := len(m.events)
+	run := &scriptV1{scriptRun: &scriptRun{tx: tx, name: hash, db: tx.db, readOnly: readOnly || !program.Writes}}
+	run.watch()
+	tx.script = run.scriptRun
+	reply, steps, err := m.scriptsV1.Run(program, run, keys, args)
+	tx.script, tx.db, tx.work, m.watches.rollback = nil, run.db, tx.work+steps, &m.rollback
+	if run.defect != nil {
+		panic(run.defect)
+	}
+	if errors.As(err, new(luav1.LimitError)) {
+		m.rollback.rollback()
+		m.events = m.events[:events]
+	}
+	run.ended(reply, err)
+	return reply, err
+}
+
+func (r *scriptV1) Call(args [][]byte) (answer []byte) {
+	defer func() {
+		if p := recover(); p != nil {
+			r.defect, answer = p, Nil
+		}
+	}()
+	if r.defect != nil {
+		return Nil
+	}
+	reply, err := r.watchedCall(args)
+	if err != nil {
+		return ErrorReply(err)
+	}
+	return reply
+}
+
+func (r *scriptV1) Allows(args [][]byte) (allowed, known bool) {
+	cmd, err := r.tx.scriptCommand(args)
+	return err == nil && (r.tx.user == nil || r.tx.user.Check(cmd, args) == nil), err == nil
+}

@@ -1,0 +1,198 @@
+package session
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+)
+
+// Undo receives the inverse of each change.
+type Undo func(inverse func())
+
+// Index holds the records of one database. The zero value is empty.
+type Index struct {
+	Pass Pass
+
+	records set[Record]
+	members set[member] // derived from the records with a user
+	checks  set[Check]
+
+	sessions, users, unreadable int
+}
+
+// Pass is the progress of the walk over all keys that follows a change of the policies.
+type Pass struct {
+	Running    bool
+	Incomplete bool   // the change may affect who owns which session
+	Cursor     uint64 // keys with lower hashes are done
+}
+
+// Pending reports whether the pass has yet to reach a key's hash.
+func (p *Pass) Pending(hash uint64) bool { return p.Running && hash >= p.Cursor }
+
+// member leads from the first half of a user's hash to the records with a handle. Those have the rest of both hashes.
+type member struct {
+	user   uint64
+	handle Handle
+}
+
+func (r Record) member() member { return member{r.User[0], r.Handle} }
+
+func (m member) lead() uint64 { return m.user }
+func (m member) compare(b member) int {
+	if m.user != b.user {
+		return cmp.Compare(m.user, b.user)
+	}
+	return cmp.Compare(m.handle, b.handle)
+}
+
+// Check is an appointment to count a user's sessions against the cap.
+type Check struct {
+	At   int64
+	User User
+}
+
+func (c Check) lead() uint64        { return uint64(c.At) }
+func (c Check) compare(b Check) int { return cmp.Or(cmp.Compare(c.At, b.At), c.User.compare(b.User)) }
+
+// What items count for against the memory limit, with the free room in their chunks. These belong to the cluster version.
+const (
+	recordBytes = 64
+	memberBytes = 20
+	checkBytes  = 28
+	fenceBytes  = 110
+)
+
+// Bytes estimates the index's memory from its content alone.
+func (x *Index) Bytes() int {
+	return x.records.len*recordBytes + x.members.len*memberBytes + x.checks.len*checkBytes
+}
+
+// Counts returns the number of records, of those with a user, of distinct users (by 64 bits of their hash), and of
+// unreadable values whose user the application has not named.
+func (x *Index) Counts() (keys, sessions, users, unreadable int) {
+	return x.records.len, x.sessions, x.users, x.unreadable
+}
+
+// Get returns a key's record.
+func (x *Index) Get(id ID) (Record, bool) { return x.records.get(Record{ID: id}) }
+
+// From visits the records in the order of their handles. The index must not change meanwhile.
+func (x *Index) From(h Handle) iter.Seq[Record] { return x.records.from(Record{ID: ID{Handle: h}}) }
+
+// Of visits a user's records in the order of their handles. The index must not change meanwhile.
+func (x *Index) Of(user User) iter.Seq[Record] {
+	return func(yield func(Record) bool) {
+		for m := range x.members.from(member{user: user[0]}) {
+			if m.user != user[0] {
+				return
+			}
+			for r := range x.behind(m) {
+				if r.User == user && !yield(r) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// behind visits the records that a member stands for: one, unless hashes collide.
+func (x *Index) behind(m member) iter.Seq[Record] {
+	return func(yield func(Record) bool) {
+		for r := range x.From(m.handle) {
+			if r.Handle != m.handle || r.User != Nobody && r.member() == m && !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+// Put adds or replaces a record.
+func (x *Index) Put(r Record, undo Undo) {
+	if old, replaced := x.put(r); !replaced {
+		undo(func() { x.delete(r.ID) })
+	} else if old != r {
+		undo(func() { x.put(old) })
+	}
+}
+
+// Delete removes a key's record, if there is one, and returns it.
+func (x *Index) Delete(id ID, undo Undo) (Record, bool) {
+	old, found := x.delete(id)
+	if found {
+		undo(func() { x.put(old) })
+	}
+	return old, found
+}
+
+func (x *Index) put(r Record) (old Record, replaced bool) {
+	old, replaced = x.records.put(r)
+	x.derive(old, r)
+	return old, replaced
+}
+
+func (x *Index) delete(id ID) (old Record, found bool) {
+	old, found = x.records.delete(Record{ID: id})
+	x.derive(old, Record{})
+	return old, found
+}
+
+// derive follows a record's change in members and the counts. The zero Record stands for none.
+func (x *Index) derive(old, now Record) {
+	if old.Unreadable && !old.Named {
+		x.unreadable--
+	}
+	if now.Unreadable && !now.Named {
+		x.unreadable++
+	}
+	if old.User == now.User {
+		return
+	}
+	if old.User != Nobody {
+		x.sessions--
+		x.release(old.member())
+	}
+	if now.User != Nobody {
+		if x.sessions++; !x.has(now.User[0]) {
+			x.users++
+		}
+		x.members.put(now.member())
+	}
+}
+
+// release removes a member unless another record needs it.
+func (x *Index) release(m member) {
+	for range x.behind(m) {
+		return
+	}
+	if x.members.delete(m); !x.has(m.user) {
+		x.users--
+	}
+}
+
+func (x *Index) has(user uint64) bool {
+	for m := range x.members.from(member{user: user}) {
+		return m.user == user
+	}
+	return false
+}
+
+// Schedule adds a check, unless it is there already.
+func (x *Index) Schedule(c Check, undo Undo) {
+	if _, there := x.checks.put(c); !there {
+		undo(func() { x.checks.delete(c) })
+	}
+}
+
+// NextCheck returns the earliest check.
+func (x *Index) NextCheck() (Check, bool) { return x.checks.first() }
+
+// Checked removes a check. It cannot be undone.
+func (x *Index) Checked(c Check) { x.checks.delete(c) }
+
+// Equal reports whether two indexes have the same records, and derive the same from them.
+func (x *Index) Equal(other *Index) bool {
+	return x.sessions == other.sessions && x.users == other.users && x.unreadable == other.unreadable &&
+		slices.Equal(slices.Collect(x.From(0)), slices.Collect(other.From(0))) &&
+		slices.Equal(slices.Collect(x.members.from(member{})), slices.Collect(other.members.from(member{})))
+}

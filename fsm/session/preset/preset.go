@@ -1,0 +1,115 @@
+// Package preset knows how web frameworks store their sessions: under which keys, where the user
+// stands, and which fence is safe. It is plain data, expanded to policies before anything enters
+// the log, so it may change without a cluster version.
+package preset
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"holdfast/fsm/session/scan"
+)
+
+// Fence says which late writes to an ended session are dropped.
+type Fence uint8
+
+const (
+	FenceUser Fence = iota // those that name the user who left
+	FenceAll               // all; safe only where the framework replaces an unknown id
+)
+
+// Preset describes the default configuration of a framework.
+type Preset struct {
+	Name        string
+	Prefix      string
+	OtherPrefix string // of a second common store, which Detect also tries
+	Shape       string // of the id, for scan.ParseShape; "" where the prefix suffices
+
+	Root    string   // the path to the application's data, beginning with the format
+	User    string   // the path from Root to the user; "" if it must be given
+	Guesses []string // what applications often choose, for Detect where User finds nobody
+
+	Field      string // if not "", sessions are hashes and the path applies to this field
+	EndedField string // a session has no user while scan.Scanner.JavaZero holds for this field
+
+	Fence      Fence
+	ShortFence bool // ids are reused, so the fence also keeps the same user from logging in again
+	Deletes    bool // a key is deleted when its user leaves it, so that the framework takes a new id
+}
+
+const phpID = "[A-Za-z0-9,-]{22,256}" // has no _, and so leaves out phpredis's ID_LOCK
+
+// All returns the presets.
+func All() []Preset {
+	common := []string{"user_id", "userId", "userID", "uid", "authenticatedUserID", "user.id", "user", "username"}
+	return []Preset{
+		{Name: "express", Prefix: "sess:", Root: "@json", User: "passport.user", Guesses: common},
+		{Name: "fastify", Prefix: "sess:", Root: "@json", User: "passport"},
+		{Name: "koa", Shape: "uuid", Root: "@json", User: "passport.user", Guesses: common},
+		{Name: "better-auth", Prefix: "better-auth:", Shape: "[A-Za-z0-9]{32}", Root: "@json", User: "session.userId"},
+		{Name: "php", Prefix: "PHPREDIS_SESSION:", Shape: phpID, Root: "@phpsession", Guesses: common, ShortFence: true},
+		{Name: "laravel", Prefix: "laravel-database-laravel-cache-", Shape: "[A-Za-z0-9]{40}",
+			Root: "@php.(@php|@json)", User: "login_web_*"},
+		// A token nests its parent class's data, which begins with the user: at 2 for passwords and
+		// remember-me, at 1 for other authenticators, and once more for an impersonation.
+		{Name: "symfony", Prefix: "sf_s", Root: "@phpsession._sf2_attributes._security_main.@php.(2.0|1.0|2.2.0)",
+			Guesses: []string{"id", "email", "username"}},
+		// The shape leaves out cached_db, whose keys have the same prefix.
+		{Name: "django", Prefix: ":1:django.contrib.sessions.cache", Shape: "[a-z0-9]{32}", Root: "@pickle", User: "_auth_user_id"},
+		{Name: "flask", Prefix: "session:", Root: "@msgpack", User: "_user_id", Guesses: common, Deletes: true},
+		{Name: "rails", Prefix: "_session_id:2::", OtherPrefix: "2::", Shape: "[0-9a-f]{64}",
+			Root: "@rails", User: "[warden.user.user.key][0][0]", Guesses: common},
+		{Name: "scs", Prefix: "scs:session:", Root: "@gob.Values", Guesses: common},
+		{Name: "gorilla", Prefix: "session_", Root: "@gob", Guesses: common, ShortFence: true},
+		{Name: "spring", Prefix: "spring:session:sessions:", Shape: "uuid",
+			Root: "@java.authentication", User: "principal.username|principal",
+			Field: "sessionAttr:SPRING_SECURITY_CONTEXT", EndedField: "maxInactiveInterval", Fence: FenceAll},
+	}
+}
+
+// Lookup returns the preset of a name, in any case.
+func Lookup(name string) (Preset, bool) {
+	all := All()
+	i := slices.IndexFunc(all, func(p Preset) bool { return strings.EqualFold(p.Name, name) })
+	if i < 0 {
+		return Preset{}, false
+	}
+	return all[i], true
+}
+
+// Path returns the whole path to the user, given what an operator typed: a path from Root, a
+// whole path that begins with @, or "" for the default.
+func (p Preset) Path(user string) (scan.Path, error) {
+	if user == "" {
+		user = p.User
+	}
+	switch {
+	case user == "":
+		return scan.Path{}, fmt.Errorf("preset %s needs a PATH, such as %s: the application chooses where it keeps the user", p.Name, p.Guesses[0])
+	case user[0] == '@':
+		return scan.ParsePath(user)
+	case strings.Contains(user, "|"):
+		user = "(" + user + ")"
+	}
+	return scan.ParsePath(p.Root + "." + user)
+}
+
+// Policies returns the preset as pairs of a kind and a value for POLICY SET. user is as for Path. An empty value deletes
+// what an earlier preset has set for the prefix.
+func (p Preset) Policies(user string) ([]string, error) {
+	path, err := p.Path(user)
+	if err != nil {
+		return nil, err
+	}
+	fence := "10m"
+	if p.ShortFence {
+		fence = "60s"
+	}
+	if p.Fence == FenceAll {
+		fence += ",all"
+	} else if p.Deletes {
+		fence += ",delete"
+	}
+	return []string{"user", path.String(), "shape", p.Shape, "field", p.Field, "ended", p.EndedField, "fence", fence}, nil
+}

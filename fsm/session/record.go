@@ -1,0 +1,137 @@
+// Package session holds the replicated bookkeeping behind session policies: the rules that the policies compile to, the
+// index of sessions by key and by user, and the fences. It knows keys and users only by their hashes, and nothing of the
+// keyspace; package fsm keeps the two in step. Times are in milliseconds. See docs/internals/sessions.md.
+package session
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+
+	"holdfast/fsm/session/scan"
+)
+
+// Handle names a session to clients: the first 64 bits of the SHA-256 of its key, which is often the cookie.
+type Handle uint64
+
+// HandleOf returns the handle of a key.
+func HandleOf(key []byte) Handle {
+	sum := sha256.Sum256(key)
+	return Handle(binary.BigEndian.Uint64(sum[:]))
+}
+
+// String returns 16 hexadecimal digits.
+func (h Handle) String() string {
+	return hex.EncodeToString(binary.BigEndian.AppendUint64(nil, uint64(h)))
+}
+
+// ParseHandle is the inverse of String.
+func ParseHandle(text []byte) (Handle, bool) {
+	var b [8]byte
+	if len(text) != 2*len(b) {
+		return 0, false
+	}
+	_, err := hex.Decode(b[:], text)
+	return Handle(binary.BigEndian.Uint64(b[:])), err == nil
+}
+
+// ID identifies a key without holding it.
+type ID struct {
+	Handle Handle
+	Hash   uint64 // locates the key in the keyspace; it is not one-way, so clients never see it
+}
+
+func (a ID) compare(b ID) int {
+	if a.Handle != b.Handle {
+		return cmp.Compare(a.Handle, b.Handle)
+	}
+	return cmp.Compare(a.Hash, b.Hash)
+}
+
+// User is the first 128 bits of the SHA-256 of a user's id, so that nobody can choose a name that shares another's sessions.
+type User [2]uint64
+
+// Nobody is the user of an anonymous session.
+var Nobody User
+
+// UserOf returns the user with an id, and Nobody for an empty one.
+func UserOf(id []byte) User {
+	if len(id) == 0 {
+		return Nobody
+	}
+	sum := sha256.Sum256(id)
+	return User{binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:])}
+}
+
+func (a User) compare(b User) int {
+	if a[0] != b[0] {
+		return cmp.Compare(a[0], b[0])
+	}
+	return cmp.Compare(a[1], b[1])
+}
+
+// Limit is a policy that has brought a key's deadline forward.
+type Limit uint8
+
+const (
+	NoLimit Limit = iota
+	Lifetime
+	Idle
+	Probation
+)
+
+// Record is what the index knows of a key under a rule.
+type Record struct {
+	ID
+	User  User
+	Began int64 // when the key began to name User, or to name nobody
+	Asked int64 // unless Limit is NoLimit: the deadline that the application asked for, 0 for none
+	Limit Limit
+
+	Named      bool // the application has named User, rather than the value
+	Unreadable bool // the value; User is the last one known
+	Adopted    bool // the key is older than its policy, so the login may be earlier than Began
+	Unread     bool // on probation
+}
+
+func (r Record) lead() uint64         { return uint64(r.Handle) }
+func (r Record) compare(b Record) int { return r.ID.compare(b.ID) }
+
+// See updates the record with what the key's value says.
+func (r *Record) See(found scan.Result, now int64) {
+	r.Unreadable = found.Outcome == scan.Unreadable
+	switch {
+	case found.Outcome == scan.User:
+		r.Named = false
+		r.become(UserOf(found.User), now)
+	case r.Unreadable:
+		r.Unread = false // somebody may be logged in
+	case !r.Named:
+		r.become(Nobody, now)
+	}
+}
+
+// Name sets the user on the application's word.
+func (r *Record) Name(user User, now int64) {
+	r.become(user, now)
+	r.Named = user != Nobody
+}
+
+func (r *Record) become(user User, now int64) {
+	if user != r.User {
+		r.User, r.Began, r.Adopted, r.Unread = user, now, false, false
+	}
+}
+
+// Wanted returns the deadline that the application asked for, given the key's actual one.
+func (r *Record) Wanted(deadline int64) int64 {
+	if r.Limit != NoLimit {
+		return r.Asked
+	}
+	return deadline
+}
+
+// BeganBefore reports whether the login may have been before a time. A Began after now is from a clock that has since
+// been set back, and says nothing.
+func (r *Record) BeganBefore(at, now int64) bool { return r.Adopted || r.Began < at || r.Began > now }

@@ -1,0 +1,207 @@
+package session
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"holdfast/fsm/session/scan"
+)
+
+// Policy is one plain policy, as POLICY SET takes it. Kind is in lower case.
+type Policy struct{ Prefix, Kind, Value string }
+
+// Rule is what all policies together say about the keys with a prefix and a shape. A duration of 0 means none.
+type Rule struct {
+	Prefix string
+	App    string // the prefix of the outermost rule that this one inherits from: users belong to it
+	Source
+
+	Fence    int64
+	FenceAll bool // a key that is gone must not be created at all
+	Deletes  bool // a key is deleted when its user leaves it
+
+	Lifetime, Idle, Probation int64
+	Cap                       int
+
+	Path scan.Path
+}
+
+// Source says which keys are sessions and where their user stands.
+type Source struct {
+	Shape scan.Shape
+	User  string // the text of Rule.Path; "" if there is none, and every value is unreadable
+	Field string // if not "", sessions are hashes, and the path applies to this field
+	Ended string // a session has no user while this field holds Java's zero
+}
+
+// kinds apply the value of a policy to a rule. What they accept belongs to the cluster version.
+var kinds = map[string]func(r *Rule, value string) error{
+	"shape": func(r *Rule, value string) (err error) { r.Shape, err = scan.ParseShape(value); return err },
+	"user": func(r *Rule, value string) (err error) {
+		r.User = value
+		r.Path, err = scan.ParsePath(value)
+		return err
+	},
+	"field":     func(r *Rule, value string) error { r.Field = value; return nil },
+	"ended":     func(r *Rule, value string) error { r.Ended = value; return nil },
+	"fence":     setFence,
+	"lifetime":  func(r *Rule, value string) (err error) { r.Lifetime, err = parseDuration(value); return err },
+	"idle":      func(r *Rule, value string) (err error) { r.Idle, err = parseDuration(value); return err },
+	"probation": func(r *Rule, value string) (err error) { r.Probation, err = parseDuration(value); return err },
+	"cap":       setCap,
+}
+
+// IsKind reports whether a kind of policy, in lower case, concerns sessions.
+func IsKind(kind string) bool { return kinds[kind] != nil }
+
+const maxValueBytes = 1024
+
+// CheckValue returns why a kind for which IsKind holds cannot have a value, or nil.
+func CheckValue(kind, value string) error {
+	if len(value) > maxValueBytes {
+		return fmt.Errorf("the value is longer than %d bytes", maxValueBytes)
+	}
+	return kinds[kind](new(Rule), value)
+}
+
+func setFence(r *Rule, value string) (err error) {
+	duration, mode, hasMode := strings.Cut(strings.ToLower(value), ",")
+	if r.FenceAll, r.Deletes = mode == "all", mode == "delete"; hasMode && !r.FenceAll && !r.Deletes {
+		return errors.New("only ,all or ,delete may follow the duration, as in 10m,all")
+	}
+	r.Fence, err = parseDuration(duration)
+	return err
+}
+
+func setCap(r *Rule, value string) error {
+	n, err := strconv.ParseUint(value, 10, 16)
+	if r.Cap = int(n); (err != nil || n == 0) && !strings.EqualFold(value, "off") {
+		return errors.New("the value is neither a number from 1 to 65535 nor off")
+	}
+	return nil
+}
+
+func parseDuration(text string) (int64, error) {
+	const day = 24 * 3600_000
+	if text = strings.ToLower(text); text == "off" {
+		return 0, nil
+	}
+	digits := strings.TrimRight(text, "smhd")
+	unit := map[string]int64{"ms": 1, "s": 1000, "m": 60_000, "h": 3600_000, "d": day}[text[len(digits):]]
+	n, err := strconv.ParseUint(digits, 10, 32)
+	if duration := int64(n) * unit; err == nil && 0 < duration && duration <= 3650*day {
+		return duration, nil
+	}
+	return 0, errors.New("the value is neither a duration from 1ms to 3650d, such as 90s, 30m, 12h or 14d, nor off")
+}
+
+// Rules are the compiled policies. They never change.
+type Rules struct {
+	all         []*Rule      // by prefix
+	byFirstByte [256][]*Rule // longest prefix first
+	countsReads bool
+}
+
+// Compile combines policies whose values have passed CheckValue. A prefix inherits the policies of the next shorter one
+// unless it has its own user or that one has a shape: then it is another application.
+func Compile(policies []Policy) *Rules {
+	policies = slices.Clone(policies)
+	slices.SortFunc(policies, func(a, b Policy) int { return cmp.Or(cmp.Compare(a.Prefix, b.Prefix), cmp.Compare(b.Kind, a.Kind)) })
+	rules := &Rules{}
+	var rule *Rule
+	for _, p := range policies {
+		if rule == nil || rule.Prefix != p.Prefix {
+			rule = &Rule{App: p.Prefix}
+			if outer := rules.outer(p.Prefix); outer != nil && outer.Shape == (scan.Shape{}) && p.Kind != "user" { // which sorts first
+				*rule = *outer
+			}
+			rule.Prefix = p.Prefix
+			rules.all = append(rules.all, rule)
+		}
+		_ = kinds[p.Kind](rule, p.Value)
+	}
+	for _, rule := range slices.Backward(rules.all) {
+		if rule.Field != "" && rule.User == "" {
+			_ = kinds["user"](rule, "@text")
+		}
+		rules.countsReads = rules.countsReads || rule.CountsReads()
+		for first := range rules.byFirstByte {
+			if rule.Prefix == "" || int(rule.Prefix[0]) == first {
+				rules.byFirstByte[first] = append(rules.byFirstByte[first], rule)
+			}
+		}
+	}
+	return rules
+}
+
+func (r *Rules) outer(prefix string) *Rule {
+	for _, rule := range slices.Backward(r.all) {
+		if strings.HasPrefix(prefix, rule.Prefix) {
+			return rule
+		}
+	}
+	return nil
+}
+
+// Match returns the rule for a key: of those whose prefix and shape fit, that with the longest prefix. It returns nil if
+// the key is no session.
+func (r *Rules) Match(key string) *Rule {
+	if key == "" {
+		return nil
+	}
+	for _, rule := range r.byFirstByte[key[0]] {
+		if id, ok := strings.CutPrefix(key, rule.Prefix); ok && rule.Shape.Match(id) {
+			return rule
+		}
+	}
+	return nil
+}
+
+// Empty reports whether no key is a session.
+func (r *Rules) Empty() bool { return len(r.all) == 0 }
+
+// Has reports whether there is a rule with exactly this prefix.
+func (r *Rules) Has(prefix string) bool {
+	return slices.ContainsFunc(r.all, func(rule *Rule) bool { return rule.Prefix == prefix })
+}
+
+// CountsReads reports whether Rule.CountsReads holds for any rule.
+func (r *Rules) CountsReads() bool { return r.countsReads }
+
+// SameSources reports whether both find the same users in the same keys.
+func (r *Rules) SameSources(other *Rules) bool {
+	return slices.EqualFunc(r.all, other.all, func(a, b *Rule) bool { return a.Prefix == b.Prefix && a.Source == b.Source })
+}
+
+// CountsReads reports whether a read can postpone the end of a session.
+func (r *Rule) CountsReads() bool { return r.Idle != 0 || r.Probation != 0 }
+
+// Limits reports whether the rule can bring a deadline forward.
+func (r *Rule) Limits() bool { return r.Lifetime != 0 || r.CountsReads() }
+
+// IdleEnd returns the idle deadline after a use. It includes some slack, during which further reads need no log entry.
+func (r *Rule) IdleEnd(used int64) int64 { return used + r.Idle + max(r.Idle/16, 250) }
+
+// Deadline returns the deadline of a key for which the application asked for one (0: none), and records why they differ.
+func (r *Rule) Deadline(record *Record, asked, idleEnd int64) int64 {
+	deadline := asked
+	record.Limit, record.Asked, record.Unread = NoLimit, 0, record.Unread && r.Probation != 0
+	limit := func(applies bool, by Limit, end int64) {
+		if applies && (deadline == 0 || end < deadline) {
+			deadline, record.Limit, record.Asked = end, by, asked
+		}
+	}
+	limit(r.Lifetime != 0, Lifetime, record.Began+r.Lifetime)
+	limit(r.Idle != 0, Idle, idleEnd)
+	limit(record.Unread, Probation, record.Began+r.Probation)
+	return deadline
+}
+
+// NeedsRead reports whether a key with a deadline would end too early unless the log learns of a read at now.
+func (r *Rule) NeedsRead(record Record, deadline, now int64) bool {
+	return record.Unread && r.Probation != 0 || record.Limit == Idle && deadline < now+r.Idle
+}

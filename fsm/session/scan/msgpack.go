@@ -1,0 +1,49 @@
+package scan
+
+// msgpack reads a MessagePack value. Binary counts as text; extensions are opaque.
+func (s *Scanner) msgpack() ref {
+	switch c := s.next(); {
+	case c <= 0x7f || c >= 0xe0:
+		return s.addInt(int64(int8(c)))
+	case c <= 0x9f:
+		return s.msgpackMembers(uint64(c&0x0f), c <= 0x8f)
+	case c <= 0xbf:
+		return s.addText(str, s.take(uint64(c&0x1f)))
+	case c == 0xc1: // never used
+		s.bad = true
+	case c <= 0xc3: // nil, false, true
+		return s.addBool(c == 0xc3)
+	case c <= 0xc6: // bin
+		return s.addText(symbol, s.take(s.bigEndian(1<<(c-0xc4))))
+	case c <= 0xc9: // ext
+		s.take(s.bigEndian(1<<(c-0xc7)) + 1)
+	case c <= 0xcb: // float
+		s.take(4 << (c - 0xca))
+	case c <= 0xcf:
+		return s.addUint(s.bigEndian(1 << (c - 0xcc)))
+	case c <= 0xd3:
+		size := uint64(1) << (c - 0xd0)
+		return s.addInt(signed(s.bigEndian(size), size))
+	case c <= 0xd8: // fixext
+		s.take(1<<(c-0xd4) + 1)
+	case c <= 0xdb:
+		return s.addText(str, s.take(s.bigEndian(1<<(c-0xd9))))
+	default: // array and map, 16 and 32
+		return s.msgpackMembers(s.bigEndian(2<<(c&1)), c >= 0xde)
+	}
+	return 0
+}
+
+func (s *Scanner) msgpackMembers(n uint64, isMap bool) ref {
+	defer s.leave()
+	s.enter()
+	c := s.addKind(container)
+	for ; n > 0 && !s.bad; n-- {
+		if first := s.msgpack(); isMap {
+			s.put(c, first, s.msgpack())
+		} else {
+			s.push(c, first)
+		}
+	}
+	return c
+}

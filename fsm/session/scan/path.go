@@ -1,0 +1,221 @@
+package scan
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	maxPathBytes    = 512
+	maxAlternatives = 16
+	maxStages       = 4
+)
+
+type format uint8
+
+const (
+	formatText format = iota
+	formatJSON
+	formatPHP
+	formatPHPSession
+	formatPickle
+	formatMsgpack
+	formatMarshal
+	formatRails
+	formatGob
+	formatJava
+)
+
+var formatNames = []string{"text", "json", "php", "phpsession", "pickle", "msgpack", "marshal", "rails", "gob", "java"}
+
+// Path says where a session names its user. It is immutable.
+type Path struct {
+	text         string
+	alternatives [][]stage
+}
+
+// stage decodes a string and descends into the result.
+type stage struct {
+	format format
+	steps  []step
+}
+
+type step struct {
+	name     string
+	index    int  // name as a list index, or -1
+	wildcard bool // name is a prefix
+	decode   bool // name is a format; only while parsing
+}
+
+func (s *step) matches(key []byte) bool {
+	if s.wildcard && len(key) > len(s.name) {
+		key = key[:len(s.name)]
+	}
+	return string(key) == s.name
+}
+
+// ParsePath compiles a path: steps separated by dots, the first of which is a format.
+//
+//	@json      decode the value, or the string reached so far, as text, json, php (serialize),
+//	           phpsession (php or php_serialize), pickle, msgpack, marshal, rails (Marshal in any
+//	           cache envelope, or none), gob or java
+//	user       a key, property or field; digits are also a list index
+//	[a.b]      a name with punctuation; the dot before it is optional, as in key[0][0]
+//	login_*    the last key that begins so
+//	(a.b|c)    alternatives; the parentheses are optional around a whole path
+//
+// A backslash makes the next byte literal.
+func ParsePath(text string) (Path, error) {
+	if len(text) > maxPathBytes {
+		return Path{}, fmt.Errorf("path is longer than %d bytes", maxPathBytes)
+	}
+	p := pathParser{text: text}
+	alternatives := p.choice()
+	if p.at < len(text) {
+		p.fail(fmt.Sprintf("unexpected %q", text[p.at]))
+	}
+	path := Path{text: text}
+	for _, steps := range alternatives {
+		if p.err == nil {
+			var stages []stage
+			stages, p.err = stagesOf(steps)
+			path.alternatives = append(path.alternatives, stages)
+		}
+	}
+	if p.err != nil {
+		return Path{}, fmt.Errorf("path %q: %w", text, p.err)
+	}
+	return path, nil
+}
+
+// String returns the text that the path was parsed from.
+func (p Path) String() string { return p.text }
+
+func stagesOf(steps []step) ([]stage, error) {
+	var stages []stage
+	for _, step := range steps {
+		switch last := len(stages) - 1; {
+		case last >= 0 && stages[last].format == formatText:
+			return nil, errors.New("no step can follow @text")
+		case step.decode:
+			f := slices.Index(formatNames, step.name)
+			if f < 0 || step.wildcard {
+				return nil, fmt.Errorf("unknown format %q: use one of %s", step.name, strings.Join(formatNames, ", "))
+			}
+			stages = append(stages, stage{format: format(f)})
+		case last < 0:
+			return nil, errors.New("the first step must be a format, such as @json")
+		default:
+			stages[last].steps = append(stages[last].steps, step)
+		}
+	}
+	if len(stages) > maxStages {
+		return nil, fmt.Errorf("more than %d formats in a row", maxStages)
+	}
+	return stages, nil
+}
+
+// pathParser expands groups as it goes: each method returns a list of alternatives.
+type pathParser struct {
+	text string
+	at   int
+	err  error
+}
+
+func (p *pathParser) fail(why string) {
+	if p.err == nil {
+		p.err = fmt.Errorf("%s at offset %d", why, p.at)
+	}
+	p.at = len(p.text)
+}
+
+func (p *pathParser) sees(set string) bool {
+	return p.at < len(p.text) && strings.IndexByte(set, p.text[p.at]) >= 0
+}
+
+func (p *pathParser) accept(c string) bool {
+	ok := p.sees(c)
+	if ok {
+		p.at++
+	}
+	return ok
+}
+
+func (p *pathParser) bounded(alternatives [][]step) [][]step {
+	if len(alternatives) > maxAlternatives {
+		p.fail(fmt.Sprintf("more than %d alternatives", maxAlternatives))
+		return nil
+	}
+	return alternatives
+}
+
+func (p *pathParser) choice() [][]step {
+	all := p.sequence()
+	for p.accept("|") {
+		all = p.bounded(append(all, p.sequence()...))
+	}
+	return all
+}
+
+func (p *pathParser) sequence() [][]step {
+	heads := p.term()
+	for p.accept(".") || p.sees("[") {
+		var joined [][]step
+		tails := p.term()
+		for _, head := range heads {
+			for _, tail := range tails {
+				joined = append(joined, slices.Concat(head, tail))
+			}
+		}
+		heads = p.bounded(joined)
+	}
+	return heads
+}
+
+func (p *pathParser) term() [][]step {
+	var all [][]step
+	var closer string
+	switch {
+	case p.accept("("):
+		all, closer = p.choice(), ")"
+	case p.accept("["):
+		all, closer = [][]step{{p.name("]")}}, "]"
+	default:
+		decode := p.accept("@")
+		s := p.name(".[]()| \t\r\n\"'")
+		s.decode = decode
+		return [][]step{{s}}
+	}
+	if !p.accept(closer) {
+		p.fail("missing " + closer)
+	}
+	return all
+}
+
+func (p *pathParser) name(stop string) step {
+	s := step{index: -1}
+	var name []byte
+	for p.at < len(p.text) && !p.sees(stop) {
+		switch {
+		case s.wildcard:
+			p.fail("* must end a name")
+		case p.accept("*"):
+			s.wildcard = true
+		case p.accept(`\`) && p.at == len(p.text):
+			p.fail("nothing follows the backslash")
+		default:
+			name = append(name, p.text[p.at])
+			p.at++
+		}
+	}
+	if s.name = string(name); s.name == "" && !s.wildcard {
+		p.fail("expected a name (write one with punctuation as [a.b])")
+	}
+	if n, err := strconv.ParseUint(s.name, 10, 31); err == nil && !s.wildcard && strconv.Itoa(int(n)) == s.name {
+		s.index = int(n)
+	}
+	return s
+}

@@ -1,0 +1,152 @@
+// Package scan finds the user in a session as a web framework serialized it.
+//
+// The scanners only read: they instantiate nothing and copy no text that they pass over. JSON is
+// matched against the path in one pass. The other formats, most of which have back-references,
+// are first indexed by offset (see outline). A value is always checked to its end, so that a
+// damaged session is Unreadable rather than a logout.
+//
+// Results decide replicated state. Outcome, User and Work are a function of the path and the
+// value on every platform and Go release; changing any of them, or a limit, needs a new cluster
+// version.
+package scan
+
+// A value beyond one of these limits is Unreadable.
+const (
+	MaxUserBytes  = 256     // a user id
+	MaxValueBytes = 1 << 20 // a value, and what it inflates to
+	MaxDepth      = 128     // nested containers
+	MaxItems      = 1 << 17 // values, members and reference targets, each; JSON has no such limit
+)
+
+// Outcome is what a session says about its user.
+type Outcome uint8
+
+const (
+	None       Outcome = iota // the path leads to nothing, null, false or ""
+	User                      // it leads to a string or an integer
+	Unreadable                // anything else; this must never count as a logout
+)
+
+func (o Outcome) String() string { return [...]string{"none", "user", "unreadable"}[o] }
+
+// Result is the outcome of a scan.
+type Result struct {
+	Outcome Outcome
+	// User is the id, an integer in decimal. It aliases the value or the Scanner: copy it before
+	// either changes.
+	User []byte
+	// Work is the effort, in units of about one byte read: each decoding pass counts its input,
+	// and each indexed item itemWork more.
+	Work int
+}
+
+// Scanner holds scratch memory, so that scans do not allocate once it has grown. The zero value
+// is ready. It is not safe for concurrent use, and no result depends on earlier scans.
+type Scanner struct {
+	outline
+	made []byte // unescaped, inflated and formatted text; only appended to within an alternative
+}
+
+// leaf is where a run of steps ends.
+type leaf struct {
+	kind leafKind
+	text []byte
+}
+
+// leafKind is ordered by precedence among alternatives: a malformed value may only be in another
+// alternative's format, whereas an unfit one shows that somebody may be logged in.
+type leafKind uint8
+
+const (
+	malformed leafKind = iota // not in the format, or beyond a limit
+	absent
+	unfit // neither an id nor, before the last step, a container
+	found
+)
+
+func textLeaf(text []byte) leaf {
+	if len(text) == 0 {
+		return leaf{kind: absent}
+	}
+	return leaf{found, text}
+}
+
+// Find returns the user that value names at path. The first alternative to yield a user wins.
+// Failing that, the value is Unreadable if no alternative could decode it or if one met something
+// that is no id. With the zero Path, everything is Unreadable.
+func (s *Scanner) Find(path Path, value []byte) Result {
+	if len(value) > MaxValueBytes {
+		return Result{Outcome: Unreadable, Work: 1}
+	}
+	s.work = 1
+	var best leaf
+	for _, stages := range path.alternatives {
+		if l := s.follow(stages, value); l.kind > best.kind {
+			if best = l; l.kind == found {
+				break
+			}
+		}
+	}
+	s.in = nil // do not pin the value
+	switch best.kind {
+	case found:
+		return Result{User, best.text, s.work}
+	case absent:
+		return Result{Outcome: None, Work: s.work}
+	}
+	return Result{Outcome: Unreadable, Work: s.work}
+}
+
+// JavaZero reports whether value is a serialized Java 0, and the work done. Spring Session marks
+// a logged-out session so, in the field maxInactiveInterval.
+func (s *Scanner) JavaZero(value []byte) (zero bool, work int) {
+	r := s.Find(javaRoot, value)
+	return string(r.User) == "0", r.Work
+}
+
+var javaRoot = Path{alternatives: [][]stage{{{format: formatJava}}}}
+
+func (s *Scanner) follow(stages []stage, value []byte) leaf {
+	s.made = s.made[:0]
+	l := leaf{found, value}
+	for _, stage := range stages {
+		if l = s.decode(stage, l.text); l.kind != found {
+			return l
+		}
+	}
+	if len(l.text) > MaxUserBytes {
+		return leaf{kind: unfit}
+	}
+	return l
+}
+
+func (s *Scanner) decode(stage stage, in []byte) leaf {
+	s.reset(in)
+	var root ref
+	switch stage.format {
+	case formatText:
+		return textLeaf(in)
+	case formatJSON:
+		return s.json(stage.steps)
+	case formatPHP:
+		root = s.php()
+	case formatPHPSession:
+		root = s.phpSession()
+	case formatPickle:
+		root = s.pickle()
+	case formatMsgpack:
+		root = s.msgpack()
+	case formatMarshal:
+		root = s.marshal()
+	case formatRails:
+		root = s.rails()
+	case formatGob:
+		root = s.gob()
+	case formatJava:
+		root = s.java()
+	}
+	if !s.finished() {
+		return leaf{kind: malformed}
+	}
+	return s.walk(root, stage.steps)
+}

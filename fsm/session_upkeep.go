@@ -1,0 +1,220 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"holdfast/fsm/session"
+)
+
+// The pass that applies changed policies to existing keys takes one step in the first entry of each tick of the log's
+// clock, so it leaves most of the time to clients however many entries they cause.
+const passTick Millis = 8
+
+const (
+	stepWork  = 200_000 // instructions, for a step of the pass and for the caps of one entry
+	visitWork = 10      // for a key that is no session
+)
+
+// capDelay is how long a new session does not count for the cap: frameworks that rotate the id may write the new key
+// before they delete the old one.
+const capDelay = 5000
+
+func (p policies) ofSessions() (all []session.Policy) {
+	for _, one := range p {
+		if session.IsKind(one.kind) {
+			all = append(all, session.Policy{Prefix: one.prefix, Kind: one.kind, Value: one.value})
+		}
+	}
+	return all
+}
+
+// setPolicies replaces the policies. If those of sessions differ, it starts the pass and takes its first step, which is
+// the only one for a small keyspace. The fences go with the last of them.
+func (tx *Tx) setPolicies(changed policies) {
+	m, same := tx.m, slices.Equal(tx.m.policies().ofSessions(), changed.ofSessions())
+	if m.policyList.set(&m.rollback, &changed); same {
+		return
+	}
+	rules := session.Compile(changed.ofSessions())
+	incomplete := !rules.SameSources(m.sessionRules())
+	m.sessions.rules.set(&m.rollback, rules)
+	m.sessions.on = true
+	if old := m.sessions.fences; rules.Empty() {
+		m.sessions.fences = session.Fences{}
+		m.rollback.add(func() { m.sessions.fences = old })
+	}
+	for _, d := range m.dbs {
+		m.setPass(d, session.Pass{Running: true, Incomplete: incomplete || d.sessions.Pass.Incomplete})
+	}
+	tx.charge(m.stepPass())
+}
+
+func (m *Machine) setPass(d *database, pass session.Pass) {
+	old := d.sessions.Pass
+	d.sessions.Pass = pass
+	m.rollback.add(func() { d.sessions.Pass = old })
+}
+
+func (m *Machine) passRuns() bool {
+	return slices.ContainsFunc(m.dbs[:], func(d *database) bool { return d.sessions.Pass.Running })
+}
+
+// stepPass adopts the next keys, and returns its work.
+func (m *Machine) stepPass() (work int) {
+	old := m.sessions.tick
+	m.sessions.tick = m.clock / passTick
+	m.rollback.add(func() { m.sessions.tick = old })
+	for db, d := range m.dbs {
+		for pass := d.sessions.Pass; pass.Running && (work < stepWork || d.keys.keys == 0); pass = d.sessions.Pass {
+			var slots []slot // of one hash, because adoptSession may move them
+			next := session.Pass{}
+			d.keys.walk(pass.Cursor, func(s *slot) bool {
+				if len(slots) > 0 && s.hash != slots[0].hash {
+					next = session.Pass{Running: true, Incomplete: pass.Incomplete, Cursor: s.hash}
+					return false
+				}
+				slots = append(slots, *s)
+				return true
+			})
+			for _, s := range slots {
+				work += m.adoptSession(db, s)
+			}
+			m.setPass(d, next)
+		}
+	}
+	return work
+}
+
+// adoptSession makes a key's record and deadline those of the present rules, and returns its work. Nobody has logged out,
+// so it sets no fence. It is idempotent.
+func (m *Machine) adoptSession(db int, s slot) (work int) {
+	d, rule, now := m.dbs[db], m.ruleOf(s.key()), int64(m.clock)
+	if keys, _, _, _ := d.sessions.Counts(); rule == nil && keys == 0 {
+		return visitWork
+	}
+	id := idOf(&s)
+	old, indexed := d.sessions.Get(id)
+	deadline := old.Wanted(int64(s.deadline))
+	if rule == nil {
+		d.sessions.Delete(id, m.rollback.add)
+	} else {
+		found, record, idleEnd := findUser(&m.sessions.scanner, rule, &s), old, rule.IdleEnd(now)
+		if !indexed {
+			record = session.Record{ID: id, Began: now, Adopted: true}
+		}
+		if record.See(found, now); record.User != old.User {
+			record.Adopted = true
+		}
+		if old.Limit == session.Idle {
+			idleEnd = min(idleEnd, int64(s.deadline))
+		}
+		if s.deadline != 0 && s.deadline <= m.clock {
+			deadline = int64(s.deadline)
+		} else {
+			deadline = rule.Deadline(&record, deadline, idleEnd)
+		}
+		d.sessions.Put(record, m.rollback.add)
+		if s.used == 0 {
+			m.markSeen(d, s)
+		}
+		if record.User != session.Nobody {
+			m.scheduleCap(d, rule, record.User)
+		}
+		work = sessionWork + found.Work/scanShare
+	}
+	if Millis(deadline) != s.deadline && (s.deadline == 0 || s.deadline > m.clock) { // what has ended stays so
+		d.setDeadline(s.hash, s.keyBytes(), Millis(deadline), m.epoch)
+	}
+	return work + sessionWork
+}
+
+// scheduleCap makes an appointment to count a user's sessions. Rounding allows a user one a second, however many logins
+// there are.
+func (m *Machine) scheduleCap(d *database, rule *session.Rule, user session.User) {
+	if rule.Cap != 0 {
+		at := (int64(m.steady(m.clock)) + capDelay + 999) / 1000 * 1000
+		d.sessions.Schedule(session.Check{At: at, User: user}, m.rollback.add)
+	}
+}
+
+// liveSession is a record with its key.
+type liveSession struct {
+	session.Record
+	db   int
+	slot slot
+	rule *session.Rule
+}
+
+// live returns a record with its key, or false if that has expired or is under no rule any more.
+func (tx *Tx) live(db int, r session.Record) (liveSession, bool) {
+	tx.charge(sessionWork)
+	s := tx.m.dbs[db].slotOf(r.ID)
+	if s.missing() || !tx.alive(&s) {
+		return liveSession{}, false
+	}
+	rule := tx.m.ruleOf(s.key())
+	return liveSession{r, db, s, rule}, rule != nil
+}
+
+// enforceCap ends the least recently used of a user's sessions in each application until the others fit.
+func (tx *Tx) enforceCap(db int, user session.User) {
+	var counted []liveSession
+	for r := range tx.m.dbs[db].sessions.Of(user) {
+		if s, ok := tx.live(db, r); ok && s.rule.Cap != 0 && (r.Began+capDelay <= int64(tx.now) || r.Began > int64(tx.now)) {
+			counted = append(counted, s)
+		}
+	}
+	slices.SortStableFunc(counted, func(a, b liveSession) int {
+		return cmp.Or(cmp.Compare(b.slot.used, a.slot.used), cmp.Compare(b.Began, a.Began))
+	})
+	kept := map[string]int{}
+	for _, s := range counted {
+		if kept[s.rule.App] < s.rule.Cap {
+			kept[s.rule.App]++
+		} else {
+			tx.m.endSession(db, s.rule, s.Record, s.slot)
+		}
+	}
+}
+
+// tendSessions does what is due at the beginning of an entry.
+func (m *Machine) tendSessions() {
+	if !m.sessions.on {
+		return
+	}
+	now := int64(m.steady(m.clock))
+	m.sessions.fences.Reap(now, reapBudget)
+	if m.sessions.tick != m.clock/passTick && m.passRuns() {
+		m.stepPass()
+	}
+	tx := Tx{m: m, now: m.clock}
+	for db, d := range m.dbs {
+		for c, ok := d.sessions.NextCheck(); ok && c.At <= now && tx.work < stepWork; c, ok = d.sessions.NextCheck() {
+			d.sessions.Checked(c)
+			tx.charge(sessionWork)
+			tx.enforceCap(db, c.User)
+		}
+	}
+}
+
+// nextTending returns when tendSessions has something to do, or 0.
+func (m *Machine) nextTending() (next Millis) {
+	if !m.sessions.on {
+		return 0
+	}
+	if m.passRuns() {
+		return (m.clock/passTick + 1) * passTick
+	}
+	consider := func(steady int64, ok bool) {
+		if at := max(Millis(steady)-m.setBack, 1); ok && (next == 0 || at < next) {
+			next = at
+		}
+	}
+	consider(m.sessions.fences.Next())
+	for _, d := range m.dbs {
+		c, ok := d.sessions.NextCheck()
+		consider(c.At, ok)
+	}
+	return next
+}

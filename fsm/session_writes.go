@@ -1,0 +1,381 @@
+package fsm
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"unsafe"
+
+	"holdfast/fsm/session"
+)
+
+// keyUse is what a command may do to its keys.
+type keyUse uint8
+
+const (
+	readsKey   keyUse = 1 << iota // which ends a probation
+	changesKey                    // its value, so that it has to be scanned
+	movesKey                      // from the first key to the second, record and all
+	copiesKey                     // to the second key
+)
+
+// followSessions makes a row's handlers keep the index, the fences and the limits of the keys in its command lines. No
+// handler knows of sessions, and every way of running one is covered: requests, scripts and blocked clients.
+func (c *Command) followSessions() {
+	if c.Keys == (KeySpec{}) || c.Group == "scripting" || c.Flags&Internal != 0 || c.Since == notInRedis ||
+		c.Flags&(NoTouch|Write) == NoTouch {
+		return
+	}
+	use := changesKey
+	switch c.Name {
+	case "EXPIRE", "EXPIREAT", "PEXPIRE", "PEXPIREAT", "PERSIST":
+		use = 0
+	case "GETEX":
+		use = readsKey
+	case "RENAME", "RENAMENX", "MOVE":
+		use |= movesKey
+	case "COPY":
+		use |= copiesKey
+	default:
+		if c.Flags&(Write|MayReplicate) == 0 {
+			use = readsKey
+		}
+	}
+	follow := func(run Handler) Handler {
+		return func(tx *Tx, args [][]byte) (Reply, error) {
+			if !tx.m.sessions.on {
+				return run(tx, args)
+			}
+			return tx.runOnSessions(c, use, run, args)
+		}
+	}
+	if c.Run = follow(c.Run); c.Touch != nil {
+		c.Touch = follow(c.Touch)
+	}
+}
+
+func (tx *Tx) runOnSessions(c *Command, use keyUse, run Handler, args [][]byte) (Reply, error) {
+	if tx.readOnly {
+		c.KeysIn(args, func(key []byte, _ KeyRange) { tx.notesSession(key) })
+		return run(tx, args)
+	}
+	t := &tx.m.sessions
+	defer t.endCommand()
+	if use&(movesKey|copiesKey) != 0 {
+		db, key := tx.destination(c, args)
+		if tx.watchSession(db, key, use); use&movesKey != 0 {
+			tx.watchSource(args[1], use)
+		}
+	} else {
+		c.KeysIn(args, func(key []byte, _ KeyRange) { tx.watchSession(tx.db, key, use) })
+	}
+	if len(t.keys) == 0 {
+		return run(tx, args)
+	}
+	reply, err := run(tx, args)
+	tx.settleSessions(use)
+	return reply, err
+}
+
+// view returns bytes as a string that is valid while they do not change.
+func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+
+// destination returns the key that RENAME, RENAMENX, MOVE or COPY writes. The handler reports errors in the arguments.
+func (tx *Tx) destination(c *Command, args [][]byte) (db int, key []byte) {
+	if c.Name == "MOVE" {
+		db, _ = databaseArg(args[2])
+		return db, args[1]
+	}
+	db = tx.db
+	for i := 3; i+1 < len(args); i++ {
+		if is(args[i], "DB") {
+			db, _ = databaseArg(args[i+1])
+		}
+	}
+	return db, args[2]
+}
+
+// sessionKey is a key of the present command.
+type sessionKey struct {
+	db      int
+	key     []byte
+	hash    uint64
+	rule    *session.Rule // nil only for the source of a move
+	was     slot          // before the command
+	source  bool          // of a move
+	dropped bool
+
+	id        session.ID // computed on demand
+	now       slot       // after the command
+	old, next session.Record
+	indexed   bool // old is in the index
+	carried   bool // next comes from the source of a move, or has gone to its destination
+}
+
+func (k *sessionKey) identify() session.ID {
+	if k.id == (session.ID{}) {
+		k.id = session.ID{Handle: session.HandleOf(k.key), Hash: k.hash}
+	}
+	return k.id
+}
+
+func (t *sessionTools) endCommand() {
+	clear(t.keys)
+	clear(t.held)
+	t.keys, t.held, t.holds = t.keys[:0], t.held[:0], false
+	if cap(t.keys)+cap(t.held) > 1024 {
+		t.keys, t.held = nil, nil
+	}
+}
+
+// watchSession prepares a key for a command, and reports whether it is a session. It brings the key up to date first:
+// a late write must find the fence of a lifetime that has ended, and a logout the user of a key that is not indexed yet.
+func (tx *Tx) watchSession(db int, key []byte, use keyUse) bool {
+	m, d := tx.m, tx.m.dbs[db]
+	rule := m.ruleOf(view(key))
+	if rule == nil && !d.sessions.Pass.Running {
+		return false
+	}
+	hash := hashOf(key)
+	s := d.keys.get(hash, key)
+	if !s.missing() && d.sessions.Pass.Pending(hash) {
+		tx.charge(m.adoptSession(db, s))
+		s = d.keys.get(hash, key)
+	}
+	if !s.missing() && !tx.alive(&s) {
+		tx.remove(db, key)
+		s = slot{}
+	}
+	if rule == nil {
+		return false
+	}
+	m.sessions.keys = append(m.sessions.keys, sessionKey{db: db, key: key, hash: hash, rule: rule, was: s})
+	if k := &m.sessions.keys[len(m.sessions.keys)-1]; use&changesKey != 0 && m.sessions.fences.Len() > 0 && m.sessions.fences.Any(db, k.identify()) {
+		m.sessions.holds = true
+		d.share(s, m.epoch) // so that k.was keeps the value
+	}
+	return true
+}
+
+// watchSource is watchSession for the source of a move. It is needed even if only the destination is a session: it stays
+// if that is fenced.
+func (tx *Tx) watchSource(key []byte, use keyUse) {
+	t := &tx.m.sessions
+	if !tx.watchSession(tx.db, key, use) {
+		if len(t.keys) == 0 {
+			return
+		}
+		t.keys = append(t.keys, sessionKey{db: tx.db, key: key, hash: hashOf(key), was: tx.peek(tx.db, key)})
+	}
+	t.keys[len(t.keys)-1].source = true
+}
+
+// settleSessions follows what a command has done to its keys, or takes that back for those that are fenced.
+func (tx *Tx) settleSessions(use keyUse) {
+	m, keys := tx.m, tx.m.sessions.keys
+	if len(keys) > 1 {
+		order := func(a, b sessionKey) int { return cmp.Or(cmp.Compare(a.db, b.db), bytes.Compare(a.key, b.key)) }
+		slices.SortStableFunc(keys, order)
+		keys = slices.CompactFunc(keys, func(a, b sessionKey) bool { return order(a, b) == 0 })
+	}
+	var source *sessionKey // if it has moved
+	for i := range keys {
+		k := &keys[i]
+		k.now = m.dbs[k.db].keys.get(k.hash, k.key)
+		if k.rule != nil && (use&changesKey != 0 || k.rule.Limits() || k.now.missing()) {
+			tx.charge(sessionWork)
+			k.old, k.indexed = m.dbs[k.db].sessions.Get(k.identify())
+		}
+		if k.source && !k.was.missing() && k.now.missing() {
+			source = k
+		}
+	}
+	for i := range keys {
+		if k := &keys[i]; k.rule != nil && !k.now.missing() && k.id != (session.ID{}) {
+			tx.nextRecord(k, source, use)
+			if k.dropped = m.sessions.holds && tx.isLate(k); k.dropped && source != nil {
+				source.dropped = true
+			}
+		}
+	}
+	tx.releaseNotifications(keys)
+	for i := range keys {
+		switch k := &keys[i]; {
+		case k.dropped:
+			m.dbs[k.db].putBack(k.hash, k.key, k.was, m.epoch)
+		case k.rule == nil:
+		case k.now.missing():
+			tx.sessionDeleted(k)
+		default:
+			tx.sessionUsed(k)
+		}
+	}
+}
+
+// nextRecord computes k.next, and leaves in its Asked the deadline that the application wants.
+func (tx *Tx) nextRecord(k, source *sessionKey, use keyUse) {
+	was, now := k.was, int64(tx.now)
+	switch {
+	case source != nil && source.indexed:
+		k.next, was, k.carried, source.carried = source.old, source.was, true, true
+	case k.indexed:
+		k.next = k.old
+	default:
+		k.next = session.Record{Began: now, Unread: true}
+	}
+	k.next.ID, k.next.Began = k.id, min(k.next.Began, now) // the clock may have been set back
+	if k.next.Asked = k.next.Wanted(int64(k.now.deadline)); k.now.deadline != was.deadline {
+		k.next.Asked = int64(k.now.deadline)
+	}
+	if use&readsKey != 0 {
+		k.next.Unread = false
+	}
+	if use&changesKey != 0 {
+		found := findUser(&tx.m.sessions.scanner, k.rule, &k.now)
+		tx.charge(found.Work / scanShare)
+		k.next.See(found, now)
+	}
+}
+
+// isLate reports whether a fence forbids the change from k.old to k.next.
+func (tx *Tx) isLate(k *sessionKey) bool {
+	fences, now := &tx.m.sessions.fences, int64(tx.m.steady(tx.now))
+	return k.was.missing() && fences.Holds(k.db, k.id, session.Nobody, now) ||
+		k.next.User != k.old.User && k.next.User != session.Nobody && fences.Holds(k.db, k.id, k.next.User, now)
+}
+
+// notification is a call of Tx.changedIn, or without touches of Machine.emit, that waits for the verdict of a fence.
+type notification struct {
+	db        int
+	class     EventClass
+	name, key string
+	touches   bool
+}
+
+// releaseNotifications sends what was held, except for the keys whose writes are dropped. keys are sorted.
+func (tx *Tx) releaseNotifications(keys []sessionKey) {
+	t := &tx.m.sessions
+	t.holds = false
+	for _, n := range t.held {
+		i, found := slices.BinarySearchFunc(keys, n, func(k sessionKey, n notification) int {
+			return cmp.Or(cmp.Compare(k.db, n.db), cmp.Compare(view(k.key), n.key))
+		})
+		switch {
+		case found && keys[i].dropped:
+		case n.touches:
+			tx.changedIn(n.db, n.class, n.name, []byte(n.key))
+		default:
+			tx.m.emit(n.db, n.class, n.name, n.key)
+		}
+	}
+	for i := range keys {
+		if keys[i].dropped && !keys[i].source {
+			tx.m.tally(&t.totals.Dropped)
+		}
+	}
+}
+
+// sessionDeleted follows the application's deletion of a key.
+func (tx *Tx) sessionDeleted(k *sessionKey) {
+	if !k.indexed {
+		return
+	}
+	m := tx.m
+	m.dbs[k.db].sessions.Delete(k.id, m.rollback.add)
+	m.fence(k.db, k.rule, k.old, k.rule.Fence, true)
+	if k.old.User != session.Nobody && !k.carried {
+		m.tally(&m.sessions.totals.Endings)
+	}
+}
+
+// sessionUsed stores k.next, if nextRecord has computed it, and applies the rule's limits to the key.
+func (tx *Tx) sessionUsed(k *sessionKey) {
+	m, d := tx.m, tx.m.dbs[k.db]
+	m.markSeen(d, k.now)
+	if k.id == (session.ID{}) {
+		return
+	}
+	changed := k.next.User != k.old.User
+	if changed && k.old.User != session.Nobody {
+		if k.rule.Deletes && k.next.User == session.Nobody {
+			m.endSession(k.db, k.rule, k.old, k.now)
+			return
+		}
+		m.fence(k.db, k.rule, k.old, k.rule.Fence, false)
+		m.tally(&m.sessions.totals.Endings)
+	}
+	if changed && k.next.User != session.Nobody {
+		m.scheduleCap(d, k.rule, k.next.User)
+		if !k.carried {
+			m.tally(&m.sessions.totals.Logins)
+		}
+	}
+	deadline := Millis(k.rule.Deadline(&k.next, k.next.Asked, k.rule.IdleEnd(int64(tx.now))))
+	if deadline != k.now.deadline {
+		d.setDeadline(k.hash, k.key, deadline, m.epoch)
+	}
+	if !k.indexed || k.next != k.old {
+		d.sessions.Put(k.next, m.rollback.add)
+	}
+}
+
+// leastFence is the fence after an ending by the store if the rule has none.
+const leastFence = 60_000
+
+// fence keeps late writes from bringing back the session of a record. gone means that its key is.
+func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration int64, gone bool) {
+	f := session.Fence{ID: r.ID, User: r.User, DB: uint8(db), Until: int64(m.steady(m.clock)) + duration}
+	if gone && rule.FenceAll {
+		f.User = session.Nobody
+	} else if r.User == session.Nobody {
+		return
+	}
+	if duration > 0 {
+		m.sessions.fences.Add(f, m.rollback.add)
+	}
+}
+
+// endSession deletes a session on the store's own account, which always fences it.
+func (m *Machine) endSession(db int, rule *session.Rule, r session.Record, s slot) {
+	m.dbs[db].delete(s.hash, s.keyBytes(), m.epoch)
+	m.dbs[db].sessions.Delete(r.ID, m.rollback.add)
+	m.fence(db, rule, r, cmp.Or(rule.Fence, leastFence), true)
+	if r.User != session.Nobody {
+		m.tally(&m.sessions.totals.Endings)
+	}
+	m.touch(db, s.keyBytes())
+	m.emit(db, genericEvent, "del", s.key())
+}
+
+// sessionLost follows a key that has expired or was evicted. Only the end of a lifetime or an idle time sets a fence:
+// after the application's own TTL, a request under way may rightly save the session again.
+func (m *Machine) sessionLost(db int, s slot) {
+	if !m.sessions.on {
+		return
+	}
+	index, rule := &m.dbs[db].sessions, m.ruleOf(s.key())
+	if rule == nil && !index.Pass.Running {
+		return
+	}
+	r, _ := index.Delete(idOf(&s), m.rollback.add)
+	if r.User != session.Nobody {
+		m.tally(&m.sessions.totals.Endings)
+	}
+	if rule != nil && (r.Limit == session.Lifetime || r.Limit == session.Idle) && s.deadline <= m.clock {
+		m.fence(db, rule, r, cmp.Or(rule.Fence, leastFence), true)
+	}
+}
+
+// fieldsLost follows a hash of which some fields have expired.
+func (m *Machine) fieldsLost(db int, s slot) {
+	if !m.sessions.on || m.dbs[db].sessions.Pass.Pending(s.hash) {
+		return
+	}
+	if rule := m.ruleOf(s.key()); rule != nil && rule.Field != "" {
+		old, _ := m.dbs[db].sessions.Get(idOf(&s))
+		m.adoptSession(db, s)
+		if now, _ := m.dbs[db].sessions.Get(old.ID); old.User != session.Nobody && now.User != old.User {
+			m.tally(&m.sessions.totals.Endings)
+		}
+	}
+}

@@ -1,0 +1,167 @@
+package fsm
+
+import (
+	"math/bits"
+	"slices"
+	"sync"
+)
+
+// loader fills an empty database with keys that come in the order of their hashes, as those of a snapshot do. It needs
+// no lookups and no splits, and other goroutines can allocate the objects while the file is read.
+type loader struct {
+	db      *database
+	last    uint64    // the hash of the last key
+	batches [][]slot  // complete once the workers are idle
+	batch   loadBatch // being filled
+	workers *loadWorkers
+}
+
+// loadBatch has keys whose short strings have no objects yet.
+type loadBatch struct {
+	slots  []slot
+	shorts []loadedShort
+	text   []byte // their keys and values, in turn
+}
+
+type loadedShort struct{ slot, keyLen, textLen uint16 }
+
+const loadBatchKeys = 1024
+
+// follows reports whether add accepts a key with a hash. Such a key is no duplicate.
+func (l *loader) follows(hash uint64) bool {
+	return hash > l.last || len(l.batches)+len(l.batch.slots) == 0
+}
+
+// add adds a key, whose slot has no object yet.
+func (l *loader) add(s slot, key []byte, v value) {
+	b := &l.batch
+	if text, ok := bytesOf(v); ok && len(key)+len(text) <= maxShort {
+		b.shorts = append(b.shorts, loadedShort{uint16(len(b.slots)), uint16(len(key)), uint16(len(text))})
+		b.text = append(append(b.text, key...), text...)
+	} else {
+		s.object = newObject(key, v)
+	}
+	if b.slots, l.last = append(b.slots, s), s.hash; len(b.slots) == loadBatchKeys {
+		l.batches = append(l.batches, b.slots)
+		l.batch = l.workers.exchange(*b)
+		b.slots = make([]slot, 0, loadBatchKeys)
+	}
+}
+
+// allocate creates the missing objects, and returns an empty batch with the same buffers.
+func (b loadBatch) allocate() loadBatch {
+	text := b.text
+	for _, s := range b.shorts {
+		b.slots[s.slot].object = newShort(text[:s.keyLen], text[s.keyLen:][:s.textLen])
+		text = text[s.keyLen+s.textLen:]
+	}
+	return loadBatch{shorts: b.shorts[:0], text: b.text[:0]}
+}
+
+// finish stores the keys in the database.
+func (l *loader) finish() {
+	l.batch.allocate()
+	l.workers.busy.Wait()
+	batches := append(l.batches, l.batch.slots)
+	keys := keyspaceOf(batches)
+	if keys != nil {
+		l.db.keys = keys
+	}
+	for _, batch := range batches {
+		for i := range batch {
+			if keys == nil {
+				l.db.put(batch[i], 0)
+				continue
+			}
+			keys.count(&batch[i], 1)
+			l.db.addTimed(batch[i])
+		}
+	}
+}
+
+// keyspaceOf returns a table of slots with ascending hashes, which are not counted yet. It returns nil if the
+// directory would be longer than the number of keys: see keyspace.split.
+func keyspaceOf(batches [][]slot) *keyspace {
+	keys := 0
+	for _, batch := range batches {
+		keys += len(batch)
+	}
+	k := &keyspace{}
+	var buckets []*bucket
+	var from uint64 // the lowest hash of the next bucket
+	var pending []slot
+	for {
+		for ; len(pending) <= bucketSlots && len(batches) > 0; batches = batches[1:] {
+			pending = slices.Concat(pending, batches[0])
+		}
+		// The widest range that is aligned at from and leaves out the first key that does not fit.
+		depth := 64 - bits.TrailingZeros64(from)
+		if len(pending) > bucketSlots {
+			depth = max(depth, bits.LeadingZeros64(from^pending[bucketSlots].hash)+1)
+		}
+		if depth > 0 && depth >= bits.Len(uint(keys)) {
+			return nil
+		}
+		last, n := from|^uint64(0)>>depth, 0
+		for n < len(pending) && pending[n].hash <= last {
+			n++
+		}
+		buckets = append(buckets, &bucket{slots: fullSize(pending[:n]), depth: uint8(depth)})
+		pending, k.depth = pending[n:], max(k.depth, uint8(depth))
+		if from = last + 1; from == 0 {
+			break
+		}
+	}
+	k.directory = make([]*bucket, 0, 1<<k.depth)
+	for _, b := range buckets {
+		for range 1 << (k.depth - b.depth) {
+			k.directory = append(k.directory, b)
+		}
+	}
+	k.exchange(nil, buckets...)
+	return k
+}
+
+// loadWorkers allocate the objects of batches. With none, the reader does it all.
+type loadWorkers struct {
+	full, empty chan loadBatch
+	busy        sync.WaitGroup // counts batches
+	running     sync.WaitGroup
+}
+
+func startLoadWorkers(count int, run func(work func())) *loadWorkers {
+	w := &loadWorkers{full: make(chan loadBatch, 2*count), empty: make(chan loadBatch, 3*count+1)}
+	for range count {
+		w.running.Go(func() {
+			run(func() {
+				for b := range w.full {
+					w.empty <- b.allocate() // there is room for all batches that exchange can have handed out
+					w.busy.Done()
+				}
+			})
+		})
+	}
+	return w
+}
+
+// exchange has the objects of a batch allocated, and returns an empty one. If the workers lag, the caller helps.
+func (w *loadWorkers) exchange(b loadBatch) loadBatch {
+	w.busy.Add(1)
+	select {
+	case w.full <- b:
+	default:
+		w.busy.Done()
+		return b.allocate()
+	}
+	select {
+	case b = <-w.empty:
+		return b
+	default:
+		return loadBatch{}
+	}
+}
+
+func (w *loadWorkers) stop() {
+	close(w.full)
+	w.running.Wait()
+}

@@ -1,0 +1,234 @@
+package fsm
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"sync/atomic"
+)
+
+// state is what the log replicates. Every field but dbs has a row in parts (that of sessions also covers the index of
+// each database), which is all that snapshots, restores,
+// repairs and digests know of it. A command that changes a field records the inverse in the rollback log, as replaceable
+// does. TestParts checks all of this for every field.
+type state struct {
+	dbs        [Databases]*database
+	version    Version
+	index      uint64
+	clock      Millis
+	setBack    Millis // the sum of all corrections of clock: see AppendClockCorrection
+	formed     string
+	settings   settings
+	dedup      *dedupTable
+	watches    *watches
+	waiters    *waiters
+	scripts    *scripts
+	users      replaceable[Users]
+	policyList replaceable[policies]
+	functions  replaceable[functions]
+	sessions   sessionState
+}
+
+// replaceable holds an immutable value that commands replace as a whole. Load needs no lock, and returns nil only before the first set.
+type replaceable[T any] struct{ p atomic.Pointer[T] }
+
+func (r *replaceable[T]) Load() *T { return r.p.Load() }
+
+// set replaces the value. undo is nil outside commands.
+func (r *replaceable[T]) set(rollback *rollbackLog, v *T) {
+	old := r.p.Swap(v)
+	rollback.add(func() { r.p.Store(old) })
+}
+
+// part is a part of the state beside the keys. A snapshot holds it in AUX fields.
+type part struct {
+	// aux is the name of its fields. If it ends with a colon, it is their prefix.
+	aux string
+
+	// freeze captures the part, under the machine's lock. The result may be called at any later time.
+	freeze func(s *state) frozenPart
+
+	// decode reads one field into a new machine. suffix is what follows a prefix.
+	decode func(r *restorer, suffix string, data []byte) error
+
+	// adopt moves the part to another machine, and connects it to that machine's rollback log.
+	adopt func(to *Machine, from *state)
+}
+
+// frozenPart writes any number of fields. Equal parts write equal fields.
+type frozenPart func(write func(suffix, value string))
+
+// oneField is a frozenPart of one field. If wanted is false, it writes none.
+func oneField(wanted bool, encode func() []byte) frozenPart {
+	return func(write func(suffix, value string)) {
+		if wanted {
+			write("", string(encode()))
+		}
+	}
+}
+
+func encoded(value []byte) frozenPart { return oneField(true, func() []byte { return value }) }
+
+// numberPart is a part that is one non-negative number. It is left out while it is below least.
+func numberPart[T Version | Millis | uint64](aux string, least T, at func(*state) *T) part {
+	return part{
+		aux: aux,
+		freeze: func(s *state) frozenPart {
+			n := *at(s)
+			return oneField(n >= least, func() []byte { return strconv.AppendUint(nil, uint64(n), 10) })
+		},
+		decode: func(r *restorer, _ string, data []byte) error {
+			n, err := strconv.ParseUint(string(data), 10, 64)
+			if *at(&r.state) = T(n); T(n) < 0 {
+				return fmt.Errorf("%d is out of range", n)
+			}
+			return err
+		},
+		adopt: func(to *Machine, from *state) { *at(&to.state) = *at(from) },
+	}
+}
+
+const auxPrefix = "holdfast-"
+
+// parts are in the order of the file. Nodes of different releases compare digests of these bytes, so a new part must
+// write nothing before the cluster version that introduces it.
+var parts = []part{
+	numberPart("holdfast-version", Version3, func(s *state) *Version { return &s.version }),
+	numberPart("holdfast-index", 0, func(s *state) *uint64 { return &s.index }),
+	numberPart("holdfast-clock", 0, func(s *state) *Millis { return &s.clock }),
+	numberPart("holdfast-clock-set-back", 1, func(s *state) *Millis { return &s.setBack }),
+	{
+		aux:    "holdfast-cluster",
+		freeze: func(s *state) frozenPart { return encoded([]byte(s.formed)) },
+		decode: func(r *restorer, _ string, data []byte) error { r.formed = string(data); return nil },
+		adopt:  func(to *Machine, from *state) { to.formed = from.formed },
+	},
+	{
+		aux: "holdfast-setting:",
+		freeze: func(s *state) frozenPart {
+			all := s.settings
+			return func(write func(suffix, value string)) {
+				for _, one := range all {
+					write(one.name, one.value)
+				}
+			}
+		},
+		decode: func(r *restorer, name string, data []byte) error { r.settings.set(name, string(data)); return nil },
+		adopt:  func(to *Machine, from *state) { to.settings = from.settings },
+	},
+	{
+		aux:    "holdfast-once",
+		freeze: func(s *state) frozenPart { return oneField(true, s.dedup.clone().encode) },
+		decode: func(r *restorer, _ string, data []byte) (err error) {
+			r.dedup, err = decodeDedupTable(data)
+			return err
+		},
+		adopt: func(to *Machine, from *state) { to.dedup = from.dedup },
+	},
+	{
+		aux:    "holdfast-watches",
+		freeze: func(s *state) frozenPart { return encoded(s.watches.encode()) },
+		decode: func(r *restorer, _ string, data []byte) (err error) {
+			r.watches, err = decodeWatches(data)
+			return err
+		},
+		adopt: func(to *Machine, from *state) { to.watches, from.watches.rollback = from.watches, &to.rollback },
+	},
+	{
+		aux: "holdfast-waiters",
+		freeze: func(s *state) frozenPart {
+			frozen := s.waiters.frozen()
+			return func(write func(suffix, value string)) {
+				if data := frozen.encode(); len(data) > len(newWaiters(nil).encode()) {
+					write("", string(data))
+				}
+			}
+		},
+		decode: func(r *restorer, _ string, data []byte) (err error) {
+			r.waiters, err = decodeWaiters(data)
+			return err
+		},
+		adopt: func(to *Machine, from *state) { to.waiters, from.waiters.rollback = from.waiters, &to.rollback },
+	},
+	{
+		aux:    "holdfast-scripts",
+		freeze: func(s *state) frozenPart { return encoded(s.scripts.encode()) },
+		decode: func(r *restorer, _ string, data []byte) (err error) {
+			r.scripts, err = decodeScripts(data)
+			return err
+		},
+		adopt: func(to *Machine, from *state) { to.scripts, from.scripts.rollback = from.scripts, &to.rollback },
+	},
+	{
+		aux: "holdfast-user", // one field for each user: its line in ACL LIST
+		freeze: func(s *state) frozenPart {
+			users := s.users.Load()
+			return func(write func(suffix, value string)) {
+				for _, user := range users.All() {
+					write("", user.String())
+				}
+			}
+		},
+		decode: func(r *restorer, _ string, data []byte) error {
+			user, err := ParseUser(string(data))
+			if err == nil {
+				r.users.set(nil, r.users.Load().with(user))
+			}
+			return err
+		},
+		adopt: func(to *Machine, from *state) { to.users.set(nil, from.users.Load()) },
+	},
+	{
+		aux: "holdfast-policies",
+		freeze: func(s *state) frozenPart {
+			all := *s.policyList.Load()
+			return oneField(len(all) > 0, all.encode)
+		},
+		decode: func(r *restorer, _ string, data []byte) error {
+			all, err := decodePolicies(data)
+			r.policyList.set(nil, &all)
+			return err
+		},
+		adopt: func(to *Machine, from *state) { to.policyList.set(nil, from.policyList.Load()) },
+	},
+	{
+		aux: "holdfast-functions", // what the libraries have registered; their sources are where Redis has them
+		freeze: func(s *state) frozenPart {
+			all := s.functions.Load()
+			return oneField(len(all.libraries) > 0, all.encode)
+		},
+		decode: func(r *restorer, _ string, data []byte) (err error) {
+			r.reader.registered, err = decodeFunctions(data)
+			return err
+		},
+		adopt: func(to *Machine, from *state) { to.functions.set(nil, from.functions.Load()) },
+	},
+	sessionsPart,
+}
+
+// partOf returns the part that an AUX field belongs to, or nil.
+func partOf(name string) (p *part, suffix string) {
+	for i := range parts {
+		p := &parts[i]
+		if suffix, ok := strings.CutPrefix(name, p.aux); ok && (suffix == "" || strings.HasSuffix(p.aux, ":")) {
+			return p, suffix
+		}
+	}
+	return nil, ""
+}
+
+// Adopt takes over the state of another machine, which must not be used again.
+func (m *Machine) Adopt(other *Machine) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.dbs, m.epoch = other.dbs, max(m.epoch, other.epoch)+1
+	for _, d := range m.dbs {
+		d.rollback = &m.rollback
+	}
+	for _, p := range parts {
+		p.adopt(m, &other.state)
+	}
+	m.countQuotas()
+	m.applySettings()
+	m.publishProgress()
+}

@@ -1,0 +1,124 @@
+package fsm
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// Version is a cluster version: a set of commands, limits and formats. Every entry names the version that it was
+// written under, and is always applied by that version's rules. See docs/internals/versions.md.
+type Version uint64
+
+const (
+	Version1 Version = iota + 1 // the first release
+	Version2                    // streams, functions, blocking commands, policies, maxmemory, limits of work
+	Version3                    // the version is recorded in the state; directory identities; clock corrections; sessions
+
+	// LatestVersion is the highest version that this program can run.
+	LatestVersion = Version3
+)
+
+// ErrUnsupported is wrapped by errors about an entry or a snapshot that a later release has written. A node must stop at
+// it: skipping what it does not know would make it silently different from the others.
+var ErrUnsupported = errors.New("this release does not know it: start a newer one on the same data directory")
+
+// Version returns the highest version that an applied entry or a restored snapshot has named. It is 0 if none has:
+// below version 3, snapshots and entries without requests name none.
+func (m *Machine) Version() Version { return Version(m.progress.version.Load()) }
+
+// Stamp marks an encoded entry as written under a version, and returns it. Below version 3 it changes nothing: see
+// Marks.
+func Stamp(entry []byte, v Version) []byte {
+	if v >= Version3 {
+		entry[0] = byte(v)
+	}
+	return entry
+}
+
+// StampOf returns the version that Stamp has written into an entry, or 0.
+func StampOf(entry []byte) Version {
+	if len(entry) == 0 || entry[0] == unstamped {
+		return 0
+	}
+	return Version(entry[0])
+}
+
+// Marks returns the sections that an entry of requests begins with under a version. Only version 2 has one.
+func Marks(v Version) []Section {
+	if v == Version2 {
+		return []Section{KeysAreNoFields}
+	}
+	return nil
+}
+
+// A mark is a section without an incarnation and without requests. It distinguishes an entry of version 2 from one of
+// version 1. Releases write only KeysAreNoFields; the other two mean the same.
+var (
+	LimitsWork      = Section{LowWater: 1}
+	ExpiresAtZero   = Section{LowWater: 2}
+	KeysAreNoFields = Section{LowWater: 3}
+)
+
+func knownStamp(b byte) bool {
+	return b == unstamped || Version3 <= Version(b) && Version(b) <= LatestVersion
+}
+
+// stamped returns the version that overrides the marks of entries, or 0 before version 3.
+func (m *Machine) stamped() Version {
+	if m.version < Version3 {
+		return 0
+	}
+	return m.version
+}
+
+// follow sets the version whose rules the requests of an entry follow.
+func (tx *Tx) follow(v Version) { tx.version, tx.limited = v, v >= Version2 }
+
+// since reports whether the rules of a version hold. Every difference between versions is a call of it. Reads and
+// blocked clients follow the version of the state, and never version 1.
+func (tx *Tx) since(v Version) bool {
+	if tx.version != 0 {
+		return tx.version >= v
+	}
+	return max(tx.m.version, Version2) >= v
+}
+
+// from sets the column Version of rows and their subcommands.
+func from(v Version, rows ...[]Command) []Command {
+	all := slices.Concat(rows...)
+	for i := range all {
+		all[i].Version, all[i].Subcommands = v, from(v, all[i].Subcommands)
+	}
+	return all
+}
+
+// needs returns the first version that has a command line.
+func (c *Command) needs(args [][]byte) Version {
+	if c.OptionsVersion != nil {
+		return max(c.Version, c.OptionsVersion(args))
+	}
+	return c.Version
+}
+
+// CheckRequest returns why a request must not enter the log of a cluster at a version, or nil.
+func CheckRequest(r Request, v Version) error {
+	for _, call := range r.Calls {
+		cmd, err := Lookup(call.Args)
+		if err == nil && cmd.Name == "AWAIT" && len(call.Args) > 2 && cmd.Version <= v { // AWAIT number command
+			call.Args = call.Args[2:]
+			cmd, err = Lookup(call.Args)
+		}
+		if err == nil && v < LatestVersion && cmd.needs(call.Args) > v {
+			err = NewError("ERR", fmt.Sprintf("'%s' in this form needs cluster version %d, and the cluster runs version %d: see INFO raft",
+				cmd.FullName(), cmd.needs(call.Args), v))
+		}
+		if err != nil && r.Multi {
+			return NewError("EXECABORT", "Transaction discarded because of: "+err.Error())
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

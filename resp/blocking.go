@@ -1,0 +1,119 @@
+package resp
+
+import (
+	"context"
+	"errors"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"holdfast/fsm"
+)
+
+// blocked is a connection that waits for an element, as with BLPOP, or for entries of a stream.
+type blocked struct {
+	end   context.CancelCauseFunc
+	ended chan struct{} // closed when the client does not wait any more, and takes no element with it
+}
+
+var (
+	errUnblocked = fsm.NewError("UNBLOCKED", "client unblocked via CLIENT UNBLOCK")
+	errTimeIsUp  = errors.New("resp: CLIENT UNBLOCK TIMEOUT")
+	errGone      = errors.New("resp: client disconnected")
+)
+
+// wait runs a command that may have to wait. Others of the same client wait meanwhile.
+func (c *conn) wait(r *row, args [][]byte) {
+	c.lastRow.Store(r)
+	calls := []fsm.Call{{DB: c.db, Args: args}}
+	c.track([]*row{r}, calls)()
+	if c.flush() != nil || !c.server.pause.wait(c.ctx, r.Writes(args)) {
+		c.closing = true
+		return
+	}
+	if !c.keep(c.waitingBytes(r, args)) {
+		r.stats.count(errorReply(fsm.ErrTooManyWaiters), 0)
+		c.answer(errorReply(fsm.ErrTooManyWaiters))
+		return
+	}
+	defer c.endKeeping()
+	c.updateInfo()
+	ctx, end := context.WithCancelCause(c.ctx)
+	defer end(nil)
+	b := &blocked{end, make(chan struct{})}
+	defer close(b.ended)
+	c.blocked.Store(b)
+	if c.ctx.Err() != nil { // killed, perhaps by somebody who did not see that it waits: see killClients
+		c.closing = true
+		return
+	}
+	stop := c.watchForEnd(end)
+	var reply fsm.Reply
+	var held int64
+	var err error
+	if r.Writes(args) {
+		c.server.waiting.Add(1)
+		reply, err = c.store.Await(ctx, c.server.lastWatchID.Add(1), calls[0])
+		c.server.waiting.Add(-1)
+	} else {
+		reply, held, err = c.awaitEntries(ctx, r, args)
+		defer c.server.inflight.Release(held)
+		if ctx.Err() != nil { // what it did may have failed because of that, with another error
+			err = context.Cause(ctx)
+		}
+	}
+	stop()
+	c.blocked.Store(nil)
+	switch {
+	case errors.Is(err, errTimeIsUp):
+		reply = fsm.NilArray
+	case errors.Is(err, errGone), c.ctx.Err() != nil:
+		c.closing = true
+		return
+	case err != nil:
+		reply = errorReply(err)
+	}
+	r.stats.count(reply, 0) // the time until then is not that of the command
+	c.server.stats.commands.Add(1)
+	c.answer(reply)
+	if held > 0 {
+		c.flush()
+	}
+	c.observe([]*row{r}, calls, 0)
+}
+
+// watchForEnd calls end if the client closes the connection. What the client sends is kept. It has to be stopped before
+// the connection is used again.
+func (c *conn) watchForEnd(end context.CancelCauseFunc) (stop func()) {
+	done := make(chan struct{})
+	var stopped atomic.Bool
+	go func() {
+		defer close(done)
+		for {
+			if !c.makeRoomWaiting() {
+				end(errGone)
+				return
+			}
+			n, err := c.nc.Read(c.buf[c.w:])
+			c.w += n
+			if errors.Is(err, os.ErrDeadlineExceeded) { // usually one for silent clients, which does not count here
+				c.nc.SetReadDeadline(time.Time{})
+				if stopped.Load() {
+					return
+				}
+				err = nil
+			}
+			if err != nil || c.server.stopping.Load() {
+				end(errGone)
+				return
+			}
+		}
+	}()
+	return func() {
+		stopped.Store(true)
+		c.nc.SetReadDeadline(time.Unix(1, 0))
+		<-done
+		c.nc.SetReadDeadline(time.Time{})
+		c.readBy = time.Time{}
+	}
+}

@@ -1,0 +1,29 @@
+package resp
+
+import (
+	"strings"
+
+	"holdfast/fsm"
+)
+
+// refuseProbe returns the error of a standalone Redis to a tool that would mistake our answer for that of a Redis Cluster or
+// a Sentinel. Operators need CLUSTER INFO and CLUSTER NODES, and Sentinel clients need SENTINEL MASTERS, so only the tools
+// below get the error. Each names itself before it probes. An agent has to decide, because its node never sees the name.
+//
+//   - StackExchange.Redis takes any answer to CLUSTER NODES for a cluster, and finds no slots.
+//   - RedisInsight takes any answer to SENTINEL MASTERS for a Sentinel, and cluster_state:ok for a cluster. It then needs
+//     CLUSTER SLOTS. A database that it has saved as one of Sentinel connects without these probes.
+func (c *conn) refuseProbe(r *row, args [][]byte) error {
+	if r.full != "cluster|nodes" && r.full != "cluster|info" && r.full != "sentinel|masters" {
+		return nil
+	}
+	info := c.currentInfo()
+	insight := strings.HasPrefix(info.name, "redisinsight-")
+	switch {
+	case insight && r.full == "sentinel|masters":
+		return fsm.ErrUnknownCommand(args)
+	case insight, r.full == "cluster|nodes" && strings.HasPrefix(info.libName, "SE.Redis"):
+		return errNoCluster
+	}
+	return nil
+}

@@ -1,0 +1,64 @@
+package resp
+
+import (
+	"slices"
+	"strings"
+
+	"holdfast/fsm"
+)
+
+// dataStats are the fields of the section Stats that describe the keys. The others describe an agent's own clients.
+var dataStats = []string{"expired_keys", "expired_subkeys", "expired_time_cap_reached_count", "evicted_keys", "keyspace_hits", "keyspace_misses"}
+
+// nodeSections asks an agent's node for what it contributes to some sections of INFO, and returns the lines by section. The
+// result is empty if no node answers: the agent's own part is better than an error.
+func (c *conn) nodeSections(upstream Upstream, sections []section) map[string]string {
+	args := [][]byte{[]byte("INFO")}
+	for _, section := range sections {
+		if section.node || section.name == "Stats" {
+			args = append(args, []byte(section.name))
+		}
+	}
+	if len(args) == 1 {
+		return nil
+	}
+	reply, err := upstream.Call(c.ctx, fsm.Call{Args: args})
+	if err != nil {
+		return nil
+	}
+	theirs := map[string]string{}
+	for text := range strings.SplitSeq(strings.TrimSpace(replyText(reply)), "\r\n\r\n") {
+		if title, lines, ok := strings.Cut(text, "\r\n"); ok {
+			theirs[strings.TrimPrefix(title, "# ")] = lines + "\r\n"
+		} else {
+			theirs[strings.TrimPrefix(title, "# ")] = ""
+		}
+	}
+	return theirs
+}
+
+// agentSection returns the lines of a section at an agent. ok is false if the section is its node's, which has not answered.
+func (s *Server) agentSection(section section, status *Status, theirs map[string]string) (lines string, ok bool) {
+	lines, ok = theirs[section.name]
+	switch {
+	case section.name == "Memory":
+		own := s.memory(status)
+		return lines + infoLine("agent_used_memory", own.used) + infoLine("agent_used_memory_rss", own.rss), true
+	case section.node:
+		return lines, ok
+	case section.name == "Stats":
+		return pickStats(s.sectionLines(section, status), false) + pickStats(lines, true), true
+	}
+	return s.sectionLines(section, status), true
+}
+
+// pickStats returns the lines that are among dataStats, or the others.
+func pickStats(lines string, data bool) string {
+	var b strings.Builder
+	for line := range strings.Lines(lines) {
+		if name, _, _ := strings.Cut(line, ":"); slices.Contains(dataStats, name) == data {
+			b.WriteString(line)
+		}
+	}
+	return b.String()
+}

@@ -1,0 +1,37 @@
+package resp
+
+import (
+	"net"
+	"slices"
+	"time"
+)
+
+// Dump is an RDB file that a client has received in full.
+type Dump struct {
+	At    time.Time
+	Bytes int64
+	User  string
+}
+
+// AgentHost is a host whose agents are connected to a node as one user.
+type AgentHost struct {
+	Host, User  string
+	Connections int
+}
+
+// Report returns the hosts of a node's agents, and the last dump since the node started or nil.
+func Report(s *Server) (agents []AgentHost, last *Dump) {
+	for _, c := range s.clients() {
+		info := c.currentInfo()
+		if !info.agent {
+			continue
+		}
+		host, _, _ := net.SplitHostPort(c.address())
+		i := slices.IndexFunc(agents, func(a AgentHost) bool { return a.Host == host && a.User == info.user })
+		if i < 0 {
+			i, agents = len(agents), append(agents, AgentHost{Host: host, User: info.user})
+		}
+		agents[i].Connections++
+	}
+	return agents, s.lastDump.Load()
+}

@@ -1,0 +1,76 @@
+package resp
+
+import (
+	"bytes"
+	"strings"
+	"time"
+
+	"holdfast/fsm"
+)
+
+// scriptObserver shows what a script calls to monitors and the slow log, and counts it. It runs while the keyspace
+// applies an entry, so it must be quick: it takes the time only of commands that may take long.
+type scriptObserver struct {
+	s       *Server
+	row     *row // of the command that runs; nil if there is no such command
+	began   time.Time
+	failure fsm.Reply // of the last command that has failed
+}
+
+// WatchScript returns a watcher for a script that a client of this node has sent.
+func (s *Server) WatchScript() fsm.ScriptWatcher { return &scriptObserver{s: s} }
+
+func (w *scriptObserver) Calls(args [][]byte) {
+	var err error
+	if w.row, err = w.s.table.lookup(args); err != nil {
+		w.row = nil
+	} else if w.row.Flags&fsm.Fast == 0 {
+		w.began = time.Now()
+	}
+}
+
+func (w *scriptObserver) Called(db int, args [][]byte, ran bool, reply fsm.Reply) {
+	if reply.IsError() {
+		w.s.stats.countError(reply, 1)
+		w.failure = bytes.Clone(reply)
+	}
+	switch {
+	case w.row == nil:
+		return
+	case !ran:
+		w.row.stats.rejected.Add(1)
+		return
+	}
+	took := time.Duration(0)
+	if w.row.Flags&fsm.Fast == 0 {
+		took = time.Since(w.began)
+	}
+	w.row.stats.count(reply, took)
+	w.s.stats.commands.Add(1)
+	w.s.observe(fromScript, []*row{w.row}, []fsm.Call{{DB: uint8(db), Args: args}}, took)
+}
+
+// Denied adds an entry to ACL LOG. The keyspace does not know which connection has sent the script.
+func (w *scriptObserver) Denied(user string, denial *fsm.Denial) {
+	nobody := clientLine{addr: fromScript.address, laddr: fromScript.address, fd: -1, command: "NULL", clientInfo: clientInfo{user: user, version: 2, queued: -1}}
+	w.s.aclLog.add(denial.Reason, "lua", denial.Object, user, nobody.String())
+}
+
+// Ended takes back one error if the script answers with that of a command: the answer counts like any other. Errors inside
+// an answer count here, because nobody else looks there.
+func (w *scriptObserver) Ended(reply fsm.Reply) {
+	if len(w.failure) > 0 && reply.IsError() && bytes.HasPrefix(reply, bytes.TrimSuffix(w.failure, []byte("\r\n"))) {
+		w.s.stats.countError(reply, -1)
+	}
+	if !bytes.Contains(reply, []byte("\n-")) {
+		return
+	}
+	for _, rest, _ := nextHeader(reply); reply[0] != '$' && reply[0] != '=' && len(rest) > 0; {
+		var one fsm.Reply
+		if strings.IndexByte("*%~^&", rest[0]) >= 0 {
+			_, rest, _ = nextHeader(rest)
+		} else if one, rest = nextReply(rest); one.IsError() && !bytes.Equal(one, w.failure) {
+			w.s.stats.countError(one, 1)
+		}
+	}
+}

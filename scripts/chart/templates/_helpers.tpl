@@ -1,0 +1,71 @@
+{{/* A StatefulSet's name may have 52 characters. */}}
+{{- define "holdfast.name" -}}
+{{- contains "holdfast" .Release.Name | ternary .Release.Name (print .Release.Name "-holdfast") | trunc 52 | trimSuffix "-" -}}
+{{- end }}
+
+{{/* The name of the headless Service, below which each pod has its own. */}}
+{{- define "holdfast.domain" -}}
+{{ include "holdfast.name" . }}-nodes.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{- define "holdfast.secret" -}}
+{{ .Values.existingSecret | default (include "holdfast.name" .) }}
+{{- end }}
+
+{{- define "holdfast.image" -}}
+{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- end }}
+
+{{- define "holdfast.selector" -}}
+app.kubernetes.io/name: holdfast
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "holdfast.labels" -}}
+{{ include "holdfast.selector" . }}
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- end }}
+
+{{- define "holdfast.metadata" -}}
+name: {{ include "holdfast.name" . }}
+namespace: {{ .Release.Namespace | quote }}
+labels:
+  {{- include "holdfast.labels" . | nindent 2 }}
+{{- end }}
+
+{{- define "holdfast.securityContext" -}}
+runAsNonRoot: true
+runAsUser: 65532
+runAsGroup: 65532
+readOnlyRootFilesystem: true
+allowPrivilegeEscalation: false
+capabilities: {drop: [ALL]}
+seccompProfile: {type: RuntimeDefault}
+{{- end }}
+
+{{/* The flags of a node as a JSON object. Nothing here may depend on replicas, or scaling would also restart every node. */}}
+{{- define "holdfast.settings" -}}
+{{- $domain := include "holdfast.domain" . }}
+{{- $s := dict "id" "$(POD_NAME)" "dir" "/data" "listen" ":6379" "http" ":8080" "join" $domain "stateful-set" true "secret-file" "/secret/secret" }}
+{{- if .Values.tls.secret }}
+  {{- $s = merge $s (dict "tls-cert" "/tls/tls.crt" "tls-key" "/tls/tls.key" "tls-listen" ":6379" "announce" (printf "$(POD_NAME).%s:6379" $domain)) }}
+{{- end }}
+{{- with .Values.backup }}
+  {{- if .to }}{{ $s = merge $s (dict "backup-to" .to "backup-every" .every "backup-keep" .keep) }}{{ end }}
+  {{- if .keySecret }}{{ $s = set $s "backup-key-file" "/backup-key/key" }}{{ end }}
+  {{- range $name := list "endpoint" "region" "iam" }}
+    {{- with get $.Values.backup.s3 $name }}{{ $s = set $s (print "backup-s3-" $name) . }}{{ end }}
+  {{- end }}
+{{- end }}
+{{- with .Values.restore }}
+  {{- if .from }}{{ $s = set (set $s "restore-from" .from) "restore-sessions" (ternary "yes" "no" .sessions) }}{{ end }}
+{{- end }}
+{{- range $name, $value := .Values.settings }}
+  {{- if or (hasKey $s $name) (has $name (list "requirepass" "secret" "bus" "bootstrap-expect")) }}
+    {{- fail (printf "settings.%s: the chart sets this flag itself" $name) }}
+  {{- end }}
+  {{- $s = set $s $name $value }}
+{{- end }}
+{{- toJson $s }}
+{{- end }}

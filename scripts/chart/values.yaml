@@ -1,0 +1,72 @@
+# 3 to 9 nodes. 0 pauses the cluster and keeps its members.
+replicas: 3
+
+image:
+  repository: holdfast
+  tag: "" # default: the chart's appVersion
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # [{name: ...}]
+
+# A Secret with the keys "secret" (between nodes) and "password" (of the user default). Without one, the chart
+# generates both and keeps them. Tools that only render the chart, such as Argo CD, need one.
+existingSecret: ""
+
+# Flags of a node, without the dashes: {maxmemory: 200mb, log-level: debug}.
+settings: {}
+
+# Kubernetes refuses to change these after the installation.
+storage:
+  size: 8Gi
+  className: "" # default: the cluster's default class
+
+# A node derives maxmemory from the memory limit. A CPU limit causes elections.
+resources:
+  requests: {cpu: 100m, memory: 1Gi}
+  limits: {memory: 1Gi}
+
+# With "required", two nodes never share a host. Zones are spread where possible.
+antiAffinity: preferred
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+serviceAccountAnnotations: {}
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+networkPolicy:
+  enabled: true
+  clients: [{podSelector: {}}] # peers that may reach 6379 and 8080; default: this namespace
+  scrapers: [{namespaceSelector: {}}] # peers that may reach 8080 if serviceMonitor is enabled
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. The nodes then refuse plaintext clients.
+  # The certificate must name NAME.NAMESPACE.svc and *.NAME-nodes.NAMESPACE.svc.
+  secret: ""
+
+# These two need the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  labels: {}
+  interval: 15s
+  secret: "" # with the keys "username" and "password"; default: the nodes' Secret
+alerts:
+  enabled: false # the rules cover every cluster that a Prometheus scrapes, so enable them in one release
+  labels: {}
+
+backup:
+  to: "" # s3://BUCKET/PREFIX, or a directory from extraVolumeMounts that all nodes share
+  every: 1h
+  keep: 48
+  keySecret: "" # a Secret whose key "key" holds age identities; backups are then encrypted
+  s3:
+    endpoint: ""
+    region: ""
+    credentialsSecret: "" # with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+    iam: false # use the pod's web identity or the metadata service instead
+
+# Acts only when a new cluster forms. It uses backup.keySecret and backup.s3.
+restore:
+  from: "" # like backup.to for the latest backup, or one backup there
+  sessions: true

@@ -1,0 +1,69 @@
+package main
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+)
+
+// archive writes the program with the manual, for hosts without packages.
+func (r *release) archive(p platform) error {
+	program, err := r.program(p)
+	if err != nil {
+		return err
+	}
+	files, err := readFiles(".", "README.md", "docs", "scripts/monitoring")
+	if err != nil {
+		return err
+	}
+	files = append(files, file{name: "holdfast", mode: 0o755, data: program}, file{name: noticesName, mode: 0o644, data: r.notices})
+	return r.write(r.name(p)+".tar.gz", compress(r.tar(below(r.name(p), files))))
+}
+
+var chartVersion = regexp.MustCompile(`(?m)^(version|appVersion): *"?([^"\s]*)`)
+
+// chart writes the Helm chart in the form of `helm package`.
+func (r *release) chart() error {
+	files, err := readFiles("scripts/chart", ".")
+	if err != nil {
+		return err
+	}
+	description, err := os.ReadFile("scripts/chart/Chart.yaml")
+	if err != nil {
+		return err
+	}
+	for _, line := range chartVersion.FindAllStringSubmatch(string(description), -1) {
+		if line[2] != r.version {
+			return fmt.Errorf("%s is %s in Chart.yaml, but the program's is %s", line[1], line[2], r.version)
+		}
+	}
+	return r.write("holdfast-"+r.version+".tgz", compress(r.tar(below("holdfast", files))))
+}
+
+// readFiles reads files and whole trees, and names them relative to dir. It follows symbolic links to files.
+func readFiles(dir string, roots ...string) (files []file, err error) {
+	tree := os.DirFS(dir)
+	for _, root := range roots {
+		err := fs.WalkDir(tree, root, func(name string, entry fs.DirEntry, err error) error {
+			if err != nil || entry.IsDir() {
+				return err
+			}
+			data, err := fs.ReadFile(tree, name)
+			files = append(files, file{name: name, mode: 0o644, data: data})
+			return err
+		})
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", dir, err)
+		}
+	}
+	return files, nil
+}
+
+func below(dir string, files []file) []file {
+	for i := range files {
+		files[i].name = path.Join(dir, files[i].name)
+	}
+	return files
+}

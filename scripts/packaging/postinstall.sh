@@ -1,0 +1,7 @@
+#!/bin/sh
+# An upgrade restarts what runs. An installation starts nothing: an unconfigured node would found a cluster of its own.
+set -e
+if [ -d /run/systemd/system ]; then
+    systemctl daemon-reload
+    systemctl try-restart holdfast.service holdfast-agent.service || echo "holdfast did not restart: see journalctl -u 'holdfast*'" >&2
+fi

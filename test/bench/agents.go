@@ -1,0 +1,44 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"holdfast/test/harness"
+)
+
+// agent returns the agent of a target, or nil if its clients use none. Each node has an agent of its own, which starts on first
+// use and restarts if it has failed over to another node.
+func (s *servers) agent(t target) (*harness.Node, error) {
+	if t.current() != viaAgent && t.current() != leaderAgent {
+		return nil, nil
+	}
+	lead, node, err := s.nodes(t)
+	if err != nil {
+		return nil, err
+	}
+	if t.current() == leaderAgent {
+		node = lead
+	}
+	cluster := s.clusterOf(t)
+	if agent := s.agents[node]; agent != nil {
+		if used, _ := cluster.UsedBy(agent); used == node {
+			return agent, nil
+		}
+		fmt.Fprintf(os.Stderr, "the agent has left %s: restarting it\n", node)
+		agent.Kill()
+	}
+	dir, err := os.MkdirTemp(s.dir, "agent-")
+	if err != nil {
+		return nil, err
+	}
+	addr := fmt.Sprintf("127.0.0.1:%d", cluster.Base+9-slices.Index(cluster.Nodes, node)) // the ports that the harness leaves to agents
+	agent := harness.NewProcess("agent", addr, dir, s.binaries[cluster], "agent", "--nodes", node.Addr, "--listen", addr)
+	s.agents[node] = agent
+	if err := agent.Start(); err != nil {
+		return nil, err
+	}
+	return agent, agent.WaitServing(time.Minute)
+}

@@ -1,0 +1,274 @@
+// Uses the console in Chromium. console_test.go has the cluster, and answers each line of JSON that this prints.
+// With SCREENSHOTS=DIR, every checked view is also saved in light and dark, wide and narrow. PATIENCE bounds each wait, in seconds.
+import assert from 'node:assert/strict'
+import { readFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import { createInterface } from 'node:readline'
+import { setTimeout as pause } from 'node:timers/promises'
+import axe from 'axe-core'
+import { chromium } from 'playwright-core'
+
+const answers = createInterface({ input: process.stdin })[Symbol.asyncIterator]()
+async function cluster(...request) {
+  console.log(JSON.stringify(request))
+  return JSON.parse((await answers.next()).value)
+}
+const redis = (...args) => cluster('do', ...args)
+const urls = await cluster('urls')
+
+const browser = await chromium.launch({
+  executablePath: process.argv[2],
+  args: ['--disable-gpu', '--disable-quic', '--host-resolver-rules=MAP rebound.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'],
+})
+const wide = { width: 1280, height: 900 }
+const narrow = { width: 375, height: 740 }
+const context = await browser.newContext({ viewport: wide, reducedMotion: 'reduce' })
+context.setDefaultTimeout(Number(process.env.PATIENCE ?? 60) * 1000)
+const page = await context.newPage()
+const problems = []
+page.on('pageerror', (error) => problems.push(error.stack))
+page.on('console', (message) => /Content.Security.Policy|Trusted/.test(message.text()) && problems.push(message.text()))
+
+const sees = (text, within = page) => within.getByText(text).first().waitFor()
+const region = (name) => page.getByRole('region', { name, exact: true })
+const buttons = (name, within = page) => within.getByRole('button', { name, exact: true })
+const press = (name, within) => buttons(name, within).first().click()
+const visit = (name) => page.getByRole('link', { name, exact: true }).click()
+const dialog = page.locator('dialog')
+const markup = '<img src=x onerror=alert(1)><b id=injected>'
+
+async function agree(effect, verb, outcome) {
+  await sees(effect, dialog)
+  await press(verb, dialog)
+  await sees(outcome, page.locator('#toast'))
+}
+
+async function logIn(user, password) {
+  await page.getByLabel('User', { exact: true }).fill(user)
+  await page.getByLabel('Password').fill(password)
+  await page.keyboard.press('Enter')
+}
+
+let looks = 0
+
+// Runs axe-core, in the two schemes and widths by turns, and looks for markup that became elements.
+async function check(name) {
+  const look = async (colorScheme, size) => {
+    await page.emulateMedia({ colorScheme })
+    await page.setViewportSize(size)
+  }
+  for (const scheme of process.env.SCREENSHOTS ? ['light', 'dark'] : []) {
+    for (const size of [wide, narrow]) {
+      await look(scheme, size)
+      await page.waitForTimeout(300)
+      await page.screenshot({ path: `${process.env.SCREENSHOTS}/${name}-${scheme}-${size.width}.png`, fullPage: true })
+    }
+  }
+  await look(looks % 2 ? 'dark' : 'light', looks++ % 3 === 1 ? narrow : wide)
+  if (!await page.evaluate(() => 'axe' in window)) await page.evaluate(axe.source)
+  const { violations } = await page.evaluate(() => window.axe.run({ resultTypes: ['violations'], preload: false }))
+  for (const v of violations.filter((v) => ['serious', 'critical'].includes(v.impact))) problems.push(`${name}: ${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`)
+  if (await page.evaluate(() => document.documentElement.scrollWidth > innerWidth)) problems.push(`${name} is wider than the screen`)
+  assert.equal(await page.locator('#injected, img[src=x]').count(), 0)
+  await look('light', wide)
+}
+
+const session = (user) => JSON.stringify({ cookie: { path: '/' }, passport: { user } })
+const id = (n) => `sess:${String(n).repeat(32)}`
+
+const steps = {
+  async 'log in'() {
+    await page.goto(urls.n1)
+    await logIn('default', 'wrong')
+    await sees('invalid username-password')
+    await check('login')
+    await logIn('', 'secret')
+    await sees('Healthy')
+    await sees('127.0.0.1', region('Agents'))
+  },
+
+  async 'sessions'() {
+    await redis('MSET', id(1), session(markup), id(2), session(markup), id(3), session(markup), id(4), session('ada'))
+    await visit('Sessions')
+    await sees('These look like express sessions')
+    await press('Use the preset')
+    await agree('No session ends', 'Set the policies', 'The policies were changed')
+    await sees('@json.passport.user', region('Policies'))
+    await page.getByLabel('Prefix', { exact: true }).fill('sess:')
+    await page.getByLabel('Kind').selectOption('lifetime')
+    await page.getByLabel('Value').fill('soon')
+    await press('Set policy')
+    await press('Change the policy')
+    await dialog.getByRole('alert').waitFor()
+    await page.keyboard.press('Escape')
+    await page.getByLabel('Value').fill('12h')
+    await press('Set policy')
+    await agree('beyond the limit end', 'Change the policy', 'The policies were changed')
+    await sees('12h', region('Policies'))
+
+    await page.getByLabel('User id').fill(markup)
+    await press('Find sessions')
+    await sees(`${markup} has 3 sessions`)
+    await press('Revoke')
+    await press('Cancel')
+    assert.equal(await redis('SESSION', 'COUNT', markup), 3)
+    await press('Revoke')
+    await agree(`${markup} is logged out of session`, 'Revoke', 'Revoked 1 session.')
+    await sees('has 2 sessions')
+    await check('sessions')
+    await press('Revoke all')
+    await agree('everywhere', 'Revoke', 'Revoked 2 sessions.')
+    await redis('SET', id(1), session(markup))
+    await sees(/^Late writes dropped1$/)
+    await sees(/^Sessions1$/)
+  },
+
+  async 'keys'() {
+    await redis('SET', `page:${markup}`, `{"id":12345678901234567890,"inner":{"html":${JSON.stringify(markup)}}}`, 'EX', '36000')
+    await visit('Keys')
+    await press(`page:${markup}`)
+    await sees('12345678901234567890', dialog)
+    assert.equal(await dialog.getByText('html:').isVisible(), false)
+    await dialog.getByText('inner:').click()
+    await sees(`html: "${markup}"`, dialog)
+    await check('value')
+    await press('Close')
+    await page.getByLabel('Pattern').fill('sess:*')
+    await press('Search')
+    await sees(/^1 key$/)
+    await check('keys')
+    await page.getByRole('button', { name: 'sess:••••' }).click()
+    await sees('This may be a session')
+    assert.doesNotMatch(await page.content(), /4{32}|passport/)
+    await press('Reveal key and value')
+    await sees(id(4), dialog)
+    await sees('passport', dialog)
+    await press('Close')
+    await page.getByLabel('Pattern').fill('nothing*')
+    await press('Search')
+    await sees('No key matches')
+  },
+
+  async 'slow log'() {
+    await cluster('slow', '<b/id=injected>', 'GET', id(4))
+    await visit('Slow log')
+    await sees('<b/id=injected>')
+    assert.doesNotMatch(await page.content(), /4{32}/)
+    await press('Reveal arguments')
+    await sees(`GET ${id(4)}`)
+    await check('slowlog')
+  },
+
+  async 'backup and leader'() {
+    await cluster('load')
+    await visit('Cluster')
+    await press('Download a backup')
+    const [download] = await Promise.all([page.waitForEvent('download'), agree('unencrypted', 'Download', 'requested')])
+    const file = await readFile(await download.path(), 'latin1')
+    assert.ok(file.startsWith('REDIS') && file.includes('sess:'))
+    await sees('from n1 by user default')
+    for (const target of ['n3', 'n2']) {
+      if (await cluster('leader') === target) continue
+      await press('Make leader', region(`Node ${target}`))
+      await agree('no write is lost', 'Move the leader', `${target} leads.`)
+    }
+    await sees('handed over', region('Timeline'))
+  },
+
+  async 'failover'() {
+    await sees(/^[1-9][\d,.]* commands per second$/)
+    await sees(/^[\d,.]+ m?s 99th percentile$/)
+    if (process.env.SCREENSHOTS) await page.waitForTimeout(12_000)
+    const leader = await cluster('leader')
+    const victim = leader === 'n1' ? 'n2' : leader // on a busy machine, leadership can move by itself
+    const begun = Date.now()
+    await cluster('kill', victim)
+    await page.evaluate(async (text) => { // a locator would look too rarely for this measurement
+      for (const end = Date.now() + 60_000; !document.querySelector(text) && Date.now() < end;) await new Promise((resolve) => setTimeout(resolve, 20))
+    }, '.node.down')
+    await cluster('shown', String(Date.now() - begun))
+    await sees(`${victim} is down`)
+    if (victim === leader) await sees('writes waited', page.locator('li.failed'))
+    if (process.env.SCREENSHOTS) await page.waitForTimeout(5000)
+    await check('failover')
+    await cluster('unload')
+    await cluster('start', victim)
+    await sees('Healthy')
+  },
+
+  async 'loss of the own node'() {
+    await cluster('kill', 'n1')
+    await sees('n1, which serves this page, does not answer')
+    assert.equal(await page.getByRole('link', { name: 'Open n3' }).getAttribute('href'), `${urls.n3}/#cluster`)
+    await check('offline')
+    await cluster('start', 'n1')
+    await sees('Log in to the cluster')
+  },
+
+  async 'few rights'() {
+    await redis('ACL', 'SETUSER', 'reader', 'on', '>pw', '~page:*', '+@read', '-@admin', '-session')
+    await logIn('reader', 'pw')
+    await sees('This needs the right to INFO')
+    await visit('Sessions')
+    await sees('right to SESSION LIST')
+    await sees('right to POLICY LIST')
+    await visit('Slow log')
+    await sees('right to SLOWLOG GET')
+    await visit('Keys')
+    await sees('no access')
+    await press(`page:${markup}`)
+    await sees('12345678901234567890', dialog)
+    await press('Close')
+
+    await redis('ACL', 'SETUSER', 'reader', '+info', '+session|list', '~sess:*')
+    await page.goto(`${urls.n1}/?again#sessions`)
+    await page.getByLabel('User id').fill('ada')
+    await press('Find sessions')
+    await sees('ada has 1 session')
+    assert.equal(await page.getByRole('button', { name: /Revoke|policy|preset/ }).count(), 0)
+    await visit('Cluster')
+    await sees('follower')
+    assert.equal(await page.getByRole('button', { name: /leader|backup/ }).count(), 0)
+    await redis('ACL', 'SETUSER', 'reader', 'resetpass', '>other')
+    await sees('Log in to the cluster')
+  },
+
+  async 'foreign pages'() {
+    await logIn('default', 'secret')
+    await sees('follower')
+    const other = await context.newPage()
+    assert.equal((await other.goto(urls.n1.replace('127.0.0.1', 'rebound.test'))).status(), 403)
+    // Another port is the same site, so the browser sends the cookie.
+    const foreign = createServer((_, response) => response.setHeader('Content-Type', 'text/html').end(
+      `<form method=post action=${urls.n1}/api/v1/sessions/revoke><input name=user value=ada><input name=all value=1><button>Win</button></form>`))
+    await new Promise((resolve) => foreign.listen(0, '127.0.0.1', resolve))
+    await other.goto(`http://127.0.0.1:${foreign.address().port}`)
+    const [response] = await Promise.all([other.waitForResponse(/revoke/), press('Win', other)])
+    assert.equal(response.status(), 403)
+    assert.equal(await redis('SESSION', 'COUNT', 'ada'), 1)
+    // The page stays open: Chromium may never answer a request to close one that is navigating.
+  },
+
+  async 'remove a member'() {
+    await cluster('kill', 'n3')
+    await cluster('leader')
+    await press('Remove', region('Node n3'))
+    await agree('gone for good', 'Remove the node', 'n3 was removed.')
+    await sees('n3 was removed', region('Timeline'))
+    await press('Log out')
+    await sees('Log in to the cluster')
+  },
+}
+
+try {
+  for (const [name, step] of Object.entries(steps)) {
+    console.error(name)
+    await step()
+  }
+  assert.deepEqual(problems, [])
+} catch (error) {
+  console.error(error, problems, (await page.locator('body').innerText()).replaceAll('\n', ' '))
+  process.exitCode = 1
+}
+await Promise.race([browser.close(), pause(20_000)]) // Playwright kills it at exit
+process.exit()

@@ -1,0 +1,231 @@
+package compat
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"holdfast/fsm"
+	"holdfast/test/golden"
+	"holdfast/test/harness"
+	"holdfast/test/suite"
+)
+
+// different says how a command differs from that of Redis.
+var different = map[string]string{
+	"acl|log":                          "this node's entries; a denial inside a script names the user but not the connection, which the log does not record",
+	"bgsave":                           "writes this node's snapshot",
+	"client|list":                      "this node's clients, and [named ones elsewhere](../operate/monitor.md#clients)",
+	"client|maint_notifications":       "from Redis Enterprise: see [maintenance notifications](../guide/connect.md#maintenance-notifications)",
+	"script|debug":                     "there is no debugger, so only NO",
+	"client|pause":                     "pauses this node's or agent's clients; WRITE lets SORT and GEORADIUS without STORE pass; an agent holds no scripts, so its own pause also stops those flagged no-writes",
+	"cluster|info":                     "describes the nodes; there are no slots",
+	"cluster|nodes":                    "describes the nodes; there are no slots",
+	"config|rewrite":                   "a no-op: CONFIG SET is durable on every node",
+	"config|set":                       "applies to the whole cluster: see [parameters](parameters.md)",
+	"debug":                            "only DIGEST and SLEEP",
+	"dump":                             "different bytes, which Redis can restore",
+	"eval":                             "no coroutines; limits count instructions and memory; a script that exceeds one is rolled back; compiler errors are worded differently",
+	"eval_ro":                          "does not add its script to the cache",
+	"evalsha":                          "as EVAL",
+	"fcall":                            "library variables do not persist between calls: see [functions](limits.md#functions); limits as EVAL",
+	"fcall_ro":                         "as FCALL",
+	"function|dump":                    "different bytes, which Redis can restore",
+	"function|kill":                    "never finds a function to kill: limits end them",
+	"function|load":                    "all libraries together take at most 4 MiB; loading one has a limit as well",
+	"function|stats":                   "no function is shown as running: other commands wait for it",
+	"hrandfield":                       "at most 16777216 fields with a negative count",
+	"info":                             "adds a raft section; omits values that are not measured; a full memory counts as an error of EXEC, not of the queued command, since the log decides it, and an error nested in a script's reply is no failed call, since scripts are counted by their whole reply",
+	"lastsave":                         "of this node's newest snapshot",
+	"latency|doctor":                   "advice for this server",
+	"latency|graph":                    "drawn in columns",
+	"monitor":                          "commands of this node's clients; not inside MULTI",
+	"cluster|forget":                   "removes a stopped node from the whole cluster, by its id or its name",
+	"cluster|failover":                 "transfers leadership to this node; no FORCE or TAKEOVER, since only a majority elects a leader",
+	"sentinel|ckquorum":                "counts the nodes that accept clients",
+	"sentinel|get-master-addr-by-name": "any node answers, for any name: see [Sentinel mode](../guide/connect.md#sentinel-mode)",
+	"sentinel|master":                  "as GET-MASTER-ADDR-BY-NAME",
+	"sentinel|masters":                 "as GET-MASTER-ADDR-BY-NAME",
+	"sentinel|myid":                    "the id in CLUSTER NODES",
+	"sentinel|replicas":                "the other nodes that accept clients",
+	"sentinel|sentinels":               "the other nodes that accept clients",
+	"sentinel|slaves":                  "as SENTINEL REPLICAS",
+	"shutdown":                         "as SIGTERM; the log has every write, so only SAVE takes a snapshot",
+	"slowlog|get":                      "this node's entries; times include replication",
+	"object|encoding":                  "the encoding Redis would choose on loading the value, so a value that shrank is compact again",
+	"object|idletime":                  "0, unless maxmemory-policy is an LRU policy: recording reads costs log entries",
+	"publish":                          "counts the subscribers of all nodes that answer in time",
+	"readonly":                         "allows stale reads from this node's copy",
+	"restore":                          "accepts dumps of [Redis and Valkey](../guide/migrate.md#redis), without further bytes after the value",
+	"role":                             "master on every node that [has a leader](../guide/connect.md#load-balancers)",
+	"save":                             "writes this node's snapshot",
+	"script|kill":                      "never finds a script to kill: limits end them",
+	"sort":                             "ALPHA compares bytes, whatever the locale; the sort is stable",
+	"sort_ro":                          "as SORT",
+	"spop":                             "all nodes choose the same members",
+	"srandmember":                      "at most 16777216 members with a negative count",
+	"subscribe":                        "not inside MULTI",
+	"wait":                             "counts voters that hold every write acknowledged before",
+	"xinfo|stream":                     "radix-tree-nodes is radix-tree-keys + 1",
+	"xread":                            "blocks as in Redis 7.2: an entry that is deleted at once does not unblock it, and the reply has all streams with entries",
+	"xreadgroup":                       "BLOCK keeps blocking if an entry is deleted at once, as in Redis 7.2",
+	"zadd":                             "a small sorted set returns 0 for -0",
+	"zrandmember":                      "at most 16777216 members with a negative count",
+	"acl|save":                         "writes a copy: the cluster keeps its users without the file",
+	"policy":                           "Holdfast's own: see [policies](../guide/policies.md)",
+	"session":                          "Holdfast's own: see [policies](../guide/policies.md)",
+	"psync":                            "always sends a dump, and then closes the connection",
+	"replconf":                         "only for dumps: rdb-only and capa",
+	"sync":                             "sends a dump, and then closes the connection",
+	"psubscribe":                       "not inside MULTI",
+	"ssubscribe":                       "not inside MULTI",
+	"memory|doctor":                    "advice for this server",
+	"memory|malloc-stats":              "statistics of the Go runtime",
+	"memory|purge":                     "collects garbage",
+	"memory|stats":                     "values of the Go heap; db.N is left out",
+	"memory|usage":                     "estimated for this server",
+	"georadius":                        "with COUNT, members at equal distances stay in the order found",
+	"georadius_ro":                     "as GEORADIUS",
+	"georadiusbymember":                "as GEORADIUS",
+	"georadiusbymember_ro":             "as GEORADIUS",
+	"geosearch":                        "as GEORADIUS",
+	"geosearchstore":                   "as GEORADIUS",
+}
+
+// newer has the options of commands in Redis 7.0 that came after it.
+var newer = map[string]string{"set": "also IFEQ, IFNE, IFDEQ and IFDNE, from later versions of Redis"}
+
+// refused says why a command of Redis is not supported.
+var refused = map[string]string{
+	"asking": "there are no slots", "cluster": "there are no slots: INFO says cluster_enabled:0", "failover": "use CLUSTER FAILOVER",
+	"migrate": "there is one cluster, without slots to move", "module": "there are no modules",
+	"replicaof": "nodes replicate with Raft", "slaveof": "nodes replicate with Raft",
+	"restore-asking": "there are no slots", "pfdebug": "for the developers of Redis", "pfselftest": "for the developers of Redis",
+	"bgrewriteaof": "snapshots compact the log automatically", "cluster|meet": "nodes join with `--join`",
+}
+
+// The page compares the command table of a node with that of Redis 7.0.
+func TestCommandsPage(t *testing.T) {
+	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir(), Nodes: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+	ours, theirs := commandsOf(t, c.Nodes[0]), commandsOf(t, suite.StartRedis(t))
+	golden.Reference(t, "commands.md", "Commands", commandsPage(t, ours, theirs)+versionsSection())
+}
+
+// versionsSection lists the commands and options that a cluster refuses until its version has risen.
+func versionsSection() string {
+	names := map[fsm.Version][]string{}
+	var options []string
+	for _, cmd := range fsm.Commands() {
+		names[cmd.Version] = append(names[cmd.Version], cmd.Name)
+		if cmd.OptionsVersion != nil {
+			options = append(options, cmd.Name)
+		}
+	}
+	text := "\n## Cluster versions\n\nThese commands need a [cluster version](../operate/upgrade.md), as do the newer forms of " +
+		strings.Join(options, ", ") + ".\n" + golden.Header("From version", "Commands")
+	for v := fsm.Version2; v <= fsm.LatestVersion; v++ {
+		if len(names[v]) > 0 {
+			text += fmt.Sprintf("| %d | %s |\n", v, strings.Join(names[v], ", "))
+		}
+	}
+	return text
+}
+
+// commandsOf returns the group of each command and subcommand of a server, by full name.
+func commandsOf(t *testing.T, n *harness.Node) map[string]string {
+	t.Helper()
+	reply, err := n.Do("COMMAND", "DOCS")
+	if err != nil {
+		t.Fatal(err)
+	}
+	groups := map[string]string{}
+	var add func(docs []any)
+	add = func(docs []any) {
+		for i := 0; i+1 < len(docs); i += 2 {
+			name, fields := docs[i].(string), docs[i+1].([]any)
+			for k := 0; k+1 < len(fields); k += 2 {
+				switch fields[k] {
+				case "group":
+					groups[name] = fields[k+1].(string)
+				case "subcommands":
+					add(fields[k+1].([]any))
+				}
+			}
+		}
+	}
+	add(reply.([]any))
+	for name := range groups { // without HELP, and without containers: their subcommands are listed
+		container, sub, _ := strings.Cut(name, "|")
+		if sub == "help" || container == "agent" || container == "migration" { // people do not send what an agent or holdfast migrate sends
+			delete(groups, name)
+		} else if sub != "" {
+			delete(groups, container)
+		}
+	}
+	return groups
+}
+
+const commandsIntro = `Of the %d commands and subcommands of Redis 7.0, Holdfast supports %d as they are and %d with a difference; the other %d
+get Redis's error for an unknown command. It adds %d from later versions, Sentinel, Redis Enterprise and of its own.
+
+Commands of Redis 7.0 reply as in 7.0 even where later versions differ: scores have up to 17 digits, and XINFO has no
+newer fields. Commands with FIELDS take their options only before it, as in 7.4.
+`
+
+func commandsPage(t *testing.T, ours, theirs map[string]string) string {
+	type class struct{ state, group, note string }
+	groups := maps.Clone(ours)
+	maps.Copy(groups, theirs)
+	names := map[class][]string{}
+	counts := map[string]int{}
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		var c class
+		container, _, _ := strings.Cut(name, "|")
+		switch {
+		case refused[name] != "":
+			c = class{state: "refused", note: refused[name]}
+		case ours[name] != "" && theirs[name] == "":
+			c = class{state: "added", note: cmp.Or(different[name], different[container])}
+		case ours[name] != "" && different[name] != "":
+			c = class{state: "different", note: different[name]}
+		case ours[name] != "":
+			c = class{state: "supported", group: groups[name], note: newer[name]}
+		case refused[container] != "":
+			c = class{state: "refused", note: refused[container]}
+		default:
+			t.Errorf("%s is missing, and nothing says why", name)
+		}
+		counts[c.state]++
+		names[c] = append(names[c], strings.ToUpper(strings.ReplaceAll(name, "|", " ")))
+	}
+	classes := slices.SortedFunc(maps.Keys(names), func(a, b class) int {
+		return cmp.Or(strings.Compare(a.group, b.group), strings.Compare(names[a][0], names[b][0]))
+	})
+	rows := map[string]string{}
+	for _, c := range classes {
+		list := strings.Join(names[c], ", ")
+		switch {
+		case c.state != "supported":
+			rows[c.state] += golden.Row(list, c.note)
+		case c.note != "":
+			rows[c.state] += golden.Row(c.group, list+": "+c.note)
+		default:
+			rows[c.state] += golden.Row(c.group, list)
+		}
+	}
+	return fmt.Sprintf(commandsIntro, len(theirs), counts["supported"], counts["different"], counts["refused"], counts["added"]) +
+		"\n## Supported\n" + golden.Header("Group", "Commands") + rows["supported"] +
+		"\n## Different\n" + golden.Header("Commands", "Difference") + rows["different"] +
+		"\n## Added\n" + golden.Header("Commands", "Note") + rows["added"] +
+		"\n## Refused\n" + golden.Header("Commands", "Reason") + rows["refused"]
+}

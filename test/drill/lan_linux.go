@@ -1,0 +1,6 @@
+package main
+
+import "golang.org/x/sys/unix"
+
+// unshareNetwork moves the calling thread to a new network namespace and returns its id.
+func unshareNetwork() (int, error) { return unix.Gettid(), unix.Unshare(unix.CLONE_NEWNET) }

@@ -1,0 +1,2 @@
+// Package e2e tests clusters of real processes. It needs only Go.
+package e2e

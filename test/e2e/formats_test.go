@@ -1,0 +1,196 @@
+package e2e
+
+import (
+	"crypto/sha256"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"holdfast/test/harness"
+	"holdfast/test/suite"
+)
+
+var writeFixture = flag.String("write-fixture", "", "write this fixture of TestDataFormats before it is checked")
+
+// fixture is a data directory that a release wrote, testdata/formats/NAME.tar.gz, and what that
+// release served from it, NAME.txt. A fixture is never rewritten after its release.
+type fixture struct {
+	name     string
+	format   int
+	release  string // the commit; "" for a format that has not been released
+	logStore string
+}
+
+var fixtures = []fixture{
+	{"format1-wal", 1, harness.Format1Release, "wal"},
+	{"format1-bolt", 1, harness.Format1Release, "bolt"},
+	{"format2", 2, harness.Format2Release, "wal"},
+	{"format3", 3, "", "wal"},
+}
+
+func (f fixture) path(suffix string) string {
+	return filepath.Join("testdata", "formats", f.name+suffix)
+}
+
+// The data directory of every release opens with the content that the release served, and keeps it
+// through a snapshot and a restart. The first release's --log-store is accepted as a flag, as a
+// variable and in the settings file.
+func TestDataFormats(t *testing.T) {
+	t.Parallel()
+	for _, f := range fixtures {
+		t.Run(f.name, func(t *testing.T) {
+			t.Parallel()
+			if *writeFixture == f.name {
+				f.write(t)
+			}
+			want, err := os.ReadFile(f.path(".txt"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			c := newSingleNode(t, suite.Binary)
+			n, settings := c.Nodes[0], filepath.Join(t.TempDir(), "settings")
+			if err := os.WriteFile(settings, []byte("log-store "+f.logStore+"\n"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.Mkdir(n.Dir, 0o700); err != nil {
+				t.Fatal(err)
+			}
+			tar(t, "-xzf", f.path(".tar.gz"), "-C", n.Dir)
+			flags := slices.Clip(n.Flags)
+			n.Env = []string{"HOLDFAST_LOG_STORE=" + f.logStore}
+			for i, more := range [][]string{{"--log-store", f.logStore}, {"--config", settings}} {
+				n.Flags = append(flags, more...)
+				conn := startSingleNode(t, c)
+				wantLines(t, fmt.Sprintf("start %d", i+1), f.content(t, conn), strings.Split(strings.TrimSpace(string(want)), "\n"))
+				suite.Poll(t, func() error { // refused while the node takes a snapshot of its own
+					_, err := conn.Do("SAVE")
+					return err
+				})
+				suite.Do(t, conn, "AUTH", "tail", "secret-of-tail")
+				conn.Close()
+				if err := n.Stop(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if strings.Contains(n.Log(), "HOLDFAST_LOG_STORE") {
+				t.Error("the node objects to HOLDFAST_LOG_STORE")
+			}
+		})
+	}
+}
+
+func newSingleNode(t *testing.T, binary string, flags ...string) *harness.Cluster {
+	t.Helper()
+	c, err := harness.New(harness.Config{Binary: binary, Dir: t.TempDir(), Nodes: 1, Plain: true, Flags: flags})
+	if err != nil {
+		t.Fatal(err)
+	}
+	suite.EndsWith(t, c)
+	return c
+}
+
+func startSingleNode(t *testing.T, c *harness.Cluster) *harness.Conn {
+	t.Helper()
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+	conn, err := c.Nodes[0].Dial()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return conn
+}
+
+func tar(t *testing.T, args ...string) {
+	t.Helper()
+	if out, err := exec.Command("tar", args...).CombinedOutput(); err != nil {
+		t.Fatalf("tar %v: %v\n%s", args, err, out)
+	}
+}
+
+func wantLines(t *testing.T, when string, got, want []string) {
+	t.Helper()
+	for _, line := range want {
+		if !slices.Contains(got, line) {
+			t.Errorf("%s: missing    %s", when, line)
+		}
+	}
+	for _, line := range got {
+		if !slices.Contains(want, line) {
+			t.Errorf("%s: unexpected %s", when, line)
+		}
+	}
+}
+
+// content returns a node's state as clients see it, a line for each question. No answer depends on
+// the time of day: deadlines are absolute, and none is before the year 2100.
+func (f fixture) content(t *testing.T, conn *harness.Conn) (lines []string) {
+	t.Helper()
+	note := func(question string, reply any) {
+		text := fmt.Sprintf("%q", flatten(reply))
+		if len(text) > 700 {
+			text = fmt.Sprintf("%.40s... SHA-256 %.8x", text, sha256.Sum256([]byte(text)))
+		}
+		lines = append(lines, question+": "+text)
+	}
+	ask := func(args ...string) { note(strings.Join(args, " "), suite.Do(t, conn, args...)) }
+	sorted := func(args ...string) []string {
+		return slices.Sorted(slices.Values(flatten(suite.Do(t, conn, args...))))
+	}
+	for db := range 16 {
+		suite.Do(t, conn, "SELECT", strconv.Itoa(db))
+		for _, key := range sorted("KEYS", "*") {
+			kind := suite.Do(t, conn, "TYPE", key)
+			var value []any
+			switch kind {
+			case "string":
+				value = append(value, suite.Do(t, conn, "GET", key))
+			case "list":
+				value = append(value, suite.Do(t, conn, "LRANGE", key, "0", "-1"))
+			case "set":
+				value = append(value, strings.Join(sorted("SMEMBERS", key), " "))
+			case "zset":
+				value = append(value, suite.Do(t, conn, "ZRANGE", key, "0", "-1", "WITHSCORES"))
+			case "hash":
+				for _, field := range sorted("HKEYS", key) {
+					value = append(value, field, suite.Do(t, conn, "HGET", key, field), suite.Do(t, conn, "HPEXPIRETIME", key, "FIELDS", "1", field))
+				}
+			case "stream":
+				value = append(value, suite.Do(t, conn, "XINFO", "STREAM", key, "FULL", "COUNT", "0"))
+			default:
+				t.Fatalf("%s has the type %v", key, kind)
+			}
+			note(fmt.Sprintf("db %d, %s %q, deadline %d", db, kind, key, suite.Do(t, conn, "PEXPIRETIME", key)), value)
+		}
+	}
+	suite.Do(t, conn, "SELECT", "0")
+	for _, user := range sorted("ACL", "LIST") {
+		note("ACL LIST", user)
+	}
+	ask("CONFIG", "GET", "notify-keyspace-events")
+	ask("CONFIG", "GET", "maxmemory-policy")
+	ask("SCRIPT", "EXISTS", loadedScript("snapshot"), loadedScript("tail"))
+	if f.format >= 2 {
+		ask("POLICY", "LIST")
+		ask("FUNCTION", "LIST", "WITHCODE")
+	}
+	return lines
+}
+
+// flatten returns the elements of a reply, however they are nested.
+func flatten(reply any) (elements []string) {
+	list, ok := reply.([]any)
+	if !ok && reply != nil {
+		return []string{fmt.Sprint(reply)}
+	}
+	for _, element := range list {
+		elements = append(elements, flatten(element)...)
+	}
+	return elements
+}

@@ -1,0 +1,196 @@
+package e2e
+
+import (
+	"crypto/sha1"
+	"fmt"
+	"os"
+	"sort"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/test/harness"
+	"holdfast/test/suite"
+)
+
+// write has the fixture's release write a snapshot and a tail of the log, and stops it without another
+// snapshot:
+//
+//	go test ./test/e2e -run TestDataFormats/NAME -write-fixture NAME
+//
+// Every release gets the same commands. What it refuses must stay refused when the log is replayed.
+func (f fixture) write(t *testing.T) {
+	program, flags := suite.Binary, []string{"--trailing-logs", "4"}
+	if f.release != "" {
+		var err error
+		if program, err = harness.BuildRelease(f.release); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if f.format == 1 {
+		flags = append(flags, "--log-store", f.logStore)
+	}
+	c, other := newSingleNode(t, program, flags...), newSingleNode(t, program, flags...)
+	conn, scratch := startSingleNode(t, c), startSingleNode(t, other)
+	if f.release == "" {
+		waitForLatestVersion(t, c)
+		waitForLatestVersion(t, other)
+		for _, to := range []*harness.Conn{conn, scratch} { // the defaults would take long to replay
+			suite.Do(t, to, "CONFIG", "SET", "script-max-instructions", "30000000", "script-max-memory", "48mb")
+		}
+	}
+	run := func(args ...string) {
+		if _, err := conn.Do(args...); err != nil {
+			t.Logf("refused: %.70q: %v", strings.Join(args, " "), err)
+		}
+	}
+	for _, part := range []string{"snapshot", "tail"} {
+		for line := range strings.Lines(strings.ReplaceAll(strings.TrimSpace(everyType), "%", part)) {
+			run(strings.Fields(line)...)
+		}
+		run("EVAL", largeValues, "0", part)
+		run("SCRIPT", "LOAD", "return '"+part+"'")
+		run("FUNCTION", "LOAD", fmt.Sprintf("#!lua name=%s\nredis.register_function('%[1]s', function(keys) return redis.call('INCR', keys[1]) end)", part))
+		run("FCALL", part, "1", part+":function")
+		run("POLICY", "SET", part+":touched:", "TOUCH", "5%")
+		if part == "snapshot" {
+			suite.Do(t, conn, "SAVE")
+		}
+	}
+	for line := range strings.Lines(strings.TrimSpace(onlyInTail)) {
+		run(strings.Fields(line)...)
+	}
+	for _, script := range tailScripts {
+		run("EVAL", script, "0")
+	}
+	for _, s := range limitScripts {
+		script := "redis.call('SET', KEYS[1], ARGV[1]) for i = 1, tonumber(ARGV[1]) do " + s.step + " end"
+		over := sort.Search(s.tooMany, func(n int) bool {
+			suite.Do(t, scratch, "FLUSHALL")
+			_, err := scratch.Do("EVAL", script, "1", "within:"+s.limit, strconv.Itoa(n))
+			return err != nil
+		})
+		suite.Do(t, conn, "EVAL", script, "1", "within:"+s.limit, strconv.Itoa(over-1))
+		if _, err := conn.Do("EVAL", script, "1", "beyond:"+s.limit, strconv.Itoa(over)); err == nil {
+			t.Fatalf("%d steps are within the limit of %s", over, s.limit)
+		}
+	}
+	time.Sleep(time.Second) // for the short TTLs
+	content := strings.Join(f.content(t, conn), "\n") + "\n"
+	conn.Close()
+	n := c.Nodes[0]
+	if err := n.Stop(); err != nil || len(n.Snapshots()) != 1 {
+		t.Fatalf("%v; snapshots: %v", err, n.Snapshots())
+	}
+	tar(t, "-czf", f.path(".tar.gz"), "--owner=0", "--group=0", "--numeric-owner", "-C", n.Dir, ".")
+	if err := os.WriteFile(f.path(".txt"), []byte(content), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// loadedScript returns the name of the script that write loads in a part of the fixture.
+func loadedScript(part string) string {
+	return fmt.Sprintf("%x", sha1.Sum([]byte("return '"+part+"'")))
+}
+
+// everyType runs before the snapshot and after it; % is the part. 3155760000 s are 100 years.
+const everyType = `
+SET %:string value
+SET %:relative value EX 3155760000
+SET %:absolute value PXAT 4133980800000
+SET %:expired value PX 50
+INCRBY %:integer -42
+INCRBYFLOAT %:float 0.1
+SETRANGE %:range 5 text
+SETBIT %:bits 77 1
+BITFIELD %:bitfield SET u8 0 200 INCRBY i5 9 20
+HSET %:hash a 1 b 2 c 3 d 4
+HEXPIRE %:hash 3155760000 FIELDS 1 a
+HPEXPIRE %:hash 50 FIELDS 1 b
+RPUSH %:list a b c 1 2 3
+LMOVE %:list %:moved LEFT RIGHT
+SADD %:set a b c d e f g h
+SPOP %:set 3
+SADD %:intset 1 2 3 -70000
+ZADD %:zset 1 a 2.5 b -inf c 1e100 d
+ZUNIONSTORE %:union 2 %:zset %:set WEIGHTS 0.1 3
+SORT %:intset DESC STORE %:sorted
+PFADD %:hyperloglog a b c
+GEOADD %:geo 13.361389 38.115556 Palermo 15.087269 37.502669 Catania
+XADD %:stream 1-1 a 1
+XADD %:stream * b 2
+XADD %:stream * c 3
+XDEL %:stream 1-1
+XGROUP CREATE %:stream group 0
+XREADGROUP GROUP group consumer COUNT 1 STREAMS %:stream >
+COPY %:hash %:copy DB 3
+MULTI
+INCR %:transaction
+LPUSH %:transaction wrong-type
+INCR %:transaction
+EXEC
+ACL SETUSER % on >secret-of-% ~%:* &news +@read +set -keys
+ACL SETUSER %-off off nopass allkeys +@all -@dangerous
+POLICY SET %:cache: EVICT first
+`
+
+// largeValues makes a value of each type that is too large for the compact encodings.
+const largeValues = `for i = 1, 600 do
+	redis.call('HSET', ARGV[1] .. ':large-hash', 'f' .. i, i)
+	redis.call('RPUSH', ARGV[1] .. ':large-list', 'e' .. i)
+	redis.call('SADD', ARGV[1] .. ':large-set', 'm' .. i)
+	redis.call('ZADD', ARGV[1] .. ':large-zset', i / 4, 'm' .. i)
+end`
+
+// onlyInTail changes what the snapshot has, and uses what releases understand differently.
+const onlyInTail = `
+CONFIG SET notify-keyspace-events Ex
+CONFIG SET maxmemory-policy volatile-ttl
+APPEND snapshot:string -appended
+PERSIST snapshot:absolute
+RENAME snapshot:moved renamed
+ACL SETUSER snapshot +del
+ACL SETUSER streams on nopass +xadd
+SWAPDB 3 4
+MSET conditional acknowledged kept acknowledged session:revoked x
+SET conditional changed IFEQ acknowledged
+DELEX kept IFEQ acknowledged
+MSETEX 1 msetex value EX 3155760000
+HSET at-zero a 1 b 2
+HEXPIREAT at-zero 0 FIELDS 1 a
+RPUSH queue first second
+BLPOP queue 1
+SET wrong-syntax value EX 0
+INCR snapshot:string
+`
+
+var tailScripts = []string{
+	// 30 bitmaps of 1 MB.
+	`redis.call('DEL', 'session:revoked') redis.call('SET', 'report', 'done')
+	for i = 1, 30 do redis.call('SETBIT', 'bitmap:' .. i, 8 * 1024 * 1024 - 1, 1) end`,
+	// Ten million elements visited, with short replies.
+	`for i = 1, 500 do redis.call('RPUSH', 'scanned', unpack(redis.call('LRANGE', 'tail:large-list', 0, 99))) end`,
+	`for i = 1, 200 do redis.call('LPOS', 'scanned', 'absent') end redis.call('SET', 'scans', 200)`,
+	// Commands and options that only later releases have.
+	`for i, command in ipairs({{'XADD', 'script:stream', '1-1', 'a', '1'}, {'PFADD', 'script:hyperloglog', 'a'}, {'DELEX', 'tail:string'},
+		{'SET', 'tail:integer', 'changed', 'IFNE', 'x'}}) do
+		local reply = redis.pcall(unpack(command))
+		redis.call('RPUSH', 'script:refused', tostring(type(reply) == 'table' and reply.err ~= nil))
+	end`,
+	// What a script can learn of its interpreter.
+	`redis.call('RPUSH', 'script:environment', redis.REDIS_VERSION, math.random(1000000), 1 / 3, tostring(2 ^ 53), cjson.encode({1, 'a', {b = 2}}))`,
+	`redis.call('RPUSH', 'script:time', unpack(redis.call('TIME')))`,
+	// An error does not undo what a script has written.
+	`redis.call('SET', 'script:before-error', 1) redis.call('INCR', 'snapshot:string') redis.call('SET', 'script:after-error', 1)`,
+}
+
+// limitScripts run a step as often as the release allows, and once more often than that.
+var limitScripts = []struct {
+	limit, step string
+	tooMany     int
+}{
+	{"instructions", "local x = i % 7", 40_000_000},
+	{"memory", "local s = string.rep('x', 1048576)", 200},
+	{"calls", "redis.call('INCR', KEYS[1] .. ':count')", 1_000_000},
+}

@@ -1,0 +1,252 @@
+package e2e
+
+import (
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/cluster/storage"
+	"holdfast/test/harness"
+	"holdfast/test/loadgen"
+	"holdfast/test/need"
+	"holdfast/test/suite"
+)
+
+// A rolling upgrade from the previous release raises the cluster version without an error for any
+// client. From then on that release cannot be a node, and is still served as an agent.
+func TestRollingUpgrade(t *testing.T) {
+	t.Parallel()
+	u := startReleased(t)
+	for i, n := range u.Nodes {
+		if version := recordedVersion(t, u.Nodes[0]); version != 0 {
+			t.Fatalf("the cluster version is %d while %s runs the previous release", version, n)
+		}
+		u.replace(n, suite.Binary, i%2 == 0)
+		u.everyNodeLeads()
+	}
+	waitForLatestVersion(t, u.Cluster)
+
+	n := u.Nodes[2]
+	u.stop(n)
+	before := files(t, n.Dir)
+	n.SetBinary(released)
+	wantRefusal(t, n, "needs a newer release")
+	out, _ := exec.Command(released, "recover", "--dir", n.Dir, "--confirm", identity(t, n)).CombinedOutput()
+	if !strings.Contains(string(out), "needs a newer release") || !maps.Equal(files(t, n.Dir), before) {
+		t.Errorf("the previous release has changed the directory, or its recover has not refused it: %s", out)
+	}
+	wantRefusal(t, n.With("--dir", t.TempDir()), "cluster version")
+	u.start(n, suite.Binary)
+	u.everyNodeLeads()
+	u.finish()
+}
+
+// While the cluster version is held back, the previous release can take over again: from the new
+// one's log, from its snapshot, and from a directory that the new one has created.
+func TestRollingDowngrade(t *testing.T) {
+	t.Parallel()
+	u := startReleased(t)
+	for i, n := range u.Nodes {
+		n.Env = []string{"HOLDFAST_MAX_CLUSTER_VERSION=2"}
+		u.replace(n, suite.Binary, i%2 == 1)
+	}
+	u.stop(u.Nodes[2])
+	u.check(u.Nodes[2].Wipe())
+	u.start(u.Nodes[2], suite.Binary)
+	u.everyNodeLeads()
+	_, err := u.Nodes[1].Do("SAVE")
+	u.check(err)
+	for i, n := range u.Nodes {
+		n.Env = nil
+		u.replace(n, released, i%2 == 0)
+		u.everyNodeLeads()
+	}
+	u.finish()
+}
+
+// upgrade is a cluster under load, with clients at every node and at an agent of each release.
+type upgrade struct {
+	*harness.Cluster
+	t    *testing.T
+	load *loadgen.Load
+}
+
+func startReleased(t *testing.T) *upgrade {
+	need.Met(t, "the previous release", releasedErr)
+	c, err := harness.New(harness.Config{Binary: released, Dir: t.TempDir(), Flags: []string{"--digest-interval", "200ms"}})
+	u := &upgrade{Cluster: c, t: t}
+	u.check(err)
+	suite.EndsWith(t, c)
+	u.check(c.Start())
+	addrs := c.Addrs()
+	for i, program := range []string{released, suite.Binary} {
+		agent, err := c.StartAgentOf(program, i+1)
+		if agent != nil {
+			t.Cleanup(func() {
+				if agent.Kill(); t.Failed() {
+					t.Logf("log of %s:\n%s", agent, agent.Log())
+				}
+			})
+		}
+		u.check(err)
+		addrs = append(addrs, agent.Addr)
+	}
+	u.load = suite.StartLoad(t, c, addrs, loadgen.Options{Clients: 2, Interval: 10 * time.Millisecond, Dial: dialScripted})
+	return u
+}
+
+func (u *upgrade) check(err error) {
+	u.t.Helper()
+	if err != nil {
+		u.t.Fatal(err)
+	}
+}
+
+// replace restarts a node with another program. It stops the node as the leader or as a follower.
+func (u *upgrade) replace(n *harness.Node, program string, leading bool) {
+	u.t.Helper()
+	if leading {
+		u.lead(n)
+	} else {
+		u.lead(u.Others(n)[0])
+	}
+	u.stop(n)
+	u.start(n, program)
+}
+
+func (u *upgrade) stop(n *harness.Node) {
+	u.t.Helper()
+	u.load.Down(n.Addr)
+	u.check(n.Stop())
+}
+
+func (u *upgrade) start(n *harness.Node, program string) {
+	u.t.Helper()
+	n.SetBinary(program)
+	u.check(u.Start())
+	u.load.Up(n.Addr)
+}
+
+func (u *upgrade) everyNodeLeads() {
+	u.t.Helper()
+	for _, n := range u.Nodes {
+		u.lead(n)
+	}
+}
+
+// lead makes a node the leader, and waits until every client has been served and the nodes have
+// compared their states since.
+func (u *upgrade) lead(leader *harness.Node) {
+	u.t.Helper()
+	suite.Poll(u.t, func() error {
+		if now, err := u.Leader(); err != nil || now == leader {
+			return err
+		}
+		_, err := leader.Do("CLUSTER", "FAILOVER")
+		return err
+	})
+	u.check(u.load.Served(30 * time.Second))
+	served := time.Now()
+	for _, n := range u.Nodes {
+		suite.Poll(u.t, func() error { return agreedSince(n, served) })
+	}
+}
+
+func (u *upgrade) finish() {
+	u.t.Helper()
+	u.load.Stop()
+	findings, err := u.load.Verify(u.Nodes[0].Addr)
+	u.check(err)
+	if u.t.Log(findings); findings.Bad() {
+		u.t.Error("promises were broken")
+	}
+	for _, n := range u.Nodes {
+		if strings.Contains(n.Log(), "states differ") {
+			u.t.Errorf("%s has found that states differ", n)
+		}
+	}
+	suite.Agree(u.t, u.Cluster)
+}
+
+// agreedSince returns nil if a comparison after a moment has found a node's state to be the majority's.
+func agreedSince(n *harness.Node, moment time.Time) error {
+	elapsed := time.Since(moment)
+	metrics, err := suite.Fetch("http://"+n.HTTP+"/metrics", http.StatusOK)
+	if err != nil {
+		return err
+	}
+	_, rest, _ := strings.Cut(metrics, "\nholdfast_digest_agreed_seconds_ago ")
+	value, _, _ := strings.Cut(rest, "\n")
+	if ago, err := strconv.ParseFloat(value, 64); err != nil || ago > elapsed.Seconds() {
+		return fmt.Errorf("the state of %s was last agreed %q seconds ago", n, value)
+	}
+	return nil
+}
+
+// scriptedConn sends every other command through a script, which also writes what it takes from the
+// entry's time and seed.
+type scriptedConn struct {
+	loadgen.Conn
+	scripted bool
+}
+
+const passingScript = `redis.call('SADD', KEYS[1], math.random(1000000) .. ':' .. redis.call('TIME')[2])
+if redis.call('SCARD', KEYS[1]) > 20 then redis.call('SPOP', KEYS[1]) end
+return redis.call(unpack(ARGV))`
+
+func dialScripted(addr string) (loadgen.Conn, error) {
+	conn, err := harness.Dial(addr)
+	return &scriptedConn{Conn: conn}, err
+}
+
+func (c *scriptedConn) Do(args ...string) (any, error) {
+	if c.scripted = !c.scripted; c.scripted {
+		args = append([]string{"EVAL", passingScript, "1", "dice"}, args...)
+	}
+	return c.Conn.Do(args...)
+}
+
+// recordedVersion returns the cluster version in a node's data directory.
+func recordedVersion(t *testing.T, n *harness.Node) uint64 {
+	t.Helper()
+	id, err := storage.LoadIdentity(storage.Config{Dir: n.Dir, FS: storage.SystemFS{}}, n.Name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return id.ClusterVersion
+}
+
+func waitForLatestVersion(t *testing.T, c *harness.Cluster) {
+	t.Helper()
+	for _, n := range c.Nodes {
+		suite.Poll(t, func() error {
+			if version := recordedVersion(t, n); version != storage.LatestVersion {
+				return fmt.Errorf("%s has recorded cluster version %d", n, version)
+			}
+			return nil
+		})
+	}
+}
+
+// files returns the size and the time of the last change of everything in a directory.
+func files(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	found := map[string]string{}
+	err := filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
+		if err == nil {
+			found[path] = fmt.Sprint(info.Size(), info.ModTime())
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return found
+}

@@ -1,0 +1,48 @@
+"""Flask-Session and Flask-Login."""
+import os
+from urllib.request import urlopen
+
+from flask import Flask, abort, request, session
+from flask_login import LoginManager, UserMixin, current_user, login_user, logout_user
+from flask_session import Session
+from redis import Redis
+
+app = Flask(__name__)
+app.config.update(SECRET_KEY='of the tests', SESSION_TYPE='redis', SESSION_REDIS=Redis('127.0.0.1', int(os.environ['REDIS_PORT'])))
+Session(app)
+
+
+class User(UserMixin):
+    def __init__(self, name):
+        self.id = name
+
+
+LoginManager(app).user_loader(User)
+
+
+@app.post('/')
+def login():
+    if request.form['password'] != 'secret':
+        abort(401)
+    login_user(User(request.form['user']))
+    session['visits'] = 0
+    return 'welcome'
+
+
+@app.get('/')
+def visit():
+    if not current_user.is_authenticated:
+        return 'please log in'
+    if 'slow' in request.args:
+        urlopen(os.environ['GATE']).close()
+    session['visits'] += 1
+    return f"{current_user.id} {session['visits']}"
+
+
+@app.post('/logout')
+def logout():
+    logout_user()
+    return 'goodbye'
+
+
+app.run('127.0.0.1', int(os.environ['PORT']))

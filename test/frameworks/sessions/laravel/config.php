@@ -1,0 +1,44 @@
+<?php
+
+// The settings of Laravel's skeleton, with SESSION_DRIVER=redis.
+
+return [
+    'app' => [
+        'debug' => true,
+        'key' => str_repeat('k', 32),
+        'cipher' => 'AES-256-CBC',
+        'providers' => [
+            Illuminate\Auth\AuthServiceProvider::class,
+            Illuminate\Cache\CacheServiceProvider::class,
+            Illuminate\Cookie\CookieServiceProvider::class,
+            Illuminate\Encryption\EncryptionServiceProvider::class,
+            Illuminate\Filesystem\FilesystemServiceProvider::class,
+            Illuminate\Redis\RedisServiceProvider::class,
+            Illuminate\Session\SessionServiceProvider::class,
+            Illuminate\View\ViewServiceProvider::class,
+        ],
+    ],
+    'auth' => [
+        'defaults' => ['guard' => 'web'],
+        'guards' => ['web' => ['driver' => 'session', 'provider' => 'users']],
+        'providers' => ['users' => ['driver' => 'anybody']],
+    ],
+    'cache' => ['prefix' => 'laravel_cache', 'stores' => ['redis' => ['driver' => 'redis']]],
+    'database' => ['redis' => [
+        'client' => 'phpredis',
+        'options' => ['prefix' => 'laravel_database_'],
+        'default' => ['host' => '127.0.0.1', 'port' => getenv('REDIS_PORT')],
+    ]],
+    'logging' => ['default' => 'errorlog', 'channels' => ['errorlog' => ['driver' => 'errorlog']]],
+    'session' => [
+        'driver' => 'redis',
+        'lifetime' => 120,
+        'expire_on_close' => false,
+        'lottery' => [2, 100],
+        'cookie' => 'laravel_session',
+        'path' => '/',
+        'domain' => null,
+        'secure' => false,
+    ],
+    'view' => ['paths' => [], 'compiled' => sys_get_temp_dir()],
+];

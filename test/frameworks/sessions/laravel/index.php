@@ -1,0 +1,76 @@
+<?php
+
+// Laravel's session guard and Redis session driver, from Debian's packages.
+
+use Illuminate\Auth\GenericUser;
+use Illuminate\Contracts;
+use Illuminate\Contracts\Auth\Authenticatable;
+use Illuminate\Foundation;
+use Illuminate\Http\Request;
+use Illuminate\Support\Facades\Auth;
+use Illuminate\Support\Facades\Route;
+
+require 'Illuminate/autoload.php';
+
+$_ENV['APP_CONFIG_CACHE'] = __DIR__ . '/config.php';
+$_ENV['APP_PACKAGES_CACHE'] = 'packages.php';
+$_ENV['APP_SERVICES_CACHE'] = 'services.php';
+$app = new Foundation\Application(sys_get_temp_dir());
+$app->singleton(Contracts\Debug\ExceptionHandler::class, Foundation\Exceptions\Handler::class);
+$app->instance('request', $request = Request::capture());
+$kernel = $app->make(Foundation\Http\Kernel::class);
+$kernel->bootstrap();
+
+Auth::provider('anybody', fn () => new class implements Contracts\Auth\UserProvider {
+    public function retrieveById($id)
+    {
+        return new GenericUser(['id' => (int) $id, 'remember_token' => null]);
+    }
+
+    public function retrieveByCredentials(array $credentials)
+    {
+        return $this->retrieveById($credentials['user']);
+    }
+
+    public function validateCredentials(Authenticatable $user, array $credentials)
+    {
+        return $credentials['password'] === 'secret';
+    }
+
+    public function retrieveByToken($id, $token)
+    {
+        return null;
+    }
+
+    public function updateRememberToken(Authenticatable $user, $token)
+    {
+    }
+});
+
+Route::middleware([
+    Illuminate\Cookie\Middleware\EncryptCookies::class,
+    Illuminate\Session\Middleware\StartSession::class,
+])->group(function () {
+    Route::post('/', function (Request $request) {
+        abort_unless(Auth::attempt($request->only('user', 'password')), 401);
+        $request->session()->regenerate();
+        return 'welcome';
+    });
+    Route::get('/', function (Request $request) {
+        if (Auth::guest()) {
+            return 'please log in';
+        }
+        if ($request->has('slow')) {
+            file_get_contents(getenv('GATE'));
+        }
+        return Auth::id() . ' ' . $request->session()->increment('visits');
+    });
+    Route::post('/logout', function (Request $request) {
+        Auth::logout();
+        $request->session()->invalidate();
+        $request->session()->regenerateToken();
+        return 'goodbye';
+    });
+});
+
+$kernel->terminate($request, $kernel->handle($request)->send());

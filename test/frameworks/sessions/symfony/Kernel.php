@@ -1,0 +1,85 @@
+<?php
+
+namespace App;
+
+use Symfony\Bundle\FrameworkBundle\FrameworkBundle;
+use Symfony\Bundle\FrameworkBundle\Kernel\MicroKernelTrait;
+use Symfony\Bundle\SecurityBundle\SecurityBundle;
+use Symfony\Component\DependencyInjection\Loader\Configurator\ContainerConfigurator;
+use Symfony\Component\HttpFoundation\Request;
+use Symfony\Component\HttpFoundation\Response;
+use Symfony\Component\HttpKernel;
+use Symfony\Component\Routing\Loader\Configurator\RoutingConfigurator;
+use Symfony\Component\Security\Core\Security;
+use Symfony\Component\Security\Core\User\InMemoryUser;
+
+/** Symfony Security's form login and RedisSessionHandler, from Debian's packages. */
+class Kernel extends HttpKernel\Kernel
+{
+    use MicroKernelTrait;
+
+    public function registerBundles(): iterable
+    {
+        return [new FrameworkBundle(), new SecurityBundle()];
+    }
+
+    public function getProjectDir(): string
+    {
+        return sys_get_temp_dir();
+    }
+
+    protected function configureContainer(ContainerConfigurator $container): void
+    {
+        $container->extension('framework', [
+            'secret' => 'of the tests',
+            'router' => ['utf8' => true],
+            'session' => [
+                'handler_id' => 'redis://127.0.0.1:' . getenv('REDIS_PORT'),
+                'storage_factory_id' => 'session.storage.factory.native',
+            ],
+        ]);
+        $container->extension('security', [
+            'enable_authenticator_manager' => true,
+            'password_hashers' => [InMemoryUser::class => 'plaintext'],
+            'providers' => ['users' => ['memory' => ['users' => [
+                ['identifier' => '4711', 'password' => 'secret', 'roles' => 'ROLE_USER'],
+                ['identifier' => '815', 'password' => 'secret', 'roles' => 'ROLE_USER'],
+            ]]]],
+            'firewalls' => ['main' => [
+                'form_login' => [
+                    'check_path' => '/',
+                    'username_parameter' => 'user',
+                    'password_parameter' => 'password',
+                    'default_target_path' => '/say/welcome',
+                ],
+                'logout' => ['target' => '/say/goodbye'],
+            ]],
+        ]);
+    }
+
+    protected function configureRoutes(RoutingConfigurator $routes): void
+    {
+        $routes->add('visit', '/')->controller([$this, 'visit']);
+        $routes->add('say', '/say/{word}')->controller([$this, 'say']);
+        $routes->add('logout', '/logout');
+    }
+
+    public function visit(Request $request, Security $security): Response
+    {
+        $user = $security->getUser();
+        if (!$user) {
+            return new Response('please log in');
+        }
+        if ($request->query->has('slow')) {
+            file_get_contents(getenv('GATE'));
+        }
+        $visits = $request->getSession()->get('visits', 0) + 1;
+        $request->getSession()->set('visits', $visits);
+        return new Response($user->getUserIdentifier() . ' ' . $visits);
+    }
+
+    public function say(string $word): Response
+    {
+        return new Response($word);
+    }
+}

@@ -1,0 +1,97 @@
+package lint
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"holdfast/test/harness"
+)
+
+// Dependencies point one way: cmd/node -> resp, cluster -> fsm. A rule holds for a package and
+// for everything below it. It forbids the packages in to, and everything below those.
+var forbidden = []struct{ from, to, why string }{
+	{"holdfast/fsm", "github.com/hashicorp holdfast/cluster", "state must not know how it is replicated"},
+	{"holdfast/fsm", "holdfast/resp", "state must not know who asks for it"},
+	{"holdfast/fsm", "net", "the state must depend on the log only, not on the network"},
+	{"holdfast/fsm", "os", "the state must depend on the log only, not on the machine"},
+	{"holdfast/fsm", "time", "the state must depend on the log only, not on this node's clock: see Tx.Now"},
+	{"holdfast/fsm", "math/rand crypto/rand", "the state must depend on the log only, not on this node's dice: see Tx.Rand"},
+	{"holdfast/fsm", "log", "its callers decide what to log about a reply"},
+	{"holdfast/resp", "holdfast/cluster github.com/hashicorp", "connections use the Store interface they declare"},
+	{"holdfast/cluster", "holdfast/resp github.com/tidwall/redcon", "replication does not care about the client protocol"},
+	{"holdfast/cluster/storage", "net", "what is on the disk does not depend on other nodes"},
+	{"holdfast/cluster/agent", "holdfast/cluster/storage", "an agent stores nothing"},
+	{"holdfast/cluster/outbox", "holdfast/cluster/storage", "agents have an outbox, but no log"},
+	{"holdfast/cmd", "holdfast/test", "the shipped program does not need its tests"},
+}
+
+// allowed are the exceptions.
+var allowed = []struct{ from, to, why string }{
+	{"holdfast/resp", "holdfast/cluster/status", "plain data that cluster fills in and INFO prints"},
+	{"holdfast/resp", "holdfast/cluster/tick", "a timer that knows nothing of clusters"},
+	{"holdfast/resp", "holdfast/cluster/lograte", "a tool for logs that knows nothing of clusters"},
+}
+
+// whyNot returns why a package must not import another one, or "" if it may.
+func whyNot(from, to string) string {
+	for _, rule := range allowed {
+		if isBelow(from, rule.from) && to == rule.to {
+			return ""
+		}
+	}
+	for _, rule := range forbidden {
+		if !isBelow(from, rule.from) || isBelow(to, rule.from) {
+			continue
+		}
+		if slices.ContainsFunc(strings.Fields(rule.to), func(pkg string) bool { return isBelow(to, pkg) }) {
+			return rule.why
+		}
+	}
+	return ""
+}
+
+// isBelow reports whether a package is pkg or below it.
+func isBelow(path, pkg string) bool { return path == pkg || strings.HasPrefix(path, pkg+"/") }
+
+func TestImports(t *testing.T) {
+	list := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "./...")
+	list.Dir = harness.Root()
+	out, err := list.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var packages []string
+	for line := range strings.Lines(string(out)) {
+		words := strings.Fields(line)
+		packages = append(packages, words[0])
+		for _, to := range words[1:] {
+			if why := whyNot(words[0], to); why != "" {
+				t.Errorf("%s imports %s: %s", words[0], to, why)
+			}
+		}
+	}
+	for _, rule := range forbidden { // a rule about a package that is gone protects nothing
+		if !slices.ContainsFunc(packages, func(pkg string) bool { return isBelow(pkg, rule.from) }) {
+			t.Errorf("there is no package %s", rule.from)
+		}
+	}
+}
+
+func TestImportRules(t *testing.T) {
+	for _, test := range []struct {
+		name, from, to string
+		allowed        bool
+	}{
+		{"a Lua library must not ask for the time", "holdfast/fsm/lua", "time", false},
+		{"nor use a generator of another version", "holdfast/fsm/lua", "math/rand/v2", false},
+		{"a package may import those below it", "holdfast/fsm", "holdfast/fsm/lua", true},
+		{"part of a name is not the name", "holdfast/fsm", "hash/crc64", true},
+		{"replication needs the network", "holdfast/cluster", "net", true},
+	} {
+		if why := whyNot(test.from, test.to); (why == "") != test.allowed {
+			t.Errorf("%s: %s -> %s: %q", test.name, test.from, test.to, why)
+		}
+	}
+}

@@ -1,0 +1,11 @@
+//go:build long
+
+package long
+
+import (
+	"testing"
+
+	"holdfast/test/suite"
+)
+
+func TestMain(m *testing.M) { suite.Main(m) }

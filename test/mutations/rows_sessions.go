@@ -1,0 +1,57 @@
+package main
+
+var sessionMutations = []mutation{
+	{
+		name: "session fence: let a late write through",
+		file: "fsm/session_writes.go", old: "k.dropped = m.sessions.holds && tx.isLate(k)", new: "k.dropped = false",
+		pkg: "fsm", test: "TestSessionModel",
+	}, {
+		name: "session fence: set none at a DEL, under faults",
+		file: "fsm/session_writes.go", old: "m.fence(k.db, k.rule, k.old, k.rule.Fence, true)", new: "",
+		pkg: "test/sim", test: "TestSim", slow: true,
+	}, {
+		name: "session fence: set none when an overwrite logs out",
+		file: "fsm/session_writes.go", old: "m.fence(k.db, k.rule, k.old, k.rule.Fence, false)", new: "",
+		pkg: "fsm", test: "TestSessionModel",
+	}, {
+		name: "session fence: let a late write change the value in place",
+		file: "fsm/session_writes.go", old: "d.share(s, m.epoch)", new: "",
+		pkg: "fsm", test: "TestLateWriteLeavesNoTrace",
+	}, {
+		name: "session fence: tell watchers of a late write",
+		file: "fsm/session_writes.go", old: "case found && keys[i].dropped:", new: "case found && i < 0:",
+		pkg: "fsm", test: "TestLateWriteLeavesNoTrace",
+	}, {
+		name: "session index: keep a key that was evicted",
+		file: "fsm/eviction.go", old: "m.sessionLost(db, s)", new: "",
+		pkg: "fsm", test: "TestSessionModel",
+	}, {
+		name: "session index: keep a change that was undone",
+		file: "fsm/session/index.go", old: "undo(func() { x.delete(r.ID) })", new: "",
+		pkg: "fsm", test: "TestSessionModel",
+	}, {
+		name: "session index: take an unreadable value for a logout",
+		file: "fsm/session/record.go", old: "case r.Unreadable:", new: "case r.Unreadable && r.User == Nobody:",
+		pkg: "fsm", test: "TestFence",
+	}, {
+		name: "session index: revoke before all keys are indexed",
+		file: "fsm/session_commands.go", old: "pass.Incomplete && (", new: "pass.Incomplete && f.handle != nil && (",
+		pkg: "fsm", test: "TestBackgroundIndexing",
+	}, {
+		name: "session index: show sessions that the ACL user cannot read",
+		file: "fsm/session_commands.go", old: ` && tx.mayUse(args, s.slot.keyBytes(), "access") {`, new: " {",
+		pkg: "resp", test: "TestSessionPermissions",
+	}, {
+		name: "session lifetime: count from the last write",
+		file: "fsm/session_writes.go", old: "k.id, min(k.next.Began, now)", new: "k.id, now",
+		pkg: "fsm", test: "TestLifetime",
+	}, {
+		name: "session lifetime: set no fence at its end",
+		file: "fsm/session_writes.go", old: "r.Limit == session.Lifetime || ", new: "",
+		pkg: "fsm", test: "TestLifetime",
+	}, {
+		name: "session idle: answer a read before the log has it",
+		file: "cluster/write_access_times.go", old: "len(requests) > 0; {", new: "len(requests) < 0; {",
+		pkg: "cluster", test: "TestReadsThatPostponeAreCommitted",
+	},
+}

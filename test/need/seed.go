@@ -1,0 +1,20 @@
+package need
+
+import (
+	"hash/crc32"
+	"math/rand/v2"
+	"os"
+	"testing"
+)
+
+// InGate reports whether `make test` runs the test, rather than `make test-long` or a plain `go test`.
+func InGate() bool { return !IsQuiet && os.Getenv("REQUIRE_TEST_DEPS") != "" }
+
+// Seed returns the seed of a randomized test. In the gate it depends only on the test's name, so that a commit gets the same
+// inputs in every run. Everywhere else it is fresh.
+func Seed(t testing.TB) uint64 {
+	if InGate() {
+		return uint64(crc32.ChecksumIEEE([]byte(t.Name())))
+	}
+	return rand.Uint64() >> 1
+}

@@ -1,0 +1,32 @@
+package system
+
+import (
+	"os/exec"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/test/need"
+	"holdfast/test/suite"
+)
+
+// A node that asks for a signal at the end of its parent gets it. So no node outlives a test that is killed. It
+// starts a second time at its start, and has to keep this setting.
+func TestNodeEndsWithParent(t *testing.T) {
+	t.Parallel()
+	need.Programs(t, "setpriv")
+	for range 5 { // without care it depends on the thread that starts it again
+		parent := exec.Command("sh", "-c", `setpriv --pdeathsig KILL "$0" --dir "$1" --listen 127.0.0.1:0 --bus 127.0.0.1:0 2> /dev/null & echo $!; sleep 0.5; kill -KILL $$`, suite.Binary, t.TempDir())
+		out, _ := parent.Output()
+		pid, err := strconv.Atoi(strings.TrimSpace(string(out)))
+		if err != nil {
+			t.Fatalf("%q: %v", out, err)
+		}
+		for deadline := time.Now().Add(10 * time.Second); alive(pid); time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatalf("process %d outlives its parent", pid)
+			}
+		}
+	}
+}
