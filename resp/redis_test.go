@@ -71,6 +71,9 @@ func converseAll(t *testing.T, file, redis, ours string) {
 			want, got = waitLonger(a, want), waitLonger(b, got)
 		}
 		want, got = alike(want), alike(got)
+		if strings.HasPrefix(line, "OBJECT IDLETIME") && want[0] == ':' && got[0] == ':' {
+			continue // whole seconds, of which one may begin at any moment
+		}
 		if got != want {
 			t.Errorf("line %d: %q\n got %q\nwant %q", i+1, line, got, want)
 		}
