@@ -70,6 +70,10 @@ func MemoryOfAgentGroup(d wire.Decoder) (bytes int) {
 		if flags&userFlag != 0 {
 			d.Bytes()
 		}
+		if flags&stageFlag != 0 {
+			d.Uint()
+			d.Uint()
+		}
 		bytes += skipCalls(&d)
 	}
 	return bytes

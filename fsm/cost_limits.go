@@ -46,6 +46,8 @@ type requestLimits struct {
 	// much memory as the keys may take for everything else, and a request gets half of that. A maxmemory above what the
 	// smallest node has does not raise it.
 	memory int
+
+	staged int // see Machine.MaxStaged; the node that has queued them holds as much again
 }
 
 // minRequestMemory fits into what each node reserves for the program.
@@ -58,7 +60,7 @@ func (s settings) requestLimits() requestLimits {
 		keys = min(keys, node)
 	}
 	return requestLimits{scriptWork: value(scriptWorkLimit), scriptMemory: value(scriptMemoryLimit),
-		writeWork: value(writeWorkLimit), readWork: value(readWorkLimit), memory: max(keys/2, minRequestMemory),
+		writeWork: value(writeWorkLimit), readWork: value(readWorkLimit), memory: max(keys/2, minRequestMemory), staged: min(keys/4, maxStagedBytes),
 		forScripts: s.number(ScriptLimitsSetting, 0)+s.number(ScriptWorkSetting, 0)+s.number(ScriptMemorySetting, 0) != 0}
 }
 

@@ -32,6 +32,7 @@ type Request struct {
 	Multi bool   // the reply is an array with one element per call
 	User  string // whose permissions limit scripts and SORT; "" if the user may do everything
 	Watch uint64 // if not 0: run only if the keys watched under this number are unchanged
+	Stage Stage  // only with Multi
 	Read  bool   // changes nothing, so it is not part of the log: see GroupReads
 }
 
@@ -81,7 +82,7 @@ var errMalformedRequests = errors.New("an entry with malformed requests")
 //
 //	entry:        version u8 | kind u8 | at | ...
 //	requests:     seed u64 | count | { incarnation | low water | count | requests }
-//	request:      seq | flags u8 | [watch] | [user] | count | { db u8 | count | { argument } }
+//	request:      seq | flags u8 | [watch] | [user] | [stage number | parts] | count | { db u8 | count | { argument } }
 //	registration: node id | nonce | prev
 //	departure:    node id
 //	formed:       cluster id
@@ -104,6 +105,7 @@ const (
 	multiFlag byte = 1 << iota
 	watchFlag
 	userFlag
+	stageFlag // from version 3 on
 )
 
 // AppendEntry encodes an entry of requests. at is the leader's clock, and seed the source of
@@ -136,12 +138,19 @@ func AppendRequest(buf []byte, seq uint64, r Request) []byte {
 	if r.User != "" {
 		flags |= userFlag
 	}
+	if r.Stage.Number != 0 {
+		flags |= stageFlag
+	}
 	e.Buf = append(e.Buf, flags)
 	if r.Watch != 0 {
 		e.Uint(r.Watch)
 	}
 	if r.User != "" {
 		e.String(r.User)
+	}
+	if r.Stage.Number != 0 {
+		e.Uint(r.Stage.Number)
+		e.Uint(r.Stage.Parts)
 	}
 	e.Uint(uint64(len(r.Calls)))
 	for _, call := range r.Calls {
@@ -269,7 +278,10 @@ func decodeRequest(d *wire.Decoder, s *scratch) (seq uint64, r Request) {
 	if flags&userFlag != 0 {
 		r.User = d.String()
 	}
-	if flags&^(multiFlag|watchFlag|userFlag) != 0 {
+	if flags&stageFlag != 0 {
+		r.Stage = Stage{d.Uint(), d.Uint()}
+	}
+	if flags&^(multiFlag|watchFlag|userFlag|stageFlag) != 0 || flags&(multiFlag|stageFlag) == stageFlag {
 		d.Fail()
 	}
 	first := len(s.calls)

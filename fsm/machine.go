@@ -67,6 +67,8 @@ type Machine struct {
 		clock   atomic.Int64
 		version atomic.Uint64
 		setBack atomic.Int64
+
+		maxStaged atomic.Int64
 	}
 }
 
@@ -130,6 +132,7 @@ func (m *Machine) ApplyWithReads(index uint64, data []byte, reads []*GroupReads)
 	m.events, m.servedNow = m.events[:0], m.servedNow[:0]
 	m.changes, m.allChanged, m.work = nil, false, 0
 	m.reap()
+	m.expireStaged()
 	m.servedNow = append(m.servedNow, m.waiters.expire(m.steady(m.clock))...)
 	m.waiters.forget(m.steady(m.clock), m.maxReplies())
 	m.waiters.given, m.waiters.looked = 0, 0
@@ -165,6 +168,7 @@ func (m *Machine) ApplyWithReads(index uint64, data []byte, reads []*GroupReads)
 func (m *Machine) endOrigin(incarnation uint64) {
 	m.watches.drop(incarnation)
 	m.waiters.drop(incarnation)
+	m.dropStaged(func(p stagedPart) bool { return p.origin == incarnation })
 }
 
 func (m *Machine) applyRequests(d *wire.Decoder, reads []*GroupReads) {
@@ -213,12 +217,6 @@ func (m *Machine) applyRequests(d *wire.Decoder, reads []*GroupReads) {
 
 func (m *Machine) applyOnce(tx *Tx, from *origin, seq uint64, request *Request) Reply {
 	tx.beginRequest()
-	tx.user = nil
-	if request.User != "" {
-		if tx.user = m.users.Load().Get(request.User); tx.user == nil {
-			tx.user = NewUser(request.User) // deleted since then: may do nothing
-		}
-	}
 	if from == nil {
 		return ErrorReply(errReplaced)
 	}
@@ -234,7 +232,17 @@ func (m *Machine) applyOnce(tx *Tx, from *origin, seq uint64, request *Request) 
 		return deferredReply
 	}
 	var reply Reply
-	if tx.full = !tx.makeRoom(); tx.full {
+	if request.Stage.Number != 0 {
+		whole := *request // Machine.scratch must not keep the commands of all parts
+		request, reply = &whole, tx.stage(&whole)
+	}
+	tx.user = nil
+	if request.User != "" {
+		if tx.user = m.users.Load().Get(request.User); tx.user == nil {
+			tx.user = NewUser(request.User) // deleted since then: may do nothing
+		}
+	}
+	if tx.full = !tx.makeRoom(); tx.full && reply == nil {
 		reply = m.refuses(request)
 	}
 	unchanged := request.Watch == 0 || tx.watchedUnchanged(request.Watch) // also if it is refused, watching ends
@@ -341,5 +349,6 @@ func (m *Machine) publishProgress() {
 	m.progress.version.Store(uint64(m.version))
 	m.progress.clock.Store(int64(m.clock))
 	m.progress.setBack.Store(int64(m.setBack))
+	m.progress.maxStaged.Store(int64(m.requestLimits.staged))
 	m.progress.index.Store(m.index)
 }

@@ -67,5 +67,8 @@ func ExceedsLimit(reply Reply) bool {
 
 // Aborted returns the reply to an EXEC that has changed nothing because of the error of one of its commands.
 func Aborted(cause Reply) Reply {
+	if bytes.HasPrefix(cause, []byte("-EXECABORT ")) {
+		return cause
+	}
 	return ErrorReply(NewError("EXECABORT", "Transaction discarded because of: "+strings.TrimSpace(string(cause[1:]))))
 }

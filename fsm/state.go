@@ -27,6 +27,7 @@ type state struct {
 	policyList replaceable[policies]
 	functions  replaceable[functions]
 	sessions   sessionState
+	staged     []stagedPart
 }
 
 // replaceable holds an immutable value that commands replace as a whole. Load needs no lock, and returns nil only before the first set.
@@ -204,6 +205,7 @@ var parts = []part{
 		adopt: func(to *Machine, from *state) { to.functions.set(nil, from.functions.Load()) },
 	},
 	sessionsPart,
+	stagedParts,
 }
 
 // partOf returns the part that an AUX field belongs to, or nil.

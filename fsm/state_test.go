@@ -14,12 +14,14 @@ var partChanges = map[string]struct {
 	entry    []byte
 	prepares int // so many of the commands change another part
 }{
-	"version":    {entry: Stamp(AppendCheck(nil, 1), Version3)},
-	"index":      {entry: AppendCheck(nil, 1)},
-	"clock":      {entry: AppendCheck(nil, 9000)},
-	"setBack":    {entry: AppendClockCorrection(nil, 1)},
-	"formed":     {entry: AppendFormed(nil, 1, "cluster")},
-	"dedup":      {entry: AppendRegistration(nil, 1, "n2", 1, 0)},
+	"version": {entry: Stamp(AppendCheck(nil, 1), Version3)},
+	"index":   {entry: AppendCheck(nil, 1)},
+	"clock":   {entry: AppendCheck(nil, 9000)},
+	"setBack": {entry: AppendClockCorrection(nil, 1)},
+	"formed":  {entry: AppendFormed(nil, 1, "cluster")},
+	"dedup":   {entry: AppendRegistration(nil, 1, "n2", 1, 0)},
+	"staged": {entry: entryOf(Version3, 5000, 2, Request{Multi: true, Calls: requestOf("GET|k").Calls, Stage: Stage{Number: 1}}),
+		commands: []string{"CONFIG|SET|maxmemory|1000000"}, prepares: 1},
 	"settings":   {commands: []string{"CONFIG|SET|maxmemory-policy|allkeys-lru"}},
 	"watches":    {commands: []string{"WATCH|1|k"}},
 	"waiters":    {commands: []string{"AWAIT|1|BLPOP|q|0"}},
@@ -83,12 +85,12 @@ func TestParts(t *testing.T) {
 				}
 				m = repaired
 			}
-			if change.entry != nil {
-				check(func() { m.Apply(2, change.entry) })
-			}
 			for _, line := range change.commands[:change.prepares] {
 				m.version = Version3
 				(&Tx{m: m}).run(Call{Args: bytes.Split([]byte(line), []byte("|"))})
+			}
+			if change.entry != nil {
+				check(func() { m.Apply(2, change.entry) })
 			}
 			for _, line := range change.commands[change.prepares:] {
 				m = restoredFrom(t, m)

@@ -13,7 +13,7 @@ type Version uint64
 const (
 	Version1 Version = iota + 1 // the first release
 	Version2                    // streams, functions, blocking commands, policies, maxmemory, limits of work
-	Version3                    // the version is recorded in the state; directory identities; clock corrections; sessions
+	Version3                    // the version is recorded in the state; directory identities; clock corrections; sessions; Stage
 
 	// LatestVersion is the highest version that this program can run.
 	LatestVersion = Version3
@@ -103,6 +103,9 @@ func (c *Command) needs(args [][]byte) Version {
 
 // CheckRequest returns why a request must not enter the log of a cluster at a version, or nil.
 func CheckRequest(r Request, v Version) error {
+	if r.Stage.Number != 0 && v < Version3 {
+		return NewError("ERR", fmt.Sprintf("a transaction of this size needs cluster version %d, and the cluster runs version %d", Version3, v))
+	}
 	for _, call := range r.Calls {
 		cmd, err := Lookup(call.Args)
 		if err == nil && cmd.Name == "AWAIT" && len(call.Args) > 2 && cmd.Version <= v { // AWAIT number command

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -68,7 +69,7 @@ var (
 // agentOpen answers with
 //
 //	protocol | Holdfast's version | user as in ACL LIST, without passwords | node id | has a leader | count | { address for clients } |
-//	number of commands | cluster id | leads
+//	number of commands | cluster id | leads | bytes of staged transactions
 //
 // Agents ignore fields after those that they know.
 func agentOpen(c *conn, message *wire.Decoder) ([]byte, error) {
@@ -90,6 +91,7 @@ func agentOpen(c *conn, message *wire.Decoder) ([]byte, error) {
 	e.Uint(uint64(fsm.CountCommands()))
 	e.String(now.ClusterID)
 	e.Bool(now.LeaderID == now.NodeID)
+	e.Uint(uint64(now.MaxStaged))
 	return e.Buf, nil
 }
 
@@ -169,7 +171,8 @@ func agentWrite(c *conn, message *wire.Decoder) ([]byte, error) {
 	}
 	var replies []fsm.Reply
 	if len(allowed.Requests) > 0 {
-		if !c.waitForPauseOfAll(rows, calls) {
+		staged := slices.ContainsFunc(allowed.Requests, func(r fsm.Request) bool { return r.Stage.Parts > 0 }) // may run earlier commands
+		if !c.waitForPauseOfAll(rows, calls) || staged && !c.server.pause.wait(c.ctx, true) {
 			return nil, errNoReply
 		}
 		start := time.Now()

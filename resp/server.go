@@ -42,6 +42,7 @@ type Server struct {
 	tracking     tracking
 	entryWaiters entryWaiters
 	kept         userQuota
+	largeQueued  atomic.Int64 // see reserveLarge
 	placement    placement
 	switches     switches
 	reports      clientReports // at a node
@@ -63,7 +64,7 @@ type Server struct {
 	stopping      atomic.Bool
 	shutdownAsked chan struct{} // closed when a client sends SHUTDOWN
 	shutdownOnce  sync.Once
-	lastWatchID   atomic.Uint64 // of the numbers that conn.watchID holds
+	lastWatchID   atomic.Uint64 // of the numbers for watches, blocked clients and staged transactions
 	stop          chan struct{} // closed when background work has to end
 	wg            sync.WaitGroup
 

@@ -9,16 +9,17 @@ import (
 )
 
 // transaction has the commands that a connection has queued since MULTI. EXEC sends them as
-// one request. A request is never split between log entries, so every node applies either
-// all of the commands or none.
+// one request, so every node applies either all of the commands or none.
 type transaction struct {
 	rows     []*row
 	calls    []fsm.Call // one for each row; EXEC sets the database
 	bytes    int64      // in memory
 	encoded  int64      // in the log, at most
 	user     string
-	reserved int64 // bytes taken from Server.inflight, and from Server.kept for the user
-	aborted  bool  // a command could not be queued, so EXEC will fail
+	reserved int64  // bytes taken from Server.inflight, and from Server.kept for the user
+	large    int64  // bytes taken from Server.largeQueued instead
+	most     *int64 // the bound of Server.largeQueued, once it was needed
+	aborted  bool   // a command could not be queued, so EXEC will fail
 }
 
 // queue keeps a copy of a command until EXEC.
@@ -35,17 +36,19 @@ func (c *conn) queue(row *row, args [][]byte) {
 			return
 		}
 	}
-	const argument, command = 64, 256 // what they take on each node, beside their bytes
-	size, encoded := int64(command), int64(8)
+	size, encoded := int64(fsm.QueuedBytes(args)), int64(8)
 	for _, arg := range args {
-		size, encoded = size+int64(len(arg))+argument, encoded+int64(len(arg))+4
+		encoded += int64(len(arg)) + 4
 	}
+	var err error
 	switch limit := c.server.cfg.QueryBufferBytes; {
 	case t.encoded+encoded > limit || t.bytes+size > 4*limit:
-		c.abort(errTooQueued)
-		return
-	case !c.reserveQueued(t.bytes + size):
-		c.abort(errManyQueued)
+		err = c.reserveLarge(t.bytes+size, errTooQueued)
+	case t.large > 0 || !c.reserveQueued(t.bytes+size):
+		err = c.reserveLarge(t.bytes+size, errManyQueued)
+	}
+	if err != nil {
+		c.abort(err)
 		return
 	}
 	t.bytes, t.encoded = t.bytes+size, t.encoded+encoded
@@ -81,14 +84,22 @@ func (c *conn) reserveQueued(bytes int64) bool {
 	return true
 }
 
+func (c *conn) releaseQueued(t *transaction) {
+	if t.reserved > 0 {
+		c.server.inflight.Release(t.reserved)
+		c.server.kept.give(t.user, t.reserved)
+		t.reserved = 0
+	}
+}
+
 // endTransaction ends the state after MULTI. It returns the queued commands, or nil if there
 // was no MULTI.
 func (c *conn) endTransaction() *transaction {
 	t := c.multi
 	c.multi = nil
-	if t != nil && t.reserved > 0 {
-		c.server.inflight.Release(t.reserved)
-		c.server.kept.give(t.user, t.reserved)
+	if t != nil {
+		c.releaseQueued(t)
+		c.server.largeQueued.Add(-t.large)
 	}
 	return t
 }
@@ -119,8 +130,12 @@ var forbiddenSince = map[string]string{
 }
 
 // callTransaction runs the commands for the keyspace, and returns an array of their replies.
-func (c *conn) callTransaction(request fsm.Request, write bool) (fsm.Reply, error) {
+func (c *conn) callTransaction(t *transaction, request fsm.Request, write bool) (fsm.Reply, error) {
 	switch {
+	case t.large > 0:
+		c.server.largeQueued.Add(t.large) // the commands stay in memory for as long as the parts take
+		defer c.server.largeQueued.Add(-t.large)
+		return c.writeStaged(request)
 	case write || request.Watch != 0:
 		return c.writeRequest(request)
 	case len(request.Calls) == 0:

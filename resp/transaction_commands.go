@@ -82,12 +82,12 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 			write = c.showScript(row, t.calls[i].Args) || write
 		}
 	}
-	reply, err := c.callTransaction(request, write)
+	reply, err := c.callTransaction(t, request, write)
 	switch {
 	case err != nil:
 		return nil, err
 	case bytes.HasPrefix(reply, []byte("-EXECABORT")) && watch != 0:
-		c.watchID = watch // a request that is too new for the cluster does not reach the keyspace
+		c.watchID = watch // the request may not have reached the keyspace
 		c.unwatch()
 		return reply, nil
 	case reply.IsError() || string(reply) == string(fsm.NilArray):

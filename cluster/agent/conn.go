@@ -55,6 +55,7 @@ type welcome struct {
 	leads     bool     // false if the node is too old to say it
 	nodes     []string // where clients reach them
 	commands  uint64   // see fsm.CountCommands; 0 if the node is too old to say it
+	maxStaged int64    // see status.Status
 
 	cluster      string // "" if the node is no member yet
 	namesCluster bool   // false if the node is too old to say it
@@ -170,6 +171,9 @@ func readWelcome(answer []byte) (w welcome, err error) {
 		w.cluster = d.String()
 	}
 	w.leads = d.Left() > 0 && d.Bool()
+	if d.Left() > 0 {
+		w.maxStaged = int64(d.Uint())
+	}
 	if d.Err != nil {
 		return w, d.Err
 	}

@@ -94,7 +94,8 @@ func (u *User) Status() status.Status {
 	if nodes.current == nil {
 		return status.Status{}
 	}
-	return status.Status{NodeID: nodes.said.nodeID, LeaderID: nodes.said.nodeID, PendingWrites: u.outbox.Pending(), KnowsMoves: true}
+	return status.Status{NodeID: nodes.said.nodeID, LeaderID: nodes.said.nodeID, PendingWrites: u.outbox.Pending(), KnowsMoves: true,
+		MaxStaged: nodes.said.maxStaged}
 }
 
 // Login returns the keyspace for another user. The nodes check the password each time. Leave has to be called when it is not

@@ -41,6 +41,7 @@ type Status struct {
 	Saves           int           // snapshots since the node started
 
 	Version      fsm.Version   // the cluster version
+	MaxStaged    int64         // bytes of the transactions that need several log entries: see fsm.Machine.MaxStaged
 	HeldBackBy   []string      // ids of the members that keep Version below fsm.LatestVersion
 	LogAhead     time.Duration // how far the log's clock is ahead of the voters' clocks; 0 within --max-clock-skew
 	ClockSetBack time.Duration // the sum of all corrections of the log's clock

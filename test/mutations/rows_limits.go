@@ -16,4 +16,14 @@ var limitMutations = []mutation{
 		file: "fsm/script_run.go", old: "if tx.since(Version3) && tx.m.requestLimits.forScripts {", new: "if true {",
 		pkg: "fsm", test: "TestTransactionGoesOn",
 	},
+	{
+		name: "a staged transaction runs without one of its parts",
+		file: "fsm/machine_staging.go", old: "uint64(len(own)) != r.Stage.Parts", new: "false",
+		pkg: "fsm", test: "TestStagedTransactionFails",
+	},
+	{
+		name: "staged scripts may use every key",
+		file: "fsm/machine_staging.go", old: "cmp.Or(r.User, part.User)", new: "cmp.Or(r.User)",
+		pkg: "fsm", test: "TestStagedScriptsKeepTheirUser",
+	},
 }

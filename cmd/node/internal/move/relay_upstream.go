@@ -49,6 +49,8 @@ func (u upstream) Write(ctx context.Context, group []fsm.Request, limit int) ([]
 func (u upstream) write(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
 	first := group[0] // WATCH, UNWATCH and EXEC come alone
 	switch {
+	case first.Stage.Number != 0 && !u.relay.switched.Load():
+		return nil, fsm.NewError("ERR", "the transaction is too large for an agent that passes commands on to another server")
 	case first.Watch != 0:
 		return one(u.relay.exec(ctx, first))
 	case isCommand(first, "WATCH"):

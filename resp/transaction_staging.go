@@ -1,0 +1,61 @@
+package resp
+
+import (
+	"fmt"
+
+	"holdfast/fsm"
+)
+
+// partBytes is the size of the parts of a large transaction. Other clients' writes are replicated between them.
+const partBytes = 2 << 20
+
+// reserveLarge accounts for a transaction that has outgrown the limits of this server, which are those of one log entry. All
+// such transactions together may have as much as the cluster can stage. If it can stage none, the error is exceeded.
+func (c *conn) reserveLarge(bytes int64, exceeded error) error {
+	t := c.multi
+	if t.most == nil {
+		t.most = new(c.store.Status().MaxStaged)
+	}
+	switch most := *t.most; {
+	case most == 0 || bytes > most && exceeded == errManyQueued:
+		return exceeded
+	case bytes > most:
+		return fsm.NewError("ERR", fmt.Sprintf("the transaction's queued commands exceed client-query-buffer-limit and %d bytes of memory (%s)",
+			most, fsm.MaxMemorySetting))
+	case c.server.largeQueued.Add(bytes-t.large) > most:
+		c.server.largeQueued.Add(t.large - bytes)
+		return errManyQueued
+	}
+	c.releaseQueued(t)
+	t.large = bytes
+	return nil
+}
+
+// writeStaged replicates the commands of a large transaction in parts, and then runs them: see fsm.Stage.
+func (c *conn) writeStaged(request fsm.Request) (reply fsm.Reply, err error) {
+	step := fsm.Request{Multi: true, User: request.User, Stage: fsm.Stage{Number: c.server.lastWatchID.Add(1)}}
+	defer func() {
+		if err != nil || reply.IsError() || string(reply) == string(fsm.NilArray) {
+			discard, store := fsm.Request{Multi: true, Stage: fsm.Stage{Number: step.Stage.Number}}, c.store
+			c.server.wg.Go(func() { store.Write(c.server.background, []fsm.Request{discard}, 1) }) // if it fails, the parts expire
+		}
+	}()
+	for calls := request.Calls; len(calls) > 0; step.Stage.Parts++ {
+		n, bytes := 1, fsm.QueuedBytes(calls[0].Args)
+		for ; n < len(calls); n++ {
+			if bytes += fsm.QueuedBytes(calls[n].Args); bytes > partBytes {
+				break
+			}
+		}
+		step.Calls, calls = calls[:n], calls[n:]
+		reply, err := c.writeRequest(step)
+		if err != nil {
+			reply = errorReply(err)
+		}
+		if reply.IsError() {
+			return fsm.Aborted(reply), nil // whatever became of this part, no command has run
+		}
+	}
+	step.Calls, step.Watch = nil, request.Watch
+	return c.writeRequest(step)
+}
