@@ -10,7 +10,7 @@ import (
 	"holdfast/fsm/session"
 )
 
-// A full backup is a snapshot without what belongs to the cluster that wrote it: request ids, watches, blocked clients.
+// A full backup is a snapshot without what belongs to the cluster that wrote it: request ids, watches, blocked clients, stages.
 // Its first field of its own is backupMark. That has no auxPrefix, so Restore reads the file as well.
 const backupMark = "full-backup"
 
@@ -27,10 +27,8 @@ const (
 var backupParts = []string{"holdfast-version", "holdfast-index", "holdfast-clock", "holdfast-clock-set-back", "holdfast-cluster",
 	"holdfast-setting:", "holdfast-scripts", "holdfast-user", "holdfast-policies", "holdfast-functions", sessionsAux}
 
-const sessionsAux = "holdfast-sessions:"
-
 func inBackup(aux, suffix string) bool {
-	if aux == "holdfast-setting:" && (suffix == NodeMemorySetting || suffix == BackupRecordSetting || strings.HasPrefix(suffix, "move-")) {
+	if aux == "holdfast-setting:" && (suffix == NodeMemorySetting || suffix == BackupRecordSetting || suffix == MigrationSetting) {
 		return false
 	}
 	return slices.Contains(backupParts, aux)
@@ -77,7 +75,8 @@ func CheckBackup(r io.Reader) (keys int, err error) {
 // LoadBackup returns the state of a full backup, as that of a cluster that has yet to form. Unless sessions is true, it
 // leaves out the keys under session policies.
 func LoadBackup(r io.Reader, sessions bool) (*Machine, error) {
-	s := &restorer{Machine: New()}
+	s := &restorer{Machine: New(), workers: startLoadWorkers(0, nil)}
+	defer s.workers.stop()
 	visit := rdbVisitor{aux: s.aux, key: s.key, library: s.reader.add}
 	if !sessions {
 		visit.aux = func(name string, data []byte) error {
@@ -103,11 +102,9 @@ func LoadBackup(r io.Reader, sessions bool) (*Machine, error) {
 	if !sessions && len(s.policies().ofSessions()) == 0 {
 		return nil, ErrNoSessions
 	}
-	all, err := newFunctions(s.reader.libraries)
-	if err != nil {
+	if err := s.finish(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDamagedBackup, err)
 	}
-	s.functions.set(nil, all)
 	if _, found := s.settings.find(RestoredFromSetting); !found {
 		s.settings.set(RestoredFromSetting, s.formed)
 	}

@@ -84,9 +84,11 @@ func (m *Machine) sessionBytes() (bytes int) {
 	return bytes + m.sessions.fences.Bytes()
 }
 
+const sessionsAux = "holdfast-sessions:"
+
 // sessionsPart has the fields "fences", "tick", and the number of each database with an index. Most occur many times.
 var sessionsPart = part{
-	aux: "holdfast-sessions:",
+	aux: sessionsAux,
 	freeze: func(s *state) frozenPart {
 		var indexes [Databases]func(func([]byte))
 		fences, tick, running := s.sessions.fences.Freeze(), s.sessions.tick, false

@@ -28,14 +28,21 @@ func (m *Machine) RestoreWith(r io.Reader, helpers int, run func(work func())) e
 	if err := readRDB(r, rdbVisitor{aux: s.aux, key: s.key, library: s.reader.add}); err != nil {
 		return err
 	}
-	s.finishLoading()
-	all, err := newFunctions(s.reader.libraries)
-	if err != nil {
+	if err := s.finish(); err != nil {
 		return err
 	}
-	s.functions.set(nil, all)
 	m.Adopt(s.Machine)
 	return nil
+}
+
+// finish completes the state after the end of the file.
+func (s *restorer) finish() error {
+	s.finishLoading()
+	all, err := newFunctions(s.reader.libraries)
+	if err == nil {
+		s.functions.set(nil, all)
+	}
+	return err
 }
 
 // CheckSnapshot returns an error, ErrUnsupported, if Restore would refuse a file because a later release has written
