@@ -88,14 +88,17 @@ func (s Survey) ask(ctx context.Context, names []string) (answers []hello, refus
 	return answers, refusals
 }
 
+// surveyTimeout is longer than helloTimeout: a member that is only slow must not count as lost, and nobody asks it again.
+const surveyTimeout = 3 * helloTimeout
+
 // greet introduces itself as a new node, which changes nothing at the other one.
 func (s Survey) greet(ctx context.Context, address string) (hello, error) {
-	conn, err := socket.DialContext(ctx, address, helloTimeout)
+	conn, err := socket.DialContext(ctx, address, surveyTimeout)
 	if err != nil {
 		return hello{}, err
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(helloTimeout))
+	conn.SetDeadline(time.Now().Add(surveyTimeout))
 	if s.Credentials != nil {
 		if conn, err = s.Credentials.Handshake(conn, false); err != nil {
 			return hello{}, err
