@@ -53,6 +53,10 @@ func converseAll(t *testing.T, file, redis, ours string) {
 	}
 	a, b := dial(t, redis), dial(t, ours)
 	for i, line := range strings.Split(string(script), "\n") {
+		patience := replyPatience
+		if rest, ok := strings.CutPrefix(line, "silent "); ok {
+			line, patience = rest, silencePatience
+		}
 		switch {
 		case line == "" || line[0] == '#':
 			continue
@@ -66,11 +70,10 @@ func converseAll(t *testing.T, file, redis, ours string) {
 		default:
 			line += "\r\n"
 		}
-		want, got := converse(a, line), converse(b, line)
-		if strings.HasSuffix(want, silent) != strings.HasSuffix(got, silent) { // one of them may only be late
-			want, got = waitLonger(a, want), waitLonger(b, got)
+		want, got := alike(converse(a, line, patience)), alike(converse(b, line, patience))
+		if patience == replyPatience && strings.HasSuffix(want, silent) {
+			t.Fatalf("line %d: Redis does not answer %q, and the line is not marked as silent", i+1, line)
 		}
-		want, got = alike(want), alike(got)
 		if strings.HasPrefix(line, "OBJECT IDLETIME") && want[0] == ':' && got[0] == ':' {
 			continue // whole seconds, of which one may begin at any moment
 		}
@@ -94,24 +97,20 @@ func alike(reply string) string {
 // converse sends data and returns all replies to it. To find their end, it sends an unknown
 // command afterwards and waits for the error. "<closed>" or "<silent>" at the end means that
 // there was none.
-func converse(c *testClient, data string) string {
+func converse(c *testClient, data string, patience time.Duration) string {
 	c.send(data)
 	time.Sleep(time.Millisecond) // let an error close the connection before more is sent
 	c.Write([]byte(command(endOfReply)))
-	return collect(c, 200*time.Millisecond)
+	return collect(c, patience)
 }
 
 const (
 	endOfReply = "end-of-reply"
 	silent     = "<silent>"
-)
 
-func waitLonger(c *testClient, replies string) string {
-	if early, late := strings.CutSuffix(replies, silent); late {
-		return early + collect(c, 5*time.Second)
-	}
-	return replies
-}
+	replyPatience   = giveUp / 4
+	silencePatience = 200 * time.Millisecond
+)
 
 // collect returns the replies up to the end.
 func collect(c *testClient, patience time.Duration) string {
@@ -151,11 +150,11 @@ func TestClientFlags(t *testing.T) {
 		name := fmt.Sprint("client-", i)
 		look := func(addr string, until func(seen string) bool) (seen string) {
 			observer, c := dial(t, addr), dial(t, addr)
-			converse(c, "HELLO 3 SETNAME "+name+"\r\n")
+			converse(c, "HELLO 3 SETNAME "+name+"\r\n", replyPatience)
 			c.send(test.does)
 			defer c.Close()
 			for deadline := time.Now().Add(giveUp / 4); time.Now().Before(deadline); time.Sleep(time.Millisecond) { // before that of the connection
-				for line := range strings.Lines(converse(observer, "CLIENT LIST\r\n")) {
+				for line := range strings.Lines(converse(observer, "CLIENT LIST\r\n", replyPatience)) {
 					if strings.Contains(line, "name="+name+" ") {
 						seen = strings.Join(fields.FindAllString(line, -1), "")
 					}
