@@ -9,6 +9,7 @@ import (
 
 	"holdfast/fsm"
 	"holdfast/test/conversation"
+	"holdfast/test/need"
 )
 
 // await lets a client wait.
@@ -81,7 +82,7 @@ func TestManyAwaitedKeys(t *testing.T) {
 		return time.Since(begun)
 	}
 	if plain, awaited := run(alone), run(m); awaited > 30*plain { // 100 times if each key is searched for
-		t.Errorf("the keys changed in %v, and in %v when a client waits for them", plain, awaited)
+		need.TooSlow(t, "the keys changed in %v, and in %v when a client waits for them", plain, awaited)
 	}
 }
 

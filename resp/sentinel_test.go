@@ -18,6 +18,20 @@ import (
 // startSentinel starts a real Sentinel that watches a server under the name mymaster.
 func startSentinel(t *testing.T, master string) string {
 	t.Helper()
+	for tries := 1; ; tries++ {
+		address, err := trySentinel(t, master)
+		if err == nil {
+			return address
+		}
+		if tries == 10 || !strings.Contains(err.Error(), "Address already in use") {
+			t.Fatal(err)
+		}
+	}
+}
+
+// trySentinel picks a free port, which another process may take before the Sentinel listens on it.
+func trySentinel(t *testing.T, master string) (string, error) {
+	t.Helper()
 	binary, err := exec.LookPath("redis-server")
 	if err != nil {
 		t.Fatal(err)
@@ -40,10 +54,7 @@ func startSentinel(t *testing.T, master string) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { n.Kill() })
-	if err := n.WaitServing(time.Minute); err != nil {
-		t.Fatal(err)
-	}
-	return address
+	return address, n.WaitServing(time.Minute)
 }
 
 // A client that asks for its master gets what a real Sentinel would answer. Of the fields that describe a

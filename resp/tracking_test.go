@@ -110,13 +110,10 @@ func TestTrackingIsBounded(t *testing.T) {
 		t.Errorf("%d keys and %d copies are remembered, %d dropped", keys, items, dropped)
 	}
 	client.Close()
-	for range 100 {
-		if clients, keys, items, _ := server.tracking.counts(); clients+keys+items == 0 {
-			return
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	t.Error("a client that has gone is remembered")
+	waitFor(t, "the client to be forgotten", func() bool {
+		clients, keys, items, _ := server.tracking.counts()
+		return clients+keys+items == 0
+	})
 }
 
 // Keeping the names of changed keys costs time with each write. A node does it only while somebody tracks keys.

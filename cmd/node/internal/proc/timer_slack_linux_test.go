@@ -16,6 +16,7 @@ import (
 // no effect, the process does not start a third time.
 func TestTimerSlack(t *testing.T) {
 	if os.Getenv("TEST_TIMER_SLACK") != "" { // this is the process that starts again
+		runtime.LockOSThread() // each thread has its own slack
 		if os.Getenv("TEST_TIMER_SLACK") == "ignored" {
 			unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(usualTimerSlack), 0, 0, 0)
 		}
