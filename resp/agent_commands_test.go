@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/cluster/status"
@@ -24,7 +25,11 @@ type agentClient struct {
 }
 
 func dialAgent(t *testing.T, address, user, password string) *agentClient {
-	a := &agentClient{testClient: dial(t, address), secret: strings.Repeat("s", 32)}
+	return registerAgent(dial(t, address), user, password)
+}
+
+func registerAgent(c *testClient, user, password string) *agentClient {
+	a := &agentClient{testClient: c, secret: strings.Repeat("s", 32)}
 	if user != "" {
 		a.want("+OK\r\n", "AUTH", user, password)
 	}
@@ -329,18 +334,20 @@ func FuzzAgentMessages(f *testing.F) {
 
 // The setting timeout is for clients. An agent would take the end of an idle connection for the end of the node.
 func TestNoIdleTimeoutForAgents(t *testing.T) {
-	_, address := serve(t, DefaultConfig(), newMemoryStore())
-	admin := dial(t, address)
-	agent := dialAgent(t, address, "", "")
-	admin.want("+OK\r\n", "CONFIG", "SET", "timeout", "1")
-	agent.write(fsm.Request{Calls: callsOfLines("SET k v")})
-	for range 3 {
-		time.Sleep(500 * time.Millisecond)
-		admin.want("+PONG\r\n", "PING")
-	}
-	if got := agent.read("GET k"); strings.TrimSpace(got) != "$1 v" {
-		t.Errorf("got %q", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		_, l := serveInMemory(t, DefaultConfig(), newMemoryStore())
+		admin := l.dial(t)
+		agent := registerAgent(l.dial(t), "", "")
+		admin.want("+OK\r\n", "CONFIG", "SET", "timeout", "1")
+		agent.write(fsm.Request{Calls: callsOfLines("SET k v")})
+		for range 3 {
+			time.Sleep(500 * time.Millisecond)
+			admin.want("+PONG\r\n", "PING")
+		}
+		if got := agent.read("GET k"); strings.TrimSpace(got) != "$1 v" {
+			t.Errorf("got %q", got)
+		}
+	})
 }
 
 // busyStore is a Store whose keyspace may be busy with a script.

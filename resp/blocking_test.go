@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/fsm"
@@ -78,47 +79,49 @@ func TestUnblock(t *testing.T) {
 
 // Clients that wait keep their commands. That leaves memory for the large commands of others, and for what other users wait for.
 func TestMemoryOfWaitingClients(t *testing.T) {
-	cfg := DefaultConfig()
-	cfg.MaxBulkBytes, cfg.QueryBufferBytes, cfg.InflightBytes = 4<<20, 4<<20, 16<<20
-	cfg.StallTimeout = 500 * time.Millisecond
-	s, address := serve(t, cfg, newMemoryStore())
-	dial(t, address).want("+OK\r\n", "ACL", "SETUSER", "bob", "on", "nopass", "~*", "+@all")
-	names := make([]string, 2000)
-	for i := range names {
-		names[i] = fmt.Sprint("stream", i)
-	}
-	many := command(append(append([]string{"XREAD", "BLOCK", "0", "STREAMS"}, names...), slices.Repeat([]string{"$"}, len(names))...)...)
-	long := command("XREAD", "BLOCK", "0", "STREAMS", strings.Repeat("x", 256<<10), "$")
-	waiting := int64(0)
-	for i := range 20 {
-		client := dial(t, address)
-		client.send([]string{many, long}[i%2])
-		answered := make(chan struct{})
-		go func() {
-			client.Read(make([]byte, 1))
-			close(answered)
-		}()
-		waitFor(t, "the client to wait, or for an error", func() bool {
-			select {
-			case <-answered:
-				return true
-			default:
-				return s.waiting.Load() > waiting
-			}
-		})
-		waiting = s.waiting.Load()
-	}
-	if waiting < 3 || waiting > 10 {
-		t.Errorf("%d clients wait", waiting)
-	}
-	other := dial(t, address)
-	other.want("+OK\r\n", "SET", "k", strings.Repeat("x", 3<<20))
-	for _, want := range []string{"-ERR too many clients wait already\r\n", "*-1\r\n"} {
-		if got := other.do("XREAD", "BLOCK", "1", "STREAMS", strings.Repeat("x", 1<<20), "$"); got != want {
-			t.Errorf("got %.80q, want %q", got, want)
+	synctest.Test(t, func(t *testing.T) {
+		cfg := DefaultConfig()
+		cfg.MaxBulkBytes, cfg.QueryBufferBytes, cfg.InflightBytes = 4<<20, 4<<20, 16<<20
+		cfg.StallTimeout = 500 * time.Millisecond
+		s, l := serveInMemory(t, cfg, newMemoryStore())
+		l.dial(t).want("+OK\r\n", "ACL", "SETUSER", "bob", "on", "nopass", "~*", "+@all")
+		names := make([]string, 2000)
+		for i := range names {
+			names[i] = fmt.Sprint("stream", i)
 		}
-		other.want("+OK\r\n", "AUTH", "bob", "x")
-	}
+		many := command(append(append([]string{"XREAD", "BLOCK", "0", "STREAMS"}, names...), slices.Repeat([]string{"$"}, len(names))...)...)
+		long := command("XREAD", "BLOCK", "0", "STREAMS", strings.Repeat("x", 256<<10), "$")
+		waiting := int64(0)
+		for i := range 20 {
+			client := l.dial(t)
+			client.send([]string{many, long}[i%2])
+			answered := make(chan struct{})
+			go func() {
+				client.Read(make([]byte, 1))
+				close(answered)
+			}()
+			waitFor(t, "the client to wait, or for an error", func() bool {
+				select {
+				case <-answered:
+					return true
+				default:
+					return s.waiting.Load() > waiting
+				}
+			})
+			waiting = s.waiting.Load()
+		}
+		if waiting < 3 || waiting > 10 {
+			t.Errorf("%d clients wait", waiting)
+		}
+		other := l.dial(t)
+		other.want("+OK\r\n", "SET", "k", strings.Repeat("x", 3<<20))
+		for _, want := range []string{"-ERR too many clients wait already\r\n", "*-1\r\n"} {
+			if got := other.do("XREAD", "BLOCK", "1", "STREAMS", strings.Repeat("x", 1<<20), "$"); got != want {
+				t.Errorf("got %.80q, want %q", got, want)
+			}
+			other.want("+OK\r\n", "AUTH", "bob", "x")
+		}
+	})
 }
 
 // A client that has gone takes nothing with it, whatever it has sent behind its command. One that sends without end while it
@@ -179,19 +182,21 @@ func TestBlockingDuringUpgrade(t *testing.T) {
 // The setting timeout closes connections of silent clients. A client that waits for an element is none of them, and its
 // end is still noticed after this time.
 func TestIdleTimeoutWhileWaiting(t *testing.T) {
-	s, address := serve(t, DefaultConfig(), newMemoryStore())
-	admin := dial(t, address)
-	admin.want("+OK\r\n", "CONFIG", "SET", "timeout", "1")
-	client := dial(t, address)
-	client.want("+PONG\r\n", "PING")
-	client.send(command("BLPOP", "list", "0"))
-	for range 3 {
-		time.Sleep(500 * time.Millisecond)
-		admin.want("+PONG\r\n", "PING")
-	}
-	awaitBlocked(t, s, 1)
-	client.Close()
-	awaitBlocked(t, s, 0)
+	synctest.Test(t, func(t *testing.T) {
+		s, l := serveInMemory(t, DefaultConfig(), newMemoryStore())
+		admin := l.dial(t)
+		admin.want("+OK\r\n", "CONFIG", "SET", "timeout", "1")
+		client := l.dial(t)
+		client.want("+PONG\r\n", "PING")
+		client.send(command("BLPOP", "list", "0"))
+		for range 3 {
+			time.Sleep(500 * time.Millisecond)
+			admin.want("+PONG\r\n", "PING")
+		}
+		awaitBlocked(t, s, 1)
+		client.Close()
+		awaitBlocked(t, s, 0)
+	})
 }
 
 // CLIENT KILL answers when the client does not wait any more, also if the log is slow. So the next element is for others.

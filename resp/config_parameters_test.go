@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -35,16 +36,18 @@ func TestMemorySettingsNeedAllNodes(t *testing.T) {
 
 // A node that has just started hears of the others a moment later.
 func TestMemorySettingsAfterStart(t *testing.T) {
-	store := newMemoryStore()
-	_, address := serve(t, DefaultConfig(), store)
-	know := func(known bool) {
-		store.mu.Lock()
-		store.status.LimitsMemory = known
-		store.mu.Unlock()
-	}
-	know(false)
-	time.AfterFunc(50*time.Millisecond, func() { know(true) })
-	dial(t, address).want("+OK\r\n", "CONFIG", "SET", "maxmemory-policy", "volatile-ttl")
+	synctest.Test(t, func(t *testing.T) {
+		store := newMemoryStore()
+		_, l := serveInMemory(t, DefaultConfig(), store)
+		know := func(known bool) {
+			store.mu.Lock()
+			store.status.LimitsMemory = known
+			store.mu.Unlock()
+		}
+		know(false)
+		time.AfterFunc(50*time.Millisecond, func() { know(true) })
+		l.dial(t).want("+OK\r\n", "CONFIG", "SET", "maxmemory-policy", "volatile-ttl")
+	})
 }
 
 // INFO shows the limit that is in force.

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"bufio"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/test/harness"
@@ -56,12 +56,16 @@ func (f tlsFiles) pool(t *testing.T) *x509.CertPool {
 	return pool
 }
 
+func (f tlsFiles) serverConfig(t *testing.T) *tls.Config {
+	t.Helper()
+	return &tls.Config{Certificates: []tls.Certificate{f.pair(t, "server")}, ClientCAs: f.pool(t), ClientAuth: tls.VerifyClientCertIfGiven}
+}
+
 // serveTLS starts a server that takes only TLS. Certificates of clients are optional.
 func (f tlsFiles) serveTLS(t *testing.T, cfg Config) (*Server, string) {
 	t.Helper()
 	s, _ := serve(t, cfg, newMemoryStore())
-	l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{
-		Certificates: []tls.Certificate{f.pair(t, "server")}, ClientCAs: f.pool(t), ClientAuth: tls.VerifyClientCertIfGiven})
+	l, err := tls.Listen("tcp", "127.0.0.1:0", f.serverConfig(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,20 +73,31 @@ func (f tlsFiles) serveTLS(t *testing.T, cfg Config) (*Server, string) {
 	return s, l.Addr().String()
 }
 
+// serveTLSInMemory is serveTLS for use inside synctest.Test.
+func (f tlsFiles) serveTLSInMemory(t *testing.T, cfg Config) (*Server, *memoryListener) {
+	t.Helper()
+	l := newMemoryListener()
+	return serveOn(t, tls.NewListener(l, f.serverConfig(t)), cfg, newMemoryStore()), l
+}
+
 // dialTLS connects, with a client's certificate if a name is given.
 func (f tlsFiles) dialTLS(t *testing.T, address, name string) *testClient {
 	t.Helper()
-	config := &tls.Config{RootCAs: f.pool(t)}
+	return f.handshake(t, dial(t, address), name)
+}
+
+// handshake begins TLS on a new connection.
+func (f tlsFiles) handshake(t *testing.T, plain *testClient, name string) *testClient {
+	t.Helper()
+	config := &tls.Config{RootCAs: f.pool(t), ServerName: "127.0.0.1"}
 	if name != "" {
 		config.Certificates = []tls.Certificate{f.pair(t, name)}
 	}
-	nc, err := tls.Dial("tcp", address, config)
-	if err != nil {
+	nc := tls.Client(plain.Conn, config)
+	if err := nc.Handshake(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { nc.Close() })
-	nc.SetDeadline(time.Now().Add(giveUp))
-	return &testClient{t, nc, bufio.NewReader(nc)}
+	return newTestClient(t, nc)
 }
 
 // A client with a certificate is logged in as the user that it names. Others need a password.
@@ -129,28 +144,31 @@ func TestCertificateWithoutUser(t *testing.T) {
 
 // A client that leaves TLS in order reads the end of the connection. So does one that is cut off.
 func TestTLSEnds(t *testing.T) {
-	files := newTLSFiles(t)
-	cfg := DefaultConfig()
-	cfg.IdleTimeout = time.Second
-	s, address := files.serveTLS(t, cfg)
-	quitter, idle, last := files.dialTLS(t, address, ""), files.dialTLS(t, address, ""), files.dialTLS(t, address, "")
-	quitter.send(command("QUIT"))
-	if rest := quitter.rest(); rest != "+OK\r\n" {
-		t.Errorf("QUIT: %q", rest)
-	}
-	if rest := idle.rest(); rest != "" {
-		t.Errorf("idle: %q", rest)
-	}
-	last.Close()
-	waitFor(t, "the connections to end", func() bool { return len(s.clients()) == 0 })
-	last = files.dialTLS(t, address, "")
-	last.want("+PONG\r\n", "PING")
-	if err := s.Shutdown(t.Context()); err != nil {
-		t.Error(err)
-	}
-	if rest := last.rest(); rest != "" {
-		t.Errorf("shutdown: %q", rest)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		files := newTLSFiles(t)
+		cfg := DefaultConfig()
+		cfg.IdleTimeout = time.Second
+		s, l := files.serveTLSInMemory(t, cfg)
+		connect := func() *testClient { return files.handshake(t, l.dial(t), "") }
+		quitter, idle, last := connect(), connect(), connect()
+		quitter.send(command("QUIT"))
+		if rest := quitter.rest(); rest != "+OK\r\n" {
+			t.Errorf("QUIT: %q", rest)
+		}
+		if rest := idle.rest(); rest != "" {
+			t.Errorf("idle: %q", rest)
+		}
+		last.Close()
+		waitFor(t, "the connections to end", func() bool { return len(s.clients()) == 0 })
+		last = connect()
+		last.want("+PONG\r\n", "PING")
+		if err := s.Shutdown(t.Context()); err != nil {
+			t.Error(err)
+		}
+		if rest := last.rest(); rest != "" {
+			t.Errorf("shutdown: %q", rest)
+		}
+	})
 }
 
 // A client that is one too many reads so after the handshake. One that never begins it holds up nobody.

@@ -4,43 +4,46 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 func TestLatencyEvents(t *testing.T) {
-	s, address := serve(t, DefaultConfig(), newMemoryStore())
-	c := dial(t, address)
-	c.want("+OK\r\n", "CONFIG", "SET", "latency-monitor-threshold", "20")
-	before := time.Now().Unix()
-	c.want("+OK\r\n", "DEBUG", "SLEEP", "0.03")
-	c.want("+OK\r\n", "DEBUG", "SLEEP", "0.06")
-	s.Took("rdb-snapshot", 500*time.Millisecond)
-	s.Took("rdb-snapshot", 19*time.Millisecond)
-	latest := c.do("LATENCY", "LATEST")
-	var took, longest int64
-	fields := strings.Fields(latest) // *2 *4 $7 command :time :ms :ms *4 $12 rdb-snapshot ...
-	if len(fields) != 13 || fields[3] != "command" || fields[9] != "rdb-snapshot" || fields[11] != ":500" {
-		t.Fatalf("LATENCY LATEST: %q", latest)
-	}
-	took, _ = strconv.ParseInt(fields[5][1:], 10, 64)
-	longest, _ = strconv.ParseInt(fields[6][1:], 10, 64)
-	if took < 60 || longest < took || longest > 10000 {
-		t.Errorf("LATENCY LATEST: %q", latest)
-	}
-	if history := strings.Fields(c.do("LATENCY", "HISTORY", "command")); len(history) < 4 || history[1] != "*2" || history[2] < ":"+strconv.FormatInt(before, 10) {
-		t.Errorf("LATENCY HISTORY: %q", history)
-	}
-	if graph := c.do("LATENCY", "GRAPH", "rdb-snapshot"); !strings.Contains(graph, "rdb-snapshot - high 500 ms, low 500 ms (all time high 500 ms)\n") || strings.Count(graph, "#") != graphRows {
-		t.Errorf("LATENCY GRAPH: %q", graph)
-	}
-	if doctor := c.do("LATENCY", "DOCTOR"); !strings.Contains(doctor, "at most 500 ms. Writes have waited for a snapshot") {
-		t.Errorf("LATENCY DOCTOR: %q", doctor)
-	}
-	c.want("-ERR No samples available for event 'nosuch'\r\n", "LATENCY", "GRAPH", "nosuch")
-	c.want(":1\r\n", "LATENCY", "RESET", "command", "nosuch")
-	c.want("*0\r\n", "LATENCY", "HISTORY", "command")
-	c.want(":1\r\n", "LATENCY", "RESET")
-	c.want("*0\r\n", "LATENCY", "LATEST")
+	synctest.Test(t, func(t *testing.T) {
+		s, l := serveInMemory(t, DefaultConfig(), newMemoryStore())
+		c := l.dial(t)
+		c.want("+OK\r\n", "CONFIG", "SET", "latency-monitor-threshold", "20")
+		before := time.Now().Unix()
+		c.want("+OK\r\n", "DEBUG", "SLEEP", "0.03")
+		c.want("+OK\r\n", "DEBUG", "SLEEP", "0.06")
+		s.Took("rdb-snapshot", 500*time.Millisecond)
+		s.Took("rdb-snapshot", 19*time.Millisecond)
+		latest := c.do("LATENCY", "LATEST")
+		var took, longest int64
+		fields := strings.Fields(latest) // *2 *4 $7 command :time :ms :ms *4 $12 rdb-snapshot ...
+		if len(fields) != 13 || fields[3] != "command" || fields[9] != "rdb-snapshot" || fields[11] != ":500" {
+			t.Fatalf("LATENCY LATEST: %q", latest)
+		}
+		took, _ = strconv.ParseInt(fields[5][1:], 10, 64)
+		longest, _ = strconv.ParseInt(fields[6][1:], 10, 64)
+		if took < 60 || longest < took || longest > 10000 {
+			t.Errorf("LATENCY LATEST: %q", latest)
+		}
+		if history := strings.Fields(c.do("LATENCY", "HISTORY", "command")); len(history) < 4 || history[1] != "*2" || history[2] < ":"+strconv.FormatInt(before, 10) {
+			t.Errorf("LATENCY HISTORY: %q", history)
+		}
+		if graph := c.do("LATENCY", "GRAPH", "rdb-snapshot"); !strings.Contains(graph, "rdb-snapshot - high 500 ms, low 500 ms (all time high 500 ms)\n") || strings.Count(graph, "#") != graphRows {
+			t.Errorf("LATENCY GRAPH: %q", graph)
+		}
+		if doctor := c.do("LATENCY", "DOCTOR"); !strings.Contains(doctor, "at most 500 ms. Writes have waited for a snapshot") {
+			t.Errorf("LATENCY DOCTOR: %q", doctor)
+		}
+		c.want("-ERR No samples available for event 'nosuch'\r\n", "LATENCY", "GRAPH", "nosuch")
+		c.want(":1\r\n", "LATENCY", "RESET", "command", "nosuch")
+		c.want("*0\r\n", "LATENCY", "HISTORY", "command")
+		c.want(":1\r\n", "LATENCY", "RESET")
+		c.want("*0\r\n", "LATENCY", "LATEST")
+	})
 }
 
 // An event keeps only the longest time of each second, and a limited number of seconds.

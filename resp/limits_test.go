@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/test/need"
@@ -96,69 +96,73 @@ func TestQueryBufferLimit(t *testing.T) {
 // Commands that never end use up the memory for large commands. Others wait, and get it when
 // the stalled connection is closed.
 func TestInflightLimit(t *testing.T) {
-	cfg := DefaultConfig()
-	cfg.MaxBulkBytes, cfg.QueryBufferBytes, cfg.InflightBytes = 4<<20, 4<<20, 6<<20
-	cfg.StallTimeout = 500 * time.Millisecond
-	s, address := serve(t, cfg, newMemoryStore())
-	half := "*2\r\n$4\r\nECHO\r\n$4000000\r\n" + strings.Repeat("x", 3000000)
-	first := dial(t, address)
-	first.send(half)
-	waitFor(t, "the first command to take its memory", func() bool {
-		if s.inflight.TryAcquire(4 << 20) {
-			s.inflight.Release(4 << 20)
-			return false
+	synctest.Test(t, func(t *testing.T) {
+		cfg := DefaultConfig()
+		cfg.MaxBulkBytes, cfg.QueryBufferBytes, cfg.InflightBytes = 4<<20, 4<<20, 6<<20
+		cfg.StallTimeout = 500 * time.Millisecond
+		s, l := serveInMemory(t, cfg, newMemoryStore())
+		half := "*2\r\n$4\r\nECHO\r\n$4000000\r\n" + strings.Repeat("x", 3000000)
+		first := l.dial(t)
+		first.send(half)
+		waitFor(t, "the first command to take its memory", func() bool {
+			if s.inflight.TryAcquire(4 << 20) {
+				s.inflight.Release(4 << 20)
+				return false
+			}
+			return true
+		})
+		time.Sleep(cfg.StallTimeout / 2) // so that the first times out before the second
+		second := l.dial(t)
+		go io.WriteString(second, half)
+		l.dial(t).want("+PONG\r\n", "PING")
+		// The first connection is silent for too long, and is closed. The second gets its memory,
+		// and an answer when its command is complete.
+		if rest := first.rest(); rest != "" {
+			t.Errorf("the stalled connection got %q", rest)
 		}
-		return true
-	})
-	time.Sleep(cfg.StallTimeout / 2) // so that the first times out before the second
-	second := dial(t, address)
-	go io.WriteString(second, half)
-	wantServed(t, address)
-	// The first connection is silent for too long, and is closed. The second gets its memory,
-	// and an answer when its command is complete.
-	if rest := first.rest(); rest != "" {
-		t.Errorf("the stalled connection got %q", rest)
-	}
-	time.Sleep(100 * time.Millisecond)
-	second.send(strings.Repeat("x", 1000000) + "\r\n")
-	if got := second.reply(); len(got) != len("$4000000\r\n")+4000000+2 {
-		t.Errorf("the second command got %d bytes: %.60q", len(got), got)
-	}
-	second.want("+PONG\r\n", "PING")
-	waitFor(t, "all memory to come back", func() bool {
-		if !s.inflight.TryAcquire(cfg.InflightBytes) {
-			return false
+		time.Sleep(100 * time.Millisecond)
+		second.send(strings.Repeat("x", 1000000) + "\r\n")
+		if got := second.reply(); len(got) != len("$4000000\r\n")+4000000+2 {
+			t.Errorf("the second command got %d bytes: %.60q", len(got), got)
 		}
-		s.inflight.Release(cfg.InflightBytes)
-		return true
+		second.want("+PONG\r\n", "PING")
+		waitFor(t, "all memory to come back", func() bool {
+			if !s.inflight.TryAcquire(cfg.InflightBytes) {
+				return false
+			}
+			s.inflight.Release(cfg.InflightBytes)
+			return true
+		})
 	})
 }
 
 // Open transactions leave memory for the large commands of others, however long their clients are silent.
 func TestMemoryOfOpenTransactions(t *testing.T) {
-	cfg := DefaultConfig()
-	cfg.MaxBulkBytes, cfg.QueryBufferBytes, cfg.InflightBytes = 4<<20, 4<<20, 16<<20
-	cfg.StallTimeout = 500 * time.Millisecond
-	_, address := serve(t, cfg, newMemoryStore())
-	set := command("SET", "k", strings.Repeat("x", 20_000))
-	refused := 0
-	for range 5 {
-		c := dial(t, address)
-		c.want("+OK\r\n", "MULTI")
-		for range 180 {
-			c.send(set)
-			if reply := c.reply(); reply == "-ERR too many large transactions are open\r\n" {
-				refused++
-				break
-			} else if reply != "+QUEUED\r\n" {
-				t.Fatal(reply)
+	synctest.Test(t, func(t *testing.T) {
+		cfg := DefaultConfig()
+		cfg.MaxBulkBytes, cfg.QueryBufferBytes, cfg.InflightBytes = 4<<20, 4<<20, 16<<20
+		cfg.StallTimeout = 500 * time.Millisecond
+		_, l := serveInMemory(t, cfg, newMemoryStore())
+		set := command("SET", "k", strings.Repeat("x", 20_000))
+		refused := 0
+		for range 5 {
+			c := l.dial(t)
+			c.want("+OK\r\n", "MULTI")
+			for range 180 {
+				c.send(set)
+				if reply := c.reply(); reply == "-ERR too many large transactions are open\r\n" {
+					refused++
+					break
+				} else if reply != "+QUEUED\r\n" {
+					t.Fatal(reply)
+				}
 			}
 		}
-	}
-	if refused != 4 {
-		t.Errorf("%d of 5 transactions of 3.6 MB were refused, want 4", refused)
-	}
-	dial(t, address).want("+OK\r\n", "SET", "k", strings.Repeat("x", 3<<20))
+		if refused != 4 {
+			t.Errorf("%d of 5 transactions of 3.6 MB were refused, want 4", refused)
+		}
+		l.dial(t).want("+OK\r\n", "SET", "k", strings.Repeat("x", 3<<20))
+	})
 }
 
 // The logs of a node keep the beginning of a long name, and clients cannot have one.
@@ -233,21 +237,22 @@ func TestClientThatNeverReads(t *testing.T) {
 
 // The connection of a slow client stays open, because the client keeps reading.
 func TestSlowReader(t *testing.T) {
-	cfg := DefaultConfig()
-	cfg.OutputTimeout = 300 * time.Millisecond
-	_, address := serve(t, cfg, newMemoryStore())
-	c := dial(t, address)
-	c.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
-	const n = 16 << 20
-	c.send(command("ECHO", strings.Repeat("x", n)))
-	got, buf := 0, make([]byte, 1<<20)
-	for got < n {
-		time.Sleep(50 * time.Millisecond)
-		m, err := io.ReadFull(c.r, buf)
-		if got += m; err != nil {
-			t.Fatalf("after %d bytes: %v", got, err)
+	synctest.Test(t, func(t *testing.T) {
+		cfg := DefaultConfig()
+		cfg.OutputTimeout = 300 * time.Millisecond
+		_, l := serveInMemory(t, cfg, newMemoryStore())
+		c := l.dial(t)
+		const n = 16 << 20
+		c.send(command("ECHO", strings.Repeat("x", n)))
+		got, buf := 0, make([]byte, 1<<20)
+		for got < n {
+			time.Sleep(50 * time.Millisecond)
+			m, err := io.ReadFull(c.r, buf)
+			if got += m; err != nil {
+				t.Fatalf("after %d bytes: %v", got, err)
+			}
 		}
-	}
+	})
 }
 
 func TestMaxClients(t *testing.T) {
@@ -267,21 +272,23 @@ func TestMaxClients(t *testing.T) {
 }
 
 func TestIdleTimeout(t *testing.T) {
-	cfg := DefaultConfig()
-	cfg.IdleTimeout = time.Second
-	_, address := serve(t, cfg, newMemoryStore())
-	c := dial(t, address)
-	start := time.Now()
-	for range 3 {
-		time.Sleep(500 * time.Millisecond)
-		c.want("+PONG\r\n", "PING")
-	}
-	if rest := c.rest(); rest != "" {
-		t.Errorf("got %q", rest)
-	}
-	if took := time.Since(start); took < 2400*time.Millisecond {
-		t.Errorf("closed after %v, want 1s after the last command", took)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		cfg := DefaultConfig()
+		cfg.IdleTimeout = time.Second
+		_, l := serveInMemory(t, cfg, newMemoryStore())
+		c := l.dial(t)
+		start := time.Now()
+		for range 3 {
+			time.Sleep(500 * time.Millisecond)
+			c.want("+PONG\r\n", "PING")
+		}
+		if rest := c.rest(); rest != "" {
+			t.Errorf("got %q", rest)
+		}
+		if took := time.Since(start); took < 2400*time.Millisecond {
+			t.Errorf("closed after %v, want 1s after the last command", took)
+		}
+	})
 }
 
 // Random bytes, some of them almost valid, lead only to errors and closed connections.

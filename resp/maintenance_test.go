@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/cluster/status"
@@ -63,112 +64,117 @@ func TestMoving(t *testing.T) {
 		{"no client reads IPv6", own, "[fd00::2]:6379", "node-redis", "internal-ip", ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
-			cfg := DefaultConfig()
-			cfg.Announce = test.announce
-			s, address := serve(t, cfg, newPairStore())
-			const term = 100 // later than that of the store, which would list its own node
-			s.usePlaces(term, places{{"n1", own}, {"n2", test.next}})
-			c, other := dial(t, address), dial(t, address)
-			c.do("HELLO", "3")
-			c.do("CLIENT", "SETINFO", "LIB-NAME", test.library)
-			line := []string{"CLIENT", "MAINT_NOTIFICATIONS", "ON"}
-			if test.endpoint != "" {
-				line = append(line, "moving-endpoint-type", test.endpoint)
-			}
-			c.want("+OK\r\n", line...)
-			other.want("+PONG\r\n", "PING")
+			synctest.Test(t, func(t *testing.T) {
+				cfg := DefaultConfig()
+				cfg.Announce = test.announce
+				s, l := serveInMemory(t, cfg, newPairStore())
+				const term = 100 // later than that of the store, which would list its own node
+				s.usePlaces(term, places{{"n1", own}, {"n2", test.next}})
+				c, other := l.dial(t), l.dial(t)
+				c.do("HELLO", "3")
+				c.do("CLIENT", "SETINFO", "LIB-NAME", test.library)
+				line := []string{"CLIENT", "MAINT_NOTIFICATIONS", "ON"}
+				if test.endpoint != "" {
+					line = append(line, "moving-endpoint-type", test.endpoint)
+				}
+				c.want("+OK\r\n", line...)
+				other.want("+PONG\r\n", "PING")
 
-			done := make(chan error)
-			go func() { done <- s.Shutdown(t.Context()) }()
-			waitFor(t, "the node to leave", s.leaving.Load)
-			c.want("+OK\r\n", "SET", "k", "1") // nothing is said before there is another node to go to
-			s.usePlaces(term, places{{"n2", test.next}})
-			if test.want == "" {
-				if got := c.rest(); got != "" {
-					t.Errorf("got %q", got)
-				}
-			} else {
-				got := c.reply()
-				want := strings.ReplaceAll(strings.Replace(test.want, "ID", fmt.Sprint(s.moving.Load()), 1), " ", "\r\n") + "\r\n"
-				if got != want {
-					t.Errorf("got %q, want %q", got, want)
-				}
-				if !strings.Contains(test.want, "FAILING_OVER") {
-					late := dial(t, address) // some clients go on to dial the old address
-					late.do("HELLO", "3")
-					late.want("+OK\r\n", line...)
-					if got := late.reply(); !strings.Contains(got, "MOVING") {
-						t.Errorf("a new client got %q", got)
+				done := make(chan error)
+				go func() { done <- s.Shutdown(t.Context()) }()
+				waitFor(t, "the node to leave", s.leaving.Load)
+				c.want("+OK\r\n", "SET", "k", "1") // nothing is said before there is another node to go to
+				s.usePlaces(term, places{{"n2", test.next}})
+				if test.want == "" {
+					if got := c.rest(); got != "" {
+						t.Errorf("got %q", got)
 					}
-					late.Close()
-					c.want("+OK\r\n", "SET", "k", "2")
-					other.want("+PONG\r\n", "PING")
+				} else {
+					got := c.reply()
+					want := strings.ReplaceAll(strings.Replace(test.want, "ID", fmt.Sprint(s.moving.Load()), 1), " ", "\r\n") + "\r\n"
+					if got != want {
+						t.Errorf("got %q, want %q", got, want)
+					}
+					if !strings.Contains(test.want, "FAILING_OVER") {
+						late := l.dial(t) // some clients go on to dial the old address
+						late.do("HELLO", "3")
+						late.want("+OK\r\n", line...)
+						if got := late.reply(); !strings.Contains(got, "MOVING") {
+							t.Errorf("a new client got %q", got)
+						}
+						late.Close()
+						c.want("+OK\r\n", "SET", "k", "2")
+						other.want("+PONG\r\n", "PING")
+					}
 				}
-			}
-			c.Close()
-			if err := <-done; err != nil {
-				t.Errorf("Shutdown returned %v", err)
-			}
+				c.Close()
+				if err := <-done; err != nil {
+					t.Errorf("Shutdown returned %v", err)
+				}
+			})
 		})
 	}
 }
 
 // A client that is in a transaction hears of the move after it. One that listens to channels does not.
 func TestMovingAfterTransaction(t *testing.T) {
-	cfg := DefaultConfig()
-	cfg.Announce = "a:6379"
-	s, address := serve(t, cfg, newPairStore())
-	const term = 100
-	s.usePlaces(term, places{{"n1", "a:6379"}, {"n2", "b:6379"}})
-	c, listener := dial(t, address), dial(t, address)
-	for _, one := range []*testClient{c, listener} {
-		one.do("HELLO", "3")
-		one.want("+OK\r\n", "CLIENT", "MAINT_NOTIFICATIONS", "ON")
-	}
-	c.want("+OK\r\n", "WATCH", "k")
-	c.want("+OK\r\n", "MULTI")
-	listener.do("SUBSCRIBE", "news")
+	synctest.Test(t, func(t *testing.T) {
+		cfg := DefaultConfig()
+		cfg.Announce = "a:6379"
+		s, l := serveInMemory(t, cfg, newPairStore())
+		const term = 100
+		s.usePlaces(term, places{{"n1", "a:6379"}, {"n2", "b:6379"}})
+		c, listener := l.dial(t), l.dial(t)
+		for _, one := range []*testClient{c, listener} {
+			one.do("HELLO", "3")
+			one.want("+OK\r\n", "CLIENT", "MAINT_NOTIFICATIONS", "ON")
+		}
+		c.want("+OK\r\n", "WATCH", "k")
+		c.want("+OK\r\n", "MULTI")
+		listener.do("SUBSCRIBE", "news")
 
-	done := make(chan error)
-	go func() { done <- s.Shutdown(t.Context()) }()
-	s.usePlaces(term, places{{"n2", "b:6379"}})
-	waitFor(t, "the node to leave", s.leaving.Load)
-	time.Sleep(50 * time.Millisecond)
-	c.want("+QUEUED\r\n", "SET", "k", "1")
-	c.want("*1\r\n+OK\r\n", "EXEC")
-	if got := c.reply(); !strings.Contains(got, "MOVING") {
-		t.Errorf("got %q", got)
-	}
-	c.Close()
-	if got := listener.rest(); got != "" {
-		t.Errorf("the listener got %q", got)
-	}
-	if err := <-done; err != nil {
-		t.Errorf("Shutdown returned %v", err)
-	}
+		done := make(chan error)
+		go func() { done <- s.Shutdown(t.Context()) }()
+		s.usePlaces(term, places{{"n2", "b:6379"}})
+		waitFor(t, "the node to leave", s.leaving.Load)
+		time.Sleep(50 * time.Millisecond)
+		c.want("+QUEUED\r\n", "SET", "k", "1")
+		c.want("*1\r\n+OK\r\n", "EXEC")
+		if got := c.reply(); !strings.Contains(got, "MOVING") {
+			t.Errorf("got %q", got)
+		}
+		c.Close()
+		if got := listener.rest(); got != "" {
+			t.Errorf("the listener got %q", got)
+		}
+		if err := <-done; err != nil {
+			t.Errorf("Shutdown returned %v", err)
+		}
+	})
 }
 
 // A pool dials the old address again while its connections move. The node must not close such a connection in its handshake.
 func TestStopWaitsForHandshake(t *testing.T) {
-	cfg := DefaultConfig()
-	cfg.Announce = "a:6379"
-	s, address := serve(t, cfg, newPairStore())
-	s.usePlaces(100, places{{"n2", "b:6379"}})
-	first, second := dial(t, address), dial(t, address)
-	first.do("HELLO", "3")
-	first.want("+OK\r\n", "CLIENT", "MAINT_NOTIFICATIONS", "ON")
-	second.do("HELLO", "3") // and no more yet
-	begun := time.Now()
-	done := make(chan error, 1)
-	go func() { done <- s.Shutdown(t.Context()) }()
-	first.reply()
-	first.Close()
-	waitFor(t, "the end of the drain", s.stopping.Load)
-	if took := time.Since(begun); took < settleTime {
-		t.Errorf("the node stopped serving after %v", took)
-	}
-	<-done
+	synctest.Test(t, func(t *testing.T) {
+		cfg := DefaultConfig()
+		cfg.Announce = "a:6379"
+		s, l := serveInMemory(t, cfg, newPairStore())
+		s.usePlaces(100, places{{"n2", "b:6379"}})
+		first, second := l.dial(t), l.dial(t)
+		first.do("HELLO", "3")
+		first.want("+OK\r\n", "CLIENT", "MAINT_NOTIFICATIONS", "ON")
+		second.do("HELLO", "3") // and no more yet
+		begun := time.Now()
+		done := make(chan error, 1)
+		go func() { done <- s.Shutdown(t.Context()) }()
+		first.reply()
+		first.Close()
+		waitFor(t, "the end of the drain", s.stopping.Load)
+		if took := time.Since(begun); took < settleTime {
+			t.Errorf("the node stopped serving after %v", took)
+		}
+		<-done
+	})
 }
 
 // A node that stops does not wait for clients that cannot move now: a pool does not look at idle connections, and who waits
@@ -178,21 +184,22 @@ func TestStopWithIdleClients(t *testing.T) {
 	cfg.Announce = "a:6379"
 	for name, args := range map[string][]string{"idle": {"PING"}, "waits": {"BLPOP", "q", "0"}, "watches": {"WATCH", "k"}} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s, address := serve(t, cfg, newPairStore())
-			s.usePlaces(100, places{{"n2", "b:6379"}})
-			c := dial(t, address)
-			c.do("HELLO", "3")
-			c.want("+OK\r\n", "CLIENT", "MAINT_NOTIFICATIONS", "ON")
-			c.send(command(args...))
-			waitFor(t, "the command", func() bool { return s.clients()[0].lastName() == strings.ToLower(args[0]) })
-			begun := time.Now()
-			if err := s.Shutdown(t.Context()); err != nil {
-				t.Error(err)
-			}
-			if took := time.Since(begun); took >= moveTime {
-				t.Errorf("the node stopped after %v", took)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				s, l := serveInMemory(t, cfg, newPairStore())
+				s.usePlaces(100, places{{"n2", "b:6379"}})
+				c := l.dial(t)
+				c.do("HELLO", "3")
+				c.want("+OK\r\n", "CLIENT", "MAINT_NOTIFICATIONS", "ON")
+				c.send(command(args...))
+				waitFor(t, "the command", func() bool { return s.clients()[0].lastName() == strings.ToLower(args[0]) })
+				begun := time.Now()
+				if err := s.Shutdown(t.Context()); err != nil {
+					t.Error(err)
+				}
+				if took := time.Since(begun); took >= moveTime {
+					t.Errorf("the node stopped after %v", took)
+				}
+			})
 		})
 	}
 }

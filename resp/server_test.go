@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -57,21 +58,23 @@ func TestShutdown(t *testing.T) {
 
 // A client that waits between its commands gets one more answer before its connection is closed.
 func TestShutdownAfterReply(t *testing.T) {
-	s, address := serve(t, DefaultConfig(), newMemoryStore())
-	c := dial(t, address)
-	c.want("+PONG\r\n", "PING")
-	time.Sleep(20 * time.Millisecond) // the client rests, and the server waits for it
-	done := make(chan error)
-	go func() { done <- s.Shutdown(t.Context()) }()
-	waitFor(t, "the shutdown to begin", s.stopping.Load)
-	c.want("+OK\r\n", "SET", "k", "v")
-	if rest := c.rest(); rest != "" {
-		t.Errorf("got %q", rest)
-	}
-	c.Close()
-	if err := <-done; err != nil {
-		t.Errorf("Shutdown returned %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s, l := serveInMemory(t, DefaultConfig(), newMemoryStore())
+		c := l.dial(t)
+		c.want("+PONG\r\n", "PING")
+		time.Sleep(20 * time.Millisecond) // the client rests, and the server waits for it
+		done := make(chan error)
+		go func() { done <- s.Shutdown(t.Context()) }()
+		waitFor(t, "the shutdown to begin", s.stopping.Load)
+		c.want("+OK\r\n", "SET", "k", "v")
+		if rest := c.rest(); rest != "" {
+			t.Errorf("got %q", rest)
+		}
+		c.Close()
+		if err := <-done; err != nil {
+			t.Errorf("Shutdown returned %v", err)
+		}
+	})
 }
 
 // A command that arrives behind another one during a shutdown is not run. Its client reads the end of the

@@ -29,6 +29,10 @@ func dial(t testing.TB, address string) *testClient {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return newTestClient(t, nc)
+}
+
+func newTestClient(t testing.TB, nc net.Conn) *testClient {
 	t.Cleanup(func() { nc.Close() })
 	nc.SetDeadline(time.Now().Add(giveUp))
 	return &testClient{t, nc, bufio.NewReader(nc)}

@@ -210,11 +210,16 @@ func (s *memoryStore) Status() Status {
 // serve starts a server on a free port, and returns its address.
 func serve(t testing.TB, cfg Config, store Node) (*Server, string) {
 	t.Helper()
-	if err := cfg.Validate(); err != nil {
-		t.Fatal(err)
-	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
+		t.Fatal(err)
+	}
+	return serveOn(t, l, cfg, store), l.Addr().String()
+}
+
+func serveOn(t testing.TB, l net.Listener, cfg Config, store Node) *Server {
+	t.Helper()
+	if err := cfg.Validate(); err != nil {
 		t.Fatal(err)
 	}
 	s := New(cfg, store, slog.New(slog.DiscardHandler))
@@ -229,7 +234,7 @@ func serve(t testing.TB, cfg Config, store Node) (*Server, string) {
 			t.Errorf("Serve returned %v", err)
 		}
 	})
-	return s, l.Addr().String()
+	return s
 }
 
 func (s *memoryStore) RegisterAgent(_ context.Context, name, _ string) (uint64, error) {
