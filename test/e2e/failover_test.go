@@ -154,7 +154,7 @@ func TestStopLeader(t *testing.T) {
 
 // CLUSTER FAILOVER makes the node that gets it the leader. Clients of all nodes see no error.
 func TestClusterFailover(t *testing.T) {
-	c := suite.Start(t)
+	c := suite.Start(t, "--election-timeout", "2s") // a leader that waits for a processor must not be replaced
 	var waits waits
 	for i := range 7 {
 		leader, err := c.Leader()
@@ -217,10 +217,12 @@ func TestStopLeaderWithClients(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			key := fmt.Sprintf("stop:%d:%d", round, i)
+			counted[i] = suite.Do(t, conn, "INCR", key).(int64) // the node serves this client before it stops
 			clients.Go(func() {
 				defer conn.Close()
 				for {
-					reply, err := conn.Do("INCR", fmt.Sprintf("stop:%d:%d", round, i))
+					reply, err := conn.Do("INCR", key)
 					if err != nil {
 						ends[i] = err
 						return

@@ -23,7 +23,7 @@ import (
 // two new nodes join it. The lost nodes come back with their disks, and are refused.
 func TestRecover(t *testing.T) {
 	t.Parallel()
-	c := suite.Start(t, "--commit-timeout", "1s", "--trailing-logs", "16")
+	c := suite.Start(t, "--trailing-logs", "16")
 	left, lost := c.Nodes[0], c.Nodes[1:]
 	setTypes(t, left)
 	sessions := setKeys(t, left, "session")
@@ -144,8 +144,8 @@ func TestRecover(t *testing.T) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
+	suite.Agree(t, c) // the first node may be a follower that has yet to hear of the new member
 	wantMembers(t, c, 4)
-	suite.Agree(t, c)
 }
 
 // recover refuses while the cluster can go on without it, and once another survivor has been recovered.
@@ -302,7 +302,7 @@ func typesOf(t *testing.T, n *harness.Node) (values []string) {
 // counters are clients that count, one at each node, until an error or stop.
 type counters struct {
 	sent    []atomic.Int64
-	stopped atomic.Bool
+	conns   []*harness.Conn
 	clients sync.WaitGroup
 }
 
@@ -314,9 +314,10 @@ func startCounters(t *testing.T, c *harness.Cluster) *counters {
 		if err != nil {
 			t.Fatal(err)
 		}
+		load.conns = append(load.conns, conn)
 		load.clients.Go(func() {
 			defer conn.Close()
-			for !load.stopped.Load() {
+			for {
 				load.sent[i].Add(1)
 				if _, err := conn.Do("INCR", fmt.Sprint("counter:", i)); err != nil {
 					return
@@ -324,15 +325,24 @@ func startCounters(t *testing.T, c *harness.Cluster) *counters {
 			}
 		})
 	}
-	for deadline := time.Now().Add(20 * time.Second); load.sent[0].Load() < 200 || load.sent[1].Load() < 200; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the clients do not get on")
+	deadline := time.Now().Add(time.Minute)
+	for i := range load.sent {
+		for ; load.sent[i].Load() < 200; time.Sleep(time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatal("the clients do not get on")
+			}
 		}
 	}
 	return load
 }
 
-func (l *counters) stop() { l.stopped.Store(true); l.clients.Wait() }
+// stop does not wait for replies: without a majority, they take the commit timeout.
+func (l *counters) stop() {
+	for _, conn := range l.conns {
+		conn.Close()
+	}
+	l.clients.Wait()
+}
 
 // local returns the counters in a node's own memory.
 func (l *counters) local(t *testing.T, n *harness.Node) (values []int64) {

@@ -80,7 +80,7 @@ func TestRestartOfAllNodes(t *testing.T) {
 // allows, the writes would be lost.
 func TestEmptiedNodeDoesNotVote(t *testing.T) {
 	t.Parallel()
-	c := suite.Start(t, "--commit-timeout", "1s")
+	c := suite.Start(t, "--commit-timeout", "5s")
 	leader, err := c.Leader()
 	if err != nil {
 		t.Fatal(err)
@@ -97,8 +97,8 @@ func TestEmptiedNodeDoesNotVote(t *testing.T) {
 	for _, n := range []*harness.Node{leader, emptied} {
 		n.Signal(syscall.SIGKILL)
 	}
-	leader.Wait(time.Second)
-	emptied.Wait(time.Second)
+	leader.Wait(time.Minute)
+	emptied.Wait(time.Minute)
 	load.Stop()
 	if err := emptied.Wipe(); err != nil {
 		t.Fatal(err)
@@ -109,6 +109,16 @@ func TestEmptiedNodeDoesNotVote(t *testing.T) {
 		}
 	}
 
+	// The writes wait out the commit timeout while the nodes are watched.
+	writers := map[*harness.Node]*harness.Conn{}
+	for _, n := range []*harness.Node{asleep, emptied} {
+		suite.Poll(t, func() (err error) {
+			writers[n], err = n.Dial()
+			return err
+		})
+		defer writers[n].Close()
+		must(t, writers[n].Send("SET", "k", "v"))
+	}
 	for until := time.Now().Add(5 * time.Second); time.Now().Before(until); time.Sleep(50 * time.Millisecond) {
 		for _, n := range []*harness.Node{asleep, emptied} {
 			info, err := n.Info("raft")
@@ -120,8 +130,8 @@ func TestEmptiedNodeDoesNotVote(t *testing.T) {
 			}
 		}
 	}
-	for _, n := range []*harness.Node{asleep, emptied} {
-		if _, err := n.Do("SET", "k", "v"); err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN") {
+	for n, conn := range writers {
+		if _, err := conn.Receive(); err == nil || !strings.HasPrefix(err.Error(), "CLUSTERDOWN") {
 			t.Errorf("SET at %s without a majority: %v", n.Name, err)
 		}
 	}

@@ -80,7 +80,10 @@ type upgrade struct {
 
 func startReleased(t *testing.T) *upgrade {
 	need.Met(t, "the previous release", releasedErr)
-	c, err := harness.New(harness.Config{Binary: released, Dir: t.TempDir(), Flags: []string{"--digest-interval", "200ms"}})
+	// A leadership transfer times out after the election timeout, and the previous release may then block all writes for
+	// good (hashicorp/raft#696). So that timeout must outlast a node's wait for a processor.
+	flags := []string{"--digest-interval", "200ms", "--election-timeout", "2s"}
+	c, err := harness.New(harness.Config{Binary: released, Dir: t.TempDir(), Flags: flags})
 	u := &upgrade{Cluster: c, t: t}
 	u.check(err)
 	suite.EndsWith(t, c)
