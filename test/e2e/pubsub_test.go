@@ -23,6 +23,33 @@ func hears(t *testing.T, c *harness.Conn) string {
 	return fmt.Sprint(reply)
 }
 
+// awaitSubscribers waits until every node counts all subscribers of a channel. A ready follower may
+// still lack its link to the other follower, which would miss its messages.
+func awaitSubscribers(t *testing.T, c *harness.Cluster, channel string, want int) {
+	t.Helper()
+	for _, n := range c.Nodes {
+		suite.Poll(t, func() error {
+			if got, err := n.Do("PUBSUB", "NUMSUB", channel); fmt.Sprint(got) != fmt.Sprintf("[%s %d]", channel, want) {
+				return fmt.Errorf("PUBSUB NUMSUB at %s: got %v, %v, want %d", n, got, err, want)
+			}
+			return nil
+		})
+	}
+}
+
+// undercounted reports whether PUBLISH has left out subscribers after its node's wait for the others, 200 ms, may have
+// ended. Those subscribers still get the message.
+func undercounted(t *testing.T, got, want any, began time.Time) bool {
+	t.Helper()
+	count, ok := got.(int64)
+	all, _ := want.(int64)
+	if took := time.Since(began); ok && count < all && took >= 200*time.Millisecond {
+		need.TooSlow(t, "PUBLISH has counted %d of %d subscribers after %v", count, all, took)
+		return true
+	}
+	return false
+}
+
 // A message published on one node or agent reaches the subscribers of all, in order. Events of keys
 // are the same everywhere: a key expires once and on time, although no client touches it.
 func TestPubSub(t *testing.T) {
@@ -40,24 +67,29 @@ func TestPubSub(t *testing.T) {
 		suite.Do(t, conn, "SUBSCRIBE", "news", "__keyevent@0__:expired")
 		hears(t, conn) // confirms the second subscription
 	}
-	for i := range 30 {
-		from := servers[i%5]
-		reply, err := from.Do("PUBLISH", "news", fmt.Sprint(i))
-		if err != nil || reply != int64(5) {
-			t.Fatalf("PUBLISH at %s: %v, %v", from.Name, reply, err)
-		}
-	}
-	for i, conn := range subscribers {
-		for k := range 30 {
-			if got, want := hears(t, conn), fmt.Sprintf("[message news %d]", k); got != want {
-				t.Fatalf("subscriber %d: got %s, want %s", i+1, got, want)
+	awaitSubscribers(t, c, "news", len(subscribers))
+	heard := 0
+	hearFirst := func(count int) {
+		for ; heard < count; heard++ {
+			for i, conn := range subscribers {
+				if got, want := hears(t, conn), fmt.Sprintf("[message news %d]", heard); got != want {
+					t.Fatalf("subscriber %d: got %s, want %s", i+1, got, want)
+				}
 			}
 		}
 	}
-	counts, err := c.Nodes[1].Do("PUBSUB", "NUMSUB", "news")
-	if got := fmt.Sprint(counts); err != nil || got != "[news 5]" {
-		t.Errorf("PUBSUB NUMSUB: %s, %v", got, err)
+	began := time.Now()
+	for i := range 30 {
+		from := servers[i%5]
+		reply, err := from.Do("PUBLISH", "news", fmt.Sprint(i))
+		if undercounted(t, reply, int64(5), began) {
+			hearFirst(i + 1) // or the next message, from another node, could overtake it
+		} else if err != nil || reply != int64(5) {
+			t.Fatalf("PUBLISH at %s: %v, %v", from.Name, reply, err)
+		}
 	}
+	hearFirst(30)
+	awaitSubscribers(t, c, "news", len(subscribers))
 
 	if _, err := c.Nodes[0].Do("CONFIG", "SET", "notify-keyspace-events", "Ex"); err != nil {
 		t.Fatal(err)
@@ -102,6 +134,7 @@ func TestPipelineOfMessages(t *testing.T) {
 		suite.Do(t, subscribers[len(subscribers)-1], "SUBSCRIBE", "news")
 	}
 	suite.Do(t, dial(c.Nodes[0]), "SSUBSCRIBE", "news")
+	awaitSubscribers(t, c, "news", len(subscribers))
 	for _, n := range servers {
 		var commands [][]string
 		var want []any
@@ -119,8 +152,11 @@ func TestPipelineOfMessages(t *testing.T) {
 				add(int64(0), "PUBLISH", "nobody", "x")
 			}
 		}
-		if got, err := dial(n).Pipeline(commands...); err != nil || fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Fatalf("%s: got %v, %v, want %v", n.Name, got, err, want)
+		began := time.Now()
+		for i, got := range pipeline(t, dial(n), commands) {
+			if got != want[i] && (commands[i][0] == "INCR" || !undercounted(t, got, want[i], began)) {
+				t.Fatalf("%s: command %d, %v: got %v, want %v", n.Name, i, commands[i], got, want[i])
+			}
 		}
 		for i, conn := range subscribers {
 			for k := range messages {
