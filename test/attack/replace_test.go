@@ -33,7 +33,7 @@ func replaced(t *testing.T, c *harness.Cluster, steps ...func(n *harness.Node) e
 			}
 		}
 		for _, n := range c.Nodes {
-			if err := n.Ready(); err != nil {
+			if err := n.WaitReady(20 * time.Second); err != nil { // one probe fails if a quorum round takes an election timeout
 				t.Errorf("step %d: %s: %v", i+1, n.Name, err)
 			}
 		}

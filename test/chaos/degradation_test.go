@@ -215,17 +215,15 @@ func fullDisks(t *testing.T, a *arena) {
 		t.Fatal(err)
 	}
 	until(t, "another leads", func() bool { now := a.leader(); return now != nil && now != old })
-	info, err := ask(old)
-	if err != nil || !strings.Contains(info["raft_disk"], "full") {
-		t.Errorf("raft_disk of %s is %q, %v", old.Name, info["raft_disk"], err)
+	saysFull := func() bool {
+		info, err := ask(old)
+		return err == nil && strings.Contains(info["raft_disk"], "full")
 	}
+	until(t, "it says that its disk is full", saysFull)
 	if err := errors.Join(old.Kill(), old.Start()); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "it runs with a full disk", func() bool {
-		info, err := ask(old)
-		return err == nil && strings.Contains(info["raft_disk"], "full")
-	})
+	until(t, "it runs with a full disk", saysFull)
 	unharmed(t, ps, 4*time.Second)
 
 	ps = a.probe(t, 2, strings.Repeat("x", 64<<10), a.Nodes...)

@@ -494,14 +494,16 @@ func TestTrackedCopies(t *testing.T) {
 	}
 	close(stop)
 	writers.Wait()
-	time.Sleep(watch) // a follower hears late what is committed
 	for i, r := range readers {
-		ask(r, "PING")
-		for key, kept := range r.copies {
-			if now, err := agent.Do("GET", key); err != nil || now != kept {
-				t.Errorf("reader %d keeps %s=%s, but it is %v, %v", i, key, kept, now, err)
+		suite.Poll(t, func() error { // a follower hears late what is committed
+			ask(r, "PING")
+			for key, kept := range r.copies {
+				if now, err := agent.Do("GET", key); err != nil || now != kept {
+					return fmt.Errorf("reader %d keeps %s=%s, but it is %v, %v", i, key, kept, now, err)
+				}
 			}
-		}
+			return nil
+		})
 	}
 	t.Logf("%d reads from copies", hits)
 }

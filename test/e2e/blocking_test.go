@@ -105,10 +105,11 @@ func TestLongElementsThroughAgent(t *testing.T) {
 	agent := suite.StartAgent(t, c, 1)
 	suite.MustDo(t, c.Nodes[0], "CONFIG", "SET", "maxmemory", "16mb")
 	<-waitFor(t, agent, "BLPOP", "jobs", "1") // meanwhile the agent connects for the answers
+	suite.Agree(t, c)                         // or the first node could still count that client
 	var answers []<-chan string
 	var elements []string
 	for i := range 3 {
-		answers = append(answers, waitFor(t, agent, "BLPOP", "jobs", "8"))
+		answers = append(answers, waitFor(t, agent, "BLPOP", "jobs", "60"))
 		elements = append(elements, strings.Repeat(fmt.Sprint(i), 1<<20))
 		waiting(t, c, i+1)
 	}

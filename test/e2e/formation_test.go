@@ -47,9 +47,16 @@ func TestFormationInAnyOrder(t *testing.T) {
 			if round == 0 && i == 1 { // two of three nodes must not begin without the third
 				suite.WaitLog(t, c.Nodes[k], "see 2 of 3")
 				time.Sleep(time.Second)
-				if err := c.Nodes[k].Ready(); err == nil || !strings.Contains(err.Error(), "waiting for new nodes") || !strings.Contains(err.Error(), ": connect: connection refused") {
-					t.Errorf("with two of three nodes: %v", err)
-				}
+				suite.Poll(t, func() error { // the reason is that of the last probe, which may have timed out
+					err := c.Nodes[k].Ready()
+					if err == nil {
+						t.Fatal("ready with two of three nodes")
+					}
+					if !strings.Contains(err.Error(), "waiting for new nodes") || !strings.Contains(err.Error(), ": connect: connection refused") {
+						return fmt.Errorf("with two of three nodes: %w", err)
+					}
+					return nil
+				})
 			}
 		}
 		if err := c.WaitReady(30 * time.Second); err != nil {

@@ -170,8 +170,8 @@ func TestTouchesCountAsWrites(t *testing.T) {
 	}
 
 	const pause = 300 * time.Millisecond
+	begun := time.Now() // the pause starts before its reply arrives
 	suite.Do(t, conn, "CLIENT", "PAUSE", fmt.Sprint(pause.Milliseconds()), "WRITE")
-	begun := time.Now()
 	if suite.Do(t, conn, "EXPIRE", "sess:1", "1000"); time.Since(begun) < pause*9/10 {
 		t.Errorf("EXPIRE returned after %v of a pause", time.Since(begun))
 	}

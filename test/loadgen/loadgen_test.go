@@ -154,7 +154,9 @@ func TestQuestions(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer questions.Close()
-		time.Sleep(50 * time.Millisecond)
+		if err := load.Served(30 * time.Second); err != nil { // then no counter is 0
+			t.Fatal(err)
+		}
 		load.Stop()
 		if stale {
 			s.broken = func(s *server, args []string) (string, bool) { return "$1\r\n0", args[0] == "GET" }
@@ -184,10 +186,11 @@ func TestPauses(t *testing.T) {
 // A wait that begins shortly before the end of a measurement is measured to its end.
 func TestMeasureToTheEnd(t *testing.T) {
 	s := &server{data: map[string]string{}}
-	var from, until time.Time
+	var from time.Time
 	s.broken = func(s *server, args []string) (string, bool) {
-		if now := time.Now(); now.After(from) && now.Before(until) {
-			time.Sleep(until.Sub(now)) // all clients wait for the lock
+		if !from.IsZero() && time.Now().After(from) {
+			from = time.Time{}
+			time.Sleep(300 * time.Millisecond) // all clients wait for the lock
 		}
 		return "", false
 	}
@@ -197,7 +200,6 @@ func TestMeasureToTheEnd(t *testing.T) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		from = time.Now().Add(150 * time.Millisecond)
-		until = from.Add(300 * time.Millisecond)
 		return nil
 	})
 	if err != nil {
