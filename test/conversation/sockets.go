@@ -38,7 +38,7 @@ const replyTimeout = 20 * time.Second
 func Dial(version int, addresses ...string) (*Sockets, error) {
 	s := &Sockets{version: version, addresses: addresses, waiting: map[string]*waitingSocket{}}
 	for _, address := range addresses {
-		conn, err := net.DialTimeout("tcp", address, 2*time.Second)
+		conn, err := net.DialTimeout("tcp", address, replyTimeout)
 		if err != nil {
 			s.Close()
 			return nil, err
