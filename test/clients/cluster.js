@@ -1,4 +1,5 @@
 // The cluster of three nodes that clients_test.go runs, and functions to break it.
+import assert from 'node:assert/strict'
 import { after } from 'node:test'
 
 // The nodes' addresses for clients. Nodes are numbered from 0 here.
@@ -50,6 +51,12 @@ export async function whileLeaderDies(rounds, open) {
 }
 
 export const sleep = (ms) => new Promise((done) => setTimeout(done, ms))
+
+// Checks the milliseconds that are left of a TTL that was set after the time `since`. It may be rounded to seconds.
+export function assertLeft(left, ttl, since) {
+  const passed = Date.now() - since
+  assert.ok(left <= ttl && left >= ttl - passed - 1000, `${left} ms are left of ${ttl} after ${passed}`)
+}
 
 // Closes something after the test that has opened it, also if the test fails.
 export function closing(thing, close) {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { test } from 'node:test'
 import Redis from 'ioredis'
-import { closing, kill, start, urls, whileLeaderDies } from './cluster.js'
+import { assertLeft, closing, kill, start, urls, whileLeaderDies } from './cluster.js'
 
 async function connect(node, options) {
   const client = closing(new Redis(urls[node], options), (client) => client.disconnect())
@@ -27,9 +27,10 @@ for (const protocol of [2, 3]) {
 
 async function commands(client) {
   await client.flushdb()
+  const begun = Date.now()
   assert.equal(await client.set('s', 'x', 'EX', 100), 'OK')
   assert.equal(await client.set('s', 'x', 'PX', 1, 'NX'), null)
-  assert.ok([99, 100].includes(await client.ttl('s')))
+  assertLeft(1000 * await client.ttl('s'), 100_000, begun)
   assert.deepEqual(await client.getBuffer('s'), Buffer.from('x'))
   assert.equal(await client.getex('s', 'PERSIST'), 'x')
   assert.equal(await client.pttl('s'), -1)
@@ -37,7 +38,7 @@ async function commands(client) {
   assert.deepEqual(await client.mget('s', 'none', 'n'), ['x', null, '1'])
   const results = await client.pipeline().incr('n').incr('s').get('n').exec()
   assert.deepEqual([results[0], results[1][0].message, results[2]], [[null, 2], 'ERR value is not an integer or out of range', [null, '2']])
-  assert.deepEqual(await client.multi().incr('n').pexpire('n', 5000).exec(), [[null, 3], [null, 1]])
+  assert.deepEqual(await client.multi().incr('n').pexpire('n', 100_000).exec(), [[null, 3], [null, 1]])
   const many = Array.from({ length: 200 }, (_, i) => `many:${i}`).sort()
   await client.mset(...many.flatMap((key) => [key, key]))
   const seen = []

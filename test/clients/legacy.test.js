@@ -7,7 +7,7 @@ import { promisify } from 'node:util'
 import session from 'express-session'
 import { createClient } from 'redis4'
 import { Browser, serve } from './app.js'
-import { closing, kill, start, urls, whileLeaderDies } from './cluster.js'
+import { assertLeft, closing, kill, start, urls, whileLeaderDies } from './cluster.js'
 
 const RedisStore = createRequire(import.meta.url)('connect-redis-6')(session)
 
@@ -26,11 +26,12 @@ test('commands with callbacks', async () => {
     const call = (name, ...args) => promisify(client[name]).apply(client, args)
     assert.equal(await call('select', 5), 'OK')
     assert.equal(await call('flushdb'), 'OK')
-    assert.equal(await call('set', 'k', 'v', 'EX', '10'), 'OK')
-    assert.equal(await call('setex', 'e', 20, 'w'), 'OK')
+    const begun = Date.now()
+    assert.equal(await call('set', 'k', 'v', 'EX', '100'), 'OK')
+    assert.equal(await call('setex', 'e', 200, 'w'), 'OK')
     assert.equal(await call('get', 'k'), 'v')
     assert.equal(await call('get', 'none'), null)
-    assert.ok([9, 10].includes(await call('ttl', 'k')))
+    assertLeft(1000 * await call('ttl', 'k'), 100_000, begun)
     assert.deepEqual(await call('mget', 'k', 'none', 'e'), ['v', null, 'w'])
     assert.equal(await call('incr', 'n'), 1)
     assert.deepEqual((await call('keys', '*')).sort(), ['e', 'k', 'n'])
@@ -46,15 +47,16 @@ test('the store', async () => {
   const call = (store, name, ...args) => promisify(store[name]).apply(store, args)
   await client.v4.flushDb()
   const lasting = { cookie: { originalMaxAge: null }, user: 'ada' }
-  const expiring = { cookie: { expires: new Date(Date.now() + 30_000) }, user: 'grace' }
+  const begun = Date.now()
+  const expiring = { cookie: { expires: new Date(begun + 30_000) }, user: 'grace' }
   await call(store, 'set', 'one', lasting)
   await call(store, 'set', 'two', expiring)
   assert.equal((await call(second, 'get', 'one')).user, 'ada')
   assert.equal(await call(second, 'get', 'nobody'), undefined)
-  assert.ok([59, 60].includes(await client.v4.ttl('sess:one')))
-  assert.ok([29, 30].includes(await client.v4.ttl('sess:two')))
+  assertLeft(1000 * await client.v4.ttl('sess:one'), 60_000, begun)
+  assertLeft(1000 * await client.v4.ttl('sess:two'), 30_000, begun)
   assert.equal(await call(second, 'touch', 'one', expiring), 'OK')
-  assert.ok([29, 30].includes(await client.v4.ttl('sess:one')))
+  assertLeft(1000 * await client.v4.ttl('sess:one'), 30_000, begun)
   assert.equal(await call(second, 'touch', 'nobody', expiring), 'EXPIRED')
   assert.equal(await call(second, 'length'), 2)
   assert.deepEqual((await call(second, 'ids')).sort(), ['one', 'two'])

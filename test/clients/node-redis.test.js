@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { createClient } from 'redis'
-import { closing, urls, whileLeaderDies } from './cluster.js'
+import { assertLeft, closing, urls, whileLeaderDies } from './cluster.js'
 
 async function connect(node, options) {
   const client = closing(createClient({ url: urls[node], ...options }), (client) => client.isOpen && client.destroy())
@@ -28,11 +28,12 @@ for (const RESP of [2, 3]) {
 
 async function commands(client) {
   await client.flushDb()
+  const begun = Date.now()
   assert.equal(await client.set('s', 'ä\0\r\n', { expiration: { type: 'EX', value: 100 } }), 'OK')
   assert.equal(await client.get('s'), 'ä\0\r\n')
   assert.equal(await client.set('s', 'x', { condition: 'NX' }), null)
   assert.equal(await client.set('s', 'x', { condition: 'XX', expiration: 'KEEPTTL', GET: true }), 'ä\0\r\n')
-  assert.ok([99, 100].includes(await client.ttl('s')))
+  assertLeft(1000 * await client.ttl('s'), 100_000, begun)
   assert.equal(await client.expire('s', 50, 'GT'), 0)
   assert.equal(await client.persist('s'), 1)
   assert.equal(await client.ttl('s'), -1)

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import Redis from 'ioredis'
 import Redlock from 'redlock'
-import { closing, nodes, sleep, whileLeaderDies } from './cluster.js'
+import { assertLeft, closing, nodes, sleep, whileLeaderDies } from './cluster.js'
 
 function locker(node, options) {
   const client = closing(new Redis(`redis://${nodes[node]}`), (client) => client.disconnect())
@@ -19,13 +19,14 @@ const lockers = (options) => nodes.map((_, node) => locker(node, options))
 
 test('a lock that is held at one node is held at all', async () => {
   const [first, second, third] = lockers({ retryCount: 0 })
+  const begun = Date.now()
   const lock = await first.redlock.lock(['door', 'window'], 60_000)
   await assert.rejects(second.redlock.lock('door', 1000), { name: 'LockError' })
   await assert.rejects(third.redlock.lock(['window', 'roof'], 1000), { name: 'LockError' })
   assert.equal(await third.client.exists('roof'), 0)
-  assert.ok(await second.client.pttl('door') > 59_000)
+  assertLeft(await second.client.pttl('door'), 60_000, begun)
   await lock.extend(120_000)
-  assert.ok(await second.client.pttl('window') > 119_000)
+  assertLeft(await second.client.pttl('window'), 120_000, begun)
   await lock.unlock()
   await (await second.redlock.lock('door', 10_000)).unlock()
   for (const { errors } of [first, second, third]) assert.deepEqual(errors, [])
@@ -33,8 +34,9 @@ test('a lock that is held at one node is held at all', async () => {
 
 test('only its holder opens a lock, and only as long as it is its holder', async () => {
   const [first, second] = lockers({ retryCount: 0 })
-  const late = await first.redlock.lock('door', 1000)
+  const late = await first.redlock.lock('door', 60_000) // redlock refuses a lock that took longer to get than it lasts
   await assert.rejects(second.redlock.unlock(new Redlock.Lock(second.redlock, 'door', 'another', Date.now() + 1000)), { name: 'LockError' })
+  assert.equal(await first.client.pexpire('door', 10), 1)
   while (await first.client.exists('door')) await sleep(10) // until the lock expires
   const lock = await second.redlock.lock('door', 60_000)
   await assert.rejects(late.unlock(), { name: 'LockError' })

@@ -8,7 +8,8 @@ import { closing, kill, start, urls, whileLeaderDies } from './cluster.js'
 
 // Starts an instance of the application at one node.
 async function open(node) {
-  const client = closing(createClient({ url: urls[node] }), (client) => client.destroy())
+  // By default a command waits only 5 s for its node to come back.
+  const client = closing(createClient({ url: urls[node], commandOptions: { timeout: 60_000 } }), (client) => client.destroy())
   const errors = []
   client.on('error', (err) => errors.push(err))
   await client.connect()
