@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"holdfast/fsm"
 	"holdfast/test/conversation"
@@ -60,8 +61,9 @@ func withoutChance(args []string, reply conversation.Value) []string {
 type compare func(got, want conversation.Value, version int) bool
 
 // comparison returns how to compare the reply of Redis with that of the Machine. asked is the
-// command that the Machine got, if it was another one.
-func comparison(args, asked []string) compare {
+// command that the Machine got, if it was another one. lag is how much later Redis may have run a command.
+func comparison(args, asked []string, lag time.Duration) compare {
+	slack := max(3, int64(lag.Seconds())+2) // seconds: both lag and a TTL are rounded
 	switch command := strings.ToLower(args[0]); command {
 	case "srem":
 		if args[0] != asked[0] { // SPOP: all members were there
@@ -92,13 +94,13 @@ func comparison(args, asked []string) compare {
 	case "sort", "sort_ro":
 		return sameSorted(args)
 	case "ttl", "expiretime":
-		return within(3)
+		return within(slack)
 	case "pttl", "pexpiretime":
-		return within(3000)
+		return within(1000 * slack)
 	case "httl", "hexpiretime":
-		return byElement(within(3))
+		return byElement(within(slack))
 	case "hpttl", "hpexpiretime":
-		return byElement(within(3000))
+		return byElement(within(1000 * slack))
 	case "xpending", "xinfo":
 		return sameButTimes
 	}

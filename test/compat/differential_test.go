@@ -72,9 +72,10 @@ type keyspace interface {
 
 type differential struct {
 	t                 *testing.T
-	redis             [2]string // addresses for RESP2 and RESP3
-	seed              uint64    // of the round
-	history           []string  // of the round
+	redis             [2]string     // addresses for RESP2 and RESP3
+	seed              uint64        // of the round
+	history           []string      // of the round
+	lag               time.Duration // the longest that a batch of the round took on both sides
 	commands, refused int
 }
 
@@ -103,7 +104,7 @@ func (d *differential) round(ours keyspace, before func(batch int)) {
 	version := d.version()
 	redis := dialServers(d.t, version, d.redis[version-2])
 	defer redis.Close()
-	d.history = nil
+	d.history, d.lag = nil, 0
 	// Scripts have to be known from the beginning, and to stay so: EVAL_RO is a read, and a read
 	// cannot add a script to the state.
 	source := random.New(d.seed, append(withoutPeer(), "script|flush")...)
@@ -113,11 +114,12 @@ func (d *differential) round(ours keyspace, before func(batch int)) {
 		d.both(ours, redis, "SCRIPT", "LOAD", script)
 	}
 	for batch := range roundCommands / batchCommands {
+		begun := time.Now()
 		before(batch)
 		if source.IntN(4) == 0 {
 			d.both(ours, redis, "SELECT", strconv.Itoa(source.IntN(3)))
 		}
-		d.batch(source, ours, redis)
+		d.batch(source, ours, redis, begun)
 	}
 	for db := range fsm.Databases {
 		d.compareKeys(ours, redis, db)
@@ -136,7 +138,7 @@ func (d *differential) both(ours, redis keyspace, args ...string) {
 }
 
 // batch runs commands on our side, and then equivalent ones on Redis.
-func (d *differential) batch(source *random.Source, ours, redis keyspace) {
+func (d *differential) batch(source *random.Source, ours, redis keyspace, begun time.Time) {
 	var asked, commands [][]string
 	for len(asked) < batchCommands {
 		if args := source.Command(); !hasNewOption(args) {
@@ -154,6 +156,7 @@ func (d *differential) batch(source *random.Source, ours, redis keyspace) {
 	if err != nil {
 		d.t.Fatal(err)
 	}
+	d.lag = max(d.lag, time.Since(begun))
 	for i, args := range asked {
 		d.history = append(d.history, fmt.Sprintf("%q", args))
 		d.compare(args, commands[i], got[i], want[i])
@@ -166,7 +169,7 @@ func (d *differential) batch(source *random.Source, ours, redis keyspace) {
 // compare compares the reply to asked with the reply of Redis to command.
 func (d *differential) compare(asked, command []string, got, want conversation.Value) {
 	d.t.Helper()
-	if version := d.version(); !comparison(command, asked)(got, want, version) {
+	if version := d.version(); !comparison(command, asked, d.lag)(got, want, version) {
 		d.t.Fatalf("-differential-seed %d, RESP%d: %q\n got %.2000v\nwant %.2000v\nafter\n%s", d.seed, version, asked, got, want,
 			strings.Join(d.about(asked), "\n"))
 	}

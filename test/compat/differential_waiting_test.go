@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -19,10 +20,7 @@ import (
 func TestDifferentialWaiting(t *testing.T) {
 	t.Parallel()
 	c := suite.Start(t)
-	agent, err := c.StartAgent(3)
-	if err != nil {
-		t.Fatal(err)
-	}
+	agent := suite.StartAgent(t, c, 3)
 	d := &waitingRounds{t: t, ours: append(c.Addrs(), agent.Addr), redis: suite.StartRedis(t).Addr, seed: *differentialSeed}
 	if d.seed == 0 {
 		d.seed = need.Seed(t)
@@ -70,7 +68,7 @@ func (d *waitingRounds) round() {
 		if err != nil {
 			d.t.Fatal(err)
 		}
-		c.SetDeadline(time.Now().Add(time.Minute))
+		c.SetDeadline(time.Now().Add(5 * time.Minute)) // for the whole round
 		return c
 	}
 	d.oracle = dial(d.redis)
@@ -112,7 +110,7 @@ func (d *waitingRounds) round() {
 		d.commands++
 		c.waits = true
 		c.inKeyspace = c.command[0] != "XREAD"
-		d.settle()
+		d.settle(c)
 	}
 	for _, c := range d.clients {
 		if c.waits {
@@ -138,10 +136,12 @@ func (d *waitingRounds) do(c *harness.Conn, args ...string) any {
 	return reply
 }
 
-// settle takes the replies of all clients that have one, and waits until the others wait at our servers, too.
-func (d *waitingRounds) settle() {
+// settle takes the replies of all clients that have one, and waits until the others wait at our servers, too. It begins
+// with the client that acted last: until Redis has run its command, it lists those as blocked that the command will serve.
+func (d *waitingRounds) settle(last *waitingClient) {
 	waiting, inKeyspace := 0, 0
-	for _, c := range d.clients {
+	at := slices.Index(d.clients, last)
+	for _, c := range slices.Concat(d.clients[at:], d.clients[:at]) {
 		if !c.waits {
 			continue
 		}
@@ -238,7 +238,7 @@ func (d *waitingRounds) unblock(c *waitingClient) {
 			}
 		}
 	}
-	d.settle()
+	d.settle(c)
 }
 
 func (d *waitingRounds) compare(command []string, got, want any) {
