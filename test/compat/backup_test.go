@@ -177,10 +177,11 @@ func TestImportRDBChoices(t *testing.T) {
 	t.Parallel()
 	c := suite.Start(t)
 	to := "redis://" + c.Nodes[0].Addr
-	redis := suite.StartRedis(t)
+	redis := suite.StartRedis(t, "--enable-debug-command", "yes")
+	suite.MustDo(t, redis, "DEBUG", "SET-ACTIVE-EXPIRE", "0") // so that it saves a key that has expired
 	suite.MustDo(t, redis, "SET", "k", "v")
 	suite.MustDo(t, redis, "RPUSH", "l", "a", "b")
-	suite.MustDo(t, redis, "SET", "short", "v", "PX", "1500")
+	suite.MustDo(t, redis, "SET", "short", "v", "PX", "1")
 	suite.MustDo(t, redis, "SET", "long", "v", "PXAT", "4000000000123")
 	saveTo := func(name string) string {
 		suite.MustDo(t, redis, "SAVE")
@@ -200,7 +201,7 @@ func TestImportRDBChoices(t *testing.T) {
 	if err := os.WriteFile(modules, []byte(module), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(1600 * time.Millisecond)
+	time.Sleep(2 * time.Millisecond)
 
 	out := mustRun(t, "import", "rdb", file, "--to", to, "--prefix", "old:", "--db", "5")
 	if numberBefore(t, out, "taken") != 3 || numberBefore(t, out, "left out: expired") != 1 {

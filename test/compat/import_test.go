@@ -15,6 +15,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -73,6 +74,7 @@ func holdfast(t *testing.T, args ...string) (stdout, stderr string, status int) 
 func TestImportSessions(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
+	begun := time.Now()
 	logins := fillStores(t, dir)
 	broken := filepath.Join(dir, "files", "broken.json")
 	if err := os.WriteFile(broken, []byte(`{"cookie":{"orig`), 0o600); err != nil {
@@ -114,7 +116,7 @@ func TestImportSessions(t *testing.T) {
 			if keys := suite.Do(t, conn, "DBSIZE"); keys != int64(2) {
 				t.Errorf("%v keys, want 2", keys)
 			}
-			sessionsLast(t, conn, logins, test.source)
+			sessionsLast(t, conn, logins, test.source, begun)
 			visits := func(visit int) {
 				for _, l := range logins {
 					if l.Source == test.source && !l.Encrypted && !l.Ends {
@@ -165,8 +167,8 @@ func importsAs(t *testing.T, args []string, says, broken string, logins []login,
 }
 
 // sessionsLast checks deadlines. If the cookie has one, that is it, to the millisecond. Otherwise
-// it is 30 minutes after the last use, because both stores have this setting.
-func sessionsLast(t *testing.T, conn *harness.Conn, logins []login, source string) {
+// it is 30 minutes after the last use, because both stores have this setting. No use was before begun.
+func sessionsLast(t *testing.T, conn *harness.Conn, logins []login, source string, begun time.Time) {
 	t.Helper()
 	for _, l := range logins {
 		if l.Source != source || l.Encrypted || l.Ends {
@@ -187,7 +189,7 @@ func sessionsLast(t *testing.T, conn *harness.Conn, logins []login, source strin
 			if l.User != "ada" || deadline != at.UnixMilli() {
 				t.Errorf("%s ends at %d, its cookie at %d", text, deadline, at.UnixMilli())
 			}
-		} else if left := time.Until(time.UnixMilli(deadline)); l.User != "grace" || left > 30*time.Minute || left < 28*time.Minute {
+		} else if left := time.Until(time.UnixMilli(deadline)); l.User != "grace" || left > 30*time.Minute || left < 30*time.Minute-time.Since(begun) {
 			t.Errorf("%s ends in %v, want 30 minutes after its last use", text, left)
 		}
 	}
@@ -283,8 +285,13 @@ func TestImportWaits(t *testing.T) {
 	if err := <-started; err != nil {
 		t.Fatal(err)
 	}
-	if keys, err := there.Do("DBSIZE"); status != 0 || keys != int64(1000) || err != nil {
-		t.Errorf("status %d, %v keys, %v\n%s%s", status, keys, err, out, errs)
+	var keys any
+	suite.Poll(t, func() (err error) { // any stall outlasts this commit timeout
+		keys, err = there.Do("DBSIZE")
+		return err
+	})
+	if status != 0 || keys != int64(1000) {
+		t.Errorf("status %d, %v keys\n%s%s", status, keys, out, errs)
 	}
 	suite.Agree(t, c)
 }
@@ -306,9 +313,10 @@ func TestImportNodeDies(t *testing.T) {
 	}
 	defer conn.Close()
 	killed := make(chan int64, 1)
+	var ended atomic.Bool
 	go func() {
 		defer close(killed)
-		for range 10000 {
+		for !ended.Load() {
 			keys, err := conn.Do("DBSIZE")
 			if err != nil {
 				return
@@ -322,6 +330,7 @@ func TestImportNodeDies(t *testing.T) {
 	}()
 	out, errs, status := holdfast(t, "import", "mongo-dump", file, "--batch", "32",
 		"--to", "redis://"+dying.Addr, "--to", "redis://"+survivor.Addr)
+	ended.Store(true)
 	before, ok := <-killed
 	if !ok || before == sessions {
 		t.Fatalf("the node was not killed during the import: %d keys", before)

@@ -28,7 +28,7 @@ func TestPlannedRestart(t *testing.T) {
 	for _, n := range c.Nodes {
 		env := []string{"NODES=" + n.Addr, "PASSWORD=" + password}
 		clients = append(clients, suite.StartCounter(t, "node-redis at "+n.Name, env, "node", filepath.Join(suite.ClientsDir(), "counters", "node-redis.js")))
-		client := redis.NewClient(&redis.Options{Addr: n.Addr, Password: password, MaxRetries: -1, PoolSize: 4,
+		client := redis.NewClient(&redis.Options{Addr: n.Addr, Password: password, MaxRetries: -1, ReadTimeout: clientPatience, PoolSize: 4,
 			MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeEnabled}})
 		defer client.Close()
 		for i := range 2 {
@@ -101,7 +101,7 @@ func TestPlannedStopBehindLoadBalancer(t *testing.T) {
 
 	script := filepath.Join(suite.ClientsDir(), "counters", "node-redis.js")
 	env := []string{"NODES=" + balancer, "PASSWORD=" + password}
-	client := redis.NewClient(&redis.Options{Addr: balancer, Password: password, MaxRetries: -1,
+	client := redis.NewClient(&redis.Options{Addr: balancer, Password: password, MaxRetries: -1, ReadTimeout: clientPatience,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeEnabled, EndpointType: maintnotifications.EndpointTypeNone}})
 	defer client.Close()
 	clients := []*suite.Counter{

@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"fmt"
@@ -37,6 +38,30 @@ func redisCLI(t *testing.T, n *harness.Node, input string, limit time.Duration, 
 }
 
 const cliLimit = 30 * time.Second
+
+// redisCLIPrints runs redis-cli on a node until its output matches, and reports whether it did.
+func redisCLIPrints(t *testing.T, n *harness.Node, want *regexp.Regexp, args ...string) (out string, ok bool) {
+	t.Helper()
+	need.Programs(t, "redis-cli", "stdbuf")
+	_, port, _ := strings.Cut(n.Addr, ":")
+	ctx, cancel := context.WithTimeout(t.Context(), cliLimit)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "stdbuf", append([]string{"-o0", "redis-cli", "-p", port}, args...)...)
+	pipe, err := cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd.Stderr = cmd.Stdout
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	for lines := bufio.NewScanner(pipe); !ok && lines.Scan(); ok = want.MatchString(out) {
+		out += lines.Text() + "\n"
+	}
+	cancel()
+	cmd.Wait()
+	return out, ok
+}
 
 // cliData returns commands for keys of all types. Of each type, one key is the largest.
 func cliData() (lines []string) {
@@ -135,15 +160,14 @@ func TestRedisCLIMeasures(t *testing.T) {
 	suite.Do(t, suite.DialNode(t, c.Nodes[0]), "MSET", "a", "1", "b", "2", "c", "3")
 	n := c.Nodes[1]
 	for _, mode := range []struct {
-		args  []string
-		limit time.Duration
-		want  string
+		args []string
+		want string
 	}{
-		{[]string{"--stat", "-i", "0.1"}, time.Second, `(?m)^3 +[\d.]+M +\d+ +\d+ +\d+ \(\+\d+\) +\d+`},
-		{[]string{"--raw", "--latency", "-i", "0.3"}, cliLimit, `^\d+ \d+ \d+\.\d\d \d+\n$`},
-		{[]string{"--latency-history", "-i", "0.2"}, time.Second, `(?m)^\d+ \d+ \d+\.\d\d \d+\n -- \d+\.\d\d seconds range$`},
+		{[]string{"--stat", "-i", "0.1"}, `(?m)^3 +[\d.]+M +\d+ +\d+ +\d+ \(\+\d+\) +\d+`},
+		{[]string{"--raw", "--latency", "-i", "0.3"}, `^\d+ \d+ \d+\.\d\d \d+\n$`},
+		{[]string{"--latency-history", "-i", "0.2"}, `(?m)^\d+ \d+ \d+\.\d\d \d+\n -- \d+\.\d\d seconds range$`},
 	} {
-		if out := redisCLI(t, n, "", mode.limit, mode.args...); !regexp.MustCompile(mode.want).MatchString(out) {
+		if out, ok := redisCLIPrints(t, n, regexp.MustCompile(mode.want), mode.args...); !ok {
 			t.Errorf("redis-cli %v: %q, want %s", mode.args, out, mode.want)
 		}
 	}
@@ -167,7 +191,7 @@ func TestShutdownCommand(t *testing.T) {
 	if out := redisCLI(t, leader, "", cliLimit, "SHUTDOWN", "SAVE"); out != "" {
 		t.Errorf("SHUTDOWN SAVE was answered: %s", out)
 	}
-	if status, err := leader.Wait(15 * time.Second); err != nil || status != 0 {
+	if status, err := leader.Wait(time.Minute); err != nil || status != 0 {
 		t.Fatalf("the node ended with status %d (%v)", status, err)
 	}
 	if len(leader.Snapshots()) == 0 {

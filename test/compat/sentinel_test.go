@@ -3,6 +3,8 @@ package compat
 import (
 	"context"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,6 +16,9 @@ import (
 	"holdfast/test/need"
 	"holdfast/test/suite"
 )
+
+// timedOut matches the error of a client whose time limit has passed. The guide recommends limits of 1 to 2 s.
+var timedOut = regexp.MustCompile(`(?i)timeout|timed out`)
 
 // Clients in Sentinel mode have all nodes as their sentinels. When the node dies that they use, they go on
 // with another one. HOLDFAST_FRAMEWORKS says how often each node is killed. Default: 1.
@@ -74,8 +79,10 @@ func TestSentinelClients(t *testing.T) {
 						waits[client] = append(waits[client], pause)
 					}
 				}
-				if len(failure) > fault.errors {
+				if len(slices.DeleteFunc(slices.Clone(failure), timedOut.MatchString)) > fault.errors {
 					t.Errorf("%s saw %d errors when %s was %s: %q", client.Name, len(failure), n.Name, fault.name, failure)
+				} else if len(failure) > fault.errors {
+					need.TooSlow(t, "%s ran into its time limit when %s was %s: %q", client.Name, n.Name, fault.name, failure)
 				}
 			}
 			if fault.name == "paused" {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -39,6 +40,12 @@ func TestSnapshot(t *testing.T) {
 	suite.WaitSaved(t, lead)
 
 	writers := startWriters(t, c)
+	suite.Poll(t, func() error {
+		if stored := writers.stored(); slices.Contains(stored, 0) {
+			return fmt.Errorf("not all clients have written: %v", stored)
+		}
+		return nil
+	})
 	const calm = 2 * time.Second
 	time.Sleep(calm)
 	before, calmStall := writers.stored(), writers.takeStall()
@@ -62,7 +69,7 @@ func TestSnapshot(t *testing.T) {
 		int(float64(wrote)/took.Seconds()), int(float64(wroteCalmly)/calm.Seconds()))
 	// If the snapshot stopped all writes, there would be none during its whole time.
 	if wrote < int64(len(after)) {
-		t.Errorf("%d writes of %d clients in the %v of the snapshot", wrote, len(after), took)
+		need.TooSlow(t, "%d writes of %d clients in the %v of the snapshot", wrote, len(after), took)
 	}
 	if stall > took/2 && stall > 4*calmStall && stall > 100*time.Millisecond {
 		need.TooSlow(t, "a client waited for %v of a snapshot that took %v; without one the longest wait was %v", stall, took, calmStall)

@@ -148,8 +148,8 @@ func tlsSubcommands(t *testing.T, c *tlsCluster) {
 		{slices.Concat([]string{"backup", file, "--from", byCertificate}, pair), ""},
 		{[]string{"backup", file, "--from", byCertificate}, "NOAUTH"},
 		{slices.Concat([]string{"import", "rdb", file, "--db", "5", "--to", byCertificate}, pair), ""},
-		{[]string{"health", "https://" + c.Nodes[2].HTTP}, ""},
-		{[]string{"health", c.Nodes[2].HTTP}, ""},
+		{[]string{"health", "https://" + c.Nodes[2].HTTP, "--timeout", "30s"}, ""},
+		{[]string{"health", c.Nodes[2].HTTP, "--timeout", "30s"}, ""},
 	} {
 		out, err := exec.Command(suite.Binary, append(test.args, "--tls-ca", c.ca.File)...).CombinedOutput()
 		if (err == nil) != (test.want == "") || !strings.Contains(string(out), test.want) {
