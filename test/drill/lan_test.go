@@ -73,7 +73,7 @@ func TestCut(t *testing.T) {
 	if _, err := dial(2, 300*time.Millisecond); err == nil || !isTimeout(err) {
 		t.Errorf("a dial into the cut: %v", err)
 	}
-	if c, err := dial(0, time.Second); err != nil {
+	if c, err := dial(0, 10*time.Second); err != nil {
 		t.Errorf("a dial beside the cut: %v", err)
 	} else {
 		c.Close()

@@ -79,7 +79,7 @@ func startSentinel(dir string) (store, []setting, error) {
 		}
 		s.servers = append(s.servers, n)
 	}
-	if err := s.followedBy(s.servers[0].Addr, 10*time.Second); err != nil { // so that the sentinels know them from the beginning
+	if err := s.followedBy(s.servers[0].Addr, healTimeout); err != nil { // so that the sentinels know them from the beginning
 		return s, nil, err
 	}
 	for i, place := range s.ports.Nodes {

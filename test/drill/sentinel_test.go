@@ -34,7 +34,8 @@ func TestMendWaitsForSentinels(t *testing.T) {
 		addr, err := s.primary(n)
 		return err == nil && addr != old.Addr
 	}
-	for deadline := time.Now().Add(30 * time.Second); !slices.ContainsFunc(s.sentinels, knows); time.Sleep(5 * time.Millisecond) {
+	// A sentinel that had no processor for 2 s does nothing for 30 s (TILT), and a split vote costs 20 s.
+	for deadline := time.Now().Add(healTimeout); !slices.ContainsFunc(s.sentinels, knows); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("no sentinel knows of another primary")
 		}

@@ -262,6 +262,7 @@ func (c composeTest) load(prefix string) *loadgen.Load {
 func (c composeTest) verify(load *loadgen.Load) {
 	c.Helper()
 	time.Sleep(time.Second)
+	c.check(load.Served(time.Minute))
 	load.Stop()
 	for _, n := range c.stack.Cluster.Nodes {
 		findings, err := load.Verify(n.Addr)

@@ -4,6 +4,7 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -17,7 +18,10 @@ func TestNodeEndsWithParent(t *testing.T) {
 	t.Parallel()
 	need.Programs(t, "setpriv")
 	for range 5 { // without care it depends on the thread that starts it again
-		parent := exec.Command("sh", "-c", `setpriv --pdeathsig KILL "$0" --dir "$1" --listen 127.0.0.1:0 --bus 127.0.0.1:0 2> /dev/null & echo $!; sleep 0.5; kill -KILL $$`, suite.Binary, t.TempDir())
+		// The parent waits for the node's log: if it ended before setpriv has asked, there would be no signal.
+		const script = `setpriv --pdeathsig KILL "$0" --dir "$1/data" --listen 127.0.0.1:0 --bus 127.0.0.1:0 > "$1/log" 2>&1 & echo $!
+			sleep 0.5; for i in $(seq 600); do [ -s "$1/log" ] && break; sleep 0.1; done; kill -KILL $$`
+		parent := exec.Command("sh", "-c", script, suite.Binary, t.TempDir())
 		out, _ := parent.Output()
 		pid, err := strconv.Atoi(strings.TrimSpace(string(out)))
 		if err != nil {
@@ -25,6 +29,7 @@ func TestNodeEndsWithParent(t *testing.T) {
 		}
 		for deadline := time.Now().Add(10 * time.Second); alive(pid); time.Sleep(10 * time.Millisecond) {
 			if time.Now().After(deadline) {
+				syscall.Kill(pid, syscall.SIGKILL)
 				t.Fatalf("process %d outlives its parent", pid)
 			}
 		}

@@ -83,6 +83,23 @@ func (s *localCluster) refused(sentence string, args ...string) {
 	}
 }
 
+// settled waits until the commands leader and status name the same node, and two others follow. An election can come between
+// them. It returns that node and the lines of the status.
+func (s *localCluster) settled() (leader string, status []string) {
+	s.t.Helper()
+	suite.Poll(s.t, func() error {
+		leader = s.must("leader")
+		text := s.must("status")
+		status = strings.Split(text, "\n")
+		leads := regexp.MustCompile(`(?m)^n` + leader + ` +\d+ +leader `).MatchString(text)
+		if len(status) != 4 || !leads || strings.Count(text, "follower") != 2 {
+			return fmt.Errorf("node %s leads, but the status is %q", leader, status)
+		}
+		return nil
+	})
+	return leader, status
+}
+
 func (s *localCluster) pid(i string) int {
 	s.t.Helper()
 	pid, err := strconv.Atoi(s.must("pid", i))
@@ -175,13 +192,9 @@ func TestScriptsCluster(t *testing.T) {
 	s.refused("runs already", "start", "1")
 	s.refused("want a node", "kill", "4")
 
-	leader := s.must("leader")
-	status := strings.Split(s.must("status"), "\n")
-	if len(status) != 4 || strings.Count(strings.Join(status, "\n"), "leader") != 1 || strings.Count(strings.Join(status, "\n"), "follower") != 2 {
-		t.Errorf("status: %q", status)
-	}
+	leader, status := s.settled()
 	for i, line := range status[1:] {
-		if words := strings.Fields(line); words[0] != fmt.Sprint("n", i+1) || words[1] != fmt.Sprint(s.pid(fmt.Sprint(i+1))) || (words[2] == "leader") != (leader == fmt.Sprint(i+1)) {
+		if words := strings.Fields(line); words[0] != fmt.Sprint("n", i+1) || words[1] != fmt.Sprint(s.pid(fmt.Sprint(i+1))) {
 			t.Errorf("status of node %d: %q", i+1, line)
 		}
 	}
@@ -290,14 +303,14 @@ func TestScriptsClusterWithPassword(t *testing.T) {
 	s := newLocalCluster(t)
 	s.env = []string{"HOLDFAST_REQUIREPASS=" + strings.Repeat("long: ", 20)}
 	s.must("up")
-	leader := s.must("leader")
-	if status := s.must("status"); strings.Count(status, "leader") != 1 || strings.Count(status, "follower") != 2 {
-		t.Errorf("status: %q", status)
-	}
+	leader, _ := s.settled()
 	s.env = nil
-	if status := s.must("status"); strings.Count(status, "NOAUTH") != 3 {
-		t.Errorf("status without the password: %q", status)
-	}
+	suite.Poll(t, func() error { // the script waits only 2 s for an answer
+		if status := s.must("status"); strings.Count(status, "NOAUTH") != 3 {
+			return fmt.Errorf("status without the password: %q", status)
+		}
+		return nil
+	})
 	s.must("kill", leader)
 }
 
