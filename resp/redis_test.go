@@ -52,6 +52,7 @@ func converseAll(t *testing.T, file, redis, ours string) {
 		t.Fatal(err)
 	}
 	a, b := dial(t, redis), dial(t, ours)
+	queueing := false
 	for i, line := range strings.Split(string(script), "\n") {
 		patience := replyPatience
 		if rest, ok := strings.CutPrefix(line, "silent "); ok {
@@ -61,7 +62,7 @@ func converseAll(t *testing.T, file, redis, ours string) {
 		case line == "" || line[0] == '#':
 			continue
 		case line == "new":
-			a, b = dial(t, redis), dial(t, ours)
+			a, b, queueing = dial(t, redis), dial(t, ours), false
 			continue
 		case line[0] == '"':
 			if line, err = strconv.Unquote(line); err != nil {
@@ -70,7 +71,11 @@ func converseAll(t *testing.T, file, redis, ours string) {
 		default:
 			line += "\r\n"
 		}
-		want, got := alike(converse(a, line, patience)), alike(converse(b, line, patience))
+		exchange := converse
+		if queueing = line == "MULTI\r\n" || queueing && !endsTransaction.MatchString(line); queueing {
+			exchange = converseInTransaction
+		}
+		want, got := alike(exchange(a, line, patience)), alike(exchange(b, line, patience))
 		if patience == replyPatience && strings.HasSuffix(want, silent) {
 			t.Fatalf("line %d: Redis does not answer %q, and the line is not marked as silent", i+1, line)
 		}
@@ -102,6 +107,15 @@ func converse(c *testClient, data string, patience time.Duration) string {
 	time.Sleep(time.Millisecond) // let an error close the connection before more is sent
 	c.Write([]byte(command(endOfReply)))
 	return collect(c, patience)
+}
+
+var endsTransaction = regexp.MustCompile(`^(EXEC|DISCARD|RESET|QUIT)\r`)
+
+// converseInTransaction sends one command and returns its reply. An unknown command behind it would abort the transaction.
+func converseInTransaction(c *testClient, data string, patience time.Duration) string {
+	c.send(data)
+	c.SetReadDeadline(time.Now().Add(patience))
+	return c.reply()
 }
 
 const (

@@ -220,6 +220,7 @@ func (c *conn) runLocalQueued(t *transaction, replies fsm.Reply) (fsm.Reply, err
 			b.Append(one)
 			continue
 		}
+		t.calls[i].DB = c.db
 		reply, took := c.call(row, t.calls[i].Args)
 		if len(reply) == 0 {
 			reply = fsm.OK // CLIENT REPLY has no reply, but the array needs an element

@@ -53,3 +53,17 @@ func TestTransactionOfShortCommands(t *testing.T) {
 		t.Errorf("%d commands were queued, want %d", queued, want)
 	}
 }
+
+// MONITOR shows the database also for the queued commands that the connection runs itself.
+func TestMonitorOfTransaction(t *testing.T) {
+	_, address := serve(t, DefaultConfig(), newMemoryStore())
+	c, monitor := dial(t, address), dial(t, address)
+	c.want("+OK\r\n", "SELECT", "3")
+	c.want("+OK\r\n", "MULTI")
+	c.want("+QUEUED\r\n", "PING")
+	monitor.want("+OK\r\n", "MONITOR")
+	c.want("*1\r\n+PONG\r\n", "EXEC")
+	if got := monitor.reply(); !strings.Contains(got, " [3 ") || !strings.Contains(got, "PING") {
+		t.Errorf("got %q", got)
+	}
+}
