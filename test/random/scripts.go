@@ -10,7 +10,7 @@ var Scripts = []string{
 	"return 1",
 	"return {KEYS[1] or 'none', ARGV[1] or 'none', #KEYS, #ARGV}",
 	"if #KEYS == 0 then return 0 end return redis.call('incr', KEYS[1])",
-	"if #KEYS == 0 then return 0 end return redis.pcall('set', KEYS[1], ARGV[1] or 'x', 'px', 100000)",
+	"if #KEYS == 0 then return 0 end return redis.pcall('set', KEYS[1], ARGV[1] or 'x', 'px', 1000000)",
 	"if #KEYS == 0 then return 0 end if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end return 0",
 	"for i = 1, #KEYS do redis.call('sadd', KEYS[i], i, 'm' .. i) redis.call('expire', KEYS[i], 1000) end return #KEYS",
 	"for i = 1, #KEYS do redis.call('rpush', KEYS[i], unpack(ARGV)) end return 'done'",

@@ -21,7 +21,8 @@ func NewBrowser(t *testing.T) *Browser {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Browser{t, http.Client{Jar: guarded{jar, t}, Timeout: 30 * time.Second}}
+	transport := &http.Transport{DisableKeepAlives: true} // a POST is not repeated if it meets the close of an idle connection
+	return &Browser{t, http.Client{Transport: transport, Jar: guarded{jar, t}, Timeout: 30 * time.Second}}
 }
 
 // guarded is a cookie jar that checks the cookies that it gets.

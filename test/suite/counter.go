@@ -94,7 +94,7 @@ func WaitAll(t *testing.T, clients []*Counter, more int) {
 		ok, _, _ := c.State()
 		before = append(before, ok)
 	}
-	deadline := time.Now().Add(30 * time.Second)
+	deadline := time.Now().Add(2 * time.Minute) // several interpreters may have yet to start
 	for i, c := range clients {
 		for ; ; time.Sleep(5 * time.Millisecond) {
 			ok, _, failure := c.State()
