@@ -18,27 +18,9 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// serveNode starts something that speaks with agents like a node. answer returns the answer to a message, or to AUTH with a
-// password. It is an error if it begins with "-".
-func serveNode(t *testing.T, answer func(kind, message string) string) (address string) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			nc, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go serveConn(nc, answer)
-		}
-	}()
-	return l.Addr().String()
-}
-
-// dialNode is serveNode without the network, for tests in testing/synctest.
+// dialNode connects to something that speaks with agents like a node. answer returns the answer to a message, or to AUTH with a
+// password. It is an error if it begins with "-". Tests use it in testing/synctest: in real time, an agent leaves a node that
+// gets no processor for a quarter of a second.
 func dialNode(t *testing.T, answer func(kind, message string) string) func(string, time.Duration) (net.Conn, error) {
 	var served sync.WaitGroup
 	t.Cleanup(served.Wait)
@@ -113,15 +95,15 @@ func openedBy(protocol, commands int, members ...string) string {
 	return string(e.Buf)
 }
 
-func openAt(t *testing.T, address string) *Agent {
+func openAt(t *testing.T, dial func(string, time.Duration) (net.Conn, error)) *Agent {
 	t.Helper()
-	return openWithLog(t, address, slog.New(slog.DiscardHandler))
+	return openWithLog(t, "n1:1", dial, slog.New(slog.DiscardHandler))
 }
 
-func openWithLog(t *testing.T, address string, log *slog.Logger) *Agent {
+func openWithLog(t *testing.T, address string, dial func(string, time.Duration) (net.Conn, error), log *slog.Logger) *Agent {
 	t.Helper()
 	a, err := Open(Config{Nodes: []string{address}, User: "default", Password: func() (string, error) { return "", nil },
-		Timeout: time.Second, MaxBytes: 1 << 20, Logger: log})
+		Timeout: time.Second, MaxBytes: 1 << 20, Logger: log, Dial: dial})
 	if err != nil {
 		t.Fatal(err)
 	}

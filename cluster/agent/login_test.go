@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/cluster/socket"
 	"holdfast/fsm"
 )
 
@@ -56,13 +55,16 @@ func TestLateRefusals(t *testing.T) {
 }
 
 // An agent whose own user cannot log in notices as soon as others that its node does not answer any more.
-func TestSilentNodeOfStranger(t *testing.T) {
+func TestSilentNodeOfStranger(t *testing.T) { synctest.Test(t, testSilentNodeOfStranger) }
+
+func testSilentNodeOfStranger(t *testing.T) {
 	var silent atomic.Int32 // number of the node; 0 for none
 	ended := make(chan struct{})
 	defer close(ended)
-	var nodes []string
-	for i := range 2 {
-		nodes = append(nodes, serveNode(t, func(kind, message string) string {
+	nodes := []string{"n1:1", "n2:1"}
+	dial := map[string]func(string, time.Duration) (net.Conn, error){}
+	for i, address := range nodes {
+		dial[address] = dialNode(t, func(kind, message string) string {
 			switch {
 			case kind == "AUTH" && message != "right":
 				return "-WRONGPASS invalid username-password pair"
@@ -70,14 +72,14 @@ func TestSilentNodeOfStranger(t *testing.T) {
 				<-ended
 			}
 			return opened()
-		}))
+		})
 	}
 	a := openWithPassword(t, "wrong", func(address string, timeout time.Duration) (net.Conn, error) {
 		if k := silent.Load(); k > 0 && address == nodes[k-1] {
 			here, _ := net.Pipe()
 			return here, nil
 		}
-		return socket.Dial(address, timeout)
+		return dial[address](address, timeout)
 	}, nodes...)
 	u, err := a.Login(t.Context(), "app", "right")
 	if err != nil {
@@ -94,15 +96,17 @@ func TestSilentNodeOfStranger(t *testing.T) {
 
 // The password of a user changes, and the agent comes to another node. It knows then that the user's clients have to log in
 // again.
-func TestReplacedPassword(t *testing.T) {
+func TestReplacedPassword(t *testing.T) { synctest.Test(t, testReplacedPassword) }
+
+func testReplacedPassword(t *testing.T) {
 	var password atomic.Value
 	password.Store("old")
-	a := openWithPassword(t, "", nil, serveNode(t, func(kind, message string) string {
+	a := openWithPassword(t, "", dialNode(t, func(kind, message string) string {
 		if kind == "AUTH" && message != password.Load() {
 			return "-WRONGPASS invalid username-password pair"
 		}
 		return opened()
-	}))
+	}), "n1:1")
 	u, err := a.Login(t.Context(), "app", "old")
 	if err != nil {
 		t.Fatal(err)
@@ -125,12 +129,14 @@ func TestReplacedPassword(t *testing.T) {
 
 // The password changes while a write is on its way, and the node dies. The client hears at once that the outcome is not known:
 // more attempts would only be more wrong passwords.
-func TestReplacedPasswordDuringWrite(t *testing.T) {
+func TestReplacedPasswordDuringWrite(t *testing.T) { synctest.Test(t, testReplacedPasswordDuringWrite) }
+
+func testReplacedPasswordDuringWrite(t *testing.T) {
 	var password atomic.Value
 	password.Store("old")
 	arrived, ended := make(chan struct{}, 1), make(chan struct{})
 	defer close(ended)
-	a := openWithPassword(t, "", nil, serveNode(t, func(kind, message string) string {
+	a := openWithPassword(t, "", dialNode(t, func(kind, message string) string {
 		switch {
 		case kind == "AUTH" && message != password.Load():
 			return "-WRONGPASS invalid username-password pair"
@@ -141,7 +147,7 @@ func TestReplacedPasswordDuringWrite(t *testing.T) {
 			<-ended
 		}
 		return opened()
-	}))
+	}), "n1:1")
 	u, err := a.Login(t.Context(), "app", "old")
 	if err != nil {
 		t.Fatal(err)

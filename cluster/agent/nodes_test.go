@@ -43,9 +43,11 @@ func TestGoneClientKeepsNode(t *testing.T) {
 
 // An agent ends what it has for a user when the user's last client has gone for a while: an application may change its
 // password every hour. The others go on at the same node.
-func TestForgottenUsers(t *testing.T) {
+func TestForgottenUsers(t *testing.T) { synctest.Test(t, testForgottenUsers) }
+
+func testForgottenUsers(t *testing.T) {
 	var ended atomic.Int32
-	a := openAt(t, serveNode(t, func(kind, _ string) string {
+	a := openAt(t, dialNode(t, func(kind, _ string) string {
 		switch kind {
 		case "OPEN":
 			return opened()
@@ -105,7 +107,9 @@ func TestForgottenUsers(t *testing.T) {
 }
 
 // An agent that is older than its nodes says so: its clients may miss what is new there.
-func TestOldAgentSaysSo(t *testing.T) {
+func TestOldAgentSaysSo(t *testing.T) { synctest.Test(t, testOldAgentSaysSo) }
+
+func testOldAgentSaysSo(t *testing.T) {
 	for _, test := range []struct {
 		name               string
 		protocol, commands int // of the node
@@ -118,7 +122,7 @@ func TestOldAgentSaysSo(t *testing.T) {
 		{"nodes that do not say how many commands they have", status.AgentProtocol, 0, false},
 	} {
 		var log strings.Builder
-		a := openWithLog(t, serveNode(t, func(string, string) string { return openedBy(test.protocol, test.commands) }),
+		a := openWithLog(t, "n1:1", dialNode(t, func(string, string) string { return openedBy(test.protocol, test.commands) }),
 			slog.New(slog.NewTextHandler(&log, nil)))
 		if _, err := a.nodes.wait(t.Context()); err != nil {
 			t.Fatal(err)
@@ -152,7 +156,7 @@ func TestWrongPortIsNamed(t *testing.T) {
 		}
 	}()
 	var log strings.Builder
-	a := openWithLog(t, l.Addr().String(), slog.New(slog.NewTextHandler(&log, nil)))
+	a := openWithLog(t, l.Addr().String(), nil, slog.New(slog.NewTextHandler(&log, nil)))
 	<-asked
 	a.Close()
 	if !strings.Contains(log.String(), "is this its client port") {

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/fsm"
@@ -12,10 +13,12 @@ import (
 )
 
 // Long commands of several clients do not share a message: a node refuses one that is too long, and closes the connection.
-func TestLongCommandsGoAlone(t *testing.T) {
+func TestLongCommandsGoAlone(t *testing.T) { synctest.Test(t, testLongCommandsGoAlone) }
+
+func testLongCommandsGoAlone(t *testing.T) {
 	const length = 3 * maxBatchBytes
 	var longest atomic.Int64
-	a := openAt(t, serveNode(t, func(kind, message string) string {
+	a := openAt(t, dialNode(t, func(kind, message string) string {
 		if kind == "OPEN" {
 			return opened()
 		}
