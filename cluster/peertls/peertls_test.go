@@ -236,7 +236,6 @@ func TestCertificates(t *testing.T) {
 	node := fromFiles(t, ca.node(t, "n1.holdfast", time.Hour))
 	named := ca.node(t, "n1.holdfast", time.Hour)
 	named.Name = "n1.holdfast"
-	short := fromFiles(t, ca.node(t, "n1.holdfast", 3*time.Second))
 	for _, test := range []struct {
 		name         string
 		one, another *Credentials
@@ -250,7 +249,6 @@ func TestCertificates(t *testing.T) {
 		{"the name", fromFiles(t, named), node, ""},
 		{"another name", fromFiles(t, named), fromFiles(t, ca.node(t, "www", time.Hour)), "www, not n1.holdfast"},
 		{"a secret", node, secrets(t, NewSecret()), "the same secret"},
-		{"still valid", node, short, ""},
 	} {
 		for _, pair := range [][2]*Credentials{{test.one, test.another}, {test.another, test.one}} {
 			dialled, accepted := meet(t, pair[0], pair[1])
@@ -258,6 +256,12 @@ func TestCertificates(t *testing.T) {
 			if test.want == "" && err != nil || test.want != "" && (dialled == nil || accepted == nil || !strings.Contains(err.Error(), test.want)) {
 				t.Errorf("%s: %v and %v, want %q", test.name, dialled, accepted, test.want)
 			}
+		}
+	}
+	short := fromFiles(t, ca.node(t, "n1.holdfast", 3*time.Second)) // only now: the cases above may take that long
+	for _, pair := range [][2]*Credentials{{node, short}, {short, node}} {
+		if err := errors.Join(meet(t, pair[0], pair[1])); err != nil {
+			t.Errorf("still valid: %v", err)
 		}
 	}
 	time.Sleep(time.Until(short.Expires) + 10*time.Millisecond)

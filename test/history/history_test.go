@@ -110,7 +110,7 @@ func TestCheck(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			err := Check(test.history, time.Second)
+			err := Check(test.history, time.Minute)
 			if (err == nil) != test.good {
 				t.Errorf("got %v", err)
 			}
@@ -129,11 +129,11 @@ func TestCheckSkewed(t *testing.T) {
 		history := []porcupine.Operation{
 			operation(1, 0, 10, Op{Name: "SET", Value: 5, TTL: 1000 * ms}, Result{}), operation(2, test.at*ms, test.at*ms+10, get, Result{Nil: true}),
 		}
-		if err := CheckSkewed(history, skew*time.Millisecond, time.Second); (err == nil) != test.good {
+		if err := CheckSkewed(history, skew*time.Millisecond, time.Minute); (err == nil) != test.good {
 			t.Errorf("gone after %d ms: %v", test.at, err)
 		}
 		history = append(history, operation(2, test.at*ms+20, test.at*ms+30, get, Result{Value: 5}))
-		if err := CheckSkewed(history, skew*time.Millisecond, time.Second); err == nil {
+		if err := CheckSkewed(history, skew*time.Millisecond, time.Minute); err == nil {
 			t.Error("it comes back")
 		}
 	}

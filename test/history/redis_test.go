@@ -16,9 +16,19 @@ func TestRedisIsLinearizable(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer server.Kill()
-	recorder := Recorder{Addrs: []string{server.Addr, server.Addr, server.Addr, server.Addr, server.Addr, server.Addr}, Keys: 3, Turn: 500 * time.Millisecond, Rest: time.Millisecond, Seed: uint64(time.Now().UnixNano())}
+	recorder := Recorder{Addrs: []string{server.Addr, server.Addr, server.Addr, server.Addr, server.Addr, server.Addr}, Keys: 3, Turn: 500 * time.Millisecond, Rest: time.Millisecond, Seed: need.Seed(t)}
 	stop := make(chan struct{})
-	time.AfterFunc(3*time.Second, func() { close(stop) })
+	recorded := func() int {
+		recorder.registers.mu.Lock()
+		defer recorder.registers.mu.Unlock()
+		return len(recorder.registers.operations)
+	}
+	time.AfterFunc(3*time.Second, func() { // longer on a busy machine
+		for deadline := time.Now().Add(time.Minute); recorded() < 1000 && time.Now().Before(deadline); {
+			time.Sleep(10 * time.Millisecond)
+		}
+		close(stop)
+	})
 	operations, err := recorder.Run(stop)
 	if err != nil {
 		t.Fatal(err)
