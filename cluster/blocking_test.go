@@ -41,7 +41,7 @@ func TestWaitAtNewNode(t *testing.T) {
 // A node leads again after a while. What it knew about absent nodes is out of date, so clients keep their place.
 func TestOldAbsenceDoesNotCount(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	leader := c.leader()
 	n := c.nodes[leader]
 	go c.nodes[(leader+1)%3].Await(t.Context(), 1, call("BLPOP q 0"))

@@ -50,7 +50,7 @@ func TestBroadcastsToEarlierVersion(t *testing.T) { testBroadcasts(t, fsm.Versio
 
 func testBroadcasts(t *testing.T, version fsm.Version) {
 	t.Parallel()
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	links := c.nodes[0].peers.links([]string{"n2", "n3"})
 	for _, l := range links {
 		l.peer.Supports = uint64(version)

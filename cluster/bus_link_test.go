@@ -67,7 +67,7 @@ func TestAnnouncedFrame(t *testing.T) {
 	c := newCluster(t, 1, nil) // alone, because it measures memory
 	announce := func(kind byte, size uint32) *busConn {
 		t.Helper()
-		conn, _, err := c.nodes[0].dial(linkConn, c.bus[0], "", time.Second)
+		conn, _, err := c.nodes[0].dial(linkConn, c.bus[0], "", time.Minute)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"holdfast/cluster/peertls"
 	"holdfast/test/harness"
+	"holdfast/test/need"
 )
 
 // credentials returns those of some secrets, as Config wants them.
@@ -103,9 +104,13 @@ func TestStrangersLeaveRoom(t *testing.T) {
 		}
 		defer conn.Close()
 	}
-	l, err := c.nodes[1].dialLink(c.bus[0], "n1", time.Second)
+	began := time.Now()
+	l, err := c.nodes[1].dialLink(c.bus[0], "n1", time.Minute)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if took := time.Since(began); took > time.Second {
+		need.TooSlow(t, "a node waited %v behind silent connections", took)
 	}
 	l.close()
 	c.write(2, "SET k v")
@@ -281,6 +286,7 @@ func TestExpiredCertificate(t *testing.T) {
 	var log logged
 	all, present := replaceable(issue(time.Hour))
 	c := newCluster(t, 3, func(config *Config) {
+		undisturbed(config) // an election needs new connections
 		config.Credentials = present
 		config.Logger = slog.New(slog.NewTextHandler(&log, nil))
 	})
@@ -309,7 +315,7 @@ func TestExpiredCertificate(t *testing.T) {
 		}
 		return nil
 	})
-	if _, err := c.nodes[0].dialLink(c.bus[1], "n2", time.Second); err == nil || !strings.Contains(err.Error(), "expired or not yet valid") {
+	if _, err := c.nodes[0].dialLink(c.bus[1], "n2", time.Minute); err == nil || !strings.Contains(err.Error(), "expired or not yet valid") {
 		t.Errorf("a new connection: %v", err)
 	}
 	for i := range c.nodes {

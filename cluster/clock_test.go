@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -40,7 +41,9 @@ func (c testClocks) compareThree() bool {
 
 // There is no time before the clocks of a majority are known. After that they limit this node's
 // own.
-func TestClockIsLimited(t *testing.T) {
+func TestClockIsLimited(t *testing.T) { synctest.Test(t, testClockIsLimited) }
+
+func testClockIsLimited(t *testing.T) {
 	c := newTestClocks()
 	within := func(want int64) {
 		t.Helper()
@@ -105,7 +108,9 @@ func TestNothingBeforeClocksAreKnown(t *testing.T) {
 }
 
 // A clock is off if it differs from the median by certainly more than half of MaxClockSkew.
-func TestSkew(t *testing.T) {
+func TestSkew(t *testing.T) { synctest.Test(t, testSkew) }
+
+func testSkew(t *testing.T) {
 	c := newTestClocks()
 	off := func(id string, want bool) {
 		t.Helper()

@@ -86,6 +86,10 @@ func (c *testCluster) config(i int) Config {
 	return config
 }
 
+// undisturbed is for tests that need the leader to stay, or count its entries. On a busy machine the default timeout causes
+// elections, and a test may last until the first divergence check, which adds an entry after six seconds.
+func undisturbed(config *Config) { config.ElectionTimeout, config.DigestInterval = patience, 0 }
+
 // testLog returns where nodes write their log: nowhere, unless HOLDFAST_TEST_LOG is set.
 func testLog() io.Writer {
 	if os.Getenv("HOLDFAST_TEST_LOG") != "" {

@@ -43,11 +43,11 @@ func TestCommandPanics(t *testing.T) {
 				if got := n.Status().Counts.Panics; got != 3 {
 					return fmt.Errorf("n%d counts %d panics, want 3", i+1, got)
 				}
+				if alarm := fmt.Sprintf("node=n%d command=append", i+1); log.count(alarm) == 0 {
+					return fmt.Errorf("the log has no line with %q", alarm)
+				}
 				return nil
 			})
-			if alarm := fmt.Sprintf("node=n%d command=append", i+1); log.count(alarm) == 0 {
-				t.Errorf("the log has no line with %q", alarm)
-			}
 		}
 		c.same()
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -74,20 +75,25 @@ func (c *testCluster) replaced(i int) {
 
 func newNetworkedCluster(t *testing.T, electionTimeout time.Duration, change ...func(*Config)) (*testCluster, *network) {
 	network := newNetwork()
+	return network.cluster(t, electionTimeout, change...), network
+}
+
+// cluster starts three nodes on the network. They add no divergence check to the log, whose end decides elections.
+func (n *network) cluster(t *testing.T, electionTimeout time.Duration, change ...func(*Config)) *testCluster {
 	c := newCluster(t, 3, func(config *Config) {
-		config.ElectionTimeout = electionTimeout
-		network.alter(config)
+		config.ElectionTimeout, config.DigestInterval = electionTimeout, 0
+		n.alter(config)
 		for _, f := range change {
 			f(config)
 		}
 	})
 	t.Cleanup(func() { // first, because closing nodes wait for each other
-		network.slow(nil)
+		n.slow(nil)
 		for i := range c.nodes {
-			network.giveUp(c.config(i).ID)
+			n.giveUp(c.config(i).ID)
 		}
 	})
-	return c, network
+	return c
 }
 
 func TestCrashedLeaderIsReplacedAtOnce(t *testing.T) {
@@ -185,8 +191,10 @@ func TestCrashedLeaderOnSlowNetwork(t *testing.T) {
 // The last entries of a dead leader may still be on their way into a follower's log while the
 // followers compare. The follower that gets them has to stand for election, because it refuses its
 // vote to the other.
-func TestLastEntryOfCrashedLeader(t *testing.T) {
-	c, network := newNetworkedCluster(t, patience)
+func TestLastEntryOfCrashedLeader(t *testing.T) { synctest.Test(t, testLastEntryOfCrashedLeader) }
+
+func testLastEntryOfCrashedLeader(t *testing.T) {
+	c, network := newVirtualCluster(t, patience)
 	c.lead(2)
 	c.write(0, "SET a 1")
 	c.level()
@@ -320,8 +328,10 @@ func TestReadAfterElection(t *testing.T) {
 // leader and stays a candidate. If the leader then dies, the candidate must not refuse its vote for
 // ever. Here its vote is needed, because it is the only other node left, and its own log is too
 // short to win.
-func TestCandidateForgetsLeader(t *testing.T) {
-	c, network := newNetworkedCluster(t, time.Second)
+func TestCandidateForgetsLeader(t *testing.T) { synctest.Test(t, testCandidateForgetsLeader) }
+
+func testCandidateForgetsLeader(t *testing.T) {
+	c, network := newVirtualCluster(t, time.Second)
 	c.lead(0)
 	c.level()
 	n1, n2, n3 := c.nodes[0].raft(), c.nodes[1].raft(), c.nodes[2].raft()

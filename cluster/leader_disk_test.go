@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/cluster/storage"
@@ -13,17 +14,16 @@ import (
 // hand over again.
 func TestFullDiskHandsOverOnce(t *testing.T) {
 	t.Parallel()
-	for range 3 { // on a busy machine the better node may answer too late
-		if leader := leaderAfterFullDisk(t); leader == "n3" {
-			return
+	synctest.Test(t, func(t *testing.T) {
+		if leaderAfterFullDisk(t) != "n3" {
+			t.Error("a node leads whose clock is off")
 		}
-	}
-	t.Error("a node leads whose clock is off")
+	})
 }
 
 func leaderAfterFullDisk(t *testing.T) (leader string) {
 	disk := &fullDisk{FS: storage.SystemFS{}}
-	c := newCluster(t, 3, func(config *Config) {
+	c, _ := newVirtualCluster(t, DefaultConfig().ElectionTimeout, func(config *Config) {
 		switch config.ID {
 		case "n1":
 			config.FS = disk

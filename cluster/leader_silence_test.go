@@ -2,12 +2,13 @@ package cluster
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 // quietCluster makes n3 the leader, and then loses all messages between n3 and the unheard nodes.
 func quietCluster(t *testing.T, timeout time.Duration, unheard ...int) *testCluster {
-	c, network := newNetworkedCluster(t, timeout)
+	c, network := newVirtualCluster(t, timeout)
 	c.lead(2)
 	c.write(0, "SET a 1")
 	c.level()
@@ -23,7 +24,9 @@ func quietCluster(t *testing.T, timeout time.Duration, unheard ...int) *testClus
 }
 
 // The followers agree that a leader is silent before raft's first timer ends.
-func TestSilentLeaderIsReplaced(t *testing.T) {
+func TestSilentLeaderIsReplaced(t *testing.T) { synctest.Test(t, testSilentLeaderIsReplaced) }
+
+func testSilentLeaderIsReplaced(t *testing.T) {
 	const timeout = 3 * time.Second
 	c := quietCluster(t, timeout, 0, 1)
 	term := c.nodes[0].raft().CurrentTerm()
@@ -41,10 +44,9 @@ func TestSilentLeaderIsReplaced(t *testing.T) {
 }
 
 // If only one follower does not hear the leader, nothing changes.
-func TestUnheardByOne(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+func TestUnheardByOne(t *testing.T) { synctest.Test(t, testUnheardByOne) }
+
+func testUnheardByOne(t *testing.T) {
 	const timeout = time.Second
 	c := quietCluster(t, timeout, 0)
 	term := c.nodes[2].raft().CurrentTerm()
@@ -56,12 +58,11 @@ func TestUnheardByOne(t *testing.T) {
 
 // If a network's delays are always close to the election timeout, that does not cost a leader its
 // place.
-func TestSlowNetworkKeepsLeader(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+func TestSlowNetworkKeepsLeader(t *testing.T) { synctest.Test(t, testSlowNetworkKeepsLeader) }
+
+func testSlowNetworkKeepsLeader(t *testing.T) {
 	const timeout = time.Second
-	c, network := newNetworkedCluster(t, timeout)
+	c, network := newVirtualCluster(t, timeout)
 	network.slow(func(from, to string, kind byte) time.Duration { return timeout / 2 })
 	time.Sleep(5 * timeout) // it may cost one leader its place
 	leader := c.leader()

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/cluster/storage"
@@ -16,7 +17,7 @@ import (
 
 // A certain node can be made the leader. Writes only wait meanwhile.
 func TestLead(t *testing.T) {
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	var written atomic.Int64
 	stop, done := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -34,8 +35,9 @@ func TestLead(t *testing.T) {
 			written.Store(i)
 		}
 	}()
+	i := c.leader()
 	for round := range 6 {
-		i := (c.leader() + 1) % 3
+		i = (i + 1) % 3 // the former leader may not know yet that it was replaced
 		if err := c.nodes[i].Lead(context.Background()); err != nil {
 			t.Fatalf("round %d: n%d: %v", round, i+1, err)
 		}
@@ -132,9 +134,11 @@ func (f stallingFile) Datasync() error {
 }
 
 // If the next leader's log does not catch up, the leader does not hand over and keeps working.
-func TestTransferToStalled(t *testing.T) {
+func TestTransferToStalled(t *testing.T) { synctest.Test(t, testTransferToStalled) }
+
+func testTransferToStalled(t *testing.T) {
 	disk := &stallingDisk{end: make(chan struct{})}
-	c := newCluster(t, 3, func(config *Config) { config.FS = disk })
+	c, _ := newVirtualCluster(t, DefaultConfig().ElectionTimeout, func(config *Config) { config.FS = disk })
 	t.Cleanup(func() { close(disk.end) })
 	lead := c.leader()
 	leader, heir := c.nodes[lead], c.config((lead+1)%3)

@@ -79,7 +79,7 @@ func TestForget(t *testing.T) {
 
 // If a leader could not write a change of members, it must not use the new members.
 func TestUnwrittenChange(t *testing.T) {
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	lead := c.leader()
 	n, voter := c.nodes[lead], raft.ServerID(c.config((lead+1)%3).ID)
 	n.logHealth.Refuse(syscall.ENOSPC)

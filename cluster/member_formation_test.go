@@ -87,7 +87,7 @@ func TestRefusals(t *testing.T) {
 		select {
 		case <-n.Done():
 			return n.Err()
-		case <-time.After(5 * time.Second):
+		case <-time.After(time.Minute):
 			return nil
 		}
 	}

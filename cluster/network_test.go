@@ -13,15 +13,22 @@ type network struct {
 	wires  map[*cable]struct{}
 	delay  func(from, to string, kind byte) time.Duration // to is a bus address; negative: lost
 	greets bool                                           // hellos are exempt from delay
+
+	dial  func(address string, timeout time.Duration) (net.Conn, error)
+	ended <-chan struct{} // ends the goroutines of cables; nil: never
 }
 
-func newNetwork() *network { return &network{wires: map[*cable]struct{}{}} }
+func newNetwork() *network {
+	return &network{wires: map[*cable]struct{}{}, dial: func(address string, timeout time.Duration) (net.Conn, error) {
+		return net.DialTimeout("tcp", address, timeout)
+	}}
+}
 
 // alter makes a node use the network.
 func (n *network) alter(config *Config) {
 	id := config.ID
 	config.Dial = func(address string, timeout time.Duration) (net.Conn, error) {
-		conn, err := net.DialTimeout("tcp", address, timeout)
+		conn, err := n.dial(address, timeout)
 		if err != nil {
 			return nil, err
 		}
@@ -115,14 +122,20 @@ func (w *cable) late() time.Duration {
 }
 
 func (w *cable) run() {
-	for p := range w.parcels {
-		time.Sleep(time.Until(p.at))
-		if p.data == nil {
-			break
+	for closed := false; ; { // after the end, another Write or Close must not block
+		select {
+		case p := <-w.parcels:
+			if closed {
+				continue
+			}
+			time.Sleep(time.Until(p.at))
+			if closed = p.data == nil; closed {
+				w.Conn.Close()
+			} else {
+				w.Conn.Write(p.data)
+			}
+		case <-w.network.ended:
+			return
 		}
-		w.Conn.Write(p.data)
-	}
-	w.Conn.Close()
-	for range w.parcels { // another Write or Close must not block
 	}
 }

@@ -15,7 +15,7 @@ import (
 // A node that has the secret, but is broken or hostile, sends requests that this one could not recover
 // from. They are refused, and nothing of them is stored.
 func TestImpossibleRequests(t *testing.T) {
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	lead := c.leader()
 	leader, follower := c.nodes[lead], c.nodes[(lead+1)%3]
 	c.write(lead, "SET k v")
@@ -121,7 +121,7 @@ func TestAnnouncedRequest(t *testing.T) {
 		"\x00\xdf\xff\xff\xff\xff",                                // fields
 		"\x00\x81\xdb\xff\xff\xff\xff",                            // name of a field
 	} {
-		conn, err := c.nodes[0].dialRaft("n2", time.Second)
+		conn, err := c.nodes[0].dialRaft("n2", time.Minute)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -22,7 +22,7 @@ import (
 // A snapshot arrives late, and the follower has caught up in the meantime. It must not install the
 // snapshot: it would lose what has been acknowledged since.
 func TestLateSnapshot(t *testing.T) {
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	lead := c.leader()
 	leader, follower := c.nodes[lead], c.nodes[(lead+1)%3]
 	for k := range 20 {
@@ -76,7 +76,7 @@ func (d *slowSnapshot) Open(path string, flag int) (storage.File, error) {
 // continues from the leader's.
 func TestSnapshotDuringSnapshot(t *testing.T) {
 	disk := &slowSnapshot{began: make(chan struct{}), end: make(chan struct{})}
-	c := newCluster(t, 3, func(config *Config) { config.FS = disk })
+	c := newCluster(t, 3, func(config *Config) { undisturbed(config); config.FS = disk })
 	lead := c.leader()
 	leader, follower := c.nodes[lead], c.nodes[(lead+1)%3]
 	c.write(lead, "SET k v")
@@ -116,7 +116,7 @@ func TestSnapshotDuringSnapshot(t *testing.T) {
 // A follower commits only entries that the leader has shown to have as well, even if the leader's
 // commit index is higher. A former leader may have others after them, which it could not commit.
 func TestUncommittedSuffix(t *testing.T) {
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	lead := c.leader()
 	leader, follower := c.nodes[lead], c.nodes[(lead+1)%3]
 	c.write(lead, "SET k v")
@@ -156,7 +156,7 @@ func TestUncommittedSuffix(t *testing.T) {
 // of the next leader, which begin right after the snapshot or before its end.
 func TestStaleSuffixBehindSnapshot(t *testing.T) {
 	for _, back := range []uint64{0, 500} {
-		c := newCluster(t, 3, nil)
+		c := newCluster(t, 3, undisturbed)
 		lead := c.leader()
 		leader, follower, other := c.nodes[lead], c.nodes[(lead+1)%3], c.nodes[(lead+2)%3]
 		c.write(lead, "SET k v")
@@ -294,7 +294,7 @@ func target(n *Node) (raft.ServerID, raft.ServerAddress) {
 // for the machine do not count, or a node could wait for ever.
 func TestCommitInSteps(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	c.write(0, "SET k v")
 	for range 3 { // each new leader begins with an entry of its own
 		c.eventually(func() error { return c.nodes[c.leader()].TransferLeadership(t.Context()) })

@@ -16,7 +16,7 @@ import (
 // entry too, nobody applies it, and the leader confirms nothing to another node.
 func TestLeaderSyncsLate(t *testing.T) {
 	disk := &stallingDisk{end: make(chan struct{})}
-	c := newCluster(t, 3, func(config *Config) { config.FS, config.ElectionTimeout = disk, 5*time.Second })
+	c := newCluster(t, 3, func(config *Config) { undisturbed(config); config.FS = disk })
 	lead := c.leader()
 	leader, follower := c.nodes[lead], c.nodes[(lead+1)%3]
 	c.write(lead, "SET k v")

@@ -42,9 +42,14 @@ func TestCatchUpPriority(t *testing.T) {
 		{0, first - behindEntries, 0, false},
 		{second, first, 0, true}, {0, second - behindEntries - 1, 0, true}, {0, second - behindEntries, 0, false}, {0, second, 0, false},
 	}
+	var behindFor time.Duration
 	for _, step := range steps {
 		tell(step.committed)
-		n.behindSince = n.behindSince.Add(-step.after)
+		if behindFor += step.after; n.behindSince.IsZero() {
+			behindFor = 0
+		} else { // real time does not count: on a busy machine an entry with low priority may take seconds
+			n.behindSince = time.Now().Add(-behindFor)
+		}
 		stateMachine{n}.Apply(&raft.Log{Index: step.index, Data: fsm.AppendCheck(nil, 1)})
 		if got := n.applyThread.jobs != nil; got != step.low {
 			t.Errorf("entry %d is applied with low priority: %v", step.index, got)

@@ -133,7 +133,7 @@ func (c *testCluster) emptyFollower() (lost int) {
 }
 
 func TestEmptiedDiskComesBackAsNonVoter(t *testing.T) {
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	c.write(0, "SET k v")
 	lost := c.emptyFollower()
 	leader := c.nodes[c.leader()]
@@ -150,7 +150,7 @@ func TestEmptiedDiskComesBackAsNonVoter(t *testing.T) {
 
 // A snapshot can be taken right after a change of members, even if nothing was written since.
 func TestSnapshotAfterChangeOfMembers(t *testing.T) {
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	c.write(0, "SET k v")
 	lost := c.emptyFollower()
 	c.start(lost)

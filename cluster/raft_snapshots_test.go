@@ -77,8 +77,10 @@ func TestNoRoomForSnapshot(t *testing.T) {
 	const lead, behind = 0, 1
 	c.stop(behind)
 	c.fillSegments(lead)
-	if err := c.nodes[lead].Save(context.Background()); err != nil {
-		t.Fatal(err)
+	for _, i := range []int{lead, 2} { // either may lead by now
+		if err := c.nodes[i].Save(context.Background()); err != nil {
+			t.Fatal(err)
+		}
 	}
 	disk.full.Store(true)
 	c.start(behind)

@@ -11,7 +11,7 @@ import (
 // term. A node of another term may have elected another leader already.
 func TestAskerIsQuorum(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	c.write(0, "SET k v")
 	at := c.leader()
 	leader, follower := c.nodes[at], c.nodes[(at+1)%3]
@@ -49,7 +49,7 @@ func TestAskerIsQuorum(t *testing.T) {
 // not ask another node.
 func TestReadAfterOwnWrite(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	at := c.leader()
 	const reads = 50
 	before := c.nodes[at].roundNumber.Load()

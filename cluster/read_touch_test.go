@@ -10,7 +10,7 @@ import (
 
 // newTouched returns a cluster in which the key s has 20 seconds left and, by a policy, 20 seconds more.
 func newTouched(t *testing.T) *testCluster {
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	c.write(0, "POLICY SET s touch 100%")
 	c.write(0, "SET s v EX 10")
 	c.write(0, "EXPIRE s 20")

@@ -11,7 +11,7 @@ import (
 // A node that has not applied the log yet, as after a start, knows the present users all the same.
 func TestUsersOfNodeThatIsBehind(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	behind := c.nodes[(c.leader()+1)%3]
 	learn := func(caughtUp bool, want string) {
 		t.Helper()

@@ -25,14 +25,28 @@ func newQuarantined(t *testing.T, size int) *quarantined {
 	q := &quarantined{}
 	q.held.Store(true)
 	q.testCluster = newCluster(t, size, func(config *Config) {
-		config.DigestInterval = 100 * time.Millisecond
+		config.ElectionTimeout, config.DigestInterval = patience, 100*time.Millisecond
 		dial := config.Dial
 		config.Dial = func(address string, timeout time.Duration) (net.Conn, error) {
 			conn, err := dial(address, timeout)
 			return withoutStates{conn, &q.held}, err
 		}
 	})
-	q.nextCheck(time.Now().Add(time.Hour))
+	later := time.Now().Add(time.Hour)
+	q.eventually(func() error { // a check that is under way schedules the next one when it is applied
+		q.nextCheck(later)
+		q.write(0, "DEL k")
+		q.caughtUp()
+		for _, n := range q.nodes {
+			n.digests.mu.Lock()
+			last := n.digests.last
+			n.digests.mu.Unlock()
+			if !last.Equal(later) {
+				return errors.New("the checks go on")
+			}
+		}
+		return nil
+	})
 	return q
 }
 
@@ -202,7 +216,7 @@ func TestWaitIsNoWork(t *testing.T) {
 
 // A repair takes the leader's state, and adds what this node's own log has since.
 func TestRepairReplays(t *testing.T) {
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	lead := c.leader()
 	n := c.nodes[(lead+1)%3]
 	c.write(lead, "INCR n")
@@ -274,7 +288,14 @@ func TestDivergedNodeIsNoSuccessor(t *testing.T) {
 	corrupt(t, q.nodes[i])
 	q.wantQuarantined(i)
 	others := []string{q.nodes[i].identity.NodeID, q.nodes[fit].identity.NodeID}
-	if got := q.nodes[lead].successor(others); got != others[1] {
+	var got string
+	q.eventually(func() error {
+		if got = q.nodes[lead].successor(others); got == "" {
+			return errors.New("no node has answered in time")
+		}
+		return nil
+	})
+	if got != others[1] {
 		t.Errorf("leadership would go to %q, want %q", got, others[1])
 	}
 	q.stop(lead)

@@ -87,7 +87,7 @@ func TestAgentRegistersTwice(t *testing.T) {
 // Requests of an agent that has been forgotten never run, wherever they were meanwhile.
 func TestForgottenAgent(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	a := &testAgent{c: c}
 	a.register(0)
 	a.send(0, a.group("SET k before"))
@@ -214,7 +214,7 @@ func TestControlAfterWrite(t *testing.T) {
 // Clients can write while very many agents come and go.
 func TestWritesBetweenAgents(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	leader := c.leader()
 	var agents sync.WaitGroup
 	stop := make(chan struct{})
@@ -232,12 +232,14 @@ func TestWritesBetweenAgents(t *testing.T) {
 			}
 		})
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
+	begun := time.Now()
 	for range 20 {
-		if _, err := c.nodes[leader].Write(ctx, groupOf("SET k v"), 1<<20); err != nil {
+		if _, err := c.nodes[leader].Write(t.Context(), groupOf("SET k v"), 1<<20); err != nil {
 			t.Fatal(err)
 		}
+	}
+	if took := time.Since(begun); took > 10*time.Second {
+		need.TooSlow(t, "20 writes took %v", took)
 	}
 }
 

@@ -53,7 +53,7 @@ func (c *testCluster) pipeline(i int, pipeline string) (replies string, parts in
 // The reads and writes of a pipeline need one entry, through every node.
 func TestMixedGroup(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	var writes sync.WaitGroup
 	stop := make(chan struct{})
 	for i := range c.nodes { // others share the entries
@@ -112,7 +112,7 @@ func TestMixedGroupsThroughLeaderChanges(t *testing.T) {
 // While the leader has an older version, each change between reads and writes takes a request of its
 // own.
 func TestMixedGroupWithOldLeader(t *testing.T) {
-	c := newCluster(t, 3, nil)
+	c := newCluster(t, 3, undisturbed)
 	lead := c.leader()
 	follower := (lead + 1) % 3
 	c.nodes[follower].peers.link(c.nodes[lead].identity.NodeID).peer.Supports = 1
