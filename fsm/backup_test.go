@@ -41,7 +41,7 @@ func backupOf(t testing.TB, m *Machine) []byte {
 func TestBackupHasAllButTheCluster(t *testing.T) {
 	want, m := backedUpMachine(t), backedUpMachine(t)
 	m.dedup.register(1, "n1", 1, 0)
-	runAll(t, m, "CONFIG|SET|node-memory|9000000|backup-record|{}|move-source|hunter2", "WATCH|1|k", "AWAIT|2|BLPOP|q|0")
+	runAll(t, m, "CONFIG|SET|node-memory|9000000|backup-record|{}|move-state|hunter2", "WATCH|1|k", "AWAIT|2|BLPOP|q|0")
 	file := backupOf(t, m)
 	if keys, err := CheckBackup(bytes.NewReader(file)); keys != 3 || err != nil {
 		t.Errorf("%d keys, %v", keys, err)

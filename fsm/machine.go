@@ -250,7 +250,7 @@ func (m *Machine) applyOnce(tx *Tx, from *origin, seq uint64, request *Request) 
 	} else if !unchanged {
 		reply = NilArray
 	} else if request.Multi {
-		reply = tx.exec(request.Calls)
+		reply = tx.exec(request.Calls, request.Stage.Number != 0)
 	} else {
 		reply = tx.answer(request.Calls[0])
 	}

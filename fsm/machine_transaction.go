@@ -9,7 +9,7 @@ import (
 // exec runs the commands of a transaction. As in Redis, an error of a command is that command's reply. But Redis would have
 // run a command that exceeds one of our limits, and its clients do not expect half a transaction. So from version 3 on one
 // rollback spans all commands, and such a limit undoes them and fails the EXEC.
-func (tx *Tx) exec(calls []Call) Reply {
+func (tx *Tx) exec(calls []Call, staged bool) Reply {
 	var b Builder
 	b.Array(len(calls))
 	tx.multi = true
@@ -21,13 +21,19 @@ func (tx *Tx) exec(calls []Call) Reply {
 		return b.Reply()
 	}
 	before, wasFull, others := tx.begin(), tx.full, tx.replied
-	tx.atomic, tx.replied = true, 0 // the outcome must not depend on the replies to other clients
+	tx.atomic, tx.replied = true, 0                // the outcome must not depend on the replies to other clients
+	shortLeft := tx.m.maxReplies() + 16*len(calls) // Tx.leavesOut does not bound short replies, and staging admits millions
 	for _, call := range calls {
 		var reply Reply
 		if !wasFull && tx.m.room() < 0 && mayGrow(call) {
 			reply = ErrorReply(errOOM)
 		} else {
 			reply = tx.answer(call)
+		}
+		if staged && len(reply) <= shortReplyBytes {
+			if shortLeft -= len(reply); shortLeft < 0 {
+				reply = tx.errorReply(errLongReply)
+			}
 		}
 		if !tx.m.rollback.recording || ExceedsLimit(reply) { // Tx.handle may have rolled back already
 			tx.rollback(before)

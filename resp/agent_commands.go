@@ -151,16 +151,19 @@ func agentWrite(c *conn, message *wire.Decoder) ([]byte, error) {
 	refusals := make([]fsm.Reply, len(sent.Requests))
 	rows, calls := make([]*row, 0, len(sent.Requests)), make([]fsm.Call, 0, len(sent.Requests))
 	for i, request := range sent.Requests {
-		request.User, request.Read = "", true
+		request.User, request.Read = "", !request.Multi
 		first := len(rows)
 		for _, call := range request.Calls {
 			row, err := c.checkForAgent(call)
+			if request.Stage.Number != 0 && fsm.Waits(call.Args) { // UNAWAIT needs no permission
+				err = errNotForAgents
+			}
 			if err != nil {
 				refusals[i], rows, calls = errorReply(err), rows[:first], calls[:first]
 				break
 			}
 			rows, calls = append(rows, row), append(calls, call)
-			request.Read = request.Read && !request.Multi && row.run == nil && !row.Writes(call.Args)
+			request.Read = request.Read && row.run == nil && !row.Writes(call.Args)
 			if c.needsACLInKeyspace(row) {
 				request.User, request.Read = c.user.Name, false
 			}

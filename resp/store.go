@@ -151,7 +151,7 @@ type Upstream interface {
 	// LoggedIn reports whether the nodes let the user in, as far as is known.
 	LoggedIn() bool
 
-	// LearnRights asks a node what the user may do now. Users returns it then.
+	// LearnRights asks a node what the user may do now. Users returns it then, and Status has MaxStaged.
 	LearnRights(ctx context.Context) error
 
 	// Login returns the Store for another user. Leave has to be called when it is not needed any more.

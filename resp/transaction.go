@@ -135,7 +135,7 @@ func (c *conn) callTransaction(t *transaction, request fsm.Request, write bool) 
 	case t.large > 0:
 		c.server.largeQueued.Add(t.large) // the commands stay in memory for as long as the parts take
 		defer c.server.largeQueued.Add(-t.large)
-		return c.writeStaged(request)
+		return c.writeStaged(t, request)
 	case write || request.Watch != 0:
 		return c.writeRequest(request)
 	case len(request.Calls) == 0:

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bytes"
 	"fmt"
 
 	"holdfast/fsm"
@@ -9,11 +10,16 @@ import (
 // partBytes is the size of the parts of a large transaction. Other clients' writes are replicated between them.
 const partBytes = 2 << 20
 
+var errPartLost = fsm.NewError("CLUSTERDOWN", "its commands could not be replicated in time")
+
 // reserveLarge accounts for a transaction that has outgrown the limits of this server, which are those of one log entry. All
 // such transactions together may have as much as the cluster can stage. If it can stage none, the error is exceeded.
 func (c *conn) reserveLarge(bytes int64, exceeded error) error {
 	t := c.multi
 	if t.most == nil {
+		if upstream, ok := c.store.(Upstream); ok {
+			upstream.LearnRights(c.ctx) // if no node answers, the last bound holds
+		}
 		t.most = new(c.store.Status().MaxStaged)
 	}
 	switch most := *t.most; {
@@ -32,7 +38,7 @@ func (c *conn) reserveLarge(bytes int64, exceeded error) error {
 }
 
 // writeStaged replicates the commands of a large transaction in parts, and then runs them: see fsm.Stage.
-func (c *conn) writeStaged(request fsm.Request) (reply fsm.Reply, err error) {
+func (c *conn) writeStaged(t *transaction, request fsm.Request) (reply fsm.Reply, err error) {
 	step := fsm.Request{Multi: true, User: request.User, Stage: fsm.Stage{Number: c.server.lastWatchID.Add(1)}}
 	defer func() {
 		if err != nil || reply.IsError() || string(reply) == string(fsm.NilArray) {
@@ -41,9 +47,9 @@ func (c *conn) writeStaged(request fsm.Request) (reply fsm.Reply, err error) {
 		}
 	}()
 	for calls := request.Calls; len(calls) > 0; step.Stage.Parts++ {
-		n, bytes := 1, fsm.QueuedBytes(calls[0].Args)
+		n, size := 1, fsm.QueuedBytes(calls[0].Args)
 		for ; n < len(calls); n++ {
-			if bytes += fsm.QueuedBytes(calls[n].Args); bytes > partBytes {
+			if size += fsm.QueuedBytes(calls[n].Args); size > partBytes {
 				break
 			}
 		}
@@ -52,9 +58,15 @@ func (c *conn) writeStaged(request fsm.Request) (reply fsm.Reply, err error) {
 		if err != nil {
 			reply = errorReply(err)
 		}
-		if reply.IsError() {
-			return fsm.Aborted(reply), nil // whatever became of this part, no command has run
+		if bytes.HasPrefix(reply, []byte("-UNCERTAIN")) {
+			reply = errorReply(errPartLost) // whatever became of it, no command has run
 		}
+		if reply.IsError() {
+			return fsm.Aborted(reply), nil
+		}
+	}
+	if !c.waitForPauseOfAll(t.rows, t.calls) { // one may have begun meanwhile
+		return nil, errNoReply
 	}
 	step.Calls, step.Watch = nil, request.Watch
 	return c.writeRequest(step)

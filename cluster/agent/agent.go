@@ -68,6 +68,8 @@ type Agent struct {
 	mu     sync.Mutex
 	users  map[credentials]*User
 	rights atomic.Pointer[fsm.Users] // of all users
+
+	maxStaged atomic.Int64 // see LearnRights
 }
 
 type credentials struct{ name, password string }

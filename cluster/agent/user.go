@@ -67,7 +67,7 @@ func (u *User) LearnUsers(ctx context.Context) (bool, error) {
 	return err == nil, err
 }
 
-// LearnRights asks a node what the user may do now.
+// LearnRights asks a node what the user may do now, and for the MaxStaged of Status.
 func (u *User) LearnRights(ctx context.Context) error {
 	answer, err := u.ask(ctx, "OPEN", nil)
 	if err != nil {
@@ -76,6 +76,7 @@ func (u *User) LearnRights(ctx context.Context) error {
 	said, err := readWelcome(answer)
 	if err == nil {
 		u.agent.learnRights(said.user)
+		u.agent.maxStaged.Store(said.maxStaged)
 	}
 	return err
 }
@@ -92,10 +93,10 @@ func (u *User) Status() status.Status {
 	nodes.mu.Lock()
 	defer nodes.mu.Unlock()
 	if nodes.current == nil {
-		return status.Status{}
+		return status.Status{MaxStaged: u.agent.maxStaged.Load()}
 	}
 	return status.Status{NodeID: nodes.said.nodeID, LeaderID: nodes.said.nodeID, PendingWrites: u.outbox.Pending(), KnowsMoves: true,
-		MaxStaged: nodes.said.maxStaged}
+		MaxStaged: u.agent.maxStaged.Load()}
 }
 
 // Login returns the keyspace for another user. The nodes check the password each time. Leave has to be called when it is not

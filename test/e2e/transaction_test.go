@@ -27,13 +27,26 @@ func queueLarge(t *testing.T, conn *harness.Conn, sets, valueBytes int) {
 	}
 }
 
+// awaitMaxMemory waits for the limit that the leader of a new cluster sets.
+func awaitMaxMemory(t *testing.T, c *harness.Cluster) {
+	t.Helper()
+	for _, n := range c.Nodes {
+		suite.Poll(t, func() error {
+			if info, err := n.Info("memory"); err != nil || info["maxmemory"] == "0" {
+				return fmt.Errorf("%s has no maxmemory: %v", n, err)
+			}
+			return nil
+		})
+	}
+}
+
 // A transaction that needs many log entries runs once, although the leader dies between them.
 func TestLargeTransactionSurvivesLeader(t *testing.T) {
 	t.Parallel()
 	const sets = 700
 	c := suite.Start(t, "--maxmemory", "400mb")
-	agent := suite.StartAgent(t, c, 0)
-	conn := suite.DialNode(t, agent)
+	conn := suite.DialNode(t, suite.StartAgent(t, c, 1))
+	awaitMaxMemory(t, c)
 	queueLarge(t, conn, sets, 100_000)
 	leader, err := c.Leader()
 	if err != nil {
@@ -67,7 +80,8 @@ func TestLargeTransactionSurvivesLeader(t *testing.T) {
 func TestLargestTransactions(t *testing.T) {
 	need.Quiet(t)
 	c := suite.Start(t, "--maxmemory", "2gb")
-	for _, server := range []*harness.Node{suite.StartRedis(t), c.Nodes[1], suite.StartAgent(t, c, 0)} {
+	awaitMaxMemory(t, c)
+	for _, server := range []*harness.Node{suite.StartRedis(t), c.Nodes[1], suite.StartAgent(t, c, 1)} {
 		conn := suite.DialNode(t, server)
 		for sets, valueBytes := range map[int]int{1_000_000: 10, 250_000: 1000, 250: 1_000_000} {
 			queueLarge(t, conn, sets, valueBytes)
@@ -80,4 +94,13 @@ func TestLargestTransactions(t *testing.T) {
 		}
 	}
 	suite.Agree(t, c)
+}
+
+// A transaction without commands still reaches the keyspace if it watches keys.
+func TestEmptyTransactionThroughAgent(t *testing.T) {
+	t.Parallel()
+	conn := suite.DialNode(t, suite.StartAgent(t, suite.Start(t), 1))
+	if replies, err := conn.Pipeline([]string{"WATCH", "k"}, []string{"MULTI"}, []string{"EXEC"}); fmt.Sprint(replies) != "[OK OK []]" {
+		t.Errorf("got %v, %v", replies, err)
+	}
 }
