@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -59,6 +60,36 @@ func TestRestart(t *testing.T) {
 			out, err := cmd.CombinedOutput()
 			if got := strings.ReplaceAll(string(out), fmt.Sprint(cmd.Process.Pid), "PID"); got != want || err != nil {
 				t.Errorf("got %q, %v, want %q", got, err, want)
+			}
+		})
+	}
+}
+
+// systemd must not restart a node whose next start would fail alike.
+func TestFinalFailuresAreWrongSettings(t *testing.T) {
+	if flag, child := os.LookupEnv("TEST_SERVE"); child {
+		os.Args = []string{"holdfast", "serve", "--listen=127.0.0.1:0", "--bus=127.0.0.1:0", flag}
+		main()
+		return
+	}
+	t.Parallel()
+	for flag, want := range map[string]string{
+		"--restore-from=missing.rdb": "nothing was restored",
+		"--dir=locked":               "permission denied",
+		"--dir=locked/data":          "permission denied",
+	} {
+		t.Run(flag, func(t *testing.T) {
+			if strings.Contains(flag, "locked") && os.Geteuid() == 0 {
+				t.Skip("root can write anywhere")
+			}
+			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestFinalFailuresAreWrongSettings$", "-test.timeout", "1m")
+			cmd.Dir, cmd.Env = t.TempDir(), []string{"TEST_SERVE=" + flag, notifySocket + "=absent"}
+			if err := os.Mkdir(filepath.Join(cmd.Dir, "locked"), 0o500); err != nil {
+				t.Fatal(err)
+			}
+			out, err := cmd.CombinedOutput()
+			if cmd.ProcessState.ExitCode() != 78 || !strings.Contains(string(out), want) {
+				t.Errorf("got %v, want status 78 and %q:\n%s", err, want, out)
 			}
 		})
 	}

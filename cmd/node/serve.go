@@ -4,15 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net"
 	"net/http"
 	"runtime/debug"
 	"strings"
+	"syscall"
 	"time"
 
 	"holdfast/cluster"
 	"holdfast/cluster/socket"
+	"holdfast/cmd/node/internal/backups"
 	"holdfast/cmd/node/internal/certs"
 	"holdfast/cmd/node/internal/console"
 	"holdfast/cmd/node/internal/proc"
@@ -31,7 +34,7 @@ func (s *serveCommand) Run() error {
 	if errors.Is(err, cluster.ErrRejoin) || errors.Is(err, cluster.ErrTransferStuck) {
 		return d.restart(err)
 	}
-	if err != nil && !d.configured {
+	if err != nil && !d.configured || backups.IsFinal(err) {
 		return wrongSetting{err}
 	}
 	return err
@@ -96,6 +99,9 @@ func (s *serveCommand) serve(d *daemon) error {
 		s.upgrade.settle(s.Dir)
 	}
 	node, err := cluster.Open(context.Background(), clusterConfig)
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) { // as for a dir outside the unit's ReadWritePaths
+		return wrongSetting{err}
+	}
 	if err != nil {
 		return err
 	}

@@ -48,16 +48,20 @@ func NewRestore(from string, sessions bool, access Access, log *slog.Logger) (*R
 // finalError is a failure that another attempt would repeat.
 type finalError struct{ error }
 
+func (f finalError) Unwrap() error { return f.error }
+
+// IsFinal reports whether an error is that of a restore which another attempt would repeat.
+func IsFinal(err error) bool { return errors.As(err, new(finalError)) }
+
 // Load is a cluster.Config.Seed. It waits for a store that is down or refuses, and never falls back to an older backup or to none.
 func (r *Restore) Load(ctx context.Context) (*fsm.Machine, error) {
 	for {
 		machine, err := r.load(ctx)
-		var final finalError
 		switch {
 		case err == nil:
 			return machine, nil
-		case errors.As(err, &final):
-			return nil, fmt.Errorf("restore-from: %w", final.error)
+		case IsFinal(err):
+			return nil, fmt.Errorf("restore-from: %w", err)
 		case ctx.Err() == nil:
 			r.log.Error("restore failed; retrying", "error", err)
 		}
