@@ -13,6 +13,8 @@ VOLUME /data
 # Flags, and variables that are set for the container, override these. HOLDFAST_IMAGE_LISTEN yields to HOLDFAST_LISTEN,
 # and an agent follows it only with protected mode off.
 ENV HOLDFAST_DIR=/data HOLDFAST_IMAGE_LISTEN=:6379 HOLDFAST_HTTP=:8080
+# There is no /tmp, and an import from a pipe needs a temporary file.
+ENV TMPDIR=/data
 # The ports for clients, for other nodes and for HTTP.
 EXPOSE 6379 16379 8080
 

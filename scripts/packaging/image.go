@@ -17,7 +17,7 @@ func imageConfig() object {
 	return object{
 		"User":         fmt.Sprintf("%d:%d", imageUser, imageUser),
 		"Entrypoint":   []string{"/holdfast"},
-		"Env":          []string{"HOLDFAST_DIR=/data", "HOLDFAST_IMAGE_LISTEN=:6379", "HOLDFAST_HTTP=:8080"},
+		"Env":          []string{"HOLDFAST_DIR=/data", "HOLDFAST_IMAGE_LISTEN=:6379", "HOLDFAST_HTTP=:8080", "TMPDIR=/data"},
 		"ExposedPorts": object{"6379/tcp": object{}, "16379/tcp": object{}, "8080/tcp": object{}},
 		"Volumes":      object{"/data": object{}},
 		"Healthcheck": object{"Test": []string{"CMD", "/holdfast", "health", "127.0.0.1:8080"},
