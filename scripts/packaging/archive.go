@@ -14,12 +14,18 @@ func (r *release) archive(p platform) error {
 	if err != nil {
 		return err
 	}
-	files, err := readFiles(".", "README.md", "docs", "scripts/monitoring")
+	files, err := readManual(".")
 	if err != nil {
 		return err
 	}
 	files = append(files, file{name: "holdfast", mode: 0o755, data: program}, file{name: noticesName, mode: 0o644, data: r.notices})
 	return r.write(r.name(p)+".tar.gz", compress(r.tar(below(r.name(p), files))))
+}
+
+// readManual reads the manual of a checkout, and the files that it tells an operator to use.
+func readManual(checkout string) ([]file, error) {
+	return readFiles(checkout, "README.md", "docs", "scripts/monitoring", "scripts/chart",
+		"scripts/packaging/holdfast.service", "scripts/packaging/holdfast-agent.service")
 }
 
 var chartVersion = regexp.MustCompile(`(?m)^(version|appVersion): *"?([^"\s]*)`)
