@@ -7,8 +7,9 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: [] # [{name: ...}]
 
-# A Secret with the keys "secret" (between nodes) and "password" (of the user default). Without one, the chart
-# generates both and keeps them. Tools that only render the chart, such as Argo CD, need one.
+# A Secret with the keys "secret" (between nodes), "password" (of the user default) and, for serviceMonitor, "username"
+# (the word default). Without one, the chart generates and keeps it. Tools that only render the chart, such as Argo CD,
+# need one.
 existingSecret: ""
 
 # Flags of a node, without the dashes: {maxmemory: 200mb, log-level: debug}.
@@ -42,8 +43,12 @@ networkPolicy:
 
 tls:
   # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. The nodes then refuse plaintext clients.
-  # The certificate must name NAME.NAMESPACE.svc and *.NAME-nodes.NAMESPACE.svc.
+  # The certificate must name NAME.NAMESPACE.svc and *.NAME-nodes.NAMESPACE.svc. NAME is the release's name, followed
+  # by -holdfast unless it contains that word: the release db has the NAME db-holdfast.
   secret: ""
+  # Accept plaintext clients too. To add TLS to a running release, set this together with secret, switch the agents
+  # and other clients to TLS, then unset it.
+  allowPlaintext: false
 
 # These two need the Prometheus Operator.
 serviceMonitor:
@@ -52,7 +57,9 @@ serviceMonitor:
   interval: 15s
   secret: "" # with the keys "username" and "password"; default: the nodes' Secret
 alerts:
-  enabled: false # the rules cover every cluster that a Prometheus scrapes, so enable them in one release
+  # The rules cover every cluster that a Prometheus scrapes, so enable them in one release. Only HoldfastAbsent (all pods
+  # are gone) watches just that release, or without serviceMonitor whether any cluster is left.
+  enabled: false
   labels: {}
 
 backup:

@@ -81,11 +81,31 @@ func TestChartOptions(t *testing.T) {
 	}
 }
 
+func TestChartConditions(t *testing.T) {
+	need.Programs(t, helm)
+	for _, test := range []struct {
+		values, text string
+		want         bool
+	}{
+		{"replicas=3", "HOLDFAST_TLS_LISTEN", true},
+		{"tls.allowPlaintext=true", "HOLDFAST_TLS_LISTEN", false},
+		{"replicas=3", "replacement: holdfast/ns/db-holdfast-nodes}", true},
+		{"replicas=3", `absent(up{job="holdfast/ns/db-holdfast-nodes"})`, true},
+		{"serviceMonitor.enabled=false", `absent(up{job=~"holdfast.*"`, true},
+		{"replicas=0", "absent(", false},
+	} {
+		manifests := run(t, helm, "template", "db", chart, "--namespace=ns", everyOption, "--set="+test.values)
+		if got := strings.Contains(manifests, test.text); got != test.want {
+			t.Errorf("%s: has %s: got %v, want %v", test.values, test.text, got, test.want)
+		}
+	}
+}
+
 // A change of the pod template would restart the nodes that stay while the others leave.
 func TestChartScalesWithoutRestart(t *testing.T) {
 	need.Programs(t, helm)
 	render := func(replicas string) string {
-		return run(t, helm, "template", "db", chart, everyOption, "--set=existingSecret=s,replicas="+replicas)
+		return run(t, helm, "template", "db", chart, everyOption, "--set=existingSecret=s,alerts.enabled=false,replicas="+replicas)
 	}
 	if strings.Replace(render("0"), "replicas: 0", "replicas: 9", 1) != render("9") {
 		t.Error("replicas changes more than the StatefulSet's count")

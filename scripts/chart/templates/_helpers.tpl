@@ -8,6 +8,11 @@
 {{ include "holdfast.name" . }}-nodes.{{ .Release.Namespace }}.svc
 {{- end }}
 
+{{/* The Prometheus job of the nodes. */}}
+{{- define "holdfast.job" -}}
+holdfast/{{ .Release.Namespace }}/{{ include "holdfast.name" . }}-nodes
+{{- end }}
+
 {{- define "holdfast.secret" -}}
 {{ .Values.existingSecret | default (include "holdfast.name" .) }}
 {{- end }}
@@ -49,7 +54,8 @@ seccompProfile: {type: RuntimeDefault}
 {{- $domain := include "holdfast.domain" . }}
 {{- $s := dict "id" "$(POD_NAME)" "dir" "/data" "listen" ":6379" "http" ":8080" "join" $domain "stateful-set" true "secret-file" "/secret/secret" }}
 {{- if .Values.tls.secret }}
-  {{- $s = merge $s (dict "tls-cert" "/tls/tls.crt" "tls-key" "/tls/tls.key" "tls-listen" ":6379" "announce" (printf "$(POD_NAME).%s:6379" $domain)) }}
+  {{- $s = merge $s (dict "tls-cert" "/tls/tls.crt" "tls-key" "/tls/tls.key" "announce" (printf "$(POD_NAME).%s:6379" $domain)) }}
+  {{- if not .Values.tls.allowPlaintext }}{{ $s = set $s "tls-listen" ":6379" }}{{ end }}
 {{- end }}
 {{- with .Values.backup }}
   {{- if .to }}{{ $s = merge $s (dict "backup-to" .to "backup-every" .every "backup-keep" .keep) }}{{ end }}

@@ -23,6 +23,6 @@ spec:
         serverName: {{ $name }}.{{ $.Release.Namespace }}.svc
       {{- end }}
       relabelings: # the alerts want one job per cluster, and a pod's address changes
-        - {action: replace, targetLabel: job, replacement: holdfast/{{ .Release.Namespace }}/{{ $name }}-nodes}
+        - {action: replace, targetLabel: job, replacement: {{ include "holdfast.job" . }}}
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
 {{- end }}

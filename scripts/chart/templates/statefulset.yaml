@@ -10,7 +10,9 @@ spec:
   replicas: {{ int .Values.replicas }}
   serviceName: {{ $name }}-nodes
   podManagementPolicy: Parallel # no node is ready until a quorum runs
-  minReadySeconds: 5 # agents learn a restarted node's address before the next node stops
+  # Lets agents learn a restarted node's address before the next node stops. Before Kubernetes 1.35, a Parallel
+  # rollout may ignore it (kubernetes/kubernetes#119234).
+  minReadySeconds: 5
   selector:
     matchLabels:
       {{- include "holdfast.selector" . | nindent 6 }}
