@@ -137,6 +137,25 @@ func (n *Node) replaceSilentLeader(r *raft.Raft, leader string) {
 	n.log.Info("leader is silent", "leader", leader, "term", term)
 }
 
+// electAtStart spares a cluster that was stopped as a whole the wait for raft's first timeout. A majority that has heard no
+// leader since its start deposes nobody who could commit.
+func (n *Node) electAtStart(r *raft.Raft) {
+	for r.State() == raft.Follower && r.LastContact().IsZero() && r.ReloadableConfig().HeartbeatTimeout != never && n.isVoter() {
+		term := r.CurrentTerm()
+		if mine, err := n.silentLog("", term); err == nil {
+			question := logQuery{rpcSilent, leadership{"", term}.encode(), n.config.ElectionTimeout / 4}
+			if n.replaceLeader("", term, mine, question) == nil {
+				return
+			}
+		}
+		select {
+		case <-time.After(n.config.ElectionTimeout / silenceChecks):
+		case <-n.closing:
+			return
+		}
+	}
+}
+
 // forgetLeader makes raft forget a silent leader while this node is a candidate. If raft was told
 // to stand for election, it can remember a leader of its own term. When that leader dies, raft
 // would refuse its vote to all others for ever. Only TimeoutNow makes it forget.
@@ -155,13 +174,13 @@ func (n *Node) handleSilent(fields *wire.Decoder) respondFunc {
 var errNotSilent = errors.New("the leader of the term is not silent")
 
 // silentLog returns the state of this node's log if this node does not hear the leader of the term
-// either.
+// either. The leader "" is silent if this node has heard none since its start.
 func (n *Node) silentLog(leader string, term uint64) (logState, error) {
 	state, err := n.logState()
 	if err != nil || state.term > term || state.campaigning {
 		return state, err // no election is needed: see bestLog
 	}
-	if !n.silence.isSilent(leader, n.raft().LastContact()) {
+	if contact := n.raft().LastContact(); !n.silence.isSilent(leader, contact) && !(leader == "" && contact.IsZero()) {
 		return state, errNotSilent
 	}
 	return state, nil

@@ -179,3 +179,32 @@ func TestCalmChecks(t *testing.T) {
 		}
 	}
 }
+
+// A cluster that was stopped as a whole elects at once. A node that returns alone deposes nobody.
+func TestElectionAtStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const timeout = 3 * time.Second
+		c, _ := newVirtualCluster(t, timeout)
+		c.write(0, "SET a 1")
+		for i := range c.nodes {
+			c.stop(i)
+		}
+		began := time.Now()
+		for i := range c.nodes {
+			c.start(i)
+		}
+		c.write(0, "SET a 2")
+		if took := time.Since(began); took >= timeout/2 {
+			t.Errorf("the first write took %v, with an election timeout of %v", took, timeout)
+		}
+		c.ready()
+		lead := c.leader()
+		term := c.nodes[lead].raft().CurrentTerm()
+		c.stop((lead + 1) % 3)
+		c.start((lead + 1) % 3)
+		time.Sleep(2 * timeout)
+		if got := c.nodes[lead].raft().CurrentTerm(); got != term {
+			t.Errorf("a follower's restart raised the term from %d to %d", term, got)
+		}
+	})
+}

@@ -150,9 +150,7 @@ func (n *Node) startRaft(founder bool, first *seed) error {
 	n.followConfiguration()
 
 	n.startRoutines(r)
-	if others, _ := n.otherVoters(); len(others) == 0 && n.isVoter() {
-		go n.campaign("", r.CurrentTerm()) // no other node can lead, so there is nothing to wait for
-	}
+	go n.electAtStart(r)
 	n.log.Info("started", "cluster", n.clusterID(), "bus", n.advertised(), "applied", n.machine.Index())
 	return nil
 }
