@@ -27,6 +27,9 @@ const (
 	maxStagedBytes = 512 << 20
 	minPartBytes   = 64 << 10 // bounds the number of parts
 
+	// stagedCallWork is for decoding a command, and for its share of a rollback log that has outgrown the caches.
+	stagedCallWork = 400
+
 	// stagedLifetime frees the parts of a transaction whose discard was lost.
 	stagedLifetime Millis = 120_000
 )
@@ -70,6 +73,7 @@ func (tx *Tx) stage(r *Request) Reply {
 			_, part := decodeRequest(&wire.Decoder{Buf: p.request}, &scratch{})
 			r.Calls, r.User = append(r.Calls, part.Calls...), cmp.Or(r.User, part.User)
 		}
+		tx.work += stagedCallWork * len(r.Calls) // the first command checks it
 	case total+bytes > uint64(m.requestLimits.staged):
 		err = errStagedFull
 	default:

@@ -72,6 +72,11 @@ func TestStagedTransactionFails(t *testing.T) {
 			m.step(1, strings.Repeat("GET|k;", 1200))
 			return m.step(2, "")
 		}, "ask for less at a time"},
+		"it has too many commands": {func(m *versioned) string {
+			m.do("CONFIG|SET|write-max-instructions|100000")
+			m.step(1, strings.Repeat("GET|k;", 250))
+			return m.step(2, "")
+		}, "(write-max-instructions)"},
 		"a limit strikes":    {func(m *versioned) string { m.step(1, "SETRANGE|big|9000000|x"); return m.step(2, "") }, "-EXECABORT"},
 		"memory is full":     {func(m *versioned) string { m.do("CONFIG|SET|maxmemory|1;SET|w|1"); return m.step(1, "") }, "OOM"},
 		"it exceeds a bound": {func(m *versioned) string { return m.step(1, "SET|k|"+strings.Repeat("x", 200_000)) }, "(maxmemory)"},

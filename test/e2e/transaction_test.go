@@ -83,7 +83,8 @@ func TestLargestTransactions(t *testing.T) {
 	awaitMaxMemory(t, c)
 	for _, server := range []*harness.Node{suite.StartRedis(t), c.Nodes[1], suite.StartAgent(t, c, 1)} {
 		conn := suite.DialNode(t, server)
-		for sets, valueBytes := range map[int]int{1_000_000: 10, 250_000: 1000, 250: 1_000_000} {
+		for _, size := range [][2]int{{250, 1_000_000}, {250_000, 1000}, {400_000, 10}} {
+			sets, valueBytes := size[0], size[1]
 			queueLarge(t, conn, sets, valueBytes)
 			start := time.Now()
 			if replies, _ := suite.Do(t, conn, "EXEC").([]any); len(replies) != 1+sets {
