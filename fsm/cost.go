@@ -84,7 +84,12 @@ func (tx *Tx) endScript() {
 }
 
 // visits must be called by a Partial command before it visits many elements.
-func (tx *Tx) visits(elements int) { tx.charge(elementWork * elements) }
+func (tx *Tx) visits(elements int) {
+	tx.charge(elementWork * elements)
+	if tx.script != nil && tx.script.vm != nil {
+		tx.script.vm.Surcharge(elementWork / 3 * elements) // a script's instruction stands for less time
+	}
+}
 
 // copies must be called before a command makes a string that is much longer than its arguments.
 func (tx *Tx) copies(bytes int) {
@@ -128,22 +133,14 @@ func (tx *Tx) looksUp(v value) {
 	if tx.command == nil || tx.command.Flags&(Fast|Partial) != 0 {
 		return
 	}
-	switch v := v.(type) {
-	case short, *str:
-		b, _ := bytesOf(v)
+	if b, isString := bytesOf(v); isString {
 		tx.charge(len(b) / 4)
 		tx.surcharge(len(b) / 8)
 		return
-	case *list:
-		tx.charge(elementWork * v.n)
-	case *set:
-		tx.charge(elementWork * v.n)
-	case *hash:
-		tx.charge(elementWork * v.len())
-	case *zset:
-		tx.charge(elementWork * v.len())
-	case *stream:
-		tx.charge(elementWork * v.n)
+	}
+	tx.visits(elements(v))
+	if tx.command.Flags&LongValue != 0 && tx.script != nil && tx.script.vm != nil {
+		tx.script.vm.Surcharge(elementWork / 2 * elements(v)) // it builds a collection of them
 	}
 	tx.charge(v.memory() / 16)
 }

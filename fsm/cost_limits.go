@@ -28,7 +28,7 @@ const (
 var (
 	scriptWorkLimit   = LimitSetting{ScriptWorkSetting, 250_000_000, minWorkLimit, maxWorkLimit}
 	scriptMemoryLimit = LimitSetting{ScriptMemorySetting, 768 << 20, 1 << 20, 1 << 30}
-	writeWorkLimit    = LimitSetting{WriteWorkSetting, maxRequestWork, minWorkLimit, maxWorkLimit}
+	writeWorkLimit    = LimitSetting{WriteWorkSetting, 330_000_000, minWorkLimit, maxWorkLimit} // scripts at their limit, and their calls
 	readWorkLimit     = LimitSetting{ReadWorkSetting, maxReadingWork, minWorkLimit, maxWorkLimit}
 )
 

@@ -230,6 +230,7 @@ func (e *jsonEncoder) string(s string) {
 	written := 0
 	for i := range len(s) {
 		if escape := jsonEscapes[s[i]]; escape != "" {
+			e.vm.Surcharge(8)
 			e.write(s[written:i])
 			e.write(escape)
 			written = i + 1
