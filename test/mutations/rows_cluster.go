@@ -92,8 +92,12 @@ var clusterMutations = []mutation{
 		pkg: "cluster", test: "TestCrashedLeaderOnSlowNetwork",
 	}, {
 		name: "replace a leader that one follower does not hear",
-		file: "cluster/leader_silence.go", old: "if !n.silence.isSilent(leader, n.raft().LastContact()) {", new: "if false {",
+		file: "cluster/leader_silence.go", old: "!n.silence.isSilent(leader, contact) &&", new: "false &&",
 		pkg: "cluster", test: "TestUnheardByOne",
+	}, {
+		name: "wait for raft's timeout after a restart of all nodes",
+		file: "cluster/raft_start.go", old: "go n.electAtStart(r)", new: "",
+		pkg: "cluster", test: "TestElectionAtStart",
 	}, {
 		name: "take a busy or slow network for silence",
 		file: "cluster/leader_silence.go", old: "min(max(2*s.longestGap, 3*s.timeout/4+s.roundTrip), s.timeout)", new: "s.timeout / 2",
