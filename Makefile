@@ -50,7 +50,7 @@ gotest = GOFLAGS=-trimpath REQUIRE_TEST_DEPS=1 go test -vet off -timeout 30m
 suites = HOLDFAST_BIN=$(CURDIR)/bin/holdfast $(gotest) -count 1
 
 test: deps build # the gate: everything that CI runs
-	go build -trimpath ./test/drill ./test/frameworks/go # now, not while tests with deadlines run
+	go build -trimpath ./test/drill ./test/internal/frameworks/go # now, not while tests with deadlines run
 	$(MAKE) -j2 -O race lint platforms machine
 	$(suites) -p 2 -parallel 3 ./test/compat ./test/e2e ./test/...
 	@test -z "$(HOLDFAST_NO_DOCKER)" || echo "HOLDFAST_NO_DOCKER is set: Dockerfile and docker-compose.yml have NOT been tested"

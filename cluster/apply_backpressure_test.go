@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/need"
+	"holdfast/test/kit/need"
 )
 
 // While a snapshot is written, a node that is short of memory waits with the next entry. It goes on when memory is

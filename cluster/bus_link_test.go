@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/need"
+	"holdfast/test/kit/need"
 )
 
 // A peer that does not read, or is cut off, does not delay those who ask it. When it reads again,

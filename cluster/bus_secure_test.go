@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"holdfast/cluster/peertls"
-	"holdfast/test/harness"
-	"holdfast/test/need"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // credentials returns those of some secrets, as Config wants them.

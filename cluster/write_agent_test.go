@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/test/need"
+	"holdfast/test/kit/need"
 )
 
 // testAgent sends requests with its own ids, like package agent.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/test/conversation"
-	"holdfast/test/need"
-	"holdfast/test/random"
+	"holdfast/test/kit/conversation"
+	"holdfast/test/kit/need"
+	"holdfast/test/kit/random"
 )
 
 var agreementSeed = flag.Uint64("agreement-seed", 0, "the seed of TestAgreement; 0 chooses one")

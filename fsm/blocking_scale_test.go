@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/need"
+	"holdfast/test/kit/need"
 )
 
 // waiting is a machine with clients that wait.

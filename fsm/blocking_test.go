@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/test/conversation"
-	"holdfast/test/need"
+	"holdfast/test/kit/conversation"
+	"holdfast/test/kit/need"
 )
 
 // await lets a client wait.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"holdfast/fsm"
-	"holdfast/test/conversation"
-	"holdfast/test/random"
+	"holdfast/test/kit/conversation"
+	"holdfast/test/kit/random"
 )
 
 // conversations returns the scripts in testdata. Every data type has one.

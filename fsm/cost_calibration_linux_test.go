@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/need"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // typical are scripts whose work is linear in n, with a size at which redis-server needs some tens of milliseconds.

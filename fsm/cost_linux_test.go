@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // expensive are commands that touch much, for the keys of TestScriptWork. Some of them answer little.

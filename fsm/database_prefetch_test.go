@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"holdfast/fsm"
-	"holdfast/test/conversation"
+	"holdfast/test/kit/conversation"
 )
 
 // A pipeline has the replies that its commands have one by one, also where there are so many keys that their

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/need"
+	"holdfast/test/kit/need"
 )
 
 // dedupModel is a naive model of client origins: it keeps every reply for ever.

@@ -3,7 +3,7 @@ package fsm_test
 import (
 	"testing"
 
-	"holdfast/test/conversation"
+	"holdfast/test/kit/conversation"
 )
 
 // PFCOUNT of one key goes through the log only after a change, because it keeps its estimate at the key.

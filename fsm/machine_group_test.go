@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/need"
+	"holdfast/test/kit/need"
 )
 
 // groupOf returns the writes and the reads of a pipeline, such as "GET k; INCR k". Reads begin with a

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/test/need"
-	"holdfast/test/random"
+	"holdfast/test/kit/need"
+	"holdfast/test/kit/random"
 )
 
 // plant replaces the handlers of all commands until the test ends. wrap gets the original one.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"holdfast/fsm"
-	"holdfast/test/conversation"
+	"holdfast/test/kit/conversation"
 )
 
 // A key exists until its deadline and never after it, whatever happens to the deadline

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/test/conversation"
-	"holdfast/test/need"
+	"holdfast/test/kit/conversation"
+	"holdfast/test/kit/need"
 )
 
 var touchSeed = flag.Uint64("touch-seed", 0, "the seed of TestTouches; 0 chooses one")

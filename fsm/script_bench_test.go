@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/conversation"
+	"holdfast/test/kit/conversation"
 )
 
 // BenchmarkScript runs what applications do in scripts, and some work inside Lua.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"holdfast/fsm"
-	"holdfast/test/conversation"
+	"holdfast/test/kit/conversation"
 )
 
 // A script that exceeds a limit stops at the same instruction on every node, and its changes

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"holdfast/fsm"
-	"holdfast/test/conversation"
+	"holdfast/test/kit/conversation"
 )
 
 // BenchmarkSessions runs the commands of a page view in entries of 100, on sessions of Express under several policies.

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"holdfast/fsm"
-	"holdfast/test/conversation"
-	"holdfast/test/random"
+	"holdfast/test/kit/conversation"
+	"holdfast/test/kit/random"
 )
 
 const modelFence, modelLifetime = 3000, 4000

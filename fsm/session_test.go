@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"holdfast/fsm"
-	"holdfast/test/conversation"
+	"holdfast/test/kit/conversation"
 )
 
 // sessionMachine runs lines of words in virtual time, as a node does.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/golden"
+	"holdfast/test/kit/golden"
 )
 
 const parametersIntro = "What `CONFIG SET` does with each parameter of redis.conf (Redis 7.4). A change applies to the whole cluster and survives\n" +

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/test/need"
+	"holdfast/test/kit/need"
 )
 
 // heapAfter returns how many bytes the heap has grown since before. Garbage does not count.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"holdfast/cluster/status"
-	"holdfast/test/need"
+	"holdfast/test/kit/need"
 )
 
 // Every agent is a source of messages, and anybody can pose as many agents. A new source costs the same, however many there

@@ -12,7 +12,7 @@ import (
 
 	"holdfast/cluster/status"
 	"holdfast/fsm"
-	"holdfast/test/need"
+	"holdfast/test/kit/need"
 )
 
 // The connection of a subscriber that does not read is closed, and nobody else waits for it. The limit of the flags holds

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"holdfast/fsm"
-	"holdfast/test/need"
+	"holdfast/test/kit/need"
 )
 
 // Random commands on sorted sets get exactly the replies of a real Redis, in both versions of

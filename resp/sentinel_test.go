@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // startSentinel starts a real Sentinel that watches a server under the name mymaster.

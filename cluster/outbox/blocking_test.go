@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/test/conversation"
+	"holdfast/test/kit/conversation"
 )
 
 // A client goes away, or its command is given up. It takes no element with it, whatever its node knows of its command at

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 func secrets(t *testing.T, text string) *Credentials {

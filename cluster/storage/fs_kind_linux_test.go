@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/test/need"
+	"holdfast/test/kit/need"
 )
 
 func TestUnsupportedFileSystem(t *testing.T) {

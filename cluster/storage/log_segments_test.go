@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/raft-wal/segment"
 	"github.com/hashicorp/raft-wal/types"
 
-	"holdfast/test/need"
+	"holdfast/test/kit/need"
 )
 
 // TestTornOrDamaged writes segments with random batches. Then it either tears the last write, which

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"holdfast/cluster/peertls"
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // A node that others can reach needs a secret or certificates. On loopback it says that it has none.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"holdfast/test/golden"
+	"holdfast/test/kit/golden"
 )
 
 func TestFlagsPage(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"holdfast/cmd/node/internal/certs"
 	"holdfast/cmd/node/internal/web"
 	"holdfast/resp"
-	"holdfast/test/golden"
+	"holdfast/test/kit/golden"
 )
 
 // The page lists what a member of a two-node cluster exports, and the numbers that only some

@@ -12,7 +12,7 @@ import (
 
 	"holdfast/cmd/node/internal/certs"
 	"holdfast/cmd/node/internal/pemfile"
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // issue makes an authority, and a certificate for the given name.

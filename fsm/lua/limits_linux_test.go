@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // hostile are the most expensive scripts that are known, at least one for each operator and function whose

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"holdfast/test/need"
+	"holdfast/test/kit/need"
 )
 
 func pieces(frozen func(func([]byte))) (all [][]byte) {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"holdfast/cluster/peertls"
-	"holdfast/test/harness"
-	"holdfast/test/loadgen"
+	"holdfast/test/internal/loadgen"
+	"holdfast/test/kit/harness"
 )
 
 // replaced runs steps at one node after the other, while clients use all nodes. A step replaces a file

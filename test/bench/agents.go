@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // agent returns the agent of a target, or nil if its clients use none. Each node has an agent of its own, which starts on first

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/need"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // Every load has a row for every target, with figures. It has a ratio if there is something to

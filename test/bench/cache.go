@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 const (

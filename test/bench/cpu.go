@@ -4,7 +4,7 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // cpuTimes shows how much of the machine other processes used. A ratio that was measured beside a

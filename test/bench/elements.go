@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // collection makes the commands that fill one data type.

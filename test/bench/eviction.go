@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // policies are the values of maxmemory-policy that delete keys when memory is full.

@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // expressLoad is examples/express-login, unchanged, over HTTP. Each client is a logged-in browser on a keep-alive connection,

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // contender is a cluster that takes turns with another.

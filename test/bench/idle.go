@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // calm is how long a cluster takes to become idle: the leader has to learn that its followers have applied everything.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // measureLarge prints how clusters behave as they grow. --only selects among its parts: "restart" compares the

@@ -28,7 +28,7 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // options has the flags.

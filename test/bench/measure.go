@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 const valueBytes = 300

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // session returns the command that stores the i-th session. The key is like that of connect-redis,

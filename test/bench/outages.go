@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // outage is what happens to one node while clients write through the other two.

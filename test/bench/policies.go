@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 const sessionsOfUser = 10

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // reportLoads and reportTargets are the rows and columns of the table that follows the summary in docs/measurements.md. Every

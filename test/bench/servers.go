@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // target is where clients connect: to one server or to several.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 const (

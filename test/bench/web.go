@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // A web application has one connection to its store, or a few. Its client, such as node-redis, writes the

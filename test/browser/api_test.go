@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 // call sends "METHOD route?parameters" as a user whose password is "secret", or as nobody.

@@ -5,7 +5,7 @@ package chaos
 import (
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // agentTimeout is how long an agent looks for an outcome before its client gets an error.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/consistency"
-	"holdfast/test/faults"
-	"holdfast/test/harness"
+	"holdfast/test/internal/consistency"
+	"holdfast/test/internal/faults"
+	"holdfast/test/kit/harness"
 )
 
 // Agents are killed and stopped all the time, while nodes break as well. Only commands on their way may fail, and

@@ -22,9 +22,9 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/test/consistency"
-	"holdfast/test/harness"
-	"holdfast/test/host"
+	"holdfast/test/internal/consistency"
+	"holdfast/test/internal/host"
+	"holdfast/test/kit/harness"
 )
 
 // diskBytes is the size of each node's disk: enough for its log and snapshots, and small enough to

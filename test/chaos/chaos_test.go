@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/consistency"
-	"holdfast/test/faults"
-	"holdfast/test/harness"
-	"holdfast/test/need"
+	"holdfast/test/internal/consistency"
+	"holdfast/test/internal/faults"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // TestChaos breaks processes, disks and wires in every way. The cluster keeps its promises.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/consistency"
-	"holdfast/test/harness"
+	"holdfast/test/internal/consistency"
+	"holdfast/test/kit/harness"
 )
 
 // connection connects a client to its node or agent. After a failure it is opened again.

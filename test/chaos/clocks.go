@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"holdfast/cluster"
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // maxOff is how far a clock may be off that still counts as right. Deadlines may be off by as much,

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // killAlone kills a node after which everything that was acknowledged is on the other nodes.

@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/consistency"
-	"holdfast/test/harness"
-	"holdfast/test/host"
-	"holdfast/test/need"
+	"holdfast/test/internal/consistency"
+	"holdfast/test/internal/host"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // A cluster that is broken in part still serves its clients. All cases use the same cluster, one

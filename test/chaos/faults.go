@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/test/faults"
-	"holdfast/test/harness"
-	"holdfast/test/host"
+	"holdfast/test/internal/faults"
+	"holdfast/test/internal/host"
+	"holdfast/test/kit/harness"
 )
 
 // action does a fault of package faults to a cluster of real processes. Mend ends it.

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/consistency"
-	"holdfast/test/harness"
-	"holdfast/test/need"
+	"holdfast/test/internal/consistency"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // A node that was cut off works again soon after the wires are mended. It does not wait until the

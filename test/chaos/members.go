@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // spares is how many nodes can join the cluster.

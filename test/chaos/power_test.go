@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/consistency"
+	"holdfast/test/internal/consistency"
 )
 
 // All nodes lose their power at the same time. Every acknowledged write is still there, because it

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/consistency"
-	"holdfast/test/harness"
+	"holdfast/test/internal/consistency"
+	"holdfast/test/kit/harness"
 )
 
 // probe is a client that writes to one node without a pause, and measures its waits.

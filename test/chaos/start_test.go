@@ -5,8 +5,8 @@ package chaos
 import (
 	"testing"
 
-	"holdfast/test/harness"
-	"holdfast/test/need"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // start starts an arena of three nodes that ends with the test. Findings make the test fail.

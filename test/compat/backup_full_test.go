@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 // A full backup from a pipe is loaded by redis-server, and by a new cluster.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 // try runs a subcommand. It returns the output, and whether the subcommand succeeded.

@@ -14,12 +14,12 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
-// The scripts in test/clients use clients of Node.js as applications do. They kill nodes of the
+// The scripts in test/internal/clients use clients of Node.js as applications do. They kill nodes of the
 // cluster meanwhile.
 func TestNodeClients(t *testing.T) {
 	t.Parallel()

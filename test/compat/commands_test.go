@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"holdfast/fsm"
-	"holdfast/test/golden"
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/golden"
+	"holdfast/test/kit/harness"
 )
 
 // different says how a command differs from that of Redis.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/test/conversation"
+	"holdfast/test/kit/conversation"
 )
 
 // withoutPeer returns the commands that are not compared with Redis:

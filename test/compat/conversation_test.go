@@ -4,10 +4,10 @@ import (
 	"path/filepath"
 	"testing"
 
-	"holdfast/test/conversation"
-	"holdfast/test/golden"
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/conversation"
+	"holdfast/test/kit/golden"
+	"holdfast/test/kit/harness"
 )
 
 func conversations(t *testing.T) (scripts []*conversation.Script) {

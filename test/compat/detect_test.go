@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
 )
 
 // TestPresets runs `holdfast sessions detect` on the keys of real frameworks in a cluster.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 // The page "Your devices" of examples/express-login, turned on as its README says.

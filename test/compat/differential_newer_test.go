@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/test/conversation"
-	"holdfast/test/random"
+	"holdfast/test/kit/conversation"
+	"holdfast/test/kit/random"
 )
 
 // Commands and options that came after Redis 7.0 get the same replies as from a redis-server that has them. It has to

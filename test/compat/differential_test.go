@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/test/conversation"
-	"holdfast/test/need"
-	"holdfast/test/random"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/conversation"
+	"holdfast/test/kit/need"
+	"holdfast/test/kit/random"
 )
 
 var (

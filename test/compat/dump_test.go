@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/test/conversation"
-	"holdfast/test/harness"
-	"holdfast/test/need"
-	"holdfast/test/random"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/conversation"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
+	"holdfast/test/kit/random"
 )
 
 // fillWithEverything gives a server keys of all types in all databases, with and without

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // Each example runs as its README says: it uses an agent. Logins still work while one node after the

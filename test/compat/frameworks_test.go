@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/harness"
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
-// frameworks are the applications in test/frameworks. Each is written as users of its framework
+// frameworks are the applications in test/internal/frameworks. Each is written as users of its framework
 // write theirs. POST / logs in a user. GET / counts the visit in the session, and shows the user
 // and the count: "ada 7".
 var frameworks = []struct {

@@ -22,9 +22,9 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"holdfast/cmd/node/transfer"
-	"holdfast/test/harness"
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // login is a login in an application that stores.js has made.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/conversation"
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/conversation"
+	"holdfast/test/kit/need"
 )
 
 // Random expressions mean the same in our Lua and in that of Redis, errors included. Strings,

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	presets "holdfast/test/frameworks"
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	presets "holdfast/test/internal/frameworks"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 func TestPresets(t *testing.T) {

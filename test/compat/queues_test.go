@@ -16,12 +16,12 @@ import (
 	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/errgroup"
 
-	"holdfast/test/harness"
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
-// queues are libraries that applications use beside sessions. The programs are in test/clients/queues. They count
+// queues are libraries that applications use beside sessions. The programs are in test/internal/clients/queues. They count
 // jobs that are done, and check by themselves that each was done once.
 var queues = []struct{ name, interpreter, program string }{
 	{"BullMQ", "node", "bullmq.js"},

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/test/conversation"
-	"holdfast/test/random"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/conversation"
+	"holdfast/test/kit/random"
 )
 
 // textsOfAllSizes returns strings on both sides of each limit in an RDB file: lengths of 1, 2 and

@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 var snapshotKeys = flag.Int("snapshot-keys", 100_000, "how many keys the snapshot of TestSnapshot has")

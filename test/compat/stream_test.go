@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/conversation"
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/conversation"
+	"holdfast/test/kit/need"
 )
 
 // Streams have the same bytes as in Redis: the same entries are in the same blocks, so XTRIM with "~" leaves the same

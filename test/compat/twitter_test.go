@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
 )
 
 // The Twitter clone runs with two instances. Each has its own agent. People sign up, follow and post at

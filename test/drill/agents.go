@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // With --agents, clients use agents instead of nodes. No client is excused then, whichever node breaks. And the

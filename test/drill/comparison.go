@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/loadgen"
+	"holdfast/test/internal/loadgen"
 )
 
 // comparisonReport has the results of a comparison.

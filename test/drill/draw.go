@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/loadgen"
+	"holdfast/test/internal/loadgen"
 )
 
 // A drawing has its own coordinates, and the browser stretches it to the width of the page. x

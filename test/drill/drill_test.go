@@ -11,9 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/test/faults"
-	"holdfast/test/harness"
-	"holdfast/test/loadgen"
+	"holdfast/test/internal/faults"
+	"holdfast/test/internal/loadgen"
+	"holdfast/test/kit/harness"
 )
 
 func TestParseKinds(t *testing.T) {

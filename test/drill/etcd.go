@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/loadgen"
+	"holdfast/test/internal/loadgen"
+	"holdfast/test/kit/harness"
 )
 
 // etcdStore has three members. Its clients are spread over all of them.

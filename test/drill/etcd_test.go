@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/loadgen"
-	"holdfast/test/need"
+	"holdfast/test/internal/loadgen"
+	"holdfast/test/kit/need"
 )
 
 // The commands of the clients do the same in etcd as in Redis.

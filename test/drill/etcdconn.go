@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // etcdConn is a client of etcd's HTTP gateway that behaves like etcd's own client for Go. If a

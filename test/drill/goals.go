@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/loadgen"
+	"holdfast/test/internal/loadgen"
+	"holdfast/test/kit/harness"
 )
 
 // goal is how long clients of surviving nodes may wait for a reply after a fault. A drill that

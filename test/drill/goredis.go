@@ -8,8 +8,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"holdfast/test/harness"
-	"holdfast/test/loadgen"
+	"holdfast/test/internal/loadgen"
+	"holdfast/test/kit/harness"
 )
 
 // goRedis is a client of go-redis with its defaults. After most errors it sends a command again up

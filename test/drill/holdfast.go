@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/loadgen"
+	"holdfast/test/internal/loadgen"
+	"holdfast/test/kit/harness"
 )
 
 // holdfast is a cluster with the defaults of Holdfast. Its clients are spread over all nodes.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // kind is a row of the table of faults: a way to break a node and to mend it. Its name is that of the

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"syscall"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // lan is a network inside this process: a bridge, and a network namespace for each node with a

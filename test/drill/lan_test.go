@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/need"
+	"holdfast/test/kit/need"
 )
 
 // A cut loses all packets between two places without an error. Connections stay open, and the data

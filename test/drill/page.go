@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/loadgen"
+	"holdfast/test/internal/loadgen"
 )
 
 //go:embed page.html

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/loadgen"
+	"holdfast/test/internal/loadgen"
 )
 
 // sample returns the report of ten seconds. At 2.5 s a leader is killed, and no client gets a

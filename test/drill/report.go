@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/loadgen"
+	"holdfast/test/internal/loadgen"
 )
 
 // report has the results of a drill.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/mattn/go-isatty"
 
-	"holdfast/test/harness"
-	"holdfast/test/loadgen"
+	"holdfast/test/internal/loadgen"
+	"holdfast/test/kit/harness"
 )
 
 const (

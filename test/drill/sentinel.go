@@ -12,8 +12,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"holdfast/test/harness"
-	"holdfast/test/loadgen"
+	"holdfast/test/internal/loadgen"
+	"holdfast/test/kit/harness"
 )
 
 // sentinelStore has a primary with two replicas, and three sentinels. All clients use the primary.

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // settings describe the run and the machine, each with a name and a value.

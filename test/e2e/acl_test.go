@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
 )
 
 // A change to a user is valid on all nodes when it is acknowledged. It survives a restart of the

@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/loadgen"
-	"holdfast/test/suite"
+	"holdfast/test/internal/loadgen"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 // nodeOf returns the node that an agent uses.

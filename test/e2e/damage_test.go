@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/loadgen"
-	"holdfast/test/suite"
+	"holdfast/test/internal/loadgen"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 // After a torn write at the end of its log, a node starts again by itself. If its log or snapshot

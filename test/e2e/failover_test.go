@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/loadgen"
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/loadgen"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // A write at one node is visible at the others at once, with its deadline.

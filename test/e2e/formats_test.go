@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 var writeFixture = flag.String("write-fixture", "", "write this fixture of TestDataFormats before it is checked")

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 // write has the fixture's release write a snapshot and a tail of the log, and stops it without another

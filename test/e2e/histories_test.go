@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/faults"
-	"holdfast/test/harness"
-	"holdfast/test/history"
-	"holdfast/test/suite"
+	"holdfast/test/internal/faults"
+	"holdfast/test/internal/history"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 // TestHistories kills, pauses and stops nodes while clients use all of them, and agents. The history of the

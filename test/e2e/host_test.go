@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 // wrapped returns a program that runs holdfast through a shell command, in which "$@" is the whole command line.

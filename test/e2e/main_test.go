@@ -3,8 +3,8 @@ package e2e
 import (
 	"testing"
 
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 // released is the binary of the previous release, unless releasedErr says why there is none.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 // While a leader is paused, another node is elected. When the old leader wakes up, there are

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 // Two of three nodes are lost under load. The third becomes a new cluster with all that it had, and

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 func writeText(t *testing.T, file, contents string) string {

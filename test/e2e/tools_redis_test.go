@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/harness"
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // Tracking, statistics, ACL LOG, CLIENT PAUSE, idle times and the order of messages are those of Redis 7.4. `make test-long`

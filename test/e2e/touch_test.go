@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 const (

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"holdfast/cluster/storage"
-	"holdfast/test/harness"
-	"holdfast/test/loadgen"
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/loadgen"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // A rolling upgrade from the previous release raises the cluster version without an error for any

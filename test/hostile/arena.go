@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/loadgen"
-	"holdfast/test/need"
+	"holdfast/test/internal/loadgen"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"slices"
 	"strings"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // attack is a hostile script, or a pipeline.

@@ -3,7 +3,7 @@ package hostile
 import (
 	"slices"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // libraries are function libraries that are hostile while they are loaded, or that try to remember something from call to call.

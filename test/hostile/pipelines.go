@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // pipelines are commands without a script that take long together.

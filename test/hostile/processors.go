@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // processors is how long the processors were busy, how long with this test, that is with the nodes and

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // restart kills all nodes at once and starts them again: first from their logs, so that they run all

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/need"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 var (

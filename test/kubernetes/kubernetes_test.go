@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
 )
 
 func TestKubernetes(t *testing.T) {

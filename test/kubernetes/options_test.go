@@ -10,7 +10,7 @@ import (
 
 	"filippo.io/age"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 const backupValues = `

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 // release is an installation of the chart. Its name contains "holdfast", so the StatefulSet has that name too.

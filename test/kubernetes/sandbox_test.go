@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"testing"
 
-	"holdfast/test/harness"
-	"holdfast/test/need"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // sandboxDir is set in the test's second process, which runs in namespaces and cgroups of its own.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // Every package says what it is for: `go doc` is where a newcomer begins.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // Dependencies point one way: cmd/node -> resp, cluster -> fsm. A rule holds for a package and

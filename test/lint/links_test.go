@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 var (

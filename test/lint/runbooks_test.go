@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // Every alert has a remedy and a unit test, and uses only metrics that exist. So does the dashboard.

@@ -9,13 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // Queue libraries work off a large backlog in one script or transaction, through an agent and with the default limits. The
-// programs in test/clients/backlogs check the result themselves. maxmemory is that of a node with 1 GB.
+// programs in test/internal/clients/backlogs check the result themselves. maxmemory is that of a node with 1 GB.
 func TestBacklogs(t *testing.T) {
 	need.Programs(t, "node")
 	need.Success(t, "php", "-r", "require 'Illuminate/Queue/autoload.php'; require_once 'Illuminate/Redis/autoload.php';")

@@ -18,8 +18,8 @@ import (
 
 	"filippo.io/age"
 
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 const s3Secret = "the-secret-access-key"

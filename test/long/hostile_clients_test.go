@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/loadgen"
-	"holdfast/test/suite"
+	"holdfast/test/internal/loadgen"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 // hostileClients are clients that try to exhaust a node.

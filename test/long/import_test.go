@@ -14,9 +14,9 @@ import (
 	"testing"
 
 	"holdfast/fsm"
-	"holdfast/test/harness"
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // useStore puts the programs that scripts/deps.d/stores has installed under a name first in the PATH.

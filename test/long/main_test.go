@@ -5,7 +5,7 @@ package long
 import (
 	"testing"
 
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
 )
 
 func TestMain(m *testing.M) { suite.Main(m) }

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
 )
 
 // One shard has the gate's slot, and the others redirect.

@@ -13,9 +13,9 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"holdfast/test/harness"
-	"holdfast/test/history"
-	"holdfast/test/suite"
+	"holdfast/test/internal/history"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 // One victim is killed in every phase, while clients of three agents record their history.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 )
 
 // redis-py and Lettuce follow MOVING, so a rolling restart costs them no error. Each knows one address and must go on

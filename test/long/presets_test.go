@@ -5,7 +5,7 @@ package long
 import (
 	"testing"
 
-	"holdfast/test/frameworks"
+	"holdfast/test/internal/frameworks"
 )
 
 func TestMorePresets(t *testing.T) { frameworks.CheckPresets(t, true) }

@@ -14,10 +14,10 @@ import (
 	"syscall"
 	"testing"
 
-	"holdfast/test/harness"
-	"holdfast/test/host"
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/host"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // machine is a container that systemd runs, on a private network.

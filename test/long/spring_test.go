@@ -5,7 +5,7 @@ package long
 import (
 	"testing"
 
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
 )
 
 // A user of Spring Security's form login stays logged in, and no visit is lost, while each node is killed in turn.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/harness"
-	"holdfast/test/need"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // Each mutation still has its place in the source.

@@ -9,7 +9,7 @@ import (
 	"holdfast/cluster"
 	"holdfast/cluster/agent"
 	"holdfast/resp"
-	"holdfast/test/consistency"
+	"holdfast/test/internal/consistency"
 )
 
 // agentTimeout is how long an agent looks for an outcome before its client gets an error.

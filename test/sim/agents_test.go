@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/test/consistency"
+	"holdfast/test/internal/consistency"
 )
 
 // Half of all connections break ten times a second, and nodes die. Each request of its clients

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/faults"
-	"holdfast/test/need"
+	"holdfast/test/internal/faults"
+	"holdfast/test/kit/need"
 )
 
 // TestPlantedBugs plants bugs in the simulated disk. The judges of the clients find them.

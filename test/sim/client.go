@@ -12,7 +12,7 @@ import (
 
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
-	"holdfast/test/consistency"
+	"holdfast/test/internal/consistency"
 )
 
 // startClients starts a client of every workload on every host, and one at every agent. They run until stop is

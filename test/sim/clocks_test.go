@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/test/consistency"
+	"holdfast/test/internal/consistency"
 )
 
 // token is a key with a TTL. It was set between call and end.

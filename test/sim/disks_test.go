@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/consistency"
+	"holdfast/test/internal/consistency"
 )
 
 // What a stalled disk does:

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"holdfast/test/faults"
+	"holdfast/test/internal/faults"
 )
 
 // action does a fault of package faults to a simulated cluster. Mend ends it.

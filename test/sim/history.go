@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"holdfast/test/consistency"
+	"holdfast/test/internal/consistency"
 )
 
 // question is a line of the history: what a client asked, and the outcome.

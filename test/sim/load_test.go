@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/test/consistency"
+	"holdfast/test/internal/consistency"
 )
 
 // loadedWorld is a cluster with a client on each node that writes all the time.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"holdfast/cluster"
-	"holdfast/test/faults"
-	"holdfast/test/need"
+	"holdfast/test/internal/faults"
+	"holdfast/test/kit/need"
 )
 
 // withWorld runs a scenario on hosts that have not been started.

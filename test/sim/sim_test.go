@@ -11,10 +11,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/test/consistency"
-	"holdfast/test/faults"
-	"holdfast/test/harness"
-	"holdfast/test/need"
+	"holdfast/test/internal/consistency"
+	"holdfast/test/internal/faults"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // life is how long a cluster lives, in virtual time.

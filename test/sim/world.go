@@ -38,7 +38,7 @@ import (
 	"holdfast/cluster"
 	"holdfast/fsm"
 	"holdfast/resp"
-	"holdfast/test/consistency"
+	"holdfast/test/internal/consistency"
 )
 
 // world is a cluster, with its hosts, its network and its clients.

@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/loadgen"
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/loadgen"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // TestCompose uses docker-compose.yml like somebody who has just checked it out: up, a killed

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/harness"
-	"holdfast/test/host"
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/host"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // Each node has a container's limit of memory, and nobody has set maxmemory. Clients store keys until the

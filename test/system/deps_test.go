@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"holdfast/test/harness"
-	"holdfast/test/need"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // scripts/deps forbids services to start while it installs, and leaves policy-rc.d as it found it.

@@ -3,7 +3,7 @@ package system
 import (
 	"testing"
 
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
 )
 
 func TestMain(m *testing.M) { suite.Main(m) }

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/harness"
-	"holdfast/test/host"
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/host"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // maxmemory waits until all nodes show a limit that is right.

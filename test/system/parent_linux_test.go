@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/need"
-	"holdfast/test/suite"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/need"
 )
 
 // A node that asks for a signal at the end of its parent gets it. So no node outlives a test that is killed. It

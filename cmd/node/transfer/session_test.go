@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/need"
+	"holdfast/test/kit/need"
 )
 
 func TestParseSession(t *testing.T) {

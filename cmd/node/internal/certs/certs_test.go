@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"holdfast/cmd/node/internal/pemfile"
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // issue makes an authority, and a certificate for the given name.

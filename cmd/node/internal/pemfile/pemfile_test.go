@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"holdfast/resp/text/texttest"
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // bundle returns two certificates and the key of the first.

@@ -16,7 +16,7 @@ import (
 	"holdfast/cmd/node/internal/pemfile"
 	"holdfast/fsm"
 	"holdfast/resp"
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // farListener says that its clients are on another machine.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"holdfast/cmd/node/internal/certs"
-	"holdfast/test/harness"
+	"holdfast/test/kit/harness"
 )
 
 // The console reaches the data, so it needs a client certificate where the Redis port does. Probes never need one.

@@ -1,0 +1,169 @@
+package frameworks
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
+)
+
+const user, otherUser = "4711", "815"
+
+// CheckPresets runs the applications of the gate, or the long ones, through an agent: first without a policy and then
+// with the command that `holdfast sessions detect` prints. What happens without it must be what docs/guide/sessions.md says.
+func CheckPresets(t *testing.T, long bool) {
+	need.Programs(t, "redis-cli")
+	guide, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "guide", "sessions.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := suite.Start(t)
+	agent := suite.StartAgent(t, c, 1)
+	started := 0
+	for _, a := range applications {
+		if a.long != long {
+			continue
+		}
+		started++
+		port := c.Base + 4 + started%5 // between those of the nodes and of the agent; PHP's workers are slow to free theirs
+		t.Run(a.name, func(t *testing.T) {
+			for _, policy := range suite.MustDo(t, agent, "POLICY", "LIST").([]any) {
+				suite.MustDo(t, agent, "POLICY", "DEL", policy.([]any)[0].(string))
+			}
+			r := run{a, a.start(t, port, agent), agent}
+			if row := r.withoutPreset(); !strings.Contains(string(guide), row) {
+				t.Errorf("the guide lacks the row\n%s", row)
+			}
+			r.withPreset()
+			suite.MustDo(t, agent, "SESSION", "CHECK")
+		})
+	}
+	suite.Agree(t, c)
+}
+
+type run struct {
+	application
+	*site
+	store *harness.Node
+}
+
+// withoutPreset returns the application's row in the guide.
+func (r run) withoutPreset() string {
+	r.everydayUse()
+	afterLogout := "waits"
+	if !r.locks {
+		b := r.newBrowser().logIn(user)
+		afterLogout = b.race(b.logOut)
+	}
+	afterDelete := r.newBrowser().logIn(user).race(r.flush)
+	return fmt.Sprintf("| %s | `%s` | %s | %s |", r.name, r.options, afterLogout, afterDelete)
+}
+
+func (r run) withPreset() {
+	r.flush()
+	laptop, phone, other := r.newBrowser().logIn(user), r.newBrowser().logIn(user), r.newBrowser().logIn(otherUser)
+	r.paste(r.detect())
+	suite.Poll(r.t, func() error { // the sessions are older than the policy
+		_, err := r.store.Do("SESSION", "COUNT", user)
+		return err
+	})
+	laptop.sees(user + " 1")
+	r.replies(2, "SESSION", "COUNT", user)
+	r.replies(2, "SESSION", "REVOKE", "USER", user)
+	laptop.sees(loggedOut)
+	phone.sees(loggedOut)
+	other.sees(otherUser + " 1")
+
+	r.everydayUse()
+	r.replies(0, "SESSION", "COUNT", user)
+	r.set("IDLE", "30m", "LIFETIME", "12h", "CAP", "5") // as the guide suggests
+	r.everydayUse()
+
+	revoke := func(*browser) { r.replies(1, "SESSION", "REVOKE", "USER", user) }
+	for name, end := range map[string]func(*browser){"logout": (*browser).logOut, "revoke": revoke} {
+		if r.locks && name == "logout" {
+			continue
+		}
+		b := r.newBrowser().logIn(user)
+		if back := b.race(func() { end(b) }); back != "no" {
+			r.t.Fatalf("a slow request undid the %s: the %s is logged in", name, back)
+		}
+		r.replies(0, "SESSION", "COUNT", user)
+		if b.logIn(user); r.reuses {
+			b.sees(loggedOut)
+			b.logIn(otherUser).sees(otherUser + " 1")
+			continue
+		}
+		b.sees(user + " 1")
+		b.logOut()
+	}
+	if r.reuses {
+		r.waitsForFence()
+	}
+	other.sees(otherUser + " 2")
+}
+
+func (r run) everydayUse() {
+	b := r.newBrowser()
+	for range 2 {
+		b.sees(loggedOut)
+		b.logIn(user).sees(user+" 1", user+" 2", user+" 3")
+		b.logOut()
+	}
+	b.sees(loggedOut)
+}
+
+// waitsForFence shows that an id can be used again when its fence has ended.
+func (r run) waitsForFence() {
+	r.set("FENCE", "200ms")
+	b := r.newBrowser().logIn(user)
+	r.replies(1, "SESSION", "REVOKE", "USER", user)
+	suite.Poll(r.t, func() error {
+		if page := b.logIn(user).visit(); page != user+" 1" {
+			return fmt.Errorf("the page shows %q", page)
+		}
+		return nil
+	})
+}
+
+// detect returns the command that is proposed for three logins.
+func (r run) detect() string {
+	out, err := exec.Command(suite.Binary, "sessions", "detect", "--from", "redis://"+r.store.Addr).CombinedOutput()
+	command := "POLICY PRESET " + r.options + "\n"
+	if text := string(out); err != nil || !strings.Contains(text, " 3 with a user") || !strings.Contains(text, " 0 unreadable") ||
+		strings.Count(text, "POLICY PRESET") != 1 || !strings.Contains(text, command) {
+		r.t.Fatalf("want three users and %sholdfast sessions detect: %v\n%s", command, err, out)
+	}
+	return command
+}
+
+func (r run) paste(command string) {
+	host, port, _ := net.SplitHostPort(r.store.Addr)
+	cli := exec.Command("redis-cli", "-h", host, "-p", port)
+	cli.Stdin = strings.NewReader(command)
+	if out, err := cli.CombinedOutput(); err != nil || string(out) != "OK\n" {
+		r.t.Fatalf("%s: %s, %v", command, out, err)
+	}
+}
+
+// set changes the policies of the preset's prefix.
+func (r run) set(policies ...string) {
+	prefix := suite.MustDo(r.t, r.store, "POLICY", "LIST").([]any)[0].([]any)[0].(string)
+	suite.MustDo(r.t, r.store, append([]string{"POLICY", "SET", prefix}, policies...)...)
+}
+
+func (r run) flush() { suite.MustDo(r.t, r.store, "FLUSHALL") }
+
+func (r run) replies(want int64, command ...string) {
+	r.t.Helper()
+	if got := suite.MustDo(r.t, r.store, command...); got != want {
+		r.t.Fatalf("%s: %v, want %d", command, got, want)
+	}
+}

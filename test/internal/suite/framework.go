@@ -1,0 +1,108 @@
+package suite
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"holdfast/test/kit/harness"
+)
+
+// AgentAddress is where an agent listens by default. The applications have it in their settings.
+const AgentAddress = "127.0.0.1:6379"
+
+// StartFramework starts a copy of an application that uses the agent at another address. It ends with the test.
+// run is the shell command that starts it at 127.0.0.1:$PORT; Spring Boot needs none.
+func StartFramework(t *testing.T, name, run string, port int, agent string) {
+	t.Helper()
+	dir := t.TempDir()
+	for file, text := range FrameworkFiles(t, name) {
+		_, agentPort, _ := strings.Cut(agent, ":")
+		text = strings.NewReplacer(AgentAddress, agent, "redis.port=6379", "redis.port="+agentPort).Replace(text)
+		if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Symlink(filepath.Join(ClientsDir(), "node_modules"), filepath.Join(dir, "node_modules")); err != nil {
+		t.Fatal(err)
+	}
+	if name == "Go" { // compiled before the deadline for its first reply begins
+		build := exec.Command("go", "build", "-trimpath", "-o", filepath.Join(dir, "app"), filepath.Join(dir, "main.go"))
+		build.Dir = harness.Root()
+		if out, err := build.CombinedOutput(); err != nil {
+			t.Fatalf("build the application: %v\n%s", err, out)
+		}
+	}
+	if name == "Spring Boot" {
+		run = strings.Join(Java(t, "spring", dir), " ")
+	}
+	StartServer(t, name, dir, run, "PORT="+strconv.Itoa(port))
+}
+
+// StartServer runs a shell command in a directory, with further environment variables, until the test ends. If the test
+// fails, it logs the end of the output.
+func StartServer(t *testing.T, name, dir, run string, env ...string) {
+	t.Helper()
+	var out strings.Builder
+	// PHP has several processes. The shell ends all that are in its process group.
+	command := exec.CommandContext(t.Context(), "sh", "-c", "trap 'trap \"\" TERM; kill 0; wait' TERM; { "+run+"; } & wait")
+	command.Cancel = func() error { return command.Process.Signal(syscall.SIGTERM) }
+	command.Dir = dir
+	command.Env = append(append(os.Environ(), "PWD="+dir), env...)
+	command.Stdout, command.Stderr = &out, &out
+	command.SysProcAttr = harness.EndWith(syscall.SIGTERM)
+	if err := command.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		command.Wait()
+		if t.Failed() {
+			text := out.String()
+			t.Logf("the last lines of %s:\n%s", name, text[max(0, len(text)-3000):])
+		}
+	})
+}
+
+// FrameworkFiles returns the texts of the files of an application.
+func FrameworkFiles(t *testing.T, name string) map[string]string {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(harness.Root(), "test", "internal", "frameworks", strings.ToLower(strings.Fields(name)[0]), "*.*"))
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("no application for %s: %v", name, err)
+	}
+	files := map[string]string{}
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files[filepath.Base(path)] = string(text)
+	}
+	return files
+}
+
+// KillNodesUnder kills and restarts one node after the other while visitors stay, and checks that they notice nothing.
+// HOLDFAST_FRAMEWORKS says how often each node is killed. Default: 1.
+func KillNodesUnder(t *testing.T, c *harness.Cluster, visitors []*Visitor) {
+	t.Helper()
+	for range harness.Setting(t, "HOLDFAST_FRAMEWORKS", 1, strconv.Atoi) {
+		for _, n := range c.Nodes {
+			if err := n.Kill(); err != nil {
+				t.Fatal(err)
+			}
+			goOn(t, visitors)
+			if err := c.Start(); err != nil {
+				t.Fatal(err)
+			}
+			goOn(t, visitors)
+		}
+	}
+	for _, v := range visitors {
+		v.Leave(t)
+	}
+	Agree(t, c)
+}

@@ -1,0 +1,41 @@
+package suite
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/test/kit/harness"
+)
+
+// AgreeOnPlace waits until all nodes take clients, and returns the one that they name to clients on this
+// machine.
+func AgreeOnPlace(t *testing.T, c *harness.Cluster) *harness.Node {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+		named, others := map[string]bool{}, 0
+		for _, n := range c.Nodes {
+			pair, err := n.Do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+			if err != nil {
+				t.Fatal(err)
+			}
+			replicas, err := n.Do("SENTINEL", "REPLICAS", "mymaster")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if list, ok := replicas.([]any); ok {
+				others += len(list)
+			}
+			named[strings.Join(strings.Fields(strings.Trim(fmt.Sprint(pair), "[]")), ":")] = true
+		}
+		for _, n := range c.Nodes {
+			if len(named) == 1 && named[n.Addr] && others == len(c.Nodes)*(len(c.Nodes)-1) {
+				return n
+			}
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("the nodes name %v, and %d others", named, others)
+		}
+	}
+}
