@@ -1,11 +1,19 @@
 # What people run. `make up` and `make test` are all the set-up there is. build, install, up, down
 # and check are for every developer, so this file keeps to what GNU make 3.81 (macOS) and the
-# make of FreeBSD can read. `make test` needs Linux and GNU make 4.
-.PHONY: build program install dist up down check docs fmt test test-long test-kubernetes race machine lint platforms deps drill bench clean
+# make of FreeBSD can read. `make test` needs Linux.
+.PHONY: build program install dist up down check docs fmt test test-long test-kubernetes race lint platforms deps drill bench clean
 
 PREFIX ?= /usr/local
 PLATFORMS = linux/amd64,linux/arm64,darwin/amd64,darwin/arm64
 gobuild = CGO_ENABLED=0 go build -trimpath -ldflags "-s -w"
+
+# scripts/deps installs redis-server and Node.js here if it may not use the system's packages.
+tools = deps=$${XDG_CACHE_HOME:-$$HOME/.cache}/holdfast-deps; PATH="$$deps/redis/bin:$$deps/node/bin:$$PATH"
+
+# The program, the tests and what the tests build use the same settings, so that each package is compiled once. With
+# -trimpath, another checkout need not compile it again.
+go = CGO_ENABLED=0 GOFLAGS=-trimpath go
+gotest = $(tools) REQUIRE_TEST_DEPS=1 $(go) test -vet off -count 1 -timeout 30m
 
 build: program # bin/holdfast, and bin/go-login for docker-compose.yml; both static
 	$(gobuild) -o bin/go-login ./examples/go-login
@@ -29,11 +37,10 @@ up: build # three nodes on this machine
 down:
 	scripts/cluster down
 
-# Most of these tests wait more than they compute, so more run at a time than there are processors.
 check: fmt # before a commit: needs only Go
-	go vet -trimpath ./...
-	GOFLAGS=-trimpath go test -vet off -short -p 4 -parallel 4 ./cluster/... ./resp/... ./fsm/... ./cmd/... ./test/lint
-	GOFLAGS=-trimpath HOLDFAST_SIM=2m go test -vet off -run '^TestSim$$' ./test/sim
+	$(go) vet ./...
+	$(go) test -vet off -short ./fsm/... ./cluster/... ./resp/... ./cmd/... ./test/lint
+	HOLDFAST_SIM=2m $(go) test -vet off -run '^TestSim$$' ./test/sim
 
 docs: # the generated pages of docs/reference; that of the commands needs redis-server 7.0
 	$(gotest) ./cmd/node ./resp ./test/compat -run '^Test(Flags|Metrics|Parameters|Commands)Page$$' -update
@@ -41,41 +48,25 @@ docs: # the generated pages of docs/reference; that of the commands needs redis-
 fmt:
 	@unformatted=$$("$$(go env GOROOT)/bin/gofmt" -l cmd cluster examples fsm resp scripts test); test -z "$$unformatted" || { echo "gofmt would change: $$unformatted"; exit 1; }
 
-# Lint vets all packages already. With -trimpath, another checkout need not compile everything again.
-# It is in GOFLAGS so that programs which the tests build share the build cache with them.
-gotest = GOFLAGS=-trimpath REQUIRE_TEST_DEPS=1 go test -vet off -timeout 30m
+test: deps program # all tests without the build tag long; the slowest packages come first
+	export HOLDFAST_BIN="$(CURDIR)/bin/holdfast"; $(gotest) -parallel 3 ./test/e2e ./fsm ./test/compat ./test/sim ./...
 
-# Most tests wait more than they compute, so more run at a time than there are processors, and lint runs beside them.
-# HOLDFAST_NO_DOCKER is for machines that cannot run Docker.
-suites = HOLDFAST_BIN=$(CURDIR)/bin/holdfast $(gotest) -count 1
+test-long: program # the other tests, in parts: all, or those of PART="NAME..."
+	@$(tools) scripts/test-long $(PART)
 
-test: deps build # the gate: everything that CI runs
-	go build -trimpath ./test/drill ./test/internal/frameworks/go # now, not while tests with deadlines run
-	$(MAKE) -j2 -O race lint platforms machine
-	$(suites) -p 2 -parallel 3 ./test/compat ./test/e2e ./test/...
-	@test -z "$(HOLDFAST_NO_DOCKER)" || echo "HOLDFAST_NO_DOCKER is set: Dockerfile and docker-compose.yml have NOT been tested"
-
-test-long: deps build # all tests, one package at a time, with those that are heavy and with their bounds on time
-	for script in scripts/deps.d/*; do $$script || exit 1; done
-	HOLDFAST_HOSTILE=1 $(suites) -timeout 3h -tags long -p 1 ./...
-
-test-kubernetes: deps # the chart on a one-node Kubernetes in private namespaces: needs root and cgroup v1
-	scripts/deps.d/kubernetes
-	$(gotest) -count 1 -v -tags kubernetes ./test/kubernetes
+test-kubernetes:
+	$(MAKE) test-long PART=kubernetes
 
 # A test named ...NoRace is too slow for the race detector, or changes a member's address, at which
 # hashicorp/raft 1.8.0 has a data race (replication.go, raft.go).
-race:
-	$(gotest) -race -parallel 4 -skip 'NoRace$$' ./cluster/... ./cmd/... ./resp/...
-	$(gotest) -run 'NoRace$$' ./cluster
-
-machine: # fsm has no goroutines, so the race detector would only make its tests slower
-	$(gotest) ./fsm/...
+race: deps # fsm has no goroutines, so the race detector would only make its tests slower
+	$(tools) REQUIRE_TEST_DEPS=1 GOFLAGS=-trimpath go test -vet off -count 1 -timeout 30m -race -skip 'NoRace$$' ./cluster/... ./resp/... ./cmd/...
 
 lint: fmt
-	go vet -trimpath -tags long,newredis,kubernetes ./...
-	GOFLAGS=-trimpath go tool staticcheck -tags long,kubernetes ./...
-	scripts/lint
+	scripts/deps lint
+	$(go) vet -tags long ./...
+	$(go) tool staticcheck -tags long ./...
+	$(tools) scripts/lint
 
 # Nobody runs these programs, and they compile faster without optimization.
 quick = -gcflags 'all=-N -l -dwarf=false' -ldflags -w
@@ -87,7 +78,7 @@ platforms: # the program compiles on every developer's machine; no file is for o
 		go build $(quick) -o /dev/null ./cmd/node && go vet $(quick) ./cmd/... ./cluster/... ./fsm/... ./resp/... || exit 1; \
 	done
 
-deps: # what the tests need beside Go: installed, or named
+deps: # what `make test` needs beside Go: installed, or named
 	scripts/deps
 
 drill: build # the failover test that a person runs

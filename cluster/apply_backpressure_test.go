@@ -3,15 +3,15 @@ package cluster
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"holdfast/test/kit/need"
 )
 
 // While a snapshot is written, a node that is short of memory waits with the next entry. It goes on when memory is
 // free again, when the snapshot is written, and in any case after a while.
-func TestPauseWhenMemoryIsShort(t *testing.T) {
-	t.Parallel()
+func TestPauseWhenMemoryIsShort(t *testing.T) { synctest.Test(t, testPauseWhenMemoryIsShort) }
+
+func testPauseWhenMemoryIsShort(t *testing.T) {
 	var short atomic.Bool
 	c := newCluster(t, 1, func(config *Config) { config.MemoryShort = short.Load })
 	n := c.nodes[0]
@@ -46,23 +46,25 @@ func TestPauseWhenMemoryIsShort(t *testing.T) {
 
 // Nothing waits for a snapshot that has not begun: the goroutine that applies entries begins it.
 func TestSnapshotBeginsWhenMemoryIsShort(t *testing.T) {
-	t.Parallel()
+	synctest.Test(t, testSnapshotBeginsWhenMemoryIsShort)
+}
+
+func testSnapshotBeginsWhenMemoryIsShort(t *testing.T) {
 	c := newCluster(t, 1, func(config *Config) { config.MemoryShort = func() bool { return true } })
-	c.ready()
 	writing := make(chan struct{})
 	go func() {
 		defer close(writing)
-		for end := time.Now().Add(2 * time.Second); time.Now().Before(end); {
+		for range 200 {
 			c.write(0, "SET k v")
 		}
 	}()
-	for end := time.Now().Add(time.Second); time.Now().Before(end); {
+	for range 50 {
 		start := time.Now()
 		if err := c.nodes[0].snapshots.save(); err != nil {
 			t.Fatal(err)
 		}
 		if took := time.Since(start); took > time.Second {
-			need.TooSlow(t, "a snapshot of one key took %v", took)
+			t.Errorf("a snapshot of one key took %v", took)
 		}
 	}
 	<-writing

@@ -19,7 +19,7 @@ var benchmarkValue = []byte(strings.Repeat("v", 300))
 // It reports the CPU time of all nodes for one operation: on a busy machine that says more than the
 // time that passes.
 func run(b *testing.B, client func(n *Node) func() error) {
-	c := newCluster(b, 3, nil)
+	c := newRealCluster(b, 3, nil)
 	n := c.nodes[c.leader()]
 	b.SetParallelism(25)
 	b.ReportAllocs()
@@ -87,7 +87,7 @@ func benchmarkWrite(b *testing.B, pipeline int) {
 //	go test ./cluster -run '^$' -bench Digest -benchtime 5x -timeout 30m
 func BenchmarkDigest(b *testing.B) {
 	const sessions, perGroup, clients = 1_000_000, 500, 8
-	c := newCluster(b, 3, func(config *Config) { config.DigestInterval, config.SnapshotBytes = 0, 1<<40 })
+	c := newRealCluster(b, 3, func(config *Config) { config.DigestInterval, config.SnapshotBytes = 0, 1<<40 })
 	n := c.nodes[c.leader()]
 	group := make([]fsm.Request, perGroup)
 	for i := 0; i < sessions; i += perGroup {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/fsm"
@@ -13,8 +14,9 @@ import (
 
 // A client waits at a node that has just been started, and is not registered yet. It hears of the next element like any
 // other client.
-func TestWaitAtNewNode(t *testing.T) {
-	t.Parallel()
+func TestWaitAtNewNode(t *testing.T) { synctest.Test(t, testWaitAtNewNode) }
+
+func testWaitAtNewNode(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	c.stop(2)
 	c.start(2)
@@ -39,8 +41,9 @@ func TestWaitAtNewNode(t *testing.T) {
 }
 
 // A node leads again after a while. What it knew about absent nodes is out of date, so clients keep their place.
-func TestOldAbsenceDoesNotCount(t *testing.T) {
-	t.Parallel()
+func TestOldAbsenceDoesNotCount(t *testing.T) { synctest.Test(t, testOldAbsenceDoesNotCount) }
+
+func testOldAbsenceDoesNotCount(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	leader := c.leader()
 	n := c.nodes[leader]
@@ -67,8 +70,9 @@ func TestOldAbsenceDoesNotCount(t *testing.T) {
 
 // Any number of connections may ask for the answers to an agent's clients. Only the last one gets them: each answer can be
 // long, and the log would have to wait.
-func TestOneConnectionHearsAnswers(t *testing.T) {
-	t.Parallel()
+func TestOneConnectionHearsAnswers(t *testing.T) { synctest.Test(t, testOneConnectionHearsAnswers) }
+
+func testOneConnectionHearsAnswers(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	n, heard := c.nodes[0], []int{0, 0, 0}
 	var stops []func()
@@ -87,8 +91,9 @@ func TestOneConnectionHearsAnswers(t *testing.T) {
 
 // A client at another node gets a long element. The leader does not send that over the link, which is for short messages
 // and would break.
-func TestLongAnswer(t *testing.T) {
-	t.Parallel()
+func TestLongAnswer(t *testing.T) { synctest.Test(t, testLongAnswer) }
+
+func testLongAnswer(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	leader := c.leader()
 	n, other := c.nodes[leader], c.nodes[(leader+1)%3]

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/cluster/status"
@@ -43,13 +43,16 @@ func (*echo) Took(string, time.Duration)     {}
 
 // Messages that are sent at the same time share RPCs. Each sender gets the answers to its own
 // messages, and every node receives them in their order.
-func TestBroadcastsTogether(t *testing.T) { testBroadcasts(t, fsm.LatestVersion) }
+func TestBroadcastsTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { testBroadcasts(t, fsm.LatestVersion) })
+}
 
 // During an upgrade, nodes of version 1 get each message in an RPC of its own.
-func TestBroadcastsToEarlierVersion(t *testing.T) { testBroadcasts(t, fsm.Version1) }
+func TestBroadcastsToEarlierVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { testBroadcasts(t, fsm.Version1) })
+}
 
 func testBroadcasts(t *testing.T, version fsm.Version) {
-	t.Parallel()
 	c := newCluster(t, 3, undisturbed)
 	links := c.nodes[0].peers.links([]string{"n2", "n3"})
 	for _, l := range links {
@@ -62,7 +65,6 @@ func testBroadcasts(t *testing.T, version fsm.Version) {
 	}
 	const senders, messages = 20, 30
 	var sending sync.WaitGroup
-	var complete atomic.Int32
 	for sender := range senders {
 		sending.Go(func() {
 			for i := range messages {
@@ -74,21 +76,13 @@ func testBroadcasts(t *testing.T, version fsm.Version) {
 				}
 				slices.Sort(got)
 				want := []string{"n1 " + message, "n2 " + message, "n3 " + message}
-				if slices.Equal(got, want) {
-					complete.Add(1)
-				}
-				for _, answer := range got { // on a busy machine some answers come too late
-					if !slices.Contains(want, answer) {
-						t.Errorf("an answer to %.10q: %.40q", message, answer)
-					}
+				if !slices.Equal(got, want) {
+					t.Errorf("the answers to %.10q: %.40q", message, got)
 				}
 			}
 		})
 	}
 	sending.Wait()
-	if complete.Load() == 0 {
-		t.Error("no message was answered by all nodes")
-	}
 	for _, l := range links {
 		l.mu.Lock()
 		asked := l.next
@@ -154,8 +148,9 @@ func (e *slowEcho) Receive(message []byte, at status.Position) []byte {
 
 // A client can make messages slow, with patterns. They travel on the same links as the RPCs of reads and writes,
 // and must not hold those up. Later the messages arrive in their order.
-func TestSlowMessagesStopNoCommands(t *testing.T) {
-	t.Parallel()
+func TestSlowMessagesStopNoCommands(t *testing.T) { synctest.Test(t, testSlowMessagesStopNoCommands) }
+
+func testSlowMessagesStopNoCommands(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	release := make(chan struct{})
 	free := sync.OnceFunc(func() { close(release) })

@@ -9,6 +9,7 @@ import (
 	"os"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/test/kit/need"
@@ -63,8 +64,10 @@ func TestSendToPeerThatDoesNotRead(t *testing.T) {
 
 // A frame that is longer than its kind may be ends the link before it is read. A long one that is
 // allowed takes memory only as its bytes arrive.
-func TestAnnouncedFrame(t *testing.T) {
-	c := newCluster(t, 1, nil) // alone, because it measures memory
+func TestAnnouncedFrame(t *testing.T) { synctest.Test(t, testAnnouncedFrame) }
+
+func testAnnouncedFrame(t *testing.T) {
+	c := newCluster(t, 1, nil)
 	announce := func(kind byte, size uint32) *busConn {
 		t.Helper()
 		conn, _, err := c.nodes[0].dial(linkConn, c.bus[0], "", time.Minute)

@@ -11,11 +11,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/cluster/peertls"
 	"holdfast/test/kit/harness"
-	"holdfast/test/kit/need"
 )
 
 // credentials returns those of some secrets, as Config wants them.
@@ -34,8 +34,9 @@ const (
 )
 
 // A node that does not know the secret gets no answer, and learns why.
-func TestStrangerIsRefused(t *testing.T) {
-	t.Parallel()
+func TestStrangerIsRefused(t *testing.T) { synctest.Test(t, testStrangerIsRefused) }
+
+func testStrangerIsRefused(t *testing.T) {
 	c := newCluster(t, 3, func(config *Config) { config.Credentials = credentials(t, oneSecret) })
 	c.write(0, "SET k v")
 	for name, test := range map[string]struct {
@@ -45,9 +46,7 @@ func TestStrangerIsRefused(t *testing.T) {
 		"another secret": {anotherSecret, "the same secret"},
 		"none":           {"", "TLS"},
 	} {
-		config := c.config(0)
-		config.ID, config.Dir, config.Bus = "stranger", t.TempDir(), "127.0.0.1:0"
-		config.Credentials = nil
+		config := c.newcomer("stranger")
 		if test.secret != "" {
 			config.Credentials = credentials(t, test.secret)
 		}
@@ -70,18 +69,14 @@ func TestStrangerIsRefused(t *testing.T) {
 }
 
 // A cluster that has no secret yet refuses a node that has one, and both can say why.
-func TestSecretOfOneNode(t *testing.T) {
-	t.Parallel()
+func TestSecretOfOneNode(t *testing.T) { synctest.Test(t, testSecretOfOneNode) }
+
+func testSecretOfOneNode(t *testing.T) {
 	var log logged
 	c := newCluster(t, 1, func(config *Config) { config.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
-	config := c.config(0)
-	config.ID, config.Dir, config.Bus, config.Join = "n2", t.TempDir(), "127.0.0.1:0", c.bus
+	config := c.newcomer("n2")
 	config.Credentials = credentials(t, oneSecret)
-	n, err := Open(t.Context(), config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close()
+	n := c.open(config)
 	c.eventually(func() error {
 		if err := n.Ready(); err == nil || !strings.Contains(err.Error(), "lacks the cluster secret") {
 			return fmt.Errorf("the new node says %v", err)
@@ -94,15 +89,12 @@ func TestSecretOfOneNode(t *testing.T) {
 }
 
 // Connections that say nothing do not keep a node out, however many there are.
-func TestStrangersLeaveRoom(t *testing.T) {
-	t.Parallel()
+func TestStrangersLeaveRoom(t *testing.T) { synctest.Test(t, testStrangersLeaveRoom) }
+
+func testStrangersLeaveRoom(t *testing.T) {
 	c := newCluster(t, 3, func(config *Config) { config.Credentials = credentials(t, oneSecret) })
 	for range 2 * maxUnauthenticated {
-		conn, err := net.Dial("tcp", c.bus[0])
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close()
+		c.connect(0)
 	}
 	began := time.Now()
 	l, err := c.nodes[1].dialLink(c.bus[0], "n1", time.Minute)
@@ -110,7 +102,7 @@ func TestStrangersLeaveRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	if took := time.Since(began); took > time.Second {
-		need.TooSlow(t, "a node waited %v behind silent connections", took)
+		t.Errorf("a node waited %v behind silent connections", took)
 	}
 	l.close()
 	c.write(2, "SET k v")
@@ -157,8 +149,9 @@ func TestSpareConnection(t *testing.T) {
 
 // The links of new nodes are there before their raft runs. They get spare connections all the same, and new ones for those
 // that end.
-func TestSparesAreKept(t *testing.T) {
-	t.Parallel()
+func TestSparesAreKept(t *testing.T) { synctest.Test(t, testSparesAreKept) }
+
+func testSparesAreKept(t *testing.T) {
 	c := newCluster(t, 3, func(config *Config) { config.Credentials = credentials(t, oneSecret) })
 	for range 2 {
 		for i, n := range c.nodes {
@@ -197,8 +190,9 @@ func (c *testCluster) credentialsTaken() {
 
 // A secret is removed from all nodes but one. The connections that this node has opened end as well, and
 // it learns why.
-func TestRemovedSecret(t *testing.T) {
-	t.Parallel()
+func TestRemovedSecret(t *testing.T) { synctest.Test(t, testRemovedSecret) }
+
+func testRemovedSecret(t *testing.T) {
 	both := credentials(t, anotherSecret+" "+oneSecret)()
 	rest, present := replaceable(both)
 	c := newCluster(t, 3, func(config *Config) {
@@ -263,11 +257,9 @@ func (l *logged) count(s string) int { return strings.Count(l.String(), s) }
 
 // An operator reads beforehand that the certificates expire. When they have, the nodes go on over the
 // connections that are open, also after one of the certificates was replaced. New connections fail.
-func TestExpiredCertificate(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
-	t.Parallel()
+func TestExpiredCertificate(t *testing.T) { synctest.Test(t, testExpiredCertificate) }
+
+func testExpiredCertificate(t *testing.T) {
 	ca, err := harness.NewCA(t.TempDir(), "ca")
 	if err != nil {
 		t.Fatal(err)

@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
-func TestClocksThatWereAhead(t *testing.T) {
-	t.Parallel()
+func TestClocksThatWereAhead(t *testing.T) { synctest.Test(t, testClocksThatWereAhead) }
+
+func testClocksThatWereAhead(t *testing.T) {
 	var ahead atomic.Int64
 	c := newCluster(t, 3, func(config *Config) {
 		config.Clock = func() int64 { return time.Now().UnixMilli() + ahead.Load() }
@@ -44,7 +46,10 @@ func TestClocksThatWereAhead(t *testing.T) {
 
 // A leader that has yet to apply a correction must not undo it with the old time of its own state.
 func TestTimestampsIgnoreTheLogsClock(t *testing.T) {
-	t.Parallel()
+	synctest.Test(t, testTimestampsIgnoreTheLogsClock)
+}
+
+func testTimestampsIgnoreTheLogsClock(t *testing.T) {
 	var ahead atomic.Int64
 	c := newCluster(t, 1, func(config *Config) {
 		config.Clock, config.MaxClusterVersion = func() int64 { return time.Now().UnixMilli() + ahead.Load() }, 2

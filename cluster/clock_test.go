@@ -74,12 +74,10 @@ func testClockIsLimited(t *testing.T) {
 
 // A leader that cannot ask the others for their clocks proposes no entry, although raft would
 // accept it.
-func TestNothingBeforeClocksAreKnown(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
-	t.Parallel()
-	network := newNetwork()
+func TestNothingBeforeClocksAreKnown(t *testing.T) { synctest.Test(t, testNothingBeforeClocksAreKnown) }
+
+func testNothingBeforeClocksAreKnown(t *testing.T) {
+	network := newNetwork(t)
 	network.greets = true // without a link, raft would not even elect
 	c := newCluster(t, 3, network.alter)
 	for i := range c.nodes {

@@ -1,20 +1,13 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"log/slog"
-	"math/rand/v2"
-	"net"
-	"os"
-	"path/filepath"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -22,199 +15,10 @@ import (
 	"holdfast/fsm"
 )
 
-// testCluster is a cluster of nodes in one process. Each has its own directory, and a TCP port on
-// the loopback interface.
-type testCluster struct {
-	t     testing.TB
-	dir   string
-	bus   []string
-	nodes []*Node // nil while a node is down
-	alter func(*Config)
-}
-
-func newCluster(t testing.TB, size int, alter func(*Config)) *testCluster {
-	t.Helper()
-	c := &testCluster{t: t, dir: t.TempDir(), nodes: make([]*Node, size), alter: alter}
-	for range size {
-		c.bus = append(c.bus, freeAddress(t))
-	}
-	for i := range c.nodes {
-		c.start(i)
-	}
-	t.Cleanup(func() {
-		for i := range c.nodes {
-			c.stop(i)
-		}
-	})
-	c.ready()
-	return c
-}
-
-// Each test node gets the next of these ports. The first one is random, because tests of several
-// checkouts may run at the same time. The kernel gives none of these ports to programs that let it
-// choose, and package harness uses others. So a port is still free when a node comes back to it.
-const firstPort, ports = 23000, 8000
-
-var portsBefore, portsGiven = rand.Int64N(ports), new(atomic.Int64)
-
-func freeAddress(t testing.TB) string {
-	t.Helper()
-	for range ports {
-		address := fmt.Sprintf("127.0.0.1:%d", firstPort+(portsBefore+portsGiven.Add(1))%ports)
-		if listener, err := net.Listen("tcp", address); err == nil {
-			listener.Close()
-			return address
-		}
-	}
-	t.Fatalf("no free port from %d to %d", firstPort, firstPort+ports-1)
-	return ""
-}
-
-func (c *testCluster) config(i int) Config {
-	config := DefaultConfig()
-	config.ID = fmt.Sprintf("n%d", i+1)
-	config.Dir = filepath.Join(c.dir, config.ID)
-	config.Bus = c.bus[i]
-	if len(c.bus) > 1 {
-		config.Join = c.bus
-		config.BootstrapExpect = len(c.bus)
-	}
-	config.Logger = slog.New(slog.NewTextHandler(testLog(), &slog.HandlerOptions{Level: slog.LevelDebug}))
-	if c.alter != nil {
-		c.alter(&config)
-	}
-	return config
-}
-
-// undisturbed is for tests that need the leader to stay, or count its entries. On a busy machine the default timeout causes
-// elections, and a test may last until the first divergence check, which adds an entry after six seconds.
-func undisturbed(config *Config) { config.ElectionTimeout, config.DigestInterval = patience, 0 }
-
-// testLog returns where nodes write their log: nowhere, unless HOLDFAST_TEST_LOG is set.
-func testLog() io.Writer {
-	if os.Getenv("HOLDFAST_TEST_LOG") != "" {
-		return os.Stderr
-	}
-	return io.Discard
-}
-
-func (c *testCluster) start(i int) {
-	c.t.Helper()
-	n, err := Open(context.Background(), c.config(i))
-	if err != nil {
-		c.t.Fatalf("open n%d: %v", i+1, err)
-	}
-	c.nodes[i] = n
-}
-
-func (c *testCluster) stop(i int) {
-	if c.nodes[i] != nil {
-		c.nodes[i].Close()
-		c.nodes[i] = nil
-	}
-}
-
-// ready waits until every running node is ready.
-func (c *testCluster) ready() {
-	c.t.Helper()
-	for i, n := range c.nodes {
-		if n == nil {
-			continue
-		}
-		c.eventually(func() error {
-			if err := n.Ready(); err != nil {
-				return fmt.Errorf("n%d: %w", i+1, err)
-			}
-			return nil
-		})
-	}
-}
-
-func (c *testCluster) eventually(f func() error) {
-	c.t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for {
-		err := f()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			c.t.Fatal(err)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-}
-
-// leader returns the index of the node that leads.
-func (c *testCluster) leader() (leader int) {
-	c.t.Helper()
-	c.eventually(func() error {
-		for i, n := range c.nodes {
-			if n != nil && n.leader.isSelf() {
-				leader = i
-				return nil
-			}
-		}
-		return fmt.Errorf("no leader")
-	})
-	return leader
-}
-
-func call(line string) fsm.Call { return fsm.Call{Args: bytes.Fields([]byte(line))} }
-
-func (c *testCluster) write(i int, line string) string {
-	c.t.Helper()
-	replies, err := c.nodes[i].Write(context.Background(), []fsm.Request{{Calls: []fsm.Call{call(line)}}}, 1<<20)
-	if err != nil {
-		c.t.Fatalf("%.80s at n%d: %v", line, i+1, err)
-	}
-	return string(replies[0])
-}
-
-func (c *testCluster) read(i int, line string) string {
-	c.t.Helper()
-	replies, err := c.nodes[i].Read(context.Background(), []fsm.Call{call(line)}, 1)
-	if err != nil {
-		c.t.Fatalf("%s at n%d: %v", line, i+1, err)
-	}
-	return string(replies[0])
-}
-
-// same checks that all nodes have the same keyspace.
-func (c *testCluster) same() {
-	c.t.Helper()
-	digests := map[string][]string{}
-	for i, n := range c.nodes {
-		if n == nil {
-			continue
-		}
-		digest, err := n.Digest(context.Background())
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		digests[digest] = append(digests[digest], strconv.Itoa(i+1))
-	}
-	if len(digests) != 1 {
-		c.t.Fatalf("nodes differ: %v", digests)
-	}
-}
-
-// hold waits until every node has this number of keys in database 0.
-func (c *testCluster) hold(keys int) {
-	c.t.Helper()
-	c.eventually(func() error {
-		for i, n := range c.nodes {
-			if got, _ := n.machine.Keys(0); got != keys {
-				return fmt.Errorf("n%d has %d keys, want %d", i+1, got, keys)
-			}
-		}
-		return nil
-	})
-}
-
+// This is the one test here with TCP, the system's disk and real timers together.
 func TestWriteAnywhereReadEverywhere(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, nil)
+	c := newRealCluster(t, 3, nil)
 	for round := range 100 {
 		value := fmt.Sprint(round)
 		if got := c.write(round%3, "SET k "+value); got != string(fsm.OK) {
@@ -230,7 +34,9 @@ func TestWriteAnywhereReadEverywhere(t *testing.T) {
 }
 
 // If replies are long, only the first reads are done, on every node.
-func TestReadLimit(t *testing.T) {
+func TestReadLimit(t *testing.T) { synctest.Test(t, testReadLimit) }
+
+func testReadLimit(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	calls := []fsm.Call{call("GET k"), call("GET k"), call("GET k")}
 	for i, n := range c.nodes {
@@ -244,7 +50,9 @@ func TestReadLimit(t *testing.T) {
 	}
 }
 
-func TestOneNode(t *testing.T) {
+func TestOneNode(t *testing.T) { synctest.Test(t, testOneNode) }
+
+func testOneNode(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	c.write(0, "SET k v")
 	c.stop(0)
@@ -292,6 +100,10 @@ func (c *testCluster) throughLeaderChanges(clients int, step func(client, n int)
 // Counters stay exact through changes of leader, although every request that was on its way is sent
 // again.
 func TestCountersThroughLeaderChanges(t *testing.T) {
+	synctest.Test(t, testCountersThroughLeaderChanges)
+}
+
+func testCountersThroughLeaderChanges(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	c.throughLeaderChanges(8, func(client, n int) bool {
 		got, want := c.write(client%3, fmt.Sprint("INCR counter", client)), string(fsm.Int(int64(n+1)))
@@ -306,19 +118,17 @@ func TestCountersThroughLeaderChanges(t *testing.T) {
 // of other nodes in it are still answered, once. The reads between them do not run where the leader
 // applies the requests again.
 func TestAppliedAfterLeadershipWasLost(t *testing.T) {
+	synctest.Test(t, testAppliedAfterLeadershipWasLost)
+}
+
+func testAppliedAfterLeadershipWasLost(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	lead := c.leader()
 	leader, follower := c.nodes[lead], (lead+1)%3
 	c.write(follower, "SET k 1")
 
-	hold := func(n *Node) (release func()) {
-		n.applyMu.Lock()
-		return sync.OnceFunc(n.applyMu.Unlock)
-	}
-	releaseLeader := hold(leader)
-	defer releaseLeader()
-	releaseFollower := hold(c.nodes[follower]) // it would answer after applying the entry itself
-	defer releaseFollower()
+	releaseLeader := c.stall(lead)
+	releaseFollower := c.stall(follower) // it would answer after applying the entry itself
 	committed := leader.raft().CommitIndex()
 	got := make(chan string, 1)
 	go func() { got <- firstOf(c.pipeline(follower, "get k; INCR k; get k")) }()
@@ -333,9 +143,7 @@ func TestAppliedAfterLeadershipWasLost(t *testing.T) {
 	commits(committed)
 	leader.leader.set("") // raft still leads, which the node finds out within 100 ms
 	releaseLeader()
-	for deadline := time.Now().Add(time.Second); leader.machine.Index() <= committed && time.Now().Before(deadline); {
-		leader.leader.set("") // in case it finds out before it applies the entry
-	}
+	synctest.Wait()
 	commits(committed + 1) // it is sent again
 	releaseFollower()
 	if got, want := <-got, "$1 1 :2 $1 2"; got != want {
@@ -349,7 +157,9 @@ func TestAppliedAfterLeadershipWasLost(t *testing.T) {
 
 // Raft's pipelines can wait for ever to send to a follower when nobody reads its answers any more.
 // A node that had led could then not be stopped. So the leader uses none.
-func TestReplicationHasNoPipelines(t *testing.T) {
+func TestReplicationHasNoPipelines(t *testing.T) { synctest.Test(t, testReplicationHasNoPipelines) }
+
+func testReplicationHasNoPipelines(t *testing.T) {
 	c := newCluster(t, 2, nil)
 	follower := c.nodes[1-c.leader()]
 	p, err := c.nodes[c.leader()].transport.AppendEntriesPipeline(raft.ServerID(follower.identity.NodeID), raft.ServerAddress(follower.advertised()))
@@ -374,7 +184,9 @@ func TestReplicationHasNoPipelines(t *testing.T) {
 }
 
 // On every node, a key exists until its deadline, and not after it.
-func TestDeadlines(t *testing.T) {
+func TestDeadlines(t *testing.T) { synctest.Test(t, testDeadlines) }
+
+func testDeadlines(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	c.write(0, "SET short v PX 200")
 	c.write(0, "SET long v EX 1000")
@@ -407,15 +219,18 @@ func TestDeadlines(t *testing.T) {
 }
 
 // Keys vanish at their deadline even if no client asks for them, and no other entry tells the nodes the time.
-func TestReapUnasked(t *testing.T) {
+func TestReapUnasked(t *testing.T) { synctest.Test(t, testReapUnasked) }
+
+func testReapUnasked(t *testing.T) {
 	c := newCluster(t, 3, func(config *Config) { config.DigestInterval = 0 })
 	c.write(0, "SET short v PX 200")
 	c.hold(0)
 }
 
 // WAIT and WAITAOF count the disks that have what was acknowledged.
-func TestWaitForDisks(t *testing.T) {
-	t.Parallel()
+func TestWaitForDisks(t *testing.T) { synctest.Test(t, testWaitForDisks) }
+
+func testWaitForDisks(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	c.write(0, "SET k v")
 	for i, n := range c.nodes {
@@ -426,12 +241,9 @@ func TestWaitForDisks(t *testing.T) {
 	c.stop((c.leader() + 1) % 3)
 	i := c.leader()
 	c.write(i, "SET k w")
-	c.eventually(func() error { // a busy machine may need longer to ask for the leader
-		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-		defer cancel()
-		if here, others, err := c.nodes[i].Wait(ctx, 1, 2); here != 1 || others != 1 || err != nil {
-			return fmt.Errorf("with one node stopped: here %d, others %d, %v", here, others, err)
-		}
-		return nil
-	})
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	if here, others, err := c.nodes[i].Wait(ctx, 1, 2); here != 1 || others != 1 || err != nil {
+		t.Errorf("with one node stopped: here %d, others %d, %v", here, others, err)
+	}
 }

@@ -5,13 +5,16 @@ import (
 	"io"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 
 	"holdfast/fsm"
 )
 
 // A command whose handler panics ends no node. Its client gets an error, nothing is changed, every
 // node raises the alarm, and all go on alike, also after a restart that applies the entry again.
-func TestCommandPanics(t *testing.T) {
+func TestCommandPanics(t *testing.T) { synctest.Test(t, testCommandPanics) }
+
+func testCommandPanics(t *testing.T) {
 	row, err := fsm.Lookup([][]byte{[]byte("APPEND")})
 	if err != nil {
 		t.Fatal(err)

@@ -1,10 +1,16 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
+	"testing/synctest"
+
+	"holdfast/test/kit/wait"
+)
 
 // A node knows what has been committed, also when it has just started and has not applied it.
-func TestCommittedAfterStart(t *testing.T) {
-	t.Parallel()
+func TestCommittedAfterStart(t *testing.T) { synctest.Test(t, testCommittedAfterStart) }
+
+func testCommittedAfterStart(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	for round := range 5 {
 		follower := (c.leader() + 1) % 3
@@ -13,9 +19,10 @@ func TestCommittedAfterStart(t *testing.T) {
 		written := c.nodes[c.leader()].machine.Index()
 		c.start(follower)
 		var committed uint64
-		for committed == 0 { // until it has found the leader
+		wait.Until(t, "the node to find the leader", func() bool {
 			committed = c.nodes[follower].Committed(t.Context())
-		}
+			return committed != 0
+		})
 		if committed < written {
 			t.Errorf("round %d: entry %d, want at least %d", round, committed, written)
 		}

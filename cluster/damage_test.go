@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
@@ -35,13 +36,15 @@ const (
 
 // newDamaged writes the keys k0 to k39, and takes a snapshot after some of them. Each snapshot
 // leaves trailing entries in the log.
-func newDamaged(t *testing.T, trailing uint64, snapshots ...int) damaged {
+func newDamaged(site *testCluster, trailing uint64, snapshots ...int) damaged {
+	t := site.t
 	t.Helper()
-	c := newCluster(t, 1, func(config *Config) { config.TrailingLogs = trailing })
+	c := site.form(1, func(config *Config) { config.TrailingLogs = trailing })
 	for k := range damagedKeys {
 		c.write(0, fmt.Sprintf("SET k%d value-%d", k, k))
 		for _, s := range snapshots {
 			if s == k {
+				time.Sleep(time.Millisecond) // the time is in a snapshot's name
 				if err := c.nodes[0].Save(context.Background()); err != nil {
 					t.Fatal(err)
 				}
@@ -50,36 +53,41 @@ func newDamaged(t *testing.T, trailing uint64, snapshots ...int) damaged {
 	}
 	c.stop(0)
 	d := damaged{testCluster: c}
-	segments, _ := filepath.Glob(filepath.Join(c.config(0).Dir, "raft/wal/*.wal"))
+	segments := d.glob(0, "raft/wal/*.wal")
 	d.segment = segments[len(segments)-1]
-	var err error
-	if d.data, err = os.ReadFile(d.segment); err != nil {
-		t.Fatal(err)
-	}
+	d.change(d.segment, func(data []byte) []byte { d.data = data; return data })
 	d.end = (len(bytes.TrimRight(d.data, "\x00")) + frameAlign - 1) / frameAlign * frameAlign
 	return d
 }
 
-// with returns the same node, stopped, after a change to the segment.
-func (d damaged) with(t *testing.T, change func(d damaged, data []byte) []byte) damaged {
-	t.Helper()
-	d.t = t
-	d.stop(0)
-	if err := os.WriteFile(d.segment, change(d, slices.Clone(d.data)), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return d
-}
-
+// change gives a file new content.
 func (d damaged) change(path string, change func([]byte) []byte) {
 	d.t.Helper()
-	data, err := os.ReadFile(path)
+	read, write := os.ReadFile, func(path string, data []byte) error { return os.WriteFile(path, data, 0o600) }
+	if d.disk != nil {
+		read, write = d.disk.ReadFile, d.disk.WriteFile
+	}
+	data, err := read(path)
 	if err == nil {
-		err = os.WriteFile(path, change(data), 0o600)
+		err = write(path, change(data))
 	}
 	if err != nil {
 		d.t.Fatal(err)
 	}
+}
+
+// glob returns the files in the directory of node i that match a pattern. There must be one.
+func (d damaged) glob(i int, pattern string) []string {
+	d.t.Helper()
+	glob := filepath.Glob
+	if d.disk != nil {
+		glob = d.disk.Glob
+	}
+	files, err := glob(filepath.Join(d.config(i).Dir, pattern))
+	if len(files) == 0 {
+		d.t.Fatalf("no file %s: %v", pattern, err)
+	}
+	return files
 }
 
 // offset returns where the value of a key is in the segment.
@@ -140,15 +148,7 @@ func (d damaged) wantRefused(words ...string) {
 
 // What an interrupted write leaves of the last batch is cut off.
 func TestTornLog(t *testing.T) {
-	t.Parallel()
 	const last = damagedKeys - 1
-	whole := newDamaged(t, 0)
-	for tries := 1; !whole.endsWith(last); tries++ { // an entry of the leader's own may follow the last write
-		if tries == 20 {
-			t.Fatal("the log never ends with the last write")
-		}
-		whole = newDamaged(t, 0)
-	}
 	for name, tear := range map[string]func(d damaged, data []byte) []byte{
 		"a payload that was not written": func(d damaged, data []byte) []byte {
 			clear(data[d.offset(last) : d.offset(last)+4])
@@ -167,8 +167,12 @@ func TestTornLog(t *testing.T) {
 			return data
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			d := whole.with(t, tear)
+		inBubble(t, name, func(t *testing.T) {
+			d := newDamaged(newSite(t), 0)
+			if !d.endsWith(last) {
+				t.Fatal("the log does not end with the last write")
+			}
+			d.change(d.segment, func(data []byte) []byte { return tear(d, data) })
 			d.wantKeys(last)
 			d.write(0, "SET after the-tear")
 			d.stop(0)
@@ -183,12 +187,7 @@ func TestTornLog(t *testing.T) {
 // A node refuses a log that is damaged before its end. It does not start with fewer or other
 // entries.
 func TestDamagedLog(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
-	t.Parallel()
 	const k = damagedKeys / 2
-	whole := newDamaged(t, 0)
 	for name, damage := range map[string]func(d damaged, data []byte) []byte{
 		"a byte of a value":      func(d damaged, data []byte) []byte { data[d.offset(k)] ^= 1; return data },
 		"zeros for a frame":      func(d damaged, data []byte) []byte { clear(data[d.frame(k):][:frameAlign]); return data },
@@ -202,32 +201,35 @@ func TestDamagedLog(t *testing.T) {
 		"cut off in the middle": func(d damaged, data []byte) []byte { return data[:d.frame(k)] },
 		"cut off to nothing":    func(d damaged, data []byte) []byte { return nil },
 	} {
-		t.Run(name, func(t *testing.T) {
-			d := whole.with(t, damage)
+		inBubble(t, name, func(t *testing.T) {
+			d := newDamaged(newSite(t), 0)
+			d.change(d.segment, func(data []byte) []byte { return damage(d, data) })
 			d.wantRefused(d.segment, "at offset")
 		})
 	}
 }
 
 // A node also refuses damage in a full segment.
-func TestDamagedFullSegment(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1, nil)
+func TestDamagedFullSegment(t *testing.T) { synctest.Test(t, testDamagedFullSegment) }
+
+func testDamagedFullSegment(t *testing.T) {
+	c := newCluster(t, 1, func(config *Config) { config.SegmentBytes = 16 << 20 })
 	value := strings.Repeat("v", 1<<20)
 	for k := range 20 {
 		c.write(0, fmt.Sprintf("SET k%d %d%s", k, k, value))
 	}
 	c.stop(0)
-	segments, _ := filepath.Glob(filepath.Join(c.config(0).Dir, "raft/wal/*.wal"))
+	d := damaged{testCluster: c}
+	segments := d.glob(0, "raft/wal/*.wal")
 	if len(segments) < 2 {
 		t.Fatalf("only %v", segments)
 	}
-	d := damaged{testCluster: c, segment: segments[0]}
+	d.segment = segments[0]
 	d.change(d.segment, func(data []byte) []byte { data[5<<20] ^= 1; return data })
 	d.wantRefused(d.segment, "at offset")
 	d.change(d.segment, func(data []byte) []byte { data[5<<20] ^= 1; return data[:6<<20] })
 	d.wantRefused(d.segment, "at offset")
-	if err := os.Remove(d.segment); err != nil {
+	if err := d.disk.Remove(d.segment); err != nil {
 		t.Fatal(err)
 	}
 	d.wantRefused(d.segment, "is missing")
@@ -235,18 +237,11 @@ func TestDamagedFullSegment(t *testing.T) {
 
 // A node refuses a damaged snapshot, unless the log or a newer snapshot has everything in it.
 func TestDamagedSnapshot(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
-	t.Parallel()
-	state := func(d damaged, i int) string {
-		files, _ := filepath.Glob(filepath.Join(d.config(0).Dir, "raft/snapshots/*/state.bin"))
-		return files[i]
-	}
+	state := func(d damaged, i int) string { return d.glob(0, "raft/snapshots/*/state.bin")[i] }
 	flip := func(data []byte) []byte { data[len(data)/2] ^= 1; return data }
 
-	t.Run("the log does not have its entries", func(t *testing.T) {
-		d := newDamaged(t, 5, 10, 30)
+	inBubble(t, "the log does not have its entries", func(t *testing.T) {
+		d := newDamaged(newSite(t).onSystemDisk(), 5, 10, 30)
 		d.change(state(d, 1), flip)
 		d.wantRefused(state(d, 1), "damaged", "offset")
 		d.change(state(d, 1), func(data []byte) []byte { return data[:len(data)/2] })
@@ -255,35 +250,35 @@ func TestDamagedSnapshot(t *testing.T) {
 		d.change(meta, func(data []byte) []byte { return data[:len(data)/2] })
 		d.wantRefused(meta, "damaged")
 	})
-	t.Run("the log has its entries", func(t *testing.T) {
-		d := newDamaged(t, 100, 10, 30)
+	inBubble(t, "the log has its entries", func(t *testing.T) {
+		d := newDamaged(newSite(t).onSystemDisk(), 100, 10, 30)
 		d.change(state(d, 0), flip)
 		d.change(state(d, 1), flip)
 		d.wantKeys(damagedKeys)
 	})
-	t.Run("the list of members is damaged", func(t *testing.T) {
-		d := newDamaged(t, 5, 10, 30)
+	inBubble(t, "the list of members is damaged", func(t *testing.T) {
+		d := newDamaged(newSite(t).onSystemDisk(), 5, 10, 30)
 		meta := filepath.Join(filepath.Dir(state(d, 1)), "meta.json")
 		d.change(meta, func(data []byte) []byte { return bytes.Replace(data, []byte(`"ID":"n1"`), []byte(`"ID":"n3"`), 1) })
 		d.wantRefused(meta, "damaged")
 	})
-	t.Run("the list of members is damaged in the newer one of two with the same last entry", func(t *testing.T) {
-		d := newDamaged(t, 5, 30, 30) // raft starts from the newer one
+	inBubble(t, "the list of members is damaged in the newer one of two with the same last entry", func(t *testing.T) {
+		d := newDamaged(newSite(t).onSystemDisk(), 5, 30, 30) // raft starts from the newer one
 		meta := filepath.Join(filepath.Dir(state(d, 1)), "meta.json")
 		d.change(meta, func(data []byte) []byte { return bytes.Replace(data, []byte(`"ID":"n1"`), []byte(`"ID":"n3"`), 1) })
 		d.wantKeys(damagedKeys)
 	})
-	t.Run("its checksum is missing", func(t *testing.T) {
-		d := newDamaged(t, 5, 10, 30)
+	inBubble(t, "its checksum is missing", func(t *testing.T) {
+		d := newDamaged(newSite(t).onSystemDisk(), 5, 10, 30)
 		sum := filepath.Join(filepath.Dir(state(d, 1)), "meta.sum")
 		if err := os.Remove(sum); err != nil {
 			t.Fatal(err)
 		}
 		d.wantRefused(sum, "is missing")
 	})
-	t.Run("an older one claims to be the newest", func(t *testing.T) {
+	inBubble(t, "an older one claims to be the newest", func(t *testing.T) {
 		for _, field := range []string{`"Term":`, `"Index":`} {
-			d := newDamaged(t, 5, 10, 30)
+			d := newDamaged(newSite(t).onSystemDisk(), 5, 10, 30)
 			meta := filepath.Join(filepath.Dir(state(d, 0)), "meta.json")
 			d.change(meta, func(data []byte) []byte { return bytes.Replace(data, []byte(field), []byte(field+"9"), 1) })
 			d.wantKeys(damagedKeys)
@@ -292,8 +287,8 @@ func TestDamagedSnapshot(t *testing.T) {
 			}
 		}
 	})
-	t.Run("the state of an older one is damaged", func(t *testing.T) {
-		d := newDamaged(t, 5, 10, 30)
+	inBubble(t, "the state of an older one is damaged", func(t *testing.T) {
+		d := newDamaged(newSite(t).onSystemDisk(), 5, 10, 30)
 		d.change(state(d, 0), flip)
 		d.wantKeys(damagedKeys)
 	})
@@ -301,7 +296,7 @@ func TestDamagedSnapshot(t *testing.T) {
 
 // unreadableDisk simulates damage to the newest snapshot after it was checked at the start.
 type unreadableDisk struct {
-	storage.SystemFS
+	storage.FS
 	damage func(path string)
 	opened *atomic.Int32
 }
@@ -310,14 +305,16 @@ func (d unreadableDisk) Open(path string, flag int) (storage.File, error) {
 	if filepath.Base(path) == "state.bin" && d.opened.Add(1) == 2 {
 		d.damage(path)
 	}
-	return d.SystemFS.Open(path, flag)
+	return d.FS.Open(path, flag)
 }
 
 // Raft starts from the newest snapshot or not at all: the log does not continue from an older one.
-func TestNoOlderSnapshot(t *testing.T) {
-	d := newDamaged(t, 5, 10, 30)
+func TestNoOlderSnapshot(t *testing.T) { synctest.Test(t, testNoOlderSnapshot) }
+
+func testNoOlderSnapshot(t *testing.T) {
+	d := newDamaged(newSite(t), 5, 10, 30)
 	config := d.config(0)
-	config.FS = unreadableDisk{opened: new(atomic.Int32), damage: func(path string) {
+	config.FS = unreadableDisk{FS: config.FS, opened: new(atomic.Int32), damage: func(path string) {
 		d.change(path, func(data []byte) []byte { data[len(data)-1] ^= 1; return data })
 	}}
 	n, err := Open(context.Background(), config)
@@ -331,18 +328,21 @@ func TestNoOlderSnapshot(t *testing.T) {
 }
 
 // An older snapshot is damaged while the node runs, and claims to be the newest. It is not used.
-func TestOlderSnapshotDamaged(t *testing.T) {
-	c := newCluster(t, 1, nil)
+func TestOlderSnapshotDamaged(t *testing.T) { synctest.Test(t, testOlderSnapshotDamaged) }
+
+func testOlderSnapshotDamaged(t *testing.T) {
+	c := newSite(t).onSystemDisk().form(1, nil)
 	for k := range 2 {
 		c.write(0, fmt.Sprintf("SET k%d value", k))
 		if err := c.nodes[0].Save(context.Background()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	files, _ := filepath.Glob(filepath.Join(c.config(0).Dir, "raft/snapshots/*/meta.json"))
 	d := damaged{testCluster: c}
+	files := d.glob(0, "raft/snapshots/*/meta.json")
 	d.change(files[0], func(data []byte) []byte { return bytes.Replace(data, []byte(`"Term":`), []byte(`"Term":9`), 1) })
 	for range 2 {
+		time.Sleep(time.Millisecond) // the time is in a snapshot's name
 		if meta, _ := c.snapshot(0); filepath.Dir(files[0]) == filepath.Join(c.config(0).Dir, "raft/snapshots", meta.ID) {
 			t.Errorf("%s is taken for the newest", meta.ID)
 		}
@@ -353,15 +353,11 @@ func TestOlderSnapshotDamaged(t *testing.T) {
 // A snapshot that is damaged while the leader runs is not sent to a follower. The leader takes
 // another one.
 func TestSnapshotDamagedBeforeItIsSent(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
-	t.Parallel()
 	for _, damage := range []struct{ file, old, new string }{
 		{"meta.json", `"ID":"n2"`, `"ID":"n7"`},
 		{"state.bin", "value-1", "value-3"},
 	} {
-		t.Run(damage.file, func(t *testing.T) {
+		inBubble(t, damage.file, func(t *testing.T) {
 			c := newCluster(t, 3, forgetful)
 			c.lead(0)
 			const lead, behind = 0, 1
@@ -373,8 +369,8 @@ func TestSnapshotDamagedBeforeItIsSent(t *testing.T) {
 			if err := c.nodes[lead].Save(context.Background()); err != nil {
 				t.Fatal(err)
 			}
-			files, _ := filepath.Glob(filepath.Join(c.config(lead).Dir, "raft/snapshots/*", damage.file))
 			d := damaged{testCluster: c}
+			files := d.glob(lead, "raft/snapshots/*/"+damage.file)
 			d.change(files[len(files)-1], func(data []byte) []byte {
 				changed := bytes.Replace(data, []byte(damage.old), []byte(damage.new), 1)
 				if bytes.Equal(changed, data) {
@@ -390,8 +386,10 @@ func TestSnapshotDamagedBeforeItIsSent(t *testing.T) {
 }
 
 // A node refuses a damaged file with term and vote.
-func TestDamagedVote(t *testing.T) {
-	c := newCluster(t, 1, nil)
+func TestDamagedVote(t *testing.T) { synctest.Test(t, testDamagedVote) }
+
+func testDamagedVote(t *testing.T) {
+	c := newSite(t).onSystemDisk().form(1, nil)
 	for k := range damagedKeys {
 		c.write(0, fmt.Sprintf("SET k%d value-%d", k, k))
 	}
@@ -437,11 +435,11 @@ func flipAfter(word string) func([]byte) []byte {
 // A node that has lost its log does not start like a new one.
 func TestLostLog(t *testing.T) {
 	for _, files := range []string{"raft/wal", "raft/wal/segments.db"} {
-		t.Run(filepath.Base(files), func(t *testing.T) {
+		inBubble(t, filepath.Base(files), func(t *testing.T) {
 			c := newCluster(t, 1, nil)
 			c.write(0, "SET k v")
 			c.stop(0)
-			if err := os.RemoveAll(filepath.Join(c.config(0).Dir, files)); err != nil {
+			if err := c.disk.RemoveAll(filepath.Join(c.config(0).Dir, files)); err != nil {
 				t.Fatal(err)
 			}
 			damaged{testCluster: c}.wantRefused(c.config(0).Dir, "has lost its content")

@@ -4,11 +4,16 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"holdfast/cluster/status"
 )
 
 func TestTimelineReachesARestartedNode(t *testing.T) {
+	synctest.Test(t, testTimelineReachesARestartedNode)
+}
+
+func testTimelineReachesARestartedNode(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	everyNodeShows := func(what string, is func(status.Event) bool) {
 		t.Helper()

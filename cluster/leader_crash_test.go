@@ -73,13 +73,9 @@ func (c *testCluster) replaced(i int) {
 	}
 }
 
+// newNetworkedCluster starts three nodes whose messages a test can delay. They add no divergence check to the log, whose end decides elections.
 func newNetworkedCluster(t *testing.T, electionTimeout time.Duration, change ...func(*Config)) (*testCluster, *network) {
-	network := newNetwork()
-	return network.cluster(t, electionTimeout, change...), network
-}
-
-// cluster starts three nodes on the network. They add no divergence check to the log, whose end decides elections.
-func (n *network) cluster(t *testing.T, electionTimeout time.Duration, change ...func(*Config)) *testCluster {
+	n := newNetwork(t)
 	c := newCluster(t, 3, func(config *Config) {
 		config.ElectionTimeout, config.DigestInterval = electionTimeout, 0
 		n.alter(config)
@@ -93,10 +89,14 @@ func (n *network) cluster(t *testing.T, electionTimeout time.Duration, change ..
 			n.giveUp(c.config(i).ID)
 		}
 	})
-	return c
+	return c, n
 }
 
 func TestCrashedLeaderIsReplacedAtOnce(t *testing.T) {
+	synctest.Test(t, testCrashedLeaderIsReplacedAtOnce)
+}
+
+func testCrashedLeaderIsReplacedAtOnce(t *testing.T) {
 	c, network := newNetworkedCluster(t, patience)
 	c.lead(2)
 	c.write(0, "SET before crash")
@@ -105,28 +105,20 @@ func TestCrashedLeaderIsReplacedAtOnce(t *testing.T) {
 }
 
 // A handshake takes over a millisecond of processor time. So an election waits for none, and none runs beside it.
-// An election that needs a second round, as on a busy machine, rightly opens another connection, so one of several has to do without.
-func TestElectionWithoutHandshakes(t *testing.T) {
-	var after time.Duration
-	for range 6 {
-		if t.Run("", func(t *testing.T) { after = firstHandshakeAfterCrash(t) }); after >= handshakeDelay {
-			return
-		}
-	}
-	t.Errorf("a handshake began %v after the crash", after)
-}
+func TestElectionWithoutHandshakes(t *testing.T) { synctest.Test(t, testElectionWithoutHandshakes) }
 
-func firstHandshakeAfterCrash(t *testing.T) time.Duration {
+func testElectionWithoutHandshakes(t *testing.T) {
 	var first atomic.Pointer[time.Time] // when n1 or n2 has opened a connection to one of them
 	var dead atomic.Value
 	c := newCluster(t, 3, func(config *Config) {
 		config.ElectionTimeout, config.Credentials = patience, credentials(t, oneSecret)
+		dial := config.Dial
 		config.Dial = func(address string, timeout time.Duration) (net.Conn, error) {
 			if config.ID != "n3" && address != dead.Load() {
 				now := time.Now()
 				first.CompareAndSwap(nil, &now)
 			}
-			return net.DialTimeout("tcp", address, timeout)
+			return dial(address, timeout)
 		}
 	})
 	dead.Store(c.bus[2])
@@ -152,7 +144,7 @@ func firstHandshakeAfterCrash(t *testing.T) time.Duration {
 	}
 	first.Store(nil)
 	began := time.Now()
-	c.crash(2, newNetwork())
+	c.crash(2, newNetwork(t))
 	c.replaced(0)
 	c.eventually(func() error {
 		if first.Load() == nil {
@@ -160,12 +152,16 @@ func firstHandshakeAfterCrash(t *testing.T) time.Duration {
 		}
 		return nil
 	})
-	return first.Load().Sub(began)
+	if after := first.Load().Sub(began); after < handshakeDelay {
+		t.Errorf("a handshake began %v after the crash", after)
+	}
 }
 
 // A node that has led keeps raft's connections to the others. If a process has ended, such a
 // connection must not cost the node the vote of the process that came after it.
-func TestVoteOfRestartedNode(t *testing.T) {
+func TestVoteOfRestartedNode(t *testing.T) { synctest.Test(t, testVoteOfRestartedNode) }
+
+func testVoteOfRestartedNode(t *testing.T) {
 	c, network := newNetworkedCluster(t, patience)
 	c.lead(0)
 	time.Sleep(patience/5 + 100*time.Millisecond) // until the first heartbeat
@@ -179,7 +175,9 @@ func TestVoteOfRestartedNode(t *testing.T) {
 
 // If messages take longer than the followers usually wait for each other, the followers still must
 // not both stand for election and split the votes.
-func TestCrashedLeaderOnSlowNetwork(t *testing.T) {
+func TestCrashedLeaderOnSlowNetwork(t *testing.T) { synctest.Test(t, testCrashedLeaderOnSlowNetwork) }
+
+func testCrashedLeaderOnSlowNetwork(t *testing.T) {
 	c, network := newNetworkedCluster(t, patience)
 	c.lead(2)
 	c.write(0, "SET a 1")
@@ -194,7 +192,7 @@ func TestCrashedLeaderOnSlowNetwork(t *testing.T) {
 func TestLastEntryOfCrashedLeader(t *testing.T) { synctest.Test(t, testLastEntryOfCrashedLeader) }
 
 func testLastEntryOfCrashedLeader(t *testing.T) {
-	c, network := newVirtualCluster(t, patience)
+	c, network := newNetworkedCluster(t, patience)
 	c.lead(2)
 	c.write(0, "SET a 1")
 	c.level()
@@ -230,7 +228,9 @@ func testLastEntryOfCrashedLeader(t *testing.T) {
 
 // A follower may see the leader end while another node stands for election already. That happens
 // when a leader has handed over and stopped. The follower must not stand against that node.
-func TestElectionUnderWay(t *testing.T) {
+func TestElectionUnderWay(t *testing.T) { synctest.Test(t, testElectionUnderWay) }
+
+func testElectionUnderWay(t *testing.T) {
 	c, network := newNetworkedCluster(t, patience)
 	c.lead(2)
 	c.write(0, "SET a 1")
@@ -264,7 +264,9 @@ func TestElectionUnderWay(t *testing.T) {
 }
 
 // A node compares no logs if another node leads or stands for election.
-func TestBestLogBesideLeader(t *testing.T) {
+func TestBestLogBesideLeader(t *testing.T) { synctest.Test(t, testBestLogBesideLeader) }
+
+func testBestLogBesideLeader(t *testing.T) {
 	c, network := newNetworkedCluster(t, patience)
 	c.lead(1)
 	c.crash(2, network)
@@ -276,7 +278,9 @@ func TestBestLogBesideLeader(t *testing.T) {
 }
 
 // However often the links to a living leader break, no election starts.
-func TestBrokenLinksToLivingLeader(t *testing.T) {
+func TestBrokenLinksToLivingLeader(t *testing.T) { synctest.Test(t, testBrokenLinksToLivingLeader) }
+
+func testBrokenLinksToLivingLeader(t *testing.T) {
 	c, _ := newNetworkedCluster(t, patience)
 	c.lead(2)
 	term := c.nodes[2].raft().CurrentTerm()
@@ -301,7 +305,9 @@ func TestBrokenLinksToLivingLeader(t *testing.T) {
 
 // A new leader does not know that entries in its log were committed and acknowledged until an entry
 // of its own is. Until then it must not answer reads from what it knows.
-func TestReadAfterElection(t *testing.T) {
+func TestReadAfterElection(t *testing.T) { synctest.Test(t, testReadAfterElection) }
+
+func testReadAfterElection(t *testing.T) {
 	c, network := newNetworkedCluster(t, DefaultConfig().ElectionTimeout)
 	c.lead(2)
 	c.write(2, "SET k old")
@@ -331,7 +337,7 @@ func TestReadAfterElection(t *testing.T) {
 func TestCandidateForgetsLeader(t *testing.T) { synctest.Test(t, testCandidateForgetsLeader) }
 
 func testCandidateForgetsLeader(t *testing.T) {
-	c, network := newVirtualCluster(t, time.Second)
+	c, network := newNetworkedCluster(t, time.Second)
 	c.lead(0)
 	c.level()
 	n1, n2, n3 := c.nodes[0].raft(), c.nodes[1].raft(), c.nodes[2].raft()

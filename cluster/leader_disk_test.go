@@ -6,14 +6,11 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"holdfast/cluster/storage"
 )
 
 // A leader with a full disk hands over to a node whose clock is right. One whose clock is off would
 // hand over again.
 func TestFullDiskHandsOverOnce(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		if leaderAfterFullDisk(t) != "n3" {
 			t.Error("a node leads whose clock is off")
@@ -22,11 +19,11 @@ func TestFullDiskHandsOverOnce(t *testing.T) {
 }
 
 func leaderAfterFullDisk(t *testing.T) (leader string) {
-	disk := &fullDisk{FS: storage.SystemFS{}}
-	c, _ := newVirtualCluster(t, DefaultConfig().ElectionTimeout, func(config *Config) {
+	disk := &fullDisk{}
+	c, _ := newNetworkedCluster(t, DefaultConfig().ElectionTimeout, func(config *Config) {
 		switch config.ID {
 		case "n1":
-			config.FS = disk
+			config.FS = disk.over(config.FS)
 		case "n2":
 			config.Clock = func() int64 { return time.Now().Add(time.Hour).UnixMilli() }
 		}

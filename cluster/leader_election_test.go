@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -11,7 +12,9 @@ import (
 // Raft obeys TimeoutNow in any state. So campaign does not start an election if the node leads,
 // knows a leader that is not the dead one, or is no voter. Nor does it if the term is over, or the
 // node has stood in it already.
-func TestWhoMayStand(t *testing.T) {
+func TestWhoMayStand(t *testing.T) { synctest.Test(t, testWhoMayStand) }
+
+func testWhoMayStand(t *testing.T) {
 	c, network := newNetworkedCluster(t, patience)
 	c.lead(2)
 	c.level()

@@ -8,7 +8,7 @@ import (
 
 // quietCluster makes n3 the leader, and then loses all messages between n3 and the unheard nodes.
 func quietCluster(t *testing.T, timeout time.Duration, unheard ...int) *testCluster {
-	c, network := newVirtualCluster(t, timeout)
+	c, network := newNetworkedCluster(t, timeout)
 	c.lead(2)
 	c.write(0, "SET a 1")
 	c.level()
@@ -62,7 +62,7 @@ func TestSlowNetworkKeepsLeader(t *testing.T) { synctest.Test(t, testSlowNetwork
 
 func testSlowNetworkKeepsLeader(t *testing.T) {
 	const timeout = time.Second
-	c, network := newVirtualCluster(t, timeout)
+	c, network := newNetworkedCluster(t, timeout)
 	network.slow(func(from, to string, kind byte) time.Duration { return timeout / 2 })
 	time.Sleep(5 * timeout) // it may cost one leader its place
 	leader := c.leader()
@@ -184,7 +184,7 @@ func TestCalmChecks(t *testing.T) {
 func TestElectionAtStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const timeout = 3 * time.Second
-		c, _ := newVirtualCluster(t, timeout)
+		c, _ := newNetworkedCluster(t, timeout)
 		c.write(0, "SET a 1")
 		for i := range c.nodes {
 			c.stop(i)

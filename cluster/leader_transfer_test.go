@@ -16,7 +16,9 @@ import (
 )
 
 // A certain node can be made the leader. Writes only wait meanwhile.
-func TestLead(t *testing.T) {
+func TestLead(t *testing.T) { synctest.Test(t, testLead) }
+
+func testLead(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	var written atomic.Int64
 	stop, done := make(chan struct{}), make(chan struct{})
@@ -60,8 +62,9 @@ func TestLead(t *testing.T) {
 }
 
 // Without a majority no node becomes the leader.
-func TestLeadAlone(t *testing.T) {
-	t.Parallel()
+func TestLeadAlone(t *testing.T) { synctest.Test(t, testLeadAlone) }
+
+func testLeadAlone(t *testing.T) {
 	c := newCluster(t, 3, func(config *Config) { config.CommitTimeout = time.Second })
 	last := (c.leader() + 1) % 3
 	for i := range 3 {
@@ -79,7 +82,9 @@ func TestLeadAlone(t *testing.T) {
 }
 
 // After a shutdown raft may accept a transfer and never answer.
-func TestTransferAfterClose(t *testing.T) {
+func TestTransferAfterClose(t *testing.T) { synctest.Test(t, testTransferAfterClose) }
+
+func testTransferAfterClose(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	i := c.leader()
 	n := c.nodes[i]
@@ -106,7 +111,6 @@ func TestTransferAfterClose(t *testing.T) {
 // stallingDisk stalls the log of one node: every fsync of it waits for end. Then it fails with err, if
 // there is one.
 type stallingDisk struct {
-	storage.SystemFS
 	node atomic.Pointer[string] // its directory
 	end  chan struct{}
 	err  error
@@ -118,9 +122,17 @@ type stallingFile struct {
 	disk *stallingDisk
 }
 
-func (d *stallingDisk) Open(path string, flag int) (storage.File, error) {
-	f, err := d.SystemFS.Open(path, flag)
-	return stallingFile{f, path, d}, err
+// alter puts a node on the disk.
+func (d *stallingDisk) alter(config *Config) { config.FS = stallingFS{config.FS, d} }
+
+type stallingFS struct {
+	storage.FS
+	disk *stallingDisk
+}
+
+func (s stallingFS) Open(path string, flag int) (storage.File, error) {
+	f, err := s.FS.Open(path, flag)
+	return stallingFile{f, path, s.disk}, err
 }
 
 func (f stallingFile) Datasync() error {
@@ -138,7 +150,7 @@ func TestTransferToStalled(t *testing.T) { synctest.Test(t, testTransferToStalle
 
 func testTransferToStalled(t *testing.T) {
 	disk := &stallingDisk{end: make(chan struct{})}
-	c, _ := newVirtualCluster(t, DefaultConfig().ElectionTimeout, func(config *Config) { config.FS = disk })
+	c, _ := newNetworkedCluster(t, DefaultConfig().ElectionTimeout, disk.alter)
 	t.Cleanup(func() { close(disk.end) })
 	lead := c.leader()
 	leader, heir := c.nodes[lead], c.config((lead+1)%3)
@@ -157,11 +169,9 @@ func testTransferToStalled(t *testing.T) {
 }
 
 // Raft's flag for a transfer outlives the term. Whether it sticks depends on a random select inside raft, so the test sets it.
-func TestStuckTransferEndsNode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for two delivery timeouts")
-	}
-	t.Parallel()
+func TestStuckTransferEndsNode(t *testing.T) { synctest.Test(t, testStuckTransferEndsNode) }
+
+func testStuckTransferEndsNode(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	i := c.leader()
 	n, heir := c.nodes[i], (i+1)%3
@@ -176,7 +186,7 @@ func TestStuckTransferEndsNode(t *testing.T) {
 		}
 		return nil
 	})
-	c.eventually(func() error { // only a leader notices, and on a busy machine it may lose an election first
+	c.eventually(func() error { // only a leader notices
 		if n.isClosing() {
 			return nil
 		}

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/fsm"
@@ -82,8 +83,9 @@ func (c *testCluster) limited(want int64) {
 
 // The node with the least memory decides for all, also after it has started with other memory, and under
 // another leader.
-func TestSmallestNodeLimitsMemory(t *testing.T) {
-	t.Parallel()
+func TestSmallestNodeLimitsMemory(t *testing.T) { synctest.Test(t, testSmallestNodeLimitsMemory) }
+
+func testSmallestNodeLimitsMemory(t *testing.T) {
 	memory := map[string]int64{"n1": 8 * gb, "n2": 2 * gb, "n3": 4 * gb}
 	c := newCluster(t, 3, func(config *Config) {
 		config.Memory = Memory{Bytes: memory[config.ID], Host: config.ID}
@@ -105,8 +107,9 @@ func TestSmallestNodeLimitsMemory(t *testing.T) {
 }
 
 // A node of version 1 would accept commands that the others refuse, so that version has no limit.
-func TestNoMemoryLimitAtVersion1(t *testing.T) {
-	t.Parallel()
+func TestNoMemoryLimitAtVersion1(t *testing.T) { synctest.Test(t, testNoMemoryLimitAtVersion1) }
+
+func testNoMemoryLimitAtVersion1(t *testing.T) {
 	c := newCluster(t, 1, func(config *Config) { config.Memory, config.MaxClusterVersion = Memory{Bytes: gb}, 1 })
 	time.Sleep(memoryInterval + memoryInterval/2)
 	if s := c.nodes[0].Status(); s.LimitsMemory || s.KnowsMoves || s.Memory.Limit != 0 {
@@ -115,8 +118,9 @@ func TestNoMemoryLimitAtVersion1(t *testing.T) {
 }
 
 // Nodes on one machine share its memory.
-func TestMemoryShare(t *testing.T) {
-	t.Parallel()
+func TestMemoryShare(t *testing.T) { synctest.Test(t, testMemoryShare) }
+
+func testMemoryShare(t *testing.T) {
 	shares := make(chan string, 100)
 	c := newCluster(t, 3, func(config *Config) {
 		config.Memory = Memory{Bytes: 6 * gb, Host: "all"}

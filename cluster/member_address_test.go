@@ -7,10 +7,13 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 )
 
 // Every node tells its clients the address that a member announces, not the one on which it listens.
-func TestAnnouncedAddress(t *testing.T) {
+func TestAnnouncedAddress(t *testing.T) { synctest.Test(t, testAnnouncedAddress) }
+
+func testAnnouncedAddress(t *testing.T) {
 	announced := func(id string) string { return id + ".example.com:7000" }
 	c := newCluster(t, 3, func(config *Config) { config.Client, config.Announce = ":6379", announced(config.ID) })
 	for _, n := range c.nodes {
@@ -64,8 +67,9 @@ func tcpAddr(t *testing.T, address string) net.Addr {
 
 // A new node finds a member that has moved, even if that one has introduced itself too early. The first lists of
 // members in the log have its old address.
-func TestAddressInOldList(t *testing.T) {
-	t.Parallel()
+func TestAddressInOldList(t *testing.T) { synctest.Test(t, testAddressInOldList) }
+
+func testAddressInOldList(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	peers := c.nodes[0].peers
 	peers.keep(map[string]bool{"n3": true})

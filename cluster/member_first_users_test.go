@@ -3,39 +3,34 @@ package cluster
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/fsm"
 )
 
 // A leader whose cluster is incomplete must not say that there are no users: a login would be confirmed without a password.
-func TestUsersAreUnknownUntilFormed(t *testing.T) {
-	t.Parallel()
+func TestUsersAreUnknownUntilFormed(t *testing.T) { synctest.Test(t, testUsersAreUnknownUntilFormed) }
+
+func testUsersAreUnknownUntilFormed(t *testing.T) {
 	users, err := fsm.ParseUsers([]string{"user default off"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	join := []string{freeAddress(t), freeAddress(t)}
+	c := newSite(t)
+	join := []string{c.newAddress(), c.newAddress()}
 	open := func(i int, users *fsm.Users) *Node {
-		config := DefaultConfig()
-		config.ID, config.Dir, config.Bus, config.Join, config.BootstrapExpect = "ab"[i:i+1], t.TempDir(), join[i], join, 2
-		config.FirstUsers, config.Logger = users, slog.New(slog.NewTextHandler(testLog(), nil))
-		n, err := Open(context.Background(), config)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { n.Close() })
-		return n
+		config := c.lone("ab"[i:i+1], join[i])
+		config.Join, config.BootstrapExpect, config.FirstUsers = join, 2, users
+		return c.open(config)
 	}
 	founder := open(0, nil)
 	founder.admitting.lock()
 	admit := sync.OnceFunc(founder.admitting.unlock)
 	defer admit()
 	open(1, users)
-	c := &testCluster{t: t}
 	c.eventually(func() error {
 		if !founder.leader.isSelf() {
 			return errors.New("the founder does not lead")

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,10 +15,9 @@ import (
 
 // After one of three nodes was removed because it does not run, two nodes are the whole cluster.
 // The removed node is refused with its old data, and can come back with an empty directory.
-func TestForget(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+func TestForget(t *testing.T) { synctest.Test(t, testForget) }
+
+func testForget(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	c.lead(0)
 	c.write(0, "SET k v")
@@ -66,7 +66,7 @@ func TestForget(t *testing.T) {
 		t.Errorf("a forgotten node has ended with %v", err)
 	}
 	c.nodes[2] = nil
-	if err := DefaultConfig().FS.RemoveAll(c.config(2).Dir); err != nil {
+	if err := c.disk.RemoveAll(c.config(2).Dir); err != nil {
 		t.Fatal(err)
 	}
 	c.start(2)
@@ -78,7 +78,9 @@ func TestForget(t *testing.T) {
 }
 
 // If a leader could not write a change of members, it must not use the new members.
-func TestUnwrittenChange(t *testing.T) {
+func TestUnwrittenChange(t *testing.T) { synctest.Test(t, testUnwrittenChange) }
+
+func testUnwrittenChange(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	lead := c.leader()
 	n, voter := c.nodes[lead], raft.ServerID(c.config((lead+1)%3).ID)

@@ -4,20 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/fsm"
 )
 
-func TestWithoutMajority(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
-	t.Parallel()
+func TestWithoutMajority(t *testing.T) { synctest.Test(t, testWithoutMajority) }
+
+func testWithoutMajority(t *testing.T) {
 	c := newCluster(t, 3, func(config *Config) { config.CommitTimeout = 2 * time.Second })
 	c.write(0, "SET k v")
 	c.stop(1)
@@ -52,16 +49,13 @@ func TestWithoutMajority(t *testing.T) {
 }
 
 // On a node that is not a member yet, clients wait no longer than on others.
-func TestBeforeFormation(t *testing.T) {
-	config := DefaultConfig()
-	config.Dir, config.Bus, config.Join = t.TempDir(), "127.0.0.1:0", []string{"127.0.0.1:1"}
-	config.CommitTimeout = 200 * time.Millisecond
-	config.Logger = slog.New(slog.NewTextHandler(testLog(), nil))
-	n, err := Open(context.Background(), config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close()
+func TestBeforeFormation(t *testing.T) { synctest.Test(t, testBeforeFormation) }
+
+func testBeforeFormation(t *testing.T) {
+	c := newSite(t)
+	config := c.newcomer("n1")
+	config.Join, config.CommitTimeout = []string{c.newAddress()}, 200*time.Millisecond
+	n := c.open(config)
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	if _, err := n.Write(ctx, []fsm.Request{{Calls: []fsm.Call{call("SET k v")}}}, 1<<20); err != ErrNotFormed || ctx.Err() != nil {
@@ -72,12 +66,14 @@ func TestBeforeFormation(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestRefusals(t *testing.T) { synctest.Test(t, testRefusals) }
+
+func testRefusals(t *testing.T) {
 	c := newCluster(t, 3, nil)
-	other := newCluster(t, 1, nil)
+	other := c.lone("other-cluster", c.newAddress())
+	c.eventually(c.open(other).Ready)
 	open := func(change func(*Config)) error {
-		config := c.config(0)
-		config.Dir, config.ID, config.Bus = filepath.Join(t.TempDir(), "n"), "n9", "127.0.0.1:0"
+		config := c.newcomer("n9")
 		change(&config)
 		n, err := Open(context.Background(), config)
 		if err != nil {
@@ -98,7 +94,7 @@ func TestRefusals(t *testing.T) {
 	}{
 		{"directory in use", func(config *Config) { config.Dir = c.config(0).Dir; config.ID = "n1" }, "in use by another process"},
 		{"duplicate id", func(config *Config) { config.ID = "n2" }, "duplicate id"},
-		{"two clusters", func(config *Config) { config.Join = []string{c.bus[0], other.bus[0]} }, "two clusters"},
+		{"two clusters", func(config *Config) { config.Join = []string{c.bus[0], other.Bus} }, "two clusters"},
 	} {
 		if err := open(test.change); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: got %v, want %q", test.name, err, test.want)
@@ -113,7 +109,9 @@ func TestRefusals(t *testing.T) {
 }
 
 // A closed node does not connect to others any more.
-func TestNoPeersAfterClose(t *testing.T) {
+func TestNoPeersAfterClose(t *testing.T) { synctest.Test(t, testNoPeersAfterClose) }
+
+func testNoPeersAfterClose(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	n := c.nodes[0]
 	c.stop(0)

@@ -1,13 +1,13 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -24,9 +24,8 @@ func newNamedCluster(t *testing.T, alter func(*Config)) (*testCluster, *names) {
 	s := &names{where: map[string]string{}}
 	join := []string{"192.0.2.1:16379", "192.0.2.2:16379", "192.0.2.3:16379"}
 	return newCluster(t, 3, func(config *Config) {
-		_, port, _ := net.SplitHostPort(config.Bus)
-		s.set(nameOf(config.ID), "127.0.0.1:"+port)
-		config.Bus, config.Client, config.Dial, config.Join = ":"+port, ":6379", s.dial, join
+		s.alter(config)
+		config.Join = join
 		alter(config)
 	}), s
 }
@@ -45,7 +44,22 @@ func (s *names) setSlow(slow bool) {
 	s.slow = slow
 }
 
-func (s *names) dial(address string, timeout time.Duration) (net.Conn, error) {
+// alter gives a node its name, makes it listen on every address, and makes it look up names here.
+func (s *names) alter(config *Config) {
+	s.set(nameOf(config.ID), config.Bus)
+	_, port, _ := net.SplitHostPort(config.Bus)
+	config.Bus, config.Client = ":"+port, ":6379"
+	dial := config.Dial
+	config.Dial = func(address string, timeout time.Duration) (net.Conn, error) {
+		where, err := s.lookUp(address, timeout)
+		if err != nil {
+			return nil, err
+		}
+		return dial(where, timeout)
+	}
+}
+
+func (s *names) lookUp(address string, timeout time.Duration) (string, error) {
 	s.mu.Lock()
 	where, slow := s.where[address], s.slow
 	s.mu.Unlock()
@@ -54,18 +68,16 @@ func (s *names) dial(address string, timeout time.Duration) (net.Conn, error) {
 	}
 	if slow || where == "" {
 		time.Sleep(timeout)
-		return nil, fmt.Errorf("lookup %s: i/o timeout", address)
+		return "", fmt.Errorf("lookup %s: i/o timeout", address)
 	}
-	return net.DialTimeout("tcp", where, timeout)
+	return where, nil
 }
 
 // When the leader's process ends, the others elect another leader without looking up names, and
 // before an election timeout has passed.
-func TestElectionWithoutNames(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
-	t.Parallel()
+func TestElectionWithoutNames(t *testing.T) { synctest.Test(t, testElectionWithoutNames) }
+
+func testElectionWithoutNames(t *testing.T) {
 	c, s := newNamedCluster(t, func(config *Config) { config.ElectionTimeout = patience })
 	c.write(0, "SET k v")
 	dead := c.leader()
@@ -80,7 +92,9 @@ func TestElectionWithoutNames(t *testing.T) {
 
 // A node that listens on every address tells the others the name by which they know it, for its
 // clients too.
-func TestNameIsTold(t *testing.T) {
+func TestNameIsTold(t *testing.T) { synctest.Test(t, testNameIsTold) }
+
+func testNameIsTold(t *testing.T) {
 	c, _ := newNamedCluster(t, func(*Config) {})
 	for _, n := range c.nodes {
 		c.eventually(func() error { return named(n) })
@@ -88,15 +102,12 @@ func TestNameIsTold(t *testing.T) {
 }
 
 // A node finds its name later if lookups fail at first.
-func TestNameFoundLaterNoRace(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+func TestNameFoundLaterNoRace(t *testing.T) { synctest.Test(t, testNameFoundLaterNoRace) }
+
+func testNameFoundLaterNoRace(t *testing.T) {
 	s := &names{where: map[string]string{}, slow: true}
 	c := newCluster(t, 1, func(config *Config) {
-		s.set(nameOf("n1"), config.Bus)
-		_, port, _ := net.SplitHostPort(config.Bus)
-		config.Bus, config.Client, config.Dial = ":"+port, ":6379", s.dial
+		s.alter(config)
 		config.Join, config.BootstrapExpect, config.BootstrapForce = []string{nameOf("n1")}, 1, true
 	})
 	s.setSlow(false)
@@ -116,21 +127,15 @@ func named(n *Node) error {
 
 // A node with no other nodes in its settings, which listens on every address, learns its own
 // address from the first node that joins it.
-func TestJoinLoneNode(t *testing.T) {
+func TestJoinLoneNode(t *testing.T) { synctest.Test(t, testJoinLoneNode) }
+
+func testJoinLoneNode(t *testing.T) {
 	c := newCluster(t, 1, func(config *Config) {
 		_, port, _ := net.SplitHostPort(config.Bus)
 		config.Bus = ":" + port
 	})
-	_, port, _ := net.SplitHostPort(c.bus[0])
-	where := "127.0.0.2:" + port // every loopback address leads to this machine
-	config := c.config(0)
-	config.ID, config.Dir, config.Bus = "n2", t.TempDir(), "127.0.0.1:0"
-	config.Join, config.BootstrapExpect = []string{where}, 1
-	n, err := Open(context.Background(), config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close()
+	where := c.bus[0]
+	n := c.open(c.newcomer("n2"))
 	c.eventually(n.Ready)
 	c.eventually(func() error {
 		for _, m := range n.Status().Members {

@@ -2,8 +2,8 @@ package cluster
 
 import (
 	"context"
-	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -11,10 +11,9 @@ import (
 
 // A node that has lost its data is ready only once it is a voter again. The snapshot that it gets
 // lists it as a voter too early. Scripts stop the next node when this one is ready.
-func TestReadyWhenEmptied(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
+func TestReadyWhenEmptied(t *testing.T) { synctest.Test(t, testReadyWhenEmptied) }
+
+func testReadyWhenEmptied(t *testing.T) {
 	c, network := newNetworkedCluster(t, patience, forgetful)
 	c.lead(2)
 	c.fillSegments(2)
@@ -22,7 +21,7 @@ func TestReadyWhenEmptied(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.stop(0)
-	if err := os.RemoveAll(c.config(0).Dir); err != nil {
+	if err := c.disk.RemoveAll(c.config(0).Dir); err != nil {
 		t.Fatal(err)
 	}
 	network.slow(func(from, to string, kind byte) time.Duration {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"holdfast/cluster/storage"
 )
@@ -55,9 +56,10 @@ func (d dyingFS) SyncDir(path string) error {
 
 // "holdfast recover" is killed after each change on the disk. The node is then still the old one, or
 // refuses to start. When the command runs again, it finishes.
-func TestInterruptedRecover(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, func(config *Config) { config.SegmentBytes = 64 << 10 })
+func TestInterruptedRecover(t *testing.T) { synctest.Test(t, testInterruptedRecover) }
+
+func testInterruptedRecover(t *testing.T) {
+	c := newSite(t).onSystemDisk().form(3, func(config *Config) { config.SegmentBytes = 64 << 10 })
 	for i := range 20 {
 		c.write(0, fmt.Sprintf("SET k%d v", i))
 	}
@@ -146,9 +148,10 @@ func (u unsyncedFS) SyncDir(dir string) error {
 }
 
 // The new files must stay if it is not known whether the node has changed over to them.
-func TestUncertainRecover(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, func(config *Config) { config.SegmentBytes = 64 << 10 })
+func TestUncertainRecover(t *testing.T) { synctest.Test(t, testUncertainRecover) }
+
+func testUncertainRecover(t *testing.T) {
+	c := newSite(t).onSystemDisk().form(3, func(config *Config) { config.SegmentBytes = 64 << 10 })
 	c.write(0, "SET k v")
 	for i := range c.nodes {
 		c.stop(i)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -13,8 +14,9 @@ import (
 	"holdfast/fsm"
 )
 
-func TestAbsentNonVoterIsRemoved(t *testing.T) {
-	t.Parallel()
+func TestAbsentNonVoterIsRemoved(t *testing.T) { synctest.Test(t, testAbsentNonVoterIsRemoved) }
+
+func testAbsentNonVoterIsRemoved(t *testing.T) {
 	n := newCluster(t, 1, nil).nodes[0]
 	if err := n.raft().AddNonvoter("gone", memberAddress("127.0.0.1:1", "d"), 0, configTimeout).Error(); err != nil {
 		t.Fatal(err)
@@ -62,8 +64,9 @@ func TestSharedName(t *testing.T) {
 	advertises(f, "", "another node has the same --advertise")
 }
 
-func TestStartRefusesNewerEntry(t *testing.T) {
-	t.Parallel()
+func TestStartRefusesNewerEntry(t *testing.T) { synctest.Test(t, testStartRefusesNewerEntry) }
+
+func testStartRefusesNewerEntry(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	config, clusterID := c.config(0), c.nodes[0].clusterID()
 	c.stop(0)

@@ -3,32 +3,32 @@ package cluster
 import (
 	"net"
 	"sync"
+	"testing"
 	"time"
 )
 
-// network connects the nodes of a test cluster. It can delay or lose what a node writes to a
+// network stands between the nodes of a test cluster and the virtual network. It can delay or lose what a node writes to a
 // connection that it has dialled. Answers are neither delayed nor lost.
 type network struct {
 	mu     sync.Mutex
 	wires  map[*cable]struct{}
 	delay  func(from, to string, kind byte) time.Duration // to is a bus address; negative: lost
 	greets bool                                           // hellos are exempt from delay
-
-	dial  func(address string, timeout time.Duration) (net.Conn, error)
-	ended <-chan struct{} // ends the goroutines of cables; nil: never
+	ended  <-chan struct{}                                // ends the goroutines of cables
 }
 
-func newNetwork() *network {
-	return &network{wires: map[*cable]struct{}{}, dial: func(address string, timeout time.Duration) (net.Conn, error) {
-		return net.DialTimeout("tcp", address, timeout)
-	}}
+// newNetwork is called before newCluster, so that it ends after the nodes.
+func newNetwork(t *testing.T) *network {
+	ended := make(chan struct{})
+	t.Cleanup(func() { close(ended) })
+	return &network{wires: map[*cable]struct{}{}, ended: ended}
 }
 
 // alter makes a node use the network.
 func (n *network) alter(config *Config) {
-	id := config.ID
+	id, dial := config.ID, config.Dial
 	config.Dial = func(address string, timeout time.Duration) (net.Conn, error) {
-		conn, err := n.dial(address, timeout)
+		conn, err := dial(address, timeout)
 		if err != nil {
 			return nil, err
 		}

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,7 +15,9 @@ import (
 
 // A node that has the secret, but is broken or hostile, sends requests that this one could not recover
 // from. They are refused, and nothing of them is stored.
-func TestImpossibleRequests(t *testing.T) {
+func TestImpossibleRequests(t *testing.T) { synctest.Test(t, testImpossibleRequests) }
+
+func testImpossibleRequests(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	lead := c.leader()
 	leader, follower := c.nodes[lead], c.nodes[(lead+1)%3]
@@ -110,7 +113,9 @@ func TestImpossibleAnswers(t *testing.T) {
 }
 
 // A request of raft that announces gigabytes takes memory only as they arrive.
-func TestAnnouncedRequest(t *testing.T) {
+func TestAnnouncedRequest(t *testing.T) { synctest.Test(t, testAnnouncedRequest) }
+
+func testAnnouncedRequest(t *testing.T) {
 	c := newCluster(t, 2, nil)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -137,7 +142,9 @@ func TestAnnouncedRequest(t *testing.T) {
 }
 
 // A snapshot that cannot be restored does not keep a node from going on, nor from starting again.
-func TestMalformedSnapshot(t *testing.T) {
+func TestMalformedSnapshot(t *testing.T) { synctest.Test(t, testMalformedSnapshot) }
+
+func testMalformedSnapshot(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	lead := c.leader()
 	leader, follower := c.nodes[lead], (lead+1)%3

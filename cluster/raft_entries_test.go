@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -103,8 +104,9 @@ func (c *tappedConn) Write(b []byte) (int, error) {
 }
 
 // With two nodes, each write needs the connection between them.
-func TestWayOfEntries(t *testing.T) {
-	t.Parallel()
+func TestWayOfEntries(t *testing.T) { synctest.Test(t, testWayOfEntries) }
+
+func testWayOfEntries(t *testing.T) {
 	var seen atomic.Pointer[tappedConn]
 	c := newCluster(t, 2, func(config *Config) {
 		dial := config.Dial
@@ -134,8 +136,9 @@ func TestWayOfEntries(t *testing.T) {
 }
 
 // Requests are checked as on raft's own connections. What is no request ends the connection.
-func TestWrongEntries(t *testing.T) {
-	t.Parallel()
+func TestWrongEntries(t *testing.T) { synctest.Test(t, testWrongEntries) }
+
+func testWrongEntries(t *testing.T) {
 	c := newCluster(t, 2, nil)
 	request, _ := exampleAppend()
 	request.Term = maxNumber + 1
@@ -161,11 +164,7 @@ func TestWrongEntries(t *testing.T) {
 	c.write(0, "SET k v")
 
 	for _, cluster := range []string{"", "another"} {
-		conn, err := net.Dial("tcp", c.bus[0])
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close()
+		conn := c.connect(0)
 		writeHello(conn, entriesConn, hello{NodeID: "stranger", ClusterID: cluster})
 		if answer, err := readHello(conn); err != nil || answer.Refusal == "" {
 			t.Errorf("a node of cluster %q: %+v, %v", cluster, answer, err)
@@ -174,18 +173,16 @@ func TestWrongEntries(t *testing.T) {
 }
 
 // After the crash of a leader, a node says how long its log is only when it has read all entries of that process.
-func TestEntriesOfCrashedLeader(t *testing.T) {
-	t.Parallel()
+func TestEntriesOfCrashedLeader(t *testing.T) { synctest.Test(t, testEntriesOfCrashedLeader) }
+
+func testEntriesOfCrashedLeader(t *testing.T) {
 	c := newCluster(t, 2, nil)
 	n := c.nodes[0]
 	said := c.nodes[1].hello("")
 	c.stop(1)
 	const boot = 7
 	said.Boot, said.LastIndex = boot, said.LastIndex+10
-	conn, err := net.Dial("tcp", c.bus[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := c.connect(0)
 	writeHello(conn, entriesConn, said)
 	if answer, err := readHello(conn); err != nil || answer.Refusal != "" {
 		t.Fatal(answer.Refusal, err)

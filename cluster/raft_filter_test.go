@@ -8,9 +8,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -21,7 +21,9 @@ import (
 
 // A snapshot arrives late, and the follower has caught up in the meantime. It must not install the
 // snapshot: it would lose what has been acknowledged since.
-func TestLateSnapshot(t *testing.T) {
+func TestLateSnapshot(t *testing.T) { synctest.Test(t, testLateSnapshot) }
+
+func testLateSnapshot(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	lead := c.leader()
 	leader, follower := c.nodes[lead], c.nodes[(lead+1)%3]
@@ -59,7 +61,7 @@ func TestLateSnapshot(t *testing.T) {
 
 // slowSnapshot delays the first snapshot after armed was set, until end is closed.
 type slowSnapshot struct {
-	storage.SystemFS
+	storage.FS
 	armed      atomic.Bool
 	began, end chan struct{}
 }
@@ -69,14 +71,17 @@ func (d *slowSnapshot) Open(path string, flag int) (storage.File, error) {
 		close(d.began)
 		<-d.end
 	}
-	return d.SystemFS.Open(path, flag)
+	return d.FS.Open(path, flag)
 }
 
 // The leader sends a snapshot while the follower takes one itself. In the end, the follower
 // continues from the leader's.
-func TestSnapshotDuringSnapshot(t *testing.T) {
-	disk := &slowSnapshot{began: make(chan struct{}), end: make(chan struct{})}
-	c := newCluster(t, 3, func(config *Config) { undisturbed(config); config.FS = disk })
+func TestSnapshotDuringSnapshot(t *testing.T) { synctest.Test(t, testSnapshotDuringSnapshot) }
+
+func testSnapshotDuringSnapshot(t *testing.T) {
+	site := newSite(t)
+	disk := &slowSnapshot{FS: site.disk, began: make(chan struct{}), end: make(chan struct{})}
+	c := site.form(3, func(config *Config) { undisturbed(config); config.FS = disk })
 	lead := c.leader()
 	leader, follower := c.nodes[lead], c.nodes[(lead+1)%3]
 	c.write(lead, "SET k v")
@@ -102,7 +107,7 @@ func TestSnapshotDuringSnapshot(t *testing.T) {
 	select {
 	case err := <-installed: // before the follower's own snapshot has ended
 		installed <- err
-	case <-time.After(200 * time.Millisecond): // it waits, or has not arrived yet
+	case <-time.After(200 * time.Millisecond): // it waits
 	}
 	close(disk.end)
 	if err := errors.Join(<-saved, <-installed); err != nil {
@@ -115,7 +120,9 @@ func TestSnapshotDuringSnapshot(t *testing.T) {
 
 // A follower commits only entries that the leader has shown to have as well, even if the leader's
 // commit index is higher. A former leader may have others after them, which it could not commit.
-func TestUncommittedSuffix(t *testing.T) {
+func TestUncommittedSuffix(t *testing.T) { synctest.Test(t, testUncommittedSuffix) }
+
+func testUncommittedSuffix(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	lead := c.leader()
 	leader, follower := c.nodes[lead], c.nodes[(lead+1)%3]
@@ -154,7 +161,9 @@ func TestUncommittedSuffix(t *testing.T) {
 
 // A follower has a snapshot, followed by entries that were never committed. It accepts the entries
 // of the next leader, which begin right after the snapshot or before its end.
-func TestStaleSuffixBehindSnapshot(t *testing.T) {
+func TestStaleSuffixBehindSnapshot(t *testing.T) { synctest.Test(t, testStaleSuffixBehindSnapshot) }
+
+func testStaleSuffixBehindSnapshot(t *testing.T) {
 	for _, back := range []uint64{0, 500} {
 		c := newCluster(t, 3, undisturbed)
 		lead := c.leader()
@@ -201,7 +210,9 @@ func TestStaleSuffixBehindSnapshot(t *testing.T) {
 
 // A leader that hears of another one in a later term proposes nothing more. In particular it
 // proposes nothing in that term, since the other leader does.
-func TestHeartbeatOfLaterTerm(t *testing.T) {
+func TestHeartbeatOfLaterTerm(t *testing.T) { synctest.Test(t, testHeartbeatOfLaterTerm) }
+
+func testHeartbeatOfLaterTerm(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	lead := c.leader()
 	leader, other := c.nodes[lead], c.nodes[(lead+1)%3]
@@ -224,8 +235,9 @@ func TestHeartbeatOfLaterTerm(t *testing.T) {
 }
 
 // A node votes for a candidate that it does not know as a voter, but only if the candidate's log is ahead of its own.
-func TestVoteAfterMissedPromotion(t *testing.T) {
-	t.Parallel()
+func TestVoteAfterMissedPromotion(t *testing.T) { synctest.Test(t, testVoteAfterMissedPromotion) }
+
+func testVoteAfterMissedPromotion(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	c.stop(1)
 	c.stop(2)
@@ -292,14 +304,16 @@ func target(n *Node) (raft.ServerID, raft.ServerAddress) {
 
 // However far a node is behind, raft passes on only as much as it has room for. Entries that are not
 // for the machine do not count, or a node could wait for ever.
-func TestCommitInSteps(t *testing.T) {
-	t.Parallel()
+func TestCommitInSteps(t *testing.T) { synctest.Test(t, testCommitInSteps) }
+
+func testCommitInSteps(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	c.write(0, "SET k v")
 	for range 3 { // each new leader begins with an entry of its own
 		c.eventually(func() error { return c.nodes[c.leader()].TransferLeadership(t.Context()) })
 	}
-	n := c.nodes[(c.leader()+1)%3]
+	follower := (c.leader() + 1) % 3
+	n := c.nodes[follower]
 	step := func() uint64 {
 		request := &raft.AppendEntriesRequest{LeaderCommitIndex: 1 << 40}
 		n.commitInSteps(request)
@@ -312,9 +326,7 @@ func TestCommitInSteps(t *testing.T) {
 		return nil
 	})
 
-	n.applyMu.Lock()
-	release := sync.OnceFunc(n.applyMu.Unlock)
-	defer release()
+	c.stall(follower)
 	applied := n.machine.Index()
 	c.write(c.leader(), "SET k w")
 	c.eventually(func() error {
@@ -327,12 +339,12 @@ func TestCommitInSteps(t *testing.T) {
 
 // Entries that are committed are in memory until the machine has applied them. So long ones are passed on in smaller
 // steps. One node is enough; of three, the one that can't apply could be elected.
-func TestCommitInStepsOfBytes(t *testing.T) {
-	t.Parallel()
+func TestCommitInStepsOfBytes(t *testing.T) { synctest.Test(t, testCommitInStepsOfBytes) }
+
+func testCommitInStepsOfBytes(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	n := c.nodes[0]
-	n.applyMu.Lock()
-	defer n.applyMu.Unlock()
+	c.stall(0)
 	applied := n.machine.Index()
 	const size = 1 << 20
 	harmless := fsm.AppendDeparture(nil, n.now(), strings.Repeat("v", size))

@@ -3,10 +3,13 @@ package cluster
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 )
 
 // The leader of an idle cluster withholds answers from raft. A write still reaches every follower, and so does its commit.
-func TestIdleClusterWakesUp(t *testing.T) {
+func TestIdleClusterWakesUp(t *testing.T) { synctest.Test(t, testIdleClusterWakesUp) }
+
+func testIdleClusterWakesUp(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	c.write(0, "SET a 1")
 	c.eventually(func() error {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,9 +15,11 @@ import (
 
 // The followers have an entry on their disks, and the leader's disk takes long. Until it has the
 // entry too, nobody applies it, and the leader confirms nothing to another node.
-func TestLeaderSyncsLate(t *testing.T) {
+func TestLeaderSyncsLate(t *testing.T) { synctest.Test(t, testLeaderSyncsLate) }
+
+func testLeaderSyncsLate(t *testing.T) {
 	disk := &stallingDisk{end: make(chan struct{})}
-	c := newCluster(t, 3, func(config *Config) { undisturbed(config); config.FS = disk })
+	c := newCluster(t, 3, func(config *Config) { undisturbed(config); disk.alter(config) })
 	lead := c.leader()
 	leader, follower := c.nodes[lead], c.nodes[(lead+1)%3]
 	c.write(lead, "SET k v")
@@ -72,10 +75,12 @@ func TestLeaderSyncsLate(t *testing.T) {
 
 // A leader ends if its disk fails to store an entry that others have. It does not apply the entry.
 // The clients of the other nodes notice nothing.
-func TestLeaderCannotSync(t *testing.T) {
+func TestLeaderCannotSync(t *testing.T) { synctest.Test(t, testLeaderCannotSync) }
+
+func testLeaderCannotSync(t *testing.T) {
 	disk := &stallingDisk{end: make(chan struct{}), err: syscall.EIO}
 	close(disk.end)
-	c := newCluster(t, 3, func(config *Config) { config.FS = disk })
+	c := newCluster(t, 3, disk.alter)
 	lead := c.leader()
 	leader := c.nodes[lead]
 	c.write(lead, "SET k v")

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -38,8 +39,9 @@ level=ERROR msg="raft: failed to persist vote" error="short write"
 
 // When a cluster forms, changes its leader and stops as it should, raft logs no error. No line has two
 // fields of one name: programs that read JSON keep only one of them.
-func TestLogOfHealthyCluster(t *testing.T) {
-	t.Parallel()
+func TestLogOfHealthyCluster(t *testing.T) { synctest.Test(t, testLogOfHealthyCluster) }
+
+func testLogOfHealthyCluster(t *testing.T) {
 	var log logged
 	c := newCluster(t, 3, func(config *Config) { config.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 	c.stop(c.leader())

@@ -9,7 +9,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-func TestPacing(t *testing.T) {
+func TestPacing(t *testing.T) { synctest.Test(t, testPacing) }
+
+func testPacing(t *testing.T) {
 	const commitIndex = 7
 	committed := []*raft.Log{{Index: commitIndex}}
 	soon := func(f func()) { time.AfterFunc(time.Millisecond, f) }
@@ -31,16 +33,14 @@ func TestPacing(t *testing.T) {
 		{"it is needed meanwhile", committed, func(p *pacing) { soon(func() { p.need("a") }) }, time.Millisecond},
 		{"a request to another one fails", committed, func(p *pacing) { soon(p.endDelays) }, time.Millisecond},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			p := newPacing()
-			if test.before != nil {
-				test.before(p)
-			}
-			begun := time.Now()
-			p.delay("a", test.entries, commitIndex)
-			if got := time.Since(begun); got != test.want {
-				t.Errorf("%s: delayed by %v, want %v", test.name, got, test.want)
-			}
-		})
+		p := newPacing()
+		if test.before != nil {
+			test.before(p)
+		}
+		begun := time.Now()
+		p.delay("a", test.entries, commitIndex)
+		if got := time.Since(begun); got != test.want {
+			t.Errorf("%s: delayed by %v, want %v", test.name, got, test.want)
+		}
 	}
 }

@@ -1,9 +1,8 @@
 package cluster
 
 import (
-	"context"
-	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,15 +13,13 @@ import (
 // A node applies entries with low priority while it is far behind the leader's commit index. Raft's
 // own commit index is never far ahead, and a heartbeat has none. It does not give way for longer than
 // longestWay, until it is behind again. No thread is left at the end.
-func TestCatchUpPriority(t *testing.T) {
-	config := DefaultConfig() // the node finds no cluster, so only this test applies entries
-	config.Dir, config.Bus, config.Join = t.TempDir(), "127.0.0.1:0", []string{"127.0.0.1:1"}
-	config.Logger = slog.New(slog.NewTextHandler(testLog(), nil))
-	n, err := Open(context.Background(), config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close()
+func TestCatchUpPriority(t *testing.T) { synctest.Test(t, testCatchUpPriority) }
+
+func testCatchUpPriority(t *testing.T) {
+	c := newSite(t)
+	config := c.newcomer("n1")
+	config.Join = []string{c.newAddress()} // the node finds no cluster, so only this test applies entries
+	n := c.open(config)
 	if err := n.createDirectory(); err != nil {
 		t.Fatal(err)
 	}
@@ -42,14 +39,9 @@ func TestCatchUpPriority(t *testing.T) {
 		{0, first - behindEntries, 0, false},
 		{second, first, 0, true}, {0, second - behindEntries - 1, 0, true}, {0, second - behindEntries, 0, false}, {0, second, 0, false},
 	}
-	var behindFor time.Duration
 	for _, step := range steps {
 		tell(step.committed)
-		if behindFor += step.after; n.behindSince.IsZero() {
-			behindFor = 0
-		} else { // real time does not count: on a busy machine an entry with low priority may take seconds
-			n.behindSince = time.Now().Add(-behindFor)
-		}
+		time.Sleep(step.after)
 		stateMachine{n}.Apply(&raft.Log{Index: step.index, Data: fsm.AppendCheck(nil, 1)})
 		if got := n.applyThread.jobs != nil; got != step.low {
 			t.Errorf("entry %d is applied with low priority: %v", step.index, got)

@@ -3,19 +3,19 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"holdfast/fsm"
 )
 
 // A snapshot that a client asks for has every write acknowledged before. That holds on a follower
 // too, which learns of them a moment later than the leader.
-func TestSaveHasWhatWasAcknowledged(t *testing.T) {
-	t.Parallel()
+func TestSaveHasWhatWasAcknowledged(t *testing.T) { synctest.Test(t, testSaveHasWhatWasAcknowledged) }
+
+func testSaveHasWhatWasAcknowledged(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	leader := c.leader()
 	follower := c.nodes[(leader+1)%3]
@@ -31,8 +31,9 @@ func TestSaveHasWhatWasAcknowledged(t *testing.T) {
 	}
 }
 
-func TestRestartFromSnapshotAndLog(t *testing.T) {
-	t.Parallel()
+func TestRestartFromSnapshotAndLog(t *testing.T) { synctest.Test(t, testRestartFromSnapshotAndLog) }
+
+func testRestartFromSnapshotAndLog(t *testing.T) {
 	c := newCluster(t, 3, func(config *Config) { config.TrailingLogs = 10 })
 	for k := range 50 {
 		c.write(k%3, fmt.Sprintf("SET k%d v EX 1000", k))
@@ -61,9 +62,8 @@ func TestRestartFromSnapshotAndLog(t *testing.T) {
 }
 
 func TestFollowerCatchesUpBySnapshot(t *testing.T) {
-	t.Parallel()
-	t.Run("running", func(t *testing.T) { testCatchUp(t, false) })
-	t.Run("crash in between", func(t *testing.T) { testCatchUp(t, true) })
+	inBubble(t, "running", func(t *testing.T) { testCatchUp(t, false) })
+	inBubble(t, "crash in between", func(t *testing.T) { testCatchUp(t, true) })
 }
 
 // testCatchUp gives a follower a snapshot with entries that its log lacks, and starts it again.
@@ -85,11 +85,18 @@ func testCatchUp(t *testing.T, crash bool) {
 	}
 	if crash {
 		snapshots := func(i int) string { return filepath.Join(c.config(i).Dir, "raft/snapshots") }
-		if err := os.RemoveAll(snapshots(away)); err != nil {
+		if err := c.disk.RemoveAll(snapshots(away)); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.CopyFS(snapshots(away), os.DirFS(snapshots(here))); err != nil {
-			t.Fatal(err)
+		files, _ := c.disk.Glob(filepath.Join(snapshots(here), "*", "*"))
+		for _, file := range files {
+			data, err := c.disk.ReadFile(file)
+			if err == nil {
+				err = c.disk.WriteFile(strings.Replace(file, snapshots(here), snapshots(away), 1), data)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
 	c.write(here, "SET k v")
@@ -126,13 +133,17 @@ func (c *testCluster) emptyFollower() (lost int) {
 	c.t.Helper()
 	lost = (c.leader() + 1) % 3
 	c.stop(lost)
-	if err := os.RemoveAll(c.config(lost).Dir); err != nil {
+	if err := c.disk.RemoveAll(c.config(lost).Dir); err != nil {
 		c.t.Fatal(err)
 	}
 	return lost
 }
 
 func TestEmptiedDiskComesBackAsNonVoter(t *testing.T) {
+	synctest.Test(t, testEmptiedDiskComesBackAsNonVoter)
+}
+
+func testEmptiedDiskComesBackAsNonVoter(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	c.write(0, "SET k v")
 	lost := c.emptyFollower()
@@ -150,18 +161,20 @@ func TestEmptiedDiskComesBackAsNonVoter(t *testing.T) {
 
 // A snapshot can be taken right after a change of members, even if nothing was written since.
 func TestSnapshotAfterChangeOfMembers(t *testing.T) {
+	synctest.Test(t, testSnapshotAfterChangeOfMembers)
+}
+
+func testSnapshotAfterChangeOfMembers(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	c.write(0, "SET k v")
 	lost := c.emptyFollower()
 	c.start(lost)
-	for deadline := time.Now().Add(20 * time.Second); c.nodes[lost].Ready() != nil; {
-		if time.Now().After(deadline) {
-			t.Fatal(c.nodes[lost].Ready())
-		}
+	c.eventually(func() error {
 		if err := c.nodes[c.leader()].Save(context.Background()); err != nil {
 			t.Fatalf("while members change: %v", err)
 		}
-	}
+		return c.nodes[lost].Ready()
+	})
 	leader := c.nodes[c.leader()]
 	member, _ := leader.member(c.config(lost).ID) // with another address, raft would have a data race: see the Makefile
 	if err := leader.raft().AddVoter(member.ID, member.Address, 0, 0).Error(); err != nil {

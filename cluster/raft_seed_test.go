@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/fsm"
@@ -27,7 +28,9 @@ func seedOf(lines ...string) (*fsm.Machine, error) {
 	return fsm.LoadBackup(&file, true)
 }
 
-func TestSeedReachesEveryNodeOnce(t *testing.T) {
+func TestSeedReachesEveryNodeOnce(t *testing.T) { synctest.Test(t, testSeedReachesEveryNodeOnce) }
+
+func testSeedReachesEveryNodeOnce(t *testing.T) {
 	var loads atomic.Int32
 	c := newCluster(t, 3, func(config *Config) {
 		config.Seed = func(context.Context) (*fsm.Machine, error) {
@@ -55,18 +58,17 @@ func TestSeedReachesEveryNodeOnce(t *testing.T) {
 	}
 }
 
-func TestNobodyIsServedBeforeTheSeed(t *testing.T) {
-	config, failure, loading := DefaultConfig(), make(chan error, 1), make(chan struct{})
-	config.Dir, config.Bus, config.CommitTimeout, config.Logger = t.TempDir(), "127.0.0.1:0", 10*time.Minute, slog.New(slog.DiscardHandler)
+func TestNobodyIsServedBeforeTheSeed(t *testing.T) { synctest.Test(t, testNobodyIsServedBeforeTheSeed) }
+
+func testNobodyIsServedBeforeTheSeed(t *testing.T) {
+	c := newSite(t)
+	config, failure, loading := c.newcomer("n1"), make(chan error, 1), make(chan struct{})
+	config.CommitTimeout = 10 * time.Minute
 	config.Seed = func(context.Context) (*fsm.Machine, error) {
 		close(loading)
 		return nil, <-failure
 	}
-	n, err := Open(t.Context(), config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Close()
+	n := c.open(config)
 	<-loading
 	if err := n.Ready(); err == nil || !strings.Contains(err.Error(), "restoring") {
 		t.Errorf("Ready: %v", err)

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
@@ -48,19 +50,24 @@ func TestLogBetweenSnapshots(t *testing.T) {
 
 // fullDisk has no room for new files while it is full. The store for term and vote can still be
 // written.
-type fullDisk struct {
+type fullDisk struct{ full atomic.Bool }
+
+// over returns a file system that is fs until the disk is full.
+func (d *fullDisk) over(fs storage.FS) storage.FS { return fullFS{fs, d} }
+
+type fullFS struct {
 	storage.FS
-	full atomic.Bool
+	*fullDisk
 }
 
-func (d *fullDisk) Open(path string, flag int) (storage.File, error) {
+func (d fullFS) Open(path string, flag int) (storage.File, error) {
 	if d.full.Load() && strings.HasSuffix(path, "state.bin") && flag == os.O_WRONLY {
 		return nil, &os.PathError{Op: "open", Path: path, Err: syscall.ENOSPC}
 	}
 	return d.FS.Open(path, flag)
 }
 
-func (d *fullDisk) Reserve(path string, size int64) error {
+func (d fullFS) Reserve(path string, size int64) error {
 	if d.full.Load() {
 		return &os.PathError{Op: "reserve", Path: path, Err: syscall.ENOSPC}
 	}
@@ -69,10 +76,11 @@ func (d *fullDisk) Reserve(path string, size int64) error {
 
 // A follower needs a snapshot to catch up, but has no room for it. It reports that its disk is
 // full, although nothing is written to its log. It continues when there is room.
-func TestNoRoomForSnapshot(t *testing.T) {
-	t.Parallel()
-	disk := &fullDisk{FS: storage.SystemFS{}}
-	c := newCluster(t, 3, func(config *Config) { forgetful(config); config.FS = disk })
+func TestNoRoomForSnapshot(t *testing.T) { synctest.Test(t, testNoRoomForSnapshot) }
+
+func testNoRoomForSnapshot(t *testing.T) {
+	disk := &fullDisk{}
+	c := newCluster(t, 3, func(config *Config) { forgetful(config); config.FS = disk.over(config.FS) })
 	c.lead(0)
 	const lead, behind = 0, 1
 	c.stop(behind)
@@ -100,7 +108,6 @@ func TestNoRoomForSnapshot(t *testing.T) {
 
 // The log does not fill the disk, however long its entries are. And a start does not take long, however short they are.
 func TestLogIsBounded(t *testing.T) {
-	t.Parallel()
 	for _, test := range []struct {
 		name         string
 		value, most  int // bytes of each value; entries that may be left
@@ -109,18 +116,20 @@ func TestLogIsBounded(t *testing.T) {
 		{"long entries", 1 << 20, 25, 60, 4 << 20},
 		{"short entries", 1, 700, 1500, 100 << 10},
 	} {
-		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
+		inBubble(t, test.name, func(t *testing.T) {
 			c := newCluster(t, 1, func(config *Config) { config.SnapshotBytes, config.TrailingLogs = int64(test.snap), 1000 })
 			n := c.nodes[0]
-			line := "SET k " + strings.Repeat("v", test.value)
+			write := func() {
+				c.write(0, "SET k "+strings.Repeat("v", test.value))
+				time.Sleep(time.Duration(test.value) * time.Second / (20 << 20)) // the simulated disk would take no time
+			}
 			for range test.writes {
-				c.write(0, line)
+				write()
 			}
 			c.eventually(func() error {
 				first, err := n.storage.Log.FirstIndex()
 				if last := n.raft().LastIndex(); err == nil && last-first > uint64(test.most) {
-					c.write(0, line) // it may be just too few since the last snapshot
+					write() // it may be just too few since the last snapshot
 					err = fmt.Errorf("the log has entries %d to %d", first, last)
 				}
 				return err

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -22,6 +23,9 @@ func (c *slowConn) SetDeadline(t time.Time) error {
 }
 
 func (c *slowConn) Write(b []byte) (written int, err error) {
+	if len(b) <= directWriteBytes { // a link writes these with a mutex held, and virtual time would stand still
+		return c.Conn.Write(b)
+	}
 	for written < len(b) && err == nil {
 		part := b[written:min(len(b), written+64<<10)]
 		time.Sleep(time.Duration(len(part)) * time.Second / time.Duration(c.rate))
@@ -36,11 +40,9 @@ func (c *slowConn) Write(b []byte) (written int, err error) {
 
 // A node comes back, and has missed more than it can get within raft's time for a request. Without another node, nothing
 // can be written until it has all.
-func TestReturnToLongEntries(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow")
-	}
-	t.Parallel()
+func TestReturnToLongEntries(t *testing.T) { synctest.Test(t, testReturnToLongEntries) }
+
+func testReturnToLongEntries(t *testing.T) {
 	var slow atomic.Value // the address of the node that comes back
 	c := newCluster(t, 3, func(config *Config) {
 		config.SnapshotBytes = 1 << 30 // it gets entries

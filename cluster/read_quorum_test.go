@@ -3,14 +3,16 @@ package cluster
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"holdfast/fsm"
 )
 
 // A node that asks for a read index is a majority together with the leader, if both are voters of the same
 // term. A node of another term may have elected another leader already.
-func TestAskerIsQuorum(t *testing.T) {
-	t.Parallel()
+func TestAskerIsQuorum(t *testing.T) { synctest.Test(t, testAskerIsQuorum) }
+
+func testAskerIsQuorum(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	c.write(0, "SET k v")
 	at := c.leader()
@@ -47,8 +49,9 @@ func TestAskerIsQuorum(t *testing.T) {
 
 // A follower has not applied its client's write yet when the client reads. The leader then runs the read, and need
 // not ask another node.
-func TestReadAfterOwnWrite(t *testing.T) {
-	t.Parallel()
+func TestReadAfterOwnWrite(t *testing.T) { synctest.Test(t, testReadAfterOwnWrite) }
+
+func testReadAfterOwnWrite(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	at := c.leader()
 	const reads = 50

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"holdfast/fsm"
 )
@@ -32,8 +33,9 @@ func (c *testCluster) caughtUp() {
 }
 
 // Touches add nothing to the log, at any node.
-func TestTouchesNeedNoEntry(t *testing.T) {
-	t.Parallel()
+func TestTouchesNeedNoEntry(t *testing.T) { synctest.Test(t, testTouchesNeedNoEntry) }
+
+func testTouchesNeedNoEntry(t *testing.T) {
 	c := newTouched(t)
 	before := c.nodes[0].machine.Index()
 	for range 50 {
@@ -60,23 +62,23 @@ func TestTouchesNeedNoEntry(t *testing.T) {
 }
 
 // A touch sees every write that was acknowledged before, also at a node that has not applied it.
-func TestTouchSeesLatestWrites(t *testing.T) {
-	t.Parallel()
+func TestTouchSeesLatestWrites(t *testing.T) { synctest.Test(t, testTouchSeesLatestWrites) }
+
+func testTouchSeesLatestWrites(t *testing.T) {
 	c := newTouched(t)
 	leader := c.leader()
-	behind := c.nodes[(leader+1)%3]
-	behind.applyMu.Lock()
+	c.stall((leader + 1) % 3)
 	c.write(leader, "DEL s")
 	got := c.write((leader+1)%3, "EXPIRE s 20")
-	behind.applyMu.Unlock()
 	if got != string(fsm.Int(0)) {
 		t.Errorf("EXPIRE of a deleted key: got %q", got)
 	}
 }
 
 // Requests of a group run in their order, whether they need the log or not.
-func TestTouchesInOrder(t *testing.T) {
-	t.Parallel()
+func TestTouchesInOrder(t *testing.T) { synctest.Test(t, testTouchesInOrder) }
+
+func testTouchesInOrder(t *testing.T) {
 	c := newTouched(t)
 	for i, n := range c.nodes {
 		var group []fsm.Request
@@ -97,8 +99,9 @@ func TestTouchesInOrder(t *testing.T) {
 }
 
 // Long replies of touches do not come all at once.
-func TestTouchesWithLongReplies(t *testing.T) {
-	t.Parallel()
+func TestTouchesWithLongReplies(t *testing.T) { synctest.Test(t, testTouchesWithLongReplies) }
+
+func testTouchesWithLongReplies(t *testing.T) {
 	c := newTouched(t)
 	group := []fsm.Request{{Calls: []fsm.Call{call("GETEX s EX 20")}}, {Calls: []fsm.Call{call("GETEX s EX 20")}}, {Calls: []fsm.Call{call("INCR n")}}}
 	for limit, want := range map[int]int{1: 1, 10: 2, 1000: 0} {
@@ -109,8 +112,9 @@ func TestTouchesWithLongReplies(t *testing.T) {
 }
 
 // Reads may stand between the touches of a group.
-func TestTouchesAmongReads(t *testing.T) {
-	t.Parallel()
+func TestTouchesAmongReads(t *testing.T) { synctest.Test(t, testTouchesAmongReads) }
+
+func testTouchesAmongReads(t *testing.T) {
 	c := newTouched(t)
 	group := []fsm.Request{{Read: true, Calls: []fsm.Call{call("GET s")}}, {Calls: []fsm.Call{call("EXPIRE s 20")}}, {Read: true, Calls: []fsm.Call{call("TYPE s")}}}
 	before := c.nodes[0].machine.Index()

@@ -3,14 +3,15 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 // A node that has not applied the log yet, as after a start, knows the present users all the same.
-func TestUsersOfNodeThatIsBehind(t *testing.T) {
-	t.Parallel()
+func TestUsersOfNodeThatIsBehind(t *testing.T) { synctest.Test(t, testUsersOfNodeThatIsBehind) }
+
+func testUsersOfNodeThatIsBehind(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	behind := c.nodes[(c.leader()+1)%3]
 	learn := func(caughtUp bool, want string) {
@@ -32,9 +33,7 @@ func TestUsersOfNodeThatIsBehind(t *testing.T) {
 	}
 	c.write(c.leader(), "ACL SETUSER old on nopass")
 	learn(true, "old ")
-	behind.applyMu.Lock()
-	release := sync.OnceFunc(behind.applyMu.Unlock)
-	defer release()
+	release := c.stall((c.leader() + 1) % 3)
 	c.write(c.leader(), "ACL SETUSER new on nopass")
 	learn(false, "new old ")
 	c.write(c.leader(), "ACL DELUSER old")
@@ -58,8 +57,9 @@ func TestUsersOfNodeThatIsBehind(t *testing.T) {
 
 // A leader that has lost the others does not know whether it still leads. Whoever asks it for the users
 // waits no longer than it wants.
-func TestUsersOfLonelyLeader(t *testing.T) {
-	t.Parallel()
+func TestUsersOfLonelyLeader(t *testing.T) { synctest.Test(t, testUsersOfLonelyLeader) }
+
+func testUsersOfLonelyLeader(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	leader := c.leader()
 	for i, n := range c.nodes {

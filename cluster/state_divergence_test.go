@@ -9,6 +9,7 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/fsm"
@@ -168,8 +169,9 @@ func (q *quarantined) wantRepaired(i int) {
 
 // A follower whose state differs is found. Its clients still get right answers. It neither leads
 // nor writes snapshots, even after a restart, until its state is repaired.
-func TestDivergedFollower(t *testing.T) {
-	t.Parallel()
+func TestDivergedFollower(t *testing.T) { synctest.Test(t, testDivergedFollower) }
+
+func testDivergedFollower(t *testing.T) {
 	q := newQuarantined(t, 3)
 	q.write(0, "SET k right")
 	i := (q.leader() + 1) % 3
@@ -204,7 +206,9 @@ func TestDivergedFollower(t *testing.T) {
 
 // On a busy machine, the hashing of a small state may wait for a processor. That must not delay the
 // next check, which a repaired node needs.
-func TestWaitIsNoWork(t *testing.T) {
+func TestWaitIsNoWork(t *testing.T) { synctest.Test(t, testWaitIsNoWork) }
+
+func testWaitIsNoWork(t *testing.T) {
 	paced := &pacedWriter{to: io.Discard, began: time.Now().Add(-time.Minute)}
 	if _, err := paced.Write(make([]byte, 1000)); err != nil {
 		t.Fatal(err)
@@ -215,7 +219,9 @@ func TestWaitIsNoWork(t *testing.T) {
 }
 
 // A repair takes the leader's state, and adds what this node's own log has since.
-func TestRepairReplays(t *testing.T) {
+func TestRepairReplays(t *testing.T) { synctest.Test(t, testRepairReplays) }
+
+func testRepairReplays(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	lead := c.leader()
 	n := c.nodes[(lead+1)%3]
@@ -251,8 +257,9 @@ func wholeState(t *testing.T, m *fsm.Machine) []byte {
 }
 
 // A leader whose state differs hands over at once, even if raft makes it the leader again.
-func TestDivergedLeader(t *testing.T) {
-	t.Parallel()
+func TestDivergedLeader(t *testing.T) { synctest.Test(t, testDivergedLeader) }
+
+func testDivergedLeader(t *testing.T) {
 	q := newQuarantined(t, 3)
 	q.write(0, "SET k right")
 	i := q.leader()
@@ -280,7 +287,9 @@ func TestDivergedLeader(t *testing.T) {
 }
 
 // When the leader stops, a quarantined node does not take its place.
-func TestDivergedNodeIsNoSuccessor(t *testing.T) {
+func TestDivergedNodeIsNoSuccessor(t *testing.T) { synctest.Test(t, testDivergedNodeIsNoSuccessor) }
+
+func testDivergedNodeIsNoSuccessor(t *testing.T) {
 	q := newQuarantined(t, 3)
 	q.write(0, "SET k right")
 	lead := q.leader()
@@ -308,7 +317,9 @@ func TestDivergedNodeIsNoSuccessor(t *testing.T) {
 }
 
 // If no majority has the same state, all nodes report that and continue.
-func TestDisputed(t *testing.T) {
+func TestDisputed(t *testing.T) { synctest.Test(t, testDisputed) }
+
+func testDisputed(t *testing.T) {
 	q := newQuarantined(t, 2)
 	q.write(0, "SET k right")
 	corrupt(t, q.nodes[q.leader()])

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/cluster/storage"
@@ -26,7 +27,10 @@ func (c *testCluster) runs(want fsm.Version) {
 
 // NoRace: rising to version 3 changes the members' addresses in raft.
 func TestVersionRisesWhenAllMembersAllowNoRace(t *testing.T) {
-	t.Parallel()
+	synctest.Test(t, testVersionRisesWhenAllMembersAllowNoRace)
+}
+
+func testVersionRisesWhenAllMembersAllowNoRace(t *testing.T) {
 	limit := 2
 	c := newCluster(t, 3, func(config *Config) { config.MaxClusterVersion = limit })
 	c.write(0, "SET k v")
@@ -76,7 +80,10 @@ func TestVersionRisesWhenAllMembersAllowNoRace(t *testing.T) {
 }
 
 func TestNodeStopsBelowItsClustersVersion(t *testing.T) {
-	t.Parallel()
+	synctest.Test(t, testNodeStopsBelowItsClustersVersion)
+}
+
+func testNodeStopsBelowItsClustersVersion(t *testing.T) {
 	n := newCluster(t, 1, nil).nodes[0]
 	next := uint64(fsm.LatestVersion + 1)
 	if err := n.checkVersion(hello{NodeID: "n2", ClusterID: "another", Supports: next, Runs: next}); err != nil {
@@ -96,7 +103,10 @@ func TestStorageSupportsTheLatestVersion(t *testing.T) {
 }
 
 func TestNewerCommandsStayOutOfTheLog(t *testing.T) {
-	t.Parallel()
+	synctest.Test(t, testNewerCommandsStayOutOfTheLog)
+}
+
+func testNewerCommandsStayOutOfTheLog(t *testing.T) {
 	c := newCluster(t, 1, func(config *Config) { config.MaxClusterVersion = 1 })
 	c.write(0, "SET k v")
 	index := c.nodes[0].machine.Index()

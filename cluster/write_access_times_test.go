@@ -3,13 +3,17 @@ package cluster
 import (
 	"strconv"
 	"testing"
+	"testing/synctest"
 
 	"holdfast/fsm"
 )
 
 // A read that postpones the end of a session is in the log when it is answered, also between the writes of a pipeline.
 func TestReadsThatPostponeAreCommitted(t *testing.T) {
-	t.Parallel()
+	synctest.Test(t, testReadsThatPostponeAreCommitted)
+}
+
+func testReadsThatPostponeAreCommitted(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	c.runs(fsm.LatestVersion)
 	c.write(0, "POLICY SET s USER @json.user PROBATION 1h")

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/test/kit/need"
 )
 
 // testAgent sends requests with its own ids, like package agent.
@@ -47,8 +47,9 @@ func (a *testAgent) send(i int, g fsm.AgentGroup) (string, error) {
 
 // An agent sends requests to several nodes, because it gets no answer. They count once, and the answer is
 // always the same.
-func TestAgentRequestsCountOnce(t *testing.T) {
-	t.Parallel()
+func TestAgentRequestsCountOnce(t *testing.T) { synctest.Test(t, testAgentRequestsCountOnce) }
+
+func testAgentRequestsCountOnce(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	a := &testAgent{c: c}
 	a.register(0)
@@ -72,8 +73,9 @@ func TestAgentRequestsCountOnce(t *testing.T) {
 }
 
 // An agent registers through the next node if it gets no answer. The first node may still be at it.
-func TestAgentRegistersTwice(t *testing.T) {
-	t.Parallel()
+func TestAgentRegistersTwice(t *testing.T) { synctest.Test(t, testAgentRegistersTwice) }
+
+func testAgentRegistersTwice(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	a := &testAgent{c: c}
 	a.register(0)
@@ -85,8 +87,9 @@ func TestAgentRegistersTwice(t *testing.T) {
 }
 
 // Requests of an agent that has been forgotten never run, wherever they were meanwhile.
-func TestForgottenAgent(t *testing.T) {
-	t.Parallel()
+func TestForgottenAgent(t *testing.T) { synctest.Test(t, testForgottenAgent) }
+
+func testForgottenAgent(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	a := &testAgent{c: c}
 	a.register(0)
@@ -109,8 +112,9 @@ func TestForgottenAgent(t *testing.T) {
 }
 
 // Nobody can use the ids of another agent, or of a node.
-func TestIdsOfOthers(t *testing.T) {
-	t.Parallel()
+func TestIdsOfOthers(t *testing.T) { synctest.Test(t, testIdsOfOthers) }
+
+func testIdsOfOthers(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	a := &testAgent{c: c}
 	a.register(0)
@@ -128,8 +132,9 @@ func TestIdsOfOthers(t *testing.T) {
 
 // Somebody who speaks like an agent may send any requests, and say that he has sent them before. No entry holds the nodes
 // for long.
-func TestHostileAgentRequests(t *testing.T) {
-	t.Parallel()
+func TestHostileAgentRequests(t *testing.T) { synctest.Test(t, testHostileAgentRequests) }
+
+func testHostileAgentRequests(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	n, a := c.nodes[0], &testAgent{c: c}
 	a.register(0)
@@ -170,8 +175,9 @@ func TestHostileAgentRequests(t *testing.T) {
 
 // Requests behind much work are deferred. An agent that has sent them before gets no answer to those behind them: they have
 // not run either.
-func TestAgentRequestsPutOff(t *testing.T) {
-	t.Parallel()
+func TestAgentRequestsPutOff(t *testing.T) { synctest.Test(t, testAgentRequestsPutOff) }
+
+func testAgentRequestsPutOff(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	a := &testAgent{c: c}
 	a.register(0)
@@ -193,8 +199,9 @@ func TestAgentRequestsPutOff(t *testing.T) {
 
 // An entry without requests does not wait for the next write, even if it comes while the leader waits for more
 // clients to share an entry with.
-func TestControlAfterWrite(t *testing.T) {
-	t.Parallel()
+func TestControlAfterWrite(t *testing.T) { synctest.Test(t, testControlAfterWrite) }
+
+func testControlAfterWrite(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	begun := time.Now()
 	for i := range 100 {
@@ -206,14 +213,15 @@ func TestControlAfterWrite(t *testing.T) {
 		c.eventually(func() error { return c.nodes[i%3].ForgetAgent(context.Background(), name) }) // the leader may change
 	}
 	if took := time.Since(begun); took > 40*time.Second {
-		need.TooSlow(t, "100 agents came and went in %v", took)
+		t.Errorf("100 agents came and went in %v", took)
 	}
 	c.same()
 }
 
 // Clients can write while very many agents come and go.
-func TestWritesBetweenAgents(t *testing.T) {
-	t.Parallel()
+func TestWritesBetweenAgents(t *testing.T) { synctest.Test(t, testWritesBetweenAgents) }
+
+func testWritesBetweenAgents(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	leader := c.leader()
 	var agents sync.WaitGroup
@@ -239,7 +247,7 @@ func TestWritesBetweenAgents(t *testing.T) {
 		}
 	}
 	if took := time.Since(begun); took > 10*time.Second {
-		need.TooSlow(t, "20 writes took %v", took)
+		t.Errorf("20 writes took %v", took)
 	}
 }
 

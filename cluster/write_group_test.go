@@ -51,8 +51,9 @@ func (c *testCluster) pipeline(i int, pipeline string) (replies string, parts in
 }
 
 // The reads and writes of a pipeline need one entry, through every node.
-func TestMixedGroup(t *testing.T) {
-	t.Parallel()
+func TestMixedGroup(t *testing.T) { synctest.Test(t, testMixedGroup) }
+
+func testMixedGroup(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	var writes sync.WaitGroup
 	stop := make(chan struct{})
@@ -96,6 +97,10 @@ func firstOf(replies string, _ int) string { return replies }
 // Pipelines are answered in order while the leader changes, although everything that was on its way is
 // sent again.
 func TestMixedGroupsThroughLeaderChanges(t *testing.T) {
+	synctest.Test(t, testMixedGroupsThroughLeaderChanges)
+}
+
+func testMixedGroupsThroughLeaderChanges(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	c.throughLeaderChanges(6, func(client, n int) bool {
 		key := fmt.Sprint("counter", client)
@@ -111,7 +116,9 @@ func TestMixedGroupsThroughLeaderChanges(t *testing.T) {
 
 // While the leader has an older version, each change between reads and writes takes a request of its
 // own.
-func TestMixedGroupWithOldLeader(t *testing.T) {
+func TestMixedGroupWithOldLeader(t *testing.T) { synctest.Test(t, testMixedGroupWithOldLeader) }
+
+func testMixedGroupWithOldLeader(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	lead := c.leader()
 	follower := (lead + 1) % 3
@@ -257,18 +264,17 @@ func TestLongRepliesInBatches(t *testing.T) {
 }
 
 // The log cannot read an entry that is too long. So very long commands of several nodes do not share one.
-func TestLongCommandsTogetherNoRace(t *testing.T) {
+func TestLongCommandsTogetherNoRace(t *testing.T) { synctest.Test(t, testLongCommandsTogetherNoRace) }
+
+func testLongCommandsTogetherNoRace(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
 	}
-	t.Parallel()
 	c := newCluster(t, 1, nil)
 	n, long := c.nodes[0], strings.Repeat("v", 33<<20)
 	a := &testAgent{c: c}
 	a.register(0)
-	n.applyMu.Lock() // so that what comes now waits for the next entry
-	release := sync.OnceFunc(n.applyMu.Unlock)
-	defer release()
+	release := c.stall(0) // so that what comes now waits for the next entry
 	var writes sync.WaitGroup
 	write := func(f func() (string, error)) {
 		writes.Go(func() {

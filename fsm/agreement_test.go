@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"reflect"
 	"testing"
-	"time"
 
 	"holdfast/fsm"
 	"holdfast/test/kit/conversation"
@@ -29,7 +28,7 @@ func TestAgreement(t *testing.T) {
 		seed = need.Seed(t)
 	}
 	t.Logf("-agreement-seed %d", seed)
-	for end := time.Now().Add(5 * time.Second); time.Now().Before(end) && !t.Failed(); seed++ {
+	for end := seed + 20; seed < end && !t.Failed(); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { agree(t, seed) })
 	}
 }

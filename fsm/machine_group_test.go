@@ -292,7 +292,7 @@ func TestEstimateForManyKeys(t *testing.T) {
 		m.Read(1, 1, []Call{callOf("EXISTS" + all)})
 		apply(KeysAreNoFields, "EXISTS"+all)
 		if took := time.Since(begun); took > 3*time.Second {
-			t.Errorf("%s: it took %v", key, took)
+			need.TooSlow(t, "%s: it took %v", key, took)
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
 	"holdfast/fsm"
 	"holdfast/test/kit/conversation"
@@ -45,7 +44,7 @@ func TestTouches(t *testing.T) {
 	}
 	t.Logf("-touch-seed %d", seed)
 	answered, commands := 0, 0
-	for end := time.Now().Add(2 * time.Second); time.Now().Before(end) && !t.Failed(); seed++ {
+	for end := seed + 30; seed < end && !t.Failed(); seed++ {
 		s := newTouched(seed)
 		for range 2000 {
 			if s.step(t); t.Failed() {

@@ -4,9 +4,11 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/test/kit/wait"
 )
 
 // lateStore is that of a node which has just started: it has old users until it catches up.
@@ -67,11 +69,14 @@ func newLateStore(t *testing.T) *lateStore {
 
 // Logins by old passwords, or without one, end when the node knows the present users. Until then such
 // connections see no keys.
-func TestProvisionalLogins(t *testing.T) {
+func TestProvisionalLogins(t *testing.T) { synctest.Test(t, testProvisionalLogins) }
+
+func testProvisionalLogins(t *testing.T) {
 	store := newLateStore(t)
-	s, address := serve(t, DefaultConfig(), store)
-	far := serveFar(t, s)
-	anonymous, old, fresh := dial(t, address), dial(t, address), dial(t, address)
+	s, l := serveInMemory(t, DefaultConfig(), store)
+	far := newMemoryListener()
+	go s.Serve(farListener{far})
+	anonymous, old, fresh := l.dial(t), l.dial(t), l.dial(t)
 	anonymous.want("+PONG\r\n", "PING")
 	old.want("+OK\r\n", "AUTH", "app", "old")
 	old.do("INFO")
@@ -79,7 +84,7 @@ func TestProvisionalLogins(t *testing.T) {
 		c.send(command("SET", "k", "v") + command("GET", "k"))
 	}
 	fresh.send(command("AUTH", "app", "new"))
-	remote := dial(t, far)
+	remote := far.dial(t)
 	remote.send(command("AUTH", "app", "new"))
 	time.Sleep(100 * time.Millisecond)
 	store.old.Store(nil)
@@ -105,7 +110,7 @@ func TestProvisionalLoginsWithoutLeader(t *testing.T) {
 	c.want("+OK\r\n", "AUTH", "app", "old")
 	c.want("-CLUSTERDOWN no leader\r\n", "GET", "k")
 	c.want("+OK\r\n", "READONLY")
-	waitFor(t, "the server to notice", func() bool { return s.userState.leaderless.Load() != 0 })
+	wait.Until(t, "the server to notice", func() bool { return s.userState.leaderless.Load() != 0 })
 	c.want("-CLUSTERDOWN no leader\r\n", "GET", "k")
 	s.userState.leaderless.Add(-int64(staleReadsAfter))
 	c.want("$-1\r\n", "GET", "k")

@@ -373,7 +373,6 @@ func TestAgentsHearFromBusyNode(t *testing.T) {
 	busy := make(chan struct{})
 	store.busy.Store(&busy)
 	defer close(busy)
-	a.SetDeadline(time.Now().Add(10 * time.Second))
 	if answer := a.ask("OPEN", nil); !strings.Contains(answer, "n1") {
 		t.Errorf("got %q", answer)
 	}

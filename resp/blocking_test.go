@@ -11,23 +11,22 @@ import (
 
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/test/kit/wait"
 )
 
-// awaitBlocked returns when so many clients wait.
+// awaitBlocked returns when so many clients wait, and the keyspace knows them. It needs virtual time.
 func awaitBlocked(t *testing.T, s *Server, want int64) {
 	t.Helper()
-	for deadline := time.Now().Add(giveUp); s.waiting.Load() != want; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d clients wait, want %d", s.waiting.Load(), want)
-		}
-	}
-	time.Sleep(10 * time.Millisecond) // until the keyspace knows them
+	wait.Until(t, fmt.Sprint(want, " clients to wait"), func() bool { return s.waiting.Load() == want })
+	synctest.Wait()
 }
 
 // A client that waits can be released by another one. Its next commands are answered after that, in their order.
-func TestUnblock(t *testing.T) {
-	s, address := serve(t, DefaultConfig(), newMemoryStore())
-	admin, client := dial(t, address), dial(t, address)
+func TestUnblock(t *testing.T) { synctest.Test(t, testUnblock) }
+
+func testUnblock(t *testing.T) {
+	s, l := serveInMemory(t, DefaultConfig(), newMemoryStore())
+	admin, client := l.dial(t), l.dial(t)
 	id := strings.Trim(client.do("CLIENT", "ID"), ":\r\n")
 	admin.want("+OK\r\n", "XGROUP", "CREATE", "stream", "g", "$", "MKSTREAM")
 	const unblocked = "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
@@ -69,7 +68,7 @@ func TestUnblock(t *testing.T) {
 	awaitBlocked(t, s, 0)
 	admin.want(":1\r\n", "RPUSH", "list", "b")
 	admin.want(":1\r\n", "LLEN", "list")
-	last := dial(t, address)
+	last := l.dial(t)
 	last.send(command("BLPOP", "nosuch", "0"))
 	awaitBlocked(t, s, 1)
 	if err := s.Shutdown(t.Context()); err != nil {
@@ -100,7 +99,7 @@ func TestMemoryOfWaitingClients(t *testing.T) {
 				client.Read(make([]byte, 1))
 				close(answered)
 			}()
-			waitFor(t, "the client to wait, or for an error", func() bool {
+			wait.Until(t, "the client to wait, or for an error", func() bool {
 				select {
 				case <-answered:
 					return true
@@ -126,19 +125,21 @@ func TestMemoryOfWaitingClients(t *testing.T) {
 
 // A client that has gone takes nothing with it, whatever it has sent behind its command. One that sends without end while it
 // waits is closed.
-func TestGoneWhileWaiting(t *testing.T) {
+func TestGoneWhileWaiting(t *testing.T) { synctest.Test(t, testGoneWhileWaiting) }
+
+func testGoneWhileWaiting(t *testing.T) {
 	cfg := DefaultConfig()
 	cfg.MaxBulkBytes, cfg.QueryBufferBytes, cfg.InflightBytes = 1<<20, 1<<20, 16<<20
-	s, address := serve(t, cfg, newMemoryStore())
+	s, l := serveInMemory(t, cfg, newMemoryStore())
 	for _, bytes := range []int{5000, 500_000, 2 << 20} {
-		client := dial(t, address)
+		client := l.dial(t)
 		client.send(command("BLPOP", "list", "0"))
 		awaitBlocked(t, s, 1)
 		client.Write(make([]byte, bytes)) // fails if it is too much
 		client.Close()
 		awaitBlocked(t, s, 0)
 	}
-	waitFor(t, "all memory to come back", func() bool {
+	wait.Until(t, "all memory to come back", func() bool {
 		if !s.inflight.TryAcquire(cfg.InflightBytes) {
 			return false
 		}
@@ -150,9 +151,11 @@ func TestGoneWhileWaiting(t *testing.T) {
 }
 
 // CLIENT LIST shows what came before the command that a client waits with.
-func TestListOfWaitingClient(t *testing.T) {
-	s, address := serve(t, DefaultConfig(), newMemoryStore())
-	admin, client := dial(t, address), dial(t, address)
+func TestListOfWaitingClient(t *testing.T) { synctest.Test(t, testListOfWaitingClient) }
+
+func testListOfWaitingClient(t *testing.T) {
+	s, l := serveInMemory(t, DefaultConfig(), newMemoryStore())
+	admin, client := l.dial(t), l.dial(t)
 	client.send(command("SELECT", "3") + command("BLPOP", "list", "0"))
 	awaitBlocked(t, s, 1)
 	if list := admin.do("CLIENT", "LIST"); !strings.Contains(list, " flags=b db=3 ") {
@@ -200,19 +203,17 @@ func TestIdleTimeoutWhileWaiting(t *testing.T) {
 }
 
 // CLIENT KILL answers when the client does not wait any more, also if the log is slow. So the next element is for others.
-func TestKillWaitingClient(t *testing.T) {
+func TestKillWaitingClient(t *testing.T) { synctest.Test(t, testKillWaitingClient) }
+
+func testKillWaitingClient(t *testing.T) {
 	store := newMemoryStore()
 	store.gate = make(chan struct{}, 1) // each write takes an element
-	s, address := serve(t, DefaultConfig(), store)
-	admin, client := dial(t, address), dial(t, address)
+	s, l := serveInMemory(t, DefaultConfig(), store)
+	admin, client := l.dial(t), l.dial(t)
 	id := strings.Trim(client.do("CLIENT", "ID"), ":\r\n")
 	client.send(command("BLPOP", "list", "0"))
 	store.gate <- struct{}{}
-	for deadline := time.Now().Add(giveUp); len(store.machine.Waiters()) == 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the client does not wait")
-		}
-	}
+	wait.Until(t, "the client to wait", func() bool { return len(store.machine.Waiters()) > 0 })
 	time.AfterFunc(100*time.Millisecond, func() { store.gate <- struct{}{} })
 	admin.want(":1\r\n", "CLIENT", "KILL", "ID", id)
 	if n := len(store.machine.Waiters()); n != 0 {
@@ -240,18 +241,20 @@ func TestLongAnswerForAgent(t *testing.T) {
 
 // More clients wait for an entry than may read at the same time, and it is long. All get it, and the memory for their replies
 // is given back.
-func TestManyReaders(t *testing.T) {
+func TestManyReaders(t *testing.T) { synctest.Test(t, testManyReaders) }
+
+func testManyReaders(t *testing.T) {
 	cfg := DefaultConfig()
-	s, address := serve(t, cfg, newMemoryStore())
+	s, l := serveInMemory(t, cfg, newMemoryStore())
 	long := strings.Repeat("x", 2*freeBuffer)
 	var clients []*testClient
 	for range 2*readersAtOnce + 1 {
-		c := dial(t, address)
+		c := l.dial(t)
 		c.send(command("XREAD", "BLOCK", "0", "STREAMS", "s", "$"))
 		clients = append(clients, c)
 	}
 	awaitBlocked(t, s, int64(len(clients)))
-	dial(t, address).want("$3\r\n1-0\r\n", "XADD", "s", "1", "f", long)
+	l.dial(t).want("$3\r\n1-0\r\n", "XADD", "s", "1", "f", long)
 	for _, c := range clients {
 		if got := c.reply(); !strings.Contains(got, long) {
 			t.Fatalf("a client gets %.100q", got)
@@ -285,11 +288,11 @@ func (u slowUpstream) Subscribe(ctx context.Context, _ uint64, _ string, clients
 func TestUnblockDuringSubscription(t *testing.T) {
 	upstream := slowUpstream{newTestUpstream(newMemoryStore()), make(chan struct{})}
 	_, address := serveAgent(t, upstream)
-	testUnblock(t, address, upstream.subscribing)
+	unblockThere(t, address, upstream.subscribing)
 }
 
-// testUnblock sends CLIENT UNBLOCK to a client that has sent XREAD, when the command has come to a certain place.
-func testUnblock(t *testing.T, address string, there <-chan struct{}) {
+// unblockThere sends CLIENT UNBLOCK to a client that has sent XREAD, when the command has come to a certain place.
+func unblockThere(t *testing.T, address string, there <-chan struct{}) {
 	t.Helper()
 	admin, client := dial(t, address), dial(t, address)
 	id := strings.Trim(client.do("CLIENT", "ID"), ":\r\n")
@@ -317,5 +320,5 @@ func (s slowReads) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm
 func TestUnblockDuringRead(t *testing.T) {
 	store := slowReads{newMemoryStore(), make(chan struct{})}
 	_, address := serve(t, DefaultConfig(), store)
-	testUnblock(t, address, store.reading)
+	unblockThere(t, address, store.reading)
 }

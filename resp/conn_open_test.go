@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 // tlsFiles has a server's certificate, and the authority that signs those of clients.
@@ -159,7 +160,7 @@ func TestTLSEnds(t *testing.T) {
 			t.Errorf("idle: %q", rest)
 		}
 		last.Close()
-		waitFor(t, "the connections to end", func() bool { return len(s.clients()) == 0 })
+		wait.Until(t, "the connections to end", func() bool { return len(s.clients()) == 0 })
 		last = connect()
 		last.want("+PONG\r\n", "PING")
 		if err := s.Shutdown(t.Context()); err != nil {
@@ -185,7 +186,12 @@ func TestTLSMaxClients(t *testing.T) {
 }
 
 // farConn says that its client is on another machine.
-type farConn struct{ *net.TCPConn }
+type farConn struct{ halfCloser }
+
+type halfCloser interface {
+	net.Conn
+	CloseWrite() error
+}
 
 func (farConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1} }
 
@@ -196,7 +202,7 @@ func (l farListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return farConn{nc.(*net.TCPConn)}, nil
+	return farConn{nc.(halfCloser)}, nil
 }
 
 // serveFar serves clients on the returned address as if they were on another machine.

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"holdfast/test/kit/wait"
 )
 
 // Connections that have not authenticated never take the place of a client that has a password. If
@@ -102,7 +104,7 @@ func TestStrangersAreCutOff(t *testing.T) {
 		}
 		work.Wait()
 		user.want("+PONG\r\n", "PING")
-		waitFor(t, "the strangers to be forgotten", func() bool { return len(s.clients()) == 1 })
+		wait.Until(t, "the strangers to be forgotten", func() bool { return len(s.clients()) == 1 })
 	})
 }
 

@@ -76,7 +76,6 @@ func TestInfoFields(t *testing.T) {
 		c.do("LPUSH", "k", "x")
 		c.do("INFO")
 	}
-	time.Sleep(10 * time.Millisecond)
 	theirs, want := infoNames(a.do("INFO", "everything"))
 	sections, got := infoNames(b.do("INFO", "everything"))
 	for name := range want {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 // heapAfter returns how many bytes the heap has grown since before. Garbage does not count.
@@ -104,7 +105,7 @@ func TestInflightLimit(t *testing.T) {
 		half := "*2\r\n$4\r\nECHO\r\n$4000000\r\n" + strings.Repeat("x", 3000000)
 		first := l.dial(t)
 		first.send(half)
-		waitFor(t, "the first command to take its memory", func() bool {
+		wait.Until(t, "the first command to take its memory", func() bool {
 			if s.inflight.TryAcquire(4 << 20) {
 				s.inflight.Release(4 << 20)
 				return false
@@ -126,7 +127,7 @@ func TestInflightLimit(t *testing.T) {
 			t.Errorf("the second command got %d bytes: %.60q", len(got), got)
 		}
 		second.want("+PONG\r\n", "PING")
-		waitFor(t, "all memory to come back", func() bool {
+		wait.Until(t, "all memory to come back", func() bool {
 			if !s.inflight.TryAcquire(cfg.InflightBytes) {
 				return false
 			}
@@ -200,15 +201,6 @@ func TestRefusedKeysAreForgotten(t *testing.T) {
 	}
 }
 
-func waitFor(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(giveUp); !condition(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited too long for %s", what)
-		}
-	}
-}
-
 // A client asks for more than the sockets can hold, and reads nothing. Its connection is
 // closed.
 func TestClientThatNeverReads(t *testing.T) {
@@ -228,7 +220,7 @@ func TestClientThatNeverReads(t *testing.T) {
 	if err == nil {
 		t.Fatalf("the server took %d MB from a client that reads nothing", sent)
 	}
-	waitFor(t, "the connection to be closed", func() bool { return len(s.clients()) == 0 })
+	wait.Until(t, "the connection to be closed", func() bool { return len(s.clients()) == 0 })
 	if grown := heapAfter(before); grown > 16<<20 {
 		t.Errorf("the heap grew by %d bytes", grown)
 	}
@@ -267,7 +259,7 @@ func TestMaxClients(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	s.clients()[0].nc.Close()
-	waitFor(t, "a connection to end", func() bool { return len(s.clients()) == 2 })
+	wait.Until(t, "a connection to end", func() bool { return len(s.clients()) == 2 })
 	wantServed(t, address)
 }
 
@@ -311,7 +303,7 @@ func TestRandomBytes(t *testing.T) {
 		c.Write(data) // may fail if the server has closed the connection
 		c.Close()
 	}
-	waitFor(t, "the connections to end", func() bool { return len(s.clients()) == 0 })
+	wait.Until(t, "the connections to end", func() bool { return len(s.clients()) == 0 })
 	if n := s.stats.panics.Load(); n != 0 {
 		t.Errorf("%d connections panicked", n)
 	}

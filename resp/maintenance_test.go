@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/cluster/status"
+	"holdfast/test/kit/wait"
 )
 
 func TestMaintNotificationsCommand(t *testing.T) {
@@ -82,7 +83,7 @@ func TestMoving(t *testing.T) {
 
 				done := make(chan error)
 				go func() { done <- s.Shutdown(t.Context()) }()
-				waitFor(t, "the node to leave", s.leaving.Load)
+				wait.Until(t, "the node to leave", s.leaving.Load)
 				c.want("+OK\r\n", "SET", "k", "1") // nothing is said before there is another node to go to
 				s.usePlaces(term, places{{"n2", test.next}})
 				if test.want == "" {
@@ -136,7 +137,7 @@ func TestMovingAfterTransaction(t *testing.T) {
 		done := make(chan error)
 		go func() { done <- s.Shutdown(t.Context()) }()
 		s.usePlaces(term, places{{"n2", "b:6379"}})
-		waitFor(t, "the node to leave", s.leaving.Load)
+		wait.Until(t, "the node to leave", s.leaving.Load)
 		time.Sleep(50 * time.Millisecond)
 		c.want("+QUEUED\r\n", "SET", "k", "1")
 		c.want("*1\r\n+OK\r\n", "EXEC")
@@ -169,7 +170,7 @@ func TestStopWaitsForHandshake(t *testing.T) {
 		go func() { done <- s.Shutdown(t.Context()) }()
 		first.reply()
 		first.Close()
-		waitFor(t, "the end of the drain", s.stopping.Load)
+		wait.Until(t, "the end of the drain", s.stopping.Load)
 		if took := time.Since(begun); took < settleTime {
 			t.Errorf("the node stopped serving after %v", took)
 		}
@@ -191,7 +192,7 @@ func TestStopWithIdleClients(t *testing.T) {
 				c.do("HELLO", "3")
 				c.want("+OK\r\n", "CLIENT", "MAINT_NOTIFICATIONS", "ON")
 				c.send(command(args...))
-				waitFor(t, "the command", func() bool { return s.clients()[0].lastName() == strings.ToLower(args[0]) })
+				wait.Until(t, "the command", func() bool { return s.clients()[0].lastName() == strings.ToLower(args[0]) })
 				begun := time.Now()
 				if err := s.Shutdown(t.Context()); err != nil {
 					t.Error(err)

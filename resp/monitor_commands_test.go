@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"holdfast/test/kit/wait"
 )
 
 // A monitor sees the commands of other clients in order. If a monitor does not read, its
@@ -35,5 +37,5 @@ func TestMonitor(t *testing.T) {
 		}
 		other.want("$"+strconv.Itoa(len(long))+"\r\n"+long+"\r\n", "ECHO", long)
 	}
-	waitFor(t, "the monitor to be forgotten", func() bool { return !s.monitors.any.Load() })
+	wait.Until(t, "the monitor to be forgotten", func() bool { return !s.monitors.any.Load() })
 }

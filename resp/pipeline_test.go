@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/fsm"
@@ -361,9 +362,11 @@ func (s lostStore) Write(context.Context, []fsm.Request, int) ([]fsm.Reply, erro
 }
 
 // After writes have waited for a leader, the reads beside them do not wait as long again.
-func TestReadsAfterWritesHaveWaited(t *testing.T) {
-	_, address := serve(t, DefaultConfig(), lostStore{newMemoryStore()})
-	c := dial(t, address)
+func TestReadsAfterWritesHaveWaited(t *testing.T) { synctest.Test(t, testReadsAfterWritesHaveWaited) }
+
+func testReadsAfterWritesHaveWaited(t *testing.T) {
+	_, l := serveInMemory(t, DefaultConfig(), lostStore{newMemoryStore()})
+	c := l.dial(t)
 	begun := time.Now()
 	c.send(command("SET", "k", "v") + command("GET", "k"))
 	for range 2 {

@@ -20,7 +20,7 @@ type countingStore struct {
 }
 
 func (s *countingStore) BroadcastEach(_ context.Context, _ status.Position, messages [][]byte) [][][]byte {
-	time.Sleep(s.each * time.Duration(len(messages)))
+	time.Sleep(s.each * time.Duration(len(messages))) // wall time: each is 0 outside virtual time
 	s.counts <- len(messages)
 	return make([][][]byte, len(messages))
 }

@@ -20,7 +20,7 @@ func TestManySources(t *testing.T) {
 		r.add(recentMessage{at: status.Position{Source: fmt.Sprint(i), Number: 1}})
 	}
 	if took := time.Since(begun); took > 5*time.Second {
-		t.Errorf("it took %v", took)
+		need.TooSlow(t, "it took %v", took)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"holdfast/cluster/status"
 	"holdfast/fsm"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 // The connection of a subscriber that does not read is closed, and nobody else waits for it. The limit of the flags holds
@@ -168,7 +169,7 @@ func TestMemoryOfSubscriptions(t *testing.T) {
 	}
 	first.Close()
 	second.Close()
-	waitFor(t, "all memory to come back", func() bool {
+	wait.Until(t, "all memory to come back", func() bool {
 		s.hub.taken.mu.Lock()
 		defer s.hub.taken.mu.Unlock()
 		return s.hub.taken.Total() == 0
@@ -198,7 +199,7 @@ func TestOrderOfLocks(t *testing.T) {
 	s.tracking.mu.Lock()
 	defer s.tracking.mu.Unlock()
 	go s.stopChanges()
-	time.Sleep(50 * time.Millisecond)
+	time.Sleep(50 * time.Millisecond) // wall time: a wait for a mutex cannot be observed, and a pause that is too short only misses a bug
 	if !s.hub.mu.TryLock() {
 		t.Fatal("the hub is locked")
 	}

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,12 +13,13 @@ import (
 
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 // startRedis starts a real redis-server and returns its address.
 func startRedis(t *testing.T, flags ...string) string {
 	t.Helper()
-	need.Programs(t, "redis-server")
+	need.ReferenceRedis(t)
 	redis, err := harness.StartRedis(t.TempDir(), append([]string{"--enable-debug-command", "yes"}, flags...)...)
 	if err != nil {
 		t.Fatal(err)
@@ -104,7 +106,6 @@ func alike(reply string) string {
 // there was none.
 func converse(c *testClient, data string, patience time.Duration) string {
 	c.send(data)
-	time.Sleep(time.Millisecond) // let an error close the connection before more is sent
 	c.Write([]byte(command(endOfReply)))
 	return collect(c, patience)
 }
@@ -122,7 +123,7 @@ const (
 	endOfReply = "end-of-reply"
 	silent     = "<silent>"
 
-	replyPatience   = giveUp / 4
+	replyPatience   = wait.Patience
 	silencePatience = 200 * time.Millisecond
 )
 
@@ -167,16 +168,17 @@ func TestClientFlags(t *testing.T) {
 			converse(c, "HELLO 3 SETNAME "+name+"\r\n", replyPatience)
 			c.send(test.does)
 			defer c.Close()
-			for deadline := time.Now().Add(giveUp / 4); time.Now().Before(deadline); time.Sleep(time.Millisecond) { // before that of the connection
+			wait.Within(wait.Patience/2, func() error { // before the deadline of the connection
 				for line := range strings.Lines(converse(observer, "CLIENT LIST\r\n", replyPatience)) {
 					if strings.Contains(line, "name="+name+" ") {
 						seen = strings.Join(fields.FindAllString(line, -1), "")
 					}
 				}
-				if until(seen) {
-					break
+				if !until(seen) {
+					return errors.New(seen)
 				}
-			}
+				return nil
+			})
 			return seen
 		}
 		want := look(redis, func(seen string) bool { return strings.Contains(seen, "cmd="+test.last) })

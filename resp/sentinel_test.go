@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 // startSentinel starts a real Sentinel that watches a server under the name mymaster.
@@ -65,7 +66,7 @@ func TestSentinel(t *testing.T) {
 	store := newMemoryStore()
 	store.status.Members[0].Client = master
 	s, address := serve(t, DefaultConfig(), store)
-	waitFor(t, "the node takes clients", func() bool { return len(s.placement.current()) == 1 })
+	wait.Until(t, "the node takes clients", func() bool { return len(s.placement.current()) == 1 })
 	ours := dial(t, address)
 
 	for _, args := range []string{"GET-MASTER-ADDR-BY-NAME mymaster", "get-master-addr-by-name", "REPLICAS mymaster", "SLAVES mymaster", "SENTINELS mymaster", "CKQUORUM mymaster", "MASTER"} {
@@ -148,7 +149,7 @@ func TestSwitchMaster(t *testing.T) {
 	ioredis.do("SUBSCRIBE", "+switch-master")
 	s.usePlaces(term, all)
 	s.usePlaces(term, left)
-	time.Sleep(ioredisDelay + 100*time.Millisecond)
+	time.Sleep(ioredisDelay + 100*time.Millisecond) // wall time: a pause that is too short only misses a message that must not come
 	if got := ioredis.do("PING"); !strings.Contains(got, "pong") {
 		t.Errorf("ioredis got %q", got)
 	}
@@ -166,6 +167,6 @@ func dialFrom(t *testing.T, host, address string) *testClient {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { nc.Close() })
-	nc.SetDeadline(time.Now().Add(giveUp))
+	nc.SetDeadline(time.Now().Add(wait.Patience))
 	return &testClient{t, nc, bufio.NewReader(nc)}
 }

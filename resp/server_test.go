@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"holdfast/test/kit/wait"
 )
 
 // A panic ends only its own connection.
@@ -26,11 +28,13 @@ type panickyStore struct{ *memoryStore }
 
 // During a shutdown, running commands are answered, idle connections are closed and new ones
 // are not accepted.
-func TestShutdown(t *testing.T) {
+func TestShutdown(t *testing.T) { synctest.Test(t, testShutdown) }
+
+func testShutdown(t *testing.T) {
 	store := newMemoryStore()
 	store.gate = make(chan struct{})
-	s, address := serve(t, DefaultConfig(), store)
-	busy, idle := dial(t, address), dial(t, address)
+	s, l := serveInMemory(t, DefaultConfig(), store)
+	busy, idle := l.dial(t), l.dial(t)
 	idle.want("+PONG\r\n", "PING")
 	busy.send(command("PING") + command("GET", "k") + command("SET", "k", "v"))
 	waitForWrite(t, s)
@@ -39,8 +43,10 @@ func TestShutdown(t *testing.T) {
 	if rest := idle.rest(); rest != "" {
 		t.Errorf("the idle connection got %q", rest)
 	}
-	if _, err := dialError(address); err == nil {
-		t.Error("a connection was accepted during the shutdown")
+	select {
+	case <-l.closed:
+	default:
+		t.Error("connections are accepted during the shutdown")
 	}
 	select {
 	case err := <-done:
@@ -65,7 +71,7 @@ func TestShutdownAfterReply(t *testing.T) {
 		time.Sleep(20 * time.Millisecond) // the client rests, and the server waits for it
 		done := make(chan error)
 		go func() { done <- s.Shutdown(t.Context()) }()
-		waitFor(t, "the shutdown to begin", s.stopping.Load)
+		wait.Until(t, "the shutdown to begin", s.stopping.Load)
 		c.want("+OK\r\n", "SET", "k", "v")
 		if rest := c.rest(); rest != "" {
 			t.Errorf("got %q", rest)
@@ -88,7 +94,7 @@ func TestShutdownCrossing(t *testing.T) {
 	waitForWrite(t, s)
 	done := make(chan error)
 	go func() { done <- s.Shutdown(t.Context()) }()
-	waitFor(t, "the shutdown to begin", s.stopping.Load)
+	wait.Until(t, "the shutdown to begin", s.stopping.Load)
 	c.send(command("SET", "k", "2"))
 	close(store.gate)
 	if got := c.rest(); got != "+OK\r\n" {
@@ -101,11 +107,13 @@ func TestShutdownCrossing(t *testing.T) {
 }
 
 // Shutdown closes connections whose commands do not end in time.
-func TestShutdownTimeout(t *testing.T) {
+func TestShutdownTimeout(t *testing.T) { synctest.Test(t, testShutdownTimeout) }
+
+func testShutdownTimeout(t *testing.T) {
 	store := newMemoryStore()
 	store.gate = make(chan struct{})
-	s, address := serve(t, DefaultConfig(), store)
-	c := dial(t, address)
+	s, l := serveInMemory(t, DefaultConfig(), store)
+	c := l.dial(t)
 	c.send(command("SET", "k", "v"))
 	waitForWrite(t, s)
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
@@ -118,7 +126,7 @@ func TestShutdownTimeout(t *testing.T) {
 // waitForWrite waits until the first client's last command is a SET.
 func waitForWrite(t *testing.T, s *Server) {
 	t.Helper()
-	waitFor(t, "the write to begin", func() bool {
+	wait.Until(t, "the write to begin", func() bool {
 		list := s.clients()
 		return len(list) > 0 && list[0].lastName() == "set"
 	})

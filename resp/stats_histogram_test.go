@@ -49,7 +49,6 @@ func TestResetWhileCounting(t *testing.T) {
 	row := s.table.byFullName([]byte("get"))
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16)) // the kernel interrupts threads anywhere
 	var work sync.WaitGroup
-	until := time.Now().Add(time.Second)
 	for _, do := range []func(){
 		func() { row.stats.add(1, 0, time.Microsecond) },
 		func() { row.stats.reset() },
@@ -62,7 +61,7 @@ func TestResetWhileCounting(t *testing.T) {
 						t.Errorf("panic: %v", p)
 					}
 				}()
-				for time.Now().Before(until) {
+				for range 20_000 {
 					do()
 				}
 			})

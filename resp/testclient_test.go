@@ -10,11 +10,9 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-// giveUp is how long a test waits for something before it fails. A busy machine needs many times as long
-// as usual with the race detector.
-const giveUp = 2 * time.Minute
+	"holdfast/test/kit/wait"
+)
 
 // testClient is a client that sends bytes and reads replies as they are.
 type testClient struct {
@@ -34,7 +32,7 @@ func dial(t testing.TB, address string) *testClient {
 
 func newTestClient(t testing.TB, nc net.Conn) *testClient {
 	t.Cleanup(func() { nc.Close() })
-	nc.SetDeadline(time.Now().Add(giveUp))
+	nc.SetDeadline(time.Now().Add(wait.Patience))
 	return &testClient{t, nc, bufio.NewReader(nc)}
 }
 
@@ -118,15 +116,4 @@ func command(args ...string) string {
 		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(arg), arg)
 	}
 	return b.String()
-}
-
-func dialError(address string) (net.Conn, error) {
-	nc, err := net.Dial("tcp", address)
-	if err != nil {
-		return nil, err
-	}
-	nc.SetDeadline(time.Now().Add(time.Second))
-	_, err = nc.Read(make([]byte, 1))
-	nc.Close()
-	return nil, err
 }

@@ -273,7 +273,7 @@ func (s *memoryStore) Await(ctx context.Context, number uint64, call fsm.Call) (
 			select {
 			case <-ended:
 				return
-			case <-time.After(time.Millisecond):
+			case <-time.After(time.Millisecond): // wall time: the tick of this store's clock
 				s.mu.Lock()
 				s.apply(fsm.Stamp(fsm.AppendEntry(nil, fsm.Millis(time.Now().UnixMilli()), 1, nil), fsm.LatestVersion))
 				s.mu.Unlock()

@@ -4,15 +4,19 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/fsm/wire"
+	"holdfast/test/kit/wait"
 )
 
 // A client hears of changes to what it has read, once, and after the reply that it may keep. It hears of nothing else.
-func TestTracking(t *testing.T) {
-	_, address := serve(t, DefaultConfig(), newMemoryStore())
-	writer := dial(t, address)
+func TestTracking(t *testing.T) { synctest.Test(t, testTracking) }
+
+func testTracking(t *testing.T) {
+	_, l := serveInMemory(t, DefaultConfig(), newMemoryStore())
+	writer := l.dial(t)
 	invalid := func(keys ...string) string {
 		m := fmt.Sprintf(">2\r\n$10\r\ninvalidate\r\n*%d\r\n", len(keys))
 		for _, key := range keys {
@@ -36,7 +40,7 @@ func TestTracking(t *testing.T) {
 		{"", []string{">GET a", "<FLUSHALL"}, []string{">2\r\n$10\r\ninvalidate\r\n_\r\n"}},
 		{"", []string{">GET a", ">CLIENT TRACKING OFF", "<SET a 1"}, nil},
 	} {
-		client := dial(t, address)
+		client := l.dial(t)
 		client.do("HELLO", "3")
 		if got := client.do(strings.Fields("CLIENT TRACKING ON " + test.options)...); got != "+OK\r\n" {
 			t.Fatalf("%s: %q", test.options, got)
@@ -110,7 +114,7 @@ func TestTrackingIsBounded(t *testing.T) {
 		t.Errorf("%d keys and %d copies are remembered, %d dropped", keys, items, dropped)
 	}
 	client.Close()
-	waitFor(t, "the client to be forgotten", func() bool {
+	wait.Until(t, "the client to be forgotten", func() bool {
 		clients, keys, items, _ := server.tracking.counts()
 		return clients+keys+items == 0
 	})
@@ -158,11 +162,7 @@ func TestNobodyTracks(t *testing.T) {
 			}
 		}
 		end()
-		for deadline := time.Now().Add(time.Minute); tracked(); time.Sleep(time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("%s has gone, and the node still tracks keys", test.who)
-			}
-		}
+		wait.Until(t, "tracking to end after "+test.who+" has gone", func() bool { return !tracked() })
 	}
 }
 
@@ -221,9 +221,10 @@ func TestTrackingInTransaction(t *testing.T) {
 	client.do("GET", "a")
 	client.do("SET", "b", "1")
 	client.send(command("EXEC"))
-	for keys := 0; keys == 0; time.Sleep(time.Millisecond) {
-		_, keys, _, _ = server.tracking.counts()
-	}
+	wait.Until(t, "a tracked key", func() bool {
+		_, keys, _, _ := server.tracking.counts()
+		return keys > 0
+	})
 	server.Changed(store.Committed(t.Context())+1, []string{"a"}, false)
 	close(store.gate)
 	for _, want := range []string{"*2\r\n_\r\n+OK\r\n", ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\na\r\n"} {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"holdfast/test/kit/wait"
 )
 
 // serveStaging serves a cluster that stages 8 MiB, with room for 1 MiB in a request.
@@ -46,7 +48,7 @@ func TestLargeTransaction(t *testing.T) {
 		t.Errorf("beyond the bound: got %q", got)
 	}
 	other.Close()
-	waitFor(t, "the memory to come back", func() bool { return s.largeQueued.Load() == 0 })
+	wait.Until(t, "the memory to come back", func() bool { return s.largeQueued.Load() == 0 })
 }
 
 func TestLargeTransactionFails(t *testing.T) {

@@ -9,9 +9,11 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/test/kit/wait"
 )
 
 // testUpstream is the keyspace as one user of an agent sees it.
@@ -90,11 +92,7 @@ func TestLoginAtAgent(t *testing.T) {
 	if rest := c.rest(); rest != "" {
 		t.Errorf("got %q", rest)
 	}
-	for deadline := time.Now().Add(time.Minute); upstream.clients.Load() != 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("the agent thinks that %d clients are there", upstream.clients.Load())
-		}
-	}
+	wait.Until(t, "the agent to notice that its clients have gone", func() bool { return upstream.clients.Load() == 0 })
 }
 
 // serveAgent starts the server of an agent.
@@ -126,11 +124,15 @@ func (u lateNode) LearnUsers(ctx context.Context) (bool, error) {
 }
 
 // All nodes have been gone for a while. A client that connects to the agent waits for them like those that were there before.
-func TestNewClientWaitsForNodes(t *testing.T) {
+func TestNewClientWaitsForNodes(t *testing.T) { synctest.Test(t, testNewClientWaitsForNodes) }
+
+func testNewClientWaitsForNodes(t *testing.T) {
 	nodes := lateNode{newTestUpstream(newMemoryStore()), make(chan struct{})}
-	s, address := serveAgent(t, nodes)
+	s, l := NewAgent(DefaultConfig(), nodes, slog.New(slog.DiscardHandler)), newMemoryListener()
+	go s.Serve(l)
+	defer s.Close()
 	s.userState.leaderless.Store(time.Now().Add(-time.Hour).UnixNano())
-	c := dial(t, address)
+	c := l.dial(t)
 	time.AfterFunc(50*time.Millisecond, func() { close(nodes.there) })
 	c.want("$-1\r\n", "GET", "k")
 }

@@ -35,6 +35,6 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 22
-      # Root installs packages and creates namespaces and cgroups.
+      # Root installs the linters.
       - run: sudo git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: sudo env "PATH=$PATH" make test
+      - run: sudo env "PATH=$PATH" CI=true .ci/run

@@ -103,7 +103,7 @@ func openAt(t *testing.T, dial func(string, time.Duration) (net.Conn, error)) *A
 func openWithLog(t *testing.T, address string, dial func(string, time.Duration) (net.Conn, error), log *slog.Logger) *Agent {
 	t.Helper()
 	a, err := Open(Config{Nodes: []string{address}, User: "default", Password: func() (string, error) { return "", nil },
-		Timeout: time.Second, MaxBytes: 1 << 20, Logger: log, Dial: dial})
+		Timeout: time.Second, MaxBytes: 1 << 20, Logger: log, Dial: dial}) // wall time: the one test with sockets sends no command
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"strings"
@@ -32,7 +33,13 @@ func TestGoneClientKeepsNode(t *testing.T) {
 	a.nodes.replace(nil, n)
 
 	ctx, gone := context.WithCancel(t.Context())
-	time.AfterFunc(10*time.Millisecond, gone)
+	go func() {
+		if conn, err := silent.Accept(); err == nil {
+			gone()
+			io.Copy(io.Discard, conn)
+			conn.Close()
+		}
+	}()
 	if _, err := a.connect(ctx, credentials{name: "default"}); err == nil {
 		t.Error("connected to a silent node")
 	}

@@ -11,9 +11,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 func secrets(t *testing.T, text string) *Credentials {
@@ -54,7 +56,7 @@ func meet(t *testing.T, dials, accepts *Credentials) (dialled, accepted error) {
 }
 
 func greet(c *Credentials, raw net.Conn, accepted bool) error {
-	raw.SetDeadline(time.Now().Add(10 * time.Second))
+	raw.SetDeadline(time.Now().Add(wait.Patience))
 	conn, err := c.Handshake(raw, accepted)
 	if err != nil {
 		return err
@@ -150,7 +152,7 @@ func TestStrangers(t *testing.T) {
 		},
 	} {
 		near, far := connect(t)
-		near.SetDeadline(time.Now().Add(10 * time.Second))
+		near.SetDeadline(time.Now().Add(wait.Patience))
 		done := make(chan error, 1)
 		go func() { done <- greet(node, far, true) }()
 		if err := attack(near); err == nil {
@@ -258,7 +260,14 @@ func TestCertificates(t *testing.T) {
 			}
 		}
 	}
-	short := fromFiles(t, ca.node(t, "n1.holdfast", 3*time.Second)) // only now: the cases above may take that long
+}
+
+// Credentials that were loaded in time are refused once they have expired.
+func TestCertificateExpires(t *testing.T) { synctest.Test(t, testCertificateExpires) }
+
+func testCertificateExpires(t *testing.T) {
+	ca := newCA(t)
+	node, short := fromFiles(t, ca.node(t, "n2.holdfast", time.Hour)), fromFiles(t, ca.node(t, "n1.holdfast", time.Minute))
 	for _, pair := range [][2]*Credentials{{node, short}, {short, node}} {
 		if err := errors.Join(meet(t, pair[0], pair[1])); err != nil {
 			t.Errorf("still valid: %v", err)

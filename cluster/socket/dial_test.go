@@ -10,8 +10,9 @@ import (
 )
 
 // The lookup outlasts the timeout of the connect, and nothing listens at the first address.
-func TestSlowLookupDelaysDial(t *testing.T) {
-	t.Parallel()
+func TestSlowLookupDelaysDial(t *testing.T) { synctest.Test(t, testSlowLookupDelaysDial) }
+
+func testSlowLookupDelaysDial(t *testing.T) {
 	l, err := Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -70,7 +70,7 @@ func TestErrors(t *testing.T) {
 			return a.Write(make([]byte, 1))
 		},
 		"close during a read": func(a, b net.Conn) (int, error) {
-			time.AfterFunc(10*time.Millisecond, func() { a.Close() })
+			time.AfterFunc(10*time.Millisecond, func() { a.Close() }) // wall time: a close before the read gives the same error
 			return a.Read(make([]byte, 1))
 		},
 		"reset": func(a, b net.Conn) (int, error) {
@@ -85,13 +85,16 @@ func TestErrors(t *testing.T) {
 			return a.Write(make([]byte, 1))
 		},
 		"read deadline": func(a, b net.Conn) (int, error) {
-			a.SetReadDeadline(time.Now().Add(10 * time.Millisecond))
+			a.SetReadDeadline(time.Now().Add(10 * time.Millisecond)) // wall time: the deadline is meant to pass
 			return a.Read(make([]byte, 1))
 		},
 		"write deadline": func(a, b net.Conn) (int, error) {
 			data := make([]byte, 50<<20)
-			a.SetWriteDeadline(time.Now().Add(300 * time.Millisecond))
-			n, err := a.Write(data) // nobody reads
+			go func() { // nobody reads more than this
+				b.Read(make([]byte, 1))
+				a.SetWriteDeadline(time.Now())
+			}()
+			n, err := a.Write(data)
 			return min(n, 1), err
 		},
 		"nothing": func(a, b net.Conn) (int, error) { return a.Read(nil) },

@@ -72,7 +72,7 @@ func (f slowFile) Datasync() error {
 	defer f.disk.syncing.Add(-1)
 	f.disk.synced.Add(1)
 	if f.disk.slow.Load() {
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // wall time: the disk is slow only in virtual time
 	}
 	if f.disk.broken.Load() {
 		return syscall.EIO

@@ -20,6 +20,7 @@ import (
 	"holdfast/cmd/node/internal/web"
 	"holdfast/resp"
 	"holdfast/test/kit/golden"
+	"holdfast/test/kit/wait"
 )
 
 // The page lists what a member of a two-node cluster exports, and the numbers that only some
@@ -119,17 +120,10 @@ func scrapeMember(t *testing.T) string {
 		t.Cleanup(func() { node.Close() })
 		return node
 	}
-	await := func(what string, done func() bool) {
-		for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("no %s after a minute", what)
-			}
-		}
-	}
 	node := open("n1")
-	await("leader", func() bool { return node.Ready() == nil })
+	wait.For(t, node.Ready)
 	open("n2", node.Status().Members[0].Bus)
-	await("second voter", func() bool { return node.Status().Voters == 2 })
+	wait.Until(t, "a second voter", func() bool { return node.Status().Voters == 2 })
 
 	answer := httptest.NewRecorder()
 	secure := func() certs.Configs { return certs.Configs{} }

@@ -13,6 +13,7 @@ import (
 	"holdfast/cmd/node/internal/certs"
 	"holdfast/cmd/node/internal/pemfile"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 // issue makes an authority, and a certificate for the given name.
@@ -56,7 +57,7 @@ func echo(t *testing.T, l net.Listener) {
 
 func wantEcho(t *testing.T, nc net.Conn, lines ...string) {
 	t.Helper()
-	nc.SetDeadline(time.Now().Add(20 * time.Second))
+	nc.SetDeadline(time.Now().Add(wait.Patience))
 	in := bufio.NewReader(nc)
 	for _, line := range lines {
 		io.WriteString(nc, line)
@@ -98,7 +99,7 @@ func TestSeparatePorts(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer other.Close()
-		other.SetDeadline(time.Now().Add(300 * time.Millisecond)) // each kind waits for more from the other
+		other.SetDeadline(time.Now().Add(300 * time.Millisecond)) // wall time: each kind waits for more from the other, so the deadline is meant to pass
 		if i == 0 {
 			if err := tls.Client(other, &tls.Config{RootCAs: roots, ServerName: "node"}).Handshake(); err == nil {
 				t.Error("the port without TLS takes it")

@@ -44,8 +44,9 @@ func search(t *testing.T, n *harness.Node, pattern, cursor string) (page keyPage
 	return page
 }
 
-func testAPI(t *testing.T, c *harness.Cluster) {
-	n := c.Nodes[0]
+func TestAPI(t *testing.T) {
+	t.Parallel()
+	n := startCluster(t).Nodes[0]
 	suite.WaitLog(t, n, `"url":"http://`+n.HTTP+`"`)
 	for _, value := range []struct{ command, want string }{
 		{"SET text héllo", `"kind":"text","text":"héllo"`},

@@ -1,4 +1,4 @@
-// Uses the console in Chromium. console_test.go has the cluster, and answers each line of JSON that this prints.
+// Uses the console in Chromium. chromium_test.go has the cluster, and answers each line of JSON that this prints.
 // With SCREENSHOTS=DIR, every checked view is also saved in light and dark, wide and narrow. PATIENCE bounds each wait, in seconds.
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'

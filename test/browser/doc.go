@@ -1,2 +1,2 @@
-// Package browser tests the console: its API, and its pages in Chromium.
+// Package browser tests the console: its API, its page in a DOM of Node.js, and all its views in Chromium.
 package browser

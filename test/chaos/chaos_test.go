@@ -1,4 +1,4 @@
-//go:build linux
+//go:build long && linux
 
 package chaos
 
@@ -30,7 +30,7 @@ import (
 // It needs root: see package host. If something is found, the test keeps its directory, with the
 // history of all clients and the logs of the nodes.
 //
-//	HOLDFAST_CHAOS=1h go test ./test/chaos -run TestChaos -timeout 2h -v
+//	HOLDFAST_CHAOS=1h go test -tags long ./test/chaos -run TestChaos -timeout 2h -v
 func TestChaos(t *testing.T) {
 	duration := harness.Setting(t, "HOLDFAST_CHAOS", time.Minute, time.ParseDuration)
 	seed := harness.Seed(t)

@@ -12,6 +12,7 @@ import (
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/golden"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // different says how a command differs from that of Redis.
@@ -109,6 +110,7 @@ var refused = map[string]string{
 
 // The page compares the command table of a node with that of Redis 7.0.
 func TestCommandsPage(t *testing.T) {
+	need.ReferenceRedis(t)
 	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir(), Nodes: 1})
 	if err != nil {
 		t.Fatal(err)

@@ -104,7 +104,7 @@ func comparison(args, asked []string, lag time.Duration) compare {
 	case "xpending", "xinfo":
 		return sameButTimes
 	}
-	switch command := strings.ToLower(args[0]); {
+	switch command := strings.TrimPrefix(strings.ToLower(args[0]), "b"); { // BZPOPMIN is compared like ZPOPMIN
 	case strings.HasPrefix(command, "z") && slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "g") }):
 		return sameDistances
 	case strings.HasPrefix(command, "z"):

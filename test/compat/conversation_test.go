@@ -8,6 +8,7 @@ import (
 	"holdfast/test/kit/conversation"
 	"holdfast/test/kit/golden"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 func conversations(t *testing.T) (scripts []*conversation.Script) {
@@ -45,6 +46,7 @@ func dialServers(t *testing.T, version int, addresses ...string) *conversation.S
 // replies of all three are equal, byte for byte.
 func TestConversationsWithRedis(t *testing.T) {
 	t.Parallel()
+	need.ReferenceRedis(t)
 	redis2, redis3 := suite.StartRedis(t), suite.StartRedis(t)
 	for _, script := range conversations(t) {
 		if script.Own {

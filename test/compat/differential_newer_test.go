@@ -1,4 +1,4 @@
-//go:build newredis
+//go:build long
 
 package compat
 
@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/test/internal/suite"
 	"holdfast/test/kit/conversation"
 	"holdfast/test/kit/random"
 )
 
-// Commands and options that came after Redis 7.0 get the same replies as from a redis-server that has them. It has to
-// be the first one in the PATH: see README.md.
+// Commands and options that came after Redis 7.0 get the same replies as from a redis-server that has them.
 func TestNewerRedis(t *testing.T) {
+	suite.UseInstalled(t, "redis-8")
 	d := newDifferential(t)
 	probe := dialServers(t, 2, d.redis[0])
 	names := slices.DeleteFunc(withoutPeer(), func(name string) bool {
@@ -28,7 +29,7 @@ func TestNewerRedis(t *testing.T) {
 	t.Log("compared:", names)
 	since84 := slices.Contains(names, "delex")
 	names = append(names, "hset", "hmset", "hdel", "hincrby", "hgetall", "hlen", "get", "set")
-	for end := time.Now().Add(*differentialTime); time.Now().Before(end); d.seed++ {
+	for end := d.seed + uint64(*differentialRounds); d.seed < end; d.seed++ {
 		ours, redis := conversation.NewMachine(), dialServers(t, d.version(), d.redis[d.version()-2])
 		source := random.New(d.seed)
 		for range 10 * roundCommands {

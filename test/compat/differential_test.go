@@ -18,16 +18,17 @@ import (
 )
 
 var (
-	differentialTime = flag.Duration("differential", 30*time.Second, "for how long random commands are compared with redis-server")
-	differentialSeed = flag.Uint64("differential-seed", 0, "the seed to begin with; 0 chooses one")
+	differentialRounds = flag.Int("differential-rounds", need.Count(8, 80), "how many rounds of random commands are compared with redis-server")
+	differentialSeed   = flag.Uint64("differential-seed", 0, "the seed to begin with; 0 chooses one")
 )
 
 // Random commands get the same replies from a bare machine and from a real Redis, and leave the
 // same keys. Each round has a seed. A failure prints it.
 func TestDifferential(t *testing.T) {
 	t.Parallel()
+	need.ReferenceRedis(t)
 	d := newDifferential(t)
-	for end := time.Now().Add(*differentialTime); time.Now().Before(end); {
+	for range *differentialRounds {
 		machine := conversation.NewMachine()
 		machine.Seed = d.seed
 		d.round(machine, func(batch int) {
@@ -43,9 +44,10 @@ func TestDifferential(t *testing.T) {
 // agree.
 func TestDifferentialCluster(t *testing.T) {
 	t.Parallel()
+	need.ReferenceRedis(t)
 	c := suite.Start(t)
 	d := newDifferential(t)
-	for end := time.Now().Add(*differentialTime / 2); time.Now().Before(end); {
+	for range max(1, *differentialRounds/4) {
 		d.round(dialServers(t, d.version(), c.Addrs()...), func(int) {})
 		suite.Agree(t, c)
 	}
@@ -80,7 +82,10 @@ type differential struct {
 }
 
 func newDifferential(t *testing.T) *differential {
-	d := &differential{t: t, redis: [2]string{suite.StartRedis(t).Addr, suite.StartRedis(t).Addr}, seed: *differentialSeed}
+	d := &differential{t: t, seed: *differentialSeed}
+	for i := range d.redis {
+		d.redis[i] = suite.StartRedis(t, "--hz", "500").Addr // Redis ends a blocking command's timeout at its next tick
+	}
 	if d.seed == 0 {
 		d.seed = need.Seed(t)
 	}

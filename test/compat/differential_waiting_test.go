@@ -1,3 +1,5 @@
+//go:build long
+
 package compat
 
 import (
@@ -26,7 +28,7 @@ func TestDifferentialWaiting(t *testing.T) {
 		d.seed = need.Seed(t)
 	}
 	t.Logf("-differential-seed %d", d.seed)
-	for end := time.Now().Add(*differentialTime); time.Now().Before(end); d.seed++ {
+	for end := d.seed + uint64(*differentialRounds); d.seed < end; d.seed++ {
 		d.round()
 		suite.Agree(t, c)
 	}

@@ -1,2 +1,2 @@
-// Package compat tests Holdfast against redis-server, and with the tools, client libraries and frameworks of Redis.
+// Package compat tests Holdfast against redis-server, and with the tools, proxies and client libraries of Redis.
 package compat

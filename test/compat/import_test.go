@@ -1,3 +1,5 @@
+//go:build long
+
 package compat
 
 import (
@@ -25,6 +27,7 @@ import (
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 // login is a login in an application that stores.js has made.
@@ -286,7 +289,7 @@ func TestImportWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	var keys any
-	suite.Poll(t, func() (err error) { // any stall outlasts this commit timeout
+	wait.For(t, func() (err error) { // any stall outlasts this commit timeout
 		keys, err = there.Do("DBSIZE")
 		return err
 	})

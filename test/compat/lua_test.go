@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/conversation"
@@ -16,6 +15,7 @@ import (
 // patterns and formats are the larger part of them, because Holdfast has its own of all three.
 func TestLuaExpressions(t *testing.T) {
 	t.Parallel()
+	need.ReferenceRedis(t)
 	seed := *differentialSeed
 	if seed == 0 {
 		seed = need.Seed(t)
@@ -25,7 +25,7 @@ func TestLuaExpressions(t *testing.T) {
 	ours, redis := conversation.NewMachine(), dialServers(t, 2, suite.StartRedis(t).Addr)
 	defer redis.Close()
 	expressions := 0
-	for end := time.Now().Add(*differentialTime / 3); time.Now().Before(end) && !t.Failed(); {
+	for left := 50 * *differentialRounds; left > 0 && !t.Failed(); left-- {
 		var script strings.Builder
 		var list []string
 		for range 50 {

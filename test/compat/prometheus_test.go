@@ -1,3 +1,5 @@
+//go:build long
+
 package compat
 
 import (
@@ -13,6 +15,7 @@ import (
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 func TestAlertRules(t *testing.T) {
@@ -51,7 +54,7 @@ func TestMetricsOfNodeAndAgent(t *testing.T) {
 	agent := suite.StartAgent(t, c, 1, "--http", address)
 	get := func(login, path string, status int) (body string) {
 		t.Helper()
-		suite.Poll(t, func() (err error) {
+		wait.For(t, func() (err error) {
 			body, err = suite.Fetch("http://"+login+address+path, status)
 			return err
 		})
@@ -59,7 +62,7 @@ func TestMetricsOfNodeAndAgent(t *testing.T) {
 	}
 	awaitMetric := func(line string) (text string) {
 		t.Helper()
-		suite.Poll(t, func() error {
+		wait.For(t, func() error {
 			if text = get("", "/metrics", http.StatusOK); !regexp.MustCompile("(?m)^" + line + "$").MatchString(text) {
 				return fmt.Errorf("no line %s in\n%s", line, text)
 			}

@@ -1,3 +1,5 @@
+//go:build long
+
 package compat
 
 import (
@@ -17,6 +19,7 @@ import (
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 var snapshotKeys = flag.Int("snapshot-keys", 100_000, "how many keys the snapshot of TestSnapshot has")
@@ -40,7 +43,7 @@ func TestSnapshot(t *testing.T) {
 	suite.WaitSaved(t, lead)
 
 	writers := startWriters(t, c)
-	suite.Poll(t, func() error {
+	wait.For(t, func() error {
 		if stored := writers.stored(); slices.Contains(stored, 0) {
 			return fmt.Errorf("not all clients have written: %v", stored)
 		}
@@ -110,26 +113,28 @@ var storedValue = strings.Repeat("v", 300)
 // writers are four clients at each node. Each increments a key of its own.
 type writers struct {
 	counts []atomic.Int64
-	waits  []wait
+	waits  []stopwatch
 	ending chan struct{}
 	once   sync.Once
 	failed chan error
 }
 
-// wait measures how long a client waits. The longest wait includes one that is not over.
-type wait struct{ since, longest atomic.Int64 }
+// stopwatch measures how long a client waits. The longest wait includes one that is not over.
+type stopwatch struct{ since, longest atomic.Int64 }
 
 var clock = time.Now()
 
-func (w *wait) begin() { w.since.Store(int64(time.Since(clock))) }
+func (w *stopwatch) begin() { w.since.Store(int64(time.Since(clock))) }
 
-func (w *wait) end() { w.longest.Store(max(w.longest.Load(), int64(time.Since(clock))-w.since.Load())) }
+func (w *stopwatch) end() {
+	w.longest.Store(max(w.longest.Load(), int64(time.Since(clock))-w.since.Load()))
+}
 
 func writerKey(i int) string { return fmt.Sprintf("writer:%d", i) }
 
 func startWriters(t *testing.T, c *harness.Cluster) *writers {
 	const clients = 12
-	w := &writers{counts: make([]atomic.Int64, clients), waits: make([]wait, clients), ending: make(chan struct{}), failed: make(chan error, clients)}
+	w := &writers{counts: make([]atomic.Int64, clients), waits: make([]stopwatch, clients), ending: make(chan struct{}), failed: make(chan error, clients)}
 	for i := range clients {
 		conn, err := c.Nodes[i%len(c.Nodes)].Dial()
 		if err != nil {

@@ -1,3 +1,5 @@
+//go:build long
+
 package compat
 
 import (
@@ -17,6 +19,7 @@ import (
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 // Real tools that depend on INFO and CLIENT LIST work through agents.
@@ -94,7 +97,7 @@ func startHAProxy(t *testing.T, servers []*harness.Node) (await func(want string
 	})
 	return func(want string) {
 		t.Helper()
-		suite.Poll(t, func() error {
+		wait.For(t, func() error {
 			got, err := checkResults(filepath.Join(dir, "stats"))
 			if got != want {
 				return fmt.Errorf("HAProxy has %q, want %q; %v", got, want, err)

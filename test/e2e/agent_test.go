@@ -1,3 +1,5 @@
+//go:build long
+
 package e2e
 
 import (
@@ -12,20 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/internal/loadgen"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
-
-// nodeOf returns the node that an agent uses.
-func nodeOf(t *testing.T, c *harness.Cluster, agent *harness.Node) *harness.Node {
-	t.Helper()
-	n, err := c.UsedBy(agent)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n
-}
 
 func each(c *harness.Cluster, do func(*harness.Node) error) (err error) {
 	for _, n := range c.Nodes {
@@ -71,45 +63,6 @@ func TestAgentWaitsForMajority(t *testing.T) {
 			}
 		}
 	}
-}
-
-// The node that an agent uses is killed, paused or stopped, again and again, while clients use two agents. No client sees an error, nothing is lost,
-// and nothing counts twice. HOLDFAST_TEST_AGENTS says how often. Default: 6.
-func TestAgentsOutliveNodes(t *testing.T) {
-	rounds := harness.Setting(t, "HOLDFAST_TEST_AGENTS", 6, strconv.Atoi)
-	c := suite.Start(t)
-	agents := []*harness.Node{suite.StartAgent(t, c, 1), suite.StartAgent(t, c, 2)}
-	pauses := map[string]loadgen.Pauses{}
-	load := crowd(agents, "agents.")
-	for round := range rounds {
-		victim := nodeOf(t, c, agents[round%2])
-		name, fault := "kill", victim.Kill
-		switch round % 3 {
-		case 1:
-			name, fault = "pause", victim.Pause
-		case 2:
-			name, fault = "stop", victim.Stop
-		}
-		pause, err := load.Measure(watch, fault)
-		if err != nil {
-			t.Fatal(err)
-		}
-		pauses[name] = append(pauses[name], pause)
-		if name == "pause" {
-			err = victim.Resume()
-		} else {
-			err = victim.Start()
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := c.WaitReady(30 * time.Second); err != nil {
-			t.Fatal(err)
-		}
-	}
-	t.Logf("the longest wait of 20 clients: %v", pauses)
-	verify(t, load, c.Nodes[0].Addr)
-	suite.Agree(t, c)
 }
 
 // A node that has just started does not know what the subscribers of an agent have missed. So the agent goes on at another
@@ -495,7 +448,7 @@ func TestTrackedCopies(t *testing.T) {
 	close(stop)
 	writers.Wait()
 	for i, r := range readers {
-		suite.Poll(t, func() error { // a follower hears late what is committed
+		wait.For(t, func() error { // a follower hears late what is committed
 			ask(r, "PING")
 			for key, kept := range r.copies {
 				if now, err := agent.Do("GET", key); err != nil || now != kept {

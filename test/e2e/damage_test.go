@@ -1,3 +1,5 @@
+//go:build long
+
 package e2e
 
 import (
@@ -11,7 +13,6 @@ import (
 
 	"holdfast/test/internal/loadgen"
 	"holdfast/test/internal/suite"
-	"holdfast/test/kit/harness"
 )
 
 // After a torn write at the end of its log, a node starts again by itself. If its log or snapshot
@@ -98,30 +99,5 @@ func change(t *testing.T, path string, change func([]byte) []byte) {
 	}
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-// wantRefusal starts a node that has to end with status 1, and with a message that contains some
-// words.
-func wantRefusal(t *testing.T, n *harness.Node, words ...string) {
-	t.Helper()
-	if err := n.Start(); err != nil {
-		t.Fatal(err)
-	}
-	status, err := n.Wait(time.Minute)
-	if err != nil {
-		n.Kill()
-		t.Fatalf("%v; its log:\n%s", err, n.Log())
-	}
-	log := n.Log()
-	if status != 1 {
-		t.Errorf("%s ended with status %d, want 1; its log:\n%s", n.Name, status, log)
-	}
-	lines := strings.Split(strings.TrimSpace(log), "\n")
-	sentence := lines[len(lines)-1]
-	for _, word := range append(words, "holdfast: ") {
-		if !strings.Contains(sentence, word) {
-			t.Errorf("%s ended with %q, want %q in it", n.Name, sentence, word)
-		}
 	}
 }

@@ -1,3 +1,5 @@
+//go:build long
+
 package e2e
 
 import (
@@ -10,6 +12,7 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 // Data directories are deleted under running nodes. The cluster goes on while a majority has its
@@ -20,9 +23,9 @@ func TestDeletedDirectories(t *testing.T) {
 	waitForLatestVersion(t, c) // a node that cannot record the version ends
 	remove := func(n *harness.Node) {
 		t.Helper()
-		suite.Poll(t, func() error { return os.RemoveAll(n.Dir) }) // it fails if the node creates a file meanwhile
+		wait.For(t, func() error { return os.RemoveAll(n.Dir) }) // it fails if the node creates a file meanwhile
 		suite.WaitLog(t, n, "was deleted")
-		suite.Poll(t, func() error {
+		wait.For(t, func() error {
 			err := n.Ready()
 			if err == nil {
 				t.Fatalf("%s is ready without its directory", n)
@@ -45,7 +48,7 @@ func TestDeletedDirectories(t *testing.T) {
 	for _, n := range others { // a follower applies a write after its acknowledgement
 		local := suite.DialNode(t, n)
 		suite.Do(t, local, "READONLY")
-		suite.Poll(t, func() error {
+		wait.For(t, func() error {
 			if value, err := local.Do("GET", "k"); value != "with a majority" {
 				return fmt.Errorf("%s has %v, %v", n, value, err)
 			}

@@ -1,2 +1,2 @@
-// Package e2e tests clusters of real processes. It needs only Go.
+// Package e2e tests clusters of real processes.
 package e2e

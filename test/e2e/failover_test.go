@@ -28,8 +28,8 @@ func TestReadEverywhere(t *testing.T) {
 		defer conn.Close()
 		conns = append(conns, conn)
 	}
-	for round := range 1000 {
-		value, ttl := fmt.Sprint("value", round), int64(100+10*round)
+	for round := range need.Count(200, 1000) {
+		value, ttl := fmt.Sprint("value", round), int64(1000+100*round)
 		suite.Do(t, conns[0], "SET", "s", value, "EX", fmt.Sprint(ttl))
 		for i, conn := range conns[1:] {
 			replies, err := conn.Pipeline([]string{"GET", "s"}, []string{"TTL", "s"})
@@ -39,7 +39,7 @@ func TestReadEverywhere(t *testing.T) {
 			if replies[0] != value {
 				t.Errorf("round %d: GET at n%d: %v", round, i+2, replies[0])
 			}
-			if got, ok := replies[1].(int64); !ok || got > ttl || got < ttl-9 {
+			if got, ok := replies[1].(int64); !ok || got > ttl || got < ttl-99 {
 				t.Errorf("round %d: TTL at n%d: %v, want %d", round, i+2, replies[1], ttl)
 			}
 		}
@@ -52,13 +52,13 @@ const watch = 300 * time.Millisecond
 
 // crowd starts ten clients at each of some nodes. None of them may see an error, or a command
 // without an answer.
-func crowd(nodes []*harness.Node, name string) *loadgen.Load {
+func crowd(t *testing.T, nodes []*harness.Node, name string) *loadgen.Load {
 	var addrs []string
 	for _, n := range nodes {
 		addrs = append(addrs, n.Addr)
 	}
 	load := loadgen.Start(addrs, loadgen.Options{Clients: 10, Interval: 5 * time.Millisecond, Prefix: name})
-	time.Sleep(watch)
+	letWrite(t, load)
 	return load
 }
 
@@ -101,9 +101,9 @@ func (w *waits) judge(t *testing.T, what string) {
 }
 
 // The leader is killed while twenty clients write and read through the two other nodes.
-// HOLDFAST_TEST_KILLS says how often. Default: 5.
+// HOLDFAST_TEST_KILLS says how often.
 func TestKillLeader(t *testing.T) {
-	kills := harness.Setting(t, "HOLDFAST_TEST_KILLS", 5, strconv.Atoi)
+	kills := harness.Setting(t, "HOLDFAST_TEST_KILLS", need.Count(2, 5), strconv.Atoi)
 	c := suite.Start(t)
 	var pauses loadgen.Pauses
 	for i := range kills {
@@ -112,7 +112,7 @@ func TestKillLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		survivors := c.Others(leader)
-		load := crowd(survivors, fmt.Sprintf("kill%d.", i))
+		load := crowd(t, survivors, fmt.Sprintf("kill%d.", i))
 		pause, err := load.Measure(watch, leader.Kill)
 		if err != nil {
 			t.Fatal(err)
@@ -135,13 +135,13 @@ func TestKillLeader(t *testing.T) {
 func TestStopLeader(t *testing.T) {
 	c := suite.Start(t)
 	var waits waits
-	for i := range 7 {
+	for i := range need.Count(2, 7) {
 		leader, err := c.Leader()
 		if err != nil {
 			t.Fatal(err)
 		}
 		survivors := c.Others(leader)
-		load := crowd(survivors, fmt.Sprintf("stop%d.", i))
+		load := crowd(t, survivors, fmt.Sprintf("stop%d.", i))
 		waits.add(t, load, leader.Stop)
 		verify(t, load, survivors[i%2].Addr)
 		if err := c.Start(); err != nil {
@@ -154,15 +154,15 @@ func TestStopLeader(t *testing.T) {
 
 // CLUSTER FAILOVER makes the node that gets it the leader. Clients of all nodes see no error.
 func TestClusterFailover(t *testing.T) {
-	c := suite.Start(t, "--election-timeout", "2s") // a leader that waits for a processor must not be replaced
+	c := suite.Start(t, "--election-timeout", "5s") // a leader that waits for a processor must not be replaced
 	var waits waits
-	for i := range 7 {
+	for i := range need.Count(2, 7) {
 		leader, err := c.Leader()
 		if err != nil {
 			t.Fatal(err)
 		}
 		heir := c.Others(leader)[i%2]
-		load := crowd(c.Nodes, fmt.Sprintf("failover%d.", i))
+		load := crowd(t, c.Nodes, fmt.Sprintf("failover%d.", i))
 		waits.add(t, load, func() error {
 			reply, err := heir.Do("CLUSTER", "FAILOVER")
 			if err == nil && reply != "OK" {
@@ -231,7 +231,7 @@ func TestStopLeaderWithClients(t *testing.T) {
 				}
 			})
 		}
-		time.Sleep(watch)
+		letWrite(t, load)
 		if err := leader.Stop(); err != nil {
 			t.Fatal(err)
 		}

@@ -1,7 +1,8 @@
+//go:build long
+
 package e2e
 
 import (
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 // newCluster makes a cluster. It starts no process.
@@ -47,7 +49,7 @@ func TestFormationInAnyOrder(t *testing.T) {
 			if round == 0 && i == 1 { // two of three nodes must not begin without the third
 				suite.WaitLog(t, c.Nodes[k], "see 2 of 3")
 				time.Sleep(time.Second)
-				suite.Poll(t, func() error { // the reason is that of the last probe, which may have timed out
+				wait.For(t, func() error { // the reason is that of the last probe, which may have timed out
 					err := c.Nodes[k].Ready()
 					if err == nil {
 						t.Fatal("ready with two of three nodes")
@@ -95,22 +97,6 @@ func TestFormationInAnyOrder(t *testing.T) {
 			}
 		}
 	}
-}
-
-// identity returns the id of the cluster that a node's directory belongs to.
-func identity(t *testing.T, n *harness.Node) string {
-	t.Helper()
-	data, err := os.ReadFile(filepath.Join(n.Dir, "node.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var id struct {
-		ClusterID string `json:"cluster_id"`
-	}
-	if err := json.Unmarshal(data, &id); err != nil {
-		t.Fatal(err)
-	}
-	return id.ClusterID
 }
 
 // A node with wrong settings ends with a message that says what to do. The running nodes are not
@@ -256,7 +242,7 @@ func TestSupersededProcessRejoins(t *testing.T) {
 	if err := n.Start(); err != nil {
 		t.Fatal(err)
 	}
-	suite.Poll(t, func() error { // with a leader there at its start, it would need no restart
+	wait.For(t, func() error { // with a leader there at its start, it would need no restart
 		if !strings.Contains(n.Log()[earlier:], `"serving"`) {
 			return fmt.Errorf("%s does not serve", n)
 		}

@@ -14,6 +14,7 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 var writeFixture = flag.String("write-fixture", "", "write this fixture of TestDataFormats before it is checked")
@@ -68,7 +69,7 @@ func TestDataFormats(t *testing.T) {
 				n.Flags = append(flags, more...)
 				conn := startSingleNode(t, c)
 				wantLines(t, fmt.Sprintf("start %d", i+1), f.content(t, conn), strings.Split(strings.TrimSpace(string(want)), "\n"))
-				suite.Poll(t, func() error { // refused while the node takes a snapshot of its own
+				wait.For(t, func() error { // refused while the node takes a snapshot of its own
 					_, err := conn.Do("SAVE")
 					return err
 				})

@@ -76,7 +76,7 @@ func (f fixture) write(t *testing.T) {
 			t.Fatalf("%d steps are within the limit of %s", over, s.limit)
 		}
 	}
-	time.Sleep(time.Second) // for the short TTLs
+	time.Sleep(time.Second) // wall time: the short TTLs have to pass
 	content := strings.Join(f.content(t, conn), "\n") + "\n"
 	conn.Close()
 	n := c.Nodes[0]

@@ -1,3 +1,5 @@
+//go:build long
+
 package e2e
 
 import (
@@ -20,7 +22,7 @@ import (
 //
 // An example:
 //
-//	HOLDFAST_HISTORY=10m go test ./test/e2e -run TestHistories -timeout 30m -v
+//	HOLDFAST_HISTORY=10m go test -tags long ./test/e2e -run TestHistories -timeout 30m -v
 func TestHistories(t *testing.T) {
 	t.Parallel()
 	duration, seed := harness.Setting(t, "HOLDFAST_HISTORY", 25*time.Second, time.ParseDuration), harness.Seed(t)

@@ -1,3 +1,5 @@
+//go:build long
+
 package e2e
 
 import (
@@ -15,6 +17,7 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 // wrapped returns a program that runs holdfast through a shell command, in which "$@" is the whole command line.
@@ -165,7 +168,7 @@ func TestLeakedConnections(t *testing.T) {
 			t.Fatalf("/status: %q", status)
 		}
 	})
-	suite.Poll(t, func() error { // the agent may have closed idle connections since; each login takes one of their places
+	wait.For(t, func() error { // the agent may have closed idle connections since; each login takes one of their places
 		if reply, err := dial(node).Do("AUTH", "pw"); err == nil || !strings.Contains(err.Error(), "max number of clients") {
 			return fmt.Errorf("AUTH at a full node: got %v, %v", reply, err)
 		}

@@ -12,7 +12,7 @@ import (
 	"holdfast/test/kit/harness"
 )
 
-// One database of a node is mirrored into another. test/long has the real servers and the faults.
+// One database of a node is mirrored into another. test/imports has the real servers and the faults.
 func TestImportRedisMirrorsADatabase(t *testing.T) {
 	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir(), Nodes: 1})
 	if err != nil {

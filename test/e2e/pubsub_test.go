@@ -1,3 +1,5 @@
+//go:build long
+
 package e2e
 
 import (
@@ -10,6 +12,7 @@ import (
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 // hears reads a message from a subscriber's connection.
@@ -28,7 +31,7 @@ func hears(t *testing.T, c *harness.Conn) string {
 func awaitSubscribers(t *testing.T, c *harness.Cluster, channel string, want int) {
 	t.Helper()
 	for _, n := range c.Nodes {
-		suite.Poll(t, func() error {
+		wait.For(t, func() error {
 			if got, err := n.Do("PUBSUB", "NUMSUB", channel); fmt.Sprint(got) != fmt.Sprintf("[%s %d]", channel, want) {
 				return fmt.Errorf("PUBSUB NUMSUB at %s: got %v, %v, want %d", n, got, err, want)
 			}

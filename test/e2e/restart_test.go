@@ -11,6 +11,7 @@ import (
 	"holdfast/test/internal/loadgen"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 // All nodes are killed at once under load and started again. Every acknowledged write is there.
@@ -52,13 +53,13 @@ func TestRestartOfAllNodes(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			time.Sleep(time.Until(second.dead))
+			wait.Until(t, "the keys to expire", func() bool { return time.Now().After(second.dead) })
 			for i := range c.Nodes { // start in another order than the first time
 				if err := c.Nodes[(i+1)%3].Start(); err != nil {
 					t.Fatal(err)
 				}
 			}
-			if err := c.WaitReady(30 * time.Second); err != nil {
+			if err := c.WaitReady(wait.Patience); err != nil {
 				t.Fatal(err)
 			}
 			wantKept(t, c, load, first, second)
@@ -112,14 +113,15 @@ func TestEmptiedNodeDoesNotVote(t *testing.T) {
 	// The writes wait out the commit timeout while the nodes are watched.
 	writers := map[*harness.Node]*harness.Conn{}
 	for _, n := range []*harness.Node{asleep, emptied} {
-		suite.Poll(t, func() (err error) {
+		wait.For(t, func() (err error) {
 			writers[n], err = n.Dial()
 			return err
 		})
 		defer writers[n].Close()
 		must(t, writers[n].Send("SET", "k", "v"))
 	}
-	for until := time.Now().Add(5 * time.Second); time.Now().Before(until); time.Sleep(50 * time.Millisecond) {
+	for range 100 {
+		time.Sleep(50 * time.Millisecond) // wall time: it watches for what must never happen
 		for _, n := range []*harness.Node{asleep, emptied} {
 			info, err := n.Info("raft")
 			if err != nil {
@@ -168,7 +170,7 @@ func TestReplaceHungNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { fresh.Kill() })
-	if err := fresh.WaitReady(20 * time.Second); err != nil {
+	if err := fresh.WaitReady(wait.Patience); err != nil {
 		t.Fatalf("%v; its log:\n%s", err, fresh.Log())
 	}
 	if got, err := fresh.Do("GET", "k"); err != nil || got != "v" {
@@ -179,7 +181,7 @@ func TestReplaceHungNode(t *testing.T) {
 	if err := hung.Resume(); err != nil {
 		t.Fatal(err)
 	}
-	if status, err := hung.Wait(20 * time.Second); err != nil || status != 1 {
+	if status, err := hung.Wait(wait.Patience); err != nil || status != 1 {
 		t.Errorf("the node that was replaced: status %d, %v", status, err)
 	}
 	suite.WaitLog(t, hung, "holdfast: duplicate id", "keep that one off")
@@ -197,11 +199,7 @@ const enoughWrites = 100
 func letWrite(t *testing.T, load *loadgen.Load) {
 	t.Helper()
 	enough := load.Findings().Writes + enoughWrites
-	for limit := time.Now().Add(30 * time.Second); load.Findings().Writes < enough; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(limit) {
-			t.Fatal("hardly anything is written")
-		}
-	}
+	wait.Until(t, "enough writes", func() bool { return load.Findings().Writes >= enough })
 }
 
 // killAll kills all nodes at once and stops the load.

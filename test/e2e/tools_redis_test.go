@@ -1,19 +1,19 @@
+//go:build long
+
 package e2e
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
-	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
-// Tracking, statistics, ACL LOG, CLIENT PAUSE, idle times and the order of messages are those of Redis 7.4. `make test-long`
-// runs the same checks against it.
+// Tracking, statistics, ACL LOG, CLIENT PAUSE, idle times and the order of messages are those of Redis 7.4.
+// The same checks run against it.
 func TestLikeRedis74(t *testing.T) {
 	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir(), Nodes: 1})
 	if err != nil {
@@ -23,11 +23,8 @@ func TestLikeRedis74(t *testing.T) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
-	servers := c.Nodes
-	if need.IsQuiet {
-		t.Setenv("PATH", filepath.Join(suite.Installed(t, "redis-7.4"), "bin")+":"+os.Getenv("PATH"))
-		servers = append(servers, suite.StartRedis(t))
-	}
+	suite.UseInstalled(t, "redis-7.4")
+	servers := append(c.Nodes, suite.StartRedis(t))
 	for _, server := range servers {
 		for _, check := range []struct { // in a fixed order, because they share the server
 			name string
@@ -70,7 +67,7 @@ func checkTracking(t *testing.T, server *harness.Node) {
 	id := fmt.Sprint(suite.Do(t, target, "CLIENT", "ID"))
 	exchange(t, conn, "CLIENT TRACKING OFF; CLIENT TRACKING ON REDIRECT "+id+"; GET a:1", "OK", "OK", "x")
 	target.Close()
-	suite.Poll(t, func() error {
+	wait.For(t, func() error {
 		if list := suite.MustDo(t, server, "CLIENT", "LIST", "ID", id); list != "" {
 			return fmt.Errorf("still there: %s", list)
 		}
@@ -140,7 +137,7 @@ func checkPause(t *testing.T, server *harness.Node) {
 		exchange(t, inMulti, line+"; EXEC")
 		paused = append(paused, alone, inMulti)
 	}
-	suite.Poll(t, func() error {
+	wait.For(t, func() error {
 		if info, err := server.Info("clients"); info["blocked_clients"] != fmt.Sprint(len(paused)) {
 			return fmt.Errorf("%s clients wait, want %d; %v", info["blocked_clients"], len(paused), err)
 		}

@@ -1,3 +1,5 @@
+//go:build long
+
 package e2e
 
 import (
@@ -11,6 +13,7 @@ import (
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 // What tools ask gets the same answer at an agent as at a node.
@@ -26,7 +29,7 @@ func TestToolsAtNodeAndAgent(t *testing.T) {
 
 	for _, server := range []*harness.Node{c.Nodes[0], agent} {
 		for _, sections := range [][]string{nil, {"everything"}, {"Memory", "STATS", "keyspace", "replication"}} {
-			suite.Poll(t, func() error {
+			wait.For(t, func() error {
 				info, err := server.Info(sections...)
 				got := fmt.Sprintln(info["maxmemory"], info["maxmemory_policy"], info["number_of_cached_scripts"], info["expired_keys"],
 					info["role"], info["db0"], info["used_memory_dataset"] != "0", info["total_commands_processed"] != "", err)
@@ -73,7 +76,7 @@ func TestToolsAtNodeAndAgent(t *testing.T) {
 	expect(t, conn, "INCR k", "QUEUED")
 	expect(t, conn, "EVAL redis.pcall('lpush','k','x') 0", "QUEUED")
 	expect(t, conn, "EXEC", "[ERR value is not an integer*")
-	suite.Poll(t, func() error {
+	wait.For(t, func() error {
 		used, err := c.UsedBy(agent)
 		if err != nil {
 			return err
@@ -109,7 +112,7 @@ func TestNamedClientsEverywhere(t *testing.T) {
 		expect(t, conn, "CLIENT LIST TYPE pubsub", "")
 	}
 	expect(t, workers[3], "SUBSCRIBE news", "[subscribe news 1]")
-	suite.Poll(t, func() error {
+	wait.For(t, func() error {
 		if list := fmt.Sprint(suite.MustDo(t, servers[4], "CLIENT", "LIST", "TYPE", "pubsub")); !fits(list, "id=0 *name=worker:agent1 *owner=agent:"+servers[3].Addr+" *") {
 			return fmt.Errorf("subscribers: %s", list)
 		}
@@ -192,7 +195,7 @@ func TestRoleDuringFailover(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		suite.Poll(t, func() (err error) {
+		wait.For(t, func() (err error) {
 			for _, n := range c.Others(leader) {
 				info, _ := n.Info("replication", "raft")
 				if info["role"] != "master" {
@@ -224,7 +227,7 @@ func nameWorkers(t *testing.T, servers []*harness.Node) (workers []*harness.Conn
 // awaitWorkers waits until a server lists the workers of some servers, each once, and returns their lines.
 func awaitWorkers(t *testing.T, server *harness.Node, want string) (lines map[string]string) {
 	t.Helper()
-	suite.Poll(t, func() error {
+	wait.For(t, func() error {
 		list, err := server.Do("CLIENT", "LIST")
 		lines = map[string]string{}
 		for line := range strings.Lines(fmt.Sprint(list)) {
@@ -246,7 +249,7 @@ func awaitWorkers(t *testing.T, server *harness.Node, want string) (lines map[st
 
 func awaitRole(t *testing.T, n *harness.Node, want string) {
 	t.Helper()
-	suite.Poll(t, func() error {
+	wait.For(t, func() error {
 		info, err := n.Info("replication")
 		if role, _ := n.Do("ROLE"); info["role"] != want || !fits(fmt.Sprint(role), "["+want+" *") {
 			return fmt.Errorf("%s has the role %q in INFO and %v in ROLE, want %s; %v", n, info["role"], role, want, err)

@@ -1,3 +1,5 @@
+//go:build long
+
 package e2e
 
 import (
@@ -10,6 +12,7 @@ import (
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 // queueLarge begins a transaction of an INCR and so many SETs.
@@ -31,7 +34,7 @@ func queueLarge(t *testing.T, conn *harness.Conn, sets, valueBytes int) {
 func awaitMaxMemory(t *testing.T, c *harness.Cluster) {
 	t.Helper()
 	for _, n := range c.Nodes {
-		suite.Poll(t, func() error {
+		wait.For(t, func() error {
 			if info, err := n.Info("memory"); err != nil || info["maxmemory"] == "0" {
 				return fmt.Errorf("%s has no maxmemory: %v", n, err)
 			}
@@ -56,7 +59,7 @@ func TestLargeTransactionSurvivesLeader(t *testing.T) {
 	if err := conn.Send("EXEC"); err != nil {
 		t.Fatal(err)
 	}
-	suite.Poll(t, func() error {
+	wait.For(t, func() error {
 		if now, err := leader.Index("raft_applied_index"); err != nil || now < before+3 {
 			return fmt.Errorf("entry %d after %d: %v", now, before, err)
 		}

@@ -1,10 +1,12 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"maps"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -17,6 +19,7 @@ import (
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 // A rolling upgrade from the previous release raises the cluster version without an error for any
@@ -148,17 +151,17 @@ func (u *upgrade) everyNodeLeads() {
 // compared their states since.
 func (u *upgrade) lead(leader *harness.Node) {
 	u.t.Helper()
-	suite.Poll(u.t, func() error {
+	wait.For(u.t, func() error {
 		if now, err := u.Leader(); err != nil || now == leader {
 			return err
 		}
 		_, err := leader.Do("CLUSTER", "FAILOVER")
 		return err
 	})
-	u.check(u.load.Served(30 * time.Second))
+	u.check(u.load.Served(wait.Patience))
 	served := time.Now()
 	for _, n := range u.Nodes {
-		suite.Poll(u.t, func() error { return agreedSince(n, served) })
+		wait.For(u.t, func() error { return agreedSince(n, served) })
 	}
 }
 
@@ -229,7 +232,7 @@ func recordedVersion(t *testing.T, n *harness.Node) uint64 {
 func waitForLatestVersion(t *testing.T, c *harness.Cluster) {
 	t.Helper()
 	for _, n := range c.Nodes {
-		suite.Poll(t, func() error {
+		wait.For(t, func() error {
 			if version := recordedVersion(t, n); version != storage.LatestVersion {
 				return fmt.Errorf("%s has recorded cluster version %d", n, version)
 			}
@@ -252,4 +255,45 @@ func files(t *testing.T, dir string) map[string]string {
 		t.Fatal(err)
 	}
 	return found
+}
+
+// identity returns the id of the cluster that a node's directory belongs to.
+func identity(t *testing.T, n *harness.Node) string {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join(n.Dir, "node.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var id struct {
+		ClusterID string `json:"cluster_id"`
+	}
+	if err := json.Unmarshal(data, &id); err != nil {
+		t.Fatal(err)
+	}
+	return id.ClusterID
+}
+
+// wantRefusal starts a node that has to end with status 1, and with a message that contains some
+// words.
+func wantRefusal(t *testing.T, n *harness.Node, words ...string) {
+	t.Helper()
+	if err := n.Start(); err != nil {
+		t.Fatal(err)
+	}
+	status, err := n.Wait(time.Minute)
+	if err != nil {
+		n.Kill()
+		t.Fatalf("%v; its log:\n%s", err, n.Log())
+	}
+	log := n.Log()
+	if status != 1 {
+		t.Errorf("%s ended with status %d, want 1; its log:\n%s", n.Name, status, log)
+	}
+	lines := strings.Split(strings.TrimSpace(log), "\n")
+	sentence := lines[len(lines)-1]
+	for _, word := range append(words, "holdfast: ") {
+		if !strings.Contains(sentence, word) {
+			t.Errorf("%s ended with %q, want %q in it", n.Name, sentence, word)
+		}
+	}
 }

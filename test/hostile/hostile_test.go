@@ -1,3 +1,5 @@
+//go:build long
+
 package hostile
 
 import (
@@ -68,18 +70,17 @@ func try(n *harness.Node, attack attack) (any, error) {
 // other client gets an error or waits longer than mostWait, and at the end all nodes have the same
 // state. Then all nodes are killed, run the scripts again from their logs, and have that state again.
 //
-// This is done with one random attack of each family, and with low limits. Other clients may wait five times as long, and an
-// attack has three tries, because the tests of other packages run at the same time. HOLDFAST_HOSTILE says
-// how often it is done with all attacks and the default limits, with one try and with mostWait as it is:
+// This is done with one random attack of each family, and with low limits. Other clients may wait five times as long.
+// HOLDFAST_HOSTILE says how often it is done with all attacks and the default limits, and with mostWait as it is:
 //
-//	HOLDFAST_HOSTILE=1 go test ./test/hostile -run TestHostileScripts/patterns -v
+//	HOLDFAST_HOSTILE=1 go test -tags long ./test/hostile -run TestHostileScripts/patterns -v
 func TestHostileScripts(t *testing.T) {
-	rounds, slack, tries, families := harness.Setting(t, "HOLDFAST_HOSTILE", 0, strconv.Atoi), 1, 1, families
+	rounds, slack, families := harness.Setting(t, "HOLDFAST_HOSTILE", 0, strconv.Atoi), 1, families
 	scale := full
 	if rounds == 0 {
 		seed := harness.Seed(t)
 		t.Logf("HOLDFAST_SEED=%d", seed)
-		rounds, slack, tries, families, scale = 1, 5, 3, sample(seed), small
+		rounds, slack, families, scale = 1, 5, sample(seed), small
 	}
 	a, err := open(suite.Binary, t.TempDir(), scale, slack)
 	if err != nil {
@@ -95,11 +96,6 @@ func TestHostileScripts(t *testing.T) {
 				for i, attack := range family.attacks {
 					t.Run(attack.name, func(t *testing.T) {
 						o, err := a.run(attack, a.Nodes[i%len(a.Nodes)])
-						for range tries - 1 {
-							if err == nil && need.IsQuiet && o.wait > o.limit && o.limit > 0 {
-								o, err = a.run(attack, a.Nodes[i%len(a.Nodes)])
-							}
-						}
 						if err != nil {
 							t.Fatal(err)
 						}

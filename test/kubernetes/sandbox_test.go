@@ -1,4 +1,4 @@
-//go:build kubernetes
+//go:build long
 
 package kubernetes
 
@@ -100,7 +100,7 @@ func needSandbox(t *testing.T) {
 	need.Root(t)
 	need.Programs(t, "unshare", "mount", helm, deps+"/kubernetes/bin/kubelet", deps+"/containers/usr/lib/cni/bridge")
 	if hierarchies(t)["memory"] == "" {
-		need.Met(t, "cgroup v1", errors.ErrUnsupported)
+		t.Skip("this test needs a kernel with cgroup v1, which no script can install")
 	}
 }
 

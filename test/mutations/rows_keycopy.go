@@ -10,11 +10,11 @@ var keycopyMutations = []mutation{
 	{
 		name: "keycopy mirrors beyond the prefix and the pattern",
 		file: "cmd/node/internal/keycopy/scan.go", old: "globEscapes.Replace(c.options.Prefix)+c.match()", new: `"*"`,
-		pkg: "test/long", test: "TestImportRedisMirror",
+		pkg: "test/imports", test: "TestImportRedisMirror",
 	},
 	{
 		name: "keycopy trusts the pieces of a list that has changed",
 		file: "cmd/node/internal/keycopy/read.go", old: `command{"WATCH", it.key}`, new: `command{"EXISTS", it.key}`,
-		pkg: "test/long", test: "TestImportRedisLargeKeys",
+		pkg: "test/imports", test: "TestImportRedisLargeKeys",
 	},
 }

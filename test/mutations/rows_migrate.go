@@ -5,11 +5,11 @@ var migrateMutations = []mutation{
 	{
 		name: "migrate without the second copy",
 		file: "cmd/node/internal/move/mover_source.go", old: "err = m.copying.marked(ctx, marks)", new: "err = m.copying.marked(ctx, nil)",
-		pkg: "test/long", test: "TestMigrateSecondCopy",
+		pkg: "test/migrate", test: "TestMigrateSecondCopy",
 	}, {
 		name: "migrate with agents that do not watch the gate",
 		file: "cmd/node/internal/move/relay_conn.go", old: `c.addWords("WATCH", gateKey)`, new: `c.addWords("PING")`,
-		pkg: "test/long", test: "TestMigrateSecondCopy",
+		pkg: "test/migrate", test: "TestMigrateSecondCopy",
 	}, {
 		name: "let a superseded migrate write to the cluster",
 		file: "fsm/migration_commands.go", old: "case !beginsWith(tx.m.settings.migration(), args[1]):", new: "case false:",
@@ -17,10 +17,10 @@ var migrateMutations = []mutation{
 	}, {
 		name: "switch agents to the copy of another Redis",
 		file: "cmd/node/internal/move/mover.go", old: "m.checkAgents, m.checkSources}", new: "m.checkAgents}",
-		pkg: "test/long", test: "TestMigrateWrongSource",
+		pkg: "test/migrate", test: "TestMigrateWrongSource",
 	}, {
 		name: "show subscribers the keyspace events of a move's copy",
 		file: "cmd/node/agent.go", old: "l.relay == nil || !l.relay.Hides(s.Kind, message)", new: "true",
-		pkg: "test/long", test: "TestMigrateHidesEventsOfCopy",
+		pkg: "test/migrate", test: "TestMigrateHidesEventsOfCopy",
 	},
 }

@@ -25,7 +25,7 @@ func (p *process) serve(node *cluster.Node) *resp.Server {
 	server := resp.New(config, node, h.world.log.logger())
 	node.Listen(server)
 	alive := func() bool { return !p.dead.Load() }
-	l, err := h.world.network.listen(p.setup.ip, p.setup.ip+clientPort, alive)
+	l, err := h.world.network.Listen(p.setup.ip, p.setup.ip+clientPort, alive)
 	if err == nil {
 		h.world.running.Go(func() { server.Serve(l) })
 	} else if alive() {
@@ -55,7 +55,7 @@ func (w *world) startAgents(count int) error {
 			Nodes: nodes, User: "default", Name: h.name, Timeout: agentTimeout, MaxBytes: 64 << 20, Logger: w.log.logger(),
 			Password: func() (string, error) { return "", nil },
 			Dial: func(to string, timeout time.Duration) (net.Conn, error) {
-				return w.network.dial(h.ip, to, timeout, func() bool { return true })
+				return w.network.Dial(h.ip, to, timeout, func() bool { return true })
 			},
 		})
 		if err != nil {

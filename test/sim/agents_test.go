@@ -38,7 +38,7 @@ func TestPipelinesOfAgent(t *testing.T) {
 		}
 		for i := range 100 {
 			time.Sleep(100 * time.Millisecond)
-			w.network.breakConns(0.5)
+			w.network.BreakConns(0.5)
 			if h := w.hosts[i%3]; i%20 == 0 {
 				h.kill(false)
 				h.run()

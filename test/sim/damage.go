@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -29,7 +28,7 @@ func (w *world) damage(h *host, dice *rand.Rand) {
 	if !w.othersHaveAll(h) {
 		return
 	}
-	path, what := h.disk.damage(dice)
+	path, what := h.disk.Damage(dice)
 	w.Note("%s: %s", h.name, what)
 	h.damaged.Store(true)
 	h.run()
@@ -49,32 +48,6 @@ func (w *world) damage(h *host, dice *rand.Rand) {
 	}
 	h.damaged.Store(false)
 	h.refused.Store(nil)
-}
-
-// damage flips a bit of a file, or cuts off its end. No process may use the disk.
-func (d *disk) damage(dice *rand.Rand) (path, what string) {
-	var paths []string
-	for name, i := range d.names {
-		if !i.dir && len(i.data) > 0 && strings.Contains(name, "/raft/") && !strings.Contains(name, "spare") && !strings.HasSuffix(name, ".new") {
-			paths = append(paths, name)
-		}
-	}
-	slices.Sort(paths)
-	path = paths[dice.IntN(len(paths))]
-	i := d.names[path]
-	used := len(strings.TrimRight(string(i.data), "\x00")) // without the zeros of reserved space
-	if used == 0 {
-		return path, path + " was empty"
-	}
-	at := dice.IntN(used)
-	if dice.IntN(3) == 0 {
-		i.data, i.durable = i.data[:at], i.durable[:at]
-		return path, fmt.Sprintf("%s cut off at %d of %d", path, at, used)
-	}
-	bit := dice.IntN(8)
-	i.data[at] ^= 1 << bit
-	i.durable[at] = i.data[at]
-	return path, fmt.Sprintf("%s: bit %d of byte %d of %d flipped", path, bit, at, used)
 }
 
 // forget removes a host from the cluster, as CLUSTER FORGET does. It comes back as a new node with

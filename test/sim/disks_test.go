@@ -64,7 +64,7 @@ func TestStalledDisk(t *testing.T) {
 func TestSlowFollower(t *testing.T) {
 	withLoad(t, 3, func(w *loadedWorld) {
 		leader, term := w.leader(), w.term()
-		w.network.level(300 * time.Microsecond)
+		w.network.Level(300 * time.Microsecond)
 		w.hurry()
 		for _, follower := range w.others(leader) {
 			const spell = 2 * time.Second

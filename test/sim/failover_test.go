@@ -41,7 +41,7 @@ func TestPauses(t *testing.T) {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			t.Parallel()
 			withLoad(t, nodes, func(w *loadedWorld) {
-				w.network.level(300 * time.Microsecond)
+				w.network.Level(300 * time.Microsecond)
 				for _, b := range breakages {
 					w.fail(t, b)
 				}
@@ -64,7 +64,7 @@ func (w *loadedWorld) fail(t *testing.T, b breakage) {
 		t.Errorf("%s: the term went from %d to %d", b.name, term, got)
 	}
 	old.resume()
-	w.network.mend()
+	w.network.Mend()
 	w.Ready()
 	w.pace(steady, w.hosts...)
 	w.during(time.Second) // until everything that was held up has arrived
@@ -75,7 +75,7 @@ func (w *loadedWorld) fail(t *testing.T, b breakage) {
 // nothing for 0.5 s, so that can take 1.5 s.
 func TestCandidateDies(t *testing.T) {
 	withLoad(t, 5, func(w *loadedWorld) {
-		w.network.level(300 * time.Microsecond)
+		w.network.Level(300 * time.Microsecond)
 		leader := w.leader()
 		leader.kill(false)
 		candidate := w.candidate()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/test/internal/faults"
+	"holdfast/test/kit/virtual"
 )
 
 // action does a fault of package faults to a simulated cluster. Mend ends it.
@@ -29,8 +30,8 @@ var actions = map[string]action{
 	"bridge":      cut("bridge"),
 	"ring":        cut("ring"),
 	"flap":        flap,
-	"delay":       func(w *world, _ []*host, dice *rand.Rand) { w.network.setSlow(upTo(dice, 150*time.Millisecond)) },
-	"resets":      func(w *world, _ []*host, dice *rand.Rand) { w.network.breakConns(0.2 + 0.8*dice.Float64()) },
+	"delay":       func(w *world, _ []*host, dice *rand.Rand) { w.network.SetSlow(upTo(dice, 150*time.Millisecond)) },
+	"resets":      func(w *world, _ []*host, dice *rand.Rand) { w.network.BreakConns(0.2 + 0.8*dice.Float64()) },
 	"snapshots":   takeSnapshots,
 	"jump":        jumpClocks,
 	"hour":        setClockWrong,
@@ -62,7 +63,7 @@ func (w *world) Mend() {
 		h.setFull(false)
 		h.spare()
 	}
-	w.network.mend()
+	w.network.Mend()
 	for _, h := range w.hosts {
 		w.revive(h)
 	}
@@ -116,11 +117,11 @@ func (w *world) setCut(cut bool, fault string, victims []*host) {
 	if extra := w.extra; extra != nil { // or it would keep nodes serving that no agent can reach
 		agents = append(agents, extra.setupNow().ip)
 	}
-	var wires []wire
+	var wires []virtual.Wire
 	for _, ends := range faults.CutWires(fault, addresses(w.hosts), agents, addresses(victims)) {
-		wires = append(wires, wire{ends[0], ends[1]})
+		wires = append(wires, virtual.Wire{From: ends[0], To: ends[1]})
 	}
-	w.network.setCut(cut, wires...)
+	w.network.SetCut(cut, wires...)
 }
 
 func addresses(hosts []*host) (ips []string) {

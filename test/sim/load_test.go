@@ -98,14 +98,14 @@ func (w *loadedWorld) write(h *host) {
 func (w *loadedWorld) pace(pace time.Duration, hosts ...*host) {
 	for _, h := range hosts {
 		if h.process != nil {
-			h.process.disk.pace.Store(int64(pace))
+			h.process.disk.Pace.Store(int64(pace))
 		}
 	}
 }
 
 func (w *loadedWorld) full(full bool, hosts ...*host) {
 	for _, h := range hosts {
-		h.process.disk.full.Store(full)
+		h.process.disk.Full.Store(full)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/cluster"
+	"holdfast/test/kit/virtual"
 )
 
 // This file plays the operator, the orchestrator and DHCP.
@@ -37,13 +38,12 @@ func (h *host) change(do func(*setup)) {
 }
 
 // mount kills a host's process, and gives it another disk: an empty one for nil. It returns the old one.
-func (h *host) mount(d *disk) (old *disk) {
+func (h *host) mount(d *virtual.Disk) (old *virtual.Disk) {
 	h.kill(false)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if old = h.disk; d == nil {
-		d = newDisk(old.dice)
-		d.lies = old.lies
+		d = old.Blank()
 	}
 	h.disk = d
 	return old
@@ -110,7 +110,7 @@ func runAll(hosts []*host) {
 
 // comeBackWith gives a node another disk at the worst moment: it has just acknowledged writes together
 // with a bare majority, and only the nodes that missed them are left to elect a leader with it.
-func (w *world) comeBackWith(h *host, d *disk, dice *rand.Rand) {
+func (w *world) comeBackWith(h *host, d *virtual.Disk, dice *rand.Rand) {
 	others := w.others(h)
 	behind, ahead := others[:len(w.hosts)/2], others[len(w.hosts)/2:]
 	w.setCut(true, "cut", behind)
@@ -145,7 +145,7 @@ func restoreCopy(w *world, victims []*host, dice *rand.Rand) {
 	if !w.displace(h) {
 		return
 	}
-	snapshot := h.alive().disk.left(true)
+	snapshot := h.alive().disk.Left(true)
 	time.Sleep(3 * time.Second)
 	w.comeBackWith(h, snapshot, dice)
 }
@@ -215,7 +215,7 @@ func resizeCluster(w *world, _ []*host, dice *rand.Rand) {
 		}
 	case w.displace(extra):
 		extra.kill(dice.IntN(2) == 0)
-		w.atMend(func() { w.network.revive(extra.setupNow().ip) }) // in place of TCP's timeout
+		w.atMend(func() { w.network.Revive(extra.setupNow().ip) }) // in place of TCP's timeout
 		w.extra = nil
 		w.leaving = append(w.leaving, extra.name)
 		if node := w.leader().node(); node != nil { // during the other faults; Ready sees to the rest

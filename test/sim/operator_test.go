@@ -10,6 +10,7 @@ import (
 	"holdfast/cluster"
 	"holdfast/test/internal/faults"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/virtual"
 )
 
 // withWorld runs a scenario on hosts that have not been started.
@@ -76,7 +77,7 @@ func TestSimWithReusedAddresses(t *testing.T) {
 
 // outlive has a write acknowledged by h and one other node, and then leaves h, with another disk, alone with
 // the node that missed it. The two must not serve.
-func (w *world) outlive(t *testing.T, h *host, d *disk) {
+func (w *world) outlive(t *testing.T, h *host, d *virtual.Disk) {
 	t.Helper()
 	a, b := w.others(h)[0], w.others(h)[1]
 	b.stop()
@@ -87,8 +88,8 @@ func (w *world) outlive(t *testing.T, h *host, d *disk) {
 	runAll([]*host{b, h})
 	wantWaiting(t, b, "no majority")
 	w.allRead(t, "new")
-	names, _ := h.disk.List("/data")
-	if !slices.ContainsFunc(names, func(name string) bool { return h.disk.names["/data/"+name+"/raft/stable.db"] != nil }) {
+	if aside, _ := h.disk.Glob("/data/*/raft/stable.db"); aside == nil {
+		names, _ := h.disk.List("/data")
 		t.Errorf("the old files are not set aside: %v", names)
 	}
 }
@@ -109,7 +110,7 @@ func TestOldCopy(t *testing.T) {
 	withWorld(t, 3, func(t *testing.T, w *world) {
 		w.mustBeReady(t)
 		c := w.hosts[2]
-		snapshot := c.alive().disk.left(true)
+		snapshot := c.alive().disk.Left(true)
 		w.set(t, w.hosts[0], "old")
 		time.Sleep(2 * time.Second)
 		w.outlive(t, c, snapshot)
@@ -121,7 +122,7 @@ func TestRightDirectoryAfterOldCopy(t *testing.T) {
 	withWorld(t, 3, func(t *testing.T, w *world) {
 		w.mustBeReady(t)
 		a, b, c := w.hosts[0], w.hosts[1], w.hosts[2]
-		snapshot := c.alive().disk.left(true)
+		snapshot := c.alive().disk.Left(true)
 		w.set(t, a, "old")
 		time.Sleep(2 * time.Second)
 		a.kill(false)
@@ -161,7 +162,7 @@ func TestReadmittedFounderDoesNotElectItself(t *testing.T) {
 			founder.kill(false)
 			founder.run()
 		}
-		w.network.mend()
+		w.network.Mend()
 		w.allRead(t, "new")
 	})
 }
@@ -216,7 +217,7 @@ func TestStrangerAtMembersAddress(t *testing.T) {
 
 func TestNoClusterWhileAnAddressHangs(t *testing.T) {
 	withWorld(t, 3, func(t *testing.T, w *world) {
-		w.network.die("10.0.9.9", true)
+		w.network.Die("10.0.9.9", true)
 		force := false
 		w.alter = func(c *cluster.Config) { c.Join, c.BootstrapForce = append(c.Join, "10.0.9.9"+busPort), force }
 		runAll(w.hosts)

@@ -9,7 +9,7 @@ import (
 // has no copy to spare.
 func TestReturn(t *testing.T) {
 	withLoad(t, 3, func(w *loadedWorld) {
-		w.network.level(300 * time.Microsecond)
+		w.network.Level(300 * time.Microsecond)
 		for _, away := range []time.Duration{100 * time.Millisecond, 3 * time.Second, 20 * time.Second, 2 * time.Minute} {
 			for _, cut := range []bool{false, true} {
 				h := w.others(w.leader())[0]
@@ -21,7 +21,7 @@ func TestReturn(t *testing.T) {
 				w.during(away)
 				began := time.Now()
 				if cut {
-					w.network.mend()
+					w.network.Mend()
 				} else {
 					h.run()
 				}

@@ -1,13 +1,10 @@
-// Package sim runs whole clusters in virtual time, on a network and disks in memory. It breaks
+// Package sim runs whole clusters in virtual time, on the network and disks of package virtual. It breaks
 // them in every way and judges what the clients saw meanwhile.
 //
 //   - sim_test.go: TestSim breaks clusters at random. Begin there.
 //   - faults.go, damage.go: how each fault of package faults is done here
 //   - operator.go: the faults that people, orchestrators and DHCP make
 //   - world.go: the simulated cluster: hosts, processes, clocks, findings
-//   - network.go, conn.go: the network
-//   - disk.go, stores.go: disks that lose what was not fsynced, and what takes the place of Bolt
-//     and of raft's snapshot files
 //   - agents.go: agents, and how they reach the nodes
 //   - client.go, history.go, journal.go: clients, what they saw, and what the nodes logged
 //   - load_test.go: a cluster under load, for tests that measure pauses (failover_test.go,
@@ -39,6 +36,7 @@ import (
 	"holdfast/fsm"
 	"holdfast/resp"
 	"holdfast/test/internal/consistency"
+	"holdfast/test/kit/virtual"
 )
 
 // world is a cluster, with its hosts, its network and its clients.
@@ -46,7 +44,7 @@ type world struct {
 	seed    uint64
 	bugs    bugs
 	alter   func(*cluster.Config) // changes the configuration of the nodes; may be nil
-	network *network
+	network *virtual.Network
 	hosts   []*host
 	agents  []*agentHost
 	start   time.Time
@@ -88,7 +86,7 @@ type host struct {
 
 	mu      sync.Mutex
 	setup   setup
-	disk    *disk
+	disk    *virtual.Disk
 	process *process
 	resumed chan struct{} // nil unless the host is paused; closed when it goes on
 }
@@ -98,7 +96,7 @@ type host struct {
 type process struct {
 	host   *host
 	setup  setup
-	disk   *disk
+	disk   *virtual.Disk
 	dead   atomic.Bool
 	node   atomic.Pointer[cluster.Node] // nil until it has started
 	server *resp.Server                 // nil until then, too
@@ -113,7 +111,7 @@ func newWorld(seed uint64, nodes int, b bugs) *world {
 	w := &world{seed: seed, bugs: b, start: time.Now()}
 	w.log = newJournal(w.find, w.mayRejoin)
 	w.book = &consistency.Book{Start: w.start, Seed: seed, Skew: maxSkew, Find: w.find}
-	w.network = newNetwork(w.dice(1))
+	w.network = virtual.NewNetwork(w.dice(1))
 	for i := range nodes {
 		w.hosts = append(w.hosts, w.newHost(fmt.Sprintf("n%d", i+1), fmt.Sprintf("10.0.0.%d", i+1)))
 	}
@@ -123,8 +121,8 @@ func newWorld(seed uint64, nodes int, b bugs) *world {
 const busPort = ":17000"
 
 func (w *world) newHost(name, ip string) *host {
-	h := &host{world: w, name: name, setup: setup{id: name, ip: ip}, disk: newDisk(w.dice(uint64(100 + len(w.hosts))))}
-	h.disk.lies = w.bugs.noFsync
+	h := &host{world: w, name: name, setup: setup{id: name, ip: ip}, disk: virtual.NewDisk(w.dice(uint64(100 + len(w.hosts))))}
+	h.disk.Lies = w.bugs.noFsync
 	return h
 }
 
@@ -177,9 +175,9 @@ func (h *host) config() cluster.Config {
 	if p.setup.wrong != nil {
 		p.setup.wrong(&c)
 	}
-	c.Listen = func(at string) (net.Listener, error) { return h.world.network.listen(p.setup.ip, at, alive) }
+	c.Listen = func(at string) (net.Listener, error) { return h.world.network.Listen(p.setup.ip, at, alive) }
 	c.Dial = func(to string, timeout time.Duration) (net.Conn, error) {
-		return h.world.network.dial(p.setup.ip, to, timeout, alive)
+		return h.world.network.Dial(p.setup.ip, to, timeout, alive)
 	}
 	c.Clock = func() int64 { return time.Now().UnixMilli() + h.offset.Load() }
 	if h.world.alter != nil {
@@ -203,7 +201,7 @@ func (h *host) run() {
 	if h.process != nil {
 		return
 	}
-	h.world.network.revive(h.setup.ip)
+	h.world.network.Revive(h.setup.ip)
 	p := &process{host: h, setup: h.setup, disk: h.disk, over: make(chan struct{})}
 	p.ctx, p.end = context.WithCancel(context.Background())
 	h.process = p
@@ -231,7 +229,7 @@ func (h *host) run() {
 		case <-node.Done():
 			if err := node.Err(); errors.Is(err, cluster.ErrRejoin) || errors.Is(err, cluster.ErrTransferStuck) {
 				defer h.restart(p) // the journal checks that a rejoin has a reason
-			} else if errors.Is(err, syscall.ENOSPC) && p.disk.full.Load() {
+			} else if errors.Is(err, syscall.ENOSPC) && p.disk.Full.Load() {
 				p.die(false) // a new member has no room for its log
 			} else if err != nil && !p.dead.Load() {
 				h.world.find("%s has ended by itself: %v", h.name, err)
@@ -262,7 +260,7 @@ func (p *process) die(powerCut bool) {
 	if p.dead.Swap(true) {
 		return
 	}
-	p.host.world.network.die(p.setup.ip, powerCut)
+	p.host.world.network.Die(p.setup.ip, powerCut)
 	p.end()
 }
 
@@ -274,9 +272,9 @@ func (h *host) kill(powerCut bool) {
 		return
 	}
 	h.process.die(powerCut)
-	h.disk = h.process.disk.left(powerCut)
+	h.disk = h.process.disk.Left(powerCut)
 	if h.world.bugs.forgetVote {
-		h.disk.forgetVote()
+		h.disk.ForgetVote()
 	}
 	h.process = nil
 	h.unpause()
@@ -307,7 +305,7 @@ func (h *host) crashSoon(within int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if p := h.process; p != nil {
-		p.disk.crashSoon(within, func() { p.die(true) })
+		p.disk.CrashSoon(within, func() { p.die(true) })
 	}
 }
 
@@ -316,7 +314,7 @@ func (h *host) spare() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.process != nil {
-		h.process.disk.spare()
+		h.process.disk.Spare()
 	}
 }
 
@@ -347,7 +345,7 @@ func (h *host) setFull(full bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.process != nil {
-		h.process.disk.full.Store(full)
+		h.process.disk.Full.Store(full)
 	}
 }
 
@@ -375,7 +373,7 @@ func (h *host) pause() {
 	defer h.mu.Unlock()
 	if h.process != nil && h.resumed == nil {
 		h.resumed = make(chan struct{})
-		h.world.network.setHeld(h.setup.ip, true)
+		h.world.network.SetHeld(h.setup.ip, true)
 	}
 }
 
@@ -390,7 +388,7 @@ func (h *host) unpause() {
 	if h.resumed != nil {
 		close(h.resumed)
 		h.resumed = nil
-		h.world.network.setHeld(h.setup.ip, false)
+		h.world.network.SetHeld(h.setup.ip, false)
 	}
 }
 
@@ -522,7 +520,7 @@ func (w *world) close() {
 	for _, h := range w.hosts {
 		h.resume()
 	}
-	w.network.mend()
+	w.network.Mend()
 	for _, h := range w.agents {
 		h.agent.Close()
 	}

@@ -1,3 +1,5 @@
+//go:build long
+
 package system
 
 import (
@@ -27,14 +29,12 @@ func TestDepsRestoresPolicy(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			bin := t.TempDir()
-			for name, text := range map[string]string{"apt-get": aptGet, "php": "#!/bin/sh\nexit 1\n", "ruby": "#!/bin/sh\n"} {
-				if err := os.WriteFile(filepath.Join(bin, name), []byte(text), 0o700); err != nil {
-					t.Fatal(err)
-				}
+			if err := os.WriteFile(filepath.Join(bin, "apt-get"), []byte(aptGet), 0o700); err != nil {
+				t.Fatal(err)
 			}
-			script := `mount --bind "$0" /usr/sbin && cd /usr/sbin || exit; ` + test.before + `; "$1"; ls -F; cat * 2> /dev/null; true`
-			command := exec.Command("unshare", "-rm", "sh", "-c", script, t.TempDir(), filepath.Join(harness.Root(), "scripts", "deps"))
-			command.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "HOLDFAST_NO_DOCKER=1")
+			script := `mount --bind "$0" /usr/sbin && cd /usr/sbin || exit; ` + test.before + `; "$1" php-cli; ls -F; cat * 2> /dev/null; true`
+			command := exec.Command("unshare", "-rm", "sh", "-c", script, t.TempDir(), filepath.Join(harness.Root(), "scripts", "deps.d", "debian"))
+			command.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
 			out, err := command.CombinedOutput()
 			if want := "policy says 101\n" + test.want; err != nil || string(out) != want {
 				t.Errorf("got %q (%v), want %q", out, err, want)

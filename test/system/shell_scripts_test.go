@@ -1,3 +1,5 @@
+//go:build long
+
 package system
 
 import (
@@ -18,6 +20,7 @@ import (
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 // localCluster runs scripts/cluster in a directory and on ports of its own.
@@ -87,7 +90,7 @@ func (s *localCluster) refused(sentence string, args ...string) {
 // them. It returns that node and the lines of the status.
 func (s *localCluster) settled() (leader string, status []string) {
 	s.t.Helper()
-	suite.Poll(s.t, func() error {
+	wait.For(s.t, func() error {
 		leader = s.must("leader")
 		text := s.must("status")
 		status = strings.Split(text, "\n")
@@ -305,7 +308,7 @@ func TestScriptsClusterWithPassword(t *testing.T) {
 	s.must("up")
 	leader, _ := s.settled()
 	s.env = nil
-	suite.Poll(t, func() error { // the script waits only 2 s for an answer
+	wait.For(t, func() error { // the script waits only 2 s for an answer
 		if status := s.must("status"); strings.Count(status, "NOAUTH") != 3 {
 			return fmt.Errorf("status without the password: %q", status)
 		}

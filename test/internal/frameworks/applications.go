@@ -16,11 +16,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 // application is a row of the table in docs/guide/sessions.md.
@@ -29,32 +29,31 @@ type application struct {
 	options string // of POLICY PRESET, as `holdfast sessions detect` must print them
 	dir     string
 	command func(t *testing.T) string // for the shell; it skips the test if something is not installed
-	long    bool                      // left to test/long
 	locks   bool                      // a logout waits for the slow request
 	reuses  bool                      // a login keeps the id of an ended session, and so waits for the fence
 }
 
 const phpServer = "PHP_CLI_SERVER_WORKERS=3 php -d variables_order=EGPCS -S 127.0.0.1:$PORT "
 
+// applications are all but express.
 var applications = []application{
-	express,
-	{name: "Fastify", options: "fastify", dir: "node", command: node("fastify.js"), long: true},
-	{name: "Koa", options: "koa", dir: "node", command: node("koa.js"), long: true},
-	{name: "Better Auth", options: "better-auth", dir: "node", command: node("better-auth.js"), long: true},
+	{name: "Fastify", options: "fastify", dir: "node", command: node("fastify.js")},
+	{name: "Koa", options: "koa", dir: "node", command: node("koa.js")},
+	{name: "Better Auth", options: "better-auth", dir: "node", command: node("better-auth.js")},
 	{name: "PHP", options: "php PATH user_id", dir: "php", command: php("index.php")},
 	{name: "PHP, locking", options: "php PATH user_id", dir: "php", locks: true,
 		command: php("-d redis.session.locking_enabled=1 -d redis.session.lock_retries=-1 index.php")},
-	{name: "Laravel", options: "laravel PREFIX laravel_database_laravel_cache:", dir: "laravel", long: true,
+	{name: "Laravel", options: "laravel PREFIX laravel_database_laravel_cache:", dir: "laravel",
 		command: php("index.php", "Illuminate")},
-	{name: "Symfony", options: "symfony PATH username", dir: "symfony", long: true,
+	{name: "Symfony", options: "symfony PATH username", dir: "symfony",
 		command: php("index.php", "Symfony/Bundle/FrameworkBundle", "Symfony/Bundle/SecurityBundle")},
 	{name: "Django", options: "django", dir: "django", command: django},
-	{name: "Flask", options: "flask", dir: "flask", command: flask, long: true},
-	{name: "Rails, cache_store", options: "rails", dir: "rails", command: rails("cache_store"), long: true},
-	{name: "Rails, redis_store", options: "rails PREFIX 2::", dir: "rails", command: rails("redis_store"), long: true},
+	{name: "Flask", options: "flask", dir: "flask", command: flask},
+	{name: "Rails, cache_store", options: "rails", dir: "rails", command: rails("cache_store")},
+	{name: "Rails, redis_store", options: "rails PREFIX 2::", dir: "rails", command: rails("redis_store")},
 	{name: "scs", options: "scs PATH userID", dir: "go", command: goRun("scs")},
 	{name: "gorilla", options: "gorilla PATH user_id", dir: "go", command: goRun("gorilla"), reuses: true},
-	{name: "Spring", options: "spring", dir: "../spring", command: spring, long: true},
+	{name: "Spring", options: "spring", dir: "../spring", command: spring},
 }
 
 var express = application{name: "Express", options: "express", dir: "node", command: node("express.js")}
@@ -96,7 +95,11 @@ func rails(store string) func(*testing.T) string {
 }
 
 func goRun(library string) func(*testing.T) string {
-	return func(*testing.T) string { return "go run -trimpath . " + library }
+	return func(t *testing.T) string {
+		app := filepath.Join(t.TempDir(), "app")
+		need.Success(t, "go", "build", "-C", filepath.Join(root(), "sessions", "go"), "-trimpath", "-o", app)
+		return app + " " + library
+	}
 }
 
 func spring(t *testing.T) string {
@@ -110,14 +113,12 @@ func (a application) start(t *testing.T, port int, store *harness.Node) *site {
 	_, storePort, _ := net.SplitHostPort(store.Addr)
 	suite.StartServer(t, a.name, filepath.Join(root(), "sessions", a.dir), a.command(t),
 		"PORT="+strconv.Itoa(port), "REDIS_PORT="+storePort, "GATE="+s.gate, "TMPDIR="+t.TempDir(), "no_proxy=127.0.0.1")
-	for deadline := time.Now().Add(3 * time.Minute); ; time.Sleep(50 * time.Millisecond) { // go run may have to compile
+	wait.For(t, func() error {
 		conn, err := net.Dial("tcp", s.url.Host)
-		if err == nil {
-			conn.Close()
-			return s
+		if err != nil {
+			return err
 		}
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-	}
+		return conn.Close()
+	})
+	return s
 }

@@ -12,13 +12,19 @@ import (
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 const user, otherUser = "4711", "815"
 
-// CheckPresets runs the applications of the gate, or the long ones, through an agent: first without a policy and then
+// CheckExpressPreset is CheckOtherPresets for Express, which needs only Node.js.
+func CheckExpressPreset(t *testing.T) { checkPresets(t, express) }
+
+// CheckOtherPresets runs the applications through an agent: first without a policy and then
 // with the command that `holdfast sessions detect` prints. What happens without it must be what docs/guide/sessions.md says.
-func CheckPresets(t *testing.T, long bool) {
+func CheckOtherPresets(t *testing.T) { checkPresets(t, applications...) }
+
+func checkPresets(t *testing.T, applications ...application) {
 	need.Programs(t, "redis-cli")
 	guide, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "guide", "sessions.md"))
 	if err != nil {
@@ -26,13 +32,8 @@ func CheckPresets(t *testing.T, long bool) {
 	}
 	c := suite.Start(t)
 	agent := suite.StartAgent(t, c, 1)
-	started := 0
-	for _, a := range applications {
-		if a.long != long {
-			continue
-		}
-		started++
-		port := c.Base + 4 + started%5 // between those of the nodes and of the agent; PHP's workers are slow to free theirs
+	for i, a := range applications {
+		port := c.Base + 4 + i%5 // between those of the nodes and of the agent; PHP's workers are slow to free theirs
 		t.Run(a.name, func(t *testing.T) {
 			for _, policy := range suite.MustDo(t, agent, "POLICY", "LIST").([]any) {
 				suite.MustDo(t, agent, "POLICY", "DEL", policy.([]any)[0].(string))
@@ -70,7 +71,7 @@ func (r run) withPreset() {
 	r.flush()
 	laptop, phone, other := r.newBrowser().logIn(user), r.newBrowser().logIn(user), r.newBrowser().logIn(otherUser)
 	r.paste(r.detect())
-	suite.Poll(r.t, func() error { // the sessions are older than the policy
+	wait.For(r.t, func() error { // the sessions are older than the policy
 		_, err := r.store.Do("SESSION", "COUNT", user)
 		return err
 	})
@@ -125,7 +126,7 @@ func (r run) waitsForFence() {
 	r.set("FENCE", "200ms")
 	b := r.newBrowser().logIn(user)
 	r.replies(1, "SESSION", "REVOKE", "USER", user)
-	suite.Poll(r.t, func() error {
+	wait.For(r.t, func() error {
 		if page := b.logIn(user).visit(); page != user+" 1" {
 			return fmt.Errorf("the page shows %q", page)
 		}

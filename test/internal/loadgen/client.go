@@ -57,7 +57,7 @@ func (c *client) run() {
 			c.leave(c.round)
 		}
 		c.look()
-		time.Sleep(time.Duration(c.load.interval.Load()))
+		time.Sleep(time.Duration(c.load.interval.Load())) // wall time: the pace of a client
 	}
 }
 
@@ -186,7 +186,7 @@ func (c *client) do(args ...string) (any, fate) {
 	if c.troubled.IsZero() {
 		c.troubled = start
 	}
-	time.Sleep(rest)
+	time.Sleep(rest) // wall time: the pace of a client
 	return nil, outcome
 }
 

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 // Load is a set of running clients.
@@ -186,8 +187,8 @@ func (l *Load) Measure(atLeast time.Duration, fault func() error) (pause time.Du
 	if err := fault(); err != nil {
 		return 0, err
 	}
-	time.Sleep(atLeast)
-	return l.Pause(30 * time.Second)
+	time.Sleep(atLeast) // wall time: the least length of the measurement
+	return l.Pause(wait.Patience)
 }
 
 // Watch begins a measurement. Pause ends it. Use both instead of Measure to measure several loads
@@ -217,15 +218,14 @@ func (l *Load) Pause(limit time.Duration) (pause time.Duration, err error) {
 
 // Served waits until each client has had an answer to a command that it sent after the call. It
 // leaves out nodes that are down.
-func (l *Load) Served(limit time.Duration) error {
+func (l *Load) Served(timeout time.Duration) error {
 	after := time.Now()
-	for _, c := range l.clients {
-		for c.answered.Load() < after.UnixNano() && !c.target.excused(after) {
-			if time.Since(after) > limit {
-				return fmt.Errorf("client %s of %s has waited %v for a reply", c.name, c.target.addr, limit)
+	return wait.Within(timeout, func() error {
+		for _, c := range l.clients {
+			if c.answered.Load() < after.UnixNano() && !c.target.excused(after) {
+				return fmt.Errorf("client %s of %s has waited %v for a reply", c.name, c.target.addr, timeout)
 			}
-			time.Sleep(time.Millisecond)
 		}
-	}
-	return nil
+		return nil
+	})
 }

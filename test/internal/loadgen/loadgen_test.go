@@ -8,9 +8,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 // server has a keyspace with GET, SET, INCR, TTL and DEL. A test can switch on faults.
@@ -123,9 +125,7 @@ func TestFindings(t *testing.T) {
 			addr := s.listen(t)
 			load := Start([]string{addr}, Options{Clients: 4})
 			// The fault is in one of fifty keys that are left behind. This is enough to meet it.
-			for deadline := time.Now().Add(30 * time.Second); load.Findings().Writes < 1500 && time.Now().Before(deadline); {
-				time.Sleep(10 * time.Millisecond)
-			}
+			wait.Until(t, "enough writes", func() bool { return load.Findings().Writes >= 1500 })
 			load.Stop()
 			findings, err := load.Verify(addr)
 			if err != nil {
@@ -184,17 +184,23 @@ func TestPauses(t *testing.T) {
 }
 
 // A wait that begins shortly before the end of a measurement is measured to its end.
-func TestMeasureToTheEnd(t *testing.T) {
+func TestMeasureToTheEnd(t *testing.T) { synctest.Test(t, testMeasureToTheEnd) }
+
+func testMeasureToTheEnd(t *testing.T) {
 	s := &server{data: map[string]string{}}
 	var from time.Time
 	s.broken = func(s *server, args []string) (string, bool) {
 		if !from.IsZero() && time.Now().After(from) {
 			from = time.Time{}
-			time.Sleep(300 * time.Millisecond) // all clients wait for the lock
+			time.Sleep(300 * time.Millisecond)
 		}
 		return "", false
 	}
-	load := Start([]string{s.listen(t)}, Options{Clients: 4, Interval: time.Millisecond})
+	load := Start([]string{"in memory"}, Options{Clients: 1, Interval: time.Millisecond, Dial: func(string) (Conn, error) {
+		near, far := net.Pipe()
+		go s.serve(far)
+		return harness.NewConn(near), nil
+	}})
 	defer load.Stop()
 	pause, err := load.Measure(200*time.Millisecond, func() error {
 		s.mu.Lock()
@@ -205,7 +211,7 @@ func TestMeasureToTheEnd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if pause < 250*time.Millisecond {
+	if pause != 300*time.Millisecond {
 		t.Errorf("a pause of 300 ms that began 50 ms before the end is %v", pause)
 	}
 }

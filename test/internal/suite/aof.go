@@ -13,6 +13,7 @@ import (
 	"holdfast/fsm"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/random"
+	"holdfast/test/kit/wait"
 )
 
 // CheckAOFImport sends random commands, and then the extra ones, to the redis-server in the PATH. The import of its
@@ -34,7 +35,7 @@ func CheckAOFImport(t *testing.T, seed uint64, commands int, extra ...string) (o
 		conn := DialNode(t, redis)
 		sendRandom(t, conn, source, commands/2)
 		Do(t, conn, "BGREWRITEAOF")
-		Poll(t, func() error {
+		wait.For(t, func() error {
 			if info, err := redis.Info("persistence"); err != nil || info["aof_rewrite_in_progress"]+info["aof_rewrite_scheduled"] != "00" {
 				return fmt.Errorf("the rewrite goes on: %v", err)
 			}

@@ -7,7 +7,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"time"
+
+	"holdfast/test/kit/wait"
 )
 
 // Browser follows redirects and keeps cookies. The cookies must be protected: see guarded.
@@ -22,7 +23,7 @@ func NewBrowser(t *testing.T) *Browser {
 		t.Fatal(err)
 	}
 	transport := &http.Transport{DisableKeepAlives: true} // a POST is not repeated if it meets the close of an idle connection
-	return &Browser{t, http.Client{Transport: transport, Jar: guarded{jar, t}, Timeout: 30 * time.Second}}
+	return &Browser{t, http.Client{Transport: transport, Jar: guarded{jar, t}, Timeout: wait.Patience}}
 }
 
 // guarded is a cookie jar that checks the cookies that it gets.

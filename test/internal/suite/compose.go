@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 // WaitLogin waits until the application of a Compose stack answers and its agent is ready.
 func WaitLogin(t *testing.T, stack *harness.Stack) {
 	t.Helper()
-	Poll(t, func() error {
+	wait.For(t, func() error {
 		if health, err := stack.Inspect("agent", "{{.State.Health.Status}}"); health != "healthy" {
 			return fmt.Errorf("the agent is %q: %v\n%s", health, err, stack.Log("agent"))
 		}

@@ -1,23 +1,12 @@
 package suite
 
 import (
-	"cmp"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
 
 	"holdfast/test/kit/need"
 )
-
-// Installed returns a directory that a script in scripts/deps.d has filled, or skips the test.
-func Installed(t *testing.T, name string) string {
-	t.Helper()
-	dir := filepath.Join(cmp.Or(os.Getenv("XDG_CACHE_HOME"), filepath.Join(os.Getenv("HOME"), ".cache")), "holdfast-deps", name)
-	_, err := os.Stat(dir)
-	need.Met(t, "the scripts in scripts/deps.d", err)
-	return dir
-}
 
 // Java compiles App.java in a directory against installed libraries, and returns the command that runs it. A compiler
 // warning fails the test.

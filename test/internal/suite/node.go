@@ -1,42 +1,27 @@
 package suite
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
-
-// Poll waits until a condition returns nil.
-func Poll(t *testing.T, condition func() error) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		if err := condition(); err == nil {
-			return
-		} else if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-	}
-}
 
 // WaitSaved waits until the node takes no snapshot. Nodes take one by themselves when the log has
 // grown enough.
 func WaitSaved(t *testing.T, n *harness.Node) {
 	t.Helper()
-	for range 3000 {
+	wait.Until(t, "the end of the snapshot", func() bool {
 		info, err := n.Info("persistence")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if info["rdb_bgsave_in_progress"] == "0" {
-			return
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	t.Fatal("the node does not finish its snapshot")
+		return info["rdb_bgsave_in_progress"] == "0"
+	})
 }
 
 // DialNode opens a connection that ends with the test.
@@ -54,11 +39,12 @@ func DialNode(t *testing.T, n *harness.Node) *harness.Conn {
 func WaitLog(t *testing.T, n *harness.Node, want ...string) {
 	t.Helper()
 	for _, text := range want {
-		for deadline := time.Now().Add(time.Minute); !strings.Contains(n.Log(), text); time.Sleep(10 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("%s has not logged %q:\n%s", n.Name, text, n.Log())
+		wait.For(t, func() error {
+			if log := n.Log(); !strings.Contains(log, text) {
+				return fmt.Errorf("%s has not logged %q:\n%s", n.Name, text, log)
 			}
-		}
+			return nil
+		})
 	}
 }
 

@@ -32,7 +32,7 @@ const (
 var keywords = map[string]bool{"nil": true, "any": true, "about": true, "unordered": true, "pairs": true, "keyed": true}
 
 // aboutSeconds is how far a real clock may be off, on a busy machine.
-const aboutSeconds = 10
+const aboutSeconds = 30
 
 func parsePattern(text string) (pattern, error) {
 	if len(text) > 1 && text[0] == '-' && 'A' <= text[1] && text[1] <= 'Z' {

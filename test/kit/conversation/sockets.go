@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 // Sockets is a Server with connections to one or more real servers. They take turns: each command
@@ -31,14 +32,11 @@ type waitingSocket struct {
 	reads   bool // with XREAD
 }
 
-// replyTimeout is how long a reply may take.
-const replyTimeout = 20 * time.Second
-
 // Dial opens a connection to each address. version is that of the protocol.
 func Dial(version int, addresses ...string) (*Sockets, error) {
 	s := &Sockets{version: version, addresses: addresses, waiting: map[string]*waitingSocket{}}
 	for _, address := range addresses {
-		conn, err := net.DialTimeout("tcp", address, replyTimeout)
+		conn, err := net.DialTimeout("tcp", address, wait.Patience)
 		if err != nil {
 			s.Close()
 			return nil, err
@@ -71,7 +69,7 @@ func (s *Sockets) Begin() int64 { return s.begin.UnixMilli() / 1000 * 1000 }
 // Until waits as long as the script says since the last "at". The commands in between may have
 // taken longer.
 func (s *Sockets) Until(at int64) {
-	time.Sleep(time.Duration(at-s.at) * time.Millisecond)
+	time.Sleep(time.Duration(at-s.at) * time.Millisecond) // wall time: scripts allow for any longer pause
 	s.at = at
 }
 
@@ -88,7 +86,7 @@ func (s *Sockets) Do(args []string) (Value, error) {
 func (s *Sockets) Pipeline(commands [][]string) (replies []Value, err error) {
 	at := s.next % len(s.conns)
 	s.next++
-	s.closers[at].SetDeadline(time.Now().Add(replyTimeout))
+	s.closers[at].SetDeadline(time.Now().Add(wait.Patience))
 	var out []byte
 	for _, args := range commands {
 		out = harness.AppendCommand(out, args...)
@@ -114,7 +112,7 @@ func (s *Sockets) all(args []string) (v Value, err error) {
 }
 
 func (s *Sockets) do(i int, args []string) (Value, error) {
-	s.closers[i].SetDeadline(time.Now().Add(replyTimeout))
+	s.closers[i].SetDeadline(time.Now().Add(wait.Patience))
 	s.conns[i].Write(harness.AppendCommand(nil, args...))
 	if err := s.conns[i].Flush(); err != nil {
 		return Value{}, err
@@ -131,16 +129,20 @@ func (s *Sockets) Wait(client string, args []string) error {
 		return err
 	}
 	s.waiting[client] = w
-	w.closers[0].SetDeadline(time.Now().Add(replyTimeout))
+	w.closers[0].SetDeadline(time.Now().Add(wait.Patience))
 	if _, err := w.closers[0].Write(harness.AppendCommand(nil, args...)); err != nil {
 		return err
 	}
-	for end := time.Now().Add(replyTimeout); time.Now().Before(end); time.Sleep(time.Millisecond) {
-		if all, err := s.allWait(); all || err != nil {
-			return err
+	return wait.Within(wait.Patience, func() error {
+		all, err := s.allWait()
+		switch {
+		case err != nil:
+			return wait.GiveUp(err)
+		case !all:
+			return fmt.Errorf("%s does not wait", client)
 		}
-	}
-	return fmt.Errorf("%s does not wait", client)
+		return nil
+	})
 }
 
 // allWait reports whether the servers know that all clients wait. In a cluster, the keyspace has to know it, too.

@@ -23,6 +23,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"holdfast/test/kit/wait"
 )
 
 // Config describes a cluster.
@@ -111,7 +113,7 @@ func (c *Cluster) Start() error {
 			}
 		}
 	}
-	return c.WaitReady(time.Minute)
+	return c.WaitReady(wait.Patience)
 }
 
 // WaitReady returns when every node is ready.
@@ -146,8 +148,8 @@ func (c *Cluster) Addrs() []string {
 
 // Leader waits until a node says that it leads and another one says that it follows that node. In
 // a cluster of one, the first is enough. Leave out nodes that are paused: they would not answer.
-func (c *Cluster) Leader(without ...*Node) (*Node, error) {
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+func (c *Cluster) Leader(without ...*Node) (leader *Node, err error) {
+	err = wait.Within(wait.Patience, func() error {
 		leading := map[string]*Node{}
 		followed := map[string]bool{}
 		for _, n := range c.Others(without...) {
@@ -162,11 +164,13 @@ func (c *Cluster) Leader(without ...*Node) (*Node, error) {
 		}
 		for term, n := range leading {
 			if len(c.Nodes) == 1 || followed[term+" "+n.Name] {
-				return n, nil
+				leader = n
+				return nil
 			}
 		}
-	}
-	return nil, errors.New("no leader")
+		return errors.New("no leader")
+	})
+	return leader, err
 }
 
 // Others returns all nodes except some.
@@ -187,24 +191,20 @@ next:
 // Agree returns nil once all nodes have applied the same entries and have the same DEBUG DIGEST.
 // Tests call it last. No client may write meanwhile; keys may expire.
 func (c *Cluster) Agree() error {
-	var last string
-	for deadline := time.Now().Add(60 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+	return wait.Within(wait.Patience, func() error {
 		before, _, err := c.states()
 		if err != nil {
-			last = err.Error()
-			continue
+			return err
 		}
 		after, digests, err := c.states()
 		if err != nil || !same(before) || !same(after) || before[0] != after[0] {
-			last = fmt.Sprintf("applied %v, then %v (%v)", before, after, err)
-			continue
+			return fmt.Errorf("the nodes do not come to the same entry: applied %v, then %v (%v)", before, after, err)
 		}
 		if !same(digests) {
-			return fmt.Errorf("at entry %s the digests differ: %v", after[0], digests)
+			return wait.GiveUp(fmt.Errorf("at entry %s the digests differ: %v", after[0], digests))
 		}
 		return nil
-	}
-	return fmt.Errorf("the nodes do not come to the same entry: %s", last)
+	})
 }
 
 // states asks every node first for its digest, then for its index.

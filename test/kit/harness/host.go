@@ -31,7 +31,7 @@ func (h Host) enter(do func() error) error {
 // dial connects from the host itself to a node that runs there.
 func (h Host) dial(addr string) (c net.Conn, err error) {
 	err = h.enter(func() (err error) {
-		c, err = net.DialTimeout("tcp", addr, 10*time.Second)
+		c, err = net.DialTimeout("tcp", addr, time.Minute)
 		return err
 	})
 	return c, err

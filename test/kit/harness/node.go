@@ -18,6 +18,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"holdfast/test/kit/wait"
 )
 
 // Node is one process of a cluster. It can end and start again with the same data.
@@ -218,17 +220,16 @@ func (n *Node) Pause() error {
 	if err := n.Signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
-	for range 30_000 {
+	return wait.Within(wait.Patience, func() error {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.PID()))
 		if err != nil {
-			return err
+			return wait.GiveUp(err)
 		}
-		if _, after, ok := bytes.Cut(stat, []byte(") ")); ok && after[0] == 'T' {
-			return nil
+		if _, after, ok := bytes.Cut(stat, []byte(") ")); !ok || after[0] != 'T' {
+			return fmt.Errorf("%s does not stop", n.Name)
 		}
-		time.Sleep(time.Millisecond)
-	}
-	return fmt.Errorf("%s does not stop", n.Name)
+		return nil
+	})
 }
 
 // Resume ends Pause.
@@ -291,7 +292,7 @@ func (n *Node) Index(name string) (uint64, error) {
 
 // Ready returns nil if /readyz answers 200. Otherwise the error says why not.
 func (n *Node) Ready() error {
-	client := http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(_ context.Context, _, addr string) (net.Conn, error) {
+	client := http.Client{Timeout: wait.Patience, Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(_ context.Context, _, addr string) (net.Conn, error) {
 		return n.host.dial(addr)
 	}}}
 	response, err := client.Get("http://" + n.HTTP + "/readyz")
@@ -308,18 +309,16 @@ func (n *Node) Ready() error {
 
 // WaitReady waits until the node is ready. An error says why it is not.
 func (n *Node) WaitReady(timeout time.Duration) error {
-	for deadline := time.Now().Add(timeout); ; time.Sleep(10 * time.Millisecond) {
+	return wait.Within(timeout, func() error {
 		err := n.Ready()
-		if err == nil {
+		switch {
+		case err == nil:
 			return nil
+		case !n.Running():
+			return wait.GiveUp(fmt.Errorf("%s has ended:\n%s", n.Name, n.Log()))
 		}
-		if !n.Running() {
-			return fmt.Errorf("%s has ended:\n%s", n.Name, n.Log())
-		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("%s is not ready after %v: %w", n.Name, timeout, err)
-		}
-	}
+		return fmt.Errorf("%s is not ready after %v: %w", n.Name, timeout, err)
+	})
 }
 
 // RSS returns the resident memory of the process in bytes.

@@ -1,9 +1,9 @@
 package harness
 
 import (
-	"os"
 	"testing"
-	"time"
+
+	"holdfast/test/kit/wait"
 )
 
 // SIGTERM may end a process that has not logged anything yet. After that, the process has to catch
@@ -20,13 +20,9 @@ func TestStopAtOnce(t *testing.T) {
 			if err := n.Start(); err != nil {
 				t.Fatal(err)
 			}
-			for said := script == "exec sleep 60"; !said; time.Sleep(time.Millisecond) {
-				info, err := os.Stat(n.log)
-				if err != nil {
-					t.Fatal(err)
-				}
-				said = info.Size() > n.process.start
-			}
+			wait.Until(t, "its first words", func() bool {
+				return script == "exec sleep 60" || int64(len(n.Log())) > n.process.start
+			})
 			if err := n.Stop(); (err == nil) != good {
 				t.Errorf("%s, life %d: %v", script, life+1, err)
 			}

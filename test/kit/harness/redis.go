@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"holdfast/test/kit/wait"
 )
 
 // StartRedis starts a redis-server on a free port, to compare with, and returns when it serves
@@ -53,14 +55,14 @@ func startRedis(binary, dir string, flags []string) (*Node, error) {
 
 // WaitServing waits until the server answers PING. While redis-server loads a file, it refuses it.
 func (n *Node) WaitServing(timeout time.Duration) error {
-	for deadline := time.Now().Add(timeout); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+	return wait.Within(timeout, func() error {
 		reply, err := n.Do("PING")
 		if refusal, ok := err.(Error); reply == "PONG" || ok && strings.HasPrefix(string(refusal), "NOAUTH") {
 			return nil
 		}
 		if !n.Running() {
-			return fmt.Errorf("%s has ended:\n%s", n.Name, n.Log())
+			return wait.GiveUp(fmt.Errorf("%s has ended:\n%s", n.Name, n.Log()))
 		}
-	}
-	return fmt.Errorf("%s does not serve:\n%s", n.Name, n.Log())
+		return fmt.Errorf("%s does not serve:\n%s", n.Name, n.Log())
+	})
 }

@@ -57,3 +57,19 @@ func Root(t testing.TB) {
 		Met(t, "root on Linux", errors.ErrUnsupported)
 	}
 }
+
+// ReferenceRedis requires Redis 7.0, whose replies Holdfast gives. Other versions answer some commands differently, which is no
+// fault of Holdfast. So with one of those the test is skipped, which scripts/deps announces, unless CI is set.
+func ReferenceRedis(t testing.TB) {
+	t.Helper()
+	version, err := exec.Command("redis-server", "--version").Output()
+	Met(t, "redis-server", err)
+	if strings.Contains(string(version), " v=7.0.") {
+		return
+	}
+	end := t.Skipf
+	if os.Getenv("CI") != "" {
+		end = t.Fatalf
+	}
+	end("this test compares with Redis 7.0, and redis-server is %s", version)
+}

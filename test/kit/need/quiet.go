@@ -10,7 +10,7 @@ func Quiet(t testing.TB) {
 	}
 }
 
-// TooSlow reports that a bound on real time was exceeded. That fails the test on a quiet machine. In the gate, where tests
+// TooSlow reports that a bound on real time was exceeded. That fails the test on a quiet machine. In `make test`, where tests
 // compete for the processors, it is only logged.
 func TooSlow(t testing.TB, format string, args ...any) {
 	t.Helper()

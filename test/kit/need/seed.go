@@ -18,3 +18,12 @@ func Seed(t testing.TB) uint64 {
 	}
 	return rand.Uint64() >> 1
 }
+
+// Count returns how often a test repeats something: quick, or thorough in `make test-long`. A count covers the same cases on
+// every machine, which a duration would not.
+func Count(quick, thorough int) int {
+	if IsQuiet {
+		return thorough
+	}
+	return quick
+}

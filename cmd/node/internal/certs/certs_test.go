@@ -17,6 +17,7 @@ import (
 
 	"holdfast/cmd/node/internal/pemfile"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 // issue makes an authority, and a certificate for the given name.
@@ -60,7 +61,7 @@ func echo(t *testing.T, l net.Listener) {
 
 func wantEcho(t *testing.T, nc net.Conn, lines ...string) {
 	t.Helper()
-	nc.SetDeadline(time.Now().Add(20 * time.Second))
+	nc.SetDeadline(time.Now().Add(wait.Patience))
 	in := bufio.NewReader(nc)
 	for _, line := range lines {
 		io.WriteString(nc, line)
@@ -100,7 +101,7 @@ func TestEitherKind(t *testing.T) {
 		t.Cleanup(func() { nc.Close() })
 		return nc
 	}
-	stuck, begun := dial(), time.Now()
+	stuck := dial()
 	io.WriteString(stuck, "\x16\x03")
 	wantEcho(t, dial(), "x\n", "\n", strings.Repeat("plain", 1000)+"\n")
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
@@ -111,7 +112,7 @@ func TestEitherKind(t *testing.T) {
 	if err := old.Handshake(); err == nil {
 		t.Error("TLS 1.1 is possible")
 	}
-	stuck.SetDeadline(begun.Add(tlsHandshakeTimeout + 5*time.Second))
+	stuck.SetDeadline(time.Now().Add(wait.Patience))
 	if _, err := io.Copy(io.Discard, stuck); err != nil && strings.Contains(err.Error(), "timeout") {
 		t.Error("a handshake that does not go on is not given up")
 	}

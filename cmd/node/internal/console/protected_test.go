@@ -6,10 +6,10 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"holdfast/cluster"
 	"holdfast/resp"
+	"holdfast/test/kit/wait"
 )
 
 // Without a password the console serves this machine only, whatever user another one names.
@@ -25,11 +25,7 @@ func TestProtectedMode(t *testing.T) {
 	defer server.Close()
 	c := New(Config{Node: node, Server: server, Log: log, Authorized: func(*http.Request) {}})
 	defer c.Close()
-	for deadline := time.Now().Add(time.Minute); node.Ready() != nil; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not ready: %v", node.Ready())
-		}
-	}
+	wait.For(t, node.Ready)
 	for client, want := range map[string]int{"127.0.0.1:1": http.StatusOK, "192.0.2.1:1": http.StatusForbidden} {
 		for _, request := range []string{"GET cluster", "GET keys", "POST login", "POST backup"} {
 			for _, named := range []bool{false, true} {

@@ -9,7 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
+
+	"holdfast/test/kit/wait"
 )
 
 // The keeper holds no file of its parent, and does not outlive it for long.
@@ -31,15 +32,8 @@ func TestKeeperEndsWithItsParent(t *testing.T) {
 	if said, _ := bufio.NewReader(out).ReadString('\n'); strings.HasPrefix(said, "clo") {
 		t.Skip("this kernel or sandbox refuses ", said)
 	}
-	await := func(what string, done func() bool) {
-		for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatal("the keeper does not ", what)
-			}
-		}
-	}
 	var keeper string
-	await("start", func() bool {
+	wait.Until(t, "the keeper to start", func() bool {
 		all, _ := filepath.Glob("/proc/[0-9]*")
 		for _, keeper = range all {
 			if stat, _ := os.ReadFile(keeper + "/stat"); strings.Contains(string(stat), fmt.Sprintf("(memory-keeper) S %d ", parent.Process.Pid)) {
@@ -52,7 +46,7 @@ func TestKeeperEndsWithItsParent(t *testing.T) {
 		t.Errorf("the keeper has %d open files, want only its pipe (%v)", len(files), err)
 	}
 	parent.Process.Kill()
-	await("end", func() bool {
+	wait.Until(t, "the keeper to end", func() bool {
 		stat, _ := os.ReadFile(keeper + "/stat")
 		return !strings.Contains(string(stat), "(memory-keeper)") || strings.Contains(string(stat), ") Z ")
 	})

@@ -17,6 +17,7 @@ import (
 	"holdfast/fsm"
 	"holdfast/resp"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 // farListener says that its clients are on another machine.
@@ -60,7 +61,7 @@ func newWebNode(t *testing.T, password string, withTLS bool) *webNode {
 	t.Cleanup(func() { server.Close() })
 	node.Listen(server)
 
-	n := &webNode{t: t, node: node, client: &http.Client{Timeout: 20 * time.Second}}
+	n := &webNode{t: t, node: node, client: &http.Client{Timeout: wait.Patience}}
 	t.Cleanup(n.client.CloseIdleConnections)
 	var secure certs.Source
 	if withTLS {
@@ -96,11 +97,10 @@ func newWebNode(t *testing.T, password string, withTLS bool) *webNode {
 		if withTLS {
 			l = secure.Wrap(l, certs.Configs.ForHTTP, true)
 		}
+		httpServer.ReadHeaderTimeout, httpServer.ReadTimeout = 0, 0 // so that a silent connection ends only if it is displaced
 		go httpServer.Serve(l)
 	}
-	for node.Ready() != nil {
-		time.Sleep(10 * time.Millisecond)
-	}
+	wait.For(t, node.Ready)
 	return n
 }
 
@@ -191,7 +191,7 @@ func TestHTTPStrangers(t *testing.T) {
 	}
 	n.want(http.StatusOK, "http://"+n.far+"/readyz", "")
 	for i, nc := range silent[:100] {
-		nc.SetReadDeadline(time.Now().Add(3 * time.Second)) // ReadHeaderTimeout would take longer
+		nc.SetReadDeadline(time.Now().Add(wait.Patience))
 		if _, err := nc.Read(make([]byte, 1)); err == nil || strings.Contains(err.Error(), "timeout") {
 			t.Fatalf("connection %d is still open: %v", i, err)
 		}

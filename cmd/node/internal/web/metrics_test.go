@@ -2,6 +2,7 @@ package web
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
@@ -9,11 +10,11 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"holdfast/cluster"
 	"holdfast/fsm"
 	"holdfast/resp"
+	"holdfast/test/kit/wait"
 )
 
 func TestMetrics(t *testing.T) {
@@ -25,31 +26,21 @@ func TestMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer node.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
+	wait.For(t, node.Ready)
 	set := []fsm.Request{{Calls: []fsm.Call{{DB: 3, Args: [][]byte{[]byte("SET"), []byte("k"), []byte("v")}}}}}
-	for {
-		_, err := node.Write(ctx, set, 1<<20)
-		if err == nil {
-			break
-		}
-		if ctx.Err() != nil {
-			t.Fatal(err)
-		}
-		time.Sleep(10 * time.Millisecond)
+	if _, err := node.Write(t.Context(), set, 1<<20); err != nil {
+		t.Fatal(err)
 	}
 
-	// Some counters follow the reply to the write.
-	for metrics := Metrics(node, resp.New(resp.DefaultConfig(), node, config.Logger), nil, nil); ; time.Sleep(10 * time.Millisecond) {
+	metrics := Metrics(node, resp.New(resp.DefaultConfig(), node, config.Logger), nil, nil)
+	wait.For(t, func() error { // some counters follow the reply to the write
 		answer := httptest.NewRecorder()
 		metrics.ServeHTTP(answer, httptest.NewRequest("GET", "/metrics", nil))
-		fault := faultOfMetrics(answer.Body.String())
-		if fault == "" {
-			return
-		} else if ctx.Err() != nil {
-			t.Fatalf("%s in\n%s", fault, answer.Body)
+		if fault := faultOfMetrics(answer.Body.String()); fault != "" {
+			return fmt.Errorf("%s in\n%s", fault, answer.Body)
 		}
-	}
+		return nil
+	})
 }
 
 func faultOfMetrics(text string) string {

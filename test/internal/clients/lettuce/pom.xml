@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The libraries of App.java. scripts/deps.d/clients downloads them, and the tests compile the program. -->
+<!-- The libraries of App.java. scripts/deps.d/java downloads them, and the tests compile the program. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>holdfast.test</groupId>

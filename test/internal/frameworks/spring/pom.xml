@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The libraries of App.java. scripts/deps.d/clients downloads them, and the tests compile the application. -->
+<!-- The libraries of App.java. scripts/deps.d/java downloads them, and the tests compile the application. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <parent>

@@ -1,0 +1,60 @@
+package backups
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"strconv"
+	"testing"
+	"time"
+
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
+)
+
+// A full backup from a pipe is loaded by redis-server, and by a new cluster.
+func TestFullBackup(t *testing.T) {
+	start := func(flags ...string) *harness.Node {
+		c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir(), Nodes: 1, Flags: flags})
+		if err != nil {
+			t.Fatal(err)
+		}
+		suite.EndsWith(t, c)
+		if err := c.Start(); err != nil {
+			t.Fatal(err)
+		}
+		return c.Nodes[0]
+	}
+	old := start()
+	conn := suite.DialNode(t, old)
+	suite.Do(t, conn, "POLICY", "SET", "sess:", "USER", "@text")
+	suite.Do(t, conn, "ACL", "SETUSER", "app", "on", ">password", "~*", "+@read")
+	suite.Do(t, conn, "CONFIG", "SET", "maxmemory-policy", "volatile-lru")
+	suite.Do(t, conn, "FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return 1 end)")
+	script := suite.Do(t, conn, "SCRIPT", "LOAD", "return 7").(string)
+	for i := range 10 {
+		suite.Do(t, conn, "SET", "sess:"+strconv.Itoa(i), "ann", "EX", "9000")
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	dump, err := exec.CommandContext(ctx, suite.Binary, "backup", "-", "--full", "--from", "redis://"+old.Addr).Output()
+	file := filepath.Join(t.TempDir(), "full.rdb")
+	if err != nil || os.WriteFile(file, dump, 0o600) != nil {
+		t.Fatalf("backup: %v", err)
+	}
+	redis := suite.StartRedis(t, "--dir", filepath.Dir(file), "--dbfilename", "full.rdb")
+	wait.For(t, func() error { _, err := redis.Do("DBSIZE"); return err })
+	restored := start("--restore-from", file)
+	suite.SameKeys(t, old, redis)
+	suite.SameKeys(t, restored, redis)
+	for _, command := range [][]string{{"ACL", "LIST"}, {"POLICY", "LIST"}, {"CONFIG", "GET", "maxmemory-policy"},
+		{"EVALSHA", script, "0"}, {"FCALL", "f", "0"}, {"SESSION", "COUNT", "ann"}} {
+		if got, want := suite.MustDo(t, restored, command...), suite.MustDo(t, old, command...); !reflect.DeepEqual(got, want) {
+			t.Errorf("%v: got %v, want %v", command, got, want)
+		}
+	}
+}

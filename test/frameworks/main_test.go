@@ -1,0 +1,9 @@
+package frameworks
+
+import (
+	"testing"
+
+	"holdfast/test/internal/suite"
+)
+
+func TestMain(m *testing.M) { suite.Main(m) }

@@ -1,0 +1,13 @@
+//go:build long
+
+package frameworks
+
+import (
+	"testing"
+
+	presets "holdfast/test/internal/frameworks"
+)
+
+func TestMorePresets(t *testing.T) { presets.CheckOtherPresets(t) }
+
+func TestThousandLogoutRaces(t *testing.T) { presets.CheckLogoutRace(t, 1000, 20) }

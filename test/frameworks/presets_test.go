@@ -1,0 +1,40 @@
+package frameworks
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	presets "holdfast/test/internal/frameworks"
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+)
+
+func TestExpressPreset(t *testing.T) {
+	t.Parallel()
+	presets.CheckExpressPreset(t)
+}
+
+func TestLogoutRace(t *testing.T) {
+	t.Parallel()
+	presets.CheckLogoutRace(t, 12, 6)
+}
+
+// In each section of docs/guide/sessions.md, the limits are set on the prefix of the preset.
+func TestSessionsGuide(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "guide", "sessions.md"))
+	sections := regexp.MustCompile(`(POLICY PRESET .*)\n +(POLICY SET .*)`).FindAllStringSubmatch(string(page), -1)
+	if len(sections) != 6 {
+		t.Fatalf("%d pairs of commands, want 6: %v", len(sections), err)
+	}
+	node := suite.Start(t).Nodes[0]
+	for _, section := range sections {
+		limits := strings.Fields(section[2])
+		suite.MustDo(t, node, strings.Fields(section[1])...)
+		suite.MustDo(t, node, "SESSION", "COUNT", "4711", "PREFIX", limits[2]) // an error unless a policy has this prefix
+		suite.MustDo(t, node, limits...)
+	}
+}

@@ -1,0 +1,285 @@
+package virtual
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// Network connects the hosts. Every packet takes time. Wires can be cut one way or both; packets
+// that are held up arrive later, because TCP would send them again. No goroutine waits while it
+// holds the mutex: virtual time would stand still.
+type Network struct {
+	mu        sync.Mutex
+	dice      *rand.Rand
+	listeners map[string]*listener // by address
+	ends      map[*end]struct{}    // of open connections
+	latency   map[Wire]time.Duration
+	even      time.Duration // the delay of all wires; 0: each has its own
+	cut       map[Wire]bool
+	held      map[string]bool // hosts that are paused
+	off       map[string]bool // hosts without power: they do not even refuse connections
+	slow      time.Duration   // extra delay of a packet, at most
+	ports     int
+}
+
+// Wire leads from one host to another, one way.
+type Wire struct{ From, To string }
+
+const (
+	minLatency = 50 * time.Microsecond
+	maxLatency = 2 * time.Millisecond
+)
+
+// NewNetwork returns a network without faults. The dice decide the delays.
+func NewNetwork(dice *rand.Rand) *Network {
+	return &Network{
+		dice: dice, listeners: map[string]*listener{}, ends: map[*end]struct{}{},
+		latency: map[Wire]time.Duration{}, cut: map[Wire]bool{}, held: map[string]bool{}, off: map[string]bool{},
+	}
+}
+
+// stops reports whether nothing passes a wire now.
+func (n *Network) stops(w Wire) bool {
+	return w.From != w.To && n.cut[w] || n.held[w.From] || n.held[w.To] || n.off[w.From] || n.off[w.To]
+}
+
+// delay returns how long the next packet takes.
+func (n *Network) delay(w Wire) time.Duration {
+	if w.From == w.To {
+		return 0
+	}
+	base, ok := n.latency[w]
+	switch {
+	case n.even > 0:
+		base = n.even
+	case !ok:
+		base = minLatency + time.Duration(n.dice.Int64N(int64(maxLatency-minLatency)))
+		n.latency[w] = base
+	}
+	d := base + time.Duration(n.dice.Int64N(int64(base)))
+	if n.slow > 0 {
+		d += time.Duration(n.dice.Int64N(int64(n.slow)))
+	}
+	return d
+}
+
+// change alters the network, and wakes everything that waits for it.
+func (n *Network) change(do func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	do()
+	for e := range n.ends {
+		e.kick()
+	}
+	for _, l := range n.listeners {
+		kick(l.wake)
+	}
+}
+
+// SetCut cuts or restores wires.
+func (n *Network) SetCut(cut bool, wires ...Wire) {
+	n.change(func() {
+		for _, w := range wires {
+			n.cut[w] = cut
+		}
+	})
+}
+
+// SetHeld holds up or releases all that a host sends and receives.
+func (n *Network) SetHeld(host string, held bool) { n.change(func() { n.held[host] = held }) }
+
+// SetSlow adds a random delay to every packet.
+func (n *Network) SetSlow(most time.Duration) { n.change(func() { n.slow = most }) }
+
+// Level gives all wires the same delay.
+func (n *Network) Level(latency time.Duration) {
+	n.change(func() {
+		n.even = latency
+	})
+}
+
+// Mend ends the faults of wires.
+func (n *Network) Mend() {
+	n.change(func() {
+		clear(n.cut)
+		n.slow = 0
+	})
+}
+
+// BreakConns resets each open connection with some probability.
+func (n *Network) BreakConns(probability float64) {
+	n.change(func() {
+		for e := range n.ends {
+			if n.dice.Float64() < probability && e.peer != nil {
+				e.reset, e.peer.reset = true, true
+				e.peer.kick()
+			}
+		}
+	})
+}
+
+// Die ends all connections and listeners of a host. If only the process has died, the kernel
+// closes connections and refuses new ones. After a power cut the other hosts hear nothing.
+func (n *Network) Die(host string, power bool) {
+	n.change(func() {
+		n.off[host], n.held[host] = power, false
+		for e := range n.ends {
+			if e.host != host {
+				continue
+			}
+			e.dead = true
+			if !power {
+				e.finish()
+			}
+			e.kick()
+			delete(n.ends, e)
+		}
+		for address, l := range n.listeners {
+			if l.host == host {
+				l.closed = true
+				kick(l.wake)
+				delete(n.listeners, address)
+			}
+		}
+	})
+}
+
+// Revive gives a host its power back. It does not know its old connections any more.
+func (n *Network) Revive(host string) {
+	n.change(func() {
+		n.off[host] = false
+		for e := range n.ends {
+			if e.peer != nil && e.peer.dead && e.peer.host == host {
+				e.reset = true
+			}
+		}
+	})
+}
+
+func kick(wake chan struct{}) {
+	select {
+	case wake <- struct{}{}:
+	default:
+	}
+}
+
+// listener is a net.Listener.
+type listener struct {
+	network *Network
+	host    string
+	address address
+	backlog []*end
+	wake    chan struct{}
+	closed  bool
+}
+
+type address string
+
+func (address) Network() string  { return "tcp" }
+func (a address) String() string { return string(a) }
+
+// Listen is called by a process of a host. alive reports whether the process still lives. An address
+// without a host, such as ":17000", is reached at the host's own.
+func (n *Network) Listen(host, at string, alive func() bool) (net.Listener, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	reached := at
+	if strings.HasPrefix(at, ":") {
+		reached = host + at
+	}
+	if n.listeners[reached] != nil || !alive() {
+		return nil, &net.OpError{Op: "listen", Net: "tcp", Err: syscall.EADDRINUSE}
+	}
+	l := &listener{network: n, host: host, address: address(reached), wake: make(chan struct{}, 1)}
+	n.listeners[reached] = l
+	return l, nil
+}
+
+func (l *listener) Addr() net.Addr { return l.address }
+
+func (l *listener) Accept() (net.Conn, error) {
+	for {
+		l.network.mu.Lock()
+		if l.closed {
+			l.network.mu.Unlock()
+			return nil, net.ErrClosed
+		}
+		if len(l.backlog) > 0 && !l.network.held[l.host] {
+			e := l.backlog[0]
+			l.backlog = l.backlog[1:]
+			l.network.mu.Unlock()
+			return e, nil
+		}
+		l.network.mu.Unlock()
+		<-l.wake
+	}
+}
+
+func (l *listener) Close() error {
+	l.network.mu.Lock()
+	defer l.network.mu.Unlock()
+	if l.closed {
+		return nil
+	}
+	l.closed = true
+	if l.network.listeners[string(l.address)] == l {
+		delete(l.network.listeners, string(l.address))
+	}
+	for _, e := range l.backlog {
+		e.dead = true
+		e.finish()
+		delete(l.network.ends, e)
+	}
+	kick(l.wake)
+	return nil
+}
+
+// Dial is called by a process of a host. alive reports whether the process still lives.
+func (n *Network) Dial(host, to string, timeout time.Duration, alive func() bool) (net.Conn, error) {
+	failed := func(err error) (net.Conn, error) {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: address(to), Err: err}
+	}
+	target, _, err := net.SplitHostPort(to)
+	if err != nil {
+		return failed(err)
+	}
+	there, back := Wire{host, target}, Wire{target, host}
+	if !alive() {
+		time.Sleep(time.Millisecond)
+		return failed(syscall.ENETUNREACH)
+	}
+	n.mu.Lock()
+	trip := n.delay(there) + n.delay(back)
+	silent := host != target && (n.cut[there] || n.cut[back]) || n.off[target] || n.held[host]
+	n.mu.Unlock()
+	if silent || trip > timeout {
+		time.Sleep(timeout)
+		return failed(os.ErrDeadlineExceeded)
+	}
+	time.Sleep(trip)
+
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	l := n.listeners[to]
+	switch {
+	case !alive():
+		return failed(syscall.ENETUNREACH)
+	case l == nil:
+		return failed(syscall.ECONNREFUSED)
+	}
+	n.ports++
+	local := address(fmt.Sprintf("%s:%d", host, 10000+n.ports))
+	mine := &end{network: n, host: host, in: back, local: local, remote: l.address, wake: make(chan struct{}, 1)}
+	theirs := &end{network: n, host: l.host, in: there, local: l.address, remote: local, wake: make(chan struct{}, 1)}
+	mine.peer, theirs.peer = theirs, mine
+	n.ends[mine], n.ends[theirs] = struct{}{}, struct{}{}
+	l.backlog = append(l.backlog, theirs)
+	kick(l.wake)
+	return mine, nil
+}

@@ -1,0 +1,170 @@
+//go:build long
+
+package migrate
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/wait"
+)
+
+// One shard has the gate's slot, and the others redirect.
+func TestMigrateRefusesClusterMode(t *testing.T) {
+	s := &moveStage{T: t, cluster: suite.Start(t)}
+	for _, shard := range suite.StartRedisCluster(t) {
+		s.from = []string{"redis://" + shard.Addr}
+		s.migrate("start").fails("Cluster mode", "holdfast import redis")
+	}
+	s.migrate("status").succeeds("Phase:  none")
+	s.dial(s.agent(1)).says("SET k 1", "-Cluster mode")
+}
+
+// With --declared-keys, the hold copies the keys of a script, and no others.
+func TestMigrateDeclaredKeys(t *testing.T) {
+	s := newMoveStage(t)
+	c := s.dial(s.agent(1))
+	s.migrate("start").succeeds()
+	switching, release := s.stall(beforeHold, "switch", "--hold", "1m", "--declared-keys")
+	c.says("EVAL return(redis.call('INCR',KEYS[1])+redis.call('INCR','undeclared')) 1 declared", "2")
+	release()
+	switching.succeeds("Switched")
+	c.says("MGET declared undeclared", "[1 <nil>]")
+}
+
+func TestMigrateRate(t *testing.T) {
+	s := newMoveStage(t)
+	old := s.dial(s.redis)
+	for i := range 60 {
+		old.says("SET "+strconv.Itoa(i)+" x", "OK")
+	}
+	s.migrate("start", "--rate=-1").fails("want keys per second")
+	begun := time.Now()
+	s.migrate("start", "--rate", "10").succeeds("Copied 60 keys")
+	if took := time.Since(begun); took < 5*time.Second {
+		t.Errorf("60 keys at 10 per second took %v", took)
+	}
+}
+
+// A subscriber gets the source's keyspace events and then the cluster's, but none about the copy.
+func TestMigrateHidesEventsOfCopy(t *testing.T) {
+	s := newMoveStage(t, "--notify-keyspace-events", "KA")
+	const channel = "__keyspace@0__:k"
+	a, atNode := s.agent(1), s.dial(s.cluster.Nodes[0])
+	c, subscriber := s.dial(a), s.dial(a)
+	atNode.says("CONFIG SET notify-keyspace-events KA", "OK", "SUBSCRIBE "+channel, "[subscribe "+channel+" 1]")
+	subscriber.says("SUBSCRIBE "+channel, "[subscribe "+channel+" 1]")
+	c.says("APPEND k x", "1")
+	subscriber.gets("[message " + channel + " append]")
+	s.migrate("start").succeeds()
+	if event, err := atNode.Receive(); err != nil {
+		t.Fatalf("the copy makes no event: %v, %v", event, err)
+	}
+	s.migrate("switch", "--hold", "1m").succeeds("Switched")
+	c.says("EXPIRE k 1000", "1")
+	subscriber.gets("[message " + channel + " expire]")
+}
+
+// A client that has logged in loses what its user loses, although no node sees its commands.
+func TestMigrateRevokedRights(t *testing.T) {
+	s := newMoveStage(t)
+	node, a := s.dial(s.cluster.Nodes[0]), s.agent(1)
+	node.says("ACL SETUSER shop on >pw ~shop:* &shop:* +@all", "OK")
+	shop := s.dial(a)
+	shop.says("AUTH shop pw", "OK", "SET shop:k 1", "OK", "PUBLISH news x", "-NOPERM")
+	node.says("ACL SETUSER shop -set", "OK")
+	wait.For(t, func() error {
+		shop.send("SET shop:k 1")
+		if _, err := shop.Receive(); !strings.Contains(fmt.Sprint(err), "NOPERM") {
+			return fmt.Errorf("SET answers with %v", err)
+		}
+		return nil
+	})
+	shop.says("GET shop:k", "1")
+	node.says("ACL DELUSER shop", "1")
+	wait.For(t, func() error {
+		shop.send("GET shop:k")
+		if _, err := shop.Receive(); err == nil {
+			return errors.New("a deleted user can read")
+		}
+		return nil
+	})
+	node.says("ACL SETUSER shop on >pw ~shop:* +@all", "OK")
+	s.dial(a).says("AUTH shop pw", "OK", "GET shop:k", "1")
+}
+
+// An agent without a password of its own learns of the move as one of its clients.
+func TestMigrateAgentWithoutLogin(t *testing.T) {
+	s := newMoveStage(t)
+	s.dial(s.cluster.Nodes[0]).says("ACL SETUSER shop on >pw ~* +get +incr", "OK")
+	c := s.dial(s.agent(1, "--user", "nobody", "--password", "wrong"))
+	c.says("AUTH shop pw", "OK", "INCR n", "1")
+	s.migrate("start").succeeds()
+	s.migrate("switch", "--hold", "1m").succeeds("Switched")
+	c.says("INCR n", "2")
+	s.dial(s.redis).says("GET n", "1")
+}
+
+// A switch from a Redis that the agents do not use would log everybody out.
+func TestMigrateWrongSource(t *testing.T) {
+	s := newMoveStage(t)
+	c, right := s.dial(s.agent(1)), s.from
+	c.says("SET k 1", "OK")
+	s.from = []string{"redis://" + suite.StartRedis(t).Addr}
+	s.migrate("start").succeeds("Copied 0 keys")
+	s.migrate("switch", "--hold", "1m").fails("relay to another address", "holdfast-agent@")
+	s.migrate("abort").succeeds()
+	s.from = right
+	s.migrate("start").succeeds()
+	s.migrate("switch", "--hold", "1m").succeeds("Switched")
+	c.says("GET k", "1")
+}
+
+// A rolling deployment stops at the first agent that the source does not let in.
+func TestMigrateReadiness(t *testing.T) {
+	s := newMoveStage(t)
+	address := "127.0.0.1:" + suite.UnusedPort(t)
+	answers := func(want string) {
+		t.Helper()
+		wait.For(t, func() error {
+			response, err := (&http.Client{Timeout: time.Minute}).Get("http://" + address + "/readyz")
+			if err != nil {
+				return err
+			}
+			defer response.Body.Close()
+			if body, _ := io.ReadAll(response.Body); !strings.Contains(string(body), want) {
+				return fmt.Errorf("/readyz answers %q, want %q", body, want)
+			}
+			return nil
+		})
+	}
+	s.from = []string{"redis://app:pw@" + s.redis.Addr}
+	s.dial(s.agent(1, "--http", address)).says("GET k", "-refuses the user or password")
+	answers("has not reached the source")
+	s.dial(s.redis).says("ACL SETUSER app on >pw ~* +@all", "OK")
+	answers("ok")
+}
+
+// An agent that keeps --move-from after the switch never serves from the source.
+func TestMigrateForgottenFlag(t *testing.T) {
+	s := newMoveStage(t)
+	s.dial(s.redis).says("SET k old", "OK", "PING", "PONG")
+	s.migrate("start").succeeds()
+	s.migrate("switch", "--hold", "1m").succeeds("Switched")
+	s.dial(s.agent(1)).says("SET k new", "OK")
+
+	restored := &moveStage{T: t, cluster: suite.Start(t), from: s.from} // a backup has no record of the move
+	restored.dial(restored.agent(1)).says("GET k", "-out of date")
+
+	s.dial(s.redis).says("DEL holdfast:move", "1")
+	s.dial(s.agent(2)).says("GET k", "new")
+	s.redis.Kill()
+	s.dial(s.agent(3)).says("GET k", "new", "SUBSCRIBE c", "[subscribe c 1]")
+}

@@ -1,0 +1,11 @@
+//go:build long
+
+package release
+
+import (
+	"testing"
+
+	"holdfast/test/internal/suite"
+)
+
+func TestMain(m *testing.M) { suite.Main(m) }
