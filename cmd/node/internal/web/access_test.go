@@ -84,6 +84,7 @@ func newWebNode(t *testing.T, password string, withTLS bool) *webNode {
 		n.client.Transport = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}
 	}
 	httpServer := NewServer(Handler(node, server, secure, nil, true), log, maxConns)
+	httpServer.ReadHeaderTimeout, httpServer.ReadTimeout = 0, 0 // so that a silent connection ends only if it is displaced
 	t.Cleanup(func() { httpServer.Close() })
 	for _, address := range []*string{&n.near, &n.far} {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -97,7 +98,6 @@ func newWebNode(t *testing.T, password string, withTLS bool) *webNode {
 		if withTLS {
 			l = secure.Wrap(l, certs.Configs.ForHTTP, true)
 		}
-		httpServer.ReadHeaderTimeout, httpServer.ReadTimeout = 0, 0 // so that a silent connection ends only if it is displaced
 		go httpServer.Serve(l)
 	}
 	wait.For(t, node.Ready)
