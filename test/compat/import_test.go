@@ -64,7 +64,7 @@ func holdfast(t *testing.T, args ...string) (stdout, stderr string, status int) 
 	t.Helper()
 	command := exec.CommandContext(t.Context(), suite.Binary, args...)
 	var out, errs bytes.Buffer
-	command.Stdout, command.Stderr = &out, &errs
+	command.Stdout, command.Stderr, command.Env = &out, &errs, harness.Environment()
 	var exit *exec.ExitError
 	if err := command.Run(); err != nil && !errors.As(err, &exit) {
 		t.Fatal(err)

@@ -70,12 +70,12 @@ func try(n *harness.Node, attack attack) (any, error) {
 // other client gets an error or waits longer than mostWait, and at the end all nodes have the same
 // state. Then all nodes are killed, run the scripts again from their logs, and have that state again.
 //
-// This is done with one random attack of each family, and with low limits. Other clients may wait five times as long.
-// HOLDFAST_HOSTILE says how often it is done with all attacks and the default limits, and with mostWait as it is:
+// HOLDFAST_HOSTILE says how often this is done. Default: 1. With 0 it is done with one random attack of each family and with
+// low limits, and other clients may wait five times as long.
 //
-//	HOLDFAST_HOSTILE=1 go test -tags long ./test/hostile -run TestHostileScripts/patterns -v
+//	go test -tags long ./test/hostile -run TestHostileScripts/patterns -v
 func TestHostileScripts(t *testing.T) {
-	rounds, slack, families := harness.Setting(t, "HOLDFAST_HOSTILE", 0, strconv.Atoi), 1, families
+	rounds, slack, families := harness.Setting(t, "HOLDFAST_HOSTILE", 1, strconv.Atoi), 1, families
 	scale := full
 	if rounds == 0 {
 		seed := harness.Seed(t)

@@ -121,7 +121,7 @@ func (d *Docker) Run(args ...string) (string, error) {
 // command prepares a program that talks to the engine.
 func (d *Docker) command(args []string) *exec.Cmd {
 	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Env = environment()
+	cmd.Env = Environment()
 	if d.dir != "" {
 		cmd.Env = append(cmd.Env, "DOCKER_HOST="+d.host())
 	}

@@ -82,7 +82,7 @@ func (n *Node) Start() error {
 	}
 	cmd := exec.Command(n.binary, n.Flags...)
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.Env = append(environment(), n.Env...)
+	cmd.Env = append(Environment(), n.Env...)
 	// The node ends with this process, however that ends.
 	cmd.SysProcAttr = EndWith(syscall.SIGKILL)
 	if err := n.host.enter(cmd.Start); err != nil {
@@ -97,9 +97,9 @@ func (n *Node) Start() error {
 	return nil
 }
 
-// environment returns the environment of this process without settings of nodes. They would change
+// Environment returns the environment of this process without settings of nodes. They would change
 // what is tested.
-func environment() []string {
+func Environment() []string {
 	var env []string
 	for _, entry := range os.Environ() {
 		if !strings.HasPrefix(entry, "HOLDFAST_") {
