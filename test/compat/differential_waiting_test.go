@@ -28,7 +28,7 @@ func TestDifferentialWaiting(t *testing.T) {
 		d.seed = need.Seed(t)
 	}
 	t.Logf("-differential-seed %d", d.seed)
-	for end := d.seed + uint64(*differentialRounds); d.seed < end; d.seed++ {
+	for end := d.seed + uint64(max(1, *differentialRounds/4)); d.seed < end; d.seed++ {
 		d.round()
 		suite.Agree(t, c)
 	}

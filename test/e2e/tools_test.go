@@ -188,6 +188,9 @@ func TestRoleDuringFailover(t *testing.T) {
 	need.Quiet(t)
 	c := suite.Start(t)
 	for _, fault := range []func(*harness.Node) error{(*harness.Node).Kill, (*harness.Node).Pause} {
+		for _, n := range c.Nodes {
+			suite.MustDo(t, n, "GET", "k") // a node that has just started counts as having had a leader once it has the users from it
+		}
 		leader, err := c.Leader()
 		if err == nil {
 			err = fault(leader)

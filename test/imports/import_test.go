@@ -92,7 +92,8 @@ func TestImportMongoTools(t *testing.T) {
 		"$IMPORT <(mongodump $FROM --archive --gzip)",
 		"mongodump $FROM --collection sessions --out - | $IMPORT -",
 		"mongoexport $FROM --collection sessions --quiet --pretty | $IMPORT -",
-		"for part in --limit=1000 --skip=1000; do mongoexport $FROM --collection sessions --jsonArray $part 2>&1; done | $IMPORT -",
+		// The log is around the documents. With 2>&1, a slow export would put a line of progress into the middle of one.
+		"for part in --limit=1000 --skip=1000; do mongoexport $FROM --collection sessions --jsonArray $part > part 2> log; head -n 1 log; cat part; tail -n 1 log; done | $IMPORT -",
 	} {
 		suite.MustDo(t, ours, "FLUSHALL")
 		out := shell(script, "")
