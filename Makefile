@@ -43,7 +43,7 @@ check: fmt # before a commit: needs only Go
 	HOLDFAST_SIM=2m $(go) test -vet off -run '^TestSim$$' ./test/sim
 
 docs: # the generated pages of docs/reference; that of the commands needs redis-server 7.0
-	$(gotest) ./cmd/node ./resp ./test/compat -run '^Test(Flags|Metrics|Parameters|Commands)Page$$' -update
+	export CI=true; $(gotest) ./cmd/node ./resp ./test/compat -run '^Test(Flags|Metrics|Parameters|Commands)Page$$' -update
 
 fmt:
 	@unformatted=$$("$$(go env GOROOT)/bin/gofmt" -l cmd cluster examples fsm resp scripts test); test -z "$$unformatted" || { echo "gofmt would change: $$unformatted"; exit 1; }
