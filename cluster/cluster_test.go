@@ -126,6 +126,7 @@ func testAppliedAfterLeadershipWasLost(t *testing.T) {
 	lead := c.leader()
 	leader, follower := c.nodes[lead], (lead+1)%3
 	c.write(follower, "SET k 1")
+	time.Sleep(time.Second) // until a new cluster has written its own entries, so that the next one is the pipeline's
 
 	releaseLeader := c.stall(lead)
 	releaseFollower := c.stall(follower) // it would answer after applying the entry itself
@@ -144,7 +145,8 @@ func testAppliedAfterLeadershipWasLost(t *testing.T) {
 	leader.leader.set("") // raft still leads, which the node finds out within 100 ms
 	releaseLeader()
 	synctest.Wait()
-	commits(committed + 1) // it is sent again
+	commits(committed + 1)            // it is sent again
+	time.Sleep(10 * time.Millisecond) // until the answer of the leader has arrived
 	releaseFollower()
 	if got, want := <-got, "$1 1 :2 $1 2"; got != want {
 		t.Errorf("got %q, want %q", got, want)

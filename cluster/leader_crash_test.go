@@ -181,7 +181,12 @@ func testCrashedLeaderOnSlowNetwork(t *testing.T) {
 	c, network := newNetworkedCluster(t, patience)
 	c.lead(2)
 	c.write(0, "SET a 1")
-	network.slow(func(from, to string, kind byte) time.Duration { return 60 * time.Millisecond })
+	network.slow(func(from, to string, kind byte) time.Duration {
+		if kind == raftConn {
+			return 200 * time.Millisecond // a request for a vote comes later than the answer that its sender stands
+		}
+		return 60 * time.Millisecond
+	})
 	c.crash(2, network)
 	c.replaced(1)
 }
