@@ -79,6 +79,11 @@ func comparison(args, asked []string, lag time.Duration) compare {
 		return func(got, want conversation.Value, version int) bool {
 			return conversation.Same(got, want, version, true) || strings.EqualFold(args[1], "dump") && got.Kind == want.Kind
 		}
+	case "lcs": // both refuse very long strings, and name different limits
+		return func(got, want conversation.Value, version int) bool {
+			const refusal = "ERR Insufficient memory"
+			return conversation.Same(got, want, version, false) || strings.HasPrefix(got.Text, refusal) && strings.HasPrefix(want.Text, refusal)
+		}
 	case "randomkey", "object":
 		return sameKind
 	case "memory": // Redis measures an expired key until it notices that the key has expired
