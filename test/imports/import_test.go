@@ -93,7 +93,7 @@ func TestImportMongoTools(t *testing.T) {
 		"mongodump $FROM --collection sessions --out - | $IMPORT -",
 		"mongoexport $FROM --collection sessions --quiet --pretty | $IMPORT -",
 		// The log is around the documents. With 2>&1, a slow export would put a line of progress into the middle of one.
-		"for part in --limit=1000 --skip=1000; do mongoexport $FROM --collection sessions --jsonArray $part > part 2> log; head -n 1 log; cat part; tail -n 1 log; done | $IMPORT -",
+		"for part in --limit=1000 --skip=1000; do mongoexport $FROM --collection sessions --jsonArray $part > part 2> said; head -n 1 said; cat part; tail -n 1 said; done | $IMPORT -",
 	} {
 		suite.MustDo(t, ours, "FLUSHALL")
 		out := shell(script, "")
