@@ -1,7 +1,6 @@
 package transfer
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"crypto/tls"
@@ -13,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/cluster/respconn"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/typed"
 )
@@ -33,9 +33,7 @@ func Fetch(ctx context.Context, from string, secure *tls.Config, patience time.D
 	}
 	defer nc.Close()
 	defer context.AfterFunc(ctx, func() { nc.Close() })()
-	f := fetcher{nc, patience, nil}
-	f.in = bufio.NewReaderSize(f, 256<<10)
-	err = f.fetch(u, to, options)
+	err = fetch(respconn.New(patientConn{nc, patience}), u, to, options)
 	if ctx.Err() != nil {
 		err = ctx.Err()
 	}
@@ -45,55 +43,51 @@ func Fetch(ctx context.Context, from string, secure *tls.Config, patience time.D
 	return nil
 }
 
-type fetcher struct {
+// patientConn has a timeout for each read and write.
+type patientConn struct {
 	nc       net.Conn
 	patience time.Duration
-	in       *bufio.Reader
 }
 
-// Read reads from the connection, with patience as the timeout.
-func (f fetcher) Read(p []byte) (int, error) {
-	f.nc.SetReadDeadline(time.Now().Add(f.patience))
-	n, err := f.nc.Read(p)
+func (c patientConn) Read(p []byte) (int, error) {
+	c.nc.SetReadDeadline(time.Now().Add(c.patience))
+	n, err := c.nc.Read(p)
 	if errors.Is(err, io.EOF) {
 		err = errors.New("the connection ended too early")
 	}
 	return n, err
 }
 
-func (f fetcher) fetch(u typed.URL, to io.Writer, options []string) error {
+func (c patientConn) Write(p []byte) (int, error) {
+	c.nc.SetWriteDeadline(time.Now().Add(c.patience))
+	return c.nc.Write(p)
+}
+
+func fetch(c *respconn.Conn, u typed.URL, to io.Writer, options []string) error {
 	if u.Password != "" || u.User != "" {
-		auth := []string{"AUTH", u.Password}
-		if u.User != "" {
-			auth = []string{"AUTH", u.User, u.Password}
-		}
-		if err := f.ask(auth...); err != nil {
+		if _, err := ask(c, respconn.Auth(u.User, u.Password)...); err != nil {
 			return err
 		}
 	}
 	// Redis before 7.0 does not know rdb-only, and sends the same file without it.
-	var refusal refusedError
-	if err := f.ask("REPLCONF", "rdb-only", "1"); err != nil && !errors.As(err, &refusal) {
+	if _, err := ask(c, "REPLCONF", "rdb-only", "1"); err != nil && !errors.As(err, new(refusedError)) {
 		return err
 	}
-	if err := f.ask(append([]string{"REPLCONF", "capa", "eof"}, options...)...); err != nil {
+	if _, err := ask(c, append([]string{"REPLCONF", "capa", "eof"}, options...)...); err != nil {
 		return err
 	}
-	if err := f.send("SYNC"); err != nil {
-		return err
-	}
-	header, err := f.line()
+	header, err := ask(c, "SYNC")
 	if err != nil {
 		return err
 	}
 	if mark, ok := strings.CutPrefix(header, "$EOF:"); ok && len(mark) > 0 {
-		return copyUpTo(to, f.in, []byte(mark))
+		return copyUpTo(to, c, []byte(mark))
 	}
 	length, err := strconv.ParseInt(strings.TrimPrefix(header, "$"), 10, 64)
 	if err != nil || length < 0 {
 		return fmt.Errorf("no file, but %q", header)
 	}
-	_, err = io.CopyN(to, f.in, length)
+	_, err = io.CopyN(to, c, length)
 	return err
 }
 
@@ -102,40 +96,21 @@ type refusedError string
 
 func (e refusedError) Error() string { return string(e) }
 
-func (f fetcher) ask(words ...string) error {
-	if err := f.send(words...); err != nil {
-		return err
+// ask sends a command, and returns the first line of its reply.
+func ask(c *respconn.Conn, words ...string) (string, error) {
+	c.AddWords(words...)
+	if err := c.Flush(); err != nil {
+		return "", err
 	}
-	_, err := f.line()
-	return err
-}
-
-func (f fetcher) send(words ...string) error {
-	command := fmt.Appendf(nil, "*%d\r\n", len(words))
-	for _, word := range words {
-		command = fmt.Appendf(command, "$%d\r\n%s\r\n", len(word), word)
+	line, err := c.Line()
+	if err != nil {
+		return "", err
 	}
-	f.nc.SetWriteDeadline(time.Now().Add(f.patience))
-	_, err := f.nc.Write(command)
-	return err
-}
-
-// line reads a reply of one line. It ignores empty lines, which Redis sends while it prepares the
-// file.
-func (f fetcher) line() (string, error) {
-	for {
-		text, err := f.in.ReadString('\n')
-		if err != nil {
-			return "", err
-		}
-		text = strings.TrimRight(text, "\r\n")
-		if refusal, ok := strings.CutPrefix(text, "-"); ok {
-			return "", refusedError(strings.TrimPrefix(refusal, "ERR "))
-		}
-		if text != "" {
-			return text, nil
-		}
+	text := strings.TrimRight(string(line), "\r\n")
+	if refusal, ok := strings.CutPrefix(text, "-"); ok {
+		return "", refusedError(strings.TrimPrefix(refusal, "ERR "))
 	}
+	return text, nil
 }
 
 // copyUpTo copies everything before the mark, which is the last thing in the stream.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"holdfast/cluster/respconn"
 	"holdfast/fsm"
 )
 
@@ -166,7 +167,7 @@ func (m *Mover) checkClients(ctx context.Context) error {
 	}
 	var writers []string
 	for _, match := range clientLine.FindAllStringSubmatch(list, -1) {
-		if cmd, err := fsm.Lookup(line(match[2])); err == nil && cmd.Flags&fsm.Write != 0 && cmd.Flags&fsm.Internal == 0 && !inTransaction(match[0]) {
+		if cmd, err := fsm.Lookup(respconn.Args(match[2])); err == nil && cmd.Flags&fsm.Write != 0 && cmd.Flags&fsm.Internal == 0 && !inTransaction(match[0]) {
 			writers = append(writers, fmt.Sprintf("%s (%s)", match[1], match[2]))
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"holdfast/cluster/lograte"
+	"holdfast/cluster/respconn"
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/typed"
 	"holdfast/fsm"
@@ -138,14 +139,14 @@ func (r *Relay) ask(ctx context.Context, endHoldOf string) (status.Migration, er
 	if users := r.users(); len(users) > 0 { // the agent may have no login of its own
 		user = users[0]
 	}
-	reply, err := user.Call(ctx, fsm.Call{Args: line("AGENT", "MIGRATION", endHoldOf)})
+	reply, err := user.Call(ctx, fsm.Call{Args: respconn.Args("AGENT", "MIGRATION", endHoldOf)})
 	if err == nil && reply.IsError() {
 		err = fmt.Errorf("%s", reply[1:len(reply)-2])
 	}
 	if err != nil {
 		return status.Migration{}, fmt.Errorf("ask the cluster about the move: %w", err)
 	}
-	record, err := status.ParseMigration(textOf(reply))
+	record, err := status.ParseMigration(respconn.Text(reply))
 	if err != nil {
 		return record, err
 	}
@@ -239,7 +240,7 @@ func (r *Relay) reopen(held gate) error {
 		return err
 	}
 	if c.gate == held {
-		reply, err := c.transact(ctx, [][][]byte{line("SET", gateKey, reopened(held).String())})
+		reply, err := c.transact(ctx, [][][]byte{respconn.Args("SET", gateKey, reopened(held).String())})
 		if err == nil && reply.IsError() {
 			err = refuse("%s", reply[1:len(reply)-2])
 		}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"holdfast/cluster/respconn"
 	"holdfast/fsm"
 	"holdfast/resp"
 )
@@ -37,7 +38,7 @@ func newTransaction(group []fsm.Request) *transaction {
 
 func (t *transaction) use(db uint8) {
 	if db != t.db {
-		t.db, t.commands = db, append(t.commands, line("SELECT", strconv.Itoa(int(db))))
+		t.db, t.commands = db, append(t.commands, respconn.Args("SELECT", strconv.Itoa(int(db))))
 	}
 }
 
@@ -115,7 +116,7 @@ func (r *Relay) runOn(ctx context.Context, c *conn, group []fsm.Request) ([]fsm.
 		return rejected(group, rejection), nil
 	}
 	if c.gate.state == gateMarking && len(t.marks) > 0 {
-		t.commands = append(t.commands, append(line("SADD", marksKey), t.marks...))
+		t.commands = append(t.commands, append(respconn.Args("SADD", marksKey), t.marks...))
 	}
 	reply, err := c.transact(ctx, t.commands)
 	if err != nil {
@@ -126,12 +127,12 @@ func (r *Relay) runOn(ctx context.Context, c *conn, group []fsm.Request) ([]fsm.
 	switch {
 	case reply == nil && (t.writes || errors.As(err, new(refusal))):
 		return nil, fsm.NewError("UNCERTAIN", fmt.Sprintf("no reply from %v: %v", r.config.Source, err))
-	case reply == nil || isNull(reply):
+	case reply == nil || respconn.IsNull(reply):
 		return nil, errAgain
 	case reply.IsError():
 		return rejected(group, reply), nil
 	}
-	return t.replies(group, elementsOf(reply))
+	return t.replies(group, respconn.Elements(reply))
 }
 
 func rejected(group []fsm.Request, why fsm.Reply) []fsm.Reply {
@@ -223,18 +224,18 @@ func (r *Relay) watch(ctx context.Context, number uint64, call fsm.Call) (reply 
 
 // watchOn returns the first error reply, or OK.
 func watchOn(ctx context.Context, c *conn, call fsm.Call) (fsm.Reply, error) {
-	commands := [][][]byte{append(line("WATCH"), call.Args[2:]...)}
+	commands := [][][]byte{append(respconn.Args("WATCH"), call.Args[2:]...)}
 	if call.DB != 0 {
-		commands = [][][]byte{line("SELECT", strconv.Itoa(int(call.DB))), commands[0], line("SELECT", "0")}
+		commands = [][][]byte{respconn.Args("SELECT", strconv.Itoa(int(call.DB))), commands[0], respconn.Args("SELECT", "0")}
 	}
 	for _, args := range commands {
-		c.add(args...)
+		c.Add(args...)
 	}
 	if err := c.flush(ctx); err != nil {
 		return nil, err
 	}
 	for range commands {
-		if reply, err := readReply(c.in); err != nil || reply.IsError() {
+		if reply, err := c.Receive(); err != nil || reply.IsError() {
 			return reply, err
 		}
 	}

@@ -1,29 +1,23 @@
 package move
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
-	"io"
 	"net"
-	"slices"
-	"strconv"
-	"strings"
 	"time"
 
+	"holdfast/cluster/respconn"
 	"holdfast/cmd/node/internal/typed"
 	"holdfast/fsm"
 )
 
-// conn is a connection of an agent to the source. It keeps replies as they come, in the client's version of RESP, which a client
-// library would decode. Between two uses it is in database 0 and watches the gate.
+// conn is a connection of an agent to the source. It keeps replies as they come, in the client's version of RESP.
+// Between two uses it is in database 0 and watches the gate.
 type conn struct {
-	net.Conn
-	in       *bufio.Reader
-	out      []byte
+	*respconn.Conn
+	nc       net.Conn
 	protocol int
 	gate     gate      // when the watch began
 	armed    time.Time // when that was
@@ -43,7 +37,7 @@ func dial(ctx context.Context, source typed.URL, secure *tls.Config, protocol in
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{Conn: nc, in: bufio.NewReader(nc), protocol: protocol}
+	c := &conn{Conn: respconn.New(nc), nc: nc, protocol: protocol}
 	if err := c.login(ctx, source); err != nil {
 		c.Close()
 		return nil, err
@@ -53,11 +47,7 @@ func dial(ctx context.Context, source typed.URL, secure *tls.Config, protocol in
 
 func (c *conn) login(ctx context.Context, source typed.URL) error {
 	if source.Password != "" || source.User != "" {
-		words := []string{"AUTH", source.User, source.Password}
-		if source.User == "" {
-			words = slices.Delete(words, 1, 2)
-		}
-		if _, err := c.do(ctx, words...); errors.As(err, new(refusal)) {
+		if _, err := c.do(ctx, respconn.Auth(source.User, source.Password)...); errors.As(err, new(refusal)) {
 			return refuse("it refuses the user or password") // its own words may quote them
 		} else if err != nil {
 			return err
@@ -77,38 +67,18 @@ func (c *conn) login(ctx context.Context, source typed.URL) error {
 	return err
 }
 
-// add appends a command to the next write.
-func (c *conn) add(args ...[]byte) {
-	c.out = fmt.Appendf(c.out, "*%d\r\n", len(args))
-	for _, arg := range args {
-		c.out = append(append(fmt.Appendf(c.out, "$%d\r\n", len(arg)), arg...), "\r\n"...)
-	}
-}
-
-func (c *conn) addWords(words ...string) { c.add(line(words...)...) }
-
-func line(words ...string) [][]byte {
-	args := make([][]byte, len(words))
-	for i, word := range words {
-		args[i] = []byte(word)
-	}
-	return args
-}
-
 // flush sends the added commands. The deadline of ctx also holds for their replies.
 func (c *conn) flush(ctx context.Context) error {
 	deadline, _ := ctx.Deadline()
-	c.SetDeadline(deadline)
-	_, err := c.Write(c.out)
-	if c.out = c.out[:0]; cap(c.out) > 1<<20 {
-		c.out = nil
-	}
-	return err
+	c.nc.SetDeadline(deadline)
+	return c.Flush()
 }
+
+func (c *conn) Close() error { return c.nc.Close() }
 
 // do runs one command. An error reply is a refusal.
 func (c *conn) do(ctx context.Context, words ...string) (fsm.Reply, error) {
-	c.addWords(words...)
+	c.AddWords(words...)
 	if err := c.flush(ctx); err != nil {
 		return nil, err
 	}
@@ -116,7 +86,7 @@ func (c *conn) do(ctx context.Context, words ...string) (fsm.Reply, error) {
 }
 
 func (c *conn) result() (fsm.Reply, error) {
-	reply, err := readReply(c.in)
+	reply, err := c.Receive()
 	if err == nil && reply.IsError() {
 		return reply, refuse("%s", bytes.TrimSpace(reply[1:]))
 	}
@@ -125,7 +95,7 @@ func (c *conn) result() (fsm.Reply, error) {
 
 // arm watches the gate anew, and reads it.
 func (c *conn) arm(ctx context.Context) error {
-	c.addWords("UNWATCH")
+	c.AddWords("UNWATCH")
 	c.addArm()
 	if err := c.flush(ctx); err != nil {
 		return err
@@ -137,8 +107,8 @@ func (c *conn) arm(ctx context.Context) error {
 }
 
 func (c *conn) addArm() {
-	c.addWords("WATCH", gateKey)
-	c.addWords("GET", gateKey)
+	c.AddWords("WATCH", gateKey)
+	c.AddWords("GET", gateKey)
 }
 
 func (c *conn) readArm() error {
@@ -150,7 +120,7 @@ func (c *conn) readArm() error {
 		return err
 	}
 	c.armed = time.Now()
-	c.gate, err = parseGate(textOf(reply))
+	c.gate, err = parseGate(respconn.Text(reply))
 	return err
 }
 
@@ -158,11 +128,11 @@ func (c *conn) readArm() error {
 // which is null if a watched key has changed, or else the error of a command that could not be queued. After an error, which can
 // come with a reply, the connection is of no use.
 func (c *conn) transact(ctx context.Context, commands [][][]byte) (fsm.Reply, error) {
-	c.addWords("MULTI")
+	c.AddWords("MULTI")
 	for _, args := range commands {
-		c.add(args...)
+		c.Add(args...)
 	}
-	c.addWords("EXEC")
+	c.AddWords("EXEC")
 	c.addArm()
 	if err := c.flush(ctx); err != nil {
 		return nil, err
@@ -172,7 +142,7 @@ func (c *conn) transact(ctx context.Context, commands [][][]byte) (fsm.Reply, er
 	}
 	var outcome fsm.Reply
 	for range len(commands) + 1 {
-		reply, err := readReply(c.in)
+		reply, err := c.Receive()
 		if err != nil {
 			return nil, err
 		}
@@ -181,77 +151,4 @@ func (c *conn) transact(ctx context.Context, commands [][][]byte) (fsm.Reply, er
 		}
 	}
 	return outcome, c.readArm()
-}
-
-var errProtocol = errors.New("malformed reply")
-
-// readReply returns the bytes of the next reply.
-func readReply(in *bufio.Reader) (fsm.Reply, error) {
-	var reply bytes.Buffer
-	for left := 1; left > 0; left-- {
-		header, err := in.ReadBytes('\n')
-		if err != nil {
-			return nil, err
-		}
-		payload, elements, ok := parseHeader(header)
-		if !ok {
-			return nil, errProtocol
-		}
-		reply.Write(header)
-		if _, err := io.CopyN(&reply, in, int64(payload)); err != nil {
-			return nil, err
-		}
-		left += elements
-	}
-	return reply.Bytes(), nil
-}
-
-// parseHeader returns how many bytes, and then how many elements, follow the first line of a reply.
-func parseHeader(header []byte) (payload, elements int, ok bool) {
-	if len(header) < 3 || !bytes.HasSuffix(header, []byte("\r\n")) {
-		return 0, 0, false
-	}
-	kind := rune(header[0])
-	if !strings.ContainsRune("$=*~>%", kind) {
-		return 0, 0, strings.ContainsRune("+-:_#,(", kind)
-	}
-	n, err := strconv.ParseInt(string(header[1:len(header)-2]), 10, 32)
-	switch {
-	case err != nil || n < 0:
-		return 0, 0, n == -1
-	case kind == '$' || kind == '=':
-		return int(n) + 2, 0, true
-	case kind == '%':
-		return 0, 2 * int(n), true
-	}
-	return 0, int(n), true
-}
-
-// elementsOf splits an aggregate from readReply. Other replies have no elements.
-func elementsOf(reply fsm.Reply) []fsm.Reply {
-	at := bytes.IndexByte(reply, '\n') + 1
-	_, n, _ := parseHeader(reply[:at])
-	all := make([]fsm.Reply, n)
-	for i := range all {
-		from := at
-		for left := 1; left > 0; left-- {
-			end := at + bytes.IndexByte(reply[at:], '\n') + 1
-			payload, elements, _ := parseHeader(reply[at:end])
-			at, left = end+payload, left+elements
-		}
-		all[i] = reply[from:at:at]
-	}
-	return all
-}
-
-// textOf returns the text of a bulk string, and "" for any other reply.
-func textOf(reply fsm.Reply) string {
-	if _, text, _ := bytes.Cut(reply, []byte("\r\n")); len(text) >= 2 && reply[0] == '$' {
-		return string(text[:len(text)-2])
-	}
-	return ""
-}
-
-func isNull(reply fsm.Reply) bool {
-	return string(reply) == "_\r\n" || bytes.Equal(reply, fsm.Nil) || bytes.Equal(reply, fsm.NilArray)
 }

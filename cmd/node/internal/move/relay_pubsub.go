@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/cluster/respconn"
 	"holdfast/fsm"
 )
 
@@ -84,12 +85,11 @@ func (p *pubsub) send(words ...string) <-chan fsm.Reply {
 		return replied
 	}
 	p.waiting = append(p.waiting, replied)
-	p.conn.addWords(words...)
-	p.conn.SetWriteDeadline(time.Now().Add(dialTimeout))
-	if _, err := p.conn.Write(p.conn.out); err != nil {
+	p.conn.AddWords(words...)
+	p.conn.nc.SetWriteDeadline(time.Now().Add(dialTimeout))
+	if err := p.conn.Flush(); err != nil {
 		p.conn.Close()
 	}
-	p.conn.out = nil
 	return replied
 }
 
@@ -102,7 +102,7 @@ func (r *Relay) subscribe(ctx context.Context, s subscription) error {
 		if err != nil {
 			return err
 		}
-		c.SetDeadline(time.Time{})
+		c.nc.SetDeadline(time.Time{})
 		if p.mu.Lock(); p.conn != nil || p.closed {
 			c.Close()
 		} else {
@@ -128,7 +128,7 @@ func (r *Relay) subscribe(ctx context.Context, s subscription) error {
 func (r *Relay) receive(c *conn) {
 	p := &r.pubsub
 	for {
-		reply, err := readReply(c.in)
+		reply, err := c.Receive()
 		if err != nil {
 			break
 		}
@@ -166,10 +166,10 @@ func (r *Relay) receive(c *conn) {
 }
 
 func subscriptionOf(reply fsm.Reply) (s subscription, isMessage bool) {
-	if parts := elementsOf(reply); len(parts) >= 3 {
+	if parts := respconn.Elements(reply); len(parts) >= 3 {
 		for kind, prefix := range verbPrefixes {
-			if textOf(parts[0]) == prefix+"message" {
-				return subscription{uint64(kind), textOf(parts[1])}, true
+			if respconn.Text(parts[0]) == prefix+"message" {
+				return subscription{uint64(kind), respconn.Text(parts[1])}, true
 			}
 		}
 	}
@@ -189,10 +189,10 @@ func (r *Relay) Hides(kind uint64, message fsm.Reply) bool {
 	if r.switched.Load() || kind >= uint64(len(verbPrefixes)) {
 		return false
 	}
-	parts := elementsOf(message)
+	parts := respconn.Elements(message)
 	if len(parts) < 3 {
 		return false
 	}
-	channel := []byte(textOf(parts[len(parts)-2]))
+	channel := []byte(respconn.Text(parts[len(parts)-2]))
 	return bytes.HasPrefix(channel, []byte("__keyspace@")) || bytes.HasPrefix(channel, []byte("__keyevent@"))
 }

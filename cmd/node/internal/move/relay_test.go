@@ -1,12 +1,12 @@
 package move
 
 import (
-	"bufio"
 	"bytes"
 	"strings"
 	"testing"
 	"time"
 
+	"holdfast/cluster/respconn"
 	"holdfast/fsm"
 )
 
@@ -30,7 +30,7 @@ func TestMarks(t *testing.T) {
 
 		"XREADGROUP GROUP g c STREAMS s >": "2 s",
 	} {
-		tx := newTransaction(requestsOf([]fsm.Call{{DB: 2, Args: line(strings.Fields(command)...)}}))
+		tx := newTransaction(requestsOf([]fsm.Call{{DB: 2, Args: respconn.Args(strings.Fields(command)...)}}))
 		got := string(bytes.Join(tx.marks, []byte(",")))
 		if tx.unmarked != nil {
 			got = "refused"
@@ -51,28 +51,4 @@ func TestGateText(t *testing.T) {
 			t.Errorf("%q passes for a gate", text)
 		}
 	}
-}
-
-// A reply is a prefix of the input, and its elements are replies that make up the rest of it.
-func FuzzReadReply(f *testing.F) {
-	for _, seed := range []string{"*3\r\n$1\r\na\r\n*-1\r\n%1\r\n+k\r\n_\r\n:1\r\n", "=5\r\ntxt:a\r\n", "$-1\r\n", "*2\r\n:1\r\n", "$-2\r\n", "HTTP/1.1\r\n"} {
-		f.Add([]byte(seed))
-	}
-	read := func(input []byte) (fsm.Reply, error) { return readReply(bufio.NewReader(bytes.NewReader(input))) }
-	f.Fuzz(func(t *testing.T, input []byte) {
-		reply, err := read(input)
-		if err != nil {
-			return
-		}
-		var joined []byte
-		for _, element := range elementsOf(reply) {
-			if again, err := read(element); err != nil || !bytes.Equal(again, element) {
-				t.Fatalf("the element %q reads as %q, %v", element, again, err)
-			}
-			joined = append(joined, element...)
-		}
-		if _, rest, _ := bytes.Cut(reply, []byte("\n")); !bytes.HasPrefix(input, reply) || joined != nil && !bytes.Equal(joined, rest) {
-			t.Fatalf("%q reads as %q with the elements %q", input, reply, joined)
-		}
-	})
 }

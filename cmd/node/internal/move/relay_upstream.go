@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/cluster/respconn"
 	"holdfast/fsm"
 	"holdfast/resp"
 )
@@ -74,7 +75,7 @@ func (u upstream) write(ctx context.Context, group []fsm.Request) ([]fsm.Reply, 
 	replies, err := u.relay.run(ctx, group)
 	for i, reply := range replies {
 		if isCommand(group[i], "SCRIPT") && strings.EqualFold(string(group[i].Calls[0].Args[1]), "LOAD") && !reply.IsError() {
-			load := []fsm.Request{{Calls: []fsm.Call{{Args: line("SCRIPT", "LOAD", string(group[i].Calls[0].Args[2]))}}}}
+			load := []fsm.Request{{Calls: []fsm.Call{{Args: respconn.Args("SCRIPT", "LOAD", string(group[i].Calls[0].Args[2]))}}}}
 			u.relay.running.Go(func() { u.Upstream.Write(u.relay.ctx, load, 0) }) // if that fails, the client gets NOSCRIPT later
 		}
 	}
@@ -115,7 +116,7 @@ func (u upstream) denial(ctx context.Context, request fsm.Request) fsm.Reply {
 		return fsm.ErrorReply(err)
 	}
 	if cmd.Name == "WATCH" { // it has the client's number, and no row with keys
-		args = append(line("EXISTS"), args[2:]...)
+		args = append(respconn.Args("EXISTS"), args[2:]...)
 		cmd, _ = fsm.Lookup(args)
 	}
 	check := func() *fsm.Denial {
@@ -159,10 +160,9 @@ func (u upstream) read(ctx context.Context, calls []fsm.Call, limit int, atClust
 		replies, err = one(u.awaitEntries(ctx, calls[0]))
 	case limit == math.MaxInt: // a transaction, which needs all replies from one state
 		if replies, err = u.write(ctx, []fsm.Request{{Calls: calls, Multi: true}}); err == nil && replies[0].IsError() {
-			code, text, _ := strings.Cut(strings.TrimSpace(string(replies[0][1:])), " ")
-			err = fsm.NewError(code, text)
+			err = fsm.NewError(respconn.Refusal(replies[0]))
 		} else if err == nil {
-			replies = elementsOf(replies[0])
+			replies = respconn.Elements(replies[0])
 		}
 	default:
 		replies, err = u.write(ctx, requestsOf(calls))
@@ -187,7 +187,7 @@ func (u upstream) poll(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 		switch {
 		case err != nil:
 			return nil, err
-		case !isNull(replies[0]):
+		case !respconn.IsNull(replies[0]):
 			return replies[0], nil
 		case wait > 0 && time.Since(since).Milliseconds() >= int64(wait):
 			return nil, resp.ErrTimeIsUp
@@ -206,7 +206,7 @@ func (u upstream) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.
 // awaitEntries runs an XREAD with BLOCK. It replaces each id $ in the call, so that no entry between two polls, or between the last one
 // and the switch, is missed.
 func (u upstream) awaitEntries(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
-	xread := func() [][]byte { return append(line("XREAD"), call.Args[1:]...) }
+	xread := func() [][]byte { return append(respconn.Args("XREAD"), call.Args[1:]...) }
 	cmd, _ := fsm.Lookup(xread())
 	var keys [][]byte
 	cmd.KeysIn(call.Args, func(key []byte, _ fsm.KeyRange) { keys = append(keys, key) })
@@ -215,16 +215,16 @@ func (u upstream) awaitEntries(ctx context.Context, call fsm.Call) (fsm.Reply, e
 		if string(*id) != "$" {
 			continue
 		}
-		last, err := u.relay.run(ctx, requestsOf([]fsm.Call{{DB: call.DB, Args: line("XREVRANGE", string(key), "+", "-", "COUNT", "1")}}))
+		last, err := u.relay.run(ctx, requestsOf([]fsm.Call{{DB: call.DB, Args: respconn.Args("XREVRANGE", string(key), "+", "-", "COUNT", "1")}}))
 		if err != nil {
 			return nil, err
 		} else if last[0].IsError() {
 			return last[0], nil
 		}
 		*id = []byte("0-0")
-		for _, entry := range elementsOf(last[0]) {
-			if parts := elementsOf(entry); len(parts) > 0 {
-				*id = []byte(textOf(parts[0]))
+		for _, entry := range respconn.Elements(last[0]) {
+			if parts := respconn.Elements(entry); len(parts) > 0 {
+				*id = []byte(respconn.Text(parts[0]))
 			}
 		}
 	}
@@ -232,7 +232,7 @@ func (u upstream) awaitEntries(ctx context.Context, call fsm.Call) (fsm.Reply, e
 	if err != nil || reply[0] != '*' {
 		return reply, err
 	}
-	streams := elementsOf(reply) // of RESP2; for resp, an array means that there are no entries
+	streams := respconn.Elements(reply) // of RESP2; for resp, an array means that there are no entries
 	reply = fmt.Appendf(nil, "&%d\r\n", len(streams))
 	for _, stream := range streams {
 		reply = append(reply, stream[bytes.IndexByte(stream, '\n')+1:]...)

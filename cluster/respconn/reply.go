@@ -1,0 +1,69 @@
+package respconn
+
+import (
+	"bytes"
+	"strconv"
+	"strings"
+
+	"holdfast/fsm"
+)
+
+// parseHeader returns how many bytes, and then how many elements, follow the first line of a reply.
+func parseHeader(header []byte) (payload, elements int, ok bool) {
+	if len(header) < 3 || !bytes.HasSuffix(header, []byte("\r\n")) {
+		return 0, 0, false
+	}
+	kind := rune(header[0])
+	if !strings.ContainsRune("$=*~>%", kind) {
+		return 0, 0, strings.ContainsRune("+-:_#,(", kind)
+	}
+	n, err := strconv.ParseInt(string(header[1:len(header)-2]), 10, 32)
+	switch {
+	case err != nil || n < 0:
+		return 0, 0, n == -1
+	case kind == '$' || kind == '=':
+		return int(n) + 2, 0, true
+	case kind == '%':
+		return 0, 2 * int(n), true
+	}
+	return 0, int(n), true
+}
+
+// Elements splits an aggregate from Receive. Other replies have no elements.
+func Elements(reply fsm.Reply) []fsm.Reply {
+	at := bytes.IndexByte(reply, '\n') + 1
+	_, n, _ := parseHeader(reply[:at])
+	all := make([]fsm.Reply, n)
+	for i := range all {
+		from := at
+		for left := 1; left > 0; left-- {
+			end := at + bytes.IndexByte(reply[at:], '\n') + 1
+			payload, elements, _ := parseHeader(reply[at:end])
+			at, left = end+payload, left+elements
+		}
+		all[i] = reply[from:at:at]
+	}
+	return all
+}
+
+// Bulk returns the bytes of a bulk string, and nil for any other reply.
+func Bulk(reply fsm.Reply) []byte {
+	if _, text, _ := bytes.Cut(reply, []byte("\r\n")); len(text) >= 2 && reply[0] == '$' {
+		return text[:len(text)-2]
+	}
+	return nil
+}
+
+// Text is Bulk as a string.
+func Text(reply fsm.Reply) string { return string(Bulk(reply)) }
+
+// Refusal splits an error reply.
+func Refusal(reply fsm.Reply) (code, text string) {
+	code, text, _ = strings.Cut(strings.TrimSpace(string(reply[1:])), " ")
+	return code, text
+}
+
+// IsNull reports whether a reply is one of the nulls of RESP2 and RESP3.
+func IsNull(reply fsm.Reply) bool {
+	return string(reply) == "_\r\n" || bytes.Equal(reply, fsm.Nil) || bytes.Equal(reply, fsm.NilArray)
+}
