@@ -48,8 +48,40 @@ func (n *Node) AnswersFor(incarnation uint64, hear func(number uint64, reply fsm
 		defer w.mu.Unlock()
 		if w.listeners[incarnation] == a {
 			delete(w.listeners, incarnation)
+			time.AfterFunc(comeback, func() { n.endOrphans(incarnation) })
 		}
 	}
+}
+
+// comeback is how long an agent whose connection for answers has closed has to open the next one.
+const comeback = 50 * time.Millisecond
+
+// endOrphans ends the waiting of an agent's clients unless the agent listens at some node. Its process has probably ended, and
+// watchWaiters would let its clients take elements for another second.
+func (n *Node) endOrphans(incarnation uint64) {
+	if n.ctx.Err() != nil || n.machine.Waiters()[incarnation] == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(n.ctx, probeTimeout)
+	defer cancel()
+	voters, _ := n.otherVoters()
+	answers := [][]byte{n.listening()}
+	for _, answer := range callAll(ctx, n.peers.links(voters), rpcListening, nil) {
+		answers = append(answers, answer)
+	}
+	for _, answer := range answers {
+		for d := (wire.Decoder{Buf: answer}); d.Left() > 0 && d.Err == nil; {
+			if d.Uint() == incarnation {
+				return
+			}
+		}
+	}
+	n.endWaiters(incarnation)
+}
+
+// endWaiters cancels the blocked clients of an incarnation. Those that are still there register again.
+func (n *Node) endWaiters(incarnation uint64) {
+	n.writeCommand(n.ctx, fsm.Call{Args: [][]byte{[]byte("UNAWAIT"), []byte("0"), strconv.AppendUint(nil, incarnation, 10)}})
 }
 
 // passOn tells those who wait for an answer here.
@@ -185,7 +217,7 @@ func (n *Node) watchWaiters() {
 	}
 	w.mu.Unlock()
 	for _, incarnation := range gone {
-		go n.writeCommand(n.ctx, fsm.Call{Args: [][]byte{[]byte("UNAWAIT"), []byte("0"), strconv.AppendUint(nil, incarnation, 10)}})
+		go n.endWaiters(incarnation)
 	}
 	for _, p := range n.peers.all() {
 		if l := p.current(); l != nil && ask {
@@ -207,16 +239,18 @@ func (n *Node) noteListening(answer []byte, err error) {
 	}
 }
 
-// handleListening returns the incarnations whose clients would hear an answer here.
 func (n *Node) handleListening(*wire.Decoder) respondFunc {
-	return func() ([]byte, error) {
-		var e wire.Encoder
-		e.Uint(n.outbox.Incarnation())
-		n.awaited.mu.Lock()
-		defer n.awaited.mu.Unlock()
-		for incarnation := range n.awaited.listeners {
-			e.Uint(incarnation)
-		}
-		return e.Buf, nil
+	return func() ([]byte, error) { return n.listening(), nil }
+}
+
+// listening encodes the incarnations whose clients would hear an answer here.
+func (n *Node) listening() []byte {
+	var e wire.Encoder
+	e.Uint(n.outbox.Incarnation())
+	n.awaited.mu.Lock()
+	defer n.awaited.mu.Unlock()
+	for incarnation := range n.awaited.listeners {
+		e.Uint(incarnation)
 	}
+	return e.Buf
 }

@@ -55,6 +55,8 @@ type hello struct {
 	Term, LastIndex uint64 // how far that directory has come: see witness
 	Expect          uint64 // Config.BootstrapExpect
 	Rejoins         bool   // the node has superseded data of a cluster, and founds no other
+
+	ClientTLS string // see status.Member
 }
 
 // leads reports whether the node leads, as far as it knows.
@@ -83,6 +85,7 @@ func (h hello) encode() []byte {
 	e.Uint(h.LastIndex)
 	e.Uint(h.Expect)
 	e.Bool(h.Rejoins)
+	e.String(h.ClientTLS)
 	return e.Buf
 }
 
@@ -102,6 +105,9 @@ func decodeHello(b []byte) (hello, error) {
 		h.Supports, h.Allows, h.Runs = d.Uint(), d.Uint(), d.Uint()
 		h.ToBoot, h.Directory, h.Term, h.LastIndex = d.Uint(), d.String(), d.Uint(), d.Uint()
 		h.Expect, h.Rejoins = d.Uint(), d.Bool()
+	}
+	if d.Left() > 0 {
+		h.ClientTLS = d.String()
 	}
 	return h, d.Err
 }

@@ -37,6 +37,9 @@ type Config struct {
 	// address. Optional.
 	Client string
 
+	// ClientTLS is like Client for a second port with TLS. Agents that use TLS are told this one, unless there is Announce.
+	ClientTLS string
+
 	// Announce is the host:port that clients dial to reach this node. All nodes tell it to their
 	// clients. Default: Client; if Client has no host, the host is that of Advertise.
 	Announce string

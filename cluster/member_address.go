@@ -23,15 +23,27 @@ func (n *Node) advertised() string {
 	return net.JoinHostPort(outbound, port)
 }
 
-// client returns the address for clients that this node tells the others. If it listens for clients
-// on every address, the host is that of advertised.
+// client returns the address for clients that this node tells the others.
 func (n *Node) client() string {
 	if n.config.Announce != "" {
 		return n.config.Announce
 	}
-	host, port, err := net.SplitHostPort(n.config.Client)
+	return n.reachable(n.config.Client)
+}
+
+// clientTLS is client for a second port with TLS, or "".
+func (n *Node) clientTLS() string {
+	if n.config.Announce != "" {
+		return ""
+	}
+	return n.reachable(n.config.ClientTLS)
+}
+
+// reachable gives a listen address that stands for every address the host of advertised.
+func (n *Node) reachable(listen string) string {
+	host, port, err := net.SplitHostPort(listen)
 	if err != nil || !unspecified(host) {
-		return n.config.Client
+		return listen
 	}
 	host, _, _ = net.SplitHostPort(n.advertised())
 	return net.JoinHostPort(host, port)

@@ -30,7 +30,7 @@ func (n *Node) hello(to string) hello {
 	leader, _ := n.leader.current()
 	h := hello{
 		NodeID: n.identity.NodeID, ClusterID: n.clusterID(), Boot: n.boot, Bus: n.advertised(),
-		Client: n.client(), Leader: n.peers.address(leader), To: to, Memory: n.config.Memory,
+		Client: n.client(), ClientTLS: n.clientTLS(), Leader: n.peers.address(leader), To: to, Memory: n.config.Memory,
 		Directory: n.directory.id, Term: n.directory.term, LastIndex: n.directory.lastIndex,
 		Expect: uint64(n.config.BootstrapExpect), Rejoins: n.directory.superseded != nil,
 	}

@@ -95,9 +95,10 @@ func (n *Node) memberStatus(server raft.Server) status.Member {
 	m := status.Member{ID: id, Bus: busOf(server), Voter: server.Suffrage == raft.Voter}
 	if id == n.identity.NodeID {
 		m.Self, m.Reachable, m.Client, m.Allows = true, true, n.client(), n.allowedVersion()
+		m.ClientTLS = n.clientTLS()
 	} else if p := n.peers.get(id); p != nil {
 		p.mu.Lock()
-		m.Reachable, m.Client = p.link != nil, p.said.Client
+		m.Reachable, m.Client, m.ClientTLS = p.link != nil, p.said.Client, p.said.ClientTLS
 		if p.link != nil {
 			m.Allows = p.link.peer.allows()
 		}

@@ -60,7 +60,7 @@ func agentNonce(user string) uint64 {
 
 func (n *Node) countAgents() (agents int) {
 	for name := range n.machine.RegisteredNodes() {
-		if strings.HasPrefix(name, agentPrefix) {
+		if strings.HasPrefix(name, agentPrefix) && !strings.HasPrefix(name, agentPrefix+ticketPrefix) {
 			agents++
 		}
 	}
@@ -193,8 +193,9 @@ func (n *Node) writeBatch(ctx context.Context, batch outbox.Batch, sent *bool) (
 
 // CheckAgent checks that an incarnation belongs to the agent with a name.
 func (n *Node) CheckAgent(ctx context.Context, name string, incarnation uint64) error {
-	if n.machine.Index() < incarnation && n.progress.wait(ctx, n.machine, incarnation, 0) != nil {
-		return ErrNoLeader // this node has not applied the registration
+	// The log may never reach the registration, because it was restored or rolled back. So this waits for the leader's index.
+	if n.machine.Index() < incarnation && n.catchUp(ctx) != nil {
+		return ErrNoLeader
 	}
 	if n.machine.RegisteredAs(incarnation) != agentPrefix+name {
 		return ErrForgotten

@@ -94,30 +94,35 @@ func (c *conn) checkACL(row *row, args [][]byte) error {
 // those with subscriptions that their user is not allowed any more.
 func (s *Server) enforceACL() {
 	users := s.store.Users()
-	if s.enforcedUsers.Swap(users) == users {
+	before := s.enforcedUsers.Swap(users)
+	if before == users {
 		return
 	}
+	s.revokeDeleted(before, users)
 	for _, c := range s.clients() {
-		if user := s.user(c.currentInfo().user); user == nil || !s.hub.maySubscribe(c, user) {
+		if user := s.user(c.currentInfo().user); user == nil || !s.hub.enforce(c, user) {
 			c.kill()
 		}
 	}
 }
 
-// maySubscribe reports whether a user is allowed all subscriptions of a connection.
-func (h *hub) maySubscribe(c *conn, user *fsm.User) bool {
-	h.mu.RLock()
-	defer h.mu.RUnlock()
+// enforce reports whether a connection may stay with its subscriptions. An agent of protocol 2 loses only those that its user is
+// not allowed.
+func (h *hub) enforce(c *conn, user *fsm.User) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	s := h.byConn[c]
 	if s == nil {
 		return true
 	}
-	for kind, names := range s.names[:toChanges] {
-		for name := range names {
-			if !slices.ContainsFunc(user.Selectors, func(sel fsm.Selector) bool {
-				return sel.AllowsChannel(name, subscriptionKind(kind) == toPattern)
-			}) {
+	for kind := range toChanges {
+		for name := range s.names[kind] {
+			switch {
+			case slices.ContainsFunc(user.Selectors, func(sel fsm.Selector) bool { return sel.AllowsChannel(name, kind == toPattern) }):
+			case s.shared == nil:
 				return false
+			default:
+				h.refuseLocked(s, subscription{kind, name}, &fsm.Denial{Reason: "channel", Object: name})
 			}
 		}
 	}

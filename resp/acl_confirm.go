@@ -102,15 +102,19 @@ func (c *conn) confirm(row *row) error {
 	if upstream, ok := c.server.store.(Upstream); ok {
 		return c.awaitNodes(upstream)
 	}
-	// What READONLY asks for may be old, and so may the users.
-	if !c.readOnly || row.Flags&fsm.ReadOnly == 0 || !c.server.mayReadStale() {
+	return c.confirmLogin(c.readOnly && row.Flags&fsm.ReadOnly != 0)
+}
+
+// confirmLogin is confirm at a node. What READONLY asks for may be stale, and so may the users.
+func (c *conn) confirmLogin(stale bool) error {
+	if !stale || !c.server.mayReadStale() {
 		if err := c.server.learnUsers(c.ctx); err != nil {
 			return err
 		}
 		c.provisional = false
 	}
 	user := c.server.user(c.user.Name)
-	if c.password != "" && user != nil && user.Enabled && (user.NoPass || hasPasswordHash(user, c.password)) {
+	if c.password != "" && user != nil && user.Enabled && (user.NoPass || hasPasswordHash(user, c.password)) || c.server.accepts(c.ticket, user) {
 		c.setUser(user)
 		return nil
 	}

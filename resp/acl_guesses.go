@@ -2,9 +2,12 @@ package resp
 
 import (
 	"context"
+	"errors"
+	"hash/maphash"
 	"math"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 )
@@ -16,12 +19,15 @@ import (
 //   - Some clients do not wait for the answer, and guess on other connections meanwhile. So the
 //     delays of all answers to an address are added up, as if it waited for one after the other.
 //     When it is too far ahead, its next passwords are not checked before their time.
+//   - The same wrong password again is answered late too, but is no guess and does not add up: it is an application with an
+//     outdated setting.
 //
 // A right password is answered at once, unless it comes from such an address. Where somebody has
 // logged in before, guessing must not lock out the neighbors: it takes many more guesses until they
-// have to wait, and then the wait is short.
+// have to wait, the wait is short, and it only concerns the user whose password is being guessed.
 type guesses struct {
 	mu            sync.Mutex
+	seed          maphash.Seed
 	recent, older map[string]*guesser // by address and by user; older is dropped when recent is full
 }
 
@@ -29,11 +35,14 @@ type guesser struct {
 	wrong     float64   // recent wrong passwords
 	at        time.Time // when wrong was right
 	busy      time.Time // when the last answer would be due, if the address waited for each
+	guessed   float64   // of a user: those of them that were new
+	known     []uint64  // of a user: hashes of the last ones
 	neighbors bool      // somebody has logged in from this address, or it is this machine
 }
 
 const (
 	maxGuessers  = 10000            // in each map
+	maxKnown     = 16               // wrong passwords that are remembered for a user
 	maxWrong     = 13               // so many make the longest delay
 	wrongForgets = 10 * time.Second // one wrong password is forgotten after this time
 	longestDelay = 5 * time.Second
@@ -42,33 +51,37 @@ const (
 
 	// The same where somebody has logged in before.
 	neighborsMayBeAhead = 100 * longestDelay
+	fewGuesses          = 3           // new wrong passwords of a user that make nobody wait
 	neighborsWait       = time.Second // the longest wait for one login
 )
 
-// check runs right, which checks a password from an address for a user, when it is time for that. It
-// returns when the client may have the answer. If ctx ends first, the answer is no.
-func (g *guesses) check(ctx context.Context, address, user string, right func() bool) bool {
+// check runs try, which checks a password from an address for a user, when it is time for that. It
+// returns the error of try when the client may have it. If ctx ends first, the password counts as wrong.
+func (g *guesses) check(ctx context.Context, address, user, password string, try func() error) error {
 	for waited := time.Duration(0); ; {
-		wait := g.before(address, waited, time.Now())
+		wait := g.before(address, user, waited, time.Now())
 		if wait == 0 {
 			break
 		}
 		if !sleep(ctx, wait) {
-			return false
+			return errWrongPass
 		}
 		waited += wait
 	}
-	if !right() {
-		sleep(ctx, g.wrong(address, user, time.Now()))
-		return false
+	begun := time.Now()
+	err := try()
+	switch {
+	case err == nil:
+		g.right(address, time.Now())
+	case hasCode(err, "WRONGPASS"), errors.Is(context.Cause(ctx), errGone): // a guesser does not wait for the node's delay
+		sleep(ctx, g.wrong(address, user, password, time.Now())-time.Since(begun))
 	}
-	g.right(address, time.Now())
-	return true
+	return err
 }
 
 // before returns how long an address that has waited so far has to wait on before its next password
 // is checked. The caller has to ask again after that time.
-func (g *guesses) before(address string, waited time.Duration, now time.Time) time.Duration {
+func (g *guesses) before(address, user string, waited time.Duration, now time.Time) time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	from := g.find("address "+address, now)
@@ -76,16 +89,25 @@ func (g *guesses) before(address string, waited time.Duration, now time.Time) ti
 	if from.neighbors {
 		wait = min(wait, neighborsWait-waited)
 	}
+	if wait > 0 && from.neighbors && g.findUser(user, now).guessed < fewGuesses {
+		return 0
+	}
 	return max(wait, 0)
 }
 
 // wrong counts a wrong password, and returns how long to wait before the answer.
-func (g *guesses) wrong(address, user string, now time.Time) time.Duration {
+func (g *guesses) wrong(address, user, password string, now time.Time) time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	from, to := g.find("address "+address, now), g.find("user "+user[:min(len(user), 64)], now)
+	from, to := g.find("address "+address, now), g.findUser(user, now)
 	from.wrong, to.wrong = min(from.wrong+1, maxWrong), min(to.wrong+1, maxWrong)
 	delay := min(time.Millisecond<<int(math.Round(max(from.wrong, to.wrong))), longestDelay)
+	guess := maphash.Comparable(g.seed, [2]string{user, password})
+	if slices.Contains(to.known, guess) {
+		return delay
+	}
+	to.known = append(to.known[max(0, len(to.known)-maxKnown+1):], guess)
+	to.guessed = min(to.guessed+1, maxWrong)
 	if from.busy.Before(now) {
 		from.busy = now
 	}
@@ -107,8 +129,15 @@ func (g *guesses) right(address string, now time.Time) {
 	g.find("address "+address, now).neighbors = true
 }
 
+func (g *guesses) findUser(name string, now time.Time) *guesser {
+	return g.find("user "+name[:min(len(name), 64)], now)
+}
+
 // find needs g.mu.
 func (g *guesses) find(key string, now time.Time) *guesser {
+	if g.recent == nil {
+		g.seed = maphash.MakeSeed()
+	}
 	found := g.recent[key]
 	if found == nil {
 		if found = g.older[key]; found == nil {
@@ -119,7 +148,8 @@ func (g *guesses) find(key string, now time.Time) *guesser {
 		}
 		g.recent[key] = found
 	}
-	found.wrong = max(found.wrong-float64(now.Sub(found.at))/float64(wrongForgets), 0)
+	forgotten := float64(now.Sub(found.at)) / float64(wrongForgets)
+	found.wrong, found.guessed = max(found.wrong-forgotten, 0), max(found.guessed-forgotten, 0)
 	found.at = now
 	return found
 }

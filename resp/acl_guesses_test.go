@@ -8,6 +8,32 @@ import (
 	"time"
 )
 
+// guess tries a password that was never tried before.
+func guess(ctx context.Context, g *guesses, address string, right func() bool) bool {
+	return g.check(ctx, address, "default", randomHex(8), func() error {
+		if right() {
+			return nil
+		}
+		return errWrongPass
+	}) == nil
+}
+
+// Workers with an outdated password try it for ever. That delays no other login from their host.
+func TestRepeatedPasswordIsNoGuess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var g guesses
+		for range 1000 {
+			go g.check(t.Context(), localAddress, "shop", "outdated", func() error { return errWrongPass })
+			time.Sleep(10 * time.Millisecond)
+		}
+		begun := time.Now()
+		if !guess(t.Context(), &g, localAddress, func() bool { return true }) || time.Since(begun) > 0 {
+			t.Errorf("the right password took %v", time.Since(begun))
+		}
+		time.Sleep(longestDelay)
+	})
+}
+
 // Each wrong password is answered later than the one before, up to a limit. The right password of
 // others is answered at once.
 func TestWrongPasswordsAreSlow(t *testing.T) {
@@ -16,7 +42,7 @@ func TestWrongPasswordsAreSlow(t *testing.T) {
 		login := func(address string, right bool) time.Duration {
 			t.Helper()
 			begun := time.Now()
-			if got := g.check(t.Context(), address, "default", func() bool { return right }); got != right {
+			if got := guess(t.Context(), &g, address, func() bool { return right }); got != right {
 				t.Errorf("%s: got %v, want %v", address, got, right)
 			}
 			return time.Since(begun)
@@ -63,7 +89,7 @@ func TestParallelGuesses(t *testing.T) {
 				right := func(address string, most time.Duration) {
 					t.Helper()
 					begun := time.Now()
-					if ok := g.check(t.Context(), address, "default", func() bool { return true }); !ok || time.Since(begun) > most {
+					if ok := guess(t.Context(), &g, address, func() bool { return true }); !ok || time.Since(begun) > most {
 						t.Errorf("the right password from %s: %v after %v", address, ok, time.Since(begun))
 					}
 				}
@@ -72,7 +98,7 @@ func TestParallelGuesses(t *testing.T) {
 				}
 				if test.known || test.address == localAddress {
 					for range 50 { // a few guesses hold up no neighbor
-						go g.check(t.Context(), test.address, "default", func() bool { return false })
+						go guess(t.Context(), &g, test.address, func() bool { return false })
 					}
 					synctest.Wait()
 					right(test.address, 0)
@@ -86,7 +112,7 @@ func TestParallelGuesses(t *testing.T) {
 							// An attacker gives up as soon as the password has been found wrong, and
 							// the server closes the connection after ten seconds.
 							connection, leave := context.WithTimeout(attack, 10*time.Second)
-							g.check(connection, test.address, "default", func() bool { guessed.Add(1); leave(); return false })
+							guess(connection, &g, test.address, func() bool { guessed.Add(1); leave(); return false })
 							leave()
 						}
 					}()

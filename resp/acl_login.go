@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"cmp"
 	"context"
 	"crypto/subtle"
 	"net"
@@ -16,15 +15,17 @@ func (c *conn) authenticate(name, pass []byte) error {
 		return c.loginUpstream(upstream, string(name), string(pass), false)
 	}
 	current := c.server.userState.current.Load()
-	user, err := c.server.login(c.ctx, c.nc.RemoteAddr(), string(name), string(pass))
-	if err != nil {
-		c.server.aclLog.add("auth", "toplevel", "AUTH", string(name), c.describe(time.Now()))
-		return err
+	user, hash := c.server.user(string(name)), fsm.PasswordHash(string(pass))
+	// To repeat the password of this connection is no guess. An agent does so for each login of its clients.
+	repeats := c.authenticated && c.password == hash && user != nil && user.Name == c.user.Name && user.Enabled && hasPasswordHash(user, hash)
+	if !repeats {
+		var err error
+		if user, err = c.server.login(c.ctx, c.nc.RemoteAddr(), string(name), string(pass)); err != nil {
+			c.server.aclLog.add("auth", "toplevel", "AUTH", string(name), c.describe(time.Now()))
+			return err
+		}
 	}
-	c.provisional, c.password = !current, ""
-	if c.provisional {
-		c.password = fsm.PasswordHash(string(pass))
-	}
+	c.provisional, c.password, c.ticket = !current, hash, ticket{}
 	if err := c.setAuthenticated(true); err != nil {
 		return err
 	}
@@ -39,39 +40,48 @@ func (s *Server) login(ctx context.Context, client net.Addr, name, pass string) 
 	if user != nil && user.Enabled && user.NoPass {
 		return user, nil
 	}
-	right := s.guesses.check(ctx, guesserAddress(client), name, func() bool {
+	err := s.guesses.check(ctx, guesserAddress(client), name, pass, func() error {
 		user = s.user(name)
 		if hasPassword(user, pass) && user.Enabled {
-			return true
+			return nil
 		}
 		if s.userState.current.Load() || s.learnUsers(ctx) != nil {
-			return false
+			return errWrongPass
 		}
-		user = s.user(name) // it may be a new password
-		return hasPassword(user, pass) && user.Enabled
+		if user = s.user(name); hasPassword(user, pass) && user.Enabled { // it may be a new password
+			return nil
+		}
+		return errWrongPass
 	})
-	if !right {
-		return nil, errWrongPass
+	if err != nil {
+		return nil, err
 	}
 	return user, nil
 }
 
+// loginThrough has the nodes check a password at an agent. They do not throttle a password that they know from this agent, so the
+// agent does, or it would confirm guesses at full speed.
+func (s *Server) loginThrough(ctx context.Context, upstream Upstream, client net.Addr, name, pass string) (store Upstream, err error) {
+	err = s.guesses.check(ctx, guesserAddress(client), name, pass, func() (err error) {
+		store, err = upstream.Login(ctx, name, pass)
+		return err
+	})
+	return store, err
+}
+
 // loginAtNode is login at an agent, which knows no passwords. It fails with CLUSTERDOWN if no node answers soon.
 func (s *Server) loginAtNode(ctx context.Context, upstream Upstream, client net.Addr, name, pass string) (*fsm.User, error) {
-	var err error
-	right := s.guesses.check(ctx, guesserAddress(client), name, func() bool {
-		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
-		defer cancel()
-		var store Upstream
-		if store, err = upstream.Login(ctx, name, pass); err == nil {
-			store.Leave()
-		}
-		return err == nil
-	})
-	if user := s.user(name); right && user != nil {
+	ctx, cancel := context.WithTimeout(ctx, longestDelay+time.Second)
+	defer cancel()
+	store, err := s.loginThrough(ctx, upstream, client, name, pass)
+	if err != nil {
+		return nil, err
+	}
+	store.Leave()
+	if user := s.user(name); user != nil {
 		return user, nil
 	}
-	return nil, cmp.Or(err, error(errWrongPass))
+	return nil, errWrongPass
 }
 
 // hasPassword compares hashes, so the time it takes does not depend on the password or its length.

@@ -22,10 +22,13 @@ var agentCommands = []localCommand{{
 	Command: fsm.Command{Name: "AGENT", Arity: -2, Group: "connection", Since: "7.2.0",
 		Summary: "Carries the internal protocol of holdfast agent.", Cost: "Depends on subcommand."},
 	subs: []localCommand{
+		agentGreeting("PULSE", "Makes a node send signs of life while it works on an agent's request.", agentPulse),
+		agentGreeting("RESUME", "Logs an agent in with a ticket.", agentResume),
+		agentCommand("TICKET", 0, "Gives an agent a ticket, which outlives a change of the password.", agentTicket),
 		agentCommand("OPEN", fsm.Stale, "Tells an agent about its user and the nodes.", agentOpen),
 		agentCommand("REGISTER", 0, "Gives an agent the number that the ids of its requests begin with.", agentRegister),
 		agentCommand("WRITE", 0, "Runs requests that count once, however often an agent sends them.", agentWrite),
-		agentCommand("READ", 0, "Runs commands that only read.", agentRead),
+		agentCommand("READ", fsm.Stale, "Runs commands that only read.", agentRead),
 		agentCommand("CALL", 0, "Runs a command about the node or the cluster.", agentCall),
 		agentCommand("AWAIT", 0, "Tells an agent what its clients get that have waited.", agentAwait),
 		agentCommand("LISTEN", 0, "Changes the subscriptions of an agent.", agentListen),
@@ -37,20 +40,33 @@ var agentCommands = []localCommand{{
 	},
 }}
 
+// agentHandler answers a message.
+type agentHandler func(c *conn, message *wire.Decoder) ([]byte, error)
+
 // agentCommand returns a row. Every user may send it, because what it contains is checked by itself.
-func agentCommand(name string, flags fsm.Flags, summary string, run func(c *conn, message *wire.Decoder) ([]byte, error)) localCommand {
+func agentCommand(name string, flags fsm.Flags, summary string, run agentHandler) localCommand {
+	return agentRow(name, flags, summary, func(c *conn, message *wire.Decoder) ([]byte, error) {
+		if !c.authenticated {
+			return nil, errNoAuth
+		}
+		return run(c, message)
+	})
+}
+
+// agentGreeting returns a row for a message that comes before the login.
+func agentGreeting(name, summary string, run agentHandler) localCommand {
+	return agentRow(name, fsm.Stale, summary, run)
+}
+
+func agentRow(name string, flags fsm.Flags, summary string, run agentHandler) localCommand {
 	return localCommand{
 		Command: fsm.Command{Name: name, Arity: 3, Flags: fsm.NoAuth | fsm.NoScript | fsm.NoMulti | fsm.SkipMonitor | fsm.SkipSlowlog | flags,
 			Group: "connection", Since: "7.2.0", Summary: summary, Syntax: "message", Cost: "Depends on the message."},
 		run: func(c *conn, args [][]byte) (fsm.Reply, error) {
-			switch {
-			case c.server.node == nil:
+			if c.server.node == nil {
 				return nil, errNotNode
-			case !c.authenticated:
-				return nil, errNoAuth
 			}
-			message := wire.Decoder{Buf: args[2]}
-			answer, err := run(c, &message)
+			answer, err := run(c, &wire.Decoder{Buf: args[2]})
 			if err != nil || c.sub != nil { // a subscriber gets its answers as messages
 				return nil, err
 			}
@@ -69,7 +85,7 @@ var (
 // agentOpen answers with
 //
 //	protocol | Holdfast's version | user as in ACL LIST, without passwords | node id | has a leader | count | { address for clients } |
-//	number of commands | cluster id | leads | bytes of staged transactions
+//	number of commands | cluster id | leads | bytes of staged transactions | limits and settings: see appendForAgent
 //
 // Agents ignore fields after those that they know.
 func agentOpen(c *conn, message *wire.Decoder) ([]byte, error) {
@@ -86,12 +102,16 @@ func agentOpen(c *conn, message *wire.Decoder) ([]byte, error) {
 	e.Bool(now.LeaderID != "")
 	e.Uint(uint64(len(now.Members)))
 	for _, m := range now.Members {
+		if m.ClientTLS != "" && c.isSecure() {
+			m.Client = m.ClientTLS
+		}
 		e.String(m.Client)
 	}
 	e.Uint(uint64(fsm.CountCommands()))
 	e.String(now.ClusterID)
 	e.Bool(now.LeaderID == now.NodeID)
 	e.Uint(uint64(now.MaxStaged))
+	c.server.settings.Load().appendForAgent(&e)
 	return e.Buf, nil
 }
 
@@ -130,7 +150,11 @@ func agentRegister(c *conn, message *wire.Decoder) ([]byte, error) {
 }
 
 func agentEnd(c *conn, message *wire.Decoder) ([]byte, error) {
-	return nil, c.server.node.ForgetAgent(c.ctx, agentName(message.Bytes()))
+	name := agentName(message.Bytes())
+	if err := c.server.node.ForgetAgent(c.ctx, name); err != nil {
+		return nil, err
+	}
+	return nil, c.server.node.RevokeTickets(c.ctx, name, c.user.Name)
 }
 
 // agentWrite answers with the replies to the first requests, at least to one. Those that the user may not
@@ -303,6 +327,14 @@ func (c *conn) countForAgent(rows []*row, calls []fsm.Call, replies []fsm.Reply,
 // the limit is that of a transaction, it answers all commands.
 func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
 	local, limit := message.Bool(), message.Uint()
+	if c.provisional { // dispatch cannot see whether the reads may be stale
+		if err := c.confirmLogin(local); err != nil {
+			return nil, err
+		}
+		if !c.authenticated {
+			return nil, errNoAuth
+		}
+	}
 	done, err := c.reserveDecoded(fsm.MemoryOfCalls(*message))
 	if err != nil {
 		return nil, err
@@ -378,156 +410,6 @@ func agentCall(c *conn, message *wire.Decoder) ([]byte, error) {
 	c.server.stats.commands.Add(1)
 	c.observe([]*row{found}, calls, took)
 	return reply, nil
-}
-
-// What a connection gets after AGENT LISTEN, each as one string that begins with its kind:
-//
-//	message:    position | kind of subscription | name | what a client gets that has subscribed to the name
-//	positions:  the last message of each source, after every change to the subscriptions
-const (
-	agentGotMessage byte = iota + 1
-	agentGotPositions
-)
-
-func agentMessage(at status.Position, kind subscriptionKind, name string, reply fsm.Reply) fsm.Reply {
-	e := wire.Encoder{Buf: []byte{agentGotMessage}}
-	e.String(at.Source)
-	e.Uint(at.Number)
-	e.Uint(uint64(kind))
-	e.String(name)
-	e.Bytes(reply)
-	return fsm.Bulk(e.Buf)
-}
-
-var errMissed = fsm.NewError("MISSED", "this node has not retained all messages since that position")
-
-// agentListen begins or changes the subscriptions of an agent. The message is
-//
-//	resumes u8 | [milliseconds without a node | count | { source | number }] | count | { kind | name | clients }
-//
-// 0 clients end a subscription. If the agent comes from another node, it first gets what it has missed.
-func agentListen(c *conn, message *wire.Decoder) ([]byte, error) {
-	resumes, away, known := message.Bool(), uint64(0), map[string]uint64{}
-	if resumes {
-		away = message.Uint()
-		n := message.Count()
-		done, err := c.reserveDecoded(sourceMemory * n)
-		if err != nil {
-			return nil, err
-		}
-		defer done()
-		for ; n > 0 && message.Err == nil; n-- {
-			source := message.String()
-			known[source] = message.Uint()
-		}
-	}
-	var changes []agentSubscription
-	for n := message.Count(); n > 0 && message.Err == nil; n-- {
-		change := agentSubscription{subscriptionKind(message.Uint()), message.String(), int(message.Uint())}
-		if change.kind > toChanges || change.clients < 0 || len(changes) == maxSubscriptions {
-			message.Fail()
-		}
-		changes = append(changes, change)
-	}
-	if message.Err != nil {
-		return nil, errAgentMessage
-	}
-	for _, change := range changes {
-		name, line := change.kind.verb(false), [][]byte{nil, []byte(change.name)}
-		switch {
-		case change.kind == toChanges && change.name == "":
-			name = "client|tracking"
-		case change.kind == toChanges:
-			name, line = "xread", [][]byte{nil, []byte("STREAMS"), []byte(change.name), []byte("0")}
-		}
-		row := c.server.table.byFullName([]byte(name))
-		line[0] = []byte(row.Name)
-		if err := c.checkACL(row, line); err != nil {
-			return nil, err
-		}
-	}
-	s := c.subscriber()
-	s.agent = true
-	if len(s.names[toChannel])+len(s.names[toPattern])+len(s.names[toShard])+len(s.names[toChanges])+len(changes) > maxSubscriptions {
-		return nil, errTooManySubscriptions
-	}
-	return nil, c.server.hub.listen(s, changes, resumes, known, time.Duration(away)*time.Millisecond)
-}
-
-// sourceMemory is about what a source takes that an agent knows.
-const sourceMemory = 128
-
-type agentSubscription struct {
-	kind    subscriptionKind
-	name    string
-	clients int
-}
-
-// maxReplay is how often messages may be compared with patterns for an agent that comes from another node. All
-// other messages wait meanwhile.
-const maxReplay = 5_000_000
-
-// listen changes the subscriptions of an agent.
-func (h *hub) listen(s *subscriber, changes []agentSubscription, resumes bool, known map[string]uint64, away time.Duration) error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	var missed []recentMessage
-	if resumes {
-		var complete bool
-		if missed, complete = h.recent.missed(known, away); !complete {
-			return errMissed
-		}
-	}
-	if len(missed)*(len(s.names[toPattern])+len(changes)) > maxReplay {
-		return errMissed
-	}
-	for _, change := range changes {
-		if change.clients == 0 {
-			h.removeLocked(s, change.kind, change.name)
-		} else {
-			if !h.reserve(s, change.kind, change.name) {
-				return errTooManySubscriptions
-			}
-			h.addLocked(s, change.kind, change.name, change.clients)
-			if change.kind == toChanges {
-				s.c.server.node.TrackChanges(true)
-			}
-		}
-	}
-	steps := 4 * maxMatching
-	for _, m := range missed {
-		if h.replay(s, &m, &steps); steps <= 0 {
-			return errMissed
-		}
-	}
-	e := wire.Encoder{Buf: []byte{agentGotPositions}}
-	e.Uint(uint64(len(h.recent.sources)))
-	for name, source := range h.recent.sources {
-		e.String(name)
-		e.Uint(source.last)
-	}
-	s.push(fsm.Bulk(e.Buf))
-	return nil
-}
-
-// replay sends a message to one agent, for each of its subscriptions that fits. For patterns it takes steps: see maxMatching.
-func (h *hub) replay(s *subscriber, m *recentMessage, steps *int) {
-	only := map[*subscriber]int{s: 1}
-	if _, there := s.names[toShard][m.channel]; there && m.shard {
-		m.sendTo(only, toShard, m.channel)
-	}
-	if m.shard {
-		return
-	}
-	if _, there := s.names[toChannel][m.channel]; there {
-		m.sendTo(only, toChannel, m.channel)
-	}
-	channel := []byte(m.channel)
-	for pattern := range s.names[toPattern] {
-		if fsm.MatchWithin([]byte(pattern), channel, steps) {
-			m.sendTo(only, toPattern, pattern)
-		}
-	}
 }
 
 // maxPublished is how many messages an agent may send at a time. Package agent sends fewer.

@@ -183,7 +183,7 @@ func TestRightsOfAgents(t *testing.T) {
 	commands.String(s.node.Membership().ClusterID)
 	commands.Bool(true)
 	commands.Uint(0) // bytes of staged transactions
-	if got := app.ask("OPEN", nil); !strings.HasSuffix(got, string(commands.Buf)) {
+	if got := app.ask("OPEN", nil); !strings.Contains(got, string(commands.Buf)) {
 		t.Errorf("an agent does not hear how many commands there are, the cluster id, and that the node leads: %q", got)
 	}
 	admin.want("$6\r\nsecret\r\n", "GET", "other")

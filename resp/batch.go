@@ -96,7 +96,8 @@ func (c *conn) runBatch() {
 		}
 		release := c.holdMessages()
 		start := time.Now()
-		replies, err := c.callStore(part)
+		replies, err := c.callStore(c.beginWait(forReply), part)
+		c.endWait(forReply)
 		c.answerBatch(len(part), replies, err, time.Since(start))
 		release()
 	}
@@ -181,19 +182,17 @@ var errNoReply = errors.New("internal error: a command got no reply")
 // callStore runs the first requests of the rest of the batch, at least one. Replies stay in memory until
 // they are written, and a thousand GETs of a megabyte each would take a gigabyte. So there are fewer
 // replies if they are long.
-func (c *conn) callStore(group []fsm.Request) ([]fsm.Reply, error) {
+func (c *conn) callStore(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
 	calls := c.batch.calls[c.batch.replied:][:len(group)]
 	if c.batch.publishes() {
-		return c.publish(calls)
+		return c.publish(ctx, calls)
 	}
 	if !slices.ContainsFunc(group, func(r fsm.Request) bool { return !r.Read }) {
-		return c.read(c.ctx, calls)
+		return c.read(ctx, calls)
 	}
-	replies, err := c.store.Write(c.ctx, group, c.server.cfg.GroupBytes)
-	if err != nil {
-		if refusal := errorReply(err); bytes.HasPrefix(refusal, []byte("-CLUSTERDOWN ")) {
-			return c.readRefused(group, refusal), nil
-		}
+	replies, err := c.store.Write(ctx, group, c.server.cfg.GroupBytes)
+	if hasCode(err, "CLUSTERDOWN") {
+		return c.readRefused(ctx, group, errorReply(err)), nil
 	}
 	return replies, err
 }
@@ -208,7 +207,7 @@ func (c *conn) read(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error) 
 // readRefused answers a group of which nothing has run, for example because the disks are full. The writes
 // get the refusal, but reads may still be possible. They do not wait long, because the writes may have
 // waited for a leader already.
-func (c *conn) readRefused(group []fsm.Request, refusal fsm.Reply) (replies []fsm.Reply) {
+func (c *conn) readRefused(ctx context.Context, group []fsm.Request, refusal fsm.Reply) (replies []fsm.Reply) {
 	var calls []fsm.Call
 	for _, r := range group {
 		if r.Read {
@@ -217,7 +216,7 @@ func (c *conn) readRefused(group []fsm.Request, refusal fsm.Reply) (replies []fs
 	}
 	var read []fsm.Reply
 	if len(calls) > 0 {
-		ctx, cancel := context.WithTimeout(c.ctx, time.Second)
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		var err error
 		if read, err = c.read(ctx, calls); err != nil {
@@ -246,7 +245,8 @@ func (c *conn) needsACLInKeyspace(row *row) bool {
 
 // writeRequest writes a single request, without a batch.
 func (c *conn) writeRequest(request fsm.Request) (fsm.Reply, error) {
-	replies, err := c.store.Write(c.ctx, []fsm.Request{request}, c.server.cfg.GroupBytes)
+	replies, err := c.store.Write(c.beginWait(forReply), []fsm.Request{request}, c.server.cfg.GroupBytes)
+	c.endWait(forReply)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,8 @@ package resp
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"os"
 	"sync/atomic"
 	"time"
@@ -18,8 +20,9 @@ type blocked struct {
 
 var (
 	errUnblocked = fsm.NewError("UNBLOCKED", "client unblocked via CLIENT UNBLOCK")
+	errLate      = fsm.NewError("CLUSTERDOWN", "the nodes did not answer within --commit-timeout; the command did not run")
 	errTimeIsUp  = errors.New("resp: CLIENT UNBLOCK TIMEOUT")
-	errGone      = errors.New("resp: client disconnected")
+	errGone      = fmt.Errorf("resp: client disconnected: %w", io.EOF) // outbox.Awaiting looks for that
 )
 
 // wait runs a command that may have to wait. Others of the same client wait meanwhile.
@@ -38,6 +41,10 @@ func (c *conn) wait(r *row, args [][]byte) {
 	}
 	defer c.endKeeping()
 	c.updateInfo()
+	if c.patience.spent >= c.server.cfg.CommitTimeout { // at an agent, behind a command that has timed out
+		c.reject(r, errLate)
+		return
+	}
 	ctx, end := context.WithCancelCause(c.ctx)
 	defer end(nil)
 	b := &blocked{end, make(chan struct{})}
@@ -63,6 +70,7 @@ func (c *conn) wait(r *row, args [][]byte) {
 		}
 	}
 	stop()
+	c.patience.spent = 0 // the commands behind it had to wait anyway
 	c.blocked.Store(nil)
 	switch {
 	case errors.Is(err, errTimeIsUp):
@@ -94,7 +102,7 @@ func (c *conn) watchForEnd(end context.CancelCauseFunc) (stop func()) {
 				end(errGone)
 				return
 			}
-			n, err := c.nc.Read(c.buf[c.w:])
+			n, err := c.readInput(c.buf[c.w:])
 			c.w += n
 			if errors.Is(err, os.ErrDeadlineExceeded) { // usually one for silent clients, which does not count here
 				c.nc.SetReadDeadline(time.Time{})

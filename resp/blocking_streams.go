@@ -6,8 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"holdfast/fsm"
 )
 
@@ -127,10 +125,10 @@ func (c *conn) awaitEntries(ctx context.Context, r *row, args [][]byte) (reply f
 		c.server.inflight.Release(held)
 		held, call.Args = 0, bulks(reply)
 		if atAgent && !waited { // not before the first read, because there may be entries already
-			subscribed = keys
-			if err := subscribeToChanges(ctx, upstream, keys); err != nil {
+			if err := subscribeAll(ctx, upstream, toChanges, keys); err != nil {
 				return nil, 0, err
 			}
+			subscribed = keys
 			continue // there may be entries since then
 		}
 		c.server.waiting.Add(1)
@@ -146,15 +144,6 @@ func (c *conn) awaitEntries(ctx context.Context, r *row, args [][]byte) (reply f
 			return nil, 0, err
 		}
 	}
-}
-
-// subscribeToChanges makes an agent hear of changes of the keys.
-func subscribeToChanges(ctx context.Context, upstream Upstream, keys []string) error {
-	var all errgroup.Group
-	for _, key := range keys {
-		all.Go(func() error { return upstream.Subscribe(ctx, uint64(toChanges), key, 1) })
-	}
-	return all.Wait()
 }
 
 const maxTimer = fsm.Millis(1 << 40) // more does not fit into a time.Duration

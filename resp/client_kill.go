@@ -24,6 +24,19 @@ func clientKill(c *conn, args [][]byte) (fsm.Reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	killed := c.killMatching(filter)
+	if filter.user == "" || filter != (killFilter{user: filter.user, skipMe: filter.skipMe}) || c.server.node == nil {
+		return fsm.Int(int64(killed)), nil
+	}
+	// Agents would come back with their tickets, and some have until those are gone.
+	if err := c.server.node.RevokeTickets(c.ctx, "", filter.user); err != nil {
+		return nil, err
+	}
+	c.killMatching(filter)
+	return fsm.Int(int64(killed)), nil
+}
+
+func (c *conn) killMatching(filter killFilter) int {
 	var killed []*conn
 	for _, other := range c.server.openClients() {
 		if filter.matches(other) && !(filter.skipMe && other == c) {
@@ -31,7 +44,7 @@ func clientKill(c *conn, args [][]byte) (fsm.Reply, error) {
 		}
 	}
 	c.killClients(killed...)
-	return fsm.Int(int64(len(killed))), nil
+	return len(killed)
 }
 
 // killClients closes other connections at once, and c itself after its reply. It returns when the keyspace knows that

@@ -37,6 +37,10 @@ type Config struct {
 	// although it has to. Default 10 s; 100 ms to 1 h.
 	AuthTimeout time.Duration
 
+	// CommitTimeout is how long a command waits for the nodes at an agent, from its arrival. It has no effect at a node.
+	// Default, also for 0: 10 s.
+	CommitTimeout time.Duration
+
 	// IdleTimeout is the time after which a silent connection is closed (timeout). Whole
 	// seconds, 0 to 24 h. Default 0: never.
 	IdleTimeout time.Duration
@@ -123,6 +127,7 @@ func DefaultConfig() Config {
 		ProtectedMode:    true,
 		MaxClients:       10000,
 		AuthTimeout:      10 * time.Second,
+		CommitTimeout:    10 * time.Second,
 		KeepAlive:        300 * time.Second,
 		MaxBulkBytes:     32 << 20,
 		MaxArguments:     1 << 20,

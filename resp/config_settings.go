@@ -15,6 +15,12 @@ type settings struct {
 	keepAlive   time.Duration
 	maxBulk     int64
 
+	// An agent takes these from its node.
+	queryBuffer  int64
+	maxArguments int
+	maxInline    int
+	pubsubBytes  int64 // bounds the hard limit in output
+
 	protectedMode bool
 	migrating     bool // a move from Redis is under way
 
@@ -58,6 +64,11 @@ func (s *Server) loadSettings() *settings {
 		idleTimeout: seconds("timeout", s.cfg.IdleTimeout),
 		keepAlive:   seconds("tcp-keepalive", s.cfg.KeepAlive),
 		maxBulk:     number("proto-max-bulk-len", s.cfg.MaxBulkBytes),
+
+		queryBuffer:  min(number(nodeQueryBuffer, s.cfg.QueryBufferBytes), s.cfg.InflightBytes),
+		maxArguments: int(number(nodeArguments, int64(s.cfg.MaxArguments))),
+		maxInline:    int(number(nodeInline, int64(s.cfg.MaxInlineBytes))),
+		pubsubBytes:  number(nodePubSubBytes, s.cfg.PubSubHardBytes),
 
 		protectedMode: yes("protected-mode", s.cfg.ProtectedMode),
 		migrating:     isMigrating(s.store),

@@ -35,7 +35,7 @@ type conn struct {
 	since  time.Time
 	ctx    context.Context // ends when the connection is killed
 	store  Store           // at an agent: for the connection's user
-	logins []Upstream      // at an agent: of all users that it has logged in as
+	logins []Upstream      // at an agent: of the users that it has logged in as and still needs
 	cancel context.CancelFunc
 
 	parser   proto.Parser
@@ -60,7 +60,8 @@ type conn struct {
 	certificate   *x509.Certificate // the client's, if it has one and it has been verified
 	user          *fsm.User         // the default user before AUTH
 	provisional   bool              // the login was not checked with the present users: see confirm
-	password      string            // hash of the password of a provisional login
+	password      string            // hash of the password that it has logged in with; "" for another kind of login
+	ticket        ticket            // that it has logged in with
 	users         *fsm.Users        // the cluster's users when user was looked up
 	readOnly      bool              // since READONLY: reads may be answered from this node's copy
 	reply         replyMode
@@ -69,6 +70,8 @@ type conn struct {
 	sub           *subscriber            // since the first SUBSCRIBE or MONITOR, nil before
 	monitoring    bool                   // since MONITOR
 	agent         bool                   // since AGENT OPEN: one argument has the commands of several clients
+	pulse         *pulse                 // since AGENT PULSE, nil before
+	patience      patience               // at an agent
 	movesFrom     atomic.Pointer[string] // the source of an agent that takes part in a move; nil otherwise
 	replconf      replconf               // options for SYNC and PSYNC
 	maintenance   maintenance
@@ -79,6 +82,7 @@ type conn struct {
 	stopAnswers   func() // since AGENT AWAIT, nil before
 	watched       map[watchedKey]struct{}
 	watchID       uint64 // number under which the keyspace watches keys for EXEC; 0 if it watches none
+	watchLost     bool   // at an agent: the next EXEC has to abort
 	closing       bool   // close the connection once out is written
 
 	mu   sync.Mutex // guards info, which CLIENT LIST reads
@@ -97,7 +101,6 @@ func newConn(s *Server, nc net.Conn, id int64) *conn {
 	c := &conn{
 		server: s, store: s.store, nc: nc, raw: nc, id: id, since: time.Now(), ctx: ctx, cancel: cancel,
 		buf: make([]byte, firstBuffer), version: 2, together: 1,
-		parser: proto.Parser{MaxArgs: s.cfg.MaxArguments, MaxInline: s.cfg.MaxInlineBytes},
 	}
 	if secure, ok := nc.(tlsConn); ok {
 		c.raw = secure.NetConn()
@@ -191,9 +194,13 @@ func (c *conn) serve() {
 
 // execute runs every complete command that has arrived.
 func (c *conn) execute() {
-	if c.parser.MaxBulk = c.server.settings.Load().maxBulk; c.agent {
-		c.parser.MaxBulk = c.server.cfg.QueryBufferBytes
+	set := c.server.settings.Load()
+	c.parser.MaxBulk, c.parser.MaxArgs, c.parser.MaxInline = set.maxBulk, set.maxArguments, set.maxInline
+	if c.agent {
+		c.parser.MaxBulk = set.queryBuffer
 	}
+	c.pulse.start()
+	defer c.pulse.stop()
 	if c.r < c.w { // not if awaitMoves has woken it
 		c.lastActive.Store(time.Now().UnixMilli())
 	}

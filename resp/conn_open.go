@@ -66,6 +66,12 @@ func (c *conn) handshake(secure tlsConn) error {
 	return nil
 }
 
+// isSecure reports whether the connection uses TLS.
+func (c *conn) isSecure() bool {
+	secure, ok := c.nc.(tlsConn)
+	return ok && secure.ConnectionState().HandshakeComplete
+}
+
 // restart makes the connection what it was before AUTH.
 func (c *conn) restart() error {
 	user, authenticated := c.firstUser()
@@ -75,7 +81,8 @@ func (c *conn) restart() error {
 
 // firstUser returns the user that the connection has before AUTH, and whether it needs no AUTH.
 func (c *conn) firstUser() (user *fsm.User, authenticated bool) {
-	c.store, c.provisional, c.password = c.server.store, !c.server.userState.current.Load(), ""
+	c.useStore(c.server.store)
+	c.provisional, c.password, c.ticket = !c.server.userState.current.Load(), "", ticket{}
 	if c.certificate != nil && c.server.cfg.CertificateUsers {
 		if user := c.server.user(c.certificate.Subject.CommonName); user != nil && user.Enabled {
 			return user, true

@@ -23,7 +23,7 @@ func (c *conn) fill() error {
 	if err := c.setReadDeadline(); err != nil {
 		return err
 	}
-	n, err := c.nc.Read(c.buf[c.w:])
+	n, err := c.readInput(c.buf[c.w:])
 	c.w += n
 	c.full = c.w == len(c.buf)
 	c.server.stats.input.Add(int64(n))
@@ -63,7 +63,7 @@ func (c *conn) makeRoom() error {
 	case c.w < len(c.buf) && !(c.full && len(c.buf) < freeBuffer):
 		return nil
 	}
-	limit := int(c.server.cfg.QueryBufferBytes)
+	limit := int(c.server.settings.Load().queryBuffer)
 	if c.w >= limit {
 		c.server.stats.inputLimit.Add(1)
 		c.server.limitedLog.Warn("query buffer limit reached", "client", c.nc.RemoteAddr().String(), "bytes", c.w)
@@ -121,6 +121,9 @@ func (c *conn) readDeadline() time.Time {
 			c.stallBy, c.stallFrom = time.Now().Add(c.server.cfg.StallTimeout), c.w
 		}
 		return c.stallBy
+	}
+	if c.pulse != nil && c.stopAnswers != nil {
+		return time.Now().Add(answersSilence)
 	}
 	if idle := c.server.settings.Load().idleTimeout; idle > 0 && !c.monitoring && !c.agent && !c.isSubscribed() {
 		return time.Now().Add(idle)

@@ -42,6 +42,7 @@ func (c *conn) send(reply fsm.Reply) {
 
 // flush writes the replies in out. After the last one it also ends the connection.
 func (c *conn) flush() error {
+	c.pulse.stop()
 	if c.sub != nil {
 		c.sub.send(c.out)
 	} else if err := c.write(c.out); err != nil {
@@ -106,7 +107,8 @@ func (c *conn) broken(err error) error {
 // linger lets the client read the last reply before the connection is closed. If a socket is
 // closed while it has unread input, the kernel sends a reset, which can reach the client
 // before the reply. So linger closes only the sending side, and discards input for up to
-// 200 ms or 1 MiB.
+// 200 ms. A client that has not authenticated may send 1 MiB in that time; any other may finish the
+// oversized command that it has to read the error for.
 func (c *conn) linger() {
 	c.lingering.Store(true)
 	if secure, ok := c.nc.(interface{ CloseWrite() error }); ok && c.nc != c.raw {
@@ -117,7 +119,10 @@ func (c *conn) linger() {
 	}
 	c.nc.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
 	scratch := c.buf
-	for thrown := 0; thrown < 1<<20; {
+	if c.authenticated && len(scratch) < freeBuffer && c.w > c.r {
+		scratch = make([]byte, freeBuffer)
+	}
+	for thrown := 0; thrown < 1<<20 || c.authenticated; {
 		n, err := c.nc.Read(scratch)
 		if err != nil {
 			return

@@ -22,7 +22,8 @@ func (c *conn) nodeSections(upstream Upstream, sections []section) map[string]st
 	if len(args) == 1 {
 		return nil
 	}
-	reply, err := upstream.Call(c.ctx, fsm.Call{Args: args})
+	reply, err := upstream.Call(c.beginWait(forReply), fsm.Call{Args: args})
+	c.endWait(forReply)
 	if err != nil {
 		return nil
 	}

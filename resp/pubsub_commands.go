@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -76,14 +77,16 @@ func subscribeCommand(kind subscriptionKind) handler {
 		if err := c.flush(); err != nil {
 			return nil, nil // the connection is closing
 		}
+		c.followLogin(s)
+		added, err := c.server.hub.reserveAll(s, kind, args[1:])
+		if err != nil {
+			return nil, err
+		}
+		if err := c.subscribeUpstream(s, kind, added); err != nil {
+			c.server.hub.unreserve(s, added)
+			return nil, err
+		}
 		for _, name := range args[1:] {
-			if !c.server.hub.reserve(s, kind, string(name)) {
-				return nil, errTooManySubscriptions
-			}
-			if err := c.subscribeUpstream(s, kind, string(name)); err != nil {
-				c.server.hub.taken.give(s.user, subscriptionSize+int64(len(name)))
-				return nil, err
-			}
 			c.server.hub.add(s, kind, string(name))
 		}
 		return nil, nil
@@ -115,7 +118,8 @@ func unsubscribeCommand(kind subscriptionKind) handler {
 
 // publishCommand answers PUBLISH and SPUBLISH in a transaction. Otherwise they are part of a batch.
 func publishCommand(c *conn, args [][]byte) (fsm.Reply, error) {
-	replies, err := c.publish([]fsm.Call{{Args: args}})
+	replies, err := c.publish(c.beginWait(forReply), []fsm.Call{{Args: args}})
+	c.endWait(forReply)
 	if err != nil {
 		return nil, err
 	}
@@ -132,10 +136,10 @@ const (
 // A message can take long, if a node has many subscribers or patterns. That node must answer in time, or its receivers
 // are not counted, and the client runs ahead of it. So a client begins with one message at a time. The number doubles
 // while broadcasts are quick.
-func (c *conn) publish(calls []fsm.Call) ([]fsm.Reply, error) {
+func (c *conn) publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error) {
 	calls = calls[:min(len(calls), c.together)]
 	start := time.Now()
-	replies, err := c.broadcast(calls)
+	replies, err := c.broadcast(ctx, calls)
 	if time.Since(start) > quickBroadcast {
 		c.together = 1
 	} else {
@@ -146,9 +150,9 @@ func (c *conn) publish(calls []fsm.Call) ([]fsm.Reply, error) {
 
 // broadcast sends messages to all nodes. They are not written to the log. As in Redis, a message reaches only clients
 // that are subscribed when it is sent.
-func (c *conn) broadcast(calls []fsm.Call) ([]fsm.Reply, error) {
+func (c *conn) broadcast(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error) {
 	if upstream, ok := c.store.(Upstream); ok {
-		return upstream.Publish(c.ctx, calls)
+		return upstream.Publish(ctx, calls)
 	}
 	messages := make([][]byte, len(calls))
 	for i, call := range calls {
@@ -159,7 +163,7 @@ func (c *conn) broadcast(calls []fsm.Call) ([]fsm.Reply, error) {
 		messages[i] = encodeQuestion(kind, call.Args[1], call.Args[2])
 	}
 	replies := make([]fsm.Reply, len(calls))
-	for i, answers := range c.server.node.BroadcastEach(c.ctx, status.Position{}, messages) {
+	for i, answers := range c.server.node.BroadcastEach(ctx, status.Position{}, messages) {
 		replies[i] = fsm.Int(receivers(answers))
 	}
 	return replies, nil

@@ -61,7 +61,7 @@ func TestSlowMessagesTravelApart(t *testing.T) {
 			c := &conn{server: &Server{node: store}, together: 1}
 			calls := slices.Repeat([]fsm.Call{{Args: [][]byte{[]byte("PUBLISH"), nil, nil}}}, 1000)
 			for range want {
-				c.publish(calls)
+				c.publish(t.Context(), calls)
 			}
 			if got := store.broadcasts(); !slices.Equal(got, want) {
 				t.Errorf("%v for each message: broadcasts of %v, want %v", each, got, want)

@@ -69,6 +69,30 @@ func (h *hub) reserve(s *subscriber, kind subscriptionKind, name string) bool {
 	return there || h.taken.take(s.user, subscriptionSize+int64(len(name)), 2*s.c.server.cfg.InflightBytes)
 }
 
+// reserveAll is reserve for all names or none. It returns those that are new.
+func (h *hub) reserveAll(s *subscriber, kind subscriptionKind, names [][]byte) (added []string, err error) {
+	seen := map[string]bool{}
+	for _, arg := range names {
+		name := string(arg)
+		if _, there := s.names[kind][name]; there || seen[name] {
+			continue
+		}
+		if !h.reserve(s, kind, name) {
+			h.unreserve(s, added)
+			return nil, errTooManySubscriptions
+		}
+		added, seen[name] = append(added, name), true
+	}
+	return added, nil
+}
+
+// unreserve gives back the memory of subscriptions that were not added after all.
+func (h *hub) unreserve(s *subscriber, names []string) {
+	for _, name := range names {
+		h.taken.give(s.user, subscriptionSize+int64(len(name)))
+	}
+}
+
 func (h *hub) addLocked(s *subscriber, kind subscriptionKind, name string, clients int) {
 	h.byConn[s.c] = s
 	s.names[kind][name] = struct{}{}
@@ -172,11 +196,11 @@ func (m *recentMessage) sendTo(members map[*subscriber]int, kind subscriptionKin
 		if receivers += clients; s.isClosed() {
 			continue // it may have very many patterns, and each has its own copy of the message
 		}
-		if reply == nil {
+		if reply == nil && !m.shed {
 			reply = m.reply(kind, name)
 		}
 		if s.agent {
-			s.push(agentMessage(m.at, kind, name, reply))
+			s.pushToAgent(m.at, subscription{kind, name}, reply)
 		} else {
 			s.push(reply)
 		}

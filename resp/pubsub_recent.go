@@ -17,6 +17,8 @@ type recent struct {
 	sources map[string]*messageSource
 	list    []recentMessage // the oldest first
 	bytes   int
+	large   int       // messages in list that shedLarge can shorten
+	changes uint64    // of the sources, so far
 	swept   time.Time // when the old sources were last forgotten
 }
 
@@ -25,6 +27,7 @@ type messageSource struct {
 	last    uint64 // the number of the last message
 	dropped uint64 // the list does not have messages up to this number any more
 	heard   time.Time
+	changed uint64 // recent.changes when last was set
 
 	droppedHeard time.Time // when the message with the number dropped came
 }
@@ -35,6 +38,7 @@ type recentMessage struct {
 	shard   bool
 	channel string
 	payload []byte
+	shed    bool // the payload was not kept
 }
 
 const (
@@ -69,20 +73,41 @@ func (r *recent) add(m recentMessage) bool {
 	if m.at.Number <= s.last {
 		return false
 	}
-	s.last, s.heard = m.at.Number, m.heard
+	r.changes++
+	s.last, s.heard, s.changed = m.at.Number, m.heard, r.changes
 	r.list = append(r.list, m)
 	r.bytes += m.size()
+	if m.isLarge() {
+		r.large++
+	}
+	r.shedLarge()
 	for len(r.list) > 0 && (r.bytes > recentBytes || m.heard.Sub(r.list[0].heard) > recentTime) {
 		oldest := &r.list[0]
 		if s := r.sources[oldest.at.Source]; s != nil {
 			s.dropped, s.droppedHeard = oldest.at.Number, oldest.heard
 		}
 		r.bytes -= oldest.size()
+		if oldest.isLarge() {
+			r.large--
+		}
 		*oldest = recentMessage{}
 		r.list = r.list[1:]
 	}
 	return true
 }
+
+// shedLarge makes room at the expense of long messages, the oldest first. So one of them costs only its own subscribers their
+// way back after a failover.
+func (r *recent) shedLarge() {
+	for i := 0; r.bytes > recentBytes && r.large > 0; i++ {
+		if m := &r.list[i]; m.isLarge() {
+			r.bytes, r.large = r.bytes-len(m.payload), r.large-1
+			m.payload, m.shed = nil, true
+		}
+	}
+}
+
+func (m *recentMessage) isLarge() bool { return len(m.payload) > 64<<10 }
 
 func (m *recentMessage) size() int { return len(m.channel) + len(m.payload) + 128 }
 
@@ -138,7 +163,8 @@ func (s *Server) Skipped(index uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	last := logPosition(index+1, 0).Number - 1
-	h.recent.sources[logSource] = &messageSource{last: last, dropped: last, heard: time.Now()}
+	h.recent.changes++
+	h.recent.sources[logSource] = &messageSource{last: last, dropped: last, heard: time.Now(), changed: h.recent.changes}
 	for c, sub := range h.byConn {
 		if sub.agent {
 			go c.kill()

@@ -24,12 +24,14 @@ func TestManySources(t *testing.T) {
 	}
 }
 
-// A message is too long to be kept. An agent that was away at that time learns of the loss, also if the source is new to it.
+// Messages are too many to be kept. An agent that was away at that time learns of the loss, also if the source is new to it.
 func TestMissedMessageOfNewSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRecent()
 		time.Sleep(time.Hour)
-		r.add(recentMessage{at: status.Position{Source: "new", Number: 1}, payload: make([]byte, recentBytes)})
+		for i := range uint64(recentBytes >> 10) {
+			r.add(recentMessage{at: status.Position{Source: "new", Number: i + 1}, payload: make([]byte, 1<<10)})
+		}
 		time.Sleep(2 * time.Second)
 		for away, want := range map[time.Duration]bool{time.Second: true, 3 * time.Second: false} {
 			if _, complete := r.missed(nil, away); complete != want {
@@ -37,4 +39,17 @@ func TestMissedMessageOfNewSource(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A message that is too long to be kept displaces no other, and leaves a trace for its own subscribers.
+func TestLongMessageIsShed(t *testing.T) {
+	r := newRecent()
+	r.started = time.Now().Add(-time.Hour)
+	for i, size := range []int{10, 2 * recentBytes, 1 << 20} {
+		r.add(recentMessage{at: status.Position{Source: "n1", Number: uint64(i + 1)}, payload: make([]byte, size)})
+	}
+	missed, complete := r.missed(map[string]uint64{"n1": 0}, 0)
+	if !complete || len(missed) != 3 || missed[0].shed || !missed[1].shed || missed[2].shed {
+		t.Errorf("got %d messages, and complete is %v", len(missed), complete)
+	}
 }

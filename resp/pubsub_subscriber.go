@@ -20,6 +20,10 @@ type subscriber struct {
 	user  string // whose memory its subscriptions take
 	agent bool   // it stands for the clients of an agent, and gets the positions of messages
 
+	// shared is set for an agent of protocol 2, whose subscriptions each have the output limit to themselves.
+	shared *sharedQueue
+	told   uint64 // see positionsSince; guarded by hub.mu
+
 	// names has the subscriptions by kind. Only the connection's own goroutine changes them,
 	// and it holds hub.mu while it does. So it can read them without the lock; others cannot.
 	names [4]map[string]struct{}
@@ -96,6 +100,7 @@ var errTooManySubscriptions = fsm.NewError("ERR", "too many subscriptions")
 // subscriber returns the connection's queue, and creates it at the first call.
 func (c *conn) subscriber() *subscriber {
 	if c.sub == nil {
+		c.pulse.stop()
 		s := &subscriber{c: c, user: c.user.Name, store: c.store, version: c.version, node: c.server.openPlaces().find(c.clientHost())}
 		for kind := range s.names {
 			s.names[kind] = map[string]struct{}{}
@@ -155,8 +160,8 @@ func (s *subscriber) hasRoom(bytes int) bool {
 }
 
 func (s *subscriber) hardLimit() int64 {
-	most := s.c.server.cfg.PubSubHardBytes
-	return min(most, cmp.Or(s.c.server.settings.Load().output[pubsubClass].hard, most))
+	set := s.c.server.settings.Load()
+	return min(set.pubsubBytes, cmp.Or(set.output[pubsubClass].hard, set.pubsubBytes))
 }
 
 // send queues replies to the connection's own commands. It waits while the queue is long.
@@ -213,6 +218,9 @@ func (s *subscriber) run() {
 			s.queue = nil
 		}
 		s.writing = len(out)
+		if s.shared != nil {
+			s.shared.reset()
+		}
 		s.mu.Unlock()
 		if s.c.write(out) != nil {
 			s.close()

@@ -53,7 +53,7 @@ func (c *conn) makeRoomWaiting() bool {
 	if c.w < len(c.buf) {
 		return true
 	}
-	size := min(2*len(c.buf), int(c.server.cfg.QueryBufferBytes))
+	size := min(2*len(c.buf), int(c.server.settings.Load().queryBuffer))
 	if c.w >= size {
 		return false
 	}

@@ -130,7 +130,8 @@ func (c *conn) relayDump(upstream Upstream, position bool) error {
 	if c.replconf.full {
 		return errRelayed
 	}
-	dump, err := upstream.Dump(c.ctx, position, c.replconf.eofMark)
+	dump, err := upstream.Dump(c.beginWait(forReply), position, c.replconf.eofMark)
+	c.endWait(forReply)
 	if err != nil {
 		return err
 	}

@@ -38,6 +38,15 @@ func verbatim(text string) fsm.Reply {
 	return b.Reply()
 }
 
+// hasCode reports whether clients would see an error with a code.
+func hasCode(err error, code string) bool {
+	coded, ok := errors.AsType[interface {
+		error
+		Code() string
+	}](err)
+	return ok && coded.Code() == code
+}
+
 func statusLines(lines []string) fsm.Reply {
 	var b fsm.Builder
 	b.Array(len(lines))

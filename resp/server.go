@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"crypto/rand"
@@ -84,6 +85,7 @@ func New(cfg Config, node Node, log *slog.Logger) *Server {
 }
 
 func newServer(cfg Config, store Store, node Node, table *table, log *slog.Logger) *Server {
+	cfg.CommitTimeout = cmp.Or(cfg.CommitTimeout, DefaultConfig().CommitTimeout)
 	s := &Server{
 		cfg:           cfg,
 		store:         store,

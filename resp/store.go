@@ -139,6 +139,16 @@ type AgentStore interface {
 
 	// ForgetAgent ends an agent's incarnation. Requests that still come from it are refused.
 	ForgetAgent(ctx context.Context, name string) error
+
+	// RenewTicket prolongs the ticket with which an agent logs further connections in as a user, and returns its number, or 0 if it
+	// has none. With issue, it creates a missing one.
+	RenewTicket(ctx context.Context, name, user string, issue bool) (ticket uint64, err error)
+
+	// HasTicket reports whether this node knows a ticket. It does not wait.
+	HasTicket(name, user string, ticket uint64) bool
+
+	// RevokeTickets ends the ticket of an agent for a user, or those of all agents if name is "".
+	RevokeTickets(ctx context.Context, name, user string) error
 }
 
 // Upstream is the Store of an agent: the keyspace as a user sees it through the nodes.
@@ -162,7 +172,7 @@ type Upstream interface {
 	// it returns when a node has confirmed it. Messages come through Server.Deliver.
 	Subscribe(ctx context.Context, kind uint64, name string, clients int) error
 
-	// Publish runs PUBLISH and SPUBLISH commands in their order, and returns a reply to each.
+	// Publish runs the first of some PUBLISH and SPUBLISH commands in their order, at least one, and returns a reply to each.
 	Publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error)
 
 	// Dump returns what a node answers to SYNC, or to PSYNC if position is set.
@@ -170,4 +180,7 @@ type Upstream interface {
 
 	// Call has a node run a command that is about the node or the cluster.
 	Call(ctx context.Context, call fsm.Call) (fsm.Reply, error)
+
+	// CallLong is Call for a command that has no deadline, such as WAIT.
+	CallLong(ctx context.Context, call fsm.Call) (fsm.Reply, error)
 }

@@ -285,6 +285,12 @@ func (s *memoryStore) Await(ctx context.Context, number uint64, call fsm.Call) (
 
 func (s *memoryStore) CheckBlocking() error { return s.old }
 
+func (s *memoryStore) RenewTicket(context.Context, string, string, bool) (uint64, error) {
+	return 0, nil
+}
+func (s *memoryStore) HasTicket(string, string, uint64) bool               { return false }
+func (s *memoryStore) RevokeTickets(context.Context, string, string) error { return nil }
+
 func (s *memoryStore) CheckAgent(context.Context, string, uint64) error { return nil }
 
 func (s *memoryStore) AnswersFor(_ uint64, hear func(uint64, fsm.Reply)) func() {

@@ -227,7 +227,8 @@ func (c *conn) trackChanges() error {
 		c.server.node.TrackChanges(true)
 		return nil
 	}
-	return x.upstream.Subscribe(c.ctx, uint64(toChanges), "", 1)
+	defer c.endWait(forReply)
+	return x.upstream.Subscribe(c.beginWait(forReply), uint64(toChanges), "", 1)
 }
 
 // stopChanges makes the node forget the names of changed keys if nobody wants to hear them any more. Somebody who begins to
@@ -259,7 +260,7 @@ func (s *Server) tellAgents(keys []string, all bool) {
 			e.String(key)
 		}
 		for agent := range agents {
-			agent.push(agentMessage(status.Position{}, toChanges, name, e.Buf))
+			agent.pushToAgent(status.Position{}, subscription{toChanges, name}, e.Buf)
 		}
 	}
 	if tell("", keys...); len(s.hub.changes) == 0 {

@@ -41,7 +41,7 @@ func (c *conn) queue(row *row, args [][]byte) {
 		encoded += int64(len(arg)) + 4
 	}
 	var err error
-	switch limit := c.server.cfg.QueryBufferBytes; {
+	switch limit := c.server.settings.Load().queryBuffer; {
 	case t.encoded+encoded > limit || t.bytes+size > 4*limit:
 		err = c.reserveLarge(t.bytes+size, errTooQueued)
 	case t.large > 0 || !c.reserveQueued(t.bytes+size):
@@ -145,7 +145,8 @@ func (c *conn) callTransaction(t *transaction, request fsm.Request, write bool) 
 	if c.readOnly {
 		read = c.store.ReadLocal
 	}
-	replies, err := read(c.ctx, request.Calls, math.MaxInt)
+	replies, err := read(c.beginWait(forReply), request.Calls, math.MaxInt)
+	c.endWait(forReply)
 	if err == nil && len(replies) < len(request.Calls) {
 		err = errNoReply // to an agent, from a node of an older version
 	}

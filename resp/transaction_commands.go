@@ -66,6 +66,9 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	case t.aborted:
 		c.unwatch()
 		return nil, errExecAbort
+	case c.watchLost:
+		c.unwatch()
+		return fsm.NilArray, nil
 	}
 	c.dropForbidden(t)
 	calls, write := t.keyspaceCalls(c.db)
@@ -136,7 +139,7 @@ func unwatchCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 // unwatch makes the keyspace forget the keys that this client watches. This happens in the
 // background, because the next WATCH uses another number and so cannot be affected.
 func (c *conn) unwatch() {
-	if c.watchID == 0 {
+	if c.watchLost = false; c.watchID == 0 {
 		return
 	}
 	number, store := c.watchID, c.store
@@ -145,8 +148,9 @@ func (c *conn) unwatch() {
 		call := [][]byte{[]byte("UNWATCH"), strconv.AppendUint(nil, number, 10)}
 		for {
 			_, err := store.Write(c.server.background, []fsm.Request{{Calls: []fsm.Call{{Args: call}}}}, c.server.cfg.GroupBytes)
-			if err == nil || c.server.stopping.Load() {
-				return // the watches of a stopped node are dropped together with its incarnation
+			upstream, atAgent := store.(Upstream)
+			if err == nil || c.server.stopping.Load() || atAgent && !upstream.LoggedIn() {
+				return // otherwise the watches are dropped together with the incarnation
 			}
 			select {
 			case <-time.After(time.Second):

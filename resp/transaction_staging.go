@@ -18,7 +18,8 @@ func (c *conn) reserveLarge(bytes int64, exceeded error) error {
 	t := c.multi
 	if t.most == nil {
 		if upstream, ok := c.store.(Upstream); ok {
-			upstream.LearnRights(c.ctx) // if no node answers, the last bound holds
+			upstream.LearnRights(c.beginWait(forReply)) // if no node answers, the last bound holds
+			c.endWait(forReply)
 		}
 		t.most = new(c.store.Status().MaxStaged)
 	}
@@ -46,10 +47,14 @@ func (c *conn) writeStaged(t *transaction, request fsm.Request) (reply fsm.Reply
 			c.server.wg.Go(func() { store.Write(c.server.background, []fsm.Request{discard}, 1) }) // if it fails, the parts expire
 		}
 	}()
+	most := partBytes
+	if c.server.node == nil { // a part has to fit into a message to the node
+		most = min(most, int(c.server.settings.Load().queryBuffer))
+	}
 	for calls := request.Calls; len(calls) > 0; step.Stage.Parts++ {
 		n, size := 1, fsm.QueuedBytes(calls[0].Args)
 		for ; n < len(calls); n++ {
-			if size += fsm.QueuedBytes(calls[n].Args); size > partBytes {
+			if size += fsm.QueuedBytes(calls[n].Args); size > most {
 				break
 			}
 		}

@@ -1,11 +1,9 @@
 package resp
 
 import (
-	"context"
 	"log/slog"
 	"slices"
 	"strings"
-	"time"
 
 	"holdfast/fsm"
 )
@@ -23,7 +21,7 @@ func NewAgent(cfg Config, upstream Upstream, log *slog.Logger) *Server {
 var ranByNode = map[string]bool{
 	"acl": true, "cluster": true, "config": true, "debug": true, "failover": true, "memory": true, "module": true, "policy": true,
 	"pubsub": true, "sentinel": true, "session": true,
-	"bgsave": true, "info": true, "lastsave": true, "lolwut": true, "role": true, "save": true, "time": true, "wait": true,
+	"bgsave": true, "info": true, "lastsave": true, "lolwut": true, "role": true, "save": true, "time": true, "wait": true, "waitaof": true,
 }
 
 func (r *row) isRanByNode() bool {
@@ -31,15 +29,29 @@ func (r *row) isRanByNode() bool {
 	return r.run != nil && ranByNode[container]
 }
 
+// takeLong lists those of them that may rightly take longer than Config.CommitTimeout.
+var takeLong = map[string]bool{"wait": true, "waitaof": true, "save": true, "debug": true, "failover": true, "cluster|failover": true,
+	"cluster|forget": true, "session|revokeall": true, "policy|preset": true}
+
 func newAgentTable() *table {
 	t := newTable()
 	t.all(func(r *row) {
 		if r.isRanByNode() && r.full != "info" {
-			r.run = callNode
+			r.run = r.callNode
 		}
 	})
+	t.byFullName([]byte("config|set")).run = configSetAtAgent
 	t.byFullName([]byte("config|resetstat")).run = resetStatAtAgent
 	return t
+}
+
+// configSetAtAgent applies the new settings at this agent before it answers.
+func configSetAtAgent(c *conn, args [][]byte) (fsm.Reply, error) {
+	reply, err := callNode(c, args)
+	if err == nil && c.learnRights() {
+		c.server.loadSettings()
+	}
+	return reply, err
 }
 
 // resetStatAtAgent resets the counters of both the node and the agent, since the agent's INFO has some of each.
@@ -53,22 +65,30 @@ func resetStatAtAgent(c *conn, args [][]byte) (fsm.Reply, error) {
 
 // callNode has a node run a command.
 func callNode(c *conn, args [][]byte) (fsm.Reply, error) {
-	return c.store.(Upstream).Call(c.ctx, fsm.Call{DB: c.db, Args: args})
+	defer c.endWait(forReply)
+	return c.store.(Upstream).Call(c.beginWait(forReply), fsm.Call{DB: c.db, Args: args})
 }
 
-// nodesTimeout is how long the first commands of a connection to an agent wait for a node. Later ones wait as long, too, by
-// default: see the flag --commit-timeout.
-const nodesTimeout = 10 * time.Second
+// callNode is the handler of a row that a node runs.
+func (r *row) callNode(c *conn, args [][]byte) (fsm.Reply, error) {
+	if takeLong[r.full] || takeLong[strings.ToLower(r.Container)] {
+		defer c.endWait(forEver)
+		return c.store.(Upstream).CallLong(c.beginWait(forEver), fsm.Call{DB: c.db, Args: args})
+	}
+	reply, err := callNode(c, args)
+	if hasCode(err, "UNCERTAIN") && r.Flags&(fsm.Write|fsm.Admin) == 0 {
+		err = errLate // it changes nothing
+	}
+	return reply, err
+}
 
-// awaitNodes is confirm at an agent. It waits until a node has said what the agent's own user may do. All commands that have
-// arrived together share the time.
+// awaitNodes is confirm at an agent. It waits until a node has said what the agent's own user may do.
 func (c *conn) awaitNodes(upstream Upstream) error {
-	ctx, cancel := context.WithDeadline(c.ctx, time.UnixMilli(c.lastActive.Load()).Add(nodesTimeout))
-	defer cancel()
-	if _, err := upstream.LearnUsers(ctx); err != nil {
+	_, err := upstream.LearnUsers(c.beginWait(forStep))
+	if c.endWait(forStep); err != nil {
 		return err
 	}
-	err := c.restart()
+	err = c.restart()
 	c.provisional = false
 	return err
 }
@@ -76,8 +96,8 @@ func (c *conn) awaitNodes(upstream Upstream) error {
 // loginUpstream is authenticate at an agent: the nodes check the password, and the connection goes on with
 // the rights of this user. needed says that a user without a password is an error.
 func (c *conn) loginUpstream(upstream Upstream, name, password string, needed bool) error {
-	store, err := upstream.Login(c.ctx, name, password)
-	if err != nil {
+	store, err := c.server.loginThrough(c.beginWait(forReply), upstream, c.nc.RemoteAddr(), name, password)
+	if c.endWait(forReply); err != nil {
 		return err
 	}
 	if needed && c.server.user(name).NoPass {
@@ -87,20 +107,51 @@ func (c *conn) loginUpstream(upstream Upstream, name, password string, needed bo
 	if slices.Contains(c.logins, store) {
 		store.Leave()
 	} else {
-		c.logins = append(c.logins, store) // what it has begun before may go on: subscriptions, for example
+		c.logins = append(c.logins, store)
 	}
 	if err := c.setAuthenticated(true); err != nil {
 		return err
 	}
-	c.store, c.provisional, c.password = store, false, ""
+	c.useStore(store)
+	c.provisional = false
 	c.setUser(c.server.user(name))
 	return nil
 }
 
-// learnRights asks for the present rights of the connection's user at an agent, which only hears of them when it connects.
+// useStore makes the connection go on as another user of an agent. It lets go of earlier ones, unless what it has begun as them
+// goes on.
+func (c *conn) useStore(store Store) {
+	if store != c.store && c.watchID != 0 { // the watch belongs to the earlier user's requests
+		c.unwatch()
+		c.watchLost = true
+	}
+	c.store = store
+	c.logins = slices.DeleteFunc(c.logins, func(login Upstream) bool {
+		if login == store || c.isSubscribed() && c.sub.store == login || c.tracker != nil && c.tracker.upstream == login {
+			return false
+		}
+		login.Leave()
+		return true
+	})
+}
+
+// followLogin makes a subscriber without subscriptions one of the connection's present user.
+func (c *conn) followLogin(s *subscriber) {
+	if s.store != c.store && !c.isSubscribed() {
+		c.server.hub.mu.Lock()
+		defer c.server.hub.mu.Unlock()
+		s.store = c.store
+	}
+}
+
+// learnRights asks for the present rights of the connection's user at an agent, which hears of changes only every few seconds.
 func (c *conn) learnRights() bool {
 	upstream, ok := c.store.(Upstream)
-	return ok && upstream.LearnRights(c.ctx) == nil && c.refreshUser()
+	if !ok {
+		return false
+	}
+	defer c.endWait(forStep)
+	return upstream.LearnRights(c.beginWait(forStep)) == nil && c.refreshUser()
 }
 
 // isRefusedUpstream reports whether the nodes no longer let in the user that the connection has logged in as. The client has
@@ -122,49 +173,4 @@ func (s *Server) firstName() string {
 		return upstream.UserName()
 	}
 	return "default"
-}
-
-// subscribeUpstream tells the nodes about a new subscription. So a client gets every message that is sent after its
-// subscription is confirmed.
-func (c *conn) subscribeUpstream(s *subscriber, kind subscriptionKind, name string) error {
-	upstream, ok := s.store.(Upstream)
-	if _, already := s.names[kind][name]; !ok || already {
-		return nil
-	}
-	err := upstream.Subscribe(c.ctx, uint64(kind), name, 1)
-	if err != nil {
-		upstream.Subscribe(c.ctx, uint64(kind), name, -1)
-	}
-	return err
-}
-
-// Deliver passes on a message of a node to those clients of an agent that have subscribed to a name with the rights of
-// a user.
-func (s *Server) Deliver(to Upstream, kind uint64, name string, message fsm.Reply) {
-	if subscriptionKind(kind) == toChanges {
-		if name != "" {
-			s.entryWaiters.changed([]string{name}, false)
-			return
-		}
-		s.changedUpstream(message)
-		return
-	}
-	s.hub.mu.RLock()
-	defer s.hub.mu.RUnlock()
-	for sub := range s.hub.byName(subscriptionKind(kind))[name] {
-		if sub.store == Store(to) {
-			sub.push(message)
-		}
-	}
-}
-
-// CutOff ends the connections of a user that have subscriptions, because messages were lost.
-func (s *Server) CutOff(user Upstream) {
-	s.hub.mu.RLock()
-	defer s.hub.mu.RUnlock()
-	for c, sub := range s.hub.byConn {
-		if sub.store == Store(user) {
-			go c.kill()
-		}
-	}
 }

@@ -59,6 +59,10 @@ func (u *testUpstream) Dump(context.Context, bool, bool) (io.ReadCloser, error) 
 
 func (u *testUpstream) Call(context.Context, fsm.Call) (fsm.Reply, error) { return fsm.OK, nil }
 
+func (u *testUpstream) CallLong(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
+	return u.Call(ctx, call)
+}
+
 // A client of an agent logs in like one of a node. The agent hears when it has gone.
 func TestLoginAtAgent(t *testing.T) {
 	nodes := newMemoryStore()

@@ -1,19 +1,23 @@
 // Package agent is the upstream half of the sidecar proxy. An agent holds no keys and is not a Raft member: it forwards its
 // clients' commands to one node's client port, and fails over to another node without their noticing.
 //
-//	agent.go      lifecycle, and the ACL users that its clients have authenticated as
-//	nodes.go      the node in use, its health check, and when to fail over
+//	agent.go      lifecycle
+//	errors.go     the kinds of failure, and who acts on each
+//	health.go     readiness
+//	nodes.go      the node in use
+//	watch.go      its health check, and the only decision to fail over
 //	search.go     finding the next node
 //	identity.go   which cluster the agent belongs to, and when that changes
-//	conn.go       a connection to a node
-//	user.go       the keyspace with one user's rights, and that user's connection pool
+//	conn*.go      a connection to a node, and opening one
+//	users.go      the ACL users that clients have authenticated as, and the node's limits
+//	user.go       the keyspace with one user's rights
+//	login.go      that user's password and ticket
+//	pool.go       its connections for requests, and retries
 //	writes.go     writes, deduplicated by request id so that resending is safe
-//	reads.go      read batching
-//	events.go     subscriptions: Pub/Sub messages and keyspace events
-//	publishes.go  PUBLISH and SPUBLISH
-//	blocking.go   blocked clients
+//	lanes.go      batching, for reads.go and publishes.go
+//	stream.go     a connection on which the node pushes, for blocking.go and events*.go
 //
-// The other side of the connection is in package resp (agent_commands.go) and package cluster
+// The other side of the connection is in package resp (agent_*.go) and package cluster
 // (write_agent.go).
 package agent
 
@@ -32,7 +36,6 @@ import (
 	"time"
 
 	"holdfast/cluster/lograte"
-	"holdfast/cluster/outbox"
 	"holdfast/cluster/socket"
 	"holdfast/fsm"
 )
@@ -65,14 +68,14 @@ type Agent struct {
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup
 
-	mu     sync.Mutex
-	users  map[credentials]*User
-	rights atomic.Pointer[fsm.Users] // of all users
+	mu    sync.Mutex
+	users map[credentials]*User
+	spare map[string][]*User // those without clients, by name; the one that has been so longest first
 
-	maxStaged atomic.Int64 // see LearnRights
+	rights    atomic.Pointer[fsm.Users] // of all users
+	limits    atomic.Pointer[limits]
+	anonymous atomic.Bool // the agent's own user is "default", without a password
 }
-
-type credentials struct{ name, password string }
 
 // Open starts an agent. It does not wait for the cluster.
 func Open(config Config) (*Agent, error) {
@@ -88,96 +91,36 @@ func Open(config Config) (*Agent, error) {
 	if config.Dial == nil {
 		config.Dial = socket.Dial
 	}
-	a := &Agent{config: config, limitedLog: lograte.Limit(config.Logger), users: map[credentials]*User{}}
+	a := &Agent{config: config, limitedLog: lograte.Limit(config.Logger), users: map[credentials]*User{}, spare: map[string][]*User{}}
 	a.slots = make(chan struct{}, cmp.Or(config.MaxConns, math.MaxInt32))
 	a.rights.Store(&fsm.Users{})
+	a.limits.Store(&limits{})
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.nodes = newNodes(a)
-	a.User = a.user(credentials{name: config.User})
+	a.User = a.join(credentials{name: config.User, own: true}, true)
+	notify(a.wakeKeeper)
 	a.wg.Go(a.nodes.run)
 	a.wg.Go(a.tick)
 	return a, nil
-}
-
-// user returns the keyspace for a user whose password has been checked.
-func (a *Agent) user(who credentials) *User {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	u := a.users[who]
-	if u == nil {
-		u = newUser(a, who)
-		a.users[who] = u
-		a.wg.Go(u.sendWrites)
-	}
-	u.clients++
-	return u
-}
-
-// allUsers returns the users in any order.
-func (a *Agent) allUsers() []*User {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	users := make([]*User, 0, len(a.users))
-	for _, u := range a.users {
-		users = append(users, u)
-	}
-	return users
 }
 
 // tick gives up requests that have waited too long, and closes connections that are not needed any more.
 func (a *Agent) tick() {
 	ticker := time.NewTicker(50 * time.Millisecond)
 	defer ticker.Stop()
+	health := healthLog{ready: time.Now()}
 	for {
 		select {
 		case now := <-ticker.C:
 			for _, u := range a.allUsers() {
 				u.outbox.Expire(now)
-				u.closeIdle(now.Add(-idleTime), 1)
+				u.pool.closeIdle(now.Add(-idleTime), 1)
 			}
 			a.forgetUsers(now)
+			health.update(a, now)
 		case <-a.ctx.Done():
 			return
 		}
-	}
-}
-
-// userTime is how long a user without clients is kept. An application may log in for each request.
-const userTime = time.Minute
-
-// forgetUsers ends users that have had no client for a while.
-func (a *Agent) forgetUsers(now time.Time) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for who, u := range a.users {
-		if u.clients > 0 || now.Sub(u.last) < userTime {
-			continue
-		}
-		delete(a.users, who)
-		a.wg.Go(func() {
-			ctx, cancel := context.WithTimeout(a.ctx, time.Second)
-			defer cancel()
-			u.close(ctx)
-		})
-	}
-}
-
-// learnRights takes what a node says of a user.
-func (a *Agent) learnRights(user *fsm.User) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	known := a.rights.Load()
-	if old := known.Get(user.Name); old != nil && old.String() == user.String() {
-		return
-	}
-	lines := []string{user.String()}
-	for _, other := range known.All() {
-		if other.Name != user.Name {
-			lines = append(lines, other.String())
-		}
-	}
-	if users, err := fsm.ParseUsers(lines); err == nil {
-		a.rights.Store(users)
 	}
 }
 
@@ -189,18 +132,16 @@ func (a *Agent) Close() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
+	var closing sync.WaitGroup
 	for _, u := range users {
-		u.close(ctx)
+		closing.Go(func() { u.close(ctx) })
 	}
+	closing.Wait()
 	a.cancel()
 	present, _ := a.nodes.state()
 	a.nodes.replace(present, nil)
 	a.wg.Wait()
 }
-
-// isAnswer reports whether an error is the answer of a node. After any other error the connection is of no
-// use, and it is not known whether the node has done what it was asked.
-func isAnswer(err error) bool { return err == nil || errors.As(err, new(*outbox.Error)) }
 
 func newSecret() []byte {
 	secret := make([]byte, 32)
@@ -214,9 +155,4 @@ func notify(wake chan struct{}) {
 	case wake <- struct{}{}:
 	default:
 	}
-}
-
-func hasCode(err error, codes ...string) bool {
-	answer, ok := errors.AsType[*outbox.Error](err)
-	return ok && slices.Contains(codes, answer.Code())
 }

@@ -2,85 +2,112 @@ package agent
 
 import (
 	"context"
+	"sync"
+	"time"
 
+	"holdfast/cluster/outbox"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
 )
 
-// Await runs a command such as BLPOP: see outbox.Awaiting. The client keeps its place in the line when the node of this
-// agent dies, and gets its element once.
+// blocking has a user's clients in Await.
+type blocking struct {
+	awaiting outbox.Awaiting
+	wake     chan struct{} // the user has another incarnation
+
+	mu      sync.Mutex
+	clients map[uint64]context.CancelCauseFunc // by number
+	last    time.Time                          // when the last one left
+	hearing bool                               // hearAnswers runs
+}
+
+// Await runs a command such as BLPOP, for as long as its own timeout says: see outbox.Awaiting. The client keeps its place in the
+// line when the node of this agent dies, and gets its element once.
 func (u *User) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.Reply, error) {
-	u.hearing.Do(func() { u.agent.wg.Go(u.hearAnswers) })
+	b := &u.blocking
 	ctx, cancel := context.WithCancelCause(ctx)
-	u.mu.Lock()
-	u.blocked[number] = cancel
-	u.mu.Unlock()
+	defer cancel(nil)
+	b.mu.Lock()
+	b.clients[number] = cancel
+	if !b.hearing {
+		b.hearing = true
+		u.agent.wg.Go(u.hearAnswers)
+	}
+	b.mu.Unlock()
 	defer func() {
-		u.mu.Lock()
-		delete(u.blocked, number)
-		u.mu.Unlock()
-		cancel(nil)
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		delete(b.clients, number)
+		b.last = time.Now()
 	}()
-	return u.awaiting.Await(ctx, number, call)
+	return b.awaiting.Await(ctx, number, call)
 }
 
 // unblock ends the commands of all blocked clients with an error.
-func (u *User) unblock(why error) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	for _, cancel := range u.blocked {
+func (b *blocking) unblock(why error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, cancel := range b.clients {
 		cancel(why)
 	}
 }
 
-func (u *User) writeCommand(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
-	replies, err := u.outbox.Write(ctx, []fsm.Request{{Calls: []fsm.Call{call}}}, 0)
-	if err != nil {
-		return nil, err
+// isIdle reports whether no client has been blocked for a while. If last is set, hearAnswers has to end then.
+func (b *blocking) isIdle(last bool) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	idle := len(b.clients) == 0 && time.Since(b.last) > idleTime
+	if idle && last {
+		b.hearing = false
 	}
-	return replies[0], nil
+	return idle
 }
 
-// hearAnswers hears what clients that have waited get. That needs a connection of its own.
+// hearAnswers hears what blocked clients get, on a connection of its own. While it has none, the clients poll: the keyspace keeps
+// their answers, so none is lost or late.
 func (u *User) hearAnswers() {
-	ctx := u.ctx
-	for ctx.Err() == nil {
-		incarnation := u.outbox.Incarnation()
-		if incarnation == 0 { // the first client registers this agent
-			sleep(ctx, checkInterval)
+	b := &u.blocking
+	for pause := backoff(0); u.ctx.Err() == nil && !b.isIdle(true); {
+		if !u.outbox.Registered() { // the first client registers this agent
+			sleep(u.ctx, checkInterval)
 			continue
 		}
-		c, err := u.connect(ctx)
-		if err != nil {
-			sleep(ctx, slowAnswer)
-			continue
+		c, err := u.connect(u.ctx)
+		if err == nil {
+			err = u.hearAnswersAt(c)
 		}
-		u.answers.Store(c)
-		stop := context.AfterFunc(ctx, func() { c.Close() })
-		var e wire.Encoder
-		e.Bytes(u.secret.Load().([]byte))
-		e.Uint(incarnation)
-		err = c.send("AGENT", []byte("AWAIT"), e.Buf)
-		u.awaiting.Again() // the node before may have had an answer
-		for err == nil && u.outbox.Incarnation() == incarnation {
-			var message []byte
-			if message, err = c.receive(); err == nil {
-				d := wire.Decoder{Buf: message}
-				number, reply := d.Uint(), d.Bytes()
-				if err = d.Err; err == nil {
-					u.awaiting.Hear(number, reply)
-				}
-			}
-		}
-		if !stop() {
-			err = nil // this says nothing about the node
-		}
-		u.agent.drop(c, err)
-		for hasCode(err, "FORGOTTEN") && u.outbox.Incarnation() == incarnation && ctx.Err() == nil {
-			sleep(ctx, checkInterval) // the next client registers this agent
-		}
-		if err != nil && isAnswer(err) {
-			sleep(ctx, checkInterval)
+		switch {
+		case isBroken(err):
+			pause.wait(u.ctx, c.node)
+		case err != errStreamOver:
+			b.awaiting.Again()
+			sleep(u.ctx, dialPause)
 		}
 	}
+}
+
+func (u *User) hearAnswersAt(c *conn) error {
+	b, incarnation, begun := &u.blocking, u.outbox.Incarnation(), false
+	tell := func(bool) error {
+		if u.outbox.Incarnation() != incarnation || b.isIdle(false) {
+			return errStreamOver
+		}
+		if begun {
+			c.resp.AddWords("HELLO") // needs no permission, and its reply is no string
+			return c.flush()
+		}
+		begun = true
+		defer b.awaiting.Again() // the connection before may have had an answer
+		e := wire.Encoder{Buf: u.identity()}
+		e.Uint(incarnation)
+		return c.tell("AWAIT", e.Buf)
+	}
+	return u.stream(c, b.wake, tell, func(message []byte) error {
+		d := wire.Decoder{Buf: message}
+		number, reply := d.Uint(), d.Bytes()
+		if d.Err == nil {
+			b.awaiting.Hear(number, reply)
+		}
+		return d.Err
+	})
 }

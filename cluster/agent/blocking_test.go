@@ -45,7 +45,9 @@ func serveConn(nc net.Conn, answer func(kind, message string) string) {
 		if args[0] == "AUTH" {
 			args[0], args[1] = "AGENT", args[0]
 		}
-		if args[0] == "AGENT" {
+		if args[0] == "AGENT" && args[1] == "PULSE" { // these nodes are of protocol 1: test/sim has the present ones
+			reply = "-ERR unknown subcommand 'PULSE'. Try AGENT HELP."
+		} else if args[0] == "AGENT" {
 			if reply = answer(args[1], args[2]); reply[0] != '-' {
 				reply = "$" + strconv.Itoa(len(reply)) + "\r\n" + reply
 			}
@@ -111,7 +113,7 @@ func openWithLog(t *testing.T, address string, dial func(string, time.Duration) 
 	return a
 }
 
-// The cluster forgets an agent that does nothing for a minute. The agent does not ask again and again for answers to
+// An agent that the cluster has forgotten does not ask again and again for answers to
 // clients that it does not have.
 func TestForgottenAgentIsQuiet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -120,6 +122,10 @@ func TestForgottenAgentIsQuiet(t *testing.T) {
 			switch kind {
 			case "OPEN":
 				return opened()
+			case "REGISTER":
+				return "\x07"
+			case "WRITE":
+				return "\x01\x05+OK\r\n"
 			case "AWAIT":
 				asked.Add(1)
 				return "-FORGOTTEN this agent is no longer registered with the cluster"
@@ -127,12 +133,14 @@ func TestForgottenAgentIsQuiet(t *testing.T) {
 			return "-ERR unexpected"
 		})
 		a := openWithPassword(t, "", node, "n1:1")
-		a.secret.Store(newSecret())
-		a.outbox.Register(7)
-		a.wg.Go(a.hearAnswers)
+		if _, err := a.Await(t.Context(), 1, command("BLPOP q 0")); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * idleTime)
+		before := asked.Load()
 		time.Sleep(time.Minute)
-		if n := asked.Load(); n != 1 {
-			t.Errorf("it has asked %d times", n)
+		if n := asked.Load(); before == 0 || n != before {
+			t.Errorf("it has asked %d times, and %d times more", before, n-before)
 		}
 	})
 }

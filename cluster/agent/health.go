@@ -1,24 +1,61 @@
 package agent
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+	"time"
+)
 
 // Health is what probes and monitoring see of an agent.
 type Health struct {
-	HasNode   bool
-	Err       error // why commands would wait or fail; nil if the agent is ready
-	Failovers int64 // times that it has lost or left a node
+	HasNode         bool
+	Err             error // why commands would wait or fail; nil if the agent is ready
+	Failovers       int64 // times that it has lost or left a node
+	PasswordRefused bool  // the agent may still serve on its ticket, but would not after a restart
 }
 
-// Health asks no node. An agent whose own user is refused counts as ready, because its clients may log in themselves.
+// Health asks no node. An agent that was given no credentials counts as ready although the nodes refuse it, because it is meant
+// for clients that log in themselves.
 func (a *Agent) Health() Health {
+	refused := !a.LoggedIn() && !a.anonymous.Load()
+	stuck := a.watcher().writes.stuck.Load()
 	s := a.nodes
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h := Health{HasNode: s.current != nil, Failovers: s.left}
-	if !h.HasNode {
+	h := Health{HasNode: s.current != nil, Failovers: s.left, PasswordRefused: refused || a.rotated.Load() && !a.anonymous.Load()}
+	switch {
+	case !h.HasNode:
 		h.Err = errors.New("the agent cannot reach a node")
-	} else if s.accepted.Load() && !s.said.hasLeader {
+	case refused:
+		h.Err = errors.New("the nodes refuse the agent's user or password")
+	case !s.accepted.Load() && a.LoggedIn():
+		h.Err = errors.New("the agent's node has not answered its login yet")
+	case s.accepted.Load() && !s.said.hasLeader:
 		h.Err = errors.New("the agent's node knows no leader")
+	case stuck != nil:
+		h.Err = fmt.Errorf("the agent's writes fail: %w", *stuck)
 	}
 	return h
+}
+
+// unreadyAfter is how long an agent has to be unready before it logs that. A failover is shorter.
+const unreadyAfter = 2 * time.Second
+
+// healthLog logs the changes of an agent's readiness.
+type healthLog struct {
+	ready  time.Time // when it last was
+	reason string    // that was logged since then
+}
+
+func (l *healthLog) update(a *Agent, now time.Time) {
+	switch err := a.Health().Err; {
+	case err == nil:
+		if l.reason != "" {
+			a.config.Logger.Info("the agent is ready")
+		}
+		*l = healthLog{ready: now}
+	case now.Sub(l.ready) >= unreadyAfter && err.Error() != l.reason:
+		l.reason = err.Error()
+		a.config.Logger.Warn("the agent is not ready", "reason", err)
+	}
 }

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,28 +10,6 @@ import (
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/status"
 )
-
-var errNoMember = errors.New("it is not a member of a cluster yet")
-
-// identify sets c.cluster, or leaves it empty if the node cannot say. Nodes before cluster version 3 report their cluster
-// only in CLUSTER INFO, which the user may lack the right to run.
-func (c *conn) identify() error {
-	id, named := c.welcome.cluster, c.welcome.namesCluster
-	if !named {
-		c.SetDeadline(time.Now().Add(busyTimeout)) // CLUSTER INFO waits for a running script
-		info, err := c.do("CLUSTER", []byte("INFO"))
-		if !isAnswer(err) {
-			return err
-		}
-		_, id, named = strings.Cut(string(info), "\ncluster_id:")
-		id, _, _ = strings.Cut(id, "\r")
-	}
-	if named && id == "" {
-		return errNoMember // and may become a member of any
-	}
-	c.cluster = id
-	return nil
-}
 
 // stranger is what a login has revealed of a node that is not in the agent's cluster. A search cannot find that out itself at a
 // node that refuses the agent's own user.
@@ -57,7 +34,7 @@ func (s *nodes) admit(n *node, c *conn, err error) error {
 	case c.cluster != "" && c.cluster != s.cluster:
 		c.Close()
 		s.strangers[n.address] = stranger{c.cluster, time.Now()}
-		return fmt.Errorf("it belongs to cluster %s, not to %s", c.cluster, s.cluster)
+		return unfitError{fmt.Errorf("it belongs to cluster %s, not to %s", c.cluster, s.cluster)}
 	}
 	c.cluster = s.cluster
 	clear(s.strangers)
@@ -95,7 +72,7 @@ func (s *nodes) adopt(cluster string) {
 		s.agent.config.Logger.Warn("all nodes belong to a new cluster; switching to it", "old", old, "new", cluster)
 	}
 	for _, u := range s.agent.allUsers() {
-		u.unblock(outbox.ErrUncertain) // the old cluster may have served them
+		u.blocking.unblock(outbox.ErrUncertain) // the old cluster may have served them
 	}
 }
 

@@ -117,7 +117,8 @@ func testReplacedPassword(t *testing.T) {
 	}{{"old", true}, {"new", false}} {
 		password.Store(test.now)
 		n, _ := a.nodes.state()
-		a.nodes.leave(n, errNoNode)
+		n.report(errNoMember)
+		synctest.Wait()
 		if _, err := u.ask(t.Context(), "CALL", nil); isRefusal(err) == test.loggedIn || u.LoggedIn() != test.loggedIn {
 			t.Errorf("the password is %s: got %v, and the user is logged in: %v", test.now, err, u.LoggedIn())
 		}
@@ -156,7 +157,8 @@ func testReplacedPasswordDuringWrite(t *testing.T) {
 		<-arrived
 		password.Store("new")
 		n, _ := a.nodes.state()
-		a.nodes.leave(n, errNoNode)
+		n.report(errNoMember)
+		<-n.used.Done()
 	}()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -172,10 +174,11 @@ type instantConn struct {
 	closed atomic.Bool
 }
 
-func (c *instantConn) Write(b []byte) (int, error) { return len(b), nil }
-func (c *instantConn) Read(b []byte) (int, error)  { return copy(b, "+OK\r\n"), nil }
-func (c *instantConn) SetDeadline(time.Time) error { return nil }
-func (c *instantConn) Close() error                { c.closed.Store(true); return nil }
+func (c *instantConn) Write(b []byte) (int, error)      { return len(b), nil }
+func (c *instantConn) Read(b []byte) (int, error)       { return copy(b, "+OK\r\n"), nil }
+func (c *instantConn) SetReadDeadline(time.Time) error  { return nil }
+func (c *instantConn) SetWriteDeadline(time.Time) error { return nil }
+func (c *instantConn) Close() error                     { c.closed.Store(true); return nil }
 
 // A connection stays open when the command has ended for which it was opened: the next command uses it. It may end before
 // anything else had a processor.
@@ -185,7 +188,9 @@ func TestConnectionOutlivesCommand(t *testing.T) {
 			nc := &instantConn{}
 			n := newNode("n1:1")
 			ctx, cancel := context.WithCancel(t.Context())
-			_, err := reach(ctx, n, &Config{Dial: func(string, time.Duration) (net.Conn, error) { return nc, nil }}, func(*conn) error { return nil })
+			a := &Agent{config: Config{Dial: func(string, time.Duration) (net.Conn, error) { return nc, nil }}}
+			a.nodes = newNodes(a)
+			_, err := a.reach(ctx, n, false, func(*conn) error { return nil })
 			if err != nil {
 				t.Fatal(err)
 			}

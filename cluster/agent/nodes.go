@@ -2,11 +2,9 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -27,9 +25,9 @@ const (
 	busyTime      = 10 * time.Second       // how long they count as busy after a late answer
 	idleInterval  = time.Second            // between such questions while nothing waits
 	quickLogin    = 200 * time.Millisecond // after which the agent uses a node that has not answered to its password yet
-	loginInterval = 5 * time.Second        // between two logins if the nodes refuse the agent's own user
+	loginInterval = 5 * time.Second        // between two logins at a node that refuses the agent
 	leaderless    = 300 * time.Millisecond // after which the agent looks for a node that knows a leader
-	avoidedDelay  = 50 * time.Millisecond  // by which the agent asks a node later than the others: see avoid
+	avoidedDelay  = 50 * time.Millisecond  // by which the agent asks a node later than the others if it lacked messages
 	avoidedTime   = time.Second            // for how long it does so
 	longestPause  = 500 * time.Millisecond // between two attempts to find a node
 )
@@ -38,7 +36,7 @@ const (
 type nodes struct {
 	agent    *Agent
 	busy     atomic.Int64                 // Unix nanoseconds until when the nodes count as busy: see awaitLate
-	accepted atomic.Bool                  // the last login of the agent's own user at a node in use succeeded
+	accepted atomic.Bool                  // the last login of a monitor was not refused
 	noNode   atomic.Pointer[outbox.Error] // what clients get while there is no node
 
 	mu        sync.Mutex
@@ -53,15 +51,15 @@ type nodes struct {
 
 // node is a node for the time in which the agent uses it.
 type node struct {
-	address     string
-	endpoint    atomic.Pointer[string] // the IP address and port that address led to: see reach
-	cluster     string                 // that the agent has to adopt for this node
-	refusal     error                  // why the search got no monitor
-	used        context.Context        // ends when the agent does not use it any more
-	leave       context.CancelFunc
-	dialTimeout time.Duration // for the answers to a new connection
-	heard       atomic.Int64  // Unix nanoseconds: when it has last sent something
-	monitor     *conn         // only for the question whether the node is alive; nil if the agent's own user cannot log in
+	address  string
+	endpoint atomic.Pointer[string] // the IP address and port that address led to: see reach
+	cluster  string                 // that the agent has to adopt for this node
+	found    attempt                // of the search
+	used     context.Context        // ends when the agent does not use it any more
+	leave    context.CancelFunc
+	reports  chan error   // see report
+	fullAt   atomic.Int64 // Unix nanoseconds: when it last refused a connection because of maxclients
+	monitor  *conn        // only for the question whether the node is alive; nil if no user can log in
 
 	mu    sync.Mutex
 	conns map[*conn]struct{} // nil when the agent does not use the node any more
@@ -69,7 +67,7 @@ type node struct {
 
 func newNode(address string) *node {
 	used, leave := context.WithCancel(context.Background())
-	return &node{address: address, dialTimeout: dialTimeout, used: used, leave: leave, conns: map[*conn]struct{}{}}
+	return &node{address: address, reports: make(chan error, 1), used: used, leave: leave, conns: map[*conn]struct{}{}}
 }
 
 func newNodes(a *Agent) *nodes {
@@ -105,7 +103,20 @@ func (s *nodes) wait(ctx context.Context) (*node, error) {
 	}
 }
 
-var errNoNode = outbox.NewError("CLUSTERDOWN", "the agent cannot reach a node; the command did not run")
+// whyLate returns the likely cause for a command that has had no answer in time, and did not run.
+func (s *nodes) whyLate() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.current == nil:
+		return s.noNode.Load()
+	case s.accepted.Load() && !s.said.hasLeader:
+		return outbox.ErrNoLeader
+	case time.Since(time.Unix(0, s.current.fullAt.Load())) < 4*dialPause:
+		return errNodeFull
+	}
+	return errNoAnswer
+}
 
 // explain adds a cause that an operator has to remove to the error of clients.
 func (s *nodes) explain(cause string) {
@@ -140,21 +151,6 @@ func (s *nodes) replace(old, n *node) bool {
 	return true
 }
 
-// leave stops using a node.
-func (s *nodes) leave(n *node, why error) {
-	if s.replace(n, nil) && s.agent.ctx.Err() == nil {
-		s.agent.config.Logger.Info("disconnecting from node", "node", n.address, "reason", why)
-	}
-}
-
-// avoid leaves a node that is alive. For a short time, find prefers the others.
-func (s *nodes) avoid(n *node, why error) {
-	s.mu.Lock()
-	s.avoided[n.address] = time.Now().Add(avoidedTime)
-	s.mu.Unlock()
-	s.leave(n, why)
-}
-
 // delay returns when find asks the i-th address. If all nodes are equally near, their order decides.
 func (s *nodes) delay(i int, address string) time.Duration {
 	s.mu.Lock()
@@ -171,18 +167,30 @@ func (s *nodes) delay(i int, address string) time.Duration {
 func (s *nodes) run() {
 	for n := s.find(s.agent.ctx, nil); n != nil; {
 		s.use(n)
-		if n = s.watch(n); n == nil {
+		next, why := s.watch(n)
+		s.leave(n, why)
+		if n = next; n == nil {
 			n = s.find(s.agent.ctx, nil)
 		}
+	}
+}
+
+// leave stops using a node. If that is alive, find prefers the others for a short time.
+func (s *nodes) leave(n *node, why error) {
+	if why == errLacksMessages {
+		s.mu.Lock()
+		s.avoided[n.address] = time.Now().Add(avoidedTime)
+		s.mu.Unlock()
+	}
+	if s.replace(n, nil) && s.agent.ctx.Err() == nil {
+		s.agent.config.Logger.Info("disconnecting from node", "node", n.address, "reason", why)
 	}
 }
 
 // use makes a node that find has returned the one in use.
 func (s *nodes) use(n *node) {
 	s.adopt(n.cluster)
-	if n.refusal != errSlowLogin { // watch tries again
-		s.loggedIn(n, n.monitor, n.refusal)
-	}
+	s.loggedIn(n, n.found)
 	s.agent.config.Logger.Info("using a node", "node", n.address)
 	s.compareVersions(n)
 	s.noNode.Store(errNoNode)
@@ -214,6 +222,7 @@ func (s *nodes) addresses() []string {
 
 // learn takes what a node has said. An address that means "this machine" is of no use on another one.
 func (s *nodes) learn(from *node, said welcome) {
+	s.agent.learn(&said)
 	local := isLocal(from.address)
 	incomplete := slices.Contains(said.nodes, "") // a restarted node lacks the addresses of members that are down
 	said.nodes = slices.DeleteFunc(said.nodes, func(address string) bool { return address == "" || isLocal(address) && !local })
@@ -233,48 +242,6 @@ func isLocal(address string) bool {
 	return host == "" || host == "localhost" || err == nil && (ip.IsLoopback() || ip.IsUnspecified())
 }
 
-// isRefusal reports whether a node has refused a user or its password.
-func isRefusal(err error) bool { return hasCode(err, "NOAUTH", "WRONGPASS") }
-
-// loggedIn takes the outcome of a login of the agent's own user. A node that refuses it is alive, and other users may log
-// in.
-func (s *nodes) loggedIn(n *node, monitor *conn, refusal error) {
-	if n.monitor != monitor {
-		n.close()
-	}
-	n.monitor = monitor
-	s.agent.refused.Store(refusal != nil)
-	s.accepted.Store(refusal == nil)
-	if refusal != nil {
-		s.agent.limitedLog.Warn("the nodes refuse this agent's user; its clients must AUTH themselves", "user", s.agent.name, "reason", refusal)
-		return
-	}
-	s.agent.learnRights(monitor.welcome.user)
-	s.learn(n, monitor.welcome)
-}
-
-// ask asks a node whether it is alive, and what it knows.
-func (s *nodes) ask(ctx context.Context, n *node) error {
-	if n.monitor == nil {
-		c, err := reach(ctx, n, &s.agent.config, func(*conn) error { return nil })
-		if err == nil {
-			c.Close()
-		}
-		return err
-	}
-	n.monitor.SetDeadline(time.Now().Add(s.timeout(answerTimeout)))
-	err := n.monitor.open(&s.agent.config)
-	switch {
-	case err == nil:
-		s.loggedIn(n, n.monitor, nil)
-	case isRefusal(err):
-		s.loggedIn(n, nil, err)
-	default:
-		return err
-	}
-	return nil
-}
-
 func (n *node) hasLeader() bool { return n != nil && n.monitor != nil && n.monitor.welcome.hasLeader }
 
 func (n *node) leads() bool { return n.hasLeader() && n.monitor.welcome.leads }
@@ -282,103 +249,6 @@ func (n *node) leads() bool { return n.hasLeader() && n.monitor.welcome.leads }
 func (n *node) close() {
 	if n != nil && n.monitor != nil {
 		n.monitor.Close()
-	}
-}
-
-// login is the outcome of a login of the agent's own user.
-type login struct {
-	monitor *conn
-	refusal error
-}
-
-// login logs the agent's own user in. The answer may take long, and watch goes on meanwhile.
-func (s *nodes) login(n *node, outcome chan<- login) {
-	monitor, err := dial(s.agent.ctx, n, &s.agent.config, s.agent.credentials, loginTimeout)
-	if err != nil && !isRefusal(err) {
-		return // watch asks whether the node is alive
-	}
-	if stranger := s.admit(n, monitor, err); stranger != err {
-		s.leave(n, stranger)
-		return
-	}
-	select {
-	case outcome <- login{monitor, err}:
-	case <-n.used.Done():
-		(&node{monitor: monitor}).close()
-	}
-}
-
-// watch returns when the agent does not use the node any more. It leaves a node that does not answer in time.
-// It also leaves one that has known no leader for a while, or refuses the agent's user, for a better one, and returns that.
-func (s *nodes) watch(n *node) (next *node) {
-	defer n.close()
-	asked, led, wasLeader := time.Now(), time.Now(), n.leads()
-	logins := make(chan login)
-	var tried time.Time // when the last login began
-	if s.agent.refused.Load() {
-		tried = asked
-	}
-	var better lookout
-	defer better.stop()
-	ticker := time.NewTicker(checkInterval)
-	defer ticker.Stop()
-	for {
-		current, changed := s.state()
-		if current != n {
-			return nil
-		}
-		select {
-		case <-ticker.C:
-		case <-changed:
-			continue
-		case l := <-logins:
-			s.loggedIn(n, l.monitor, l.refusal)
-		case other := <-better.found:
-			s.leave(n, errors.New("it knows no leader, or refuses this agent's user"))
-			return other
-		case <-s.agent.ctx.Done():
-			return nil
-		}
-		if n.monitor == nil && time.Since(tried) > loginInterval {
-			tried = time.Now()
-			s.agent.wg.Go(func() { s.login(n, logins) })
-		}
-		interval := idleInterval
-		if n.waits() > slowAnswer || n.monitor != nil && !n.hasLeader() {
-			interval = slowAnswer
-		}
-		now := time.Now()
-		if now.Sub(asked) < interval {
-			continue
-		}
-		asked = now
-		if err := s.ask(s.agent.ctx, n); err != nil {
-			if monitor := n.monitor; monitor != nil && errors.Is(err, os.ErrDeadlineExceeded) {
-				n.monitor = nil
-				s.agent.wg.Go(func() { s.awaitLate(monitor) })
-			}
-			s.leave(n, err)
-			return nil
-		}
-		switch {
-		case n.hasLeader():
-			led, wasLeader = now, n.leads()
-			better.stop()
-		case n.monitor != nil && (wasLeader || now.Sub(led) > s.timeout(leaderless)), // a deposed leader may be cut off
-			now.Sub(led) > loginInterval:
-			better.start(s, n)
-		}
-	}
-}
-
-// awaitLate waits a little longer for an answer that has not come in time. If it comes, the node was only busy. The next one
-// will soon be as busy, because it gets the same requests. So all nodes get more time for a while: otherwise the agent would
-// take long requests from one to the next, and none would end.
-func (s *nodes) awaitLate(monitor *conn) {
-	defer monitor.Close()
-	monitor.SetDeadline(time.Now().Add(lateAnswer))
-	if _, err := monitor.receive(); err == nil {
-		s.busy.Store(time.Now().Add(busyTime).UnixNano())
 	}
 }
 
@@ -419,13 +289,4 @@ func (n *node) waits() (longest time.Duration) {
 		}
 	}
 	return longest
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }

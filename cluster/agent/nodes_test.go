@@ -40,11 +40,11 @@ func TestGoneClientKeepsNode(t *testing.T) {
 			conn.Close()
 		}
 	}()
-	if _, err := a.connect(ctx, credentials{name: "default"}); err == nil {
+	if _, err := a.connect(ctx, login{}); err == nil {
 		t.Error("connected to a silent node")
 	}
-	if current, _ := a.nodes.state(); current != n {
-		t.Error("the agent has left its node")
+	if current, _ := a.nodes.state(); current != n || len(n.reports) > 0 {
+		t.Error("the agent suspects its node")
 	}
 }
 
@@ -60,6 +60,8 @@ func testForgottenUsers(t *testing.T) {
 			return opened()
 		case "REGISTER":
 			return "\x07"
+		case "WRITE":
+			return "\x01\x05+OK\r\n"
 		case "LISTEN":
 			return "\x02\x00" // positions
 		case "AWAIT":
@@ -76,10 +78,9 @@ func testForgottenUsers(t *testing.T) {
 	if _, err := a.Login(t.Context(), "app", "old password"); err != nil {
 		t.Fatal(err)
 	}
-	if !u.register() {
-		t.Fatal("not registered")
+	if _, err := u.Await(t.Context(), 1, command("BLPOP q 0")); err != nil {
+		t.Fatal(err)
 	}
-	a.wg.Go(u.hearAnswers)
 	if err := u.Subscribe(t.Context(), Subscription{Name: "news"}, 1); err != nil {
 		t.Fatal(err)
 	}

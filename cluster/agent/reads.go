@@ -2,7 +2,8 @@ package agent
 
 import (
 	"context"
-	"sync"
+	"encoding/binary"
+	"math"
 	"time"
 
 	"holdfast/fsm"
@@ -10,49 +11,23 @@ import (
 )
 
 const (
-	readLanes    = 2       // questions with reads that are on their way at the same time
-	maxCalls     = 1024    // in one question, from several clients
-	maxReadBytes = 4 << 20 // of the replies to them
+	readLanes    = 2
+	maxReadBytes = 4 << 20 // of the replies to one message of several clients
 )
-
-// reads collects the reads of all clients of a user. Those that arrive while others are on their way share
-// the next question.
-type reads struct {
-	mu      sync.Mutex
-	waiting []*read
-	lanes   int
-}
-
-type read struct {
-	calls   []fsm.Call
-	replies []fsm.Reply
-	err     error
-	done    chan struct{}
-}
 
 // Read runs commands at a node. They all see the same state.
 func (u *User) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
 	if limit > maxReadBytes || isSlow(calls) {
-		return u.readNow(ctx, calls, limit, false)
+		return u.readAlone(ctx, calls, limit, false)
 	}
-	r := &read{calls: calls, done: make(chan struct{})}
-	u.reads.mu.Lock()
-	u.reads.waiting = append(u.reads.waiting, r)
-	free := u.reads.lanes < readLanes
-	if free {
-		u.reads.lanes++
-	}
-	u.reads.mu.Unlock()
-	if free {
-		u.sendReads()
-	}
-	<-r.done
-	return r.replies, r.err
+	calls = u.agent.fittingCalls(calls)
+	replies, _, err := u.reads.do(ctx, len(calls), encodeCalls(calls))
+	return replies, err
 }
 
 // ReadLocal runs commands on the node's own copy, which may be out of date.
 func (u *User) ReadLocal(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
-	return u.readNow(ctx, calls, limit, true)
+	return u.readAlone(ctx, calls, limit, true)
 }
 
 // isSlow reports whether other reads should not have to wait for these.
@@ -65,75 +40,55 @@ func isSlow(calls []fsm.Call) bool {
 	return false
 }
 
-func callBytes(calls []fsm.Call) (bytes int) {
-	for _, call := range calls {
-		for _, arg := range call.Args {
-			bytes += len(arg)
-		}
-	}
-	return bytes
+// encodeCalls is fsm.AppendCalls without the count, so that the calls of several clients can be joined.
+func encodeCalls(calls []fsm.Call) []byte {
+	e := wire.Encoder{Buf: make([]byte, 0, 64*len(calls))}
+	fsm.AppendCalls(&e, calls)
+	_, header := binary.Uvarint(e.Buf)
+	return e.Buf[header:]
 }
 
-// readNow sends reads in a question of their own. A node that sees no majority may give up sooner than this
-// agent, or sooner than another node.
-func (u *User) readNow(ctx context.Context, calls []fsm.Call, limit int, local bool) ([]fsm.Reply, error) {
+// readAlone sends reads in a message of their own.
+func (u *User) readAlone(ctx context.Context, calls []fsm.Call, limit int, local bool) ([]fsm.Reply, error) {
+	if limit < math.MaxInt { // a transaction needs all its replies
+		calls = u.agent.fittingCalls(calls)
+	}
 	ctx, cancel := context.WithTimeout(ctx, u.agent.config.Timeout)
 	defer cancel()
-	var e wire.Encoder
+	return u.read(ctx, local, limit, len(calls), encodeCalls(calls))
+}
+
+func (u *User) sendReads(ctx context.Context, count int, encoded []byte) ([]fsm.Reply, error) {
+	return u.read(ctx, false, maxReadBytes, count, encoded)
+}
+
+// read asks until ctx ends, because a node that sees no majority may give up sooner than this agent, or than another node.
+func (u *User) read(ctx context.Context, local bool, limit, count int, encoded []byte) ([]fsm.Reply, error) {
+	e := wire.Encoder{Buf: make([]byte, 0, 32+len(encoded))}
 	e.Bool(local)
 	e.Uint(uint64(limit))
-	fsm.AppendCalls(&e, calls)
-	answer, err := u.ask(ctx, "READ", e.Buf)
-	for hasCode(err, "CLUSTERDOWN") && ctx.Err() == nil {
-		sleep(ctx, 2*time.Millisecond)
-		answer, err = u.ask(ctx, "READ", e.Buf)
+	e.Uint(uint64(count))
+	var answer []byte
+	exchange := question("READ", append(e.Buf, encoded...), &answer)
+	_, err := u.retry(ctx, u.take, exchange)
+	for hasCode(err, "CLUSTERDOWN") && u.ctx.Err() == nil {
+		if sleep(ctx, 2*time.Millisecond); ctx.Err() != nil {
+			break
+		}
+		_, err = u.retry(ctx, u.take, exchange)
 	}
 	if err != nil {
 		return nil, err
 	}
-	d := wire.Decoder{Buf: answer}
-	replies := fsm.ReadReplies(&d)
-	return replies, d.Err
+	return decodeReplies(answer, 1)
 }
 
-// sendReads sends the next question. If more reads wait after that, another goroutine goes on, because the
-// caller has to answer its own client.
-func (u *User) sendReads() {
-	r := &u.reads
-	r.mu.Lock()
-	var calls []fsm.Call
-	taken, size := 0, 0
-	for ; taken < len(r.waiting) && len(calls) < maxCalls; taken++ {
-		one := r.waiting[taken].calls
-		if size += callBytes(one); taken > 0 && size > maxBatchBytes {
-			break
-		}
-		calls = append(calls, one...)
+// decodeReplies fails if there are fewer replies than least.
+func decodeReplies(answer []byte, least int) ([]fsm.Reply, error) {
+	d := wire.Decoder{Buf: answer}
+	replies := fsm.ReadReplies(&d)
+	if d.Err != nil || len(replies) < least {
+		return nil, wire.ErrMalformed
 	}
-	batch := r.waiting[:taken:taken]
-	r.waiting = r.waiting[taken:]
-	r.mu.Unlock()
-
-	replies, err := u.readNow(u.ctx, calls, maxReadBytes, false)
-	var again []*read
-	for _, one := range batch {
-		n := min(len(one.calls), len(replies))
-		if one.replies, one.err, replies = replies[:n:n], err, replies[n:]; n == 0 && err == nil {
-			again = append(again, one) // the replies before it were long
-			continue
-		}
-		close(one.done)
-	}
-
-	r.mu.Lock()
-	r.waiting = append(again, r.waiting...)
-	more := len(r.waiting) > 0
-	if !more {
-		r.lanes--
-		r.waiting = nil
-	}
-	r.mu.Unlock()
-	if more {
-		go u.sendReads()
-	}
+	return replies, nil
 }

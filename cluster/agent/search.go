@@ -136,9 +136,9 @@ func (s *nodes) probe(ctx context.Context, address string, delay time.Duration, 
 		delay = min(max(checkInterval, time.Since(begun)/10), longestPause)
 		switch {
 		case n == nil:
-		case n.refusal == errSlowLogin:
+		case errors.Is(n.found.err, errSlowLogin):
 			patience = loginTimeout
-		case n.refusal != nil:
+		case n.found.err != nil:
 			delay = loginInterval // wrong passwords slow down all logins from this host
 		}
 		select {
@@ -152,13 +152,13 @@ func (s *nodes) probe(ctx context.Context, address string, delay time.Duration, 
 // try connects to a node and logs in. It returns nil if no member of a cluster answers.
 func (s *nodes) try(ctx context.Context, address string, patience time.Duration) *node {
 	n := newNode(address)
-	n.dialTimeout = s.timeout(dialTimeout)
-	n.monitor, n.refusal = dial(ctx, n, &s.agent.config, s.agent.credentials, patience)
-	switch err := n.refusal; {
-	case err == nil, err == errSlowLogin:
+	n.found = s.openMonitor(ctx, n, patience)
+	n.monitor = n.found.monitor
+	switch err := n.found.err; {
+	case err == nil, errors.Is(err, errSlowLogin):
 		return n
 	case isRefusal(err):
-		s.agent.limitedLog.Warn("a node refuses this agent's user", "node", address, "user", s.agent.name, "reason", err)
+		s.agent.limitedLog.Warn("a node refuses this agent's user", "node", address, "user", n.found.user.name, "reason", err)
 		return n
 	case ctx.Err() != nil:
 	case err == errNotHoldfast:

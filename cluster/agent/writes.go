@@ -3,15 +3,27 @@ package agent
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"holdfast/cluster/outbox"
+	"holdfast/cluster/respconn"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
 )
 
-// maxBatchBytes limits what several clients send together. A longer command has a message of its own.
-const maxBatchBytes = 1 << 20
+// writes is the state of a user's writes beside the outbox.
+type writes struct {
+	wake     chan struct{}
+	answered atomic.Int64          // Unix nanoseconds: when the cluster last answered a batch or a registration
+	doubted  atomic.Bool           // a write has failed since: see keepWriting
+	recheck  atomic.Bool           // sendWrites has to ask whether the registration still holds
+	stuck    atomic.Pointer[error] // why writes cannot run; nil if they can
+
+	// Only sendWrites uses these.
+	registeredIn string // the cluster that gave the outbox its incarnation
+	pause        backoff
+}
 
 // Write replicates a group of requests. Reads between the writes are in the log here, and not beside it as at
 // a node: if the node dies after it has applied the group, nobody else could run them at their place. The log
@@ -20,6 +32,7 @@ func (u *User) Write(ctx context.Context, group []fsm.Request, _ int) ([]fsm.Rep
 	if reads := u.readsAlone(group); len(reads) > 0 {
 		return u.Read(ctx, reads, maxReadBytes)
 	}
+	group = group[:u.agent.fitting(len(group), func(i int) []fsm.Call { return group[i].Calls })]
 	logged := make([]fsm.Request, 0, len(group))
 	for _, r := range group {
 		if r.Read && isSlow(r.Calls) {
@@ -28,7 +41,23 @@ func (u *User) Write(ctx context.Context, group []fsm.Request, _ int) ([]fsm.Rep
 		r.Read = false
 		logged = append(logged, r)
 	}
-	return u.outbox.Write(ctx, logged, 0)
+	replies, err := u.outbox.Write(ctx, logged, 0)
+	if hasCode(err, "CLUSTERDOWN", "UNCERTAIN") {
+		u.writes.doubted.Store(true)
+		notify(u.wakeKeeper)
+	}
+	if err == outbox.ErrNoLeader {
+		err = u.agent.nodes.whyLate()
+	}
+	return replies, err
+}
+
+func (u *User) writeCommand(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
+	replies, err := u.outbox.Write(ctx, []fsm.Request{{Calls: []fsm.Call{call}}}, 0)
+	if err != nil {
+		return nil, err
+	}
+	return replies[0], nil
 }
 
 // readsAlone returns the reads at the beginning of a group if they have to run without the writes behind
@@ -48,28 +77,28 @@ func (u *User) readsAlone(group []fsm.Request) (calls []fsm.Call) {
 	return calls
 }
 
-func (u *User) wakeWriter() { notify(u.wake) }
-
 // sendWrites sends what is in the outbox: one batch at a time, as a node does.
 func (u *User) sendWrites() {
+	w := &u.writes
 	var memory []byte
 	var delay outbox.Delay
 	for {
 		select {
-		case <-u.wake:
+		case <-w.wake:
 		case <-u.ctx.Done():
 			return
 		}
 		for u.ctx.Err() == nil && u.outbox.WakeAt(1) > 0 {
-			if !u.outbox.Registered() && !u.register() {
+			if w.recheck.Swap(false) || !u.outbox.Registered() {
+				u.register()
 				continue
 			}
-			delay.Wait(u.outbox.WakeAt, u.wake)
+			delay.Wait(u.outbox.WakeAt, w.wake)
 			c := u.connForWrites()
 			if c == nil {
 				continue
 			}
-			b := u.outbox.Take(maxBatchBytes, &memory)
+			b := u.outbox.Take(u.agent.batchBytes(), &memory)
 			if b.ID == 0 {
 				u.put(c)
 				break
@@ -87,14 +116,11 @@ func (u *User) sendWrites() {
 func (u *User) connForWrites() *conn {
 	c, err := u.take(u.ctx)
 	if err != nil {
-		u.outbox.NotRun(0, err)
-		if !u.LoggedIn() && u != u.agent.User { // nobody can ask any more whether the requests have run that were sent before
-			u.outbox.Register(0)
-		}
-		sleep(u.ctx, 2*time.Millisecond)
+		u.outbox.GiveUp(0, err)
 		return nil
 	}
-	if u.registeredIn = cmp.Or(u.registeredIn, c.cluster); u.registeredIn != c.cluster {
+	w := &u.writes
+	if w.registeredIn = cmp.Or(w.registeredIn, c.cluster); w.registeredIn != c.cluster {
 		// An incarnation is a log index of one cluster. Requests that the old one may have run end as uncertain.
 		u.put(c)
 		u.outbox.Register(0)
@@ -105,75 +131,84 @@ func (u *User) connForWrites() *conn {
 
 // send sends a batch, and reports whether the requests have run. If not, they wait again or have an error.
 func (u *User) send(c *conn, b outbox.Batch) bool {
-	var e wire.Encoder
-	e.Bytes(u.secret.Load().([]byte))
+	e := wire.Encoder{Buf: u.identity()}
 	fsm.AppendAgentGroup(&e, b.Again, b.Section)
-	answer, err := c.ask("WRITE", e.Buf)
-	if !isAnswer(err) {
-		u.agent.drop(c, err)
-		u.outbox.Resend(b.ID)
-		return false
-	}
-	u.put(c)
+	var answer []byte
+	err := u.use(u.ctx, c, question("WRITE", e.Buf, &answer))
 	switch {
 	case err == nil:
-		d := wire.Decoder{Buf: answer}
-		u.outbox.Answered(b, outbox.Answer{Replies: fsm.ReadReplies(&d)})
+		u.writes.pause = 0
+		u.writes.stuck.Store(nil)
+		u.writes.answered.Store(time.Now().UnixNano())
+		u.outbox.Answered(b, outbox.Answer{Replies: fsm.ReadReplies(&wire.Decoder{Buf: answer})})
 		return true
-	case hasCode(err, "UNCERTAIN"):
-		u.outbox.Resend(b.ID)
+	case isBroken(err), hasCode(err, "UNCERTAIN"):
+	case err == outbox.ErrDiskFull:
+		u.outbox.NotRun(b.ID, err)
+	case hasCode(err, "CLUSTERDOWN"): // another node may still run them, or the same one later
+		u.outbox.NotRun(b.ID, nil)
 	case hasCode(err, "FORGOTTEN"):
-		u.notRun(b, nil)
+		u.outbox.NotRun(b.ID, nil)
 		u.outbox.Register(0)
-	default:
-		u.notRun(b, err)
+	default: // the batch is at fault, and would hold up all others
+		u.outbox.GiveUp(b.ID, err)
+		return false
 	}
+	u.outbox.Resend(b.ID)
+	u.writes.pause.wait(u.ctx, c.node)
 	return false
 }
 
-// notRun ends the requests of a batch with an error, unless another node may still run them, or the same one
-// later.
-func (u *User) notRun(b outbox.Batch, why error) {
-	if hasCode(why, "CLUSTERDOWN") && why.Error() != outbox.ErrDiskFull.Error() {
-		why = nil
-	}
-	u.outbox.NotRun(b.ID, why)
-	sleep(u.ctx, 2*time.Millisecond)
-	u.outbox.Resend(b.ID)
-}
-
-// register makes the cluster keep the replies to this user's requests. It tries once.
-func (u *User) register() bool {
-	secret := newSecret()
-	u.secret.Store(secret)
-	var e wire.Encoder
-	e.Bytes(secret)
+// register makes the cluster keep the replies to this user's requests. It tries once. A cluster that knows the user's secret
+// answers with the same incarnation.
+func (u *User) register() {
 	begun := time.Now()
-	answer, cluster, err := u.askCluster(u.ctx, "REGISTER", e.Buf)
-	d := wire.Decoder{Buf: answer}
-	if incarnation := d.Uint(); err == nil && incarnation > 0 {
-		u.registeredIn = cluster
-		u.outbox.Register(incarnation)
-		if c := u.answers.Swap(nil); c != nil {
-			c.Close() // it hears the answers for the old one
+	var incarnation uint64
+	_, err := u.pooled(u.ctx, func(c *conn) error {
+		answer, err := c.ask("REGISTER", u.identity())
+		if err != nil {
+			return err
 		}
-		return true
+		if incarnation = (&wire.Decoder{Buf: answer}).Uint(); incarnation == 0 {
+			return wire.ErrMalformed
+		}
+		if incarnation != u.outbox.Incarnation() || c.cluster != u.writes.registeredIn {
+			u.writes.registeredIn = c.cluster
+			u.writes.answered.Store(time.Now().UnixNano())
+			u.outbox.Register(incarnation)
+			notify(u.blocking.wake)
+		}
+		return nil
+	})
+	if err == nil {
+		return
 	}
-	if isAnswer(err) && err.Error() != outbox.ErrNoLeader.Error() {
+	if err != outbox.ErrNoLeader && !u.outbox.Registered() {
 		u.outbox.Refuse(begun, err) // the user may not log in any more, there are too many agents, or there is no node
 	}
 	u.agent.limitedLog.Warn("registration failed; retrying", "user", u.name, "error", err)
 	sleep(u.ctx, slowAnswer)
-	return false
 }
 
-// end makes the cluster forget this user's requests.
-func (u *User) end(ctx context.Context) {
-	if u.outbox.Registered() {
-		var e wire.Encoder
-		e.Bytes(u.secret.Load().([]byte))
-		if _, err := u.ask(ctx, "END", e.Buf); err != nil {
-			u.agent.config.Logger.Warn("deregistration failed; the cluster will expire this agent", "error", err)
-		}
+// keepWriting sends a write without an effect when the user has been quiet, because the cluster would forget its registration
+// and with it its watched keys. It does so too after a write has failed, and the outcome decides whether the agent is ready.
+func (u *User) keepWriting() {
+	w := &u.writes
+	doubted := w.doubted.Swap(false)
+	quiet := u.outbox.Registered() && time.Since(time.Unix(0, w.answered.Load())) >= renewInterval
+	if !u.LoggedIn() || !doubted && !quiet {
+		return
+	}
+	w.recheck.Store(doubted)                                 // after a rollback, a node before protocol 2 does not say that it has forgotten the agent
+	nothing := fsm.Call{Args: respconn.Args("UNAWAIT", "0")} // no client has this number
+	_, err := u.Write(u.ctx, []fsm.Request{{Calls: []fsm.Call{nothing}}}, 0)
+	if err == nil || err == outbox.ErrDiskFull { // reads go on with full disks, and no other agent could do better
+		w.stuck.Store(nil)
+	} else {
+		w.stuck.Store(&err)
+	}
+	if err != nil {
+		w.doubted.Store(true)
+		sleep(u.ctx, idleInterval)
 	}
 }

@@ -3,6 +3,8 @@ package outbox
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io"
 	"strconv"
 	"sync"
 	"time"
@@ -78,7 +80,7 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 		switch {
 		case err == nil:
 		case waits && ctx.Err() != nil:
-			return a.leave(ctx, id)
+			return a.leaveInTime(ctx, id)
 		case waits:
 			go a.leave(ctx, id)
 			if err == ErrNoLeader {
@@ -88,7 +90,7 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 		default:
 			return nil, cmp.Or(context.Cause(ctx), err)
 		}
-		timer := time.NewTimer(checkWaiting)
+		timer := time.NewTimer(nextCheck(call, time.Since(begun)))
 		select {
 		case reply := <-answer:
 			if string(reply) != string(fsm.Dropped) {
@@ -98,10 +100,43 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 		case <-timer.C:
 		case <-ctx.Done():
 			timer.Stop()
-			return a.leave(ctx, id)
+			return a.leaveInTime(ctx, id)
 		}
 		timer.Stop()
 	}
+}
+
+// overdue is how long after its timeout a client asks again, in case the answer was lost.
+const overdue = 250 * time.Millisecond
+
+// nextCheck returns when a client asks again that has waited so far.
+func nextCheck(call fsm.Call, waited time.Duration) time.Duration {
+	timeout, err := fsm.WaitingTime(call.Args)
+	left := int64(timeout) - waited.Milliseconds()
+	if err != nil || timeout == 0 || left > checkWaiting.Milliseconds() {
+		return checkWaiting
+	}
+	return time.Duration(max(left, 0))*time.Millisecond + overdue
+}
+
+// leaveTime is how long a client that has disconnected holds its place at the server while the keyspace is told.
+const leaveTime = time.Second
+
+// leaveInTime is leave. If the cause of ctx is io.EOF, nobody takes the answer, so it does not wait long for one.
+func (a *Awaiting) leaveInTime(ctx context.Context, id []byte) (fsm.Reply, error) {
+	if !errors.Is(context.Cause(ctx), io.EOF) {
+		return a.leave(ctx, id)
+	}
+	left := make(chan struct{})
+	go func() {
+		a.leave(ctx, id)
+		close(left)
+	}()
+	select {
+	case <-left:
+	case <-time.After(leaveTime):
+	}
+	return nil, context.Cause(ctx)
 }
 
 // leave ends the waiting of a client. If it was served just before, it gets the answer after all. Without a leader, the

@@ -392,6 +392,21 @@ func (o *Outbox) NotRun(id uint64, why error) {
 	o.trim()
 }
 
+// GiveUp ends the groups of a batch that no node would take, or those that wait if id is 0. A group that was also in another
+// batch ends as uncertain.
+func (o *Outbox) GiveUp(id uint64, why error) {
+	o.NotRun(id, why)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, g := range o.groups {
+		if g.batch == id && g.sent > 0 && !g.ended {
+			g.end(g.outcomeError())
+		}
+	}
+	o.trim()
+	o.collectWaiting()
+}
+
 // Refuse ends the groups that have waited since a time without being sent. Later ones get an attempt of their own.
 func (o *Outbox) Refuse(since time.Time, why error) {
 	o.mu.Lock()
@@ -417,6 +432,9 @@ func (o *Outbox) Expire(now time.Time) (sent bool) {
 		}
 	}
 	o.trim()
+	if len(o.waiting) > len(o.groups) { // while no batch is taken, ended groups would pile up
+		o.collectWaiting()
+	}
 	return sent
 }
 

@@ -64,6 +64,7 @@ type Member struct {
 	ID        string
 	Bus       string // host:port of the traffic between nodes
 	Client    string // host:port for clients; "" while unknown
+	ClientTLS string // the same with TLS, if that has another port; "" otherwise
 	Voter     bool
 	Leader    bool
 	Self      bool

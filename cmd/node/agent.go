@@ -6,13 +6,14 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net"
 	"os"
 	"runtime"
 	"runtime/debug"
 	"strings"
-	"sync/atomic"
+	"syscall"
 	"time"
 
 	"holdfast/cluster/agent"
@@ -22,7 +23,7 @@ import (
 	"holdfast/cmd/node/internal/proc"
 	"holdfast/cmd/node/internal/typed"
 	"holdfast/cmd/node/internal/web"
-	"holdfast/fsm"
+	"holdfast/cmd/node/sidecar"
 	"holdfast/resp"
 	"holdfast/resp/text"
 )
@@ -106,7 +107,7 @@ func (a *agentCommand) Run() error {
 		}
 		defer probes.Close()
 	}
-	listener := &agentListener{}
+	listener := &sidecar.Link{}
 	upstreamConfig.Listener = listener
 	nodes, err := agent.Open(upstreamConfig)
 	if err != nil {
@@ -114,17 +115,17 @@ func (a *agentCommand) Run() error {
 	}
 	health := nodes.Health
 	if a.MoveFrom != "" {
-		relayConfig.Cluster, relayConfig.Server = upstream{nodes.User}, listener.server.Load
-		listener.relay = move.NewRelay(relayConfig)
-		defer listener.relay.Close()
+		relayConfig.Cluster, relayConfig.Server = sidecar.Upstream(nodes.User), listener.Server
+		relay := move.NewRelay(relayConfig)
+		defer relay.Close()
+		listener.Relay = relay
 		health = func() agent.Health {
 			h := nodes.Health()
-			h.Err = cmp.Or(h.Err, listener.relay.Ready())
+			h.Err = cmp.Or(h.Err, relay.Ready())
 			return h
 		}
 	}
-	server := resp.NewAgent(respConfig, listener.upstream(nodes.User), log)
-	listener.server.Store(server)
+	server := listener.NewServer(respConfig, nodes, log)
 	failed := make(chan error, len(clients)+1)
 	for _, l := range clients {
 		go func() { failed <- server.Serve(l) }()
@@ -154,12 +155,17 @@ func (a *agentCommand) configs(log *slog.Logger) (agent.Config, resp.Config, err
 		a.Listen = "127.0.0.1:6379"
 	}
 	r := resp.DefaultConfig()
+	if a.CommitTimeout <= 0 {
+		return agent.Config{}, r, fmt.Errorf("commit-timeout %v: want more than 0", a.CommitTimeout)
+	}
 	host, port, err := splitPort("listen", a.Listen)
 	if err != nil {
 		return agent.Config{}, r, err
 	}
 	r.Port, r.Bind, r.Build, r.MaxClients, r.ProtectedMode = port, host, version, a.MaxClients, a.ProtectedMode == "yes"
-	r.QueryBufferBytes -= 1 << 20 // a node has the usual limit, also for what the agent adds to a command
+	r.QueryBufferBytes -= 1 << 20 // for a node that does not say its limit: it has the usual one, also for what the agent adds
+	r.CommitTimeout = a.CommitTimeout
+	r.AuthTimeout = min(r.AuthTimeout+a.CommitTimeout, time.Hour) // a login may wait for a node
 	if err := r.Validate(); err != nil {
 		return agent.Config{}, r, err
 	}
@@ -227,16 +233,7 @@ func (a *agentCommand) listen() (clients listeners, err error) {
 	if a.UnixSocket == "" {
 		return clients, nil
 	}
-	if c, err := net.Dial("unix", a.UnixSocket); err == nil {
-		c.Close()
-		clients.Close()
-		return nil, fmt.Errorf("%s is in use", a.UnixSocket)
-	}
-	os.Remove(a.UnixSocket) // left by a process that was killed
-	unix, err := net.Listen("unix", a.UnixSocket)
-	if err == nil {
-		err = os.Chmod(a.UnixSocket, 0o777)
-	}
+	unix, err := listenUnix(a.UnixSocket)
 	if err != nil {
 		clients.Close()
 		return nil, fmt.Errorf("listen for clients: %w", err)
@@ -244,36 +241,28 @@ func (a *agentCommand) listen() (clients listeners, err error) {
 	return append(clients, unix), nil
 }
 
-// upstream is an agent.User in the form that package resp needs.
-type upstream struct{ *agent.User }
-
-func (u upstream) Login(ctx context.Context, name, password string) (resp.Upstream, error) {
-	other, err := u.User.Login(ctx, name, password)
-	return upstream{other}, err
-}
-
-func (u upstream) Subscribe(ctx context.Context, kind uint64, name string, clients int) error {
-	return u.User.Subscribe(ctx, agent.Subscription{Kind: kind, Name: name}, clients)
-}
-
-// agentListener passes on the messages of channels.
-type agentListener struct {
-	server atomic.Pointer[resp.Server]
-	relay  *move.Relay // nil without --move-from
-}
-
-// upstream returns the keyspace of a user's clients.
-func (l *agentListener) upstream(user *agent.User) resp.Upstream {
-	if l.relay != nil {
-		return l.relay.Wrap(upstream{user})
+// listenUnix replaces the socket of a process that was killed, and nothing else.
+func listenUnix(path string) (net.Listener, error) {
+	if info, err := os.Lstat(path); err == nil {
+		if info.Mode().Type() != fs.ModeSocket {
+			return nil, fmt.Errorf("%s exists and is not a socket", path)
+		}
+		c, err := net.Dial("unix", path)
+		if err == nil {
+			c.Close()
+		}
+		if !errors.Is(err, syscall.ECONNREFUSED) {
+			return nil, fmt.Errorf("%s is in use", path)
+		}
+		os.Remove(path)
 	}
-	return upstream{user}
-}
-
-func (l *agentListener) Message(to *agent.User, s agent.Subscription, message fsm.Reply) {
-	if l.relay == nil || !l.relay.Hides(s.Kind, message) {
-		l.server.Load().Deliver(l.upstream(to), s.Kind, s.Name, message)
+	l, err := net.Listen("unix", path)
+	if err != nil {
+		return nil, err
 	}
+	if err := os.Chmod(path, 0o777); err != nil {
+		l.Close()
+		return nil, err
+	}
+	return l, nil
 }
-
-func (l *agentListener) Missed(to *agent.User) { l.server.Load().CutOff(l.upstream(to)) }

@@ -150,7 +150,7 @@ func (s *settings) configs() (cluster.Config, resp.Config, error) {
 	if s.UnsafeClock != "" {
 		c.Clock = wrongClock(s.UnsafeClock)
 	}
-	c.Client, c.Announce = s.Listen, s.Announce
+	c.Client, c.ClientTLS, c.Announce = s.Listen, s.TLSListen, s.Announce
 	if err := c.Validate(); err != nil {
 		return c, resp.Config{}, err
 	}

@@ -22,6 +22,9 @@ func (p *process) serve(node *cluster.Node) *resp.Server {
 	h := p.host
 	config := resp.DefaultConfig()
 	config.ProtectedMode = false
+	if h.world.limits != nil {
+		h.world.limits(&config)
+	}
 	server := resp.New(config, node, h.world.log.logger())
 	node.Listen(server)
 	alive := func() bool { return !p.dead.Load() }

@@ -6,6 +6,7 @@
 //   - operator.go: the faults that people, orchestrators and DHCP make
 //   - world.go: the simulated cluster: hosts, processes, clocks, findings
 //   - agents.go: agents, and how they reach the nodes
+//   - neighbours*_test.go: whole agents with badly behaved clients, which must not disturb the others
 //   - client.go, history.go, journal.go: clients, what they saw, and what the nodes logged
 //   - load_test.go: a cluster under load, for tests that measure pauses (failover_test.go,
 //     disks_test.go)
@@ -44,6 +45,7 @@ type world struct {
 	seed    uint64
 	bugs    bugs
 	alter   func(*cluster.Config) // changes the configuration of the nodes; may be nil
+	limits  func(*resp.Config)    // the same for their client ports
 	network *virtual.Network
 	hosts   []*host
 	agents  []*agentHost

@@ -24,6 +24,7 @@ type end struct {
 	closed   bool      // by its owner
 	dead     bool      // its process has died
 	reset    bool
+	stalled  bool // nothing passes any more, not even the end of the stream
 }
 
 // packet arrives at a certain time. Without data it is the end of the stream.
@@ -68,7 +69,7 @@ func (e *end) poll(b []byte) (n int, wait time.Duration, err error) {
 		return 0, 0, os.ErrDeadlineExceeded
 	}
 	wait = -1
-	if len(e.packets) > 0 && !e.network.stops(e.in) {
+	if len(e.packets) > 0 && !e.stalled && !e.network.stops(e.in) {
 		if first := &e.packets[0]; now.Before(first.at) {
 			wait = first.at.Sub(now)
 		} else if first.data == nil {
@@ -95,8 +96,8 @@ func (e *end) Write(b []byte) (int, error) {
 		return 0, net.ErrClosed
 	case e.reset:
 		return 0, &net.OpError{Op: "write", Net: "tcp", Err: syscall.EPIPE}
-	case len(b) == 0:
-		return 0, nil
+	case len(b) == 0, e.stalled:
+		return len(b), nil
 	case e.peer.dead || e.peer.closed:
 		// The other side does not know this connection. It resets the connection if packets get
 		// through.

@@ -114,14 +114,55 @@ func (n *Network) Mend() {
 
 // BreakConns resets each open connection with some probability.
 func (n *Network) BreakConns(probability float64) {
+	n.breakConns(func(*end) bool { return true }, probability)
+}
+
+// BreakConnsOf is BreakConns for those between a host and others.
+func (n *Network) BreakConnsOf(host string, probability float64) {
+	n.breakConns(func(e *end) bool { return e.host == host && e.peer.host != host }, probability)
+}
+
+func (n *Network) breakConns(which func(*end) bool, probability float64) {
 	n.change(func() {
 		for e := range n.ends {
-			if n.dice.Float64() < probability && e.peer != nil {
+			if n.dice.Float64() < probability && e.peer != nil && which(e) {
 				e.reset, e.peer.reset = true, true
 				e.peer.kick()
 			}
 		}
 	})
+}
+
+// StallConns makes connections between a host and others silent for good, as a middlebox does that has forgotten them. Each that
+// has been idle for a time is hit with some probability. The other hosts notice after their keepalive.
+func (n *Network) StallConns(host string, idle time.Duration, probability float64) {
+	const keepAlive = 30 * time.Second
+	n.change(func() {
+		for e := range n.ends {
+			quiet := time.Since(e.last) >= idle && time.Since(e.peer.last) >= idle
+			if e.host == host && e.peer.host != host && quiet && n.dice.Float64() < probability {
+				e.stalled, e.peer.stalled = true, true
+				time.AfterFunc(keepAlive, func() { n.change(func() { e.peer.reset = true }) })
+			}
+		}
+	})
+}
+
+// Conns counts the connections between a host and others that are open at either end.
+func (n *Network) Conns(host string) int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	open := map[*end]bool{}
+	for e := range n.ends {
+		switch {
+		case e.host == e.peer.host:
+		case e.host == host:
+			open[e] = true
+		case e.peer.host == host:
+			open[e.peer] = true
+		}
+	}
+	return len(open)
 }
 
 // Die ends all connections and listeners of a host. If only the process has died, the kernel

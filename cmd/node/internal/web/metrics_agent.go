@@ -32,7 +32,8 @@ func AgentMetrics(health func() agent.Health, server *resp.Server) http.Handler 
 		h := health()
 		m.server(server)
 		m.gauge("has_node", "Whether the agent uses a node.", flag(h.HasNode))
-		m.gauge("ready", "Whether /readyz succeeds: that node knows a leader.", flag(h.Err == nil))
+		m.gauge("ready", "Whether /readyz succeeds: that node knows a leader, lets the agent in and runs its writes.", flag(h.Err == nil))
+		m.gauge("password_refused", "Whether the nodes refuse the agent's own password. It may still serve, but not after a restart.", flag(h.PasswordRefused))
 		m.counter("failovers_total", "Times that the agent lost or left a node.", float64(h.Failovers))
 	}}.handler()
 }

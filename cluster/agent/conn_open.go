@@ -1,0 +1,231 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"strings"
+	"time"
+
+	"holdfast/cluster/outbox"
+	"holdfast/cluster/respconn"
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// welcome is what a node says of itself and of the user: see agentOpen in package resp.
+type welcome struct {
+	protocol  uint64 // see status.AgentProtocol
+	version   string // of Holdfast
+	user      *fsm.User
+	nodeID    string
+	hasLeader bool
+	leads     bool     // false if the node is too old to say it
+	nodes     []string // where clients reach them
+	commands  uint64   // see fsm.CountCommands; 0 if the node is too old to say it
+	maxStaged int64    // see status.Status
+
+	cluster      string // "" if the node is no member yet
+	namesCluster bool   // false if the node is too old to say it
+
+	maxMessage int               // bytes; 0 if the node is too old to say it
+	settings   map[string]string // that the agent applies to its own clients
+}
+
+// loginTimeout is for the answer to a password. A node answers a wrong one up to five seconds late, and a right one up to
+// a second late if many wrong ones have come from this host: see guesses in package resp.
+const loginTimeout = 6 * time.Second
+
+// dial connects to a node and logs in. A monitor gets no signs of life, because the agent judges the node by its answers there.
+// patience is how long a node without them may take to answer to the password.
+func (a *Agent) dial(ctx context.Context, n *node, who login, monitor bool, patience time.Duration) (*conn, error) {
+	return a.reach(ctx, n, !monitor, func(c *conn) error {
+		if err := a.logIn(c, who, patience); err != nil {
+			return err
+		}
+		if _, err := a.open(c, "CLIENT", "SETNAME", a.config.Name); err != nil { // not every user may set a name
+			return err
+		}
+		return c.identify()
+	})
+}
+
+// reach connects to a node that is alive, and begins something there. It gives up when the agent leaves the node. Only the first
+// connection looks the name up: the others do not wait for a slow name server, and reach the same node if the name stands for
+// several. After an error it returns the closed connection, if there was one, for what the node has said so far.
+func (a *Agent) reach(ctx context.Context, n *node, pulses bool, begin func(*conn) error) (*conn, error) {
+	nc, err := a.config.Dial(*cmp.Or(n.endpoint.Load(), &n.address), dialTimeout)
+	if err != nil {
+		return nil, dialError(err)
+	}
+	if remote, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
+		n.endpoint.CompareAndSwap(nil, new(remote.String()))
+	}
+	c := &conn{socket: &watchedSocket{Conn: nc}, node: n, patience: a.nodes.timeout(dialTimeout)}
+	nc = c.socket
+	if a.config.TLS != nil {
+		nc = tls.Client(nc, a.config.TLS(n.address))
+	}
+	c.resp = respconn.New(nc)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(n.used, cancel)()
+	stop := context.AfterFunc(ctx, func() { c.socket.Close() })
+	if err = c.greet(pulses); err == nil {
+		err = begin(c)
+	}
+	if !stop() && err == nil {
+		err = linkError{ctx.Err()}
+	}
+	if err != nil {
+		c.Close()
+		return c, err
+	}
+	return c, nil
+}
+
+// greet sends the first message, which needs no password. Nodes before protocol 2 answer it with an error, which shows as well
+// that they are alive.
+func (c *conn) greet(pulses bool) error {
+	var e wire.Encoder
+	if pulses {
+		e.Uint(uint64(pulseInterval.Milliseconds()))
+	} else {
+		e.Uint(0)
+	}
+	process, err := c.ask("PULSE", e.Buf)
+	if err != errMaxClients && hasCode(err, "ERR", "NOAUTH") {
+		return nil
+	}
+	c.process, c.pulses = string(process), pulses
+	return err
+}
+
+// login is what a connection logs in with.
+type login struct {
+	credentials
+	secret []byte
+	ticket uint64 // 0 if only the password counts: see User.renewTicket
+}
+
+// logIn prefers the ticket. Unlike the password, it outlives a rotation, and the node does not throttle it.
+func (a *Agent) logIn(c *conn, who login, patience time.Duration) error {
+	var resumed error
+	if who.ticket != 0 && c.process != "" {
+		var e wire.Encoder
+		e.String(who.name)
+		e.Bytes(who.secret)
+		e.Uint(who.ticket)
+		if _, resumed = c.ask("RESUME", e.Buf); !hasCode(resumed, "FORGOTTEN", "CLUSTERDOWN") {
+			return resumed
+		}
+	}
+	auth, err := a.authCommand(who.credentials)
+	if auth == nil {
+		return err
+	}
+	if !c.pulses {
+		defer func(usual time.Duration) { c.patience = usual }(c.patience)
+		c.patience = patience
+	}
+	_, err = c.do(auth...)
+	switch {
+	case errors.Is(err, errSilent):
+		return linkError{errSlowLogin}
+	case isRefusal(err) && hasCode(resumed, "CLUSTERDOWN"): // the node may know the ticket once it has caught up
+		return resumed
+	}
+	return err
+}
+
+// authCommand returns nil if there is nothing to send.
+func (a *Agent) authCommand(who credentials) ([]string, error) {
+	if !who.own {
+		return []string{"AUTH", who.name, who.password}, nil
+	}
+	password, err := a.config.Password()
+	if err != nil {
+		return nil, outbox.NewError("ERR", "the agent cannot log in: "+err.Error())
+	}
+	anonymous := who.name == "default" && password == ""
+	if a.anonymous.Store(anonymous); anonymous {
+		return nil, nil
+	}
+	return []string{"AUTH", who.name, password}, nil
+}
+
+// open asks what the user may do, and what the node knows. A command may precede that in the same round trip, and refused is
+// its error reply.
+func (a *Agent) open(c *conn, command ...string) (refused, err error) {
+	if len(command) > 0 {
+		c.resp.AddWords(command...)
+	}
+	answer, err := c.ask("OPEN", []byte(a.config.Source))
+	if len(command) > 0 && !isBroken(err) {
+		refused = err
+		answer, err = c.receive()
+	}
+	if err != nil {
+		return refused, err
+	}
+	said, err := readWelcome(answer)
+	if err != nil {
+		return refused, linkError{err}
+	}
+	c.welcome = said
+	return refused, nil
+}
+
+func readWelcome(answer []byte) (w welcome, err error) {
+	d := wire.Decoder{Buf: answer}
+	w = welcome{protocol: d.Uint(), version: d.String()}
+	line := d.String()
+	w.nodeID, w.hasLeader = d.String(), d.Bool()
+	for range d.Count() {
+		w.nodes = append(w.nodes, d.String())
+	}
+	if d.Left() > 0 {
+		w.commands = d.Uint()
+	}
+	if w.namesCluster = d.Left() > 0; w.namesCluster {
+		w.cluster = d.String()
+	}
+	w.leads = d.Left() > 0 && d.Bool()
+	if d.Left() > 0 {
+		w.maxStaged = int64(d.Uint())
+	}
+	if d.Left() > 0 {
+		w.maxMessage, w.settings = int(d.Uint()), map[string]string{}
+		for range d.Count() {
+			name := d.String()
+			w.settings[name] = d.String()
+		}
+	}
+	if d.Err != nil {
+		return w, d.Err
+	}
+	w.user, err = fsm.ParseUser(line)
+	return w, err
+}
+
+// identify sets c.cluster, or leaves it empty if the node cannot say. Nodes before cluster version 3 report their cluster
+// only in CLUSTER INFO, which the user may lack the right to run.
+func (c *conn) identify() error {
+	id, named := c.welcome.cluster, c.welcome.namesCluster
+	if !named {
+		c.patience = busyTimeout // CLUSTER INFO waits for a running script
+		info, err := c.do("CLUSTER", "INFO")
+		if isBroken(err) {
+			return err
+		}
+		_, id, named = strings.Cut(string(info), "\ncluster_id:")
+		id, _, _ = strings.Cut(id, "\r")
+	}
+	if named && id == "" {
+		return errNoMember // and may become a member of any
+	}
+	c.cluster = id
+	return nil
+}

@@ -1,0 +1,100 @@
+package agent
+
+import (
+	"context"
+	"time"
+)
+
+// connect logs a user in at the present node, and tries again for as long as connections break.
+func (a *Agent) connect(ctx context.Context, who login) (*conn, error) {
+	for pause := backoff(0); ; {
+		n, err := a.nodes.wait(ctx)
+		if err != nil {
+			return nil, err
+		}
+		c, err := a.connectTo(ctx, n, who)
+		switch {
+		case !isBroken(err) && !isUnfit(err):
+			return c, err
+		case ctx.Err() != nil:
+			return nil, a.nodes.whyLate()
+		}
+		n.report(err)
+		pause.wait(ctx, n)
+	}
+}
+
+func (a *Agent) connectTo(ctx context.Context, n *node, who login) (*conn, error) {
+	if !a.takeSlot(ctx) {
+		return nil, errNoSlot
+	}
+	c, err := a.dial(ctx, n, who, false, loginTimeout)
+	if err == errMaxClients {
+		n.fullAt.Store(time.Now().UnixNano())
+	}
+	if err = a.nodes.admit(n, c, err); err != nil {
+		<-a.slots
+		return nil, err
+	}
+	c.onClose = func() { <-a.slots }
+	if !n.add(c) {
+		c.Close()
+		return nil, linkError{n.used.Err()}
+	}
+	a.learn(&c.welcome)
+	return c, nil
+}
+
+// takeSlot waits until another connection fits into Config.MaxConns, and closes idle ones to that end.
+func (a *Agent) takeSlot(ctx context.Context) bool {
+	for {
+		select {
+		case a.slots <- struct{}{}:
+			return true
+		default:
+		}
+		if ctx.Err() != nil {
+			return false
+		}
+		for _, u := range a.allUsers() {
+			u.pool.closeIdle(time.Now(), 0)
+		}
+		if len(a.slots) == cap(a.slots) {
+			sleep(ctx, checkInterval)
+		}
+	}
+}
+
+// patience returns how long a connection may be silent while an answer is due. Without signs of life, a slow answer looks like
+// none, so it gets all the time that its command has.
+func (a *Agent) patience(c *conn) time.Duration {
+	if c.pulses {
+		return a.nodes.timeout(silence)
+	}
+	return a.config.Timeout
+}
+
+// backoff is the pause between attempts at one node. It grows from nothing, since most breaks do not repeat.
+type backoff time.Duration
+
+// wait returns early when the agent leaves the node, so a failover costs no pause.
+func (b *backoff) wait(ctx context.Context, n *node) {
+	timer := time.NewTimer(time.Duration(*b))
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		*b = min(2**b+backoff(time.Millisecond), backoff(slowAnswer))
+	case <-n.used.Done():
+		*b = 0
+	case <-ctx.Done():
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,200 @@
+package agent
+
+import (
+	"sync"
+	"time"
+
+	"holdfast/fsm/wire"
+)
+
+// maxMisses is how often in a row the agent tries to resume before it gives the missed messages up.
+const maxMisses = 3
+
+// retention is how long nodes keep messages: see recent in package resp.
+const retention = 10 * time.Second
+
+// listener keeps a user's subscriptions at the present node. When its connection is lost, the next one first gets what was missed:
+// see recent in package resp.
+type listener struct {
+	*User
+	misses int
+
+	mu         sync.Mutex
+	received   positions // nil until a node has confirmed the subscriptions
+	heard      time.Time // when a connection that had all messages last got something
+	node       *node     // of that connection
+	complete   bool      // the present connection has all messages so far
+	unanswered int       // messages on the present connection
+}
+
+// listen runs while the user has subscriptions.
+func (u *User) listen() {
+	l := &listener{User: u}
+	for pause := backoff(0); u.ctx.Err() == nil && !u.events.isIdle(0, true); {
+		c, err := u.connect(u.ctx)
+		if err == nil {
+			err = l.listenAt(c)
+		}
+		switch {
+		case err == errStreamOver:
+			l.received = nil
+		case err == errMaxClients, hasCode(err, "CLUSTERDOWN"):
+			sleep(u.ctx, dialPause)
+		case isBroken(err) && (c.pulses || l.complete || c.node.used.Err() != nil || l.mayRetry()):
+			// A node before protocol 2 closes the connection over a long message, and again when it repeats that.
+			pause.wait(u.ctx, c.node)
+		case hasCode(err, "MISSED") && (c.pulses || c.node != l.node) && time.Since(l.heard) < retention && l.mayRetry():
+			c.node.report(errLacksMessages)
+			sleep(c.node.used, silence)
+		default:
+			l.giveUp(err)
+		}
+	}
+}
+
+func (l *listener) mayRetry() bool {
+	l.misses++
+	return l.misses <= maxMisses
+}
+
+// giveUp disconnects all subscribers, because messages are lost or the user may not listen any more.
+func (l *listener) giveUp(why error) {
+	l.received, l.misses = nil, 0
+	if !hasCode(why, "MISSED") && !isBroken(why) { // otherwise new subscribers can start afresh
+		l.events.take(false)
+		l.events.settle(why)
+	}
+	l.agent.config.Listener.Missed(l.User)
+	l.agent.limitedLog.Warn("disconnecting subscribers", "user", l.name, "reason", why)
+	sleep(l.ctx, checkInterval)
+}
+
+func (l *listener) listenAt(c *conn) error {
+	l.complete, l.unanswered = false, 0
+	first := true
+	tell := func(ping bool) error {
+		if l.events.isIdle(idleTime, false) {
+			return errStreamOver
+		}
+		if ping {
+			for _, to := range l.events.refusals() { // a client may have been confirmed while the others were ended
+				l.agent.config.Listener.Ended(l.User, to)
+			}
+		}
+		for _, message := range l.update(first, ping) {
+			if err := c.tell("LISTEN", message); err != nil {
+				return err
+			}
+		}
+		first = false
+		return nil
+	}
+	return l.stream(c, l.events.wake, tell, func(message []byte) error { return l.hear(c.node, message) })
+}
+
+// update returns the messages with all that the node does not know yet: see agentListen in package resp. Changes that come while
+// some are unanswered share the next ones. A ping is a message without changes.
+func (l *listener) update(first, ping bool) (messages [][]byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.unanswered > 0 {
+		return nil
+	}
+	changes, resumes := l.events.take(first), first && l.received != nil
+	var body wire.Encoder
+	count := 0
+	finish := func() {
+		var m wire.Encoder
+		if m.Bool(resumes); resumes {
+			m.Uint(uint64(time.Since(l.heard).Milliseconds()))
+			l.received.encode(&m)
+		}
+		m.Uint(uint64(count))
+		messages = append(messages, append(m.Buf, body.Buf...))
+		body.Buf, count = nil, 0
+	}
+	for to, clients := range changes {
+		if count > 0 && !resumes && len(body.Buf)+len(to.Name) > l.agent.batchBytes() { // the node replays for one message only
+			finish()
+		}
+		body.Uint(to.Kind)
+		body.String(to.Name)
+		body.Uint(uint64(clients))
+		count++
+	}
+	if count > 0 || first || ping {
+		finish()
+	}
+	l.unanswered = len(messages)
+	return messages
+}
+
+// The kinds of messages from a node: see agentListen in package resp.
+const (
+	gotMessage byte = iota + 1
+	gotPositions
+	gotLoss
+	gotRefusal
+)
+
+// hear takes a message from the node.
+func (l *listener) hear(from *node, message []byte) error {
+	listener := l.agent.config.Listener
+	d := wire.Decoder{Buf: message}
+	switch kind := d.Byte(); kind {
+	case gotMessage, gotLoss:
+		source, number := d.String(), d.Uint()
+		to, reply := Subscription{d.Uint(), d.String()}, d.Bytes()
+		switch {
+		case d.Err != nil || !l.isNew(source, number, to):
+		case kind == gotMessage:
+			listener.Message(l.User, to, reply)
+		case to.Kind == changesKind:
+			listener.Message(l.User, Subscription{Kind: changesKind}, nil)
+		default:
+			l.agent.limitedLog.Warn("disconnecting the subscribers of one channel: its messages exceed the node's client-output-buffer-limit", "user", l.name)
+			listener.Ended(l.User, to)
+		}
+	case gotRefusal:
+		to, reply := Subscription{d.Uint(), d.String()}, d.Bytes()
+		if d.Err == nil && len(reply) > 0 {
+			l.events.refuse(to, decodeError(reply))
+			listener.Ended(l.User, to)
+		}
+	case gotPositions:
+		if l.confirm(from, &d) { // the node does not say what has changed until now
+			listener.Message(l.User, Subscription{Kind: changesKind}, nil)
+		}
+	default:
+		d.Fail()
+	}
+	return d.Err
+}
+
+// confirm takes the answer to a message of update. It reports whether changes of keys may have been missed before it.
+func (l *listener) confirm(from *node, d *wire.Decoder) (missed bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.received == nil {
+		l.received = positions{}
+	}
+	l.received.merge(d)
+	if l.unanswered--; l.unanswered > 0 {
+		return false
+	}
+	missed = !l.complete && l.node != nil && l.events.wantsChanges()
+	l.complete, l.heard, l.node, l.misses = true, time.Now(), from, 0
+	l.events.settle(nil)
+	notify(l.events.wake)
+	return missed
+}
+
+// isNew notes a message, and reports whether it has not come before.
+func (l *listener) isNew(source string, number uint64, to Subscription) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.complete {
+		l.heard = time.Now()
+	}
+	return l.received.note(source, number, to)
+}

@@ -1,0 +1,52 @@
+package agent
+
+import (
+	"errors"
+	"time"
+)
+
+// pingInterval is how often the agent provokes an answer on a stream. So both ends notice when it is dead, and no middlebox
+// takes it for idle.
+const pingInterval = 500 * time.Millisecond
+
+// errStreamOver ends a stream that is of no more use.
+var errStreamOver = errors.New("the stream is not needed any more")
+
+// stream serves a connection on which the node sends by itself, until that or one of the functions fails. hear gets each
+// string that comes. tell sends what is due: at first, after each wake, and with ping at pingInterval.
+func (u *User) stream(c *conn, wake <-chan struct{}, tell func(ping bool) error, hear func(message []byte) error) (err error) {
+	defer func() { u.drop(c, err) }()
+	c.socket.expect(pingInterval + u.agent.patience(c))
+	failed := make(chan error, 1)
+	go func() {
+		for {
+			message, err := c.receive()
+			if err == nil && message != nil {
+				err = hear(message)
+			}
+			if err != nil {
+				failed <- err
+				return
+			}
+		}
+	}()
+	ticker := time.NewTicker(pingInterval)
+	defer ticker.Stop()
+	for err = tell(false); err == nil; {
+		select {
+		case <-wake:
+			err = tell(false)
+		case <-ticker.C:
+			err = tell(true)
+		case err := <-failed:
+			return err
+		case <-u.ctx.Done():
+			err = errStreamOver
+		}
+	}
+	if !isBroken(err) { // otherwise what has arrived already is still heard
+		c.Close()
+	}
+	<-failed
+	return err
+}

@@ -1,0 +1,74 @@
+package cluster
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"holdfast/fsm"
+)
+
+// A ticket lets an agent open further connections for a user that has logged in, at any node and after the password has
+// changed. It is a registration under a name that only nodes can choose, so it is replicated and expires like an agent's.
+const ticketPrefix = "ticket:"
+
+// maxTicketOrigins is the number of registrations beyond which tickets are not renewed. Writers need the places more.
+const maxTicketOrigins = 2048
+
+func ticketsOf(user string) string {
+	sum := sha256.Sum256([]byte(user))
+	return ticketPrefix + hex.EncodeToString(sum[:16]) + ":"
+}
+
+// RenewTicket prolongs the ticket of an agent with a name for a user, and returns its number, or 0 if it has none. With issue, it
+// creates a missing one.
+func (n *Node) RenewTicket(ctx context.Context, name, user string, issue bool) (ticket uint64, err error) {
+	if len(n.machine.RegisteredNodes()) > maxTicketOrigins {
+		return 0, nil
+	}
+	name = ticketsOf(user) + name
+	if err := n.catchUp(ctx); err != nil {
+		return 0, err
+	}
+	known, ok := n.machine.Registered(agentPrefix + name)
+	switch {
+	case !ok && issue:
+		return n.RegisterAgent(ctx, name, ticketPrefix+user)
+	case !ok:
+		return 0, nil
+	}
+	// The leader keeps what writes. This request is always the same one, so it runs once and leaves a single reply.
+	nothing := fsm.Request{Calls: []fsm.Call{{Args: [][]byte{[]byte("UNWATCH"), []byte("0")}}}}
+	group := fsm.AgentGroup{Agent: name, Incarnation: known.Incarnation, Again: true, Requests: []fsm.Request{nothing}, Numbers: []uint64{1}}
+	_, err = n.WriteForAgent(ctx, group, 1)
+	return known.Incarnation, err
+}
+
+// HasTicket reports whether this node's state has the ticket of an agent for a user.
+func (n *Node) HasTicket(name, user string, ticket uint64) bool {
+	return n.machine.RegisteredAs(ticket) == agentPrefix+ticketsOf(user)+name
+}
+
+// RevokeTickets ends the ticket of an agent for a user, or those of all agents if name is "". It returns when every node that can
+// be reached knows that.
+func (n *Node) RevokeTickets(ctx context.Context, name, user string) error {
+	var all errgroup.Group
+	all.SetLimit(64)
+	prefix, found := agentPrefix+ticketsOf(user)+name, false
+	for registered := range n.machine.RegisteredNodes() {
+		if strings.HasPrefix(registered, prefix) {
+			found = true
+			all.Go(func() error { return n.ForgetAgent(ctx, strings.TrimPrefix(registered, agentPrefix)) })
+		}
+	}
+	if err := all.Wait(); err != nil {
+		return ErrUncertain
+	}
+	if !found {
+		return nil
+	}
+	return n.Settle(ctx)
+}

@@ -1,0 +1,73 @@
+package resp
+
+import (
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// ticket stands in for a password on further connections of an agent: see AgentStore.RenewTicket.
+type ticket struct {
+	name   string // of the agent
+	number uint64 // 0 if the connection has not logged in with a ticket
+}
+
+var (
+	errNoTicket    = fsm.NewError("FORGOTTEN", "this ticket has expired or was revoked")
+	errLaterTicket = fsm.NewError("CLUSTERDOWN", "this node has not caught up with a leader; the command did not run")
+)
+
+// agentTicket renews the ticket of the connection's user, and answers with its number, or 0. A new one takes a password that is
+// valid now, so whoever has lost both cannot get back in. The message is the agent's secret.
+func agentTicket(c *conn, message *wire.Decoder) ([]byte, error) {
+	secret := message.Bytes()
+	if message.Err != nil || len(secret) < 16 {
+		return nil, errAgentMessage
+	}
+	valid := c.user.Enabled && !c.user.NoPass && hasPasswordHash(c.user, c.password)
+	number, err := c.server.node.RenewTicket(c.ctx, agentName(secret), c.user.Name, valid)
+	var e wire.Encoder
+	e.Uint(number)
+	return e.Buf, err
+}
+
+// agentResume logs in with a ticket. The message is
+//
+//	user | secret | ticket
+func agentResume(c *conn, message *wire.Decoder) ([]byte, error) {
+	name := message.String()
+	t := ticket{agentName(message.Bytes()), message.Uint()}
+	if message.Err != nil {
+		return nil, errAgentMessage
+	}
+	current, user := c.server.userState.current.Load(), c.server.user(name)
+	switch {
+	case c.server.accepts(t, user):
+	case current:
+		return nil, errNoTicket
+	default:
+		return nil, errLaterTicket
+	}
+	if err := c.setAuthenticated(true); err != nil {
+		return nil, err
+	}
+	c.provisional, c.password, c.ticket = !current, "", t
+	c.setUser(user)
+	return nil, nil
+}
+
+// accepts reports whether a ticket lets a user in, who may be nil.
+func (s *Server) accepts(t ticket, user *fsm.User) bool {
+	return t.number != 0 && user != nil && user.Enabled && s.node.HasTicket(t.name, user.Name, t.number)
+}
+
+// revokeDeleted ends the tickets of users that were deleted, so that they do not hold for a new user of the same name.
+func (s *Server) revokeDeleted(before, now *fsm.Users) {
+	if s.node == nil || before == nil {
+		return
+	}
+	for _, user := range before.All() {
+		if now.Get(user.Name) == nil {
+			go s.node.RevokeTickets(s.background, "", user.Name) // every node does so, and they expire if all fail
+		}
+	}
+}

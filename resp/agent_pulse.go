@@ -1,0 +1,80 @@
+package resp
+
+import (
+	"sync"
+	"time"
+
+	"holdfast/fsm/wire"
+)
+
+// pulse sends an agent a newline now and then while its request runs. So the agent can tell a slow request from a dead
+// connection, and the node notices an agent that has stopped waiting. The nil pulse does nothing.
+type pulse struct {
+	c        *conn
+	interval time.Duration // 0 sends none
+	timer    *time.Timer
+
+	mu sync.Mutex // keeps a newline from falling into a reply
+	on bool
+}
+
+const (
+	shortestPulse = 50 * time.Millisecond
+
+	// answersSilence is how long an agent may be silent on the connection on which it hears for its blocked clients. Then the
+	// node closes it, so that no element goes to a host that is gone.
+	answersSilence = 2 * time.Second
+)
+
+// agentPulse is the first message of an agent of protocol 2, and needs no login. It has the milliseconds between two signs of
+// life, or 0. The answer is the node's run id.
+func agentPulse(c *conn, message *wire.Decoder) ([]byte, error) {
+	milliseconds := message.Uint()
+	if message.Err != nil || c.pulse != nil || milliseconds > uint64(time.Hour.Milliseconds()) {
+		return nil, errAgentMessage
+	}
+	c.pulse = &pulse{c: c}
+	if milliseconds > 0 {
+		c.pulse.interval = max(time.Duration(milliseconds)*time.Millisecond, shortestPulse)
+	}
+	return []byte(c.server.runID), nil
+}
+
+func (p *pulse) start() {
+	if p == nil || p.interval == 0 || p.c.sub != nil { // another goroutine writes to a subscriber
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.on = true; p.timer == nil {
+		p.timer = time.AfterFunc(p.interval, p.beat)
+	} else {
+		p.timer.Reset(p.interval)
+	}
+}
+
+// stop has to come before anything else is written.
+func (p *pulse) stop() {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.on {
+		p.on = false
+		p.timer.Stop()
+	}
+}
+
+func (p *pulse) beat() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.on {
+		return
+	}
+	if p.c.write([]byte("\n")) != nil {
+		p.c.kill()
+		return
+	}
+	p.timer.Reset(p.interval)
+}

@@ -1,0 +1,236 @@
+package sim
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"net"
+	"regexp"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"holdfast/cluster/agent"
+	"holdfast/cluster/respconn"
+	"holdfast/cmd/node/sidecar"
+	"holdfast/resp"
+)
+
+const (
+	deadline      = 4 * time.Second // the --commit-timeout of the agents, less than that of the nodes
+	adminPassword = "admin's"
+	agentPassword = "agent's"
+
+	nodeBulkBytes   = 256 << 10
+	nodeQueryBytes  = 512 << 10
+	nodePubSubBytes = 128 << 10
+)
+
+// street is a world with passwords, low limits, and whole agents whose clients speak RESP.
+type street struct {
+	*world
+	agent    *wholeAgent
+	password atomic.Pointer[string] // of the user "shop"
+	now      atomic.Pointer[episode]
+	citizens *crowd
+	quiet    atomic.Bool // the citizens send nothing
+}
+
+type episode struct {
+	name string
+	trouble
+}
+
+// inStreet runs a test, and reports what it has found.
+func inStreet(t *testing.T, seed uint64, test func(*street)) {
+	s := &street{world: newWorld(seed, 3, bugs{})}
+	s.now.Store(&episode{name: "none"})
+	s.password.Store(new("first"))
+	s.limits = func(c *resp.Config) {
+		c.RequirePass, c.MaxBulkBytes, c.QueryBufferBytes = adminPassword, nodeBulkBytes, nodeQueryBytes
+		c.PubSubHardBytes, c.PubSubSoftBytes = nodePubSubBytes, nodePubSubBytes/2
+	}
+	for _, h := range s.hosts {
+		h.run()
+	}
+	if s.Ready() {
+		s.admin("ACL", "SETUSER", "agent", "on", ">"+agentPassword, "~*", "&*", "+@all")
+		s.admin("ACL", "SETUSER", "shop", "on", ">first", "~*", "&chat", "&reports", "&room:*", "&admin", "+@all")
+		s.admin("ACL", "SETUSER", "guest", "on", "nopass", "~*", "+@all")
+		s.agent = s.startAgent("10.0.1.1")
+		test(s)
+		s.agent.close()
+	}
+	s.close()
+	for _, text := range s.found() {
+		t.Errorf("HOLDFAST_SEED=%d: %s", seed, text)
+	}
+	if s.Failed() {
+		kept, err := s.keep("")
+		t.Logf("the log is kept in %s (%v)", kept, err)
+	}
+}
+
+func (s *street) fail(kind, format string, args ...any) {
+	s.find("%s, in %s: %.300s", kind, s.now.Load().name, fmt.Sprintf(format, args...))
+}
+
+// wholeAgent is what holdfast agent runs.
+type wholeAgent struct {
+	street *street
+	ip     string
+	nodes  *agent.Agent
+	server *resp.Server
+	dead   atomic.Bool
+}
+
+func (s *street) startAgent(ip string) *wholeAgent {
+	a, link := &wholeAgent{street: s, ip: ip}, &sidecar.Link{}
+	alive := func() bool { return !a.dead.Load() }
+	config := agent.Config{
+		User: "agent", Name: ip, Timeout: deadline, MaxBytes: 64 << 20, Logger: s.log.logger(), Listener: link,
+		Password: func() (string, error) { return agentPassword, nil },
+		Dial: func(to string, timeout time.Duration) (net.Conn, error) {
+			return s.network.Dial(ip, to, timeout, alive)
+		},
+	}
+	for _, h := range s.hosts {
+		config.Nodes = append(config.Nodes, h.setupNow().ip+clientPort)
+	}
+	var err error
+	if a.nodes, err = agent.Open(config); err != nil {
+		panic(err)
+	}
+	limits := resp.DefaultConfig()
+	limits.CommitTimeout = deadline
+	a.server = link.NewServer(limits, a.nodes, s.log.logger())
+	l, err := s.network.Listen(ip, ip+clientPort, alive)
+	if err != nil {
+		panic(err)
+	}
+	go a.server.Serve(l)
+	time.Sleep(200 * time.Millisecond)
+	return a
+}
+
+func (a *wholeAgent) close() {
+	a.server.Close()
+	a.nodes.Close()
+}
+
+// kill ends the agent as SIGKILL does.
+func (a *wholeAgent) kill() {
+	a.dead.Store(true)
+	a.street.network.Die(a.ip, false)
+	a.street.running.Go(a.close)
+}
+
+// respClient is a connection to an agent or a node.
+type respClient struct {
+	*respconn.Conn
+	nc net.Conn
+}
+
+// dial connects on a host to its client port. If that fails, so does every command.
+func (s *street) dial(ip string) *respClient {
+	nc, err := s.network.Dial(ip, ip+clientPort, time.Second, func() bool { return true })
+	if err != nil {
+		nc, _ = net.Pipe()
+		nc.Close()
+	}
+	return &respClient{respconn.New(nc), nc}
+}
+
+func (c *respClient) close() { c.nc.Close() }
+
+func (c *respClient) send(words ...string) *respClient {
+	c.AddWords(words...)
+	c.Flush() // the next reply tells
+	return c
+}
+
+// within returns the next reply as words, without their lengths. An error reply is an error.
+func (c *respClient) within(patience time.Duration) (string, error) {
+	c.nc.SetReadDeadline(time.Now().Add(patience))
+	reply, err := c.Receive()
+	if err != nil {
+		return "", err
+	}
+	if reply.IsError() {
+		return "", errors.New(strings.TrimSpace(string(reply[1:])))
+	}
+	value, _ := parse(string(reply))
+	return strings.Trim(fmt.Sprint(value), "[]"), nil
+}
+
+func (c *respClient) do(words ...string) (string, error) {
+	return c.send(words...).within(3 * deadline)
+}
+
+// dialAdmin connects to a node that runs.
+func (s *street) dialAdmin() *respClient {
+	c := s.dial(s.leader().setupNow().ip)
+	c.do("AUTH", adminPassword)
+	return c
+}
+
+// admin runs a command at a node. It has to succeed.
+func (s *street) admin(words ...string) string {
+	c := s.dialAdmin()
+	defer c.close()
+	reply, err := c.do(words...)
+	if err != nil {
+		s.find("%.60q at a node: %v", words, err)
+	}
+	return reply
+}
+
+// crowd is clients that run until they are stopped.
+type crowd struct {
+	running sync.WaitGroup
+	stopped atomic.Bool
+	conns   []*respClient // to close afterwards
+}
+
+func (c *crowd) repeat(pause time.Duration, do func()) {
+	c.running.Go(func() {
+		for !c.stopped.Load() {
+			do()
+			time.Sleep(pause)
+		}
+	})
+}
+
+func (c *crowd) stop() {
+	c.stopped.Store(true)
+	c.running.Wait()
+	for _, conn := range c.conns {
+		conn.close()
+	}
+}
+
+var bubble = regexp.MustCompile(`synctest bubble \d+\b`)
+
+// countGoroutines counts those of agents and client ports in this simulation. It takes the fewest of some moments, because
+// periodic work comes and goes.
+func countGoroutines() int {
+	buf := make([]byte, 32<<20)
+	own := string(bubble.Find(buf[:runtime.Stack(buf, false)]))
+	fewest := 1 << 30
+	for range 3 {
+		count := 0
+		for stack := range bytes.SplitSeq(buf[:runtime.Stack(buf, true)], []byte("\n\n")) {
+			ours := bytes.Contains(stack, []byte("holdfast/cluster/agent.")) || bytes.Contains(stack, []byte("holdfast/resp.")) ||
+				bytes.Contains(stack, []byte("holdfast/cluster/outbox."))
+			if ours && string(bubble.Find(stack)) == own {
+				count++
+			}
+		}
+		fewest = min(fewest, count)
+		time.Sleep(130 * time.Millisecond)
+	}
+	return fewest
+}
