@@ -54,6 +54,7 @@ func (n *Node) reconcileMembers() {
 		servers := n.followConfiguration()
 		if !n.leader.isSelf() || n.logHealth.IsFull() {
 			clear(absent.since)
+			n.agentUse.reset()
 			continue
 		}
 		// A superseded node may have linked up while there was no leader to tell it so.

@@ -257,6 +257,13 @@ func (u *agentUse) wrote(batches []forwarded) {
 	}
 }
 
+// reset is for a node that does not lead. It misses the agents' writes, and would take them for idle when it leads again.
+func (u *agentUse) reset() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	clear(u.last)
+}
+
 // waited notes the agents whose clients wait. They do not write meanwhile.
 func (u *agentUse) waited(waiters map[uint64]int) {
 	u.mu.Lock()

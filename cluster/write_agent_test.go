@@ -251,6 +251,28 @@ func testWritesBetweenAgents(t *testing.T) {
 	}
 }
 
+// A node that leads again does not forget an agent that has written through other leaders meanwhile.
+func TestAgentOutlivesReturningLeader(t *testing.T) {
+	synctest.Test(t, testAgentOutlivesReturningLeader)
+}
+
+func testAgentOutlivesReturningLeader(t *testing.T) {
+	c := newCluster(t, 3, undisturbed)
+	a := &testAgent{c: c}
+	a.register(0)
+	for _, leader := range []int{0, 1, 1, 1, 0} {
+		if n := c.nodes[leader]; !n.leader.isSelf() {
+			if err := n.Lead(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(agentLifetime / 3)
+		if _, err := a.send(leader, a.group("INCR n")); err != nil {
+			t.Fatalf("at n%d: %v", leader+1, err)
+		}
+	}
+}
+
 // The leader forgets agents that have not written for their lifetime, and no others.
 func TestIdleAgents(t *testing.T) {
 	now := time.Now()

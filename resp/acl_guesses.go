@@ -51,7 +51,7 @@ const (
 
 	// The same where somebody has logged in before.
 	neighborsMayBeAhead = 100 * longestDelay
-	fewGuesses          = 3           // new wrong passwords of a user that make nobody wait
+	fewGuesses          = 10          // new wrong passwords of a user that make nobody wait
 	neighborsWait       = time.Second // the longest wait for one login
 )
 

@@ -40,7 +40,11 @@ func (u *User) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.Rep
 		delete(b.clients, number)
 		b.last = time.Now()
 	}()
-	return b.awaiting.Await(ctx, number, call)
+	reply, err := b.awaiting.Await(ctx, number, call)
+	if err == outbox.ErrNoLeader {
+		err = u.agent.nodes.whyLate()
+	}
+	return reply, err
 }
 
 // unblock ends the commands of all blocked clients with an error.

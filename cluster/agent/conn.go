@@ -53,13 +53,22 @@ func (c *conn) Close() {
 	}
 }
 
-// within runs an exchange, and ends it by closing the connection if ctx ends first.
+// within runs an exchange, and ends it by closing the connection if ctx ends first. When only its client has left, a quick
+// exchange may finish: the others need the connection, and a full node would allow no new one.
 func (c *conn) within(ctx context.Context, exchange func(*conn) error) error {
-	stop := context.AfterFunc(ctx, c.Close)
-	c.since.Store(time.Now().UnixNano())
+	begun := time.Now()
+	c.since.Store(begun.UnixNano())
+	stop := context.AfterFunc(ctx, func() {
+		if context.Cause(ctx) != context.DeadlineExceeded {
+			time.Sleep(time.Until(begun.Add(answerTimeout)))
+		}
+		if c.since.CompareAndSwap(begun.UnixNano(), 0) {
+			c.Close()
+		}
+	})
+	defer stop()
 	err := exchange(c)
-	c.since.Store(0)
-	if !stop() {
+	if !c.since.CompareAndSwap(begun.UnixNano(), 0) {
 		c.Close()
 	}
 	return err

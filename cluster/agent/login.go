@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"holdfast/cluster/outbox"
 	"holdfast/fsm/wire"
 )
 
@@ -58,7 +59,10 @@ func (u *User) verify(ctx context.Context) error {
 			u.adopt(c)
 		}
 	default:
-		err = u.refresh(ctx, auth...)
+		if err = u.refresh(ctx, auth...); err == outbox.ErrUncertain { // nodes answer only wrong passwords late
+			u.rotated.Store(true)
+			return u.agent.nodes.whyLate()
+		}
 	}
 	if err == nil || isRefusal(err) {
 		u.rotated.Store(err != nil)
@@ -68,15 +72,14 @@ func (u *User) verify(ctx context.Context) error {
 
 // refresh learns the user's rights and the node's settings, after a command if there is one.
 func (u *User) refresh(ctx context.Context, command ...string) error {
-	_, err := u.pooled(ctx, func(c *conn) error {
+	return uncertain(u.pooled(ctx, func(c *conn) error {
 		refused, err := u.agent.open(c, command...)
 		if err != nil {
 			return err
 		}
 		u.agent.learn(&c.welcome)
 		return refused
-	})
-	return err
+	}))
 }
 
 func (u *User) login() login { return login{u.credentials, u.secret, u.ticket.Load()} }

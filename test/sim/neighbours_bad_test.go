@@ -18,7 +18,7 @@ type neighbour struct {
 var neighbours = map[string]neighbour{
 	"outdated password": {20, 100 * time.Millisecond, func(s *street, _ *rand.Rand) { s.refused("AUTH", "shop", "outdated") }},
 	"guesser": {10, 20 * time.Millisecond, func(s *street, dice *rand.Rand) {
-		s.refused("AUTH", "default", strconv.Itoa(dice.Int()))
+		s.refused("AUTH", "victim", strconv.Itoa(dice.Int()))
 	}},
 	"huge password": {1, 200 * time.Millisecond, func(s *street, dice *rand.Rand) {
 		s.refused("AUTH", "shop", strings.Repeat("x", 16_000+4_000*dice.IntN(3)))

@@ -1,0 +1,87 @@
+package sim
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// withOldPassword returns a client of the agent whose password was removed after it had logged in.
+func (s *street) withOldPassword() *respClient {
+	c := s.logIn()
+	time.Sleep(100 * time.Millisecond)
+	s.admin("ACL", "SETUSER", "shop", "resetpass", ">second")
+	return c
+}
+
+// A client that has logged in outlives its password and then every node, for longer than the cluster keeps a ticket by itself.
+func TestLoginOutlivesPassword(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		inStreet(t, 1, func(s *street) {
+			s.now.Store(&episode{trouble: trouble{fault: true}})
+			c := s.withOldPassword()
+			defer c.close()
+			for _, h := range s.hosts {
+				time.Sleep(70 * time.Second)
+				h.kill(false)
+				s.want(c, "", "INCR", "n")
+				s.Ready()
+			}
+		})
+	})
+}
+
+// What ends a connection at Redis ends a ticket too, so whoever has only a leaked password cannot stay.
+func TestTicketsAreRevoked(t *testing.T) {
+	for name, commands := range map[string][][]string{
+		"killed":            {{"CLIENT", "KILL", "USER", "shop"}},
+		"deleted, and back": {{"ACL", "DELUSER", "shop"}, {"ACL", "SETUSER", "shop", "on", ">other", "~*", "+@all"}},
+		"disabled":          {{"ACL", "SETUSER", "shop", "off"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				inStreet(t, 1, func(s *street) {
+					c, bystander := s.withOldPassword(), s.dial(s.agent.ip)
+					defer c.close()
+					defer bystander.close()
+					for _, words := range commands {
+						s.admin(words...)
+					}
+					time.Sleep(time.Second)
+					s.network.BreakConnsOf(s.agent.ip, 1)
+					if reply, err := c.do("GET", "k"); err == nil {
+						t.Errorf("it still reads %q", reply)
+					}
+					s.want(bystander, "OK", "SET", "k", "v")
+				})
+			})
+		})
+	}
+}
+
+// An agent whose own password was replaced serves on and says so. Once its ticket is gone too, it is not ready, until the password
+// is back.
+func TestForgottenAgent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		inStreet(t, 1, func(s *street) {
+			for _, step := range []struct {
+				command        []string
+				ready, refused bool
+			}{
+				{[]string{"ACL", "SETUSER", "agent", "resetpass", ">new"}, true, true},
+				{[]string{"CLIENT", "KILL", "USER", "agent"}, false, true},
+				{[]string{"ACL", "SETUSER", "agent", ">" + agentPassword}, true, false},
+			} {
+				c := s.dial(s.usedHost().setupNow().ip)
+				c.do("AUTH", adminPassword)
+				s.want(c, "", step.command...)
+				c.close()
+				time.Sleep(12 * time.Second)
+				_, err := s.briefly(deadline, []string{"SET", "k", "v"})
+				if h := s.agent.nodes.Health(); (h.Err == nil) != step.ready || (err == nil) != step.ready || h.PasswordRefused != step.refused || h.Failovers > 0 {
+					t.Errorf("after %v: SET got %v, and the health is %+v", step.command, err, h)
+				}
+			}
+		})
+	})
+}
