@@ -21,6 +21,7 @@ type stagedPart struct {
 	at             Millis // by Machine.steady
 	bytes          uint64 // counted against Machine.MaxStaged
 	request        []byte // encoded
+	user           string // of the request
 }
 
 const (
@@ -42,7 +43,8 @@ var (
 // QueuedBytes returns the memory that a command of a transaction takes until EXEC has ended, on each node.
 func QueuedBytes(args [][]byte) int { return 256 + 64*len(args) + lineBytes(args) }
 
-// MaxStaged returns the QueuedBytes that all staged transactions may have together: 0 before version 3. It does not wait for the lock.
+// MaxStaged returns the QueuedBytes that the staged transactions of one user may have together: 0 before version 3.
+// It does not wait for the lock.
 func (m *Machine) MaxStaged() int64 {
 	if m.Version() < Version3 {
 		return 0
@@ -50,14 +52,29 @@ func (m *Machine) MaxStaged() int64 {
 	return m.progress.maxStaged.Load()
 }
 
+// StagedPool returns what the staged transactions of all users may have together, if those of one may have most. So none can take
+// it all. Before version 4 they share most.
+func StagedPool(most int64) int64 { return most + most/2 }
+
+// mayStage reports whether a user may stage a part of some bytes.
+func (tx *Tx) mayStage(user string, bytes uint64) bool {
+	total, own, most := bytes, bytes, int64(tx.m.requestLimits.staged)
+	for _, p := range tx.m.staged {
+		if total += p.bytes; p.user == user || !tx.since(Version4) {
+			own += p.bytes
+		}
+	}
+	return own <= uint64(most) && total <= uint64(StagedPool(most))
+}
+
 // stage takes a step. It returns the reply, or nil if it has made r the whole transaction.
 func (tx *Tx) stage(r *Request) Reply {
 	m := tx.m
 	isOwn := func(p stagedPart) bool { return p.origin == tx.origin && p.number == r.Stage.Number }
 	var own []stagedPart
-	var total, bytes uint64
+	var bytes uint64
 	for _, p := range m.staged {
-		if total += p.bytes; isOwn(p) {
+		if isOwn(p) {
 			own = append(own, p)
 		}
 	}
@@ -74,11 +91,11 @@ func (tx *Tx) stage(r *Request) Reply {
 			r.Calls, r.User = append(r.Calls, part.Calls...), cmp.Or(r.User, part.User)
 		}
 		tx.work += stagedCallWork * len(r.Calls) // the first command checks it
-	case total+bytes > uint64(m.requestLimits.staged):
+	case !tx.mayStage(r.User, bytes):
 		err = errStagedFull
 	default:
 		part := AppendRequest(make([]byte, 0, bytes), 0, Request{Calls: r.Calls, Multi: true, User: r.User})
-		m.staged = append(slices.Clip(m.staged), stagedPart{tx.origin, r.Stage.Number, m.steady(m.clock), max(bytes, minPartBytes), part})
+		m.staged = append(slices.Clip(m.staged), stagedPart{tx.origin, r.Stage.Number, m.steady(m.clock), max(bytes, minPartBytes), part, r.User})
 		return OK
 	}
 	m.dropStaged(isOwn)
@@ -118,10 +135,12 @@ var stagedParts = part{
 	},
 	decode: func(r *restorer, _ string, data []byte) error {
 		d := wire.Decoder{Buf: data}
-		p := stagedPart{d.Uint(), d.Uint(), Millis(d.Uint()), d.Uint(), slices.Clone(d.Bytes())}
+		p := stagedPart{d.Uint(), d.Uint(), Millis(d.Uint()), d.Uint(), slices.Clone(d.Bytes()), ""}
 		if d.Err != nil || !(Section{Count: 1, Requests: p.request}).Valid() {
 			return wire.ErrMalformed
 		}
+		_, request := decodeRequest(&wire.Decoder{Buf: p.request}, &scratch{})
+		p.user = request.User
 		r.staged = append(r.staged, p)
 		return nil
 	},

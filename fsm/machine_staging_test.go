@@ -110,3 +110,24 @@ func TestStagingNeedsVersion3(t *testing.T) {
 		}
 	}
 }
+
+// From version 4 on, a user that has staged all it may leaves room for another, also after a snapshot.
+func TestStagedMemoryIsShared(t *testing.T) {
+	part := "SET|k|" + strings.Repeat("x", 80_000)
+	for v, want := range map[Version][2]int{Version3: {3, 0}, Version4: {3, 1}} {
+		m := newVersioned(v)
+		m.do("CONFIG|SET|maxmemory|1000000")
+		var got [2]int
+		for i, user := range []string{"greedy", "other"} {
+			for number := range uint64(5) {
+				if m.step(0, part, func(r *Request) { r.User, r.Stage.Number = user, 10*uint64(i+1)+number }) == "+OK" {
+					got[i]++
+				}
+				m.Machine = restoredFrom(t, m.Machine)
+			}
+		}
+		if got != want {
+			t.Errorf("version %d: the users have staged %v parts, want %v", v, got, want)
+		}
+	}
+}

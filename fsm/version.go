@@ -14,9 +14,10 @@ const (
 	Version1 Version = iota + 1 // the first release
 	Version2                    // streams, functions, blocking commands, policies, maxmemory, limits of work
 	Version3                    // the version is recorded in the state; directory identities; clock corrections; sessions; Stage
+	Version4                    // each user has a share of the memory for staged transactions
 
 	// LatestVersion is the highest version that this program can run.
-	LatestVersion = Version3
+	LatestVersion = Version4
 )
 
 // ErrUnsupported is wrapped by errors about an entry or a snapshot that a later release has written. A node must stop at

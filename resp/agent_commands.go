@@ -176,6 +176,9 @@ func agentWrite(c *conn, message *wire.Decoder) ([]byte, error) {
 	rows, calls := make([]*row, 0, len(sent.Requests)), make([]fsm.Call, 0, len(sent.Requests))
 	for i, request := range sent.Requests {
 		request.User, request.Read = "", !request.Multi
+		if request.Stage.Number != 0 {
+			request.User = c.stagingUser()
+		}
 		first := len(rows)
 		for _, call := range request.Calls {
 			row, err := c.checkForAgent(call)

@@ -27,6 +27,17 @@ func (k *userQuota) take(user string, bytes, most int64) bool {
 	return true
 }
 
+// takeUpTo is take where a user may have most, and all together pool.
+func (k *userQuota) takeUpTo(user string, bytes, most, pool int64) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.Of(user)+bytes > most || k.Total()+bytes > pool {
+		return false
+	}
+	k.Add(user, bytes)
+	return true
+}
+
 func (k *userQuota) give(user string, bytes int64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

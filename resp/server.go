@@ -43,7 +43,7 @@ type Server struct {
 	tracking     tracking
 	entryWaiters entryWaiters
 	kept         userQuota
-	largeQueued  atomic.Int64 // see reserveLarge
+	largeQueued  userQuota // see reserveLarge
 	placement    placement
 	switches     switches
 	reports      clientReports // at a node

@@ -99,7 +99,9 @@ func (c *conn) endTransaction() *transaction {
 	c.multi = nil
 	if t != nil {
 		c.releaseQueued(t)
-		c.server.largeQueued.Add(-t.large)
+	}
+	if t != nil && t.large > 0 {
+		c.server.largeQueued.give(t.user, t.large)
 	}
 	return t
 }
@@ -133,8 +135,8 @@ var forbiddenSince = map[string]string{
 func (c *conn) callTransaction(t *transaction, request fsm.Request, write bool) (fsm.Reply, error) {
 	switch {
 	case t.large > 0:
-		c.server.largeQueued.Add(t.large) // the commands stay in memory for as long as the parts take
-		defer c.server.largeQueued.Add(-t.large)
+		c.server.largeQueued.takeUpTo(t.user, t.large, math.MaxInt64, math.MaxInt64) // the commands stay in memory for as long as the parts take
+		defer c.server.largeQueued.give(t.user, t.large)
 		return c.writeStaged(t, request)
 	case write || request.Watch != 0:
 		return c.writeRequest(request)

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 
 	"holdfast/fsm"
@@ -12,8 +13,9 @@ const partBytes = 2 << 20
 
 var errPartLost = fsm.NewError("CLUSTERDOWN", "its commands could not be replicated in time")
 
-// reserveLarge accounts for a transaction that has outgrown the limits of this server, which are those of one log entry. All
-// such transactions together may have as much as the cluster can stage. If it can stage none, the error is exceeded.
+// reserveLarge accounts for a transaction that has outgrown the limits of this server, which are those of one log entry. Such
+// transactions have the same share here as the cluster can stage for them.
+// If it can stage none, the error is exceeded.
 func (c *conn) reserveLarge(bytes int64, exceeded error) error {
 	t := c.multi
 	if t.most == nil {
@@ -29,8 +31,7 @@ func (c *conn) reserveLarge(bytes int64, exceeded error) error {
 	case bytes > most:
 		return fsm.NewError("ERR", fmt.Sprintf("the transaction's queued commands exceed client-query-buffer-limit and %d bytes of memory (%s)",
 			most, fsm.MaxMemorySetting))
-	case c.server.largeQueued.Add(bytes-t.large) > most:
-		c.server.largeQueued.Add(t.large - bytes)
+	case !c.server.largeQueued.takeUpTo(t.user, bytes-t.large, most, fsm.StagedPool(most)):
 		return errManyQueued
 	}
 	c.releaseQueued(t)
@@ -38,9 +39,18 @@ func (c *conn) reserveLarge(bytes int64, exceeded error) error {
 	return nil
 }
 
+// stagingUser returns the name under which the keyspace counts the connection's staged parts. It is "" for a default user that
+// only the nodes' settings define, because the keyspace allows nothing to a user that it does not know.
+func (c *conn) stagingUser() string {
+	if c.user == c.server.defaultUser {
+		return ""
+	}
+	return c.user.Name
+}
+
 // writeStaged replicates the commands of a large transaction in parts, and then runs them: see fsm.Stage.
 func (c *conn) writeStaged(t *transaction, request fsm.Request) (reply fsm.Reply, err error) {
-	step := fsm.Request{Multi: true, User: request.User, Stage: fsm.Stage{Number: c.server.lastWatchID.Add(1)}}
+	step := fsm.Request{Multi: true, User: cmp.Or(request.User, c.stagingUser()), Stage: fsm.Stage{Number: c.server.lastWatchID.Add(1)}}
 	defer func() {
 		if err != nil || reply.IsError() || string(reply) == string(fsm.NilArray) {
 			discard, store := fsm.Request{Multi: true, Stage: fsm.Stage{Number: step.Stage.Number}}, c.store

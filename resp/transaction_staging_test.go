@@ -48,7 +48,18 @@ func TestLargeTransaction(t *testing.T) {
 		t.Errorf("beyond the bound: got %q", got)
 	}
 	other.Close()
-	wait.Until(t, "the memory to come back", func() bool { return s.largeQueued.Load() == 0 })
+	wait.Until(t, "the memory to come back", func() bool { return s.largeQueued.takeUpTo("default", 0, 0, 0) })
+}
+
+// A user with an open transaction of the largest size leaves room for that of another.
+func TestLargeTransactionsOfUsers(t *testing.T) {
+	_, _, address := serveStaging(t)
+	greedy, other := dial(t, address), dial(t, address)
+	greedy.want("+OK\r\n", "ACL", "SETUSER", "other", "on", ">pw", "~*", "+@all")
+	other.want("+OK\r\n", "AUTH", "other", "pw")
+	queueMegabytes(greedy, 8)
+	queueMegabytes(other, 3)
+	other.want("*6\r\n:1\r\n:2\r\n:3\r\n:4\r\n:5\r\n:6\r\n", "EXEC")
 }
 
 func TestLargeTransactionFails(t *testing.T) {

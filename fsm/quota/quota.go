@@ -11,6 +11,9 @@ type Table[Holder comparable] struct {
 // Total returns the bytes of all holders.
 func (t *Table[Holder]) Total() int64 { return t.total }
 
+// Of returns the bytes of one holder.
+func (t *Table[Holder]) Of(h Holder) int64 { return t.of[h] }
+
 // Fits reports whether h may take bytes more from a pool of the given size.
 func (t *Table[Holder]) Fits(h Holder, bytes, pool int64) bool {
 	return t.of[h]+bytes <= pool-t.total-bytes

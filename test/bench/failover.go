@@ -61,18 +61,28 @@ func versions(binary string, o options) []version {
 	return []version{{"present", binary}, {"before", o.before}}
 }
 
-// failover sends a signal to the leader and returns the milliseconds until a write through a follower has succeeded.
-// Afterwards the node runs again and has caught up.
-func (c contender) failover(signal syscall.Signal) (float64, error) {
+// failover sends a signal to the leader and returns the milliseconds until a write has succeeded, through a follower
+// or through a new agent that uses the leader. Afterwards the node runs again and has caught up.
+func (c contender) failover(signal syscall.Signal, viaAgent bool) (float64, error) {
 	victim, err := c.Leader()
 	if err != nil {
 		return 0, err
 	}
-	conn, err := c.Others(victim)[0].Dial()
+	via := c.Others(victim)[0]
+	if viaAgent {
+		if via, err = c.StartAgentAt(victim); err != nil {
+			return 0, err
+		}
+		defer via.Kill()
+	}
+	conn, err := via.Dial()
 	if err != nil {
 		return 0, err
 	}
 	defer conn.Close()
+	if _, err := conn.Do("DEL", "failover"); err != nil { // an agent registers
+		return 0, err
+	}
 	start := time.Now()
 	if err := victim.Signal(signal); err != nil {
 		return 0, err

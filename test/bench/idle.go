@@ -41,14 +41,16 @@ func measureIdle(binary, dir string, o options, out io.Writer) error {
 		fmt.Fprintln(out, sideBySide("leader, % of a core", all, leaders))
 		fmt.Fprintln(out, sideBySide("follower, % of a core", all, followers))
 		for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
-			pauses, err := inTurns(all, o.rounds, func(c contender) (float64, error) {
-				time.Sleep(calm)
-				return c.failover(signal)
-			})
-			if err != nil {
-				return err
+			for _, via := range []string{"", ", agent"} {
+				pauses, err := inTurns(all, o.rounds, func(c contender) (float64, error) {
+					time.Sleep(calm)
+					return c.failover(signal, via != "")
+				})
+				if err != nil {
+					return err
+				}
+				fmt.Fprintln(out, sideBySide("pause after "+unix.SignalName(signal)+via+", ms", all, pauses))
 			}
-			fmt.Fprintln(out, sideBySide("pause after "+unix.SignalName(signal)+", ms", all, pauses))
 		}
 		return nil
 	})

@@ -85,7 +85,7 @@ func grow(v version, tenth int, dir string, o options, out io.Writer) error {
 		if err := full.awaitQuiet(); err != nil {
 			return 0, err
 		}
-		return c.failover(syscall.SIGKILL)
+		return c.failover(syscall.SIGKILL, false)
 	})
 	if err != nil {
 		return err

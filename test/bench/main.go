@@ -79,7 +79,7 @@ func main() {
 	flag.BoolVar(&o.perElement, "elements", false, "measure memory instead: bytes per element of each data type")
 	flag.BoolVar(&o.eviction, "eviction", false, "measure instead how often keys are found when memory is full, under each maxmemory-policy")
 	flag.BoolVar(&o.outages, "outages", false, "measure instead what clients lose while another node is out, and while it catches up")
-	flag.BoolVar(&o.idle, "idle", false, "measure instead the processor time of idle nodes, and their failover")
+	flag.BoolVar(&o.idle, "idle", false, "measure instead the processor time of idle nodes, and their failover, also through an agent")
 	flag.BoolVar(&o.large, "large", false, "measure instead writes, memory, disk, failover and restart as a cluster grows to --sessions; --only selects among \"restart\", \"grow present\" and \"grow before\"")
 	flag.BoolVar(&o.policies, "policies", false, "measure instead what POLICY PRESET express costs, beside a cluster without policies (which runs the binary of --before, if given)")
 	flag.StringVar(&o.dir, "dir", "", "where data is written (default a temporary directory)")

@@ -32,7 +32,8 @@ var fixtures = []fixture{
 	{"format1-wal", 1, harness.Format1Release, "wal"},
 	{"format1-bolt", 1, harness.Format1Release, "bolt"},
 	{"format2", 2, harness.Format2Release, "wal"},
-	{"format3", 3, "", "wal"},
+	{"format3", 3, harness.Format3Release, "wal"},
+	{"format4", 4, "", "wal"},
 }
 
 func (f fixture) path(suffix string) string {

@@ -7,13 +7,17 @@ import (
 	"holdfast/test/kit/harness"
 )
 
-// released is the binary of the previous release, unless releasedErr says why there is none.
-var (
-	released    string
-	releasedErr error
-)
+// release is an earlier program, unless err says why there is none.
+type release struct {
+	binary  string
+	err     error
+	version uint64 // the highest cluster version that it runs
+}
+
+var format2, format3 = release{version: 2}, release{version: 3}
 
 func TestMain(m *testing.M) {
-	released, releasedErr = harness.BuildRelease(harness.Format2Release)
+	format2.binary, format2.err = harness.BuildRelease(harness.Format2Release)
+	format3.binary, format3.err = harness.BuildRelease(harness.Format3Release)
 	suite.Main(m)
 }

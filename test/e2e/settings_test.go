@@ -52,9 +52,9 @@ func wantReplyError(t *testing.T, n *harness.Node, code string, args ...string) 
 // keeps all three, and the operator can then mend the files one node at a time.
 func TestUpgradeKeepsFormerReadings(t *testing.T) {
 	t.Parallel()
-	must(t, releasedErr)
+	must(t, format2.err)
 	const secret, warning = "hunter2hunter2hunter2hunter2\n", "read a setting differently"
-	c := clusterOf(t, harness.Config{Binary: released, Plain: true})
+	c := clusterOf(t, harness.Config{Binary: format2.binary, Plain: true})
 	for _, n := range c.Nodes {
 		n.Flags = slices.Delete(n.Flags, slices.Index(n.Flags, "--dir"), slices.Index(n.Flags, "--dir")+2)
 		n.Flags = append(n.Flags, "--config", writeText(t, n.Dir+".conf", "requirepass 'hunter2'\n"),

@@ -24,11 +24,12 @@ import (
 
 // A rolling upgrade from the previous release raises the cluster version without an error for any
 // client. From then on that release cannot be a node, and is still served as an agent.
-func TestRollingUpgrade(t *testing.T) {
-	t.Parallel()
-	u := startReleased(t)
+func TestRollingUpgrade(t *testing.T) { fromReleases(t, testRollingUpgrade) }
+
+func testRollingUpgrade(t *testing.T, old release) {
+	u := startReleased(t, old)
 	for i, n := range u.Nodes {
-		if version := recordedVersion(t, u.Nodes[0]); version != 0 {
+		if version := recordedVersion(t, u.Nodes[0]); version > old.version {
 			t.Fatalf("the cluster version is %d while %s runs the previous release", version, n)
 		}
 		u.replace(n, suite.Binary, i%2 == 0)
@@ -39,10 +40,10 @@ func TestRollingUpgrade(t *testing.T) {
 	n := u.Nodes[2]
 	u.stop(n)
 	before := files(t, n.Dir)
-	n.SetBinary(released)
-	wantRefusal(t, n, "needs a newer release")
-	out, _ := exec.Command(released, "recover", "--dir", n.Dir, "--confirm", identity(t, n)).CombinedOutput()
-	if !strings.Contains(string(out), "needs a newer release") || !maps.Equal(files(t, n.Dir), before) {
+	n.SetBinary(old.binary)
+	wantRefusal(t, n, "a newer release")
+	out, _ := exec.Command(old.binary, "recover", "--dir", n.Dir, "--confirm", identity(t, n)).CombinedOutput()
+	if !strings.Contains(string(out), "a newer release") || !maps.Equal(files(t, n.Dir), before) {
 		t.Errorf("the previous release has changed the directory, or its recover has not refused it: %s", out)
 	}
 	wantRefusal(t, n.With("--dir", t.TempDir()), "cluster version")
@@ -53,11 +54,12 @@ func TestRollingUpgrade(t *testing.T) {
 
 // While the cluster version is held back, the previous release can take over again: from the new
 // one's log, from its snapshot, and from a directory that the new one has created.
-func TestRollingDowngrade(t *testing.T) {
-	t.Parallel()
-	u := startReleased(t)
+func TestRollingDowngrade(t *testing.T) { fromReleases(t, testRollingDowngrade) }
+
+func testRollingDowngrade(t *testing.T, old release) {
+	u := startReleased(t, old)
 	for i, n := range u.Nodes {
-		n.Env = []string{"HOLDFAST_MAX_CLUSTER_VERSION=2"}
+		n.Env = []string{fmt.Sprint("HOLDFAST_MAX_CLUSTER_VERSION=", old.version)}
 		u.replace(n, suite.Binary, i%2 == 1)
 	}
 	u.stop(u.Nodes[2])
@@ -68,10 +70,21 @@ func TestRollingDowngrade(t *testing.T) {
 	u.check(err)
 	for i, n := range u.Nodes {
 		n.Env = nil
-		u.replace(n, released, i%2 == 0)
+		u.replace(n, old.binary, i%2 == 0)
 		u.everyNodeLeads()
 	}
 	u.finish()
+}
+
+// fromReleases runs a test from the previous release, and in the long part also from the one before.
+func fromReleases(t *testing.T, test func(*testing.T, release)) {
+	t.Parallel()
+	for _, old := range []release{format3, format2}[:need.Count(1, 2)] {
+		t.Run(fmt.Sprint("format", old.version), func(t *testing.T) {
+			t.Parallel()
+			test(t, old)
+		})
+	}
 }
 
 // upgrade is a cluster under load, with clients at every node and at an agent of each release.
@@ -81,18 +94,18 @@ type upgrade struct {
 	load *loadgen.Load
 }
 
-func startReleased(t *testing.T) *upgrade {
-	need.Met(t, "the previous release", releasedErr)
+func startReleased(t *testing.T, old release) *upgrade {
+	need.Met(t, "the previous release", old.err)
 	// A leadership transfer times out after the election timeout, and the previous release may then block all writes for
 	// good (hashicorp/raft#696). So that timeout must outlast a node's wait for a processor.
 	flags := []string{"--digest-interval", "200ms", "--election-timeout", "2s"}
-	c, err := harness.New(harness.Config{Binary: released, Dir: t.TempDir(), Flags: flags})
+	c, err := harness.New(harness.Config{Binary: old.binary, Dir: t.TempDir(), Flags: flags})
 	u := &upgrade{Cluster: c, t: t}
 	u.check(err)
 	suite.EndsWith(t, c)
 	u.check(c.Start())
 	addrs := c.Addrs()
-	for i, program := range []string{released, suite.Binary} {
+	for i, program := range []string{old.binary, suite.Binary} {
 		agent, err := c.StartAgentOf(program, i+1)
 		if agent != nil {
 			t.Cleanup(func() {

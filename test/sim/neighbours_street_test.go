@@ -35,6 +35,7 @@ type street struct {
 	agent    *wholeAgent
 	password atomic.Pointer[string] // of the user "shop"
 	now      atomic.Pointer[episode]
+	failed   sync.Map // the kinds of finding so far
 	citizens *crowd
 	quiet    atomic.Bool // the citizens send nothing
 }
@@ -74,7 +75,11 @@ func inStreet(t *testing.T, seed uint64, test func(*street)) {
 	}
 }
 
+// fail notes the first finding of its kind. The others would hide those of other kinds.
 func (s *street) fail(kind, format string, args ...any) {
+	if _, again := s.failed.LoadOrStore(kind, true); again {
+		return
+	}
 	s.find("%s, in %s: %.300s", kind, s.now.Load().name, fmt.Sprintf(format, args...))
 }
 

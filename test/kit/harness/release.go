@@ -12,6 +12,7 @@ import (
 const (
 	Format1Release = "56774996ab42bbeee4b5e59b625c050ac8220732"
 	Format2Release = "e7a781f4c2a9cef346de9b7b9d2a737db767bce7"
+	Format3Release = "f79ce91c8b5fd6c052777ecffdc55f33a7a7dfc8"
 )
 
 // BuildRelease returns the path of a release's binary. It builds the binary from the repository's
