@@ -9,7 +9,7 @@
 //	             register        an incarnation id for each start of a node, the prefix of its request ids
 //	             expire          reap entries for expired keys
 //	             access_times    replicating the key accesses that LRU and LFU eviction need
-//	             agent           writes on behalf of agents
+//	             agent           writes on behalf of agents, and their tickets
 //	read_      Linearizable reads; start at read.go.
 //	             quorum          ReadIndex: the leader confirms its leadership with a quorum
 //	             batch           concurrent reads share one ReadIndex RPC
@@ -80,6 +80,7 @@
 //	             warnings        log messages near and at the limit
 //	version    The cluster version; version_check.go keeps newer commands out of the log.
 //	agent/     The sidecar proxy.
+//	respconn/  A RESP client that keeps replies as bytes.
 //	outbox/    Assigns request ids, and retries requests until they are answered.
 //	storage/   On-disk state: log, vote, snapshots, identity.
 //	lograte/   Rate-limits log messages that unauthenticated peers can trigger.

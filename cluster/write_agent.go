@@ -193,14 +193,24 @@ func (n *Node) writeBatch(ctx context.Context, batch outbox.Batch, sent *bool) (
 
 // CheckAgent checks that an incarnation belongs to the agent with a name.
 func (n *Node) CheckAgent(ctx context.Context, name string, incarnation uint64) error {
-	// The log may never reach the registration, because it was restored or rolled back. So this waits for the leader's index.
-	if n.machine.Index() < incarnation && n.catchUp(ctx) != nil {
+	if n.machine.Index() < incarnation && n.awaitRegistration(ctx, incarnation) != nil {
 		return ErrNoLeader
 	}
 	if n.machine.RegisteredAs(incarnation) != agentPrefix+name {
 		return ErrForgotten
 	}
 	return nil
+}
+
+// awaitRegistration waits until this node has applied the entry of a registration, which usually is about to come. If the log was
+// restored or rolled back, it never comes, and the leader's index shows that.
+func (n *Node) awaitRegistration(ctx context.Context, index uint64) error {
+	soon, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+	defer cancel()
+	if n.progress.wait(soon, n.machine, index, 0) == nil {
+		return nil
+	}
+	return n.catchUp(ctx)
 }
 
 // proposeForAgent has the leader propose the requests. It gives up when changed is closed: then another node

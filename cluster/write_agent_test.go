@@ -251,6 +251,17 @@ func testWritesBetweenAgents(t *testing.T) {
 	}
 }
 
+// After a restore or a rollback, an agent's incarnation lies beyond the end of the log. It hears that it has to register again.
+func TestAgentFromTheFuture(t *testing.T) { synctest.Test(t, testAgentFromTheFuture) }
+
+func testAgentFromTheFuture(t *testing.T) {
+	for i, n := range newCluster(t, 3, undisturbed).nodes {
+		if err := n.CheckAgent(t.Context(), "a", 1_000_000); err != ErrForgotten {
+			t.Errorf("n%d answers %v", i+1, err)
+		}
+	}
+}
+
 // A node that leads again does not forget an agent that has written through other leaders meanwhile.
 func TestAgentOutlivesReturningLeader(t *testing.T) {
 	synctest.Test(t, testAgentOutlivesReturningLeader)

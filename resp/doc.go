@@ -17,7 +17,7 @@
 //
 //	acl          users, the ACL log and file, logins (acl_login.go), throttling of password guesses
 //	             (acl_guesses.go), and logins on a node whose users may be stale (acl_confirm.go)
-//	agent        the node's side of the agent protocol; upstream.go is the agent's side
+//	agent        the node's side of the agent protocol; upstream is the agent's side
 //	blocking     blocking commands: BLPOP and its family, XREAD (blocking_streams.go)
 //	client       CLIENT: the connection list, KILL, PAUSE, named clients elsewhere (client_remote.go), tools
 //	             that probe for the server's mode (client_probes.go); tracking.go has client-side caching

@@ -86,8 +86,8 @@ func TestRecordVersion(t *testing.T) {
 
 func TestUnknownVersionOrFormat(t *testing.T) {
 	for content, want := range map[string]string{
-		`{"node_id": "n1", "cluster_id": "c", "cluster_version": 4, "checksum": {"new": 1}}`: "cluster version 4",
-		`{"node_id": "n1", "cluster_id": "c", "log_store": "tape"}`:                          `format "tape"`,
+		`{"node_id": "n1", "cluster_id": "c", "cluster_version": 99, "checksum": {"new": 1}}`: "cluster version 99",
+		`{"node_id": "n1", "cluster_id": "c", "log_store": "tape"}`:                           `format "tape"`,
 	} {
 		config := testConfig(t)
 		path := filepath.Join(config.Dir, identityFile)

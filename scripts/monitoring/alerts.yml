@@ -155,6 +155,22 @@ groups:
           summary: "Agent {{ $labels.instance }} reaches no node."
           runbook: docs/operate/agents.md#troubleshooting
 
+      - alert: HoldfastAgentNotReady
+        expr: holdfast_agent_ready == 0 and holdfast_agent_has_node == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Agent {{ $labels.instance }} reaches a node, but cannot serve. Its /readyz and its log say why."
+          runbook: docs/operate/agents.md#troubleshooting
+
+      - alert: HoldfastAgentPasswordRefused
+        expr: holdfast_agent_password_refused == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The nodes refuse the password of agent {{ $labels.instance }}. It will not serve after a restart."
+          runbook: docs/operate/agents.md#passwords
+
       - alert: HoldfastSessionsUnreadable
         expr: max by (job) (holdfast_sessions_unreadable) > 0
         for: 15m

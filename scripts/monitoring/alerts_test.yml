@@ -257,6 +257,33 @@ tests:
           - exp_labels: {job: holdfast-agent, instance: a, severity: critical}
             exp_annotations: {summary: "Agent a reaches no node.", runbook: "docs/operate/agents.md#troubleshooting"}
 
+  - name: AgentNotReady
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_agent_ready{job="holdfast-agent", instance="a"}', values: '1x10 0x20'}
+      - {series: 'holdfast_agent_has_node{job="holdfast-agent", instance="a"}', values: '1x30'}
+      - {series: 'holdfast_agent_ready{job="holdfast-agent", instance="b"}', values: '0x30'}
+      - {series: 'holdfast_agent_has_node{job="holdfast-agent", instance="b"}', values: '0x30'}
+    alert_rule_test:
+      - {alertname: HoldfastAgentNotReady, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastAgentNotReady
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast-agent, instance: a, severity: critical}
+            exp_annotations: {summary: "Agent a reaches a node, but cannot serve. Its /readyz and its log say why.", runbook: "docs/operate/agents.md#troubleshooting"}
+
+  - name: AgentPasswordRefused
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_agent_password_refused{job="holdfast-agent", instance="a"}', values: '0x10 1x20'}
+    alert_rule_test:
+      - {alertname: HoldfastAgentPasswordRefused, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastAgentPasswordRefused
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast-agent, instance: a, severity: warning}
+            exp_annotations: {summary: "The nodes refuse the password of agent a. It will not serve after a restart.", runbook: "docs/operate/agents.md#passwords"}
+
   - name: SessionsUnreadable
     interval: 1m
     input_series:

@@ -4,12 +4,45 @@ package main
 var clientMutations = []mutation{
 	{
 		name: "let an agent send requests with new ids to the next node",
-		file: "cluster/agent/writes.go", old: "u.agent.drop(c, err)\n", new: "u.agent.drop(c, err)\n\t\tu.outbox.NotRun(b.ID, nil)\n\t\tu.outbox.Register(0)\n",
+		file: "cluster/agent/writes.go", old: `case isBroken(err), hasCode(err, "UNCERTAIN"):`,
+		new: "case isBroken(err):\n\t\tu.outbox.NotRun(b.ID, nil)\n\t\tu.outbox.Register(0)\n\t\tu.secret = newSecret()\n\tcase hasCode(err, \"UNCERTAIN\"):",
 		pkg: "test/sim", test: "TestPipelinesOfAgent",
 	}, {
 		name: "let an agent run slow reads of a pipeline behind its writes",
 		file: "cluster/agent/writes.go", old: "break // all nodes would have to run it", new: "continue",
 		pkg: "test/sim", test: "TestPipelinesOfAgent",
+	}, {
+		name: "take a full node for a dead one",
+		file: "cluster/agent/connect.go", old: "n.fullAt.Store(time.Now().UnixNano())", new: "n.report(errNoMember)",
+		pkg: "test/sim", test: "TestNeighbours",
+	}, {
+		name: "give each command at an agent a fresh deadline",
+		file: "resp/conn_wait.go", old: "left := c.server.cfg.CommitTimeout - p.spent", new: "left := c.server.cfg.CommitTimeout",
+		pkg: "test/sim", test: "TestNeighbours",
+	}, {
+		name: "wait for a silent connection as long as the command may",
+		file: "cluster/agent/connect.go", old: "return a.nodes.timeout(silence)", new: "return a.config.Timeout",
+		pkg: "test/sim", test: "TestNeighbours",
+	}, {
+		name: "keep a connection for each login at an agent",
+		file: "cluster/agent/login.go", old: "case u.rotated.Load() || u.refused.Load():", new: "case true:",
+		pkg: "test/sim", test: "TestNeighbours",
+	}, {
+		name: "ignore the settings of an agent's node",
+		file: "cluster/agent/user.go", old: "return value, ok", new: "return value, ok && false",
+		pkg: "test/sim", test: "TestNeighbours",
+	}, {
+		name: "let an agent's subscriptions share one output limit",
+		file: "resp/agent_listen.go", old: "s.shared == nil && s.c.pulse != nil {", new: "false {",
+		pkg: "test/sim", test: "TestNeighbours",
+	}, {
+		name: "ignore tickets",
+		file: "cluster/agent/conn_open.go", old: "if who.ticket != 0 && c.process != \"\" {", new: "if false {",
+		pkg: "test/sim", test: "TestLoginOutlivesPassword",
+	}, {
+		name: "let tickets outlive CLIENT KILL USER",
+		file: "resp/client_kill.go", old: "RevokeTickets(c.ctx, \"\", filter.user)", new: "RevokeTickets(c.ctx, \"none\", filter.user)",
+		pkg: "test/sim", test: "TestTicketsAreRevoked",
 	}, {
 		name: "give an agent another number at each node",
 		file: "cluster/write_agent.go", old: "nonce := agentNonce(user)", new: "nonce := uint64(time.Now().UnixNano())",
@@ -40,7 +73,7 @@ var clientMutations = []mutation{
 		pkg: "resp", test: "TestStrangersHoldNoMemory",
 	}, {
 		name: "answer wrong passwords at once",
-		file: "resp/acl_guesses.go", old: "sleep(ctx, g.wrong(address, user, time.Now()))", new: "g.wrong(address, user, time.Now())",
+		file: "resp/acl_guesses.go", old: "time.Now())-time.Since(begun))", new: "begun)-time.Hour)",
 		pkg: "resp", test: "TestWrongPasswordsAreSlow",
 	}, {
 		name: "check the passwords of clients that do not wait",
@@ -92,7 +125,7 @@ var clientMutations = []mutation{
 		pkg: "cluster/agent", test: "TestAgentStaysWithItsCluster",
 	}, {
 		name: "let an agent keep its ids in another cluster",
-		file: "cluster/agent/writes.go", old: "; u.registeredIn != c.cluster {", new: "; false {",
+		file: "cluster/agent/writes.go", old: "; w.registeredIn != c.cluster {", new: "; false {",
 		pkg: "cluster/agent", test: "TestRequestsOfOldCluster",
 	}, {
 		name: "let an agent ignore a recovered cluster",

@@ -8,7 +8,7 @@ var migrateMutations = []mutation{
 		pkg: "test/migrate", test: "TestMigrateSecondCopy",
 	}, {
 		name: "migrate with agents that do not watch the gate",
-		file: "cmd/node/internal/move/relay_conn.go", old: `c.addWords("WATCH", gateKey)`, new: `c.addWords("PING")`,
+		file: "cmd/node/internal/move/relay_conn.go", old: `c.AddWords("WATCH", gateKey)`, new: `c.AddWords("PING")`,
 		pkg: "test/migrate", test: "TestMigrateSecondCopy",
 	}, {
 		name: "let a superseded migrate write to the cluster",
@@ -20,7 +20,7 @@ var migrateMutations = []mutation{
 		pkg: "test/migrate", test: "TestMigrateWrongSource",
 	}, {
 		name: "show subscribers the keyspace events of a move's copy",
-		file: "cmd/node/agent.go", old: "l.relay == nil || !l.relay.Hides(s.Kind, message)", new: "true",
+		file: "cmd/node/sidecar/sidecar.go", old: "l.Relay == nil || !l.Relay.Hides(s.Kind, message)", new: "true",
 		pkg: "test/migrate", test: "TestMigrateHidesEventsOfCopy",
 	},
 }

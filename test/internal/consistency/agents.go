@@ -47,7 +47,8 @@ func (s *service) longest(from, to int64) (longest time.Duration) {
 func (c *Client) JudgeAgent(timeout time.Duration, command []string, said string) {
 	const enough = 3 * time.Second // to find a node that serves
 	waited := time.Duration(c.End-c.Call) * time.Microsecond
-	switch served := c.service.longest(c.Call, c.End); {
+	since := max(c.Call, c.End-timeout.Microseconds()) // before that, a blocking command has waited for an element
+	switch served := c.service.longest(since, c.End); {
 	case strings.Contains(said, "disks are full"), Postponed(said), command[0] == "POLICY": // which all nodes have to know
 	case waited < timeout*9/10:
 		c.Find("%s gives up %q after %v: %s", c.Node, command, waited, said)
