@@ -6,6 +6,7 @@
 //	server.go       accepts connections; server_leave.go drains them at shutdown
 //	conn_open.go    connection setup: TLS, certificate login, protected mode
 //	conn.go         the connection loop: read (conn_read.go), run, write (conn_write.go)
+//	conn_wait.go    the deadline of a command at an agent, and clients that leave while it waits
 //	internal/proto  parses commands, and transcodes replies to the client's protocol version
 //	dispatch.go     looks up and checks a command, then runs, queues or batches it
 //	batch.go        sends consecutive commands of a pipeline to the Store together
