@@ -15,7 +15,7 @@ import (
 // changed. It is a registration under a name that only nodes can choose, so it is replicated and expires like an agent's.
 const ticketPrefix = "ticket:"
 
-// maxTicketOrigins is the number of registrations beyond which tickets are not renewed. Writers need the places more.
+// maxTicketOrigins is the number of registrations beyond which no ticket is issued. Writers need the places more.
 const maxTicketOrigins = 2048
 
 func ticketsOf(user string) string {
@@ -26,16 +26,13 @@ func ticketsOf(user string) string {
 // RenewTicket prolongs the ticket of an agent with a name for a user, and returns its number, or 0 if it has none. With issue, it
 // creates a missing one.
 func (n *Node) RenewTicket(ctx context.Context, name, user string, issue bool) (ticket uint64, err error) {
-	if len(n.machine.RegisteredNodes()) > maxTicketOrigins {
-		return 0, nil
-	}
 	name = ticketsOf(user) + name
 	if err := n.catchUp(ctx); err != nil {
 		return 0, err
 	}
 	known, ok := n.machine.Registered(agentPrefix + name)
 	switch {
-	case !ok && issue:
+	case !ok && issue && len(n.machine.RegisteredNodes()) < maxTicketOrigins:
 		return n.RegisterAgent(ctx, name, ticketPrefix+user)
 	case !ok:
 		return 0, nil

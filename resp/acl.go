@@ -98,7 +98,9 @@ func (s *Server) enforceACL() {
 	if before == users {
 		return
 	}
-	s.revokeDeleted(before, users)
+	if s.node != nil && before != nil {
+		go s.revokeDeleted(s.background, before) // in case the node that ran the command has died
+	}
 	for _, c := range s.clients() {
 		if user := s.user(c.currentInfo().user); user == nil || !s.hub.enforce(c, user) {
 			c.kill()

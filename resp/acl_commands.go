@@ -184,12 +184,13 @@ func (c *conn) changeUser(name string, words []string) (fsm.Reply, error) {
 // changeUsers writes a command that changes users. It returns when every node that can be
 // reached has the change.
 func (c *conn) changeUsers(call [][]byte) (fsm.Reply, error) {
+	before := c.store.Users()
 	reply, err := c.writeEverywhere(call)
 	if err != nil {
 		return nil, err
 	}
 	c.server.enforceACL()
-	return reply, nil
+	return reply, c.server.revokeDeleted(c.ctx, before)
 }
 
 func aclDelUser(c *conn, args [][]byte) (fsm.Reply, error) {

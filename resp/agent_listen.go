@@ -209,7 +209,13 @@ func (h *hub) listen(s *subscriber, changes []agentSubscription, refusals map[su
 			return errMissed
 		}
 	}
-	if len(missed)*(len(s.names[toPattern])+len(changes)) > maxReplay {
+	patterns := len(s.names[toPattern])
+	for _, change := range changes {
+		if change.kind == toPattern {
+			patterns++
+		}
+	}
+	if len(missed)*patterns > maxReplay {
 		return errMissed
 	}
 	for _, change := range changes {

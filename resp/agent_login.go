@@ -1,6 +1,8 @@
 package resp
 
 import (
+	"context"
+
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
 )
@@ -60,14 +62,16 @@ func (s *Server) accepts(t ticket, user *fsm.User) bool {
 	return t.number != 0 && user != nil && user.Enabled && s.node.HasTicket(t.name, user.Name, t.number)
 }
 
-// revokeDeleted ends the tickets of users that were deleted, so that they do not hold for a new user of the same name.
-func (s *Server) revokeDeleted(before, now *fsm.Users) {
-	if s.node == nil || before == nil {
-		return
-	}
+// revokeDeleted ends the tickets of the users that were deleted since before, so that they do not hold for a new user of the same name.
+func (s *Server) revokeDeleted(ctx context.Context, before *fsm.Users) error {
+	now := s.store.Users()
 	for _, user := range before.All() {
-		if now.Get(user.Name) == nil {
-			go s.node.RevokeTickets(s.background, "", user.Name) // every node does so, and they expire if all fail
+		if now.Get(user.Name) != nil {
+			continue
+		}
+		if err := s.node.RevokeTickets(ctx, "", user.Name); err != nil {
+			return err
 		}
 	}
+	return nil
 }

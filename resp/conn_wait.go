@@ -35,7 +35,8 @@ type arrival struct {
 	at    time.Time // at the earliest
 }
 
-// maxAhead is how much input a wait keeps. The rest stays with the kernel, and counts as arriving later.
+// maxAhead is how much input a wait keeps. The rest stays with the kernel, and counts as arriving later, as does
+// the end of the connection behind it.
 const maxAhead = 256 << 10
 
 // waitKind says how a wait counts.
@@ -120,9 +121,6 @@ func (c *conn) watchWait() {
 			p.cancel(errGone)
 			return
 		}
-	}
-	if p.deadline.IsZero() && !p.over.Load() { // nothing would ever end the wait
-		p.cancel(errGone)
 	}
 }
 

@@ -223,7 +223,10 @@ func (t *tracking) counts() (clients, keys, items, prefixes int) {
 // trackChanges makes Changed hear of all changes. At an agent they come from its node, as long as a client tracks keys.
 func (c *conn) trackChanges() error {
 	x := c.tracker
-	if x.upstream, _ = c.store.(Upstream); x.upstream == nil {
+	c.server.tracking.mu.Lock()
+	x.upstream, _ = c.store.(Upstream)
+	c.server.tracking.mu.Unlock()
+	if x.upstream == nil {
 		c.server.node.TrackChanges(true)
 		return nil
 	}

@@ -87,12 +87,10 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	}
 	reply, err := c.callTransaction(t, request, write)
 	switch {
-	case err != nil:
-		return nil, err
-	case bytes.HasPrefix(reply, []byte("-EXECABORT")) && watch != 0:
+	case err != nil, bytes.HasPrefix(reply, []byte("-EXECABORT")):
 		c.watchID = watch // the request may not have reached the keyspace
 		c.unwatch()
-		return reply, nil
+		return reply, err
 	case reply.IsError() || string(reply) == string(fsm.NilArray):
 		return reply, nil
 	}

@@ -90,7 +90,7 @@ func (s *Server) CutOffFrom(user Upstream, kind uint64, name string) {
 		s.tracking.mu.Lock()
 		defer s.tracking.mu.Unlock()
 		for x := range s.tracking.clients {
-			if x.c.currentInfo().store == Store(user) {
+			if x.upstream == user {
 				go x.c.kill()
 			}
 		}

@@ -76,7 +76,8 @@ func (u *User) hearAnswers() {
 			sleep(u.ctx, checkInterval)
 			continue
 		}
-		c, err := u.connect(u.ctx)
+		u.agent.nodes.wait(u.ctx) // without a node, polling would only make the clients fail sooner
+		c, err := u.connectWithin(u.ctx, silence)
 		if err == nil {
 			err = u.hearAnswersAt(c)
 		}

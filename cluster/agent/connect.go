@@ -32,6 +32,9 @@ func (a *Agent) connectTo(ctx context.Context, n *node, who login) (*conn, error
 	if err == errMaxClients {
 		n.fullAt.Store(time.Now().UnixNano())
 	}
+	if err == errMaxClients || isGone(err) && ctx.Err() == nil {
+		n.deny()
+	}
 	if err = a.nodes.admit(n, c, err); err != nil {
 		<-a.slots
 		return nil, err

@@ -149,15 +149,16 @@ func (e *events) refusals() (refused []Subscription) {
 	return refused
 }
 
-func (e *events) wantsChanges() bool {
+// toChanges returns the subscriptions to changes of keys.
+func (e *events) toChanges() (all []Subscription) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for to := range e.wanted {
 		if to.Kind == changesKind {
-			return true
+			all = append(all, to)
 		}
 	}
-	return false
+	return all
 }
 
 // isIdle reports whether there has been no subscription for some time. If last is set, listen has to end then.

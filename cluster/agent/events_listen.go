@@ -60,9 +60,12 @@ func (l *listener) mayRetry() bool {
 // giveUp disconnects all subscribers, because messages are lost or the user may not listen any more.
 func (l *listener) giveUp(why error) {
 	l.received, l.misses = nil, 0
-	if !hasCode(why, "MISSED") && !isBroken(why) { // otherwise new subscribers can start afresh
+	if !hasCode(why, "MISSED") && !isBroken(why) { // otherwise the next connection starts afresh
 		l.events.take(false)
 		l.events.settle(why)
+		for _, to := range l.events.toChanges() {
+			l.agent.config.Listener.Ended(l.User, to)
+		}
 	}
 	l.agent.config.Listener.Missed(l.User)
 	l.agent.limitedLog.Warn("disconnecting subscribers", "user", l.name, "reason", why)
@@ -182,7 +185,7 @@ func (l *listener) confirm(from *node, d *wire.Decoder) (missed bool) {
 	if l.unanswered--; l.unanswered > 0 {
 		return false
 	}
-	missed = !l.complete && l.node != nil && l.events.wantsChanges()
+	missed = !l.complete && l.node != nil && len(l.events.toChanges()) > 0
 	l.complete, l.heard, l.node, l.misses = true, time.Now(), from, 0
 	l.events.settle(nil)
 	notify(l.events.wake)

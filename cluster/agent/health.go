@@ -32,6 +32,8 @@ func (a *Agent) Health() Health {
 		h.Err = errors.New("the agent's node has not answered its login yet")
 	case s.accepted.Load() && !s.said.hasLeader:
 		h.Err = errors.New("the agent's node knows no leader")
+	case s.current.starves():
+		h.Err = errors.New("the agent's node admits no connections; it may have reached maxclients")
 	case stuck != nil:
 		h.Err = fmt.Errorf("the agent's writes fail: %w", *stuck)
 	}

@@ -26,7 +26,7 @@ func (u *User) Login(ctx context.Context, name, password string) (*User, error) 
 	a, who := u.agent, credentials{name: name, password: password}
 	if known := a.join(who, false); known != nil {
 		if err := known.verify(ctx); err != nil {
-			known.Leave()
+			known.leave(false)
 			return nil, err
 		}
 		return known, nil
@@ -54,19 +54,40 @@ func (u *User) verify(ctx context.Context) error {
 	switch {
 	case err != nil:
 	case u.rotated.Load() || u.refused.Load():
-		var c *conn
-		if c, err = u.agent.connectWithPassword(ctx, u.credentials); err == nil {
-			u.adopt(c)
-		}
+		err = u.verifyAlone(ctx)
 	default:
-		if err = u.refresh(ctx, auth...); err == outbox.ErrUncertain { // nodes answer only wrong passwords late
-			u.rotated.Store(true)
-			return u.agent.nodes.whyLate()
+		if err = u.refresh(ctx, auth...); err == outbox.ErrUncertain {
+			if err = u.agent.nodes.whyLate(); err == errNoAnswer { // a healthy node answers only wrong passwords late
+				u.rotated.Store(true)
+			}
 		}
 	}
 	if err == nil || isRefusal(err) {
 		u.rotated.Store(err != nil)
 	}
+	return err
+}
+
+// verifyAlone checks the password on a new connection. A node that is behind may still accept a removed one for the time being,
+// and the ticket would make that login last. So a message follows that the node answers only with the present users.
+func (u *User) verifyAlone(ctx context.Context) error {
+	c, err := u.agent.connectWithPassword(ctx, u.credentials)
+	if err != nil {
+		return err
+	}
+	if u.ticket.Load() != 0 && c.process != "" {
+		err = c.within(ctx, question("TICKET", u.identity(), new([]byte)))
+	}
+	switch {
+	case err == nil:
+		u.adopt(c)
+		return nil
+	case isBroken(err):
+		err = u.agent.nodes.whyLate()
+	case hasCode(err, "NOAUTH"):
+		err = errWrongPass
+	}
+	c.Close()
 	return err
 }
 
@@ -154,6 +175,8 @@ func (u *User) checkLogin() {
 		if err := u.verify(u.ctx); err != nil && !hasCode(err, "CLUSTERDOWN") && !u.agent.anonymous.Load() {
 			u.agent.limitedLog.Error("the agent's own login fails; check --user and its password", "user", u.name, "reason", err)
 		}
+	case u.ticket.Load() != 0 && !u.rotated.Load():
+		u.verify(u.ctx) // so that verifyAlone guards the ticket once the password is gone
 	case u.LoggedIn():
 		u.refresh(u.ctx) // grow notes a refusal
 	}

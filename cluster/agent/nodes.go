@@ -63,6 +63,8 @@ type node struct {
 
 	mu    sync.Mutex
 	conns map[*conn]struct{} // nil when the agent does not use the node any more
+
+	firstDenied, lastDenied time.Time // of the connections that have failed in a row
 }
 
 func newNode(address string) *node {
@@ -268,8 +270,24 @@ func (n *node) add(c *conn) bool {
 	if n.conns == nil {
 		return false
 	}
-	n.conns[c] = struct{}{}
+	n.conns[c], n.firstDenied = struct{}{}, time.Time{}
 	return true
+}
+
+// deny notes a connection that the node has turned down or that has not come about.
+func (n *node) deny() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.lastDenied = time.Now(); n.firstDenied.IsZero() {
+		n.firstDenied = n.lastDenied
+	}
+}
+
+// starves reports whether the node has for a while given the agent nothing but its monitor. Then leaving it costs nobody anything.
+func (n *node) starves() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return len(n.conns) == 0 && !n.firstDenied.IsZero() && n.lastDenied.Sub(n.firstDenied) > silence && time.Since(n.lastDenied) < loginInterval
 }
 
 func (n *node) remove(c *conn) {

@@ -108,6 +108,12 @@ func (u *User) needsDial() bool {
 // connect opens a connection for the user, outside the pool.
 func (u *User) connect(ctx context.Context) (*conn, error) { return u.agent.connect(ctx, u.login()) }
 
+func (u *User) connectWithin(ctx context.Context, timeout time.Duration) (*conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return u.connect(ctx)
+}
+
 // fail ends the wait of all requests.
 func (p *pool) fail(err error) {
 	p.mu.Lock()
@@ -120,11 +126,33 @@ func (p *pool) fail(err error) {
 // adopt adds a connection that has just logged in.
 func (u *User) adopt(c *conn) {
 	u.refused.Store(false)
-	u.pool.open.Add(1)
-	if c.pool.Store(&u.pool); c.closed.Load() {
+	c.joinPool(&u.pool)
+	u.put(c)
+}
+
+// takeSpare is take for a request that may hold its connection for long. It leaves the others one, since a full node allows no new one.
+func (u *User) takeSpare(ctx context.Context) (*conn, error) {
+	p := &u.pool
+	p.mu.Lock()
+	if n := len(p.idle); n > 1 && !p.idle[n-1].closed.Load() {
+		defer p.mu.Unlock()
+		c := p.idle[n-1]
+		p.idle = slices.Delete(p.idle, n-1, n)
+		return c, nil
+	}
+	p.mu.Unlock()
+	c, err := u.connectWithin(ctx, u.agent.config.Timeout)
+	if err == nil {
+		c.joinPool(p)
+	}
+	return c, err
+}
+
+func (c *conn) joinPool(p *pool) {
+	p.open.Add(1)
+	if c.pool.Store(p); c.closed.Load() {
 		c.leavePool()
 	}
-	u.put(c)
 }
 
 func (c *conn) leavePool() {
@@ -139,7 +167,7 @@ func (u *User) put(c *conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case u.ctx.Err() != nil || c.closed.Load() || c.pool.Load() == nil:
+	case u.ctx.Err() != nil || c.closed.Load():
 		c.Close()
 	case p.waiting.Len() > 0:
 		p.waiting.Remove(p.waiting.Front()).(chan taken) <- taken{conn: c}
@@ -202,7 +230,7 @@ func (u *User) retry(ctx context.Context, get func(context.Context) (*conn, erro
 			return sent, err
 		}
 		if err = u.use(ctx, c, exchange); !isBroken(err) {
-			return false, err
+			return sent && hasCode(err, "CLUSTERDOWN"), err // which speaks only of this attempt
 		}
 		pause.wait(ctx, c.node)
 	}

@@ -105,20 +105,26 @@ func (u *User) close(ctx context.Context) {
 
 // Call has a node run a command that is about the node or the cluster.
 func (u *User) Call(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
-	var reply []byte
-	err := uncertain(u.pooled(ctx, question("CALL", encodeCall(call), &reply)))
-	return reply, err
+	ctx, cancel := context.WithTimeout(ctx, u.agent.config.Timeout)
+	defer cancel()
+	return u.call(ctx, u.take, call)
 }
 
-// CallLong is Call for a command that takes as long as it takes, such as WAIT. Config.Timeout only bounds each search for a
-// node. It has a connection of its own, so that it cannot hold the last one that a full node allows.
+// CallLong is Call for a command that takes as long as it takes, such as WAIT. Config.Timeout only bounds each search for a node.
 func (u *User) CallLong(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
-	var reply []byte
-	err := uncertain(u.retry(ctx, u.connectInTime, func(c *conn) (err error) {
-		if !c.pulses {
+	return u.call(ctx, u.takeSpare, call)
+}
+
+func (u *User) call(ctx context.Context, get func(context.Context) (*conn, error), call fsm.Call) (reply fsm.Reply, err error) {
+	var e wire.Encoder
+	fsm.AppendCalls(&e, []fsm.Call{call})
+	err = uncertain(u.retry(ctx, get, func(c *conn) (err error) {
+		if _, bounded := ctx.Deadline(); !bounded && !c.pulses {
 			c.patience = forever
 		}
-		reply, err = c.ask("CALL", encodeCall(call))
+		if reply, err = c.ask("CALL", e.Buf); reply.IsError() && hasCode(decodeError(reply), "CLUSTERDOWN") {
+			return decodeError(reply) // an earlier attempt may have run
+		}
 		return err
 	}))
 	return reply, err
@@ -126,24 +132,12 @@ func (u *User) CallLong(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 
 const forever = time.Duration(math.MaxInt64 / 2)
 
-func (u *User) connectInTime(ctx context.Context) (*conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, u.agent.config.Timeout)
-	defer cancel()
-	return u.connect(ctx)
-}
-
-func encodeCall(call fsm.Call) []byte {
-	var e wire.Encoder
-	fsm.AppendCalls(&e, []fsm.Call{call})
-	return e.Buf
-}
-
 // dumpSilence is how long a dump may stall. A node first measures a file that does not end with a mark, and sends nothing meanwhile.
 const dumpSilence = 10 * time.Minute
 
 // Dump returns what a node answers to SYNC, or to PSYNC if position is set.
 func (u *User) Dump(ctx context.Context, position, eofMark bool) (io.ReadCloser, error) {
-	c, err := u.connectInTime(ctx)
+	c, err := u.connectWithin(ctx, u.agent.config.Timeout)
 	if err != nil {
 		return nil, err
 	}

@@ -38,14 +38,19 @@ func (a *Agent) join(who credentials, create bool) *User {
 }
 
 // Leave ends what Login has begun.
-func (u *User) Leave() {
+func (u *User) Leave() { u.leave(true) }
+
+// leave counts a client out. One that has not got in does not prolong the user's life.
+func (u *User) leave(wasIn bool) {
 	a := u.agent
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if wasIn {
+		u.last = time.Now()
+	}
 	if u.clients--; u.clients > 0 {
 		return
 	}
-	u.last = time.Now()
 	if a.spare[u.name] = append(a.spare[u.name], u); len(a.spare[u.name]) > sparePasswords {
 		a.forget(a.spare[u.name][0])
 	}
@@ -64,8 +69,8 @@ func (a *Agent) forgetUsers(now time.Time) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, spare := range a.spare {
-		if now.Sub(spare[0].last) >= userTime {
-			a.forget(spare[0])
+		if i := slices.IndexFunc(spare, func(u *User) bool { return now.Sub(u.last) >= userTime }); i >= 0 {
+			a.forget(spare[i])
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 // watch alone decides that the agent leaves its node, and returns then. Others can only report what they have seen. It leaves
 //   - a node that answers neither its monitor nor a new connection in time,
 //   - one that has shown itself unfit,
-//   - and one that has known no leader for a while or refuses the agent, for a better one, which it returns.
+//   - and one that has known no leader for a while, refuses the agent or gives it no connections, for a better one, which it returns.
 func (s *nodes) watch(n *node) (next *node, why error) {
 	defer n.close()
 	asked, led, wasLeader := time.Now(), time.Now(), n.leads()
@@ -34,7 +34,7 @@ func (s *nodes) watch(n *node) (next *node, why error) {
 			}
 			s.loggedIn(n, a)
 		case other := <-better.found:
-			return other, errors.New("it knows no leader, or refuses this agent's user")
+			return other, errors.New("it knows no leader, or refuses this agent's user or connections")
 		case <-n.used.Done():
 			return nil, n.used.Err()
 		case <-s.agent.ctx.Done():
@@ -55,6 +55,8 @@ func (s *nodes) watch(n *node) (next *node, why error) {
 			return nil, err
 		}
 		switch {
+		case n.starves():
+			better.start(s, n)
 		case n.hasLeader():
 			led, wasLeader = now, n.leads()
 			better.stop()

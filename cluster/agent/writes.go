@@ -194,9 +194,12 @@ func (u *User) register() {
 // and with it its watched keys. It does so too after a write has failed, and the outcome decides whether the agent is ready.
 func (u *User) keepWriting() {
 	w := &u.writes
+	if !u.LoggedIn() {
+		return
+	}
 	doubted := w.doubted.Swap(false)
 	quiet := u.outbox.Registered() && time.Since(time.Unix(0, w.answered.Load())) >= renewInterval
-	if !u.LoggedIn() || !doubted && !quiet {
+	if !doubted && !quiet {
 		return
 	}
 	w.recheck.Store(doubted)                                 // after a rollback, a node before protocol 2 does not say that it has forgotten the agent

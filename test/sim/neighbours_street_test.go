@@ -80,7 +80,7 @@ func (s *street) fail(kind, format string, args ...any) {
 	if _, again := s.failed.LoadOrStore(kind, true); again {
 		return
 	}
-	s.find("%s, in %s: %.300s", kind, s.now.Load().name, fmt.Sprintf(format, args...))
+	s.find("%s, in %s: %.1500s", kind, s.now.Load().name, fmt.Sprintf(format, args...))
 }
 
 // wholeAgent is what holdfast agent runs.
@@ -217,25 +217,34 @@ func (c *crowd) stop() {
 	}
 }
 
-var bubble = regexp.MustCompile(`synctest bubble \d+\b`)
+var (
+	bubble   = regexp.MustCompile(`synctest bubble \d+\b`)
+	ourFrame = regexp.MustCompile(`(?m)^holdfast/(cluster/agent|cluster/outbox|resp)\.\S+\(`)
+)
 
-// countGoroutines counts those of agents and client ports in this simulation. It takes the fewest of some moments, because
-// periodic work comes and goes.
-func countGoroutines() int {
+// lastingGoroutines counts those of agents and client ports in this simulation, by the function that they wait in. It takes the
+// fewest of some moments, because periodic work comes and goes.
+func lastingGoroutines() (fewest map[string]int) {
 	buf := make([]byte, 32<<20)
 	own := string(bubble.Find(buf[:runtime.Stack(buf, false)]))
-	fewest := 1 << 30
 	for range 3 {
-		count := 0
+		counts := map[string]int{}
 		for stack := range bytes.SplitSeq(buf[:runtime.Stack(buf, true)], []byte("\n\n")) {
-			ours := bytes.Contains(stack, []byte("holdfast/cluster/agent.")) || bytes.Contains(stack, []byte("holdfast/resp.")) ||
-				bytes.Contains(stack, []byte("holdfast/cluster/outbox."))
-			if ours && string(bubble.Find(stack)) == own {
-				count++
+			if frame := ourFrame.Find(stack); frame != nil && string(bubble.Find(stack)) == own {
+				counts[string(frame)]++
 			}
 		}
-		fewest = min(fewest, count)
-		time.Sleep(130 * time.Millisecond)
+		if fewest == nil || total(counts) < total(fewest) {
+			fewest = counts
+		}
+		time.Sleep(370 * time.Millisecond)
 	}
 	return fewest
+}
+
+func total(counts map[string]int) (sum int) {
+	for _, n := range counts {
+		sum += n
+	}
+	return sum
 }

@@ -57,7 +57,7 @@ func (s *street) live() {
 		return names
 	}
 	time.Sleep(settleTime)
-	conns, goroutines := s.network.Conns(s.agent.ip), countGoroutines()
+	conns, goroutines := s.network.Conns(s.agent.ip), lastingGoroutines()
 	s.startCitizens()
 	var queue []string
 	for _, trouble := range shuffled(slices.Sorted(maps.Keys(troubles))) {
@@ -74,8 +74,8 @@ func (s *street) live() {
 	if now := s.network.Conns(s.agent.ip); now > conns {
 		s.fail(kindLeak, "the agent has %d connections to the nodes, and had %d before its clients came", now, conns)
 	}
-	if now := countGoroutines(); now > goroutines {
-		s.fail(kindLeak, "agents and client ports have %d goroutines, and had %d before the clients came", now, goroutines)
+	if now := lastingGoroutines(); total(now) > total(goroutines) {
+		s.fail(kindLeak, "agents and client ports have the goroutines %v, and had %v before the clients came", now, goroutines)
 	}
 }
 

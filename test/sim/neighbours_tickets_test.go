@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"errors"
+	"io"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -57,6 +59,21 @@ func TestTicketsAreRevoked(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A client that tracks keys is disconnected with its login, because it would hear of no change any more.
+func TestRevokedTrackerIsDisconnected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		inStreet(t, 1, func(s *street) {
+			c := s.withOldPassword()
+			defer c.close()
+			s.want(c, "OK", "CLIENT", "TRACKING", "ON")
+			s.admin("ACL", "DELUSER", "shop")
+			if _, err := c.within(time.Minute); !errors.Is(err, io.EOF) {
+				t.Errorf("got %v", err)
+			}
+		})
+	})
 }
 
 // An agent whose own password was replaced serves on and says so. Once its ticket is gone too, it is not ready, until the password

@@ -240,16 +240,10 @@ func (u upstream) awaitEntries(ctx context.Context, call fsm.Call) (fsm.Reply, e
 	return reply, nil
 }
 
-func (u upstream) Publish(ctx context.Context, calls []fsm.Call) (replies []fsm.Reply, err error) {
-	for len(replies) < len(calls) && err == nil {
-		rest := calls[len(replies):]
-		var some []fsm.Reply
-		if some, err = u.relay.run(ctx, requestsOf(rest)); errors.Is(err, errSwitched) {
-			some, err = u.Upstream.Publish(ctx, rest)
-		}
-		if replies = append(replies, some...); err != nil && len(replies) > 0 {
-			return replies, nil
-		}
+func (u upstream) Publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error) {
+	replies, err := u.relay.run(ctx, requestsOf(calls))
+	if errors.Is(err, errSwitched) {
+		return u.Upstream.Publish(ctx, calls)
 	}
 	return replies, err
 }
