@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/cluster/agent"
@@ -228,6 +229,7 @@ func lastingGoroutines() (fewest map[string]int) {
 	buf := make([]byte, 32<<20)
 	own := string(bubble.Find(buf[:runtime.Stack(buf, false)]))
 	for range 3 {
+		synctest.Wait()
 		counts := map[string]int{}
 		for stack := range bytes.SplitSeq(buf[:runtime.Stack(buf, true)], []byte("\n\n")) {
 			if frame := ourFrame.Find(stack); frame != nil && string(bubble.Find(stack)) == own {

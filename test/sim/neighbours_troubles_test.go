@@ -39,6 +39,7 @@ func (s *street) stall(*rand.Rand) {
 		s.network.StallConns(s.agent.ip, 0, 0.5)
 		time.Sleep(deadline)
 	}
+	time.Sleep(5 * time.Second) // the idle ones among them are closed before the next episode
 }
 
 // forgetIdle has a quiet minute behind a middlebox that forgets idle connections. A watch outlives it.

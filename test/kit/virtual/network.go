@@ -148,7 +148,8 @@ func (n *Network) StallConns(host string, idle time.Duration, probability float6
 	})
 }
 
-// Conns counts the connections between a host and others that are open at either end.
+// Conns counts the connections between a host and others that are open at either end, unless the other end cannot
+// learn that the host has closed it.
 func (n *Network) Conns(host string) int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -158,7 +159,7 @@ func (n *Network) Conns(host string) int {
 		case e.host == e.peer.host:
 		case e.host == host:
 			open[e] = true
-		case e.peer.host == host:
+		case e.peer.host == host && !e.stalled:
 			open[e.peer] = true
 		}
 	}
