@@ -1,8 +1,11 @@
 package e2e
 
 import (
+	"fmt"
+	"path/filepath"
 	"strconv"
 	"testing"
+	"time"
 
 	"holdfast/test/internal/loadgen"
 	"holdfast/test/internal/suite"
@@ -58,4 +61,47 @@ func TestAgentsOutliveNodes(t *testing.T) {
 	t.Logf("the longest wait of 20 clients: %v", pauses)
 	verify(t, load, c.Nodes[0].Addr)
 	suite.Agree(t, c)
+}
+
+// The nodes serve TLS on a second port. An agent that is given one of them learns that port of the others, and outlives it.
+func TestAgentLearnsTLSPorts(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	ca, err := harness.NewCA(dir, "ca")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cert, key, err := ca.Issue(filepath.Join(dir, "node"), "node", time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: dir, Flags: []string{"--tls-cert", cert, "--tls-key", key}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	suite.EndsWith(t, c)
+	secure := func(i int) string { return fmt.Sprint("127.0.0.1:", c.Base+5+i) }
+	for i, n := range c.Nodes {
+		n.Flags = append(n.Flags, "--tls-listen", secure(i))
+	}
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+	address := fmt.Sprint("127.0.0.1:", c.Base+9)
+	agent := harness.NewProcess("agent", address, dir, suite.Binary, "agent", "--nodes", secure(0), "--listen", address,
+		"--tls", "--tls-ca", ca.File, "--commit-timeout", "2m")
+	if err := agent.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer agent.Kill()
+	if err := agent.WaitServing(wait.Patience); err != nil {
+		t.Fatal(err)
+	}
+	suite.MustDo(t, agent, "SET", "k", "v")
+	if err := nodeOf(t, c, agent).Kill(); err != nil {
+		t.Fatal(err)
+	}
+	if got := suite.MustDo(t, agent, "GET", "k"); got != "v" {
+		t.Errorf("got %v", got)
+	}
 }

@@ -61,6 +61,16 @@ func TestTicketsAreRevoked(t *testing.T) {
 	}
 }
 
+// A client's login is its own: an empty password does not stand for the agent's.
+func TestEmptyPassword(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		inStreet(t, 1, func(s *street) {
+			s.refused("AUTH", "agent", "")
+			s.refused("AUTH", "default", "")
+		})
+	})
+}
+
 // A client that tracks keys is disconnected with its login, because it would hear of no change any more.
 func TestRevokedTrackerIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
