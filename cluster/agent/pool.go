@@ -34,7 +34,7 @@ type taken struct {
 	err  error
 }
 
-// take returns a connection that nobody else uses. It goes back with release.
+// take returns a connection that nobody else uses. It goes back through use or put.
 func (u *User) take(ctx context.Context) (*conn, error) {
 	p := &u.pool
 	p.mu.Lock()
@@ -189,7 +189,7 @@ func (p *pool) closeIdle(since time.Time, keep int) {
 	p.idle = slices.Delete(p.idle, 0, n)
 }
 
-// use runs one exchange on a connection, and then releases it.
+// use runs one exchange on a connection, and then returns that to the pool or closes it.
 func (u *User) use(ctx context.Context, c *conn, exchange func(*conn) error) error {
 	c.patience = u.agent.patience(c)
 	err := c.within(ctx, exchange)

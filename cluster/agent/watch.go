@@ -124,7 +124,7 @@ func (s *nodes) judge(n *node, monitor *conn, a attempt) error {
 	case isGone(a.err), isRefusal(a.err) && a.process == "":
 		return a.err
 	case a.process != "" && a.process != monitor.process:
-		(&node{monitor: a.monitor}).close()
+		a.discard()
 		return errors.New("it has restarted")
 	}
 	s.loggedIn(n, a)
@@ -166,6 +166,12 @@ type attempt struct {
 	err     error
 }
 
+func (a attempt) discard() {
+	if a.monitor != nil {
+		a.monitor.Close()
+	}
+}
+
 func (s *nodes) openMonitor(ctx context.Context, n *node, patience time.Duration) attempt {
 	a := attempt{user: s.agent.watcher()}
 	c, err := s.agent.dial(ctx, n, a.user.login(), true, patience)
@@ -187,7 +193,7 @@ func (s *nodes) startLogin(ctx context.Context, n *node, patience time.Duration)
 		select {
 		case outcome <- a:
 		case <-ctx.Done():
-			(&node{monitor: a.monitor}).close()
+			a.discard()
 		}
 	})
 	return outcome
