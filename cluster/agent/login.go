@@ -171,6 +171,9 @@ func (u *User) keep() {
 // checkLogin also tries the agent's own password, so that an operator hears of a missed rotation before the next restart.
 func (u *User) checkLogin() {
 	switch {
+	case u.agent.nodes.whyLate() == outbox.ErrNoLeader:
+		// The node cannot judge a password now, and one before protocol 2 would refuse READONLY reads after an AUTH.
+		u.refresh(u.ctx)
 	case u.own:
 		if err := u.verify(u.ctx); err != nil && !hasCode(err, "CLUSTERDOWN") && !u.agent.anonymous.Load() {
 			u.agent.limitedLog.Error("the agent's own login fails; check --user and its password", "user", u.name, "reason", err)
