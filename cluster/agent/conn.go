@@ -59,12 +59,15 @@ func (c *conn) within(ctx context.Context, exchange func(*conn) error) error {
 	begun := time.Now()
 	c.since.Store(begun.UnixNano())
 	stop := context.AfterFunc(ctx, func() {
-		if context.Cause(ctx) != context.DeadlineExceeded {
-			time.Sleep(time.Until(begun.Add(answerTimeout)))
+		grace := time.Until(begun.Add(answerTimeout))
+		if context.Cause(ctx) == context.DeadlineExceeded {
+			grace = 0
 		}
-		if c.since.CompareAndSwap(begun.UnixNano(), 0) {
-			c.Close()
-		}
+		time.AfterFunc(grace, func() {
+			if c.since.CompareAndSwap(begun.UnixNano(), 0) {
+				c.Close()
+			}
+		})
 	})
 	defer stop()
 	err := exchange(c)
