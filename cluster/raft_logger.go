@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"log/slog"
 	"maps"
+	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -48,6 +50,9 @@ func (w *raftLog) Write(line []byte) (int, error) {
 		return len(line), nil // this node is stopping
 	}
 	message, _ := fields["@message"].(string)
+	if text, _ := fields["error"].(string); message == "failed to decode incoming command" && strings.HasSuffix(text, net.ErrClosed.Error()) {
+		return len(line), nil // this node has closed the connection itself
+	}
 	level, known := raftLevels[message]
 	if !known {
 		level = slog.LevelWarn
