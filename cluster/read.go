@@ -130,7 +130,9 @@ func (n *Node) readAtLeader(ctx context.Context, leader string, changed <-chan s
 	var e wire.Encoder
 	e.Uint(uint64(limit))
 	fsm.AppendCalls(&e, calls)
-	n.appendAsker(&e)
+	if n.appendAsker(&e) {
+		fsm.AppendNoTouch(&e, calls)
+	}
 	type outcome struct {
 		replies []fsm.Reply
 		err     error
@@ -185,11 +187,13 @@ type asker struct {
 	term uint64
 }
 
-func (n *Node) appendAsker(e *wire.Encoder) {
-	if r := n.raft(); r != nil {
+func (n *Node) appendAsker(e *wire.Encoder) (appended bool) {
+	r := n.raft()
+	if r != nil {
 		e.String(n.identity.NodeID)
 		e.Uint(r.CurrentTerm())
 	}
+	return r != nil
 }
 
 func readAsker(fields *wire.Decoder) asker {
@@ -228,6 +232,7 @@ func (n *Node) handleReadIndex(fields *wire.Decoder) respondFunc {
 
 func (n *Node) handleRead(fields *wire.Decoder) respondFunc {
 	limit, calls, from := int(fields.Uint()), fsm.ReadCalls(fields), readAsker(fields)
+	fsm.ReadNoTouch(fields, calls)
 	return func() ([]byte, error) {
 		if !n.leader.isSelf() {
 			return nil, errNotLeader

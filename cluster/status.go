@@ -107,3 +107,6 @@ func (n *Node) memberStatus(server raft.Server) status.Member {
 	m.ClockSkew, _, m.ClockKnown = n.clocks.skew(id, n.identity.NodeID)
 	return m
 }
+
+// PrefixStats returns what SESSION STATS shows, from this node's copy.
+func (n *Node) PrefixStats() []fsm.PrefixStats { return n.machine.PrefixStats() }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"holdfast/fsm/session"
+	"holdfast/fsm/session/scan"
 )
 
 // A full backup is a snapshot without what belongs to the cluster that wrote it: request ids, watches, blocked clients, stages.
@@ -73,7 +74,7 @@ func CheckBackup(r io.Reader) (keys int, err error) {
 }
 
 // LoadBackup returns the state of a full backup, as that of a cluster that has yet to form. Unless sessions is true, it
-// leaves out the keys under session policies.
+// leaves out the sessions: the keys under session policies, except those of another type and numbers.
 func LoadBackup(r io.Reader, sessions bool) (*Machine, error) {
 	s := &restorer{Machine: New(), workers: startLoadWorkers(0, nil)}
 	defer s.workers.stop()
@@ -90,7 +91,7 @@ func LoadBackup(r io.Reader, sessions bool) (*Machine, error) {
 			if rules == nil { // all fields precede the first key
 				rules = session.Compile(s.policies().ofSessions())
 			}
-			if rules.Match(string(k.key)) != nil {
+			if rule := rules.Match(string(k.key)); rule != nil && !isStray(&s.sessions.scanner, rule, k) {
 				return nil
 			}
 			return s.key(k)
@@ -105,6 +106,9 @@ func LoadBackup(r io.Reader, sessions bool) (*Machine, error) {
 	if err := s.finish(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDamagedBackup, err)
 	}
+	if !sessions {
+		s.startPass(false) // which indexes the keys that were spared
+	}
 	if _, found := s.settings.find(RestoredFromSetting); !found {
 		s.settings.set(RestoredFromSetting, s.formed)
 	}
@@ -112,6 +116,10 @@ func LoadBackup(r io.Reader, sessions bool) (*Machine, error) {
 	m := New()
 	m.Adopt(s.Machine)
 	return m, nil
+}
+
+func isStray(scanner *scan.Scanner, rule *session.Rule, k rdbKey) bool {
+	return k.foreign == "" && findUser(scanner, rule, &slot{object: newObject(k.key, k.value)}).Reason == scan.Stray
 }
 
 // readBackup is readRDB for a full backup, which must end with its checksum. Its errors quote nothing of the file, because a

@@ -71,11 +71,12 @@ func TestBackupHasAllButTheCluster(t *testing.T) {
 
 func TestBackupWithoutSessions(t *testing.T) {
 	m := backedUpMachine(t)
+	runAll(t, m, "SADD|sess:online|ann")
 	restored, err := LoadBackup(bytes.NewReader(backupOf(t, m)), false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, step := range [][2]string{{"DBSIZE", ":2\r\n"}, {"EXISTS|list|timed", ":2\r\n"}, {"SESSION|COUNT|ann", ":0\r\n"},
+	for _, step := range [][2]string{{"DBSIZE", ":3\r\n"}, {"EXISTS|list|timed|sess:online", ":3\r\n"}, {"SESSION|COUNT|ann", ":0\r\n"},
 		{"SET|sess:new|ann", "+OK\r\n"}, {"SESSION|COUNT|ann", ":1\r\n"}} {
 		if got := runAll(t, restored, "SESSION|CHECK", step[0]); got != step[1] {
 			t.Errorf("%s: %q, want %q", step[0], got, step[1])

@@ -30,6 +30,27 @@ func ReadCalls(d *wire.Decoder) []Call {
 	return calls
 }
 
+// AppendNoTouch ends a message of reads with a byte for each call's NoTouch, unless none has it. Earlier releases ignore it.
+func AppendNoTouch(e *wire.Encoder, calls []Call) {
+	if HasNoTouch(calls) {
+		for _, call := range calls {
+			e.Bool(call.NoTouch)
+		}
+	}
+}
+
+// ReadNoTouch decodes what AppendNoTouch has written.
+func ReadNoTouch(d *wire.Decoder, calls []Call) {
+	for i := range min(len(calls), d.Left()) {
+		calls[i].NoTouch = d.Bool()
+	}
+}
+
+// HasNoTouch reports whether any of the calls has NoTouch.
+func HasNoTouch(calls []Call) bool {
+	return slices.ContainsFunc(calls, func(call Call) bool { return call.NoTouch })
+}
+
 // What a decoded request and an argument take, beside their bytes.
 const (
 	callMemory = 512

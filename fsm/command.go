@@ -43,6 +43,7 @@ type Command struct {
 	Touch Handler
 
 	prefetch prefetchHint // what Machine.prefetch loads besides the first key; most rows have none
+	use      keyUse       // for session policies; most rows have none, and either read or change their keys, as their flags say
 
 	ranges     []KeyRange // set by Complete
 	categories []string

@@ -17,8 +17,7 @@ type Call struct {
 	DB   uint8
 	Args [][]byte
 
-	// NoTouch means that a read does not count as a use of its keys. It is not part of the log, and is lost if
-	// another node runs the read.
+	// NoTouch means that a read does not count as a use of its keys. It is not part of the log: see AppendNoTouch.
 	NoTouch bool
 
 	// Memory is where Machine.ReadSome may put the reply, or nil. It is not part of the log either.

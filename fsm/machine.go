@@ -123,7 +123,7 @@ func (m *Machine) ApplyWithReads(index uint64, data []byte, reads []*GroupReads)
 	if version := d.Byte(); !knownStamp(version) {
 		panic(fmt.Sprintf("fsm: entry %d has version %d, this program supports up to %d", index, version, LatestVersion))
 	}
-	m.version = max(m.version, StampOf(data))
+	m.rise(StampOf(data))
 	kind, at := d.Byte(), Millis(d.Uint())
 	m.index = index
 	m.waiters.wasSilent(at - m.clock)

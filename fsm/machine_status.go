@@ -132,3 +132,10 @@ func (m *Machine) Counts() Counts {
 		Expired: m.expired, ExpiredFields: m.expiredFields, ReapsCut: m.reapsCut,
 		Hits: m.hits.Load(), Misses: m.misses.Load(), Touches: m.touched.Load(), Scripts: len(m.scripts.byHash), ScriptBytes: m.scripts.bytes, Panics: m.panics.Load()}
 }
+
+// PrefixStats returns what SESSION STATS shows, from this copy of the state.
+func (m *Machine) PrefixStats() []PrefixStats {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.prefixStats()
+}

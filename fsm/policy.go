@@ -30,6 +30,8 @@ var policyKinds = map[string]func(value string) (number int64, err error){
 	touchPolicy: parsePercent,
 }
 
+const fencePolicy, markPolicy = "fence", "mark"
+
 // KnowsPolicy reports whether this program follows a kind of policy. A new kind needs a new cluster version.
 func KnowsPolicy(kind string) bool { return policyVersion(kind) != 0 }
 
@@ -38,6 +40,8 @@ func policyVersion(kind string) Version {
 	switch kind = strings.ToLower(kind); {
 	case policyKinds[kind] != nil:
 		return Version2
+	case kind == markPolicy:
+		return Version4
 	case session.IsKind(kind):
 		return Version3
 	}

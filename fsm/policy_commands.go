@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -18,7 +19,7 @@ var policyCommands = []Command{
 				Cost:    "O(N) where N is the number of policies", Run: policyListCommand},
 			{Name: "SET", Arity: -5, Flags: Write | Admin | NoScript | NoMulti, Group: "server", Since: notInRedis,
 				Summary: "Sets policies for all keys that begin with a prefix. If several prefixes match, the longest one applies. TOUCH: a key may expire later than asked, by at most this percentage, so that fewer commands have to write. EVICT: at maxmemory, a key is evicted before all others (first), or never. The other kinds concern sessions; an empty value deletes such a policy.",
-				Syntax:  "prefix <TOUCH percentage | EVICT class | USER path | FIELD field | ENDED field | SHAPE shape | FENCE duration | LIFETIME duration | IDLE duration | CAP count | PROBATION duration> [kind value ...]",
+				Syntax:  "prefix <TOUCH percentage | EVICT class | USER path | FIELD field | ENDED field | SHAPE shape | FENCE duration | MARK when | LIFETIME duration | IDLE duration | CAP count | PROBATION duration> [kind value ...]",
 				Cost:    "O(N) where N is the number of policies", Run: policySetCommand, OptionsVersion: policySetVersion},
 			{Name: "TEST", Arity: 3, Flags: ReadOnly | Fast, Keys: KeySpec{First: 2, Last: 2, Step: 1}, Group: "server", Since: notInRedis,
 				Summary: "Returns the policies that apply to a key, in the form of POLICY LIST.", Syntax: "key",
@@ -26,11 +27,19 @@ var policyCommands = []Command{
 		}},
 }
 
-func policySetVersion(args [][]byte) Version {
+func policySetVersion(args [][]byte) (v Version) {
 	if len(args) > 5 {
-		return Version3
+		v = Version3
 	}
-	return policyDelVersion(args[:min(4, len(args))])
+	for i := 3; i < len(args); i += 2 {
+		v = max(v, policyVersion(string(args[i])))
+		if i+1 < len(args) && is(args[i], "FENCE") {
+			if _, observes := session.CutObserve(string(args[i+1])); observes {
+				v = Version4
+			}
+		}
+	}
+	return v
 }
 
 func policyDelVersion(args [][]byte) (v Version) {
@@ -41,7 +50,20 @@ func policyDelVersion(args [][]byte) (v Version) {
 }
 
 func (tx *Tx) knowsPolicy(kind string) bool {
-	return KnowsPolicy(kind) && tx.since(Version3) || policyVersion(kind) == Version2
+	return KnowsPolicy(kind) && tx.since(policyVersion(kind)) || policyVersion(kind) == Version2
+}
+
+var errFenceModeOfVersion3 = NewError("ERR", "FENCE: only ,all or ,delete may follow the duration, as in 10m,all")
+
+// newPolicy is the function of that name by the rules of the entry's version.
+func (tx *Tx) newPolicy(prefix, kind, value string) (prefixPolicy, error) {
+	if kind == fencePolicy && !tx.since(Version4) && len(prefix) <= maxPolicyPrefix {
+		_, observes := session.CutObserve(value)
+		if observes || errors.Is(session.CheckValue(kind, value), session.ErrFenceMode) {
+			return prefixPolicy{}, errFenceModeOfVersion3
+		}
+	}
+	return newPolicy(prefix, kind, value)
 }
 
 func policySetCommand(tx *Tx, args [][]byte) (Reply, error) {
@@ -54,7 +76,7 @@ func policySetCommand(tx *Tx, args [][]byte) (Reply, error) {
 			tx.visits(len(changed))
 		}
 		kind, value := strings.ToLower(string(args[i])), string(args[i+1])
-		added, err := newPolicy(prefix, kind, value)
+		added, err := tx.newPolicy(prefix, kind, value)
 		switch {
 		case !tx.knowsPolicy(kind) && len(prefix) <= maxPolicyPrefix:
 			return nil, errUnknownPolicy(kind)
@@ -68,6 +90,12 @@ func policySetCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	if len(changed) > maxPolicies {
 		return nil, NewError("ERR", "too many policies: POLICY DEL deletes those that are not needed")
+	}
+	if tx.since(Version4) {
+		tx.charge(len(changed) * len(changed))
+		if err := session.CheckChange(tx.m.policies().ofSessions(), changed.ofSessions()); err != nil {
+			return nil, NewError("ERR", err.Error())
+		}
 	}
 	tx.setPolicies(changed)
 	return OK, nil
@@ -96,9 +124,12 @@ func policyListCommand(tx *Tx, _ [][]byte) (Reply, error) {
 }
 
 func policyTestCommand(tx *Tx, args [][]byte) (Reply, error) {
-	all := tx.m.policies()
-	var hold policies
-	rule := tx.m.ruleOf(view(args[2]))
+	return tx.m.policiesOf(args[2]).reply(), nil
+}
+
+// policiesOf returns the policies that apply to a key.
+func (m *Machine) policiesOf(key []byte) (hold policies) {
+	all, rule := m.policies(), m.ruleOf(view(key))
 	for i, p := range all {
 		if i > 0 && all[i-1].kind == p.kind {
 			continue
@@ -110,11 +141,11 @@ func policyTestCommand(tx *Tx, args [][]byte) (Reply, error) {
 			if found := all.find(p.kind, []byte(rule.Prefix)); found != nil && len(found.prefix) >= len(rule.App) {
 				hold = append(hold, *found)
 			}
-		} else if found := all.find(p.kind, args[2]); found != nil {
+		} else if found := all.find(p.kind, key); found != nil {
 			hold = append(hold, *found)
 		}
 	}
-	return hold.reply(), nil
+	return hold
 }
 
 func (p policies) reply() Reply {

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
-	"strings"
 
 	"holdfast/fsm/session"
 	"holdfast/fsm/session/scan"
@@ -30,19 +28,32 @@ var sessionCommands = []Command{
 				Cost:    "O(N) where N is the number of keys", Run: sessionCheckCommand},
 			{Name: "COUNT", Arity: -3, Flags: ReadOnly | Partial | ChecksReply, Keys: foundKeys, Group: "server", Since: notInRedis,
 				Summary: "Counts a user's sessions.", Syntax: "user " + sessionScope, Cost: sessionsCost, Run: sessionCountCommand},
+			{Name: "DROPPED", Arity: 2, Flags: ReadOnly | Admin | NoScript, Group: "server", Since: notInRedis, Version: Version4,
+				Summary: "Lists the latest writes that fences and blocks have dropped, or would have under ,observe, newest first.",
+				Cost:    "O(1)", Run: sessionDroppedCommand},
+			{Name: "EXPLAIN", Arity: 3, Flags: ReadOnly | Partial, Keys: secondKey, Group: "server", Since: notInRedis, Version: Version4,
+				Summary: "Shows a key's policies, its user or why it has none, its limits and its fences.", Syntax: "key",
+				Cost: "O(N) where N is the size of the value", Run: sessionExplainCommand},
 			{Name: "HANDLE", Arity: 3, Flags: ReadOnly | Fast, Keys: secondKey, Group: "server", Since: notInRedis,
 				Summary: "Returns the handle that stands for a key in SESSION LIST and SESSION REVOKE.", Syntax: "key", Cost: "O(1)", Run: sessionHandleCommand},
 			{Name: "LIST", Arity: -3, Flags: ReadOnly | Partial | ChecksReply, Keys: foundKeys, Group: "server", Since: notInRedis,
 				Summary: "Lists a user's sessions: handle, login, last use and deadlines.", Syntax: "user " + sessionScope, Cost: sessionsCost, Run: sessionListCommand},
 			{Name: "REVOKE", Arity: -4, Flags: Write | Partial, Keys: foundKeys, Group: "server", Since: notInRedis,
-				Summary: "Deletes and fences a user's sessions, or one by its handle, and returns how many.",
-				Syntax:  "[USER user] [HANDLE handle] [EXCEPT handle] [BEFORE unix-time-milliseconds] " + sessionScope, Cost: sessionsCost, Run: sessionRevokeCommand},
+				Summary: "Deletes and fences a user's sessions, or one by its handle, and returns how many. BLOCK also drops the user's new sessions for a time.",
+				Syntax:  "[USER user] [HANDLE handle] [EXCEPT handle] [BEFORE unix-time-milliseconds] [BLOCK duration] " + sessionScope,
+				Cost:    sessionsCost, Run: sessionRevokeCommand, OptionsVersion: sessionRevokeVersion},
 			{Name: "REVOKEALL", Arity: -2, Flags: Write | Partial | Dangerous | NoScript | NoMulti, Keys: foundKeys, Group: "server", Since: notInRedis,
 				Summary: "Deletes and fences the sessions of all users, or those that began before a time, and returns how many.",
 				Syntax:  "[EXCEPT handle] [BEFORE unix-time-milliseconds] " + sessionScope, Cost: "O(N) where N is the number of sessions, in short steps", Run: sessionRevokeAllCommand},
 			{Name: "SETUSER", Arity: 4, Flags: Write | Fast, Keys: secondKey, KeyFlags: "RW access update", Group: "server", Since: notInRedis,
 				Summary: "Names the user of a session whose value names none; an empty user logs it out. Returns 0 if the key does not exist.",
 				Syntax:  "key user", Cost: "O(log N) where N is the number of sessions", Run: sessionSetUserCommand},
+			{Name: "STATS", Arity: 2, Flags: ReadOnly | Admin | NoScript, Group: "server", Since: notInRedis, Version: Version4,
+				Summary: "Counts the keys, users, anonymous and unreadable values and dropped writes of each prefix.",
+				Cost:    "O(N) where N is the number of policies", Run: sessionStatsCommand},
+			{Name: "UNFENCE", Arity: 4, Flags: Write | Admin | NoScript, Group: "server", Since: notInRedis, Version: Version4,
+				Summary: "Lifts the fence of the key with a handle, or the block of a user, and returns how many it lifted.",
+				Syntax:  "<HANDLE handle | USER user>", Cost: "O(N) where N is the number of the key's fences, or of all blocks", Run: sessionUnfenceCommand},
 		}},
 }
 
@@ -54,6 +65,7 @@ type sessionFilter struct {
 	db             int   // -1 means all
 	before         int64 // 0 means any time
 	step           *session.Handle
+	block          int64 // for how long; 0 means not at all
 }
 
 var (
@@ -62,7 +74,11 @@ var (
 	errSessionHandle   = NewError("ERR", "a handle is 16 hexadecimal digits: see SESSION LIST and SESSION HANDLE")
 	errSessionUser     = NewError("ERR", fmt.Sprintf("a user has 1 to %d bytes", scan.MaxUserBytes))
 	errSessionTime     = NewError("ERR", "BEFORE takes a Unix time in milliseconds, not seconds")
+	errSessionBlock    = NewError("ERR", "BLOCK takes a duration from 1ms to 10m, such as 30s")
 )
+
+// maxBlock keeps a mistake from locking a user out for long.
+const maxBlock = 10 * 60_000
 
 // parseSessionFilter reads pairs of an option and its value. Each of the allowed options may occur once. Errors repeat no
 // argument, since it may be a key.
@@ -95,6 +111,10 @@ func parseSessionFilter(args [][]byte, allowed ...string) (f sessionFilter, err 
 			f.prefix = new(string(value))
 		case "DB":
 			f.db, err = databaseArg(value)
+		case "BLOCK":
+			if f.block, _ = session.ParseDuration(string(value)); f.block == 0 || f.block > maxBlock {
+				err = errSessionBlock
+			}
 		case "BEFORE":
 			const year1973 = 100_000_000_000
 			if f.before, err = intArg(value); err == nil && f.before < year1973 {
@@ -190,112 +210,48 @@ func sessionListCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	slices.SortStableFunc(found, func(a, b liveSession) int { return cmp.Compare(a.Began, b.Began) })
 	var b Builder
-	number := func(name string, there bool, n int64) {
-		if b.BulkString(name); there {
-			b.Int(n)
-		} else {
-			b.Nil()
-		}
-	}
 	b.Array(len(found))
 	for _, s := range found {
-		seen, deadline := max(s.Began, int64(s.slot.used)*1000-int64(tx.m.setBack)), int64(s.slot.deadline)
-		idleEnd := deadline
-		if s.Limit != session.Idle {
-			idleEnd = max(deadline, s.rule.IdleEnd(seen))
-		}
-		b.Map(8)
-		for _, text := range []string{"handle", s.Handle.String(), "prefix", s.rule.App} {
-			b.BulkString(text)
-		}
-		number("db", true, int64(s.db))
-		number("began", true, s.Began)
-		number("seen", true, seen)
-		number("expires", deadline != 0, deadline)
-		number("lifetime-end", s.rule.Lifetime != 0, s.Began+s.rule.Lifetime)
-		number("idle-end", s.rule.Idle != 0, idleEnd)
+		b.Map(3 + sessionTimes)
+		b.namedText("handle", true, s.Handle.String())
+		b.namedText("prefix", true, s.rule.App)
+		b.namedInt("db", true, int64(s.db))
+		b.sessionTimes(tx.m, s, true)
 		tx.checkReply(&b)
 	}
 	return b.Reply(), nil
 }
 
-func sessionRevokeCommand(tx *Tx, args [][]byte) (Reply, error) {
-	f, err := parseSessionFilter(args[2:], "USER", "HANDLE", "EXCEPT", "BEFORE", "PREFIX", "DB")
-	if err != nil {
-		return nil, err
+// sessionTimes is the number of pairs that the method of that name adds.
+const sessionTimes = 5
+
+// sessionTimes adds when a session began and when it ends. Unless it exists, all values are nil.
+func (b *Builder) sessionTimes(m *Machine, s liveSession, exists bool) {
+	seen, deadline := max(s.Began, int64(s.slot.used)*1000-int64(m.setBack)), int64(s.slot.deadline)
+	idleEnd := deadline
+	if s.Limit != session.Idle {
+		idleEnd = max(deadline, s.rule.IdleEnd(seen))
 	}
-	if f.user == session.Nobody && f.handle == nil {
-		return nil, NewError("ERR", "USER or HANDLE is required; SESSION REVOKEALL ends the sessions of all users")
-	}
-	found, err := tx.findSessions(f, args)
-	if err == nil {
-		err = tx.revoke(found, args)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return Int(int64(len(found))), nil
+	b.namedInt("began", exists, s.Began)
+	b.namedInt("seen", exists, seen)
+	b.namedInt("expires", deadline != 0, deadline)
+	b.namedInt("lifetime-end", exists && s.rule.Lifetime != 0, s.Began+s.rule.Lifetime)
+	b.namedInt("idle-end", exists && s.rule.Idle != 0, idleEnd)
 }
 
-// revoke ends all of the sessions, or none if the client may not delete one.
-func (tx *Tx) revoke(sessions []liveSession, args [][]byte) error {
-	for _, s := range sessions {
-		if !tx.mayUse(args, s.slot.keyBytes(), "access", "delete") {
-			return NewError("NOPERM", "this user has no permissions to delete session "+s.Handle.String())
-		}
-	}
-	tx.charge(3 * sessionWork * len(sessions))
-	for _, s := range sessions {
-		tx.m.endSession(s.db, s.rule, s.Record, s.slot)
-	}
-	return nil
+// namedInt adds a pair to a map, whose value is nil unless it is there.
+func (b *Builder) namedInt(name string, there bool, n int64) {
+	b.BulkString(name)
+	b.known(n, there)
 }
 
-// revokeStep is how many records of each database a step of REVOKEALL visits.
-const revokeStep = 1024
-
-// sessionRevokeAllCommand also ends unreadable sessions, since somebody may be logged in. Connections send it in steps,
-// with the option STEP and a handle to begin at; the reply is then "ended before next", where next is - at the end, and
-// before is the value of BEFORE for the further steps.
-func sessionRevokeAllCommand(tx *Tx, args [][]byte) (Reply, error) {
-	f, err := parseSessionFilter(args[2:], "STEP", "EXCEPT", "BEFORE", "PREFIX", "DB")
-	if err == nil {
-		err = tx.answerable(&f)
+// namedText is like namedInt.
+func (b *Builder) namedText(name string, there bool, text string) {
+	if b.BulkString(name); there {
+		b.BulkString(text)
+	} else {
+		b.Nil()
 	}
-	if err != nil {
-		return nil, err
-	}
-	if now := int64(tx.now); f.before == 0 || f.before > now {
-		f.before = now + 1
-	}
-	var found []liveSession
-	var next *session.Handle // one range for all databases, so that a SWAPDB between steps hides nothing
-	for db, d := range tx.m.dbs {
-		visited := 0
-		for r := range d.sessions.From(*cmp.Or(f.step, new(session.Handle))) {
-			if next != nil && r.Handle >= *next {
-				break
-			}
-			if visited++; f.step != nil && visited > revokeStep && r.Handle > *f.step {
-				next = new(r.Handle)
-				break
-			}
-			if tx.charge(visitWork); r.User != session.Nobody || r.Unreadable {
-				found = tx.selects(found, &f, args, db, r)
-			}
-		}
-	}
-	if err := tx.revoke(found, args); err != nil {
-		return nil, err
-	}
-	if f.step == nil {
-		return Int(int64(len(found))), nil
-	}
-	words := []string{strconv.Itoa(len(found)), strconv.FormatInt(f.before, 10), "-"}
-	if next != nil {
-		words[2] = next.String()
-	}
-	return Status(strings.Join(words, " ")), nil
 }
 
 func sessionHandleCommand(_ *Tx, args [][]byte) (Reply, error) {
@@ -323,10 +279,16 @@ func sessionSetUserCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return Int(1), nil
 	}
 	tx.nextRecord(k, nil, 0)
-	if k.next.Name(user, int64(tx.now)); tx.isLate(k) {
-		tx.m.tally(&tx.m.sessions.totals.Dropped)
+	k.next.Name(user, int64(tx.now))
+	if tx.since(Version4) { // the name can decide whether the key is a session
+		found := findUser(&tx.m.sessions.scanner, k.rule, &k.now)
+		tx.charge(found.Work / scanShare)
+		k.next.Classify(k.rule, found, int64(tx.now))
+	}
+	if k.found.User = args[3]; tx.drops(k, 0) {
+		tx.freeForLogin(k)
 	} else {
-		tx.sessionUsed(k)
+		tx.sessionUsed(k, 0)
 	}
 	return Int(1), nil
 }

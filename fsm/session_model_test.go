@@ -27,6 +27,7 @@ type seenKey struct {
 	dump       string // "" if it is missing
 	user       string
 	unreadable bool
+	other      bool // of a type that is no session
 }
 
 type modelLogin struct {
@@ -43,6 +44,7 @@ type sessionModel struct {
 	keys      map[place]seenKey
 	logins    map[place]modelLogin
 	fences    map[place]map[string]fsm.Millis
+	replaced  map[place]map[string]fsm.Millis // users whose fences begin when the key's session ends
 	dropped   int
 }
 
@@ -62,7 +64,7 @@ func observe(m *conversation.Machine) map[place]seenKey {
 			if v.Kind != '$' {
 				v.Text = ""
 			}
-			keys[place{db, key}] = seenKey{string(dump), v.Text, v.Kind == '-' || len(v.Text) > 256}
+			keys[place{db, key}] = seenKey{string(dump), v.Text, len(v.Text) > 256, v.Kind == '-'}
 		}
 	}
 	return keys
@@ -78,17 +80,47 @@ func callOf(db uint8, args ...string) fsm.Request {
 	return fsm.Request{Calls: []fsm.Call{call}}
 }
 
-func (s *sessionModel) fence(at place) {
-	if s.fences[at] == nil {
-		s.fences[at] = map[string]fsm.Millis{}
+// fence follows the end of a key's session. With the sign -1, its fences may or may not exist.
+func (s *sessionModel) fence(at place, sign fsm.Millis) {
+	user := s.logins[at].user
+	if user == "" {
+		return
 	}
-	if user := s.logins[at].user; user != "" {
-		s.fences[at][user] = s.m.Clock + modelFence
+	remember(s.replaced, at, user, s.m.Clock+modelFence)
+	for user, until := range s.replaced[at] {
+		if until > s.m.Clock {
+			remember(s.fences, at, user, sign*(s.m.Clock+modelFence))
+		} else if -until > s.m.Clock {
+			remember(s.fences, at, user, -(s.m.Clock + modelFence))
+		}
+		if s.replaced[at][user] = -max(until, -until); sign > 0 {
+			delete(s.replaced[at], user)
+		}
 	}
+}
+
+func remember(all map[place]map[string]fsm.Millis, at place, user string, until fsm.Millis) {
+	if all[at] == nil {
+		all[at] = map[string]fsm.Millis{}
+	}
+	all[at][user] = until
+}
+
+// stops reports whether a key's fences must drop a value that leaves it with a user, and whether they may.
+func (s *sessionModel) stops(at place, k seenKey, user string) (must, may bool) {
+	for left, until := range s.fences[at] {
+		if left != s.logins[at].user && (left == user || k.unreadable) {
+			must, may = must || until > s.m.Clock, may || -until > s.m.Clock
+		}
+	}
+	return must, may
 }
 
 // next returns the login of a key that has a value, given the one that it had.
 func (s *sessionModel) next(was modelLogin, k seenKey) modelLogin {
+	if k.other {
+		return modelLogin{}
+	}
 	if was.began == 0 {
 		was.began = s.m.Clock
 	}
@@ -116,12 +148,11 @@ func (s *sessionModel) wait() {
 	s.write(callOf(0, "DBSIZE"))
 	now := observe(s.m)
 	for at, login := range s.logins {
-		if _, there := now[at]; there && login.began+modelLifetime <= s.m.Clock && !s.namesNobodyAnyMore(at, now[at]) {
+		if _, there := now[at]; there && !now[at].other && login.began+modelLifetime <= s.m.Clock && !s.namesNobodyAnyMore(at, now[at]) {
 			s.Fatalf("%v outlives its lifetime", at)
 		} else if !there && login.user != "" && login.began+modelLifetime <= s.m.Clock {
 			// Whether the lifetime or the key's own TTL came first decides the fence, so no write may depend on it.
-			s.fence(at)
-			s.fences[at][login.user] *= -1
+			s.fence(at, -1)
 		}
 	}
 	s.follow()
@@ -136,7 +167,7 @@ func (s *sessionModel) command() {
 	r := callOf(db, args...)
 	cmd, err := fsm.Lookup(r.Calls[0].Args)
 	if err != nil || !cmd.Accepts(len(args)) || cmd.Flags&(fsm.Blocking|fsm.NoScript) != 0 || cmd.Group == "scripting" || cmd.Container == "POLICY" ||
-		cmd.Container == "OBJECT" || cmd.Name == "SETUSER" || cmd.Container == "SESSION" && cmd.Flags&fsm.Write == 0 {
+		cmd.Container == "OBJECT" || cmd.Name == "SETUSER" || slices.Contains(args, "BLOCK") || cmd.Container == "SESSION" && cmd.Flags&fsm.Write == 0 {
 		return
 	}
 	switch script := "local r = redis.pcall(unpack(ARGV)) "; s.IntN(8) {
@@ -187,7 +218,7 @@ func (s *sessionModel) revoke(r fsm.Request, args []string) {
 		if _, there := now[at]; there == ends {
 			s.Fatalf("after %q: %v of %q exists: %v", args, at, login.user, there)
 		} else if ends {
-			s.fence(at)
+			s.fence(at, 1)
 		}
 	}
 	s.follow()
@@ -216,8 +247,8 @@ func (s *sessionModel) predict(name string, db uint8, args []string, want map[pl
 			was = carried
 		}
 		logins[at] = s.next(was, k)
-		until := s.fences[at][logins[at].user]
-		if logins[at].user != s.logins[at].user && (until > s.m.Clock || -until > s.m.Clock && got[at] == s.keys[at] && (!moves || got[source] == s.keys[source])) {
+		must, may := s.stops(at, k, logins[at].user)
+		if k != s.keys[at] && (must || may && got[at] == s.keys[at] && (!moves || got[source] == s.keys[source])) {
 			if s.dropped++; moves {
 				want, logins = s.keys, s.logins
 				break
@@ -228,12 +259,23 @@ func (s *sessionModel) predict(name string, db uint8, args []string, want map[pl
 			}
 		}
 	}
-	if !maps.Equal(got, want) {
-		s.Fatalf("after %q in database %d:\n got %+v\nwant %+v\nfences %v at %d", args, db, got, want, s.fences, s.m.Clock)
+	for _, at := range slices.Concat(slices.Collect(maps.Keys(got)), slices.Collect(maps.Keys(want))) {
+		if got[at] != want[at] {
+			s.Fatalf("after %q in database %d, %v has %.40q, want %.40q; it was %+v with the fences %v at %d",
+				args, db, at, got[at].dump, want[at].dump, s.logins[at], s.fences[at], s.m.Clock)
+		}
 	}
 	for at, login := range s.logins {
-		if logins[at].user != login.user {
-			s.fence(at)
+		if user := logins[at].user; user == "" {
+			s.fence(at, 1)
+		} else if user != login.user && login.user != "" {
+			remember(s.replaced, at, login.user, s.m.Clock+modelFence)
+		}
+	}
+	for at, login := range logins {
+		if login.user != s.logins[at].user {
+			delete(s.fences[at], login.user)
+			delete(s.replaced[at], login.user)
 		}
 	}
 	s.keys, s.logins = got, logins
@@ -254,13 +296,13 @@ func (s *sessionModel) checkIndex() {
 	}
 }
 
-// Every command has its usual reply and effect under session policies, except that no key names a user again who has left
-// it, and that no session outlives its lifetime. The index follows.
+// Every command has its usual reply and effect under session policies, except that no key names a user again whose session
+// there has ended, and that no session outlives its lifetime. The index follows.
 func TestSessionModel(t *testing.T) {
 	t.Parallel()
 	seed := cmp.Or(*agreementSeed, 1)
 	s := &sessionModel{T: t, Source: random.New(seed), m: conversation.NewMachine(), copied: conversation.NewMachine(),
-		logins: map[place]modelLogin{}, fences: map[place]map[string]fsm.Millis{}}
+		logins: map[place]modelLogin{}, fences: map[place]map[string]fsm.Millis{}, replaced: map[place]map[string]fsm.Millis{}}
 	s.Near, s.Sessions, s.Now = true, true, int64(s.m.Clock)
 	limits := fmt.Sprintf("FENCE %dms LIFETIME %dms", modelFence, modelLifetime)
 	for _, line := range []string{"POLICY SET s USER @text SHAPE [0-3]{1} " + limits, "POLICY SET h FIELD a SHAPE [0-3]{1} " + limits, "CONFIG SET maxmemory-policy allkeys-random"} {
@@ -287,7 +329,7 @@ func TestSessionModel(t *testing.T) {
 	if !bytes.Equal(written(t, s.m.Snapshot()), written(t, s.copied.Snapshot())) {
 		t.Error("the machines differ")
 	}
-	if counted := s.m.Counts().Sessions.Dropped; s.dropped < 10 || counted != uint64(s.dropped) {
+	if counted := s.m.Counts().Sessions.Dropped; s.dropped < 5 || counted != uint64(s.dropped) {
 		t.Errorf("%d writes were dropped, and %d counted", s.dropped, counted)
 	}
 }

@@ -15,6 +15,11 @@ import (
 type sessionState struct {
 	fences session.Fences // on the steady clock
 	tick   Millis         // in which the pass has last taken a step; it means nothing while no pass runs
+
+	blocks   session.Fences // of users: see Machine.block
+	lastMark uint64
+	history  session.History
+
 	sessionTools
 }
 
@@ -57,7 +62,7 @@ type SessionCounts struct {
 }
 
 func (m *Machine) sessionCounts() SessionCounts {
-	c := SessionCounts{Fences: m.sessions.fences.Len(), Bytes: m.sessionBytes(), SessionTotals: m.sessions.totals}
+	c := SessionCounts{Fences: m.sessions.fences.Active(), Bytes: m.sessionBytes(), SessionTotals: m.sessions.totals}
 	for _, d := range m.dbs {
 		keys, sessions, users, unreadable := d.sessions.Counts()
 		c.Keys, c.Sessions, c.Users, c.Unreadable = c.Keys+keys, c.Sessions+sessions, c.Users+users, c.Unreadable+unreadable
@@ -81,17 +86,19 @@ func (m *Machine) sessionBytes() (bytes int) {
 	for _, d := range m.dbs {
 		bytes += d.sessions.Bytes()
 	}
-	return bytes + m.sessions.fences.Bytes()
+	return bytes + m.sessions.fences.Bytes() + m.sessions.blocks.Bytes()
 }
 
 const sessionsAux = "holdfast-sessions:"
 
-// sessionsPart has the fields "fences", "tick", and the number of each database with an index. Most occur many times.
+// sessionsPart has the fields "tick", "mark", "history", "fences", "blocks", and the number of each database with an index.
+// The last three kinds occur many times.
 var sessionsPart = part{
 	aux: sessionsAux,
 	freeze: func(s *state) frozenPart {
 		var indexes [Databases]func(func([]byte))
 		fences, tick, running := s.sessions.fences.Freeze(), s.sessions.tick, false
+		blocks, mark, history := s.sessions.blocks.Freeze(), s.sessions.lastMark, s.sessions.history.Encode()
 		for db, d := range s.dbs {
 			indexes[db], running = d.sessions.Freeze(), running || d.sessions.Pass.Running
 		}
@@ -99,7 +106,14 @@ var sessionsPart = part{
 			if running {
 				write("tick", strconv.FormatInt(int64(tick), 10))
 			}
+			if mark != 0 {
+				write("mark", strconv.FormatUint(mark, 10))
+			}
+			if history != nil {
+				write("history", string(history))
+			}
 			fences(func(piece []byte) { write("fences", string(piece)) })
+			blocks(func(piece []byte) { write("blocks", string(piece)) })
 			for db, index := range indexes {
 				index(func(piece []byte) { write(strconv.Itoa(db), string(piece)) })
 			}
@@ -111,6 +125,13 @@ var sessionsPart = part{
 			tick, err := strconv.ParseInt(string(data), 10, 64)
 			r.sessions.tick = Millis(tick)
 			return err
+		case suffix == "mark":
+			r.sessions.lastMark, err = strconv.ParseUint(string(data), 10, 64)
+			return err
+		case suffix == "history":
+			return r.sessions.history.Decode(data)
+		case suffix == "blocks":
+			return r.sessions.blocks.Decode(data)
 		case suffix == "fences":
 			return r.sessions.fences.Decode(data)
 		case err != nil || db < 0 || db >= Databases:
@@ -124,6 +145,7 @@ var sessionsPart = part{
 	adopt: func(to *Machine, from *state) {
 		rules := session.Compile(from.policyList.Load().ofSessions())
 		to.sessions.fences, to.sessions.tick = from.sessions.fences, from.sessions.tick
+		to.sessions.blocks, to.sessions.lastMark, to.sessions.history = from.sessions.blocks, from.sessions.lastMark, from.sessions.history
 		to.sessions.rules.set(nil, rules)
 		to.sessions.on = !rules.Empty() || to.sessions.fences.Len() > 0 || to.passRuns() ||
 			slices.ContainsFunc(to.dbs[:], func(d *database) bool { return d.sessions.Bytes() > 0 }) // checks outlive their policy
@@ -165,8 +187,10 @@ func findUser(scanner *scan.Scanner, rule *session.Rule, s *slot) scan.Result {
 	switch {
 	case rule.User != "" && rule.Field == "" && isString:
 		return scanner.Find(rule.Path, value)
-	case rule.Field == "" || !isHash:
+	case rule.User == "":
 		return scan.Result{Outcome: scan.Unreadable}
+	case rule.Field == "" || !isHash:
+		return scan.Result{Outcome: scan.Unreadable, Reason: scan.Stray}
 	}
 	field, there := h.get([]byte(rule.Field))
 	ended, work := false, 0
@@ -179,6 +203,15 @@ func findUser(scanner *scan.Scanner, rule *session.Rule, s *slot) scan.Result {
 	found := scanner.Find(rule.Path, field.value)
 	found.Work += work
 	return found
+}
+
+// see updates a record with what its key's value says.
+func (m *Machine) see(r *session.Record, rule *session.Rule, found scan.Result, now int64) {
+	if m.since(Version4) {
+		r.Classify(rule, found, now)
+	} else {
+		r.See(found, now)
+	}
 }
 
 // In instructions: see Tx.charge.
@@ -228,7 +261,7 @@ func (tx *Tx) checkSessions() (checked int, err error) {
 // mismatch says how a record differs from what its key's value and deadline imply, or returns "".
 func (m *Machine) mismatch(rule *session.Rule, record session.Record, found scan.Result, deadline Millis) string {
 	scanned := record
-	if scanned.See(found, 0); scanned != record {
+	if m.see(&scanned, rule, found, 0); scanned != record {
 		return "has another user than its value names"
 	}
 	if deadline != 0 && deadline <= m.clock {

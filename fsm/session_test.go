@@ -61,6 +61,12 @@ func (m *sessionMachine) pass(time fsm.Millis) {
 
 const minute = 60_000
 
+func keysOf(m *sessionMachine) string {
+	var file strings.Builder
+	m.Snapshot().WriteKeys(&file)
+	return file.String()
+}
+
 // Watchers, subscribers and client-side caches learn nothing of a late write.
 func TestLateWriteLeavesNoTrace(t *testing.T) {
 	for _, line := range []string{"SET s:gone ann", "SETEX s:left 9 ann", "APPEND s:left ann", "HSET h:1 user ann", "RENAME draft s:left",
@@ -68,15 +74,15 @@ func TestLateWriteLeavesNoTrace(t *testing.T) {
 		setup := []string{"POLICY SET s: USER @text FENCE 1m", "POLICY SET h: FIELD user FENCE 1m", "CONFIG SET notify-keyspace-events KEAn",
 			"MSET s:gone ann s:left ann draft ann", "DEL s:gone", `SET s:left ""`, "HSET h:1 user ann cart 1", "HDEL h:1 user",
 			"WATCH 1 s:gone s:left h:1 draft"}
-		m, twin := newSessionMachine(t, setup...), newSessionMachine(t, setup...) // a digest of m would make it copy its values
+		m, twin := newSessionMachine(t, setup...), newSessionMachine(t, setup...) // a snapshot of m would make it copy its values
 		m.TrackChanges(true)
-		args, before, memory := strings.Fields(line), digest(twin.Machine.Machine), m.Memory().Used
+		args, before, memory := strings.Fields(line), keysOf(twin), m.Memory().Used
 		if args[0] == "RESTORE" {
 			dump, _ := m.Do([]string{"DUMP", "draft"})
 			args[3] = dump.Text
 		}
 		reply := m.Run(0, args)
-		if changes, _ := m.Changes(); reply.IsError() || len(m.Events())+len(changes) > 0 || digest(m.Machine.Machine) != before || m.Memory().Used != memory {
+		if changes, _ := m.Changes(); reply.IsError() || len(m.Events())+len(changes) > 0 || keysOf(m) != before || m.Memory().Used != memory {
 			t.Errorf("%s: reply %q, events %v, changes %q", line, reply, m.Events(), changes)
 		}
 		exec := callOf(0, "DBSIZE")
@@ -179,6 +185,93 @@ func TestProbation(t *testing.T) {
 	m.pass(30 * minute)
 	m.want("EXISTS s:crawler", ":0")
 	m.want("EXISTS s:form s:login s:unreadable", ":3")
+}
+
+// Writes that return the value are reads too.
+func TestWritesThatEndProbation(t *testing.T) {
+	for _, line := range []string{"GETEX k", "GETSET k {}", "HGETEX k FIELDS 1 a", "HGETDEL k FIELDS 1 a"} {
+		m := newSessionMachine(t, "POLICY SET k USER @json.user PROBATION 1h", "SET k {}")
+		if line[0] == 'H' {
+			m = newSessionMachine(t, "POLICY SET k FIELD user PROBATION 1h", "HSET k a 1 b 2")
+		}
+		m.want("TTL k", ":3600")
+		m.do(line)
+		m.want("TTL k", ":-1")
+	}
+}
+
+func TestOnlySessionsAreTouched(t *testing.T) {
+	const uuid = "01234567-89ab-cdef-0123-456789abcde"
+	m := newSessionMachine(t, "POLICY SET s: USER @json.user FENCE 1m,all LIFETIME 1h", `POLICY SET "" USER @json.user SHAPE uuid IDLE 1h`,
+		"POLICY SET n: FENCE 1m,all", "SADD s:online ann", "HSET s:settings a 1", "INCR s:counter", "RPUSH queue a b",
+		"MSET "+uuid+"0 text "+uuid+`1 {"job":1} n:plain 1`,
+		`MSET s:1 {"user":1} s:2 encrypted n:1 encrypted `+uuid+`2 {"user":1}`, "SESSION SETUSER n:1 ann")
+	m.want("SESSION REVOKEALL", ":4")
+	for _, key := range []string{"s:1", "n:1"} { // both are fenced
+		m.want("LMOVE queue "+key+" LEFT LEFT", "$1 "+map[byte]string{'s': "a", 'n': "b"}[key[0]])
+		m.want("LLEN "+key, ":1")
+	}
+	m.do("DEL s:counter")
+	m.want("INCR s:counter", ":1")
+	m.pass(120 * minute)
+	m.want("EXISTS s:online s:settings s:counter s:1 n:plain "+uuid+"0 "+uuid+"1", ":7")
+	m.want("SESSION CHECK", ":8")
+}
+
+// Under MARK login, sessions that are older than the policy get their marks at once, since PHP saves only what has changed.
+func TestAdoptedSessionsAreMarked(t *testing.T) {
+	m := newSessionMachine(t, "SET s:1 user|i:7; EX 100", "POLICY SET s: USER @phpsession.user FENCE 1m MARK login")
+	read, _ := m.Do([]string{"GET", "s:1"})
+	m.want("TTL s:1", ":100")
+	m.do("DEL s:1")
+	m.Run(0, []string{"SET", "s:1", read.Text})
+	m.want("EXISTS s:1", ":0")
+	m.do("SET s:1 user|i:7;")
+	m.want("SESSION COUNT 7", ":1")
+}
+
+func TestBlock(t *testing.T) {
+	m := newSessionMachine(t, "POLICY SET s: USER @text", "POLICY SET t: USER @text", "MSET s:1 ann s:kept ann")
+	kept, _ := m.Do([]string{"SESSION", "HANDLE", "s:kept"})
+	m.want("SESSION REVOKE USER ann BLOCK 30s PREFIX s: EXCEPT "+kept.Text, ":1")
+	m.do("SESSION REVOKE USER ann BLOCK 1s PREFIX s: EXCEPT " + kept.Text)
+	m.pass(29_999)
+	m.do("MSET s:2 ann s:3 bob t:1 ann")
+	m.do("RENAME s:kept s:renamed")
+	m.want("MGET s:2 s:3 t:1 s:renamed", "*4 $-1 $3 bob $3 ann $3 ann")
+	m.pass(1)
+	m.do("SET s:2 ann")
+	m.want("EXISTS s:2", ":1")
+}
+
+func TestDropsAreBounded(t *testing.T) {
+	m := newSessionMachine(t, "POLICY SET s: USER @text FENCE 1m", "SET s:1 ann", "DEL s:1")
+	for range 300 {
+		m.do("SET s:1 ann")
+	}
+	if err := m.Restore(bytes.NewReader(written(t, m.Snapshot()))); err != nil {
+		t.Fatal(err)
+	}
+	if got := m.do("SESSION DROPPED"); !strings.HasPrefix(got, "*128 ") || strings.Contains(got, "s:1") || m.PrefixStats()[0].Dropped != 300 {
+		t.Errorf("got %.200s and %+v", got, m.PrefixStats())
+	}
+}
+
+func TestMisfits(t *testing.T) {
+	for lines, want := range map[string]string{
+		`MSET s:1 {} s:2 {}`:                                             "",
+		`MSET s:1 {} s:2 {} s:3 {"uid":1}`:                               "has never found a user, in 3 keys",
+		`MSET s:1 {} s:2 {} s:3 {} s:4 {"user":1};DEL s:4`:               "",
+		`MSET s:1 a s:2 b s:3 c s:4 {"user":1} s:counter 1`:              "cannot read 3 of its 4 sessions",
+		`MSET s:1 a s:2 b s:3 c;POLICY SET s: USER @text`:                "",
+		`MSET s:1 a s:2 b s:3 c;POLICY SET s: USER "" IDLE 1h`:           "",
+		`MSET s:1 {"user":1} s:2 {} s:3 {};POLICY SET s: USER @json.uid`: "has never found a user, in 3 keys",
+	} {
+		m := newSessionMachine(t, strings.Split("POLICY SET s: USER @json.user;"+lines, ";")...)
+		if got := m.PrefixStats()[0].Warning; got != want {
+			t.Errorf("%s: got %q, want %q", lines, got, want)
+		}
+	}
 }
 
 func TestCap(t *testing.T) {

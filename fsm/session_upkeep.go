@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"holdfast/fsm/session"
+	"holdfast/fsm/session/scan"
 )
 
 // The pass that applies changed policies to existing keys takes one step in the first entry of each tick of the log's
@@ -37,17 +38,21 @@ func (tx *Tx) setPolicies(changed policies) {
 		return
 	}
 	rules := session.Compile(changed.ofSessions())
-	incomplete := !rules.SameSources(m.sessionRules())
+	m.startPass(!rules.SameSources(m.sessionRules()))
+	m.sessions.history.Follow(m.sessionRules(), rules, m.rollback.add)
 	m.sessions.rules.set(&m.rollback, rules)
 	m.sessions.on = true
-	if old := m.sessions.fences; rules.Empty() {
-		m.sessions.fences = session.Fences{}
-		m.rollback.add(func() { m.sessions.fences = old })
+	if fences, blocks := m.sessions.fences, m.sessions.blocks; rules.Empty() {
+		m.sessions.fences, m.sessions.blocks = session.Fences{}, session.Fences{}
+		m.rollback.add(func() { m.sessions.fences, m.sessions.blocks = fences, blocks })
 	}
+	tx.charge(m.stepPass())
+}
+
+func (m *Machine) startPass(incomplete bool) {
 	for _, d := range m.dbs {
 		m.setPass(d, session.Pass{Running: true, Incomplete: incomplete || d.sessions.Pass.Incomplete})
 	}
-	tx.charge(m.stepPass())
 }
 
 func (m *Machine) setPass(d *database, pass session.Pass) {
@@ -79,6 +84,9 @@ func (m *Machine) stepPass() (work int) {
 			})
 			for _, s := range slots {
 				work += m.adoptSession(db, s)
+				if rule := m.ruleOf(s.key()); rule != nil && rule.Marks == session.MarkLogin {
+					work += m.markAdopted(db, rule, d.keys.get(s.hash, s.keyBytes()))
+				}
 			}
 			m.setPass(d, next)
 		}
@@ -103,8 +111,12 @@ func (m *Machine) adoptSession(db int, s slot) (work int) {
 		if !indexed {
 			record = session.Record{ID: id, Began: now, Adopted: true}
 		}
-		if record.See(found, now); record.User != old.User {
+		if m.see(&record, rule, found, now); record.User != old.User {
 			record.Adopted = true
+		}
+		record.Set(session.Marked, record.Has(session.Marked) && rule.Marks == session.MarkLogin)
+		if m.since(Version4) && (found.Outcome == scan.User || record.Named) {
+			m.sessions.history.SawUser(rule.Prefix, m.rollback.add)
 		}
 		if old.Limit == session.Idle {
 			idleEnd = min(idleEnd, int64(s.deadline))
@@ -185,6 +197,7 @@ func (m *Machine) tendSessions() {
 	}
 	now := int64(m.steady(m.clock))
 	m.sessions.fences.Reap(now, reapBudget)
+	m.sessions.blocks.Reap(now, reapBudget)
 	if m.sessions.tick != m.clock/passTick && m.passRuns() {
 		m.stepPass()
 	}
@@ -212,6 +225,7 @@ func (m *Machine) nextTending() (next Millis) {
 		}
 	}
 	consider(m.sessions.fences.Next())
+	consider(m.sessions.blocks.Next())
 	for _, d := range m.dbs {
 		c, ok := d.sessions.NextCheck()
 		consider(c.At, ok)

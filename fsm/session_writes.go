@@ -7,6 +7,7 @@ import (
 	"unsafe"
 
 	"holdfast/fsm/session"
+	"holdfast/fsm/session/scan"
 )
 
 // keyUse is what a command may do to its keys.
@@ -17,7 +18,12 @@ const (
 	changesKey                    // its value, so that it has to be scanned
 	movesKey                      // from the first key to the second, record and all
 	copiesKey                     // to the second key
+	loadsKey                      // with a value that was stored elsewhere
+	timesKey                      // only its deadline
 )
+
+// mayLogIn reports whether a write can be that of a login. One that brings a stored value, as imports do, cannot.
+func (u keyUse) mayLogIn() bool { return u&(movesKey|copiesKey|loadsKey) == 0 }
 
 // followSessions makes a row's handlers keep the index, the fences and the limits of the keys in its command lines. No
 // handler knows of sessions, and every way of running one is covered: requests, scripts and blocked clients.
@@ -26,20 +32,9 @@ func (c *Command) followSessions() {
 		c.Flags&(NoTouch|Write) == NoTouch {
 		return
 	}
-	use := changesKey
-	switch c.Name {
-	case "EXPIRE", "EXPIREAT", "PEXPIRE", "PEXPIREAT", "PERSIST":
-		use = 0
-	case "GETEX":
-		use = readsKey
-	case "RENAME", "RENAMENX", "MOVE":
-		use |= movesKey
-	case "COPY":
-		use |= copiesKey
-	default:
-		if c.Flags&(Write|MayReplicate) == 0 {
-			use = readsKey
-		}
+	use := cmp.Or(c.use, readsKey)
+	if c.use == 0 && c.Flags&(Write|MayReplicate) != 0 {
+		use = changesKey
 	}
 	follow := func(run Handler) Handler {
 		return func(tx *Tx, args [][]byte) (Reply, error) {
@@ -61,6 +56,9 @@ func (tx *Tx) runOnSessions(c *Command, use keyUse, run Handler, args [][]byte) 
 	}
 	t := &tx.m.sessions
 	defer t.endCommand()
+	if use&changesKey != 0 && !tx.since(Version4) {
+		use &^= readsKey
+	}
 	if use&(movesKey|copiesKey) != 0 {
 		db, key := tx.destination(c, args)
 		if tx.watchSession(db, key, use); use&movesKey != 0 {
@@ -104,12 +102,15 @@ type sessionKey struct {
 	was     slot          // before the command
 	source  bool          // of a move
 	dropped bool
+	cause   session.Cause // why a fence or a block objects to the write
+	mark    uint64        // of the written value, if the key has a fence
 
 	id        session.ID // computed on demand
 	now       slot       // after the command
 	old, next session.Record
-	indexed   bool // old is in the index
-	carried   bool // next comes from the source of a move, or has gone to its destination
+	found     scan.Result // in the new value; its User is valid until the next scan
+	indexed   bool        // old is in the index
+	carried   bool        // next comes from the source of a move, or has gone to its destination
 }
 
 func (k *sessionKey) identify() session.ID {
@@ -150,7 +151,7 @@ func (tx *Tx) watchSession(db int, key []byte, use keyUse) bool {
 		return false
 	}
 	m.sessions.keys = append(m.sessions.keys, sessionKey{db: db, key: key, hash: hash, rule: rule, was: s})
-	if k := &m.sessions.keys[len(m.sessions.keys)-1]; use&changesKey != 0 && m.sessions.fences.Len() > 0 && m.sessions.fences.Any(db, k.identify()) {
+	if k := &m.sessions.keys[len(m.sessions.keys)-1]; use&changesKey != 0 && m.mayDrop(k) {
 		m.sessions.holds = true
 		d.share(s, m.epoch) // so that k.was keeps the value
 	}
@@ -193,7 +194,7 @@ func (tx *Tx) settleSessions(use keyUse) {
 	for i := range keys {
 		if k := &keys[i]; k.rule != nil && !k.now.missing() && k.id != (session.ID{}) {
 			tx.nextRecord(k, source, use)
-			if k.dropped = m.sessions.holds && tx.isLate(k); k.dropped && source != nil {
+			if k.dropped = m.sessions.holds && use&changesKey != 0 && tx.drops(k, use); k.dropped && source != nil {
 				source.dropped = true
 			}
 		}
@@ -203,11 +204,14 @@ func (tx *Tx) settleSessions(use keyUse) {
 		switch k := &keys[i]; {
 		case k.dropped:
 			m.dbs[k.db].putBack(k.hash, k.key, k.was, m.epoch)
+			if use.mayLogIn() {
+				tx.freeForLogin(k)
+			}
 		case k.rule == nil:
 		case k.now.missing():
 			tx.sessionDeleted(k)
 		default:
-			tx.sessionUsed(k)
+			tx.sessionUsed(k, use)
 		}
 	}
 }
@@ -231,17 +235,10 @@ func (tx *Tx) nextRecord(k, source *sessionKey, use keyUse) {
 		k.next.Unread = false
 	}
 	if use&changesKey != 0 {
-		found := findUser(&tx.m.sessions.scanner, k.rule, &k.now)
-		tx.charge(found.Work / scanShare)
-		k.next.See(found, now)
+		k.found = findUser(&tx.m.sessions.scanner, k.rule, &k.now)
+		tx.charge(k.found.Work / scanShare)
+		tx.m.see(&k.next, k.rule, k.found, now)
 	}
-}
-
-// isLate reports whether a fence forbids the change from k.old to k.next.
-func (tx *Tx) isLate(k *sessionKey) bool {
-	fences, now := &tx.m.sessions.fences, int64(tx.m.steady(tx.now))
-	return k.was.missing() && fences.Holds(k.db, k.id, session.Nobody, now) ||
-		k.next.User != k.old.User && k.next.User != session.Nobody && fences.Holds(k.db, k.id, k.next.User, now)
 }
 
 // notification is a call of Tx.changedIn, or without touches of Machine.emit, that waits for the verdict of a fence.
@@ -268,11 +265,6 @@ func (tx *Tx) releaseNotifications(keys []sessionKey) {
 			tx.m.emit(n.db, n.class, n.name, n.key)
 		}
 	}
-	for i := range keys {
-		if keys[i].dropped && !keys[i].source {
-			tx.m.tally(&t.totals.Dropped)
-		}
-	}
 }
 
 // sessionDeleted follows the application's deletion of a key.
@@ -288,27 +280,18 @@ func (tx *Tx) sessionDeleted(k *sessionKey) {
 	}
 }
 
-// sessionUsed stores k.next, if nextRecord has computed it, and applies the rule's limits to the key.
-func (tx *Tx) sessionUsed(k *sessionKey) {
+// sessionUsed stores k.next, if nextRecord has computed it, and applies the rule's marks and limits to the key.
+func (tx *Tx) sessionUsed(k *sessionKey, use keyUse) {
 	m, d := tx.m, tx.m.dbs[k.db]
 	m.markSeen(d, k.now)
 	if k.id == (session.ID{}) {
 		return
 	}
-	changed := k.next.User != k.old.User
-	if changed && k.old.User != session.Nobody {
-		if k.rule.Deletes && k.next.User == session.Nobody {
-			m.endSession(k.db, k.rule, k.old, k.now)
-			return
-		}
-		m.fence(k.db, k.rule, k.old, k.rule.Fence, false)
-		m.tally(&m.sessions.totals.Endings)
+	if k.next.User != k.old.User && !tx.userChanged(k) {
+		return
 	}
-	if changed && k.next.User != session.Nobody {
-		m.scheduleCap(d, k.rule, k.next.User)
-		if !k.carried {
-			m.tally(&m.sessions.totals.Logins)
-		}
+	if use&changesKey != 0 && k.rule.Marks != session.NoMarks && !tx.keepMark(k) {
+		return
 	}
 	deadline := Millis(k.rule.Deadline(&k.next, k.next.Asked, k.rule.IdleEnd(int64(tx.now))))
 	if deadline != k.now.deadline {
@@ -319,63 +302,27 @@ func (tx *Tx) sessionUsed(k *sessionKey) {
 	}
 }
 
-// leastFence is the fence after an ending by the store if the rule has none.
-const leastFence = 60_000
-
-// fence keeps late writes from bringing back the session of a record. gone means that its key is.
-func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration int64, gone bool) {
-	f := session.Fence{ID: r.ID, User: r.User, DB: uint8(db), Until: int64(m.steady(m.clock)) + duration}
-	if gone && rule.FenceAll {
-		f.User = session.Nobody
-	} else if r.User == session.Nobody {
-		return
-	}
-	if duration > 0 {
-		m.sessions.fences.Add(f, m.rollback.add)
-	}
-}
-
-// endSession deletes a session on the store's own account, which always fences it.
-func (m *Machine) endSession(db int, rule *session.Rule, r session.Record, s slot) {
-	m.dbs[db].delete(s.hash, s.keyBytes(), m.epoch)
-	m.dbs[db].sessions.Delete(r.ID, m.rollback.add)
-	m.fence(db, rule, r, cmp.Or(rule.Fence, leastFence), true)
-	if r.User != session.Nobody {
+// userChanged follows a login, a logout or a switch of users, and reports whether the key still exists.
+func (tx *Tx) userChanged(k *sessionKey) bool {
+	m, logsIn := tx.m, k.next.User != session.Nobody
+	if k.old.User != session.Nobody {
+		switch {
+		case logsIn && m.since(Version4):
+			m.fenceLater(k.db, k.rule, k.old)
+		case !logsIn && k.rule.Deletes && !k.rule.Observes:
+			m.endSession(k.db, k.rule, k.old, k.now)
+			return false
+		default:
+			m.fence(k.db, k.rule, k.old, k.rule.Fence, false)
+		}
 		m.tally(&m.sessions.totals.Endings)
 	}
-	m.touch(db, s.keyBytes())
-	m.emit(db, genericEvent, "del", s.key())
-}
-
-// sessionLost follows a key that has expired or was evicted. Only the end of a lifetime or an idle time sets a fence:
-// after the application's own TTL, a request under way may rightly save the session again.
-func (m *Machine) sessionLost(db int, s slot) {
-	if !m.sessions.on {
-		return
-	}
-	index, rule := &m.dbs[db].sessions, m.ruleOf(s.key())
-	if rule == nil && !index.Pass.Running {
-		return
-	}
-	r, _ := index.Delete(idOf(&s), m.rollback.add)
-	if r.User != session.Nobody {
-		m.tally(&m.sessions.totals.Endings)
-	}
-	if rule != nil && (r.Limit == session.Lifetime || r.Limit == session.Idle) && s.deadline <= m.clock {
-		m.fence(db, rule, r, cmp.Or(rule.Fence, leastFence), true)
-	}
-}
-
-// fieldsLost follows a hash of which some fields have expired.
-func (m *Machine) fieldsLost(db int, s slot) {
-	if !m.sessions.on || m.dbs[db].sessions.Pass.Pending(s.hash) {
-		return
-	}
-	if rule := m.ruleOf(s.key()); rule != nil && rule.Field != "" {
-		old, _ := m.dbs[db].sessions.Get(idOf(&s))
-		m.adoptSession(db, s)
-		if now, _ := m.dbs[db].sessions.Get(old.ID); old.User != session.Nobody && now.User != old.User {
-			m.tally(&m.sessions.totals.Endings)
+	if logsIn {
+		m.admit(k)
+		m.scheduleCap(m.dbs[k.db], k.rule, k.next.User)
+		if !k.carried {
+			m.tally(&m.sessions.totals.Logins)
 		}
 	}
+	return true
 }

@@ -28,7 +28,7 @@ var partChanges = map[string]struct {
 	"scripts":    {commands: []string{"SCRIPT|LOAD|return 1", "SCRIPT|FLUSH"}},
 	"users":      {commands: []string{"ACL|SETUSER|u|on", "ACL|DELUSER|u"}},
 	"policyList": {commands: []string{"POLICY|SET|p|touch|1%", "POLICY|DEL|p"}},
-	"sessions":   {commands: []string{"POLICY|SET|s|user|@text|fence|1m", "SET|s1|ann", "DEL|s1"}, prepares: 1},
+	"sessions":   {commands: []string{"POLICY|SET|s|user|@text|fence|1m", "SET|s1|ann", "DEL|s1", "SET|s1|ann", "SESSION|REVOKE|USER|ann|BLOCK|1m", "SESSION|UNFENCE|USER|ann"}, prepares: 1},
 	"functions":  {commands: []string{"FUNCTION|LOAD|#!lua name=l\nredis.register_function('f', function() end)", "FUNCTION|FLUSH"}},
 }
 
@@ -86,7 +86,7 @@ func TestParts(t *testing.T) {
 				m = repaired
 			}
 			for _, line := range change.commands[:change.prepares] {
-				m.version = Version3
+				m.version = LatestVersion
 				(&Tx{m: m}).run(Call{Args: bytes.Split([]byte(line), []byte("|"))})
 			}
 			if change.entry != nil {
@@ -98,10 +98,10 @@ func TestParts(t *testing.T) {
 				cmd, _ := Lookup(args)
 				before, doomed := fileOf(t, m), *cmd
 				doomed.Run = func(tx *Tx, args [][]byte) (Reply, error) { cmd.Run(tx, args); panic(refusal{ErrSyntax}) }
-				if (&Tx{m: m, origin: 1}).handle(&doomed, args); fileOf(t, m) != before {
+				if (&Tx{m: m, origin: 1, command: cmd}).handle(&doomed, args); fileOf(t, m) != before {
 					t.Errorf("a rollback of %q leaves it changed", line)
 				}
-				check(func() { (&Tx{m: m, origin: 1}).handle(cmd, args) })
+				check(func() { (&Tx{m: m, origin: 1, command: cmd}).handle(cmd, args) })
 			}
 		})
 	}

@@ -14,7 +14,7 @@ const (
 	Version1 Version = iota + 1 // the first release
 	Version2                    // streams, functions, blocking commands, policies, maxmemory, limits of work
 	Version3                    // the version is recorded in the state; directory identities; clock corrections; sessions; Stage
-	Version4                    // each user has a share of the memory for staged transactions
+	Version4                    // a share of the memory for staged transactions for each user; marks, blocks and the history of sessions
 
 	// LatestVersion is the highest version that this program can run.
 	LatestVersion = Version4
@@ -85,11 +85,22 @@ func (tx *Tx) since(v Version) bool {
 	return max(tx.m.version, Version2) >= v
 }
 
-// from sets the column Version of rows and their subcommands.
+// since is Tx.since for version 3 or later, which the state records, and so also holds outside commands.
+func (m *Machine) since(v Version) bool { return m.version >= v }
+
+// rise follows the version of an entry, before anything else of the entry happens.
+func (m *Machine) rise(v Version) {
+	if v >= Version4 && !m.since(Version4) && !m.sessionRules().Empty() {
+		m.startPass(false) // which sorts the records into groups, and sessions from other keys
+	}
+	m.version = max(m.version, v)
+}
+
+// from raises the column Version of rows and their subcommands.
 func from(v Version, rows ...[]Command) []Command {
 	all := slices.Concat(rows...)
 	for i := range all {
-		all[i].Version, all[i].Subcommands = v, from(v, all[i].Subcommands)
+		all[i].Version, all[i].Subcommands = max(v, all[i].Version), from(v, all[i].Subcommands)
 	}
 	return all
 }

@@ -75,6 +75,47 @@ func TestSessionPoliciesNeedVersion3(t *testing.T) {
 	}
 }
 
+func TestSessionsKeepTheRulesOfVersion3(t *testing.T) {
+	const fenced = `POLICY|SET|s|user|@json.u|fence|1m;SET|s1|{"u":1};`
+	for _, test := range []struct{ name, lines, v3, v4 string }{
+		{"a switch and back", fenced + `SET|s1|{"u":2};SET|s1|{"u":1};GET|s1`, `$7 {"u":2}`, `$7 {"u":1}`},
+		{"an unreadable late write", fenced + "DEL|s1;SET|s1|{;EXISTS|s1", ":1", ":0"},
+		{"a key that is no session", fenced + "SADD|s2|a;SESSION|REVOKEALL", ":2", ":1"},
+		{"a limit beside the sessions", fenced + "POLICY|SET||idle|1h", "+OK", "-ERR IDLE on the prefix"},
+		{"marks", "POLICY|SET|s|mark|login", "-ERR unknown policy", "+OK"},
+		{"a trial", "POLICY|SET|s|fence|1m,observe", "-ERR FENCE: only ,all or ,delete may", "+OK"},
+		{"a block", fenced + "SESSION|REVOKE|USER|1|BLOCK|1s", "-ERR syntax", ":1"},
+		{"HGETEX", "POLICY|SET|h|field|u|probation|1h;HSET|h|a|1;HGETEX|h|FIELDS|1|a;TTL|h", ":3600", ":-1"},
+	} {
+		for v, want := range map[Version]string{Version3: test.v3, Version4: test.v4} {
+			if got := newVersioned(v).do(test.lines); !strings.HasPrefix(got, want) {
+				t.Errorf("%s, version %d: got %q, want %q", test.name, v, got, want)
+			}
+		}
+	}
+}
+
+// The rise to version 4 sorts the keys that version 3 has indexed, and keeps its fences. No revoke has to wait for that.
+func TestSessionsOfVersion3(t *testing.T) {
+	m := newVersioned(Version3)
+	m.do("POLICY|SET|s|user|@json.u|fence|1m|lifetime|1h")
+	for i := range 1500 {
+		m.do(fmt.Sprintf(`SET|s%d|{"u":%[1]d};SET|s-counter%[1]d|1`, i))
+	}
+	m.do("DEL|s0")
+	m.v = Version4
+	if got := m.do("SESSION|REVOKEALL"); got != ":1499" || m.Counts().Sessions.Indexing == 0 {
+		t.Errorf("a revoke during the pass gives %s, and %+v", got, m.Counts().Sessions)
+	}
+	for m.Counts().Sessions.Indexing > 0 {
+		m.now += passTick
+		m.do(`SET|s0|{"u":0}`)
+	}
+	if stats := m.PrefixStats()[0]; stats.Keys != 1500 || stats.Foreign != 1500 || m.do("TTL|s-counter1") != ":-1" || m.do("SESSION|CHECK") != ":1500" {
+		t.Errorf("got %+v", stats)
+	}
+}
+
 // A new leader may write an entry before it has applied the rise of the version.
 func TestVersionNeverFalls(t *testing.T) {
 	m := newVersioned(Version3)
@@ -102,7 +143,7 @@ func TestCommandsOfEachVersion(t *testing.T) {
 			got[max(sub.Version, Version1)]++
 		}
 	}
-	if want := (map[Version]int{Version1: 179, Version2: 69, Version3: 12}); !maps.Equal(got, want) {
+	if want := (map[Version]int{Version1: 179, Version2: 69, Version3: 12, Version4: 4}); !maps.Equal(got, want) {
 		t.Errorf("rows by version: %v, want %v", got, want)
 	}
 }
@@ -110,7 +151,11 @@ func TestCommandsOfEachVersion(t *testing.T) {
 func TestCheckRequest(t *testing.T) {
 	for line, first := range map[string]Version{
 		"SET|k|IFEQ": Version1, "SET|k|v|ifeq|w": Version2, "XADD|s|*|f|v": Version2, "POLICY|SET|p|touch|1%": Version2,
-		"AWAIT|1|BLPOP|q|0": Version2, "ZRANK|z|m|WITHSCORE": Version2, "LATER": LatestVersion + 1, "OBJECT|LATER|k": LatestVersion + 1,
+		"AWAIT|1|BLPOP|q|0": Version2, "ZRANK|z|m|WITHSCORE": Version2,
+		"POLICY|SET|p|fence|1m": Version3, "POLICY|SET|p|idle|1m|FENCE|1m,Observe": Version4, "POLICY|SET|p|mark|off": Version4,
+		"POLICY|DEL|p|mark": Version4, "SESSION|REVOKE|USER|block": Version3, "SESSION|REVOKE|USER|u|block|1s": Version4,
+		"SESSION|UNFENCE|USER|u": Version4,
+		"LATER":                  LatestVersion + 1, "OBJECT|LATER|k": LatestVersion + 1,
 	} {
 		for v := Version1; v <= LatestVersion; v++ {
 			r := requestOf(line)

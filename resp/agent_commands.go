@@ -344,6 +344,7 @@ func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
 	}
 	defer done()
 	sent := fsm.ReadCalls(message)
+	fsm.ReadNoTouch(message, sent)
 	if message.Err != nil || len(sent) == 0 {
 		return nil, errAgentMessage
 	}

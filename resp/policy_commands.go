@@ -2,6 +2,7 @@ package resp
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"holdfast/fsm"
@@ -15,8 +16,9 @@ var policyCommands = []localCommand{{
 	Command: fsm.Command{Name: "POLICY"},
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "PRESET", Arity: -3, Flags: fsm.Write | fsm.Admin | fsm.NoScript | fsm.NoMulti, Group: "server", Since: "Holdfast",
-			Summary: "Sets the policies that index and fence the sessions of a web framework.", Syntax: "framework [PREFIX prefix] [PATH path]",
-			Cost: "O(N) where N is the number of keys, in the background"}, run: policyPreset},
+			Summary: "Sets the policies that index and fence the sessions of a web framework. With OBSERVE, the fence only counts and lists what it would drop.",
+			Syntax:  "framework [PREFIX prefix] [PATH path] [OBSERVE]",
+			Cost:    "O(N) where N is the number of keys, in the background"}, run: policyPreset},
 		{Command: keyspaceCommand("POLICY", "SET"), run: policySet},
 	},
 }, {
@@ -47,20 +49,29 @@ func policyPreset(c *conn, args [][]byte) (fsm.Reply, error) {
 		}
 		return nil, fsm.NewError("ERR", fmt.Sprintf("unknown preset '%.64s': the presets are %s", args[2], strings.Join(names, ", ")))
 	}
-	prefix, path := p.Prefix, ""
-	for options := args[3:]; len(options) > 0; options = options[2:] {
+	prefix, path, observe := p.Prefix, "", false
+	for options := args[3:]; len(options) > 0; options = options[1:] {
 		switch option := strings.ToUpper(string(options[0])); {
+		case option == "OBSERVE":
+			observe = true
 		case option == "PREFIX" && len(options) > 1:
-			prefix = string(options[1])
+			prefix, options = string(options[1]), options[1:]
 		case option == "PATH" && len(options) > 1:
-			path = string(options[1])
+			path, options = string(options[1]), options[1:]
 		default:
 			return nil, fsm.ErrSyntax
 		}
 	}
-	policies, err := p.Policies(path)
+	expand := p.MarkedPolicies
+	if c.server.store.Status().Version == fsm.Version3 {
+		expand = p.Policies
+	}
+	policies, err := expand(path)
 	if err != nil {
 		return nil, fsm.NewError("ERR", err.Error())
+	}
+	if observe {
+		policies[slices.Index(policies, "fence")+1] += ",observe"
 	}
 	var line [][]byte
 	for _, word := range append([]string{"POLICY", "SET", prefix}, policies...) {

@@ -17,7 +17,7 @@ const (
 
 // Read runs commands at a node. They all see the same state.
 func (u *User) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
-	if limit > maxReadBytes || isSlow(calls) {
+	if limit > maxReadBytes || isSlow(calls) || fsm.HasNoTouch(calls) {
 		return u.readAlone(ctx, calls, limit, false)
 	}
 	calls = u.agent.fittingCalls(calls)
@@ -55,7 +55,9 @@ func (u *User) readAlone(ctx context.Context, calls []fsm.Call, limit int, local
 	}
 	ctx, cancel := context.WithTimeout(ctx, u.agent.config.Timeout)
 	defer cancel()
-	return u.read(ctx, local, limit, len(calls), encodeCalls(calls))
+	e := wire.Encoder{Buf: encodeCalls(calls)}
+	fsm.AppendNoTouch(&e, calls)
+	return u.read(ctx, local, limit, len(calls), e.Buf)
 }
 
 func (u *User) sendReads(ctx context.Context, count int, encoded []byte) ([]fsm.Reply, error) {

@@ -62,7 +62,7 @@ type commands struct {
 	Import   importCommand   `cmd:"" help:"Import keys from another store into a cluster."`
 	Migrate  migrateCommand  `cmd:"" help:"Move an application from Redis to the cluster without downtime."`
 	Backup   backupCommand   `cmd:"" help:"Write a consistent snapshot to an RDB file."`
-	Sessions sessionsCommand `cmd:"" help:"Find out which session preset fits the keys of a store."`
+	Sessions sessionsCommand `cmd:"" help:"Find the session preset that fits a store's keys, or revoke a user's sessions."`
 	Recover  recoverCommand  `cmd:"" help:"Rebuild a cluster from a surviving node after the quorum is lost for good."`
 	Version  versionCommand  `cmd:"" help:"Print the version."`
 

@@ -17,6 +17,7 @@ import (
 
 type sessionsCommand struct {
 	Detect detectCommand `cmd:"" help:"Sample the keys, name the web framework that wrote them, and print its POLICY PRESET command."`
+	Revoke revokeCommand `cmd:"" help:"End a user's sessions, and say if unreadable ones may have been missed."`
 }
 
 // detectCommand proposes a preset.
@@ -30,7 +31,7 @@ type detectCommand struct {
 
 func (detectCommand) Help() string {
 	return `Log in to the application first, so that a session names a user. The command changes nothing,
-and prints neither session ids nor values.
+and prints neither session ids nor values. At a cluster, it compares its advice with the policies in force.
 
     holdfast sessions detect --from redis://admin:password@db1:6379
 
@@ -62,6 +63,10 @@ func (d *detectCommand) report(w io.Writer, sampled transfer.Sampled) error {
 		fmt.Fprintf(w, "Not permitted to read (TYPE, GETRANGE, HMGET): %d\n", sampled.Denied)
 	}
 	findings := detect(sampled.Samples, d.Prefix)
+	if n := preset.CachedDB(sampled.Samples); n > 0 {
+		fmt.Fprintf(w, "\n%d keys are of Django's cached_db engine. No policy can end those sessions, because Django reads them from its database again.\n", n)
+	}
+	defer d.reportPolicies(w, sampled, findings)
 	if len(findings) == 0 {
 		return errors.New("no sessions of a known framework among the samples. If the application has a key prefix of its own, " +
 			"or sessions are rare among the keys, give --prefix. Without a preset, POLICY SET takes the path to the user")
@@ -70,7 +75,10 @@ func (d *detectCommand) report(w io.Writer, sampled transfer.Sampled) error {
 		fmt.Fprintf(w, "\n%s (prefix %s): %d with a user, %d without, %d unreadable\n", f.Preset.Name, cliWord(f.Prefix), f.Users, f.None, f.Unreadable)
 		switch {
 		case f.Users > 0:
-			fmt.Fprintf(w, "Paste into redis-cli:\n\n    %s\n", presetCommand(f))
+			advise(w, f, sampled)
+		case f.Unfit > 0:
+			f.Guess = "NAME.PROPERTY"
+			fmt.Fprintf(w, "The session holds its user as an object. Name the property with the id:\n\n    %s\n", presetCommand(f))
 		case f.None == 0:
 			fmt.Fprintln(w, "The values may be encrypted, compressed or in another format. The application can name the user with SESSION SETUSER.")
 		default:

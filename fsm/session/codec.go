@@ -12,9 +12,14 @@ import (
 //	piece   { pass | record | check }, or { fence }
 //	pass    'p' | incomplete | cursor
 //	record  'r' | id | user | began | asked | limit | named | unreadable | adopted | unread
+//	        'R' | the same | traits | group
 //	check   'c' | at | user
 //	fence   id | user | until | database
-const pieceBytes = 48 << 10
+//	        id | user | until | database + extended | dormant | readable | marked | since
+const (
+	pieceBytes = 48 << 10
+	extended   = 0x80
+)
 
 type encoder struct {
 	wire.Encoder
@@ -25,6 +30,41 @@ func (e *encoder) hashes(hashes ...uint64) {
 	for _, h := range hashes {
 		e.Buf = binary.BigEndian.AppendUint64(e.Buf, h)
 	}
+}
+
+func (e *encoder) flags(flags ...bool) {
+	for _, flag := range flags {
+		e.Bool(flag)
+	}
+}
+
+func (e *encoder) record(r Record) {
+	tag := byte('r')
+	if r.Group != 0 || r.Traits != 0 {
+		tag = 'R'
+	}
+	e.Byte(tag)
+	e.hashes(uint64(r.Handle), r.Hash, r.User[0], r.User[1])
+	e.Uint(uint64(r.Began))
+	e.Uint(uint64(r.Asked))
+	e.Byte(byte(r.Limit))
+	e.flags(r.Named, r.Unreadable, r.Adopted, r.Unread)
+	if tag == 'R' {
+		e.Byte(byte(r.Traits))
+		e.Uint(uint64(r.Group))
+	}
+}
+
+func (e *encoder) fence(f Fence) {
+	e.hashes(uint64(f.Handle), f.Hash, f.User[0], f.User[1])
+	e.Uint(uint64(f.Until))
+	if f.Since == 0 {
+		e.Byte(f.DB)
+		return
+	}
+	e.Byte(f.DB | extended)
+	e.flags(f.Dormant, f.Readable, f.Marked)
+	e.Uint(f.Since)
 }
 
 // flush writes the piece if it is longer than so many bytes.
@@ -55,6 +95,27 @@ func (d *decoder) time() int64 {
 	return at
 }
 
+func (d *decoder) record(tag byte) Record {
+	r := Record{ID: d.id(), User: d.user(), Began: d.time(), Asked: d.time(), Limit: Limit(d.Byte()),
+		Named: d.Bool(), Unreadable: d.Bool(), Adopted: d.Bool(), Unread: d.Bool()}
+	if tag == 'R' {
+		r.Traits, r.Group = Traits(d.Byte()), Group(d.Uint()&groupMask)
+	}
+	if r.Limit > Probation {
+		d.Fail()
+	}
+	return r
+}
+
+func (d *decoder) fence() Fence {
+	f := Fence{ID: d.id(), User: d.user(), Until: d.time(), DB: d.Byte()}
+	if f.DB&extended != 0 {
+		f.DB &^= extended
+		f.Dormant, f.Readable, f.Marked, f.Since = d.Bool(), d.Bool(), d.Bool(), d.Uint()
+	}
+	return f
+}
+
 // Freeze captures the index without copying its records. The result writes the pieces, at any later time and concurrently
 // with changes; a piece is valid during the call.
 func (x *Index) Freeze() func(write func(piece []byte)) {
@@ -67,14 +128,7 @@ func (x *Index) Freeze() func(write func(piece []byte)) {
 			e.hashes(pass.Cursor)
 		}
 		for r := range records.from(Record{}) {
-			e.Byte('r')
-			e.hashes(uint64(r.Handle), r.Hash, r.User[0], r.User[1])
-			e.Uint(uint64(r.Began))
-			e.Uint(uint64(r.Asked))
-			e.Byte(byte(r.Limit))
-			for _, flag := range [...]bool{r.Named, r.Unreadable, r.Adopted, r.Unread} {
-				e.Bool(flag)
-			}
+			e.record(r)
 			e.flush(pieceBytes)
 		}
 		for c := range checks.from(Check{}) {
@@ -91,14 +145,11 @@ func (x *Index) Freeze() func(write func(piece []byte)) {
 func (x *Index) Decode(piece []byte) error {
 	d := decoder{wire.Decoder{Buf: piece}}
 	for d.Left() > 0 && d.Err == nil {
-		switch d.Byte() {
+		switch tag := d.Byte(); tag {
 		case 'p':
 			x.Pass = Pass{true, d.Bool(), d.hash()}
-		case 'r':
-			r := Record{d.id(), d.user(), d.time(), d.time(), Limit(d.Byte()), d.Bool(), d.Bool(), d.Bool(), d.Bool()}
-			if x.put(r); r.Limit > Probation {
-				d.Fail()
-			}
+		case 'r', 'R':
+			x.put(d.record(tag))
 		case 'c':
 			x.checks.put(Check{d.time(), d.user()})
 		default:
@@ -114,9 +165,7 @@ func (f *Fences) Freeze() func(write func(piece []byte)) {
 	return func(write func([]byte)) {
 		e := encoder{write: write}
 		for one := range fences.from(Fence{}) {
-			e.hashes(uint64(one.Handle), one.Hash, one.User[0], one.User[1])
-			e.Uint(uint64(one.Until))
-			e.Byte(one.DB)
+			e.fence(one)
 			e.flush(pieceBytes)
 		}
 		e.flush(0)
@@ -127,7 +176,7 @@ func (f *Fences) Freeze() func(write func(piece []byte)) {
 func (f *Fences) Decode(piece []byte) error {
 	d := decoder{wire.Decoder{Buf: piece}}
 	for d.Left() > 0 && d.Err == nil {
-		f.put(Fence{d.id(), d.user(), d.time(), d.Byte()})
+		f.put(d.fence())
 	}
 	return d.Err
 }

@@ -1,6 +1,11 @@
 package session
 
-import "cmp"
+import (
+	"cmp"
+	"iter"
+
+	"holdfast/fsm/session/scan"
+)
 
 // Fence drops late writes to a key that name a user. With Nobody, it drops every write that would create the key.
 type Fence struct {
@@ -8,6 +13,57 @@ type Fence struct {
 	User  User
 	Until int64
 	DB    uint8
+
+	// Fences from before cluster version 4 have none of the following.
+
+	Dormant  bool   // User was replaced by another user, so it drops nothing until that one's session ends
+	Readable bool   // the session's value named User, so a value that cannot be read may do so too
+	Marked   bool   // the session's value had a mark, which a late write has too
+	Since    uint64 // marks from this one on were given after the session had ended
+}
+
+// Write is a change of a key, as a fence sees it.
+type Write struct {
+	Was, User  User // before and after
+	Creates    bool
+	Unreadable bool
+	Mark       scan.Mark // the zero value under NoMarks
+	MayLogIn   bool      // the rule is MarkLogin, and the command is one with which frameworks save
+}
+
+// Cause says why a write is dropped.
+type Cause uint8
+
+const (
+	Passes     Cause = iota
+	Late             // it names a user who has left the key
+	Unreadable       // it may do so
+	Recreates        // it creates a key that a fence against Nobody guards
+	Blocked          // it names a user whose new sessions are blocked
+)
+
+func (c Cause) String() string {
+	return [...]string{"passes", "late", "unreadable", "recreates", "blocked"}[c]
+}
+
+// Stops returns why the fence drops a write. A request saves what it has read, so the mark tells whether it began before
+// or after the session ended: an older mark is late, and a newer one is not. No mark is late unless the session had one.
+func (f Fence) Stops(w Write) Cause {
+	switch {
+	case f.User == Nobody && w.Creates:
+		return Recreates
+	case f.User == Nobody || f.Dormant || f.User == w.Was:
+		return Passes
+	case w.Mark.Number != 0 && w.Mark.Number >= f.Since:
+		return Passes
+	case w.Mark.Number == 0 && w.Mark.Readable && f.Marked && w.MayLogIn:
+		return Passes
+	case f.User == w.User:
+		return Late
+	case f.Readable && w.Unreadable:
+		return Unreadable
+	}
+	return Passes
 }
 
 func (f Fence) lead() uint64 { return uint64(f.Handle) }
@@ -33,13 +89,18 @@ func (f timedFence) compare(b timedFence) int {
 type Fences struct {
 	byKey  set[Fence]
 	byTime set[timedFence] // derived
+
+	dormant, extended int // how many are dormant, and how many have a Since
 }
 
 // Len counts the fences, including those that Reap has yet to remove.
 func (f *Fences) Len() int { return f.byKey.len }
 
+// Active is Len without the dormant ones.
+func (f *Fences) Active() int { return f.Len() - f.dormant }
+
 // Bytes estimates their memory.
-func (f *Fences) Bytes() int { return f.Len() * fenceBytes }
+func (f *Fences) Bytes() int { return f.Len()*fenceBytes + f.extended*extensionBytes }
 
 // Add sets a fence, or renews it.
 func (f *Fences) Add(added Fence, undo Undo) {
@@ -51,17 +112,51 @@ func (f *Fences) Add(added Fence, undo Undo) {
 	})
 }
 
+// Lift removes a fence that Of or From has returned.
+func (f *Fences) Lift(old Fence, undo Undo) {
+	f.delete(old)
+	undo(func() { f.put(old) })
+}
+
 func (f *Fences) put(added Fence) (old Fence, replaced bool) {
 	if old, replaced = f.byKey.put(added); replaced {
 		f.byTime.delete(timedFence(old))
+		f.count(old, -1)
 	}
 	f.byTime.put(timedFence(added))
+	f.count(added, 1)
 	return old, replaced
 }
 
 func (f *Fences) delete(old Fence) {
 	f.byKey.delete(old)
 	f.byTime.delete(timedFence(old))
+	f.count(old, -1)
+}
+
+func (f *Fences) count(one Fence, n int) {
+	if one.Dormant {
+		f.dormant += n
+	}
+	if one.Since != 0 {
+		f.extended += n
+	}
+}
+
+// From visits the fences in the order of their handles. They must not change meanwhile.
+func (f *Fences) From(h Handle) iter.Seq[Fence] { return f.byKey.from(Fence{ID: ID{Handle: h}}) }
+
+// Of returns the fences of a key that have not ended, in the order of their users.
+func (f *Fences) Of(db int, id ID, now int64) (all []Fence) {
+	for found := range f.byKey.from(Fence{ID: id, DB: uint8(db)}) {
+		if found.ID != id || int(found.DB) != db {
+			break
+		}
+		if found.Until > now {
+			all = append(all, found)
+		}
+	}
+	return all
 }
 
 // Any reports whether a key may have a fence that holds.

@@ -17,7 +17,8 @@ type Index struct {
 	members set[member] // derived from the records with a user
 	checks  set[Check]
 
-	sessions, users, unreadable int
+	all    Census
+	groups map[Group]*Census
 }
 
 // Pass is the progress of the walk over all keys that follows a change of the policies.
@@ -30,13 +31,13 @@ type Pass struct {
 // Pending reports whether the pass has yet to reach a key's hash.
 func (p *Pass) Pending(hash uint64) bool { return p.Running && hash >= p.Cursor }
 
-// member leads from the first half of a user's hash to the records with a handle. Those have the rest of both hashes.
+// member leads from the start of a user's hash to the records with a handle. Those have the rest of both hashes.
 type member struct {
-	user   uint64
+	user   uint64 // with the record's group in the bits of groupMask
 	handle Handle
 }
 
-func (r Record) member() member { return member{r.User[0], r.Handle} }
+func (r Record) member() member { return member{r.User[0]&^groupMask | uint64(r.Group), r.Handle} }
 
 func (m member) lead() uint64 { return m.user }
 func (m member) compare(b member) int {
@@ -61,6 +62,8 @@ const (
 	memberBytes = 20
 	checkBytes  = 28
 	fenceBytes  = 110
+
+	extensionBytes = 18 // more for a fence with a Since
 )
 
 // Bytes estimates the index's memory from its content alone.
@@ -68,11 +71,14 @@ func (x *Index) Bytes() int {
 	return x.records.len*recordBytes + x.members.len*memberBytes + x.checks.len*checkBytes
 }
 
-// Counts returns the number of records, of those with a user, of distinct users (by 64 bits of their hash), and of
+// Counts returns the number of records, of those with a user, of distinct users (by 54 bits of their hash), and of
 // unreadable values whose user the application has not named.
 func (x *Index) Counts() (keys, sessions, users, unreadable int) {
-	return x.records.len, x.sessions, x.users, x.unreadable
+	return x.all.Keys, x.all.Sessions, x.all.Users, x.all.Unreadable
 }
+
+// Census returns the counts of a group.
+func (x *Index) Census(g Group) Census { return *cmp.Or(x.groups[g], new(Census)) }
 
 // Get returns a key's record.
 func (x *Index) Get(id ID) (Record, bool) { return x.records.get(Record{ID: id}) }
@@ -80,11 +86,11 @@ func (x *Index) Get(id ID) (Record, bool) { return x.records.get(Record{ID: id})
 // From visits the records in the order of their handles. The index must not change meanwhile.
 func (x *Index) From(h Handle) iter.Seq[Record] { return x.records.from(Record{ID: ID{Handle: h}}) }
 
-// Of visits a user's records in the order of their handles. The index must not change meanwhile.
+// Of visits a user's records in the order of their groups and handles. The index must not change meanwhile.
 func (x *Index) Of(user User) iter.Seq[Record] {
 	return func(yield func(Record) bool) {
-		for m := range x.members.from(member{user: user[0]}) {
-			if m.user != user[0] {
+		for m := range x.members.from(member{user: user[0] &^ groupMask}) {
+			if (m.user^user[0])&^groupMask != 0 {
 				return
 			}
 			for r := range x.behind(m) {
@@ -127,35 +133,49 @@ func (x *Index) Delete(id ID, undo Undo) (Record, bool) {
 
 func (x *Index) put(r Record) (old Record, replaced bool) {
 	old, replaced = x.records.put(r)
+	if replaced {
+		x.count(old, -1)
+	}
+	x.count(r, 1)
 	x.derive(old, r)
 	return old, replaced
 }
 
 func (x *Index) delete(id ID) (old Record, found bool) {
 	old, found = x.records.delete(Record{ID: id})
+	if found {
+		x.count(old, -1)
+	}
 	x.derive(old, Record{})
 	return old, found
 }
 
-// derive follows a record's change in members and the counts. The zero Record stands for none.
+func (x *Index) count(r Record, n int) {
+	x.all.count(r, n)
+	x.group(r.Group).count(r, n)
+}
+
+func (x *Index) group(g Group) *Census {
+	if c := x.groups[g]; c != nil {
+		return c
+	}
+	if x.groups == nil {
+		x.groups = map[Group]*Census{}
+	}
+	x.groups[g] = new(Census)
+	return x.groups[g]
+}
+
+// derive follows a record's change in members and the counts of users. The zero Record stands for none.
 func (x *Index) derive(old, now Record) {
-	if old.Unreadable && !old.Named {
-		x.unreadable--
-	}
-	if now.Unreadable && !now.Named {
-		x.unreadable++
-	}
-	if old.User == now.User {
+	if old.User == now.User && old.Group == now.Group {
 		return
 	}
 	if old.User != Nobody {
-		x.sessions--
 		x.release(old.member())
 	}
 	if now.User != Nobody {
-		if x.sessions++; !x.has(now.User[0]) {
-			x.users++
-		}
+		x.countUser(now.member(), 1)
 		x.members.put(now.member())
 	}
 }
@@ -165,14 +185,25 @@ func (x *Index) release(m member) {
 	for range x.behind(m) {
 		return
 	}
-	if x.members.delete(m); !x.has(m.user) {
-		x.users--
+	x.members.delete(m)
+	x.countUser(m, -1)
+}
+
+// countUser adds n to those counts of users in which no member stands for the user of m.
+func (x *Index) countUser(m member, n int) {
+	if x.has(m.user, 0) {
+		return
+	}
+	x.group(Group(m.user & groupMask)).Users += n
+	if !x.has(m.user, groupMask) {
+		x.all.Users += n
 	}
 }
 
-func (x *Index) has(user uint64) bool {
-	for m := range x.members.from(member{user: user}) {
-		return m.user == user
+// has reports whether a member has a value of user, whatever its ignored bits are.
+func (x *Index) has(user, ignored uint64) bool {
+	for m := range x.members.from(member{user: user &^ ignored}) {
+		return (m.user^user)&^ignored == 0
 	}
 	return false
 }
@@ -192,7 +223,12 @@ func (x *Index) Checked(c Check) { x.checks.delete(c) }
 
 // Equal reports whether two indexes have the same records, and derive the same from them.
 func (x *Index) Equal(other *Index) bool {
-	return x.sessions == other.sessions && x.users == other.users && x.unreadable == other.unreadable &&
+	for g := range Group(groupMask + 1) {
+		if x.Census(g) != other.Census(g) {
+			return false
+		}
+	}
+	return x.all == other.all &&
 		slices.Equal(slices.Collect(x.From(0)), slices.Collect(other.From(0))) &&
 		slices.Equal(slices.Collect(x.members.from(member{})), slices.Collect(other.members.from(member{})))
 }

@@ -93,6 +93,29 @@ type Record struct {
 	Unreadable bool // the value; User is the last one known
 	Adopted    bool // the key is older than its policy, so the login may be earlier than Began
 	Unread     bool // on probation
+
+	Traits Traits
+	Group  Group
+}
+
+// Traits are further flags of a record, which has only one byte left for them.
+type Traits uint8
+
+const (
+	Foreign  Traits = 1 << iota // the key is no session, so limits and revokes spare it
+	Marked                      // the value has a mark, as it should under MarkLogin
+	Unmarked                    // the login has discarded the mark that a fence needs, so another login would too
+)
+
+// Has reports whether the record has a trait.
+func (r *Record) Has(t Traits) bool { return r.Traits&t != 0 }
+
+// Set gives the record a trait, or takes it.
+func (r *Record) Set(t Traits, has bool) {
+	r.Traits &^= t
+	if has {
+		r.Traits |= t
+	}
 }
 
 func (r Record) lead() uint64         { return uint64(r.Handle) }
@@ -112,6 +135,26 @@ func (r *Record) See(found scan.Result, now int64) {
 	}
 }
 
+// Classify is See as of cluster version 4, which also tells sessions from other keys.
+func (r *Record) Classify(rule *Rule, found scan.Result, now int64) {
+	foreign := found.Reason == scan.Stray
+	if foreign || rule.User == "" {
+		found = scan.Result{Outcome: scan.None}
+	}
+	r.See(found, now)
+	if rule.User == "" {
+		r.Unread = false // somebody may be logged in
+	} else if rule.Prefix == "" && found.Reason != scan.Unfit {
+		foreign = true // without a prefix, only a user shows that a key is a session
+	}
+	foreign = foreign && r.User == Nobody
+	if r.Has(Foreign) && !foreign {
+		r.Began = now // its limits count from when it became a session
+	}
+	r.Set(Foreign, foreign)
+	r.Group, r.Unreadable = rule.Group, r.Unreadable && !foreign
+}
+
 // Name sets the user on the application's word.
 func (r *Record) Name(user User, now int64) {
 	r.become(user, now)
@@ -121,6 +164,7 @@ func (r *Record) Name(user User, now int64) {
 func (r *Record) become(user User, now int64) {
 	if user != r.User {
 		r.User, r.Began, r.Adopted, r.Unread = user, now, false, false
+		r.Set(Unmarked, false)
 	}
 }
 

@@ -23,12 +23,24 @@ type Rule struct {
 	Fence    int64
 	FenceAll bool // a key that is gone must not be created at all
 	Deletes  bool // a key is deleted when its user leaves it
+	Observes bool // fences record what they would drop, and drop nothing
+	Marks    Marks
 
 	Lifetime, Idle, Probation int64
 	Cap                       int
 
-	Path scan.Path
+	Path  scan.Path
+	Group Group // under which the index counts the rule's keys
 }
+
+// Marks says which values get a mark, by which a fence tells a new login from a late write: see Fence.Stops.
+type Marks uint8
+
+const (
+	NoMarks    Marks = iota
+	MarkLogout       // those that are written to a key after its user has left it
+	MarkLogin        // those that name a user
+)
 
 // Source says which keys are sessions and where their user stands.
 type Source struct {
@@ -49,9 +61,10 @@ var kinds = map[string]func(r *Rule, value string) error{
 	"field":     func(r *Rule, value string) error { r.Field = value; return nil },
 	"ended":     func(r *Rule, value string) error { r.Ended = value; return nil },
 	"fence":     setFence,
-	"lifetime":  func(r *Rule, value string) (err error) { r.Lifetime, err = parseDuration(value); return err },
-	"idle":      func(r *Rule, value string) (err error) { r.Idle, err = parseDuration(value); return err },
-	"probation": func(r *Rule, value string) (err error) { r.Probation, err = parseDuration(value); return err },
+	"mark":      setMarks,
+	"lifetime":  func(r *Rule, value string) (err error) { r.Lifetime, err = ParseDuration(value); return err },
+	"idle":      func(r *Rule, value string) (err error) { r.Idle, err = ParseDuration(value); return err },
+	"probation": func(r *Rule, value string) (err error) { r.Probation, err = ParseDuration(value); return err },
 	"cap":       setCap,
 }
 
@@ -68,13 +81,31 @@ func CheckValue(kind, value string) error {
 	return kinds[kind](new(Rule), value)
 }
 
+// ErrFenceMode refuses what follows the duration of a fence.
+var ErrFenceMode = errors.New("only ,all or ,delete and then ,observe may follow the duration, as in 10m,all")
+
+// CutObserve returns the value of a fence in lower case and without ,observe, and reports whether it had that.
+func CutObserve(value string) (rest string, observes bool) {
+	return strings.CutSuffix(strings.ToLower(value), ",observe")
+}
+
 func setFence(r *Rule, value string) (err error) {
-	duration, mode, hasMode := strings.Cut(strings.ToLower(value), ",")
+	value, r.Observes = CutObserve(value)
+	duration, mode, hasMode := strings.Cut(value, ",")
 	if r.FenceAll, r.Deletes = mode == "all", mode == "delete"; hasMode && !r.FenceAll && !r.Deletes {
-		return errors.New("only ,all or ,delete may follow the duration, as in 10m,all")
+		return ErrFenceMode
 	}
-	r.Fence, err = parseDuration(duration)
+	r.Fence, err = ParseDuration(duration)
 	return err
+}
+
+func setMarks(r *Rule, value string) error {
+	i := slices.Index([]string{NoMarks: "off", MarkLogout: "logout", MarkLogin: "login"}, strings.ToLower(value))
+	if i < 0 {
+		return errors.New("the value is none of logout, login and off")
+	}
+	r.Marks = Marks(i)
+	return nil
 }
 
 func setCap(r *Rule, value string) error {
@@ -85,7 +116,8 @@ func setCap(r *Rule, value string) error {
 	return nil
 }
 
-func parseDuration(text string) (int64, error) {
+// ParseDuration reads a duration such as 90s, or off for 0.
+func ParseDuration(text string) (int64, error) {
 	const day = 24 * 3600_000
 	if text = strings.ToLower(text); text == "off" {
 		return 0, nil
@@ -124,6 +156,7 @@ func Compile(policies []Policy) *Rules {
 		}
 		_ = kinds[p.Kind](rule, p.Value)
 	}
+	assignGroups(rules.all)
 	for _, rule := range slices.Backward(rules.all) {
 		if rule.Field != "" && rule.User == "" {
 			_ = kinds["user"](rule, "@text")
@@ -161,12 +194,22 @@ func (r *Rules) Match(key string) *Rule {
 	return nil
 }
 
+// All returns the rules in the order of their prefixes.
+func (r *Rules) All() []*Rule { return r.all }
+
 // Empty reports whether no key is a session.
 func (r *Rules) Empty() bool { return len(r.all) == 0 }
 
 // Has reports whether there is a rule with exactly this prefix.
-func (r *Rules) Has(prefix string) bool {
-	return slices.ContainsFunc(r.all, func(rule *Rule) bool { return rule.Prefix == prefix })
+func (r *Rules) Has(prefix string) bool { return r.Of(prefix) != nil }
+
+// Of returns the rule with exactly this prefix, or nil.
+func (r *Rules) Of(prefix string) *Rule {
+	i, found := slices.BinarySearchFunc(r.all, prefix, func(rule *Rule, prefix string) int { return cmp.Compare(rule.Prefix, prefix) })
+	if !found {
+		return nil
+	}
+	return r.all[i]
 }
 
 // CountsReads reports whether Rule.CountsReads holds for any rule.
@@ -191,7 +234,7 @@ func (r *Rule) Deadline(record *Record, asked, idleEnd int64) int64 {
 	deadline := asked
 	record.Limit, record.Asked, record.Unread = NoLimit, 0, record.Unread && r.Probation != 0
 	limit := func(applies bool, by Limit, end int64) {
-		if applies && (deadline == 0 || end < deadline) {
+		if applies && !record.Has(Foreign) && (deadline == 0 || end < deadline) {
 			deadline, record.Limit, record.Asked = end, by, asked
 		}
 	}

@@ -416,6 +416,17 @@ func TestImportRedisSessionPolicies(t *testing.T) {
 	runLines(t, ours, "SESSION CHECK")
 }
 
+// The marks of a preset are no difference, and importing again is no new login.
+func TestImportRedisMarkedSessions(t *testing.T) {
+	redis, ours := suite.StartRedis(t), oneHoldfast(t)
+	runLines(t, ours, "POLICY PRESET flask")
+	runLines(t, redis, `SET session:1 {"_user_id":"ann"};SET session:2 {"_user_id":"bob"}`)
+	liveCopy(t, 0, []string{redis.Addr, "--to", ours.Addr, "--verify"}, "2 taken", "2 equal")
+	runLines(t, ours, "SESSION REVOKE USER ann")
+	liveCopy(t, 1, between(redis, ours), `"session:1" in database 0: target: a fence`)
+	wantReply(t, ours, "KEYS *", "[session:2]")
+}
+
 func TestImportRedisRefusals(t *testing.T) {
 	redis, args := hosted(t, "+@all")
 	ours := suite.StartRedis(t, "--databases", "2")

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/fsm/session"
 	"holdfast/fsm/session/scan"
 )
 
@@ -24,6 +25,7 @@ type Finding struct {
 	Guess  string // the guess that gave most users; "" if the default path gave some, or no guess did
 
 	Users, None, Unreadable int // samples by outcome
+	Unfit                   int // of Unreadable: the format is right, but the path leads to no id
 }
 
 // Detect returns a finding for each prefix that holds sessions, those with most users first. Of
@@ -50,7 +52,7 @@ func Detect(samples []Sample) []Finding {
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Or(b.Users-a.Users, b.None-a.None) })
+	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Or(b.Users-a.Users, b.None+b.Unfit-a.None-a.Unfit) })
 	var best []Finding
 	for _, f := range all {
 		if !slices.ContainsFunc(best, func(b Finding) bool { return b.Prefix == f.Prefix }) {
@@ -58,10 +60,10 @@ func Detect(samples []Sample) []Finding {
 		}
 	}
 	for i, f := range best {
-		if f.Users > 0 || f.Preset.User == "" {
+		if f.Users > 0 {
 			continue
 		}
-		for _, guess := range f.Preset.Guesses { // the application may have a login of its own
+		for _, guess := range f.Preset.allGuesses() { // the application may have a login of its own
 			guessed := Finding{Preset: f.Preset, Prefix: f.Prefix, Guess: guess}
 			if guessed.count(&scanner, samples); guessed.Users > best[i].Users {
 				best[i] = guessed
@@ -72,28 +74,59 @@ func Detect(samples []Sample) []Finding {
 	return best
 }
 
-func (p Preset) prefixes(samples []Sample) []string {
-	switch {
-	case p.Name == "laravel":
-		return laravelPrefixes(samples)
-	case p.OtherPrefix != "":
-		return []string{p.Prefix, p.OtherPrefix}
+// allGuesses returns Guesses, and then the paths into Objects.
+func (p Preset) allGuesses() []string {
+	all := slices.Clone(p.Guesses)
+	for _, property := range []string{"id", "_id", "ID", "Id", "userId", "user_id", "uid", "sub", "username", "email", "name"} {
+		for _, object := range p.Objects {
+			all = append(all, object+"."+property)
+		}
 	}
-	return []string{p.Prefix}
+	return all
 }
 
-// laravelPrefixes goes by the values, since the prefix follows APP_NAME: a session is a serialized
-// string that holds a CSRF token or, encrypted, the base64 of {"iv":.
-func laravelPrefixes(samples []Sample) []string {
-	const idLength = 40
-	prefixes := map[string]bool{}
+// prefixes returns the default ones, and those that the samples show.
+func (p Preset) prefixes(samples []Sample) []string {
+	prefixes := map[string]bool{p.Prefix: true, cmp.Or(p.OtherPrefix, p.Prefix): true}
 	for _, s := range samples {
-		if len(s.Key) >= idLength && bytes.HasPrefix(s.Value, []byte("s:")) &&
-			(bytes.Contains(s.Value, []byte(`"_token"`)) || bytes.Contains(s.Value, []byte(`:"eyJpdiI6`))) {
-			prefixes[s.Key[:len(s.Key)-idLength]] = true
+		if id := p.idLength(s); id > 0 && len(s.Key) >= id {
+			prefixes[s.Key[:len(s.Key)-id]] = true
 		}
 	}
 	return slices.Sorted(maps.Keys(prefixes))
+}
+
+// idLength returns how long the id in a sample's key is, if the sample is recognisably a session of a framework whose
+// prefix follows its settings. Otherwise it returns 0.
+func (p Preset) idLength(s Sample) int {
+	has := func(text string) bool { return bytes.Contains(s.Value, []byte(text)) }
+	switch {
+	// A serialized string that holds a CSRF token or, encrypted, the base64 of {"iv":.
+	case p.Name == "laravel" && bytes.HasPrefix(s.Value, []byte("s:")) && (has(`"_token"`) || has(`:"eyJpdiI6`)):
+		return 40
+	case p.Name == "django" && strings.HasSuffix(s.Key[:max(0, len(s.Key)-32)], djangoCache):
+		return 32
+	case p.Name == "better-auth" && bytes.HasPrefix(s.Value, []byte(`{"session":{`)) && has(`"userId":`):
+		return 32
+	}
+	return 0
+}
+
+// CachedDB counts the sessions of Django's cached_db engine, which no policy can end: Django reads them from its database again.
+func CachedDB(samples []Sample) (n int) {
+	for _, s := range samples {
+		if strings.Contains(s.Key, djangoCache+"d_db") {
+			n++
+		}
+	}
+	return n
+}
+
+// Try counts the samples as a rule in force would. Its Preset has no name.
+func Try(rule *session.Rule, samples []Sample) Finding {
+	f := Finding{Preset: Preset{Shape: rule.Shape.String(), Field: rule.Field, EndedField: rule.Ended}, Prefix: rule.Prefix}
+	f.countAt(new(scan.Scanner), rule.Path, rule.Shape, samples)
+	return f
 }
 
 func (f *Finding) count(scanner *scan.Scanner, samples []Sample) {
@@ -102,29 +135,36 @@ func (f *Finding) count(scanner *scan.Scanner, samples []Sample) {
 	if err := cmp.Or(pathErr, shapeErr); err != nil {
 		panic("preset: the table is invalid: " + err.Error())
 	}
+	f.countAt(scanner, path, shape, samples)
+}
+
+func (f *Finding) countAt(scanner *scan.Scanner, path scan.Path, shape scan.Shape, samples []Sample) {
 	for _, sample := range samples {
 		id, ok := strings.CutPrefix(sample.Key, f.Prefix)
 		if !ok || !shape.Match(id) || (sample.Fields != nil) != (f.Preset.Field != "") {
 			continue
 		}
-		switch f.Preset.outcome(scanner, path, sample) {
-		case scan.User:
+		switch found := f.Preset.find(scanner, path, sample); {
+		case found.Outcome == scan.User:
 			f.Users++
-		case scan.None:
+		case found.Outcome == scan.None:
 			f.None++
-		default:
+		case found.Reason == scan.Unfit:
+			f.Unreadable++
+			f.Unfit++
+		case found.Reason != scan.Stray:
 			f.Unreadable++
 		}
 	}
 }
 
-func (p Preset) outcome(scanner *scan.Scanner, path scan.Path, sample Sample) scan.Outcome {
+func (p Preset) find(scanner *scan.Scanner, path scan.Path, sample Sample) scan.Result {
 	if p.Field == "" {
-		return scanner.Find(path, sample.Value).Outcome
+		return scanner.Find(path, sample.Value)
 	}
 	value, ok := sample.Fields[p.Field]
 	if ended, _ := scanner.JavaZero(sample.Fields[p.EndedField]); ended || !ok {
-		return scan.None
+		return scan.Result{Outcome: scan.None}
 	}
-	return scanner.Find(path, value).Outcome
+	return scanner.Find(path, value)
 }

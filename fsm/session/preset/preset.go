@@ -29,26 +29,39 @@ type Preset struct {
 	Root    string   // the path to the application's data, beginning with the format
 	User    string   // the path from Root to the user; "" if it must be given
 	Guesses []string // what applications often choose, for Detect where User finds nobody
+	Objects []string // where applications often keep the user as an object, for the same
 
 	Field      string // if not "", sessions are hashes and the path applies to this field
 	EndedField string // a session has no user while scan.Scanner.JavaZero holds for this field
 
-	Fence      Fence
+	Fence Fence
+
+	// MarksLogins means that a correct application may log in on an id whose session it has emptied or ended, so that
+	// nothing of the logout is left in the value. It selects MARK login rather than MARK logout.
+	MarksLogins bool
+
+	// Cluster version 3 has no marks, and gets by with these.
 	ShortFence bool // ids are reused, so the fence also keeps the same user from logging in again
 	Deletes    bool // a key is deleted when its user leaves it, so that the framework takes a new id
 }
+
+const djangoCache = "django.contrib.sessions.cache"
 
 const phpID = "[A-Za-z0-9,-]{22,256}" // has no _, and so leaves out phpredis's ID_LOCK
 
 // All returns the presets.
 func All() []Preset {
 	common := []string{"user_id", "userId", "userID", "uid", "authenticatedUserID", "user.id", "user", "username"}
+	objects := []string{"passport.user", "user", "currentUser", "current_user", "account", "auth"}
+	const passport = "passport.user|passport.user.id|passport.user._id"
 	return []Preset{
-		{Name: "express", Prefix: "sess:", Root: "@json", User: "passport.user", Guesses: common},
-		{Name: "fastify", Prefix: "sess:", Root: "@json", User: "passport"},
-		{Name: "koa", Shape: "uuid", Root: "@json", User: "passport.user", Guesses: common},
+		{Name: "express", Prefix: "sess:", Root: "@json", User: passport, Guesses: common, Objects: objects},
+		{Name: "fastify", Prefix: "sess:", Root: "@json", User: "passport|passport.id|passport._id"},
+		{Name: "koa", Shape: "uuid", Root: "@json", User: passport, Guesses: common, Objects: objects, MarksLogins: true},
 		{Name: "better-auth", Prefix: "better-auth:", Shape: "[A-Za-z0-9]{32}", Root: "@json", User: "session.userId"},
-		{Name: "php", Prefix: "PHPREDIS_SESSION:", Shape: phpID, Root: "@phpsession", Guesses: common, ShortFence: true},
+		{Name: "authjs", Prefix: "user:session:", Shape: "uuid", Root: "@json", User: "userId"},
+		{Name: "php", Prefix: "PHPREDIS_SESSION:", Shape: phpID, Root: "@phpsession", Guesses: common, Objects: objects,
+			MarksLogins: true, ShortFence: true},
 		{Name: "laravel", Prefix: "laravel-database-laravel-cache-", Shape: "[A-Za-z0-9]{40}",
 			Root: "@php.(@php|@json)", User: "login_web_*"},
 		// A token nests its parent class's data, which begins with the user: at 2 for passwords and
@@ -56,15 +69,18 @@ func All() []Preset {
 		{Name: "symfony", Prefix: "sf_s", Root: "@phpsession._sf2_attributes._security_main.@php.(2.0|1.0|2.2.0)",
 			Guesses: []string{"id", "email", "username"}},
 		// The shape leaves out cached_db, whose keys have the same prefix.
-		{Name: "django", Prefix: ":1:django.contrib.sessions.cache", Shape: "[a-z0-9]{32}", Root: "@pickle", User: "_auth_user_id"},
-		{Name: "flask", Prefix: "session:", Root: "@msgpack", User: "_user_id", Guesses: common, Deletes: true},
+		{Name: "django", Prefix: ":1:" + djangoCache, Shape: "[a-z0-9]{32}", Root: "(@pickle|@json)", User: "_auth_user_id"},
+		{Name: "flask", Prefix: "session:", Root: "(@msgpack|@json|@pickle)", User: "_user_id", Guesses: common, Objects: objects,
+			MarksLogins: true, Deletes: true},
 		{Name: "rails", Prefix: "_session_id:2::", OtherPrefix: "2::", Shape: "[0-9a-f]{64}",
 			Root: "@rails", User: "[warden.user.user.key][0][0]", Guesses: common},
-		{Name: "scs", Prefix: "scs:session:", Root: "@gob.Values", Guesses: common},
-		{Name: "gorilla", Prefix: "session_", Root: "@gob", Guesses: common, ShortFence: true},
-		{Name: "spring", Prefix: "spring:session:sessions:", Shape: "uuid",
-			Root: "@java.authentication", User: "principal.username|principal",
-			Field: "sessionAttr:SPRING_SECURITY_CONTEXT", EndedField: "maxInactiveInterval", Fence: FenceAll},
+		{Name: "scs", Prefix: "scs:session:", Root: "@gob.Values", Guesses: common, Objects: objects},
+		{Name: "gorilla", Prefix: "session_", Root: "@gob", Guesses: common, Objects: objects, MarksLogins: true, ShortFence: true},
+		// A UserDetails of the application's own has the name in a field, or in an entity that it wraps.
+		{Name: "spring", Prefix: "spring:session:sessions:", Shape: "uuid", Root: "@java.authentication",
+			User:    "principal.(username|userName|email|login|(user|account|member).(username|userName|email))|principal",
+			Objects: []string{"principal", "principal.user", "principal.account", "principal.member"},
+			Field:   "sessionAttr:SPRING_SECURITY_CONTEXT", EndedField: "maxInactiveInterval", Fence: FenceAll},
 	}
 }
 
@@ -87,7 +103,7 @@ func (p Preset) Path(user string) (scan.Path, error) {
 	switch {
 	case user == "":
 		return scan.Path{}, fmt.Errorf("preset %s needs a PATH, such as %s: the application chooses where it keeps the user", p.Name, p.Guesses[0])
-	case user[0] == '@':
+	case strings.HasPrefix(strings.TrimLeft(user, "("), "@"):
 		return scan.ParsePath(user)
 	case strings.Contains(user, "|"):
 		user = "(" + user + ")"
@@ -95,8 +111,21 @@ func (p Preset) Path(user string) (scan.Path, error) {
 	return scan.ParsePath(p.Root + "." + user)
 }
 
-// Policies returns the preset as pairs of a kind and a value for POLICY SET. user is as for Path. An empty value deletes
-// what an earlier preset has set for the prefix.
+// MarkedPolicies returns the preset as pairs of a kind and a value for POLICY SET, from cluster version 4 on. user is as for
+// Path. An empty value deletes what an earlier preset has set for the prefix.
+func (p Preset) MarkedPolicies(user string) ([]string, error) {
+	p.ShortFence, p.Deletes = false, false
+	policies, err := p.Policies(user)
+	if err != nil {
+		return nil, err
+	}
+	if p.MarksLogins {
+		return append(policies, "mark", "login"), nil
+	}
+	return append(policies, "mark", "logout"), nil
+}
+
+// Policies is MarkedPolicies for cluster version 3.
 func (p Preset) Policies(user string) ([]string, error) {
 	path, err := p.Path(user)
 	if err != nil {

@@ -44,10 +44,16 @@ func TestDetect(t *testing.T) {
 	const passport = `{"passport":{"user":7}}`
 	django, laravel := written(t, "python", "pickle5"), written(t, "php", "laravel")
 	for want, samples := range map[string][]Sample{
-		"":                      {str("other", passport), str(uuid, "no JSON"), str("x", `s:1:"_token"`)},
-		"express sess:  1/1/1;": {str("sess:a", passport), str("sess:b", `{}`), str("sess:c", `{`)},
-		"fastify sess:  1/1/0;": {str("sess:a", `{"passport":"ann"}`), str("sess:b", `{}`)},
-		"koa   1/0/0;":          {str(uuid, passport)},
+		"":                                       {str("other", passport), str(uuid, "no JSON"), str("x", `s:1:"_token"`)},
+		"express sess:  1/1/1;":                  {str("sess:a", passport), str("sess:b", `{}`), str("sess:c", `{`)},
+		"fastify sess:  1/1/0;":                  {str("sess:a", `{"passport":"ann"}`), str("sess:b", `{}`)},
+		"express sess:  2/0/0;":                  {str("sess:a", `{"passport":{"user":{"id":7}}}`), str("sess:b", `{"passport":{"user":{"_id":"a"}}}`), str("sess:n", "12")},
+		"express sess: passport.user.sub 1/0/0;": {str("sess:a", `{"passport":{"user":{"sub":"a","name":"Ann"}}}`)},
+		"express sess: user._id 1/0/0;":          {str("sess:a", `{"user":{"_id":"a"}}`)},
+		"authjs user:session:  1/0/0;":           {str("user:session:"+uuid, `{"userId":"a"}`), str("user:session:by-user-id:a", "x")},
+		"better-auth   1/0/0;":                   {str(id(32), `{"session":{"userId":"ann"}}`)},
+		"django shop:1:django.contrib.sessions.cache  1/0/0;": {str("shop:1:django.contrib.sessions.cache"+id(32), `{"_auth_user_id": "1"}`)},
+		"koa   1/0/0;": {str(uuid, passport)},
 		"better-auth better-auth:  1/0/0;": {
 			str("better-auth:"+id(32), `{"session":{"userId":"ann"}}`), str("better-auth:active-sessions-"+id(16), `[]`)},
 		"php PHPREDIS_SESSION: user_id 1/1/0;": {str("PHPREDIS_SESSION:"+id(26), written(t, "php", "php")),
@@ -60,7 +66,7 @@ func TestDetect(t *testing.T) {
 		"django :1:django.contrib.sessions.cache  1/0/0;": {
 			str(":1:django.contrib.sessions.cache"+id(32), django), str(":1:django.contrib.sessions.cached_db"+id(32), django)},
 		"flask session:  1/0/0;": {str("session:a", written(t, "python", "msgpack"))},
-		"rails _session_id:2::  1/0/0;rails 2::  1/0/0;": {
+		"rails 2::  1/0/0;rails _session_id:2::  1/0/0;": {
 			str("_session_id:2::"+id(64), written(t, "ruby", "rails6.1-deflated")), str("2::"+id(64), written(t, "ruby", "marshal"))},
 		"scs scs:session: userID 1/0/0;":  {str("scs:session:a", written(t, "go", "scs"))},
 		"gorilla session_ user_id 1/0/0;": {str("session_A", written(t, "go", "gorilla"))},
@@ -79,7 +85,8 @@ func TestDetect(t *testing.T) {
 
 func TestPath(t *testing.T) {
 	for _, test := range []struct{ preset, user, want string }{
-		{"EXPRESS", "", "@json.passport.user"},
+		{"BETTER-AUTH", "", "@json.session.userId"},
+		{"django", "(@json|@pickle).u", "(@json|@pickle).u"},
 		{"express", "userId|user.id", "@json.(userId|user.id)"},
 		{"express", "@msgpack.u", "@msgpack.u"},
 		{"scs", "userID", "@gob.Values.userID"},

@@ -58,6 +58,7 @@ func (s *Scanner) jsonValue(i int, steps []step, depth int) (int, leaf) {
 			i = jsonSkip(b, i, depth+1)
 		}
 		i, more = jsonComma(b, i, closer)
+		s.jsonMembers = n + 1
 	}
 	return i, l
 }

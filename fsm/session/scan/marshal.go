@@ -65,7 +65,11 @@ func (s *Scanner) marshalBare(tag byte) (value ref) {
 		}
 	case '{', '}':
 		value = s.remember(s.addKind(container))
-		if s.marshalPairs(value); tag == '}' {
+		from := s.at
+		if s.marshalPairs(value); !s.bad {
+			s.items[value].pairs = span{int32(from), int32(s.at)}
+		}
+		if tag == '}' {
 			s.marshalValue(false) // the default
 		}
 	case 'o', 'S': // object, struct

@@ -43,6 +43,7 @@ const (
 type item struct {
 	number uint64
 	text   span
+	pairs  span  // of a Hash of Marshal: its count and its pairs
 	last   int32 // the last member; 0 if there is none
 	length int32 // how many members have an index
 	kind   itemKind
@@ -174,6 +175,7 @@ func (s *Scanner) walk(at ref, steps []step) leaf {
 		if s.items[at].kind != container {
 			return within(s.leaf(at))
 		}
+		s.parent = at
 		var ok bool
 		if at, ok = s.child(at, &steps[i]); !ok {
 			return leaf{kind: absent}

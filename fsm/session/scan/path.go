@@ -35,6 +35,7 @@ var formatNames = []string{"text", "json", "php", "phpsession", "pickle", "msgpa
 type Path struct {
 	text         string
 	alternatives [][]stage
+	roots        []root // of the alternatives, each once
 }
 
 // stage decodes a string and descends into the result.
@@ -83,6 +84,7 @@ func ParsePath(text string) (Path, error) {
 			var stages []stage
 			stages, p.err = stagesOf(steps)
 			path.alternatives = append(path.alternatives, stages)
+			path.roots = withRootOf(stages, path.roots)
 		}
 	}
 	if p.err != nil {

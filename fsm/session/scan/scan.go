@@ -1,4 +1,5 @@
-// Package scan finds the user in a session as a web framework serialized it.
+// Package scan finds the user in a session as a web framework serialized it, and reads and writes
+// the session's mark.
 //
 // The scanners only read: they instantiate nothing and copy no text that they pass over. JSON is
 // matched against the path in one pass. The other formats, most of which have back-references,
@@ -29,9 +30,19 @@ const (
 
 func (o Outcome) String() string { return [...]string{"none", "user", "unreadable"}[o] }
 
+// Reason says why a value is Unreadable.
+type Reason uint8
+
+const (
+	Malformed Reason = iota + 1 // it is in none of the path's formats, or beyond a limit
+	Unfit                       // the path leads to something that is no id
+	Stray                       // no framework would store it as a session: see Scanner.Find
+)
+
 // Result is the outcome of a scan.
 type Result struct {
 	Outcome Outcome
+	Reason  Reason // 0 unless the Outcome is Unreadable
 	// User is the id, an integer in decimal. It aliases the value or the Scanner: copy it before
 	// either changes.
 	User []byte
@@ -45,6 +56,9 @@ type Result struct {
 type Scanner struct {
 	outline
 	made []byte // unescaped, inflated and formatted text; only appended to within an alternative
+
+	parent      ref // the container in which the last step of a walk has looked
+	jsonMembers int // how many members that container has, in JSON
 }
 
 // leaf is where a run of steps ends.
@@ -61,6 +75,7 @@ const (
 	malformed leafKind = iota // not in the format, or beyond a limit
 	absent
 	unfit // neither an id nor, before the last step, a container
+	stray // unfit, and the whole value, where the path expects a string in a second format
 	found
 )
 
@@ -74,9 +89,13 @@ func textLeaf(text []byte) leaf {
 // Find returns the user that value names at path. The first alternative to yield a user wins.
 // Failing that, the value is Unreadable if no alternative could decode it or if one met something
 // that is no id. With the zero Path, everything is Unreadable.
+//
+// An unreadable value is Stray if it is a bare number, as counters are, or if the path expects a
+// string that wraps a second format and the value is another kind of thing, as Laravel's cache
+// entries are. Any other may be a session that is encrypted or compressed.
 func (s *Scanner) Find(path Path, value []byte) Result {
 	if len(value) > MaxValueBytes {
-		return Result{Outcome: Unreadable, Work: 1}
+		return Result{Outcome: Unreadable, Reason: Malformed, Work: 1}
 	}
 	s.work = 1
 	var best leaf
@@ -88,13 +107,18 @@ func (s *Scanner) Find(path Path, value []byte) Result {
 		}
 	}
 	s.in = nil // do not pin the value
-	switch best.kind {
-	case found:
-		return Result{User, best.text, s.work}
-	case absent:
+	reason := Malformed
+	switch {
+	case best.kind == found:
+		return Result{Outcome: User, User: best.text, Work: s.work}
+	case best.kind == absent:
 		return Result{Outcome: None, Work: s.work}
+	case best.kind == stray || len(value) > 0 && jsonNumber(value, 0) == len(value):
+		reason = Stray
+	case best.kind == unfit:
+		reason = Unfit
 	}
-	return Result{Outcome: Unreadable, Work: s.work}
+	return Result{Outcome: Unreadable, Reason: reason, Work: s.work}
 }
 
 // JavaZero reports whether value is a serialized Java 0, and the work done. Spring Session marks
@@ -109,8 +133,12 @@ var javaRoot = Path{alternatives: [][]stage{{{format: formatJava}}}}
 func (s *Scanner) follow(stages []stage, value []byte) leaf {
 	s.made = s.made[:0]
 	l := leaf{found, value}
-	for _, stage := range stages {
-		if l = s.decode(stage, l.text); l.kind != found {
+	for i, stage := range stages {
+		l = s.decode(stage, l.text)
+		if l.kind == unfit && i == 0 && len(stage.steps) == 0 && len(stages) > 1 {
+			return leaf{kind: stray}
+		}
+		if l.kind != found {
 			return l
 		}
 	}

@@ -159,8 +159,8 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// fuzz checks that a scan ends within a bound on its work, and that it does not depend on what
-// the Scanner did before.
+// fuzz checks that a scan ends within a bound on its work, that it does not depend on what the
+// Scanner did before, and that a mark does not change its result.
 func fuzz(f *testing.F, name string, check func(*testing.T, []byte)) {
 	paths := []Path{mustPath(f, "@"+name+".(u|a.*.0|0.@"+name+".u)")}
 	f.Add(encoders[name](object{{"a", object{{"b", []any{int64(7), "x"}}}}, {"u", "x"}}))
@@ -180,6 +180,7 @@ func fuzz(f *testing.F, name string, check func(*testing.T, []byte)) {
 			if (r.Outcome == User) != (len(r.User) > 0) || len(r.User) > MaxUserBytes || name != "rails" && r.Work > 1000*(len(value)+1) {
 				t.Fatalf("%s: %v", path, r)
 			}
+			checkMarks(t, path, value)
 		}
 		if check != nil {
 			check(t, value)

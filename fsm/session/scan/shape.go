@@ -80,3 +80,13 @@ func (s Shape) Match(id string) bool {
 	}
 	return true
 }
+
+// MayBegin reports whether an id with the shape can begin with start.
+func (s Shape) MayBegin(start string) bool {
+	if s.text == "uuid" {
+		const sample = "00000000-0000-0000-0000-000000000000"
+		return s.Match(start + sample[min(len(start), len(sample)):])
+	}
+	s.min = 0
+	return s.Match(start)
+}

@@ -87,8 +87,28 @@ func revokeSessions(r *request) (any, error) {
 	if !all {
 		args = args.Add("HANDLE", handle)
 	}
+	if block := r.Form.Get("block"); block != "" {
+		args = args.Add("BLOCK", block)
+	}
 	revoked, err := redis.Int(r.do("SESSION", args...))
-	return object{"revoked": revoked}, err
+	answer := object{"revoked": revoked, "unreadable": 0}
+	if all {
+		answer["unreadable"] = r.console.Node.Status().Counts.Sessions.Unreadable
+	}
+	return answer, err
+}
+
+func liftFence(r *request) (any, error) {
+	user, handle := r.Form.Get("user"), r.Form.Get("handle")
+	if (user == "") == (handle == "") {
+		return nil, badRequest("want either handle or user")
+	}
+	args := redis.Args{"UNFENCE", "HANDLE", handle}
+	if user != "" {
+		args = redis.Args{"UNFENCE", "USER", user}
+	}
+	lifted, err := redis.Int(r.do("SESSION", args...))
+	return object{"lifted": lifted}, err
 }
 
 // sendBackup streams the reply to SYNC. It has a Content-Length, so a browser does not take a cut-off file for a whole one.

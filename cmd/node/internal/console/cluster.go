@@ -249,7 +249,8 @@ func describeCluster(r *request) (any, error) {
 	if record, _ := status.ParseMigration(text); record.Phase != "" {
 		migration = &record
 	}
-	return object{"at": now.UnixMilli(), "health": judge(members, s.Disputed, now), "failuresTolerated": s.FailuresTolerated(),
+	verdict := withMisfits(judge(members, s.Disputed, now), r.console.Node.PrefixStats())
+	return object{"at": now.UnixMilli(), "health": verdict, "failuresTolerated": s.FailuresTolerated(),
 		"members": members, "events": events, "traffic": traffic,
 		"migration": migration}, nil
 }

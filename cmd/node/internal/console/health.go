@@ -3,6 +3,8 @@ package console
 import (
 	"fmt"
 	"time"
+
+	"holdfast/fsm"
 )
 
 // health is the cluster's worst problem in a sentence.
@@ -65,6 +67,18 @@ func judge(members []member, disputed bool, now time.Time) health {
 		return health{"ok", fmt.Sprintf("Healthy: %s leads, but the cluster survives no failure.", leader), "Run three nodes for failover."}
 	}
 	return health{"ok", fmt.Sprintf("Healthy: %s leads, and any %d of the %d voters can fail.", leader, spare, voters), ""}
+}
+
+// withMisfits turns health without a problem into a warning if a session policy does not fit its keys: then logouts and
+// revokes silently miss sessions.
+func withMisfits(h health, all []fsm.PrefixStats) health {
+	for _, s := range all {
+		if h.Level == "ok" && s.Warning != "" {
+			return warning("A revoke by user can miss them. holdfast sessions detect proposes a policy that fits.",
+				"The session policy of the prefix %q %s.", s.Prefix, s.Warning)
+		}
+	}
+	return h
 }
 
 // judgeMember returns the zero value if all is well.

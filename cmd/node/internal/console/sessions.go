@@ -82,30 +82,65 @@ func listSessions(r *request) (any, error) {
 		return nil, err
 	}
 	all, err := redis.Values(r.do("SESSION", "LIST", r.Form.Get("user")))
-	sessions := []object{}
-	for _, reply := range all[max(0, len(all)-maxListedSessions):] {
-		fields, _ := reply.([]any)
-		session := object{}
-		for pair := range slices.Chunk(fields, 2) {
-			if text, ok := pair[1].([]byte); ok {
-				pair[1] = printable(string(text))
-			}
-			session[asString(pair[0])] = pair[1]
+	return object{"total": len(all), "sessions": objectsOf(all[max(0, len(all)-maxListedSessions):]),
+		"unreadable": r.console.Node.Status().Counts.Sessions.Unreadable}, err
+}
+
+// objectOf converts a reply that is a map.
+func objectOf(reply any) object {
+	fields, _ := reply.([]any)
+	converted := object{}
+	for pair := range slices.Chunk(fields, 2) {
+		if text, ok := pair[1].([]byte); ok {
+			pair[1] = printable(string(text))
 		}
-		sessions = append(sessions, session)
+		converted[asString(pair[0])] = pair[1]
 	}
-	return object{"total": len(all), "sessions": sessions}, err
+	return converted
+}
+
+func objectsOf(list any) []object {
+	replies, _ := list.([]any)
+	all := []object{}
+	for _, reply := range replies {
+		all = append(all, objectOf(reply))
+	}
+	return all
+}
+
+// listMaps answers with the list that a subcommand of SESSION returns.
+func listMaps(name, subcommand string) handler {
+	return func(r *request) (any, error) {
+		all, err := r.do("SESSION", subcommand)
+		return object{name: objectsOf(all)}, err
+	}
+}
+
+// explainSession is a POST, because a key may be a cookie, which does not belong in a URL.
+func explainSession(r *request) (any, error) {
+	if err := r.need("key"); err != nil {
+		return nil, err
+	}
+	reply, err := r.do("SESSION", "EXPLAIN", r.Form.Get("key"))
+	explained := objectOf(reply)
+	explained["policies"], explained["fences"] = policiesOf(explained["policies"]), objectsOf(explained["fences"])
+	return explained, err
 }
 
 func listPolicies(r *request) (any, error) {
-	all, err := redis.Values(r.do("POLICY", "LIST"))
+	all, err := r.do("POLICY", "LIST")
+	return object{"policies": policiesOf(all)}, err
+}
+
+func policiesOf(list any) []object {
+	replies, _ := list.([]any)
 	policies := []object{}
-	for _, reply := range all {
+	for _, reply := range replies {
 		if p, _ := redis.Strings(reply, nil); len(p) == 3 {
 			policies = append(policies, object{"prefix": printable(p[0]), "kind": p[1], "value": printable(p[2])})
 		}
 	}
-	return object{"policies": policies}, err
+	return policies
 }
 
 const sampledKeys = 1000

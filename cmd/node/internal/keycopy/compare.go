@@ -117,6 +117,13 @@ func (c *Copier) compare(ctx context.Context, db DB, items []*item) error {
 	if err != nil {
 		return err
 	}
+	marked, err := c.differByMarks(ctx, db, items, func(i int) bool {
+		a, b := ours[items[i]], theirs[copies[i]]
+		return items[i].kind == "string" && copies[i].kind == "string" && a != nil && b != nil && a.sum != b.sum
+	})
+	if err != nil {
+		return err
+	}
 	var timed []*item // only their deadlines differ
 	details := map[*item]string{}
 	for i, a := range items {
@@ -138,7 +145,7 @@ func (c *Copier) compare(ctx context.Context, db DB, items []*item) error {
 			a.outcome = Extra
 		case a.kind != b.kind:
 			a.outcome, a.detail = Differs, fmt.Sprintf("type %s at the source, %s at the target", a.kind, b.kind)
-		case ours[a].sum != theirs[b].sum:
+		case ours[a].sum != theirs[b].sum && !marked[a]:
 			a.outcome, a.detail = Differs, "value"
 		case !maps.EqualFunc(ours[a].deadlines, theirs[b].deadlines, near):
 			a.outcome, a.detail = Differs, "deadlines of fields"

@@ -1,6 +1,7 @@
 // @ts-check
 import { ask, fill, get, may, notPermitted, post } from './api.js'
 import { chart } from './chart.js'
+import { evidence } from './evidence.js'
 import { button, card, choice, code, count, empty, field, form, h, loading, number, table, time } from './dom.js'
 
 /**
@@ -10,13 +11,14 @@ import { button, card, choice, code, count, empty, field, form, h, loading, numb
  * @typedef {{at: number, logins: number, endings: number, dropped: number}} Minute
  */
 
-const sessionKinds = ['user', 'fence', 'lifetime', 'idle', 'cap', 'probation', 'shape', 'field', 'ended']
+const sessionKinds = ['user', 'fence', 'mark', 'lifetime', 'idle', 'cap', 'probation', 'shape', 'field', 'ended']
 
 /** @param {AbortSignal} signal */
 export function sessionsView(signal) {
   const offer = h('div.stack')
   return [offer, ...may('info') ? figures(signal) : [card('Figures', notPermitted('info'))],
     card('Find a user', ...may('session|list') ? finder() : [notPermitted('session|list')]),
+    ...evidence(signal),
     card('Policies', ...may('policy|list') ? policies(offer) : [notPermitted('policy|list')])]
 }
 
@@ -41,6 +43,9 @@ function figures(signal) {
   return [tiles, card('By the minute', minutes.element)]
 }
 
+/** @type {(unreadable: number) => string} */
+const missed = (unreadable) => `${count(unreadable, 'session')} cannot be read and may be this user's.`
+
 function finder() {
   const found = h('div', { 'aria-live': 'polite' })
 
@@ -49,16 +54,18 @@ function finder() {
     title: handle ? 'Revoke this session?' : 'Revoke all sessions of this user?', verb: 'Revoke', danger: true,
     effect: `${user} is logged out ${handle ? `of session ${handle}` : 'everywhere'}. A request that is still running cannot undo that.`,
     async run() {
-      const { revoked } = await post('sessions/revoke', handle ? { user, handle } : { user, all: '1' })
+      const { revoked, unreadable } = await post('sessions/revoke', handle ? { user, handle } : { user, all: '1' })
       await find(user)
+      if (unreadable) return `Revoked ${count(revoked, 'session')}, but ${missed(unreadable)}`
       return `Revoked ${count(revoked, 'session')}.`
     },
   })
 
   /** @param {string} user */
   const find = (user) => fill(found, async () => {
-    /** @type {{total: number, sessions: Session[]}} */
-    const { total, sessions } = await get('sessions/list', { user })
+    /** @type {{total: number, sessions: Session[], unreadable: number}} */
+    const { total, sessions, unreadable } = await get('sessions/list', { user })
+    if (!total && unreadable) return empty(`No session of ${user} was found`, missed(unreadable))
     if (!total) return empty(`${user} has no sessions`, 'The id must be exactly what the application stores in the session.')
     const revocable = may('session|revoke')
     return [

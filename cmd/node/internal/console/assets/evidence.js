@@ -1,0 +1,104 @@
+// @ts-check
+// What the session policies find in the keys, and what their fences have done.
+import { ask, fill, get, may, notPermitted, post } from './api.js'
+import { button, card, code, empty, field, form, h, loading, number, table, time } from './dom.js'
+
+/**
+ * @typedef {{prefix: string, warning: string | null} & Record<string, number>} Stats
+ * @typedef {{at: number, handle: string, prefix: string, command: string, user: string | null, cause: string, observed: number}} Drop
+ * @typedef {{until: number, drops: string, observed: number}} Fence
+ * @typedef {{handle: string, state: string, user: string | null, reason: string | null, expires: number | null, 'limited-by': string | null,
+ *   policies: {prefix: string, kind: string, value: string}[], fences: Fence[]}} Explanation
+ */
+
+/** @type {Record<string, string>} */
+const causes = {
+  late: 'It named a user who had left',
+  unreadable: 'It could not be read',
+  recreates: 'It would have created the key again',
+  blocked: 'The user was blocked',
+}
+
+/** @param {AbortSignal} signal */
+export function evidence(signal) {
+  /** @type {(title: string, command: string, content: () => HTMLElement[]) => HTMLElement} */
+  const permitted = (title, command, content) => card(title, ...may(command) ? content() : [notPermitted(command)])
+  return [
+    permitted('Prefixes', 'session|stats', () => [polled('sessions/stats', prefixes, signal)]),
+    permitted('Dropped writes', 'session|dropped', () => [polled('sessions/dropped', dropped, signal)]),
+    permitted('Explain a key', 'session|explain', explainer)]
+}
+
+/**
+ * Shows a route's answer, and renders it again only when it has changed, so that a button keeps the focus.
+ * @param {string} route
+ * @param {(answer: any) => HTMLElement | HTMLElement[]} show
+ * @param {AbortSignal} signal
+ */
+function polled(route, show, signal) {
+  const element = h('div.stack', {}, loading())
+  let shown = ''
+  const update = async () => {
+    const answer = get(route)
+    const text = await answer.then(JSON.stringify, String)
+    if (text !== shown) await fill(element, () => answer.then(show))
+    shown = text
+  }
+  const timer = setInterval(() => document.hidden || update(), 2000)
+  signal.addEventListener('abort', () => clearInterval(timer))
+  update()
+  return element
+}
+
+/** @param {{prefixes: Stats[]}} answer */
+function prefixes({ prefixes }) {
+  if (!prefixes.length) return empty('No session policy is set')
+  const columns = ['Keys', 'Sessions', 'Users', 'Anonymous', 'Unreadable', 'Other', 'Dropped', 'Observed']
+  const warnings = prefixes.filter((p) => p.warning).map((p) => h('div.health.warning', {}, h('div', {},
+    h('strong', {}, 'Under ', code(p.prefix || '""'), `, ${p.warning}.`),
+    h('p', {}, 'A revoke by user can miss them. Explain one of the keys below, or run ', code('holdfast sessions detect'), '.'))))
+  return [...warnings, table('Keys by prefix', ['Prefix', ...columns],
+    prefixes.map((p) => [code(p.prefix || '""'), ...columns.map((column) => number(p[column.toLowerCase()]))]))]
+}
+
+/** @param {{dropped: Drop[]}} answer */
+function dropped({ dropped }) {
+  if (!dropped.length) return empty('No write has been dropped')
+  const liftable = may('session|unfence')
+  /** @type {(d: Drop) => HTMLElement} */
+  const action = (d) => d.cause === 'blocked' && d.user ? lift({ user: d.user }) : lift({ handle: d.handle })
+  return table('The latest dropped writes', ['Time', 'Handle', 'Prefix', 'Command', 'User', 'Cause', ...liftable ? ['Action'] : []],
+    dropped.map((d) => [time(d.at), code(d.handle), code(d.prefix || '""'), d.command, d.user ?? '–',
+      causes[d.cause] + (d.observed ? ' (only observed)' : ''), ...liftable ? [action(d)] : []]))
+}
+
+/** @param {Record<string, string>} what a handle or a user */
+function lift(what) {
+  const noun = what.user ? 'block' : 'fence'
+  return button(`Lift the ${noun}`, () => ask({
+    title: `Lift this ${noun}?`, verb: 'Lift', danger: true,
+    effect: `A request that is still running can then log ${what.user ?? `the user of session ${what.handle}`} in again.`,
+    run: async () => (await post('sessions/unfence', what)).lifted ? `The ${noun} was lifted.` : `The ${noun} had already ended.`,
+  }))
+}
+
+function explainer() {
+  const result = h('div', { 'aria-live': 'polite' })
+
+  /** @param {Record<string, string>} values */
+  const explain = ({ key, db }) => fill(result, async () => {
+    /** @type {Explanation} */
+    const e = await post('sessions/explain', { key, db })
+    const limit = e['limited-by'] ? `, by its ${e['limited-by']}` : ''
+    return table('What the policies make of the key', ['Fact', 'Value'], [
+      ['Handle', code(e.handle)],
+      ['State', e.reason ? `${e.state}: ${e.reason}` : e.state],
+      ['User', e.user ?? '–'],
+      ['Expires', e.expires ? [time(e.expires), limit] : '–'],
+      ...e.policies.map((p) => [`Policy ${p.kind}`, [code(p.value), ' under ', code(p.prefix || '""')]]),
+      ...e.fences.map((f) => ['Fence', [`${f.observed ? 'Observes' : 'Drops'} ${f.drops}, until `, time(f.until), ' ',
+        may('session|unfence') && lift({ handle: e.handle })]])])
+  })
+  return [form('row', explain, field('Key', 'key', { required: true, autocomplete: 'off' }),
+    field('Database', 'db', { type: 'number', min: 0, max: 15, value: 0 }), h('button.plain', {}, 'Explain')), result]
+}

@@ -1,0 +1,59 @@
+package session
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// CheckChange returns why new policies would not do what an operator must have meant, or nil. It objects only to what the
+// change brings, so policies that are stored already never stand in the way of another change.
+func CheckChange(before, after []Policy) error {
+	known := map[conflict]bool{}
+	for _, c := range conflicts(before) {
+		known[c] = true
+	}
+	for _, c := range conflicts(after) {
+		if !known[c] {
+			return fmt.Errorf("%s on the prefix %q %s", strings.ToUpper(c.Kind), c.Prefix, c.why)
+		}
+	}
+	return nil
+}
+
+type conflict struct {
+	Policy
+	why string
+}
+
+func conflicts(policies []Policy) (all []conflict) {
+	rules := Compile(policies)
+	for _, p := range policies {
+		if why := rules.objection(p); why != "" {
+			all = append(all, conflict{p, why})
+		}
+	}
+	return all
+}
+
+// objection says what is wrong with one of the policies that the rules were compiled from, or returns "".
+func (r *Rules) objection(p Policy) string {
+	if strings.HasSuffix(p.Prefix, "*") {
+		return "would match only keys with that asterisk: a prefix is no pattern"
+	}
+	if r.Of(p.Prefix).User != "" {
+		return ""
+	}
+	limits := slices.Contains([]string{"fence", "lifetime", "idle", "cap", "probation"}, p.Kind) && !strings.EqualFold(p.Value, "off")
+	for _, app := range r.all {
+		rest, inside := strings.CutPrefix(p.Prefix, app.Prefix)
+		switch {
+		case app.User == "" || app.App != app.Prefix:
+		case limits && strings.HasPrefix(app.Prefix, p.Prefix):
+			return fmt.Sprintf("would apply to other keys, but not to the sessions under %q, which have their own USER: it belongs on that prefix", app.Prefix)
+		case inside && app.Shape.MayBegin(rest):
+			return fmt.Sprintf("would take sessions from the policy of %q, whose SHAPE keeps a longer prefix from inheriting USER: it belongs on that prefix", app.Prefix)
+		}
+	}
+	return ""
+}

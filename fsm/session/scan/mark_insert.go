@@ -1,0 +1,181 @@
+package scan
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"math/bits"
+	"slices"
+)
+
+// insertMark returns a copy of a well-formed value with one more entry, or nil. Formats with
+// back-references get it after the application's entries, so that their numbering stays.
+func (s *Scanner) insertMark(stages []stage, value, text []byte) []byte {
+	if len(stages) > 1 {
+		if stages[0].format != formatPHP || !has(value, 0, 's') {
+			return nil
+		}
+		inner := s.insertMark(stages[1:], s.decode(stages[0], value).text, text)
+		return phpString(nil, inner)
+	}
+	s.reset(value)
+	switch stages[0].format {
+	case formatJSON:
+		return jsonWithMark(value, text)
+	case formatMsgpack:
+		return s.msgpackWithMark(text)
+	case formatPHP, formatPHPSession:
+		return s.phpWithMark(stages[0].format, text)
+	case formatPickle:
+		return pickleWithMark(value, text)
+	case formatMarshal:
+		return s.marshalWithMark(s.marshal(), value, text)
+	case formatRails:
+		return s.marshalWithMark(s.rails(), value, text)
+	case formatGob:
+		return s.gobWithMark(text)
+	}
+	return nil
+}
+
+func jsonWithMark(value, text []byte) []byte {
+	first := jsonSpace(value, 0)
+	if !has(value, first, '{') {
+		return nil
+	}
+	entry := fmt.Appendf(nil, `,"%s":"%s"`, MarkName, text)
+	if _, more := jsonOpen(value, first, 0); !more {
+		entry = entry[1:]
+	}
+	end := bytes.LastIndexByte(value, '}')
+	return slices.Concat(value[:end], entry, value[end:])
+}
+
+func (s *Scanner) msgpackWithMark(text []byte) []byte {
+	const fixmap, map16, map32, fixstr = 0x80, 0xde, 0xdf, 0xa0
+	var count uint64
+	switch c := s.next(); {
+	case c&0xf0 == fixmap:
+		count = uint64(c & 0x0f)
+	case c == map16 || c == map32:
+		count = s.bigEndian(2 << (c & 1))
+	default:
+		return nil
+	}
+	head := []byte{fixmap | byte(count+1)}
+	if count+1 > 0x0f {
+		head = binary.BigEndian.AppendUint32([]byte{map32}, uint32(count+1))
+	}
+	return slices.Concat(head, s.in[s.at:], []byte{fixstr | byte(len(MarkName))}, []byte(MarkName), []byte{fixstr | markDigits}, text)
+}
+
+func phpString(to, text []byte) []byte { return fmt.Appendf(to, `s:%d:"%s";`, len(text), text) }
+
+func (s *Scanner) phpWithMark(f format, text []byte) []byte {
+	if s.accept("a:") && has(s.in, digits(s.in, s.at), ':') {
+		count := s.phpNumber(':')
+		marked := fmt.Appendf(nil, "a:%d:%s", count+1, s.in[s.at:len(s.in)-1])
+		marked = phpString(marked, []byte(MarkName))
+		return append(phpString(marked, text), '}')
+	}
+	if f != formatPHPSession {
+		return nil
+	}
+	return phpString(slices.Concat(s.in, []byte(MarkName+"|")), text)
+}
+
+// pickleWithMark puts MARK, two BINUNICODE and SETITEMS before the STOP. MARK takes the STOP's place
+// as the last byte of the last frame, and the rest needs no frame.
+func pickleWithMark(value, text []byte) []byte {
+	start := 2 // after PROTO
+	if has(value, start, 0x95) {
+		start += 9 // and FRAME
+	}
+	if !has(value, start, '}') { // no plain dict
+		return nil
+	}
+	marked := slices.Concat(value[:len(value)-1], []byte("("))
+	for _, word := range [][]byte{[]byte(MarkName), text} {
+		marked = binary.LittleEndian.AppendUint32(append(marked, 'X'), uint32(len(word)))
+		marked = append(marked, word...)
+	}
+	return append(marked, "u."...)
+}
+
+// marshalWithMark adds strings without an encoding, which would be a symbol and renumber later ones.
+func (s *Scanner) marshalWithMark(hash ref, value, text []byte) []byte {
+	pairs := s.items[hash].pairs
+	if pairs.to == 0 || &s.in[0] != &value[0] { // no Hash, or an inflated one
+		return nil
+	}
+	s.at = int(pairs.from)
+	count := s.marshalLong() + 1
+	head := []byte{byte(count + 5)}
+	if count > 122 {
+		head = binary.LittleEndian.AppendUint32([]byte{4}, uint32(count))
+	}
+	entry := fmt.Appendf(nil, `"%c%s"%c%s`, len(MarkName)+5, MarkName, markDigits+5, text)
+	return slices.Concat(value[:pairs.from], head, value[s.at:pairs.to], entry, value[pairs.to:])
+}
+
+// gobValues is the field in which scs keeps the application's entries.
+const gobValues = "Values"
+
+// gobWithMark adds the entry first, since the definition of a type in a later one ends the message
+// whose length has to grow.
+func (s *Scanner) gobWithMark(text []byte) []byte {
+	var message, body, length int
+	id := int64(-1)
+	for id < 0 && !s.bad {
+		message = s.at
+		length = int(s.gobCount())
+		body = s.at
+		if id = s.gobInt(); id < 0 {
+			s.gobDefine(-id)
+		}
+	}
+	t := s.gobEnterMap(s.gobType(id))
+	head := s.at
+	count := s.gobCount()
+	if s.bad || s.at > body+length || t.flags != gobMap || t.elem != gobInterface || t.key != gobInterface && t.key != gobString {
+		return nil
+	}
+	added := appendGobUint(nil, count+1)
+	added = appendGobString(added, t.key, []byte(MarkName))
+	added = appendGobString(added, t.elem, text)
+	length += len(added) - (s.at - head)
+	return slices.Concat(s.in[:message], appendGobUint(nil, uint64(length)), s.in[body:head], added, s.in[s.at:])
+}
+
+// gobEnterMap advances from the start of a value to its entries, and returns their container's type.
+func (s *Scanner) gobEnterMap(t typeDef) typeDef {
+	if t.flags != gobStruct {
+		s.expect("\x00")
+		return t
+	}
+	for n := 0; s.gobField(&n, t.to-t.from); {
+		f := s.fields[t.from+n-1]
+		if s.is(s.items[f.name].text, gobValues) {
+			return s.gobType(f.typ)
+		}
+		s.gobValue(f.typ)
+	}
+	return typeDef{}
+}
+
+func appendGobUint(to []byte, n uint64) []byte {
+	if n < 0x80 {
+		return append(to, byte(n))
+	}
+	size := (bits.Len64(n) + 7) / 8
+	return slices.Concat(to, []byte{byte(-size)}, binary.BigEndian.AppendUint64(nil, n)[8-size:])
+}
+
+// appendGobString encodes a short string as a value of the type gobString or gobInterface.
+func appendGobString(to []byte, typ int64, text []byte) []byte {
+	if typ == gobInterface {
+		to = append(to, "\x06string"...)
+		to = append(to, gobString<<1, byte(len(text)+2), 0)
+	}
+	return slices.Concat(to, []byte{byte(len(text))}, text)
+}

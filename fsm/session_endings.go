@@ -1,0 +1,72 @@
+package fsm
+
+import (
+	"cmp"
+
+	"holdfast/fsm/session"
+)
+
+// leastFence is the fence after an ending by the store if the rule has none.
+const leastFence = 60_000
+
+// endSession ends a session on the store's own account, which always fences it.
+func (m *Machine) endSession(db int, rule *session.Rule, r session.Record, s slot) {
+	duration := cmp.Or(rule.Fence, leastFence)
+	m.fence(db, rule, r, duration, true)
+	if r.User != session.Nobody {
+		m.tally(&m.sessions.totals.Endings)
+	}
+	indexed := m.isIndexedBySpring(db, rule, s)
+	if indexed {
+		m.leaveSpringIndex(db, rule, s)
+	}
+	if indexed && m.endAsSpringDoes(db, rule, s) {
+		m.fence(db, rule, r, duration, false)
+		return
+	}
+	m.deleteKey(db, r.ID, s)
+}
+
+// deleteKey deletes a key with its record, and tells clients as DEL does. It sets no fence.
+func (m *Machine) deleteKey(db int, id session.ID, s slot) {
+	m.dbs[db].delete(s.hash, s.keyBytes(), m.epoch)
+	m.dbs[db].sessions.Delete(id, m.rollback.add)
+	m.touch(db, s.keyBytes())
+	m.emit(db, genericEvent, "del", s.key())
+}
+
+// sessionLost follows a key that has expired or was evicted. Only the end of a lifetime or an idle time sets a fence:
+// after the application's own TTL, a request under way may rightly save the session again.
+func (m *Machine) sessionLost(db int, s slot) {
+	if !m.sessions.on {
+		return
+	}
+	index, rule := &m.dbs[db].sessions, m.ruleOf(s.key())
+	if rule == nil && !index.Pass.Running {
+		return
+	}
+	r, _ := index.Delete(idOf(&s), m.rollback.add)
+	if r.User != session.Nobody {
+		m.tally(&m.sessions.totals.Endings)
+	}
+	if rule != nil && (r.Limit == session.Lifetime || r.Limit == session.Idle) && s.deadline <= m.clock {
+		m.fence(db, rule, r, cmp.Or(rule.Fence, leastFence), true)
+		if m.isIndexedBySpring(db, rule, s) {
+			m.leaveSpringIndex(db, rule, s)
+		}
+	}
+}
+
+// fieldsLost follows a hash of which some fields have expired.
+func (m *Machine) fieldsLost(db int, s slot) {
+	if !m.sessions.on || m.dbs[db].sessions.Pass.Pending(s.hash) {
+		return
+	}
+	if rule := m.ruleOf(s.key()); rule != nil && rule.Field != "" {
+		old, _ := m.dbs[db].sessions.Get(idOf(&s))
+		m.adoptSession(db, s)
+		if now, _ := m.dbs[db].sessions.Get(old.ID); old.User != session.Nobody && now.User != old.User {
+			m.tally(&m.sessions.totals.Endings)
+		}
+	}
+}

@@ -1,0 +1,160 @@
+package fsm
+
+import (
+	"holdfast/fsm/session"
+	"holdfast/fsm/session/scan"
+)
+
+// fenceClock returns the present time on the clock of fences and blocks.
+func (m *Machine) fenceClock() int64 { return int64(m.steady(m.clock)) }
+
+func (m *Machine) fencesOf(db int, id session.ID) []session.Fence {
+	return m.sessions.fences.Of(db, id, m.fenceClock())
+}
+
+func (m *Machine) newFence(db int, r session.Record, duration int64) session.Fence {
+	f := session.Fence{ID: r.ID, User: r.User, DB: uint8(db), Until: m.fenceClock() + duration}
+	if m.since(Version4) {
+		f.Readable, f.Marked, f.Since = !r.Named, r.Has(session.Marked), m.nextMark()
+	}
+	return f
+}
+
+// fence keeps late writes from bringing back the session of a record, or an earlier user of its key. gone means that its
+// key is.
+func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration int64, gone bool) {
+	all := gone && rule.FenceAll
+	if duration == 0 || r.Has(session.Foreign) || r.User == session.Nobody && !all {
+		return
+	}
+	f := m.newFence(db, r, duration)
+	if all {
+		f.User = session.Nobody
+	}
+	m.sessions.fences.Add(f, m.rollback.add)
+	if m.sessions.fences.Active() == m.sessions.fences.Len() {
+		return
+	}
+	for _, earlier := range m.fencesOf(db, r.ID) {
+		if earlier.Dormant {
+			earlier.Dormant, earlier.Since, earlier.Until = false, f.Since, f.Until
+			m.sessions.fences.Add(earlier, m.rollback.add)
+		}
+	}
+}
+
+// fenceLater remembers a user whom another one has replaced. The first may come back while the second is logged in, but
+// a request from before the switch must not undo the second's logout.
+func (m *Machine) fenceLater(db int, rule *session.Rule, r session.Record) {
+	if rule.Fence != 0 {
+		f := m.newFence(db, r, rule.Fence)
+		f.Dormant = true
+		m.sessions.fences.Add(f, m.rollback.add)
+	}
+}
+
+// admit follows a login that no fence has dropped: the key's fence against that user has served its purpose.
+func (m *Machine) admit(k *sessionKey) {
+	if !m.since(Version4) {
+		return
+	}
+	m.sessions.history.SawUser(k.rule.Prefix, m.rollback.add)
+	for _, f := range m.fencesOf(k.db, k.id) {
+		if f.User == k.next.User {
+			m.sessions.fences.Lift(f, m.rollback.add)
+		}
+	}
+}
+
+// A block is a fence against a user on all keys: its ID stands for a prefix or for all, and its DB may be anyDatabase.
+const anyDatabase = 0x7f
+
+func blockScope(prefix *string) session.ID {
+	if prefix == nil {
+		return session.ID{}
+	}
+	return session.ID{Handle: session.HandleOf([]byte(*prefix)), Hash: 1}
+}
+
+// block keeps keys from beginning to name the user of a filter. A block that lasts longer stays.
+func (m *Machine) block(f *sessionFilter) {
+	db := f.db
+	if db < 0 {
+		db = anyDatabase
+	}
+	added := session.Fence{ID: blockScope(f.prefix), User: f.user, DB: uint8(db), Until: m.fenceClock() + f.block}
+	if !m.sessions.blocks.Holds(db, added.ID, f.user, added.Until) {
+		m.sessions.blocks.Add(added, m.rollback.add)
+	}
+}
+
+func (m *Machine) isBlocked(k *sessionKey) bool {
+	if m.sessions.blocks.Len() == 0 || k.next.User == k.old.User || k.carried {
+		return false
+	}
+	for _, prefix := range []*string{nil, &k.rule.App, &k.rule.Prefix} {
+		for _, db := range []int{anyDatabase, k.db} {
+			if m.sessions.blocks.Holds(db, blockScope(prefix), k.next.User, m.fenceClock()) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// mayDrop reports whether a change of a key may have to be taken back.
+func (m *Machine) mayDrop(k *sessionKey) bool {
+	return m.sessions.blocks.Len() > 0 || m.sessions.fences.Len() > 0 && m.sessions.fences.Any(k.db, k.identify())
+}
+
+// drops reports whether the change from k.old to k.next has to be taken back, and records why.
+func (tx *Tx) drops(k *sessionKey, use keyUse) bool {
+	m, user := tx.m, string(k.found.User)
+	if k.cause = session.Blocked; !m.isBlocked(k) {
+		k.cause = tx.fenced(k, use)
+	}
+	if k.cause == session.Passes {
+		return false
+	}
+	observed := k.rule.Observes && k.cause != session.Blocked
+	if !observed {
+		m.tally(&m.sessions.totals.Dropped)
+	}
+	if m.since(Version4) {
+		m.sessions.history.Add(session.Drop{At: int64(tx.now), Handle: k.id.Handle, DB: uint8(k.db), Prefix: k.rule.Prefix,
+			Command: tx.command.FullName(), User: user, Cause: k.cause, Observed: observed}, m.rollback.add)
+	}
+	return !observed
+}
+
+// fenced returns why the fences of a key object to its change.
+func (tx *Tx) fenced(k *sessionKey, use keyUse) session.Cause {
+	fences := tx.m.fencesOf(k.db, k.id)
+	if len(fences) == 0 {
+		return session.Passes
+	}
+	w := session.Write{Was: k.old.User, User: k.next.User, Creates: k.was.missing(), MayLogIn: use.mayLogIn() && k.rule.Marks == session.MarkLogin}
+	if tx.since(Version4) {
+		if !mayBeSession(&k.now) || k.found.Reason == scan.Stray {
+			return session.Passes
+		}
+		tx.charge(visitWork * len(fences))
+		w.Unreadable = k.found.Outcome == scan.Unreadable
+		w.Mark = tx.markOf(k.rule, &k.now)
+		k.mark = w.Mark.Number
+	}
+	for _, f := range fences {
+		if cause := f.Stops(w); cause != session.Passes {
+			return cause
+		}
+	}
+	return session.Passes
+}
+
+// mayBeSession reports whether a key has one of the types in which frameworks store sessions. No fence drops a write to
+// another, so LMOVE and its like never lose the element that they have taken.
+func mayBeSession(s *slot) bool {
+	_, isString := bytesOf(s.value())
+	_, isHash := s.value().(*hash)
+	return isString || isHash
+}

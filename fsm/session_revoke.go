@@ -1,0 +1,156 @@
+package fsm
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+
+	"holdfast/fsm/session"
+)
+
+func sessionRevokeVersion(args [][]byte) Version {
+	for i := 2; i < len(args); i += 2 {
+		if is(args[i], "BLOCK") {
+			return Version4
+		}
+	}
+	return 0
+}
+
+func sessionRevokeCommand(tx *Tx, args [][]byte) (Reply, error) {
+	options := []string{"USER", "HANDLE", "EXCEPT", "BEFORE", "PREFIX", "DB"}
+	if tx.since(Version4) {
+		options = append(options, "BLOCK")
+	}
+	f, err := parseSessionFilter(args[2:], options...)
+	if err != nil {
+		return nil, err
+	}
+	if f.user == session.Nobody && f.handle == nil {
+		return nil, NewError("ERR", "USER or HANDLE is required; SESSION REVOKEALL ends the sessions of all users")
+	}
+	if err := tx.checkBlock(&f, args); err != nil {
+		return nil, err
+	}
+	found, err := tx.findSessions(f, args)
+	if err == nil {
+		err = tx.revoke(found, args)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if f.block != 0 {
+		tx.m.block(&f)
+	}
+	return Int(int64(len(found))), nil
+}
+
+// checkBlock returns why the client cannot have the block that a filter asks for, or nil.
+func (tx *Tx) checkBlock(f *sessionFilter, args [][]byte) error {
+	switch prefix := *cmp.Or(f.prefix, new("")); {
+	case f.block == 0:
+	case f.user == session.Nobody:
+		return NewError("ERR", "BLOCK needs USER")
+	case !tx.mayUse(args, []byte(prefix), "access", "delete"):
+		return NewError("NOPERM", "BLOCK needs a PREFIX under which this user may delete all keys")
+	}
+	return nil
+}
+
+// revoke ends all of the sessions, or none if the client may not delete one.
+func (tx *Tx) revoke(sessions []liveSession, args [][]byte) error {
+	for _, s := range sessions {
+		if !tx.mayUse(args, s.slot.keyBytes(), "access", "delete") {
+			return NewError("NOPERM", "this user has no permissions to delete session "+s.Handle.String())
+		}
+	}
+	tx.charge(3 * sessionWork * len(sessions))
+	for _, s := range sessions {
+		tx.m.endSession(s.db, s.rule, s.Record, s.slot)
+	}
+	return nil
+}
+
+// revokeStep is how many records of each database a step of REVOKEALL visits.
+const revokeStep = 1024
+
+// sessionRevokeAllCommand also ends unreadable sessions, since somebody may be logged in. Connections send it in steps,
+// with the option STEP and a handle to begin at; the reply is then "ended before next", where next is - at the end, and
+// before is the value of BEFORE for the further steps.
+func sessionRevokeAllCommand(tx *Tx, args [][]byte) (Reply, error) {
+	f, err := parseSessionFilter(args[2:], "STEP", "EXCEPT", "BEFORE", "PREFIX", "DB")
+	if err == nil {
+		err = tx.answerable(&f)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if now := int64(tx.now); f.before == 0 || f.before > now {
+		f.before = now + 1
+	}
+	var found []liveSession
+	var next *session.Handle // one range for all databases, so that a SWAPDB between steps hides nothing
+	for db, d := range tx.m.dbs {
+		visited := 0
+		for r := range d.sessions.From(*cmp.Or(f.step, new(session.Handle))) {
+			if next != nil && r.Handle >= *next {
+				break
+			}
+			if visited++; f.step != nil && visited > revokeStep && r.Handle > *f.step {
+				next = new(r.Handle)
+				break
+			}
+			if tx.charge(visitWork); tx.mayBeLoggedIn(db, r) {
+				found = tx.selects(found, &f, args, db, r)
+			}
+		}
+	}
+	if err := tx.revoke(found, args); err != nil {
+		return nil, err
+	}
+	if f.step == nil {
+		return Int(int64(len(found))), nil
+	}
+	words := []string{strconv.Itoa(len(found)), strconv.FormatInt(f.before, 10), "-"}
+	if next != nil {
+		words[2] = next.String()
+	}
+	return Status(strings.Join(words, " ")), nil
+}
+
+// mayBeLoggedIn reports whether REVOKEALL ends the session of a record.
+func (tx *Tx) mayBeLoggedIn(db int, r session.Record) bool {
+	if r.Unreadable && tx.since(Version4) && tx.m.dbs[db].sessions.Pass.Pending(r.Hash) { // version 3 may have written it
+		if s, ok := tx.live(db, r); ok {
+			found := findUser(&tx.m.sessions.scanner, s.rule, &s.slot)
+			tx.charge(found.Work / scanShare)
+			r.Classify(s.rule, found, 0)
+		}
+	}
+	return r.User != session.Nobody || r.Unreadable
+}
+
+func sessionUnfenceCommand(tx *Tx, args [][]byte) (Reply, error) {
+	f, err := parseSessionFilter(args[2:], "HANDLE", "USER")
+	if err != nil {
+		return nil, err
+	}
+	from, start := &tx.m.sessions.blocks, session.Handle(0)
+	if f.handle != nil {
+		from, start = &tx.m.sessions.fences, *f.handle
+	}
+	var lifted []session.Fence
+	for one := range from.From(start) {
+		if f.handle != nil && one.Handle != start {
+			break
+		}
+		tx.charge(visitWork)
+		if (f.handle != nil || one.User == f.user) && !one.Dormant && one.Until > tx.m.fenceClock() {
+			lifted = append(lifted, one)
+		}
+	}
+	for _, one := range lifted {
+		from.Lift(one, tx.m.rollback.add)
+	}
+	return Int(int64(len(lifted))), nil
+}
