@@ -10,4 +10,6 @@ import (
 
 func TestMorePresets(t *testing.T) { presets.CheckOtherPresets(t) }
 
+func TestMoreFlows(t *testing.T) { presets.CheckOtherFlows(t, 400) }
+
 func TestThousandLogoutRaces(t *testing.T) { presets.CheckLogoutRace(t, 1000, 20) }

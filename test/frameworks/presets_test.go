@@ -17,6 +17,16 @@ func TestExpressPreset(t *testing.T) {
 	presets.CheckExpressPreset(t)
 }
 
+func TestExpressFlows(t *testing.T) {
+	t.Parallel()
+	presets.CheckExpressFlows(t, 200)
+}
+
+func TestLoginThatClears(t *testing.T) {
+	t.Parallel()
+	presets.CheckLoginThatClears(t)
+}
+
 func TestLogoutRace(t *testing.T) {
 	t.Parallel()
 	presets.CheckLogoutRace(t, 12, 6)

@@ -4,7 +4,18 @@
 //	POST /        logs in user 4711 or 815 with the password "secret": "welcome"
 //	GET /         counts the visit in the session: "4711 7", or "please log in"
 //	GET /?slow=1  the same, but requests the URL in $GATE between loading the session and changing it
-//	POST /logout  "goodbye"
+//	POST /logout  leaves word as a message, if there is still a session: "goodbye"
+//	POST /switch  replaces the user without a new id: "switched"
+//	POST /note    sets the message to word, or with name=cart appends that to the cart; slow=1 as above: "noted"
+//	GET /page     "user;cart;message", which consumes the message
+//
+// The parameter way selects another way of logging in or out than the framework's usual one:
+//
+//	keep        a login keeps the id; with Passport, a login or a logout keeps the session's data
+//	regenerate  it takes a new id
+//	clear       it empties the session and keeps the id
+//	unset       a logout removes only the user
+//	destroy     it deletes the session; cookie deletes the cookie too, and revoke is Better Auth's word
 //
 // They listen on $PORT and use the store at $REDIS_PORT. The other directories hold the applications of
 // docs/guide/frameworks.md.
@@ -29,34 +40,55 @@ type application struct {
 	options string // of POLICY PRESET, as `holdfast sessions detect` must print them
 	dir     string
 	command func(t *testing.T) string // for the shell; it skips the test if something is not installed
-	locks   bool                      // a logout waits for the slow request
-	reuses  bool                      // a login keeps the id of an ended session, and so waits for the fence
+	env     []string
+	locks   bool   // a logout waits for the slow request
+	index   string // the prefix of the sets in which the framework lists each user's sessions
+
+	logins, logouts string // its other ways; one that begins with / is a route
+	noSwitch        bool
 }
 
-const phpServer = "PHP_CLI_SERVER_WORKERS=3 php -d variables_order=EGPCS -S 127.0.0.1:$PORT "
+const phpServer = "PHP_CLI_SERVER_WORKERS=4 php -d variables_order=EGPCS -S 127.0.0.1:$PORT "
 
-// applications are all but express.
+// applications are all but expressApplications.
 var applications = []application{
-	{name: "Fastify", options: "fastify", dir: "node", command: node("fastify.js")},
-	{name: "Koa", options: "koa", dir: "node", command: node("koa.js")},
-	{name: "Better Auth", options: "better-auth", dir: "node", command: node("better-auth.js")},
-	{name: "PHP", options: "php PATH user_id", dir: "php", command: php("index.php")},
-	{name: "PHP, locking", options: "php PATH user_id", dir: "php", locks: true,
-		command: php("-d redis.session.locking_enabled=1 -d redis.session.lock_retries=-1 index.php")},
+	{name: "Fastify", options: "fastify", dir: "node", command: node("fastify.js"), logins: "keep", logouts: "unset destroy"},
+	{name: "Koa", options: "koa", dir: "node", command: node("koa.js"), logins: "keep clear", logouts: "unset destroy"},
+	{name: "Better Auth", options: "better-auth", dir: "node", command: node("better-auth.js"), logouts: "revoke", noSwitch: true},
+	{name: "Auth.js", options: "authjs", dir: "node", command: node("authjs.js"), noSwitch: true},
+	{name: "PHP", options: "php PATH user_id", dir: "php", command: php("index.php"), logins: "keep clear", logouts: "unset clear cookie"},
+	{name: "PHP, locking", options: "php PATH user_id", dir: "php", locks: true, logins: "keep clear", logouts: "unset clear cookie",
+		command: php("-d redis.session.locking_enabled=1 -d redis.session.lock_retries=-1 -d session.serialize_handler=php_serialize index.php")},
 	{name: "Laravel", options: "laravel PREFIX laravel_database_laravel_cache:", dir: "laravel",
-		command: php("index.php", "Illuminate")},
-	{name: "Symfony", options: "symfony PATH username", dir: "symfony",
+		command: php("index.php", "Illuminate"), logins: "keep", logouts: "unset clear"},
+	{name: "Symfony", options: "symfony PATH username", dir: "symfony", logouts: "/unset",
 		command: php("index.php", "Symfony/Bundle/FrameworkBundle", "Symfony/Bundle/SecurityBundle")},
-	{name: "Django", options: "django", dir: "django", command: django},
-	{name: "Flask", options: "flask", dir: "flask", command: flask},
-	{name: "Rails, cache_store", options: "rails", dir: "rails", command: rails("cache_store")},
-	{name: "Rails, redis_store", options: "rails PREFIX 2::", dir: "rails", command: rails("redis_store")},
-	{name: "scs", options: "scs PATH userID", dir: "go", command: goRun("scs")},
-	{name: "gorilla", options: "gorilla PATH user_id", dir: "go", command: goRun("gorilla"), reuses: true},
-	{name: "Spring", options: "spring", dir: "../spring", command: spring},
+	{name: "Django", options: "django", dir: "django", command: python("django"), logins: "keep", logouts: "unset"},
+	{name: "Django, JSON", options: "django PREFIX shop:1:django.contrib.sessions.cache", dir: "django", command: python("django"),
+		env: []string{"JSON=1"}, logins: "keep", logouts: "unset"},
+	{name: "Flask", options: "flask", dir: "flask", command: python("flask"), logins: "clear regenerate", logouts: "clear"},
+	{name: "Rails, cache_store", options: "rails", dir: "rails", command: rails("cache_store"), logins: "keep", logouts: "unset destroy"},
+	{name: "Rails, redis_store", options: "rails PREFIX 2::", dir: "rails", command: rails("redis_store"), logins: "keep", logouts: "unset destroy"},
+	{name: "scs", options: "scs PATH userID", dir: "go", command: goRun("scs"), logins: "keep", logouts: "unset regenerate"},
+	{name: "gorilla", options: "gorilla PATH user_id", dir: "go", command: goRun("gorilla"), logins: "clear", logouts: "unset"},
+	{name: "Spring", options: "spring", dir: "../spring", command: spring, logouts: "/unset"},
+	{name: "Spring, indexed, own principal", options: "spring", dir: "../spring", command: spring, logouts: "/unset",
+		env:   []string{"CUSTOMERS=1", "SPRING_SESSION_DATA_REDIS_REPOSITORYTYPE=indexed"},
+		index: "spring:session:index:org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME:"},
 }
 
-var express = application{name: "Express", options: "express", dir: "node", command: node("express.js")}
+var express = application{name: "Express", options: "express", dir: "node", command: node("express.js"), logins: "keep", logouts: "keep destroy"}
+
+var expressOwn = application{name: "Express, own login", options: "express PATH userId", dir: "node", command: node("express-own.js"),
+	logins: "keep", logouts: "unset destroy"}
+
+// expressApplications need only Node.js.
+var expressApplications = []application{
+	express,
+	{name: "Express, Passport 0.5, user as object", options: "express", dir: "node", command: node("express.js"),
+		env: []string{"PASSPORT=passport-0.5", "OBJECT=1"}, logouts: "destroy"},
+	expressOwn,
+}
 
 func root() string { return filepath.Join(harness.Root(), "test", "internal", "frameworks") }
 
@@ -77,14 +109,11 @@ func php(arguments string, libraries ...string) func(*testing.T) string {
 	}
 }
 
-func django(t *testing.T) string {
-	need.Programs(t, "django-admin")
-	return "/usr/bin/python3 app.py"
-}
-
-func flask(t *testing.T) string {
-	t.Setenv("PYTHONPATH", suite.Installed(t, "flask"))
-	return "python3 app.py"
+func python(packages string) func(*testing.T) string {
+	return func(t *testing.T) string {
+		t.Setenv("PYTHONPATH", suite.Installed(t, packages))
+		return "python3 app.py"
+	}
 }
 
 func rails(store string) func(*testing.T) string {
@@ -111,8 +140,8 @@ func (a application) start(t *testing.T, port int, store *harness.Node) *site {
 	t.Helper()
 	s := newSite(t, port)
 	_, storePort, _ := net.SplitHostPort(store.Addr)
-	suite.StartServer(t, a.name, filepath.Join(root(), "sessions", a.dir), a.command(t),
-		"PORT="+strconv.Itoa(port), "REDIS_PORT="+storePort, "GATE="+s.gate, "TMPDIR="+t.TempDir(), "no_proxy=127.0.0.1")
+	env := []string{"PORT=" + strconv.Itoa(port), "REDIS_PORT=" + storePort, "GATE=" + s.gate, "TMPDIR=" + t.TempDir(), "no_proxy=127.0.0.1"}
+	suite.StartServer(t, a.name, filepath.Join(root(), "sessions", a.dir), a.command(t), append(env, a.env...)...)
 	wait.For(t, func() error {
 		conn, err := net.Dial("tcp", s.url.Host)
 		if err != nil {

@@ -63,7 +63,7 @@ func (b *browser) logIn(user string) *browser {
 
 func (b *browser) logOut() {
 	b.t.Helper()
-	b.post("/logout", nil, "goodbye")
+	b.post("/logout", url.Values{"way": {""}}, "goodbye")
 }
 
 func (b *browser) post(path string, form url.Values, want string) {
@@ -95,25 +95,10 @@ func (b *browser) sees(pages ...string) {
 // afterwards: "browser", "old cookie" if only a copy from before is, or "no".
 func (b *browser) race(end func()) string {
 	b.t.Helper()
-	old, done := b.clone(), make(chan error, 1)
-	go func() {
-		response, err := b.client.Get(b.url.String() + "/?slow=1")
-		if err == nil { // with any status: some frameworks notice that the session has gone
-			_, err = io.Copy(io.Discard, response.Body)
-			response.Body.Close()
-		}
-		done <- err
-	}()
-	select {
-	case release := <-b.waiting:
-		end()
-		close(release)
-	case err := <-done:
-		b.t.Fatalf("the slow request did not reach the gate: %v", err)
-	}
-	if err := <-done; err != nil {
-		b.t.Fatal(err)
-	}
+	old := b.clone()
+	finish := b.beginSlow(func() (*http.Response, error) { return b.client.Get(b.url.String() + "/?slow=1") })
+	end()
+	finish()
 	switch {
 	case b.visit() != loggedOut:
 		return "browser"
@@ -121,6 +106,32 @@ func (b *browser) race(end func()) string {
 		return "old cookie"
 	}
 	return "no"
+}
+
+// beginSlow returns when a slow request has loaded its session. finish lets it save that, and waits for its response.
+func (b *browser) beginSlow(send func() (*http.Response, error)) (finish func()) {
+	b.t.Helper()
+	done := make(chan error, 1)
+	go func() {
+		response, err := send()
+		if err == nil { // with any status: some frameworks notice that the session has gone
+			_, err = io.Copy(io.Discard, response.Body)
+			response.Body.Close()
+		}
+		done <- err
+	}()
+	var release chan struct{}
+	select {
+	case release = <-b.waiting:
+	case err := <-done:
+		b.t.Fatalf("the slow request did not reach the gate: %v", err)
+	}
+	return func() {
+		close(release)
+		if err := <-done; err != nil {
+			b.t.Fatal(err)
+		}
+	}
 }
 
 func text(response *http.Response, err error) (string, error) {

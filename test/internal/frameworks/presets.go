@@ -18,7 +18,7 @@ import (
 const user, otherUser = "4711", "815"
 
 // CheckExpressPreset is CheckOtherPresets for Express, which needs only Node.js.
-func CheckExpressPreset(t *testing.T) { checkPresets(t, express) }
+func CheckExpressPreset(t *testing.T) { checkPresets(t, expressApplications...) }
 
 // CheckOtherPresets runs the applications through an agent: first without a policy and then
 // with the command that `holdfast sessions detect` prints. What happens without it must be what docs/guide/sessions.md says.
@@ -35,9 +35,7 @@ func checkPresets(t *testing.T, applications ...application) {
 	for i, a := range applications {
 		port := c.Base + 4 + i%5 // between those of the nodes and of the agent; PHP's workers are slow to free theirs
 		t.Run(a.name, func(t *testing.T) {
-			for _, policy := range suite.MustDo(t, agent, "POLICY", "LIST").([]any) {
-				suite.MustDo(t, agent, "POLICY", "DEL", policy.([]any)[0].(string))
-			}
+			deletePolicies(t, agent)
 			r := run{a, a.start(t, port, agent), agent}
 			if row := r.withoutPreset(); !strings.Contains(string(guide), row) {
 				t.Errorf("the guide lacks the row\n%s", row)
@@ -47,6 +45,12 @@ func checkPresets(t *testing.T, applications ...application) {
 		})
 	}
 	suite.Agree(t, c)
+}
+
+func deletePolicies(t *testing.T, store *harness.Node) {
+	for _, policy := range suite.MustDo(t, store, "POLICY", "LIST").([]any) {
+		suite.MustDo(t, store, "POLICY", "DEL", policy.([]any)[0].(string))
+	}
 }
 
 type run struct {
@@ -77,7 +81,9 @@ func (r run) withPreset() {
 	})
 	laptop.sees(user + " 1")
 	r.replies(2, "SESSION", "COUNT", user)
+	r.indexes(2)
 	r.replies(2, "SESSION", "REVOKE", "USER", user)
+	r.indexes(0)
 	laptop.sees(loggedOut)
 	phone.sees(loggedOut)
 	other.sees(otherUser + " 1")
@@ -97,16 +103,8 @@ func (r run) withPreset() {
 			r.t.Fatalf("a slow request undid the %s: the %s is logged in", name, back)
 		}
 		r.replies(0, "SESSION", "COUNT", user)
-		if b.logIn(user); r.reuses {
-			b.sees(loggedOut)
-			b.logIn(otherUser).sees(otherUser + " 1")
-			continue
-		}
-		b.sees(user + " 1")
+		b.logIn(user).sees(user + " 1")
 		b.logOut()
-	}
-	if r.reuses {
-		r.waitsForFence()
 	}
 	other.sees(otherUser + " 2")
 }
@@ -121,17 +119,11 @@ func (r run) everydayUse() {
 	b.sees(loggedOut)
 }
 
-// waitsForFence shows that an id can be used again when its fence has ended.
-func (r run) waitsForFence() {
-	r.set("FENCE", "200ms")
-	b := r.newBrowser().logIn(user)
-	r.replies(1, "SESSION", "REVOKE", "USER", user)
-	wait.For(r.t, func() error {
-		if page := b.logIn(user).visit(); page != user+" 1" {
-			return fmt.Errorf("the page shows %q", page)
-		}
-		return nil
-	})
+// indexes checks how many sessions of the user the framework's own index lists, if it has one.
+func (r run) indexes(sessions int64) {
+	if r.index != "" {
+		r.replies(sessions, "SCARD", r.index+user)
+	}
 }
 
 // detect returns the command that is proposed for three logins.

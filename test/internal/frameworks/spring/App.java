@@ -1,17 +1,29 @@
 package app;
 
+import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletResponse;
 import jakarta.servlet.http.HttpSession;
 import java.io.IOException;
 import java.net.URI;
 import java.security.Principal;
+import java.util.Collection;
+import java.util.List;
+import java.util.Objects;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
+import org.springframework.security.authentication.UsernamePasswordAuthenticationToken;
 import org.springframework.security.config.annotation.web.builders.HttpSecurity;
+import org.springframework.security.core.GrantedAuthority;
+import org.springframework.security.core.context.SecurityContextImpl;
 import org.springframework.security.core.userdetails.User;
+import org.springframework.security.core.userdetails.UserDetails;
 import org.springframework.security.core.userdetails.UserDetailsService;
 import org.springframework.security.web.SecurityFilterChain;
+import org.springframework.security.web.authentication.logout.SecurityContextLogoutHandler;
+import org.springframework.security.web.context.HttpSessionSecurityContextRepository;
 import org.springframework.web.bind.annotation.GetMapping;
+import org.springframework.web.bind.annotation.PostMapping;
 import org.springframework.web.bind.annotation.RequestParam;
 import org.springframework.web.bind.annotation.RestController;
 
@@ -23,9 +35,30 @@ public class App {
         SpringApplication.run(App.class, args);
     }
 
-    /** Any name is a user, with the password "secret". */
+    /** A principal of the application's own, which has no field named username. */
+    record Customer(String email) implements UserDetails {
+        @Override
+        public String getUsername() {
+            return email;
+        }
+
+        @Override
+        public String getPassword() {
+            return "{noop}secret";
+        }
+
+        @Override
+        public Collection<GrantedAuthority> getAuthorities() {
+            return List.of();
+        }
+    }
+
+    /** Any name is a user, with the password "secret". With $CUSTOMERS, it is a Customer. */
     @Bean
     UserDetailsService users() {
+        if (System.getenv("CUSTOMERS") != null) {
+            return Customer::new;
+        }
         return name -> User.withUsername(name).password("{noop}secret").roles("USER").build();
     }
 
@@ -53,5 +86,42 @@ public class App {
         int visits = session.getAttribute("visits") instanceof Integer before ? before + 1 : 1;
         session.setAttribute("visits", visits);
         return user.getName() + " " + visits;
+    }
+
+    @GetMapping("/page")
+    String page(Principal user, HttpSession session) {
+        Object message = session.getAttribute("message");
+        session.removeAttribute("message");
+        return (user == null ? "" : user.getName()) + ";" + Objects.toString(session.getAttribute("cart"), "") + ";" + Objects.toString(message, "");
+    }
+
+    @PostMapping("/note")
+    String note(HttpServletRequest request, HttpSession session) throws IOException {
+        String name = request.getParameter("name");
+        String before = name.equals("cart") ? Objects.toString(session.getAttribute(name), "") : "";
+        if (request.getParameter("slow") != null) {
+            URI.create(System.getenv("GATE")).toURL().openStream().close();
+        }
+        session.setAttribute(name, before + request.getParameter("word"));
+        return "noted";
+    }
+
+    /** Replaces the user as SwitchUserFilter does. */
+    @PostMapping("/switch")
+    String switchUser(HttpServletRequest request, HttpServletResponse response) {
+        UserDetails user = users().loadUserByUsername(request.getParameter("user"));
+        var context = new SecurityContextImpl(UsernamePasswordAuthenticationToken.authenticated(user, null, user.getAuthorities()));
+        new HttpSessionSecurityContextRepository().saveContext(context, request, response);
+        return "switched";
+    }
+
+    /** A logout as with invalidateHttpSession(false). */
+    @PostMapping("/unset")
+    String unset(HttpServletRequest request, HttpServletResponse response, HttpSession session) {
+        var handler = new SecurityContextLogoutHandler();
+        handler.setInvalidateHttpSession(false);
+        handler.logout(request, response, null);
+        session.setAttribute("message", request.getParameter("word"));
+        return "goodbye";
     }
 }

@@ -1,4 +1,4 @@
-"""django.contrib.auth, with sessions in the cache."""
+"""django.contrib.auth, with sessions in the cache: Django's own backend, or with $JSON django-redis and its JSON serializer."""
 import os
 from urllib.request import urlopen
 
@@ -10,9 +10,17 @@ from django.http import HttpResponse
 from django.urls import path
 
 
+def become(request, user):
+    """Logs in without a new id, as impersonation does."""
+    request.session[auth.SESSION_KEY] = str(user.pk)
+    request.session[auth.BACKEND_SESSION_KEY] = settings.AUTHENTICATION_BACKENDS[0]
+    request.session[auth.HASH_SESSION_KEY] = user.get_session_auth_hash()
+
+
 def home(request):
     if request.method == 'POST':
-        auth.login(request, auth.authenticate(username=request.POST['user'], password=request.POST['password']))
+        log_in = become if request.POST.get('way') == 'keep' else auth.login
+        log_in(request, auth.authenticate(username=request.POST['user'], password=request.POST['password']))
         return HttpResponse('welcome')
     if not request.user.is_authenticated:
         return HttpResponse('please log in')
@@ -22,12 +30,40 @@ def home(request):
     return HttpResponse(f"{request.user.pk} {request.session['visits']}")
 
 
+def page(request):
+    return HttpResponse(f"{request.user.pk or ''};{request.session.get('cart', '')};{request.session.pop('message', '')}")
+
+
+def note(request):
+    name = request.POST['name']
+    before = request.session.get(name, '')
+    if 'slow' in request.POST:
+        urlopen(os.environ['GATE']).close()
+    request.session[name] = (before if name == 'cart' else '') + request.POST['word']
+    return HttpResponse('noted')
+
+
+def switch(request):
+    become(request, auth.get_user_model().objects.get(pk=request.POST['user']))
+    return HttpResponse('switched')
+
+
 def logout(request):
-    auth.logout(request)
+    if request.POST.get('way') == 'unset':
+        request.session.pop(auth.SESSION_KEY, None)
+    else:
+        auth.logout(request)
+    if request.POST.get('word'):
+        request.session['message'] = request.POST['word']
     return HttpResponse('goodbye')
 
 
-urlpatterns = [path('', home), path('logout', logout)]
+urlpatterns = [path('', home), path('page', page), path('note', note), path('switch', switch), path('logout', logout)]
+
+cache = {'BACKEND': 'django.core.cache.backends.redis.RedisCache', 'LOCATION': 'redis://127.0.0.1:' + os.environ['REDIS_PORT']}
+if 'JSON' in os.environ:
+    cache.update(BACKEND='django_redis.cache.RedisCache', KEY_PREFIX='shop',
+                 OPTIONS={'SERIALIZER': 'django_redis.serializers.json.JSONSerializer'})
 
 settings.configure(
     SECRET_KEY='of the tests',
@@ -37,10 +73,7 @@ settings.configure(
     MIDDLEWARE=['django.contrib.sessions.middleware.SessionMiddleware', 'django.contrib.auth.middleware.AuthenticationMiddleware'],
     DATABASES={'default': {'ENGINE': 'django.db.backends.sqlite3', 'NAME': os.environ['TMPDIR'] + '/users.db'}},
     PASSWORD_HASHERS=['django.contrib.auth.hashers.MD5PasswordHasher'],
-    CACHES={'default': {
-        'BACKEND': 'django.core.cache.backends.redis.RedisCache' if django.VERSION >= (4, 0) else 'django_redis.cache.RedisCache',
-        'LOCATION': 'redis://127.0.0.1:' + os.environ['REDIS_PORT'],
-    }},
+    CACHES={'default': cache},
     SESSION_ENGINE='django.contrib.sessions.backends.cache',
 )
 django.setup()

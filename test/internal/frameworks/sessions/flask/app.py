@@ -2,7 +2,7 @@
 import os
 from urllib.request import urlopen
 
-from flask import Flask, abort, request, session
+from flask import Flask, abort, flash, get_flashed_messages, request, session
 from flask_login import LoginManager, UserMixin, current_user, login_user, logout_user
 from flask_session import Session
 from redis import Redis
@@ -24,6 +24,10 @@ LoginManager(app).user_loader(User)
 def login():
     if request.form['password'] != 'secret':
         abort(401)
+    if request.form.get('way') == 'clear':
+        session.clear()
+    elif request.form.get('way') == 'regenerate':
+        app.session_interface.regenerate(session)
     login_user(User(request.form['user']))
     session['visits'] = 0
     return 'welcome'
@@ -35,13 +39,40 @@ def visit():
         return 'please log in'
     if 'slow' in request.args:
         urlopen(os.environ['GATE']).close()
-    session['visits'] += 1
+    session['visits'] = session.get('visits', 0) + 1
     return f"{current_user.id} {session['visits']}"
+
+
+@app.get('/page')
+def page():
+    return ';'.join([current_user.get_id() or '', session.get('cart', ''), *(get_flashed_messages() or [''])[-1:]])
+
+
+@app.post('/note')
+def note():
+    if 'slow' in request.form:
+        urlopen(os.environ['GATE']).close()
+    if request.form['name'] == 'cart':
+        session['cart'] = session.get('cart', '') + request.form['word']
+    else:
+        flash(request.form['word'])
+    return 'noted'
+
+
+@app.post('/switch')
+def switch():
+    login_user(User(request.form['user']))
+    return 'switched'
 
 
 @app.post('/logout')
 def logout():
-    logout_user()
+    if request.form.get('way') == 'clear':
+        session.clear()
+    else:
+        logout_user()
+    if request.form.get('word'):
+        flash(request.form['word'])
     return 'goodbye'
 
 

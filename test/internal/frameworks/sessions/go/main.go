@@ -23,12 +23,30 @@ func withSCS(address string) http.Handler {
 	manager := scs.New()
 	manager.Store = goredisstore.New(redis.NewClient(&redis.Options{Addr: address, ReadTimeout: -1}))
 	return manager.LoadAndSave(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch ctx := r.Context(); {
+		switch ctx, way := r.Context(), r.FormValue("way"); {
 		case r.URL.Path == "/logout":
-			check(manager.Destroy(ctx))
+			if way == "" {
+				check(manager.Destroy(ctx))
+			} else if way == "regenerate" {
+				check(manager.RenewToken(ctx))
+			}
+			manager.Remove(ctx, "userID")
+			if word := r.FormValue("word"); word != "" {
+				manager.Put(ctx, "message", word)
+			}
 			fmt.Fprint(w, "goodbye")
+		case r.URL.Path == "/page":
+			fmt.Fprintf(w, "%s;%s;%s", manager.GetString(ctx, "userID"), manager.GetString(ctx, "cart"), manager.PopString(ctx, "message"))
+		case r.URL.Path == "/note":
+			manager.Put(ctx, r.FormValue("name"), noted(r, manager.GetString(ctx, "cart")))
+			fmt.Fprint(w, "noted")
+		case r.URL.Path == "/switch":
+			manager.Put(ctx, "userID", r.FormValue("user"))
+			fmt.Fprint(w, "switched")
 		case r.PostFormValue("password") == "secret":
-			check(manager.RenewToken(ctx))
+			if way != "keep" {
+				check(manager.RenewToken(ctx))
+			}
 			manager.Put(ctx, "userID", r.FormValue("user"))
 			fmt.Fprint(w, "welcome")
 		case manager.Exists(ctx, "userID"):
@@ -48,10 +66,27 @@ func withGorilla(address string) http.Handler {
 		session, err := store.Get(r, "session")
 		check(err)
 		var page string
-		switch {
+		text := func(name string) string {
+			value, _ := session.Values[name].(string)
+			return value
+		}
+		switch way := r.FormValue("way"); {
+		case r.URL.Path == "/logout" && way == "unset":
+			delete(session.Values, "user_id")
+			session.Values["message"], page = r.FormValue("word"), "goodbye"
 		case r.URL.Path == "/logout":
 			session.Options.MaxAge, page = -1, "goodbye"
+		case r.URL.Path == "/page":
+			page = text("user_id") + ";" + text("cart") + ";" + text("message")
+			delete(session.Values, "message")
+		case r.URL.Path == "/note":
+			session.Values[r.FormValue("name")], page = noted(r, text("cart")), "noted"
+		case r.URL.Path == "/switch":
+			session.Values["user_id"], page = r.FormValue("user"), "switched"
 		case r.PostFormValue("password") == "secret":
+			if way == "clear" {
+				clear(session.Values)
+			}
 			session.Values["user_id"], session.Values["visits"], page = r.FormValue("user"), 0, "welcome"
 		case session.Values["user_id"] != nil:
 			pause(r)
@@ -64,6 +99,15 @@ func withGorilla(address string) http.Handler {
 		check(sessions.Save(r, w))
 		fmt.Fprint(w, page)
 	})
+}
+
+// noted returns the new value of the entry that a request for /note names.
+func noted(r *http.Request, cart string) string {
+	pause(r)
+	if r.FormValue("name") == "cart" {
+		return cart + r.FormValue("word")
+	}
+	return r.FormValue("word")
 }
 
 func pause(r *http.Request) {

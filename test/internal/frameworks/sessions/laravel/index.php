@@ -52,6 +52,10 @@ Route::middleware([
     Illuminate\Session\Middleware\StartSession::class,
 ])->group(function () {
     Route::post('/', function (Request $request) {
+        if ($request->input('way') === 'keep') {
+            $request->session()->put(Auth::getName(), (int) $request->input('user'));
+            return 'welcome';
+        }
         abort_unless(Auth::attempt($request->only('user', 'password')), 401);
         $request->session()->regenerate();
         return 'welcome';
@@ -65,10 +69,31 @@ Route::middleware([
         }
         return Auth::id() . ' ' . $request->session()->increment('visits');
     });
+    Route::get('/page', function (Request $request) {
+        return Auth::id() . ';' . $request->session()->get('cart') . ';' . $request->session()->pull('message');
+    });
+    Route::post('/note', function (Request $request) {
+        if ($request->has('slow')) {
+            file_get_contents(getenv('GATE'));
+        }
+        $name = $request->input('name');
+        $before = $name === 'cart' ? $request->session()->get($name) : '';
+        $request->session()->put($name, $before . $request->input('word'));
+        return 'noted';
+    });
+    Route::post('/switch', function (Request $request) {
+        $request->session()->put(Auth::getName(), (int) $request->input('user'));
+        return 'switched';
+    });
     Route::post('/logout', function (Request $request) {
         Auth::logout();
-        $request->session()->invalidate();
-        $request->session()->regenerateToken();
+        if ($request->input('way') === 'clear') {
+            $request->session()->flush();
+        } elseif ($request->input('way') !== 'unset') {
+            $request->session()->invalidate();
+            $request->session()->regenerateToken();
+        }
+        $request->session()->put('message', $request->input('word'));
         return 'goodbye';
     });
 });

@@ -5,10 +5,12 @@ import { memoryAdapter } from 'better-auth/adapters/memory'
 import { fromNodeHeaders } from 'better-auth/node'
 import express from 'express'
 import Redis from 'ioredis'
-import { pause, secret, url } from './users.js'
+import { note, page, pause, secret, url } from './users.js'
 
 const users = ['4711', '815']
 const email = (id) => `${id}@example.com`
+
+const text = { type: 'string', defaultValue: '' }
 
 const auth = betterAuth({
   secret,
@@ -19,14 +21,27 @@ const auth = betterAuth({
     account: users.map((id) => ({ id, userId: id, accountId: id, providerId: 'credential', password: 'secret' })),
   }),
   secondaryStorage: redisStorage({ client: new Redis(url) }),
-  session: { additionalFields: { visits: { type: 'number', defaultValue: 0 } } },
+  session: { additionalFields: { visits: { type: 'number', defaultValue: 0 }, cart: text, message: text } },
   emailAndPassword: { enabled: true, password: { verify: async ({ hash, password }) => hash === password } },
 })
 
 const reply = (res, { headers }, text) => res.set('Set-Cookie', headers.getSetCookie()).send(text)
 
-const app = express()
-app.post('/', express.urlencoded(), async (req, res) => {
+// Runs change on the session's fields, and saves them. Anonymous visitors have no session.
+async function update (req, res, change) {
+  const headers = fromNodeHeaders(req.headers)
+  const found = await auth.api.getSession({ headers })
+  const fields = { cart: found?.session.cart, message: found?.session.message }
+  const answer = await change(found?.user.id, fields)
+  if (!found) return res.send(answer)
+  const body = { cart: fields.cart, message: fields.message ?? '' }
+  reply(res, await auth.api.updateSession({ headers, body, returnHeaders: true }), answer)
+}
+
+const app = express().use(express.urlencoded())
+app.get('/page', (req, res) => update(req, res, page))
+app.post('/note', (req, res) => update(req, res, (_, fields) => note(fields, req.body)))
+app.post('/', async (req, res) => {
   const body = { email: email(req.body.user), password: req.body.password }
   reply(res, await auth.api.signInEmail({ body, returnHeaders: true }), 'welcome')
 })
@@ -39,6 +54,9 @@ app.get('/', async (req, res) => {
   reply(res, await auth.api.updateSession({ headers, body: { visits }, returnHeaders: true }), `${found.user.id} ${visits}`)
 })
 app.post('/logout', async (req, res) => {
-  reply(res, await auth.api.signOut({ headers: fromNodeHeaders(req.headers), returnHeaders: true }), 'goodbye')
+  const headers = fromNodeHeaders(req.headers)
+  const found = req.body.way === 'revoke' && await auth.api.getSession({ headers })
+  if (found) return reply(res, await auth.api.revokeSession({ headers, body: { token: found.session.token }, returnHeaders: true }), 'goodbye')
+  reply(res, await auth.api.signOut({ headers, returnHeaders: true }), 'goodbye')
 })
 app.listen(process.env.PORT, '127.0.0.1')

@@ -1,20 +1,31 @@
-// express-session, connect-redis and Passport.
-import { RedisStore } from 'connect-redis'
-import express from 'express'
-import session from 'express-session'
-import passport from 'passport'
-import { createClient } from 'redis'
-import { passwords, secret, url, visit } from './users.js'
+// express-session, connect-redis and Passport. $PASSPORT names its package, and with $OBJECT the session holds the user as an
+// object.
+import { promisify } from 'node:util'
+import { app, call } from './express-base.js'
+import { goodbye, page, passwords, visit } from './users.js'
+
+const { default: passport } = await import(process.env.PASSPORT ?? 'passport')
+const serialized = (id) => process.env.OBJECT ? { id, username: `user ${id}` } : id
 
 passport.use(passwords)
-passport.serializeUser((user, done) => done(null, user.id))
-passport.deserializeUser((id, done) => done(null, { id }))
+passport.serializeUser((user, done) => done(null, serialized(user.id)))
+passport.deserializeUser((stored, done) => done(null, { id: stored.id ?? stored }))
+app.use(passport.initialize(), passport.session())
 
-const client = await createClient({ url }).on('error', console.error).connect()
-const app = express()
-app.use(session({ store: new RedisStore({ client }), secret, resave: false, saveUninitialized: false }), passport.session())
-
-app.post('/', express.urlencoded(), passport.authenticate('local'), (req, res) => res.send('welcome'))
+const authenticate = (req, res, next) => passport.authenticate('local', { keepSessionInfo: req.body.way === 'keep' })(req, res, next)
+app.post('/', authenticate, (req, res) => res.send('welcome'))
 app.get('/', async (req, res) => res.send(await visit(req.user, req.session, req.query)))
-app.post('/logout', (req, res, next) => req.logout((err) => err ? next(err) : res.send('goodbye')))
+app.get('/page', (req, res) => res.send(page(req.user?.id, req.session)))
+
+app.post('/switch', (req, res) => {
+  req.session.passport.user = serialized(req.body.user)
+  res.send('switched')
+})
+
+app.post('/logout', async (req, res) => {
+  if (req.body.way === 'destroy') await call(req, 'destroy')
+  else if (process.env.PASSPORT) req.logout()
+  else await promisify(req.logout).call(req, { keepSessionInfo: req.body.way === 'keep' })
+  res.send(goodbye(req.session, req.body))
+})
 app.listen(process.env.PORT, '127.0.0.1')

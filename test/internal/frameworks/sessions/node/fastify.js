@@ -6,7 +6,7 @@ import session from '@fastify/session'
 import { RedisStore } from 'connect-redis'
 import fastify from 'fastify'
 import { createClient } from 'redis'
-import { passwords, secret, url, visit } from './users.js'
+import { goodbye, note, page, passwords, secret, url, visit } from './users.js'
 
 const passport = new Authenticator()
 passport.use(passwords)
@@ -19,10 +19,23 @@ app.register(formbody).register(cookie)
 app.register(session, { store: new RedisStore({ client }), secret, cookie: { secure: false } })
 app.register(passport.initialize()).register(passport.secureSession())
 
-app.post('/', { preValidation: passport.authenticate('local', { authInfo: false }) }, async () => 'welcome')
+const authenticate = passport.authenticate('local', { authInfo: false })
+app.post('/', async function (request, reply) {
+  if (request.body.way === 'keep') request.session.set('passport', request.body.user)
+  else await authenticate.call(this, request, reply)
+  return 'welcome'
+})
 app.get('/', (request) => visit(request.user, request.session, request.query))
+app.get('/page', async (request) => page(request.user?.id, request.session))
+app.post('/note', (request) => note(request.session, request.body))
+app.post('/switch', async (request) => {
+  request.session.set('passport', request.body.user)
+  return 'switched'
+})
 app.post('/logout', async (request) => {
-  await request.logout()
-  return 'goodbye'
+  if (request.body.way === 'destroy') await request.session.destroy()
+  else if (request.body.way === 'unset') request.session.set('passport', undefined)
+  else await request.logout()
+  return goodbye(request.session, request.body)
 })
 await app.listen({ port: process.env.PORT, host: '127.0.0.1' })

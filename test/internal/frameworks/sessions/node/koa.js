@@ -4,7 +4,7 @@ import Koa from 'koa'
 import passport from 'koa-passport'
 import redisStore from 'koa-redis'
 import session from 'koa-session'
-import { passwords, secret, url, visit } from './users.js'
+import { goodbye, note, page, passwords, secret, url, visit } from './users.js'
 
 passport.use(passwords)
 passport.serializeUser((user, done) => done(null, user.id))
@@ -14,17 +14,29 @@ const app = new Koa({ keys: [secret] })
 app.use(bodyParser()).use(session({ store: redisStore({ url }) }, app))
 app.use(passport.initialize()).use(passport.session())
 
-app.use(async (ctx) => {
-  if (ctx.method === 'GET') {
-    ctx.body = await visit(ctx.state.user, ctx.session, ctx.query)
-  } else if (ctx.path === '/logout') {
-    await ctx.logout()
-    ctx.body = 'goodbye'
-  } else {
-    await passport.authenticate('local')(ctx, async () => {
-      ctx.session.visits = 0
-      ctx.body = 'welcome'
-    })
-  }
-})
+const routes = {
+  'GET /': (ctx) => visit(ctx.state.user, ctx.session, ctx.query),
+  'GET /page': (ctx) => page(ctx.state.user?.id, ctx.session),
+  'POST /note': (ctx, form) => note(ctx.session, form),
+
+  async 'POST /' (ctx, { way, user }) {
+    if (way === 'clear') ctx.session = { passport: { user } }
+    else if (way === 'keep') ctx.session.passport = { user }
+    else await passport.authenticate('local')(ctx, async () => { ctx.session.visits = 0 })
+    return 'welcome'
+  },
+
+  'POST /switch' (ctx, { user }) {
+    ctx.session.passport = { user }
+    return 'switched'
+  },
+
+  async 'POST /logout' (ctx, form) {
+    if (form.way === 'destroy') ctx.session = null
+    else if (form.way === 'unset') delete ctx.session.passport
+    else await ctx.logout()
+    return goodbye(ctx.session, form)
+  },
+}
+app.use(async (ctx) => { ctx.body = await routes[`${ctx.method} ${ctx.path}`](ctx, ctx.request.body) })
 app.listen(process.env.PORT, '127.0.0.1')

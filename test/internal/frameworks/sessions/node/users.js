@@ -16,3 +16,20 @@ export async function visit (user, session, query) {
   session.visits = (session.visits ?? 0) + 1
   return `${user.id} ${session.visits}`
 }
+
+export async function note (session, { name, word, slow }) {
+  await pause({ slow })
+  session[name] = name === 'cart' ? (session.cart ?? '') + word : word
+  return 'noted'
+}
+
+export function page (id, session) {
+  const shown = [id, session.cart, session.message].join(';')
+  if (session.message) session.message = undefined
+  return shown
+}
+
+export function goodbye (session, { word }) {
+  if (session && word) session.message = word
+  return 'goodbye'
+}

@@ -6,17 +6,39 @@ ini_set('session.save_handler', 'redis');
 ini_set('session.save_path', 'tcp://127.0.0.1:' . getenv('REDIS_PORT'));
 session_start();
 
-if ($_SERVER['REQUEST_URI'] === '/logout') {
-    session_destroy();
+if (isset($_REQUEST['slow'])) {
+    file_get_contents(getenv('GATE'));
+}
+$route = parse_url($_SERVER['REQUEST_URI'], PHP_URL_PATH);
+$way = $_POST['way'] ?? '';
+
+if ($route === '/logout') {
+    match ($way) {
+        'unset' => $_SESSION = array_diff_key($_SESSION, ['user_id' => 0]),
+        'clear' => session_unset(),
+        'cookie' => setcookie(session_name(), '', 1, '/') && session_destroy(),
+        '' => session_destroy(),
+    };
+    if ($_POST['word'] ?? '') {
+        $_SESSION['message'] = $_POST['word'];
+    }
     echo 'goodbye';
+} elseif ($route === '/page') {
+    echo $_SESSION['user_id'] ?? '', ';', $_SESSION['cart'] ?? '', ';', $_SESSION['message'] ?? '', $_SESSION ? '' : ';empty';
+    unset($_SESSION['message']);
+} elseif ($route === '/note') {
+    $_SESSION[$_POST['name']] = ($_POST['name'] === 'cart' ? $_SESSION['cart'] ?? '' : '') . $_POST['word'];
+    echo 'noted';
+} elseif ($route === '/switch') {
+    $_SESSION['user_id'] = (int) $_POST['user'];
+    echo 'switched';
 } elseif (($_POST['password'] ?? '') === 'secret') {
-    session_regenerate_id(true);
-    $_SESSION = ['user_id' => (int) $_POST['user'], 'visits' => 0];
+    if ($way === '') {
+        session_regenerate_id(true);
+    }
+    $_SESSION = ['user_id' => (int) $_POST['user'], 'visits' => 0] + ($way === 'keep' ? $_SESSION : []);
     echo 'welcome';
 } elseif (isset($_SESSION['user_id'])) {
-    if (isset($_GET['slow'])) {
-        file_get_contents(getenv('GATE'));
-    }
     echo $_SESSION['user_id'], ' ', ++$_SESSION['visits'];
 } else {
     echo 'please log in';

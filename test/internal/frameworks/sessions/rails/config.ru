@@ -57,7 +57,7 @@ class HomeController < ActionController::Base
     user = User.get(params[:user].to_i)
     return head :unauthorized unless user.valid_password?(params[:password])
 
-    sign_in user
+    params[:way] == 'keep' ? bypass_sign_in(user) : sign_in(user)
     render plain: 'welcome'
   end
 
@@ -69,8 +69,29 @@ class HomeController < ActionController::Base
     render plain: "#{current_user.id} #{session[:visits]}"
   end
 
+  def page
+    render plain: [current_user&.id, session[:cart], session.delete(:message)].join(';')
+  end
+
+  def note
+    before = session[:cart]
+    Net::HTTP.get(URI(ENV.fetch('GATE'))) if params[:slow]
+    session[params[:name]] = "#{before if params[:name] == 'cart'}#{params[:word]}"
+    render plain: 'noted'
+  end
+
+  def switch
+    bypass_sign_in User.get(params[:user].to_i)
+    render plain: 'switched'
+  end
+
   def logout
-    sign_out
+    case params[:way]
+    when 'unset' then sign_out(:user)
+    when 'destroy' then reset_session
+    else sign_out
+    end
+    session[:message] = params[:word] if params[:word].present?
     render plain: 'goodbye'
   end
 end

@@ -10,6 +10,8 @@ use Symfony\Component\HttpFoundation\Request;
 use Symfony\Component\HttpFoundation\Response;
 use Symfony\Component\HttpKernel;
 use Symfony\Component\Routing\Loader\Configurator\RoutingConfigurator;
+use Symfony\Component\Security\Core\Authentication\Token\Storage\TokenStorageInterface;
+use Symfony\Component\Security\Core\Authentication\Token\UsernamePasswordToken;
 use Symfony\Component\Security\Core\Security;
 use Symfony\Component\Security\Core\User\InMemoryUser;
 
@@ -62,6 +64,9 @@ class Kernel extends HttpKernel\Kernel
         $routes->add('visit', '/')->controller([$this, 'visit']);
         $routes->add('say', '/say/{word}')->controller([$this, 'say']);
         $routes->add('logout', '/logout');
+        foreach (['page', 'note', 'switch', 'unset'] as $name) {
+            $routes->add($name, "/$name")->controller([$this, $name]);
+        }
     }
 
     public function visit(Request $request, Security $security): Response
@@ -76,6 +81,43 @@ class Kernel extends HttpKernel\Kernel
         $visits = $request->getSession()->get('visits', 0) + 1;
         $request->getSession()->set('visits', $visits);
         return new Response($user->getUserIdentifier() . ' ' . $visits);
+    }
+
+    public function page(Request $request, Security $security): Response
+    {
+        $session = $request->getSession();
+        $shown = [$security->getUser()?->getUserIdentifier(), $session->get('cart')];
+        return new Response(implode(';', [...$shown, ...$session->getFlashBag()->get('message', [''])]));
+    }
+
+    public function note(Request $request): Response
+    {
+        $session = $request->getSession();
+        $cart = $session->get('cart', '');
+        if ($request->request->has('slow')) {
+            file_get_contents(getenv('GATE'));
+        }
+        if ($request->get('name') === 'cart') {
+            $session->set('cart', $cart . $request->get('word'));
+        } else {
+            $session->getFlashBag()->set('message', $request->get('word'));
+        }
+        return new Response('noted');
+    }
+
+    public function switch(Request $request, TokenStorageInterface $tokens): Response
+    {
+        $user = new InMemoryUser($request->get('user'), 'secret', ['ROLE_USER']);
+        $tokens->setToken(new UsernamePasswordToken($user, 'main', $user->getRoles()));
+        return new Response('switched');
+    }
+
+    /** A logout as with invalidate_session: false. */
+    public function unset(Request $request, TokenStorageInterface $tokens): Response
+    {
+        $tokens->setToken(null);
+        $request->getSession()->getFlashBag()->set('message', $request->get('word'));
+        return new Response('goodbye');
     }
 
     public function say(string $word): Response

@@ -1,0 +1,206 @@
+package frameworks
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
+)
+
+// CheckExpressFlows is CheckOtherFlows for Express, which needs only Node.js.
+func CheckExpressFlows(t *testing.T, steps int) { checkFlows(t, steps, expressApplications) }
+
+// CheckOtherFlows sends the same random requests to each application on redis-server and on a cluster with its preset, and
+// the responses must be equal. Then it adds slow requests at the cluster, and no session that has ended may return.
+func CheckOtherFlows(t *testing.T, steps int) { checkFlows(t, steps, applications) }
+
+func checkFlows(t *testing.T, steps int, applications []application) {
+	seed, c := need.Seed(t), suite.Start(t)
+	t.Log("seed", seed)
+	agent, redis := suite.StartAgent(t, c, 1), suite.StartRedis(t)
+	for i, a := range applications {
+		t.Run(a.name, func(t *testing.T) {
+			deletePolicies(t, agent)
+			suite.MustDo(t, agent, "FLUSHALL")
+			suite.MustDo(t, agent, append([]string{"POLICY", "PRESET"}, strings.Fields(a.options)...)...)
+			ours, theirs := a.start(t, c.Base+4+2*i%5, agent), a.start(t, c.Base+4+(2*i+1)%5, redis)
+			f := &flow{application: a, t: t, dice: rand.New(rand.NewPCG(seed, uint64(i))), store: agent}
+			f.compare(ours.newBrowser(), theirs.newBrowser(), steps)
+			for i := 0; i < steps/10 && !a.locks; i++ {
+				f.race(ours.newBrowser())
+			}
+			suite.MustDo(t, agent, "SESSION", "CHECK")
+		})
+	}
+	suite.Agree(t, c)
+}
+
+// CheckLoginThatClears runs an Express application whose login empties the session, and so discards its mark. The preset
+// drops such a login after a logout, but not the next attempt. MARK login drops none.
+func CheckLoginThatClears(t *testing.T) {
+	c, a := suite.Start(t), expressOwn
+	a.logins = "clear"
+	f := &flow{application: a, t: t, dice: rand.New(rand.NewPCG(need.Seed(t), 0)), store: c.Nodes[0]}
+	suite.MustDo(t, f.store, append([]string{"POLICY", "PRESET"}, strings.Fields(a.options)...)...)
+	ours, theirs := a.start(t, c.Base+4, f.store), a.start(t, c.Base+5, suite.StartRedis(t))
+	b := ours.newBrowser().logIn(user)
+	f.send(b, step{"/logout", url.Values{"way": {"unset"}}})
+	for _, want := range []string{"", user} {
+		f.send(b, step{"/", url.Values{"user": {user}, "password": {"secret"}, "way": {"clear"}}})
+		if got := f.userOf(b); got != want {
+			f.fail("the browser is %q, want %q", got, want)
+		}
+	}
+	suite.MustDo(t, f.store, "POLICY", "SET", "sess:", "MARK", "login")
+	f.compare(ours.newBrowser(), theirs.newBrowser(), 100)
+}
+
+// flow makes the requests of a visitor.
+type flow struct {
+	application
+	t     *testing.T
+	dice  *rand.Rand
+	store *harness.Node
+	sent  []string // the steps so far, for a failure's message
+}
+
+type step struct {
+	path string
+	form url.Values // nil for a GET
+}
+
+var pageView = step{path: "/page"}
+
+func (f *flow) pick(words ...string) string { return words[f.dice.IntN(len(words))] }
+
+func (f *flow) way(ways string) string { return f.pick(append(strings.Fields(ways), "")...) }
+
+func (f *flow) login() step {
+	return step{"/", url.Values{"user": {f.pick(user, otherUser)}, "password": {"secret"}, "way": {f.way(f.logins)}}}
+}
+
+func (f *flow) logout() step {
+	s := step{"/logout", url.Values{"way": {f.way(f.logouts)}, "word": {f.pick("", "bye")}}}
+	if way := s.form.Get("way"); strings.HasPrefix(way, "/") {
+		s.path = way
+	}
+	return s
+}
+
+func (f *flow) note() step {
+	return step{"/note", url.Values{"name": {f.pick("cart", "message")}, "word": {f.pick("a", "b", "é")}}}
+}
+
+func (f *flow) switchUser() step {
+	return step{"/switch", url.Values{"user": {f.pick(user, otherUser)}}}
+}
+
+// send returns the body of the response, which must have the status 200.
+func (f *flow) send(b *browser, s step) string {
+	f.t.Helper()
+	f.sent = append(f.sent, fmt.Sprint(s.path, " ", s.form.Encode()))
+	body, err := text(b.send(s))
+	if err != nil {
+		f.fail("%v: %.500s", err, body)
+	}
+	return body
+}
+
+func (b *browser) send(s step) (*http.Response, error) {
+	if s.form == nil {
+		return b.client.Get(b.url.String() + s.path)
+	}
+	return b.client.PostForm(b.url.String()+s.path, s.form)
+}
+
+func (f *flow) fail(format string, args ...any) {
+	f.t.Helper()
+	f.t.Fatalf("%s\nThe last steps:\n%s", fmt.Sprintf(format, args...), strings.Join(f.sent[max(0, len(f.sent)-12):], "\n"))
+}
+
+// userOf returns whom a page view shows as logged in, or "".
+func (f *flow) userOf(b *browser) string {
+	f.t.Helper()
+	user, _, _ := strings.Cut(f.send(b, pageView), ";")
+	return user
+}
+
+// compare makes no page view of its own accord, since a login must also work right after a logout.
+func (f *flow) compare(ours, theirs *browser, steps int) {
+	loggedIn := false
+	for range steps {
+		s := pageView
+		switch n := f.dice.IntN(12); {
+		case n < 3:
+			s, loggedIn = f.login(), true
+		case n < 5:
+			s, loggedIn = f.logout(), false
+		case n < 7 && loggedIn && !f.noSwitch:
+			s = f.switchUser()
+		case n < 8:
+			s = f.note()
+		}
+		want, err := text(theirs.send(s))
+		if got := f.send(ours, s); got != want || err != nil {
+			f.fail("the response is %q, and on Redis %.500q, %v", got, want, err)
+		}
+	}
+}
+
+// race ends a session while slow requests hold it, and lets them save it after some more steps.
+func (f *flow) race(b *browser) {
+	f.sent = append(f.sent, "a new browser")
+	if f.dice.IntN(2) == 0 { // so that the key may have a past
+		f.send(b, f.login())
+		f.send(b, f.logout())
+	}
+	f.logIn(b)
+	var finishes []func()
+	old := b.clone()
+	for range 1 + f.dice.IntN(2) {
+		slow, tab := f.note(), b.clone()
+		slow.form.Set("slow", "1")
+		finishes = append(finishes, tab.beginSlow(func() (*http.Response, error) { return tab.send(slow) }))
+	}
+	if f.dice.IntN(3) == 0 && !f.noSwitch {
+		f.send(b, f.switchUser())
+	}
+	if f.dice.IntN(3) == 0 {
+		suite.MustDo(f.t, f.store, "SESSION", "REVOKE", "USER", f.userOf(b))
+		f.sent = append(f.sent, "a revoke")
+	} else {
+		f.send(b, f.logout())
+	}
+	want := ""
+	for _, finish := range finishes {
+		switch n := f.dice.IntN(4); {
+		case n == 0 && want == "":
+			want = f.logIn(b)
+		case n == 1:
+			f.send(b, f.note())
+		}
+		finish()
+		f.sent = append(f.sent, "a slow request saves")
+		if got, other := f.userOf(b), f.userOf(old.clone()); got != want || other != "" && other != want {
+			f.fail("the browser is %q and the old cookie %q, want %q", got, other, want)
+		}
+	}
+	f.logIn(b)
+}
+
+// logIn returns the user, who must be logged in at the first attempt.
+func (f *flow) logIn(b *browser) string {
+	f.t.Helper()
+	s := f.login()
+	f.send(b, s)
+	if got := f.userOf(b); got != s.form.Get("user") {
+		f.fail("after the login the browser is %q", got)
+	}
+	return s.form.Get("user")
+}

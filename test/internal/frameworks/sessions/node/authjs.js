@@ -1,0 +1,64 @@
+// Auth.js with database sessions in its unstorage adapter. The login follows the link that it would send by mail.
+import { Auth, skipCSRFCheck } from '@auth/core'
+import { UnstorageAdapter } from '@auth/unstorage-adapter'
+import express from 'express'
+import { createStorage } from 'unstorage'
+import redis from 'unstorage/drivers/redis'
+import { page, pause, secret, url, visit } from './users.js'
+
+const storage = createStorage({ driver: redis({ url }) })
+const adapter = UnstorageAdapter(storage)
+let link
+
+const config = {
+  secret,
+  adapter,
+  skipCSRFCheck,
+  trustHost: true,
+  basePath: '/auth',
+  providers: [{ id: 'mail', type: 'email', name: 'Mail', sendVerificationRequest: (request) => { link = request.url } }],
+  callbacks: { session: ({ session }) => session },
+}
+
+async function auth (req, res, address, form) {
+  const options = { headers: { cookie: req.headers.cookie ?? '' }, ...form && { method: 'POST', body: new URLSearchParams(form) } }
+  const response = await Auth(new Request(new URL(address, `http://${req.headers.host}/auth/`), options), config)
+  res.append('Set-Cookie', response.headers.getSetCookie())
+  return response
+}
+
+const sessionOf = async (req, res) => (await auth(req, res, 'session')).json()
+
+// Auth.js keeps nothing of the application's in a session, so a change of it is an extension.
+const extend = (session) => session && adapter.updateSession({ sessionToken: session.sessionToken, expires: new Date(Date.now() + 864e5) })
+const counters = {}
+
+const app = express().use(express.urlencoded())
+app.post('/', async (req, res) => {
+  const user = { id: req.body.user, email: `${req.body.user}@example.com` }
+  await storage.setItem(`user:${user.id}`, user)
+  await storage.setItem(`user:email:${user.email}`, user.id)
+  await auth(req, res, 'signout', {})
+  await auth(req, res, 'signin/mail', { email: user.email })
+  req.headers.cookie = ''
+  await auth(req, res, link)
+  res.send('welcome')
+})
+app.get('/', async (req, res) => {
+  const session = await sessionOf(req, res)
+  const shown = await visit(session?.user, counters[session?.sessionToken] ??= {}, req.query)
+  await extend(session)
+  res.send(shown)
+})
+app.get('/page', async (req, res) => res.send(page((await sessionOf(req, res))?.user.id, {})))
+app.post('/note', async (req, res) => {
+  const session = await sessionOf(req, res)
+  await pause(req.body)
+  await extend(session)
+  res.send('noted')
+})
+app.post('/logout', async (req, res) => {
+  await auth(req, res, 'signout', {})
+  res.send('goodbye')
+})
+app.listen(process.env.PORT, '127.0.0.1')

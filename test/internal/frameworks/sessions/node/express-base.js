@@ -1,0 +1,15 @@
+// What the applications with express-session and connect-redis share.
+import { promisify } from 'node:util'
+import { RedisStore } from 'connect-redis'
+import express from 'express'
+import session from 'express-session'
+import { createClient } from 'redis'
+import { note, secret, url } from './users.js'
+
+const client = await createClient({ url }).on('error', console.error).connect()
+
+export const app = express()
+app.use(express.urlencoded(), session({ store: new RedisStore({ client }), secret, resave: false, saveUninitialized: false }))
+app.post('/note', async (req, res) => res.send(await note(req.session, req.body)))
+
+export const call = (req, method) => promisify(req.session[method]).call(req.session)
