@@ -28,6 +28,10 @@ func TestPolicyPreset(t *testing.T) {
 	c.want("+OK\r\n", "MSET", "sess:1", expressSession("7"), "shop:1", `{"customer":{"id":7}}`)
 	c.want(":2\r\n", "SESSION", "COUNT", "7")
 	c.want(":1\r\n", "SESSION", "COUNT", "7", "PREFIX", "shop:")
+	c.want("+OK\r\n", "POLICY", "PRESET", "spring", "observe", "PREFIX", "observe")
+	if got := c.do("POLICY", "LIST"); !strings.Contains(got, "10m,all,observe") {
+		t.Errorf("got %q", got)
+	}
 }
 
 // An ACL user neither sees nor ends the sessions that it cannot read.
@@ -48,14 +52,15 @@ func TestSessionPermissions(t *testing.T) {
 	c.want("+OK\r\n", "MULTI")
 	c.want("+QUEUED\r\n", "SESSION", "COUNT", "ann")
 	c.want("*1\r\n:2\r\n", "EXEC")
-	for _, line := range []string{"REVOKE USER ann", "REVOKEALL", "SETUSER other:1 eve", "CHECK"} {
+	for _, line := range []string{"REVOKE USER ann", "REVOKEALL", "SETUSER other:1 eve", "CHECK", "STATS", "DROPPED", "EXPLAIN other:2",
+		"UNFENCE USER ann", "REVOKE USER eve BLOCK 1s", "REVOKE USER eve BLOCK 1s PREFIX read:"} {
 		if got := c.do(strings.Fields("SESSION " + line)...); !strings.HasPrefix(got, "-NOPERM") || strings.Contains(got, ":1") {
 			t.Errorf("%s: got %q", line, got)
 		}
 	}
 	c.want(":0\r\n", "SESSION", "REVOKE", "USER", "ann", "PREFIX", "other:")
 	c.want(":0\r\n", "SESSION", "REVOKEALL", "PREFIX", "other:")
-	c.want(":1\r\n", "SESSION", "REVOKE", "USER", "ann", "PREFIX", "own:")
+	c.want(":1\r\n", "SESSION", "REVOKE", "USER", "ann", "PREFIX", "own:", "BLOCK", "1s")
 	c.want(":1\r\n", "SESSION", "REVOKEALL", "PREFIX", "own:")
 	admin.want(":4\r\n", "DBSIZE")
 }

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"holdfast/cmd/node/transfer"
+	"holdfast/fsm/session"
 	"holdfast/fsm/session/preset"
 	"holdfast/fsm/wire"
 )
@@ -36,6 +38,9 @@ func TestDetectReport(t *testing.T) {
 		{"named prefix of something else", "p:", "p:", "\xff\xfe", "no sessions of a known framework"},
 		{"no user", "", "PHPREDIS_SESSION:", "who|i:7;", "POLICY PRESET php PATH NAME\n"},
 		{"unreadable", "", "PHPREDIS_SESSION:", "\xff\xfe", "may be encrypted"},
+		{"an object", "", "sess:", `{"passport":{"user":{"login":"ada"}}}`, "POLICY PRESET express PATH NAME.PROPERTY\n"},
+		{"Django's KEY_PREFIX", "shop:", "shop:1:django.contrib.sessions.cache", `{"_auth_user_id":"7"}`, "django PREFIX shop:1:django.contrib.sessions.cache\n"},
+		{"cached_db", "", ":1:django.contrib.sessions.cached_db", `{}`, "cached_db engine"},
 	} {
 		var out strings.Builder
 		sampled := transfer.Sampled{Keys: 1, Samples: []preset.Sample{{Key: test.prefix + id, Value: []byte(test.value)}}}
@@ -44,6 +49,27 @@ func TestDetectReport(t *testing.T) {
 		}
 		if got := out.String(); !strings.Contains(got, test.want) || strings.Contains(got, id) {
 			t.Errorf("%s: want %q and no id, got\n%s", test.name, test.want, got)
+		}
+	}
+}
+
+func TestDetectComparesPolicies(t *testing.T) {
+	for policies, want := range map[string]string{
+		"sess: user @json.passport.user fence 1m mark logout":         "The policy in force fits.\n",
+		"sess: user @json.passport.user fence 1m":                     "lacks the preset's MARK",
+		"sess: user @json.passport.user fence 1m,observe mark logout": "only observes",
+		"sess: user @json.uid":                                        `finds 0 of these 1 users, with USER "@json.uid", and has no fence.`,
+		"session: user @json.passport.user":                           "for the prefix session: matches no sampled session.",
+	} {
+		sampled := transfer.Sampled{Keys: 1, Samples: []preset.Sample{{Key: "sess:1", Value: []byte(`{"passport":{"user":7}}`)}}}
+		words := strings.Fields(policies)
+		for pair := range slices.Chunk(words[1:], 2) {
+			sampled.Policies = append(sampled.Policies, session.Policy{Prefix: words[0], Kind: pair[0], Value: pair[1]})
+		}
+		var out strings.Builder
+		err := new(detectCommand).report(&out, sampled)
+		if got := out.String(); err != nil || !strings.Contains(got, want) || strings.Contains(got, "fits") == strings.Contains(got, "POLICY PRESET express") {
+			t.Errorf("%s: want %q, got %v\n%s", policies, want, err, got)
 		}
 	}
 }

@@ -93,7 +93,7 @@ const steps = {
     await sees('These look like express sessions')
     await press('Use the preset')
     await agree('No session ends', 'Set the policies', 'The policies were changed')
-    await sees('@json.passport.user', region('Policies'))
+    await sees('@json.(passport.user|', region('Policies'))
     await page.getByLabel('Prefix', { exact: true }).fill('sess:')
     await page.getByLabel('Kind').selectOption('lifetime')
     await page.getByLabel('Value').fill('soon')
@@ -121,6 +121,30 @@ const steps = {
     await redis('SET', id(1), session(markup))
     await sees(/^Late writes dropped1$/)
     await sees(/^Sessions1$/)
+  },
+
+  async 'evidence'() {
+    const handle = await redis('SESSION', 'HANDLE', id(1))
+    await sees(handle, region('Dropped writes'))
+    await sees(markup, region('Dropped writes'))
+    await page.getByLabel('Key', { exact: true }).fill(id(1))
+    await press('Explain')
+    await sees('Drops writes that name the user who left', region('Explain a key'))
+    await press('Lift the fence', region('Dropped writes'))
+    await agree(handle, 'Lift', 'The fence was lifted.')
+
+    await redis('MSET', id(5), 'encrypted', id(6), 'encrypted', id(7), 'encrypted')
+    await sees('cannot read 3 of its 4 sessions', region('Prefixes'))
+    await page.getByLabel('Key', { exact: true }).fill(id(5))
+    await press('Explain')
+    await sees('unreadable: the value is not in the format', region('Explain a key'))
+    await redis('SET', id(1), session(markup))
+    await press('Find sessions')
+    await check('evidence')
+    await press('Revoke all')
+    await agree('everywhere', 'Revoke', 'Revoked 1 session, but 3 sessions cannot be read')
+    await sees(`No session of ${markup} was found`)
+    await redis('DEL', id(5), id(6), id(7))
   },
 
   async 'keys'() {

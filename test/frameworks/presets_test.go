@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/fsm/session/preset"
 	presets "holdfast/test/internal/frameworks"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
@@ -32,19 +33,33 @@ func TestLogoutRace(t *testing.T) {
 	presets.CheckLogoutRace(t, 12, 6)
 }
 
-// In each section of docs/guide/sessions.md, the limits are set on the prefix of the preset.
+// In each section of docs/guide/sessions.md, the limits are set on the prefix of the preset. Its table has what each preset sets.
 func TestSessionsGuide(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "guide", "sessions.md"))
 	sections := regexp.MustCompile(`(POLICY PRESET .*)\n +(POLICY SET .*)`).FindAllStringSubmatch(string(page), -1)
-	if len(sections) != 6 {
-		t.Fatalf("%d pairs of commands, want 6: %v", len(sections), err)
+	if len(sections) != len(preset.All()) {
+		t.Fatalf("%d pairs of commands, want one for each preset: %v", len(sections), err)
 	}
 	node := suite.Start(t).Nodes[0]
 	for _, section := range sections {
 		limits := strings.Fields(section[2])
+		limits[2] = strings.Trim(limits[2], `"`)
 		suite.MustDo(t, node, strings.Fields(section[1])...)
 		suite.MustDo(t, node, "SESSION", "COUNT", "4711", "PREFIX", limits[2]) // an error unless a policy has this prefix
 		suite.MustDo(t, node, limits...)
+	}
+	cell := func(text string) string {
+		if text == "" {
+			return " "
+		}
+		return " `" + strings.ReplaceAll(text, "|", `\|`) + "` "
+	}
+	for _, p := range preset.All() {
+		mark := map[bool]string{false: "logout", true: "login"}[p.MarksLogins]
+		row := strings.Join([]string{cell(p.Name), cell(p.Prefix), cell(p.Shape), cell(p.Root), cell(p.User), cell(mark)}, "|")
+		if !strings.Contains(string(page), row) {
+			t.Errorf("the guide lacks the row |%s|", row)
+		}
 	}
 }

@@ -3,7 +3,7 @@ package main
 var sessionMutations = []mutation{
 	{
 		name: "session fence: let a late write through",
-		file: "fsm/session_writes.go", old: "k.dropped = m.sessions.holds && tx.isLate(k)", new: "k.dropped = false",
+		file: "fsm/session_writes.go", old: "k.dropped = m.sessions.holds && use&changesKey != 0 && tx.drops(k, use)", new: "k.dropped = false",
 		pkg: "fsm", test: "TestSessionModel",
 	}, {
 		name: "session fence: set none at a DEL, under faults",
@@ -21,6 +21,30 @@ var sessionMutations = []mutation{
 		name: "session fence: tell watchers of a late write",
 		file: "fsm/session_writes.go", old: "case found && keys[i].dropped:", new: "case found && i < 0:",
 		pkg: "fsm", test: "TestLateWriteLeavesNoTrace",
+	}, {
+		name: "session fence: let an unreadable value through",
+		file: "fsm/session/fences.go", old: "case f.Readable && w.Unreadable:", new: "case f.Readable && w.Unreadable && w.Creates && !w.Creates:",
+		pkg: "fsm", test: "TestFlowsWithRaces",
+	}, {
+		name: "session fence: forget the user before a switch",
+		file: "fsm/session_writes.go", old: "m.fenceLater(k.db, k.rule, k.old)", new: "",
+		pkg: "fsm", test: "TestFlowsWithRaces",
+	}, {
+		name: "session marks: take any mark for a new login",
+		file: "fsm/session/fences.go", old: " && w.Mark.Number >= f.Since:", new: ":",
+		pkg: "fsm", test: "TestFlowsWithRaces",
+	}, {
+		name: "session marks: keep an old mark after a logout",
+		file: "fsm/session_marks.go", old: "mark.Number < least && (needed || marked)", new: "mark.Number == 0 && needed",
+		pkg: "fsm", test: "TestFlowsWithoutRace",
+	}, {
+		name: "session marks: leave a dropped login its id",
+		file: "fsm/session_writes.go", old: "tx.freeForLogin(k)", new: "",
+		pkg: "fsm", test: "TestFlowsWithRaces",
+	}, {
+		name: "session index: take a counter for a session",
+		file: "fsm/session/record.go", old: "foreign := found.Reason == scan.Stray", new: "foreign := false",
+		pkg: "fsm", test: "TestOnlySessionsAreTouched",
 	}, {
 		name: "session index: keep a key that was evicted",
 		file: "fsm/eviction.go", old: "m.sessionLost(db, s)", new: "",
@@ -47,7 +71,7 @@ var sessionMutations = []mutation{
 		pkg: "fsm", test: "TestLifetime",
 	}, {
 		name: "session lifetime: set no fence at its end",
-		file: "fsm/session_writes.go", old: "r.Limit == session.Lifetime || ", new: "",
+		file: "fsm/session_endings.go", old: "r.Limit == session.Lifetime || ", new: "",
 		pkg: "fsm", test: "TestLifetime",
 	}, {
 		name: "session idle: answer a read before the log has it",

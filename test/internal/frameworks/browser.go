@@ -92,15 +92,18 @@ func (b *browser) sees(pages ...string) {
 }
 
 // race calls end after a slow request has loaded the session and before it saves it. It returns who is logged in
-// afterwards: "browser", "old cookie" if only a copy from before is, or "no".
+// afterwards: "browser", "old cookie" if only a copy from before is, or "no". It returns "errors" if the application cannot
+// load what was saved.
 func (b *browser) race(end func()) string {
 	b.t.Helper()
 	old := b.clone()
 	finish := b.beginSlow(func() (*http.Response, error) { return b.client.Get(b.url.String() + "/?slow=1") })
 	end()
 	finish()
-	switch {
-	case b.visit() != loggedOut:
+	switch page, err := text(b.client.Get(b.url.String())); {
+	case err != nil:
+		return "errors"
+	case page != loggedOut:
 		return "browser"
 	case old.visit() != loggedOut:
 		return "old cookie"

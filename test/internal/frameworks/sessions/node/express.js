@@ -13,7 +13,10 @@ passport.deserializeUser((stored, done) => done(null, { id: stored.id ?? stored 
 app.use(passport.initialize(), passport.session())
 
 const authenticate = (req, res, next) => passport.authenticate('local', { keepSessionInfo: req.body.way === 'keep' })(req, res, next)
-app.post('/', authenticate, (req, res) => res.send('welcome'))
+app.post('/', authenticate, (req, res) => {
+  req.session.visits = 0
+  res.send('welcome')
+})
 app.get('/', async (req, res) => res.send(await visit(req.user, req.session, req.query)))
 app.get('/page', (req, res) => res.send(page(req.user?.id, req.session)))
 
