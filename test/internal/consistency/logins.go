@@ -109,17 +109,25 @@ func wildCommand(c *Client) []string {
 	limit := func() string { return pick("", "500ms", "4s") }
 	switch n := c.dice.IntN(40); {
 	case n == 0:
-		return []string{"POLICY", "SET", pick("wild:", "wild:", "wild:1"), "USER", pick("@text", "@text", "@json", ""), "CAP", pick("", "1", "3"),
+		prefix, user := "wild:", pick("@text", "@text", "@json", "@json.u")
+		if c.dice.IntN(3) == 0 {
+			prefix, user = "wild:1", pick(user, "") // only this one may lack a user, or its limits would be refused
+		}
+		return []string{"POLICY", "SET", prefix, "USER", user, "CAP", pick("", "1", "3"),
 			"FENCE", pick("", "1s", "1s,all", "1s,delete"), "LIFETIME", limit(), "IDLE", limit(), "PROBATION", limit(), "TOUCH", pick("0%", "20%")}
 	case n < 16:
-		return []string{"SET", key(), pick("1", "2", "x", ""), "PX", fmt.Sprint(1 + c.dice.Int64N(MaxTTL.Milliseconds()))}
+		return []string{"SET", key(), pick("1", "2", "x", "", `{"u":1}`, `{"u":2}`, `{"cart":1}`), "PX", fmt.Sprint(1 + c.dice.Int64N(MaxTTL.Milliseconds()))}
 	case n < 20:
 		return []string{"PEXPIRE", key(), "5000"}
 	case n < 23:
 		return []string{"DEL", key()}
 	case n < 26:
 		return []string{"EVAL", "redis.pcall('rename', KEYS[1], KEYS[2])", "2", key(), key()}
-	case n < 28:
+	case n == 26:
+		return []string{"POLICY", "SET", "wild:", "MARK", pick("logout", "login", "")}
+	case n == 27:
+		return []string{"SESSION", "REVOKE", "USER", pick("1", "2"), "BLOCK", "1s"}
+	case n < 30:
 		return []string{"SESSION", "REVOKE", "USER", pick("1", "2", "x")}
 	}
 	return []string{"GET", key()}
