@@ -145,6 +145,10 @@ func (f fixture) content(t *testing.T, conn *harness.Conn) (lines []string) {
 	sorted := func(args ...string) []string {
 		return slices.Sorted(slices.Values(flatten(suite.Do(t, conn, args...))))
 	}
+	if f.format >= 4 {
+		ask("SESSION", "STATS")
+		ask("SESSION", "DROPPED")
+	}
 	for db := range 16 {
 		suite.Do(t, conn, "SELECT", strconv.Itoa(db))
 		for _, key := range sorted("KEYS", "*") {

@@ -54,6 +54,9 @@ func (f fixture) write(t *testing.T) {
 		run("FUNCTION", "LOAD", fmt.Sprintf("#!lua name=%s\nredis.register_function('%[1]s', function(keys) return redis.call('INCR', keys[1]) end)", part))
 		run("FCALL", part, "1", part+":function")
 		run("POLICY", "SET", part+":touched:", "TOUCH", "5%")
+		for line := range strings.Lines(strings.ReplaceAll(strings.TrimSpace(markedSessions), "%", part)) {
+			run(strings.Fields(line)...)
+		}
 		if part == "snapshot" {
 			suite.Do(t, conn, "SAVE")
 		}
@@ -133,6 +136,17 @@ EXEC
 ACL SETUSER % on >secret-of-% ~%:* &news +@read +set -keys
 ACL SETUSER %-off off nopass allkeys +@all -@dangerous
 POLICY SET %:cache: EVICT first
+`
+
+// markedSessions is like everyType, for what version 4 adds to sessions.
+const markedSessions = `
+POLICY SET %:s: USER @json.user FENCE 3650d MARK login
+MSET %:s:kept {"user":1} %:s:left {"user":2} %:s:revoked {"user":3} %:s:switched {"user":4} %:s:counter 7
+SET %:s:left {"message":"bye"}
+SET %:s:switched {"user":5}
+SESSION REVOKE USER 3 BLOCK 10m
+SET %:s:blocked {"user":3}
+SET %:s:left {"user":2,"holdfast_mark":"0000000000000002"}
 `
 
 // largeValues makes a value of each type that is too large for the compact encodings.
