@@ -138,8 +138,12 @@ func TestFlowsWithRaces(t *testing.T) {
 			case dice.IntN(3) == 0 && len(late) > 0:
 				s := late[len(late)-1]
 				late = late[:len(late)-1]
-				s.values["cart"] = []any{word, deep}[dice.IntN(2)]
+				readable, page := dice.IntN(2) == 0, v.page()
+				s.values["cart"] = map[bool]any{true: word, false: deep}[readable]
 				v.save(s)
+				if v.marks == "login" && readable && v.page() != page {
+					t.Fatalf("step %d: a late write has changed %s to %s", step, page, v.page())
+				}
 				now, _ := v.m.Do([]string{"GET", s.key})
 				changed := v.user() != before && (exact || v.user() != "")
 				if changed || s.key != v.load().key && strings.Contains(now.Text, `"user"`) {

@@ -110,8 +110,8 @@ func (tx *Tx) freeForLogin(k *sessionKey) {
 	if !fenced || k.rule.Marks == session.NoMarks || k.was.missing() {
 		return
 	}
-	if k.mark != 0 && k.mark < tx.markOf(k.rule, &k.was).Number {
-		return // it has kept an older mark, so it was late
+	if k.mark != 0 && k.mark != tx.markOf(k.rule, &k.was).Number {
+		return // it has a mark that the key has not, so it was late
 	}
 	held := findUser(&tx.m.sessions.scanner, k.rule, &k.was)
 	tx.charge(held.Work / scanShare)
