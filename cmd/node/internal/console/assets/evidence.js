@@ -94,11 +94,11 @@ function explainer() {
       ['Handle', code(e.handle)],
       ['State', e.reason ? `${e.state}: ${e.reason}` : e.state],
       ['User', e.user ?? '–'],
-      ['Expires', e.expires ? [time(e.expires), limit] : '–'],
-      ...e.policies.map((p) => [`Policy ${p.kind}`, [code(p.value), ' under ', code(p.prefix || '""')]]),
-      ...e.fences.map((f) => ['Fence', [`${f.observed ? 'Observes' : 'Drops'} ${f.drops}, until `, time(f.until), ' ',
-        may('session|unfence') && lift({ handle: e.handle })]])])
+      ['Expires', e.expires ? h('span', {}, time(e.expires), limit) : '–'],
+      ...e.policies.map((p) => [`Policy ${p.kind}`, h('span', {}, code(p.value), ' under ', code(p.prefix || '""'))]),
+      ...e.fences.map((f) => ['Fence', h('span', {}, `${f.observed ? 'Observes' : 'Drops'} ${f.drops}, until `, time(f.until), ' ',
+        may('session|unfence') && lift({ handle: e.handle }))])])
   })
   return [form('row', explain, field('Key', 'key', { required: true, autocomplete: 'off' }),
-    field('Database', 'db', { type: 'number', min: 0, max: 15, value: 0 }), h('button.plain', {}, 'Explain')), result]
+    field('Database', 'db', { type: 'number', min: '0', max: '15', value: '0' }), h('button.plain', {}, 'Explain')), result]
 }
