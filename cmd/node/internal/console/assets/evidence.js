@@ -83,21 +83,21 @@ function lift(what) {
 }
 
 function explainer() {
-  const result = h('div', { 'aria-live': 'polite' })
+  const result = h('div.stack', { 'aria-live': 'polite' })
 
   /** @param {Record<string, string>} values */
   const explain = ({ key, db }) => fill(result, async () => {
     /** @type {Explanation} */
     const e = await post('sessions/explain', { key, db })
     const limit = e['limited-by'] ? `, by its ${e['limited-by']}` : ''
-    return table('What the policies make of the key', ['Fact', 'Value'], [
+    const facts = table('What the policies make of the key', ['Fact', 'Value'], [
       ['Handle', code(e.handle)],
-      ['State', e.reason ? `${e.state}: ${e.reason}` : e.state],
       ['User', e.user ?? '–'],
       ['Expires', e.expires ? h('span', {}, time(e.expires), limit) : '–'],
       ...e.policies.map((p) => [`Policy ${p.kind}`, h('span', {}, code(p.value), ' under ', code(p.prefix || '""'))]),
       ...e.fences.map((f) => ['Fence', h('span', {}, `${f.observed ? 'Observes' : 'Drops'} ${f.drops}, until `, time(f.until), ' ',
         may('session|unfence') && lift({ handle: e.handle }))])])
+    return [h('p', {}, h('strong', {}, e.state), e.reason && `: ${e.reason}`), facts]
   })
   return [form('row', explain, field('Key', 'key', { required: true, autocomplete: 'off' }),
     field('Database', 'db', { type: 'number', min: '0', max: '15', value: '0' }), h('button.plain', {}, 'Explain')), result]
