@@ -1,6 +1,9 @@
 package fsm
 
 import (
+	"cmp"
+	"slices"
+
 	"holdfast/fsm/session"
 	"holdfast/fsm/session/scan"
 )
@@ -27,6 +30,9 @@ func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration i
 	if duration == 0 || r.Has(session.Foreign) || r.User == session.Nobody && !all {
 		return
 	}
+	if gone && !all && rule.Marks == session.MarkLogin && !r.Has(session.Marked) && !r.Named {
+		duration = min(duration, leastFence) // a login on the id would be dropped too, with no key to delete
+	}
 	f := m.newFence(db, r, duration)
 	if all {
 		f.User = session.Nobody
@@ -43,14 +49,23 @@ func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration i
 	}
 }
 
+// maxDormant is how many replaced users a key remembers, since each write to it visits them.
+const maxDormant = 16
+
 // fenceLater remembers a user whom another one has replaced. The first may come back while the second is logged in, but
 // a request from before the switch must not undo the second's logout.
 func (m *Machine) fenceLater(db int, rule *session.Rule, r session.Record) {
-	if rule.Fence != 0 {
-		f := m.newFence(db, r, rule.Fence)
-		f.Dormant = true
-		m.sessions.fences.Add(f, m.rollback.add)
+	if rule.Fence == 0 {
+		return
 	}
+	dormant := slices.DeleteFunc(m.fencesOf(db, r.ID), func(f session.Fence) bool { return !f.Dormant })
+	if len(dormant) >= maxDormant {
+		oldest := slices.MinFunc(dormant, func(a, b session.Fence) int { return cmp.Compare(a.Since, b.Since) })
+		m.sessions.fences.Lift(oldest, m.rollback.add)
+	}
+	f := m.newFence(db, r, rule.Fence)
+	f.Dormant = true
+	m.sessions.fences.Add(f, m.rollback.add)
 }
 
 // admit follows a login that no fence has dropped: the key's fence against that user has served its purpose.
@@ -135,11 +150,11 @@ func (tx *Tx) fenced(k *sessionKey, use keyUse) session.Cause {
 	}
 	w := session.Write{Was: k.old.User, User: k.next.User, Creates: k.was.missing(), MayLogIn: use.mayLogIn() && k.rule.Marks == session.MarkLogin}
 	if tx.since(Version4) {
-		if !mayBeSession(&k.now) || k.found.Reason == scan.Stray {
+		if !mayBeSession(&k.now) {
 			return session.Passes
 		}
 		tx.charge(visitWork * len(fences))
-		w.Unreadable = k.found.Outcome == scan.Unreadable
+		w.Unreadable, w.Stray = k.found.Outcome == scan.Unreadable, k.found.Reason == scan.Stray
 		w.Mark = tx.markOf(k.rule, &k.now)
 		k.mark = w.Mark.Number
 	}

@@ -59,7 +59,12 @@ func (tx *Tx) keepMark(k *sessionKey) bool {
 			needed, least = needed || !f.Marked || k.rule.Marks != session.MarkLogin, max(least, f.Since)
 		}
 	}
-	if !isString || !needed && least == foreignMark+1 && !(anonymous && bytes.Contains(value, []byte(scan.MarkName))) {
+	logsIn := !anonymous && k.next.User != k.old.User && !k.was.missing()
+	if !isString {
+		k.next.Set(session.Unmarked, k.next.Has(session.Unmarked) || logsIn && least > foreignMark+1)
+		return true
+	}
+	if !needed && least == foreignMark+1 && !(anonymous && bytes.Contains(value, []byte(scan.MarkName))) {
 		return true
 	}
 	mark := tx.markOf(k.rule, &k.now)
@@ -71,8 +76,8 @@ func (tx *Tx) keepMark(k *sessionKey) bool {
 		return false
 	}
 	marked := mark.Number != 0
-	if k.next.User != k.old.User && !k.was.missing() {
-		k.next.Set(session.Unmarked, !anonymous && !marked && !marksUser)
+	if logsIn {
+		k.next.Set(session.Unmarked, !marked && !marksUser)
 	}
 	if mark.Number < least && (needed || marked) {
 		var work int
@@ -115,9 +120,8 @@ func (tx *Tx) freeForLogin(k *sessionKey) {
 	}
 	held := findUser(&tx.m.sessions.scanner, k.rule, &k.was)
 	tx.charge(held.Work / scanShare)
-	if k.old.User == session.Nobody && held.Outcome == scan.None {
-		tx.m.deleteKey(k.db, k.id, k.was)
-	} else if k.old.Has(session.Unmarked) {
+	anonymous := k.old.User == session.Nobody && (held.Outcome == scan.None || k.next.Named)
+	if anonymous || k.old.Has(session.Unmarked) {
 		tx.m.endSession(k.db, k.rule, k.old, k.was)
 	}
 }

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"fmt"
 	"strconv"
 	"strings"
 
@@ -45,6 +46,9 @@ func sessionRevokeCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(int64(len(found))), nil
 }
 
+// maxBlocks bounds their memory, since a revoke also runs at maxmemory.
+const maxBlocks = 100_000
+
 // checkBlock returns why the client cannot have the block that a filter asks for, or nil.
 func (tx *Tx) checkBlock(f *sessionFilter, args [][]byte) error {
 	switch prefix := *cmp.Or(f.prefix, new("")); {
@@ -53,6 +57,8 @@ func (tx *Tx) checkBlock(f *sessionFilter, args [][]byte) error {
 		return NewError("ERR", "BLOCK needs USER")
 	case !tx.mayUse(args, []byte(prefix), "access", "delete"):
 		return NewError("NOPERM", "BLOCK needs a PREFIX under which this user may delete all keys")
+	case tx.m.sessions.blocks.Len() >= maxBlocks:
+		return NewError("ERR", fmt.Sprintf("%d users are blocked already: revoke without BLOCK, or wait until some blocks end", maxBlocks))
 	}
 	return nil
 }

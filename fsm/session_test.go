@@ -206,7 +206,13 @@ func TestOnlySessionsAreTouched(t *testing.T) {
 		"POLICY SET n: FENCE 1m,all", "SADD s:online ann", "HSET s:settings a 1", "INCR s:counter", "RPUSH queue a b",
 		"MSET "+uuid+"0 text "+uuid+`1 {"job":1} n:plain 1`,
 		`MSET s:1 {"user":1} s:2 encrypted n:1 encrypted `+uuid+`2 {"user":1}`, "SESSION SETUSER n:1 ann")
-	m.want("SESSION REVOKEALL", ":4")
+	handle, _ := m.Do([]string{"SESSION", "HANDLE", "s:online"})
+	m.want("SESSION REVOKE HANDLE "+handle.Text, ":0")
+	m.do("HSET s:named a 1")
+	m.do("SESSION SETUSER s:named ann") // which makes it a session
+	m.want("SESSION REVOKEALL", ":5")
+	m.do("HSET s:named a 1")
+	m.want("EXISTS s:named", ":0")
 	for _, key := range []string{"s:1", "n:1"} { // both are fenced
 		m.want("LMOVE queue "+key+" LEFT LEFT", "$1 "+map[byte]string{'s': "a", 'n': "b"}[key[0]])
 		m.want("LLEN "+key, ":1")
@@ -228,6 +234,45 @@ func TestAdoptedSessionsAreMarked(t *testing.T) {
 	m.want("EXISTS s:1", ":0")
 	m.do("SET s:1 user|i:7;")
 	m.want("SESSION COUNT 7", ":1")
+}
+
+// Where a value can carry no mark, a login is dropped once, and the key is freed so that the next attempt gets a new id.
+func TestLoginsWithoutMarks(t *testing.T) {
+	for _, lines := range []string{
+		`SET s cipher;SESSION SETUSER s ann;SESSION SETUSER s "";SESSION SETUSER s ann`,
+		"HSET h u ann cart 1;HDEL h u;HSET h u bob;HSET h u ann",
+		"HSET h u ann cart 1;HDEL h u;HSET h u ann;HSET h cart 2", // and a fence against all keeps it from coming back in part
+	} {
+		policies := "POLICY SET s USER @json.u FENCE 1m MARK logout;POLICY SET h FIELD u FENCE 1m,all MARK logout;"
+		newSessionMachine(t, strings.Split(policies+lines, ";")...).want("DBSIZE", ":0")
+	}
+}
+
+// A session that ends before the pass has marked it keeps its id from a login for a minute, not for the whole fence.
+func TestFenceOfUnmarkedSession(t *testing.T) {
+	line := []string{"MSET"}
+	for i := range 3000 {
+		line = append(line, fmt.Sprint("s:", i), `{"u":1}`)
+	}
+	m := newSessionMachine(t, strings.Join(line, " "), "POLICY SET s: USER @json.u FENCE 10m MARK login")
+	for i := range 3000 {
+		m.do(fmt.Sprint("DEL s:", i))
+	}
+	m.pass(minute)
+	m.do(strings.Join(line, " "))
+	m.want("DBSIZE", ":3000")
+}
+
+func TestDormantFencesAreBounded(t *testing.T) {
+	m := newSessionMachine(t, "POLICY SET s: USER @text FENCE 1m")
+	for range 100 {
+		m.do("INCR s:1")
+	}
+	m.do("DEL s:1")
+	m.do("SET s:1 99")
+	if got := m.Counts().Sessions; got.Fences != 17 || got.Dropped != 1 {
+		t.Errorf("got %+v", got)
+	}
 }
 
 func TestBlock(t *testing.T) {

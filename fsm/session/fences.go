@@ -27,6 +27,7 @@ type Write struct {
 	Was, User  User // before and after
 	Creates    bool
 	Unreadable bool
+	Stray      bool      // the value is of a kind that is no session unless the application names its user
 	Mark       scan.Mark // the zero value under NoMarks
 	MayLogIn   bool      // the rule is MarkLogin, and the command is one with which frameworks save
 }
@@ -50,6 +51,8 @@ func (c Cause) String() string {
 // or after the session ended: an older mark is late, and a newer one is not. No mark is late unless the session had one.
 func (f Fence) Stops(w Write) Cause {
 	switch {
+	case w.Stray && f.Readable:
+		return Passes
 	case f.User == Nobody && w.Creates:
 		return Recreates
 	case f.User == Nobody || f.Dormant || f.User == w.Was:

@@ -27,7 +27,7 @@ func (s *Scanner) insertMark(stages []stage, value, text []byte) []byte {
 	case formatPHP, formatPHPSession:
 		return s.phpWithMark(stages[0].format, text)
 	case formatPickle:
-		return pickleWithMark(value, text)
+		return s.pickleWithMark(value, text)
 	case formatMarshal:
 		return s.marshalWithMark(s.marshal(), value, text)
 	case formatRails:
@@ -86,12 +86,12 @@ func (s *Scanner) phpWithMark(f format, text []byte) []byte {
 
 // pickleWithMark puts MARK, two BINUNICODE and SETITEMS before the STOP. MARK takes the STOP's place
 // as the last byte of the last frame, and the rest needs no frame.
-func pickleWithMark(value, text []byte) []byte {
+func (s *Scanner) pickleWithMark(value, text []byte) []byte {
 	start := 2 // after PROTO
 	if has(value, start, 0x95) {
 		start += 9 // and FRAME
 	}
-	if !has(value, start, '}') { // no plain dict
+	if !has(value, start, '}') || s.pickle() != 1 { // the root is not the plain dict that comes first
 		return nil
 	}
 	marked := slices.Concat(value[:len(value)-1], []byte("("))

@@ -113,6 +113,7 @@ func TestMarkCases(t *testing.T) {
 		{"@json.u", `{"holdfast_mark":"the application's"}`, Mark{Readable: true}, false},
 		{"@json.0", `[1]`, Mark{Readable: true}, false},
 		{"@json.u", `{` + entry, Mark{}, false},
+		{"@pickle.0.u", "\x80\x04}K\x02\x86.", Mark{Readable: true}, false}, // ({}, 2)
 		{"@text", "ann", Mark{}, false},
 	} {
 		path := mustPath(t, test.path)
