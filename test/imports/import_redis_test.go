@@ -421,7 +421,7 @@ func TestImportRedisMarkedSessions(t *testing.T) {
 	redis, ours := suite.StartRedis(t), oneHoldfast(t)
 	runLines(t, ours, "POLICY PRESET flask")
 	runLines(t, redis, `SET session:1 {"_user_id":"ann"};SET session:2 {"_user_id":"bob"}`)
-	liveCopy(t, 0, []string{redis.Addr, "--to", ours.Addr, "--verify"}, "2 taken", "2 equal")
+	liveCopy(t, 0, []string{redis.Addr, "--to", ours.Addr, "--mirror", "--verify"}, "2 taken", "2 equal")
 	runLines(t, ours, "SESSION REVOKE USER ann")
 	liveCopy(t, 1, between(redis, ours), `"session:1" in database 0: target: a fence`)
 	wantReply(t, ours, "KEYS *", "[session:2]")
