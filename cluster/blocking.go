@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/cluster/outbox"
+	"holdfast/cluster/tick"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
 )
@@ -186,9 +187,31 @@ func (n *Node) writeCommand(ctx context.Context, call fsm.Call) (fsm.Reply, erro
 // agent needs part of it to go on at another node.
 const absence = 1500 * time.Millisecond
 
-// watchWaiters ends the waiting of clients that nobody would hear, because their node or agent is gone. Otherwise they
-// would take elements with them. The leader calls it often.
+const waiterInterval = 100 * time.Millisecond
+
+// watchWaiters calls checkWaiters while this node leads. Nothing else may delay that, such as a member that hangs.
 func (n *Node) watchWaiters() {
+	for {
+		_, changed := n.leader.current()
+		var next <-chan time.Time
+		if n.leader.isSelf() {
+			next = tick.Next(waiterInterval)
+		}
+		select {
+		case <-next:
+			if !n.logHealth.IsFull() {
+				n.checkWaiters()
+			}
+		case <-changed:
+		case <-n.closing:
+			return
+		}
+	}
+}
+
+// checkWaiters ends the waiting of clients that nobody would hear, because their node or agent is gone. Otherwise they
+// would take elements with them.
+func (n *Node) checkWaiters() {
 	counts, own, now, w := n.machine.Waiters(), n.outbox.Incarnation(), time.Now(), &n.awaited
 	w.mu.Lock()
 	if len(counts) == 0 {

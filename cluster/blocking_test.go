@@ -40,6 +40,37 @@ func testWaitAtNewNode(t *testing.T) {
 	}
 }
 
+// The leader asks each non-voter whether it has caught up, and waits for one that hangs. It still looks for the clients
+// of dead nodes on time, or they would take elements with them.
+func TestHungNonVoterKeepsNoWaiters(t *testing.T) { synctest.Test(t, testHungNonVoterKeepsNoWaiters) }
+
+func testHungNonVoterKeepsNoWaiters(t *testing.T) {
+	c := newCluster(t, 5, undisturbed)
+	c.lead(0)
+	n := c.nodes[0]
+	c.lan.SetHeld("10.0.0.5", true)
+	defer c.lan.SetHeld("10.0.0.5", false)
+	if err := n.raft().DemoteVoter("n5", 0, configTimeout).Error(); err != nil {
+		t.Fatal(err)
+	}
+	go c.nodes[1].Await(t.Context(), 1, call("BLPOP q 0"))
+	for len(n.machine.Waiters()) == 0 {
+		time.Sleep(time.Millisecond)
+	}
+	for range 10 {
+		n.awaited.mu.Lock()
+		n.awaited.asked = time.Time{}
+		n.awaited.mu.Unlock()
+		time.Sleep(waiterInterval + time.Millisecond)
+		n.awaited.mu.Lock()
+		asked := n.awaited.asked
+		n.awaited.mu.Unlock()
+		if asked.IsZero() {
+			t.Fatalf("the leader has not looked at its waiters for %v", waiterInterval)
+		}
+	}
+}
+
 // A node leads again after a while. What it knew about absent nodes is out of date, so clients keep their place.
 func TestOldAbsenceDoesNotCount(t *testing.T) { synctest.Test(t, testOldAbsenceDoesNotCount) }
 

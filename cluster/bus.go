@@ -107,6 +107,11 @@ func (b *bus) accept(raw net.Conn, greeted func()) error {
 		return err
 	}
 
+	if theirs.Refusal != "" {
+		defer conn.Close()
+		b.n.heedVerdict(theirs)
+		return b.answerHello(conn, theirs, nil)
+	}
 	refused := b.n.checkHello(theirs)
 	b.n.formation.noteAddressOf(theirs)
 	switch {

@@ -18,9 +18,11 @@ func (n *Node) dialLink(address, to string, timeout time.Duration) (*link, error
 	return newLink(conn, theirs), nil
 }
 
-// dial connects to a node and exchanges hellos. If the other node refuses, the error is a *refusal.
+// dial connects to a node and exchanges hellos. If the other node refuses in a way that binds this one, the error is a
+// *refusal.
 func (n *Node) dial(kind byte, address, to string, timeout time.Duration) (*busConn, hello, error) {
 	var theirs hello
+	var stale error
 	conn, err := n.connect(address, timeout, func(conn net.Conn) (err error) {
 		if err = writeHello(conn, kind, n.hello(to)); err != nil {
 			return err
@@ -32,12 +34,16 @@ func (n *Node) dial(kind byte, address, to string, timeout time.Duration) (*busC
 		case err != nil:
 			return err
 		case theirs.Refusal != "":
-			return &refusal{theirs.Refusal, theirs}
+			err, stale = n.weigh(theirs)
+			return err
 		case to != "" && theirs.NodeID != to:
 			return fmt.Errorf("this is node %q, not %q", theirs.NodeID, to)
 		}
 		return nil
 	})
+	if stale != nil {
+		n.exclude(address, theirs, stale)
+	}
 	if err = peertls.Explain(err); errors.As(err, new(*peertls.Error)) {
 		n.bus.log.Warn("cluster bus connection refused", "to", address, "error", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"holdfast/cluster/internal/epoch"
 	"holdfast/cluster/peertls"
 	"holdfast/fsm/wire"
 )
@@ -40,7 +41,7 @@ type hello struct {
 	Client    string // where its clients connect
 	Leader    string // bus address of the leader that it knows; "" without one
 	To        string // id of the node that is dialled; "" while unknown
-	Refusal   string // in an answer: why the other node is refused; the connection then ends
+	Refusal   string // why the other node is refused; the connection then ends
 	Version   uint64 // what the node understands: see busVersion
 	Memory    Memory
 
@@ -52,11 +53,33 @@ type hello struct {
 	// All are zero in the hello of a release before cluster version 3.
 	ToBoot          uint64 // the process that is dialled; 0 for any
 	Directory       string // the identity of the node's data directory
-	Term, LastIndex uint64 // how far that directory has come: see witness
+	Term, LastIndex uint64 // how far that directory has come: see member.Witness
 	Expect          uint64 // Config.BootstrapExpect
 	Rejoins         bool   // the node has superseded data of a cluster, and founds no other
 
 	ClientTLS string // see status.Member
+
+	// Both are zero in the hello of a release before cluster version 4.
+	AdmittedAt uint64 // see member.Claim
+	History    string // of the node's log: an encoded epoch.History
+}
+
+// history returns nil if the node has sent none.
+func (h hello) history() *epoch.History {
+	d := wire.Decoder{Buf: []byte(h.History)}
+	history := epoch.Decode(&d)
+	if d.Err != nil {
+		return nil
+	}
+	return &history
+}
+
+// lacks reports whether the node's log is known not to contain a position.
+func (h hello) lacks(p epoch.Position) bool {
+	if history := h.history(); history != nil {
+		return history.Lacks(p)
+	}
+	return h.Directory != "" && h.LastIndex < p.Index
 }
 
 // leads reports whether the node leads, as far as it knows.
@@ -86,6 +109,8 @@ func (h hello) encode() []byte {
 	e.Uint(h.Expect)
 	e.Bool(h.Rejoins)
 	e.String(h.ClientTLS)
+	e.Uint(h.AdmittedAt)
+	e.String(h.History)
 	return e.Buf
 }
 
@@ -108,6 +133,9 @@ func decodeHello(b []byte) (hello, error) {
 	}
 	if d.Left() > 0 {
 		h.ClientTLS = d.String()
+	}
+	if d.Left() > 0 {
+		h.AdmittedAt, h.History = d.Uint(), d.String()
 	}
 	return h, d.Err
 }

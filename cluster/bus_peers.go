@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/cluster/internal/member"
 	"holdfast/cluster/lograte"
 	"holdfast/cluster/peertls"
 )
@@ -53,6 +54,7 @@ type process struct {
 	address string          // where the link led: an election must not wait for a name lookup
 	current context.Context // ends when another process takes its place
 	end     context.CancelFunc
+	follows atomic.Uint64 // the last term in which it has accepted this node's history: see offer
 }
 
 func newPeers(n *Node) *peers { return &peers{n: n, byID: map[string]*peer{}} }
@@ -264,7 +266,7 @@ func (p *peer) dial() (*link, error) {
 	p.mu.Lock()
 	address := p.address
 	p.mu.Unlock()
-	before := p.n.witness.of(p.id)
+	before := p.n.witness.Of(p.id)
 	l, err := p.n.dialLink(address, p.id, dialTimeout)
 	if err != nil {
 		return nil, err
@@ -272,9 +274,8 @@ func (p *peer) dial() (*link, error) {
 	if err := p.n.verifyMember(l.peer, before); err != nil {
 		l.close()
 		p.distrust()
-		if strings.HasPrefix(err.Error(), superseded) {
-			p.log.Error("member excluded from the quorum", "peer", p.id, "error", err)
-			p.n.bus.endLinks(func(from hello) bool { return from.Boot == l.peer.Boot })
+		if strings.HasPrefix(err.Error(), member.Superseded) {
+			p.n.exclude(address, l.peer, err)
 		}
 		return nil, err
 	}
@@ -288,7 +289,7 @@ func (p *peer) noteFailure(err error) {
 	p.mu.Unlock()
 	if p.n.isFinal(err) {
 		p.n.heedRefusal(err)
-	} else if errors.As(err, new(*peertls.Error)) || refusedAs(err, otherCluster, duplicateID) != nil {
+	} else if errors.As(err, new(*peertls.Error)) || refusedAs(err, member.OtherCluster, member.DuplicateID) != nil {
 		p.log.Warn("no connection to a member", "peer", p.id, "error", err)
 	}
 }

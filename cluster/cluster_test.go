@@ -249,3 +249,19 @@ func testWaitForDisks(t *testing.T) {
 		t.Errorf("with one node stopped: here %d, others %d, %v", here, others, err)
 	}
 }
+
+// A failure may come while the node is being closed. The race detector judges this.
+func TestFailDuringClose(t *testing.T) { synctest.Test(t, testFailDuringClose) }
+
+func testFailDuringClose(t *testing.T) {
+	c := newCluster(t, 1, nil)
+	n, cause := c.nodes[0], errors.New("cause")
+	var closing sync.WaitGroup
+	closing.Go(func() { n.fail(cause) })
+	first := n.Close()
+	closing.Wait()
+	n.fail(errors.New("too late"))
+	if first != nil && first != cause || n.Close() != first {
+		t.Errorf("Close returns %v, and then %v", first, n.Close())
+	}
+}

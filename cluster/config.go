@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"holdfast/cluster/internal/member"
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/peertls"
 	"holdfast/cluster/socket"
@@ -223,8 +224,8 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("bootstrap-expect %d: want 1 to 9", c.BootstrapExpect)
 	case c.BootstrapExpect > 1 && len(c.Join) == 0:
 		return fmt.Errorf("bootstrap-expect %d needs join: the addresses of the other nodes", c.BootstrapExpect)
-	case c.Replicas != nil && c.BootstrapExpect != minReplicas:
-		return fmt.Errorf("stateful-set needs join, and bootstrap-expect %d: its first pods form the cluster", minReplicas)
+	case c.Replicas != nil && c.BootstrapExpect != member.MinReplicas:
+		return fmt.Errorf("stateful-set needs join, and bootstrap-expect %d: its first pods form the cluster", member.MinReplicas)
 	case c.MaxClusterVersion < 0:
 		return fmt.Errorf("max-cluster-version %d: want a version, or 0 for no limit", c.MaxClusterVersion)
 	case c.CommitTimeout < 100*time.Millisecond || c.CommitTimeout > 10*time.Minute:

@@ -1,11 +1,13 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/internal/epoch"
 	"holdfast/fsm/wire"
 )
 
@@ -55,6 +57,8 @@ type logState struct {
 
 	campaigning bool // the node stands for election in this term, or leads
 	unfit       bool // the node should not lead: see Node.unfit
+
+	committed epoch.Position // zero from a release before cluster version 4
 }
 
 // unfit returns why this node should not lead, or nil if it may.
@@ -62,7 +66,7 @@ func (n *Node) unfit() error {
 	if n.quarantine.on() {
 		return errDiverged
 	}
-	return n.logHealth.Unfit()
+	return cmp.Or(n.logHealth.Unfit(), n.forked())
 }
 
 // before reports whether a voter with the log t would refuse its vote to a node with the log s
@@ -99,6 +103,7 @@ func (n *Node) logState() (logState, error) {
 	}
 	s := logState{term: r.CurrentTerm(), lastIndex: min(r.LastIndex(), n.storage.Durable()), applied: n.machine.Index(), unfit: n.unfit() != nil}
 	s.campaigning = r.State() == raft.Candidate || r.State() == raft.Leader
+	_, s.committed = n.storage.History()
 	var l raft.Log
 	if err := n.storage.Log.GetLog(s.lastIndex, &l); err == nil {
 		s.lastTerm = l.Term
@@ -126,11 +131,15 @@ func (s logState) encode() []byte {
 	e.Uint(s.applied)
 	e.Bool(s.campaigning)
 	e.Bool(s.unfit)
+	s.committed.Encode(&e)
 	return e.Buf
 }
 
 func decodeLogState(b []byte) (logState, error) {
 	d := wire.Decoder{Buf: b}
 	s := logState{term: d.Uint(), lastTerm: d.Uint(), lastIndex: d.Uint(), applied: d.Uint(), campaigning: d.Bool(), unfit: d.Bool()}
+	if d.Left() > 0 {
+		s.committed = epoch.DecodePosition(&d)
+	}
 	return s, d.Err
 }

@@ -105,6 +105,9 @@ func (n *Node) knownLeader(r *raft.Raft) leadership {
 		return *other
 	}
 	_, leader := r.LeaderWithID()
+	if refused := n.fork.Load(); refused != nil && refused.leader == string(leader) {
+		leader = "" // raft remembers it until its heartbeats are overdue
+	}
 	return leadership{string(leader), r.CurrentTerm()}
 }
 

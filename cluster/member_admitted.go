@@ -18,7 +18,7 @@ func (n *Node) beforeAdmission() bool {
 	if r == nil {
 		return false
 	}
-	last, admitted := r.LastIndex(), n.admittedAt
+	last, admitted := r.LastIndex(), n.admittedAt.Load()
 	return last < admitted && (last+caughtUp < admitted || len(n.members()) <= 1)
 }
 

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"holdfast/cluster/internal/member"
 	"holdfast/cluster/socket"
 )
 
@@ -47,7 +48,7 @@ func (f *formation) discover(ctx context.Context, names []string) *discovery {
 						found.add(l, n.boot)
 						return
 					}
-					if found.silent[address] = err; n.isFinal(err) && refusedAs(found.err, replacedCluster, superseded) == nil {
+					if found.silent[address] = err; n.isFinal(err) && !isDecisive(found.err) {
 						found.err = err
 					}
 				})
@@ -57,6 +58,9 @@ func (f *formation) discover(ctx context.Context, names []string) *discovery {
 	wg.Wait()
 	return found
 }
+
+// isDecisive reports whether a refusal outweighs what other nodes answer.
+func isDecisive(err error) bool { return kindOf(err).Ends() || refusedAs(err, member.Forgotten) != nil }
 
 // resolve returns the addresses that a name stands for.
 func resolve(ctx context.Context, address string) ([]string, error) {
@@ -92,16 +96,16 @@ func (s *discovery) close() {
 	}
 }
 
-func (s *discovery) names() []string {
-	names := []string{s.self}
+// newIDs returns the ids of the other new nodes.
+func (s *discovery) newIDs() (ids []string) {
 	for _, l := range s.newNodes {
-		names = append(names, l.peer.NodeID)
+		ids = append(ids, l.peer.NodeID)
 	}
-	slices.Sort(names)
-	return names
+	return ids
 }
 
-func (s *discovery) lowest() string { return s.names()[0] }
+// names returns the ids of all new nodes, sorted.
+func (s *discovery) names() []string { return slices.Sorted(slices.Values(append(s.newIDs(), s.self))) }
 
 // doubts returns the addresses behind which a cluster may exist. Only a refused connection or a name
 // that does not exist shows that no node is there; force takes all silence for that.
@@ -191,7 +195,7 @@ func (f *formation) rediscover(ctx context.Context) {
 		before := n.advertised()
 		found := f.discover(ctx, targets)
 		found.close()
-		if refusedAs(found.err, replacedCluster, superseded) != nil {
+		if kindOf(found.err).Ends() {
 			n.heedRefusal(found.err)
 		}
 		self, _ := f.addresses()

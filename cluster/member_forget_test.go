@@ -53,19 +53,21 @@ func testForget(t *testing.T) {
 	}
 	c.write(1, "SET k w")
 
-	c.start(2)
-	c.eventually(func() error {
-		select {
-		case <-c.nodes[2].Done():
-			return nil
-		default:
-			return errors.New("a forgotten node runs on")
-		}
-	})
-	if err := c.nodes[2].Err(); err == nil || !strings.Contains(err.Error(), "move its directory aside") {
+	const advice = "check that a majority of the members is ready"
+	if _, err := Open(ctx, c.config(2)); err == nil || !strings.Contains(err.Error(), advice) {
+		t.Errorf("a forgotten node starts with %v", err)
+	}
+	withoutJoin := c.config(2)
+	withoutJoin.Join, withoutJoin.BootstrapExpect = nil, 0
+	n := c.open(withoutJoin)
+	select {
+	case <-n.Done():
+	case <-time.After(time.Minute):
+		t.Fatal("a forgotten node runs on")
+	}
+	if err := n.Err(); err == nil || !strings.Contains(err.Error(), advice) {
 		t.Errorf("a forgotten node has ended with %v", err)
 	}
-	c.nodes[2] = nil
 	if err := c.disk.RemoveAll(c.config(2).Dir); err != nil {
 		t.Fatal(err)
 	}

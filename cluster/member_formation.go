@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/cluster/internal/member"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
 )
@@ -80,39 +81,43 @@ func (f *formation) run(ctx context.Context) (clusterID string, founder bool, er
 
 // try joins or founds a cluster with the nodes that were found. Its error says what it waits for.
 func (f *formation) try(found *discovery) (clusterID string, founder bool, err error) {
-	n := f.n
+	n, old := f.n, f.n.directory.superseded
 	members, doubts := found.members, found.doubts(n.config.BootstrapForce)
-	if old := n.directory.superseded; old != nil {
+	if old != nil {
 		members = slices.DeleteFunc(slices.Clone(members), func(l *link) bool {
 			return l.peer.ClusterID != old.ClusterID && !IsReplaced(old.ClusterID, l.peer.ClusterID)
 		})
 	}
-	extra := scaling{n}.isExtra(n.identity.NodeID)
-	clear := !extra && len(found.members) == 0 && len(doubts) == 0 && found.rejoining() == "" && n.directory.superseded == nil
+	sighting := member.Sighting{
+		Self: n.identity.NodeID, Expect: n.config.BootstrapExpect, Extra: n.scale().IsExtra(n.identity.NodeID), Superseded: old != nil,
+		NewNodes: found.newIDs(), Rejoining: found.rejoining() != "", Members: len(members), Doubts: len(doubts),
+	}
 	f.mu.Lock()
-	f.clear = clear
+	f.clear = sighting.MayFollow()
 	f.mu.Unlock()
-	switch {
-	case found.err != nil:
+	if found.err != nil {
 		return "", false, found.err
-	case len(members) > 0:
+	}
+	switch sighting.Next() {
+	case member.Join:
 		if clusterID, err = f.join(members); errors.Is(err, ErrNoLeader) {
 			err = found.waiting("asking to be admitted: %s has data of a cluster, which has no leader. %s", members[0].peer.NodeID, lostDisksAdvice)
 		} else if err != nil && !n.isFinal(err) {
 			err = fmt.Errorf("asking to be admitted: %w", err)
 		}
 		return clusterID, false, err
-	case n.directory.superseded != nil:
-		return "", false, found.waiting("waiting to be admitted again (%s): no member answers. %s", n.directory.superseded.Reason, lostDisksAdvice)
-	case found.rejoining() != "":
+	case member.AwaitMember:
+		return "", false, found.waiting("waiting to be admitted again (%s): no member answers. %s", old.Reason, lostDisksAdvice)
+	case member.AwaitRejoining:
 		return "", false, found.waiting("not forming a cluster, since %s has data of one and waits to be admitted again. %s", found.rejoining(), lostDisksAdvice)
-	case extra:
-		return "", false, found.waiting("waiting for a cluster to join: only the first %d replicas form one", minReplicas)
-	case len(found.newNodes)+1 < n.config.BootstrapExpect:
-	case len(doubts) > 0:
+	case member.AwaitCluster:
+		return "", false, found.waiting("waiting for a cluster to join: only the first %d replicas form one", member.MinReplicas)
+	case member.AwaitAnswers:
 		return "", false, found.waiting("not forming a cluster, since one may exist at %s: correct --join or the secret, or set --bootstrap-force", strings.Join(doubts, ", "))
-	case found.lowest() == n.identity.NodeID && f.collectPromises(found):
-		return newClusterID(), true, nil
+	case member.Found:
+		if f.collectPromises(found) {
+			return newClusterID(), true, nil
+		}
 	}
 	return "", false, found.waiting("waiting for new nodes to form a cluster: see %d of %d (%s)%s",
 		len(found.newNodes)+1, n.config.BootstrapExpect, strings.Join(found.names(), ", "), found.expectations(n.config.BootstrapExpect))
@@ -151,7 +156,7 @@ func (f *formation) join(members []*link) (clusterID string, err error) {
 	for _, l := range members {
 		if l.peer.ClusterID != members[0].peer.ClusterID {
 			return "", &refusal{text: fmt.Sprintf("%s--join names nodes of two clusters, %s (node %q) and %s (node %q): list nodes of only one",
-				otherCluster, members[0].peer.ClusterID, members[0].peer.NodeID, l.peer.ClusterID, l.peer.NodeID)}
+				member.OtherCluster, members[0].peer.ClusterID, members[0].peer.NodeID, l.peer.ClusterID, l.peer.NodeID)}
 		}
 	}
 	err = ErrNoLeader
@@ -165,19 +170,47 @@ func (f *formation) join(members []*link) (clusterID string, err error) {
 		if leader, err = f.n.dialLink(l.peer.Leader, "", dialTimeout); err != nil {
 			continue
 		}
-		go leader.run()
-		var answer []byte
-		answer, err = leader.call(rpcJoin, f.n.hello("").encode(), f.n.config.CommitTimeout)
-		leader.close()
-		if err == nil {
-			f.n.admittedAt = leader.peer.LastIndex
-			return string(answer), nil
+		if clusterID, err = f.askAdmission(leader); err == nil {
+			return clusterID, nil
 		}
 		if f.n.isFinal(err) {
 			break
 		}
 	}
 	return "", err
+}
+
+// askAdmission closes the link to the leader afterwards.
+func (f *formation) askAdmission(leader *link) (clusterID string, err error) {
+	n := f.n
+	go leader.run()
+	defer leader.close()
+	if err := f.checkReplacement(leader.peer); err != nil {
+		return "", err
+	}
+	answer, err := leader.call(rpcLogState, nil, probeTimeout) // the hello of cluster version 2 has no index
+	if err != nil {
+		return "", err
+	}
+	before, err := decodeLogState(answer)
+	if err != nil {
+		return "", err
+	}
+	n.admittedAt.Store(before.lastIndex)
+	answer, err = leader.call(rpcJoin, n.hello("").encode(), n.config.CommitTimeout)
+	return string(answer), err
+}
+
+// checkReplacement returns an error if an admission by this leader would set aside committed entries that it lacks. The
+// operator has accepted that loss for a cluster that was recovered.
+func (f *formation) checkReplacement(leader hello) error {
+	old := f.n.directory.superseded
+	if old == nil || leader.ClusterID != old.ClusterID || !leader.lacks(old.Committed) {
+		return nil
+	}
+	return fmt.Errorf("the leader %s lacks entry %d, which this node has committed, so the node keeps its files and serves nobody (%s). "+
+		"Keep the directory, since it may have acknowledged writes that no other node has. "+
+		"To join without them, start the node with another --dir: see docs/operate/recover.md#two-histories", leader.NodeID, old.Committed.Index, old.Reason)
 }
 
 // promise answers a new node that wants to found a cluster. This node promises to follow the first

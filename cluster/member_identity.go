@@ -4,6 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/internal/member"
+	"holdfast/fsm/wire"
 )
 
 // A member is a node id together with a data directory. Each side of a connection has its part in
@@ -13,16 +17,6 @@ import (
 //     meant: see verifyMember. Raft's connections go only to the process that has passed that check.
 //   - The node that accepts refuses what is certainly wrong, and says why: see checkHello. It cannot
 //     demand the directory that it has on record, because a new leader may know a later one.
-
-// A refusal that begins with one of these is final: trying again does not help. Nodes of other
-// releases compare these texts.
-const (
-	otherCluster    = "other cluster: "
-	replacedCluster = "replaced cluster: "
-	duplicateID     = "duplicate id: "
-	forgotten       = "forgotten: "
-	superseded      = "superseded: "
-)
 
 // hello returns what this node says of itself to another node. to is the id of that node, or "" while
 // it is not known.
@@ -38,8 +32,20 @@ func (n *Node) hello(to string) hello {
 		h.Term = r.CurrentTerm()
 		h.LastIndex = r.LastIndex() // after the term, so that it is not from an earlier one
 	}
+	history, _ := n.logHistory()
+	var e wire.Encoder
+	history.Encode(&e)
+	h.AdmittedAt, h.History = n.admittedAt.Load(), string(e.Buf)
 	n.describeVersions(&h)
 	return h
+}
+
+// logHistory returns the history of this node's log, and the last position that it knows to be committed.
+func (n *Node) logHistory() (epoch.History, epoch.Position) {
+	if n.raft() == nil {
+		return n.directory.history, n.directory.committed
+	}
+	return n.storage.History()
 }
 
 // checkHello returns the reason to refuse a node that has dialled this one, or nil.
@@ -54,12 +60,12 @@ func (n *Node) checkHello(h hello) error {
 		return nil // this node has dialled itself, because its address is in --join
 	case IsReplaced(h.ClusterID, mine):
 		return fmt.Errorf("%snode %q belongs to cluster %s, which \"holdfast recover\" has replaced by cluster %s. Keep the node's directory, since it may have writes that the new cluster lacks, and let the node join with another --dir",
-			replacedCluster, h.NodeID, h.ClusterID, mine)
+			member.ReplacedCluster, h.NodeID, h.ClusterID, mine)
 	case IsReplaced(mine, h.ClusterID): // the other node is right
 		return fmt.Errorf("node %q belongs to cluster %s, which yours has replaced", n.identity.NodeID, mine)
 	case h.ClusterID != "" && mine != "" && h.ClusterID != mine:
 		err := fmt.Errorf("%snode %q belongs to cluster %s, node %q to cluster %s: check --join and --dir of both",
-			otherCluster, h.NodeID, h.ClusterID, n.identity.NodeID, mine)
+			member.OtherCluster, h.NodeID, h.ClusterID, n.identity.NodeID, mine)
 		n.bus.log.Warn("a member of another cluster expects a peer at this node's address", "error", err)
 		return err
 	}
@@ -74,9 +80,9 @@ func (n *Node) checkHello(h hello) error {
 		if n.config.Replicas != nil {
 			return errReturned
 		}
-		return fmt.Errorf("%snode %q was removed from the cluster: move its directory aside to let it join again", forgotten, h.NodeID)
+		return fmt.Errorf("%snode %q was removed from the cluster: to let it join again, check that a majority of the members is ready, and then give it another --dir", member.Forgotten, h.NodeID)
 	case h.NodeID == n.identity.NodeID:
-		return fmt.Errorf("%stwo running nodes have the id %q, one of them at %s: give each its own --id (and --dir)", duplicateID, h.NodeID, n.advertised())
+		return fmt.Errorf("%stwo running nodes have the id %q, one of them at %s: give each its own --id (and --dir)", member.DuplicateID, h.NodeID, n.advertised())
 	case n.peers.otherProcessAnswers(h):
 		return errOtherProcess(h)
 	case h.ClusterID != "" && h.ClusterID == mine:
@@ -87,13 +93,13 @@ func (n *Node) checkHello(h hello) error {
 
 // errOtherProcess is for a process whose node id another one has that answers.
 func errOtherProcess(h hello) error {
-	return fmt.Errorf("%sanother running node has the id %q: give each its own --id (and --dir). If one has replaced the other, keep that one off", duplicateID, h.NodeID)
+	return fmt.Errorf("%sanother running node has the id %q: give each its own --id (and --dir). If one has replaced the other, keep that one off", member.DuplicateID, h.NodeID)
 }
 
 // checkDirectory refuses a member whose directory must not vote again. Only a leader that a quorum
 // has just confirmed knows that its record is the latest.
 func (n *Node) checkDirectory(h hello) error {
-	if err := n.witness.accepted(h); err != nil {
+	if err := n.witness.Accepted(n.claim(h)); err != nil {
 		return err
 	}
 	if !n.leader.isSelf() || n.isRecorded(&h) {
@@ -105,7 +111,7 @@ func (n *Node) checkDirectory(h hello) error {
 	if n.isRecorded(&h) {
 		return nil
 	}
-	return fmt.Errorf("%snode %q was admitted with another data directory after it last used this one", superseded, h.NodeID)
+	return fmt.Errorf("%snode %q was admitted with another data directory after it last used this one", member.Superseded, h.NodeID)
 }
 
 // confirmLeadership returns nil if a quorum still follows this node.
@@ -127,12 +133,13 @@ var errNoMember = errors.New("it is running, but has no data of this cluster and
 
 // verifyMember returns why a node that has answered under a member's id is not that member, or nil.
 // before is the member's mark from before the dial.
-func (n *Node) verifyMember(h hello, before highWater) error {
-	switch {
-	case h.ClusterID != n.clusterID():
+func (n *Node) verifyMember(h hello, before member.Mark) error {
+	if h.ClusterID != n.clusterID() {
 		return errNoMember
-	case !n.isRecorded(&h):
-		return errors.New("its data directory is not the one on record")
 	}
-	return n.witness.dialled(before, h)
+	err := n.witness.Dialled(before, n.claim(h))
+	if err == nil && !n.isRecorded(&h) {
+		err = errors.New("its data directory is not the one on record")
+	}
+	return err
 }

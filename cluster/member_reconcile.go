@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/internal/member"
 	"holdfast/cluster/status"
 	"holdfast/cluster/storage"
 	"holdfast/cluster/tick"
@@ -26,12 +27,12 @@ const (
 // reconcileMembers runs on every node, and keeps links to the members. At the leader it also does
 // the following:
 //
-//   - It promotes non-voters that have caught up, in place of dead voters: see absences.
+//   - It promotes non-voters that have caught up, in place of dead voters: see member.Absences.
 //   - It records new addresses of members, and the directories of those that have none on record.
 //   - It removes what the state keeps of former members.
 //   - It declares the cluster formed when it is complete.
 func (n *Node) reconcileMembers() {
-	r, begun, absent := n.raft(), false, absences{n, map[string]time.Time{}}
+	r, begun, absent := n.raft(), false, member.Absences{}
 	for {
 		period := memberInterval
 		if n.formed() {
@@ -53,7 +54,7 @@ func (n *Node) reconcileMembers() {
 		registered := n.machine.RegisteredNodes() // before the members: a node is a member when it registers
 		servers := n.followConfiguration()
 		if !n.leader.isSelf() || n.logHealth.IsFull() {
-			clear(absent.since)
+			clear(absent)
 			n.agentUse.reset()
 			continue
 		}
@@ -66,10 +67,9 @@ func (n *Node) reconcileMembers() {
 			}
 			n.reconcileMember(r, server, absent)
 		}
-		absent.removeReplaced(servers, voters)
+		n.removeAbsent(servers, absent)
 		n.removeDepartedState(registered, servers)
 		n.agentUse.forgetOne(n, registered)
-		n.watchWaiters()
 		if !n.formed() && voters >= n.config.BootstrapExpect {
 			n.declareFormed()
 		}
@@ -97,7 +97,7 @@ func (n *Node) followConfiguration() []raft.Server {
 	return servers
 }
 
-func (n *Node) reconcileMember(r *raft.Raft, server raft.Server, absent absences) {
+func (n *Node) reconcileMember(r *raft.Raft, server raft.Server, absent member.Absences) {
 	id := string(server.ID)
 	h, l := hello{NodeID: id, Directory: n.directory.id}, n.peers.link(id)
 	switch {
@@ -110,7 +110,7 @@ func (n *Node) reconcileMember(r *raft.Raft, server raft.Server, absent absences
 	address := n.recordOf(h)
 	what, why := "move", ""
 	if server.Suffrage != raft.Voter {
-		if what, why = status.Promote, "caught up"; l == nil || !hasCaughtUp(r, l) || !absent.makeRoom(r, id) {
+		if what, why = status.Promote, "caught up"; l == nil || !hasCaughtUp(r, l) || !n.makeRoom(r, absent, id) {
 			return
 		}
 	} else if address == server.Address {
@@ -166,7 +166,11 @@ func (n *Node) removeDepartedState(registered map[string]uint64, servers []raft.
 			continue
 		}
 		err := n.proposer.proposeAndWait(func(at fsm.Millis) []byte { return fsm.AppendDeparture(nil, at, id) })
-		n.log.Info("state of a former member removed", "member", id, "error", err)
+		if err != nil {
+			n.bus.log.Warn("state of a former member not removed", "member", id, "error", err)
+			return
+		}
+		n.log.Info("state of a former member removed", "member", id)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/internal/epoch"
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
 )
@@ -34,6 +35,8 @@ type Remains struct {
 	Superseded string
 
 	directory string
+	committed epoch.Position
+	peers     []string // bus addresses that the mark of a superseded directory has
 	recovery  *storage.Recovery
 	machine   *fsm.Machine
 }
@@ -61,7 +64,7 @@ func openRemains(config *Config) (*Remains, error) {
 	default:
 		var mark *storage.Superseded
 		if mark, err = storage.LoadSuperseded(config.storage(), id.ClusterID); mark != nil {
-			r.Superseded = mark.Reason
+			r.Superseded, r.peers = mark.Reason, mark.Members
 		}
 		if err == nil {
 			err = r.read()
@@ -101,7 +104,7 @@ func (r *Remains) Bus() string {
 // NeedsOthers reports whether the node cannot lead by itself. If it can, there is nothing to recover.
 func (r *Remains) NeedsOthers() bool {
 	voters := r.Voters()
-	return len(voters) != 1 || voters[0] != r.NodeID
+	return r.Superseded != "" || len(voters) != 1 || voters[0] != r.NodeID
 }
 
 func (r *Remains) read() error {
@@ -113,6 +116,7 @@ func (r *Remains) read() error {
 	if r.directory, err = disk.DirectoryID(""); err != nil {
 		return err
 	}
+	_, r.committed = disk.History()
 	if err := r.readSnapshot(disk.Snapshots); err != nil {
 		return err
 	}

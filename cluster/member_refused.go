@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
+	"holdfast/cluster/internal/member"
 	"holdfast/cluster/storage"
 )
 
@@ -20,15 +20,49 @@ func refusedAs(err error, prefixes ...string) *refusal {
 	return nil
 }
 
+// errOtherHistory takes the place of a refusal that does not bind this node, and of any advice in it.
+var errOtherHistory = errors.New("it refuses this node, but lacks entries that this node has committed, so it may run from an old copy of its data directory. Keep all directories")
+
+// weigh returns the refusal in a hello if it binds this node, and otherwise why it does not. The second result is not nil if
+// the refusing node's own directory is an old copy.
+func (n *Node) weigh(by hello) (refused, stale error) {
+	if by.ClusterID == "" || by.ClusterID != n.clusterID() {
+		return &refusal{by.Refusal, by}, nil
+	}
+	_, committed := n.logHistory()
+	stale = n.witness.Accepted(n.claim(by))
+	r := member.Refusal{Text: by.Refusal, Leads: by.leads(), Contains: !by.lacks(committed), Stale: stale != nil}
+	switch {
+	case r.Binds():
+		return &refusal{by.Refusal, by}, stale
+	case stale != nil:
+		return stale, stale
+	}
+	n.bus.log.Warn("refusal ignored", "peer", by.NodeID, "error", errOtherHistory)
+	return errOtherHistory, nil
+}
+
 // isFinal reports whether a refusal means that this node cannot go on as it is. A member heeds only
 // its own cluster and that cluster's successor: any stranger can turn up at a peer's address.
 func (n *Node) isFinal(err error) bool {
-	r, mine := refusedAs(err, otherCluster, replacedCluster, duplicateID, forgotten, superseded), n.clusterID()
+	r := refusedAs(err, member.OtherCluster, member.ReplacedCluster, member.DuplicateID, member.Forgotten, member.Superseded)
+	mine := n.clusterID()
 	if old := n.directory.superseded; old != nil {
 		mine = old.ClusterID
 	}
 	return r != nil && (mine == "" || r.by.ClusterID == mine || IsReplaced(mine, r.by.ClusterID))
 }
+
+// kindOf returns what the text of a refusal and its sender's role say. It is the zero value for other errors.
+func kindOf(err error) member.Refusal {
+	if r := refusedAs(err, ""); r != nil {
+		return member.Refusal{Text: r.text, Leads: r.by.leads()}
+	}
+	return member.Refusal{}
+}
+
+// refusalGap is longer than a refused node waits until it dials again.
+const refusalGap = 4 * (dialTimeout + maxRedialWait)
 
 // heedRefusal is called when a running member gets a final refusal. That ends the node only if it has
 // reached no other member since its start, except when:
@@ -42,14 +76,13 @@ func (n *Node) heedRefusal(err error) {
 		return
 	}
 	n.bus.log.Error("refused by another node", "error", err) // it asks again several times in a second
-	r := refusedAs(err, forgotten, duplicateID)
-	switch {
-	case refusedAs(err, replacedCluster, superseded) != nil:
+	switch r := kindOf(err); {
+	case r.Ends():
 		n.fail(err)
-	case r != nil && (strings.HasPrefix(r.text, forgotten) || r.by.leads()):
+	case r.Removes():
 		// An old leader, which does not know yet that it was replaced, may not know a new member.
 		// That is soon over. So refusals count only if they go on for a while.
-		if n.unwanted.lastFor(time.Now()) > 4*n.config.ElectionTimeout {
+		if n.unwanted.Note(time.Now(), refusalGap) > 4*n.config.ElectionTimeout {
 			n.fail(err)
 		}
 	case !n.reachedMember.Load() && time.Since(n.started) > time.Second:
@@ -57,38 +90,30 @@ func (n *Node) heedRefusal(err error) {
 	}
 }
 
-// supersede marks the directory if that is what a node ends for, and then returns an ErrRejoin.
+// heedVerdict is called when a node has dialled this one only to refuse it: see exclude.
+func (n *Node) heedVerdict(by hello) {
+	if by.ToBoot != n.boot || by.ClusterID == "" || by.ClusterID != n.clusterID() {
+		return
+	}
+	if err, _ := n.weigh(by); refusedAs(err, member.OldCopy, member.Outdated) != nil {
+		n.heedRefusal(err)
+	}
+}
+
+// supersede marks the directory if that is what a node ends for, and then returns an ErrRejoin. Raft must have stopped, so
+// that the mark has the last entry that the directory has committed.
 func (n *Node) supersede(failure error) error {
-	r := refusedAs(failure, superseded)
+	r := refusedAs(failure, member.Superseded)
 	if r == nil {
 		return failure
 	}
-	members := []string{r.by.Bus}
+	mark := storage.Superseded{ClusterID: n.clusterID(), Reason: r.text, Members: []string{r.by.Bus}}
 	for _, server := range n.members() {
-		members = append(members, busOf(server))
+		mark.Members = append(mark.Members, busOf(server))
 	}
-	if err := storage.Supersede(n.config.storage(), n.clusterID(), r.text, members); err != nil {
+	_, mark.Committed = n.logHistory()
+	if err := mark.Save(n.config.storage()); err != nil {
 		return fmt.Errorf("%s; mark the directory: %w", r.text, err)
 	}
 	return fmt.Errorf("%s: %w", r.text, ErrRejoin)
-}
-
-// refusals tells for how long a node has been refused without a break.
-type refusals struct {
-	mu          sync.Mutex
-	first, last time.Time
-}
-
-// refusalGap is longer than a refused node waits until it dials again.
-const refusalGap = 4 * (dialTimeout + maxRedialWait)
-
-// lastFor notes a refusal.
-func (r *refusals) lastFor(now time.Time) time.Duration {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if now.Sub(r.last) > refusalGap {
-		r.first = now
-	}
-	r.last = now
-	return now.Sub(r.first)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/internal/member"
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
 )
@@ -21,14 +22,10 @@ func testAbsentNonVoterIsRemoved(t *testing.T) {
 	if err := n.raft().AddNonvoter("gone", memberAddress("127.0.0.1:1", "d"), 0, configTimeout).Error(); err != nil {
 		t.Fatal(err)
 	}
-	for _, test := range []struct {
-		absent  time.Duration
-		voters  int
-		removed bool
-	}{{removeAfter / 2, 1, false}, {removeAfter, 0, false}, {removeAfter, 1, true}} {
-		absences{n, map[string]time.Time{"gone": time.Now().Add(-test.absent)}}.removeReplaced(n.members(), test.voters)
-		if _, member := n.member("gone"); member == test.removed {
-			t.Errorf("%+v: a member: %v", test, member)
+	for _, absent := range []time.Duration{member.RemoveAfter / 2, member.RemoveAfter} {
+		n.removeAbsent(n.members(), member.Absences{"gone": time.Now().Add(-absent)})
+		if _, isMember := n.member("gone"); isMember != (absent < member.RemoveAfter) {
+			t.Errorf("absent for %v: a member: %v", absent, isMember)
 		}
 	}
 }

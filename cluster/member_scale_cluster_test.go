@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holdfast/cluster/internal/member"
 	"holdfast/fsm"
 )
 
@@ -29,7 +30,7 @@ func newReplicaSet(t *testing.T, replicas int) *replicaSet {
 		s.bus = append(s.bus, s.newAddress())
 	}
 	s.alter = func(c *Config) {
-		c.ID, c.BootstrapExpect = fmt.Sprint("db-", slices.Index(s.bus, c.Bus)), minReplicas
+		c.ID, c.BootstrapExpect = fmt.Sprint("db-", slices.Index(s.bus, c.Bus)), member.MinReplicas
 		c.Replicas = func(context.Context) (int, error) {
 			if count := s.replicas.Load(); count >= 0 {
 				return int(count), nil

@@ -4,31 +4,24 @@ import (
 	"context"
 	"strings"
 	"testing"
+
+	"holdfast/cluster/internal/member"
 )
 
 // replicaNode returns a node of a StatefulSet that has not been opened.
 func replicaNode(id string) *Node {
-	n := &Node{config: Config{BootstrapExpect: minReplicas, Replicas: func(context.Context) (int, error) { return 7, nil }}}
+	n := &Node{config: Config{BootstrapExpect: member.MinReplicas, Replicas: func(context.Context) (int, error) { return 7, nil }}}
 	n.identity.NodeID, n.formation = id, &formation{n: n}
 	return n
 }
 
-func TestExcludedReplicas(t *testing.T) {
-	s := scaling{replicaNode("my-db-1")}
-	for _, test := range []struct {
-		replicas int
-		id       string
-		want     bool
-	}{
-		{3, "my-db-2", false}, {3, "my-db-3", true}, {5, "my-db-4", false}, {5, "my-db-10", true},
-		{0, "my-db-4", false}, {1, "my-db-4", false}, {2, "my-db-2", false}, {2, "my-db-4", false},
-		{3, "other-4", false}, {3, "my-db-04", false}, {3, "my-db-+4", false}, {3, "my-db", false}, {3, "4", false}, {3, "", false},
-	} {
-		if got := s.excludes(test.replicas, test.id); got != test.want {
-			t.Errorf("%d replicas exclude %q: got %v, want %v", test.replicas, test.id, got, test.want)
-		}
+func TestScaleNeedsOrchestrator(t *testing.T) {
+	n := replicaNode("my-db-1")
+	if !n.scale().Excludes(3, "my-db-3") {
+		t.Error("three replicas have room for a fourth node")
 	}
-	if s.n.config.Replicas = nil; s.excludes(3, "my-db-3") {
+	n.config.Replicas = nil
+	if n.scale().Excludes(3, "my-db-3") {
 		t.Error("a node without an orchestrator excludes another")
 	}
 }

@@ -28,11 +28,17 @@ type Survey struct {
 // lives, if another survivor has been recovered, or if a node answers that cannot be asked and so may be
 // either. An address that stays silent is no obstacle.
 func (r *Remains) CheckLost(ctx context.Context, s Survey) error {
-	names := slices.Clone(s.Join)
+	names := slices.Concat(s.Join, r.peers)
 	for _, server := range r.Members {
 		names = append(names, busOf(server))
 	}
 	answers, refusals := s.ask(ctx, names)
+	for _, h := range answers {
+		if h.ClusterID == r.ClusterID && h.leads() && h.lacks(r.committed) {
+			return fmt.Errorf("node %q at %s leads a history that lacks entry %d, which this node has committed. Keep this directory. "+
+				"To go on with this node's data in place of theirs, stop the running nodes first: see docs/operate/recover.md#two-histories", h.NodeID, h.Bus, r.committed.Index)
+		}
+	}
 	var alive []string
 	if r.Superseded == "" {
 		answers = append(answers, hello{NodeID: r.NodeID, ClusterID: r.ClusterID, Directory: r.directory})

@@ -13,6 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/internal/member"
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/peertls"
 	"holdfast/cluster/status"
@@ -62,15 +64,15 @@ type Node struct {
 	cluster       atomic.Pointer[string] // the cluster's id once this node is a member
 	formation     *formation
 	directory     directory
-	admittedAt    uint64 // the leader's last index before the admission; set before running
-	witness       witness
+	admittedAt    atomic.Uint64 // the leader's last index before the admission; set before running
+	witness       member.Witness
 	witnessing    sync.WaitGroup // for watchPositions, which writes to the storage
 	versions      versions
 	wasFormed     atomic.Bool // see formed
 	wasReady      atomic.Bool // see Ready
 	knowsCommits  atomic.Bool // see Committed
 	reachedMember atomic.Bool // another member has answered since the start
-	unwanted      refusals
+	unwanted      member.Streak
 	onlyLocal     sync.Once // has warned: see checkClientAddress
 	unseeded      sync.Once // has warned: see mayFollow
 	admitting     chanMutex
@@ -88,8 +90,9 @@ type Node struct {
 	transport     *transport
 	spares        spares
 	snapshots     *snapshots
-	leaderCommit  atomic.Uint64 // the commit index that a leader has sent last
-	answeredIndex atomic.Uint64 // the entry with the last writes that this node has forwarded
+	fork          atomic.Pointer[fork] // the last leader that was heard, if it was refused
+	leaderCommit  atomic.Uint64        // the commit index that a leader has sent last
+	answeredIndex atomic.Uint64        // the entry with the last writes that this node has forwarded
 
 	// The keyspace.
 	machine       *fsm.Machine
@@ -115,15 +118,17 @@ type Node struct {
 	cancel   context.CancelFunc
 	closing  chan struct{}
 	done     chan struct{}
-	failure  error // set before done is closed
+	cause    atomic.Pointer[error] // the first argument of fail
+	failure  error                 // set before done is closed
 	ending   atomic.Bool
-	failing  sync.Once
 }
 
 // directory describes the files of a node as it has found them. It does not change once the bus runs.
 type directory struct {
 	id              string              // of a node that is no member: the one that it will be admitted with
 	term, lastIndex uint64              // at the start
+	history         epoch.History       // at the start
+	committed       epoch.Position      // at the start
 	superseded      *storage.Superseded // not nil: the node has to be admitted again
 }
 
@@ -284,10 +289,9 @@ func (n *Node) Err() error { return n.failure }
 
 // fail ends the node for a reason that the operator has to know.
 func (n *Node) fail(err error) {
-	n.failing.Do(func() {
-		n.failure = n.supersede(err)
+	if n.cause.CompareAndSwap(nil, &err) {
 		go n.Close()
-	})
+	}
 }
 
 func (n *Node) isClosing() bool {
@@ -312,7 +316,7 @@ func (n *Node) Close() error {
 
 func (n *Node) end() {
 	n.outbox.Close()
-	if n.raft() != nil && n.failure == nil {
+	if n.raft() != nil && n.cause.Load() == nil {
 		n.drain()
 		scaling{n}.leave()
 	}
@@ -336,7 +340,14 @@ func (n *Node) end() {
 		n.transport.Close()
 		n.spares.close()
 	}
-	if n.witnessing.Wait(); n.storage != nil {
+	n.witnessing.Wait()
+	if n.raft() != nil {
+		n.savePositions()
+	}
+	if cause := n.cause.Load(); cause != nil {
+		n.failure = n.supersede(*cause)
+	}
+	if n.storage != nil {
 		if err := n.storage.Close(); err != nil {
 			n.log.Warn("close storage", "error", err)
 		}

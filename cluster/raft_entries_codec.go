@@ -26,6 +26,9 @@ func appendEntriesRequest(buf []byte, r *raft.AppendEntriesRequest) []byte {
 		e.Uint(uint64(entry.AppendedAt.Unix()))
 		e.Uint(uint64(entry.AppendedAt.Nanosecond()))
 	}
+	if isOffer(r.Leader) { // last, where earlier releases ignore it
+		e.Bytes(r.Leader)
+	}
 	return e.Buf
 }
 
@@ -40,6 +43,9 @@ func decodeEntriesRequest(payload []byte) (*raft.AppendEntriesRequest, error) {
 			Index: d.Uint(), Term: d.Uint(), Type: raft.LogType(d.Byte()), Data: copyBytes(&d), Extensions: copyBytes(&d),
 			AppendedAt: time.Unix(int64(d.Uint()), int64(d.Uint())).UTC(),
 		})
+	}
+	if d.Left() > 0 {
+		r.Leader = copyBytes(&d)
 	}
 	return r, d.Err
 }

@@ -10,6 +10,7 @@ import (
 // filterRPCs passes requests of other nodes on to raft. Some are changed, delayed or answered here,
 // because hashicorp/raft mishandles them:
 //
+//   - a leader that lacks committed entries: raft would overwrite them (checkLeader);
 //   - a commit index beyond the entries of the request: raft would apply entries that were never
 //     committed (boundCommit);
 //   - a commit index far ahead of what is applied: raft would answer nothing meanwhile
@@ -36,6 +37,10 @@ func (n *Node) filterRPCs(from, direct <-chan raft.RPC, to chan<- raft.RPC) {
 		// from now on did not exist when the request was sent.
 		if err := n.storage.WaitDurable(math.MaxUint64); err != nil {
 			n.refuseRPC(rpc, err)
+			continue
+		}
+		if err := n.checkLeader(rpc.Command); err != nil {
+			respondWithError(rpc, err)
 			continue
 		}
 		switch request := rpc.Command.(type) {
@@ -73,6 +78,10 @@ func (n *Node) filterRPCs(from, direct <-chan raft.RPC, to chan<- raft.RPC) {
 
 func (n *Node) refuseRPC(rpc raft.RPC, err error) {
 	n.log.Error("rejected a peer's Raft RPC", "error", err)
+	respondWithError(rpc, err)
+}
+
+func respondWithError(rpc raft.RPC, err error) {
 	if rpc.Reader != nil {
 		io.Copy(io.Discard, rpc.Reader) // the next request follows on the same connection
 	}
@@ -100,6 +109,11 @@ func (n *Node) install(rpc raft.RPC, to chan<- raft.RPC) {
 	}
 	select {
 	case response := <-installed:
+		if result, ok := response.Response.(*raft.InstallSnapshotResponse); ok && result.Success {
+			request := rpc.Command.(*raft.InstallSnapshotRequest)
+			history, _ := offered(request.Leader)
+			n.storage.Installed(request.LastLogIndex, history)
+		}
 		answer <- response
 	case <-n.closing:
 	}

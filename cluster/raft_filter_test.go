@@ -145,7 +145,7 @@ func testUncommittedSuffix(t *testing.T) {
 	// The follower gets three entries that are not in the leader's own log.
 	request := &raft.AppendEntriesRequest{PrevLogEntry: index, PrevLogTerm: before.Term, LeaderCommitIndex: index}
 	for k := range uint64(3) {
-		request.Entries = append(request.Entries, &raft.Log{Index: index + 1 + k, Term: term, Type: raft.LogNoop})
+		request.Entries = append(request.Entries, &raft.Log{Index: index + 1 + k, Term: term, Type: raft.LogBarrier})
 	}
 	send(request)
 	// The leader sends some of them again, with a commit index beyond all of them.
@@ -183,10 +183,11 @@ func testStaleSuffixBehindSnapshot(t *testing.T) {
 			t.Helper()
 			request := &raft.AppendEntriesRequest{RPCHeader: header(from), Term: term, PrevLogEntry: after, PrevLogTerm: snapshot.LastLogTerm}
 			for i := after + 1; i <= upTo; i++ {
-				request.Entries = append(request.Entries, &raft.Log{Index: i, Term: term, Type: raft.LogNoop})
+				request.Entries = append(request.Entries, &raft.Log{Index: i, Term: term, Type: raft.LogBarrier})
 			}
 			var response raft.AppendEntriesResponse
-			if err := leader.transport.AppendEntries(id, address, request, &response); err != nil || !response.Success {
+			// Without a history, which would not fit these entries.
+			if err := leader.transport.NetworkTransport.AppendEntries(id, address, request, &response); err != nil || !response.Success {
 				t.Fatalf("with entries after %d, where the snapshot ends at %d, the follower answers %+v, %v", after, end, response, err)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/internal/member"
 	"holdfast/cluster/storage"
 )
 
@@ -37,9 +38,17 @@ func (n *Node) openDirectory() (err error) {
 	if d.id, err = n.storage.DirectoryID(d.id); err != nil {
 		return err
 	}
-	if err := n.storage.LoadPeers(&n.witness.marks); err != nil {
+	var marks map[string]member.Mark
+	if err := n.storage.LoadPeers(&marks); err != nil {
 		n.log.Warn("log positions of the other members ignored; an old copy of one of them may go unnoticed", "error", err)
 	}
+	n.witness.Load(marks)
+	admittedAt, err := n.storage.AdmittedAt(0)
+	if err != nil {
+		return err
+	}
+	n.admittedAt.Store(admittedAt)
+	d.history, d.committed = n.storage.History()
 	d.term, d.lastIndex, err = n.storage.Position()
 	return err
 }
@@ -79,7 +88,11 @@ func (n *Node) createDirectory() (err error) {
 		if err := old.SetAside(c, n.identity); err != nil {
 			return fmt.Errorf("set the superseded files aside: %w", err)
 		}
-		n.log.Warn("superseded files set aside; remove them once this node is ready", "dir", filepath.Join(c.Dir, old.Aside))
+		advice := "remove them once this node is ready"
+		if old.ClusterID != n.clusterID() {
+			advice = "keep them, since they may have writes that the recovered cluster lacks"
+		}
+		n.log.Warn("superseded files set aside; "+advice, "dir", filepath.Join(c.Dir, old.Aside))
 	}
 	// Files of an earlier try, which ended in a crash, have never been part of a cluster.
 	if err := c.FS.RemoveAll(filepath.Join(c.Dir, storage.RaftDir)); err != nil {
@@ -88,17 +101,20 @@ func (n *Node) createDirectory() (err error) {
 	if n.storage, err = storage.Open(c, n.clusterID(), true, &n.logHealth); err != nil {
 		return err
 	}
-	_, err = n.storage.DirectoryID(n.directory.id)
+	if _, err = n.storage.DirectoryID(n.directory.id); err != nil {
+		return err
+	}
+	_, err = n.storage.AdmittedAt(n.admittedAt.Load())
 	return err
 }
 
 // preflight asks the nodes in --join whether this one may be a member, before its raft takes part in
 // elections. A refusal counts unless another member accepts this node; one that says that the cluster
-// was replaced or the directory superseded always does.
+// was replaced, the directory superseded or the node removed always does: that member may be as stale as this one.
 func (n *Node) preflight(ctx context.Context) error {
 	found := n.formation.discover(ctx, n.config.Join)
 	defer found.close()
-	if len(found.members) == 0 || refusedAs(found.err, replacedCluster, superseded) != nil {
+	if len(found.members) == 0 || isDecisive(found.err) {
 		return found.err
 	}
 	return nil
@@ -112,6 +128,7 @@ func (n *Node) startRaft(founder bool, first *seed) error {
 		r := n.raft()
 		return r != nil && r.State() == raft.Leader
 	})
+	disk.TrackCommit(n.commitIndex)
 	n.quarantine.load(disk)
 
 	n.transport = n.newTransport()
@@ -123,13 +140,10 @@ func (n *Node) startRaft(founder bool, first *seed) error {
 		}
 	}
 	_, last, err := disk.Position()
-	if err == nil {
-		n.admittedAt, err = disk.AdmittedAt(n.admittedAt)
-	}
 	if err != nil {
 		return err
 	}
-	if last < n.admittedAt {
+	if last < n.admittedAt.Load() {
 		config.HeartbeatTimeout, config.ElectionTimeout = never, never
 	}
 	if err := n.recordMembership(); err != nil {
@@ -188,6 +202,7 @@ func (n *Node) startRoutines(r *raft.Raft) {
 	go n.sender.run()
 	go n.reaper.run()
 	go n.reconcileMembers()
+	go n.watchWaiters()
 	go scaling{n}.run()
 	go n.snapshots.run()
 	go n.watchDigests(r)
@@ -212,7 +227,7 @@ func (n *Node) newTransport() *transport {
 	})
 	return &transport{
 		NetworkTransport: network, direct: make(chan raft.RPC), requests: make(chan raft.RPC), closing: n.closing,
-		routine: n.isRoutine, unfit: n.logHealth.Unfit, await: n.awaitNode, storage: n.storage,
+		check: n.checkLeader, routine: n.isRoutine, unfit: n.logHealth.Unfit, await: n.awaitNode, storage: n.storage,
 		pacing: newPacing(), idling: &idling{n: n}, commitIndex: n.commitIndex, appendEntries: n.appendEntries, process: n.memberProcess, witness: &n.witness,
 	}
 }

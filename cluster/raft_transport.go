@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/internal/member"
 	"holdfast/cluster/storage"
 )
 
@@ -19,6 +20,7 @@ const maxPooled = 3
 //
 //   - Only the answers of a member's verified process count: see memberProcess.
 //   - Requests of other nodes go through filterRPCs.
+//   - A leader's first requests carry the history of its log: see offer.
 //   - A vote is asked for again if the connection was dead. The transport keeps idle connections,
 //     and notices only when it uses one that the process at the other end is gone. Raft asks each
 //     voter once, so an election right after a restart of the voter would be lost.
@@ -35,6 +37,7 @@ type transport struct {
 	*raft.NetworkTransport
 	direct   chan raft.RPC     // from acceptEntries and timeoutNow to filterRPCs
 	requests chan raft.RPC     // from filterRPCs to raft
+	check    func(any) error   // see checkLeader
 	routine  func(uint64) bool // see isRoutine
 	closing  <-chan struct{}
 	unfit    func() error // returns why this node should not lead, nil if it may
@@ -42,7 +45,7 @@ type transport struct {
 	storage  *storage.Storage
 
 	process func(id string) (*process, error)
-	witness *witness
+	witness *member.Witness
 
 	pacing        *pacing
 	idling        *idling
@@ -57,6 +60,10 @@ func (t *transport) Consumer() <-chan raft.RPC { return t.requests }
 // wait for the main goroutine: see isRoutine.
 func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
+		if err := t.check(rpc.Command); err != nil {
+			rpc.Respond(nil, err)
+			return
+		}
 		if heartbeat, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.routine(heartbeat.Term) {
 			handle(rpc)
 			return
@@ -74,19 +81,19 @@ func (t *transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 
 // call makes a request to a member, and returns the process that has answered it. The answer does not
 // count if another process has taken its place meanwhile.
-func (t *transport) call(id raft.ServerID, request func() error) (*process, error) {
+func (t *transport) call(id raft.ServerID, request func(*process) error) (*process, error) {
 	process, err := t.process(string(id))
 	if err != nil {
 		return nil, err
 	}
-	if err := request(); err != nil {
+	if err := request(process); err != nil {
 		return nil, err
 	}
 	return process, process.current.Err()
 }
 
 func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	_, err := t.call(id, func() error {
+	_, err := t.call(id, func(*process) error {
 		return retry(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
 	})
 	return checkTerm(err, resp.Term)
@@ -96,7 +103,7 @@ func (t *transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, 
 	if err := t.unfit(); err != nil {
 		return err // without pre-votes raft does not stand for election
 	}
-	_, err := t.call(id, func() error {
+	_, err := t.call(id, func(*process) error {
 		return retry(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
 	})
 	return checkTerm(err, resp.Term)
@@ -107,12 +114,7 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	if args.Entries, err = t.storage.WithData(args.Entries, maxRequestBytes); err != nil {
 		return err
 	}
-	send := func() error {
-		if sent, err := t.appendEntries(string(id), args, resp); sent {
-			return err
-		}
-		return t.NetworkTransport.AppendEntries(id, target, args, resp)
-	}
+	send := func(to *process) error { return t.sendEntries(id, target, to, *args, resp) }
 	idle, isHeartbeat := t.idling.upToDate(string(id), args), args.PrevLogEntry == 0 && len(args.Entries) == 0
 	if isHeartbeat {
 		t.idling.alignHeartbeat(string(id))
@@ -128,10 +130,26 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		t.pacing.endDelays()
 		t.await(string(id))
 	} else if resp.Success {
-		t.witness.saw(&process.hello, args.Term, args.PrevLogEntry+uint64(len(args.Entries)), 0)
+		t.witness.Saw(process.NodeID, process.Directory, member.Progress{Term: args.Term, Acked: args.PrevLogEntry + uint64(len(args.Entries))})
 		t.pacing.delay(string(id), args.Entries, t.commitIndex())
 	}
 	return checkTerm(err, resp.Term)
+}
+
+// sendEntries adds the log's history to a request, unless the process has accepted that in this term.
+func (t *transport) sendEntries(id raft.ServerID, target raft.ServerAddress, to *process, args raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	complete := false
+	if to.follows.Load() != args.Term {
+		args.Leader, complete = offer(t.storage, args.Term)
+	}
+	sent, err := t.appendEntries(string(id), &args, resp)
+	if !sent {
+		err = t.NetworkTransport.AppendEntries(id, target, &args, resp)
+	}
+	if err == nil && resp.Success && complete {
+		to.follows.Store(args.Term)
+	}
+	return err
 }
 
 // maxRequestBytes is how long the entries of one request may be together. Raft sends up to 64 entries, and each may have
@@ -178,7 +196,8 @@ func (n *Node) awaitNode(id string) {
 }
 
 func (t *transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	_, err := t.call(id, func() error { return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data) })
+	args.Leader, _ = offer(t.storage, args.Term)
+	_, err := t.call(id, func(*process) error { return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data) })
 	return checkTerm(err, resp.Term)
 }
 

@@ -58,10 +58,7 @@ func (n *Node) checkReady() error {
 		others, _ := n.otherVoters()
 		return fmt.Errorf("%w: it has %d voters, and --bootstrap-expect of its leader decides how many it needs (%d here)", errForming, len(others)+1, n.config.BootstrapExpect)
 	}
-	if n.quarantine.on() {
-		return errDiverged
-	}
-	if err := n.logHealth.Unfit(); err != nil {
+	if err := n.unfit(); err != nil {
 		return err
 	}
 	if !n.outbox.Registered() {

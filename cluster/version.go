@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/cluster/internal/member"
 	"holdfast/cluster/storage"
 	"holdfast/cluster/tick"
 	"holdfast/fsm"
@@ -94,7 +95,7 @@ func (n *Node) checkVersion(h hello) error {
 	}
 	if reached := n.reachedVersion(); h.supports() < reached {
 		return fmt.Errorf("%sthe cluster runs cluster version %d, and the binary of node %q supports up to %d: start a newer release on the same data directory",
-			otherCluster, reached, h.NodeID, h.supports())
+			member.OtherCluster, reached, h.NodeID, h.supports())
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holdfast/cluster/internal/member"
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
 )
@@ -74,7 +75,7 @@ func testVersionRisesWhenAllMembersAllowNoRace(t *testing.T) {
 		}
 	}
 	c.start(0) // alone, it applies nothing
-	if err := c.nodes[0].checkVersion(released); err == nil || refusedAs(&refusal{text: err.Error()}, otherCluster) == nil {
+	if err := c.nodes[0].checkVersion(released); err == nil || refusedAs(&refusal{text: err.Error()}, member.OtherCluster) == nil {
 		t.Errorf("a node of version 2 gets %v, want a final refusal", err)
 	}
 }

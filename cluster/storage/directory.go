@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"path/filepath"
+
+	"holdfast/cluster/internal/epoch"
 )
 
 // The records of this file are not keys of the stable store, because the release of format 2 calls
@@ -16,6 +18,7 @@ const (
 	directoryFile  = "directory"  // in RaftDir, so that it shares the fate of the log and the vote
 	admittedFile   = "admitted"   // in RaftDir
 	peersFile      = "peers"      // in RaftDir
+	committedFile  = "committed"  // in RaftDir
 	supersededFile = "superseded" // in the data directory, so that it outlives the move of RaftDir
 )
 
@@ -81,11 +84,20 @@ type Superseded struct {
 	Reason    string
 	Members   []string // bus addresses at which to ask for admission
 	Aside     string   // the subdirectory that the files move to
+
+	// Committed is the last entry that the files are known to have committed. No leader that lacks it may replace them.
+	Committed epoch.Position `json:",omitzero"`
 }
 
-// Supersede marks the directory of a member.
+// Supersede marks the directory of a member, without a committed position.
 func Supersede(c Config, clusterID, reason string, members []string) error {
-	return writeRecord(c.FS, filepath.Join(c.Dir, supersededFile), Superseded{clusterID, reason, members, "superseded-" + NewDirectoryID()[:8]})
+	return Superseded{ClusterID: clusterID, Reason: reason, Members: members}.Save(c)
+}
+
+// Save marks the directory of a member. It chooses Aside.
+func (s Superseded) Save(c Config) error {
+	s.Aside = "superseded-" + NewDirectoryID()[:8]
+	return writeRecord(c.FS, filepath.Join(c.Dir, supersededFile), s)
 }
 
 // LoadSuperseded returns the mark of Supersede, or nil if the directory has none for this cluster.

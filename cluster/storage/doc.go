@@ -16,6 +16,8 @@
 //	log_rotation.go      completes a segment rotation that a crash interrupted
 //	log_tail.go          the last segment; releases its memory when it is full
 //	log_cache.go         caches the newest entries
+//	log_committed.go     refuses to lose a committed entry, and compares a leader's history with its own
+//	log_history.go       keeps that history and the committed index across restarts
 //	log_late_sync.go     the leader's fsync, in parallel with replication
 //	log_watched.go       times writes, and stops the node when the log cannot continue
 //	log_bolt.go          migrates the Bolt log of format 1

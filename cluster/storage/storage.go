@@ -56,6 +56,9 @@ type Storage struct {
 	probing  chan struct{} // a mutex: Probe holds it while it waits for the disk, Close never releases it
 	closers  []io.Closer
 
+	committed      *committedLog
+	savedCommitted uint64 // the last index in committedFile
+
 	snapshotDamaged   atomic.Bool // a snapshot could not be read, and none has been taken since
 	snapshotHadNoRoom atomic.Bool // the disk had no room for a snapshot, and has not been probed since
 }
@@ -114,7 +117,12 @@ func (s *Storage) open(c Config, clusterID string, fresh bool) (err error) {
 	if err := s.dropBoltLog(c); err != nil {
 		return err
 	}
-	s.Log = newCachedLog(&watchedLog{LogStore: log, health: s.health, late: s.late, sizes: &s.sizes, segments: s.segments})
+	watched := &watchedLog{LogStore: log, health: s.health, late: s.late, sizes: &s.sizes, segments: s.segments}
+	s.committed = &committedLog{LogStore: watched, snapshots: s.Snapshots}
+	if err := s.loadHistory(c.Logger); err != nil {
+		return err
+	}
+	s.Log = newCachedLog(s.committed)
 	return s.watchFiles(c)
 }
 

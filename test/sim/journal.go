@@ -20,6 +20,7 @@ type journal struct {
 
 	mayRejoin     func(node string) bool
 	latestVersion atomic.Bool // the cluster has committed it
+	mayFork       atomic.Bool // old copies may hold a term again
 
 	mu    sync.Mutex
 	lines []string
@@ -60,7 +61,7 @@ func (j *journal) lead(term, leader string) {
 	before, known := j.terms[term]
 	j.terms[term] = leader
 	j.mu.Unlock()
-	if known && before != leader {
+	if known && before != leader && !j.mayFork.Load() {
 		j.find("%s and %s lead in term %s", before, leader, term)
 	}
 }
@@ -91,7 +92,8 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 		h.journal.latestVersion.Store(true)
 	}
 	h.journal.add(h.node, b.String())
-	if strings.HasPrefix(r.Message, "states differ") || strings.Contains(r.Message, "rejoining as a new node") && !h.journal.mayRejoin(h.node) {
+	unexplainedFork := r.Message == "two histories" && !h.journal.mayFork.Load()
+	if unexplainedFork || strings.HasPrefix(r.Message, "states differ") || strings.Contains(r.Message, "rejoining as a new node") && !h.journal.mayRejoin(h.node) {
 		h.journal.find("%s: %s", h.node, b.String())
 	}
 	return nil

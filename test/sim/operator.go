@@ -254,10 +254,16 @@ func (w *world) noteVersion() {
 	}
 }
 
+// isSetBack reports whether a host runs from an old copy of its disk, so that the others may turn it away.
+func (w *world) isSetBack(name string) bool {
+	_, ok := w.setBack.Load(name)
+	return ok
+}
+
 // mayRejoin reports whether a node has a reason to give up its directory.
 func (w *world) mayRejoin(id string) bool {
 	name, _, _ := strings.Cut(id, "-")
-	if h := w.displaced.Load(); h != nil && h.name == name {
+	if h := w.displaced.Load(); h != nil && h.name == name || w.isSetBack(name) {
 		return true
 	}
 	return slices.ContainsFunc(w.hosts, func(h *host) bool { return h.name == name && h.damaged.Load() })

@@ -4,6 +4,7 @@
 //   - sim_test.go: TestSim breaks clusters at random. Begin there.
 //   - faults.go, damage.go: how each fault of package faults is done here
 //   - operator.go: the faults that people, orchestrators and DHCP make
+//   - setback_test.go: any nodes return to any earlier state, up to a majority
 //   - world.go: the simulated cluster: hosts, processes, clocks, findings
 //   - agents.go: agents, and how they reach the nodes
 //   - neighbours*_test.go: whole agents with badly behaved clients, which must not disturb the others
@@ -64,6 +65,7 @@ type world struct {
 	mistyped  bool     // a node runs with wrong flags
 	undo      []func() // see atMend
 	displaced atomic.Pointer[host]
+	setBack   sync.Map    // of the names of hosts that run from an old copy
 	recorded  atomic.Bool // the cluster has recorded the directories of its members
 
 	mu       sync.Mutex
@@ -219,7 +221,7 @@ func (h *host) run() {
 		if err != nil {
 			if said := err.Error(); h.damaged.Load() {
 				h.refused.Store(&said)
-			} else if !p.dead.Load() && !p.setup.refused {
+			} else if !p.dead.Load() && !p.setup.refused && !h.world.isSetBack(h.name) {
 				h.world.find("%s does not start: %v", h.name, err)
 			}
 			return
@@ -233,6 +235,8 @@ func (h *host) run() {
 				defer h.restart(p) // the journal checks that a rejoin has a reason
 			} else if errors.Is(err, syscall.ENOSPC) && p.disk.Full.Load() {
 				p.die(false) // a new member has no room for its log
+			} else if h.world.isSetBack(h.name) {
+				p.die(false) // it may have been removed since
 			} else if err != nil && !p.dead.Load() {
 				h.world.find("%s has ended by itself: %v", h.name, err)
 			}

@@ -1,0 +1,93 @@
+package cluster
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/storage"
+	"holdfast/fsm/wire"
+)
+
+// A follower gets requests of a leader that lacks its last write. It follows that leader in no way, says
+// why, and keeps the write until it hears a leader that has it.
+func TestLeaderOfAnotherHistory(t *testing.T) {
+	type sent struct {
+		last    raft.Log // the follower's last entry, which it has committed
+		history epoch.History
+		term    uint64 // later than the follower's
+	}
+	offer := func(h epoch.History) []byte {
+		e := wire.Encoder{Buf: []byte(offerPrefix)}
+		h.Encode(&e)
+		return e.Buf
+	}
+	for name, request := range map[string]func(sent) any{
+		"its history has another epoch": func(s sent) any {
+			h := s.history.EndAt(s.last.Index - 1).Begin(epoch.Epoch{Term: s.term, First: s.last.Index, Stamp: 1})
+			return &raft.AppendEntriesRequest{Term: s.term, Leader: offer(h)}
+		},
+		"its history has the same numbers": func(s sent) any {
+			e := s.history.Current()
+			e.Stamp++
+			return &raft.AppendEntriesRequest{Term: s.last.Term, Leader: offer(s.history.EndAt(e.First - 1).Begin(e))}
+		},
+		"an earlier release replaces the entry": func(s sent) any {
+			other := &raft.Log{Index: s.last.Index, Term: s.term, Type: raft.LogNoop}
+			return &raft.AppendEntriesRequest{Term: s.term, PrevLogEntry: other.Index - 1, PrevLogTerm: s.last.Term, Entries: []*raft.Log{other}}
+		},
+		"a resumed leader writes the entry again": func(s sent) any {
+			other := &raft.Log{Index: s.last.Index, Term: s.last.Term, Type: raft.LogBarrier, AppendedAt: time.Now()}
+			return &raft.AppendEntriesRequest{Term: other.Term, PrevLogEntry: other.Index - 1, PrevLogTerm: other.Term, Entries: []*raft.Log{other}}
+		},
+		"an earlier release sends a snapshot": func(s sent) any {
+			members := raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: "n1"}}}
+			return &raft.InstallSnapshotRequest{Term: s.term, LastLogIndex: s.last.Index, LastLogTerm: s.term,
+				SnapshotVersion: raft.SnapshotVersionMax, Configuration: raft.EncodeConfiguration(members)}
+		},
+	} {
+		inBubble(t, name, func(t *testing.T) {
+			c := newCluster(t, 3, func(config *Config) { config.DigestInterval = 0 })
+			c.lead(0)
+			c.write(0, "SET k v")
+			c.same()
+			n, from := c.nodes[2], header(c.nodes[0])
+			c.lan.SetHeld("10.0.0.3", true)
+			s := sent{term: n.raft().CurrentTerm() + 5}
+			s.history, _ = n.storage.History()
+			if err := n.storage.Log.GetLog(n.raft().CommitIndex(), &s.last); err != nil {
+				t.Fatal(err)
+			}
+			ask := func(command any) error {
+				answers := make(chan raft.RPCResponse, 1)
+				n.transport.direct <- raft.RPC{Command: command, RespChan: answers, Reader: io.MultiReader()}
+				return (<-answers).Error
+			}
+			command, heartbeat := request(s), &raft.AppendEntriesRequest{RPCHeader: from}
+			switch r := command.(type) {
+			case *raft.AppendEntriesRequest:
+				r.RPCHeader, heartbeat.Term = from, r.Term
+			case *raft.InstallSnapshotRequest:
+				r.RPCHeader, heartbeat.Term = from, r.Term
+			}
+			for _, err := range []error{ask(command), ask(heartbeat), n.Ready()} {
+				if !errors.Is(err, storage.ErrCommitted) || !strings.Contains(err.Error(), "Keep every directory") {
+					t.Errorf("got %v, want a refusal with advice", err)
+				}
+			}
+			if leader := n.knownLeader(n.raft()).leader; leader != "" || n.raft().CurrentTerm() != s.last.Term {
+				t.Errorf("it follows %q in term %d", leader, n.raft().CurrentTerm())
+			}
+			c.lan.SetHeld("10.0.0.3", false)
+			c.eventually(func() error { return c.nodes[1].Lead(t.Context()) })
+			c.write(1, "SET k w")
+			c.ready()
+			c.same()
+		})
+	}
+}

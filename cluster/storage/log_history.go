@@ -1,0 +1,73 @@
+package storage
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"path/filepath"
+	"sort"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/epoch"
+)
+
+// SaveCommitted durably stores the history up to the last committed entry, if that has moved. Raft forgets its commit index
+// at a restart, and a snapshot forgets the epochs. It must not run concurrently with itself.
+func (s *Storage) SaveCommitted() error {
+	h, committed := s.History()
+	if committed.Index == s.savedCommitted {
+		return nil
+	}
+	if err := writeRecord(s.fs, filepath.Join(s.dir, committedFile), h.EndAt(committed.Index)); err != nil {
+		return err
+	}
+	s.savedCommitted = committed.Index
+	return nil
+}
+
+// loadHistory continues what SaveCommitted has stored with the epochs in the log.
+func (s *Storage) loadHistory(log *slog.Logger) error {
+	l := s.committed
+	first, firstErr := l.FirstIndex()
+	last, lastErr := l.LastIndex()
+	snapshot, err := newestSnapshot(s.Snapshots)
+	if err := errors.Join(firstErr, lastErr, err); err != nil {
+		return err
+	}
+	if last == 0 {
+		first, last = snapshot.Index+1, snapshot.Index
+	}
+	var h epoch.History
+	if err := readRecord(s.fs, filepath.Join(s.dir, committedFile), &h); isDamage(err) {
+		log.Warn("record of the committed entries ignored", "error", withoutAdvice(err))
+	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	s.savedCommitted = h.Last
+	h = h.EndAt(min(h.Last, last))
+	l.floor = max(h.Last, snapshot.Index)
+	if h.Last+1 < first { // snapshots have replaced the entries in between, and an epoch may have begun there
+		if h.Current().Term != snapshot.Term {
+			h.Epochs = nil
+		}
+		h.Last = first - 1
+	}
+	l.history, err = scanEpochs(l, h, last)
+	return err
+}
+
+// scanEpochs extends a history to the last entry of a log. It reads few entries, because terms only grow.
+func scanEpochs(log raft.LogStore, h epoch.History, last uint64) (_ epoch.History, err error) {
+	read := func(index uint64) (entry raft.Log) {
+		err = errors.Join(err, log.GetLog(index, &entry))
+		return entry
+	}
+	for h.Last < last && err == nil {
+		first := read(h.Last + 1)
+		h = withEntry(h, &first)
+		rest := sort.Search(int(last-h.Last), func(i int) bool { return read(first.Index+1+uint64(i)).Term > first.Term })
+		h.Last += uint64(rest)
+	}
+	return h, err
+}

@@ -1,0 +1,409 @@
+package sim
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster"
+	"holdfast/cluster/storage"
+	"holdfast/fsm"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
+	"holdfast/test/kit/virtual"
+)
+
+// TestSetBack lets clusters grow, upgrade and replace nodes, and then returns any hosts to any earlier state of their disks
+// and settings. The other hosts, the keepers, have a later write. They may be away meanwhile, so that the copies can elect
+// a leader and acknowledge writes of their own.
+//
+//   - No keeper ever serves a state without the write, ends, or gives up its directory.
+//   - No copy serves one once a keeper that knows its id has reached it. If it knows a keeper that runs, it never does.
+//   - The directories of both sides keep what they have acknowledged.
+//   - If the keepers are a majority, they go on.
+//
+// HOLDFAST_SETBACKS is the number of clusters, and HOLDFAST_SEED repeats one.
+func TestSetBack(t *testing.T) {
+	dice := rand.New(rand.NewPCG(need.Seed(t), 0))
+	count := harness.Setting(t, "HOLDFAST_SETBACKS", need.Count(12, 200), parseCount)
+	if testing.Short() {
+		count = 2
+	}
+	seeds := make([]uint64, count)
+	for i := range seeds {
+		seeds[i] = dice.Uint64() >> 1
+	}
+	if os.Getenv("HOLDFAST_SEED") != "" {
+		seeds = []uint64{harness.Seed(t)}
+	}
+	for _, seed := range seeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			withStory(t, seed, 3+2*int(seed%4/3), func(s *story) {
+				s.live()
+				s.setBack(s.pickCopies(), absences[s.dice.IntN(len(absences))])
+			})
+		})
+	}
+}
+
+func parseCount(text string) (count int, err error) {
+	_, err = fmt.Sscan(text, &count)
+	return count, err
+}
+
+// The VM of a cluster's first node returns to when it was alone, and takes the two others for strangers.
+func TestLoneCopyEvictsNobody(t *testing.T) {
+	for _, away := range absences {
+		withStory(t, 1, 3, func(s *story) {
+			s.begin(true, false)
+			s.grow()
+			s.setBack([]moment{s.past[0]}, away)
+		})
+	}
+}
+
+// Two VMs return to before the upgrade that gave their directories identities.
+func TestCopiesFromBeforeUpgrade(t *testing.T) {
+	for _, away := range absences {
+		withStory(t, 1, 3, func(s *story) {
+			s.begin(false, true)
+			s.upgrade()
+			s.setBack(s.past[:2], away)
+		})
+	}
+}
+
+// story is the life of a cluster, with a snapshot of each VM after each step.
+type story struct {
+	*world
+	t       *testing.T
+	dice    *rand.Rand
+	running []*host
+	old     bool // the cluster is at the version that records no directories
+	past    []moment
+	knows   map[*host]map[string]bool // the ids that a host's present directory has met
+}
+
+// moment is a snapshot of a VM.
+type moment struct {
+	host  *host
+	disk  *virtual.Disk
+	setup setup
+	alone bool
+}
+
+func withStory(t *testing.T, seed uint64, nodes int, tell func(*story)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(seed, nodes, bugs{})
+		defer func() {
+			w.close()
+			for _, text := range w.found() {
+				t.Errorf("HOLDFAST_SEED=%d: %s", seed, text)
+			}
+			if t.Failed() {
+				kept, err := w.keep("")
+				t.Logf("the log is kept in %s (%v)", kept, err)
+			}
+		}()
+		tell(&story{world: w, t: t, dice: w.dice(2), knows: map[*host]map[string]bool{}})
+	})
+}
+
+// restart starts a host with the settings of the present.
+func (s *story) restart(h *host) {
+	alone, old := len(s.running) == 1, s.old
+	h.stop()
+	h.change(func(setup *setup) {
+		setup.wrong = func(c *cluster.Config) {
+			if alone {
+				c.Join, c.BootstrapExpect = nil, 0
+			}
+			if old {
+				c.MaxClusterVersion = int(fsm.Version2)
+			}
+		}
+	})
+	h.run()
+}
+
+func (s *story) begin(alone, old bool) {
+	s.running, s.old = s.hosts, old
+	if alone {
+		s.running = s.hosts[:1]
+	}
+	for _, h := range s.running {
+		s.restart(h)
+	}
+	s.settle()
+}
+
+// settle ends a step with a write, and with a snapshot of each VM.
+func (s *story) settle() {
+	if len(s.running) > 1 {
+		s.mustBeReady(s.t)
+	}
+	s.set(s.t, s.running[0], "old")
+	time.Sleep(2 * time.Second) // the nodes ask each other once a second how far they have come
+	for _, h := range s.running {
+		disk := h.alive().disk.Left(true)
+		if s.old { // the release of that version has none of these files
+			for _, name := range []string{"directory", "admitted", "peers", "committed"} {
+				disk.Remove("/data/raft/" + name)
+			}
+		}
+		s.past = append(s.past, moment{h, disk, h.setupNow(), len(s.running) == 1})
+		if s.knows[h] == nil {
+			s.knows[h] = map[string]bool{}
+		}
+		for _, other := range s.running {
+			s.knows[h][other.setupNow().id] = true
+		}
+	}
+}
+
+func (s *story) grow() {
+	s.running = s.hosts
+	for _, h := range s.running {
+		s.restart(h)
+	}
+	s.settle()
+}
+
+func (s *story) upgrade() {
+	s.old = false
+	for _, h := range s.running {
+		s.restart(h)
+		time.Sleep(time.Second)
+	}
+	s.settle()
+}
+
+// replace gives a host an empty disk, and perhaps a new id.
+func (s *story) replace(h *host) {
+	h.stop()
+	h.empty()
+	delete(s.knows, h)
+	if id := h.setupNow().id; s.dice.IntN(2) == 0 {
+		s.replaced++
+		h.change(func(setup *setup) { setup.id = fmt.Sprintf("%s-%d", h.name, s.replaced) })
+		if s.dice.IntN(2) == 0 {
+			s.leaving = append(s.leaving, id)
+		}
+	}
+	s.restart(h)
+	s.settle()
+}
+
+// compact writes until snapshots have replaced the log.
+func (s *story) compact(h *host) {
+	for i := 0; i < 40 && s.ask(h, "SET", "filler", strings.Repeat("x", 1<<10)) == "OK"; i++ {
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+// live takes random steps, and leaves the cluster complete.
+func (s *story) live() {
+	s.begin(s.dice.IntN(2) == 0, s.dice.IntN(2) == 0)
+	for range s.dice.IntN(6) {
+		h, step := s.running[s.dice.IntN(len(s.running))], s.dice.IntN(5)
+		s.Note("step %d at %s", step, h)
+		switch {
+		case step == 0:
+			s.compact(h)
+			s.settle()
+		case step == 1:
+			s.restart(h)
+			s.settle()
+		case step == 2 && s.old:
+			s.upgrade()
+		case len(s.running) == 1:
+			s.grow()
+		default:
+			s.replace(h)
+		}
+	}
+	if len(s.running) == 1 {
+		s.grow()
+	}
+	if s.old && s.dice.IntN(4) > 0 {
+		s.upgrade()
+	}
+}
+
+// pickCopies returns earlier moments of some hosts, but not of all. Half the time they are close together.
+func (s *story) pickCopies() (copies []moment) {
+	near, together := s.dice.IntN(len(s.past)), s.dice.IntN(2) == 0
+	for _, i := range s.dice.Perm(len(s.hosts))[:1+s.dice.IntN(len(s.hosts)-1)] {
+		if !together {
+			near = s.dice.IntN(len(s.past))
+		}
+		from := slices.Concat(s.past[near:], s.past)
+		copies = append(copies, from[slices.IndexFunc(from, func(m moment) bool { return m.host == s.hosts[i] })])
+	}
+	return copies
+}
+
+// absences are where the keepers are when the copies start.
+var absences = []string{"present", "cut off", "down"}
+
+const (
+	keptValue   = "of the keepers"
+	forkedValue = "of the copies"
+)
+
+func (s *story) setBack(copies []moment, away string) {
+	s.set(s.t, s.hosts[0], keptValue)
+	time.Sleep(7 * time.Second) // the nodes save what they know every five seconds
+	s.log.mayFork.Store(true)
+	keepers := slices.Clone(s.hosts)
+	for _, m := range copies {
+		s.Note("%s returns to an earlier state as %s, alone: %v; the keepers are %s", m.host, m.setup.id, m.alone, away)
+		keepers = slices.DeleteFunc(keepers, func(h *host) bool { return h == m.host })
+		s.world.setBack.Store(m.host.name, true)
+		m.host.mount(m.disk.Left(false))
+		m.host.change(func(now *setup) { *now = m.setup })
+	}
+	known := func(m moment) bool {
+		return slices.ContainsFunc(keepers, func(h *host) bool { return s.knows[h][m.setup.id] })
+	}
+	var watching sync.WaitGroup
+	ctx, stop := context.WithCancel(context.Background())
+	defer watching.Wait()
+	defer stop()
+	for _, h := range keepers {
+		watching.Go(func() { s.watch(ctx, h) })
+	}
+
+	switch away {
+	case "cut off":
+		s.split(keepers)
+	case "down":
+		for _, h := range keepers {
+			h.kill(true)
+		}
+	}
+	for _, m := range copies {
+		m.host.run()
+		if away == "present" && !m.alone && known(m) {
+			watching.Go(func() { s.watch(ctx, m.host) })
+		}
+	}
+	forked := away != "present" && s.fork(copies)
+	s.network.Mend()
+	runAll(keepers)
+	time.Sleep(5 * time.Second)
+	for _, m := range copies {
+		if known(m) {
+			watching.Go(func() { s.watch(ctx, m.host) })
+		}
+	}
+	time.Sleep(10 * time.Second)
+
+	if got := s.ask(keepers[0], "SET", "later", "v"); len(keepers) > len(s.hosts)/2 && got != "OK" {
+		s.find("the keepers are a majority, but a write gets %q", got)
+	}
+	for _, h := range keepers {
+		if !stores(h, keptValue) {
+			s.find("%s has lost the write", h)
+		}
+	}
+	if forked && !slices.ContainsFunc(copies, func(m moment) bool { return stores(m.host, forkedValue) }) {
+		s.find("the write that the copies have acknowledged is lost")
+	}
+}
+
+// split cuts all wires between some hosts and the others.
+func (s *story) split(side []*host) {
+	for _, h := range side {
+		for _, other := range s.hosts {
+			if a, b := h.setupNow().ip, other.setupNow().ip; !slices.Contains(side, other) {
+				s.network.SetCut(true, virtual.Wire{From: a, To: b}, virtual.Wire{From: b, To: a})
+			}
+		}
+	}
+}
+
+// fork reports whether the copies acknowledge a write. They may then outgrow the keepers' terms and indexes.
+func (s *story) fork(copies []moment) bool {
+	time.Sleep(3 * time.Second)
+	at := slices.IndexFunc(copies, func(m moment) bool { return s.ask(m.host, "SET", "forked", forkedValue) == "OK" })
+	if at < 0 {
+		return false
+	}
+	h := copies[at].host
+	for range s.dice.IntN(3) * 4 {
+		s.compact(h)
+		h.stop()
+		h.run()
+		time.Sleep(2 * time.Second)
+	}
+	return true
+}
+
+// watch reads at a host until ctx ends. The host may refuse, but must not answer without the keepers' write.
+func (s *story) watch(ctx context.Context, h *host) {
+	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+		if got := s.ask(h, "GET", "k"); got != "" && got != keptValue {
+			s.find("%s serves %q", h, got)
+			return
+		}
+	}
+}
+
+// ask runs a command once, and returns "" if there is no reply within a second.
+func (s *story) ask(h *host, args ...string) string {
+	p := h.alive()
+	if p == nil {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(p.ctx, time.Second)
+	defer cancel()
+	replies, _, _ := runCommands(ctx, p.node.Load(), s.newClient(h), false, [][]string{args})
+	if len(replies) == 0 {
+		return ""
+	}
+	return fmt.Sprint(replies[0])
+}
+
+// stores reports whether a value is in the log or the newest snapshot of a host's directory, which is what a recovery reads.
+func stores(h *host, value string) bool {
+	h.mu.Lock()
+	c := storage.Config{Dir: "/data", FS: h.disk.Left(false), SegmentBytes: 64 << 10, SnapshotRetain: 2,
+		Logger: slog.New(slog.DiscardHandler), RaftLogger: hclog.NewNullLogger()}
+	h.mu.Unlock()
+	id, err := storage.LoadIdentity(c, "")
+	if err != nil {
+		return false
+	}
+	disk, err := storage.Open(c, id.ClusterID, false, &storage.Health{})
+	if err != nil {
+		return false
+	}
+	defer disk.Close()
+	var content bytes.Buffer
+	if snapshots, _ := disk.Snapshots.List(); len(snapshots) > 0 {
+		if _, state, err := disk.Snapshots.Open(snapshots[0].ID); err == nil {
+			io.Copy(&content, state)
+			state.Close()
+		}
+	}
+	index, _ := disk.Log.FirstIndex()
+	for entry := (raft.Log{}); disk.Log.GetLog(index, &entry) == nil; index++ {
+		content.Write(entry.Data)
+	}
+	return strings.Contains(content.String(), value)
+}
