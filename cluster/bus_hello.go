@@ -59,9 +59,10 @@ type hello struct {
 
 	ClientTLS string // see status.Member
 
-	// Both are zero in the hello of a release before cluster version 4.
+	// All are zero in the hello of a release before cluster version 4.
 	AdmittedAt uint64 // see member.Claim
 	History    string // of the node's log: an encoded epoch.History
+	Committed  epoch.Position
 }
 
 // history returns nil if the node has sent none.
@@ -111,6 +112,7 @@ func (h hello) encode() []byte {
 	e.String(h.ClientTLS)
 	e.Uint(h.AdmittedAt)
 	e.String(h.History)
+	h.Committed.Encode(&e)
 	return e.Buf
 }
 
@@ -135,7 +137,7 @@ func decodeHello(b []byte) (hello, error) {
 		h.ClientTLS = d.String()
 	}
 	if d.Left() > 0 {
-		h.AdmittedAt, h.History = d.Uint(), d.String()
+		h.AdmittedAt, h.History, h.Committed = d.Uint(), d.String(), epoch.DecodePosition(&d)
 	}
 	return h, d.Err
 }

@@ -24,7 +24,7 @@
 //	             disk            replacing a leader whose disk is full, stalled or slow
 //	             election        starting an election
 //	             ranking         choosing the best successor
-//	member_    Membership.
+//	member_    Membership: gathering the facts for the decisions in internal/member, and carrying these out.
 //	             identity        verifying that a connection leads to a member
 //	             witness         peers' log positions, which expose stale copies of a data directory
 //	             refused         reacting to a peer's refusal
@@ -36,6 +36,7 @@
 //	             replace         replacing dead voters with caught-up non-voters
 //	             forget          removing nodes: CLUSTER FORGET
 //	             recover         a new cluster from a surviving node: holdfast recover
+//	             scale           following an orchestrator's count of replicas
 //	             survey          the check of the old members before a recovery
 //	             lineage         which cluster succeeds which after a recovery
 //	             address         this node's advertised address
@@ -62,6 +63,7 @@
 //	             pacing          fewer RPCs to followers that the quorum does not need
 //	             idle            only heartbeats to followers that have applied everything
 //	             filter          peer RPCs that it would mishandle
+//	             fork            refusing a leader that lacks committed entries
 //	             spares          connections opened ahead of an election
 //	             check           validation of peer RPCs
 //	             snapshot_check  validation of a received snapshot
@@ -80,6 +82,7 @@
 //	             warnings        log messages near and at the limit
 //	version    The cluster version; version_check.go keeps newer commands out of the log.
 //	agent/     The sidecar proxy.
+//	internal/  member decides who belongs to the cluster; epoch tells whether two logs share a history.
 //	respconn/  A RESP client that keeps replies as bytes.
 //	outbox/    Assigns request ids, and retries requests until they are answered.
 //	storage/   On-disk state: log, vote, snapshots, identity.

@@ -201,16 +201,21 @@ func (f *formation) askAdmission(leader *link) (clusterID string, err error) {
 	return string(answer), err
 }
 
-// checkReplacement returns an error if an admission by this leader would set aside committed entries that it lacks. The
+// checkReplacement returns an error if a leader lacks committed entries that this superseded node has, or has heard of. The
 // operator has accepted that loss for a cluster that was recovered.
 func (f *formation) checkReplacement(leader hello) error {
-	old := f.n.directory.superseded
-	if old == nil || leader.ClusterID != old.ClusterID || !leader.lacks(old.Committed) {
-		return nil
+	const see = "see docs/operate/recover.md#two-histories"
+	switch old := f.n.directory.superseded; {
+	case old == nil || leader.ClusterID != old.ClusterID:
+	case leader.lacks(old.Witnessed):
+		return fmt.Errorf("the leader %s lacks entry %d, which another node has committed, so it runs from an old copy too (%s). Keep all directories: %s",
+			leader.NodeID, old.Witnessed.Index, old.Reason, see)
+	case leader.lacks(old.Committed):
+		return fmt.Errorf("the leader %s lacks entry %d, which this node has committed, so the node keeps its files and serves nobody (%s). "+
+			"Keep the directory, since it may have acknowledged writes that no other node has. "+
+			"To join without them, start the node with another --dir: %s", leader.NodeID, old.Committed.Index, old.Reason, see)
 	}
-	return fmt.Errorf("the leader %s lacks entry %d, which this node has committed, so the node keeps its files and serves nobody (%s). "+
-		"Keep the directory, since it may have acknowledged writes that no other node has. "+
-		"To join without them, start the node with another --dir: see docs/operate/recover.md#two-histories", leader.NodeID, old.Committed.Index, old.Reason)
+	return nil
 }
 
 // promise answers a new node that wants to found a cluster. This node promises to follow the first

@@ -32,10 +32,10 @@ func (n *Node) hello(to string) hello {
 		h.Term = r.CurrentTerm()
 		h.LastIndex = r.LastIndex() // after the term, so that it is not from an earlier one
 	}
-	history, _ := n.logHistory()
+	history, committed := n.logHistory()
 	var e wire.Encoder
 	history.Encode(&e)
-	h.AdmittedAt, h.History = n.admittedAt.Load(), string(e.Buf)
+	h.AdmittedAt, h.History, h.Committed = n.admittedAt.Load(), string(e.Buf), committed
 	n.describeVersions(&h)
 	return h
 }

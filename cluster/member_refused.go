@@ -107,7 +107,7 @@ func (n *Node) supersede(failure error) error {
 	if r == nil {
 		return failure
 	}
-	mark := storage.Superseded{ClusterID: n.clusterID(), Reason: r.text, Members: []string{r.by.Bus}}
+	mark := storage.Superseded{ClusterID: n.clusterID(), Reason: r.text, Members: []string{r.by.Bus}, Witnessed: r.by.Committed}
 	for _, server := range n.members() {
 		mark.Members = append(mark.Members, busOf(server))
 	}

@@ -25,7 +25,7 @@ func (n *Node) Ready() error {
 	return err
 }
 
-const lostDisksAdvice = `Start the other voters with their data directories. If a majority of these is lost for good, stop a node that has its data and run "holdfast recover" on it`
+const lostDisksAdvice = `Start the other voters with their data directories, not with old copies of them. If a majority of these is lost for good, stop the nodes that have their data, and compare them with "holdfast recover"`
 
 // whyNoMajority names the voters that a member without a leader lacks for an election, and what to do.
 // It returns "" if there are enough.

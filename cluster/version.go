@@ -82,20 +82,25 @@ func (n *Node) version() fsm.Version {
 // recordsDirectories reports whether the applied state has room for the identities of data directories.
 func (n *Node) recordsDirectories() bool { return n.machine.Version() >= fsm.Version3 }
 
+// upgradeAdvice has a condition because the version rises only once all members have been upgraded. A member that turns up
+// with an older program has often been set back together with its disk.
+const upgradeAdvice = "start a newer release on the same data directory, unless that was set back to an old copy, as by a VM's snapshot. " +
+	"Old copies can outvote newer data, so then keep the node off and see docs/operate/membership.md#data-directories"
+
 // checkVersion returns why another node is refused for its version, or nil. If that node's hello shows that this
 // node's own cluster runs a version that this program cannot, this node stops.
 //
 // The refusal is a final one, so that an older node exits with the reason rather than redialling or founding a cluster.
 func (n *Node) checkVersion(h hello) error {
 	if fsm.Version(h.Runs) > fsm.LatestVersion && h.ClusterID != "" && h.ClusterID == n.clusterID() {
-		err := fmt.Errorf("node %q reports cluster version %d, and the binary of node %q supports up to %d: start a newer release on the same data directory",
-			h.NodeID, h.Runs, n.identity.NodeID, fsm.LatestVersion)
+		err := fmt.Errorf("node %q reports cluster version %d, and the binary of node %q supports up to %d: %s",
+			h.NodeID, h.Runs, n.identity.NodeID, fsm.LatestVersion, upgradeAdvice)
 		n.fail(err)
 		return err
 	}
 	if reached := n.reachedVersion(); h.supports() < reached {
-		return fmt.Errorf("%sthe cluster runs cluster version %d, and the binary of node %q supports up to %d: start a newer release on the same data directory",
-			member.OtherCluster, reached, h.NodeID, h.supports())
+		return fmt.Errorf("%sthe cluster runs cluster version %d, and the binary of node %q supports up to %d: %s",
+			member.OtherCluster, reached, h.NodeID, h.supports(), upgradeAdvice)
 	}
 	return nil
 }

@@ -166,7 +166,7 @@ func testBatchesOfOlderVersions(t *testing.T) {
 	}
 	said := hello{NodeID: "n1", Version: 1, Memory: Memory{Bytes: 1, Host: "h", Keys: 1}}
 	encoded := said.encode()
-	for cut, want := range map[int]hello{0: said, 2: said, 3: said, 12: said, 16: {NodeID: "n1", Version: 1}, 17: {NodeID: "n1"}} {
+	for cut, want := range map[int]hello{0: said, 6: said, 7: said, 16: said, 20: {NodeID: "n1", Version: 1}, 21: {NodeID: "n1"}} {
 		if h, err := decodeHello(encoded[:len(encoded)-cut]); err != nil || h != want {
 			t.Errorf("hello without the last %d bytes: %+v, %v, want %+v", cut, h, err, want)
 		}

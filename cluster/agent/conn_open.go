@@ -24,6 +24,7 @@ type welcome struct {
 	hasLeader bool
 	leads     bool     // false if the node is too old to say it
 	nodes     []string // where clients reach them
+	members   int      // how many there are, including those that learn leaves out
 	commands  uint64   // see fsm.CountCommands; 0 if the node is too old to say it
 	maxStaged int64    // see status.Status
 
@@ -186,6 +187,7 @@ func readWelcome(answer []byte) (w welcome, err error) {
 	for range d.Count() {
 		w.nodes = append(w.nodes, d.String())
 	}
+	w.members = len(w.nodes)
 	if d.Left() > 0 {
 		w.commands = d.Uint()
 	}

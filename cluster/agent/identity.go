@@ -92,6 +92,23 @@ func (f *search) isOf(n *node, cluster string) bool {
 	return n.monitor != nil && (cluster == "" || n.monitor.cluster == "" || n.monitor.cluster == cluster)
 }
 
+// mayBeOutgrown reports whether a node calls itself the only member of a cluster, while another node names more members or
+// has yet to answer. It may be a VM's snapshot from before the cluster grew, which leads, and which its peers cannot stop
+// if its bus is on loopback again.
+func (f *search) mayBeOutgrown(n *node, cluster string) bool {
+	if n.monitor.welcome.members != 1 {
+		return false
+	}
+	for _, other := range f.answers {
+		if other != nil && f.isOf(other, cluster) && other.monitor.welcome.members > 1 {
+			return true
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return !f.settled || f.current != nil && f.nodes.cluster == cluster && f.said.members > 1
+}
+
 // cluster returns the cluster whose nodes the agent may use:
 //   - the one that every address answers as;
 //   - else its own, or at the start the one that most addresses answer as; or the latest successor of that.

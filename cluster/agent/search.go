@@ -77,7 +77,11 @@ func (f *search) choose() (chosen *node) {
 		return nil
 	}
 	for _, address := range f.addresses {
-		if n := f.answers[address]; n != nil && f.isOf(n, cluster) && (chosen == nil || n.hasLeader() && !chosen.hasLeader() || n.leads() && !chosen.leads()) {
+		n := f.answers[address]
+		if n == nil || !f.isOf(n, cluster) || f.mayBeOutgrown(n, cluster) {
+			continue
+		}
+		if chosen == nil || n.hasLeader() && !chosen.hasLeader() || n.leads() && !chosen.leads() {
 			chosen = n
 		}
 	}

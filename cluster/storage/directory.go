@@ -85,8 +85,9 @@ type Superseded struct {
 	Members   []string // bus addresses at which to ask for admission
 	Aside     string   // the subdirectory that the files move to
 
-	// Committed is the last entry that the files are known to have committed. No leader that lacks it may replace them.
-	Committed epoch.Position `json:",omitzero"`
+	// The last entries that these files, and the node that has refused them, had committed. No leader that lacks one of
+	// them may replace the files.
+	Committed, Witnessed epoch.Position `json:",omitzero"`
 }
 
 // Supersede marks the directory of a member, without a committed position.

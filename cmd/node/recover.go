@@ -171,8 +171,11 @@ Otherwise this node can become a new cluster.
   not get them. Nobody can tell whether there are any.
 - The last writes in the log may never have been answered. They count from now on.
 - If more nodes are left, run this command on each of them. Go on with the one whose last entry has the
-  highest term. If the terms are equal, the highest index is the best.
-- All other nodes of the old cluster must stay off. They can join the new one with new directories.
+  highest term. If the terms are equal, the highest index is the best. That does not hold for a node
+  that has run from an old copy of its directory: see docs/operate/recover.md#two-histories.
+- A backup can be newer than the last write above. Then restore that instead.
+- All other nodes of the old cluster must stay off. Keep their directories, and let them join the new
+  cluster with new ones.
 `, len(voters)/2+1)
 	if r.SecretFile == "" {
 		fmt.Print("- No --secret-file was given, so the secret stays the same. Give the file if the nodes have one.\n")
@@ -205,7 +208,7 @@ KEEP ALL OTHER NODES OF THE OLD CLUSTER OFF until their directories are moved as
 together could go on as the old cluster, and serve clients that know their addresses.
 
 The old files are in %s.
-Remove them when the new cluster is complete.
+Keep them, and the other nodes' directories, until the new cluster is complete and you have checked its data.
 `, node.NodeID, clusterID, secret, node.OldDir())
 	return nil
 }

@@ -205,16 +205,17 @@ var clusterMutations = []mutation{
 			{"cluster/raft_stream.go", "h := n.hello(id)", "h := n.hello(\"\")"},
 			{"cluster/bus.go", "if theirs.Boot == b.n.boot {", "if false {"},
 			{"cluster/raft_start.go", "n.witnessing.Go(n.watchPositions)", ""},
-			{"cluster/member_witness.go", "if h.Directory == \"\" || h.Directory != m.Directory ||", "if true ||"},
+			blindWitness,
 		},
 		pkg: "test/sim", test: "TestSimWithReusedAddresses",
 	}, {
 		name: "identity: count a superseded directory",
 		file: "cluster/member_identity.go", old: "return recorded == \"\" || recorded == h.Directory", new: "return recorded == \"\" || true",
-		pkg: "test/sim", test: "TestVolumeMountedLate",
+		more: []edit{blindWitness},
+		pkg:  "test/sim", test: "TestVolumeMountedLate",
 	}, {
 		name: "identity: count an old copy",
-		file: "cluster/member_witness.go", old: "if h.Directory == \"\" || h.Directory != m.Directory ||", new: "if true ||",
+		file: blindWitness.file, old: blindWitness.old, new: blindWitness.new,
 		pkg: "test/sim", test: "TestOldCopy",
 	}, {
 		name: "identity: keep swapped addresses in the list",
@@ -234,7 +235,7 @@ var clusterMutations = []mutation{
 		pkg: "test/sim", test: "TestStrangerAtMembersAddress",
 	}, {
 		name: "formation: pile up dead voters",
-		file: "cluster/member_reconcile.go", old: " || !absent.makeRoom(r, id)", new: "",
+		file: "cluster/member_reconcile.go", old: " || !n.makeRoom(r, absent, id)", new: "",
 		pkg: "test/sim", test: "TestNewIDs",
 	}, {
 		name: "formation: do not say why there is no leader",
@@ -250,7 +251,7 @@ var clusterMutations = []mutation{
 		pkg: "cluster", test: "TestStartRefusesNewerEntry",
 	}, {
 		name: "identity: let a readmitted founder elect itself",
-		file: "cluster/raft_start.go", old: "if last < n.admittedAt {", new: "if last < n.admittedAt && false {",
+		file: "cluster/raft_start.go", old: "if last < n.admittedAt.Load() {", new: "if last < n.admittedAt && false {",
 		pkg: "test/sim", test: "TestReadmittedFounderDoesNotElectItself",
 	}, {
 		name: "deny the vote after a missed promotion",

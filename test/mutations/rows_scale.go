@@ -8,15 +8,15 @@ var scaleMutations = []mutation{
 		pkg: "cluster", test: "TestScaleBothWays",
 	}, {
 		name: "remove members when scaled to zero",
-		file: "cluster/member_scale.go", old: "replicas >= minReplicas && ", new: "",
-		pkg: "cluster", test: "TestExcludedReplicas",
+		file: "cluster/internal/member/scale.go", old: "replicas >= MinReplicas && ", new: "",
+		pkg: "cluster/internal/member", test: "TestExcludes",
 	}, {
 		name: "remove a scaled-away voter that the quorum needs",
-		file: "cluster/member_scale.go", old: "return s.checkRemainder(id, replicas)", new: "return nil",
+		file: "cluster/member_scale.go", old: "return n.scale().CheckRemainder(n.askVoters(), id, replicas)", new: "return nil",
 		pkg: "cluster", test: "TestScaleKeepsAQuorum",
 	}, {
 		name: "let scaled-up nodes found a cluster",
-		file: "cluster/member_formation.go", old: "clear := !extra && ", new: "clear := ",
+		file: "cluster/internal/member/formation.go", old: "case s.Extra:", new: "case false:",
 		pkg: "cluster", test: "TestOnlyFirstReplicasFound",
 	},
 }

@@ -256,7 +256,7 @@ func (w *world) noteVersion() {
 
 // isSetBack reports whether a host runs from an old copy of its disk, so that the others may turn it away.
 func (w *world) isSetBack(name string) bool {
-	_, ok := w.setBack.Load(name)
+	_, ok := w.oldCopies.Load(name)
 	return ok
 }
 

@@ -76,6 +76,46 @@ func TestLoneCopyEvictsNobody(t *testing.T) {
 	}
 }
 
+// The same, but the other nodes cannot reach the copy, as when its bus is on loopback again. Agents stay with the others,
+// whichever of these they lose.
+func TestAgentsAvoidLoneCopy(t *testing.T) {
+	withStory(t, 1, 3, func(s *story) {
+		s.begin(true, false)
+		s.grow()
+		s.set(s.t, s.hosts[0], keptValue)
+		s.log.mayFork.Store(true)
+		s.split(s.hosts[:1])
+		s.restore(s.past[0])
+		s.hosts[0].run()
+		time.Sleep(time.Second)
+		if err := s.startAgents(4); err != nil {
+			s.t.Fatal(err)
+		}
+		for i := range 6 {
+			h := s.hosts[1+i%2]
+			h.kill(false)
+			time.Sleep(time.Second)
+			h.run()
+			for _, a := range s.agents {
+				if got, err := s.book.NewClient(a.name, a).Must("GET", "k"); got != keptValue {
+					s.find("%s reads %v, %v", a.name, got, err)
+				}
+			}
+		}
+	})
+}
+
+// A copy that has been told to rejoin finds a leader at once: a lone copy, which nobody recognises because its id is gone.
+func TestOldCopyDoesNotRejoinAnother(t *testing.T) {
+	withStory(t, 1, 3, func(s *story) {
+		s.begin(true, false)
+		s.grow()
+		s.replace(s.hosts[0], "n1-1")
+		s.replace(s.hosts[2], "n3")
+		s.setBack([]moment{s.past[0], s.past[2]}, "present")
+	})
+}
+
 // Two VMs return to before the upgrade that gave their directories identities.
 func TestCopiesFromBeforeUpgrade(t *testing.T) {
 	for _, away := range absences {
@@ -83,6 +123,35 @@ func TestCopiesFromBeforeUpgrade(t *testing.T) {
 			s.begin(false, true)
 			s.upgrade()
 			s.setBack(s.past[:2], away)
+		})
+	}
+}
+
+// Two copies elect a leader, and the third node has lost what it knew of them. It cannot stop them, but neither follows nor
+// gives up its entries, however far they go on.
+func TestUnrecognisedCopies(t *testing.T) {
+	for seed := range uint64(3) {
+		withStory(t, seed, 3, func(s *story) {
+			s.begin(false, false)
+			s.set(s.t, s.hosts[0], keptValue)
+			time.Sleep(time.Second)
+			keeper := s.hosts[2]
+			keeper.stop()
+			keeper.disk.Remove("/data/raft/peers")
+			s.log.mayFork.Store(true)
+			for _, m := range s.past[:2] {
+				s.restore(m)
+			}
+			runAll(s.hosts[:2])
+			s.fork(s.past[:2], 4*int(seed))
+			keeper.run()
+			ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
+			defer cancel()
+			s.watch(ctx, keeper)
+			wantWaiting(s.t, keeper, "not following", "Keep every directory")
+			if !stores(keeper, keptValue) {
+				s.find("%s has lost the write", keeper)
+			}
 		})
 	}
 }
@@ -192,18 +261,15 @@ func (s *story) upgrade() {
 	s.settle()
 }
 
-// replace gives a host an empty disk, and perhaps a new id.
-func (s *story) replace(h *host) {
+// replace gives a host an empty disk, and an id that may be new.
+func (s *story) replace(h *host, id string) {
 	h.stop()
 	h.empty()
 	delete(s.knows, h)
-	if id := h.setupNow().id; s.dice.IntN(2) == 0 {
-		s.replaced++
-		h.change(func(setup *setup) { setup.id = fmt.Sprintf("%s-%d", h.name, s.replaced) })
-		if s.dice.IntN(2) == 0 {
-			s.leaving = append(s.leaving, id)
-		}
+	if before := h.setupNow().id; before != id && s.dice.IntN(2) == 0 {
+		s.leaving = append(s.leaving, before)
 	}
+	h.change(func(setup *setup) { setup.id = id })
 	s.restart(h)
 	s.settle()
 }
@@ -232,8 +298,11 @@ func (s *story) live() {
 			s.upgrade()
 		case len(s.running) == 1:
 			s.grow()
+		case s.dice.IntN(2) == 0:
+			s.replace(h, h.setupNow().id)
 		default:
-			s.replace(h)
+			s.replaced++
+			s.replace(h, fmt.Sprintf("%s-%d", h.name, s.replaced))
 		}
 	}
 	if len(s.running) == 1 {
@@ -273,9 +342,7 @@ func (s *story) setBack(copies []moment, away string) {
 	for _, m := range copies {
 		s.Note("%s returns to an earlier state as %s, alone: %v; the keepers are %s", m.host, m.setup.id, m.alone, away)
 		keepers = slices.DeleteFunc(keepers, func(h *host) bool { return h == m.host })
-		s.world.setBack.Store(m.host.name, true)
-		m.host.mount(m.disk.Left(false))
-		m.host.change(func(now *setup) { *now = m.setup })
+		s.restore(m)
 	}
 	known := func(m moment) bool {
 		return slices.ContainsFunc(keepers, func(h *host) bool { return s.knows[h][m.setup.id] })
@@ -302,7 +369,7 @@ func (s *story) setBack(copies []moment, away string) {
 			watching.Go(func() { s.watch(ctx, m.host) })
 		}
 	}
-	forked := away != "present" && s.fork(copies)
+	forked := away != "present" && s.fork(copies, 4*s.dice.IntN(3))
 	s.network.Mend()
 	runAll(keepers)
 	time.Sleep(5 * time.Second)
@@ -326,6 +393,13 @@ func (s *story) setBack(copies []moment, away string) {
 	}
 }
 
+// restore returns a VM to a snapshot, and leaves it stopped.
+func (s *story) restore(m moment) {
+	s.oldCopies.Store(m.host.name, true)
+	m.host.mount(m.disk.Left(false))
+	m.host.change(func(now *setup) { *now = m.setup })
+}
+
 // split cuts all wires between some hosts and the others.
 func (s *story) split(side []*host) {
 	for _, h := range side {
@@ -337,15 +411,15 @@ func (s *story) split(side []*host) {
 	}
 }
 
-// fork reports whether the copies acknowledge a write. They may then outgrow the keepers' terms and indexes.
-func (s *story) fork(copies []moment) bool {
+// fork reports whether the copies acknowledge a write. With each restart they outgrow more of the keepers' terms and indexes.
+func (s *story) fork(copies []moment, restarts int) bool {
 	time.Sleep(3 * time.Second)
 	at := slices.IndexFunc(copies, func(m moment) bool { return s.ask(m.host, "SET", "forked", forkedValue) == "OK" })
 	if at < 0 {
 		return false
 	}
 	h := copies[at].host
-	for range s.dice.IntN(3) * 4 {
+	for range restarts {
 		s.compact(h)
 		h.stop()
 		h.run()

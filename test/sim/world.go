@@ -65,7 +65,7 @@ type world struct {
 	mistyped  bool     // a node runs with wrong flags
 	undo      []func() // see atMend
 	displaced atomic.Pointer[host]
-	setBack   sync.Map    // of the names of hosts that run from an old copy
+	oldCopies sync.Map    // of the names of hosts that run from an old copy
 	recorded  atomic.Bool // the cluster has recorded the directories of its members
 
 	mu       sync.Mutex
