@@ -251,7 +251,7 @@ var clusterMutations = []mutation{
 		pkg: "cluster", test: "TestStartRefusesNewerEntry",
 	}, {
 		name: "identity: let a readmitted founder elect itself",
-		file: "cluster/raft_start.go", old: "if last < n.admittedAt.Load() {", new: "if last < n.admittedAt && false {",
+		file: "cluster/raft_start.go", old: "if last < n.admittedAt.Load() {", new: "if last < n.admittedAt.Load() && false {",
 		pkg: "test/sim", test: "TestReadmittedFounderDoesNotElectItself",
 	}, {
 		name: "deny the vote after a missed promotion",

@@ -17,7 +17,7 @@ import (
 // setup is how a host's next process is started.
 type setup struct {
 	id, ip   string
-	held     bool                  // at the cluster version before the latest
+	held     bool                  // at an earlier cluster version
 	wrong    func(*cluster.Config) // a mistake in the flags, or nil
 	refused  bool                  // the mistake keeps the node from starting
 	stranger bool                  // the node founds a cluster of its own, which no client may use

@@ -110,7 +110,7 @@ func TestSim(t *testing.T) {
 	seeds := make([]uint64, max(1, int(duration/life)))
 	dice := rand.New(rand.NewPCG(need.Seed(t), 0))
 	for i := range seeds {
-		seeds[i] = dice.Uint64()>>3*3 + uint64(i+1)%3 // exactly every third starts at the previous cluster version
+		seeds[i] = dice.Uint64()>>3*3 + uint64(i+1)%3 // exactly every third starts at an earlier cluster version
 	}
 	if os.Getenv("HOLDFAST_SEED") != "" {
 		seeds = []uint64{harness.Seed(t)}

@@ -174,7 +174,7 @@ func (h *host) config() cluster.Config {
 		c.Logger = slog.New(slog.DiscardHandler) // its terms are not the cluster's
 	}
 	if p.setup.held {
-		c.MaxClusterVersion = int(fsm.LatestVersion) - 1
+		c.MaxClusterVersion = int(fsm.Version3) - int(h.world.seed%2) // version 2 records no directories
 	}
 	if p.setup.wrong != nil {
 		p.setup.wrong(&c)
