@@ -22,7 +22,7 @@ func (n *Node) dialLink(address, to string, timeout time.Duration) (*link, error
 // *refusal.
 func (n *Node) dial(kind byte, address, to string, timeout time.Duration) (*busConn, hello, error) {
 	var theirs hello
-	var stale error
+	before := n.witness.Of(to)
 	conn, err := n.connect(address, timeout, func(conn net.Conn) (err error) {
 		if err = writeHello(conn, kind, n.hello(to)); err != nil {
 			return err
@@ -34,15 +34,21 @@ func (n *Node) dial(kind byte, address, to string, timeout time.Duration) (*busC
 		case err != nil:
 			return err
 		case theirs.Refusal != "":
-			err, stale = n.weigh(theirs)
-			return err
+			return &refusal{theirs.Refusal, theirs}
 		case to != "" && theirs.NodeID != to:
 			return fmt.Errorf("this is node %q, not %q", theirs.NodeID, to)
 		}
 		return nil
 	})
-	if stale != nil {
-		n.exclude(address, theirs, stale)
+	if errors.As(err, new(*refusal)) && n.sharesCluster(theirs) {
+		stale := n.witness.Accepted(n.claim(theirs))
+		if stale == nil && theirs.NodeID == to {
+			stale = n.witness.Dialled(before, n.claim(theirs))
+		}
+		if stale != nil {
+			n.exclude(address, theirs, stale)
+		}
+		err = n.weigh(theirs, stale)
 	}
 	if err = peertls.Explain(err); errors.As(err, new(*peertls.Error)) {
 		n.bus.log.Warn("cluster bus connection refused", "to", address, "error", err)

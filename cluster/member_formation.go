@@ -196,9 +196,11 @@ func (f *formation) askAdmission(leader *link) (clusterID string, err error) {
 	if err != nil {
 		return "", err
 	}
+	if answer, err = leader.call(rpcJoin, n.hello("").encode(), n.config.CommitTimeout); err != nil {
+		return "", err
+	}
 	n.admittedAt.Store(before.lastIndex)
-	answer, err = leader.call(rpcJoin, n.hello("").encode(), n.config.CommitTimeout)
-	return string(answer), err
+	return string(answer), nil
 }
 
 // checkReplacement returns an error if a leader lacks committed entries that this superseded node has, or has heard of. The

@@ -120,3 +120,19 @@ func testNoPeersAfterClose(t *testing.T) {
 		t.Errorf("it keeps a link to %s", left[0].id)
 	}
 }
+
+// A node whose admission has failed can still found a cluster, and lead it.
+func TestFounderAfterFailedAdmission(t *testing.T) { synctest.Test(t, testFounderAfterFailedAdmission) }
+
+func testFounderAfterFailedAdmission(t *testing.T) {
+	c := newCluster(t, 1, nil)
+	old := c.nodes[0]
+	old.admitting.lock() // so the admission does not finish
+	config := c.newcomer("a")
+	config.BootstrapExpect = 1
+	n := c.open(config)
+	time.Sleep(time.Second)
+	c.stop(0)
+	old.admitting.unlock()
+	c.eventually(n.Ready)
+}

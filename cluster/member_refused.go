@@ -21,26 +21,26 @@ func refusedAs(err error, prefixes ...string) *refusal {
 }
 
 // errOtherHistory takes the place of a refusal that does not bind this node, and of any advice in it.
-var errOtherHistory = errors.New("it refuses this node, but lacks entries that this node has committed, so it may run from an old copy of its data directory. Keep all directories")
+var errOtherHistory = errors.New("it refuses this node, but does not show that it has what this node has committed, so it may run from an old copy of its data directory. " +
+	"Keep all directories, and stop this node only if you have removed or replaced it")
 
-// weigh returns the refusal in a hello if it binds this node, and otherwise why it does not. The second result is not nil if
-// the refusing node's own directory is an old copy.
-func (n *Node) weigh(by hello) (refused, stale error) {
-	if by.ClusterID == "" || by.ClusterID != n.clusterID() {
-		return &refusal{by.Refusal, by}, nil
-	}
+// weigh returns the refusal in a member's hello if it binds this node, and otherwise why it does not. stale is the witness's
+// verdict on that member.
+func (n *Node) weigh(by hello, stale error) error {
 	_, committed := n.logHistory()
-	stale = n.witness.Accepted(n.claim(by))
-	r := member.Refusal{Text: by.Refusal, Leads: by.leads(), Contains: !by.lacks(committed), Stale: stale != nil}
+	r := member.Refusal{Text: by.Refusal, Leads: by.leads(), Contains: !by.lacks(committed), Unplaced: by.Directory == "", Stale: stale != nil}
 	switch {
 	case r.Binds():
-		return &refusal{by.Refusal, by}, stale
+		return &refusal{by.Refusal, by}
 	case stale != nil:
-		return stale, stale
+		return stale
 	}
 	n.bus.log.Warn("refusal ignored", "peer", by.NodeID, "error", errOtherHistory)
-	return errOtherHistory, nil
+	return errOtherHistory
 }
+
+// sharesCluster reports whether both nodes are members of the same cluster.
+func (n *Node) sharesCluster(h hello) bool { return h.ClusterID != "" && h.ClusterID == n.clusterID() }
 
 // isFinal reports whether a refusal means that this node cannot go on as it is. A member heeds only
 // its own cluster and that cluster's successor: any stranger can turn up at a peer's address.
@@ -92,10 +92,10 @@ func (n *Node) heedRefusal(err error) {
 
 // heedVerdict is called when a node has dialled this one only to refuse it: see exclude.
 func (n *Node) heedVerdict(by hello) {
-	if by.ToBoot != n.boot || by.ClusterID == "" || by.ClusterID != n.clusterID() {
+	if by.ToBoot != n.boot || !n.sharesCluster(by) {
 		return
 	}
-	if err, _ := n.weigh(by); refusedAs(err, member.OldCopy, member.Outdated) != nil {
+	if err := n.weigh(by, n.witness.Accepted(n.claim(by))); refusedAs(err, member.OldCopy, member.Outdated) != nil {
 		n.heedRefusal(err)
 	}
 }

@@ -112,7 +112,7 @@ func (n *Node) install(rpc raft.RPC, to chan<- raft.RPC) {
 		if result, ok := response.Response.(*raft.InstallSnapshotResponse); ok && result.Success {
 			request := rpc.Command.(*raft.InstallSnapshotRequest)
 			history, _ := offered(request.Leader)
-			n.storage.Installed(request.LastLogIndex, history)
+			n.storage.Installed(request.LastLogIndex, request.LastLogTerm, history)
 		}
 		answer <- response
 	case <-n.closing:

@@ -5,11 +5,13 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/internal/member"
 	"holdfast/cluster/storage"
 	"holdfast/fsm/wire"
 )
@@ -89,5 +91,38 @@ func TestLeaderOfAnotherHistory(t *testing.T) {
 			c.ready()
 			c.same()
 		})
+	}
+}
+
+// A VM is resumed with its memory from when it was alone, so its process has been checked before. It is told to stop all the same.
+func TestResumedLoneCopy(t *testing.T) { synctest.Test(t, testResumedLoneCopy) }
+
+func testResumedLoneCopy(t *testing.T) {
+	c := newCluster(t, 1, nil)
+	then := c.nodes[0].hello("n2")
+	then.Refusal = member.Forgotten
+	n := c.open(c.newcomer("n2"))
+	c.eventually(n.Ready)
+	time.Sleep(2 * witnessInterval)
+	resumed := c.lone("n1", c.newAddress())
+	listener, err := resumed.Listen(resumed.Bus)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	go n.dialLink(resumed.Bus, "n1", dialTimeout)
+	var heard hello
+	for range 2 {
+		conn, err := listener.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		readPreamble(conn)
+		heard, _ = readHello(conn)
+		writeHello(conn, 0, then)
+	}
+	if !strings.HasPrefix(heard.Refusal, member.OldCopy) || heard.ToBoot != then.Boot {
+		t.Errorf("the copy hears %+v", heard)
 	}
 }

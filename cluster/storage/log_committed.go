@@ -24,16 +24,17 @@ type committedLog struct {
 	history epoch.History
 	floor   uint64        // is committed, whatever raft knows: see loadHistory and Installed
 	commit  func() uint64 // raft's commit index; nil until TrackCommit
+
+	baseTerm  uint64 // of the snapshot that the log continued at the start or after Installed, and so of entries without an epoch
+	installed uint64 // the index of the last Installed: a log that raft could not clear has other entries up to it
 }
 
-// committed returns the history, and the index up to which it is known to be committed.
-func (l *committedLog) committed() (epoch.History, uint64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+// committed returns the index up to which the log is known to be committed. The caller holds mu.
+func (l *committedLog) committed() uint64 {
 	if l.commit != nil {
 		l.floor = max(l.floor, min(l.commit(), l.history.Last))
 	}
-	return l.history, l.floor
+	return l.floor
 }
 
 func (l *committedLog) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
@@ -45,15 +46,17 @@ func (l *committedLog) StoreLogs(entries []*raft.Log) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, entry := range entries {
-		l.history = withEntry(l.history, entry)
+		if entry.Index > l.floor { // otherwise a snapshot has it
+			l.history = withEntry(l.history, entry)
+		}
 	}
 	return nil
 }
 
-// withEntry returns the history of a log that has stored an entry.
+// withEntry returns the history of a log that has stored an entry, perhaps in place of others.
 func withEntry(h epoch.History, entry *raft.Log) epoch.History {
 	if entry.Index <= h.Last {
-		return h // a snapshot has it
+		h = h.EndAt(entry.Index - 1)
 	}
 	if entry.Index > h.Last+1 || entry.Type == raft.LogNoop && entry.Term <= h.Current().Term {
 		h.Epochs = nil
@@ -65,20 +68,16 @@ func withEntry(h epoch.History, entry *raft.Log) epoch.History {
 	return h
 }
 
+// DeleteRange leaves the history as it is, for the entries or the snapshot that come next. Until then a peer must not find
+// less in it than it has seen there.
 func (l *committedLog) DeleteRange(from, to uint64) error {
-	_, committed := l.committed()
+	l.mu.Lock()
+	committed := l.committed()
+	l.mu.Unlock()
 	if err := l.checkDelete(from, min(to, committed)); err != nil {
 		return err
 	}
-	if err := l.LogStore.DeleteRange(from, to); err != nil {
-		return err
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if to >= l.history.Last {
-		l.history = l.history.EndAt(min(l.history.Last, max(from-1, committed)))
-	}
-	return nil
+	return l.LogStore.DeleteRange(from, to)
 }
 
 // checkDelete lets committed entries go only from the beginning of the log, and only as far as a snapshot has them.
@@ -115,8 +114,14 @@ func (s *Storage) TrackCommit(index func() uint64) {
 
 // History returns the history of the log, and the last position that is known to be committed and is on the disk.
 func (s *Storage) History() (epoch.History, epoch.Position) {
-	h, committed := s.committed.committed()
-	return h, h.At(min(committed, s.Durable()))
+	l := s.committed
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	p := l.history.At(min(l.committed(), s.Durable()))
+	if p.Epoch.Term == 0 && len(l.history.Epochs) < epoch.Max {
+		p.Epoch.Term = l.baseTerm
+	}
+	return l.history, p
 }
 
 // CheckHistory returns an ErrCommitted unless a leader with this history has all that this node has committed. Otherwise
@@ -139,10 +144,12 @@ func (s *Storage) CheckHistory(leader epoch.History) error {
 // CheckEntries returns an ErrCommitted if one of a leader's entries differs from the committed one of its index. That
 // exposes a leader of an earlier release, which sends no history, and one that was resumed from a copy of its memory.
 func (s *Storage) CheckEntries(entries []*raft.Log) error {
-	_, committed := s.committed.committed()
+	s.committed.mu.Lock()
+	installed, committed := s.committed.installed, s.committed.committed()
+	s.committed.mu.Unlock()
 	for _, entry := range entries {
-		if entry.Index > committed {
-			break
+		if entry.Index <= installed || entry.Index > committed {
+			continue
 		}
 		var own raft.Log
 		if s.Log.GetLog(entry.Index, &own) == nil && (own.Term != entry.Term || !own.AppendedAt.Equal(entry.AppendedAt)) {
@@ -155,16 +162,18 @@ func (s *Storage) CheckEntries(entries []*raft.Log) error {
 // CheckSnapshot returns an ErrCommitted if a snapshot's last entry cannot belong to a log with this node's committed entries.
 func (s *Storage) CheckSnapshot(index, term uint64) error {
 	h, committed := s.History()
-	own := h.At(min(index, committed.Index)).Epoch.Term
-	if term < own || own != 0 && term > own && index <= committed.Index {
+	last := committed.Epoch.Term // terms only grow along a log
+	fits := last == 0 || (index < committed.Index || term >= last) && (index > committed.Index || term <= last)
+	if !fits || index <= committed.Index && h.Contradicts(epoch.Position{Index: index, Epoch: epoch.Epoch{Term: term}}) {
 		return fmt.Errorf("its snapshot ends with term %d at index %d: %w", term, index, ErrCommitted)
 	}
 	return nil
 }
 
 // Installed records that raft has replaced the log by a leader's snapshot. The history is empty if that leader sends none.
-func (s *Storage) Installed(index uint64, leader epoch.History) {
+func (s *Storage) Installed(index, term uint64, leader epoch.History) {
 	s.committed.mu.Lock()
 	defer s.committed.mu.Unlock()
-	s.committed.history, s.committed.floor = leader.EndAt(index), index
+	s.committed.history, s.committed.baseTerm = leader.EndAt(index), term
+	s.committed.floor, s.committed.installed = index, index
 }

@@ -104,10 +104,11 @@ func TestCommittedEntriesStay(t *testing.T) {
 			}
 			if !lost && to == last {
 				m.whole = m.whole.EndAt(max(from-1, m.stored))
+				m.append(true)
 			}
 		}
 		got, committed := m.History()
-		if got.Last != m.whole.Last || committed.Index != m.stored || m.whole.Lacks(committed) {
+		if got.Last != m.whole.Last || committed.Index != m.stored || committed.Epoch.Term != m.whole.At(m.stored).Epoch.Term {
 			t.Fatalf("the history is %v up to %v, want %v up to %d", got, committed, m.whole, m.stored)
 		}
 		for index := range got.Last + 1 {
@@ -115,6 +116,57 @@ func TestCommittedEntriesStay(t *testing.T) {
 				t.Fatalf("the history has %v, want %v", p, m.whole.At(index))
 			}
 		}
+	}
+}
+
+// newLongLog returns a log of 50 committed entries in term 1.
+func newLongLog(t *testing.T) *modelLog {
+	m := &modelLog{t: t, config: testConfig(t)}
+	m.open(true)
+	t.Cleanup(func() { m.Close() })
+	for i := range 50 {
+		m.append(i == 0)
+	}
+	m.commit = 50
+	return m
+}
+
+// An earlier release has compacted the log beyond the first entry of its term. The term still exposes another history.
+func TestHistoryWithoutEpochs(t *testing.T) {
+	t.Parallel()
+	m := newLongLog(t)
+	m.takeSnapshot(40)
+	m.must(m.Log.DeleteRange(1, 10))
+	m.must(m.Close())
+	m.open(false)
+	m.commit = 50
+	other := m.whole.EndAt(19).Begin(epoch.Epoch{Term: 9, First: 20, Stamp: 7})
+	for _, err := range []error{m.CheckHistory(other), m.CheckSnapshot(45, 9)} {
+		if !errors.Is(err, ErrCommitted) {
+			t.Errorf("a leader of another history gets %v", err)
+		}
+	}
+	m.must(errors.Join(m.CheckHistory(m.whole), m.CheckSnapshot(45, 1), m.CheckSnapshot(60, 9)))
+}
+
+// While raft installs a snapshot the node still shows its peers what they have seen, and if raft cannot clear the log, what
+// remains there does not count as committed.
+func TestInstallation(t *testing.T) {
+	t.Parallel()
+	for _, cleared := range []bool{true, false} {
+		m := newLongLog(t)
+		m.commit = 30
+		seen := m.whole.At(40)
+		m.whole = m.whole.EndAt(40).Begin(epoch.Epoch{Term: 2, First: 41, Stamp: 7}).EndAt(45)
+		m.takeSnapshot(45)
+		if cleared {
+			m.must(m.Log.DeleteRange(1, 50))
+		}
+		if h, _ := m.History(); h.Lacks(seen) {
+			t.Errorf("the history has shrunk to %v", h)
+		}
+		m.Installed(45, 2, m.whole)
+		m.must(m.CheckEntries([]*raft.Log{{Index: 45, Term: 2}}))
 	}
 }
 

@@ -46,7 +46,7 @@ func (s *Storage) loadHistory(log *slog.Logger) error {
 	}
 	s.savedCommitted = h.Last
 	h = h.EndAt(min(h.Last, last))
-	l.floor = max(h.Last, snapshot.Index)
+	l.floor, l.baseTerm = max(h.Last, snapshot.Index), snapshot.Term
 	if h.Last+1 < first { // snapshots have replaced the entries in between, and an epoch may have begun there
 		if h.Current().Term != snapshot.Term {
 			h.Epochs = nil

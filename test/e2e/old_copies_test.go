@@ -22,22 +22,13 @@ func TestTwoHistories(t *testing.T) { fromReleases(t, testTwoHistories) }
 
 func testTwoHistories(t *testing.T, old release) {
 	need.Met(t, "the previous release", old.err)
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	set := func(n *harness.Node, value string) {
-		t.Helper()
-		wait.For(t, func() error { _, err := n.Do("SET", "k", value); return err })
-	}
+	must := mustFor(t)
 	c, err := harness.New(harness.Config{Binary: old.binary, Dir: t.TempDir()})
 	must(err)
 	suite.EndsWith(t, c)
 	must(c.Start())
 	copies, keeper := c.Nodes[:2], c.Nodes[2]
-	set(keeper, "old")
+	setSoon(t, keeper, "old")
 	for _, n := range c.Nodes {
 		must(n.Stop())
 		must(exec.Command("cp", "-a", n.Dir, n.Dir+".copy").Run())
@@ -45,7 +36,7 @@ func testTwoHistories(t *testing.T, old release) {
 	}
 	must(c.Start())
 	waitForLatestVersion(t, c)
-	set(keeper, "kept")
+	setSoon(t, keeper, "kept")
 	wait.For(t, func() error { // until the keeper has saved that the others have committed the write
 		index, err := keeper.Index("raft_commit_index")
 		peers, _ := os.ReadFile(keeper.Dir + "/raft/peers")
@@ -64,8 +55,8 @@ func testTwoHistories(t *testing.T, old release) {
 	for _, n := range copies {
 		must(n.Start())
 	}
-	set(copies[0], "forked")
-	set(copies[1], "forked")
+	setSoon(t, copies[0], "forked")
+	setSoon(t, copies[1], "forked")
 	wantRecover(t, keeper, false, "leads a history that lacks entry", "Keep this directory")
 
 	must(keeper.Start())
@@ -91,4 +82,61 @@ func testTwoHistories(t *testing.T, old release) {
 		}
 		must(n.Stop())
 	}
+}
+
+// The first node's VM returns to when it was alone, program included, while the cluster version is held back. The other two
+// are strangers to it. They go on, also after a restart.
+func TestLoneCopyOfEarlierRelease(t *testing.T) { fromReleases(t, testLoneCopyOfEarlierRelease) }
+
+func testLoneCopyOfEarlierRelease(t *testing.T, old release) {
+	need.Met(t, "the previous release", old.err)
+	must := mustFor(t)
+	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir()})
+	must(err)
+	suite.EndsWith(t, c)
+	first, others := c.Nodes[0], c.Nodes[1:]
+	alone := first.With("--join", first.Bus, "--bootstrap-expect", "1")
+	alone.SetBinary(old.binary)
+	t.Cleanup(func() { alone.Kill() })
+	must(alone.Start())
+	must(alone.WaitReady(wait.Patience))
+	must(alone.Stop())
+	must(exec.Command("cp", "-a", first.Dir, first.Dir+".copy").Run())
+	for _, n := range c.Nodes {
+		n.Env = []string{fmt.Sprint("HOLDFAST_MAX_CLUSTER_VERSION=", old.version)}
+	}
+	must(c.Start())
+	must(first.Kill())
+	setSoon(t, others[0], "kept")
+	must(first.Wipe())
+	must(os.Rename(first.Dir+".copy", first.Dir))
+	must(alone.Start())
+	for _, n := range others {
+		wait.Until(t, n.Name+" has met the copy", func() bool {
+			return strings.Contains(n.Log(), "refusal ignored") || strings.Contains(n.Log(), "member excluded")
+		})
+		must(n.Stop())
+		must(n.Start())
+		must(n.WaitReady(wait.Patience))
+		if got, err := n.Do("GET", "k"); got != "kept" {
+			t.Errorf("%s has %v, %v", n, got, err)
+		}
+	}
+}
+
+func mustFor(t *testing.T) func(error) {
+	return func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func setSoon(t *testing.T, n *harness.Node, value string) {
+	t.Helper()
+	wait.For(t, func() error {
+		_, err := n.Do("SET", "k", value)
+		return err
+	})
 }

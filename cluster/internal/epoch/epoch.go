@@ -23,7 +23,7 @@ type Epoch struct {
 // Position identifies an entry, and with it all that precede it.
 type Position struct {
 	Index uint64
-	Epoch Epoch
+	Epoch Epoch // may have only a Term, if the log has lost the epoch's first entry
 }
 
 // History describes a log, including what snapshots have replaced. It knows nothing about the entries before its first
@@ -56,6 +56,8 @@ func (h History) Contradicts(p Position) bool {
 	switch {
 	case mine.Term == 0 || p.Epoch.Term == 0:
 		return false
+	case p.Epoch.First == 0:
+		return mine.Term != p.Epoch.Term
 	case mine.Stamp == 0:
 		return mine.Term != p.Epoch.Term || mine.First != p.Epoch.First
 	}

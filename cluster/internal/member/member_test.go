@@ -122,6 +122,7 @@ func TestBinds(t *testing.T) {
 		{Refusal{Text: Forgotten}, true, false, false},
 		{Refusal{Text: Superseded + "the node was removed"}, true, false, false},
 		{Refusal{Text: DuplicateID, Leads: true}, true, false, false},
+		{Refusal{Text: Forgotten, Unplaced: true}, false, false, false},
 		{Refusal{Text: Outdated}, true, true, false},
 		{Refusal{Text: OldCopy}, true, true, true},
 		{Refusal{Text: DuplicateID}, true, true, true},

@@ -26,6 +26,7 @@ type Refusal struct {
 	// About the node that refuses, as the refused one sees it.
 	Leads    bool
 	Contains bool // its history has all that the refused node knows to be committed
+	Unplaced bool // its release does not say how far its log has come, so Contains is a guess
 	Stale    bool // its directory is an old copy
 }
 
@@ -49,6 +50,8 @@ func (r Refusal) Binds() bool {
 		return true
 	case r.is(Outdated):
 		return !r.Stale
+	case r.is(Forgotten) && r.Unplaced:
+		return false // a removed node that runs on does no harm, unlike a second process with a member's id
 	case r.is(Superseded), r.Removes():
 		return !r.Stale && r.Contains
 	}
