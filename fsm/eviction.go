@@ -41,6 +41,9 @@ func (m *Machine) evict(dice *Rand) bool {
 	m.dbs[db].delete(s.hash, s.keyBytes(), m.epoch)
 	m.sessionLost(db, s)
 	m.evicted++
+	if m.sessions.on && m.ruleOf(s.key()) != nil {
+		m.sessionEvicted = m.clock
+	}
 	m.touch(db, s.keyBytes())
 	m.emit(db, evictedEvent, "evicted", s.key())
 	return true

@@ -53,6 +53,8 @@ type Machine struct {
 	evicted   uint64
 	reads     readNotes
 
+	sessionEvicted Millis // see Memory
+
 	requestLimits requestLimits // from the settings
 
 	expired, expiredFields uint64

@@ -25,13 +25,16 @@ type Memory struct {
 	Limit   int64 // 0: none
 	Policy  string
 	Evicted uint64 // keys that were deleted for others since this node started
+
+	SessionEvicted Millis // when the last of them with a session policy was, by the log's clock; 0 if none was
 }
 
 // Memory returns the present use of memory.
 func (m *Machine) Memory() Memory {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return Memory{Used: int64(m.usedMemory()), Limit: int64(m.memory.limit), Policy: m.memory.eviction.String(), Evicted: m.evicted}
+	return Memory{Used: int64(m.usedMemory()), Limit: int64(m.memory.limit), Policy: m.memory.eviction.String(), Evicted: m.evicted,
+		SessionEvicted: m.sessionEvicted}
 }
 
 func (m *Machine) usedMemory() (bytes int) {
