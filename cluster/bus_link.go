@@ -26,7 +26,7 @@ const (
 	rpcRead                               // limit, calls -> replies
 	rpcReadIndex                          // -> index, now
 	rpcTerm                               // -> term
-	rpcLogState                           // -> log state: term, last term, last index, applied, campaigning, unfit
+	rpcLogState                           // -> log state: term, last term, last index, applied, campaigning, unfit | unheard members
 	rpcFinalLog                           // boot of a dead process -> log state, with all that the process has sent
 	rpcSilent                             // leader, term -> log state, if the leader is silent
 	rpcRegistered                         // node id -> incarnation, nonce
@@ -51,6 +51,7 @@ const (
 	rpcEvents                             // events for the timeline -> nothing
 	rpcHandingOver                        // leader, why, nanoseconds since it has taken no writes -> nothing
 	rpcLeave                              // node id, replicas -> nothing, once that node is no member
+	rpcHealthReport                       // -> health.Report as JSON
 )
 
 const (
@@ -71,6 +72,7 @@ type link struct {
 
 	entries  entrySender
 	progress followerProgress
+	standing standing
 
 	mu      sync.Mutex
 	next    uint64
@@ -81,6 +83,7 @@ type link struct {
 func newLink(conn *busConn, peer hello) *link {
 	conn.queue.start()
 	l := &link{conn: conn, peer: peer, pending: map[uint64]func([]byte, error){}}
+	l.standing.answered = time.Now() // with its hello
 	if !peer.takesEntryConn() {
 		l.entries.close()
 	}

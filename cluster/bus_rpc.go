@@ -50,6 +50,7 @@ var rpcKinds = [...]rpcKind{
 	rpcEvents:             {read: (*Node).handleEvents},
 	rpcHandingOver:        {read: (*Node).handleHandingOver},
 	rpcLeave:              {read: (*Node).handleLeave, waits: true},
+	rpcHealthReport:       {read: (*Node).handleHealthReport, waits: true},
 }
 
 // handle responds to another node's RPC. It is called by the goroutine that reads the link, so it

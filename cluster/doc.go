@@ -74,6 +74,10 @@
 //	             digest          the hash of a keyspace
 //	             quarantine      restrictions on a diverged node
 //	             repair          restoring the leader's state
+//	health_    The facts for package health.
+//	             standing        the work that each member has shown
+//	             check           a test write, and who stores it
+//	             facts           what else this node knows, and its report to the others
 //	clock      Clock skew, and the timestamps of log entries.
 //	             median          the voters' median clock, and error bounds
 //	             correction      setting back a log clock that ran ahead
@@ -82,6 +86,7 @@
 //	             warnings        log messages near and at the limit
 //	version    The cluster version; version_check.go keeps newer commands out of the log.
 //	agent/     The sidecar proxy.
+//	health/    The judgement of the cluster's health, and whether a node may stop.
 //	internal/  member decides who belongs to the cluster; epoch tells whether two logs share a history.
 //	respconn/  A RESP client that keeps replies as bytes.
 //	outbox/    Assigns request ids, and retries requests until they are answered.

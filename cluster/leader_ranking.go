@@ -113,8 +113,6 @@ func (n *Node) logState() (logState, error) {
 	return s, nil
 }
 
-func (n *Node) handleLogState(*wire.Decoder) respondFunc { return logStateResponse(n.logState) }
-
 // logStateResponse answers an RPC with the result of get.
 func logStateResponse(get func() (logState, error)) respondFunc {
 	return func() ([]byte, error) {
@@ -137,9 +135,14 @@ func (s logState) encode() []byte {
 
 func decodeLogState(b []byte) (logState, error) {
 	d := wire.Decoder{Buf: b}
+	s := readLogState(&d)
+	return s, d.Err
+}
+
+func readLogState(d *wire.Decoder) logState {
 	s := logState{term: d.Uint(), lastTerm: d.Uint(), lastIndex: d.Uint(), applied: d.Uint(), campaigning: d.Bool(), unfit: d.Bool()}
 	if d.Left() > 0 {
-		s.committed = epoch.DecodePosition(&d)
+		s.committed = epoch.DecodePosition(d)
 	}
-	return s, d.Err
+	return s
 }

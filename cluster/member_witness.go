@@ -68,6 +68,7 @@ func (n *Node) askPositions() {
 			continue
 		}
 		l.progress.applied.Store(state.applied)
+		l.standing.saw(answer, n.milestone())
 		// What a copy commits in another history must not count against the right directory, should that return.
 		if own, _ := n.storage.History(); !own.Contradicts(state.committed) {
 			n.witness.Saw(l.peer.NodeID, l.peer.Directory, member.Progress{Term: state.term, Applied: state.applied, Committed: state.committed})

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/health"
 	"holdfast/cluster/internal/epoch"
 	"holdfast/cluster/internal/member"
 	"holdfast/cluster/outbox"
@@ -111,6 +112,8 @@ type Node struct {
 	// Monitoring.
 	history         history
 	commits, fsyncs status.Recorder
+	testWrites      testWrites
+	describe        atomic.Pointer[func(*health.Report)] // see Describe
 
 	// Closing.
 	starting chanMutex       // see unlessClosing

@@ -87,6 +87,7 @@ func (n *Node) Membership() status.Status {
 		m.Diverged = diverged[m.ID] || m.Self && s.Diverged
 		s.Members = append(s.Members, m)
 	}
+	s.Spare = n.knownFacts(&s).FailuresTolerated()
 	return s
 }
 

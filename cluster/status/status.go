@@ -22,6 +22,7 @@ type Status struct {
 	AppliedIndex    uint64
 	SnapshotIndex   uint64 // the last entry in the newest snapshot; 0 without one
 	Voters          int
+	Spare           int // see FailuresTolerated
 	Members         []Member
 	Keys            []Keys
 	Counts          fsm.Counts
@@ -84,20 +85,9 @@ type Keys struct {
 	MeanTTL           time.Duration // estimated, over the keys that expire
 }
 
-// FailuresTolerated returns how many more voters can fail before the quorum is lost, judged by this node's links.
+// FailuresTolerated returns how many more voters can fail without ending writes. Only those count that acknowledge entries.
 // It is negative without a quorum.
-func (s *Status) FailuresTolerated() int {
-	voters, reachable := 0, 0
-	for _, m := range s.Members {
-		if m.Voter {
-			voters++
-			if m.Reachable {
-				reachable++
-			}
-		}
-	}
-	return reachable - (voters/2 + 1)
-}
+func (s *Status) FailuresTolerated() int { return s.Spare }
 
 // Number is one value of a Status for people and monitoring.
 type Number struct {
@@ -115,7 +105,7 @@ func (s *Status) Numbers() []Number {
 		{"applied_index", "The last log entry that this node has applied.", float64(s.AppliedIndex)},
 		{"last_snapshot_index", "The last log entry in this node's newest snapshot.", float64(s.SnapshotIndex)},
 		{"voters", "Members of the cluster that vote.", float64(s.Voters)},
-		{"failures_tolerated", "Voters that this node reaches, itself included, beyond a quorum.", float64(s.FailuresTolerated())},
+		{"failures_tolerated", "Voters that can fail without ending writes. Only those count that acknowledge entries.", float64(s.FailuresTolerated())},
 		{"agents", "Agents that have written in the last minute.", float64(s.Agents)},
 		{"waiting_clients", "Clients of all nodes that wait for an element, as with BLPOP.", float64(s.Waiting)},
 		{"touches_without_log", "Commands that were answered without a log entry, because of the policy touch.", float64(s.Counts.Touches)},

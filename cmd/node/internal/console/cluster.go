@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/cluster/health"
 	"holdfast/cluster/status"
 	"holdfast/fsm"
 	"holdfast/resp"
@@ -201,13 +202,30 @@ type member struct {
 	ID       string  `json:"id"`
 	Address  string  `json:"address"`
 	Self     bool    `json:"self"`
-	Up       bool    `json:"up"`
+	Up       bool    `json:"up"` // it answers
 	Leader   bool    `json:"leader"`
 	Voter    bool    `json:"voter"`
 	Diverged bool    `json:"diverged"`
 	Lag      uint64  `json:"lag"`
 	Skew     *int64  `json:"skew"`   // milliseconds
 	Report   *report `json:"report"` // nil if it has never answered, as an earlier release does not
+
+	State        health.State `json:"state"`
+	Acknowledges bool         `json:"acknowledges"`
+	MayStop      mayStop      `json:"mayStop"`
+}
+
+type mayStop struct {
+	Yes    bool   `json:"yes"`
+	Reason string `json:"reason"`
+}
+
+// judged adds the judgement of a member. One that has joined since the facts were collected is down in them.
+func (m member) judged(facts *health.Facts) member {
+	known, _ := facts.Member(m.ID)
+	m.Up, m.State, m.Acknowledges = known.Answers, facts.State(known), facts.Acknowledges(known)
+	m.MayStop.Yes, m.MayStop.Reason = facts.MayStop(m.ID)
+	return m
 }
 
 type event struct {
@@ -225,11 +243,14 @@ func describeCluster(r *request) (any, error) {
 	if err := r.may("info"); err != nil {
 		return nil, err
 	}
+	checked := make(chan *health.Facts, 1)
+	go func() { checked <- r.console.Node.Health(r.Context()) }() // each of the two may wait for a node that hangs
 	reports, traffic := r.console.ask(r.console.Node.Membership().Members)
+	facts := <-checked
 	s := r.console.Node.Membership() // again: a node may have died meanwhile
 	members, events := []member{}, []event{}
 	for _, m := range s.Members {
-		shown := member{ID: m.ID, Address: m.Client, Self: m.Self, Up: m.Reachable, Leader: m.Leader, Voter: m.Voter, Diverged: m.Diverged}
+		shown := member{ID: m.ID, Address: m.Client, Self: m.Self, Leader: m.Leader, Voter: m.Voter, Diverged: m.Diverged}
 		if m.ClockKnown {
 			shown.Skew = new(m.ClockSkew.Milliseconds())
 		}
@@ -237,7 +258,7 @@ func describeCluster(r *request) (any, error) {
 			own.Latency = status.Histogram{}
 			shown.Report, shown.Lag = &own, own.Lag+max(reports[s.LeaderID].Commit, own.Commit)-own.Commit
 		}
-		members = append(members, shown)
+		members = append(members, shown.judged(facts))
 	}
 	slices.SortFunc(members, func(a, b member) int { return strings.Compare(a.ID, b.ID) })
 	for _, e := range s.Events {
@@ -249,8 +270,7 @@ func describeCluster(r *request) (any, error) {
 	if record, _ := status.ParseMigration(text); record.Phase != "" {
 		migration = &record
 	}
-	verdict := withMisfits(judge(members, s.Disputed, now), r.console.Node.PrefixStats())
-	return object{"at": now.UnixMilli(), "health": verdict, "failuresTolerated": s.FailuresTolerated(),
+	return object{"at": now.UnixMilli(), "health": facts.Judge(), "failuresTolerated": facts.FailuresTolerated(),
 		"members": members, "events": events, "traffic": traffic,
 		"migration": migration}, nil
 }

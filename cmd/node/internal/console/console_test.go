@@ -117,42 +117,6 @@ func TestMinutes(t *testing.T) {
 	}
 }
 
-func TestJudge(t *testing.T) {
-	now := time.Now()
-	for want, change := range map[string]func(m []member){
-		"ok Healthy: a leads, and any 1 of the 3":  func([]member) {},
-		"warning b is down":                        func(m []member) { m[1].Up = false },
-		"critical No quorum":                       func(m []member) { m[1].Up, m[2].Up = false, false },
-		"critical The nodes are electing":          func(m []member) { m[0].Up = false },
-		"critical c is quarantined":                func(m []member) { m[1].Up, m[2].Diverged = false, true },
-		"critical The disk of b fails":             func(m []member) { m[1].Report = &report{DiskError: "full"} },
-		"critical A certificate of b has expired":  func(m []member) { m[1].Report = &report{Certificate: 1} },
-		"warning A certificate of b expires":       func(m []member) { m[1].Report = &report{Certificate: now.Add(time.Hour).UnixMilli()} },
-		"warning Memory is 95% full":               func(m []member) { m[1].Report = &report{Memory: 95, MemoryLimit: 100} },
-		"ok Healthy":                               func(m []member) { m[1].Report = &report{Memory: 95, MemoryLimit: 100, Evicts: true} },
-		"warning The disk of b is nearly full":     func(m []member) { m[1].Report = &report{DiskFree: 1, DiskSize: 100} },
-		"warning The clock of b is off":            func(m []member) { m[1].Report, m[1].Skew = &report{}, new(int64(-900)) },
-		"warning The last scheduled backup failed": func(m []member) { m[0].Report = &report{Scheduled: &scheduled{Error: "refused"}} },
-		"warning b is 20000 entries behind":        func(m []member) { m[1].Report, m[1].Lag = &report{}, 20_000 },
-	} {
-		members := []member{{ID: "a", Up: true, Voter: true, Leader: true}, {ID: "b", Up: true, Voter: true}, {ID: "c", Up: true, Voter: true}}
-		change(members)
-		if h := judge(members, false, now); !strings.HasPrefix(h.Level+" "+h.Summary, want) || h.Level != "ok" && h.Remedy == "" {
-			t.Errorf("%+v, want %q", h, want)
-		}
-	}
-}
-
-func TestHealthNamesTheLastFailure(t *testing.T) {
-	for voters, want := range map[int]bool{3: true, 4: true, 5: false} {
-		members := slices.Repeat([]member{{ID: "n", Up: true, Voter: true}}, voters)
-		members[0].Leader, members[1].Up = true, false
-		if h := judge(members, false, time.Now()); strings.Contains(h.Summary, "One more failure") != want {
-			t.Errorf("one of %d is down: %q", voters, h.Summary)
-		}
-	}
-}
-
 // Decoded JSON is twenty times its size, so the elements of a value share one budget.
 func TestElementsAreBounded(t *testing.T) {
 	list := slices.Repeat([]any{[]byte("[" + strings.Repeat("0,", 30_000) + "0]")}, 20)

@@ -1,0 +1,87 @@
+// Package health is the one judgement of a cluster's health. holdfast status, holdfast may-stop, the console, INFO raft, the
+// metrics and the alerts all show its results. It is a function of Facts, which (*cluster.Node).Health collects.
+//
+//	facts.go     what is known
+//	quorum.go    which members count, how many may fail, and whether one may stop
+//	verdict.go   the level, and the order of the findings
+//	findings.go  every cause, with its threshold and its words
+//
+// A new finding needs a fact here, and a Cause and a check in findings.go.
+package health
+
+import "time"
+
+// Facts are what one node knows of its cluster.
+type Facts struct {
+	Now     time.Time
+	Self    string   // the node that has collected them
+	Leader  string   // according to Self; "" while there is none
+	Members []Member // none until Self has joined
+
+	WriteError string        // why a test write at Self was not committed; "" if it was
+	Disputed   bool          // the nodes' states differ, and no majority has the same
+	LogAhead   time.Duration // how far the log's clock is ahead of the voters' clocks
+	HeldBackBy []string      // the members that allow no higher cluster version, although Self supports one
+	Memory     Memory
+	Sessions   Sessions
+}
+
+// Member is what Self has observed of a node, which may be itself.
+type Member struct {
+	ID       string
+	Voter    bool
+	Linked   bool          // there is a connection to it, which a hung process keeps too
+	Answers  bool          // it has just answered on that connection
+	Stores   bool          // its log has what was committed a moment ago
+	Unfit    bool          // it says that it must not lead: because of its disk, unless it has Diverged
+	Diverged bool          // it is quarantined
+	Unheard  []string      // the members that do not answer it; an earlier release names none
+	Lag      uint64        // entries that Self has applied, or the leader, and it has not
+	Skew     time.Duration // its clock minus the median of the voters' clocks; 0 if unknown
+	Report                 // zero if it has sent none, as an earlier release does not
+}
+
+// Report is what only a node itself knows. Nodes exchange it as JSON, so fields can be added but not renamed.
+type Report struct {
+	Uptime             time.Duration
+	Stopping           bool
+	DiskError          string
+	DiskFree, DiskSize uint64 // bytes; 0 if unknown
+	SnapshotError      string // of the last attempt
+	Certificates       []Certificate
+	RefusedFiles       []string // why changed certificates or secrets are not in use
+	Backups            *Backups // nil without a schedule
+
+	// Settings has the flags that should be equal on all nodes, by name. Every user who may run INFO sees the values.
+	Settings map[string]string
+}
+
+// Certificate is a certificate or a CA that a node depends on.
+type Certificate struct {
+	Name    string // as in "the CA for clients"
+	Expires time.Time
+}
+
+// Backups describes the scheduled backups.
+type Backups struct {
+	Every time.Duration
+	Last  time.Time // of the last verified one; zero without one
+	Error string    // of the last attempt
+}
+
+// Memory describes the keyspace, which is the same on all nodes.
+type Memory struct {
+	Used, Limit int64 // bytes; a Limit of 0 means none
+	Evicts      bool  // the policy is not noeviction
+	Refuses     bool  // writes fail with OOM
+}
+
+// Sessions describes the keys under session policies.
+type Sessions struct {
+	LastEvicted time.Time // zero if none was
+	Unreadable  int
+	Misfits     []Misfit
+}
+
+// Misfit is a session policy that does not fit its keys.
+type Misfit struct{ Prefix, Warning string }

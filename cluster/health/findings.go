@@ -1,0 +1,263 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Cause names a kind of finding. Alerts and scripts match on it, so it never changes. docs/operate/monitor.md lists them all.
+type Cause string
+
+// The causes.
+const (
+	NotJoined           Cause = "not_joined"
+	NoQuorum            Cause = "no_quorum"
+	NoLeader            Cause = "no_leader"
+	WriteFailed         Cause = "write_failed"
+	Disputed            Cause = "disputed"
+	MemberDown          Cause = "member_down"
+	MemberSilent        Cause = "member_silent"
+	MemberStopping      Cause = "member_stopping"
+	MemberCutOff        Cause = "member_cut_off"
+	MemberBehind        Cause = "member_behind"
+	Diverged            Cause = "diverged"
+	LinkDown            Cause = "link_down"
+	DiskUnfit           Cause = "disk_unfit"
+	DiskNearlyFull      Cause = "disk_nearly_full"
+	SnapshotFailed      Cause = "snapshot_failed"
+	MemoryFull          Cause = "memory_full"
+	MemoryNearlyFull    Cause = "memory_nearly_full"
+	CertificateExpired  Cause = "certificate_expired"
+	CertificateLastDay  Cause = "certificate_last_day"
+	CertificateExpiring Cause = "certificate_expiring"
+	ReloadRefused       Cause = "reload_refused"
+	ClockSkew           Cause = "clock_skew"
+	LogClockAhead       Cause = "log_clock_ahead"
+	BackupFailed        Cause = "backup_failed"
+	BackupOverdue       Cause = "backup_overdue"
+	SessionsEvicted     Cause = "sessions_evicted"
+	PolicyMisfit        Cause = "policy_misfit"
+	SessionsUnreadable  Cause = "sessions_unreadable"
+	SettingsDiffer      Cause = "settings_differ"
+	HeldBack            Cause = "version_held_back"
+)
+
+// From where on a figure is a problem.
+const (
+	day = 24 * time.Hour
+
+	fullMemory      = 0.8 // of the limit
+	freeDisk        = 0.1 // of the file system
+	maxSkew         = 500 * time.Millisecond
+	certificateTime = 14 * day
+	evictionTime    = 10 * time.Minute // for which an evicted session is reported
+	backupTime      = time.Minute      // that a backup may take beyond one and a half intervals, or after a start
+	holdBackTime    = day              // an upgrade is over sooner
+)
+
+// examination collects the findings about some facts.
+type examination struct {
+	*Facts
+	criticals, warnings []Finding
+}
+
+// findings returns the critical findings, then the warnings. Within a level, what explains the others comes first.
+func (f *Facts) findings() []Finding {
+	e := examination{Facts: f, criticals: []Finding{}}
+	e.checkWrites()
+	for _, check := range []func(Member){e.checkState, e.checkLinks, e.checkDisk, e.checkCertificates, e.checkClock} {
+		for _, m := range f.Members {
+			check(m)
+		}
+	}
+	e.checkMemory()
+	e.checkKeyspace()
+	e.checkBackups()
+	e.checkSessions()
+	e.checkSettings()
+	e.checkVersion()
+	return append(e.criticals, e.warnings...)
+}
+
+func (e *examination) critical(cause Cause, node, remedy, format string, args ...any) {
+	e.criticals = append(e.criticals, Finding{Critical, cause, node, fmt.Sprintf(format, args...), remedy})
+}
+
+func (e *examination) warn(cause Cause, node, remedy, format string, args ...any) {
+	e.warnings = append(e.warnings, Finding{Warning, cause, node, fmt.Sprintf(format, args...), remedy})
+}
+
+func (e *examination) checkWrites() {
+	voters, reached, storing := len(e.voters(anyone)), e.voters(answers), len(e.voters(canStore))
+	_, led := e.leader()
+	switch {
+	case voters == 0:
+		e.critical(NotJoined, "", "Start the other nodes, and check --join and --bootstrap-expect.", "This node has not joined a cluster yet.")
+	case len(reached) < e.quorum() && e.WriteError != "":
+		e.critical(NoQuorum, "", "Bring a node back or mend the network. If the majority is lost for good, run holdfast recover.",
+			"No quorum: this node reaches %d of %d voters, so commands fail.", len(reached), voters)
+	case storing < e.quorum() && len(reached) >= e.quorum():
+		unfit := slices.DeleteFunc(reached, canStore)[0]
+		e.critical(NoQuorum, "", "Free space or enlarge the volumes, and delete nothing in the data directories.",
+			"No quorum: %d of %d voters can store entries, so writes fail. %s", storing, voters, diskTrouble(unfit))
+	case !led:
+		e.critical(NoLeader, "", "Commands wait meanwhile. If it lasts, check the nodes' logs, disks and network.", "The nodes are electing a leader.")
+	case e.WriteError != "":
+		e.critical(WriteFailed, "", "Check the load, the disks and the network of this node and of the leader.", "A test write at %s failed: %s.", e.Self, e.WriteError)
+	}
+}
+
+func diskTrouble(m Member) string {
+	return fmt.Sprintf("The disk of %s fails: %s.", m.ID, cmp.Or(m.DiskError, "it is full, stalled or gone"))
+}
+
+func (e *examination) checkState(m Member) {
+	switch e.State(m) {
+	case Down:
+		others := "; the others keep serving"
+		if e.WriteError != "" {
+			others = ""
+		}
+		e.warn(MemberDown, m.ID, "Restart it with its data directory. If it is gone for good, remove it and add a new node.", "%s is down%s.", m.ID, others)
+	case Silent:
+		e.warn(MemberSilent, m.ID, "Check the network, and whether its process is paused or swapping. A restart with its data directory is safe.",
+			"%s is connected but does not answer.", m.ID)
+	case Quarantined:
+		e.critical(Diverged, m.ID, "It repairs itself. Keep its log and the snapshots for a bug report.", "%s is quarantined: its state differs from the majority's.", m.ID)
+	case Stopping:
+		e.warn(MemberStopping, m.ID, "Stop no other node until it is back.", "%s is stopping.", m.ID)
+	case CutOff:
+		e.warn(MemberCutOff, m.ID, "Check the network between the two, in both directions.", "%s has no contact with the leader %s.", m.ID, e.Leader)
+	case Behind:
+		e.warn(MemberBehind, m.ID, "If it does not catch up, check its disk and network.", "%s does not keep up with the log, and is %d entries behind.", m.ID, m.Lag)
+	}
+}
+
+// checkLinks finds members that both follow the leader, but could not elect each other.
+func (e *examination) checkLinks(m Member) {
+	for _, other := range e.Members {
+		if m.ID < other.ID && e.Acknowledges(m) && e.Acknowledges(other) && !inContact(m, other) {
+			e.warn(LinkDown, m.ID, "Check the network between the two, in both directions.", "%s has no contact with %s.", m.ID, other.ID)
+		}
+	}
+}
+
+func (e *examination) checkDisk(m Member) {
+	enough := max(1<<30, 2*uint64(e.Memory.Used)) // for the next snapshots, however large the file system is
+	switch {
+	case m.Answers && !canStore(m):
+		e.critical(DiskUnfit, m.ID, "Free space outside the data directory, or enlarge the volume. Replace the disk only once holdfast may-stop allows it.", "%s", diskTrouble(m))
+	case m.DiskFree < enough && float64(m.DiskFree) < freeDisk*float64(m.DiskSize):
+		e.warn(DiskNearlyFull, m.ID, "Free space outside the data directory, or enlarge the volume.", "The disk of %s is nearly full.", m.ID)
+	}
+	if m.SnapshotError != "" {
+		e.warn(SnapshotFailed, m.ID, "Its log grows meanwhile. Check its disk.", "The last snapshot of %s failed: %s.", m.ID, m.SnapshotError)
+	}
+}
+
+func (e *examination) checkCertificates(m Member) {
+	const remedy = "Replace the files; the node reloads them."
+	for _, why := range m.RefusedFiles {
+		e.warn(ReloadRefused, m.ID, "Mend the files before the node restarts, because it would not start with them.", "%s does not use its changed files: %s.", m.ID, why)
+	}
+	for _, c := range m.Certificates {
+		switch left := c.Expires.Sub(e.Now); {
+		case left <= 0:
+			e.critical(CertificateExpired, m.ID, remedy, "A certificate of %s has expired: %s.", m.ID, c.Name)
+		case left < day:
+			e.warn(CertificateLastDay, m.ID, remedy, "A certificate of %s expires within a day: %s.", m.ID, c.Name)
+		case left < certificateTime:
+			e.warn(CertificateExpiring, m.ID, remedy, "A certificate of %s expires within 14 days: %s.", m.ID, c.Name)
+		}
+	}
+}
+
+func (e *examination) checkClock(m Member) {
+	if m.Answers && m.Skew.Abs() > maxSkew {
+		e.warn(ClockSkew, m.ID, "Check NTP on its host.", "The clock of %s is off by %d ms.", m.ID, m.Skew.Milliseconds())
+	}
+}
+
+func (e *examination) checkMemory() {
+	switch m := e.Memory; {
+	case m.Refuses && m.Evicts:
+		e.critical(MemoryFull, "", "Add memory, delete keys, or let the eviction policy take more keys.", "Memory is full and no key may be evicted, so writes fail with OOM.")
+	case m.Refuses:
+		e.critical(MemoryFull, "", "Add memory, delete keys or enable eviction.", "Memory is full, so writes fail with OOM.")
+	case m.Limit > 0 && !m.Evicts && float64(m.Used) >= fullMemory*float64(m.Limit):
+		e.warn(MemoryNearlyFull, "", "Writes fail with OOM at the limit. Add memory, delete keys or enable eviction.", "Memory is %d%% full.", 100*m.Used/m.Limit)
+	}
+}
+
+func (e *examination) checkKeyspace() {
+	if e.Disputed {
+		e.critical(Disputed, "", "Copy every node's data directory first. Then decide by DEBUG DIGEST which node is right, and recover from it.",
+			"The nodes' states differ, and no majority agrees.")
+	}
+	if e.LogAhead > 0 {
+		e.critical(LogClockAhead, "", "Check NTP on all hosts.", "The log's clock is %v ahead of the nodes' clocks, so no key expires.", e.LogAhead.Round(time.Second))
+	}
+}
+
+// checkBackups goes by the leader, which writes them, or by this node if the leader reports no schedule.
+func (e *examination) checkBackups() {
+	m, _ := e.leader()
+	if m.Backups == nil {
+		m, _ = e.Member(e.Self)
+	}
+	b := m.Backups
+	if b == nil {
+		return
+	}
+	if b.Error != "" {
+		e.warn(BackupFailed, "", b.Error, "The last scheduled backup failed.")
+	}
+	if m.Uptime > backupTime && b.Last.Before(e.Now.Add(-3*b.Every/2-backupTime)) {
+		e.warn(BackupOverdue, "", "Check the leader's log and its backup settings.", "There is no verified backup of the last %v.", 3*b.Every/2)
+	}
+}
+
+func (e *examination) checkSessions() {
+	const detect = "A revoke by user can miss them. holdfast sessions detect proposes a policy that fits."
+	if e.Sessions.LastEvicted.After(e.Now.Add(-evictionTime)) {
+		e.warn(SessionsEvicted, "", "Add memory, or protect the sessions with the policy evict.", "Sessions were evicted in the last 10 minutes, which logs their users out.")
+	}
+	for _, m := range e.Sessions.Misfits {
+		e.warn(PolicyMisfit, "", detect, "The session policy of the prefix %q %s.", m.Prefix, m.Warning)
+	}
+	if e.Sessions.Unreadable > 0 {
+		e.warn(SessionsUnreadable, "", detect, "%d keys under a session policy cannot be read.", e.Sessions.Unreadable)
+	}
+}
+
+// checkSettings compares each setting among the members that report it, since releases know different ones.
+func (e *examination) checkSettings() {
+	values, holders := map[string]map[string]bool{}, map[string][]string{}
+	for _, m := range e.Members {
+		for name, value := range m.Settings {
+			if values[name] == nil {
+				values[name] = map[string]bool{}
+			}
+			values[name][value] = true
+			holders[name] = append(holders[name], fmt.Sprintf("%s has %s", m.ID, cmp.Or(value, "none")))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if len(values[name]) > 1 {
+			e.warn(SettingsDiffer, "", "Give all nodes the same value, and restart them one at a time.", "The nodes differ in --%s: %s.", name, strings.Join(holders[name], ", "))
+		}
+	}
+}
+
+// checkVersion needs no record of when a hold-back began: the cluster version never falls, so it has been too low ever since
+// this node started.
+func (e *examination) checkVersion() {
+	if self, _ := e.Member(e.Self); len(e.HeldBackBy) > 0 && self.Uptime > holdBackTime {
+		e.warn(HeldBack, "", "Once no rollback is wanted, finish the upgrade and drop --max-cluster-version.",
+			"The cluster version has been held back for over a day, by %s.", strings.Join(e.HeldBackBy, ", "))
+	}
+}

@@ -1,0 +1,47 @@
+package health
+
+import "fmt"
+
+// Level is how bad a finding is.
+type Level string
+
+// The levels.
+const (
+	OK       Level = "ok"
+	Warning  Level = "warning"  // clients are served, but somebody should act
+	Critical Level = "critical" // commands fail, or a node is broken in a way that waiting does not mend
+)
+
+// Finding is one thing that is wrong.
+type Finding struct {
+	Level   Level  `json:"level"`
+	Cause   Cause  `json:"cause"`
+	Node    string `json:"node"` // "" if it concerns the whole cluster
+	Summary string `json:"summary"`
+	Remedy  string `json:"remedy"`
+}
+
+// Verdict is the health of a cluster. Its Level, Summary and Remedy are those of the first finding, if there is one.
+type Verdict struct {
+	Level    Level     `json:"level"`
+	Summary  string    `json:"summary"`
+	Remedy   string    `json:"remedy"`
+	Findings []Finding `json:"findings"` // the critical ones first
+}
+
+// Judge returns the verdict. It is OK only if a write has just been committed, and every member does its work.
+func (f *Facts) Judge() Verdict {
+	findings := f.findings()
+	spare, voters := f.FailuresTolerated(), len(f.voters(anyone))
+	switch {
+	case len(findings) > 0:
+		v := Verdict{findings[0].Level, findings[0].Summary, findings[0].Remedy, findings}
+		if spare == 0 && voters > 1 && f.WriteError == "" {
+			v.Summary += " One more failure stops the cluster."
+		}
+		return v
+	case spare == 0:
+		return Verdict{OK, fmt.Sprintf("Healthy: %s leads, but the cluster survives no failure.", f.Leader), "Run three nodes for failover.", findings}
+	}
+	return Verdict{OK, fmt.Sprintf("Healthy: %s leads, and any %d of the %d voters can fail.", f.Leader, spare, voters), "", findings}
+}
