@@ -5,6 +5,7 @@
 //	agent.go    starts and stops an agent
 //	health.go   the readiness probe
 //	status.go   the cluster as a table; status_api.go is its client of the console's API
+//	may_stop.go whether a node can be stopped without an outage
 //	member.go   lists and removes members, and transfers leadership
 //	import.go   imports keys from another store (see package transfer)
 //	migrate.go  drives a move from Redis (see package move)
@@ -58,6 +59,7 @@ type commands struct {
 	Agent    agentCommand    `cmd:"" help:"Run a sidecar proxy that fails over between nodes without the application noticing."`
 	Health   healthCommand   `cmd:"" help:"Check whether a node is ready; exit with status 1 if not."`
 	Status   statusCommand   `cmd:"" help:"Show the cluster's health and members."`
+	MayStop  mayStopCommand  `cmd:"" help:"Check whether writes go on without a node; exit with status 1 if not."`
 	Member   memberCommand   `cmd:"" help:"List or remove members, or transfer leadership."`
 	Import   importCommand   `cmd:"" help:"Import keys from another store into a cluster."`
 	Migrate  migrateCommand  `cmd:"" help:"Move an application from Redis to the cluster without downtime."`

@@ -52,10 +52,14 @@ type clusterView struct {
 }
 
 type memberView struct {
-	ID, Address                 string
-	Up, Leader, Voter, Diverged bool
-	Lag                         uint64
-	Report                      *struct {
+	ID, Address, State string
+	MayStop            *struct {
+		Yes    bool
+		Reason string
+	} // nil from an earlier release, which sends no State either
+	Self, Up, Leader, Voter, Diverged bool
+	Lag                               uint64
+	Report                            *struct {
 		Version             string
 		Memory, MemoryLimit int64
 		Agents              []json.RawMessage
@@ -100,6 +104,8 @@ func (m memberView) role() string {
 
 func (m memberView) state() string {
 	switch {
+	case m.State != "":
+		return inert(m.State)
 	case !m.Up:
 		return "down"
 	case m.Diverged:
