@@ -64,6 +64,7 @@ func (n *Node) healthReport() health.Report {
 	r := health.Report{
 		Uptime: time.Since(n.started), Stopping: n.ending.Load(),
 		DiskError: errorText(n.logHealth.Unfit()), DiskFree: measures.DiskFree, DiskSize: measures.DiskSize,
+		NoRoom: measures.DiskSize > 0 && measures.DiskFree < uint64(n.config.SegmentBytes),
 		Settings: map[string]string{ // those that decide what the cluster does while this node leads
 			"election-timeout": n.config.ElectionTimeout.String(),
 			"max-clock-skew":   n.config.MaxClockSkew.String(),

@@ -47,6 +47,7 @@ type Report struct {
 	Stopping           bool
 	DiskError          string
 	DiskFree, DiskSize uint64 // bytes; 0 if unknown
+	NoRoom             bool   // for another file of the log, so that the node stores entries only until the present ones are full
 	SnapshotError      string // of the last attempt
 	Certificates       []Certificate
 	RefusedFiles       []string // why changed certificates or secrets are not in use

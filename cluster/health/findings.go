@@ -112,6 +112,9 @@ func (e *examination) checkWrites() {
 }
 
 func diskTrouble(m Member) string {
+	if m.NoRoom && m.DiskError == "" {
+		return fmt.Sprintf("The disk of %s is full.", m.ID)
+	}
 	return fmt.Sprintf("The disk of %s fails: %s.", m.ID, cmp.Or(m.DiskError, "it is full, stalled or gone"))
 }
 
@@ -149,7 +152,7 @@ func (e *examination) checkLinks(m Member) {
 func (e *examination) checkDisk(m Member) {
 	enough := max(1<<30, 2*uint64(e.Memory.Used)) // for the next snapshots, however large the file system is
 	switch {
-	case m.Answers && !canStore(m):
+	case m.Answers && (m.NoRoom || !canStore(m)):
 		e.critical(DiskUnfit, m.ID, "Free space outside the data directory, or enlarge the volume. Replace the disk only once holdfast may-stop allows it.", "%s", diskTrouble(m))
 	case m.DiskFree < enough && float64(m.DiskFree) < freeDisk*float64(m.DiskSize):
 		e.warn(DiskNearlyFull, m.ID, "Free space outside the data directory, or enlarge the volume.", "The disk of %s is nearly full.", m.ID)

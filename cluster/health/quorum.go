@@ -33,7 +33,7 @@ func (f *Facts) State(m Member) State {
 		return Silent
 	case m.Diverged:
 		return Quarantined
-	case m.Unfit:
+	case m.Unfit || m.NoRoom:
 		return BadDisk
 	case m.Stopping:
 		return Stopping

@@ -11,6 +11,7 @@
 //   - client.go, history.go, journal.go: clients, what they saw, and what the nodes logged
 //   - load_test.go: a cluster under load, for tests that measure pauses (failover_test.go,
 //     disks_test.go)
+//   - status_test.go: whether what the nodes say about the cluster's health is true
 //   - clocks_test.go: wrong clocks. bugs_test.go: planted bugs that must be found.
 //
 // Everything runs in a bubble of testing/synctest. Its clock moves only when every goroutine waits

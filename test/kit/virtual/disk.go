@@ -72,6 +72,14 @@ func NewDisk(dice *rand.Rand) *Disk {
 	return d
 }
 
+// Space returns the free bytes of the disk and its size.
+func (d *Disk) Space(string) (free, size uint64) {
+	if d.Full.Load() {
+		return 0, 1 << 40
+	}
+	return 1 << 40, 1 << 40
+}
+
 // Blank returns an empty disk to take the place of this one.
 func (d *Disk) Blank() *Disk {
 	blank := NewDisk(d.dice)
