@@ -55,11 +55,12 @@ type Report struct {
 
 	// Settings has the flags that should be equal on all nodes, by name. Every user who may run INFO sees the values.
 	Settings map[string]string
+	Secrets  map[string]string // the same with fingerprints for values, which no finding shows; "" if a flag is not set
 }
 
 // Certificate is a certificate or a CA that a node depends on.
 type Certificate struct {
-	Name    string // as in "the CA for clients"
+	Name    string // as in "a CA in --tls-ca"
 	Expires time.Time
 }
 

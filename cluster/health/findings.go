@@ -163,7 +163,7 @@ func (e *examination) checkDisk(m Member) {
 }
 
 func (e *examination) checkCertificates(m Member) {
-	const remedy = "Replace the files; the node reloads them."
+	const remedy = "Replace it, or drop a CA that signs nothing any more; the node reloads the files."
 	for _, why := range m.RefusedFiles {
 		e.warn(ReloadRefused, m.ID, "Mend the files before the node restarts, because it would not start with them.", "%s does not use its changed files: %s.", m.ID, why)
 	}
@@ -237,20 +237,29 @@ func (e *examination) checkSessions() {
 	}
 }
 
-// checkSettings compares each setting among the members that report it, since releases know different ones.
 func (e *examination) checkSettings() {
-	values, holders := map[string]map[string]bool{}, map[string][]string{}
+	e.compare(func(m Member) map[string]string { return m.Settings }, func(value string, _ int) string { return value })
+	e.compare(func(m Member) map[string]string { return m.Secrets }, func(_ string, nth int) string { return fmt.Sprint("value ", nth) })
+}
+
+// compare compares each flag among the members that report it, since releases know different ones. show words the nth of a
+// flag's distinct values.
+func (e *examination) compare(flags func(Member) map[string]string, show func(value string, nth int) string) {
+	distinct, holders := map[string][]string{}, map[string][]string{}
 	for _, m := range e.Members {
-		for name, value := range m.Settings {
-			if values[name] == nil {
-				values[name] = map[string]bool{}
+		for name, value := range flags(m) {
+			if !slices.Contains(distinct[name], value) {
+				distinct[name] = append(distinct[name], value)
 			}
-			values[name][value] = true
-			holders[name] = append(holders[name], fmt.Sprintf("%s has %s", m.ID, cmp.Or(value, "none")))
+			shown := "none"
+			if value != "" {
+				shown = show(value, slices.Index(distinct[name], value)+1)
+			}
+			holders[name] = append(holders[name], m.ID+" has "+shown)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if len(values[name]) > 1 {
+	for _, name := range slices.Sorted(maps.Keys(distinct)) {
+		if len(distinct[name]) > 1 {
 			e.warn(SettingsDiffer, "", "Give all nodes the same value, and restart them one at a time.", "The nodes differ in --%s: %s.", name, strings.Join(holders[name], ", "))
 		}
 	}

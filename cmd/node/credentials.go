@@ -25,7 +25,8 @@ type busCredentials struct {
 	PeerCA     string `group:"Between nodes" name:"peer-ca" help:"CA bundle for verifying the nodes' bus certificates." placeholder:"FILE"`
 	PeerName   string `group:"Between nodes" help:"DNS name required in every bus certificate. Set it if the CA also signs for others." placeholder:"NAME"`
 
-	upgrade upgrade // set by resolve
+	upgrade  upgrade         // set by resolve
+	refusals *certs.Refusals // of these files and those for clients; set by serve
 }
 
 // load returns the current credentials, following changes of their files, or nil if no flag names any. It creates no file.
@@ -40,7 +41,8 @@ func (s *busCredentials) load(log *slog.Logger) (func() *peertls.Credentials, er
 		if files.Certificate == "" || files.Key == "" || files.CA == "" {
 			return nil, errors.New("certificates between nodes need --peer-cert, --peer-key and --peer-ca")
 		}
-		return certs.Reloaded(log, []string{files.Certificate, files.Key, files.CA}, func() (*peertls.Credentials, error) { return readCertificates(files) })
+		read := func() (*peertls.Credentials, error) { return readCertificates(files) }
+		return certs.Reloaded(log, []string{files.Certificate, files.Key, files.CA}, certs.Watched(s.refusals, read))
 	case s.Secret != "":
 		c, err := s.upgrade.fromSecrets([]byte(s.Secret), []byte(cmp.Or(s.upgrade.secret, s.Secret)))
 		if err != nil {
@@ -48,7 +50,7 @@ func (s *busCredentials) load(log *slog.Logger) (func() *peertls.Credentials, er
 		}
 		return func() *peertls.Credentials { return c }, nil
 	case s.SecretFile != "":
-		return certs.Reloaded(log, []string{s.SecretFile}, s.readSecret)
+		return certs.Reloaded(log, []string{s.SecretFile}, certs.Watched(s.refusals, s.readSecret))
 	}
 	return nil, nil
 }

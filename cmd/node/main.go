@@ -1,7 +1,7 @@
 // Holdfast is a Redis-compatible store, replicated with Raft. This command runs a node or an agent, and has the operators'
 // tools. Each subcommand has a file:
 //
-//	serve.go    starts and stops a node; begin reading here
+//	serve.go    starts and stops a node; begin reading here. serve_health.go adds to its health report
 //	agent.go    starts and stops an agent
 //	health.go   the readiness probe
 //	status.go   the cluster as a table; status_api.go is its client of the console's API

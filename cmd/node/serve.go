@@ -49,6 +49,7 @@ func (s *serveCommand) serve(d *daemon) error {
 	log := d.log
 	slog.SetDefault(log)
 	clusterConfig.Logger = log
+	s.refusals = new(certs.Refusals)
 	certificates, err := s.certificates(log)
 	if err != nil {
 		return err
@@ -118,6 +119,7 @@ func (s *serveCommand) serve(d *daemon) error {
 	if schedule != nil {
 		defer schedule.Start(node)()
 	}
+	s.describeHealth(node, server, certificates, schedule)
 	consoleConfig.Node, consoleConfig.Server, consoleConfig.Backups = node, server, schedule
 	ui := console.New(consoleConfig) // it makes the server the node's listener
 	defer ui.Close()
@@ -145,7 +147,7 @@ func (s *serveCommand) serve(d *daemon) error {
 	if certificates != nil {
 		ctx, cancel := context.WithCancel(context.Background())
 		defer cancel()
-		go certs.WarnOfExpiry(ctx, log, s.TLSCert, func() time.Time { return certificates().Expiry })
+		go certs.WarnOfExpiry(ctx, log, strings.TrimSuffix(s.TLSCert+" or "+s.TLSCA, " or "), func() time.Time { return certificates().Expiry })
 	}
 	log.Info("serving", "version", version, "clients", clients.String(), "tls", certificates != nil, "dir", s.Dir)
 

@@ -83,7 +83,7 @@ func (s *settings) certificates(log *slog.Logger) (certs.Source, error) {
 
 // serverTLS returns the files for TLS, or nil without TLS.
 func (s *settings) serverTLS() (*certs.Files, error) {
-	files := &certs.Files{Cert: s.TLSCert, Key: s.TLSKey, CA: s.TLSCA}
+	files := &certs.Files{Cert: s.TLSCert, Key: s.TLSKey, CA: s.TLSCA, Refusals: s.refusals}
 	switch s.TLSAuthClients {
 	case "optional":
 		files.Clients = tls.VerifyClientCertIfGiven

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/cluster/health"
 	"holdfast/cluster/peertls"
 	"holdfast/cmd/node/internal/pemfile"
 )
@@ -20,12 +21,14 @@ type Files struct {
 	Cert, Key string // this node's certificate with its chain, and its private key
 	CA        string // certificates that sign those of clients; "" if clients need none
 	Clients   tls.ClientAuthType
+	Refusals  *Refusals // optional
 }
 
 // Configs has the configurations that Files.Open reads from the files.
 type Configs struct {
 	clients, http *tls.Config
-	Expiry        time.Time // of the first certificate in the chain that expires
+	Expiry        time.Time            // the earliest of Certificates
+	Certificates  []health.Certificate // the node's chain, and the CAs if clients depend on any
 }
 
 // ForClients is for the Redis port.
@@ -51,7 +54,9 @@ func (c Configs) CheckHTTPClient(state tls.ConnectionState) error {
 }
 
 // Open reads the files, and follows their changes: see Reloaded.
-func (s Files) Open(log *slog.Logger) (Source, error) { return Reloaded(log, s.files(), s.load) }
+func (s Files) Open(log *slog.Logger) (Source, error) {
+	return Reloaded(log, s.files(), Watched(s.Refusals, s.load))
+}
 
 // files lists the files to watch.
 func (s Files) files() []string {
@@ -70,22 +75,43 @@ func (s Files) load() (Configs, error) {
 		clients: &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12, ClientAuth: s.Clients},
 		http:    &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12},
 	}
+	issuer := pair.Leaf.RawIssuer
 	for _, der := range pair.Certificate[1:] {
 		signer, err := x509.ParseCertificate(der)
 		if err != nil {
 			return Configs{}, fmt.Errorf("certificate %s: %w", s.Cert, err)
 		}
+		issuer = signer.RawIssuer
 		if signer.NotAfter.Before(c.Expiry) {
 			c.Expiry = signer.NotAfter
 		}
 	}
+	c.Certificates = []health.Certificate{{Name: "--tls-cert", Expires: c.Expiry}}
 	if s.CA != "" {
-		c.clients.ClientCAs, err = pemfile.Pool(s.CA)
+		err = s.loadAuthorities(&c, issuer)
 	}
 	if s.Clients == tls.RequireAndVerifyClientCert {
 		c.http.ClientAuth, c.http.ClientCAs = tls.RequestClientCert, c.clients.ClientCAs
 	}
 	return c, err
+}
+
+// loadAuthorities adds the CAs to c. issuer has signed the end of the node's own chain.
+func (s Files) loadAuthorities(c *Configs, issuer []byte) error {
+	bundle, err := pemfile.Bundle(s.CA)
+	if err != nil {
+		return err
+	}
+	c.clients.ClientCAs = pemfile.PoolOf(bundle)
+	expires := authorityExpiry(bundle, issuer, s.Clients != tls.NoClientCert)
+	if expires.IsZero() {
+		return nil
+	}
+	c.Certificates = append(c.Certificates, health.Certificate{Name: "a CA in --tls-ca", Expires: expires})
+	if expires.Before(c.Expiry) {
+		c.Expiry = expires
+	}
+	return nil
 }
 
 // WarnOfExpiry logs a line each day while a certificate is about to expire or has expired, and at

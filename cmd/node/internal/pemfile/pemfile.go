@@ -35,15 +35,37 @@ func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
 
 // Pool reads a bundle of CA certificates.
 func Pool(file string) (*x509.CertPool, error) {
+	bundle, err := Bundle(file)
+	if err != nil {
+		return nil, err
+	}
+	return PoolOf(bundle), nil
+}
+
+// PoolOf returns a pool with these certificates.
+func PoolOf(bundle []*x509.Certificate) *x509.CertPool {
+	pool := x509.NewCertPool()
+	for _, c := range bundle {
+		pool.AddCert(c)
+	}
+	return pool
+}
+
+// Bundle returns the certificates of a file, at least one. Like AppendCertsFromPEM, it skips what it cannot read.
+func Bundle(file string) (bundle []*x509.Certificate, err error) {
 	data, err := read(file)
 	if err != nil {
 		return nil, err
 	}
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(data) {
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" && len(block.Headers) == 0 {
+			bundle = append(bundle, c)
+		}
+	}
+	if bundle == nil {
 		return nil, fmt.Errorf("%s has no certificate", file)
 	}
-	return pool, nil
+	return bundle, nil
 }
 
 // boundaries puts each BEGIN and END on its own line, where line ends were lost or escaped.
