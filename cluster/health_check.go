@@ -41,6 +41,7 @@ func (n *Node) Health(ctx context.Context) *health.Facts {
 		if m.ID == f.Self {
 			m.Report, m.Stores = n.healthReport(), stored
 		}
+		m.Diverged = m.Diverged || m.Quarantined
 	}
 	return f
 }

@@ -62,7 +62,7 @@ func (n *Node) Describe(add func(*health.Report)) { n.describe.Store(&add) }
 func (n *Node) healthReport() health.Report {
 	measures := n.Measures()
 	r := health.Report{
-		Uptime: time.Since(n.started), Stopping: n.ending.Load(),
+		Uptime: time.Since(n.started), Stopping: n.ending.Load(), Quarantined: n.quarantine.on(),
 		DiskError: errorText(n.logHealth.Unfit()), DiskFree: measures.DiskFree, DiskSize: measures.DiskSize,
 		NoRoom: measures.DiskSize > 0 && measures.DiskFree < uint64(n.config.SegmentBytes),
 		Settings: map[string]string{ // those that decide what the cluster does while this node leads

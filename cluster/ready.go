@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Ready returns nil when this node serves clients and is a voter. Another node may then be stopped.
+// Ready returns nil when this node serves clients and is a voter. Whether one may be stopped, Health knows.
 // Otherwise the error says what this node is waiting for.
 func (n *Node) Ready() error {
 	err := n.checkReady()

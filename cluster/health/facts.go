@@ -45,6 +45,7 @@ type Member struct {
 type Report struct {
 	Uptime             time.Duration
 	Stopping           bool
+	Quarantined        bool // which only the node itself knows after a restart
 	DiskError          string
 	DiskFree, DiskSize uint64 // bytes; 0 if unknown
 	NoRoom             bool   // for another file of the log, so that the node stores entries only until the present ones are full

@@ -98,7 +98,7 @@ func (e *examination) checkWrites() {
 	case voters == 0:
 		e.critical(NotJoined, "", "Start the other nodes, and check --join and --bootstrap-expect.", "This node has not joined a cluster yet.")
 	case len(reached) < e.quorum() && e.WriteError != "":
-		e.critical(NoQuorum, "", "Bring a node back or mend the network. If the majority is lost for good, run holdfast recover.",
+		e.critical(NoQuorum, "", "Ask the other nodes too, then bring a node back or mend the network. Only if the majority is lost for good, run holdfast recover.",
 			"No quorum: this node reaches %d of %d voters, so commands fail.", len(reached), voters)
 	case storing < e.quorum() && len(reached) >= e.quorum():
 		unfit := slices.DeleteFunc(reached, canStore)[0]
@@ -127,7 +127,7 @@ func (e *examination) checkState(m Member) {
 		}
 		e.warn(MemberDown, m.ID, "Restart it with its data directory. If it is gone for good, remove it and add a new node.", "%s is down%s.", m.ID, others)
 	case Silent:
-		e.warn(MemberSilent, m.ID, "Check the network, and whether its process is paused or swapping. A restart with its data directory is safe.",
+		e.warn(MemberSilent, m.ID, "Check the network, and whether its process is paused or swapping. Restart it if holdfast may-stop allows that.",
 			"%s is connected but does not answer.", m.ID)
 	case Quarantined:
 		e.critical(Diverged, m.ID, "It repairs itself. Keep its log and the snapshots for a bug report.", "%s is quarantined: its state differs from the majority's.", m.ID)

@@ -90,19 +90,33 @@ func (f *Facts) FailuresTolerated() int {
 		return min(spare, 0)
 	}
 	working, failures := f.voters(f.Acknowledges), 0
-	for f.survivesAny(working, failures+1) {
+	for f.survivesAny(working, 0, failures+1) {
 		failures++
 	}
 	return failures
 }
 
-// survivesAny reports whether writes go on after any so many of the working voters have failed.
-func (f *Facts) survivesAny(working []Member, failures int) bool {
-	if !slices.ContainsFunc(working, func(m Member) bool { return len(m.Unheard) > 0 }) || failures == 0 {
-		return len(working)-failures >= f.quorum() && f.suffice(working)
+// survivesAny reports whether writes go on after any so many of the voters in working[from:] have failed.
+func (f *Facts) survivesAny(working []Member, from, failures int) bool {
+	switch {
+	case len(working)-failures < f.quorum():
+		return false
+	case allInContact(working): // the usual case needs no search
+		return true
+	case failures == 0:
+		return f.suffice(working)
 	}
-	for _, failed := range working {
-		if !f.survivesAny(without(working, failed.ID), failures-1) {
+	for i := from; i < len(working); i++ {
+		if !f.survivesAny(without(working, working[i].ID), i, failures-1) {
+			return false
+		}
+	}
+	return true
+}
+
+func allInContact(members []Member) bool {
+	for i, m := range members {
+		if slices.ContainsFunc(members[:i], func(other Member) bool { return !inContact(m, other) }) {
 			return false
 		}
 	}
