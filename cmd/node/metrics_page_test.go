@@ -44,6 +44,8 @@ func TestMetricsPage(t *testing.T) {
 			label = ""
 		} else if label == "goversion" {
 			label += ",version"
+		} else if name == "holdfast_health" {
+			label += ",level,member"
 		}
 		if label != "" {
 			label = "{" + label + "}"

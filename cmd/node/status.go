@@ -25,7 +25,8 @@ and on its host the settings file supplies the address and the password:
 
     sudo holdfast status --config /etc/holdfast/holdfast.conf
 
-The exit status is 1 if the node does not answer or the cluster's health is critical.`
+The exit status is 1 if the node does not answer or the cluster's health is critical, as it is whenever
+a test write fails. A warning leaves it 0. Before you stop a node, ask holdfast may-stop.`
 }
 
 func (s *statusCommand) Run() error {
@@ -46,7 +47,10 @@ func (s *statusCommand) Run() error {
 
 // clusterView is the answer to GET /api/v1/cluster.
 type clusterView struct {
-	Health  struct{ Level, Summary, Remedy string }
+	Health struct {
+		Level, Summary, Remedy string
+		Findings               []struct{ Level, Summary, Remedy string }
+	}
 	Members []memberView
 	raw     json.RawMessage
 }
@@ -70,6 +74,9 @@ func (v *clusterView) print(out io.Writer) error {
 	fmt.Fprintln(out, inert(v.Health.Summary))
 	if v.Health.Remedy != "" {
 		fmt.Fprintln(out, inert(v.Health.Remedy))
+	}
+	for _, f := range v.Health.Findings[min(1, len(v.Health.Findings)):] { // the first is the summary
+		fmt.Fprintf(out, "Also (%s): %s %s\n", inert(f.Level), inert(f.Summary), inert(f.Remedy))
 	}
 	fmt.Fprintln(out)
 	return printMembers(out, v.Members)

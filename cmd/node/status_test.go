@@ -11,23 +11,27 @@ import (
 
 func TestStatusTable(t *testing.T) {
 	var view clusterView
-	if err := json.Unmarshal([]byte(`{"health": {"level": "warning", "summary": "b is down.", "remedy": "Restart it."}, "members": [
+	if err := json.Unmarshal([]byte(`{"health": {"level": "warning", "summary": "b is down.", "remedy": "Restart it.", "findings": [
+		{"summary": "b is down."}, {"level": "warning", "summary": "Memory is 85% full.", "remedy": "Add some."}]}, "members": [
 		{"id": "a", "address": "a:6379", "up": true, "leader": true, "voter": true, "report": {"version": "1", "memory": 3145728, "memoryLimit": 8388608, "agents": [{}]}},
 		{"id": "b", "voter": true, "report": {"version": "1"}},
 		{"id": "c", "address": "c:6379", "up": true, "voter": true, "lag": 7, "report": {"version": "\u001b[2J"}},
-		{"id": "d", "address": "d:6379", "up": true, "diverged": true}]}`), &view); err != nil {
+		{"id": "d", "address": "d:6379", "up": true, "diverged": true},
+		{"id": "e", "voter": true, "state": "silent"}]}`), &view); err != nil {
 		t.Fatal(err)
 	}
 	var out strings.Builder
 	view.print(&out)
 	const want = `b is down.
 Restart it.
+Also (warning): Memory is 85% full. Add some.
 
 ID  ADDRESS  ROLE       STATE        LAG  MEMORY   AGENTS  VERSION
 a   a:6379   leader     up           0    3/8 MiB  1       1
 b   -        voter      down         -    -        -       -
 c   c:6379   voter      up           7    0 MiB    0       "\x1b[2J"
 d   d:6379   non-voter  quarantined  -    -        -       -
+e   -        voter      silent       -    -        -       -
 `
 	if out.String() != want {
 		t.Errorf("got\n%swant\n%s", &out, want)

@@ -1,17 +1,27 @@
 # Prometheus alert rules for Holdfast: see docs/operate/monitor.md.
 #
 # Each cluster is one job whose name begins with "holdfast"; its agents are that name followed by "-agent".
+# What is wrong with a cluster, the nodes judge: holdfast_health has the findings of holdfast status, and a rule only says
+# for how long one may last. Every alert keeps the label namespace, by which the Prometheus Operator routes it.
 # A runbook is a path in Holdfast's repository.
 groups:
   - name: holdfast
     rules:
       - alert: HoldfastNoLeader
-        expr: max by (job) (holdfast_has_leader) == 0 or max by (job) (up{job=~"holdfast.*", job!~".*-agent"}) == 0
+        expr: max by (job, namespace) (holdfast_has_leader) == 0 or max by (job, namespace) (up{job=~"holdfast.*", job!~".*-agent"}) == 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has no leader, so commands fail."
           runbook: docs/operate/failures.md#failures
+
+      - alert: HoldfastWritesFail
+        expr: max by (job, namespace, instance) (holdfast_health{cause=~"no_quorum|no_leader|write_failed"}) and on (job, namespace) holdfast_has_leader == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Writes fail at {{ $labels.instance }}, although {{ $labels.job }} has a leader."
+          runbook: docs/operate/monitor.md#health
 
       - alert: HoldfastNodeDown
         expr: up{job=~"holdfast.*", job!~".*-agent"} == 0
@@ -22,15 +32,15 @@ groups:
           runbook: docs/operate/failures.md#failures
 
       - alert: HoldfastMemberUnreachable
-        expr: holdfast_peer_reachable == 0 and on (job, instance) holdfast_leads == 1
+        expr: max by (job, namespace, member) (holdfast_health{cause=~"member_down|member_silent|member_cut_off|link_down"} and on (job, namespace, instance) holdfast_leads == 1)
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The leader has no link to {{ $labels.peer }}."
+          summary: "Node {{ $labels.member }} is down, hangs, or has no contact with another node."
           runbook: docs/operate/membership.md#changing-the-members
 
       - alert: HoldfastNoFailureTolerance
-        expr: max by (job) (holdfast_failures_tolerated < 1 and holdfast_voters > 1 and on (job, instance) holdfast_leads == 1)
+        expr: max by (job, namespace) (holdfast_failures_tolerated < 1 and holdfast_voters > 1 and on (job, namespace, instance) holdfast_leads == 1)
         for: 10m
         labels: {severity: critical}
         annotations:
@@ -38,7 +48,7 @@ groups:
           runbook: docs/operate/membership.md#changing-the-members
 
       - alert: HoldfastElectionChurn
-        expr: sum by (job) (increase(holdfast_elections_total{cause!~"start|transfer"}[15m])) > 3
+        expr: sum by (job, namespace) (increase(holdfast_elections_total{cause!~"start|transfer"}[15m])) > 3
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -46,15 +56,15 @@ groups:
           runbook: docs/operate/monitor.md#elections
 
       - alert: HoldfastNodeLagging
-        expr: holdfast_applied_index < on (job) group_left max by (job) (holdfast_applied_index offset 1m)
+        expr: max by (job, namespace, member) (holdfast_health{cause="member_behind"})
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.instance }} is over a minute behind."
+          summary: "Node {{ $labels.member }} does not keep up with the log."
           runbook: docs/operate/storage.md#slow-and-failing-disks
 
       - alert: HoldfastMemoryNearlyFull
-        expr: max by (job) (holdfast_dataset_bytes / (holdfast_maxmemory_bytes > 0) > 0.8 and holdfast_eviction_enabled == 0 unless increase(holdfast_evicted_keys_total[10m]) > 0)
+        expr: max by (job, namespace) (holdfast_health{cause="memory_nearly_full"})
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -62,7 +72,7 @@ groups:
           runbook: docs/operate/memory.md#at-the-limit
 
       - alert: HoldfastMemoryFull
-        expr: max by (job) (holdfast_dataset_bytes / (holdfast_maxmemory_bytes > 0) > 0.98 unless increase(holdfast_evicted_keys_total[10m]) > 0)
+        expr: max by (job, namespace) (holdfast_health{cause="memory_full"})
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -70,45 +80,45 @@ groups:
           runbook: docs/operate/memory.md#at-the-limit
 
       - alert: HoldfastDiskNearlyFull
-        expr: holdfast_disk_free_bytes / holdfast_disk_size_bytes < 0.1
+        expr: max by (job, namespace, member) (holdfast_health{cause="disk_nearly_full"})
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} is over 90 % full."
+          summary: "The disk of {{ $labels.member }} is over 90 % full."
           runbook: docs/operate/storage.md#full-disks
 
       - alert: HoldfastDiskUnfit
-        expr: holdfast_disk_fit == 0
+        expr: max by (job, namespace, member) (holdfast_health{cause="disk_unfit"})
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full, stalled or gone."
+          summary: "The disk of {{ $labels.member }} is full, stalled or gone."
           runbook: docs/operate/storage.md#slow-and-failing-disks
 
       - alert: HoldfastSnapshotFailing
-        expr: holdfast_snapshot_failed == 1
+        expr: max by (job, namespace, member) (holdfast_health{cause="snapshot_failed"})
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.instance }} cannot write a snapshot, so its log grows."
+          summary: "Node {{ $labels.member }} cannot write a snapshot, so its log grows."
           runbook: docs/operate/storage.md#full-disks
 
       - alert: HoldfastDiverged
-        expr: holdfast_diverged == 1
+        expr: max by (job, namespace, member) (holdfast_health{cause="diverged"})
         labels: {severity: critical}
         annotations:
-          summary: "The state of {{ $labels.instance }} differs from the majority."
+          summary: "The state of {{ $labels.member }} differs from the majority."
           runbook: docs/operate/failures.md#divergence
 
       - alert: HoldfastDisputed
-        expr: max by (job) (holdfast_disputed) == 1
+        expr: max by (job, namespace) (holdfast_health{cause="disputed"})
         labels: {severity: critical}
         annotations:
           summary: "No state of {{ $labels.job }} has a majority."
           runbook: docs/operate/failures.md#divergence
 
       - alert: HoldfastClockSkew
-        expr: max by (job, member) (abs(holdfast_clock_skew_seconds)) > 0.5
+        expr: max by (job, namespace, member) (holdfast_health{cause="clock_skew"})
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -116,7 +126,7 @@ groups:
           runbook: docs/internals/clock.md#one-clock-is-wrong
 
       - alert: HoldfastLogClockAhead
-        expr: max by (job) (holdfast_clock_log_ahead_seconds) > 0
+        expr: max by (job, namespace) (holdfast_health{cause="log_clock_ahead"})
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -124,20 +134,51 @@ groups:
           runbook: docs/internals/clock.md#most-clocks-were-ahead
 
       - alert: HoldfastCertificateExpiring
-        expr: holdfast_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: max by (job, namespace, member) (holdfast_health{cause=~"certificate_expiring|certificate_last_day|certificate_expired"})
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} for {{ $labels.use }} expires within 14 days."
+          summary: "A certificate or CA of {{ $labels.member }} expires within 14 days; holdfast status names it."
           runbook: docs/operate/security.md#certificate-rotation
 
       - alert: HoldfastCertificateAboutToExpire
-        expr: holdfast_certificate_expiry_timestamp_seconds - time() < 86400
+        expr: max by (job, namespace, member) (holdfast_health{cause=~"certificate_last_day|certificate_expired"})
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} for {{ $labels.use }} has less than a day left."
+          summary: "A certificate or CA of {{ $labels.member }} has less than a day left; holdfast status names it."
           runbook: docs/operate/security.md#certificate-rotation
+
+      - alert: HoldfastReloadRefused
+        expr: max by (job, namespace, member) (holdfast_health{cause="reload_refused"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.member }} cannot use its changed certificate or secret, and would not start with it."
+          runbook: docs/operate/security.md#certificate-rotation
+
+      - alert: HoldfastSettingsDiffer
+        expr: max by (job, namespace) (holdfast_health{cause="settings_differ"})
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The nodes of {{ $labels.job }} differ in a setting; holdfast status names it."
+          runbook: docs/operate/monitor.md#health
+
+      - alert: HoldfastVersionHeldBack
+        expr: max by (job, namespace) (holdfast_health{cause="version_held_back"})
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster version of {{ $labels.job }} has been held back for over a day."
+          runbook: docs/operate/upgrade.md#hold-back-and-rollback
+
+      - alert: HoldfastSessionsEvicted
+        expr: max by (job, namespace) (holdfast_health{cause="sessions_evicted"})
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} evicts sessions, which logs their users out."
+          runbook: docs/operate/memory.md#at-the-limit
 
       - alert: HoldfastAgentDown
         expr: up{job=~"holdfast.*-agent"} == 0
@@ -172,7 +213,7 @@ groups:
           runbook: docs/operate/agents.md#passwords
 
       - alert: HoldfastSessionsUnreadable
-        expr: max by (job) (holdfast_sessions_unreadable) > 0
+        expr: max by (job, namespace) (holdfast_health{cause=~"sessions_unreadable|policy_misfit"})
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -180,14 +221,14 @@ groups:
           runbook: docs/guide/policies.md#sessions
 
       - alert: HoldfastCommandPanicked
-        expr: max by (job) (increase(holdfast_command_panics_total[1h])) > 0
+        expr: max by (job, namespace) (increase(holdfast_command_panics_total[1h])) > 0
         labels: {severity: warning}
         annotations:
           summary: "A command of {{ $labels.job }} was rolled back after a panic."
           runbook: docs/operate/monitor.md#alerts
 
       - alert: HoldfastBackupFailed
-        expr: max by (job) (holdfast_backup_failed) == 1
+        expr: max by (job, namespace) (holdfast_health{cause="backup_failed"})
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -195,7 +236,7 @@ groups:
           runbook: docs/operate/backup.md#failures
 
       - alert: HoldfastBackupOverdue
-        expr: time() - max by (job) (holdfast_backup_last_success_timestamp_seconds) > 1.5 * max by (job) (holdfast_backup_interval_seconds)
+        expr: max by (job, namespace) (holdfast_health{cause="backup_overdue"})
         for: 15m
         labels: {severity: critical}
         annotations:

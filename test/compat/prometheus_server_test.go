@@ -144,7 +144,7 @@ func TestPrometheus(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "OOM") {
 		t.Fatalf("filling the memory: got %v, want OOM", err)
 	}
-	p.wantAlerts("MemberUnreachable", "MemoryFull", "MemoryNearlyFull", "NoFailureTolerance", "NodeDown")
+	p.wantAlerts("MemberUnreachable", "MemoryFull", "NoFailureTolerance", "NodeDown")
 
 	var dashboard struct {
 		Panels []struct{ Targets []struct{ Expr string } }

@@ -33,10 +33,39 @@ func TestAlertsAndDashboard(t *testing.T) {
 			t.Errorf("%s has no unit test", name)
 		}
 	}
+	for _, grouping := range regexp.MustCompile(`\b(by|on) \([^)]*\)`).FindAllString(rules, -1) {
+		if !strings.Contains(grouping, "namespace") {
+			t.Errorf("a rule loses the label namespace: %s", grouping)
+		}
+	}
+	checkCauses(t, read("cluster/health/findings.go"), rules, read("docs/operate/monitor.md"))
 	reference := read("docs/reference/metrics.md")
 	for _, name := range regexp.MustCompile(`holdfast_\w+`).FindAllString(rules+read("scripts/monitoring/dashboard.json"), -1) {
 		if name = "`" + strings.TrimSuffix(name, "_bucket"); !strings.Contains(reference, name+"`") && !strings.Contains(reference, name+"{") {
 			t.Errorf("there is no metric %s`", name)
 		}
+	}
+}
+
+// checkCauses checks that the alerts and the manual know the same causes as package health.
+func checkCauses(t *testing.T, source, rules, manual string) {
+	alerted := map[string]bool{"not_joined": true, "member_stopping": true} // steps of an ordinary start and stop
+	for _, found := range regexp.MustCompile(`holdfast_health{cause=~?"(.*?)"`).FindAllStringSubmatch(rules, -1) {
+		for cause := range strings.SplitSeq(found[1], "|") {
+			alerted[cause] = true
+		}
+	}
+	for _, found := range regexp.MustCompile(`Cause = "(\w+)"`).FindAllStringSubmatch(source, -1) {
+		cause := found[1]
+		if !alerted[cause] {
+			t.Errorf("the cause %s has no alert", cause)
+		}
+		if !strings.Contains(manual, "`"+cause+"`") {
+			t.Errorf("the manual lacks the cause %s", cause)
+		}
+		delete(alerted, cause)
+	}
+	for cause := range alerted {
+		t.Errorf("an alert waits for the cause %s, which does not exist", cause)
 	}
 }

@@ -17,7 +17,7 @@ spec:
           expr: absent(up{job=~"holdfast.*", job!~".*-agent"})
           {{- end }}
           for: 5m
-          labels: {severity: critical}
+          labels: {severity: critical, namespace: {{ .Release.Namespace | quote }}}
           annotations:
             summary: "Prometheus finds no node of {{ .Release.Namespace }}/{{ include "holdfast.name" . }}."
             runbook: docs/operate/kubernetes.md#failures

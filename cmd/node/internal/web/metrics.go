@@ -1,11 +1,13 @@
 package web
 
 import (
+	"context"
 	"net/http"
 	"strconv"
 	"time"
 
 	"holdfast/cluster"
+	"holdfast/cluster/health"
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/backups"
 	"holdfast/cmd/node/internal/certs"
@@ -16,7 +18,10 @@ import (
 // about the process. schedule may be nil.
 func Metrics(node *cluster.Node, server *resp.Server, secure certs.Source, schedule *backups.Schedule) http.Handler {
 	return collector{"holdfast_", func(m samples) {
+		facts := node.Health(context.Background())
+		m.verdict(facts.Judge())
 		s := node.Status()
+		s.Spare = facts.FailuresTolerated() // which also knows the members' reports
 		for _, n := range s.Numbers() {
 			m.gauge(n.Name, n.Help, n.Value)
 		}
@@ -36,6 +41,21 @@ func Metrics(node *cluster.Node, server *resp.Server, secure certs.Source, sched
 		m.gauge("rejected_connections", "Connections that were refused because too many were open.", float64(t.RejectedConnections))
 		m.gauge("total_commands_processed", "Commands of clients that this node has answered.", float64(t.CommandsProcessed))
 	}}.handler()
+}
+
+// verdict gives one series to findings that differ only in their words.
+func (m samples) verdict(v health.Verdict) {
+	series := map[[3]string]bool{}
+	for _, f := range v.Findings {
+		series[[3]string{string(f.Level), string(f.Cause), f.Node}] = true
+	}
+	if v.Level == health.OK {
+		series[[3]string{string(health.OK), "none", ""}] = true
+	}
+	for labels := range series {
+		m.gauge("health", "Always 1: a series for each finding of holdfast status, or one with the level ok and the cause none.", 1,
+			"level", "cause", "member", labels[0], labels[1], labels[2])
+	}
 }
 
 func (m samples) health(s *status.Status) {
@@ -98,7 +118,7 @@ func (m samples) backups(every time.Duration, last backups.Record) {
 
 func (m samples) certificates(peers time.Time, clients certs.Source) {
 	expiry := func(use string, at time.Time) {
-		m.gauge("certificate_expiry_timestamp_seconds", "When the certificate for clients or peers expires.", float64(at.Unix()), "use", use)
+		m.gauge("certificate_expiry_timestamp_seconds", "When the certificate for clients or peers expires, or a CA that it needs.", float64(at.Unix()), "use", use)
 	}
 	if !peers.IsZero() {
 		expiry("peers", peers)
@@ -106,6 +126,6 @@ func (m samples) certificates(peers time.Time, clients certs.Source) {
 	if clients != nil {
 		at := clients().Expiry
 		expiry("clients", at)
-		m.gauge("tls_certificate_days_left", "Days until this node's certificate for clients expires.", time.Until(at).Hours()/24)
+		m.gauge("tls_certificate_days_left", "Days until this node's certificate for clients expires, or a CA in --tls-ca.", time.Until(at).Hours()/24)
 	}
 }

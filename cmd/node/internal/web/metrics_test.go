@@ -61,6 +61,9 @@ func faultOfMetrics(text string) string {
 			return name + " is not above 0"
 		}
 	}
+	if !regexp.MustCompile(`(?m)^holdfast_health{cause="(none|disk_nearly_full)",level="\w+",member="\w*"} 1$`).MatchString(text) {
+		return "no verdict"
+	}
 	// Two clocks are read one after the other, in milliseconds.
 	if !regexp.MustCompile(`(?m)^holdfast_clock_skew_seconds{member="n1"} (0|-?0\.001)$`).MatchString(text) {
 		return "no skew of the only clock, or too much"
