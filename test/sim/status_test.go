@@ -75,6 +75,8 @@ type hit struct {
 	victim *host
 }
 
+func (h hit) String() string { return h.fault + " " + h.victim.name }
+
 func withStatusCheck(t *testing.T, nodes int, dice *rand.Rand, do func(*statusCheck)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &statusCheck{newWorld(dice.Uint64(), nodes, bugs{}), dice}
@@ -109,7 +111,13 @@ func (c *statusCheck) round(busy bool, hits ...hit) {
 	time.Sleep(settling)
 	// Nothing but a write exposes a stalled disk, so INFO knows of it only once somebody has asked for the health.
 	noticed := busy || !slices.ContainsFunc(hits, func(h hit) bool { return h.fault == "stall" })
-	c.stopOne(situation, c.ask(situation, noticed))
+	dispensable := c.ask(situation, noticed)
+	for _, h := range hits {
+		if h.fault == "stall" { // raft would leave a request unanswered at its shutdown, and the bubble would never end
+			delete(dispensable, h.victim)
+		}
+	}
+	c.stopOne(situation, dispensable)
 
 	for _, h := range c.hosts {
 		h.setPace(steady)
@@ -212,7 +220,7 @@ func (c *statusCheck) stopOne(situation string, dispensable map[*host]string) {
 
 // wantAllWell checks that every node reports no finding and all spares, again and again.
 func (c *statusCheck) wantAllWell(situation string) {
-	time.Sleep(settling)
+	time.Sleep(2 * settling) // raft waits up to ten seconds before it sends entries again to a disk that was full
 	spare := (len(c.hosts) - 1) / 2
 	for range 3 {
 		for _, at := range c.hosts {
