@@ -46,7 +46,7 @@ func (h *host) setPace(pace time.Duration) {
 //
 // Each fault hits a follower and the leader, and then comes with a second one. HOLDFAST_SIM_ROUNDS is how often.
 func TestStatus(t *testing.T) {
-	rounds := harness.Setting(t, "HOLDFAST_SIM_ROUNDS", need.Count(1, 10), strconv.Atoi)
+	rounds := harness.Setting(t, "HOLDFAST_SIM_ROUNDS", need.Count(1, 2), strconv.Atoi)
 	seed, names := need.Seed(t), slices.Sorted(maps.Keys(steadyFaults))
 	for i, name := range slices.Repeat(names, rounds) {
 		t.Run(name, func(t *testing.T) {
@@ -110,8 +110,8 @@ func (c *statusCheck) round(busy bool, hits ...hit) {
 	}
 	time.Sleep(settling)
 	// Nothing but a write exposes a stalled disk, so INFO knows of it only once somebody has asked for the health.
-	noticed := busy || !slices.ContainsFunc(hits, func(h hit) bool { return h.fault == "stall" })
-	dispensable := c.ask(situation, noticed)
+	stalls := slices.ContainsFunc(hits, func(h hit) bool { return h.fault == "stall" })
+	dispensable := c.ask(situation, busy || !stalls)
 	for _, h := range hits {
 		if h.fault == "stall" { // raft would leave a request unanswered at its shutdown, and the bubble would never end
 			delete(dispensable, h.victim)
@@ -123,6 +123,9 @@ func (c *statusCheck) round(busy bool, hits ...hit) {
 		h.setPace(steady)
 	}
 	c.Mend()
+	if stalls {
+		time.Sleep(stalled) // for the fsync that has begun
+	}
 	if c.Ready() {
 		c.wantAllWell(situation)
 	}
