@@ -13,15 +13,15 @@ var monitoringMutations = []mutation{
 	}, {
 		name: "count a hung node as a spare, because its connection is open",
 		file: "cluster/health_facts.go", old: "f.Members = append(f.Members, m)", new: "m.Answers, m.Stores, m.Unheard = m.Linked, true, nil\n\t\tf.Members = append(f.Members, m)",
-		pkg: "test/sim", test: "TestStatus",
+		pkg: "test/sim", test: "TestStatus", slow: true,
 	}, {
 		name: "count a spare that could not elect a leader with the others",
 		file: "cluster/health/quorum.go", old: "return haveClique(working, f.quorum())", new: "return true",
-		pkg: "test/sim", test: "TestStatus",
+		pkg: "test/sim", test: "TestStatus", slow: true,
 	}, {
 		name: "count a spare without the test write that exposes its stalled disk",
 		file: "cluster/health_check.go", old: "if n.testWrites.recent() {", new: "if true {",
-		pkg: "test/sim", test: "TestStatus",
+		pkg: "test/sim", test: "TestStatus", slow: true,
 	}, {
 		name: "call a cluster healthy whose writes fail with OOM",
 		file: "cluster/health_facts.go", old: "n.testWrites.refuses(s.Memory)", new: "false",

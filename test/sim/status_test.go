@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holdfast/cluster"
 	"holdfast/cluster/health"
 	"holdfast/test/internal/consistency"
 	"holdfast/test/kit/harness"
@@ -80,6 +81,7 @@ func (h hit) String() string { return h.fault + " " + h.victim.name }
 func withStatusCheck(t *testing.T, nodes int, dice *rand.Rand, do func(*statusCheck)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &statusCheck{newWorld(dice.Uint64(), nodes, bugs{}), dice}
+		c.alter = func(config *cluster.Config) { config.DigestInterval = 0 } // its entries would keep a cluster from being idle
 		c.Mend()
 		if c.Ready() {
 			do(c)
