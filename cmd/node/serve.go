@@ -132,7 +132,7 @@ func (s *serveCommand) serve(d *daemon) error {
 	}
 	if s.HTTP != "" {
 		routes := web.WithConsole(web.Handler(node, server, certificates, schedule, s.Pprof), ui, certificates)
-		httpServer := web.NewServer(routes, log, files.HTTP)
+		httpServer := web.NewServer(web.AlsoUnder(consoleConfig.Path(), routes), log, files.HTTP)
 		go func() {
 			l, err := certificates.Listen(s.HTTP, certs.Configs.ForHTTP, true)
 			if err == nil {

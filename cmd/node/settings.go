@@ -25,7 +25,7 @@ type settings struct {
 	Listen     string `group:"Node" help:"Listen address for Redis clients. Default: ${default}." default:"127.0.0.1:6379" placeholder:"HOST:PORT"`
 	Announce   string `group:"Node" help:"Address announced to clients and agents if it differs from --listen, as behind NAT or in a container. Default: --listen, with the host of --advertise if --listen has none." placeholder:"HOST:PORT"`
 	HTTP       string `group:"Node" name:"http" help:"Listen address for the console, /healthz, /readyz, /status and /metrics. Default: none." placeholder:"HOST:PORT"`
-	ConsoleURL string `group:"Node" name:"console-url" help:"Address at which browsers reach the console if it differs from --http, as in a container or under a DNS name." placeholder:"URL"`
+	ConsoleURL string `group:"Node" name:"console-url" help:"Address at which browsers reach the console if it differs from --http, as in a container, under a DNS name or behind a proxy. It may have a path." placeholder:"URL"`
 	Maxmemory  size   `group:"Node" help:"Memory for the keys on this node; the lowest value in the cluster applies. Default: derived from the machine, the cgroup and GOMEMLIMIT." placeholder:"SIZE"`
 	Pprof      bool   `group:"Node" hidden:"" help:"Also serve /debug/pprof at --http."`
 	LogLevel   string `group:"Node" help:"Minimum log level: debug, info, warn or error." default:"info" enum:"debug,info,warn,error"`

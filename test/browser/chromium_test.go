@@ -27,18 +27,18 @@ func TestConsole(t *testing.T) {
 	agent := suite.StartAgent(t, c, 1)
 	agent.Password = "secret"
 	suite.Do(t, suite.DialNode(t, agent), "EXISTS", "x") // the agent connects for its first client
-	runScript(t, &stage{t: t, c: c, agent: agent, unload: func() {}})
+	runScript(t, &stage{t: t, c: c, agent: agent, unload: func() {}}, "console.js")
 	for _, action := range strings.Fields("policies/preset policies sessions/revoke keys/reveal slowlog/reveal backup cluster/leader cluster/forget") {
 		suite.WaitLog(t, c.Nodes[0], `"action":"`+action+`","user":"default"`)
 	}
 }
 
-func runScript(t *testing.T, s *stage) {
+func runScript(t *testing.T, s *stage, file string, args ...string) {
 	defer func() { s.unload() }()
 	chromium, _ := exec.LookPath("chromium")
 	ctx, cancel := context.WithTimeout(t.Context(), 6*time.Minute) // some of Playwright's calls have no deadline
 	defer cancel()
-	script := exec.CommandContext(ctx, "node", "console.js", chromium)
+	script := exec.CommandContext(ctx, "node", append([]string{file, chromium}, args...)...)
 	script.WaitDelay = 10 * time.Second
 	script.Cancel = func() error { return script.Process.Signal(os.Interrupt) } // it closes the browser
 	var output bytes.Buffer
@@ -56,12 +56,12 @@ func runScript(t *testing.T, s *stage) {
 		json.NewEncoder(in).Encode(s.answer(request[0], request[1:]))
 	}
 	if err := script.Wait(); err != nil {
-		t.Fatalf("console.js: %v\n%s", err, &output)
+		t.Fatalf("%s: %v\n%s", file, err, &output)
 	}
 	t.Log("CPU time of the script and the browser:", script.ProcessState.UserTime()+script.ProcessState.SystemTime())
 }
 
-// stage does to the cluster what console.js asks for.
+// stage does to the cluster what a script asks for.
 type stage struct {
 	t      *testing.T
 	c      *harness.Cluster
@@ -110,7 +110,7 @@ func (s *stage) answer(verb string, args []string) (answer any) {
 			need.TooSlow(t, "the page showed the killed node after %d ms, want a second", ms)
 		}
 	default:
-		t.Fatalf("console.js asks for %q", verb)
+		t.Fatalf("the script asks for %q", verb)
 	}
 	if err != nil {
 		t.Fatal(err)

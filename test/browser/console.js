@@ -1,78 +1,10 @@
-// Uses the console in Chromium. chromium_test.go has the cluster, and answers each line of JSON that this prints.
-// With SCREENSHOTS=DIR, every checked view is also saved in light and dark, wide and narrow. PATIENCE bounds each wait, in seconds.
+// Uses every view of the console in Chromium.
 import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
-import { createInterface } from 'node:readline'
-import { setTimeout as pause } from 'node:timers/promises'
-import axe from 'axe-core'
-import { chromium } from 'playwright-core'
+import { agree, check, cluster, context, dialog, logIn, page, press, redis, region, run, sees, urls, visit } from './chromium.js'
 
-const answers = createInterface({ input: process.stdin })[Symbol.asyncIterator]()
-async function cluster(...request) {
-  console.log(JSON.stringify(request))
-  return JSON.parse((await answers.next()).value)
-}
-const redis = (...args) => cluster('do', ...args)
-const urls = await cluster('urls')
-
-const browser = await chromium.launch({
-  executablePath: process.argv[2],
-  args: ['--disable-gpu', '--disable-quic', '--host-resolver-rules=MAP rebound.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'],
-})
-const wide = { width: 1280, height: 900 }
-const narrow = { width: 375, height: 740 }
-const context = await browser.newContext({ viewport: wide, reducedMotion: 'reduce' })
-context.setDefaultTimeout(Number(process.env.PATIENCE ?? 60) * 1000)
-const page = await context.newPage()
-const problems = []
-page.on('pageerror', (error) => problems.push(error.stack))
-page.on('console', (message) => /Content.Security.Policy|Trusted/.test(message.text()) && problems.push(message.text()))
-
-const sees = (text, within = page) => within.getByText(text).first().waitFor()
-const region = (name) => page.getByRole('region', { name, exact: true })
-const buttons = (name, within = page) => within.getByRole('button', { name, exact: true })
-const press = (name, within) => buttons(name, within).first().click()
-const visit = (name) => page.getByRole('link', { name, exact: true }).click()
-const dialog = page.locator('dialog')
 const markup = '<img src=x onerror=alert(1)><b id=injected>'
-
-async function agree(effect, verb, outcome) {
-  await sees(effect, dialog)
-  await press(verb, dialog)
-  await sees(outcome, page.locator('#toast'))
-}
-
-async function logIn(user, password) {
-  await page.getByLabel('User', { exact: true }).fill(user)
-  await page.getByLabel('Password').fill(password)
-  await page.keyboard.press('Enter')
-}
-
-let looks = 0
-
-// Runs axe-core, in the two schemes and widths by turns, and looks for markup that became elements.
-async function check(name) {
-  const look = async (colorScheme, size) => {
-    await page.emulateMedia({ colorScheme })
-    await page.setViewportSize(size)
-  }
-  for (const scheme of process.env.SCREENSHOTS ? ['light', 'dark'] : []) {
-    for (const size of [wide, narrow]) {
-      await look(scheme, size)
-      await page.waitForTimeout(300)
-      await page.screenshot({ path: `${process.env.SCREENSHOTS}/${name}-${scheme}-${size.width}.png`, fullPage: true })
-    }
-  }
-  await look(looks % 2 ? 'dark' : 'light', looks++ % 3 === 1 ? narrow : wide)
-  if (!await page.evaluate(() => 'axe' in window)) await page.evaluate(axe.source)
-  const { violations } = await page.evaluate(() => window.axe.run({ resultTypes: ['violations'], preload: false }))
-  for (const v of violations.filter((v) => ['serious', 'critical'].includes(v.impact))) problems.push(`${name}: ${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`)
-  if (await page.evaluate(() => document.documentElement.scrollWidth > innerWidth)) problems.push(`${name} is wider than the screen`)
-  assert.equal(await page.locator('#injected, img[src=x]').count(), 0)
-  await look('light', wide)
-}
-
 const session = (user) => JSON.stringify({ cookie: { path: '/' }, passport: { user } })
 const id = (n) => `sess:${String(n).repeat(32)}`
 
@@ -284,15 +216,4 @@ const steps = {
   },
 }
 
-try {
-  for (const [name, step] of Object.entries(steps)) {
-    console.error(name)
-    await step()
-  }
-  assert.deepEqual(problems, [])
-} catch (error) {
-  console.error(error, problems, (await page.locator('body').innerText()).replaceAll('\n', ' '))
-  process.exitCode = 1
-}
-await Promise.race([browser.close(), pause(20_000)]) // Playwright kills it at exit
-process.exit()
+await run(steps)

@@ -15,21 +15,29 @@ import (
 )
 
 // checkOrigin refuses what a foreign web page can make a browser send. DNS rebinding needs a name of the attacker's in
-// Host, and a forged request has a foreign Origin or Sec-Fetch-Site. A link from elsewhere may open the page, not the API.
+// Host, and a forged request has a foreign Origin or Sec-Fetch-Site. Only the API needs the second check: the page and its
+// assets are the same for everybody, and must load to show why the API refuses.
 func checkOrigin(r *http.Request, own string, names []string) error {
 	host := (&url.URL{Host: r.Host}).Hostname()
+	origins := []string{"http://" + r.Host, "https://" + r.Host}
 	if u, err := url.Parse(own); err == nil && own != "" {
 		names = append(slices.Clip(names), u.Hostname())
+		origins = append(origins, originOf(u))
 	}
 	_, err := netip.ParseAddr(host)
 	isHost := func(name string) bool { return name != "" && strings.EqualFold(name, host) }
 	if err != nil && !isHost("localhost") && !slices.ContainsFunc(names, isHost) {
 		return &apiError{http.StatusForbidden, "DENIED the Host header is not a name of this node: use its IP address, or set --console-url"}
 	}
+	if !isAPI(r) {
+		return nil
+	}
 	origin, site := r.Header.Get("Origin"), r.Header.Get("Sec-Fetch-Site")
-	if origin != "" && origin != "http://"+r.Host && origin != "https://"+r.Host && origin != own ||
-		site != "" && site != "same-origin" && site != "none" && strings.HasPrefix(r.URL.Path, "/api/") {
+	if site != "" && site != "same-origin" && site != "none" {
 		return &apiError{http.StatusForbidden, "DENIED the request comes from another origin"}
+	}
+	if origin != "" && !slices.Contains(origins, origin) {
+		return &apiError{http.StatusForbidden, "DENIED the request comes from another origin: behind a proxy, set --console-url"}
 	}
 	return nil
 }
@@ -88,8 +96,9 @@ func (r *request) token() string {
 	return ""
 }
 
+// setCookie sets no Path, so that the browser takes the directory of the request: api/v1, below whatever a proxy has stripped.
 func (r *request) setCookie(token string, maxAge int) {
-	http.SetCookie(r.w, &http.Cookie{Name: r.console.cookie, Value: token, Path: "/api/v1/", MaxAge: maxAge,
+	http.SetCookie(r.w, &http.Cookie{Name: r.console.cookie, Value: token, MaxAge: maxAge,
 		HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: strings.HasPrefix(r.Header.Get("Origin"), "https:")})
 }
 

@@ -14,7 +14,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -65,7 +64,7 @@ type Console struct {
 // New returns a console, and makes it the node's listener in place of the server, to which it passes everything else.
 func New(cfg Config) *Console {
 	c := &Console{Config: cfg, mux: http.NewServeMux(), limitedLog: lograte.Limit(cfg.Log), refs: newSealer(), pipes: newPipeListener()}
-	c.cookie = fmt.Sprintf("holdfast-%x", cfg.Node.Membership().NodeID)
+	c.cookie = fmt.Sprintf("holdfast-login-%x", cfg.Node.Membership().NodeID)
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.routes()
 	cfg.Node.Listen(listener{cfg.Server, c})
@@ -91,6 +90,7 @@ func (c *Console) routes() {
 	c.mux.Handle("POST /api/v1/logout", c.open(logout))
 	for pattern, h := range map[string]handler{
 		"GET /api/v1/me":                me,
+		"POST /api/v1/me":               me, // a browser sends Origin with it, so the page learns at once whether actions pass
 		"GET /api/v1/cluster":           describeCluster,
 		"GET /api/v1/sessions":          countSessions,
 		"GET /api/v1/sessions/list":     listSessions,
@@ -116,8 +116,11 @@ func (c *Console) routes() {
 	}
 }
 
-const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
-	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
+// inlineScript is the hash of the script in index.html.
+const inlineScript = "'sha256-eFjo5ftaWEv3LYzE1uN6na1+Yev7i8ntgVmj9vpAXBo='"
+
+const contentSecurityPolicy = "default-src 'none'; script-src 'self' " + inlineScript + "; style-src 'self'; img-src 'self'; " +
+	"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
 
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
@@ -126,13 +129,20 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Referrer-Policy", "same-origin") // under no-referrer, a form is posted with Origin: null
 	h.Set("Cache-Control", "no-store")
-	if err := checkOrigin(r, c.URL, c.Hosts); err != nil {
-		c.limitedLog.Warn("console request refused", "client", r.RemoteAddr, "error", err)
-		respond(w, nil, err)
+	err := checkOrigin(r, c.URL, c.Hosts)
+	if err == nil {
+		c.mux.ServeHTTP(w, r)
 		return
 	}
-	c.mux.ServeHTTP(w, r)
+	c.limitedLog.Warn("console request refused", "client", r.RemoteAddr, "error", err)
+	if isAPI(r) {
+		respond(w, nil, err)
+	} else {
+		http.Error(w, err.Error(), http.StatusForbidden) // for a person to read
+	}
 }
+
+func isAPI(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/api/") }
 
 // handler returns what to send as JSON; nil if it has answered by itself.
 type handler func(r *request) (any, error)
@@ -222,14 +232,4 @@ func respond(w http.ResponseWriter, result any, err error) {
 		result = object{"code": code, "error": text}
 	}
 	json.NewEncoder(w).Encode(result)
-}
-
-// ParseURL checks the address of a console, and returns it without a trailing slash.
-func ParseURL(text string) (string, error) {
-	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" ||
-		!strings.EqualFold(strings.TrimSuffix(text, "/"), u.Scheme+"://"+u.Host) {
-		return "", errors.New("want http://HOST[:PORT] or https://HOST[:PORT], without a path")
-	}
-	return u.Scheme + "://" + strings.ToLower(u.Host), nil
 }

@@ -1,8 +1,11 @@
 package console
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
 	"encoding/json"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -22,6 +25,9 @@ func TestCheckOrigin(t *testing.T) {
 		{"db1:8080", "/api/", "", "", true},
 		{"ops.example", "/api/", "https://ops.example", "", true},
 		{"10.0.0.1:8080", "/api/", "https://ops.example", "same-origin", true}, // a proxy has replaced Host
+		{"10.0.0.1:8080", "/api/", "https://other.example", "same-origin", false},
+		{"10.0.0.1:8080", "/api/", "https://ops.example:8443", "same-origin", false},
+		{"10.0.0.1:8080", "/assets/main.js", "https://other.example", "same-origin", true},
 		{"127.0.0.1:8001", "/", "", "cross-site", true},
 		{"127.0.0.1:8001", "/api/", "", "cross-site", false},
 		{"127.0.0.1:8001", "/api/", "", "same-site", false},
@@ -35,7 +41,7 @@ func TestCheckOrigin(t *testing.T) {
 		r.Host = test.host
 		r.Header.Set("Origin", test.origin)
 		r.Header.Set("Sec-Fetch-Site", test.site)
-		if err := checkOrigin(r, "https://ops.example", []string{"db1", ""}); (err == nil) != test.ok {
+		if err := checkOrigin(r, "https://ops.example:443/holdfast", []string{"db1", ""}); (err == nil) != test.ok {
 			t.Errorf("%+v: %v", test, err)
 		}
 	}
@@ -43,10 +49,21 @@ func TestCheckOrigin(t *testing.T) {
 
 func TestParseURL(t *testing.T) {
 	for text, want := range map[string]string{"https://Ops.example/": "https://ops.example", "http://[::1]:80": "http://[::1]:80",
-		"ops.example": "", "javascript://x": "", "http://a/b": "", "http://u:p@a": "", "http://a?b": "", "http://:80": ""} {
+		"ops.example": "", "javascript://x": "", "http://u:p@a": "", "http://a?b": "", "http://:80": "",
+		"http://A/B/n-1/": "http://a/B/n-1", "http://a/apis": "http://a/apis", "http://a/status/1": "http://a/status/1",
+		"http://a//": "", "http://a/b/../c": "", "http://a/{b}": "", "http://a/b c": "", "http://a/%62": "", "http://a/b#c": "",
+		"http://a/api/b": "", "http://a/status": ""} {
 		if got, err := ParseURL(text); got != want || (err != nil) != (want == "") {
 			t.Errorf("%q: %q, %v", text, got, err)
 		}
+	}
+}
+
+func TestInlineScriptIsAllowed(t *testing.T) {
+	page, _ := assets.ReadFile("assets/index.html")
+	hash := sha256.Sum256(regexp.MustCompile(`<script>(.*)</script>`).FindSubmatch(page)[1])
+	if want := "'sha256-" + base64.StdEncoding.EncodeToString(hash[:]) + "'"; inlineScript != want {
+		t.Errorf("got %s, want %s", inlineScript, want)
 	}
 }
 

@@ -28,6 +28,17 @@ func WithConsole(handler, console http.Handler, secure certs.Source) http.Handle
 	return mux
 }
 
+// AlsoUnder serves all routes below a path too, for a proxy that does not strip it. The path may be "".
+func AlsoUnder(path string, routes http.Handler) http.Handler {
+	if path == "" {
+		return routes
+	}
+	mux := http.NewServeMux()
+	mux.Handle("/", routes)
+	mux.Handle(path+"/", http.StripPrefix(path, routes))
+	return mux
+}
+
 // Authorized counts the connection of a request as a user's: see NewServer.
 func Authorized(r *http.Request) {
 	client := r.Context().Value(peer{}).(*peer)

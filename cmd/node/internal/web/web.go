@@ -28,6 +28,9 @@ func Handler(node *cluster.Node, server *resp.Server, secure certs.Source, sched
 		return restricted(server, secure != nil, command, serve)
 	}
 	mux := http.NewServeMux()
+	mux.HandleFunc("GET /", func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "no such page; if a proxy serves the console under a path, set --console-url with that path", http.StatusNotFound)
+	})
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		err := node.Ready()

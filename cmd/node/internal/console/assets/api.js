@@ -24,8 +24,9 @@ export const may = (command) => login.user?.may.includes(command) ?? false
 async function call(path, init) {
   let response, body
   try {
-    response = await fetch(`/api/v1/${path}`, init)
+    response = await fetch(`api/v1/${path}`, init)
     body = await response.json()
+    if (!response.ok && !body.code) throw new Error('a proxy has answered')
   } catch {
     throw new Refusal('OFFLINE', init.method ? 'The node did not answer, so the outcome is unknown.' : 'The node does not answer.')
   }

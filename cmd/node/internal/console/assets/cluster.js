@@ -138,7 +138,7 @@ const download = () => ask({
   title: 'Download a backup?', verb: 'Download',
   effect: 'You get all keys as an RDB file, unencrypted and with every session. Clients are served meanwhile.',
   async run() { // by a form, so that the browser streams it to disk
-    const request = /** @type {HTMLFormElement} */ (h('form', { method: 'post', action: '/api/v1/backup', hidden: true }))
+    const request = /** @type {HTMLFormElement} */ (h('form', { method: 'post', action: 'api/v1/backup', hidden: true }))
     document.body.append(request)
     request.submit()
     setTimeout(() => request.remove(), 1000)

@@ -1,8 +1,8 @@
 // @ts-check
 // Chooses between the login page and the views.
-import { Refusal, failure, get, login, post } from './api.js'
+import { Refusal, failure, login, post } from './api.js'
 import { clusterView } from './cluster.js'
-import { button, card, field, form, h, part, render } from './dom.js'
+import { button, card, code, field, form, h, part, render } from './dom.js'
 import { keysView, slowLogView } from './keys.js'
 import { sessionsView } from './sessions.js'
 import { watch, watched } from './watch.js'
@@ -57,10 +57,13 @@ function enter(user) {
 }
 
 /** @returns {Promise<void>} */
-const start = () => get('me').then(enter, (error) => {
+const start = () => post('me').then(enter, (error) => {
   if (error instanceof Refusal && ['NOAUTH', 'WRONGPASS'].includes(error.code)) return loginPage()
   login.user = null
-  show('Unavailable', () => [h('div.login', {}, card('The console is unavailable', failure(error), button('Try again', start)))])
+  const remedy = String(error).includes('--console-url')
+    && h('p', {}, 'If this is your proxy, start the node with:', h('br'), code(`--console-url ${location.origin}${location.pathname}`))
+  show('Unavailable', () => [h('div.login', {},
+    card('The console is unavailable', h('div.stack', {}, failure(error), remedy, button('Try again', start))))])
 })
 
 addEventListener('hashchange', () => {
