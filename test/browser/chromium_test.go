@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"os"
 	"os/exec"
 	"strconv"
@@ -31,6 +32,12 @@ func TestConsole(t *testing.T) {
 	for _, action := range strings.Fields("policies/preset policies sessions/revoke keys/reveal slowlog/reveal backup cluster/leader cluster/forget") {
 		suite.WaitLog(t, c.Nodes[0], `"action":"`+action+`","user":"default"`)
 	}
+}
+
+func TestWithoutMajority(t *testing.T) {
+	need.Programs(t, "chromium")
+	need.NodeModules(t, ".")
+	runScript(t, &stage{t: t, c: startCluster(t), unload: func() {}}, "majority.js")
 }
 
 func runScript(t *testing.T, s *stage, file string, args ...string) {
@@ -95,11 +102,11 @@ func (s *stage) answer(verb string, args []string) (answer any) {
 			return err
 		})
 	case "kill":
-		err = nodes[args[0]].Kill()
-	case "start":
-		if err = nodes[args[0]].Start(); err == nil {
-			err = s.c.WaitReady(time.Minute)
+		for _, name := range args {
+			err = errors.Join(err, nodes[name].Kill())
 		}
+	case "start": // all nodes that are down
+		err = s.c.Start()
 	case "load":
 		s.load()
 	case "unload":

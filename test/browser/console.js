@@ -148,7 +148,7 @@ const steps = {
     if (process.env.SCREENSHOTS) await page.waitForTimeout(5000)
     await check('failover')
     await cluster('unload')
-    await cluster('start', victim)
+    await cluster('start')
     await sees('Healthy')
   },
 
@@ -157,7 +157,7 @@ const steps = {
     await sees('n1, which serves this page, does not answer')
     assert.equal(await page.getByRole('link', { name: 'Open n3' }).getAttribute('href'), `${urls.n3}/#cluster`)
     await check('offline')
-    await cluster('start', 'n1')
+    await cluster('start')
     await sees('Log in to the cluster')
   },
 

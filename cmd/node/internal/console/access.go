@@ -132,7 +132,9 @@ func me(r *request) (any, error) {
 			may = append(may, command)
 		}
 	}
-	return object{"user": r.userName(), "anonymous": r.credentials == credentials{}, "may": may}, nil
+	members := r.console.Node.Membership()
+	return object{"user": r.userName(), "anonymous": r.credentials == credentials{}, "may": may,
+		"majority": members.FailuresTolerated() >= 0}, nil
 }
 
 const (

@@ -13,12 +13,18 @@ export class Refusal extends Error {
   }
 }
 
-/** @typedef {{user: string, anonymous: boolean, may: string[]}} User */
+/** @typedef {{user: string, anonymous: boolean, may: string[], majority: boolean}} User */
 /** @type {{user: User | null}} */
 export const login = { user: null }
 
 /** @param {string} command */
-export const may = (command) => login.user?.may.includes(command) ?? false
+export const hasRight = (command) => login.user?.may.includes(command) ?? false
+
+/**
+ * Reports whether a command can work now. Without a majority only INFO does: even the slow log needs a login that a leader confirms.
+ * @param {string} command
+ */
+export const may = (command) => hasRight(command) && (command === 'info' || login.user?.majority === true)
 
 /** @type {(path: string, init: RequestInit) => Promise<any>} */
 async function call(path, init) {
@@ -41,9 +47,9 @@ export const get = (path, query = {}, timeout = 60_000) => call(`${path}?${new U
 /** @type {(path: string, values?: Record<string, string>) => Promise<any>} */
 export const post = (path, values = {}) => call(path, { method: 'POST', body: new URLSearchParams(values) })
 
-/** @param {string} command */
-export const notPermitted = (command) =>
-  empty('Not permitted', `This needs the right to ${command.replace('|', ' ').toUpperCase()}. An administrator can grant it with ACL SETUSER.`)
+/** @param {string} command one that may refuses */
+export const whyNot = (command) => hasRight(command) ? empty('Needs a majority', 'It returns when this node reaches a majority of the voters.')
+  : empty('Not permitted', `This needs the right to ${command.replace('|', ' ').toUpperCase()}. An administrator can grant it with ACL SETUSER.`)
 
 /** @param {unknown} error */
 export const failure = (error) => h('p.error', { role: 'alert' }, error instanceof Error ? error.message : String(error))
@@ -90,7 +96,8 @@ export function ask({ title, effect, verb, danger, run }) {
       opened.close() // first, or a screen reader would not announce the rest
       part('#toast').replaceChildren(h('p', {}, outcome))
     } catch (error) {
-      render(problem, failure(error))
+      if (opened.open) render(problem, failure(error))
+      else part('#toast').replaceChildren(h('p', {}, `${verb}: ${failure(error).textContent}`))
       agree.ariaDisabled = null
     }
   }

@@ -1,5 +1,5 @@
 // @ts-check
-import { ask, may, notPermitted, post } from './api.js'
+import { ask, hasRight, may, post, whyNot } from './api.js'
 import { chart } from './chart.js'
 import { button, bytes, card, code, count, duration, empty, h, loading, number, render, table, time } from './dom.js'
 import { historyTime, watched } from './watch.js'
@@ -9,7 +9,7 @@ import { historyTime, watched } from './watch.js'
 
 /** @param {AbortSignal} signal */
 export function clusterView(signal) {
-  if (!may('info')) return [card('Health', notPermitted('info'))]
+  if (!may('info')) return [card('Health', whyNot('info'))]
   const health = h('div', { role: 'status' }, loading())
   const [nodes, timeline, agents, backup] = [h('div.nodes'), h('div'), h('div'), h('div')]
   const migration = h('div.stack')
@@ -27,7 +27,7 @@ export function clusterView(signal) {
       ? h('ol.timeline', { tabindex: '0', 'aria-label': 'Events, newest first' }, cluster.events.toReversed().map(change))
       : empty('Nothing has happened yet'))
     render(agents, agentTable(cluster.members))
-    render(backup, scheduledBackup(cluster.members), lastBackup(cluster.members), may('sync') && button('Download a backup', download))
+    render(backup, scheduledBackup(cluster.members), lastBackup(cluster.members), offer('sync', 'Download a backup', download))
     const from = Math.max(cluster.at - historyTime, Math.min(history[0]?.at ?? Infinity, cluster.at - 30_000))
     const marks = cluster.events.filter((e) => e.kind === 'election' && e.cause !== 'start')
       .map((e) => ({ at: e.at, label: `${e.node} leads · ${duration(e.waited)}` }))
@@ -40,6 +40,13 @@ export function clusterView(signal) {
     h('div.columns', {}, card('Throughput', throughput.element), card('Latency', latency.element)),
     h('div.columns', {}, card('Timeline', timeline), h('div.stack', {}, card('Agents', agents), card('Backup', backup)))]
 }
+
+/**
+ * Returns the button of an action for a user with the right to its command, or says why it cannot work now.
+ * @type {(command: string, label: string, action: () => unknown) => HTMLElement | false}
+ */
+const offer = (command, label, action) =>
+  hasRight(command) && (may(command) ? button(label, action) : h('p.muted', {}, `“${label}” needs a majority.`))
 
 /** @type {(m: Member, now: number) => HTMLElement} */
 function node(m, now) {
@@ -58,8 +65,8 @@ function node(m, now) {
     facts ? h('dl', {}, facts.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value))))
       : m.up ? empty('No details yet', 'A node of an earlier release sends none.') : empty('No connection', 'It catches up by itself when it returns.'),
     h('div.foot', {}, h('span.muted', {}, m.self && 'Serves this page'),
-      role === 'follower' && may('cluster|failover') && button('Make leader', () => lead(m.id)),
-      role === 'down' && may('cluster|forget') && button('Remove', () => forget(m.id))))
+      role === 'follower' && offer('cluster|failover', 'Make leader', () => lead(m.id)),
+      role === 'down' && offer('cluster|forget', 'Remove', () => forget(m.id))))
 }
 
 /**

@@ -1,6 +1,6 @@
 // @ts-check
 // What the session policies find in the keys, and what their fences have done.
-import { ask, fill, get, may, notPermitted, post } from './api.js'
+import { ask, fill, get, may, post, whyNot } from './api.js'
 import { button, card, code, empty, field, form, h, loading, number, table, time } from './dom.js'
 
 /**
@@ -22,7 +22,7 @@ const causes = {
 /** @param {AbortSignal} signal */
 export function evidence(signal) {
   /** @type {(title: string, command: string, content: () => HTMLElement[]) => HTMLElement} */
-  const permitted = (title, command, content) => card(title, ...may(command) ? content() : [notPermitted(command)])
+  const permitted = (title, command, content) => card(title, ...may(command) ? content() : [whyNot(command)])
   return [
     permitted('Prefixes', 'session|stats', () => [polled('sessions/stats', prefixes, signal)]),
     permitted('Dropped writes', 'session|dropped', () => [polled('sessions/dropped', dropped, signal)]),

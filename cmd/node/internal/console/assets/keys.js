@@ -1,5 +1,5 @@
 // @ts-check
-import { dialog, failure, fill, get, may, notPermitted, post } from './api.js'
+import { dialog, failure, fill, get, may, post, whyNot } from './api.js'
 import { button, bytes, card, choice, code, count, duration, empty, field, form, h, loading, render, table, time } from './dom.js'
 
 /**
@@ -16,7 +16,7 @@ const facts = (key) => [key.type || 'no access', key.bytes === null ? '–' : by
 
 /** @param {AbortSignal} signal */
 export function keysView(signal) {
-  if (!may('scan')) return [card('Search', notPermitted('scan'))]
+  if (!may('scan')) return [card('Search', whyNot('scan'))]
   const [results, progress] = [h('div'), h('div.foot', { role: 'status' })]
   let latest = {}
 
@@ -79,7 +79,7 @@ function tree({ name, kind, text = '', children = [] }, depth) {
 }
 
 export function slowLogView() {
-  if (!may('slowlog|get')) return [card('Slow commands', notPermitted('slowlog|get'))]
+  if (!may('slowlog|get')) return [card('Slow commands', whyNot('slowlog|get'))]
   const list = h('div', {}, loading())
   /** @param {Promise<{entries: SlowEntry[]}>} answer */
   const show = (answer) => fill(list, async () => {

@@ -72,5 +72,6 @@ addEventListener('hashchange', () => {
 })
 addEventListener('loggedout', () => login.user && loginPage())
 addEventListener('rightschanged', start)
+addEventListener('majority', route)
 start()
 watch()

@@ -1,5 +1,5 @@
 // @ts-check
-import { ask, fill, get, may, notPermitted, post } from './api.js'
+import { ask, fill, get, may, post, whyNot } from './api.js'
 import { chart } from './chart.js'
 import { evidence } from './evidence.js'
 import { button, card, choice, code, count, empty, field, form, h, loading, number, table, time } from './dom.js'
@@ -16,10 +16,10 @@ const sessionKinds = ['user', 'fence', 'mark', 'lifetime', 'idle', 'cap', 'proba
 /** @param {AbortSignal} signal */
 export function sessionsView(signal) {
   const offer = h('div.stack')
-  return [offer, ...may('info') ? figures(signal) : [card('Figures', notPermitted('info'))],
-    card('Find a user', ...may('session|list') ? finder() : [notPermitted('session|list')]),
+  return [offer, ...may('info') ? figures(signal) : [card('Figures', whyNot('info'))],
+    card('Find a user', ...may('session|list') ? finder() : [whyNot('session|list')]),
     ...evidence(signal),
-    card('Policies', ...may('policy|list') ? policies(offer) : [notPermitted('policy|list')])]
+    card('Policies', ...may('policy|list') ? policies(offer) : [whyNot('policy|list')])]
 }
 
 /** @param {AbortSignal} signal */

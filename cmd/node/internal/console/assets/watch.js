@@ -14,7 +14,7 @@ import { h, part, render } from './dom.js'
  * @typedef {{at: number, rate: number | null, p50: number | null, p99: number | null}} Traffic
  * @typedef {{phase: string, source: string, keys: number, at: number}} Migration
  * @typedef {{at: number, health: {level: string, summary: string, remedy: string}, members: Member[], events: Change[],
- *   traffic: Traffic | null, migration: Migration | null}} Cluster
+ *   failuresTolerated: number, traffic: Traffic | null, migration: Migration | null}} Cluster
  */
 
 const interval = 500
@@ -33,7 +33,15 @@ function record(cluster) {
     history.push(traffic.rate ? traffic : { ...traffic, p50: null, p99: null })
   }
   Object.assign(watched, { cluster, history })
+  noteMajority(cluster.failuresTolerated >= 0)
   dispatchEvent(new Event('cluster'))
+}
+
+/** @param {boolean} majority whether the page's node reaches one. After each change, window gets the event `majority`. */
+function noteMajority(majority) {
+  if (!login.user || login.user.majority === majority) return
+  login.user.majority = majority
+  dispatchEvent(new Event('majority'))
 }
 
 function offline() {
@@ -52,7 +60,7 @@ export async function watch() {
       let lost = false
       try {
         if (may('info')) record(await get('cluster', {}, 3000))
-        else await get('me', {}, 3000)
+        else noteMajority((await get('me', {}, 3000)).majority)
       } catch (error) {
         lost = error instanceof Refusal && error.code === 'OFFLINE'
         if (error instanceof Refusal && error.code === 'NOPERM') dispatchEvent(new Event('rightschanged'))
