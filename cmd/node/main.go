@@ -6,6 +6,7 @@
 //	health.go   the readiness probe
 //	status.go   the cluster as a table; status_api.go is its client of the console's API
 //	may_stop.go whether a node can be stopped without an outage
+//	pre_stop.go the same as a pod's preStop hook (see package statefulset)
 //	member.go   lists and removes members, and transfers leadership
 //	import.go   imports keys from another store (see package transfer)
 //	migrate.go  drives a move from Redis (see package move)
@@ -60,6 +61,7 @@ type commands struct {
 	Health   healthCommand   `cmd:"" help:"Check whether a node is ready; exit with status 1 if not."`
 	Status   statusCommand   `cmd:"" help:"Show the cluster's health and members."`
 	MayStop  mayStopCommand  `cmd:"" help:"Check whether writes go on without a node; exit with status 1 if not."`
+	PreStop  preStopCommand  `cmd:"" help:"Keep a deleted Kubernetes pod running until its node may stop."`
 	Member   memberCommand   `cmd:"" help:"List or remove members, or transfer leadership."`
 	Import   importCommand   `cmd:"" help:"Import keys from another store into a cluster."`
 	Migrate  migrateCommand  `cmd:"" help:"Move an application from Redis to the cluster without downtime."`

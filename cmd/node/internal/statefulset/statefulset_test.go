@@ -13,14 +13,26 @@ import (
 	"testing"
 )
 
-func TestReplicas(t *testing.T) {
+func TestSet(t *testing.T) {
 	answers := map[string]string{
 		"five":   `{"kind":"Scale","spec":{"replicas":5},"status":{"replicas":3}}`,
 		"paused": `{"kind":"Scale","spec":{},"status":{"replicas":3}}`,
 		"other":  `{"kind":"Pod"}`,
 		"cut":    `{"kind":"Scale","spec":{"replicas":5`,
 	}
+	pods := map[string]string{
+		"five-0": `{"kind":"Pod","metadata":{"deletionTimestamp":null}}`,
+		"five-2": `{"kind":"Pod","metadata":{"deletionTimestamp":"2026-01-02T03:04:05Z","deletionGracePeriodSeconds":240}}`,
+		"five-5": `{"kind":"Pod"}`,
+	}
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if pod, ok := strings.CutPrefix(r.URL.Path, "/api/v1/namespaces/shop/pods/"); ok {
+			if pods[pod] == "" {
+				w.WriteHeader(http.StatusNotFound)
+			}
+			fmt.Fprint(w, pods[pod])
+			return
+		}
 		name := path.Base(path.Dir(r.URL.Path))
 		if answers[name] == "" || r.URL.Path != "/apis/apps/v1/namespaces/shop/statefulsets/"+name+"/scale" || r.Header.Get("Authorization") != "Bearer t0ken" {
 			http.Error(w, `{"kind":"Status","message":"no such right"}`, http.StatusForbidden)
@@ -51,6 +63,15 @@ func TestReplicas(t *testing.T) {
 		}
 		if got := fmt.Sprint(set.Replicas(t.Context())); !strings.HasSuffix(got, want) {
 			t.Errorf("%s: got %q, want %q", name, got, want)
+		}
+	}
+	for name, want := range map[string]string{
+		"five":   "[{five-0 0001-01-01 00:00:00 +0000 UTC 0s} {five-2 2026-01-02 03:04:05 +0000 UTC 4m0s}] <nil>",
+		"paused": "[] <nil>", "foreign": "[] <nil>", "cut": "no Scale object",
+	} {
+		set, _ := Open(name, account)
+		if got := fmt.Sprint(set.Pods(t.Context())); !strings.HasSuffix(got, want) {
+			t.Errorf("pods of %s: got %q, want %q", name, got, want)
 		}
 	}
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
