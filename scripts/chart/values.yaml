@@ -25,6 +25,9 @@ resources:
   requests: {cpu: 100m, memory: 1Gi}
   limits: {memory: 1Gi}
 
+# A deleted pod keeps running while the majority needs it, for this long less the 60 s that its node gets to stop.
+terminationGracePeriodSeconds: 240
+
 # With "required", two nodes never share a host. Zones are spread where possible.
 antiAffinity: preferred
 nodeSelector: {}

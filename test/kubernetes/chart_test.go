@@ -95,6 +95,8 @@ func TestChartConditions(t *testing.T) {
 		{"replicas=3", `absent(up{job="holdfast/ns/db-holdfast-nodes"})`, true},
 		{"serviceMonitor.enabled=false", `absent(up{job=~"holdfast.*"`, true},
 		{"replicas=0", "absent(", false},
+		{"terminationGracePeriodSeconds=null", "terminationGracePeriodSeconds: 240", true},
+		{"terminationGracePeriodSeconds=3600000", "terminationGracePeriodSeconds: 3600000", true},
 	} {
 		manifests := run(t, helm, "template", "db", chart, "--namespace=ns", everyOption, "--set="+test.values)
 		if got := strings.Contains(manifests, test.text); got != test.want {
@@ -118,6 +120,7 @@ func TestChartRefuses(t *testing.T) {
 	need.Programs(t, helm)
 	for value, want := range map[string]string{
 		"replicas=1": "want 3 to 9", "replicas=2": "want 3 to 9", "replicas=null": "replicas", "replicaCount=5": "replicaCount", "settings.id=a": "sets this flag itself",
+		"terminationGracePeriodSeconds=30": "terminationGracePeriodSeconds",
 	} {
 		if _, err := try("", helm, "template", "db", chart, "--set="+value); err == nil || !strings.Contains(strings.SplitN(err.Error(), "\n", 2)[1], want) {
 			t.Errorf("%s: got %v, want %q", value, err, want)

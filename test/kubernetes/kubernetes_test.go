@@ -13,7 +13,8 @@ import (
 	"holdfast/test/internal/suite"
 )
 
-func TestKubernetes(t *testing.T) {
+// inKubernetes runs a test with a Kubernetes of its own. dir is the sandbox's directory.
+func inKubernetes(t *testing.T, test func(dir string)) {
 	dir := os.Getenv(sandboxDir)
 	if dir == "" {
 		needSandbox(t)
@@ -34,18 +35,23 @@ func TestKubernetes(t *testing.T) {
 			t.Log(try("", "kubectl", "get", "pods,pvc", "--output=wide"))
 		}
 	}()
-
-	r := release{t, "holdfast"}
-	run(t, helm, "install", r.name, chart)
-	r.awaitVoters(3)
-	app := r.startApp()
-	operate(r, app)
-	interrupt(r, app)
-	run(t, helm, "uninstall", r.name)
-	backUpAndRestore(t, dir)
+	test(dir)
 	if events := run(t, "kubectl", "get", "events", "--field-selector=reason=Pulling", "--output=name"); events != "" {
 		t.Errorf("kubelet tried to pull images: %s", events)
 	}
+}
+
+func TestKubernetes(t *testing.T) {
+	inKubernetes(t, func(dir string) {
+		r := release{t, "holdfast"}
+		run(t, helm, "install", r.name, chart)
+		r.awaitVoters(3)
+		app := r.startApp()
+		operate(r, app)
+		interrupt(r, app)
+		run(t, helm, "uninstall", r.name)
+		backUpAndRestore(t, dir)
+	})
 }
 
 // operate does what an application must not notice. It leaves five nodes.

@@ -24,7 +24,8 @@ spec:
     spec:
       serviceAccountName: {{ $name }}
       enableServiceLinks: false # they would look like HOLDFAST_* settings
-      terminationGracePeriodSeconds: 60 # to drain, and to leave the cluster when scaled away
+      {{- /* With --reuse-values, a release of an earlier chart lacks this value. */}}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 240 | int }}
       securityContext:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
@@ -67,15 +68,19 @@ spec:
             - {name: redis, containerPort: 6379}
             - {name: bus, containerPort: 16379}
             - {name: http, containerPort: 8080}
+          lifecycle: # a rollout deletes a pod whether or not the others are ready
+            preStop: {exec: {command: [/holdfast, pre-stop]}}
           startupProbe: # the port opens once the data is loaded
             httpGet: {path: /healthz, port: http}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 900
+            terminationGracePeriodSeconds: 60
           livenessProbe:
             httpGet: {path: /healthz, port: http}
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 60 # a node that hangs is not worth waiting for
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 2
