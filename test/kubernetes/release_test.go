@@ -123,7 +123,17 @@ func ask(address string, commands ...[]string) ([]any, error) {
 // startApp runs a pod with the sidecar from the release's notes, and returns the address that leads to that agent.
 func (r release) startApp() (address string) {
 	name := r.name + "-app"
+	r.createApp(name)
+	run(r.t, "kubectl", "wait", "--for=condition=Ready", "--timeout=4m", "pod/"+name)
+	address = run(r.t, "kubectl", "get", "pod", name, "--output=jsonpath={.status.podIP}") + ":7000"
+	awaitReply(r.t, address, "0", "EXISTS", "nothing")
+	return address
+}
+
+// createApp creates such a pod, with further flags for its agent.
+func (r release) createApp(name string, flags ...string) {
 	_, sidecar, _ := strings.Cut(run(r.t, helm, "get", "notes", r.name), "  initContainers:")
+	sidecar = strings.Replace(sidecar, "- agent", strings.Join(append([]string{"- agent"}, flags...), "\n        - "), 1)
 	apply(r.t, fmt.Sprintf(`
 apiVersion: v1
 kind: Pod
@@ -133,10 +143,6 @@ spec:
   containers:
     - {name: app, image: %q, args: [":7000"], securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}}
   initContainers:%s`, name, appImage, sidecar))
-	run(r.t, "kubectl", "wait", "--for=condition=Ready", "--timeout=4m", "pod/"+name)
-	address = run(r.t, "kubectl", "get", "pod", name, "--output=jsonpath={.status.podIP}") + ":7000"
-	awaitReply(r.t, address, "0", "EXISTS", "nothing")
-	return address
 }
 
 func awaitReply(t *testing.T, address, want string, command ...string) {
