@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -274,7 +273,7 @@ func (p *peer) dial() (*link, error) {
 	if err := p.n.verifyMember(l.peer, before); err != nil {
 		l.close()
 		p.distrust()
-		if strings.HasPrefix(err.Error(), member.Superseded) {
+		if isVerdict(err) {
 			p.n.exclude(address, l.peer, err)
 		}
 		return nil, err

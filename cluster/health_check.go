@@ -34,7 +34,7 @@ func (n *Node) Health(ctx context.Context) *health.Facts {
 	s := n.Status()
 	f := n.knownFacts(&s)
 	n.describeKeyspace(f, &s)
-	f.WriteError = errorText(writeErr)
+	f.WriteError, f.Waiting = errorText(writeErr), n.formation.String()
 	for i := range f.Members {
 		m := &f.Members[i]
 		m.Report = reports[m.ID]

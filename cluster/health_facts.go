@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"encoding/json"
+	"errors"
 	"time"
 
 	"holdfast/cluster/health"
@@ -19,10 +20,20 @@ func (n *Node) knownFacts(s *status.Status) *health.Facts {
 			n.describeSelf(&m, s.LeaderID)
 		} else if l := n.peers.link(m.ID); l != nil {
 			l.standing.describe(&m)
+		} else {
+			describeRefused(&m, n.peers.failure(m.ID))
 		}
 		f.Members = append(f.Members, m)
 	}
 	return f
+}
+
+// describeRefused adds what the last dial has shown of a member without a link.
+func describeRefused(m *health.Member, err error) {
+	m.Joining = errors.Is(err, errNoMember)
+	if errors.Is(err, errOtherHistory) || isVerdict(err) {
+		m.Stale = err.Error()
+	}
 }
 
 func (n *Node) describeSelf(m *health.Member, leader string) {
@@ -62,7 +73,7 @@ func (n *Node) Describe(add func(*health.Report)) { n.describe.Store(&add) }
 func (n *Node) healthReport() health.Report {
 	measures := n.Measures()
 	r := health.Report{
-		Uptime: time.Since(n.started), Stopping: n.ending.Load(), Quarantined: n.quarantine.on(),
+		Uptime: time.Since(n.started), Stopping: n.ending.Load(), Quarantined: n.quarantine.on(), Forked: errorText(n.forked()),
 		DiskError: errorText(n.logHealth.Unfit()), DiskFree: measures.DiskFree, DiskSize: measures.DiskSize,
 		NoRoom: measures.DiskSize > 0 && measures.DiskFree < uint64(n.config.SegmentBytes),
 		Settings: map[string]string{ // those that decide what the cluster does while this node leads

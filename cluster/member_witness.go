@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"net"
+	"strings"
 	"time"
 
 	"holdfast/cluster/internal/member"
@@ -74,6 +76,11 @@ func (n *Node) askPositions() {
 			n.witness.Saw(l.peer.NodeID, l.peer.Directory, member.Progress{Term: state.term, Applied: state.applied, Committed: state.committed})
 		}
 	}
+}
+
+// isVerdict reports whether an error is this node's verdict on another, as opposed to another's refusal of this one.
+func isVerdict(err error) bool {
+	return err != nil && strings.HasPrefix(err.Error(), member.Superseded) && !errors.As(err, new(*refusal))
 }
 
 // exclude keeps a process with an old directory out, and tells it why. It may not dial this node by itself: in a copy from

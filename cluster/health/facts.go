@@ -18,6 +18,8 @@ type Facts struct {
 	Leader  string   // according to Self; "" while there is none
 	Members []Member // none until Self has joined
 
+	Waiting string // what Self waits for while it is no member
+
 	WriteError string        // why a test write at Self was not committed; "" if it was
 	Disputed   bool          // the nodes' states differ, and no majority has the same
 	LogAhead   time.Duration // how far the log's clock is ahead of the voters' clocks
@@ -31,6 +33,8 @@ type Member struct {
 	ID       string
 	Voter    bool
 	Linked   bool          // there is a connection to it, which a hung process keeps too
+	Joining  bool          // there is none because it runs as no member, and waits to be admitted
+	Stale    string        // there is none because it runs from an old copy of its directory, as this text shows
 	Answers  bool          // it has just answered on that connection
 	Stores   bool          // its log has what was committed a moment ago
 	Unfit    bool          // it says that it must not lead: because of its disk, unless it has Diverged
@@ -45,7 +49,8 @@ type Member struct {
 type Report struct {
 	Uptime             time.Duration
 	Stopping           bool
-	Quarantined        bool // which only the node itself knows after a restart
+	Quarantined        bool   // which only the node itself knows after a restart
+	Forked             string // why it does not follow the last leader that it has heard
 	DiskError          string
 	DiskFree, DiskSize uint64 // bytes; 0 if unknown
 	NoRoom             bool   // for another file of the log, so that the node stores entries only until the present ones are full

@@ -15,6 +15,7 @@ type Cause string
 // The causes.
 const (
 	NotJoined           Cause = "not_joined"
+	TwoHistories        Cause = "two_histories"
 	NoQuorum            Cause = "no_quorum"
 	NoLeader            Cause = "no_leader"
 	WriteFailed         Cause = "write_failed"
@@ -68,6 +69,9 @@ type examination struct {
 // findings returns the critical findings, then the warnings. Within a level, what explains the others comes first.
 func (f *Facts) findings() []Finding {
 	e := examination{Facts: f, criticals: []Finding{}}
+	for _, m := range f.Members {
+		e.checkHistory(m)
+	}
 	e.checkWrites()
 	for _, check := range []func(Member){e.checkState, e.checkLinks, e.checkDisk, e.checkCertificates, e.checkClock} {
 		for _, m := range f.Members {
@@ -91,16 +95,26 @@ func (e *examination) warn(cause Cause, node, remedy, format string, args ...any
 	e.warnings = append(e.warnings, Finding{Warning, cause, node, fmt.Sprintf(format, args...), remedy})
 }
 
+func (e *examination) checkHistory(m Member) {
+	const remedy = "Keep every data directory, and see docs/operate/recover.md#two-histories."
+	switch {
+	case m.Forked != "":
+		e.critical(TwoHistories, m.ID, remedy, "%s has committed entries that a leader lacks, and does not follow it.", m.ID)
+	case m.Stale != "":
+		e.critical(TwoHistories, m.ID, remedy, "%s may serve old data (%s).", m.ID, m.Stale)
+	}
+}
+
 func (e *examination) checkWrites() {
 	voters, reached, storing := len(e.voters(anyone)), e.voters(answers), len(e.voters(canStore))
 	_, led := e.leader()
 	switch {
 	case voters == 0:
-		e.critical(NotJoined, "", "Start the other nodes, and check --join and --bootstrap-expect.", "This node has not joined a cluster yet.")
+		e.critical(NotJoined, "", "Its state: "+e.Waiting, "This node has not joined a cluster yet, or waits to be admitted again.")
 	case len(reached) < e.quorum() && e.WriteError != "":
 		e.critical(NoQuorum, "", "Ask the other nodes too, then bring a node back or mend the network. Only if the majority is lost for good, run holdfast recover.",
 			"No quorum: this node reaches %d of %d voters, so commands fail.", len(reached), voters)
-	case storing < e.quorum() && len(reached) >= e.quorum():
+	case storing < e.quorum() && len(reached) >= e.quorum() && len(e.criticals) == 0: // otherwise the histories are the cause
 		unfit := slices.DeleteFunc(reached, canStore)[0]
 		e.critical(NoQuorum, "", "Free space or enlarge the volumes, and delete nothing in the data directories.",
 			"No quorum: %d of %d voters can store entries, so writes fail. %s", storing, voters, diskTrouble(unfit))
@@ -121,6 +135,10 @@ func diskTrouble(m Member) string {
 func (e *examination) checkState(m Member) {
 	switch e.State(m) {
 	case Down:
+		if m.Joining {
+			e.warn(MemberDown, m.ID, "If that lasts, holdfast status at that node says why.", "%s runs without its data, and waits to be admitted.", m.ID)
+			return
+		}
 		others := "; the others keep serving"
 		if e.WriteError != "" {
 			others = ""
@@ -152,7 +170,7 @@ func (e *examination) checkLinks(m Member) {
 func (e *examination) checkDisk(m Member) {
 	enough := max(1<<30, 2*uint64(e.Memory.Used)) // for the next snapshots, however large the file system is
 	switch {
-	case m.Answers && (m.NoRoom || !canStore(m)):
+	case m.Answers && (m.NoRoom || m.DiskError != "" || !canStore(m) && m.Forked == ""):
 		e.critical(DiskUnfit, m.ID, "Free space outside the data directory, or enlarge the volume. Replace the disk only once holdfast may-stop allows it.", "%s", diskTrouble(m))
 	case m.DiskFree < enough && float64(m.DiskFree) < freeDisk*float64(m.DiskSize):
 		e.warn(DiskNearlyFull, m.ID, "Free space outside the data directory, or enlarge the volume.", "The disk of %s is nearly full.", m.ID)

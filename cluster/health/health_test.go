@@ -46,6 +46,10 @@ func TestJudge(t *testing.T) {
 		{func(f *Facts, a, b, c *Member) { c.Unheard = []string{"b"} }, "warning:link_down:b", 0, "b has no contact with c"},
 		{func(f *Facts, a, b, c *Member) { b.Diverged, b.Unfit = true, true }, "critical:diverged:b", 0, "b is quarantined"},
 
+		{func(f *Facts, a, b, c *Member) { b.kill(); b.Joining = true }, "warning:member_down:b", 0, "waits to be admitted"},
+		{func(f *Facts, a, b, c *Member) { b.kill(); b.Stale = "old copy" }, "critical:two_histories:b", 0, "b may serve old data (old copy)"},
+		{func(f *Facts, a, b, c *Member) { b.Unfit, b.Forked = true, "no" }, "critical:two_histories:b", 0, "b has committed entries that a leader lacks"},
+
 		{func(f *Facts, a, b, c *Member) { f.WriteError = "late" }, "critical:write_failed:", 0, "A test write at a failed: late."},
 		{func(f *Facts, a, b, c *Member) { f.Leader, f.WriteError = "", "no" }, "critical:no_leader:", 0, "electing"},
 		{func(f *Facts, a, b, c *Member) { b.kill(); c.Answers, f.WriteError = false, "no" },

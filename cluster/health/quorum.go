@@ -15,6 +15,7 @@ const (
 	Down        State = "down"        // there is no connection
 	Silent      State = "silent"      // there is one, but no answer
 	Quarantined State = "quarantined" // its state differs from the majority's
+	Forked      State = "forked"      // its log and that of the leader have different histories
 	BadDisk     State = "bad-disk"    // full, stalled or gone
 	Stopping    State = "stopping"
 	CutOff      State = "cut-off" // it answers this node, but has no contact with the leader
@@ -27,6 +28,8 @@ const maxLag = 10_000 // entries
 func (f *Facts) State(m Member) State {
 	leader, led := f.leader()
 	switch {
+	case m.Forked != "" || m.Stale != "":
+		return Forked
 	case !m.Linked:
 		return Down
 	case !m.Answers:

@@ -110,6 +110,14 @@ groups:
           summary: "The state of {{ $labels.member }} differs from the majority."
           runbook: docs/operate/failures.md#divergence
 
+      - alert: HoldfastTwoHistories
+        expr: max by (job, namespace, member) (holdfast_health{cause="two_histories"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The log of {{ $labels.member }} contradicts that of other nodes. Keep every data directory."
+          runbook: docs/operate/recover.md#two-histories
+
       - alert: HoldfastDisputed
         expr: max by (job, namespace) (holdfast_health{cause="disputed"})
         labels: {severity: critical}

@@ -174,6 +174,18 @@ tests:
           - exp_labels: {job: holdfast, namespace: ns, member: c, severity: critical}
             exp_annotations: {summary: "The state of c differs from the majority.", runbook: "docs/operate/failures.md#divergence"}
 
+  - name: TwoHistories
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="critical", cause="two_histories", member="c"}', values: '_x11 1x20'}
+    alert_rule_test:
+      - {alertname: HoldfastTwoHistories, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastTwoHistories
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, member: c, severity: critical}
+            exp_annotations: {summary: "The log of c contradicts that of other nodes. Keep every data directory.", runbook: "docs/operate/recover.md#two-histories"}
+
   - name: Disputed
     interval: 1m
     input_series:

@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"holdfast/cluster"
+	"holdfast/cluster/health"
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
 	"holdfast/test/kit/harness"
@@ -149,6 +150,11 @@ func TestUnrecognisedCopies(t *testing.T) {
 			defer cancel()
 			s.watch(ctx, keeper)
 			wantWaiting(s.t, keeper, "not following", "Keep every directory")
+			for _, h := range s.hosts {
+				if v := h.node().Health(context.Background()).Judge(); v.Level != health.Critical || v.Findings[0].Cause != health.TwoHistories {
+					s.find("%s says %+v", h, v)
+				}
+			}
 			if !stores(keeper, keptValue) {
 				s.find("%s has lost the write", keeper)
 			}
