@@ -53,7 +53,7 @@ func (n *Node) appendEntries(id string, request *raft.AppendEntriesRequest, resp
 
 func fitsEntryConn(request *raft.AppendEntriesRequest) bool {
 	const numbers = 128 // more than those of a request or of an entry take
-	bytes := numbers + len(request.ID) + len(request.Addr) + len(request.Leader)
+	bytes := numbers + len(request.ID) + len(request.Addr) + len(*offerField(request))
 	for _, entry := range request.Entries {
 		bytes += numbers + len(entry.Data) + len(entry.Extensions)
 	}

@@ -26,8 +26,8 @@ func appendEntriesRequest(buf []byte, r *raft.AppendEntriesRequest) []byte {
 		e.Uint(uint64(entry.AppendedAt.Unix()))
 		e.Uint(uint64(entry.AppendedAt.Nanosecond()))
 	}
-	if isOffer(r.Leader) { // last, where earlier releases ignore it
-		e.Bytes(r.Leader)
+	if field := *offerField(r); isOffer(field) { // last, where earlier releases ignore it
+		e.Bytes(field)
 	}
 	return e.Buf
 }
@@ -45,7 +45,7 @@ func decodeEntriesRequest(payload []byte) (*raft.AppendEntriesRequest, error) {
 		})
 	}
 	if d.Left() > 0 {
-		r.Leader = copyBytes(&d)
+		*offerField(r) = copyBytes(&d)
 	}
 	return r, d.Err
 }

@@ -15,9 +15,15 @@ import (
 // would follow that leader, and overwrite the last copy of them. So a leader sends the history of its log with each request
 // until the follower has accepted one in that term, and the follower compares it with its own: see package epoch.
 //
-// The history travels in the requests' field Leader, which raft has replaced by RPCHeader.Addr and no longer reads. So it
+// The history travels in the requests' field Leader, which raft reads only if the header names no sender. So it
 // costs an election no round trip, and earlier releases ignore it. No address begins like it.
 const offerPrefix = "\x00"
+
+// offerField returns the field in which a request for entries carries the history.
+func offerField(r *raft.AppendEntriesRequest) *[]byte {
+	//lint:ignore SA1019 the field is free because raft has replaced it by RPCHeader.Addr, which cannot carry a history
+	return &r.Leader
+}
 
 // offer returns the history that a leader sends in a term. It is complete once the leader has written its first entry.
 func offer(disk *storage.Storage, term uint64) (encoded []byte, complete bool) {
@@ -59,7 +65,7 @@ func (n *Node) checkLeader(command any) error {
 	var conflict error
 	switch r := command.(type) {
 	case *raft.AppendEntriesRequest:
-		from, field, conflict = leadership{string(r.ID), r.Term}, r.Leader, n.storage.CheckEntries(r.Entries)
+		from, field, conflict = leadership{string(r.ID), r.Term}, *offerField(r), n.storage.CheckEntries(r.Entries)
 	case *raft.InstallSnapshotRequest:
 		from, field, conflict = leadership{string(r.ID), r.Term}, r.Leader, n.storage.CheckSnapshot(r.LastLogIndex, r.LastLogTerm)
 	default:

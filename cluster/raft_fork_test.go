@@ -24,20 +24,22 @@ func TestLeaderOfAnotherHistory(t *testing.T) {
 		history epoch.History
 		term    uint64 // later than the follower's
 	}
-	offer := func(h epoch.History) []byte {
+	offering := func(term uint64, h epoch.History) *raft.AppendEntriesRequest {
 		e := wire.Encoder{Buf: []byte(offerPrefix)}
 		h.Encode(&e)
-		return e.Buf
+		r := &raft.AppendEntriesRequest{Term: term}
+		*offerField(r) = e.Buf
+		return r
 	}
 	for name, request := range map[string]func(sent) any{
 		"its history has another epoch": func(s sent) any {
 			h := s.history.EndAt(s.last.Index - 1).Begin(epoch.Epoch{Term: s.term, First: s.last.Index, Stamp: 1})
-			return &raft.AppendEntriesRequest{Term: s.term, Leader: offer(h)}
+			return offering(s.term, h)
 		},
 		"its history has the same numbers": func(s sent) any {
 			e := s.history.Current()
 			e.Stamp++
-			return &raft.AppendEntriesRequest{Term: s.last.Term, Leader: offer(s.history.EndAt(e.First - 1).Begin(e))}
+			return offering(s.last.Term, s.history.EndAt(e.First-1).Begin(e))
 		},
 		"an earlier release replaces the entry": func(s sent) any {
 			other := &raft.Log{Index: s.last.Index, Term: s.term, Type: raft.LogNoop}

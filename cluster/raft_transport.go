@@ -140,7 +140,7 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 func (t *transport) sendEntries(id raft.ServerID, target raft.ServerAddress, to *process, args raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	complete := false
 	if to.follows.Load() != args.Term {
-		args.Leader, complete = offer(t.storage, args.Term)
+		*offerField(&args), complete = offer(t.storage, args.Term)
 	}
 	sent, err := t.appendEntries(string(id), &args, resp)
 	if !sent {
