@@ -88,7 +88,7 @@ func testHealthOfQuarantinedFollower(t *testing.T) {
 	corrupt(t, q.nodes[i])
 	q.wantQuarantined(i)
 	asked := (i + 1) % 3
-	q.nextCheck(time.Now().Add(time.Hour))
+	q.pauseChecks()
 	q.stop(asked) // it forgets the last comparison
 	q.start(asked)
 	q.write(asked, "DEL nothing")

@@ -33,10 +33,16 @@ func newQuarantined(t *testing.T, size int) *quarantined {
 			return withoutStates{conn, &q.held}, err
 		}
 	})
+	q.pauseChecks()
+	return q
+}
+
+// pauseChecks returns when no further comparison of the states will begin.
+func (q *quarantined) pauseChecks() {
 	later := time.Now().Add(time.Hour)
 	q.eventually(func() error { // a check that is under way schedules the next one when it is applied
 		q.nextCheck(later)
-		q.write(0, "DEL k")
+		q.write(0, "DEL nothing")
 		q.caughtUp()
 		for _, n := range q.nodes {
 			n.digests.mu.Lock()
@@ -48,7 +54,6 @@ func newQuarantined(t *testing.T, size int) *quarantined {
 		}
 		return nil
 	})
-	return q
 }
 
 // nextCheck makes the checks begin one DigestInterval after a time.
