@@ -22,19 +22,18 @@ func TestTwoHistories(t *testing.T) { fromReleases(t, testTwoHistories) }
 
 func testTwoHistories(t *testing.T, old release) {
 	need.Met(t, "the previous release", old.err)
-	must := mustFor(t)
 	c, err := harness.New(harness.Config{Binary: old.binary, Dir: t.TempDir()})
-	must(err)
+	must(t, err)
 	suite.EndsWith(t, c)
-	must(c.Start())
+	must(t, c.Start())
 	copies, keeper := c.Nodes[:2], c.Nodes[2]
 	setSoon(t, keeper, "old")
 	for _, n := range c.Nodes {
-		must(n.Stop())
-		must(exec.Command("cp", "-a", n.Dir, n.Dir+".copy").Run())
+		must(t, n.Stop())
+		must(t, exec.Command("cp", "-a", n.Dir, n.Dir+".copy").Run())
 		n.SetBinary(suite.Binary)
 	}
-	must(c.Start())
+	must(t, c.Start())
 	waitForLatestVersion(t, c)
 	setSoon(t, keeper, "kept")
 	wait.For(t, func() error { // until the keeper has saved that the others have committed the write
@@ -45,21 +44,21 @@ func testTwoHistories(t *testing.T, old release) {
 		}
 		return err
 	})
-	must(keeper.Kill())
+	must(t, keeper.Kill())
 
 	for _, n := range copies {
-		must(n.Kill())
-		must(n.Wipe())
-		must(os.Rename(n.Dir+".copy", n.Dir))
+		must(t, n.Kill())
+		must(t, n.Wipe())
+		must(t, os.Rename(n.Dir+".copy", n.Dir))
 	}
 	for _, n := range copies {
-		must(n.Start())
+		must(t, n.Start())
 	}
 	setSoon(t, copies[0], "forked")
 	setSoon(t, copies[1], "forked")
 	wantRecover(t, keeper, false, "leads a history that lacks entry", "Keep this directory")
 
-	must(keeper.Start())
+	must(t, keeper.Start())
 	for _, n := range c.Nodes {
 		wait.For(t, func() error {
 			if err := n.Ready(); err == nil || !strings.Contains(err.Error(), "holdfast recover") {
@@ -69,18 +68,18 @@ func testTwoHistories(t *testing.T, old release) {
 		})
 	}
 	for _, n := range c.Nodes {
-		must(n.Stop())
+		must(t, n.Stop())
 	}
 	wantRecover(t, copies[0], true, "WARNING", "old copy")
 	for n, want := range map[*harness.Node]string{keeper: "kept", copies[0]: "forked"} {
 		clusterID := regexp.MustCompile(`--confirm (\S+)`).FindStringSubmatch(wantRecover(t, n, true))[1]
 		wantRecover(t, n, true, "--confirm", clusterID)
-		must(n.Start())
-		must(n.WaitReady(wait.Patience))
+		must(t, n.Start())
+		must(t, n.WaitReady(wait.Patience))
 		if got, err := n.Do("GET", "k"); got != want {
 			t.Errorf("%s has %v, %v, want %q", n, got, err, want)
 		}
-		must(n.Stop())
+		must(t, n.Stop())
 	}
 }
 
@@ -90,45 +89,35 @@ func TestLoneCopyOfEarlierRelease(t *testing.T) { fromReleases(t, testLoneCopyOf
 
 func testLoneCopyOfEarlierRelease(t *testing.T, old release) {
 	need.Met(t, "the previous release", old.err)
-	must := mustFor(t)
 	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir()})
-	must(err)
+	must(t, err)
 	suite.EndsWith(t, c)
 	first, others := c.Nodes[0], c.Nodes[1:]
 	alone := first.With("--join", first.Bus, "--bootstrap-expect", "1")
 	alone.SetBinary(old.binary)
 	t.Cleanup(func() { alone.Kill() })
-	must(alone.Start())
-	must(alone.WaitReady(wait.Patience))
-	must(alone.Stop())
-	must(exec.Command("cp", "-a", first.Dir, first.Dir+".copy").Run())
+	must(t, alone.Start())
+	must(t, alone.WaitReady(wait.Patience))
+	must(t, alone.Stop())
+	must(t, exec.Command("cp", "-a", first.Dir, first.Dir+".copy").Run())
 	for _, n := range c.Nodes {
 		n.Env = []string{fmt.Sprint("HOLDFAST_MAX_CLUSTER_VERSION=", old.version)}
 	}
-	must(c.Start())
-	must(first.Kill())
+	must(t, c.Start())
+	must(t, first.Kill())
 	setSoon(t, others[0], "kept")
-	must(first.Wipe())
-	must(os.Rename(first.Dir+".copy", first.Dir))
-	must(alone.Start())
+	must(t, first.Wipe())
+	must(t, os.Rename(first.Dir+".copy", first.Dir))
+	must(t, alone.Start())
 	for _, n := range others {
 		wait.Until(t, n.Name+" has met the copy", func() bool {
 			return strings.Contains(n.Log(), "refusal ignored") || strings.Contains(n.Log(), "member excluded")
 		})
-		must(n.Stop())
-		must(n.Start())
-		must(n.WaitReady(wait.Patience))
+		must(t, n.Stop())
+		must(t, n.Start())
+		must(t, n.WaitReady(wait.Patience))
 		if got, err := n.Do("GET", "k"); got != "kept" {
 			t.Errorf("%s has %v, %v", n, got, err)
-		}
-	}
-}
-
-func mustFor(t *testing.T) func(error) {
-	return func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
 		}
 	}
 }

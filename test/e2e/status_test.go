@@ -50,13 +50,6 @@ func lacks(text string, want []string) error {
 	return nil
 }
 
-func mustSucceed(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // A process that hangs keeps its connections. The commands and the metrics do not take it for a spare.
 func TestHungNodeIsNoSpare(t *testing.T) {
 	t.Parallel()
@@ -64,18 +57,18 @@ func TestHungNodeIsNoSpare(t *testing.T) {
 	asked, other, hung := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	awaitAnswer(t, asked, "may-stop", 0, asked.Name+" may stop")
 
-	mustSucceed(t, hung.Pause())
+	must(t, hung.Pause())
 	awaitAnswer(t, asked, "status", 0, hung.Name+" is connected but does not answer. One more failure stops the cluster.")
 	awaitAnswer(t, asked, "may-stop "+other.Name, 1, "("+hung.Name+": silent)")
 	awaitAnswer(t, asked, "may-stop "+hung.Name, 0)
 	awaitMetrics(t, asked, "holdfast_failures_tolerated 0\n", `holdfast_health{cause="member_silent",level="warning",member="`+hung.Name+`"} 1`)
 
-	mustSucceed(t, other.Kill())
+	must(t, other.Kill())
 	awaitAnswer(t, asked, "status", 1, "No quorum")
 	awaitAnswer(t, asked, "may-stop", 1, "cannot tell")
 
-	mustSucceed(t, hung.Resume())
-	mustSucceed(t, c.Start())
+	must(t, hung.Resume())
+	must(t, c.Start())
 	awaitAnswer(t, asked, "may-stop --wait 1m", 0)
 }
 
@@ -84,18 +77,18 @@ func TestStatusNamesFilesAndSettings(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	ca, err := harness.NewCA(dir, "ca")
-	mustSucceed(t, err)
+	must(t, err)
 	cert, key, err := ca.Issue(filepath.Join(dir, "node"), "node", 72*time.Hour)
-	mustSucceed(t, err)
+	must(t, err)
 	c := suite.Start(t)
 	asked, odd := c.Nodes[0], c.Nodes[1]
-	mustSucceed(t, odd.Stop())
+	must(t, odd.Stop())
 	odd = odd.With("--tls-cert", cert, "--tls-key", key, "--backup-to", filepath.Join(dir, "backups"), "--requirepass", "hush-hush")
-	mustSucceed(t, odd.Start())
+	must(t, odd.Start())
 	defer odd.Kill()
 	awaitAnswer(t, asked, "status", 0, "expires within 14 days: --tls-cert", "differ in --backup-to", "differ in --requirepass: ", odd.Name+" has value ")
 
-	mustSucceed(t, os.WriteFile(key, []byte("half written"), 0o600))
+	must(t, os.WriteFile(key, []byte("half written"), 0o600))
 	awaitAnswer(t, asked, "status", 0, odd.Name+" does not use its changed files")
 }
 
@@ -104,11 +97,11 @@ func TestMayStopAmongReleases(t *testing.T) {
 	t.Parallel()
 	need.Met(t, "the previous release", format3.err)
 	c, err := harness.New(harness.Config{Binary: format3.binary, Dir: t.TempDir()})
-	mustSucceed(t, err)
+	must(t, err)
 	suite.EndsWith(t, c)
 	upgraded, old, hung := c.Nodes[0], c.Nodes[1], c.Nodes[2]
 	upgraded.SetBinary(suite.Binary)
-	mustSucceed(t, c.Start())
+	must(t, c.Start())
 	wait.For(t, func() error {
 		_, err := old.Do("CLUSTER", "FAILOVER")
 		return err
@@ -117,7 +110,7 @@ func TestMayStopAmongReleases(t *testing.T) {
 	awaitAnswer(t, old, "may-stop", 1, "earlier release")
 	awaitAnswer(t, old, "status", 0, "voter")
 
-	mustSucceed(t, hung.Pause())
+	must(t, hung.Pause())
 	awaitAnswer(t, upgraded, "may-stop "+old.Name, 1, hung.Name+": silent")
-	mustSucceed(t, hung.Resume())
+	must(t, hung.Resume())
 }
