@@ -216,7 +216,8 @@ func (e *examination) checkMemory() {
 
 func (e *examination) checkKeyspace() {
 	if e.Disputed {
-		e.critical(Disputed, "", "Copy every node's data directory first. Then decide by DEBUG DIGEST which node is right, and recover from it.",
+		e.critical(Disputed, "", "Start any voter that is down, because its state may settle this. "+
+			"Otherwise copy every node's data directory, decide by DEBUG DIGEST which node is right, and recover from it.",
 			"The nodes' states differ, and no majority agrees.")
 	}
 	if e.LogAhead > 0 {
