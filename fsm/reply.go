@@ -3,6 +3,8 @@ package fsm
 import (
 	"fmt"
 	"strconv"
+
+	"holdfast/fsm/internal/pieces"
 )
 
 // Reply is the encoded answer to one command. It is RESP3 with three additions, so that a
@@ -47,13 +49,13 @@ func Bool(b bool) Reply {
 // Bulk is a binary-safe string. It copies b.
 func Bulk(b []byte) Reply {
 	r := appendHeader(make(Reply, 0, len(b)+16), '$', int64(len(b)))
-	return append(append(r, b...), '\r', '\n')
+	return append(pieces.Append(r, b), '\r', '\n')
 }
 
 // BulkString is like Bulk, for a string.
 func BulkString(s string) Reply {
 	r := appendHeader(make(Reply, 0, len(s)+16), '$', int64(len(s)))
-	return append(append(r, s...), '\r', '\n')
+	return append(pieces.AppendString(r, s), '\r', '\n')
 }
 
 // Double is a RESP3 double. RESP2 clients get a bulk string.
@@ -91,11 +93,11 @@ func (b *Builder) Append(r Reply)  { b.buf = append(b.buf, r...) }
 func (b *Builder) Reply() Reply    { return b.buf }
 func (b *Builder) Bulk(s []byte) {
 	b.bulkHeader(len(s))
-	b.buf = append(append(b.buf, s...), '\r', '\n')
+	b.buf = pieces.AppendString(pieces.Append(b.buf, s), "\r\n")
 }
 func (b *Builder) BulkString(s string) {
 	b.bulkHeader(len(s))
-	b.buf = append(append(b.buf, s...), '\r', '\n')
+	b.buf = pieces.AppendString(pieces.AppendString(b.buf, s), "\r\n")
 }
 func (b *Builder) bulkHeader(n int) { b.buf = appendHeader(b.buf, '$', int64(n)) }
 

@@ -1,6 +1,10 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+
+	"holdfast/fsm/internal/pieces"
+)
 
 // rollbackLog records how to undo what a command changes, in case its handler panics or a script
 // exceeds a limit: see Tx.handle. Every write pays for this and hardly any needs it, so it is cheap:
@@ -241,7 +245,7 @@ func (u *rollbackLog) saveString(s *str, from, to int) {
 	if u != nil && u.recording {
 		from, to = min(from, len(s.b)), min(to, len(s.b))
 		u.strings = append(u.strings, savedString{s, *s, from, to, len(u.bytes)})
-		u.bytes = append(u.bytes, s.b[from:to]...)
+		u.bytes = pieces.Append(u.bytes, s.b[from:to])
 	}
 }
 

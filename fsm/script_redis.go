@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"holdfast/fsm/internal/pieces"
 	"holdfast/fsm/lua"
 )
 
@@ -102,7 +103,7 @@ func (r *scriptRun) callValues(args []lua.Value) (Reply, error) {
 		switch arg := arg.(type) {
 		case string:
 			r.vm.Allocate(len(arg))
-			line[i] = []byte(arg)
+			line[i] = pieces.Bytes(arg)
 		case float64:
 			line[i] = []byte(FormatDouble(arg))
 		default:

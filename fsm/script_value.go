@@ -3,6 +3,7 @@ package fsm
 import (
 	"strconv"
 
+	"holdfast/fsm/internal/pieces"
 	"holdfast/fsm/lua"
 )
 
@@ -151,7 +152,7 @@ func (r *scriptRun) value(reply Reply) (lua.Value, Reply) {
 			text = text[4:]
 		}
 		r.vm.Allocate(n)
-		return string(text), rest[n+2:]
+		return pieces.String(text), rest[n+2:]
 	case '_':
 		return r.null(), rest
 	}

@@ -1,5 +1,7 @@
 package fsm
 
+import "holdfast/fsm/internal/pieces"
+
 // maxStringBytes is the length of the longest string (Redis: proto-max-bulk-len).
 const maxStringBytes = 512 << 20
 
@@ -18,16 +20,16 @@ func (s *str) clone() value { return &str{b: s.b[:len(s.b):len(s.b)], shared: tr
 // own copies the bytes if another string uses them.
 func (s *str) own() {
 	if s.shared {
-		s.b, s.shared = append([]byte(nil), s.b...), false
+		s.b, s.shared = pieces.Grow(s.b, 0), false
 	}
 }
 
 // append appends to the string. Shared bytes have no room for more, so they are copied.
 func (s *str) append(b []byte) {
 	if len(s.b)+len(b) > cap(s.b) {
-		s.shared = false // the built-in append copies
+		s.shared = false // Append copies
 	}
-	s.b = append(s.b, b...)
+	s.b = pieces.Append(s.b, b)
 }
 
 func (s *str) writeRDB(w *rdbWriter) { w.string(s.b) }

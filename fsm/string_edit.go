@@ -1,13 +1,17 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+
+	"holdfast/fsm/internal/pieces"
+)
 
 // setString sets a key to a copy of a string. It uses the memory of the old one if that is neither too small nor much
 // too large: a session is usually replaced by one of about the same size.
 func (tx *Tx) setString(key, b []byte, deadline Millis) {
 	if deadline != 0 && deadline <= tx.horizon() || !tx.overwrite(key, b, deadline) {
 		if len(key)+len(b) > maxShort {
-			tx.put(key, &str{b: slices.Clone(b)}, deadline)
+			tx.put(key, &str{b: pieces.Append(nil, b)}, deadline)
 			return
 		}
 		tx.putObject(tx.db, newShort(key, b), deadline)
@@ -68,7 +72,7 @@ func (tx *Tx) appendString(key, more []byte) {
 		return
 	}
 	b, _ := bytesOf(s.value())
-	tx.put(key, &str{b: slices.Concat(b, more)}, s.deadline)
+	tx.put(key, &str{b: pieces.Append(slices.Clip(b), more)}, s.deadline)
 }
 
 // openString returns the string at a key, with at least to bytes. The caller may change b[from:to] in place, until
@@ -97,7 +101,7 @@ func (tx *Tx) openString(key []byte, from, to int) ([]byte, error) {
 	tx.m.rollback.saveString(long, from, to)
 	if more := to - len(long.b); more > 0 {
 		tx.copies(more)
-		long.b = append(long.b, make([]byte, more)...)
+		long.b = pieces.Append(long.b, make([]byte, more))
 	}
 	return long.b, nil
 }

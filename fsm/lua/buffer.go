@@ -1,6 +1,10 @@
 package lua
 
-import "unsafe"
+import (
+	"unsafe"
+
+	"holdfast/fsm/internal/pieces"
+)
 
 // Grow returns buf with room for n more bytes. If there is too little, it doubles the memory, and
 // charges for all of it: new memory takes time, also the part that is never used.
@@ -14,7 +18,7 @@ func (vm *VM) Grow(buf []byte, n int) []byte {
 	size := 2*cap(buf) + n + 32
 	vm.Allocate(size)
 	vm.Free(cap(buf))
-	return append(make([]byte, 0, size), buf...)
+	return pieces.Grow(buf, size-len(buf))
 }
 
 // buffer makes a string of many parts.
@@ -23,7 +27,7 @@ type buffer struct {
 	buf []byte
 }
 
-func (b *buffer) write(part string) { b.buf = append(b.vm.Grow(b.buf, len(part)), part...) }
+func (b *buffer) write(part string) { b.buf = pieces.AppendString(b.vm.Grow(b.buf, len(part)), part) }
 
 // String returns the string without copying it, so nothing may be written after it.
 func (b *buffer) String() string { return unsafe.String(unsafe.SliceData(b.buf), len(b.buf)) }

@@ -3,6 +3,8 @@ package lua
 import (
 	"encoding/binary"
 	"math"
+
+	"holdfast/fsm/internal/pieces"
 )
 
 // msgpackLibrary is the library cmsgpack (lua-cmsgpack).
@@ -45,7 +47,7 @@ func (p *packer) value(v Value, depth int) {
 	switch v := v.(type) {
 	case string:
 		p.length(len(v), 0xa0, 32, 0xd9, 0xda, 0xdb)
-		p.buf = append(p.buf, v...)
+		p.buf = pieces.AppendString(p.buf, v)
 	case float64:
 		p.buf = packNumber(p.buf, v)
 	case bool:

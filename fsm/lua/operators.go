@@ -3,7 +3,8 @@ package lua
 import (
 	"math"
 	"slices"
-	"strings"
+
+	"holdfast/fsm/internal/pieces"
 )
 
 // operator is an operator at a place in a script.
@@ -291,7 +292,7 @@ func (vm *VM) concat(values []Value, op *operator) Value {
 		list = append(list, text)
 	}
 	vm.Allocate(length + 16*len(list))
-	return strings.Join(list, "")
+	return pieces.Join(list, "")
 }
 
 func (vm *VM) concatPairs(values []Value, op *operator) Value {
@@ -303,7 +304,7 @@ func (vm *VM) concatPairs(values []Value, op *operator) Value {
 		y, ok2 := vm.text(b)
 		if ok && ok2 {
 			vm.Allocate(len(x) + len(y))
-			b = x + y
+			b = pieces.Join([]string{x, y}, "")
 			continue
 		}
 		handler := handler(a, b, "__concat")

@@ -1,6 +1,10 @@
 package lua
 
-import "strings"
+import (
+	"strings"
+
+	"holdfast/fsm/internal/pieces"
+)
 
 var stringLibrary = map[string]Value{
 	"byte": stringByte,
@@ -95,20 +99,20 @@ func stringReverse(vm *VM, args []Value) []Value {
 	for i := range text {
 		text[i] = s[len(s)-1-i]
 	}
-	return vm.one(string(text))
+	return vm.one(pieces.String(text))
 }
 
 // mapBytes changes the case of the letters in a range.
 func (vm *VM) mapBytes(args []Value, first, last byte) []Value {
 	s := vm.stringArg(args, 1)
 	vm.Allocate(2 * len(s))
-	text := []byte(s)
+	text := pieces.Bytes(s)
 	for i, c := range text {
 		if c >= first && c <= last {
 			text[i] = c ^ 0x20
 		}
 	}
-	return vm.one(string(text))
+	return vm.one(pieces.String(text))
 }
 
 // search is string.find or string.match.

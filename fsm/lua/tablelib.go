@@ -1,6 +1,6 @@
 package lua
 
-import "strings"
+import "holdfast/fsm/internal/pieces"
 
 var tableLibrary = map[string]Value{
 	"concat":   tableConcat,
@@ -34,7 +34,7 @@ func tableConcat(vm *VM, args []Value) []Value {
 		vm.Allocate(16 + len(text) + len(separator))
 		parts = append(parts, text)
 	}
-	return vm.one(strings.Join(parts, separator))
+	return vm.one(pieces.Join(parts, separator))
 }
 
 // tableForeach calls a function for each key until it returns something.

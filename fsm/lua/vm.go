@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+
+	"holdfast/fsm/internal/pieces"
 )
 
 // VM runs one script, and is not used again: nothing that a script leaves behind can reach the
@@ -108,7 +110,7 @@ func (vm *VM) stringTable(values [][]byte) *Table {
 	t := vm.NewTable(len(values), 0)
 	for _, value := range values {
 		vm.Allocate(32 + len(value))
-		t.array = append(t.array, string(value))
+		t.array = append(t.array, pieces.String(value))
 	}
 	return t
 }
