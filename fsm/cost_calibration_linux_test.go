@@ -76,7 +76,7 @@ func TestDefaultLimitsAgainstRedis(t *testing.T) {
 			theirs = redisCPU() - began
 		}
 		n := int(float64(test.n) * float64(250*time.Millisecond) / float64(theirs))
-		m := newVersioned(Version3)
+		m := newVersioned(LatestVersion)
 		m.do("CONFIG|SET|node-memory|4000000000|script-max-instructions|2000000000;EVAL|" + source(test.prepare, n) + "|0")
 		m.do(fmt.Sprint("CONFIG|SET|script-max-instructions|", scriptWorkLimit.Default))
 		runtime.GC()

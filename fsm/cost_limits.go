@@ -72,6 +72,7 @@ func (r *requestLimits) scriptReply() int { return min(max(r.memory/2, minReques
 func (tx *Tx) scriptLimits() lua.Limits {
 	r := &tx.m.requestLimits
 	l := lua.Limits{Steps: r.scriptWork, StepsSetting: ScriptWorkSetting, Memory: r.scriptMemory, MemorySetting: ScriptMemorySetting}
+	l.Supplements = tx.since(Version4)
 	if left := max(r.memory-tx.kept, 0); left < l.Memory {
 		l.Memory, l.MemorySetting = left, ScriptMemorySetting+", capped by "+MaxMemorySetting
 	}

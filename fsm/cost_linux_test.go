@@ -69,7 +69,7 @@ func TestScriptWork(t *testing.T) {
 	defer runtime.UnlockOSThread()
 	for _, line := range expensive {
 		m := New()
-		m.version, m.settings = Version3, settings{{NodeMemorySetting, "4000000000"}, {ScriptWorkSetting, "25000000"}}
+		m.version, m.settings = LatestVersion, settings{{NodeMemorySetting, "4000000000"}, {ScriptWorkSetting, "25000000"}}
 		m.applySettings()
 		run := func(args ...string) (Reply, int) {
 			tx := Tx{m: m, now: 1000}

@@ -39,7 +39,7 @@
 //	machine*.go    applying entries, reads, pipelines, reaping expired keys, INFO counters
 //	dedup.go       exactly-once application of retried requests
 //	rollback.go    undoing a command that panics or exceeds a limit
-//	cost.go        deterministic accounting of a command's work
+//	cost.go        deterministic accounting of a command's work; script_cost.go has that of a script's commands
 //	object.go      a key and its value in memory
 //	database*.go   the keys of one database, their deadlines, and prefetching
 //	maxmemory.go   the memory limit; eviction*.go has the eviction policies and access statistics

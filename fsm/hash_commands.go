@@ -282,6 +282,7 @@ func hincrbyCommand(tx *Tx, args [][]byte) (Reply, error) {
 
 func hincrbyfloatCommand(tx *Tx, args [][]byte) (Reply, error) {
 	tx.visits(10) // long doubles are slow
+	tx.chargeLongDouble(args[3])
 	n, err := parseFloat(args[3])
 	if err != nil {
 		return nil, err
@@ -295,6 +296,7 @@ func hincrbyfloatCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	sum := n
 	if ok {
+		tx.chargeLongDouble(f.value)
 		old, err := parseFloat(f.value)
 		if err != nil {
 			return nil, NewError("ERR", "hash value is not a float")

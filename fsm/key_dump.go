@@ -150,10 +150,12 @@ func restoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if ttl < 0 {
 		return nil, NewError("ERR", "Invalid TTL value, must be >= 0")
 	}
+	tx.supplement(4 * len(args[3])) // also for one that is damaged at its end
 	v, err := readDump(args[3], max(tx.m.room(), 1<<20), tx.since(Version3))
 	if err != nil {
 		return nil, err
 	}
+	tx.supplement(elementWork * elements(v))
 	if !tx.since(payloadVersion(args)) {
 		return nil, errData
 	}

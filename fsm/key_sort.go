@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"holdfast/fsm/lua"
 )
 
 type sortOptions struct {
@@ -175,6 +177,7 @@ func (tx *Tx) sort(elements [][]byte, o sortOptions) error {
 				items[i].text = []byte{}
 			}
 		default:
+			tx.supplement(lua.NumberSteps(weight))
 			if items[i].number, ok = sortNumber(weight); !ok {
 				return errSortWeight
 			}

@@ -245,6 +245,9 @@ func (u *rollbackLog) saveString(s *str, from, to int) {
 	if u != nil && u.recording {
 		from, to = min(from, len(s.b)), min(to, len(s.b))
 		u.strings = append(u.strings, savedString{s, *s, from, to, len(u.bytes)})
+		if to-from > cap(u.bytes)-len(u.bytes) {
+			u.bytes = pieces.Grow(u.bytes, len(u.bytes)+to-from) // append would copy a long log five times over
+		}
 		u.bytes = pieces.Append(u.bytes, s.b[from:to])
 	}
 }

@@ -56,7 +56,7 @@ var connectionOnly = func() map[string]bool {
 func publishCommand(shard bool) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
 		if !tx.readOnly {
-			tx.visits(20) // every subscriber of every node gets the message
+			tx.chargeMessage()
 			tx.m.events = append(tx.m.events, Event{Channel: string(args[1]), Payload: append([]byte(nil), args[2]...), Shard: shard, Message: true})
 		}
 		return Int(0), nil

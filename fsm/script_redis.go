@@ -106,6 +106,7 @@ func (r *scriptRun) callValues(args []lua.Value) (Reply, error) {
 			line[i] = pieces.Bytes(arg)
 		case float64:
 			line[i] = []byte(FormatDouble(arg))
+			r.vm.Supplement(len(line[i]))
 		default:
 			return nil, NewError("ERR", "Lua redis lib command arguments must be strings or integers")
 		}
@@ -128,6 +129,7 @@ func replyTable(name string) lua.Native {
 		}
 		s := args[0].(string)
 		vm.Allocate(len(s))
+		vm.ChargeCopies(len(s))
 		if name == "err" && !strings.HasPrefix(s, "-") && !strings.Contains(s, " ") {
 			s = "ERR " + s
 		}
@@ -143,7 +145,8 @@ func sha1hex(vm *lua.VM, args []lua.Value) []lua.Value {
 	}
 	s, _ := lua.Text(args[0])
 	vm.Allocate(4 * len(s)) // hashing takes longer than copying
-	return vm.Results(scriptHash([]byte(s)))
+	vm.Supplement(20)
+	return vm.Results(scriptHash(pieces.Bytes(s)))
 }
 
 // redisLog checks its arguments and does nothing else, because the keyspace has no log.
@@ -176,11 +179,13 @@ func setRESP(vm *lua.VM, args []lua.Value) []lua.Value {
 func aclCheckCommand(vm *lua.VM, args []lua.Value) []lua.Value {
 	var line [][]byte
 	for _, arg := range args {
-		s, ok := lua.Text(arg)
+		s, ok := vm.Text(arg)
 		if !ok {
 			return raise(vm, "redis.acl_check_cmd() requires all arguments to be strings or integers")
 		}
 		vm.Allocate(len(s))
+		vm.ChargeCopies(len(s))
+		vm.Supplement(10)
 		line = append(line, []byte(s))
 	}
 	if len(line) == 0 {

@@ -114,6 +114,7 @@ func (r *scriptRun) end() {
 func (r *scriptRun) explain(raised *lua.Error) error {
 	code, text := raised.Reply()
 	r.vm.Allocate(6 * len(text)) // for copies of it
+	r.vm.ChargeCopies(len(text))
 	if raised.Line == 0 && r.chunk == functionEnvironment.Chunk {
 		return NewError(code, text) // a function that is not written in Lua
 	}
@@ -137,7 +138,7 @@ var errScriptArity = NewError("ERR", "Wrong number of args calling Redis command
 // call runs a command for a script. The reply is valid until the next command.
 func (r *scriptRun) call(args [][]byte) (Reply, error) {
 	tx := r.tx
-	tx.charge(callWork + argumentWork*len(args))
+	r.chargeLine(args)
 	cmd, err := tx.scriptCommand(args)
 	switch {
 	case err != nil && connectionOnly[strings.ToLower(string(args[0]))]:
@@ -169,6 +170,7 @@ func (r *scriptRun) call(args [][]byte) (Reply, error) {
 	}
 	kept, d := tx.kept, tx.m.dbs[r.db]
 	keys := d.keys.keys
+	r.chargeArguments(cmd, args)
 	reply, err := cmd.Run(tx, args)
 	r.db = tx.db
 	if cmd.Flags&(Write|MayReplicate) != 0 { // it may have stored its arguments without saying so
@@ -176,6 +178,7 @@ func (r *scriptRun) call(args [][]byte) (Reply, error) {
 		if r.vm != nil && (d.keys.keys != keys || cmd.Group == "sorted-set") {
 			r.vm.Surcharge(scatteredWork)
 		}
+		tx.supplement(newKeyWork*max(0, d.keys.keys-keys-1) + (tx.kept-kept)/keptPerStep)
 	}
 	if tx.atomic && (err != nil && ExceedsLimit(ErrorReply(err)) || ExceedsLimit(reply)) {
 		panic(refusal{cmp.Or[error](err, errOOM)}) // no pcall must hide it. Only SORT has it as its reply.

@@ -130,10 +130,11 @@ func (r *scriptRun) value(reply Reply) (lua.Value, Reply) {
 		number, _ := strconv.ParseInt(line, 10, 64)
 		return float64(number), rest
 	case ',':
-		number, _ := strconv.ParseFloat(line, 64)
 		if !r.resp3 {
 			return line, rest
 		}
+		r.vm.Supplement(lua.NumberSteps(line))
+		number, _ := strconv.ParseFloat(line, 64)
 		return tableOf(r.vm, "double", number), rest
 	case '#':
 		switch {

@@ -471,6 +471,8 @@ func incrbyfloatCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	tx.chargeLongDouble(b)
+	tx.chargeLongDouble(args[2])
 	old := new(big.Float).SetPrec(longDouble)
 	if ok {
 		if old, err = parseFloat(b); err != nil {

@@ -243,6 +243,7 @@ func (tx *Tx) random() slot {
 // flush deletes all keys of a database.
 func (tx *Tx) flush(db int) {
 	tx.visits(len(tx.m.watches.byKey))
+	tx.supplement(flushWork)
 	tx.m.watches.touchAll(db, func(key string) bool { return tx.existsIn(db, []byte(key)) })
 	tx.m.allChanged = true
 	tx.m.waiters.touchAll(db)

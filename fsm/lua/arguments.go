@@ -17,6 +17,7 @@ func argument(args []Value, n int) Value {
 
 // failArgument raises an error about an argument.
 func (vm *VM) failArgument(n int, format string, details ...any) {
+	vm.chargeDetails(details)
 	problem, name := fmt.Sprintf(format, details...), "?"
 	if at := vm.place(); at != nil {
 		if at.label.kind != "" {
@@ -56,6 +57,14 @@ func (vm *VM) text(v Value) (string, bool) {
 	return Text(v)
 }
 
+// Text is text for the places that were not charged before cluster version 4.
+func (vm *VM) Text(v Value) (string, bool) {
+	if _, ok := v.(float64); ok {
+		vm.Supplement(20)
+	}
+	return Text(v)
+}
+
 func (vm *VM) stringArg(args []Value, n int) string {
 	text, ok := vm.text(argument(args, n))
 	if !ok {
@@ -71,7 +80,8 @@ func (vm *VM) numberArg(args []Value, n int) float64 {
 	}
 	vm.Charge(textLength(v) / 2)
 	vm.Surcharge(textLength(v) / 2)
-	f, ok := toNumber(v)
+	vm.Supplement(10)
+	f, ok := vm.toNumber(v)
 	if !ok {
 		vm.failType(args, n, "number")
 	}

@@ -47,6 +47,7 @@ func baseAssert(vm *VM, args []Value) []Value {
 func collectGarbage(vm *VM, args []Value) []Value {
 	if argument(args, 1) != nil {
 		option := vm.stringArg(args, 1)
+		vm.ChargeCopies(len(option))
 		if !strings.Contains(" stop restart collect count step setpause setstepmul ", " "+option+" ") {
 			vm.failArgument(1, "invalid option '%s'", option)
 		}
@@ -73,6 +74,7 @@ func baseError(vm *VM, args []Value) []Value {
 			at, f = f.site, f.caller
 		}
 		vm.Allocate(len(text) + 64)
+		vm.ChargeCopies(len(text))
 		value = at.position() + text
 	}
 	vm.Throw(value)
@@ -106,6 +108,7 @@ func setMetatable(vm *VM, args []Value) []Value {
 	}
 	vm.checkWritable(t, nil)
 	t.meta = meta
+	vm.hold(1)
 	return vm.one(t)
 }
 
@@ -129,7 +132,7 @@ var nextKey = &Function{native: func(vm *VM, args []Value) []Value {
 // nextEntry moves to the next key of a table, and returns it with its value.
 func (vm *VM) nextEntry(t *Table, p *position) []Value {
 	if s, ok := p.key.(string); ok {
-		vm.chargeKey(s)
+		vm.chargeKey(t, s)
 	}
 	if !t.next(p) {
 		vm.fail(nil, "invalid key to 'next'")
@@ -216,7 +219,7 @@ func unpack(vm *VM, args []Value) []Value {
 	vm.Charge(last - first)
 	values := vm.newLocals(last - first + 1)
 	for i := range values {
-		values[i] = t.get(float64(first + i))
+		values[i] = vm.element(t, first+i)
 	}
 	return values
 }
@@ -238,7 +241,7 @@ func baseToNumber(vm *VM, args []Value) []Value {
 		v := vm.anyArg(args, 1)
 		vm.Charge(10 + textLength(v)/2)
 		vm.Surcharge(textLength(v) / 2)
-		if f, ok := toNumber(v); ok {
+		if f, ok := vm.toNumber(v); ok {
 			return vm.one(number(f))
 		}
 		return vm.one(nil)
@@ -248,6 +251,7 @@ func baseToNumber(vm *VM, args []Value) []Value {
 		vm.failArgument(2, "base out of range")
 	}
 	vm.Charge(len(text) / 4)
+	vm.Supplement(5 * len(text))
 	if f, ok := parseInteger(text, base); ok {
 		return vm.one(number(f))
 	}
@@ -304,7 +308,7 @@ func load(vm *VM, args []Value) []Value {
 		if part == nil {
 			break
 		}
-		text, ok := Text(part)
+		text, ok := vm.Text(part)
 		if !ok {
 			vm.Fail("reader function must return a string")
 		}
@@ -321,6 +325,7 @@ func (vm *VM) load(source, name string) []Value {
 	vm.Surcharge(400)
 	vm.Allocate(parseBytes * len(source))
 	vm.Surcharge(25 * len(source))
+	vm.Supplement(10*len(source) + literalSteps(source))
 	code, err := vm.env.compile(source, name)
 	if err != nil {
 		return vm.Results(nil, err.Error())

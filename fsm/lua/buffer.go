@@ -29,5 +29,7 @@ type buffer struct {
 
 func (b *buffer) write(part string) { b.buf = pieces.AppendString(b.vm.Grow(b.buf, len(part)), part) }
 
+func (b *buffer) writeByte(c byte) { b.buf = append(b.vm.Grow(b.buf, 1), c) }
+
 // String returns the string without copying it, so nothing may be written after it.
 func (b *buffer) String() string { return unsafe.String(unsafe.SliceData(b.buf), len(b.buf)) }

@@ -50,6 +50,7 @@ func (c *callExpression) run(f *frame) []Value {
 	var results []Value
 	if code != nil && !code.vararg {
 		for i := len(args); i < code.params; i++ {
+			vm.Supplement(i % 2)
 			args = append(args, nil)
 		}
 		results = vm.run(callee.(*Function), args[:code.size], nil, c.at)
@@ -88,6 +89,7 @@ func (c *callExpression) tail(f *frame) flow {
 		return leaveFunction
 	}
 	f.vm.Allocate(16 * len(args))
+	f.vm.Supplement(4)
 	f.next, f.results = callee.(*Function), append([]Value(nil), args...)
 	return tailCall
 }
@@ -144,6 +146,7 @@ func (vm *VM) call(callee Value, args []Value, at *site) []Value {
 			vm.failOperand(at, "call", callee)
 		}
 		vm.Allocate(16 * len(args))
+		vm.Supplement(5)
 		args = append([]Value{callee}, args...)
 	}
 	if fn.native != nil {
@@ -188,6 +191,9 @@ func (vm *VM) run(fn *Function, locals, varargs []Value, at *site) []Value {
 		code := fn.code
 		levels := callLevels + code.depth
 		vm.enter(levels, at)
+		if vm.isCrowded() {
+			vm.Charge(2 * vm.fetch(fn.id, 0)) // the function, and then its cells
+		}
 		if code.arg > 0 {
 			locals[code.arg-1] = vm.argTable(varargs)
 		}
@@ -225,6 +231,8 @@ func (vm *VM) argTable(varargs []Value) Value {
 	t := vm.NewTable(len(varargs), 1)
 	t.array = append(t.array, varargs...)
 	t.trim()
+	vm.hold(len(varargs))
+	vm.Supplement(15 + 4*len(varargs))
 	t.put("n", number(float64(len(varargs))))
 	return t
 }

@@ -187,12 +187,13 @@ func (e *jsonEncoder) list(t *Table, n, depth int) {
 		if i > 1 {
 			e.write(",")
 		}
-		e.value(t.get(float64(i)), depth)
+		e.value(e.vm.element(t, i), depth)
 	}
 	e.write("]")
 }
 
 func (e *jsonEncoder) object(t *Table, depth int) {
+	e.vm.Supplement(len(t.array) / 2) // it may have holes
 	e.write("{")
 	first := true
 	t.Each(func(key, value Value) bool {
@@ -200,7 +201,7 @@ func (e *jsonEncoder) object(t *Table, depth int) {
 			e.write(",")
 		}
 		first = false
-		text, ok := Text(key)
+		text, ok := e.vm.Text(key)
 		if !ok {
 			e.fail(key, "table key must be a number or string")
 		}

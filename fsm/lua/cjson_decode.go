@@ -5,6 +5,8 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"holdfast/fsm/internal/pieces"
 )
 
 // jsonDecoder is cjson.decode.
@@ -126,7 +128,7 @@ func (d *jsonDecoder) array(depth int) Value {
 
 // next reads the next token. A zero byte is the end, as it is in C.
 func (d *jsonDecoder) next() {
-	for d.at < len(d.in) && strings.IndexByte(" \t\n\r", d.in[d.at]) >= 0 {
+	for d.at < len(d.in) && isJSONSpace(d.in[d.at]) {
 		d.at++
 	}
 	d.vm.Charge(15)
@@ -162,6 +164,8 @@ func (d *jsonDecoder) next() {
 	}
 }
 
+func isJSONSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\r' }
+
 // isInvalidNumber reports whether a text begins with a number that C reads and JSON does not have.
 func isInvalidNumber(s string) bool {
 	if s[0] == '+' {
@@ -178,6 +182,7 @@ func isInvalidNumber(s string) bool {
 // number reads as much of a text as C's strtod does.
 func (d *jsonDecoder) number(s string) {
 	n := numberLength(s)
+	d.vm.Supplement(NumberSteps(s[:n]) + n/4)
 	f, ok := parseNumber(s[:n])
 	if d.token = jsonNumeral; !ok {
 		d.token = "invalid number"
@@ -225,11 +230,11 @@ func (d *jsonDecoder) string() {
 	}
 	var text []byte
 	for d.at++; d.at < len(d.in); {
-		switch c := d.in[d.at]; c {
+		switch d.in[d.at] {
 		case '"':
 			d.at++
 			d.vm.Allocate(2 * len(text))
-			d.token, d.value = jsonString, string(text)
+			d.token, d.value = jsonString, pieces.String(text)
 			return
 		case '\\':
 			length, r, problem := jsonEscape(d.in[d.at:])
@@ -237,11 +242,15 @@ func (d *jsonDecoder) string() {
 				d.token, d.start = problem, d.at
 				return
 			}
-			text = utf8.AppendRune(text, r)
+			d.vm.Supplement(length / 2)
+			text = pieces.Append(text, utf8.AppendRune(make([]byte, 0, utf8.UTFMax), r))
 			d.at += length
 		default:
-			text = append(text, c)
-			d.at++
+			from := d.at
+			for d.at < len(d.in) && d.in[d.at] != '"' && d.in[d.at] != '\\' {
+				d.at++
+			}
+			text = pieces.AppendString(text, d.in[from:d.at])
 		}
 	}
 	d.token, d.start = "unexpected end of string", d.at

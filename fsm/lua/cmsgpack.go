@@ -238,7 +238,7 @@ func (u *unpacker) table(n int, isMap bool, depth int) Value {
 	}
 	t := u.vm.NewTable(0, 0)
 	for i := 1; i <= n; i++ {
-		key := Value(float64(i))
+		key := u.vm.number(float64(i))
 		if isMap {
 			key = u.value(depth)
 		}

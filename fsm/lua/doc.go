@@ -17,7 +17,7 @@
 // The runtime:
 //
 //	vm.go           VM: one script, and the errors that it raises
-//	limits.go       instructions, memory and stack depth
+//	limits.go       instructions, memory and stack depth; heap.go has what large data costs
 //	value.go        values; table.go has tables, buffer.go string buffers
 //	environment.go  the libraries, shared by all scripts and read-only
 //

@@ -99,12 +99,21 @@ func (p *parser) operation(limit int) expression {
 	return left
 }
 
+// predictedDepth is about the number of nested calls from which a processor mispredicts their returns.
+const predictedDepth = 32
+
 // node finishes an expression made of others.
 func (p *parser) node(e expression, parts ...expression) expression {
 	for _, part := range parts {
 		e.depth = max(e.depth, part.depth+1)
 	}
 	p.count(e.depth)
+	if eval := e.eval; e.depth > 0 && e.depth%predictedDepth == 0 {
+		e.eval = func(f *frame) Value {
+			f.vm.Supplement(2 * predictedDepth)
+			return eval(f)
+		}
+	}
 	return e
 }
 
@@ -284,7 +293,8 @@ func (p *parser) parameters() {
 func (f *frame) closure(code *function) Value {
 	f.vm.Charge(10)
 	f.vm.Allocate(96 + 8*len(code.shared))
-	fn := &Function{code: code, cells: make([]*cell, len(code.shared))}
+	f.vm.hold(len(code.shared))
+	fn := &Function{code: code, cells: make([]*cell, len(code.shared)), id: f.vm.newID()}
 	for i, from := range code.shared {
 		if from.local {
 			fn.cells[i] = f.locals[from.index].(*cell)
@@ -363,10 +373,14 @@ func (c *constructor) eval(f *frame) Value {
 		case i == len(c.items)-1 && item.value.multiple():
 			results := item.value.all(f)
 			vm.Allocate(16 * len(results))
+			vm.Supplement(4 * len(results))
 			list = append(list, results...)
 		default:
 			list = append(list, item.value.eval(f))
 		}
+	}
+	for _, v := range list {
+		vm.holdValue(v)
 	}
 	if !c.mixed {
 		t.array = list
@@ -374,8 +388,12 @@ func (c *constructor) eval(f *frame) Value {
 		return t
 	}
 	for i, v := range list {
-		t.put(float64(i+1), v)
+		if t.put(float64(i+1), v) == newEntry {
+			vm.Supplement(30)
+		}
+		vm.Supplement(3 + searchSteps(t))
 	}
+	vm.chargeIndex(t)
 	return t
 }
 

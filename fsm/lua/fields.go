@@ -80,8 +80,9 @@ func (vm *VM) setIndex(object, key, value Value, at *site) {
 
 // get returns a value of a table without metamethods.
 func (vm *VM) get(t *Table, key Value) Value {
+	vm.reach(t, key)
 	if s, ok := key.(string); ok {
-		vm.chargeKey(s)
+		vm.chargeKey(t, s)
 		vm.chargeSearch(t)
 		return t.Get(s)
 	}
@@ -91,22 +92,40 @@ func (vm *VM) get(t *Table, key Value) Value {
 	return t.get(key)
 }
 
-// chargeSearch charges for finding a key among the entries of a table.
-func (vm *VM) chargeSearch(t *Table) {
-	if n := len(t.entries); n <= cachedEntries {
-		vm.Surcharge(min(n, fewEntries))
-	} else {
-		vm.Surcharge(50)
+// element returns a value of a list for a library, which has charged for those in the array.
+func (vm *VM) element(t *Table, i int) Value {
+	if uint(i-1) < uint(len(t.array)) {
+		return t.array[i-1]
 	}
+	vm.Supplement(searchSteps(t))
+	return t.get(float64(i))
+}
+
+// chargeSearch charges for finding a key among the entries of a table.
+func (vm *VM) chargeSearch(t *Table) { vm.Surcharge(searchSteps(t)) }
+
+func searchSteps(t *Table) int {
+	if n := len(t.entries); n <= cachedEntries {
+		return min(n, fewEntries)
+	}
+	return 50
 }
 
 // cachedEntries is the number of entries up to which a table fits into the processor's cache.
 const cachedEntries = 10_000
 
 // chargeKey charges for hashing and comparing a long key.
-func (vm *VM) chargeKey(key string) {
+func (vm *VM) chargeKey(t *Table, key string) {
 	if len(key) > 64 {
 		vm.Charge(len(key) / 16)
+		vm.Supplement(len(key) / 128 * min(len(t.entries), fewEntries))
+	}
+}
+
+// chargeIndex charges for hashing the keys of a table whose index was built anew.
+func (vm *VM) chargeIndex(t *Table) {
+	for _, e := range t.entries {
+		vm.Supplement(textLength(e.key) / 32)
 	}
 }
 
@@ -129,19 +148,30 @@ func (vm *VM) set(t *Table, key, value Value, at *site) {
 			vm.fail(at, "table index is NaN")
 		}
 	case string:
-		vm.chargeKey(k)
+		vm.chargeKey(t, k)
 	}
 	vm.chargeSearch(t)
+	vm.reach(t, key)
+	if len(t.array)+len(t.entries) >= longTable {
+		vm.makeRoom(t)
+	}
+	entries, indexed := len(t.entries), t.index != nil
 	switch t.put(key, value) {
 	case newElement:
-		vm.Allocate(elementBytes)
+		vm.enlarge(elementBytes)
 		vm.Surcharge(8)
+		vm.Supplement(len(t.array) >> 20) // the collector reads all of them
 	case newEntry:
-		vm.Allocate(entryBytes)
+		vm.enlarge(entryBytes)
 		if !vm.exact || t.index != nil { // the index is what takes long
 			vm.Charge(100)
 		}
+		if t.index != nil && (!indexed || len(t.entries) <= entries) {
+			vm.chargeIndex(t)
+		}
+		vm.holdValue(key)
 	}
+	vm.holdValue(value)
 }
 
 // Set is set for the functions of the library redis.
@@ -158,7 +188,7 @@ const (
 func (vm *VM) NewTable(list, entries int) *Table {
 	vm.Allocate(tableBytes + 16*list + 32*entries)
 	vm.Surcharge(10)
-	t := &Table{}
+	t := &Table{id: vm.newID()}
 	if list > 0 {
 		t.array = make([]Value, 0, list)
 	}
@@ -189,6 +219,7 @@ func assignment(target expression, get func(f *frame) Value) statement {
 func assignments(targets []expression, values []operand) statement {
 	n := len(targets)
 	return func(f *frame) flow {
+		f.vm.Supplement(2 * n)
 		free := f.vm.locals
 		places := f.vm.newLocals(3 * n) // objects, keys, values
 		for i, target := range targets {

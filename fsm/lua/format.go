@@ -14,11 +14,13 @@ func stringFormat(vm *VM, args []Value) []Value {
 	n := 1
 	for i := 0; i < len(format); i++ {
 		if format[i] != '%' {
-			b.write(format[i : i+1])
+			vm.Supplement(i % 2)
+			b.writeByte(format[i])
 			continue
 		}
 		if i++; i < len(format) && format[i] == '%' {
-			b.write("%")
+			vm.Supplement(1)
+			b.writeByte('%')
 			continue
 		}
 		if n++; n > len(args) {
@@ -96,11 +98,14 @@ func (vm *VM) formatValue(flags string, verb byte, args []Value, n int) string {
 		if verb|0x20 == 'g' && !strings.Contains(flags, ".") {
 			flags += ".6"
 		}
+		vm.Supplement(2 * max(0, exponent(f)-64, -exponent(f)-64)) // it may be shifted digit by digit
 		text := fmt.Sprintf("%"+flags+string(verb), f)
 		vm.Charge(4 * len(text)) // many digits take long
 		return text
 	case 'q':
-		return quote(vm.stringArg(args, n))
+		s := vm.stringArg(args, n)
+		vm.ChargeCopies(len(s))
+		return quote(s)
 	case 's':
 		s := vm.stringArg(args, n)
 		vm.Charge(len(s) / 64)

@@ -42,6 +42,16 @@ type lexer struct {
 	line   int
 }
 
+// literalSteps returns the NumberSteps of all that may be a number in a source.
+func literalSteps(source string) (steps int) {
+	for i := range len(source) {
+		if isDigit(source[i]) && (i == 0 || !isDigit(source[i-1])) {
+			steps += NumberSteps(source[i:min(len(source), i+span(source[i:], "0123456789")+8)])
+		}
+	}
+	return steps
+}
+
 // syntaxError is what the parser panics with. compile recovers it.
 type syntaxError string
 

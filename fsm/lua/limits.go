@@ -29,12 +29,18 @@ type Limits struct {
 
 	// The settings behind the two, for errors.
 	StepsSetting, MemorySetting string
+
+	// Supplements selects the charges of cluster version 4: see VM.Supplement.
+	Supplements bool
 }
 
 // SetLimits replaces the fixed limits, and selects the charges of cluster version 3: see Surcharge and Free. It must be
 // called before anything is charged.
 func (vm *VM) SetLimits(l Limits) {
 	vm.limits, vm.steps, vm.memory, vm.exact = l, l.Steps, l.Memory, true
+	if l.Supplements {
+		vm.crowded = l.Memory - cachedBytes
+	}
 }
 
 // LimitError is the limit that a script has exceeded. Charge and Allocate panic with it, and no
@@ -57,18 +63,42 @@ func (vm *VM) Surcharge(steps int) {
 	}
 }
 
+// Supplement is Charge for what cluster version 3 undercharges. It counts only with Limits.Supplements.
+func (vm *VM) Supplement(steps int) {
+	if vm.limits.Supplements {
+		vm.Charge(steps)
+	}
+}
+
+// Supplements reports whether Supplement counts.
+func (vm *VM) Supplements() bool { return vm.limits.Supplements }
+
+// ChargeCopies is Supplement for a text that is about to be copied in one piece, during which the node may stand still: see
+// package pieces. The default limit admits no more than 80 MB that way.
+func (vm *VM) ChargeCopies(bytes int) {
+	const harmless = 16 << 20
+	vm.Supplement(4 * max(0, bytes-harmless))
+}
+
 // Work returns the number of instructions so far.
 func (vm *VM) Work() int { return vm.limits.Steps - vm.steps }
 
 // Allocate counts bytes of memory, and the time that it takes to fill and to collect them. It ends
 // the script if there are too many. It must be called before memory is allocated.
 func (vm *VM) Allocate(bytes int) {
+	vm.made += min(bytes, 1)
+	vm.enlarge(bytes)
+}
+
+// enlarge is Allocate for a part of an object that is counted already.
+func (vm *VM) enlarge(bytes int) {
 	if vm.memory -= bytes; vm.memory < 0 || bytes < 0 {
 		vm.memory = -1
 		vm.exceeded()
 	}
 	vm.Charge(bytes / 16)
 	vm.Surcharge(bytes / 16)
+	vm.collect(bytes)
 }
 
 // Free takes back bytes that are known to be garbage; a negative number adds to those in use. It counts only after

@@ -114,7 +114,7 @@ func TestLimitsBoundTime(t *testing.T) {
 			continue
 		}
 		vm := env.NewVM(nil)
-		vm.SetLimits(Limits{Steps: 12_500_000, Memory: 768 << 20})
+		vm.SetLimits(Limits{Steps: 12_500_000, Memory: 768 << 20, Supplements: true})
 		began := harness.ThreadCPU(t)
 		if limit := untilLimit(func() { _, err = vm.Run(program, nil, nil) }); limit == nil {
 			t.Errorf("%s: ends without reaching a limit: %v", script, err)
@@ -175,7 +175,7 @@ func TestFunctionsBoundTime(t *testing.T) {
 			t.Fatal(err)
 		}
 		vm := env.NewVM(nil)
-		vm.SetLimits(Limits{Steps: 1_000_000, Memory: maxMemory})
+		vm.SetLimits(Limits{Steps: 1_000_000, Memory: maxMemory, Supplements: true})
 		began := harness.ThreadCPU(t)
 		untilLimit(func() { vm.Run(program, nil, nil) })
 		took := harness.ThreadCPU(t) - began

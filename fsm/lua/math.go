@@ -46,7 +46,7 @@ var mathLibrary = map[string]Value{
 		return vm.Results(number(whole), number(fraction))
 	},
 	"pi":         math.Pi,
-	"pow":        mathOperator(power),
+	"pow":        pow,
 	"rad":        mathFunction(func(x float64) float64 { return x * (math.Pi / 180) }),
 	"random":     mathRandom,
 	"randomseed": func(vm *VM, args []Value) []Value { vm.random.seed(uint32(vm.intArg(args, 1))); return nil },
@@ -69,9 +69,23 @@ func mathOperator(f func(a, b float64) float64) Native {
 	}
 }
 
+func pow(vm *VM, args []Value) []Value {
+	vm.Supplement(20) // as for the operator
+	return mathOperator(power)(vm, args)
+}
+
 func fmod(vm *VM, args []Value) []Value {
 	vm.Charge(50) // for a large quotient
-	return mathOperator(math.Mod)(vm, args)
+	return mathOperator(func(a, b float64) float64 {
+		vm.Supplement(3 * max(0, exponent(a)-exponent(b)-32)) // Mod subtracts once for each bit of the quotient
+		return math.Mod(a, b)
+	})(vm, args)
+}
+
+// exponent returns the binary exponent of a number, and 0 if it has none.
+func exponent(f float64) int {
+	_, e := math.Frexp(f)
+	return e
 }
 
 // extreme is math.max or math.min.

@@ -80,8 +80,8 @@ func (op *operator) apply(vm *VM, a, b Value) Value {
 	}
 	vm.Charge(10 + (textLength(a)+textLength(b))/2)
 	vm.Surcharge((textLength(a) + textLength(b)) / 2)
-	x, ok := toNumber(a)
-	y, ok2 := toNumber(b)
+	x, ok := vm.toNumber(a)
+	y, ok2 := vm.toNumber(b)
 	if ok && ok2 {
 		return number(op.compute(x, y))
 	}
@@ -154,9 +154,9 @@ func (p *parser) length(e expression, line int) expression {
 		v := get(f)
 		switch v := v.(type) {
 		case string:
-			return number(float64(len(v)))
+			return f.vm.number(float64(len(v)))
 		case *Table:
-			return number(float64(len(v.array)))
+			return f.vm.number(float64(len(v.array)))
 		}
 		f.vm.failOperand(at, "get length of", v)
 		return nil
@@ -292,10 +292,12 @@ func (vm *VM) concat(values []Value, op *operator) Value {
 		list = append(list, text)
 	}
 	vm.Allocate(length + 16*len(list))
+	vm.Supplement(2 + len(list))
 	return pieces.Join(list, "")
 }
 
 func (vm *VM) concatPairs(values []Value, op *operator) Value {
+	vm.Supplement(15 * len(values))
 	values = append([]Value(nil), values...) // metamethods may use the memory
 	b := values[len(values)-1]
 	for i := len(values) - 2; i >= 0; i-- {

@@ -161,7 +161,8 @@ func (p *parser) numericFor(name string, line int) statement {
 			bound, ok := bounds[i](f), false
 			f.vm.Charge(textLength(bound) / 2)
 			f.vm.Surcharge(textLength(bound) / 2)
-			if values[i], ok = toNumber(bound); !ok {
+			f.vm.Supplement(10 * min(textLength(bound), 1))
+			if values[i], ok = f.vm.toNumber(bound); !ok {
 				f.vm.fail(at, "'for' %s must be a number", what)
 			}
 		}
@@ -193,6 +194,7 @@ func (p *parser) genericFor(name string, line int) statement {
 	return func(f *frame) flow {
 		var control [3]Value // the function, its state, and the last key
 		f.evaluate(values, control[:])
+		f.vm.Supplement(4)
 		var p position
 		for {
 			results := f.vm.iterate(control[:], &p, at)
@@ -273,6 +275,7 @@ func (p *parser) localStatement() statement {
 		}
 	}
 	return func(f *frame) flow {
+		f.vm.Supplement(len(variables) - min(len(values), len(variables)))
 		mark := f.vm.locals
 		results := f.vm.newLocals(len(variables))
 		f.evaluate(values, results)

@@ -89,7 +89,7 @@ func stringRepeat(vm *VM, args []Value) []Value {
 		n = vm.limits.Memory/len(s) + 1 // too much
 	}
 	vm.Allocate(16 + len(s)*n)
-	return vm.one(strings.Repeat(s, n))
+	return vm.one(pieces.Repeat(s, n))
 }
 
 func stringReverse(vm *VM, args []Value) []Value {
@@ -99,7 +99,7 @@ func stringReverse(vm *VM, args []Value) []Value {
 	for i := range text {
 		text[i] = s[len(s)-1-i]
 	}
-	return vm.one(pieces.String(text))
+	return vm.one((&buffer{buf: text}).String())
 }
 
 // mapBytes changes the case of the letters in a range.
@@ -112,7 +112,7 @@ func (vm *VM) mapBytes(args []Value, first, last byte) []Value {
 			text[i] = c ^ 0x20
 		}
 	}
-	return vm.one(pieces.String(text))
+	return vm.one((&buffer{buf: text}).String())
 }
 
 // search is string.find or string.match.
@@ -124,6 +124,9 @@ func (vm *VM) search(args []Value, find bool) []Value {
 		vm.Charge((len(s) - from + len(pattern)) / 8)
 		vm.Surcharge(len(pattern) / 8)
 		i := strings.Index(s[from:], pattern)
+		if len(pattern) > 32 { // Index may fall back on a rolling hash
+			vm.Supplement((len(s) - from) / 8)
+		}
 		if i < 0 {
 			return vm.one(nil)
 		}
@@ -213,13 +216,13 @@ func (m *matcher) replacement(by Value, start, end int) (text string, ok bool) {
 	case *Function:
 		v = first(m.vm.call(by, m.values(start, end), nil))
 	default:
-		text, _ := Text(by)
+		text, _ := m.vm.Text(by)
 		return m.expand(text, start, end), true
 	}
 	if !truth(v) {
 		return "", false
 	}
-	if text, ok = Text(v); !ok {
+	if text, ok = m.vm.Text(v); !ok {
 		m.vm.Fail("invalid replacement value (a %s)", typeName(v))
 	}
 	return text, true
@@ -231,22 +234,23 @@ func (m *matcher) expand(text string, start, end int) string {
 		return text
 	}
 	m.vm.Charge(len(text) / 4)
+	m.vm.Supplement(len(text) / 4)
 	b := buffer{vm: m.vm}
 	for i := 0; i < len(text); i++ {
 		switch {
 		case text[i] != '%':
-			b.write(text[i : i+1])
+			b.writeByte(text[i])
 		case i+1 == len(text):
 			b.write("\x00") // the end of a string in C
 		case !isDigit(text[i+1]):
 			i++
-			b.write(text[i : i+1])
+			b.writeByte(text[i])
 		default:
 			i++
 			m.vm.Charge(10)
 			part := m.subject[start:end]
 			if text[i] != '0' {
-				part, _ = Text(m.value(int(text[i]-'1'), start, end))
+				part, _ = m.vm.Text(m.value(int(text[i]-'1'), start, end))
 			}
 			b.write(part)
 		}

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"strings"
+
+	"holdfast/fsm/internal/pieces"
 )
 
 // structLibrary is the library struct, by Roberto Ierusalimschy for Lua 5.1.
@@ -23,9 +25,11 @@ func structPack(vm *VM, args []Value) []Value {
 		if f.option != 'x' {
 			n++
 		}
+		vm.Supplement(4)
+		vm.ChargeCopies(textLength(argument(args, n)))
 		buf = f.pack(buf, args, n)
 	}
-	return vm.one(string(buf))
+	return vm.one(pieces.String(buf))
 }
 
 func structUnpack(vm *VM, args []Value) []Value {
@@ -92,6 +96,7 @@ type structFormat struct {
 func newStructFormat(vm *VM, args []Value) *structFormat {
 	text := vm.stringArg(args, 1)
 	vm.Charge(len(text) / 16)
+	vm.Supplement(len(text) / 6)
 	return &structFormat{vm: vm, text: cString(text), align: 1}
 }
 

@@ -15,6 +15,7 @@ type Table struct {
 	deleted  int             // entries without a value; they keep their place until the table grows
 	meta     *Table          // the metatable, or nil
 	readOnly bool            // the table is shared by all scripts: see VM.checkWritable
+	id       uint32          // see VM.newID
 }
 
 type entry struct{ key, value Value }

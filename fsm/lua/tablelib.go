@@ -25,7 +25,7 @@ func tableConcat(vm *VM, args []Value) []Value {
 	vm.Allocate(16 * count)
 	parts := make([]string, 0, count)
 	for i := first; i <= last; i++ {
-		v := t.get(float64(i))
+		v := vm.element(t, i)
 		text, ok := vm.text(v)
 		if !ok {
 			vm.Fail("invalid value (%s) at index %d in table for 'concat'", typeName(v), i)
@@ -150,6 +150,9 @@ func (s *sorter) swap(i, j int) { s.list[i-1], s.list[j-1] = s.list[j-1], s.list
 
 func (s *sorter) isLess(a, b Value) bool {
 	s.vm.Charge(5)
+	if len(s.list) > cachedEntries && isString(a) { // the bytes of each are elsewhere in memory
+		s.vm.Supplement(8)
+	}
 	if s.less == nil {
 		return s.vm.less(a, b, nil)
 	}

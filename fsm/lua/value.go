@@ -20,6 +20,7 @@ type Function struct {
 	native func(vm *VM, args []Value) []Value // of a library; nil in a function of a script
 	code   *function
 	cells  []*cell // the variables that it shares with the functions around it
+	id     uint32  // see VM.newID
 }
 
 // cell holds a local variable that several functions use.
@@ -48,6 +49,7 @@ func (vm *VM) number(f float64) Value {
 		return smallNumbers[int(f)]
 	}
 	if len(vm.numbers) == 0 {
+		vm.collect(32)
 		vm.numbers = new([4]float64)[:]
 	}
 	v := smallNumbers[0]
@@ -133,14 +135,40 @@ func FormatNumber(f float64, precision int) string {
 }
 
 // toNumber converts a number, or a string that looks like one.
-func toNumber(v Value) (f float64, ok bool) {
+func (vm *VM) toNumber(v Value) (f float64, ok bool) {
 	switch v := v.(type) {
 	case float64:
 		return v, true
 	case string:
+		vm.Supplement(NumberSteps(v))
 		return parseNumber(v)
 	}
 	return 0, false
+}
+
+// NumberSteps returns the charge for reading a number that strconv.ParseFloat may have to shift digit by digit, which takes
+// up to a thousand times as long as usual: one with very many digits, or at the end of the range of a float64. For other
+// numbers, and for most other texts, it is 0.
+func NumberSteps[T string | []byte](text T) int {
+	const fewDigits, usualExponent, mostDigits, mostExponent = 19, 280, 800, 330
+	digits, exponent, inExponent := 0, 0, false
+scan:
+	for i := 0; i < len(text) && text[i] != 0; i++ {
+		switch c := text[i]; {
+		case isDigit(c) && inExponent:
+			exponent = min(10*exponent+int(c-'0'), mostExponent)
+		case isDigit(c):
+			digits++
+		case c|0x20 == 'e' && digits > 0 && !inExponent:
+			inExponent = true
+		case c > ' ' && c != '+' && c != '-' && c != '.':
+			break scan // ParseFloat reads the number before it, and fails only then
+		}
+	}
+	if digits <= fewDigits && exponent < usualExponent {
+		return 0
+	}
+	return min(digits+exponent, mostExponent) * (15 + min(digits, mostDigits)/16)
 }
 
 // parseNumber reads a number as Lua does: decimal or hexadecimal, with white space around it.

@@ -25,6 +25,7 @@ type VM struct {
 	exact         bool // SetLimits was called
 	steps, memory int  // that are left
 	levels        int  // of Go's stack: see enter
+	heap
 
 	frame   *frame // the innermost function of the script that runs
 	frames  *frame // that are free
@@ -169,9 +170,18 @@ func (vm *VM) fail(at *site, format string, args ...any) {
 	if at != nil {
 		line = at.line
 	}
+	vm.chargeDetails(args)
 	text := at.position() + fmt.Sprintf(format, args...)
 	vm.Allocate(3 * len(text))
 	vm.throw(text, line)
+}
+
+// chargeDetails charges for the arguments of an error's format.
+func (vm *VM) chargeDetails(details []any) {
+	for _, detail := range details {
+		vm.ChargeCopies(textLength(detail))
+		vm.Supplement(textLength(detail) / 4)
+	}
 }
 
 // Fail raises an error of the library's function that runs.
@@ -204,6 +214,7 @@ func (vm *VM) try(f Value, args []Value) (results []Value, thrown *Error) {
 	if results, thrown = vm.catch(f, args); thrown != nil {
 		vm.Charge((levels - vm.levels) / 2) // for the calls that have ended
 		vm.Surcharge(levels - vm.levels)
+		vm.Supplement((levels - vm.levels) / 2)
 		vm.levels = levels
 	}
 	return results, thrown
@@ -227,6 +238,7 @@ func (vm *VM) enter(levels int, at *site) {
 	vm.Charge(10)
 	if vm.levels < maxLevels-shallowLevels {
 		vm.Surcharge(10)
+		vm.Supplement(15)
 	}
 	if vm.levels < levels {
 		vm.fail(at, "stack overflow")

@@ -43,6 +43,14 @@ var stateMutations = []mutation{
 		file: "fsm/lua/pattern.go", old: "m.vm.Charge(m.steps)", new: "m.steps /= 20; m.vm.Charge(m.steps)",
 		pkg: "fsm/lua", test: "TestLimitsBoundTime",
 	}, {
+		name: "charge a script nothing for the collector's work",
+		file: "fsm/lua/limits.go", old: "vm.collect(bytes)", new: "",
+		pkg: "fsm", test: "TestScriptCharges",
+	}, {
+		name: "charge scripts of version 3 as those of version 4",
+		file: "fsm/cost_limits.go", old: "l.Supplements = tx.since(Version4)", new: "l.Supplements = true",
+		pkg: "fsm", test: "TestScriptCharges",
+	}, {
 		name: "let scripts write to the libraries",
 		file: "fsm/lua/fields.go", old: "if t.readOnly {", new: "if false {",
 		pkg: "fsm/lua", test: "TestEnvironmentNeverChanges",

@@ -1,0 +1,117 @@
+package fsm
+
+import (
+	"bytes"
+	"math/bits"
+	"strconv"
+
+	"holdfast/fsm/lua"
+)
+
+// What the commands of a script are charged from version 4 on, beside or instead of the numbers in cost.go. Version 3 charges
+// every argument as if it were searched in a collection of middling size, which is too much for the fields of a new hash and
+// too little for the members of a large sorted set.
+const (
+	scriptArgumentWork = 20   // for converting an argument
+	scriptPublishWork  = 400  // for a message
+	newKeyWork         = 400  // for each new key of a command but the first, which has scatteredWork
+	seekWork           = 1600 // for finding an entry in a block of a stream
+	flushWork          = 500  // for a database that is replaced, and that the rollback log keeps
+	keptPerStep        = 8    // bytes that stay in memory until the script ends
+)
+
+// hasSupplements reports whether a script runs that has the charges of version 4.
+func (tx *Tx) hasSupplements() bool {
+	return tx.script != nil && tx.script.vm != nil && tx.script.vm.Supplements()
+}
+
+// supplement charges such a script for what version 3 undercharges in a command.
+func (tx *Tx) supplement(work int) {
+	if tx.hasSupplements() {
+		tx.charge(work)
+	}
+}
+
+// chargeLine charges for a command line, whether it runs or not.
+func (r *scriptRun) chargeLine(args [][]byte) {
+	if !r.tx.hasSupplements() {
+		r.tx.charge(callWork + argumentWork*len(args))
+		return
+	}
+	r.vm.Charge(callWork + scriptArgumentWork*len(args) + len(args[0])/4) // an unknown name is copied and converted
+}
+
+// chargeArguments charges for what a command may do with its arguments.
+func (r *scriptRun) chargeArguments(cmd *Command, args [][]byte) {
+	if !r.tx.hasSupplements() {
+		return
+	}
+	r.vm.Charge(r.findingWork(cmd, args))
+	for i, arg := range args[1:] {
+		if i == 0 || cmd.Group != "string" { // strings are copied in pieces, unlike keys and elements
+			r.vm.ChargeCopies(len(arg))
+		}
+		if cmd.Group == "sorted-set" || cmd.Group == "geo" || cmd.Flags&Blocking != 0 {
+			r.vm.Charge(lua.NumberSteps(arg))
+		}
+	}
+}
+
+// findingWork returns the work of finding the arguments of a command in the collection at its key.
+func (r *scriptRun) findingWork(cmd *Command, args [][]byte) int {
+	const (
+		included  = 4 // words of a command on a sorted set that callWork and scatteredWork cover
+		levelWork = 8 // for each doubling of a tree
+	)
+	searches, scanned := len(args)-included, maxPacked
+	switch {
+	case cmd.Group == "stream" && cmd.Flags&LongReply != 0:
+		return seekWork
+	case cmd.Group == "hash" && cmd.Flags&Write != 0:
+		searches, scanned = (len(args)-1)/2, maxPackedFields
+	case cmd.Group == "hash":
+		searches, scanned = len(args)-2, maxPackedFields
+	case cmd.Group == "set":
+		searches = len(args) - 2
+	case cmd.Group != "sorted-set" && cmd.Group != "geo":
+		return 0
+	}
+	if searches <= 0 {
+		return 0
+	}
+	n := 0 // elements, with those that the command may add
+	if cmd.Flags&Write != 0 {
+		n = searches / 2
+	}
+	if s := r.tx.m.dbs[r.db].keys.get(hashOf(args[1]), args[1]); !s.missing() {
+		n += elements(s.value())
+	}
+	if n <= scanned {
+		return searches * n * 7 / 4
+	}
+	return searches * levelWork * bits.Len(uint(n))
+}
+
+// chargeMessage charges for a message of a script, which every subscriber of every node gets.
+func (tx *Tx) chargeMessage() {
+	if tx.hasSupplements() {
+		tx.charge(scriptPublishWork)
+	} else {
+		tx.visits(20)
+	}
+}
+
+// chargeLongDouble charges a script for INCRBYFLOAT with a number. Converting one between binary and decimal takes a time
+// that grows with the square of its exponent.
+func (tx *Tx) chargeLongDouble(text []byte) {
+	if !tx.hasSupplements() || len(text) > maxFloatBytes {
+		return
+	}
+	digits := len(text)
+	if i := bytes.IndexAny(text, "eEpP"); i >= 0 {
+		exponent, _ := strconv.Atoi(string(text[i+1:]))
+		digits += max(min(exponent, maxFloatExponent), -max(exponent, -maxFloatExponent))
+	}
+	inRange := min(digits, maxFloatBytes)
+	tx.charge(10*digits + inRange*inRange/60)
+}
