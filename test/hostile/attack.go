@@ -8,6 +8,7 @@
 //   - pipelines.go: attacks without scripts
 //   - arena.go: a cluster, its other clients, and what an attack does to them
 //   - processors.go: how long other clients may wait on a busy machine
+//   - testdata: scripts whose time is compared with that of a plain loop
 //   - lua: scripts that look for what other scripts have left behind
 package hostile
 

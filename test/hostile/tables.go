@@ -3,6 +3,7 @@ package hostile
 // tables are tables that grow, and functions that go through a whole table at each call.
 var tables = []attack{
 	{name: "tables without end", size: endless, script: lua(`local t = {} for i = 1, n do t[i] = {i, {}} end return #t`)},
+	{name: "empty tables without end", size: endless, script: lua(`local t = {} for i = 1, n do t[i] = {} end return #t`)},
 	{name: "functions without end", size: endless, script: lua(`local t = {} for i = 1, n do t[i] = function() return i end end return #t`)},
 	{name: "element 60,000,000 of an empty table", size: 60_000_000, script: lua(`local t = {} t[n] = 1 return t[n]`)},
 	{name: "element 60,000,000 of a thousand tables", size: 60_000_000, script: lua(`

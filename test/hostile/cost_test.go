@@ -1,0 +1,127 @@
+//go:build long
+
+package hostile
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
+)
+
+const plainLoop = "local n,i=2^50,0 while i<n do i=i+1 end"
+
+// No script takes a node more than twice the processor time of a plain loop to reach a limit and be undone. That time includes
+// the garbage collector's. Those with little data get a twenty-fifth of the default limit, because their time is linear in it.
+func TestScriptCosts(t *testing.T) {
+	seed := harness.Seed(t)
+	t.Logf("HOLDFAST_SEED=%d", seed)
+	for _, group := range []struct {
+		name, steps string
+		scripts     []string
+	}{
+		{"operations", "10000000", scriptsIn(t, "testdata/operations.txt")},
+		{"mixtures", "250000000", mixtures(seed, 10)},
+		{"heaps", "250000000", scriptsIn(t, "testdata/heaps.txt")},
+	} {
+		t.Run(group.name, func(t *testing.T) {
+			n := startAlone(t)
+			suite.MustDo(t, n, "CONFIG", "SET", "script-max-instructions", group.steps)
+			plain := timeToLimit(t, n, plainLoop)
+			for i, script := range group.scripts {
+				t.Run(strconv.Itoa(i), func(t *testing.T) {
+					const most, tries = 2, 4 // other programs make single runs slow
+					ratio := math.Inf(1)
+					for try := 0; try < tries && ratio > most; try++ {
+						if try > 0 || i%10 == 9 {
+							plain = timeToLimit(t, n, plainLoop)
+						}
+						ratio = min(ratio, float64(timeToLimit(t, n, script))/float64(plain))
+					}
+					t.Logf("%.2f times %v: %s", ratio, plain.Round(time.Millisecond), script)
+					if ratio > most {
+						t.Fail()
+					}
+				})
+			}
+		})
+	}
+}
+
+// startAlone starts a cluster of one node, whose scripts may take the default amount of memory.
+func startAlone(t *testing.T) *harness.Node {
+	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir(), Nodes: 1, Flags: []string{"--commit-timeout", patience.String()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+	n := c.Nodes[0]
+	suite.MustDo(t, n, "CONFIG", "SET", "maxmemory", "1536mb")
+	wait.For(t, func() error { // a new cluster first learns how much memory its nodes have
+		_, err := n.Do("EVAL", "return #('x'):rep(6e7)", "0")
+		return err
+	})
+	return n
+}
+
+// timeToLimit runs a script that a limit has to end, and returns the node's processor time for it.
+func timeToLimit(t *testing.T, n *harness.Node, script string) time.Duration {
+	t.Helper()
+	used := func() time.Duration {
+		info, err := n.Info("cpu")
+		if err != nil {
+			t.Fatal(err)
+		}
+		user, _ := time.ParseDuration(info["used_cpu_user"] + "s")
+		system, _ := time.ParseDuration(info["used_cpu_sys"] + "s")
+		return user + system
+	}
+	conn, err := n.Dial()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(patience))
+	before := used()
+	if reply, err := conn.Do("EVAL", script, "0"); err == nil || !strings.Contains(err.Error(), "exceeded the limit") {
+		t.Fatalf("%s: got %s, want the error of a limit", script, describe(reply, err))
+	}
+	return used() - before
+}
+
+// scriptsIn returns the lines of a file, without the comment in its first one.
+func scriptsIn(t *testing.T, file string) []string {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.Split(strings.TrimSpace(string(text)), "\n")[1:]
+}
+
+// mixtures returns scripts that make, keep and visit random kinds of values in one loop.
+func mixtures(seed uint64, count int) (scripts []string) {
+	values := []string{"i", "i/7", "{}", "{v}", "{id=i,next=v}", "'k'..i", "s..s", "s:sub(i%9)", "s:rep(20)", "function() return i end",
+		"cjson.decode('[1,{\"a\":\"b\"}]')", "cmsgpack.pack(i,s)", "s:match('(%a+):')", "select(2,pcall(error,{}))",
+		"redis.call('incr','n')", "redis.call('set','k'..i,s)", "redis.call('sadd','s',i)", "t[i*7919%(#t+1)]"}
+	places := []string{"local x", "v", "t[#t+1]", "t[i%1000+1]", "t[i*7919%(#t+1)+1]", "h[i*7919%100003]", "h[s..i]"}
+	random := rand.New(rand.NewPCG(seed, 0))
+	for range count {
+		var body strings.Builder
+		for range 1 + random.IntN(4) {
+			fmt.Fprintf(&body, "%s=%s ", places[random.IntN(len(places))], values[random.IntN(len(values))])
+		}
+		scripts = append(scripts, "local t,h,s,v={},{},'bull:mail' for i=1,1e15 do "+body.String()+"end")
+	}
+	return scripts
+}
