@@ -205,7 +205,7 @@ func (z *zset) removeRange(first, end int) {
 
 // toTrees turns a small set into a large one.
 func (z *zset) toTrees() {
-	items := z.list()
+	items := z.list(0, z.len())
 	z.packed, z.byScore, z.byHash = packed{}, newTree[scored](), newTree[hashedMember]()
 	for _, e := range items {
 		e.member = strings.Clone(e.member) // a part of the string would keep all of it in memory
@@ -225,13 +225,14 @@ func (z *zset) packIfSmall() {
 	}
 }
 
-// list returns the members of a small set. They are parts of one string.
-func (z *zset) list() []scored {
-	items := make([]scored, 0, z.len())
-	all := string(z.packed.b)
-	for offset := 0; offset < len(all); {
+// list returns the members of a small set with ranks from first up to but not including end. They are parts of one string.
+func (z *zset) list(first, end int) []scored {
+	items := make([]scored, 0, end-first)
+	from := z.packed.skip(0, 2*first)
+	all := string(z.packed.b[from:z.packed.skip(from, 2*(end-first))])
+	for offset := from; offset < from+len(all); {
 		member, score, next := z.pair(offset)
-		start := offset + uvarintLen(len(member))
+		start := offset - from + uvarintLen(len(member))
 		items = append(items, scored{score, all[start : start+len(member)]})
 		offset = next
 	}
@@ -261,16 +262,21 @@ func (z *zset) rank(e scored) int {
 	return z.search(func(other scored) bool { return other.compare(e) < 0 })
 }
 
-// search returns the number of members for which before is true. They must be the first ones.
+// search returns the number of members for which before is true. They must be the first ones, and before must not
+// keep them.
 func (z *zset) search(before func(scored) bool) int {
 	if z.byScore != nil {
 		return z.byScore.search(before)
 	}
-	items := z.list()
-	if i := slices.IndexFunc(items, func(e scored) bool { return !before(e) }); i >= 0 {
-		return i
+	n := 0
+	for offset := 0; offset < len(z.packed.b); n++ {
+		member, score, next := z.pair(offset)
+		if !before(scored{score, view(member)}) {
+			break
+		}
+		offset = next
 	}
-	return len(items)
+	return n
 }
 
 // searcher returns a function that visits the members from a score on. It is for several searches in a set that
@@ -281,7 +287,7 @@ func (z *zset) searcher() func(score float64) iter.Seq[scored] {
 			return z.byScore.from(z.byScore.search(func(e scored) bool { return e.score < score }))
 		}
 	}
-	items := z.list()
+	items := z.list(0, z.len())
 	return func(score float64) iter.Seq[scored] {
 		first, _ := slices.BinarySearchFunc(items, score, func(e scored, score float64) int { return cmp.Compare(e.score, score) })
 		return slices.Values(items[first:])
@@ -304,7 +310,7 @@ func (z *zset) walk(first, end int, backward bool) iter.Seq[scored] {
 		case z.byScore != nil:
 			items = z.byScore.from(first)
 		default:
-			list := z.list()[first:end]
+			list := z.list(first, end)
 			if backward {
 				slices.Reverse(list)
 			}
