@@ -15,8 +15,8 @@ import (
 
 var agreementSeed = flag.Uint64("agreement-seed", 0, "the seed of TestAgreement; 0 chooses one")
 
-// Three machines that apply the same entries have the same replies, digests and snapshots. The second
-// also runs reads between the writes. One machine is restored from a snapshot of another on the way, and
+// Three machines that apply the same entries have the same replies, effects, digests and snapshots. The
+// second also runs reads between the writes. One machine is restored from a snapshot of another on the way, and
 // one snapshot is written long after it was taken. The entries contain all commands, also in
 // transactions. They come from nodes that restart and send some requests twice, while keys expire.
 func TestAgreement(t *testing.T) {
@@ -33,17 +33,30 @@ func TestAgreement(t *testing.T) {
 	}
 }
 
+// effects returns what an entry has caused beside its replies. The work decides which requests are deferred and where a script
+// stops, and the memory which writes are refused.
+func effects(m *fsm.Machine) string {
+	return fmt.Sprintf(" events %v, work %d, memory %d", m.Events(), m.Effort(), m.Memory().Used)
+}
+
+type monitor struct{}
+
+func (monitor) Calls([][]byte)                        {}
+func (monitor) Called(int, [][]byte, bool, fsm.Reply) {}
+func (monitor) Ended(fsm.Reply)                       {}
+
 func agree(t *testing.T, seed uint64) {
 	const entries = 1500
 	l := newLog(seed)
 	a, b, c := fsm.New(), fsm.New(), fsm.New()
+	a.OnScript = func(uint64) fsm.ScriptWatcher { return monitor{} } // only one node has a script's client
 	var frozen *fsm.Snapshot
 	var frozenBytes []byte
 	readsRun, keys := 0, 0
 	for i := uint64(1); i <= entries; i++ {
 		entry := l.next(i)
-		want := fmt.Sprint(a.Apply(i, entry), a.Events())
-		if got := fmt.Sprint(b.ApplyWithReads(i, entry, l.reads), b.Events()); got != want {
+		want := fmt.Sprint(a.Apply(i, entry), effects(a))
+		if got := fmt.Sprint(b.ApplyWithReads(i, entry, l.reads), effects(b)); got != want {
 			t.Fatalf("entry %d with reads: got %q, want %q", i, got, want)
 		}
 		for _, group := range l.reads {
@@ -52,7 +65,7 @@ func agree(t *testing.T, seed uint64) {
 		if i%20 == 0 {
 			l.used = append(l.used, b.TakeReads()...)
 		}
-		if got := fmt.Sprint(c.Apply(i, entry), c.Events()); got != want {
+		if got := fmt.Sprint(c.Apply(i, entry), effects(c)); got != want {
 			t.Fatalf("entry %d: got %q, want %q", i, got, want)
 		}
 		if i%10 == 0 {
@@ -85,9 +98,6 @@ func agree(t *testing.T, seed uint64) {
 			}
 			if x, y, z := digest(a), digest(b), digest(c); x != y || x != z {
 				t.Fatalf("after entry %d the digests are %s, %s and %s", i, x, y, z)
-			}
-			if x, y, z := a.Memory(), b.Memory(), c.Memory(); x.Used != y.Used || x.Used != z.Used {
-				t.Fatalf("after entry %d the keys take %d, %d and %d bytes", i, x.Used, y.Used, z.Used)
 			}
 			if frozen != nil && !bytes.Equal(written(t, frozen), frozenBytes) {
 				t.Fatalf("after entry %d the snapshot taken of a before is not what it was", i)

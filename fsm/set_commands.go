@@ -58,6 +58,16 @@ func saddCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(int64(added)), nil
 }
 
+// removeMember is set.remove. A set of integers then shrinks to the width of those that are left, because otherwise a node that
+// has restored it from a snapshot would count less memory than the others, and evict other keys.
+func (tx *Tx) removeMember(s *set, m []byte) bool {
+	removed := s.remove(m)
+	if tx.since(Version4) {
+		s.ints.narrow()
+	}
+	return removed
+}
+
 func sremCommand(tx *Tx, args [][]byte) (Reply, error) {
 	s, ok, err := get[*set](tx, args[1])
 	if err != nil || !ok {
@@ -69,7 +79,7 @@ func sremCommand(tx *Tx, args [][]byte) (Reply, error) {
 	s, _, _ = edit[*set](tx, args[1])
 	removed := 0
 	for _, m := range args[2:] {
-		if s.remove(m) {
+		if tx.removeMember(s, m) {
 			removed++
 		}
 	}
@@ -125,7 +135,7 @@ func smoveCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return nil, errOOM
 	}
 	source, _, _ = edit[*set](tx, args[1])
-	source.remove(args[3])
+	tx.removeMember(source, args[3])
 	tx.changed(setEvent, "srem", args[1])
 	tx.deleteIfEmpty(args[1], source.n)
 	target, _ := getOrCreate(tx, args[2], newSet)
@@ -165,7 +175,7 @@ func spopCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	for range n {
 		m := s.at(tx.Rand().IntN(s.n))
-		s.remove(m)
+		tx.removeMember(s, m)
 		b.Bulk(m)
 	}
 	tx.changed(setEvent, "spop", args[1])

@@ -67,11 +67,7 @@ func (s *intset) add(n int64) bool {
 		return false
 	}
 	if width := widthOf(n); width > s.width {
-		wide := intset{width: width, b: make([]byte, 0, (s.len()+1)*width)}
-		for i := range s.len() {
-			wide.b = appendInt(wide.b, s.at(i), width)
-		}
-		*s = wide
+		s.setWidth(width)
 	}
 	s.own(s.width)
 	s.b = slices.Insert(s.b, at*s.width, appendInt(make([]byte, 0, 8), n, s.width)...)
@@ -86,6 +82,24 @@ func (s *intset) remove(n int64) bool {
 		s.b = slices.Delete(s.b, at*s.width, (at+1)*s.width)
 	}
 	return found
+}
+
+// narrow gives the integers the width that the largest of them needs, which is the one that they have after a restore.
+func (s *intset) narrow() {
+	if s.len() == 0 {
+		return
+	}
+	if width := max(widthOf(s.at(0)), widthOf(s.at(s.len()-1))); width < s.width {
+		s.setWidth(width)
+	}
+}
+
+func (s *intset) setWidth(width int) {
+	to := intset{width: width, b: make([]byte, 0, (s.len()+1)*width)}
+	for i := range s.len() {
+		to.b = appendInt(to.b, s.at(i), width)
+	}
+	*s = to
 }
 
 // own copies the bytes if another set uses them, or if there is no room for more.

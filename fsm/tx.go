@@ -242,7 +242,7 @@ func (tx *Tx) random() slot {
 
 // flush deletes all keys of a database.
 func (tx *Tx) flush(db int) {
-	tx.visits(len(tx.m.watches.byKey))
+	tx.visits(tx.watchedKeys())
 	tx.supplement(flushWork)
 	tx.m.watches.touchAll(db, func(key string) bool { return tx.existsIn(db, []byte(key)) })
 	tx.m.allChanged = true
@@ -257,7 +257,7 @@ func (tx *Tx) swap(a, b int) {
 	if a == b {
 		return
 	}
-	tx.visits(2 * len(tx.m.watches.byKey))
+	tx.visits(2 * tx.watchedKeys())
 	inEither := func(key string) bool {
 		return tx.existsIn(a, []byte(key)) || tx.existsIn(b, []byte(key))
 	}

@@ -219,6 +219,15 @@ func decodeWatches(data []byte) (*watches, error) {
 	return w, d.Err
 }
 
+// watchedKeys returns about how many keys are watched, for the work of visiting them. The size of byKey, which entries before
+// version 4 go by, is greater on a node that has restored a snapshot.
+func (tx *Tx) watchedKeys() int {
+	if !tx.since(Version4) {
+		return len(tx.m.watches.byKey)
+	}
+	return int(tx.m.watches.quota.Total() / watchedMemory)
+}
+
 // watchedUnchanged ends the watching of a client and reports whether its transaction may run.
 func (tx *Tx) watchedUnchanged(number uint64) bool {
 	watcher := tx.m.watches.remove(watchID{tx.origin, number})

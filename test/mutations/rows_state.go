@@ -51,6 +51,14 @@ var stateMutations = []mutation{
 		file: "fsm/cost_limits.go", old: "l.Supplements = tx.since(Version4)", new: "l.Supplements = true",
 		pkg: "fsm", test: "TestScriptCharges",
 	}, {
+		name: "let a set keep the width of an integer that it has lost",
+		file: "fsm/set_commands.go", old: "s.ints.narrow()", new: "",
+		pkg: "fsm", test: "TestRestoredMachineCountsTheSame",
+	}, {
+		name: "charge a flush for the watched keys that this node knows",
+		file: "fsm/watch.go", old: "if !tx.since(Version4) {", new: "if true {",
+		pkg: "fsm", test: "TestRestoredMachineCountsTheSame",
+	}, {
 		name: "let scripts write to the libraries",
 		file: "fsm/lua/fields.go", old: "if t.readOnly {", new: "if false {",
 		pkg: "fsm/lua", test: "TestEnvironmentNeverChanges",
