@@ -63,7 +63,7 @@ func All() []Preset {
 		{Name: "php", Prefix: "PHPREDIS_SESSION:", Shape: phpID, Root: "@phpsession", Guesses: common, Objects: objects,
 			MarksLogins: true, ShortFence: true},
 		{Name: "laravel", Prefix: "laravel-database-laravel-cache-", Shape: "[A-Za-z0-9]{40}",
-			Root: "@php.(@php|@json)", User: "login_web_*"},
+			Root: "@php.(@php|@json)", User: "login_web_*", MarksLogins: true},
 		// A token nests its parent class's data, which begins with the user: at 2 for passwords and
 		// remember-me, at 1 for other authenticators, and once more for an impersonation.
 		{Name: "symfony", Prefix: "sf_s", Root: "@phpsession._sf2_attributes._security_main.@php.(2.0|1.0|2.2.0)",

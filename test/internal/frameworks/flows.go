@@ -10,7 +10,6 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
-	"holdfast/test/kit/need"
 )
 
 // CheckExpressFlows is CheckOtherFlows for Express, which needs only Node.js.
@@ -21,8 +20,8 @@ func CheckExpressFlows(t *testing.T, steps int) { checkFlows(t, steps, expressAp
 func CheckOtherFlows(t *testing.T, steps int) { checkFlows(t, steps, applications) }
 
 func checkFlows(t *testing.T, steps int, applications []application) {
-	seed, c := need.Seed(t), suite.Start(t)
-	t.Log("seed", seed)
+	seed, c := harness.Seed(t), suite.Start(t)
+	t.Logf("HOLDFAST_SEED=%d", seed)
 	agent, redis := suite.StartAgent(t, c, 1), suite.StartRedis(t)
 	for i, a := range applications {
 		t.Run(a.name, func(t *testing.T) {
@@ -32,6 +31,7 @@ func checkFlows(t *testing.T, steps int, applications []application) {
 			ours, theirs := a.start(t, c.Base+4+2*i%5, agent), a.start(t, c.Base+4+(2*i+1)%5, redis)
 			f := &flow{application: a, t: t, dice: rand.New(rand.NewPCG(seed, uint64(i))), store: agent}
 			f.compare(ours.newBrowser(), theirs.newBrowser(), steps)
+			f.logInAfterEachEnding(ours)
 			for i := 0; i < steps/10 && !a.locks; i++ {
 				f.race(ours.newBrowser())
 			}
@@ -46,13 +46,13 @@ func checkFlows(t *testing.T, steps int, applications []application) {
 func CheckLoginThatClears(t *testing.T) {
 	c, a := suite.Start(t), expressOwn
 	a.logins = "clear"
-	f := &flow{application: a, t: t, dice: rand.New(rand.NewPCG(need.Seed(t), 0)), store: c.Nodes[0]}
+	f := &flow{application: a, t: t, dice: rand.New(rand.NewPCG(harness.Seed(t), 0)), store: c.Nodes[0]}
 	suite.MustDo(t, f.store, append([]string{"POLICY", "PRESET"}, strings.Fields(a.options)...)...)
 	ours, theirs := a.start(t, c.Base+4, f.store), a.start(t, c.Base+5, suite.StartRedis(t))
 	b := ours.newBrowser().logIn(user)
 	f.send(b, step{"/logout", url.Values{"way": {"unset"}}})
 	for _, want := range []string{"", user} {
-		f.send(b, step{"/", url.Values{"user": {user}, "password": {"secret"}, "way": {"clear"}}})
+		f.send(b, loginAs(user, "clear"))
 		if got := f.userOf(b); got != want {
 			f.fail("the browser is %q, want %q", got, want)
 		}
@@ -79,15 +79,20 @@ var pageView = step{path: "/page"}
 
 func (f *flow) pick(words ...string) string { return words[f.dice.IntN(len(words))] }
 
-func (f *flow) way(ways string) string { return f.pick(append(strings.Fields(ways), "")...) }
+// ways returns an application's other ways, and its usual one.
+func ways(others string) []string { return append(strings.Fields(others), "") }
 
-func (f *flow) login() step {
-	return step{"/", url.Values{"user": {f.pick(user, otherUser)}, "password": {"secret"}, "way": {f.way(f.logins)}}}
+func (f *flow) login() step { return loginAs(f.pick(user, otherUser), f.pick(ways(f.logins)...)) }
+
+func loginAs(user, way string) step {
+	return step{"/", url.Values{"user": {user}, "password": {"secret"}, "way": {way}}}
 }
 
-func (f *flow) logout() step {
-	s := step{"/logout", url.Values{"way": {f.way(f.logouts)}, "word": {f.pick("", "bye")}}}
-	if way := s.form.Get("way"); strings.HasPrefix(way, "/") {
+func (f *flow) logout() step { return logoutBy(f.pick(ways(f.logouts)...), f.pick("", "bye")) }
+
+func logoutBy(way, message string) step {
+	s := step{"/logout", url.Values{"way": {way}, "word": {message}}}
+	if strings.HasPrefix(way, "/") {
 		s.path = way
 	}
 	return s
@@ -153,6 +158,29 @@ func (f *flow) compare(ours, theirs *browser, steps int) {
 	}
 }
 
+func (f *flow) revoke(b *browser) {
+	suite.MustDo(f.t, f.store, "SESSION", "REVOKE", "USER", f.userOf(b))
+	f.sent = append(f.sent, "a revoke")
+}
+
+// logInAfterEachEnding pairs every way to end a session with every way to log in. The same user returns with the very next
+// request, so that no page view has given the browser a new id or a mark.
+func (f *flow) logInAfterEachEnding(s *site) {
+	endings := []func(*browser){f.revoke}
+	for _, way := range ways(f.logouts) {
+		endings = append(endings, func(b *browser) { f.send(b, logoutBy(way, "")) })
+	}
+	for _, end := range endings {
+		for _, way := range ways(f.logins) {
+			b := s.newBrowser()
+			f.sent = append(f.sent, "a new browser")
+			f.logIn(b, loginAs(user, way))
+			end(b)
+			f.logIn(b, loginAs(user, way))
+		}
+	}
+}
+
 // race ends a session while slow requests hold it, and lets them save it after some more steps.
 func (f *flow) race(b *browser) {
 	f.sent = append(f.sent, "a new browser")
@@ -160,7 +188,7 @@ func (f *flow) race(b *browser) {
 		f.send(b, f.login())
 		f.send(b, f.logout())
 	}
-	f.logIn(b)
+	f.logIn(b, f.login())
 	var finishes []func()
 	old := b.clone()
 	for range 1 + f.dice.IntN(2) {
@@ -172,8 +200,7 @@ func (f *flow) race(b *browser) {
 		f.send(b, f.switchUser())
 	}
 	if f.dice.IntN(3) == 0 {
-		suite.MustDo(f.t, f.store, "SESSION", "REVOKE", "USER", f.userOf(b))
-		f.sent = append(f.sent, "a revoke")
+		f.revoke(b)
 	} else {
 		f.send(b, f.logout())
 	}
@@ -181,7 +208,7 @@ func (f *flow) race(b *browser) {
 	for _, finish := range finishes {
 		switch n := f.dice.IntN(4); {
 		case n == 0 && want == "":
-			want = f.logIn(b)
+			want = f.logIn(b, f.login())
 		case n == 1:
 			f.send(b, f.note())
 		}
@@ -191,13 +218,12 @@ func (f *flow) race(b *browser) {
 			f.fail("the browser is %q and the old cookie %q, want %q", got, other, want)
 		}
 	}
-	f.logIn(b)
+	f.logIn(b, f.login())
 }
 
 // logIn returns the user, who must be logged in at the first attempt.
-func (f *flow) logIn(b *browser) string {
+func (f *flow) logIn(b *browser, s step) string {
 	f.t.Helper()
-	s := f.login()
 	f.send(b, s)
 	if got := f.userOf(b); got != s.form.Get("user") {
 		f.fail("after the login the browser is %q", got)
