@@ -30,6 +30,7 @@ func searchCommand(form geoForm, stores geoStore) Handler {
 		if ok {
 			found = p.run(tx, z)
 		}
+		tx.supplement(2 * elementWork * len(found)) // for their distances and positions
 		if p.store == nil {
 			return p.reply(found), nil
 		}
@@ -52,6 +53,7 @@ type located struct {
 
 // run returns what a search finds, in order.
 func (s *geoSearch) run(tx *Tx, z *zset) (found []located) {
+	tx.supplement(geoSearchWork)
 	membersFrom := z.searcher()
 	for _, c := range s.cells() {
 		first, end := c.Scores()

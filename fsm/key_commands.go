@@ -213,6 +213,7 @@ func objectEncodingCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if s.missing() {
 		return Nil, nil
 	}
+	tx.supplement(2 * searchWork * min(elements(s.value()), maxPackedFields)) // the encoding depends on the longest
 	name := s.value().encoding(&tx.m.limits)
 	if name == "listpack" && !tx.since(Version2) { // lists and sets have it from version 2 on
 		switch s.value().(type) {

@@ -12,12 +12,15 @@ import (
 // every argument as if it were searched in a collection of middling size, which is too much for the fields of a new hash and
 // too little for the members of a large sorted set.
 const (
-	scriptArgumentWork = 20   // for converting an argument
-	scriptPublishWork  = 400  // for a message
-	newKeyWork         = 400  // for each new key of a command but the first, which has scatteredWork
-	seekWork           = 1600 // for finding an entry in a block of a stream
-	flushWork          = 500  // for a database that is replaced, and that the rollback log keeps
-	keptPerStep        = 8    // bytes that stay in memory until the script ends
+	scriptCallWork     = 140 // for a command
+	scriptArgumentWork = 20  // for converting an argument
+	scriptPublishWork  = 400 // for a message
+	newKeyWork         = 400 // for each new key of a command but the first, which has scatteredWork
+	seekWork           = 8   // for an element of the block of a stream in which an entry is searched
+	errorWork          = 200 // for a command that fails
+	geoSearchWork      = 600 // for finding the nine areas of a search
+	flushWork          = 500 // for a database that is replaced, and that the rollback log keeps
+	keptPerStep        = 8   // bytes that stay in memory until the script ends
 )
 
 // hasSupplements reports whether a script runs that has the charges of version 4.
@@ -38,7 +41,7 @@ func (r *scriptRun) chargeLine(args [][]byte) {
 		r.tx.charge(callWork + argumentWork*len(args))
 		return
 	}
-	r.vm.Charge(callWork + scriptArgumentWork*len(args) + len(args[0])/4) // an unknown name is copied and converted
+	r.vm.Charge(scriptCallWork + scriptArgumentWork*len(args) + len(args[0])/4) // an unknown name is copied and converted
 }
 
 // chargeArguments charges for what a command may do with its arguments.
@@ -57,26 +60,27 @@ func (r *scriptRun) chargeArguments(cmd *Command, args [][]byte) {
 	}
 }
 
-// findingWork returns the work of finding the arguments of a command in the collection at its key.
+// findingWork returns the work of finding the arguments of a command in the keyspace, or in the collection at its key.
 func (r *scriptRun) findingWork(cmd *Command, args [][]byte) int {
 	const (
-		included  = 4 // words of a command on a sorted set that callWork and scatteredWork cover
+		included  = 4 // words of a command on a sorted set that scriptCallWork and scatteredWork cover
 		levelWork = 8 // for each doubling of a tree
 	)
-	searches, scanned := len(args)-included, maxPacked
+	searches, scanned, passes := len(args)-included, maxPacked, 0
 	switch {
-	case cmd.Group == "stream" && cmd.Flags&LongReply != 0:
-		return seekWork
+	case len(args) < 3:
+		return 0
+	case cmd.Keys.Last < 0:
+		return lookupWork * (len(args) - 2) // further keys, each elsewhere in memory
 	case cmd.Group == "hash" && cmd.Flags&Write != 0:
 		searches, scanned = (len(args)-1)/2, maxPackedFields
 	case cmd.Group == "hash":
 		searches, scanned = len(args)-2, maxPackedFields
 	case cmd.Group == "set":
 		searches = len(args) - 2
-	case cmd.Group != "sorted-set" && cmd.Group != "geo":
-		return 0
-	}
-	if searches <= 0 {
+	case cmd.Group == "sorted-set" || cmd.Group == "geo":
+		searches, passes = max(searches, 0), 3 // for the two ends of a range, and what lies between
+	default:
 		return 0
 	}
 	n := 0 // elements, with those that the command may add
@@ -87,9 +91,23 @@ func (r *scriptRun) findingWork(cmd *Command, args [][]byte) int {
 		n += elements(s.value())
 	}
 	if n <= scanned {
-		return searches * n * 7 / 4
+		return max(searches, passes) * n * 3
 	}
 	return searches * levelWork * bits.Len(uint(n))
+}
+
+// chargeNewSet charges a script for a set that was made a member at a time. While it is compact, each is compared with all
+// earlier ones.
+func (tx *Tx) chargeNewSet(s *set) {
+	compact := min(s.n, maxPacked)
+	tx.supplement(compact * compact)
+}
+
+// chargeSeek charges a script for finding the place of an id in a stream.
+func (tx *Tx) chargeSeek(s *stream, id streamID) {
+	if tx.hasSupplements() {
+		tx.charge(seekWork * s.elementsBeside(id))
+	}
 }
 
 // chargeMessage charges for a message of a script, which every subscriber of every node gets.

@@ -15,15 +15,16 @@ func TestScriptCharges(t *testing.T) {
 	}{
 		{"many tables that stay alive", "local t={} for i=1,5e5 do t[i]={} end", 22_000_365, 23_535_718},
 		{"a long list in random order", "local n=2^16 local t={} for i=1,n do t[i]=(i*1664525+12345)%n+1 end local x=1 for i=1,n do x=t[x] end", 2_621_834, 5_483_834},
-		{"the same list in order", "local t={} for i=1,2^16 do t[i]=i end local s=0 for i=1,#t do s=s+t[i] end", 2_228_617, 2_433_417},
+		{"the same list in order", "local t={} for i=1,2^16 do t[i]=i end local s=0 for i=1,#t do s=s+t[i] end", 2_228_617, 2_433_418},
 		{"a number out of range", "return tonumber('1e309')", 378, 5_028},
 		{"a usual number", "return tonumber('1729000000.25')", 386, 386},
 		{"a huge quotient", "return math.fmod(1e308,1e-308)", 418, 6_463},
-		{"a tiny score", "return redis.call('zcount','z','1e-320','1')", 682, 5_378},
-		{"new databases", "return redis.call('flushall')", 609, 8_604},
-		{"many members at once", "local t={} for i=1,250 do t[i]=i end redis.call('zadd','z',unpack(t))", 20_393, 68_900},
-		{"an element that is copied in one piece", "redis.call('rpush','l',('x'):rep(2e7))", 5_001_177, 20_392_258},
-		{"the commands that add a job to a queue", "redis.call('hmset','j','name','n','data','{}','opts','{}','delay',0) redis.call('lpush','w',1) redis.call('publish','c',1)", 4_234, 2_739},
+		{"a tiny score", "return redis.call('zcount','z','1e-320','1')", 682, 5_418},
+		{"new databases", "return redis.call('flushall')", 609, 8_644},
+		{"many members at once", "local t={} for i=1,250 do t[i]=i end redis.call('zadd','z',unpack(t))", 20_393, 107_380},
+		{"an element that is copied in one piece", "redis.call('rpush','l',('x'):rep(2e7))", 5_001_177, 20_392_298},
+		{"a search in a block of a stream", "for i=1,100 do redis.call('xadd','x',i,'a',i) end redis.call('xrange','x',99,99)", 49_323, 47_487},
+		{"the commands that add a job to a queue", "redis.call('hmset','j','name','n','data','{}','opts','{}','delay',0) redis.call('lpush','w',1) redis.call('publish','c',1)", 4_234, 2_869},
 	} {
 		for v, want := range map[Version]int{Version3: test.v3, Version4: test.v4} {
 			m := newVersioned(v)

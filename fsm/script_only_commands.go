@@ -32,6 +32,7 @@ var scriptOnlyCommands = []Command{
 	{Name: "SPUBLISH", Arity: 3, Flags: MayReplicate | Internal | ScriptOnly, Group: "pubsub", Since: "7.0.0", Summary: "Publishes a message to a shard channel.", Cost: "O(1)", Run: publishCommand(true)},
 	{Name: "TIME", Arity: 1, Flags: ReadOnly | Internal | ScriptOnly, Group: "server", Since: "2.6.0", Summary: "Returns the time that the script runs at.", Cost: "O(1)",
 		Run: func(tx *Tx, _ [][]byte) (Reply, error) {
+			tx.supplement(elementWork)
 			var b Builder
 			b.Array(2)
 			b.BulkString(strconv.FormatInt(int64(tx.now/1000), 10))

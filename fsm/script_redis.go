@@ -145,7 +145,7 @@ func sha1hex(vm *lua.VM, args []lua.Value) []lua.Value {
 	}
 	s, _ := lua.Text(args[0])
 	vm.Allocate(4 * len(s)) // hashing takes longer than copying
-	vm.Supplement(20)
+	vm.Supplement(30)
 	return vm.Results(scriptHash(pieces.Bytes(s)))
 }
 

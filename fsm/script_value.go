@@ -118,13 +118,13 @@ func (r *scriptRun) value(reply Reply) (lua.Value, Reply) {
 		end++
 	}
 	kind, line, rest := reply[0], string(reply[1:end-1]), reply[end+1:]
-	n, _ := strconv.Atoi(line)
 	r.vm.Charge(10)
 	r.vm.Allocate(16 + end)
 	switch kind {
 	case '+':
 		return tableOf(r.vm, "ok", line), rest
 	case '-':
+		r.vm.Supplement(errorWork)
 		return tableOf(r.vm, "err", line), rest
 	case ':':
 		number, _ := strconv.ParseInt(line, 10, 64)
@@ -145,6 +145,7 @@ func (r *scriptRun) value(reply Reply) (lua.Value, Reply) {
 		}
 		return 0., rest
 	case '$', '=':
+		n, _ := strconv.Atoi(line)
 		if n < 0 {
 			return r.null(), rest
 		}
@@ -157,6 +158,7 @@ func (r *scriptRun) value(reply Reply) (lua.Value, Reply) {
 	case '_':
 		return r.null(), rest
 	}
+	n, _ := strconv.Atoi(line)
 	if n < 0 {
 		return r.null(), rest
 	}

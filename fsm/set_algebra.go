@@ -15,6 +15,7 @@ func union(tx *Tx, sets []*set, visit func(m []byte) bool) {
 			continue
 		}
 		before := sets[:i]
+		tx.supplement(elementWork * s.n * len(before))
 		more := true
 		s.each(func(m []byte) bool {
 			if !inAny(before, m) {
@@ -63,7 +64,7 @@ func intersection(tx *Tx, sets []*set, visit func(m []byte) bool) {
 	})
 }
 
-func difference(_ *Tx, sets []*set, visit func(m []byte) bool) {
+func difference(tx *Tx, sets []*set, visit func(m []byte) bool) {
 	if sets[0] == nil {
 		return
 	}
@@ -73,6 +74,7 @@ func difference(_ *Tx, sets []*set, visit func(m []byte) bool) {
 			members += s.n
 		}
 	}
+	tx.supplement(elementWork * min(sets[0].n*len(others), members+sets[0].n))
 	if sets[0].n*len(others) > members {
 		others = merged(others)
 	}
@@ -121,6 +123,7 @@ func setStore(event string, op operation) Handler {
 		}
 		result := newSet()
 		op(tx, sets, func(m []byte) bool { result.add(m); return true })
+		tx.chargeNewSet(result)
 		if result.n == 0 {
 			if tx.del(args[1]) {
 				tx.changed(genericEvent, "del", args[1])

@@ -163,7 +163,7 @@ func xaddCommand(tx *Tx, args [][]byte) (Reply, error) {
 	s, _ = getOrCreate(tx, args[1], newStream)
 	s.add(id, o.pairs, &tx.m.limits)
 	tx.changed(streamEvent, "xadd", args[1])
-	if o.trims && s.trim(o.trim) > 0 {
+	if o.trims && tx.trim(s, o.trim) > 0 {
 		tx.changed(streamEvent, "xtrim", args[1])
 	}
 	return BulkString(id.String()), nil
@@ -178,12 +178,23 @@ func xtrimCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil || !ok {
 		return Int(0), err
 	}
-	deleted := s.trim(o.trim)
+	deleted := tx.trim(s, o.trim)
 	tx.visits(int(deleted))
 	if deleted > 0 {
 		tx.changed(streamEvent, "xtrim", args[1])
 	}
 	return Int(deleted), nil
+}
+
+// trim is stream.trim, with a script's charge for going through the first block. To trim by id reads it twice.
+func (tx *Tx) trim(s *stream, t trimming) (deleted int64) {
+	if t.byID {
+		tx.chargeSeek(s, streamID{})
+	}
+	if !t.approx && (t.byID || int64(s.n) > t.maxLen) {
+		tx.chargeSeek(s, streamID{})
+	}
+	return s.trim(t)
 }
 
 func xlenCommand(tx *Tx, args [][]byte) (Reply, error) {
@@ -217,6 +228,7 @@ func xdelCommand(tx *Tx, args [][]byte) (Reply, error) {
 	deleted := 0
 	for _, id := range ids {
 		tx.charge(s.elementsBeside(id))
+		tx.chargeSeek(s, id)
 		if s.delete(id) {
 			deleted++
 			if s.deleted.before(id) {
@@ -261,6 +273,11 @@ func xrangeCommand(backward bool) Handler {
 			return EmptyArray, err
 		case count == 0:
 			return NilArray, nil
+		}
+		if backward {
+			tx.chargeSeek(s, to)
+		} else {
+			tx.chargeSeek(s, from)
 		}
 		return tx.entriesReply(s.entries(from, to, backward), count), nil
 	}
@@ -311,6 +328,7 @@ func xsetidCommand(tx *Tx, args [][]byte) (Reply, error) {
 	case !ok:
 		return nil, ErrNoSuchKey
 	}
+	tx.chargeSeek(s, lastStreamID)
 	if newest, ok := s.edge(true); ok {
 		switch {
 		case o.last.before(newest.id):

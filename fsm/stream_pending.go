@@ -133,6 +133,7 @@ func xpendingCommand(tx *Tx, args [][]byte) (Reply, error) {
 func (tx *Tx) pendingSummary(s *stream, group streamGroup) Reply {
 	var b Builder
 	b.Array(4)
+	tx.supplement(2 * pendingWork)
 	n := s.groups.countPending(group)
 	b.Int(int64(n))
 	if n == 0 {
@@ -291,6 +292,7 @@ func xclaimCommand(tx *Tx, args [][]byte) (Reply, error) {
 		idle: Millis(idle), time: o.time, retries: o.retries, justID: o.justID}
 	for _, id := range o.ids {
 		tx.charge(s.elementsBeside(id))
+		tx.chargeSeek(s, id)
 		p, pending := s.groups.pending.get(pendingEntry{group: group.number, id: id})
 		e, exists := s.find(id)
 		switch {
@@ -365,6 +367,7 @@ func xautoclaimCommand(tx *Tx, args [][]byte) (Reply, error) {
 	for looked := int64(0); more && looked < attempts*o.count && int64(c.claimed+len(deleted)) < o.count; looked++ {
 		tx.visits(1)
 		tx.charge(s.elementsBeside(p.id) / 4)
+		tx.chargeSeek(s, p.id)
 		if e, exists := s.find(p.id); exists {
 			c.take(p, &e)
 		} else {

@@ -140,6 +140,7 @@ func (tx *Tx) readStreams(o xreadOptions, anyType bool) (reply Reply, after []st
 			}
 		case "+":
 			if ok {
+				tx.chargeSeek(s, lastStreamID)
 				if last, ok := s.edge(true); ok {
 					after[i], _ = last.id.previous()
 				}
@@ -154,8 +155,9 @@ func (tx *Tx) readStreams(o xreadOptions, anyType bool) (reply Reply, after []st
 	}
 	var found streamsReply
 	for i, key := range o.keys {
-		if s, ok, _ := get[*stream](tx, key); ok && s.hasAfter(after[i]) {
+		if s, ok, _ := get[*stream](tx, key); ok && tx.hasAfter(s, after[i]) {
 			from, _ := after[i].next()
+			tx.chargeSeek(s, from)
 			found.add(tx, key, tx.entriesReply(s.entries(from, lastStreamID, false), o.count))
 		}
 	}
@@ -183,6 +185,12 @@ func (r *streamsReply) reply() Reply {
 	b.Keyed(r.n)
 	b.Append(r.streams.Reply())
 	return b.Reply()
+}
+
+// hasAfter is stream.hasAfter, with a script's charge.
+func (tx *Tx) hasAfter(s *stream, id streamID) bool {
+	tx.chargeSeek(s, id)
+	return s.hasAfter(id)
 }
 
 // entriesReply returns count entries, or all if count is not positive.
@@ -245,7 +253,7 @@ func xreadgroupCommand(tx *Tx, args [][]byte) (Reply, error) {
 		group, _ := s.groups.group(o.group)
 		if after[i] != newEntries {
 			found.add(tx, key, tx.history(s, tx.serves(key, s, group, o.consumer), after[i], o.count))
-		} else if s.hasAfter(group.last) {
+		} else if tx.hasAfter(s, group.last) {
 			found.add(tx, key, tx.deliver(s, group, tx.serves(key, s, group, o.consumer), o))
 		}
 	}
@@ -272,6 +280,7 @@ func (tx *Tx) deliver(s *stream, group streamGroup, c streamConsumer, o xreadOpt
 	first := s.firstID()
 	room := max(tx.m.room(), littleRoom)
 	reply := tx.entriesReply(func(yield func(streamEntry) bool) {
+		tx.chargeSeek(s, from)
 		for e := range s.entries(from, lastStreamID, false) {
 			s.pass(&group, e.id, first)
 			if !o.noAck {
@@ -301,6 +310,7 @@ func (tx *Tx) history(s *stream, c streamConsumer, after streamID, count int64) 
 	}
 	for _, p := range entries {
 		tx.charge(pendingWork + s.elementsBeside(p.id)/4)
+		tx.chargeSeek(s, p.id)
 		e, ok := s.find(p.id)
 		if !ok {
 			list.Array(2)

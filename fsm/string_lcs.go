@@ -52,6 +52,7 @@ func lcsCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	tx.copies(4 * len(a) * len(b))
 	tx.surcharge(len(a) * len(b) / 4)
+	tx.supplement(len(a) * len(b) / 4)
 	table := lcsTable(a, b)
 	length := int64(table[len(a)*(len(b)+1)+len(b)])
 	if o.length {

@@ -248,6 +248,7 @@ func zscanCommand(tx *Tx, args [][]byte) (Reply, error) {
 		tx.visits(min(o.count, z.len()))
 		next = scanTree(z.byHash, o.cursor, o.count, func(e hashedMember) { visit(e.scored) })
 	} else {
+		tx.supplement(elementWork * z.len())
 		for e := range z.all() {
 			visit(e)
 		}

@@ -56,6 +56,7 @@ func toHex(vm *VM, args []Value) []Value {
 	if digits < 0 {
 		format, digits = "%08X", -digits
 	}
+	vm.Supplement(15)
 	text := fmt.Sprintf(format, v)
 	return vm.one(text[8-max(0, min(digits, 8)):])
 }

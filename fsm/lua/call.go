@@ -166,6 +166,7 @@ func (vm *VM) callMetamethod(f Value, at *site, args ...Value) []Value {
 		at = &site{chunk: at.chunk, line: at.line}
 	}
 	vm.Allocate(64)
+	vm.Supplement(8)
 	return vm.call(f, args, at)
 }
 

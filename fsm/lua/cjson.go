@@ -127,6 +127,7 @@ func (e *jsonEncoder) value(v Value, depth int) {
 		e.write(strconv.FormatBool(v))
 	case float64:
 		e.vm.Charge(10)
+		e.vm.Supplement(10)
 		e.number(v)
 	case string:
 		e.string(v)

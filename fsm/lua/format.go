@@ -34,6 +34,7 @@ func stringFormat(vm *VM, args []Value) []Value {
 		text := vm.formatValue(format[i:end], verb, args, n)
 		vm.Charge(20 + len(text))
 		vm.Surcharge(15)
+		vm.Supplement(20)
 		vm.Allocate(len(text) + 32)
 		b.write(text)
 		i = end

@@ -151,6 +151,7 @@ func (p *parser) length(e expression, line int) expression {
 	at.label = e.label
 	get := e.eval
 	return p.node(evaluated(func(f *frame) Value {
+		f.vm.Supplement(1)
 		v := get(f)
 		switch v := v.(type) {
 		case string:
@@ -292,7 +293,7 @@ func (vm *VM) concat(values []Value, op *operator) Value {
 		list = append(list, text)
 	}
 	vm.Allocate(length + 16*len(list))
-	vm.Supplement(2 + len(list))
+	vm.Supplement(4 + 2*len(list))
 	return pieces.Join(list, "")
 }
 
