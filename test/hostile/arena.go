@@ -16,7 +16,7 @@ import (
 
 const (
 	// mostWait is how long a script may keep another client waiting on a machine that has nothing
-	// else to do.
+	// else to do. On a slow machine it is twice the time of a plain loop: see arena.loop.
 	mostWait = 2 * time.Second
 
 	// patience is how long the test waits for nodes that do not serve. Then it starts a new cluster.
@@ -52,7 +52,8 @@ func (s scale) apply(n *harness.Node) error {
 type arena struct {
 	*harness.Cluster
 	scale      scale
-	slack      int // how many times as long as usual everything may take
+	slack      int           // how many times as long as usual everything may take
+	loop       time.Duration // the processor time of a plain endless loop, once an attack has taken longer than mostWait
 	load       *loadgen.Load
 	loads      int           // how many there have been
 	subscriber *harness.Conn // only at one node: PUBLISH may reply something else there
@@ -171,6 +172,23 @@ type outcome struct {
 	broken error         // the promise that the attack has broken
 }
 
+var errWaited = errors.New("another client waited too long")
+
+// judge is run, but repeats an attack that only kept other clients waiting, each time after a plain loop. The speed of a shared
+// machine changes by half within a minute, so one comparison proves nothing.
+func (a *arena) judge(hostile attack, n *harness.Node) (outcome, error) {
+	const tries = 3
+	o, err := a.run(hostile, n)
+	for try := 0; try < tries && err == nil && errors.Is(o.broken, errWaited); try++ {
+		if o, err = a.run(endlessLoop, n); err != nil || o.broken != nil && !errors.Is(o.broken, errWaited) {
+			break
+		}
+		a.loop = o.used
+		o, err = a.run(hostile, n)
+	}
+	return o, err
+}
+
 // run sends an attack to a node and returns what it did. If the cluster no longer works, it is
 // replaced.
 func (a *arena) run(attack attack, n *harness.Node) (o outcome, err error) {
@@ -199,13 +217,13 @@ func (a *arena) run(attack attack, n *harness.Node) (o outcome, err error) {
 	}
 	o.memory = a.memory.Load()
 	now := a.processors()
-	o.used, o.limit = most(before, now), time.Duration(a.slack)*limit(before, now, time.Since(began))
+	o.used, o.limit = most(before, now), time.Duration(a.slack)*limit(max(mostWait, 2*a.loop), before, now, time.Since(began))
 	findings := a.load.Findings()
 	term, _ := n.Index("raft_term")
 	switch {
 	case o.broken != nil:
 	case o.wait > o.limit && need.IsQuiet:
-		o.broken = fmt.Errorf("another client waited %v; the limit is %v", o.wait, o.limit)
+		o.broken = fmt.Errorf("%w: %v; the limit is %v", errWaited, o.wait, o.limit)
 	case term != termBefore && need.IsQuiet:
 		o.broken = fmt.Errorf("there was an election: term %d, before %d", term, termBefore)
 	case findings.Errors > errorsBefore:

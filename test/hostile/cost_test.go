@@ -14,6 +14,7 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/random"
 	"holdfast/test/kit/wait"
 )
 
@@ -26,14 +27,17 @@ func TestScriptCosts(t *testing.T) {
 	t.Logf("HOLDFAST_SEED=%d", seed)
 	for _, group := range []struct {
 		name, steps string
+		keys        string // a script that fills the keyspace first
 		scripts     []string
 	}{
-		{"operations", "10000000", scriptsIn(t, "testdata/operations.txt")},
-		{"mixtures", "250000000", mixtures(seed, 10)},
-		{"heaps", "250000000", scriptsIn(t, "testdata/heaps.txt")},
+		{"operations", "10000000", "", scriptsIn(t, "testdata/operations.txt")},
+		{"commands", "10000000", keysOfAllTypes, commandLoops(seed, 2)},
+		{"mixtures", "250000000", "", mixtures(seed, 10)},
+		{"heaps", "250000000", "", scriptsIn(t, "testdata/heaps.txt")},
 	} {
 		t.Run(group.name, func(t *testing.T) {
 			n := startAlone(t)
+			suite.MustDo(t, n, "EVAL", group.keys, "0")
 			suite.MustDo(t, n, "CONFIG", "SET", "script-max-instructions", group.steps)
 			plain := timeToLimit(t, n, plainLoop)
 			for i, script := range group.scripts {
@@ -115,13 +119,63 @@ func mixtures(seed uint64, count int) (scripts []string) {
 		"cjson.decode('[1,{\"a\":\"b\"}]')", "cmsgpack.pack(i,s)", "s:match('(%a+):')", "select(2,pcall(error,{}))",
 		"redis.call('incr','n')", "redis.call('set','k'..i,s)", "redis.call('sadd','s',i)", "t[i*7919%(#t+1)]"}
 	places := []string{"local x", "v", "t[#t+1]", "t[i%1000+1]", "t[i*7919%(#t+1)+1]", "h[i*7919%100003]", "h[s..i]"}
-	random := rand.New(rand.NewPCG(seed, 0))
+	dice := rand.New(rand.NewPCG(seed, 0))
 	for range count {
 		var body strings.Builder
-		for range 1 + random.IntN(4) {
-			fmt.Fprintf(&body, "%s=%s ", places[random.IntN(len(places))], values[random.IntN(len(values))])
+		for range 1 + dice.IntN(4) {
+			fmt.Fprintf(&body, "%s=%s ", places[dice.IntN(len(places))], values[dice.IntN(len(values))])
 		}
 		scripts = append(scripts, "local t,h,s,v={},{},'bull:mail' for i=1,1e15 do "+body.String()+"end")
 	}
 	return scripts
+}
+
+// keysOfAllTypes fills the keys that package random names: three with about the most elements that a compact encoding holds,
+// which is searched from end to end, and one with many more.
+const keysOfAllTypes = `
+	for k, size in pairs({[0] = 100, 100, 127, 2000}) do
+		for i = 1, size do
+			redis.call('append', 's' .. k, 'a')
+			redis.call('rpush', 'l' .. k, 'm' .. i)
+			redis.call('sadd', 'e' .. k, k == 0 and i or 'm' .. i)
+			redis.call('hset', 'h' .. k, 'f' .. i, i)
+			redis.call('zadd', 'z' .. k, i / 7, 'm' .. i)
+			redis.call('zadd', 'y' .. k, 0, 'm' .. i)
+			redis.call('pfadd', 'p' .. k, i)
+			redis.call('geoadd', 'g' .. k, 13 + i / size, 38 + i % 7, 'm' .. i)
+			redis.call('xadd', 'x' .. k, i, 'a', i)
+		end
+		for _, group in ipairs({'g', 'h'}) do
+			redis.call('xgroup', 'create', 'x' .. k, group, 0)
+			redis.call('xreadgroup', 'group', group, 'a', 'count', 50, 'streams', 'x' .. k, '>')
+		end
+	end`
+
+// commandLoops returns so many scripts for each command, each of which repeats a random command line.
+func commandLoops(seed uint64, each int) (scripts []string) {
+	source, made := random.New(seed), map[string]int{}
+	for range 2000 * each {
+		args := source.Command()
+		if made[args[0]] == each {
+			continue
+		}
+		made[args[0]]++
+		for i, arg := range args {
+			args[i] = luaString(arg)
+		}
+		scripts = append(scripts, "local line={"+strings.Join(args, ",")+"} while true do redis.pcall(unpack(line)) end")
+	}
+	return scripts
+}
+
+func luaString(s string) string {
+	var b strings.Builder
+	for _, c := range []byte(s) {
+		if c < ' ' || c > '~' || c == '\\' || c == '\'' {
+			fmt.Fprintf(&b, `\%03d`, c)
+		} else {
+			b.WriteByte(c)
+		}
+	}
+	return "'" + b.String() + "'"
 }

@@ -2,7 +2,7 @@ package hostile
 
 // loops are scripts that do not end.
 var loops = []attack{
-	{name: "endless loop", size: endless, script: lua(`local i = 0 while i < n do i = i + 1 end return i`)},
+	endlessLoop,
 	{name: "endless loop without a body", size: endless, script: lua(`while n > 3 do end return n`)},
 	{name: "endless for", size: endless, script: lua(`for _ = 1, n do end return n`)},
 	{name: "endless loop, only read", size: endless, send: read, script: lua(`while n > 3 do end return n`)},
@@ -117,3 +117,5 @@ var loops = []attack{
 		for i = 1, n do all[i] = coroutine.create(function() coroutine.yield() end) coroutine.resume(all[i]) end
 		return #all`)},
 }
+
+var endlessLoop = attack{name: "endless loop", size: endless, script: lua(`local i = 0 while i < n do i = i + 1 end return i`)}

@@ -37,12 +37,12 @@ func most(before, now processors) (used time.Duration) {
 	return used
 }
 
-// limit returns how long another client may wait, if a measurement began a while ago. Other programs
+// limit returns how long another client may wait, given the time for a machine that has nothing else to do. Other programs
 // make everything slower: if they use half of the processors, a client may wait twice as long. So do nodes
 // that have to share a processor.
-func limit(before, now processors, elapsed time.Duration) time.Duration {
+func limit(alone time.Duration, before, now processors, elapsed time.Duration) time.Duration {
 	others := (now.busy - before.busy) - (now.own - before.own)
 	left := 1 - float64(others)/float64(elapsed*time.Duration(runtime.NumCPU()))
 	sharing := max(1, float64(len(now.nodes))/float64(runtime.NumCPU()))
-	return time.Duration(sharing * float64(mostWait) / min(1, max(left, 0.1)))
+	return time.Duration(sharing * float64(alone) / min(1, max(left, 0.1)))
 }
