@@ -105,6 +105,10 @@ func (s *stage) answer(verb string, args []string) (answer any) {
 		for _, name := range args {
 			err = errors.Join(err, nodes[name].Kill())
 		}
+	case "pause":
+		err = nodes[args[0]].Pause()
+	case "resume":
+		err = nodes[args[0]].Resume()
 	case "start": // all nodes that are down
 		err = s.c.Start()
 	case "load":

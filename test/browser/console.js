@@ -152,6 +152,14 @@ const steps = {
     await sees('Healthy')
   },
 
+  async 'a node that hangs'() {
+    await cluster('pause', 'n3')
+    await sees(/^silent$/, region('Node n3'))
+    await sees('may hang', region('Node n3'))
+    await cluster('resume', 'n3')
+    await sees('Healthy')
+  },
+
   async 'loss of the own node'() {
     await cluster('kill', 'n1')
     await sees('n1, which serves this page, does not answer')

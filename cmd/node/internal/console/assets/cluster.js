@@ -48,10 +48,20 @@ export function clusterView(signal) {
 const offer = (command, label, action) =>
   hasRight(command) && (may(command) ? button(label, action) : h('p.muted', {}, `“${label}” needs a majority.`))
 
+/** @type {Record<string, string[]>} What the card of a member that does not answer says, by its state. */
+const absences = {
+  down: ['No connection', 'It catches up by itself when it returns.'],
+  silent: ['No answer', 'Its connection is open, so its process or its machine may hang.'],
+  forked: ['Another history', 'It runs from an old copy of its data directory.'],
+}
+
 /** @type {(m: Member, now: number) => HTMLElement} */
 function node(m, now) {
   const r = m.report
-  const role = !m.up ? 'down' : m.diverged ? 'quarantined' : m.leader ? 'leader' : m.voter ? 'follower' : 'non-voter'
+  const role = m.leader ? 'leader' : m.voter ? 'follower' : 'non-voter'
+  const badge = m.state === 'up' ? role : m.state
+  const look = !m.up ? 'down' : m.state === 'up' ? role : 'impaired'
+  const [absence, meaning] = m.up ? ['No details yet', 'A node of an earlier release sends none.'] : absences[m.state]
   const facts = m.up && r && [
     ['Lag', count(m.lag, 'entry', 'entries')],
     ['Memory', bytes(r.memory) + (r.memoryLimit ? ` of ${bytes(r.memoryLimit)}` : '')],
@@ -60,13 +70,12 @@ function node(m, now) {
     ['Certificate', !r.certificate ? 'none' : r.certificate > now ? `${duration(r.certificate - now)} left` : 'expired'],
     ['Version', r.version],
   ]
-  return h(`section.card.node.${role}`, { 'aria-label': `Node ${m.id}` },
-    h('div.title', {}, h('h2', {}, m.id), h('span.badge', {}, role), h('span.address', {}, m.address)),
-    facts ? h('dl', {}, facts.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value))))
-      : m.up ? empty('No details yet', 'A node of an earlier release sends none.') : empty('No connection', 'It catches up by itself when it returns.'),
+  return h(`section.card.node.${look}`, { 'aria-label': `Node ${m.id}` },
+    h('div.title', {}, h('h2', {}, m.id), h('span.badge', {}, badge), h('span.address', {}, m.address)),
+    facts ? h('dl', {}, facts.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value)))) : empty(absence, meaning),
     h('div.foot', {}, h('span.muted', {}, m.self && 'Serves this page'),
-      role === 'follower' && offer('cluster|failover', 'Make leader', () => lead(m.id)),
-      role === 'down' && offer('cluster|forget', 'Remove', () => forget(m.id))))
+      badge === 'follower' && offer('cluster|failover', 'Make leader', () => lead(m.id)),
+      !m.up && offer('cluster|forget', 'Remove', () => forget(m.id))))
 }
 
 /**

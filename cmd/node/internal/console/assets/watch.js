@@ -8,7 +8,7 @@ import { h, part, render } from './dom.js'
  *   certificate: number, agents: {host: string, user: string, connections: number}[],
  *   backup: {at: number, bytes: number, user: string} | null,
  *   scheduled: {at: number, bytes: number, name: string, error: string} | null}} Report
- * @typedef {{id: string, address: string, self: boolean, up: boolean, leader: boolean, voter: boolean, diverged: boolean, lag: number,
+ * @typedef {{id: string, address: string, self: boolean, up: boolean, leader: boolean, voter: boolean, state: string, lag: number,
  *   skew: number | null, report: Report | null}} Member
  * @typedef {{at: number, kind: string, node: string, term: number, previous: string, cause: string, detail: string, waited: number}} Change
  * @typedef {{at: number, rate: number | null, p50: number | null, p99: number | null}} Traffic
