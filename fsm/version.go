@@ -14,7 +14,10 @@ const (
 	Version1 Version = iota + 1 // the first release
 	Version2                    // streams, functions, blocking commands, policies, maxmemory, limits of work
 	Version3                    // the version is recorded in the state; directory identities; clock corrections; sessions; Stage
-	Version4                    // a share of the memory for staged transactions for each user; marks, blocks and the history of sessions; scripts are charged for large data, rare numbers and searches; work and memory do not depend on a restore
+
+	// Version4 has a share of the memory for staged transactions for each user, and marks, blocks and the history of sessions.
+	// Scripts are charged for large data, rare numbers and searches. Work and memory do not depend on a restore.
+	Version4
 
 	// LatestVersion is the highest version that this program can run.
 	LatestVersion = Version4
