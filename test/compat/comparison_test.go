@@ -40,8 +40,10 @@ func withoutChance(args []string, reply conversation.Value) []string {
 	if strings.EqualFold(args[0], "hscan") { // NOVALUES is new in Redis 7.4
 		return slices.DeleteFunc(slices.Clone(args), func(arg string) bool { return arg == "NOVALUES" })
 	}
-	if at := slices.Index(args, "*"); strings.EqualFold(args[0], "xadd") && at > 0 && reply.Kind == '$' {
-		return slices.Concat(args[:at], []string{reply.Text}, args[at+1:])
+	if strings.EqualFold(args[0], "xadd") && reply.Kind == '$' {
+		if at := entryIDIndex(args); args[at] == "*" {
+			return slices.Concat(args[:at], []string{reply.Text}, args[at+1:])
+		}
 	}
 	if strings.EqualFold(args[0], "spop") && len(args) <= 3 {
 		switch {
@@ -56,6 +58,22 @@ func withoutChance(args []string, reply conversation.Value) []string {
 		}
 	}
 	return args
+}
+
+// entryIDIndex returns where the id is in an XADD that has succeeded. A * elsewhere is a field or a value.
+func entryIDIndex(args []string) int {
+	for at := 2; ; at++ {
+		switch strings.ToUpper(args[at]) {
+		case "NOMKSTREAM":
+		case "MAXLEN", "MINID", "LIMIT":
+			at++
+			if args[at] == "~" || args[at] == "=" {
+				at++
+			}
+		default:
+			return at
+		}
+	}
 }
 
 type compare func(got, want conversation.Value, version int) bool
