@@ -259,12 +259,16 @@ func TestClusterOfClientsWithOwnLogin(t *testing.T) {
 // What the old cluster may have run is not repeated in the new one, and its clients hear that the outcome is unknown.
 func TestRequestsOfOldCluster(t *testing.T) {
 	inWorlds(t, func(t *testing.T, w *world) {
-		w.start(&process{cluster: "old"}, "a:1")
+		old := &process{cluster: "old"}
+		w.start(old, "a:1")
 		a := w.open(t, "a:1")
 		errs := make(chan error, 2)
 		go func() { _, err := a.Await(t.Context(), 1, command("BLPOP q 0")); errs <- err }()
 		time.Sleep(time.Second)
-		w.start(&process{cluster: "old", hangs: true}, "a:1")
+		synctest.Wait()
+		w.mu.Lock()
+		old.hangs = true // on the same connections: after a restart, the blocked client's repeated request could keep INCR from being sent
+		w.mu.Unlock()
 		go func() { _, err := a.writeCommand(t.Context(), command("INCR n")); errs <- err }()
 		time.Sleep(time.Second)
 		w.start(&process{cluster: "new"}, "a:1")
