@@ -26,6 +26,8 @@ type rdbKey struct {
 	uses     uint8  // how often it was used
 	value    value
 	foreign  string // the type of a value that Holdfast does not support; otherwise ""
+
+	recounted bool // see DumpedKey
 }
 
 // rdbVisitor receives the contents of a file. Each function may return an error, which ends
@@ -36,7 +38,7 @@ type rdbVisitor struct {
 
 	library func(source []byte) error // a library of functions
 
-	mayBeEmpty bool // accept collections without elements: their value is nil
+	lenient bool // accept what Redis has written in error: collections without elements, whose value is nil, and miscounted streams
 }
 
 // readRDB reads a file and checks its checksum. An error names the offset.
@@ -166,6 +168,7 @@ func (r *rdbReader) key(kind byte, k *rdbKey, visit rdbVisitor) (err error) {
 	if k.key, err = r.stringInto(k.key); err != nil {
 		return err
 	}
+	r.recounts, r.recounted = visit.lenient, false
 	if foreign := rdbForeign[kind]; foreign.skip != nil && r.knows(kind) {
 		k.value, k.foreign = nil, foreign.name
 		err = foreign.skip(r)
@@ -176,11 +179,12 @@ func (r *rdbReader) key(kind byte, k *rdbKey, visit rdbVisitor) (err error) {
 		} else {
 			k.value, err = r.value(kind)
 		}
-		if visit.mayBeEmpty && errors.Is(err, errEmpty) {
+		if visit.lenient && errors.Is(err, errEmpty) {
 			k.value, err = nil, nil
 		}
 	}
 	if err == nil {
+		k.recounted = r.recounted
 		err = visit.key(*k)
 	}
 	if err != nil {

@@ -16,6 +16,9 @@ type DumpedKey struct {
 	Empty    bool   // a collection without elements: some versions of Redis have written them
 	Library  []byte // the source for FUNCTION LOAD, if this is a library. Then Key is its name, and nothing else is set
 
+	// Recounted says that the stored length of a stream differs from the number of its entries, which counts. Redis loads such files.
+	Recounted bool
+
 	value value // nil if it is unsupported or empty
 }
 
@@ -34,6 +37,7 @@ func (k *DumpedKey) Dump() []byte { return dumpOf(k.value) }
 func (k rdbKey) dumped() DumpedKey {
 	key := DumpedKey{DB: k.db, Key: slices.Clone(k.key), Deadline: k.deadline, Type: k.foreign, Empty: k.value == nil && k.foreign == ""}
 	if k.value != nil {
+		key.Recounted = k.recounted
 		key.Type, key.value = k.value.kind(), newObject(k.key, k.value).value()
 	}
 	return key
@@ -48,7 +52,7 @@ var errEnough = errors.New("enough")
 // comes with the last pair and names the offset.
 func ReadDump(r io.Reader) iter.Seq2[DumpedKey, error] {
 	return func(yield func(DumpedKey, error) bool) {
-		err := readRDB(r, rdbVisitor{mayBeEmpty: true, key: func(k rdbKey) error {
+		err := readRDB(r, rdbVisitor{lenient: true, key: func(k rdbKey) error {
 			if !yield(k.dumped(), nil) {
 				return errEnough
 			}

@@ -25,6 +25,9 @@ type rdbReader struct {
 
 	valkey bool // the types from 22 on, and the opcode 0xf3, are those of Valkey 9
 
+	recounts  bool // take a stream by its entries if its stored length differs, as Redis does
+	recounted bool // that has happened to the last value
+
 	short str // the last value, if it was a short string
 
 	unpackLimit uint64 // how many bytes compressed strings may still produce

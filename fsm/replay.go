@@ -10,7 +10,11 @@ import (
 
 // Replay rebuilds a keyspace from the append-only file of Redis, outside any log. As while Redis loads such a file, no key
 // or field expires: a later command may extend a deadline that has passed by now, and every expiry is a command of its own.
-type Replay struct{ tx Tx }
+type Replay struct {
+	Recounted []string // the keys for which Load has found DumpedKey.Recounted
+
+	tx Tx
+}
 
 // ErrNotReplayed says that a command is none of the commands on keys that Holdfast has.
 var ErrNotReplayed = errors.New("unsupported command")
@@ -20,13 +24,16 @@ const MaxFieldDeadline = maxFieldDeadline
 
 // NewReplay returns an empty keyspace. Relative TTLs count from now.
 func NewReplay(now Millis) *Replay {
-	return &Replay{Tx{m: New(), now: now, version: LatestVersion, replaying: true}}
+	return &Replay{tx: Tx{m: New(), now: now, version: LatestVersion, replaying: true}}
 }
 
 // Load reads the RDB file that the commands build on. It passes keys of unsupported types to foreign, and ignores empty ones.
 func (r *Replay) Load(from io.Reader, foreign func(DumpedKey)) error {
 	keys := restorer{Machine: r.tx.m}
-	return readRDB(from, rdbVisitor{mayBeEmpty: true, key: func(k rdbKey) error {
+	return readRDB(from, rdbVisitor{lenient: true, key: func(k rdbKey) error {
+		if k.recounted {
+			r.Recounted = append(r.Recounted, string(k.key))
+		}
 		if k.value != nil {
 			return keys.key(k)
 		}

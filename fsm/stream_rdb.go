@@ -114,6 +114,9 @@ func (r *rdbReader) streamNumbers(s *stream, version int) error {
 	if s.last, err = r.streamID(); err != nil {
 		return err
 	}
+	if r.recounts && n != uint64(s.n) {
+		n, r.recounted = uint64(s.n), true
+	}
 	if n != uint64(s.n) || s.last.before(newest) {
 		return fmt.Errorf("stream declares %d entries up to %s, found %d up to %s", n, s.last, s.n, newest)
 	}
@@ -128,6 +131,9 @@ func (r *rdbReader) streamNumbers(s *stream, version int) error {
 		return err
 	}
 	s.added, err = r.length()
+	if r.recounted {
+		s.added = max(s.added, n)
+	}
 	return err
 }
 
