@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -90,6 +91,8 @@ func readACLFile(path string, commands fsm.CommandNames) (*fsm.Users, error) {
 	return fsm.ParseUsers(users)
 }
 
+var quotedRule = regexp.MustCompile(`^["'“„‘]`)
+
 func parseACLLine(line plain.Line, commands fsm.CommandNames) (*fsm.User, error) {
 	words := strings.Fields(line.Text)
 	if len(words) < 2 || !strings.EqualFold(words[0], "user") {
@@ -99,6 +102,8 @@ func parseACLLine(line plain.Line, commands fsm.CommandNames) (*fsm.User, error)
 		switch password, is := strings.CutPrefix(word, ">"); {
 		case word == "#":
 			return nil, errors.New("a comment needs a line of its own")
+		case i > 1 && quotedRule.MatchString(word):
+			return nil, errors.New("an ACL file has no quotes around a rule: remove them")
 		case !is: // ACL SAVE writes hashes, so it may write any bytes in names and patterns
 		case i == 1:
 			return nil, errors.New("the username is missing")

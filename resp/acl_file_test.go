@@ -41,6 +41,7 @@ func TestACLFileFaults(t *testing.T) {
 		"user a >hunter2 # rotate": "a comment needs",
 		`user a >"hunter2"`:        "quotes would be part",
 		"user a >hunter2\xe9":      "line 2 is not UTF-8",
+		`user a ">hunter2"`:        "an ACL file has no quotes around a rule",
 		"user >hunter2 on":         "the username is missing",
 		">hunter2":                 "line should start with user",
 		"user first >hunter2":      "duplicate user",

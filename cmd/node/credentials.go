@@ -48,8 +48,11 @@ func (s *busCredentials) load(log *slog.Logger) (func() *peertls.Credentials, er
 		if err != nil {
 			return nil, fmt.Errorf("secret: %w", err)
 		}
+		warnOfQuotes(log, []byte(s.Secret))
 		return func() *peertls.Credentials { return c }, nil
 	case s.SecretFile != "":
+		data, _ := text.ReadFile(s.SecretFile) // readSecret reports a failure
+		warnOfQuotes(log, data)
 		return certs.Reloaded(log, []string{s.SecretFile}, certs.Watched(s.refusals, s.readSecret))
 	}
 	return nil, nil

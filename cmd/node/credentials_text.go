@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"slices"
 	"strings"
 
@@ -35,6 +36,14 @@ func parseSecrets(data []byte) (secrets []string, err error) {
 		secrets = append(secrets, words...)
 	}
 	return secrets, nil
+}
+
+// warnOfQuotes names the usual cause of "a different secret". The quotes stay, because all nodes of a cluster may have them.
+func warnOfQuotes(log *slog.Logger, data []byte) {
+	secrets, _ := parseSecrets(data)
+	if slices.ContainsFunc(secrets, func(secret string) bool { return strings.IndexAny(secret, `"'“„‘`) == 0 }) {
+		log.Warn("the secret has quotes around it, which are part of it: a node without them has a different secret")
+	}
 }
 
 func isShortSecret(word string) bool { return len(word) < peertls.MinSecret }

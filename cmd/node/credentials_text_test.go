@@ -1,6 +1,7 @@
 package main
 
 import (
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -23,6 +24,19 @@ func TestSecretFile(t *testing.T) {
 	} {
 		if _, err := parseSecrets([]byte(data)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", data, err, want)
+		}
+	}
+}
+
+func TestQuotedSecret(t *testing.T) {
+	secret := strings.Repeat("a", 22)
+	for value, warns := range map[string]bool{secret: false, `"` + secret + `"`: true, "“" + secret + "”": true} {
+		for _, flags := range []busCredentials{{Secret: value}, {SecretFile: tempFile(t, value+"\n")}} {
+			var said strings.Builder
+			_, err := flags.load(slog.New(slog.NewTextHandler(&said, nil)))
+			if err != nil || strings.Contains(said.String(), "has quotes") != warns || strings.Contains(said.String(), secret) {
+				t.Errorf("%s: got %v and the log %q", value, err, &said)
+			}
 		}
 	}
 }

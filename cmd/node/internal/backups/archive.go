@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"filippo.io/age"
@@ -67,6 +68,10 @@ func (a archive) identities() (all []age.Identity, first age.Recipient, err erro
 		case *age.HybridIdentity:
 			return all, identity.Recipient(), nil
 		}
+	}
+	if slices.ContainsFunc(lines, func(line text.Line) bool { return strings.HasPrefix(line.Text, "age1") }) {
+		return nil, nil, errors.New("backup-key-file: this is a recipient, the public half of a key. Nodes read each backup back to verify it, " +
+			"so they need the file of age-keygen, with AGE-SECRET-KEY-")
 	}
 	return nil, nil, errors.New("backup-key-file: want the output of age-keygen, with lines that begin with AGE-SECRET-KEY-")
 }

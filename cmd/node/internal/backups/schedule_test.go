@@ -371,3 +371,14 @@ func TestSettingsAreRefusedWithoutEcho(t *testing.T) {
 		wantError(t, err, "want at least 1")
 	}
 }
+
+func TestRecipientIsNoKey(t *testing.T) {
+	identity, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := Config{To: "/backup", Access: keyFile(t, identity.Recipient().String()), Every: time.Hour, Keep: 1}
+	if _, err := NewSchedule(c, quiet); err == nil || !strings.Contains(err.Error(), "this is a recipient") {
+		t.Errorf("got %v", err)
+	}
+}

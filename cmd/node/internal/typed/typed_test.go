@@ -69,6 +69,12 @@ func TestAddresses(t *testing.T) {
 	}
 }
 
+func TestURLInTypographicQuotes(t *testing.T) {
+	if _, err := ParseURL("“redis://h:1”"); !strings.Contains(fmt.Sprint(err), "typographic quotes") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestParseURL(t *testing.T) {
 	for value, want := range map[string]URL{
 		"h:1":                          {"h:1", false, "", "", -1},

@@ -40,6 +40,9 @@ var (
 // hexadecimal digits.
 func ParseURL(value string) (URL, error) {
 	u, rest := URL{DB: -1}, Clean(value)
+	if strings.IndexAny(rest, "“”„‘’‚«»") == 0 {
+		return URL{}, errors.New("the URL is in typographic quotes: remove them")
+	}
 	if m := schemePattern.FindStringSubmatch(rest); m != nil {
 		scheme := strings.ToLower(m[1])
 		u.TLS = scheme == "rediss" || scheme == "valkeys" || scheme == "tls"
