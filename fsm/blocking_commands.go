@@ -206,6 +206,9 @@ func awaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if w.waiting[id] != nil {
 		return Waiting, nil
 	}
+	if tx.isStale() {
+		return nil, ErrStale
+	}
 	if tx.full && cmd.Flags&DenyOOM != 0 {
 		return nil, errOOM
 	}

@@ -55,7 +55,8 @@ type Machine struct {
 
 	sessionEvicted Millis // see Memory
 
-	requestLimits requestLimits // from the settings
+	requestLimits requestLimits  // from the settings
+	migration     migrationRules // the same
 
 	expired, expiredFields uint64
 	reapsCut               uint64 // entries that reached reapBudget
@@ -243,6 +244,9 @@ func (m *Machine) applyOnce(tx *Tx, from *origin, seq uint64, request *Request) 
 		if tx.user = m.users.Load().Get(request.User); tx.user == nil {
 			tx.user = NewUser(request.User) // deleted since then: may do nothing
 		}
+	}
+	if reply == nil && tx.isStale() {
+		reply = m.refusesStale(request)
 	}
 	if tx.full = !tx.makeRoom(); tx.full && reply == nil {
 		reply = m.refuses(request)

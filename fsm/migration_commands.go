@@ -1,22 +1,95 @@
 package fsm
 
-import "strings"
+import (
+	"maps"
+	"slices"
+	"strings"
+)
 
-// MigrationSetting holds the record of a move from Redis. The keyspace knows only that it is a list of words, of which the first
-// names its owner.
+// MigrationSetting holds the record of a migration from Redis. The keyspace knows only that it is a list of words, of which the first
+// names its owner and the second its phase.
 const MigrationSetting = "move-state"
 
 // migrationCommands are what MIGRATION of package resp sends.
 var migrationCommands = []Command{
 	{Name: "FENCED", Arity: -3, Flags: Write | Internal | LongReply, Group: "server", Since: notInRedis,
-		Summary: "Runs a command unless the move has another owner.", Syntax: "owner command [argument ...]", Cost: "That of the command", Run: fencedCommand},
+		Summary: "Runs a command unless the migration has another owner.", Syntax: "owner command [argument ...]", Cost: "That of the command", Run: fencedCommand},
 	{Name: "GETMIGRATION", Arity: 1, Flags: ReadOnly | Internal, Group: "server", Since: notInRedis,
-		Summary: "Returns the record of the move.", Cost: "O(1)", Run: getMigrationCommand},
+		Summary: "Returns the record of the migration.", Cost: "O(1)", Run: getMigrationCommand},
+	{Name: "GETSCRIPTS", Arity: 1, Flags: ReadOnly | Internal | LongReply, Group: "server", Since: notInRedis, Version: Version4,
+		Summary: "Returns the sources of the cached scripts.", Cost: "O(N) where N is their size", Run: getScriptsCommand},
 	{Name: "SETMIGRATION", Arity: 3, Flags: Write | Internal, Group: "server", Since: notInRedis,
-		Summary: "Replaces the record of the move if it begins with some words, and returns it.", Syntax: "words record", Cost: "O(1)", Run: setMigrationCommand},
+		Summary: "Replaces the record of the migration if it begins with some words, and returns it.", Syntax: "words record", Cost: "O(1)", Run: setMigrationCommand},
 }
 
-var errFenced = NewError("FENCED", "the move has another owner")
+var errFenced = NewError("FENCED", "the migration has another owner")
+
+// ErrStale answers a request that has not run, because the keyspace is only a copy of the old Redis, or is about to become one.
+var ErrStale = NewError("ERR", "a migration has made the old Redis the truth, and this cluster a copy: "+
+	"use an agent with --migrate-from, and see holdfast migrate status")
+
+var staleReply, staleAbort = ErrorReply(ErrStale), Aborted(ErrorReply(ErrStale))
+
+// IsStale reports whether a reply is ErrStale, to a command or to a transaction.
+func IsStale(reply Reply) bool {
+	return string(reply) == string(staleReply) || string(reply) == string(staleAbort)
+}
+
+// StalePhases are those in which the keyspace takes only the writes of the migration's owner, from version 4 on.
+var StalePhases = []string{"copying", "copied", "holding", "holding-back", "returned"}
+
+// migrationRules follow from the phase of a migration.
+type migrationRules struct {
+	stale     bool // see StalePhases
+	returning bool // see noteEdit
+}
+
+func (s settings) migrationRules() migrationRules {
+	words := strings.Fields(s.migration())
+	if len(words) < 2 {
+		return migrationRules{}
+	}
+	return migrationRules{stale: slices.Contains(StalePhases, words[1]), returning: words[1] == "returning"}
+}
+
+func (tx *Tx) isStale() bool { return tx.m.migration.stale && tx.since(Version4) }
+
+// noteEdit adds a key to Changes during the way back, which has to copy even what clients that watch or cache the key do not hear of:
+// the state of consumer groups, and the deadlines that policies move.
+func (m *Machine) noteEdit(key []byte) {
+	if m.migration.returning && m.tracksChanges.Load() {
+		m.changes = append(m.changes, string(key))
+	}
+}
+
+// RunsOnCopy reports whether a command does no harm in a stale keyspace: it neither reads nor writes keys for a client.
+func (c *Command) RunsOnCopy() bool {
+	return c.Flags&Internal != 0 || c.Container == "SCRIPT" || c.Container == "POLICY" && c.Name != "SET"
+}
+
+// refusesStale returns the answer to a request that may not run in a stale keyspace, or nil.
+func (m *Machine) refusesStale(r *Request) Reply {
+	for _, call := range r.Calls {
+		if cmd, err := Lookup(call.Args); err != nil || cmd.RunsOnCopy() {
+			continue
+		}
+		if r.Multi {
+			return staleAbort
+		}
+		return staleReply
+	}
+	return nil
+}
+
+// dropWaiters makes all blocked clients ask again, so that none is served from a copy.
+func (tx *Tx) dropWaiters() {
+	m := tx.m
+	for _, x := range m.waiters.sorted() {
+		m.waiters.remove(x)
+		m.rollback.add(func() { m.waiters.add(x) })
+		m.servedNow = append(m.servedNow, ServedWaiter{x.id.origin, x.id.number, Dropped, m.steady(tx.now)})
+	}
+}
 
 func (s settings) migration() string {
 	if i, found := s.find(MigrationSetting); found {
@@ -34,9 +107,22 @@ func getMigrationCommand(tx *Tx, _ [][]byte) (Reply, error) {
 	return BulkString(tx.m.settings.migration()), nil
 }
 
+func getScriptsCommand(tx *Tx, _ [][]byte) (Reply, error) {
+	byHash := tx.m.scripts.byHash
+	var b Builder
+	b.Array(len(byHash))
+	for _, hash := range slices.Sorted(maps.Keys(byHash)) {
+		b.BulkString(byHash[hash].source)
+	}
+	return b.Reply(), nil
+}
+
 func setMigrationCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if beginsWith(tx.m.settings.migration(), args[1]) {
 		tx.set(MigrationSetting, string(args[2]))
+	}
+	if tx.isStale() {
+		tx.dropWaiters()
 	}
 	return getMigrationCommand(tx, nil)
 }

@@ -159,6 +159,9 @@ func beginsWithCount(group []Request) bool {
 
 // touch answers a touch of a key with the policy, or a PFCOUNT. It returns nil for any other command.
 func (tx *Tx) touch(cmd *Command, call Call) Reply {
+	if tx.isStale() { // the log refuses it
+		return nil
+	}
 	if cmd == nil || cmd.Touch == nil || !cmd.Accepts(len(call.Args)) ||
 		cmd.Flags&Write != 0 && tx.m.policies().find(touchPolicy, call.Args[cmd.Keys.First]) == nil {
 		return nil

@@ -136,6 +136,7 @@ func (m *Machine) adoptSession(db int, s slot) (work int) {
 		work = sessionWork + found.Work/scanShare
 	}
 	if Millis(deadline) != s.deadline && (s.deadline == 0 || s.deadline > m.clock) { // what has ended stays so
+		m.noteEdit(s.keyBytes())
 		d.setDeadline(s.hash, s.keyBytes(), Millis(deadline), m.epoch)
 	}
 	return work + sessionWork

@@ -295,6 +295,7 @@ func (tx *Tx) sessionUsed(k *sessionKey, use keyUse) {
 	}
 	deadline := Millis(k.rule.Deadline(&k.next, k.next.Asked, k.rule.IdleEnd(int64(tx.now))))
 	if deadline != k.now.deadline {
+		m.noteEdit(k.key)
 		d.setDeadline(k.hash, k.key, deadline, m.epoch)
 	}
 	if !k.indexed || k.next != k.old {

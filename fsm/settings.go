@@ -62,5 +62,6 @@ func (tx *Tx) set(name, value string) {
 func (m *Machine) applySettings() {
 	m.wantedEvents, m.memory, m.limits = m.settings.wantedEvents(), m.settings.memoryRules(), m.settings.encodingLimits()
 	m.requestLimits = m.settings.requestLimits()
+	m.migration = m.settings.migrationRules()
 	m.evictable = m.memory.eviction.first != noKeys && m.memory.limit > 0 && m.usedMemory() > m.memory.limit
 }

@@ -88,7 +88,10 @@ func edit[T value](tx *Tx, key []byte) (v T, ok bool, err error) {
 }
 
 // own returns the slot of an existing key whose object may be changed.
-func (tx *Tx) own(key []byte) *slot { return tx.m.dbs[tx.db].own(hashOf(key), key, tx.m.epoch) }
+func (tx *Tx) own(key []byte) *slot {
+	tx.m.noteEdit(key)
+	return tx.m.dbs[tx.db].own(hashOf(key), key, tx.m.epoch)
+}
 
 // getOrCreate is like edit, but creates the key with an empty value if it does not exist. If
 // the value stays empty, the caller must delete the key again.

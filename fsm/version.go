@@ -16,7 +16,8 @@ const (
 	Version3                    // the version is recorded in the state; directory identities; clock corrections; sessions; Stage
 
 	// Version4 has a share of the memory for staged transactions for each user, and marks, blocks and the history of sessions.
-	// Scripts are charged for large data, rare numbers and searches. Work and memory do not depend on a restore.
+	// Scripts are charged for large data, rare numbers and searches. Work and memory do not depend on a restore. A keyspace that
+	// a migration has made a copy refuses the commands of clients.
 	Version4
 
 	// LatestVersion is the highest version that this program can run.

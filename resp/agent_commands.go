@@ -35,7 +35,7 @@ var agentCommands = []localCommand{{
 		agentCommand("PUBLISH", 0, "Sends messages that every client gets once, however often an agent sends them.", agentPublish),
 		agentCommand("REPORT", 0, "Takes the named clients of an agent.", agentReport),
 		agentCommand("CLIENTS", 0, "Lists the named clients of all nodes and of other agents.", agentClients),
-		agentCommand("MIGRATION", 0, "Tells an agent how far a move from Redis has come.", agentMigration),
+		agentCommand("MIGRATION", 0, "Tells an agent how far a migration from Redis has come.", agentMigration),
 		agentCommand("END", 0, "Forgets an agent.", agentEnd),
 	},
 }}
@@ -182,6 +182,9 @@ func agentWrite(c *conn, message *wire.Decoder) ([]byte, error) {
 		first := len(rows)
 		for _, call := range request.Calls {
 			row, err := c.checkForAgent(call)
+			if err == nil {
+				err = c.checkSide(row, sent.Again)
+			}
 			if request.Stage.Number != 0 && fsm.Waits(call.Args) { // UNAWAIT needs no permission
 				err = errNotForAgents
 			}
@@ -261,9 +264,6 @@ func encodeReplies(replies []fsm.Reply) []byte {
 
 // checkForAgent checks a command line of an agent's client like dispatch.
 func (c *conn) checkForAgent(call fsm.Call) (*row, error) {
-	if c.server.settings.Load().migrating && c.movesFrom.Load() == nil {
-		return nil, errTakesNoPart
-	}
 	args := call.Args
 	if row := c.server.table.watchRow(args); row != nil { // it has the number of a client
 		return row, c.checkACL(row, append(args[:1:1], args[2:]...))
@@ -356,6 +356,9 @@ func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
 	var calls []fsm.Call
 	for i, call := range sent {
 		row, err := c.checkForAgent(call)
+		if err == nil {
+			err = c.checkSide(row, false)
+		}
 		if err == nil && (row.Writes(call.Args) || c.needsACLInKeyspace(row)) {
 			err = errNotForAgents
 		}
@@ -380,6 +383,7 @@ func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.refuseIfStale(replies)
 	c.countForAgent(rows[:len(replies)], calls[:len(replies)], replies, time.Since(start))
 	return encodeReplies(withRefusals(refusals, replies)), nil
 }

@@ -4,6 +4,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"holdfast/cluster/status"
 )
 
 // settings are the current values of parameters that clients can change: those from CONFIG
@@ -22,7 +24,7 @@ type settings struct {
 	pubsubBytes  int64 // bounds the hard limit in output
 
 	protectedMode bool
-	migrating     bool // a move from Redis is under way
+	migration     status.Migration
 
 	slowerThan       int64 // microseconds, for the slow log; negative: the log is off
 	slowLogMax       int64
@@ -71,7 +73,7 @@ func (s *Server) loadSettings() *settings {
 		pubsubBytes:  number(nodePubSubBytes, s.cfg.PubSubHardBytes),
 
 		protectedMode: yes("protected-mode", s.cfg.ProtectedMode),
-		migrating:     isMigrating(s.store),
+		migration:     migrationOf(s.store),
 
 		slowerThan:       number("slowlog-log-slower-than", 10000),
 		slowLogMax:       number("slowlog-max-len", 128),

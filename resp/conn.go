@@ -72,7 +72,7 @@ type conn struct {
 	agent         bool                   // since AGENT OPEN: one argument has the commands of several clients
 	pulse         *pulse                 // since AGENT PULSE, nil before
 	patience      patience               // at an agent
-	movesFrom     atomic.Pointer[string] // the source of an agent that takes part in a move; nil otherwise
+	migratesFrom  atomic.Pointer[string] // the source of an agent that takes part in a migration; nil otherwise
 	replconf      replconf               // options for SYNC and PSYNC
 	maintenance   maintenance
 	blocked       atomic.Pointer[blocked]

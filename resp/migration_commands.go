@@ -2,7 +2,6 @@ package resp
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -12,15 +11,18 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// migrationCommands are the nodes' part of a move from Redis: see docs/internals/agents.md.
+// migrationCommands are the nodes' part of a migration from Redis: see docs/internals/agents.md.
 var migrationCommands = []localCommand{{
 	Command: fsm.Command{Name: "MIGRATION", Arity: -2, Group: "server", Since: "Holdfast",
 		Summary: "Carries the internal protocol of holdfast migrate.", Cost: "Depends on subcommand."},
 	subs: []localCommand{
-		migrationCommand("AGENTS", 2, "", "Lists the agents of all nodes, each with the source that it moves from.", migrationAgents),
-		migrationCommand("FENCE", 3, "owner", "Makes this connection's writes fail once the move has another owner.", migrationFence),
-		migrationCommand("GET", 2, "", "Returns the record of the move.", migrationGet),
-		migrationCommand("SET", 4, "words record", "Replaces the record of the move if it begins with some words, and returns it.", migrationSet),
+		migrationCommand("AGENTS", 2, "", "Lists the agents of all nodes, each with the source that it migrates from.", migrationAgents),
+		migrationCommand("CHANGES", 2, "", "Returns the names of the keys that have changed since this connection last asked, or null for all.", migrationChanges),
+		migrationCommand("CLIENTS", 2, "", "Lists each agent of all nodes, and the clients that use keys without one.", migrationClients),
+		migrationCommand("FENCE", 3, "owner", "Makes this connection's writes fail once the migration has another owner.", migrationFence),
+		migrationCommand("GET", 2, "", "Returns the record of the migration.", migrationGet),
+		migrationCommand("SCRIPTS", 2, "", "Returns the sources of the cached scripts.", migrationScripts),
+		migrationCommand("SET", 4, "words record", "Replaces the record of the migration if it begins with some words, and returns it.", migrationSet),
 	},
 }}
 
@@ -39,14 +41,20 @@ func migrationCommand(name string, arity int, syntax, summary string, run handle
 
 var (
 	errMigrationAtAgent = fsm.NewError("ERR", "this is an agent: connect to a node")
-	errTakesNoPart      = fsm.NewError("ERR", "the cluster is moving in from Redis, and this agent takes no part: upgrade it, and start it with --move-from")
+	errTakesNoPart      = fsm.NewError("ERR", "the cluster is a copy in a migration from Redis, and this agent takes no part: upgrade it, and start it with --migrate-from")
+	errOutOfStep        = fsm.NewError("UNCERTAIN", "the migration has ended, and this agent has not learned of it yet")
+	errNoWayBack        = fsm.NewError("ERR", "the way back needs cluster version 4: see INFO raft")
 	errFenceBroken      = fsm.NewError("FENCED", "an earlier write of this connection may still run")
 )
 
 const maxMigrationBytes = 1024
 
-func migrationGet(c *conn, _ [][]byte) (fsm.Reply, error) {
-	replies, err := c.store.Read(c.ctx, []fsm.Call{{Args: [][]byte{[]byte("GETMIGRATION")}}}, c.server.cfg.GroupBytes)
+func migrationGet(c *conn, _ [][]byte) (fsm.Reply, error) { return c.readInternal("GETMIGRATION") }
+
+func migrationScripts(c *conn, _ [][]byte) (fsm.Reply, error) { return c.readInternal("GETSCRIPTS") }
+
+func (c *conn) readInternal(name string) (fsm.Reply, error) {
+	replies, err := c.store.Read(c.ctx, []fsm.Call{{Args: [][]byte{[]byte(name)}}}, c.server.cfg.GroupBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -55,11 +63,14 @@ func migrationGet(c *conn, _ [][]byte) (fsm.Reply, error) {
 
 func migrationSet(c *conn, args [][]byte) (fsm.Reply, error) {
 	if len(args[2]) > maxMigrationBytes || len(args[3]) > maxMigrationBytes {
-		return nil, fsm.NewError("ERR", "the record of a move is too long")
+		return nil, fsm.NewError("ERR", "the record of a migration is too long")
 	}
 	record, err := status.ParseMigration(string(args[3]))
 	if err != nil {
 		return nil, err
+	}
+	if record.IsWayBack() && c.store.Status().Version < fsm.Version4 {
+		return nil, errNoWayBack
 	}
 	return setMigration(c, string(args[2]), record)
 }
@@ -69,12 +80,13 @@ func setMigration(c *conn, condition string, record status.Migration) (fsm.Reply
 	return c.writeRequest(fsm.Request{Calls: []fsm.Call{{Args: [][]byte{[]byte("SETMIGRATION"), []byte(condition), []byte(record.String())}}}})
 }
 
-// agentMigration answers with the record of the move. If the message is the owner of a switch that still holds commands, it first
-// ends the switch. Any user may, because that is always safe.
+// agentMigration answers with the record of the migration. If the message is the owner of a hold, it first
+// gives the hold up. Any user may, because that is always safe.
 func agentMigration(c *conn, message *wire.Decoder) ([]byte, error) {
 	reply, err := migrationGet(c, nil)
-	if now, _ := status.ParseMigration(replyText(reply)); now.Phase == status.Holding && now.Owner == string(message.Buf) {
-		reply, err = setMigration(c, now.Condition(), now.EndHold(status.Copied, time.Now().UnixMilli()))
+	now, _ := status.ParseMigration(replyText(reply))
+	if next, holds := now.GiveUpHold(time.Now().UnixMilli()); holds && now.Owner == string(message.Buf) {
+		reply, err = setMigration(c, now.Condition(), next)
 	}
 	if reply.IsError() {
 		code, text, _ := strings.Cut(strings.TrimSpace(string(reply[1:])), " ")
@@ -88,7 +100,7 @@ func migrationFence(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// fencedStore has the keyspace check the owner of the move at each write, so that a late copy cannot overwrite a newer value.
+// fencedStore has the keyspace check the owner of the migration at each write, so that a late copy cannot overwrite a newer value.
 type fencedStore struct {
 	Store
 	owner  []byte
@@ -113,42 +125,38 @@ func (f *fencedStore) Write(ctx context.Context, group []fsm.Request, limit int)
 	return replies, err
 }
 
-// migrationAgents answers with a line for each agent: its source or "-", its host, and its name if it has one.
-func migrationAgents(c *conn, _ [][]byte) (fsm.Reply, error) {
-	var lines []string
-	for _, answer := range c.server.node.Broadcast(c.ctx, encodeQuestion(askAgents)) {
-		lines = slices.AppendSeq(lines, strings.Lines(string(answer)))
-	}
-	slices.Sort(lines)
-	return fsm.BulkString(strings.Join(slices.Compact(lines), "")), nil
-}
-
-func answerAgents(s *Server) []byte {
-	var lines []string
-	for _, c := range s.openClients() {
-		if info := c.currentInfo(); info.agent {
-			source := "-"
-			if from := c.movesFrom.Load(); from != nil {
-				source = *from
-			}
-			lines = append(lines, fmt.Sprintf("%s %s %.100s\n", source, c.clientHost(), info.name))
-		}
-	}
-	slices.Sort(lines)
-	return []byte(strings.Join(slices.Compact(lines), ""))
-}
-
-// noteSource takes the message of AGENT OPEN, in which an agent that takes part in a move names its source.
-func noteSource(c *conn, message []byte) {
-	if source := string(message); source != "" && len(source) <= maxMigrationBytes && !strings.ContainsFunc(source, func(r rune) bool { return r <= ' ' || r > '~' }) {
-		c.movesFrom.Store(&source)
-	}
-}
-
-func isMigrating(store Store) bool {
+func migrationOf(store Store) status.Migration {
 	text, _ := store.Setting(fsm.MigrationSetting)
 	record, _ := status.ParseMigration(text)
-	return record.UnderWay()
+	return record
+}
+
+// checkSide refuses the command of an agent that takes no part in a migration, or in one that is over. In the other phases the
+// keyspace decides, because only it knows whether a resent request has run.
+func (c *conn) checkSide(row *row, resent bool) error {
+	known := c.server.settings.Load().migration
+	switch {
+	case c.migratesFrom.Load() == nil && known.Truth() == status.Source:
+		return errTakesNoPart
+	case c.migratesFrom.Load() == nil || known.Truth() != "" || row.run != nil || row.RunsOnCopy(): // WATCH and UNAWAIT have local rows
+		return nil
+	case migrationOf(c.store).Truth() != "":
+		return nil
+	case resent:
+		return errOutOfStep
+	}
+	return fsm.ErrStale
+}
+
+// refuseIfStale replaces what was just read for an agent of a migration if the source may have newer values. The record is at least as
+// new as the keys were.
+func (c *conn) refuseIfStale(replies []fsm.Reply) {
+	if c.migratesFrom.Load() == nil || migrationOf(c.store).Serves() {
+		return
+	}
+	for i := range replies {
+		replies[i] = errorReply(fsm.ErrStale)
+	}
 }
 
 type protocolKey struct{}

@@ -1,9 +1,13 @@
 package resp
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"holdfast/cluster/status"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
 )
@@ -19,7 +23,7 @@ func TestMigrationFencesFormerOwners(t *testing.T) {
 	_, address := serve(t, DefaultConfig(), newMemoryStore())
 	c, copier := dial(t, address), dial(t, address)
 	c.want("$0\r\n\r\n", "MIGRATION", "GET")
-	c.want("-ERR malformed record of a move: \"a b\"\r\n", "MIGRATION", "SET", "", "a b")
+	c.want("-ERR malformed record of a migration: \"a b\"\r\n", "MIGRATION", "SET", "", "a b")
 	c.wantRecord("a copying", "", "a copying")
 	for _, condition := range []string{"", "b copying", "a copy", "a copied"} {
 		c.wantRecord("a copying", condition, "b copied")
@@ -27,7 +31,7 @@ func TestMigrationFencesFormerOwners(t *testing.T) {
 	copier.want("+OK\r\n", "MIGRATION", "FENCE", "a")
 	copier.want("+OK\r\n", "SET", "k", "1")
 	c.wantRecord("ab copied", "a copying", "ab copied")
-	const fenced = "-FENCED the move has another owner\r\n"
+	const fenced = "-FENCED the migration has another owner\r\n"
 	copier.want(fenced, "SET", "k", "2")
 	copier.want("+OK\r\n", "MULTI")
 	copier.want("+QUEUED\r\n", "DEL", "k")
@@ -49,8 +53,58 @@ func TestAgentsDuringMigration(t *testing.T) {
 		}
 	}
 	c.want(string(fsm.BulkString("- 127.0.0.1 \nredis://old:6379 127.0.0.1 \n")), "MIGRATION", "AGENTS")
+	if got := inside.read("EXISTS k"); !strings.Contains(got, "this cluster a copy") {
+		t.Errorf("an agent that believes in a switch reads %q", got)
+	}
 	c.wantRecord("b switched", "a+ copied", "b switched")
 	if got := outside.read("EXISTS k"); got != ":0" {
 		t.Errorf("after the switch: %q", got)
 	}
+	c.wantRecord("b aborted", "b switched", "b aborted")
+	if got := inside.write(fsm.Request{Calls: callsOfLines("SET k v")}); !strings.Contains(got, "this cluster a copy") {
+		t.Errorf("an agent that has missed the way back and the abort writes: %q", got)
+	}
+}
+
+// The keyspace has a list of its own, since it must not know package status.
+func TestStalePhases(t *testing.T) {
+	for _, phase := range []status.Phase{status.Copying, status.Copied, status.Holding, status.Switched, status.Aborted,
+		status.Returning, status.HoldingBack, status.Returned} {
+		record := status.Migration{Owner: "a", Phase: phase, ID: "id", Source: "redis://old:6379"}
+		if phase == status.HoldingBack {
+			record.Hold = time.Second
+		}
+		if got, err := status.ParseMigration(record.String()); got != record || err != nil {
+			t.Errorf("%v becomes %v, %v", record, got, err)
+		}
+		if got, want := slices.Contains(fsm.StalePhases, string(phase)), record.Truth() != "" && !record.Serves(); got != want {
+			t.Errorf("%s: stale is %v, want %v", phase, got, want)
+		}
+	}
+}
+
+func TestChangedKeys(t *testing.T) {
+	var k changedKeys
+	first, second := &conn{ctx: t.Context()}, &conn{ctx: t.Context()}
+	want := func(c *conn, want string) {
+		t.Helper()
+		got := "all"
+		if names := k.take(c); names != nil {
+			got = strings.Join(slices.Sorted(maps.Keys(names)), " ")
+		}
+		if got != want {
+			t.Errorf("got %.20q, want %q", got, want)
+		}
+	}
+	want(first, "all")
+	k.add([]string{"b", "a", "b"}, false)
+	want(first, "a b")
+	want(first, "")
+	k.add(nil, true)
+	want(first, "all")
+	k.add([]string{strings.Repeat("x", maxChangedBytes)}, false)
+	want(first, "all")
+	k.add([]string{"a"}, false)
+	want(second, "all")
+	want(first, "all")
 }

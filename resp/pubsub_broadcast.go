@@ -19,7 +19,7 @@ const (
 	askPolicy                       // kind of policy -> something if the node follows such policies
 	askPlacement                    // term, nodes -> id, whether the node takes clients: see placement.go
 	askClients                      // -> named clients: see client_remote.go
-	askAgents                       // -> agents: see migrationAgents
+	askAgents                       // nothing, or "all" -> agents: see migrationAgents and migrationClients
 )
 
 // encodeQuestion returns a message for Store.Broadcast.
@@ -66,7 +66,7 @@ func (s *Server) Receive(m []byte, at status.Position) (answer []byte) {
 	case question == askClients:
 		return s.answerClients()
 	case question == askAgents:
-		return answerAgents(s)
+		return answerAgents(s, len(fields) > 0)
 	case len(fields) == 0 || len(fields[0]) != 1 || fields[0][0] > byte(toShard):
 		return nil // the first field of the other questions is a kind of subscription
 	case question == askChannels && len(fields) == 2:

@@ -42,6 +42,7 @@ type Server struct {
 	monitors     monitors
 	tracking     tracking
 	entryWaiters entryWaiters
+	changedKeys  changedKeys
 	kept         userQuota
 	largeQueued  userQuota // see reserveLarge
 	placement    placement

@@ -152,6 +152,7 @@ func (t *tracking) tell(key string, index uint64) {
 func (s *Server) Changed(index uint64, keys []string, all bool) {
 	if s.node != nil {
 		s.tellAgents(keys, all)
+		s.changedKeys.add(keys, all)
 	}
 	s.entryWaiters.changed(keys, all)
 	t := &s.tracking
@@ -243,7 +244,9 @@ func (s *Server) stopChanges() {
 	defer s.hub.mu.RUnlock()
 	s.entryWaiters.mu.Lock()
 	defer s.entryWaiters.mu.Unlock()
-	if len(s.hub.changes) == 0 && !s.tracking.on.Load() && len(s.entryWaiters.byKey) == 0 {
+	s.changedKeys.mu.Lock()
+	defer s.changedKeys.mu.Unlock()
+	if len(s.hub.changes) == 0 && !s.tracking.on.Load() && len(s.entryWaiters.byKey) == 0 && s.changedKeys.reader == nil {
 		s.node.TrackChanges(false)
 	}
 }

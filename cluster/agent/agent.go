@@ -47,7 +47,7 @@ type Config struct {
 	Password func() (string, error)           // read for each connection, since it can change; "" if the nodes need none
 	TLS      func(address string) *tls.Config // nil without TLS
 	Name     string                           // of the connections, in CLIENT LIST
-	Source   string                           // of the move that the agent takes part in, without credentials; "" if none
+	Source   string                           // of the migration that the agent takes part in, as for AGENT OPEN; "" if none
 	Timeout  time.Duration                    // how long a command waits for its outcome
 	MaxBytes int64                            // of requests that wait
 	MaxConns int                              // to the node in use, besides the one that watches it; 0 means no limit

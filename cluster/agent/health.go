@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"holdfast/cluster/status"
 )
 
 // Health is what probes and monitoring see of an agent.
@@ -34,6 +36,8 @@ func (a *Agent) Health() Health {
 		h.Err = errors.New("the agent's node knows no leader")
 	case s.current.starves():
 		h.Err = errors.New("the agent's node admits no connections; it may have reached maxclients")
+	case a.config.Source == "" && a.limits.Load().settings[status.TruthSetting] == string(status.Source):
+		h.Err = errors.New("the cluster is a copy in a migration from Redis, and the agent lacks --migrate-from")
 	case stuck != nil:
 		h.Err = fmt.Errorf("the agent's writes fail: %w", *stuck)
 	}
