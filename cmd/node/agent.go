@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -19,7 +20,7 @@ import (
 	"holdfast/cluster/agent"
 	"holdfast/cluster/socket"
 	"holdfast/cmd/node/internal/certs"
-	"holdfast/cmd/node/internal/move"
+	"holdfast/cmd/node/internal/migrate"
 	"holdfast/cmd/node/internal/proc"
 	"holdfast/cmd/node/internal/typed"
 	"holdfast/cmd/node/internal/web"
@@ -42,7 +43,7 @@ type agentCommand struct {
 	TLS          bool   `name:"tls" help:"Connect to the nodes with TLS."`
 	clientTLS
 
-	MoveFrom string `help:"An old Redis that gets all commands until holdfast migrate switch; rediss:// for TLS. Prefer the variable if it has a password." placeholder:"redis://[USER:PASSWORD@]HOST:PORT"`
+	MigrateFrom string `aliases:"move-from" help:"An old Redis that gets all commands until holdfast migrate switch, named as for holdfast migrate --from. Prefer the variable if it has a password." placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
 	sourceTLS
 
 	ProtectedMode string        `help:"Refuse non-loopback clients, which would otherwise get the rights of --user without a password: yes or no." enum:"yes,no" default:"yes"`
@@ -77,12 +78,12 @@ func (a *agentCommand) Run() error {
 	if err != nil {
 		return wrongSetting{err}
 	}
-	relayConfig := move.RelayConfig{Timeout: a.CommitTimeout, Log: log}
-	if a.MoveFrom != "" {
-		if relayConfig.Source, relayConfig.TLS, err = a.parseSource("--move-from", a.MoveFrom); err != nil {
+	relayConfig := migrate.RelayConfig{Process: rand.Text(), Timeout: a.CommitTimeout, Log: log}
+	if a.MigrateFrom != "" {
+		if relayConfig.Source, err = a.parseSource("--migrate-from", a.MigrateFrom); err != nil {
 			return wrongSetting{err}
 		}
-		upstreamConfig.Source = relayConfig.Source.String()
+		upstreamConfig.Source = relayConfig.AgentName()
 	}
 	files, err := proc.AgentDescriptors()
 	if err != nil {
@@ -114,9 +115,9 @@ func (a *agentCommand) Run() error {
 		return err
 	}
 	health := nodes.Health
-	if a.MoveFrom != "" {
+	if a.MigrateFrom != "" {
 		relayConfig.Cluster, relayConfig.Server = sidecar.Upstream(nodes.User), listener.Server
-		relay := move.NewRelay(relayConfig)
+		relay := migrate.NewRelay(relayConfig)
 		defer relay.Close()
 		listener.Relay = relay
 		health = func() agent.Health {

@@ -34,19 +34,20 @@ can be repeated after a failure or to pick up newer keys. --dry-run shows what w
     holdfast import redis rediss://default:password@old:6380 --match 'sess:*' --mirror --verify
 
 To keep passwords out of the command line, use the variables HOLDFAST_TO and HOLDFAST_FROM.
-The exit status is 0 if only expired and existing keys were skipped.`
+The exit status is 0 if only expired keys, existing keys and ended sessions were skipped.`
 }
 
 // importFlags are the flags that all sources have.
 type importFlags struct {
 	To []string `help:"Any node of the cluster; rediss:// for TLS. Repeat the flag to add nodes to fail over to. Default: ${default}." sep:"none" default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
 	clientTLS
-	Prefix  string        `env:"-" help:"Prefix added to every key." default:"${prefix}"`
-	DB      int           `env:"-" name:"db" help:"Target database. Default: the one in --to, otherwise the one in the source." default:"-1" placeholder:"N"`
-	Replace bool          `env:"-" help:"Overwrite existing keys."`
-	DryRun  bool          `env:"-" help:"Read the source and check which keys exist, but write nothing."`
-	Batch   int           `env:"-" help:"Number of keys per pipeline." default:"512"`
-	Timeout time.Duration `env:"-" aliases:"patience" help:"Give up when a server has been unavailable for this long." default:"1m"`
+	Prefix     string        `env:"-" help:"Prefix added to every key." default:"${prefix}"`
+	DB         int           `env:"-" name:"db" help:"Target database. Default: the one in --to, otherwise the one in the source." default:"-1" placeholder:"N"`
+	Replace    bool          `env:"-" help:"Overwrite existing keys."`
+	AllowStale bool          `env:"-" help:"Read a source although a migration has made the other side the truth."`
+	DryRun     bool          `env:"-" help:"Read the source and check which keys exist, but write nothing."`
+	Batch      int           `env:"-" help:"Number of keys per pipeline." default:"512"`
+	Timeout    time.Duration `env:"-" aliases:"patience" help:"Give up when a server has been unavailable for this long." default:"1m"`
 }
 
 // run copies a source, shows its progress on a terminal, and prints a summary.
@@ -60,7 +61,7 @@ func (f *importFlags) run(source transfer.Source) error {
 		return err
 	}
 	options := transfer.Options{
-		To: f.To, TLS: secure, Prefix: f.Prefix, DB: f.DB, Replace: f.Replace, DryRun: f.DryRun,
+		To: f.To, TLS: secure, Prefix: f.Prefix, DB: f.DB, Replace: f.Replace, DryRun: f.DryRun, AllowStale: f.AllowStale,
 		BatchKeys: f.Batch, BatchBytes: 1 << 20, Patience: f.Timeout, Messages: os.Stderr,
 	}
 	finish := func() error { return nil }
@@ -149,7 +150,7 @@ func (i *importMongoDump) Run() error {
 type importRDB struct {
 	importFlags
 	File        string `arg:"" type:"path" help:"RDB file, AOF or appendonlydir; gzipped or not; - for standard input."`
-	SkipUnknown bool   `env:"-" help:"Skip module values, which Holdfast does not support, instead of refusing the file."`
+	SkipUnknown bool   `env:"-" help:"Skip module values and values above proto-max-bulk-len, which cannot arrive, instead of refusing the file."`
 }
 
 func (i *importRDB) Run() error {

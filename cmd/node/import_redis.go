@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +14,7 @@ import (
 	"github.com/mattn/go-isatty"
 
 	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/cmd/node/internal/migrate"
 	"holdfast/cmd/node/internal/typed"
 	"holdfast/cmd/node/transfer"
 )
@@ -28,6 +28,8 @@ type importRedis struct {
 	Rate   int    `env:"-" help:"Most keys per second. Default: no limit." placeholder:"N"`
 	Verify bool   `env:"-" help:"Compare both sides and name what differs: instead of copying, or after it with --replace or --mirror."`
 	Mirror bool   `env:"-" help:"Like --replace, and remove the keys within --prefix, --match and the database that the source lacks."`
+
+	SkipUnknown bool `env:"-" help:"Copy the other keys although some are of types that Holdfast does not support."`
 }
 
 func (i *importRedis) Run() error {
@@ -36,11 +38,7 @@ func (i *importRedis) Run() error {
 		return err
 	}
 	r := liveImport{importRedis: i, out: os.Stdout, messages: os.Stderr, terminal: isatty.IsTerminal(os.Stderr.Fd())}
-	err = r.run(context.Background(), options, db)
-	if errors.As(err, new(x509.UnknownAuthorityError)) {
-		err = fmt.Errorf("%w (--source-tls-ca verifies the source, --tls-ca the target)", err)
-	}
-	return err
+	return explainCertificate(r.run(context.Background(), options, db))
 }
 
 // options also returns the databases that the command line names, or -1.
@@ -53,15 +51,13 @@ func (i *importRedis) options() (o keycopy.Options, db keycopy.DB, err error) {
 		return o, db, fmt.Errorf("batch %d: want at least 1", i.Batch)
 	case i.Rate < 0:
 		return o, db, fmt.Errorf("rate %d: want keys per second, or 0 for no limit", i.Rate)
-	case (i.SourceTLSCert == "") != (i.SourceTLSKey == ""):
-		return o, db, errors.New("--source-tls-cert and --source-tls-key belong together")
 	}
 	source, err := typed.ParseURL(from)
 	if err != nil {
 		return o, db, fmt.Errorf("the source is no URL: %w", err)
 	}
 	o = keycopy.Options{Match: i.Match, Prefix: i.Prefix, Replace: i.Replace || i.Mirror, DryRun: i.DryRun, DistrustEmpty: true,
-		Batch: i.Batch, Rate: i.Rate, Patience: i.Timeout}
+		Batch: i.Batch, Rate: i.Rate, Patience: i.Timeout, Skip: migrate.IsOwnKey}
 	o.Source.URLs, db.From = []typed.URL{source}, source.DB
 	if o.Target.URLs, db.To, err = transfer.ParseTargets(i.To, i.DB); err != nil {
 		return o, db, err
@@ -69,7 +65,7 @@ func (i *importRedis) options() (o keycopy.Options, db keycopy.DB, err error) {
 	if o.Target.TLS, err = i.config(i.To...); err != nil {
 		return o, db, err
 	}
-	o.Source.TLS, err = clientTLS{i.SourceTLSCA, i.SourceTLSCert, i.SourceTLSKey}.config(from)
+	o.Source.TLS, err = i.sourceConfig(source.TLS)
 	return o, db, err
 }
 
@@ -80,6 +76,7 @@ type liveImport struct {
 	terminal      bool
 
 	copier    *keycopy.Copier
+	wentBack  bool // which has compared both sides
 	databases []keycopy.DB
 	total     int64 // keys in them at the source; -1 if the pattern leaves that open
 
@@ -98,11 +95,60 @@ func (r *liveImport) run(ctx context.Context, o keycopy.Options, named keycopy.D
 		return err
 	}
 	if o.Replace || !r.Verify {
-		if err := r.copy(ctx); err != nil || !r.Verify {
+		if err := r.write(ctx, o, named); err != nil || !r.Verify || r.wentBack {
 			return err
 		}
 	}
 	return r.verify(ctx)
+}
+
+// write copies, unless that would fail halfway or lead from the stale side of a migration. A mirror of a whole cluster onto the Redis
+// that it has switched from is the way back, and so has to be recorded.
+func (r *liveImport) write(ctx context.Context, o keycopy.Options, named keycopy.DB) error {
+	check := migrate.Import{Source: o.Source, Target: o.Target, AllowStale: r.AllowStale, Patience: r.Timeout}
+	for _, db := range r.databases {
+		if err := r.copier.CheckDatabase(ctx, db.To); err != nil {
+			return err
+		}
+		check.Databases = append(check.Databases, db.From)
+	}
+	if err := r.checkTypes(ctx); err != nil {
+		return err
+	}
+	if r.DryRun {
+		return r.copy(ctx)
+	}
+	old, err := check.Check(ctx)
+	if err != nil {
+		return err
+	}
+	isWhole := func(db int) bool { return db < 0 || db == old.URL.DB }
+	if old == nil || !r.Mirror || r.Match+r.Prefix != "" || !isWhole(named.From) || !isWhole(named.To) {
+		return r.copy(ctx)
+	}
+	r.say("note: this is the way back of a migration, so it runs as holdfast migrate back --force")
+	back := migrate.Migrator{Source: *old, Cluster: o.Source, Out: r.out, Options: migrate.Options{Rate: r.Rate, Hold: time.Minute, Force: true}}
+	switch err := back.Back(ctx); {
+	case err == nil:
+		r.wentBack = true
+		return nil
+	case !errors.Is(err, migrate.ErrTooOld):
+		return fmt.Errorf("%w (for its flags, run holdfast migrate back itself)", err)
+	}
+	r.say("note: the cluster's version is too old for that, so the migration's record stays at switched")
+	return r.copy(ctx)
+}
+
+func (r *liveImport) checkTypes(ctx context.Context) error {
+	if r.SkipUnknown || !r.copier.MayHaveForeignTypes() {
+		return nil
+	}
+	r.counts = map[keycopy.Outcome]int{}
+	err := r.phase(ctx, -1, r.copier.Survey)
+	if failed := r.counts[keycopy.Failed]; err == nil && failed > 0 {
+		return fmt.Errorf("%d keys cannot be copied; nothing was written, and --skip-unknown copies the others", failed)
+	}
+	return err
 }
 
 func (r *liveImport) chooseDatabases(ctx context.Context, named keycopy.DB) error {
@@ -164,7 +210,8 @@ func (r *liveImport) copy(ctx context.Context) error {
 		err = r.copier.CopyFunctions(ctx)
 	}
 	s := transfer.Summary{Taken: r.counts[keycopy.Copied], Skipped: map[string]int{
-		"there already": r.counts[keycopy.Present], "expired or deleted meanwhile": r.counts[keycopy.Gone], "failed": r.counts[keycopy.Failed]}}
+		"there already": r.counts[keycopy.Present], "expired or deleted meanwhile": r.counts[keycopy.Gone],
+		transfer.Fenced: r.counts[keycopy.Fenced], "failed": r.counts[keycopy.Failed]}}
 	maps.DeleteFunc(s.Skipped, func(_ string, n int) bool { return n == 0 })
 	if err != nil && s.Read() == 0 {
 		return err

@@ -9,7 +9,7 @@
 //	pre_stop.go the same as a pod's preStop hook (see package statefulset)
 //	member.go   lists and removes members, and transfers leadership
 //	import.go   imports keys from another store (see package transfer)
-//	migrate.go  drives a move from Redis (see package move)
+//	migrate.go  drives a migration from Redis (see package migrate)
 //	backup.go   writes an RDB file
 //	sessions.go finds the web framework whose sessions a store holds
 //	recover.go  rebuilds a cluster from a surviving node
@@ -64,7 +64,7 @@ type commands struct {
 	PreStop  preStopCommand  `cmd:"" help:"Keep a deleted Kubernetes pod running until its node may stop."`
 	Member   memberCommand   `cmd:"" help:"List or remove members, or transfer leadership."`
 	Import   importCommand   `cmd:"" help:"Import keys from another store into a cluster."`
-	Migrate  migrateCommand  `cmd:"" help:"Move an application from Redis to the cluster without downtime."`
+	Migrate  migrateCommand  `cmd:"" help:"Migrate an application from Redis to the cluster, or back, without downtime."`
 	Backup   backupCommand   `cmd:"" help:"Write a consistent snapshot to an RDB file."`
 	Sessions sessionsCommand `cmd:"" help:"Find the session preset that fits a store's keys, or revoke a user's sessions."`
 	Recover  recoverCommand  `cmd:"" help:"Rebuild a cluster from a surviving node after the quorum is lost for good."`

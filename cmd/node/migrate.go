@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"os"
@@ -10,136 +9,174 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/cmd/node/internal/keycopy"
-	"holdfast/cmd/node/internal/move"
+	"holdfast/cmd/node/internal/migrate"
 	"holdfast/cmd/node/internal/typed"
 )
 
-// migrateCommand drives a move from Redis without downtime: see package move.
+// migrateCommand drives a migration from Redis without downtime: see package migrate.
 type migrateCommand struct {
-	Start  migrateStart  `cmd:"" help:"Copy the source into the empty cluster, while agents mark what they write."`
-	Status migrateStatus `cmd:"" help:"Print the phase of the move, and the agents."`
+	Check  migrateCheck  `cmd:"" help:"Report what would stop a migration, and its cure. Run it before anything is deployed; it changes nothing."`
+	Start  migrateStart  `cmd:"" help:"Check, and copy the source into the empty cluster, while agents mark what they write."`
+	Status migrateStatus `cmd:"" help:"Print the phase, the side that is the truth, and the agents. With --from, also look for lost data and forgotten writers."`
 	Switch migrateSwitch `cmd:"" help:"Hold commands for a moment, copy the rest, and change all agents over to the cluster."`
-	Abort  migrateAbort  `cmd:"" help:"Before the switch: delete the copy, and leave the source as it was."`
+	Back   migrateBack   `cmd:"" help:"After the switch: copy the cluster to the source, hold commands for a moment, and change all agents back."`
+	Abort  migrateAbort  `cmd:"" help:"While the source is the truth: delete the copy, and leave the source as it was."`
 }
 
 func (migrateCommand) Help() string {
-	return `First redeploy each instance of the application with an agent that relays to the old Redis:
+	return `First see whether anything stands in the way:
 
-    holdfast agent --nodes a,b,c --move-from redis://old:6379
+    holdfast migrate check --from redis://old:6379 --to redis://a:6379
 
-Then:
+Then redeploy each instance of the application with an agent that relays to the old Redis:
+
+    holdfast agent --nodes a,b,c --migrate-from redis://old:6379
+
+Then copy and switch:
 
     holdfast migrate start  --from redis://old:6379 --to redis://a:6379
     holdfast migrate switch --from redis://old:6379 --to redis://a:6379
 
-Each subcommand may be interrupted and repeated. To keep passwords out of the command line, use the
-variables HOLDFAST_FROM and HOLDFAST_TO.`
+--from always names the old Redis and --to the cluster, also for the way back. Each subcommand may be
+interrupted and repeated. To keep passwords out of the command line, use the variables HOLDFAST_FROM
+and HOLDFAST_TO.`
 }
 
-// sourceTLS are the flags for connections to the Redis that an application moves from.
-type sourceTLS struct {
-	SourceTLSCA   string `name:"source-tls-ca" help:"CA bundle for verifying a rediss:// source. Default: the system's." placeholder:"FILE"`
-	SourceTLSCert string `name:"source-tls-cert" help:"Client certificate to present to the source." placeholder:"FILE"`
-	SourceTLSKey  string `name:"source-tls-key" help:"Private key of --source-tls-cert." placeholder:"FILE"`
-}
-
-func (s sourceTLS) parseSource(flag, url string) (typed.URL, *tls.Config, error) {
-	source, err := typed.ParseURL(url)
-	switch {
-	case err != nil:
-		return source, nil, fmt.Errorf("%s: %w", flag, err)
-	case source.DB > 0:
-		return source, nil, fmt.Errorf("%s: name no database: a move takes all of them, under the same numbers", flag)
-	case (s.SourceTLSCert == "") != (s.SourceTLSKey == ""):
-		return source, nil, errors.New("--source-tls-cert and --source-tls-key belong together")
-	}
-	source.DB = -1
-	secure, err := clientTLS{s.SourceTLSCA, s.SourceTLSCert, s.SourceTLSKey}.config(url)
-	return source, secure, err
-}
-
-// clusterFlags name the cluster that is moved into.
-type clusterFlags struct {
+// migrateFlags name both ends of a migration.
+type migrateFlags struct {
+	From string `help:"The old Redis, as the agents' --migrate-from names it: rediss:// for TLS, redis+sentinel://HOST,HOST/NAME under Sentinel. With DB, only that database." placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
+	sourceTLS
 	To []string `help:"Any node of the cluster; rediss:// for TLS. Repeat the flag to add nodes to fail over to. Default: ${default}." sep:"none" default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT"`
 	clientTLS
 }
 
-type migrateStatus struct{ clusterFlags }
+// subcommand is a method of migrate.Migrator.
+type subcommand func(*migrate.Migrator, context.Context) error
 
-func (s *migrateStatus) Run() error { return s.drive(&move.Mover{}, (*move.Mover).Status) }
-
-// drive connects a mover to the cluster, and runs one of its methods until a signal comes.
-func (s *clusterFlags) drive(m *move.Mover, method func(*move.Mover, context.Context) error) (err error) {
-	for _, url := range s.To {
-		node, err := typed.ParseURL(url)
-		if err != nil {
-			return fmt.Errorf("--to: %w", err)
-		}
-		m.Cluster.URLs = append(m.Cluster.URLs, node)
+// drive runs a subcommand that needs the source.
+func (f *migrateFlags) drive(name string, method subcommand, o migrate.Options) error {
+	if f.From == "" {
+		return errors.New("no source: give --from, or set HOLDFAST_FROM")
 	}
-	if m.Cluster.TLS, err = s.config(s.To...); err != nil {
+	return f.driveCluster(name, method, o)
+}
+
+// driveCluster runs a subcommand until a signal comes.
+func (f *migrateFlags) driveCluster(name string, method subcommand, o migrate.Options) error {
+	if o.Rate < 0 {
+		return fmt.Errorf("rate %d: want keys per second, or 0 for no limit", o.Rate)
+	}
+	m, err := f.migrator(o)
+	if err != nil {
 		return err
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process
-	m.Out = os.Stdout
-	return method(m, ctx)
+	err = method(m, ctx)
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("interrupted, and nothing is lost: run holdfast migrate %s again", name)
+	}
+	return explainCertificate(err)
 }
 
-// moveFlags name both ends of a move.
-type moveFlags struct {
-	From string `help:"The old Redis, as the agents' --move-from names it; rediss:// for TLS." placeholder:"redis://[USER:PASSWORD@]HOST:PORT"`
-	sourceTLS
-	clusterFlags
+func (f *migrateFlags) migrator(o migrate.Options) (m *migrate.Migrator, err error) {
+	m = &migrate.Migrator{Options: o, Out: os.Stdout}
+	if f.From != "" {
+		if m.Source, err = f.parseSource("--from", f.From); err != nil {
+			return nil, err
+		}
+	}
+	for _, url := range f.To {
+		node, err := typed.ParseURL(url)
+		if err != nil {
+			return nil, fmt.Errorf("--to: %w", err)
+		}
+		if node.DB > 0 && f.From != "" && node.DB != m.Source.URL.DB {
+			return nil, fmt.Errorf("--to names database %d, but keys keep the number of their database: only --from chooses one", node.DB)
+		}
+		m.Cluster.URLs = append(m.Cluster.URLs, node)
+	}
+	m.Cluster.TLS, err = f.config(f.To...)
+	return m, err
 }
 
-type migrateAbort struct{ moveFlags }
+type migrateCheck struct{ migrateFlags }
+
+func (c *migrateCheck) Run() error {
+	return c.drive("check", (*migrate.Migrator).Check, migrate.Options{})
+}
+
+type migrateStatus struct{ migrateFlags }
+
+func (s *migrateStatus) Run() error {
+	return s.driveCluster("status", (*migrate.Migrator).Status, migrate.Options{})
+}
+
+// discardFlag overrides the refusal to delete what may be the only copy.
+type discardFlag struct {
+	Discard bool `env:"-" help:"Delete or overwrite keys although they may be the only copy. The refusal without this flag names them."`
+}
+
+type migrateAbort struct {
+	migrateFlags
+	discardFlag
+}
 
 func (a *migrateAbort) Run() error {
-	if a.From == "" { // the source may be gone
-		return a.drive(&move.Mover{}, (*move.Mover).Abort)
-	}
-	return a.driveFrom(0, (*move.Mover).Abort)
-}
-
-func (a *moveFlags) driveFrom(rate int, method func(*move.Mover, context.Context) error) error {
-	switch {
-	case a.From == "":
-		return errors.New("no source: give --from, or set HOLDFAST_FROM")
-	case rate < 0:
-		return fmt.Errorf("rate %d: want keys per second, or 0 for no limit", rate)
-	}
-	source, secure, err := a.parseSource("--from", a.From)
-	if err != nil {
-		return err
-	}
-	return a.drive(&move.Mover{Source: keycopy.Server{URLs: []typed.URL{source}, TLS: secure}, Rate: rate}, method)
+	return a.driveCluster("abort", (*migrate.Migrator).Abort, migrate.Options{Discard: a.Discard})
 }
 
 type migrateStart struct {
-	moveFlags
+	migrateFlags
 	Rate   int  `env:"-" help:"Most keys per second. Default: no limit." placeholder:"N"`
 	Follow bool `env:"-" help:"Go on copying what agents write until the switch, so that their marks do not pile up at the source."`
+	Force  bool `env:"-" help:"Start although the keys may not fit into the cluster, or an agent takes no part."`
+	discardFlag
 }
 
 func (s *migrateStart) Run() error {
-	return s.driveFrom(s.Rate, func(m *move.Mover, ctx context.Context) error { return m.Start(ctx, s.Follow) })
+	return s.drive("start", (*migrate.Migrator).Start, migrate.Options{Rate: s.Rate, Follow: s.Follow, Force: s.Force, Discard: s.Discard})
+}
+
+// holdFlags belong to the subcommands that change sides.
+type holdFlags struct {
+	Hold  time.Duration `env:"-" help:"Give up if commands would be held for longer." default:"750ms"`
+	Force bool          `env:"-" help:"Change sides although a client or an agent takes no part."`
+	discardFlag
+}
+
+func (h holdFlags) options() (migrate.Options, error) {
+	if h.Hold <= 0 || h.Hold > time.Minute {
+		return migrate.Options{}, fmt.Errorf("hold %v: want more than 0, and at most 1m", h.Hold)
+	}
+	return migrate.Options{Hold: h.Hold, Force: h.Force, Discard: h.Discard}, nil
 }
 
 type migrateSwitch struct {
-	moveFlags
-	Hold         time.Duration `env:"-" help:"Give up if commands would be held for longer." default:"750ms"`
-	Force        bool          `env:"-" help:"Switch although a client writes to the source without an agent, or an agent takes no part."`
-	DeclaredKeys bool          `env:"-" help:"Trust scripts to write only to their KEYS. Otherwise all keys are copied during the hold if a script has just run."`
+	migrateFlags
+	holdFlags
+	DeclaredKeys bool `env:"-" help:"Trust scripts to write only to their KEYS. Otherwise all keys are copied during the hold if a script has just run."`
 }
 
 func (s *migrateSwitch) Run() error {
-	if s.Hold <= 0 || s.Hold > time.Minute {
-		return fmt.Errorf("hold %v: want more than 0, and at most 1m", s.Hold)
+	o, err := s.options()
+	if err != nil {
+		return err
 	}
-	return s.driveFrom(0, func(m *move.Mover, ctx context.Context) error {
-		return m.Switch(ctx, move.SwitchOptions{Hold: s.Hold, Force: s.Force, DeclaredKeys: s.DeclaredKeys})
-	})
+	o.DeclaredKeys = s.DeclaredKeys
+	return s.drive("switch", (*migrate.Migrator).Switch, o)
+}
+
+type migrateBack struct {
+	migrateFlags
+	holdFlags
+}
+
+func (b *migrateBack) Run() error {
+	o, err := b.options()
+	if err != nil {
+		return err
+	}
+	return b.drive("back", (*migrate.Migrator).Back, o)
 }

@@ -236,7 +236,10 @@ func TestImportRDBChoices(t *testing.T) {
 	suite.MustDo(t, redis, "DEL", "x")
 	suite.MustDo(t, redis, "SETRANGE", "huge", strconv.Itoa(33<<20), "x")
 	huge := saveTo("huge.rdb")
-	if out, ok := try(t, "import", "rdb", huge, "--to", to, "--prefix", "old:", "--db", "5"); ok ||
+	if out, ok := try(t, "import", "rdb", huge, "--to", to, "--prefix", "old:", "--db", "5"); ok || !strings.Contains(out, "nothing was written") {
+		t.Error("a file with a value that is too long is not refused")
+	}
+	if out, ok := try(t, "import", "rdb", huge, "--to", to, "--prefix", "old:", "--db", "5", "--skip-unknown"); ok ||
 		numberBefore(t, out, "left out: too long for a command") != 1 || !strings.Contains(out, `"old:huge": too long for a command`) {
 		t.Error("a value that is too long is not told")
 	}

@@ -60,7 +60,7 @@ var different = map[string]string{
 	"object|idletime":                  "0, unless maxmemory-policy is an LRU policy: recording reads costs log entries",
 	"publish":                          "counts the subscribers of all nodes that answer in time",
 	"readonly":                         "allows stale reads from this node's copy",
-	"restore":                          "accepts dumps of [Redis and Valkey](../guide/migrate.md#redis), without further bytes after the value",
+	"restore":                          "accepts dumps of [Redis and Valkey](../guide/import.md#redis), without further bytes after the value",
 	"role":                             "master on every node that [has a leader](../guide/connect.md#load-balancers)",
 	"save":                             "writes this node's snapshot",
 	"script|kill":                      "never finds a script to kill: limits end them",

@@ -277,7 +277,7 @@ func TestImportRedisBrokenConnections(t *testing.T) {
 	redis, ours := suite.StartRedis(t), oneHoldfast(t)
 	fillAllTypes(t, redis, false)
 	cut := func() bool { return false }
-	for _, command := range []string{"SCAN", "GET", "LRANGE", "HSCAN", "XRANGE", "SET", "RPUSH", "APPEND", "XCLAIM", "RENAME"} {
+	for _, command := range []string{"SCAN", "STRLEN", "LRANGE", "HSCAN", "XRANGE", "SET", "RPUSH", "APPEND", "XCLAIM", "RENAME"} {
 		runLines(t, ours, "FLUSHALL")
 		see := atNth(2, command, cut)
 		liveCopy(t, 0, between(tap(t, redis, see), tap(t, ours, see), "--replace"), "retrying", "1525 taken")
@@ -411,7 +411,7 @@ func TestImportRedisSessionPolicies(t *testing.T) {
 		wantReply(t, ours, "SESSION COUNT bob", 1)
 	}
 	runLines(t, ours, "DEL sess:1 hash:1")
-	liveCopy(t, 1, between(redis, ours), `"sess:1" in database 0: target: a fence`, `"hash:1" in database 0: target: a fence`)
+	liveCopy(t, 0, between(redis, ours), "0 taken", "2 left out: dropped by a fence")
 	wantReply(t, ours, "KEYS *", "[sess:2]")
 	runLines(t, ours, "SESSION CHECK")
 }
@@ -423,7 +423,7 @@ func TestImportRedisMarkedSessions(t *testing.T) {
 	runLines(t, redis, `SET session:1 {"_user_id":"ann"};SET session:2 {"_user_id":"bob"}`)
 	liveCopy(t, 0, []string{redis.Addr, "--to", ours.Addr, "--mirror", "--verify"}, "2 taken", "2 equal")
 	runLines(t, ours, "SESSION REVOKE USER ann")
-	liveCopy(t, 1, between(redis, ours), `"session:1" in database 0: target: a fence`)
+	liveCopy(t, 0, between(redis, ours), "0 taken", "1 left out: dropped by a fence")
 	wantReply(t, ours, "KEYS *", "[session:2]")
 }
 
@@ -438,8 +438,9 @@ func TestImportRedisRefusals(t *testing.T) {
 	liveCopy(t, 1, []string{"http://:hunter2@" + redis.Addr}, "the source is no URL")
 	liveCopy(t, 1, []string{args[0], args[0]}, "--help")
 	liveCopy(t, 1, between(redis, ours), "target: database 3")
-	runLines(t, ours, "FLUSHALL;CONFIG SET maxmemory 1")
-	liveCopy(t, 1, between(redis, ours), "target: OOM")
+	wantReply(t, ours, "DBSIZE", 0)
+	runLines(t, ours, "CONFIG SET maxmemory 1")
+	liveCopy(t, 1, between(redis, ours, "--db", "1"), "target: OOM")
 	runLines(t, ours, "CONFIG SET maxmemory 0")
 	t.Setenv("HOLDFAST_FROM", args[0]+"/3")
 	liveCopy(t, 0, append(args[1:], "--to", ours.Addr+"/1"), "1 taken")

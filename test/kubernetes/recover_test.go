@@ -78,7 +78,7 @@ func TestRecovery(t *testing.T) {
 }
 
 // checkSidecars runs while the cluster has no leader. An application that has started stays in service, and one whose agent has
-// never reached the source of a move has not started.
+// never reached the source of a migration has not started.
 func checkSidecars(t *testing.T) {
 	const state = `--output=jsonpath={.status.phase} {.status.conditions[?(@.type=="Ready")].status}`
 	for pod, want := range map[string]string{"holdfast-app": "Running True", "mistyped": "Pending False"} {

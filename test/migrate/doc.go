@@ -1,2 +1,2 @@
-// Package migrate tests `holdfast migrate`, which moves a running application in from Redis.
+// Package migrate tests `holdfast migrate`, which takes a running application from Redis to a cluster and back, and the imports beside it.
 package migrate

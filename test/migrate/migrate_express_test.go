@@ -63,15 +63,12 @@ func (i *instance) deploy(t *testing.T, redisURL string) {
 type crowd struct {
 	t         *testing.T
 	instances [3]instance
-	open      sync.RWMutex // locked while the application is down
 	requests  atomic.Int64
 	longest   atomic.Int64 // of a request, in nanoseconds
 }
 
 // request goes to the next instance, and checks the page.
 func (c *crowd) request(jar http.CookieJar, path, form, want string) {
-	c.open.RLock()
-	defer c.open.RUnlock()
 	i := &c.instances[c.requests.Add(1)%3]
 	i.RLock()
 	defer i.RUnlock()
@@ -152,7 +149,7 @@ func TestMigrateExpress(t *testing.T) {
 	}
 	l.Close()
 	_, port, _ := net.SplitHostPort(l.Addr().String())
-	s := newMoveStage(t, "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-auth-clients", "no")
+	s := newStage(t, "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-auth-clients", "no")
 	direct := fmt.Sprintf("redis://default:%s@%s", sourcePassword, s.redis.Addr)
 	s.from = []string{fmt.Sprintf("rediss://:%s@%s", sourcePassword, l.Addr()), "--source-tls-ca", ca.File}
 	const idle = 20_000
@@ -185,16 +182,16 @@ func TestMigrateExpress(t *testing.T) {
 		need.TooSlow(t, "a request took %v at the switch", longest)
 	}
 
-	c.open.Lock()
-	reopen := sync.OnceFunc(c.open.Unlock)
-	defer reopen()
-	s.holdfast("import", "redis", "redis://"+s.cluster.Nodes[0].Addr, "--to", direct, "--mirror", "--verify").succeeds()
-	s.dial(s.redis).says("DEL holdfast:move", "0")
+	c.longest.Store(0)
+	t.Log(s.goBack())
+	c.browse()
+	t.Logf("the longest request around the way back took %v", time.Duration(c.longest.Load()))
 	for i := range c.instances {
 		c.instances[i].deploy(t, direct)
+		c.browse()
 	}
+	s.migrate("abort").succeeds()
 	s.cluster.Close()
-	reopen()
 	c.browse()
 	leave()
 	s.dial(s.redis).says(fmt.Sprint("STRLEN login:", idle), "300")

@@ -20,7 +20,7 @@ import (
 func TestMigrateHistories(t *testing.T) {
 	for _, victim := range []string{"node", "agent", "command", "source connection"} {
 		t.Run(victim, func(t *testing.T) {
-			s := newMoveStage(t)
+			s := newStage(t)
 			agents := []*harness.Node{s.agent(1), s.agent(2), s.agent(3)}
 			recorder := history.Recorder{Keys: 4, Turn: 2 * time.Second, Rest: 5 * time.Millisecond, Seed: harness.Seed(t)}
 			for _, a := range agents {
@@ -47,7 +47,7 @@ func TestMigrateHistories(t *testing.T) {
 				}
 			}
 			var dead *harness.Node
-			kill := func(c *moveCommand) {
+			kill := func(c *command) {
 				switch victim {
 				case "node":
 					var err error
@@ -118,6 +118,16 @@ func TestMigrateHistories(t *testing.T) {
 			serves()
 			kill(nil)
 			heal()
+
+			back, release := s.stall(beforeHold, "back", "--hold", "3s")
+			kill(back)
+			release()
+			t.Log(back.result())
+			heal()
+			s.migrate("back", "--hold", "10s").succeeds(" back")
+			serves()
+			s.migrate("start").succeeds()
+			s.migrate("switch", "--hold", "10s").succeeds("Switched")
 			s.redis.Kill()
 			serves()
 
@@ -136,7 +146,7 @@ func TestMigrateHistories(t *testing.T) {
 
 // A command that was superseded changes nothing when it goes on, and a hold that is too long ends.
 func TestMigrateStalledCommands(t *testing.T) {
-	s := newMoveStage(t)
+	s := newStage(t)
 	a := s.agent(1)
 	c := s.dial(a)
 	c.says("SET k 1", "OK")

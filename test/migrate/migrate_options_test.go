@@ -5,20 +5,19 @@ package migrate
 import (
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
 	"holdfast/test/kit/wait"
 )
 
 // One shard has the gate's slot, and the others redirect.
 func TestMigrateRefusesClusterMode(t *testing.T) {
-	s := &moveStage{T: t, cluster: suite.Start(t)}
+	s := &stage{T: t, cluster: suite.Start(t)}
 	for _, shard := range suite.StartRedisCluster(t) {
 		s.from = []string{"redis://" + shard.Addr}
 		s.migrate("start").fails("Cluster mode", "holdfast import redis")
@@ -29,7 +28,7 @@ func TestMigrateRefusesClusterMode(t *testing.T) {
 
 // With --declared-keys, the hold copies the keys of a script, and no others.
 func TestMigrateDeclaredKeys(t *testing.T) {
-	s := newMoveStage(t)
+	s := newStage(t)
 	c := s.dial(s.agent(1))
 	s.migrate("start").succeeds()
 	switching, release := s.stall(beforeHold, "switch", "--hold", "1m", "--declared-keys")
@@ -40,7 +39,7 @@ func TestMigrateDeclaredKeys(t *testing.T) {
 }
 
 func TestMigrateRate(t *testing.T) {
-	s := newMoveStage(t)
+	s := newStage(t)
 	old := s.dial(s.redis)
 	for i := range 60 {
 		old.says("SET "+strconv.Itoa(i)+" x", "OK")
@@ -55,7 +54,7 @@ func TestMigrateRate(t *testing.T) {
 
 // A subscriber gets the source's keyspace events and then the cluster's, but none about the copy.
 func TestMigrateHidesEventsOfCopy(t *testing.T) {
-	s := newMoveStage(t, "--notify-keyspace-events", "KA")
+	s := newStage(t, "--notify-keyspace-events", "KA")
 	const channel = "__keyspace@0__:k"
 	a, atNode := s.agent(1), s.dial(s.cluster.Nodes[0])
 	c, subscriber := s.dial(a), s.dial(a)
@@ -74,7 +73,7 @@ func TestMigrateHidesEventsOfCopy(t *testing.T) {
 
 // A client that has logged in loses what its user loses, although no node sees its commands.
 func TestMigrateRevokedRights(t *testing.T) {
-	s := newMoveStage(t)
+	s := newStage(t)
 	node, a := s.dial(s.cluster.Nodes[0]), s.agent(1)
 	node.says("ACL SETUSER shop on >pw ~shop:* &shop:* +@all", "OK")
 	shop := s.dial(a)
@@ -100,9 +99,9 @@ func TestMigrateRevokedRights(t *testing.T) {
 	s.dial(a).says("AUTH shop pw", "OK", "GET shop:k", "1")
 }
 
-// An agent without a password of its own learns of the move as one of its clients.
+// An agent without a password of its own learns of the migration as one of its clients.
 func TestMigrateAgentWithoutLogin(t *testing.T) {
-	s := newMoveStage(t)
+	s := newStage(t)
 	s.dial(s.cluster.Nodes[0]).says("ACL SETUSER shop on >pw ~* +get +incr", "OK")
 	c := s.dial(s.agent(1, "--user", "nobody", "--password", "wrong"))
 	c.says("AUTH shop pw", "OK", "INCR n", "1")
@@ -114,7 +113,7 @@ func TestMigrateAgentWithoutLogin(t *testing.T) {
 
 // A switch from a Redis that the agents do not use would log everybody out.
 func TestMigrateWrongSource(t *testing.T) {
-	s := newMoveStage(t)
+	s := newStage(t)
 	c, right := s.dial(s.agent(1)), s.from
 	c.says("SET k 1", "OK")
 	s.from = []string{"redis://" + suite.StartRedis(t).Addr}
@@ -127,40 +126,39 @@ func TestMigrateWrongSource(t *testing.T) {
 	c.says("GET k", "1")
 }
 
-// A rolling deployment stops at the first agent that the source does not let in.
+// A rolling deployment stops at the first agent that cannot serve, and one that can no longer serve says so.
 func TestMigrateReadiness(t *testing.T) {
-	s := newMoveStage(t)
-	address := "127.0.0.1:" + suite.UnusedPort(t)
-	answers := func(want string) {
-		t.Helper()
-		wait.For(t, func() error {
-			response, err := (&http.Client{Timeout: time.Minute}).Get("http://" + address + "/readyz")
-			if err != nil {
-				return err
-			}
-			defer response.Body.Close()
-			if body, _ := io.ReadAll(response.Body); !strings.Contains(string(body), want) {
-				return fmt.Errorf("/readyz answers %q, want %q", body, want)
-			}
-			return nil
-		})
-	}
+	s := newStage(t)
+	old := s.dial(s.redis)
 	s.from = []string{"redis://app:pw@" + s.redis.Addr}
-	s.dial(s.agent(1, "--http", address)).says("GET k", "-refuses the user or password")
-	answers("has not reached the source")
-	s.dial(s.redis).says("ACL SETUSER app on >pw ~* +@all", "OK")
+	a, answers := s.readiness(s.firstAgent)
+	s.dial(a).says("GET k", "-refuses the user or password")
+	answers("refuses the user or password")
+	old.says("ACL SETUSER app on >pw ~app:* +@all", "OK")
+	answers("NOPERM")
+	old.says("ACL SETUSER app ~*", "OK")
 	answers("ok")
+	old.says("REPLICAOF 127.0.0.1 "+suite.UnusedPort(t), "OK")
+	answers("is a replica, and its master")
+	old.says("REPLICAOF NO ONE", "OK")
+	answers("ok")
+
+	s.migrate("start").succeeds()
+	_, outsider := s.readiness(func(flags ...string) *harness.Node { return suite.StartAgent(t, s.cluster, 2, flags...) })
+	outsider("lacks --migrate-from")
+	s.redis.Kill()
+	answers("cannot serve from the source")
 }
 
-// An agent that keeps --move-from after the switch never serves from the source.
+// An agent that keeps --migrate-from after the switch never serves from the source.
 func TestMigrateForgottenFlag(t *testing.T) {
-	s := newMoveStage(t)
+	s := newStage(t)
 	s.dial(s.redis).says("SET k old", "OK", "PING", "PONG")
 	s.migrate("start").succeeds()
 	s.migrate("switch", "--hold", "1m").succeeds("Switched")
 	s.dial(s.agent(1)).says("SET k new", "OK")
 
-	restored := &moveStage{T: t, cluster: suite.Start(t), from: s.from} // a backup has no record of the move
+	restored := &stage{T: t, cluster: suite.Start(t), from: s.from} // a backup has no record of the migration
 	restored.dial(restored.agent(1)).says("GET k", "-out of date")
 
 	s.dial(s.redis).says("DEL holdfast:move", "1")

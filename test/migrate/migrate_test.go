@@ -16,7 +16,7 @@ import (
 
 // What is written after the last comparison reaches the cluster too, also if its agent dies. A write during the hold waits.
 func TestMigrateSecondCopy(t *testing.T) {
-	s := newMoveStage(t)
+	s := newStage(t)
 	doomed := s.agent(1)
 	c, held := s.dial(doomed), s.dial(s.agent(2))
 	c.says("MSET n 1 out x", "OK", "SET touched x EX 1000", "OK", "SET moved x", "OK", "SET brief x PX 1", "OK")
@@ -46,7 +46,7 @@ func TestMigrateSecondCopy(t *testing.T) {
 
 // A source that evicts the marks makes the switch give up, and an abort ends the hold of a dead command.
 func TestMigrateLostMarks(t *testing.T) {
-	s := newMoveStage(t)
+	s := newStage(t)
 	c, old := s.dial(s.agent(1)), s.dial(s.redis)
 	s.migrate("start").succeeds()
 	switching, release := s.stall(beforeHold, "switch", "--hold", "1m")
@@ -66,11 +66,11 @@ func TestMigrateLostMarks(t *testing.T) {
 }
 
 func TestMigrateRefusalsAndAbort(t *testing.T) {
-	s := newMoveStage(t)
+	s := newStage(t)
 	old, node, a := s.dial(s.redis), s.dial(s.cluster.Nodes[0]), s.agent(1)
 	c := s.dial(a)
 	c.says("MSET k 1 other 1", "OK")
-	s.migrate("switch").fails("no move is under way")
+	s.migrate("switch").fails("no migration is under way")
 	node.says("SET mine x", "OK")
 	s.migrate("start").fails("needs an empty one")
 	s.migrate("abort").succeeds()
@@ -131,7 +131,7 @@ func TestMigrateRefusalsAndAbort(t *testing.T) {
 
 // Clients keep their state across the switch, or lose it safely.
 func TestMigrateClients(t *testing.T) {
-	s := newMoveStage(t)
+	s := newStage(t)
 	s.dial(s.cluster.Nodes[0]).says("ACL SETUSER shop on >pw ~shop:* +@all", "OK")
 	a := s.agent(1)
 	c, old := s.dial(a), s.dial(s.redis)

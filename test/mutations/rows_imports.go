@@ -18,5 +18,9 @@ var importMutations = []mutation{
 		name: "restore payloads of Valkey and current Redis in entries before version 3",
 		file: "fsm/key_dump.go", old: "!(current && isCurrentDump(version))", new: "!isCurrentDump(version)",
 		pkg: "fsm", test: "TestRestoreCurrentPayloads",
+	}, {
+		name: "retry a value of a file that has expired under a policy",
+		file: "cmd/node/internal/keycopy/write.go", old: "&& it.exact && !it.deadline.IsZero()", new: "&& false && !it.deadline.IsZero()",
+		pkg: "test/migrate", test: "TestImportUnderPolicies",
 	},
 }

@@ -14,11 +14,11 @@ import (
 
 // Link is the agent.Listener of an agent, and passes messages on to its server.
 type Link struct {
-	Relay  Relay // nil without --move-from; set before NewServer
+	Relay  Relay // nil without --migrate-from; set before NewServer
 	server atomic.Pointer[resp.Server]
 }
 
-// Relay stands between an agent's clients and the cluster during a move from Redis.
+// Relay stands between an agent's clients and the cluster during a migration from Redis.
 type Relay interface {
 	// Wrap returns the keyspace that the clients of a user see. Equal arguments give equal results.
 	Wrap(cluster resp.Upstream) resp.Upstream

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/typed"
 )
 
@@ -22,6 +24,7 @@ type Options struct {
 	BatchKeys  int           // most keys in a pipeline
 	BatchBytes int           // most bytes in a pipeline, unless one key is longer
 	Patience   time.Duration // how long to wait for a cluster that does not answer
+	AllowStale bool          // import a file of the old Redis although a migration has left it behind
 	Messages   io.Writer     // gets a line for each item that was left out unexpectedly
 	Progress   func(done, total int64)
 }
@@ -56,22 +59,12 @@ func (s Summary) Failed() int {
 // Run copies a source into a cluster. If it fails, the summary counts what was done before. It
 // is safe to run it again.
 func Run(source Source, options Options) (Summary, error) {
-	r := run{Options: options, summary: Summary{Skipped: map[string]int{}},
-		target: target{secure: options.TLS, replace: options.Replace, dryRun: options.DryRun, patience: options.Patience}}
+	ctx := context.Background()
+	r := run{Options: options, summary: Summary{Skipped: map[string]int{}}}
+	if err := r.open(ctx, source); err != nil {
+		return r.summary, err
+	}
 	defer r.target.Close()
-	var err error
-	if r.target.nodes, r.DB, err = ParseTargets(r.To, r.DB); err != nil {
-		return r.summary, err
-	}
-	if err := r.target.dial(); err != nil { // to report a wrong address at once
-		return r.summary, err
-	}
-	if r.DB >= 0 {
-		if err := r.target.selects(r.DB); err != nil {
-			return r.summary, err
-		}
-	}
-	r.longest = r.target.longest()
 	for {
 		item, err := source.Next()
 		if r.Progress != nil {
@@ -86,13 +79,16 @@ func Run(source Source, options Options) (Summary, error) {
 			if n, ok := source.(noter); ok {
 				r.summary.Notes = n.notes()
 			}
-			err = r.flush()
+			err = r.flush(ctx)
+			if r.target.MissesFences() {
+				r.summary.Notes = append(r.summary.Notes, "the user may not use temporary keys, so sessions that a fence has dropped count as taken")
+			}
 			return r.summary, err
 		case err != nil:
-			err = errors.Join(err, r.flush())
+			err = errors.Join(err, r.flush(ctx))
 			return r.summary, err
 		}
-		if err := r.add(item); err != nil {
+		if err := r.add(ctx, item); err != nil {
 			return r.summary, err
 		}
 	}
@@ -100,11 +96,29 @@ func Run(source Source, options Options) (Summary, error) {
 
 type run struct {
 	Options
-	target  target
-	longest int    // the longest value that the target accepts, in bytes
-	batch   []Item // all of one database
-	bytes   int    // size of batch
+	target  *keycopy.Copier
+	longest int // the longest value that the target accepts, in bytes
+	batch   []keycopy.Value
+	batchDB int
+	bytes   int // size of batch
 	summary Summary
+}
+
+// open connects to the target, and checks that it can take the source.
+func (r *run) open(ctx context.Context, source Source) (err error) {
+	server := keycopy.Server{TLS: r.TLS}
+	if server.URLs, r.DB, err = ParseTargets(r.To, r.DB); err != nil {
+		return err
+	}
+	r.target, err = keycopy.Open(ctx, keycopy.Options{Target: server, Prefix: r.Prefix, Replace: r.Replace, DryRun: r.DryRun,
+		Batch: r.BatchKeys, Patience: r.Patience, Report: r.count})
+	if err != nil {
+		return err
+	}
+	if err = r.check(ctx, server, planOf(source)); err != nil {
+		r.target.Close()
+	}
+	return err
 }
 
 // ParseTargets parses the URLs of --to. It returns db, or if that is negative the database that they name, or -1.
@@ -131,50 +145,59 @@ func ParseTargets(to []string, db int) (nodes []typed.URL, _ int, _ error) {
 	return nodes, db, nil
 }
 
-func (r *run) add(item Item) error {
-	if item.Deadline != 0 && item.Deadline <= time.Now().UnixMilli() {
+func (r *run) add(ctx context.Context, item Item) error {
+	switch {
+	case item.isExpired():
 		r.skip(Skip{Reason: Expired})
 		return nil
-	}
-	if !item.Library {
-		item.Key = append([]byte(r.Prefix), item.Key...)
-	}
-	if len(item.Value) > r.longest {
-		r.skip(Skip{fmt.Sprintf("%q", item.Key), tooLong, fmt.Errorf("%d bytes, %d are possible (proto-max-bulk-len)", len(item.Value), r.longest)})
+	case len(item.Value) > r.longest:
+		r.skip(Skip{fmt.Sprintf("%q", r.Prefix+string(item.Key)), tooLong, errTooLong(len(item.Value), r.longest)})
 		return nil
+	case item.Library:
+		return r.target.StoreLibrary(ctx, string(item.Key), item.Value)
 	}
 	if r.DB >= 0 {
 		item.DB = r.DB
 	}
 	size := len(item.Key) + len(item.Value)
-	if len(r.batch) > 0 && (len(r.batch) == r.BatchKeys || r.bytes+size > r.BatchBytes || r.batch[0].DB != item.DB) {
-		if err := r.flush(); err != nil {
+	if len(r.batch) == r.BatchKeys || r.bytes+size > r.BatchBytes || r.batchDB != item.DB {
+		if err := r.flush(ctx); err != nil {
 			return err
 		}
 	}
-	r.batch, r.bytes = append(r.batch, item), r.bytes+size
+	value := keycopy.Value{Key: string(item.Key), Content: item.Value, Dump: item.Dump}
+	if item.Deadline != 0 {
+		value.Deadline = time.UnixMilli(item.Deadline)
+	}
+	r.batch, r.batchDB = append(r.batch, value), item.DB
+	r.bytes += size
 	return nil
 }
 
-func (r *run) flush() error {
-	if len(r.batch) == 0 {
-		return nil
-	}
-	outcomes, err := r.target.write(r.batch)
-	for i, o := range outcomes {
-		switch reason, detail, _ := strings.Cut(string(o), ": "); {
-		case o == "":
-			r.summary.Taken++
-		case o.decided():
-			skip := Skip{Name: fmt.Sprintf("%q", r.batch[i].Key), Reason: reason}
-			if detail != "" {
-				skip.Err = errors.New(detail)
-			}
-			r.skip(skip)
-		}
-	}
+func (i Item) isExpired() bool { return i.Deadline != 0 && i.Deadline <= time.Now().UnixMilli() }
+
+func (r *run) flush(ctx context.Context) error {
+	err := r.target.Store(ctx, r.batchDB, r.batch)
 	r.batch, r.bytes = r.batch[:0], 0
 	return err
+}
+
+func (r *run) count(e keycopy.Event) {
+	switch e.Outcome {
+	case keycopy.Copied:
+		r.summary.Taken++
+	case keycopy.Present:
+		r.skip(Skip{Reason: present})
+	case keycopy.Gone:
+		r.skip(Skip{Reason: Expired})
+	case keycopy.Fenced:
+		r.skip(Skip{Reason: Fenced})
+	default:
+		if e.DB >= 0 {
+			e.Key = r.Prefix + e.Key
+		}
+		r.skip(Skip{fmt.Sprintf("%q", e.Key), refused, errors.New(strings.TrimPrefix(e.Detail, "target: "))})
+	}
 }
 
 // skip counts an item that is left out. If that was not expected, it prints a message.

@@ -1,8 +1,8 @@
 // Package transfer copies keys from other stores into a cluster, for `holdfast import`. It also
 // fetches dumps, for `holdfast backup`. Begin reading at Run.
 //
-//	run.go                   copies every item of a source to the target, and counts
-//	target.go                writes to the cluster, again if the connection fails
+//	run.go                   copies every item of a source to the target with package keycopy, and counts
+//	plan.go                  refuses before the first write what cannot arrive
 //	source.go                what a source is; a new one is a file source_NAME.go
 //	input.go                 files, pipes and gzip
 //	source_filestore.go      folders of session-file-store
@@ -84,6 +84,7 @@ const (
 // Reasons of the target.
 const (
 	present = "there already"
+	Fenced  = "dropped by a fence, since the session has ended"
 	refused = "refused by the cluster"
 	tooLong = "too long for a command"
 )
@@ -91,5 +92,5 @@ const (
 // expected reports whether an import leaves such items out by design. Others need the user's
 // attention.
 func expected(reason string) bool {
-	return reason == Expired || reason == present || reason == Foreign
+	return reason == Expired || reason == present || reason == Fenced || reason == Foreign
 }

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 
+	"holdfast/cmd/node/internal/migrate"
 	"holdfast/fsm"
 )
 
@@ -17,13 +18,15 @@ const Foreign = "of an unsupported type"
 
 // redisKeys is the source for the files of Redis and Valkey, and for backups.
 type redisKeys struct {
-	name    string
-	next    func() (fsm.DumpedKey, error, bool)
-	stop    func()
-	file    *input // the RDB file that the keys are read from; nil if they are in memory
-	read    int64  // keys
-	total   int64  // keys in memory
-	remarks []string
+	name      string
+	next      func() (fsm.DumpedKey, error, bool)
+	stop      func()
+	file      *input // the RDB file that the keys are read from; nil if they are in memory
+	read      int64  // keys
+	total     int64  // keys in memory
+	remarks   []string
+	plan      plan
+	recounted []string // keys
 }
 
 // OpenRDB opens an RDB file, an AOF, or an appendonlydir or its manifest; "-" is standard input. It reads everything once before it
@@ -66,7 +69,8 @@ func openAppendOnlyDir(name string, files []string, skipForeign bool) (Source, e
 
 // openRedisFile takes over in, unless it fails. An RDB file is read as a stream, and only an AOF has to fit in memory.
 func openRedisFile(in *input, skipForeign bool) (Source, error) {
-	commands, err := checkRDB(in, skipForeign)
+	p := plan{skipsLong: skipForeign}
+	commands, err := checkRDB(in, skipForeign, &p)
 	if err == nil {
 		err = in.rewind()
 	}
@@ -74,7 +78,7 @@ func openRedisFile(in *input, skipForeign bool) (Source, error) {
 		return nil, err
 	}
 	if !commands {
-		r := &redisKeys{name: in.name, file: in}
+		r := &redisKeys{name: in.name, file: in, plan: p}
 		r.next, r.stop = iter.Pull2(fsm.ReadDump(in.Reader))
 		return r, nil
 	}
@@ -94,8 +98,8 @@ var aofStart = regexp.MustCompile(`^(\*(\d|$)|#(T|$))`)
 // harmlessTail matches what may follow an RDB file: the mark that redis-cli --rdb leaves on standard output, and blank lines.
 var harmlessTail = regexp.MustCompile(`^([0-9a-f]{40})?\s*$`)
 
-// checkRDB reads the RDB file that in begins with, if any, and reports whether commands follow.
-func checkRDB(in *input, skipForeign bool) (commands bool, err error) {
+// checkRDB reads the RDB file that in begins with, if any, into a plan, and reports whether commands follow.
+func checkRDB(in *input, skipForeign bool, p *plan) (commands bool, err error) {
 	var unsupported foreignKeys
 	if isRDB(in) {
 		for key, err := range fsm.ReadDump(in.Reader) {
@@ -104,6 +108,9 @@ func checkRDB(in *input, skipForeign bool) (commands bool, err error) {
 			}
 			if key.Foreign() && !skipForeign {
 				unsupported.add(key)
+			}
+			if item, err := itemOf(key); err == nil {
+				p.add(item)
 			}
 		}
 	}
@@ -150,7 +157,13 @@ func replayed(name string, a *aof) (Source, error) {
 	if err := a.complete(); err != nil {
 		return nil, err
 	}
-	r := &redisKeys{name: name, total: int64(len(a.foreign) + a.keys.Len()), remarks: a.remarks}
+	r := &redisKeys{name: name, total: int64(len(a.foreign) + a.keys.Len()), remarks: a.remarks, recounted: a.keys.Recounted}
+	r.plan.skipsLong = a.skipForeign
+	for key := range a.keys.All() {
+		if item, err := itemOf(key); err == nil {
+			r.plan.add(item)
+		}
+	}
 	r.next, r.stop = iter.Pull2(func(yield func(fsm.DumpedKey, error) bool) {
 		for _, key := range slices.Sorted(maps.Keys(a.foreign)) {
 			if !yield(fsm.DumpedKey{Key: []byte(key), Type: a.foreign[key]}, nil) {
@@ -170,6 +183,13 @@ func (r *redisKeys) Progress() (done, total int64) {
 }
 
 func (r *redisKeys) notes() []string {
+	if r.recounted != nil {
+		var names []string
+		for _, key := range r.recounted {
+			names = append(names, fmt.Sprintf("%q", key))
+		}
+		return append(r.remarks, "these streams have another number of entries than the file says, and were imported with all of them: "+some(names))
+	}
 	if r.read == 0 {
 		return append(r.remarks, fmt.Sprintf("no key found in %s: check CONFIG GET dir, and that the server has saved", r.name))
 	}
@@ -189,9 +209,20 @@ func (r *redisKeys) Next() (Item, error) {
 	if !ok {
 		return Item{}, io.EOF
 	}
-	switch r.read++; {
+	r.read++
+	switch {
 	case err != nil:
 		return Item{}, fmt.Errorf("%s: %w", r.name, err)
+	case key.Library == nil && migrate.IsOwnKey(int(key.DB), string(key.Key)):
+		return r.Next()
+	case key.Recounted:
+		r.recounted = append(r.recounted, string(key.Key))
+	}
+	return itemOf(key)
+}
+
+func itemOf(key fsm.DumpedKey) (Item, error) {
+	switch {
 	case key.Library != nil:
 		return Item{Key: key.Key, Value: key.Library, Library: true}, nil
 	case key.Foreign():

@@ -27,11 +27,6 @@ func (c *Copier) Compare(ctx context.Context, db DB) error {
 	})
 }
 
-// CompareKeys compares the given keys. One that neither side has is Equal.
-func (c *Copier) CompareKeys(ctx context.Context, db DB, keys []string) error {
-	return c.each(ctx, db, keys, c.compare)
-}
-
 // digest is the sink that sums up a value, whatever its encoding and its pieces. Of a stream it leaves out idle times and the
 // counters of Redis 7, which versions compute differently.
 type digest struct {
@@ -50,6 +45,9 @@ func (d *digest) add(_ context.Context, elements []element) error {
 	for _, e := range elements {
 		if e.verb == "HPEXPIRE" {
 			d.deadlines[text(e.args[0])] = e.at
+			continue
+		}
+		if e.verb == "XGROUP CREATECONSUMER" && text(e.args[1]) == "" { // holds at the target what XNACK has released at the source
 			continue
 		}
 		h := xxhash.New()

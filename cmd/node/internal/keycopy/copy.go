@@ -104,7 +104,9 @@ func (c *Copier) ignoreExisting(ctx context.Context, db DB, items []*item) error
 func (c *Copier) onTarget(ctx context.Context, db DB, items []*item, name string, one, zero Outcome) error {
 	return c.target.ask(ctx, db.To, items,
 		func(it *item) *call {
-			return newCall(c.options.Prefix+it.key, command{name, c.options.Prefix + it.key})
+			count := newCall(c.options.Prefix+it.key, command{name, c.options.Prefix + it.key})
+			count.writes = name == "DEL"
+			return count
 		},
 		func(it *item, replies []any) {
 			if it.outcome = zero; number(replies[0]) > 0 {
@@ -116,6 +118,11 @@ func (c *Copier) onTarget(ctx context.Context, db DB, items []*item, name string
 func (c *Copier) remove(ctx context.Context, db DB, items []*item) error {
 	if c.options.DryRun {
 		return c.onTarget(ctx, db, items, "EXISTS", Removed, Gone)
+	}
+	if len(items) > 0 && c.options.MayRemove != nil {
+		if err := c.options.MayRemove(ctx); err != nil {
+			return finalError{err}
+		}
 	}
 	return c.onTarget(ctx, db, items, "DEL", Removed, Gone)
 }
@@ -131,12 +138,9 @@ func (c *Copier) copy(ctx context.Context, db DB, items []*item) error {
 	if err := from.survey(ctx, items); err != nil {
 		return err
 	}
-	for _, it := range where(items, (*item).exists) {
-		if it.foreign() && c.writer.holdfast {
-			it.fail(fmt.Errorf("target: no support for the type %q", it.kind))
-		} else if c.options.DryRun {
-			it.outcome = Copied
-		}
+	c.failForeign(items)
+	for _, it := range where(items, func(it *item) bool { return it.exists() && c.options.DryRun }) {
+		it.outcome = Copied
 	}
 	for _, group := range groups(items) {
 		if err := c.copyGroup(ctx, from, db, group); err != nil {
@@ -144,6 +148,9 @@ func (c *Copier) copy(ctx context.Context, db DB, items []*item) error {
 		}
 	}
 	for _, it := range where(items, (*item).exists) {
+		if c.options.OnLarge != nil {
+			c.options.OnLarge(it.key, it.length)
+		}
 		err := from.pieces(ctx, it, stage{&c.writer, db.To, it})
 		if errors.As(err, new(keyError)) {
 			it.fail(err)
@@ -155,6 +162,31 @@ func (c *Copier) copy(ctx context.Context, db DB, items []*item) error {
 		}
 	}
 	return nil
+}
+
+func (c *Copier) failForeign(items []*item) {
+	for _, it := range where(items, func(it *item) bool { return it.foreign() && c.writer.holdfast }) {
+		it.fail(fmt.Errorf("target: no support for the type %q", it.kind))
+	}
+}
+
+// Survey reports as Failed the keys that match and cannot be copied, because of their type or the source's ACL. It reads no values.
+func (c *Copier) Survey(ctx context.Context, db DB) error {
+	return c.scanSource(ctx, db, func(ctx context.Context, db DB, items []*item) error {
+		if err := (reader{c.source, db.From, c.pace}).types(ctx, items); err != nil {
+			return err
+		}
+		c.failForeign(items)
+		for _, it := range undecided(items) {
+			it.outcome = ignored
+		}
+		return nil
+	})
+}
+
+// MayHaveForeignTypes reports whether the source has modules, or is new enough for types that the target lacks.
+func (c *Copier) MayHaveForeignTypes() bool {
+	return c.target.holdfast && (c.source.modules || c.source.major >= 8)
 }
 
 // plainHashes are the RDB types of hashes without field deadlines. The others hold moments on the source's clock.
@@ -217,21 +249,21 @@ func (c *Copier) CopyFunctions(ctx context.Context) error {
 		c.notice("function libraries were not copied: %v", libraries.refusal)
 	}
 	for _, library := range list(libraries.replies[0]) {
-		it := &item{key: text(field(library, "library_name"))}
-		if err := c.persist(ctx, func() error { return c.loadLibrary(ctx, it, field(library, "library_code")) }); err != nil {
+		code, _ := field(library, "library_code").([]byte)
+		if err := c.StoreLibrary(ctx, text(field(library, "library_name")), code); err != nil {
 			return err
 		}
-		c.report(Event{-1, it.key, it.outcome, it.detail})
 	}
 	return nil
 }
 
 func (c *Copier) loadLibrary(ctx context.Context, it *item, code any) error {
 	load := command{"FUNCTION", "LOAD", code}
+	replace := c.options.Replace && !c.options.KeepFunctions
 	switch {
 	case c.options.DryRun:
 		load = command{"FUNCTION", "LIST", "LIBRARYNAME", it.key}
-	case c.options.Replace:
+	case replace:
 		load = command{"FUNCTION", "LOAD", "REPLACE", code}
 	}
 	if err := c.target.ensureKnown(ctx); err != nil {
@@ -240,10 +272,11 @@ func (c *Copier) loadLibrary(ctx context.Context, it *item, code any) error {
 	it.outcome = Present
 	for _, address := range c.target.primaries {
 		loaded := newCall("", load)
+		loaded.writes = !c.options.DryRun
 		switch err := c.target.at(ctx, address, anyDB, loaded); {
 		case err != nil:
 			return err
-		case refusedWith(loaded.refusal, "ERR Library "), len(list(loaded.replies[0])) > 0 && !c.options.Replace:
+		case refusedWith(loaded.refusal, "ERR Library "), len(list(loaded.replies[0])) > 0 && !replace:
 		case loaded.refusal != nil:
 			it.fail(c.target.blame(loaded.refusal))
 			return nil

@@ -5,6 +5,8 @@
 //
 //	keycopy.go   the Copier: batches, pacing and retries
 //	copy.go      copies and removes keys
+//	store.go     writes values that the caller has read from a file
+//	target.go    what the target can take
 //	compare.go   compares them
 //	scan.go      lists databases and keys
 //	read.go      reads values, whole or in pieces
@@ -13,6 +15,7 @@
 //	clock.go     converts deadlines between clocks
 //	side.go      a source or target: routes keys to its nodes
 //	link.go      pipelines on one connection, and the kinds of error
+//	guard.go     writes that run only while a condition holds at the target
 //	server.go    dials and authenticates
 package keycopy
 
@@ -29,24 +32,35 @@ import (
 
 // Options configure a Copier.
 type Options struct {
-	Source, Target Server
+	Source, Target Server // without a Source, only Store and the methods about the target work
 
-	Match    string        // the glob that Copy, Prune and Compare select the source's keys with; "" for all
-	Prefix   string        // added to keys at the target
-	Replace  bool          // overwrite existing keys
-	DryRun   bool          // report what would happen, but write nothing
-	Batch    int           // keys per pipeline; 0 means 512
-	Rate     int           // keys, or pieces of large ones, per second; 0 means no limit
-	Patience time.Duration // how long to retry without progress; 0 means one attempt
+	Match         string        // the glob that Copy, Prune and Compare select the source's keys with; "" for all
+	Prefix        string        // added to keys at the target
+	Replace       bool          // overwrite existing keys
+	KeepFunctions bool          // but no existing library
+	DryRun        bool          // report what would happen, but write nothing
+	Batch         int           // keys per pipeline; 0 means 512
+	Rate          int           // keys, or pieces of large ones, per second; 0 means no limit
+	Patience      time.Duration // how long to retry without progress; 0 means one attempt
 
 	// DistrustEmpty makes Prune stop at a source database without any key: more often than not, that is the wrong server, or
 	// one that has restarted without its data.
 	DistrustEmpty bool
 
-	Skip     func(db int, key string) bool // keys, named as at the source, that every method ignores on both sides; may be nil
-	OnTarget func(redis.Conn) error        // runs on each new connection to the target; an error ends the method. May be nil.
-	Report   func(Event)                   // gets each key's outcome, on the caller's goroutine; again if a scan repeats the key. May be nil.
-	Notice   func(string)                  // gets remarks that are no failures; may be nil
+	// Tracked says that the caller copies again whatever changes meanwhile. A value and its deadline are then read without a
+	// transaction, each of which costs a cluster a round to its quorum.
+	Tracked bool
+
+	// Guard, if set, runs before each pipeline of writes to the target, which then is one transaction. So a key that Guard watches
+	// fences them. It gets the connection, and has to leave the given database selected.
+	Guard func(conn redis.Conn, db int) error
+
+	MayRemove func(context.Context) error    // runs between the source's word that it lacks keys and their removal; may be nil
+	OnLarge   func(key string, length int64) // gets each value that is copied in pieces; may be nil
+	Skip      func(db int, key string) bool  // keys, named as at the source, that every method ignores on both sides; may be nil
+	OnTarget  func(redis.Conn) error         // runs on each new connection to the target; an error ends the method. May be nil.
+	Report    func(Event)                    // gets each key's outcome, on the caller's goroutine; again if a scan repeats the key. May be nil.
+	Notice    func(string)                   // gets remarks that are no failures; may be nil
 }
 
 // DB pairs a database of the source with one of the target.
@@ -68,6 +82,7 @@ const (
 	Present Outcome = "present" // at the target, and Replace is not set
 	Gone    Outcome = "gone"    // from the source, and nothing was removed
 	Removed Outcome = "removed" // from the target
+	Fenced  Outcome = "fenced"  // the session has ended at the target, whose fence has dropped the write
 	Failed  Outcome = "failed"  // a server refused this key; others may succeed
 	Equal   Outcome = "equal"
 	Missing Outcome = "missing" // at the target
@@ -95,8 +110,12 @@ func Open(ctx context.Context, o Options) (*Copier, error) {
 	}
 	c := &Copier{options: o, source: newSide("source", o.Source), target: newSide("target", o.Target), refusedDumps: map[string]bool{}}
 	c.writer = writer{side: c.target, prefix: o.Prefix, replace: o.Replace, litter: map[string]bool{}}
-	c.target.greet = o.OnTarget
-	err := c.source.discover(ctx)
+	c.target.greet, c.target.guard = o.OnTarget, o.Guard
+	c.source.tracked, c.target.tracked = o.Tracked, o.Tracked
+	var err error
+	if len(o.Source.URLs) > 0 {
+		err = c.source.discover(ctx)
+	}
 	if err == nil {
 		err = c.target.discover(ctx)
 	}
@@ -118,6 +137,7 @@ type item struct {
 	key     string
 	outcome Outcome // "" while undecided
 	detail  string
+	sent    bool // a write of its value may have run
 	value
 }
 
@@ -140,13 +160,16 @@ type step func(ctx context.Context, db DB, items []*item) error
 
 // each runs a step on keys in batches, and reports the outcomes.
 func (c *Copier) each(ctx context.Context, db DB, keys []string, run step) error {
-	for batch := range slices.Chunk(keys, c.options.Batch) {
-		var items []*item
-		for _, key := range batch {
-			if c.options.Skip == nil || !c.options.Skip(db.From, key) {
-				items = append(items, &item{key: key})
-			}
-		}
+	var all []*item
+	for _, key := range keys {
+		all = append(all, &item{key: key})
+	}
+	return c.eachItem(ctx, db, all, run)
+}
+
+func (c *Copier) eachItem(ctx context.Context, db DB, all []*item, run step) error {
+	for items := range slices.Chunk(all, c.options.Batch) {
+		items = where(items, func(it *item) bool { return c.options.Skip == nil || !c.options.Skip(db.From, it.key) })
 		if err := c.pace(ctx, len(items)); err != nil {
 			return err
 		}

@@ -16,12 +16,18 @@ type command []any
 type call struct {
 	key      string // decides which node of a Redis Cluster gets it
 	commands []command
+	writes   bool
+	loose    bool  // it needs no transaction
 	replies  []any // at least one per command
 	atomic   bool  // EXEC has run the commands
 	refusal  error // the first error reply, which concerns only this call
 }
 
 func newCall(key string, commands ...command) *call { return &call{key: key, commands: commands} }
+
+func newWrite(key string, commands ...command) *call {
+	return &call{key: key, commands: commands, writes: true}
+}
 
 // finalError is an error that a retry would meet again.
 type finalError struct{ error }
@@ -39,6 +45,11 @@ type link struct {
 	conn    redis.Conn
 	db      int
 	process string // the node's run_id, or else a name for this connection: SCAN cursors hold only within it
+	plain   bool   // reads go without MULTI, which Redis 7.0 refuses while it is full
+}
+
+func (l *link) isTransaction(c *call) bool {
+	return len(c.commands) > 1 && !c.loose && (c.writes || !l.plain)
 }
 
 // exchange runs calls in one pipeline. After an error the link is unusable.
@@ -48,13 +59,13 @@ func (l *link) exchange(ctx context.Context, calls ...*call) error {
 	}
 	defer context.AfterFunc(ctx, func() { l.conn.Close() })()
 	for _, c := range calls { // if a Send fails, so does Flush
-		if len(c.commands) > 1 {
+		if l.isTransaction(c) {
 			l.conn.Send("MULTI")
 		}
 		for _, command := range c.commands {
 			l.conn.Send(command[0].(string), command[1:]...)
 		}
-		if len(c.commands) > 1 {
+		if l.isTransaction(c) {
 			l.conn.Send("EXEC")
 		}
 	}
@@ -71,7 +82,7 @@ func (l *link) exchange(ctx context.Context, calls ...*call) error {
 
 func (l *link) receive(c *call) error {
 	n := len(c.commands)
-	if n > 1 {
+	if l.isTransaction(c) {
 		n += 2
 	}
 	replies := make([]any, n)
@@ -86,7 +97,7 @@ func (l *link) receive(c *call) error {
 		replies[i] = reply
 	}
 	switch results := list(replies[n-1]); {
-	case n == 1:
+	case !l.isTransaction(c):
 		c.replies = replies
 	case replies[0] != "OK": // a user without MULTI, whose commands have run one by one
 		c.replies = replies[1 : n-1]
@@ -95,6 +106,11 @@ func (l *link) receive(c *call) error {
 	default: // the cause is the first error, if there is one
 		c.replies, c.refusal = replies[1:], errAborted
 	}
+	return c.findRefusal()
+}
+
+// findRefusal notes the first error among the replies, and returns it if it ends the pipeline.
+func (c *call) findRefusal() error {
 	for _, reply := range c.replies {
 		if refusal, ok := reply.(redis.Error); ok {
 			c.refusal = withoutArguments(refusal)
@@ -106,14 +122,20 @@ func (l *link) receive(c *call) error {
 
 // severity returns nil for an error reply that concerns only its command, and else the error that ends the pipeline.
 func severity(refusal redis.Error) error {
-	text := strings.TrimPrefix(string(refusal), "EXECABORT Transaction discarded because of: ")
-	switch code, _, _ := strings.Cut(text, " "); code {
+	switch Code(refusal) {
 	case "CLUSTERDOWN", "UNCERTAIN", "LOADING", "TRYAGAIN", "BUSY", "MASTERDOWN", "READONLY", "NOREPLICAS", "MOVED", "ASK":
 		return refusal
 	case "OOM", "NOAUTH", "MISCONF", "DENIED":
 		return finalError{refusal}
 	}
 	return nil
+}
+
+// Code returns the first word of the error reply in err's chain, or "".
+func Code(err error) string {
+	reply, _ := errors.AsType[redis.Error](err)
+	code, _, _ := strings.Cut(strings.TrimPrefix(string(reply), "EXECABORT Transaction discarded because of: "), " ")
+	return code
 }
 
 // withoutArguments cuts off what the error for an unknown command echoes: a password, or a value.

@@ -2,6 +2,7 @@ package keycopy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -21,6 +22,7 @@ type value struct {
 	length, size int64  // in elements, and estimated in bytes
 
 	deadline time.Time     // on this machine's clock; zero means never
+	exact    bool          // the deadline is a moment from a file, which no clock corrects
 	slack    time.Duration // how much earlier the deadline may really be
 	dump     []byte        // the payload for RESTORE; if nil, elements has the content
 	elements []element
@@ -80,7 +82,14 @@ func (r reader) deadlineOf(key string) command {
 	return command{r.clockOf(key).either("PEXPIRETIME", "PTTL"), key}
 }
 
-// setDeadline takes the reply to that command, which was sent at asked.
+// withDeadline returns the call that reads a value, and then its deadline.
+func (r reader) withDeadline(key string, read command) *call {
+	c := newCall(key, read, r.deadlineOf(key))
+	c.loose = r.tracked
+	return c
+}
+
+// setDeadline takes the reply to the command of deadlineOf, which was sent at asked.
 func (r reader) setDeadline(it *item, reply any, asked time.Time) {
 	it.deadline, it.slack = r.clockOf(it.key).read(number(reply)), time.Since(asked)
 	if number(reply) == -2 {
@@ -88,10 +97,14 @@ func (r reader) setDeadline(it *item, reply any, asked time.Time) {
 	}
 }
 
+func (r reader) types(ctx context.Context, items []*item) error {
+	return r.ask(ctx, r.db, undecided(items), func(it *item) *call { return newCall(it.key, command{"TYPE", it.key}) },
+		func(it *item, replies []any) { it.kind = text(replies[0]) })
+}
+
 // survey finds the type and size of items.
 func (r reader) survey(ctx context.Context, items []*item) error {
-	err := r.ask(ctx, r.db, undecided(items), func(it *item) *call { return newCall(it.key, command{"TYPE", it.key}) },
-		func(it *item, replies []any) { it.kind = text(replies[0]) })
+	err := r.types(ctx, items)
 	if err != nil {
 		return err
 	}
@@ -127,7 +140,7 @@ func groups(items []*item) (all [][]*item) {
 func (r reader) dumps(ctx context.Context, items []*item, refused func(*item, error)) error {
 	asked := time.Now()
 	return r.try(ctx, r.db, items,
-		func(it *item) *call { return newCall(it.key, command{"DUMP", it.key}, r.deadlineOf(it.key)) },
+		func(it *item) *call { return r.withDeadline(it.key, command{"DUMP", it.key}) },
 		func(it *item, c *call) {
 			if c.refusal != nil {
 				refused(it, r.blame(c.refusal))
@@ -139,12 +152,12 @@ func (r reader) dumps(ctx context.Context, items []*item, refused func(*item, er
 		})
 }
 
-// whole reads the elements and deadlines of items that are neither streams nor foreign, each in one transaction.
+// whole reads the elements and deadlines of items that are neither streams nor foreign.
 func (r reader) whole(ctx context.Context, items []*item) error {
 	asked, changed := time.Now(), false
 	err := r.try(ctx, r.db, items,
 		func(it *item) *call {
-			return newCall(it.key, slices.Insert(slices.Clone(kinds[it.kind].whole), 1, any(it.key)), r.deadlineOf(it.key))
+			return r.withDeadline(it.key, slices.Insert(slices.Clone(kinds[it.kind].whole), 1, any(it.key)))
 		},
 		func(it *item, c *call) {
 			switch {
@@ -317,6 +330,9 @@ func (r reader) listPieces(ctx context.Context, it *item, count int64, add func(
 		}
 		if short := int64(len(list(reply))) < count; short || start > it.length { // the latter if it has grown
 			steady, err := r.finish(ctx, it)
+			if errors.As(err, new(keyError)) { // a cluster that is a copy refuses a watched transaction
+				return false, nil
+			}
 			return steady && short, err
 		}
 	}

@@ -6,8 +6,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
@@ -56,6 +58,7 @@ func (s Server) connect(ctx context.Context, u typed.URL) (conn redis.Conn, err 
 			return conn, nil
 		}
 		conn.Close()
+		err = ExplainHangUp(u, err)
 	}
 	return nil, fmt.Errorf("connect to %s: %w", u, err)
 }
@@ -66,19 +69,41 @@ func authenticate(conn redis.Conn, u typed.URL) (err error) {
 		_, err = conn.Do("AUTH", u.User, u.Password)
 	case u.Password != "":
 		_, err = conn.Do("AUTH", u.Password)
+	default: // shows whether the server speaks in the clear
+		if _, err = conn.Do("PING"); Code(err) != "" {
+			return nil
+		}
 	}
-	refusal, ok := err.(redis.Error)
-	if !ok {
-		return err
+	if refusal, ok := err.(redis.Error); ok {
+		return LoginError(u, string(refusal))
 	}
-	text := string(withoutArguments(refusal))
+	return err
+}
+
+// LoginError turns the error reply to AUTH into an error without the password. It is final unless the server has too many clients.
+func LoginError(u typed.URL, reply string) error {
+	text := string(withoutArguments(redis.Error(reply)))
 	if u.Password != "" {
 		text = strings.ReplaceAll(text, u.Password, "***")
 	}
-	if strings.HasPrefix(string(refusal), "ERR max number of clients") {
+	if strings.HasPrefix(reply, "ERR max number of clients") {
 		return errors.New(text)
 	}
 	return finalError{errors.New(text)}
+}
+
+// Final marks an error of Server.Dial as one that another attempt would meet again.
+func Final(err error) error { return finalError{err} }
+
+// IsFinal reports whether another attempt would meet an error again.
+func IsFinal(err error) bool { return errors.As(err, new(finalError)) }
+
+// ExplainHangUp adds the usual cause to the error of a first command in the clear, if the server has closed the connection.
+func ExplainHangUp(u typed.URL, err error) error {
+	if !u.TLS && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)) {
+		return fmt.Errorf("%w (if the port is for TLS, write rediss://)", err)
+	}
+	return err
 }
 
 // Dial connects to a server, with TLS if the URL says so. config may be nil.
@@ -95,6 +120,9 @@ func Dial(ctx context.Context, u typed.URL, config *tls.Config) (net.Conn, error
 	secure := tls.Client(nc, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		nc.Close()
+		if errors.As(err, new(tls.RecordHeaderError)) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, io.EOF) {
+			err = fmt.Errorf("TLS handshake: %w (if the port is not for TLS, write redis://)", err)
+		}
 		return nil, err
 	}
 	return secure, nil

@@ -28,14 +28,18 @@ const (
 type side struct {
 	name      string
 	server    Server
-	links     map[string]*link       // by address; "" is the first of the URLs that answers
-	known     bool                   // whether discover has run since the last error
-	owners    []string               // in a Redis Cluster, the address of each slot's primary
-	primaries []string               // the addresses of the nodes that together have all keys
-	clocks    map[string]clock       // by address
-	greet     func(redis.Conn) error // for each new connection; may be nil
+	links     map[string]*link            // by address; "" is the first of the URLs that answers
+	known     bool                        // whether discover has run since the last error
+	owners    []string                    // in a Redis Cluster, the address of each slot's primary
+	primaries []string                    // the addresses of the nodes that together have all keys
+	clocks    map[string]clock            // by address
+	greet     func(redis.Conn) error      // for each new connection; may be nil
+	guard     func(redis.Conn, int) error // see Options.Guard
+	tracked   bool                        // see Options.Tracked
 
 	major       int  // the version that HELLO reports; 0 before Redis 6
+	modules     bool // HELLO lists some
+	full        bool // it has refused a read for lack of memory: see link.plain
 	holdfast    bool // it has the command POLICY
 	policies    bool // it has key policies, or does not tell
 	noFieldTTLs bool // it lacks the commands for deadlines of fields
@@ -80,6 +84,7 @@ func (s *side) discover(ctx context.Context) error {
 	s.holdfast, s.policies = policies.refusal == nil || denied, denied || len(list(policies.replies[0])) > 0
 	major, _, _ := strings.Cut(text(field(hello.replies[0], "version")), ".")
 	s.major, _ = strconv.Atoi(major)
+	s.modules = len(list(field(hello.replies[0], "modules"))) > 0
 	if slots.refusal != nil {
 		if text(field(hello.replies[0], "mode")) == "cluster" {
 			return s.final("list the nodes of the Redis Cluster", slots.refusal)
@@ -183,8 +188,16 @@ func (s *side) at(ctx context.Context, address string, db int, calls ...*call) e
 		}
 		l.db = db
 	}
-	if err == nil {
+	writes := slices.ContainsFunc(calls, func(c *call) bool { return c.writes })
+	switch {
+	case err != nil:
+	case writes && s.guard != nil:
+		err = l.exchangeGuarded(ctx, s.guard, calls)
+	default:
 		err = l.exchange(ctx, calls...)
+	}
+	if Code(err) == "OOM" && !writes && !s.full {
+		s.full, err = true, errChanged
 	}
 	if err != nil {
 		return s.failed(err)
@@ -214,7 +227,7 @@ func (s *side) link(ctx context.Context, address string) (*link, error) {
 			return nil, finalError{err}
 		}
 	}
-	l := &link{conn: conn, process: rand.Text()}
+	l := &link{conn: conn, process: rand.Text(), plain: s.full}
 	info := newCall("", command{"INFO", "server"})
 	noTouch := newCall("", command{"CLIENT", "NO-TOUCH", "ON"}) // where it exists, a session that is read does not count as used
 	if err := l.exchange(ctx, noTouch, info); err != nil {

@@ -16,8 +16,6 @@ const (
 	temporaryTTL  = 10 * time.Minute   // after its last piece, in case the copier dies
 )
 
-var errFenced = errors.New("target: a fence drops the write, because the session has ended there")
-
 // writer writes values to the target. What takes several commands is built under a temporary key and then renamed.
 // Under policies every value is: a fence drops a write without saying so, but a dropped RENAME leaves its source behind.
 type writer struct {
@@ -25,9 +23,10 @@ type writer struct {
 	prefix  string
 	replace bool
 
-	longest int             // the longest argument that it accepts; 0 until needed
-	beside  bool            // its ACL refuses temporaryMark as a prefix, so temporary keys begin with the real key
-	litter  map[string]bool // temporary keys that may exist
+	longest  int             // the longest argument that it accepts; 0 until needed
+	beside   bool            // its ACL refuses temporaryMark as a prefix, so temporary keys begin with the real key
+	unstaged bool            // its ACL refuses a command for temporary keys, so the values of files go without, and fences go unnoticed
+	litter   map[string]bool // temporary keys that may exist
 }
 
 // store writes values that have been read. It passes the refusal of a payload to refused.
@@ -41,17 +40,19 @@ func (w *writer) store(ctx context.Context, db int, items []*item, refused func(
 	}
 	items = where(items, func(it *item) bool { return it.exists() && (it.dump != nil || it.elements != nil) })
 	direct := func(it *item) bool {
-		return !w.policies && (it.dump != nil || it.kind == "string" && len(it.elements) == 1)
+		return (!w.policies || w.unstaged && it.exact) && (it.dump != nil || it.kind == "string" && len(it.elements) == 1)
 	}
 	staged := where(items, func(it *item) bool { return !direct(it) })
 	err := w.try(ctx, db, where(items, direct), w.put, func(it *item, c *call) {
 		switch {
-		case refusedWith(c.refusal, "BUSYKEY"), c.refusal == nil && c.replies[0] == nil:
+		case refusedWith(c.refusal, "BUSYKEY"), refusedWith(c.refusal, "WRONGTYPE"):
 			it.outcome = Present
 		case c.refusal != nil:
 			refused(it, w.blame(c.refusal))
-		default:
+		case hasWritten(c):
 			it.outcome = Copied
+		default:
+			it.outcome = Present
 		}
 	})
 	if err != nil {
@@ -68,7 +69,7 @@ func (w *writer) store(ctx context.Context, db int, items []*item, refused func(
 		switch {
 		case c.refusal == nil:
 			filled = append(filled, it)
-		case w.renames(it, c.refusal):
+		case w.renames(it, c.refusal), w.unstages(it, c.refusal):
 			again = true
 		default:
 			refused(it, w.blame(c.refusal))
@@ -83,10 +84,11 @@ func (w *writer) store(ctx context.Context, db int, items []*item, refused func(
 	return err
 }
 
-// put returns the call that writes a payload or a short string.
+// put returns the call that writes a payload or a short string. If it may have run before and must not replace, it also reads the
+// string, which tells that earlier write from somebody else's.
 func (w *writer) put(it *item) *call {
 	key := w.prefix + it.key
-	clock := w.clockOf(key)
+	clock := w.clockFor(it, key)
 	if it.dump != nil {
 		restore := command{"RESTORE", key, 0, it.dump}
 		if !it.deadline.IsZero() {
@@ -97,7 +99,7 @@ func (w *writer) put(it *item) *call {
 		if w.replace {
 			restore = append(restore, "REPLACE")
 		}
-		return newCall(key, restore)
+		return newWrite(key, restore)
 	}
 	set := command{"SET", key, it.elements[0].args[0]}
 	if !it.deadline.IsZero() {
@@ -106,7 +108,27 @@ func (w *writer) put(it *item) *call {
 	if !w.replace {
 		set = append(set, "NX")
 	}
-	return newCall(key, set)
+	if it.sent && !w.replace && w.major >= 7 {
+		set = append(set, "GET")
+	}
+	it.sent = true
+	return newWrite(key, set)
+}
+
+// hasWritten reports whether the key has the value of a call of put that was not refused.
+func hasWritten(put *call) bool {
+	words, reply := put.commands[0], put.replies[0]
+	if last, _ := words[len(words)-1].(string); last == "GET" {
+		return reply == nil || text(reply) == text(words[2])
+	}
+	return reply != nil
+}
+
+func (w *writer) clockFor(it *item, key string) clock {
+	if it.exact {
+		return clock{known: true}
+	}
+	return w.clockOf(key)
 }
 
 // fill returns the call that adds to an item's temporary key. Its first reply says whether that existed.
@@ -116,7 +138,7 @@ func (w *writer) fill(it *item, commands func(key string) []command) *call {
 		w.litter[it.temporary] = true
 	}
 	key := it.temporary
-	return newCall(key, slices.Concat([]command{{"EXISTS", key}}, commands(key), []command{{"PEXPIRE", key, temporaryTTL.Milliseconds()}})...)
+	return newWrite(key, slices.Concat([]command{{"EXISTS", key}}, commands(key), []command{{"PEXPIRE", key, temporaryTTL.Milliseconds()}})...)
 }
 
 // temporaryFor returns a new name in a key's slot. No attempt reuses one, since a piece whose reply was lost may still arrive.
@@ -143,6 +165,13 @@ func (w *writer) renames(it *item, refusal error) bool {
 	}
 	w.beside = true
 	return true
+}
+
+// unstages reports whether a value of a file deserves another attempt without a temporary key.
+func (w *writer) unstages(it *item, refusal error) bool {
+	denied := it.exact && refusedWith(refusal, "NOPERM") && strings.HasSuffix(refusal.Error(), " command")
+	w.unstaged = w.unstaged || denied
+	return denied
 }
 
 // commands returns the commands that add elements to a key.
@@ -179,18 +208,20 @@ func (w *writer) commit(ctx context.Context, db int, items []*item) error {
 	vanished := false
 	err := w.try(ctx, db, items, func(it *item) *call {
 		commands := []command{{"PERSIST", it.temporary}} // always, or a TOUCH policy would see an extension and add its slack
-		if clock := w.clockOf(it.temporary); !it.deadline.IsZero() {
+		if clock := w.clockFor(it, it.temporary); !it.deadline.IsZero() {
 			commands = append(commands, command{clock.either("PEXPIREAT", "PEXPIRE"), it.temporary, clock.write(it.deadline)})
 		}
 		rename := command{"RENAMENX", it.temporary, w.prefix + it.key}
 		if w.replace {
 			rename[0] = "RENAME"
 		}
-		return newCall(it.temporary, append(commands, rename, command{"DEL", it.temporary})...)
+		return newWrite(it.temporary, append(commands, rename, command{"DEL", it.temporary})...)
 	}, func(it *item, c *call) {
 		renamed, leftBehind := c.replies[len(c.replies)-2], c.replies[len(c.replies)-1]
 		switch {
-		case refusedWith(c.refusal, "ERR no such key"): // evicted, or its deadline has just passed
+		case refusedWith(c.refusal, "ERR no such key") && it.exact && !it.deadline.IsZero() && time.Until(it.deadline) < Tolerance:
+			it.outcome = Gone // a file has no newer deadline for another attempt
+		case refusedWith(c.refusal, "ERR no such key"), w.unstages(it, c.refusal): // evicted, or its deadline has just passed
 			vanished = true
 		case c.refusal != nil:
 			it.fail(w.blame(c.refusal))
@@ -198,7 +229,7 @@ func (w *writer) commit(ctx context.Context, db int, items []*item) error {
 		case renamed == int64(0):
 			it.outcome = Present
 		case leftBehind == int64(1):
-			it.fail(errFenced)
+			it.outcome = Fenced
 		default:
 			it.outcome = Copied
 		}
@@ -232,16 +263,8 @@ func (w *writer) checkLengths(ctx context.Context, dump []byte, elements []eleme
 	if longest <= 2*pieceBytes {
 		return nil
 	}
-	if w.longest == 0 {
-		get := newCall("", command{"CONFIG", "GET", "proto-max-bulk-len"})
-		if err := w.run(ctx, anyDB, get); err != nil {
-			return err
-		}
-		if w.longest, _ = strconv.Atoi(text(nth(get.replies[0], 1))); w.longest == 0 { // the defaults
-			if w.longest = 512 << 20; w.holdfast {
-				w.longest = 32 << 20
-			}
-		}
+	if err := w.learnLongest(ctx); err != nil {
+		return err
 	}
 	if longest > w.longest {
 		return w.blame(fmt.Errorf("an argument of %d bytes, above its proto-max-bulk-len of %d", longest, w.longest))

@@ -1,4 +1,4 @@
-package move
+package migrate
 
 import (
 	"bytes"
@@ -22,7 +22,7 @@ func TestMarks(t *testing.T) {
 		"MOVE k 3":                "2 k,3 k",
 		"COPY a b REPLACE DB 1":   "2 a,2 b,1 b",
 		"SORT a STORE b":          "2 a,2 b",
-		"EVALSHA s 1 k argument":  "2 k,scripts",
+		"EVALSHA s 1 k argument":  "2 k,scripts,script s",
 		"FCALL f 0":               "scripts",
 		"FLUSHDB":                 "refused",
 		"SWAPDB 0 1":              "refused",
@@ -30,7 +30,7 @@ func TestMarks(t *testing.T) {
 
 		"XREADGROUP GROUP g c STREAMS s >": "2 s",
 	} {
-		tx := newTransaction(requestsOf([]fsm.Call{{DB: 2, Args: respconn.Args(strings.Fields(command)...)}}))
+		tx := newTransaction(requestsOf([]fsm.Call{{DB: 2, Args: respconn.Args(strings.Fields(command)...)}}), 0)
 		got := string(bytes.Join(tx.marks, []byte(",")))
 		if tx.unmarked != nil {
 			got = "refused"

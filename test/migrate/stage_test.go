@@ -3,9 +3,11 @@ package migrate
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"os/exec"
 	"strings"
 	"sync"
@@ -15,12 +17,13 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 const sourcePassword = "of-the-old-redis"
 
-// moveStage is an old Redis as a hosted service offers it, behind a proxy, and a cluster to move to.
-type moveStage struct {
+// stage is an old Redis as a hosted service offers it, behind a proxy, and a cluster to move to.
+type stage struct {
 	*testing.T
 	redis   *harness.Node
 	cluster *harness.Cluster
@@ -39,16 +42,16 @@ type trap struct {
 
 // Where holdfast migrate can be stalled.
 var (
-	inFirstCopy = []string{"\r\nSCAN\r\n"}
+	inFirstCopy = []string{"\r\nSTRLEN\r\n"}
 	beforeHold  = []string{"\r\nheld "}
 	inHold      = []string{"\r\nheld ", "\r\nSSCAN\r\n"}
 )
 
-func newMoveStage(t *testing.T, redisFlags ...string) *moveStage {
+func newStage(t *testing.T, redisFlags ...string) *stage {
 	for _, denied := range []string{"SYNC", "PSYNC", "CONFIG"} {
 		redisFlags = append(redisFlags, "--rename-command", denied, "")
 	}
-	s := &moveStage{T: t, redis: suite.StartRedis(t, append(redisFlags, "--requirepass", sourcePassword)...), cluster: suite.Start(t)}
+	s := &stage{T: t, redis: suite.StartRedis(t, append(redisFlags, "--requirepass", sourcePassword)...), cluster: suite.Start(t)}
 	s.redis.Password = sourcePassword
 	l, err := harness.Listen(s.proxy)
 	if err != nil {
@@ -56,10 +59,65 @@ func newMoveStage(t *testing.T, redisFlags ...string) *moveStage {
 	}
 	t.Cleanup(func() { l.Close(); s.cut() })
 	s.from = []string{fmt.Sprintf("redis://:%s@%s", sourcePassword, l.Addr())}
+	s.awaitVersion()
 	return s
 }
 
-func (s *moveStage) proxy(client net.Conn) {
+// newPlainStage has a source that takes every command, and no proxy.
+func newPlainStage(t *testing.T, redisFlags ...string) *stage {
+	s := &stage{T: t, redis: suite.StartRedis(t, redisFlags...), cluster: suite.Start(t)}
+	s.from = []string{"redis://" + s.redis.Addr}
+	s.awaitVersion()
+	return s
+}
+
+// awaitVersion waits until the cluster knows the way back, if its nodes do.
+func (s *stage) awaitVersion() {
+	for _, n := range s.cluster.Nodes {
+		wait.For(s.T, func() error {
+			info, err := n.Info("raft")
+			if err == nil && info["raft_cluster_version"] != info["raft_supported_version"] {
+				err = fmt.Errorf("%s runs version %s", n, info["raft_cluster_version"])
+			}
+			return err
+		})
+	}
+}
+
+func (s *stage) clusterURL() string { return "redis://" + s.cluster.Nodes[0].Addr }
+
+// restart kills a Redis, and starts it with the dump that it has.
+func (s *stage) restart(redis *harness.Node) {
+	s.Helper()
+	redis.Kill()
+	if err := errors.Join(redis.Start(), redis.WaitServing(wait.Patience)); err != nil {
+		s.Fatal(err)
+	}
+}
+
+// readiness starts an agent, and returns a function that waits for a text in its answer to /readyz.
+func (s *stage) readiness(start func(flags ...string) *harness.Node) (agent *harness.Node, answers func(string)) {
+	address := "127.0.0.1:" + suite.UnusedPort(s.T)
+	return start("--http", address), func(want string) {
+		s.Helper()
+		wait.For(s.T, func() error {
+			response, err := (&http.Client{Timeout: time.Minute}).Get("http://" + address + "/readyz")
+			if err != nil {
+				return err
+			}
+			defer response.Body.Close()
+			body, _ := io.ReadAll(response.Body)
+			if !strings.Contains(string(body), want) || (response.StatusCode == http.StatusOK) != (want == "ok") {
+				return fmt.Errorf("/readyz answers %s %q, want %q", response.Status, body, want)
+			}
+			return nil
+		})
+	}
+}
+
+func (s *stage) firstAgent(flags ...string) *harness.Node { return s.agent(1, flags...) }
+
+func (s *stage) proxy(client net.Conn) {
 	server, err := net.Dial("tcp", s.redis.Addr)
 	if err != nil {
 		return
@@ -99,7 +157,7 @@ func (s *moveStage) proxy(client net.Conn) {
 }
 
 // cut breaks all connections to the source.
-func (s *moveStage) cut() {
+func (s *stage) cut() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.conns {
@@ -108,20 +166,20 @@ func (s *moveStage) cut() {
 	s.conns = nil
 }
 
-func (s *moveStage) agent(i int, flags ...string) *harness.Node {
-	return suite.StartAgent(s.T, s.cluster, i, append(append(flags, "--move-from"), s.from...)...)
+func (s *stage) agent(i int, flags ...string) *harness.Node {
+	return suite.StartAgent(s.T, s.cluster, i, append(append(flags, "--migrate-from"), s.from...)...)
 }
 
-// moveCommand is a running holdfast.
-type moveCommand struct {
+// command is a running holdfast.
+type command struct {
 	*exec.Cmd
 	t   *testing.T
 	out strings.Builder
 }
 
-func (s *moveStage) holdfast(args ...string) *moveCommand {
+func (s *stage) holdfast(args ...string) *command {
 	ctx, cancel := context.WithTimeout(s.Context(), 3*time.Minute)
-	c := &moveCommand{Cmd: exec.CommandContext(ctx, suite.Binary, args...), t: s.T}
+	c := &command{Cmd: exec.CommandContext(ctx, suite.Binary, args...), t: s.T}
 	c.Stdout, c.Stderr, c.SysProcAttr = &c.out, &c.out, harness.EndWith(syscall.SIGKILL)
 	if err := c.Start(); err != nil {
 		s.Fatal(err)
@@ -130,17 +188,17 @@ func (s *moveStage) holdfast(args ...string) *moveCommand {
 	return c
 }
 
-func (s *moveStage) migrate(args ...string) *moveCommand {
+func (s *stage) migrate(args ...string) *command {
 	for _, n := range s.cluster.Nodes {
 		args = append(args, "--to", "redis://"+n.Addr)
 	}
-	if args[0] != "status" {
+	if s.from != nil {
 		args = append(append(args, "--from"), s.from...)
 	}
 	return s.holdfast(append([]string{"migrate"}, args...)...)
 }
 
-func (s *moveStage) setTrap(texts []string) *trap {
+func (s *stage) setTrap(texts []string) *trap {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.trap = &trap{texts, make(chan struct{}), make(chan struct{})}
@@ -148,7 +206,7 @@ func (s *moveStage) setTrap(texts []string) *trap {
 }
 
 // stall runs holdfast migrate until it reaches a point.
-func (s *moveStage) stall(at []string, args ...string) (c *moveCommand, release func()) {
+func (s *stage) stall(at []string, args ...string) (c *command, release func()) {
 	s.Helper()
 	next := s.setTrap(at)
 	c = s.migrate(args...)
@@ -162,7 +220,7 @@ func (s *moveStage) stall(at []string, args ...string) (c *moveCommand, release 
 }
 
 // result waits for the output.
-func (c *moveCommand) result() string {
+func (c *command) result() string {
 	c.t.Helper()
 	c.Wait()
 	if strings.Contains(c.out.String(), sourcePassword) {
@@ -171,7 +229,7 @@ func (c *moveCommand) result() string {
 	return c.out.String()
 }
 
-func (c *moveCommand) ends(success bool, texts ...string) string {
+func (c *command) ends(success bool, texts ...string) string {
 	c.t.Helper()
 	out := c.result()
 	for _, text := range append(texts, "") {
@@ -182,25 +240,25 @@ func (c *moveCommand) ends(success bool, texts ...string) string {
 	return out
 }
 
-func (c *moveCommand) succeeds(texts ...string) string { c.t.Helper(); return c.ends(true, texts...) }
+func (c *command) succeeds(texts ...string) string { c.t.Helper(); return c.ends(true, texts...) }
 
-func (c *moveCommand) fails(texts ...string) { c.t.Helper(); c.ends(false, texts...) }
+func (c *command) fails(texts ...string) { c.t.Helper(); c.ends(false, texts...) }
 
-// moveClient is a connection whose replies are compared as text.
-type moveClient struct {
+// client is a connection whose replies are compared as text.
+type client struct {
 	*harness.Conn
 	t *testing.T
 }
 
-func (s *moveStage) dial(n *harness.Node) moveClient { return moveClient{suite.DialNode(s.T, n), s.T} }
+func (s *stage) dial(n *harness.Node) client { return client{suite.DialNode(s.T, n), s.T} }
 
-func (c moveClient) send(line string) {
+func (c client) send(line string) {
 	c.SetDeadline(time.Now().Add(time.Minute))
 	c.Send(strings.Fields(line)...)
 }
 
 // gets checks the next reply. An error is wanted as "-" and a part of its text.
-func (c moveClient) gets(want string) {
+func (c client) gets(want string) {
 	c.t.Helper()
 	c.SetDeadline(time.Now().Add(time.Minute))
 	part, isError := strings.CutPrefix(want, "-")
@@ -209,8 +267,20 @@ func (c moveClient) gets(want string) {
 	}
 }
 
+// soon repeats a command until it has a reply.
+func (c client) soon(line, want string) {
+	c.t.Helper()
+	wait.For(c.t, func() error {
+		c.send(line)
+		if reply, err := c.Receive(); err != nil || fmt.Sprint(reply) != want {
+			return fmt.Errorf("%s: got %v, %v; want %s", line, reply, err, want)
+		}
+		return nil
+	})
+}
+
 // says runs commands, each followed by its reply.
-func (c moveClient) says(linesAndReplies ...string) {
+func (c client) says(linesAndReplies ...string) {
 	c.t.Helper()
 	for i := 0; i < len(linesAndReplies); i += 2 {
 		c.send(linesAndReplies[i])

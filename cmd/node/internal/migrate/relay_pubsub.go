@@ -1,4 +1,4 @@
-package move
+package migrate
 
 import (
 	"bytes"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/cluster/respconn"
+	"holdfast/cluster/status"
 	"holdfast/fsm"
 )
 
@@ -22,37 +23,39 @@ type subscription struct {
 // verbPrefixes has, by kind, what precedes SUBSCRIBE, UNSUBSCRIBE and "message". The next kind is the changes of keys.
 var verbPrefixes = []string{"", "p", "s"}
 
-// pubsub has an agent's subscriptions at the source. Until the switch a client subscribes on both sides, and a message is
-// published on only one, so the switch neither loses nor repeats any.
+func (s subscription) isChanges() bool { return s.kind >= uint64(len(verbPrefixes)) }
+
+// pubsub has an agent's subscriptions at the source. Before a change of sides a client subscribes on both, and a message is
+// published on only one, so the change neither loses nor repeats any.
 type pubsub struct {
 	mu      sync.Mutex
 	clients map[subscription]map[upstream]int
 	conn    *conn
-	waiting []chan fsm.Reply // one for each command without a reply; closed if the connection breaks
+	sent    map[subscription]bool // on conn
+	waiting []chan fsm.Reply      // one for each command without a reply; closed if the connection breaks
 	closed  bool
 }
 
-var errNoTracking = fsm.NewError("ERR", "CLIENT TRACKING is refused until the move from Redis has switched")
+var errNoTracking = fsm.NewError("ERR", "CLIENT TRACKING is refused while a migration has made the old Redis the truth, or is about to")
 
 func (u upstream) Subscribe(ctx context.Context, kind uint64, name string, clients int) error {
 	r, s := u.relay, subscription{kind, name}
 	err := u.Upstream.Subscribe(ctx, kind, name, clients) // also if it fails, resp undoes it
-	isChanges := kind >= uint64(len(verbPrefixes))
-	if !isChanges {
-		r.pubsub.count(s, u, clients)
-	}
-	if err == nil && clients > 0 && !r.asked.Load() {
+	r.pubsub.count(s, u, clients)
+	if err == nil && clients > 0 && r.known.Load() == nil {
 		_, err = r.ask(ctx, "")
 	}
 	switch {
-	case err != nil || clients < 0 || r.switched.Load():
+	case err != nil || clients < 0 || r.record().Phase == status.Switched:
 		return err
-	case isChanges:
+	case s.isChanges() && name == "":
 		return errNoTracking
+	case s.isChanges(): // of a stream, which the client's next read finds at the source
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
 	defer cancel()
-	if err := r.subscribe(ctx, s); err != nil && !r.switched.Load() {
+	if err := r.subscribe(ctx, s); err != nil && !r.isSwitched() {
 		return fsm.NewError("CLUSTERDOWN", fmt.Sprintf("subscribe at %v: %v", r.config.Source, err))
 	}
 	return nil
@@ -73,8 +76,35 @@ func (p *pubsub) count(s subscription, u upstream, clients int) {
 	}
 	if len(p.clients[s]) == 0 {
 		delete(p.clients, s)
-		p.send(verbPrefixes[s.kind]+"unsubscribe", s.name)
+		if p.sent[s] {
+			delete(p.sent, s)
+			p.send(verbPrefixes[s.kind]+"unsubscribe", s.name)
+		}
 	}
+}
+
+// followSubscriptions makes those at the source that clients have made while only the cluster mattered. Clients that follow the changes
+// of keys would miss the source's: trackers are disconnected, and readers of streams read again.
+func (r *Relay) followSubscriptions(ctx context.Context) error {
+	p := &r.pubsub
+	missing := map[subscription][]upstream{}
+	p.mu.Lock()
+	for s, users := range p.clients {
+		if !p.sent[s] {
+			missing[s] = slices.Collect(maps.Keys(users))
+		}
+	}
+	p.mu.Unlock()
+	for s, users := range missing {
+		if s.isChanges() {
+			for _, u := range users {
+				r.config.Server().CutOffFrom(u, s.kind, s.name)
+			}
+		} else if err := r.subscribe(ctx, s); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // send needs the lock.
@@ -98,7 +128,7 @@ func (r *Relay) subscribe(ctx context.Context, s subscription) error {
 	p.mu.Lock()
 	if p.conn == nil {
 		p.mu.Unlock() // count must not wait for the source
-		c, err := dial(ctx, r.config.Source, r.config.TLS, 2)
+		c, err := r.config.Source.dial(ctx, 2)
 		if err != nil {
 			return err
 		}
@@ -106,11 +136,14 @@ func (r *Relay) subscribe(ctx context.Context, s subscription) error {
 		if p.mu.Lock(); p.conn != nil || p.closed {
 			c.Close()
 		} else {
-			p.conn = c
+			p.conn, p.sent = c, map[subscription]bool{}
 			r.running.Go(func() { r.receive(c) })
 		}
 	}
 	replied := p.send(verbPrefixes[s.kind]+"subscribe", s.name)
+	if p.conn != nil {
+		p.sent[s] = true
+	}
 	p.mu.Unlock()
 	select {
 	case reply, ok := <-replied:
@@ -123,7 +156,7 @@ func (r *Relay) subscribe(ctx context.Context, s subscription) error {
 	}
 }
 
-// receive passes on the source's messages. If the connection breaks before the switch, it disconnects the subscribers, as the
+// receive passes on the source's messages. If the connection breaks while the source is the truth, it disconnects the subscribers, as the
 // source would have.
 func (r *Relay) receive(c *conn) {
 	p := &r.pubsub
@@ -135,10 +168,12 @@ func (r *Relay) receive(c *conn) {
 		s, isMessage := subscriptionOf(reply)
 		var users []upstream
 		p.mu.Lock()
-		if isMessage {
+		switch {
+		case isMessage && isKeyEvent(reply) && r.isSwitched() && r.record().IsWayBack(): // about a copy
+		case isMessage:
 			users = slices.Collect(maps.Keys(p.clients[s]))
 			reply[0] = '>'
-		} else if len(p.waiting) > 0 {
+		case len(p.waiting) > 0:
 			p.waiting[0] <- reply
 			p.waiting = p.waiting[1:]
 		}
@@ -156,10 +191,10 @@ func (r *Relay) receive(c *conn) {
 	for _, some := range p.clients {
 		maps.Copy(users, some)
 	}
-	p.conn, p.waiting = nil, nil
+	p.conn, p.sent, p.waiting = nil, nil, nil
 	p.mu.Unlock()
 	for u := range users {
-		if !r.switched.Load() {
+		if !r.isSwitched() {
 			r.config.Server().CutOff(u)
 		}
 	}
@@ -176,19 +211,27 @@ func subscriptionOf(reply fsm.Reply) (s subscription, isMessage bool) {
 	return s, false
 }
 
-func (p *pubsub) close() {
+func (p *pubsub) hangUp() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed, p.clients = true, nil; p.conn != nil {
+	if p.conn != nil {
 		p.conn.Close()
 	}
 }
 
-// Hides reports whether clients must not get a message of the cluster: before the switch, its keyspace events are about copies.
+func (p *pubsub) close() {
+	p.mu.Lock()
+	p.closed, p.clients = true, nil
+	p.mu.Unlock()
+	p.hangUp()
+}
+
+// Hides reports whether clients must not get a message of the cluster: while the source is the truth, its keyspace events are about copies.
 func (r *Relay) Hides(kind uint64, message fsm.Reply) bool {
-	if r.switched.Load() || kind >= uint64(len(verbPrefixes)) {
-		return false
-	}
+	return !r.isSwitched() && kind < uint64(len(verbPrefixes)) && isKeyEvent(message)
+}
+
+func isKeyEvent(message fsm.Reply) bool {
 	parts := respconn.Elements(message)
 	if len(parts) < 3 {
 		return false

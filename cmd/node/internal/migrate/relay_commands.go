@@ -1,4 +1,4 @@
-package move
+package migrate
 
 import (
 	"context"
@@ -19,21 +19,29 @@ type transaction struct {
 	at       []int // of each call, the index of its command
 	db       uint8 // after the commands
 	marks    [][]byte
+	first    int   // how many commands of the migration precede them
 	writes   bool  // it must not be repeated
 	unmarked error // why its effect cannot be marked, or nil
 }
 
-func newTransaction(group []fsm.Request) *transaction {
-	t := &transaction{}
+func newTransaction(group []fsm.Request, home uint8) *transaction {
+	t := &transaction{db: home}
 	for _, request := range group {
 		for _, call := range request.Calls {
-			t.use(call.DB)
+			if usesDatabase(call) {
+				t.use(call.DB)
+			}
 			t.at, t.commands = append(t.at, len(t.commands)), append(t.commands, call.Args)
 			t.mark(call)
 		}
 	}
-	t.use(0)
+	t.use(home)
 	return t
+}
+
+func usesDatabase(call fsm.Call) bool {
+	cmd, err := fsm.Lookup(call.Args)
+	return err == nil && cmd.Group != "pubsub" && cmd.Container != "SCRIPT" && cmd.Container != "FUNCTION"
 }
 
 func (t *transaction) use(db uint8) {
@@ -71,13 +79,16 @@ func (t *transaction) mark(call fsm.Call) {
 		}
 	case cmd.Group == "scripting" && cmd.Container == "":
 		t.marks = append(t.marks, []byte(scriptsMark))
+		if cmd.Name == "EVALSHA" {
+			t.marks = append(t.marks, []byte(hashMark+strings.ToLower(string(args[1]))))
+		}
 	case cmd.Keys == (fsm.KeySpec{}) && cmd.Container != "SCRIPT":
-		t.unmarked = fsm.NewError("ERR", fmt.Sprintf("'%s' is refused during a move from Redis", cmd.FullName()))
+		t.unmarked = fsm.NewError("ERR", fmt.Sprintf("'%s' is refused during a migration from Redis", cmd.FullName()))
 	}
 }
 
 // run runs the first requests of a group at the source, at least one.
-func (r *Relay) run(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
+func (r *Relay) run(ctx context.Context, u upstream, group []fsm.Request) ([]fsm.Reply, error) {
 	protocol := resp.Protocol(ctx)
 	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
 	defer cancel()
@@ -86,7 +97,7 @@ func (r *Relay) run(ctx context.Context, group []fsm.Request) ([]fsm.Reply, erro
 		if err != nil {
 			return nil, err
 		}
-		replies, err := r.runOn(ctx, c, group)
+		replies, err := r.runAs(ctx, u, c, group)
 		switch {
 		case errors.Is(err, errAgain):
 		case err == nil && len(replies) == 0: // one of them cannot run, and so none has
@@ -100,10 +111,15 @@ func (r *Relay) run(ctx context.Context, group []fsm.Request) ([]fsm.Reply, erro
 // errAgain means that nothing has changed, because the gate has or the connection broke.
 var errAgain = errors.New("try again")
 
+// runAs is runOn with a user's scripts.
+func (r *Relay) runAs(ctx context.Context, u upstream, c *conn, group []fsm.Request) ([]fsm.Reply, error) {
+	return u.withScripts(ctx, c.place, group, func(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) { return r.runOn(ctx, c, group) })
+}
+
 // runOn makes one attempt, and disposes of the connection. It returns no replies if a group of several has to be split.
 func (r *Relay) runOn(ctx context.Context, c *conn, group []fsm.Request) ([]fsm.Reply, error) {
-	t := newTransaction(group)
-	rejection, err := checkDatabases(ctx, c, group)
+	t := newTransaction(group, uint8(r.config.Source.home()))
+	rejection, err := r.checkDatabases(ctx, c, group)
 	if err != nil {
 		r.drop(c)
 		return nil, errAgain
@@ -115,11 +131,9 @@ func (r *Relay) runOn(ctx context.Context, c *conn, group []fsm.Request) ([]fsm.
 		c.Close() // it may have a client's WATCH
 		return rejected(group, rejection), nil
 	}
-	if c.gate.state == gateMarking && len(t.marks) > 0 {
-		t.commands = append(t.commands, append(respconn.Args("SADD", marksKey), t.marks...))
-	}
-	reply, err := c.transact(ctx, t.commands)
-	if err != nil {
+	reply, err := t.run(ctx, c, group)
+	demoted := hasCode(reply, "READONLY") && c.info != "" // a new connection finds the master
+	if err != nil || demoted {
 		r.drop(c)
 	} else {
 		r.put(c)
@@ -127,12 +141,42 @@ func (r *Relay) runOn(ctx context.Context, c *conn, group []fsm.Request) ([]fsm.
 	switch {
 	case reply == nil && (t.writes || errors.As(err, new(refusal))):
 		return nil, fsm.NewError("UNCERTAIN", fmt.Sprintf("no reply from %v: %v", r.config.Source, err))
-	case reply == nil || respconn.IsNull(reply):
+	case reply == nil || respconn.IsNull(reply) || demoted:
 		return nil, errAgain
 	case reply.IsError():
 		return rejected(group, reply), nil
 	}
 	return t.replies(group, respconn.Elements(reply))
+}
+
+// run returns what conn.transact does. A source that is full refuses the transaction, and then gets in another form what it
+// would serve to a client of its own, unless that watches keys.
+func (t *transaction) run(ctx context.Context, c *conn, group []fsm.Request) (fsm.Reply, error) {
+	commands, expected := t.commands, c.gate
+	if c.gate.state == gateMarking && len(t.marks) > 0 {
+		commands = slices.Insert(slices.Clip(commands), 0, append(respconn.Args("SADD", marksKey), t.marks...))
+	}
+	t.first = len(commands) - len(t.commands)
+	reply, err := c.transact(ctx, commands)
+	switch {
+	case err != nil || !hasCode(reply, "OOM") || group[0].Watch != 0:
+		return reply, err
+	case c.gate != expected:
+		return fsm.NilArray, nil
+	case all(group, isPlainRead):
+		return c.readUnguarded(ctx, commands)
+	case len(t.marks) > maxScriptWords || !all(callsOf(group), func(call fsm.Call) bool { return fitsScript(call, c.protocol) }):
+		return reply, nil
+	}
+	evaluated, err := c.evaluate(ctx, t.first, commands)
+	if evaluated.IsError() {
+		return reply, err
+	}
+	return evaluated, err
+}
+
+func all[T any](list []T, holds func(T) bool) bool {
+	return !slices.ContainsFunc(list, func(x T) bool { return !holds(x) })
 }
 
 func rejected(group []fsm.Request, why fsm.Reply) []fsm.Reply {
@@ -147,7 +191,7 @@ func rejected(group []fsm.Request, why fsm.Reply) []fsm.Reply {
 
 // replies picks those to the requests from the replies to all commands.
 func (t *transaction) replies(group []fsm.Request, all []fsm.Reply) (replies []fsm.Reply, err error) {
-	if len(all) != len(t.commands) {
+	if len(all) != t.first+len(t.commands) {
 		return nil, fsm.NewError("UNCERTAIN", "malformed reply from the source")
 	}
 	at := t.at
@@ -157,7 +201,7 @@ func (t *transaction) replies(group []fsm.Request, all []fsm.Reply) (replies []f
 			b.Array(len(request.Calls))
 		}
 		for range request.Calls {
-			b.Append(all[at[0]])
+			b.Append(all[t.first+at[0]])
 			at = at[1:]
 		}
 		replies = append(replies, b.Reply())
@@ -165,13 +209,17 @@ func (t *transaction) replies(group []fsm.Request, all []fsm.Reply) (replies []f
 	return replies, nil
 }
 
-// checkDatabases returns the source's error if it lacks a database. Inside a transaction, the commands behind a failed SELECT
-// would run in another one.
-func checkDatabases(ctx context.Context, c *conn, group []fsm.Request) (rejection fsm.Reply, err error) {
+// checkDatabases returns an error reply for a database that the switch would leave behind, or that the source lacks. Inside a
+// transaction, the commands behind a failed SELECT would run in another one.
+func (r *Relay) checkDatabases(ctx context.Context, c *conn, group []fsm.Request) (rejection fsm.Reply, err error) {
+	source := r.config.Source
 	for _, request := range group {
 		for _, call := range request.Calls {
-			if call.DB == 0 || slices.Contains(c.dbs, call.DB) {
+			if int(call.DB) == source.home() || slices.Contains(c.dbs, call.DB) || !usesDatabase(call) {
 				continue
+			}
+			if !source.covers(int(call.DB)) {
+				return r.otherDatabase(call.DB), nil
 			}
 			if reply, err := c.do(ctx, "SELECT", strconv.Itoa(int(call.DB))); reply.IsError() {
 				return reply, nil
@@ -187,97 +235,6 @@ func checkDatabases(ctx context.Context, c *conn, group []fsm.Request) (rejectio
 	return nil, nil
 }
 
-// endWatch returns the connection of a client's WATCH, and whether that began at the source.
-func (r *Relay) endWatch(number uint64) (c *conn, began bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	c, began = r.watches[number]
-	delete(r.watches, number)
-	return c, began
-}
-
-// watch gives a client's WATCH a connection of its own.
-func (r *Relay) watch(ctx context.Context, number uint64, call fsm.Call) (reply fsm.Reply, err error) {
-	protocol := resp.Protocol(ctx)
-	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
-	defer cancel()
-	c, began := r.endWatch(number)
-	if !began {
-		if c, err = r.admit(ctx, protocol); err != nil {
-			return nil, err
-		}
-	}
-	if reply = fsm.OK; c != nil {
-		if reply, err = watchOn(ctx, c, call); err != nil || reply.IsError() {
-			c.Close()
-			c = nil
-		}
-		if err != nil {
-			reply = fsm.OK
-		}
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.watches[number] = c
-	return reply, nil
-}
-
-// watchOn returns the first error reply, or OK.
-func watchOn(ctx context.Context, c *conn, call fsm.Call) (fsm.Reply, error) {
-	commands := [][][]byte{append(respconn.Args("WATCH"), call.Args[2:]...)}
-	if call.DB != 0 {
-		commands = [][][]byte{respconn.Args("SELECT", strconv.Itoa(int(call.DB))), commands[0], respconn.Args("SELECT", "0")}
-	}
-	for _, args := range commands {
-		c.Add(args...)
-	}
-	if err := c.flush(ctx); err != nil {
-		return nil, err
-	}
-	for range commands {
-		if reply, err := c.Receive(); err != nil || reply.IsError() {
-			return reply, err
-		}
-	}
-	return fsm.OK, nil
-}
-
-func (r *Relay) unwatch(ctx context.Context, number uint64) (fsm.Reply, error) {
-	c, began := r.endWatch(number)
-	if !began && r.switched.Load() {
-		return nil, errSwitched
-	}
-	if c != nil {
-		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-		defer cancel()
-		if c.arm(ctx) == nil {
-			r.put(c)
-		} else {
-			c.Close()
-		}
-	}
-	return fsm.OK, nil
-}
-
-// exec runs a transaction that watches keys. If the gate has changed since the WATCH, it aborts as if one of them had.
-func (r *Relay) exec(ctx context.Context, request fsm.Request) (fsm.Reply, error) {
-	c, began := r.endWatch(request.Watch)
-	switch {
-	case !began && r.switched.Load():
-		return nil, errSwitched
-	case c == nil:
-		return fsm.NilArray, nil
-	case r.switched.Load() || c.protocol != resp.Protocol(ctx):
-		c.Close()
-		return fsm.NilArray, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
-	defer cancel()
-	replies, err := r.runOn(ctx, c, []fsm.Request{request})
-	if errors.Is(err, errAgain) {
-		return fsm.NilArray, nil
-	} else if err != nil {
-		return nil, err
-	}
-	return replies[0], nil
+func (r *Relay) otherDatabase(db uint8) fsm.Reply {
+	return fsm.ErrorReply(fsm.NewError("ERR", fmt.Sprintf("this connection uses database %d, and --migrate-from names only database %d", db, r.config.Source.URL.DB)))
 }

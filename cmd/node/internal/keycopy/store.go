@@ -1,0 +1,59 @@
+package keycopy
+
+import (
+	"context"
+	"time"
+)
+
+// Value is a key that the caller has read.
+type Value struct {
+	Key      string
+	Content  []byte
+	Dump     bool      // Content is a payload for RESTORE, and else a string
+	Deadline time.Time // zero means never
+}
+
+// Store writes values to a database of the target, and reports each outcome.
+func (c *Copier) Store(ctx context.Context, db int, values []Value) error {
+	items, given := make([]*item, len(values)), map[*item]Value{}
+	for i, v := range values {
+		items[i] = &item{key: v.Key}
+		given[items[i]] = v
+	}
+	return c.eachItem(ctx, DB{db, db}, items, func(ctx context.Context, db DB, items []*item) error {
+		if c.options.DryRun {
+			return c.pretend(ctx, db, items)
+		}
+		for _, it := range items {
+			it.value = given[it].value()
+		}
+		return c.writer.store(ctx, db.To, items, (*item).fail)
+	})
+}
+
+func (v Value) value() value {
+	if v.Dump {
+		return value{kind: "dump", dump: v.Content, deadline: v.Deadline, exact: true}
+	}
+	return value{kind: "string", elements: []element{{verb: "SET", args: []any{v.Content}}}, deadline: v.Deadline, exact: true}
+}
+
+func (c *Copier) pretend(ctx context.Context, db DB, items []*item) error {
+	if c.options.Replace {
+		return c.onTarget(ctx, db, items, "EXISTS", Copied, Copied)
+	}
+	return c.onTarget(ctx, db, items, "EXISTS", Present, Copied)
+}
+
+// StoreLibrary loads a library of functions at the target, and reports the outcome.
+func (c *Copier) StoreLibrary(ctx context.Context, name string, code []byte) error {
+	it := &item{key: name}
+	if err := c.persist(ctx, func() error { return c.loadLibrary(ctx, it, code) }); err != nil {
+		return err
+	}
+	c.report(Event{-1, it.key, it.outcome, it.detail})
+	return nil
+}
+
+// MissesFences reports whether Store may have counted as Copied what a fence has dropped, because the user lacks the commands to tell.
+func (c *Copier) MissesFences() bool { return c.writer.unstaged }

@@ -1,0 +1,65 @@
+package keycopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+)
+
+// CheckDatabase returns an error if the target lacks a database.
+func (c *Copier) CheckDatabase(ctx context.Context, db int) error {
+	err := c.persist(ctx, func() error { return c.target.at(ctx, "", db) })
+	if errors.As(err, new(databaseError)) {
+		return fmt.Errorf("%w; nothing was written, and --db puts the keys into another database", err)
+	}
+	return err
+}
+
+// Longest returns the length of the longest argument that the target accepts.
+func (c *Copier) Longest(ctx context.Context) (int, error) {
+	err := c.persist(ctx, func() error { return c.writer.learnLongest(ctx) })
+	return c.writer.longest, err
+}
+
+func (w *writer) learnLongest(ctx context.Context) error {
+	if w.longest != 0 {
+		return nil
+	}
+	setting, err := w.setting(ctx, "proto-max-bulk-len")
+	if err != nil {
+		return err
+	}
+	w.longest, _ = strconv.Atoi(setting)
+	switch { // the defaults
+	case w.longest != 0:
+	case w.holdfast:
+		w.longest = 32 << 20
+	default:
+		w.longest = 512 << 20
+	}
+	return nil
+}
+
+// Capacity returns the target's maxmemory. It is 0 if the target has none, makes room by eviction, is sharded or does not tell.
+func (c *Copier) Capacity(ctx context.Context) (bytes int64, err error) {
+	err = c.persist(ctx, func() error {
+		policy, err := c.target.setting(ctx, "maxmemory-policy")
+		if err != nil || policy != "noeviction" || c.target.owners != nil {
+			return err
+		}
+		limit, err := c.target.setting(ctx, "maxmemory")
+		bytes, _ = strconv.ParseInt(limit, 10, 64)
+		return err
+	})
+	return bytes, err
+}
+
+// setting returns "" if the user may not read it.
+func (s *side) setting(ctx context.Context, name string) (string, error) {
+	get := newCall("", command{"CONFIG", "GET", name})
+	if err := s.run(ctx, anyDB, get); err != nil {
+		return "", err
+	}
+	return text(nth(get.replies[0], 1)), nil
+}

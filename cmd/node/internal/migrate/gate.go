@@ -1,0 +1,137 @@
+package migrate
+
+import (
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"holdfast/cluster/status"
+)
+
+// The keys that a migration keeps at the source, in Source.home.
+const (
+	gateKey  = "holdfast:move"       // a gate; every transaction of an agent watches it
+	marksKey = "holdfast:move:marks" // a set of the keys that agents have written since they were last copied
+	takenKey = "holdfast:move:taken" // the marks that are being copied
+	notesKey = "holdfast:move:notes" // notes
+	probeKey = "holdfast:move:probe" // never exists; deleting it shows that the source takes writes
+)
+
+// Members of the marks that name no key.
+const (
+	intactMark  = "intact"  // the set has not been evicted or flushed
+	scriptsMark = "scripts" // a script has run, which may have written keys that it did not declare
+	hashMark    = "script " // and a hash that EVALSHA has used
+	readyMark   = "ready "  // and an owner and an agent's process, which is ready for that owner's way back
+)
+
+// IsOwnKey reports whether a key belongs to a migration, and so is never copied.
+func IsOwnKey(_ int, key string) bool {
+	return key == gateKey || key == marksKey || key == takenKey || key == notesKey
+}
+
+// IsGate reports whether a key of a Redis tells its part in a migration.
+func IsGate(key string) bool { return key == gateKey }
+
+// notes are what the command remembers about the source. They are kept there, so that they are lost together with its keys.
+type notes struct {
+	OneDatabase bool   // the migration covers only the database of these notes
+	Process     string // the run_id of the server that the copy was last known to match
+
+	// From the switch on:
+	Databases []int            // that belong to the cluster's keys
+	At        int64            // since when nobody should use them, in the source's Unix seconds; 0 while the way back fills them
+	Writes    map[string]int64 // the calls of each writing command until then; nil if the source does not tell
+}
+
+// parseNotes returns the zero value for a migration that 0.1.0 has begun.
+func parseNotes(text string) (n notes) {
+	json.Unmarshal([]byte(text), &n)
+	return n
+}
+
+func (n notes) String() string {
+	text, _ := json.Marshal(n)
+	return string(text)
+}
+
+func markOf(db int, key []byte) []byte { return append([]byte(strconv.Itoa(db)+" "), key...) }
+
+func parseMark(mark string) (db int, key string, ok bool) {
+	number, key, ok := strings.Cut(mark, " ")
+	db, err := strconv.Atoi(number)
+	return db, key, ok && err == nil
+}
+
+// gate tells agents what to do. Without one, the zero value, they only relay.
+//
+// Invariant: a gate leaves gateHeld only by a compare-and-set of somebody who has seen it, and has then seen that the cluster's
+// record is past that hold. So if a switch commits, no command of an agent has run at the source since its hold began.
+//
+// On the way back the gate stays closed until the source has every key. It is held from then until the outcome is recorded.
+type gate struct {
+	state string
+	id    string        // see status.Migration
+	owner string        // never reused, so no gate recurs
+	limit time.Duration // of a hold
+}
+
+const (
+	gateMarking  = "marking"
+	gateHeld     = "held"
+	gateClosed   = "closed"   // after the switch
+	gateReturned = "returned" // after the way back
+)
+
+func (g gate) isOpen() bool {
+	return g.state == "" || g.state == gateMarking || g.state == gateReturned
+}
+
+func (g gate) String() string {
+	if g.state == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s %s %s %d", g.state, g.id, g.owner, g.limit)
+}
+
+func parseGate(text string) (g gate, err error) {
+	if text == "" {
+		return g, nil
+	}
+	if _, err := fmt.Sscan(text, &g.state, &g.id, &g.owner, &g.limit); err != nil || !g.isOpen() && g.state != gateHeld && g.state != gateClosed {
+		return gate{}, refuse("the source's key %s was not written by holdfast migrate", gateKey)
+	}
+	return g, nil
+}
+
+// refusal is an error that another attempt would get too.
+type refusal struct{ error }
+
+func (r refusal) Unwrap() error { return r.error }
+
+func refuse(format string, args ...any) error { return refusal{fmt.Errorf(format, args...)} }
+
+var (
+	errOtherCluster = refuse("the source belongs to a migration into another cluster; if that is over, delete its key %s", gateKey)
+	errOutOfDate    = refuse("the source is out of date since a switch that this cluster has no record of, as after a restore: remove --migrate-from")
+	errBehind       = refuse("the source has lost what holdfast migrate back has copied, as in a restart: run that again")
+	errSharded      = refuse("the source is in Cluster mode: stop the application and use holdfast import redis")
+)
+
+// reopened returns the gate that follows a hold which has left the source as the truth.
+func reopened(held gate, record status.Migration) gate {
+	next := gate{state: gateMarking, id: held.id, owner: held.owner + "+"}
+	if record.Phase == status.Returned {
+		next.state = gateReturned
+	}
+	return next
+}
+
+// isBehind reports whether the cluster has handed over to a source that shows a gate from before it had every key. That
+// holds only if the gate is still the same after the record was read.
+func (g gate) isBehind(record status.Migration) bool {
+	complete := g.state == gateHeld && g.owner+"+" == record.Owner || g.state == gateReturned && g.owner == record.Owner
+	return record.Phase == status.Returned && g.id == record.ID && !complete
+}

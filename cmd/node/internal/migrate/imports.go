@@ -1,0 +1,138 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+
+	"holdfast/cluster/status"
+	"holdfast/cmd/node/internal/keycopy"
+)
+
+// Import describes a run of holdfast import that writes.
+type Import struct {
+	Source    keycopy.Server // without URLs for a file
+	Databases []int          // that it reads at Source
+	Gate      string         // the value of a file's key for which IsGate holds
+	Target    keycopy.Server
+
+	AllowStale bool
+	Patience   time.Duration // for a cluster without a leader
+}
+
+// standing is what a server says of its part in a migration.
+type standing struct {
+	record   status.Migration // of a cluster
+	relaysTo []Source         // the sources of a cluster's agents, if its user may ask
+	gates    []gate           // of a Redis, as far as they cover the databases in question
+}
+
+// Check refuses to write to a cluster that is a copy, and to read from a side that is out of date. If the import leads from a cluster
+// to the Redis that it has switched from, Check returns that Redis.
+func (i Import) Check(ctx context.Context) (wayBack *Source, err error) {
+	to, err := i.standingOf(ctx, i.Target, nil)
+	if err != nil {
+		return nil, fmt.Errorf("target: %w", err)
+	}
+	if to.record.Truth() == status.Source {
+		return nil, fmt.Errorf("the target is a copy of %s, which is the truth (phase %s), so the imported keys would be lost: "+
+			"import there, or first run holdfast migrate switch or holdfast migrate abort", to.record.Source, to.record.Phase)
+	}
+	var from standing
+	if g, _ := parseGate(i.Gate); g.state != "" {
+		from.gates = []gate{g}
+	}
+	if len(i.Source.URLs) > 0 {
+		if from, err = i.standingOf(ctx, i.Source, i.Databases); err != nil {
+			return nil, fmt.Errorf("source: %w", err)
+		}
+	}
+	isClosed := func(g gate) bool { return g.state == gateClosed }
+	switch {
+	case from.record.Truth() == status.Source && !i.AllowStale:
+		return nil, fmt.Errorf("the source is a stale copy of %s, which is the truth (phase %s). The import would bring back sessions that have ended "+
+			"since the last copy, and with --replace or --mirror undo all newer writes. To give the migration up, run holdfast migrate abort, "+
+			"which leaves that Redis as it is. To import the copy all the same, pass --allow-stale", from.record.Source, from.record.Phase)
+	case from.record.Truth() == "" && slices.ContainsFunc(from.relaysTo, i.isTarget) && !i.AllowStale:
+		return nil, errors.New("the agents of the source relay to the target, which so is the truth. The import would bring back sessions that have " +
+			"ended there, and with --replace or --mirror undo its writes. To import all the same, pass --allow-stale")
+	case (slices.ContainsFunc(from.gates, isClosed) || to.hasLeft(i.Source, from, i.Databases)) && !i.AllowStale:
+		return nil, errors.New("the source has been out of date since holdfast migrate switch. The import would bring back sessions that have ended " +
+			"since, and with --replace or --mirror undo all newer writes. To import it all the same, pass --allow-stale")
+	case from.record.Truth() != status.Cluster:
+		return nil, nil
+	}
+	left, err := ParseSource(from.record.Source)
+	if err != nil {
+		return nil, err
+	}
+	if to, err = i.standingOf(ctx, i.Target, []int{left.home()}); err != nil || !from.hasLeft(i.Target, to, []int{left.home()}) {
+		return nil, err
+	}
+	wayBack = &Source{URL: i.Target.URLs[0], TLS: i.Target.TLS}
+	wayBack.URL.DB = left.URL.DB
+	return wayBack, nil
+}
+
+func (i Import) isTarget(s Source) bool { return s.URL.Address == i.Target.URLs[0].Address }
+
+// hasLeft reports whether a cluster has switched from some databases of a Redis. That is known by its gate, or else by its address.
+func (s standing) hasLeft(server keycopy.Server, old standing, dbs []int) bool {
+	if s.record.Truth() != status.Cluster {
+		return false
+	}
+	if slices.ContainsFunc(old.gates, func(g gate) bool { return g.id == s.record.ID }) {
+		return true
+	}
+	left, _ := ParseSource(s.record.Source)
+	return len(server.URLs) > 0 && server.URLs[0].Address == left.URL.Address && slices.ContainsFunc(dbs, left.covers)
+}
+
+func (i Import) standingOf(ctx context.Context, server keycopy.Server, dbs []int) (s standing, err error) {
+	for since := time.Now(); ; sleep(ctx, 10*retryInterval) {
+		s, err = readStanding(ctx, server, dbs)
+		if err == nil || keycopy.IsFinal(err) || ctx.Err() != nil || time.Since(since) > i.Patience {
+			return s, err
+		}
+		server.URLs = slices.Concat(server.URLs[1:], server.URLs[:1])
+	}
+}
+
+// readStanding takes a refusal for a no: a Redis has no record, and a user who may not read the gate is not the migration's.
+func readStanding(ctx context.Context, server keycopy.Server, dbs []int) (s standing, err error) {
+	c, err := server.Connect(ctx)
+	if err != nil {
+		return s, err
+	}
+	defer c.Close()
+	text, err := redis.String(c.Do("AGENT", "MIGRATION", "")) // unlike MIGRATION GET, every user may
+	if code := keycopy.Code(err); code == "CLUSTERDOWN" || code == "UNCERTAIN" {
+		return s, err
+	}
+	s.record, _ = status.ParseMigration(text)
+	if err == nil && s.record.Truth() == "" && dbs != nil {
+		agents, _ := redis.String(c.Do("MIGRATION", "AGENTS"))
+		for line := range strings.Lines(agents) {
+			name, _, _ := strings.Cut(line, " ")
+			source, _ := ParseSource(name)
+			s.relaysTo = append(s.relaysTo, source)
+		}
+	}
+	for _, db := range slices.Compact(slices.Concat([]int{0}, dbs)) {
+		if _, err := c.Do("SELECT", db); err != nil && db != 0 {
+			continue
+		}
+		text, _ := redis.String(c.Do("GET", gateKey))
+		g, _ := parseGate(text)
+		text, _ = redis.String(c.Do("GET", notesKey))
+		if g.state != "" && (slices.Contains(dbs, db) || !parseNotes(text).OneDatabase) {
+			s.gates = append(s.gates, g)
+		}
+	}
+	return s, c.Err()
+}

@@ -1,0 +1,210 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+
+	"holdfast/cluster/status"
+	"holdfast/fsm"
+)
+
+const replyTimeout = 15 * time.Second // longer than a node waits for a leader
+
+// atCluster runs a command that can be repeated, at the next node if one fails.
+func (m *Migrator) atCluster(ctx context.Context, name string, args ...any) (reply any, err error) {
+	for since := time.Now(); ; sleep(ctx, retryInterval) {
+		if m.cluster == nil {
+			m.cluster, err = m.Cluster.Connect(ctx)
+		}
+		if m.cluster != nil {
+			attempt, cancel := context.WithTimeout(ctx, replyTimeout)
+			reply, err = redis.DoContext(m.cluster, attempt, name, args...)
+			cancel()
+			answer, isAnswer := err.(redis.Error)
+			switch code, _, _ := strings.Cut(string(answer), " "); {
+			case err == nil:
+				return reply, nil
+			case isAnswer && name == "MIGRATION" && strings.HasPrefix(string(answer), "ERR unknown command"):
+				return nil, refuse("%s is not a Holdfast node of 0.1.0 or later: are --from and --to swapped?", m.Cluster.URLs[0])
+			case isAnswer && code != "CLUSTERDOWN" && code != "UNCERTAIN":
+				return nil, refuse("cluster: %w", err)
+			}
+			m.cluster.Close()
+			urls := m.Cluster.URLs
+			m.cluster, m.Cluster.URLs = nil, append(urls[1:len(urls):len(urls)], urls[0])
+		}
+		if ctx.Err() != nil || time.Since(since) > patience {
+			return nil, refuse("cluster: %w", err)
+		}
+	}
+}
+
+func (m *Migrator) readRecord(ctx context.Context) error {
+	return m.takeRecord(m.atCluster(ctx, "MIGRATION", "GET"))
+}
+
+func (m *Migrator) takeRecord(reply any, err error) error {
+	text, err := redis.String(reply, err)
+	if err == nil {
+		m.record, err = status.ParseMigration(text)
+	}
+	return err
+}
+
+var errChanged = errors.New("somebody else has changed the migration")
+
+// setRecord replaces the record unless its owner or phase has changed. Either way the migrator then knows the present one.
+func (m *Migrator) setRecord(ctx context.Context, next status.Migration) error {
+	if err := m.takeRecord(m.atCluster(ctx, "MIGRATION", "SET", m.record.Condition(), next.String())); err != nil {
+		return err
+	}
+	if m.record.Condition() != next.Condition() {
+		return errChanged
+	}
+	return nil
+}
+
+// flush removes the copy.
+func (m *Migrator) flush(ctx context.Context) error {
+	c, err := m.Cluster.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for _, command := range [][]any{{"MIGRATION", "FENCE", m.record.Owner}, {"FLUSHALL"}, {"FUNCTION", "FLUSH"}} {
+		if _, err := redis.DoContext(c, ctx, command[0].(string), command[1:]...); err != nil {
+			return fmt.Errorf("cluster: %w", err)
+		}
+	}
+	return nil
+}
+
+var databaseLine = regexp.MustCompile(`(?m)^db(\d+):keys=([1-9]\d*)`)
+
+// databaseSizes returns the number of keys in each database that has any, from the reply to INFO.
+func databaseSizes(info string) map[int]int64 {
+	sizes := map[int]int64{}
+	for _, match := range databaseLine.FindAllStringSubmatch(info, -1) {
+		db, _ := strconv.Atoi(match[1])
+		sizes[db], _ = strconv.ParseInt(match[2], 10, 64)
+	}
+	return sizes
+}
+
+// databases returns the sizes of those that have keys at the cluster.
+func (m *Migrator) databases(ctx context.Context) (map[int]int64, error) {
+	if _, err := m.atCluster(ctx, "DBSIZE"); err != nil { // INFO alone would not wait for the node to catch up
+		return nil, err
+	}
+	info, err := redis.String(m.atCluster(ctx, "INFO", "keyspace"))
+	return databaseSizes(info), err
+}
+
+// contents counts what the cluster has.
+func (m *Migrator) contents(ctx context.Context) (keys, libraries int64, err error) {
+	sizes, err := m.databases(ctx)
+	if err != nil {
+		return 0, 0, err
+	}
+	for _, n := range sizes {
+		keys += n
+	}
+	list, err := redis.Values(m.atCluster(ctx, "FUNCTION", "LIST"))
+	return keys, int64(len(list)), err
+}
+
+func (m *Migrator) version(ctx context.Context) (fsm.Version, error) {
+	info, err := redis.String(m.atCluster(ctx, "INFO", "raft"))
+	return fsm.Version(infoNumber(info, "raft_cluster_version")), err
+}
+
+// policies returns the kinds and values of each prefix, as POLICY SET takes them.
+func (m *Migrator) policies(ctx context.Context) (map[string][]string, error) {
+	list, err := redis.Values(m.atCluster(ctx, "POLICY", "LIST"))
+	byPrefix := map[string][]string{}
+	for _, policy := range list {
+		if words, _ := redis.Strings(policy, nil); len(words) > 0 {
+			byPrefix[words[0]] = append(byPrefix[words[0]], words[1:]...)
+		}
+	}
+	return byPrefix, err
+}
+
+// checkPolicies refuses policies, which would end or prolong copies as the source does not.
+func (m *Migrator) checkPolicies(ctx context.Context) error {
+	policies, err := m.policies(ctx)
+	if len(policies) > 0 {
+		return refuse("the cluster has key policies, which would apply to the copy: POLICY DEL them, and set them after the switch")
+	}
+	return err
+}
+
+// agent is one that is connected to a node.
+type agent struct {
+	name    string
+	source  string // "" if it takes no part
+	process string // "" if it does not tell; then it stands for all such agents of its host
+}
+
+// clients returns the agents, and describes the clients that use keys without one.
+func (m *Migrator) clients(ctx context.Context) (agents []agent, direct []string, err error) {
+	lines, err := redis.String(m.atCluster(ctx, "MIGRATION", "CLIENTS"))
+	if isDenied(err) { // by a node of 0.1.0
+		lines, err = redis.String(m.atCluster(ctx, "MIGRATION", "AGENTS"))
+	}
+	for line := range strings.Lines(lines) {
+		source, name, _ := strings.Cut(strings.TrimSpace(line), " ")
+		source, process, _ := strings.Cut(source, "#")
+		if source == "direct" {
+			direct = append(direct, name)
+		} else {
+			agents = append(agents, agent{name, strings.TrimPrefix(source, "-"), process})
+		}
+	}
+	return agents, direct, err
+}
+
+func (m *Migrator) checkAgents(ctx context.Context) error {
+	agents, _, err := m.clients(ctx)
+	var names []string
+	for _, a := range agents {
+		if a.source == "" {
+			names = append(names, a.name)
+		}
+	}
+	if names != nil {
+		return outsiders{refuse("these agents lack --migrate-from, or are too old for it: %s", some(names))}
+	}
+	return err
+}
+
+func (m *Migrator) checkDirectClients(ctx context.Context) error {
+	_, direct, err := m.clients(ctx)
+	if direct != nil {
+		return outsiders{refuse("these clients use the cluster without an agent, and would read a stale copy and have their writes refused: %s", some(direct))}
+	}
+	return err
+}
+
+// checkSources refuses to switch agents to the copy of a Redis that they may not be using.
+func (m *Migrator) checkSources(ctx context.Context) error {
+	agents, _, err := m.clients(ctx)
+	var names []string
+	for _, a := range agents {
+		if a.source != "" && a.source != m.Source.String() {
+			names = append(names, fmt.Sprintf("%s (%s)", a.name, a.source))
+		}
+	}
+	if names != nil {
+		return outsiders{refuse("these agents relay to another address than %s, which may be another Redis: %s",
+			m.Source, some(names))}
+	}
+	return err
+}

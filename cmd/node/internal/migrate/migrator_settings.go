@@ -1,0 +1,196 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gomodule/redigo/redis"
+
+	"holdfast/fsm"
+)
+
+// setting is one that an application may rely on.
+type setting struct {
+	name, standard string // with the default of both sides
+
+	atSource, atCluster string
+	unread              error // why one of the values is unknown
+}
+
+func (m *Migrator) settings(ctx context.Context) ([]setting, error) {
+	all := []setting{{name: fsm.NotifySetting}, {name: fsm.MaxMemoryPolicySetting, standard: "noeviction"}}
+	for i := range all {
+		s := &all[i]
+		var atSource, atCluster error
+		s.atSource, atSource = settingOf(m.atSource(ctx, "CONFIG", "GET", s.name))
+		if policy := infoField(m.server.info, "maxmemory_policy"); s.name == fsm.MaxMemoryPolicySetting && policy != "" {
+			s.atSource, atSource = policy, nil // hosted services deny CONFIG, but not INFO
+		}
+		s.atCluster, atCluster = settingOf(m.atCluster(ctx, "CONFIG", "GET", s.name))
+		for _, err := range []error{atCluster, atSource} {
+			if err != nil && !isDenied(err) && !errors.Is(err, errNoSetting) {
+				return nil, err
+			}
+			if err != nil {
+				s.unread = err
+			}
+		}
+	}
+	return all, nil
+}
+
+var errNoSetting = errors.New("CONFIG GET does not show it")
+
+func settingOf(reply any, err error) (string, error) {
+	pair, err := redis.Strings(reply, err)
+	switch {
+	case err != nil:
+		return "", err
+	case len(pair) != 2:
+		return "", errNoSetting
+	}
+	return pair[1], nil
+}
+
+// agrees ignores the order of the letters of notify-keyspace-events.
+func (s setting) agrees() bool {
+	return slices.Equal(slices.Sorted(slices.Values([]byte(s.atSource))), slices.Sorted(slices.Values([]byte(s.atCluster))))
+}
+
+// isCopied reports whether the switch sets it. What the operator has chosen for the cluster stays.
+func (s setting) isCopied() bool { return s.unread == nil && !s.agrees() && s.atCluster == s.standard }
+
+// warning returns what the operator has to see to, or "".
+func (s setting) warning() string {
+	switch {
+	case s.unread != nil:
+		return fmt.Sprintf("%s could not be read (%v). If the application relies on it, give both sides the same value.", s.name, s.unread)
+	case !s.agrees():
+		return fmt.Sprintf("%s is %q at the source and %q at the cluster, and stays so.", s.name, s.atSource, s.atCluster)
+	}
+	return ""
+}
+
+func (m *Migrator) copySettings(ctx context.Context) error {
+	settings, err := m.settings(ctx)
+	for _, s := range settings {
+		if s.isCopied() {
+			_, err := m.atCluster(ctx, "CONFIG", "SET", s.name, s.atSource)
+			switch {
+			case err == nil:
+				m.say("Set %s to %q, as at the source.", s.name, s.atSource)
+				continue
+			case !isDenied(err):
+				return err
+			}
+			m.say("The cluster refuses the source's %s (%v).", s.name, err)
+		}
+		if warning := s.warning(); warning != "" {
+			m.say("%s", warning)
+		}
+	}
+	return err
+}
+
+// compareSettings only tells, because the source's settings may be those of other applications too.
+func (m *Migrator) compareSettings(ctx context.Context) error {
+	settings, err := m.settings(ctx)
+	for _, s := range settings {
+		if warning := s.warning(); warning != "" {
+			m.say("%s", warning)
+		}
+	}
+	return err
+}
+
+// checkScripts names the scripts that clients call by hash, if the cluster lacks them and the source does not show them, as Valkey does.
+func (m *Migrator) checkScripts(ctx context.Context, hashes map[string]bool) error {
+	var unknown []string
+	for _, hash := range slices.Sorted(maps.Keys(hashes)) {
+		atSource, _ := redis.Ints(m.atSource(ctx, "SCRIPT", "EXISTS", hash))
+		atCluster, err := redis.Ints(m.atCluster(ctx, "SCRIPT", "EXISTS", hash))
+		if err != nil && !isDenied(err) {
+			return err
+		}
+		if slices.Contains(atCluster, 1) || slices.Contains(atSource, 0) {
+			continue
+		}
+		source, err := redis.String(m.atSource(ctx, "SCRIPT", "SHOW", hash))
+		if err == nil {
+			_, err = m.atCluster(ctx, "SCRIPT", "LOAD", source)
+		}
+		if err != nil {
+			unknown = append(unknown, fmt.Sprintf("%.40q", hash))
+		}
+	}
+	if unknown != nil {
+		m.say("Clients call scripts that no agent has seen the text of, and that the source does not show: %s. "+
+			"They get NOSCRIPT after the switch, unless you SCRIPT LOAD them at the cluster.", some(unknown))
+	}
+	return nil
+}
+
+// copyScriptsBack loads those at the source that this attempt has not loaded yet.
+func (m *Migrator) copyScriptsBack(ctx context.Context) error {
+	sources, err := redis.Strings(m.atCluster(ctx, "MIGRATION", "SCRIPTS"))
+	var denial error
+	for _, source := range sources {
+		if m.copying.seenScripts[source] {
+			continue
+		}
+		m.copying.seenScripts[source] = true
+		switch _, err := m.atSource(ctx, "SCRIPT", "LOAD", source); {
+		case isDenied(err):
+			denial = err
+		case err != nil:
+			return err
+		}
+	}
+	if denial != nil {
+		m.say("The source refuses some of the cluster's cached scripts (%v), so a client may get NOSCRIPT.", denial)
+	}
+	return err
+}
+
+// compareFunctions names the libraries that the way back has left as they are at the source, since they may be a neighbour's.
+func (m *Migrator) compareFunctions(ctx context.Context) error {
+	ours, err := librariesOf(m.atCluster(ctx, "FUNCTION", "LIST", "WITHCODE"))
+	if err != nil {
+		return err
+	}
+	theirs, err := librariesOf(m.atSource(ctx, "FUNCTION", "LIST", "WITHCODE"))
+	if err != nil && !isDenied(err) {
+		return err
+	}
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(theirs)) {
+		if theirs[name] != ours[name] {
+			names = append(names, shorten(name))
+		}
+	}
+	if names != nil {
+		m.say("The source keeps function libraries that the cluster lacks or has changed: %s. Delete or load them there yourself.", some(names))
+	}
+	return nil
+}
+
+// librariesOf returns the code of each library in a reply to FUNCTION LIST WITHCODE.
+func librariesOf(reply any, err error) (map[string]string, error) {
+	list, err := redis.Values(reply, err)
+	codes := map[string]string{}
+	for _, library := range list {
+		var l struct {
+			Name string `redis:"library_name"`
+			Code string `redis:"library_code"`
+		}
+		fields, _ := library.([]any)
+		if err := redis.ScanStruct(fields, &l); err != nil {
+			return nil, err
+		}
+		codes[l.Name] = l.Code
+	}
+	return codes, err
+}

@@ -1,0 +1,83 @@
+package migrate
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"time"
+
+	"holdfast/cluster/respconn"
+	"holdfast/fsm"
+	"holdfast/resp"
+)
+
+// blockInterval is how often a blocked client asks the source. It cannot block there, where no hold would stop it.
+const blockInterval = 50 * time.Millisecond
+
+// poll repeats a blocking command, which does not block in a transaction, until it has a result or its time is over.
+func (u upstream) poll(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
+	wait, _ := fsm.WaitingTime(call.Args) // the source names the error
+	for since := time.Now(); ; sleep(ctx, blockInterval) {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		replies, err := u.write(ctx, requestsOf([]fsm.Call{call}))
+		switch {
+		case err != nil:
+			return nil, err
+		case !respconn.IsNull(replies[0]):
+			return replies[0], nil
+		case wait > 0 && time.Since(since).Milliseconds() >= int64(wait):
+			return nil, resp.ErrTimeIsUp
+		}
+	}
+}
+
+func (u upstream) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.Reply, error) {
+	atSource := func(ctx context.Context, _ []fsm.Request) ([]fsm.Reply, error) { return one(u.poll(ctx, call)) }
+	atCluster := func(ctx context.Context, _ []fsm.Request) ([]fsm.Reply, error) {
+		return one(u.Upstream.Await(ctx, number, call))
+	}
+	replies, err := u.route(ctx, requestsOf([]fsm.Call{call}), atSource, atCluster)
+	if err != nil {
+		return nil, err
+	}
+	return replies[0], nil
+}
+
+// awaitEntries runs an XREAD with BLOCK. It replaces each id $ in the call, so that no entry between two polls, or between the last one
+// and the switch, is missed.
+func (u upstream) awaitEntries(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
+	xread := func() [][]byte { return append(respconn.Args("XREAD"), call.Args[1:]...) }
+	cmd, _ := fsm.Lookup(xread())
+	var keys [][]byte
+	cmd.KeysIn(call.Args, func(key []byte, _ fsm.KeyRange) { keys = append(keys, key) })
+	for i, key := range keys {
+		id := &call.Args[len(call.Args)-len(keys)+i]
+		if string(*id) != "$" {
+			continue
+		}
+		last, err := u.relay.run(ctx, u, requestsOf([]fsm.Call{{DB: call.DB, Args: respconn.Args("XREVRANGE", string(key), "+", "-", "COUNT", "1")}}))
+		if err != nil {
+			return nil, err
+		} else if last[0].IsError() {
+			return last[0], nil
+		}
+		*id = []byte("0-0")
+		for _, entry := range respconn.Elements(last[0]) {
+			if parts := respconn.Elements(entry); len(parts) > 0 {
+				*id = []byte(respconn.Text(parts[0]))
+			}
+		}
+	}
+	reply, err := u.poll(ctx, fsm.Call{DB: call.DB, Args: xread()})
+	if err != nil || reply[0] != '*' {
+		return reply, err
+	}
+	streams := respconn.Elements(reply) // of RESP2; for resp, an array means that there are no entries
+	reply = fmt.Appendf(nil, "&%d\r\n", len(streams))
+	for _, stream := range streams {
+		reply = append(reply, stream[bytes.IndexByte(stream, '\n')+1:]...)
+	}
+	return reply, nil
+}

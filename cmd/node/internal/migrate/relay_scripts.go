@@ -1,0 +1,172 @@
+package migrate
+
+import (
+	"context"
+	"crypto/sha1"
+	"encoding/hex"
+	"slices"
+	"strings"
+	"sync"
+
+	"holdfast/cluster/respconn"
+	"holdfast/fsm"
+)
+
+// scripts has those that clients have sent, if they may EVAL. A client's connection outlives a change of sides or a failover of the source, so the client goes on with
+// EVALSHA, even inside a transaction, where NOSCRIPT would come too late. The first such call in another place becomes an EVAL.
+type scripts struct {
+	mu     sync.Mutex
+	known  map[scriptID]*script
+	bytes  int
+	clock  uint64 // counts uses
+	loaded int    // how many were also loaded into the cluster
+}
+
+// scriptID includes the user, because another one may lack the right to EVAL.
+type scriptID struct{ user, hash string }
+
+// place is the cluster, or one server of the source, which are numbered from 1.
+type place int
+
+const inCluster place = -1
+
+type script struct {
+	source []byte
+	at     place // that is known to have it
+	used   uint64
+}
+
+// An application that writes its data into scripts sends any number of them. Redis 7.4 keeps 500.
+const (
+	maxScripts     = 500
+	maxScriptBytes = 32 << 20
+)
+
+// withScripts runs a group in a place, with the sources of the scripts that it may lack, and learns those in the group.
+func (u upstream) withScripts(ctx context.Context, at place, group []fsm.Request, run runner) ([]fsm.Reply, error) {
+	s := &u.relay.scripts
+	group = s.spellOut(u.UserName(), at, group)
+	replies, err := run(ctx, group)
+	for i, reply := range replies {
+		ran := !reply.IsError() && group[i].Stage.Number == 0 && !(group[i].Multi && respconn.IsNull(reply))
+		for _, call := range group[i].Calls {
+			switch args := call.Args; {
+			case isWord(args, 0, "EVAL"), isWord(args, 0, "EVAL_RO"):
+				if s.learn(u.UserName(), args[1], at, ran && isWord(args, 0, "EVAL")) {
+					u.loadAtCluster(args[1])
+				}
+			case ran && isWord(args, 0, "SCRIPT") && isWord(args, 1, "LOAD"):
+				if u.mayEval() {
+					s.learn(u.UserName(), args[2], at, true)
+				}
+				if at != inCluster {
+					u.loadAtCluster(args[2])
+				}
+			case ran && isWord(args, 0, "SCRIPT") && isWord(args, 1, "FLUSH"):
+				s.flush()
+			}
+		}
+	}
+	return replies, err
+}
+
+func (u upstream) mayEval() bool {
+	eval := respconn.Args("EVAL", "", "0")
+	cmd, _ := fsm.Lookup(eval)
+	user := u.Users().Get(u.UserName())
+	return user != nil && user.Check(cmd, eval) == nil
+}
+
+func isWord(args [][]byte, i int, word string) bool {
+	return i < len(args) && len(args[i]) == len(word) && strings.EqualFold(string(args[i]), word)
+}
+
+// loadAtCluster serves the clients of other agents. If it fails, holdfast migrate switch names the script.
+func (u upstream) loadAtCluster(source []byte) {
+	load := []fsm.Request{{Calls: []fsm.Call{{Args: respconn.Args("SCRIPT", "LOAD", string(source))}}}}
+	u.relay.running.Go(func() { u.Upstream.Write(u.relay.ctx, load, 0) })
+}
+
+// spellOut returns a copy of the group if it has to change a call.
+func (s *scripts) spellOut(user string, at place, group []fsm.Request) []fsm.Request {
+	for i, request := range group {
+		for j, call := range request.Calls {
+			name := "EVAL"
+			if isWord(call.Args, 0, "EVALSHA_RO") {
+				name = "EVAL_RO"
+			} else if !isWord(call.Args, 0, "EVALSHA") {
+				continue
+			}
+			if source := s.missing(scriptID{user, strings.ToLower(string(call.Args[1]))}, at); source != nil {
+				group = slices.Clone(group)
+				group[i].Calls = slices.Clone(group[i].Calls)
+				group[i].Calls[j].Args = append([][]byte{[]byte(name), source}, call.Args[2:]...)
+			}
+		}
+	}
+	return group
+}
+
+// missing returns the source of a script that a place may lack, or nil.
+func (s *scripts) missing(id scriptID, at place) []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	known := s.known[id]
+	if known == nil {
+		return nil
+	}
+	s.clock++
+	known.used = s.clock
+	if known.at == at {
+		return nil
+	}
+	return known.source
+}
+
+// learn keeps a script that was sent to a place, and reports whether the cluster should get it too.
+func (s *scripts) learn(user string, source []byte, at place, cached bool) (load bool) {
+	sum := sha1.Sum(source)
+	id := scriptID{user, hex.EncodeToString(sum[:])}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	known := s.known[id]
+	if known == nil {
+		known = &script{source: slices.Clone(source)}
+		s.add(id, known)
+		load = at != inCluster && s.loaded < maxScripts
+	}
+	if load {
+		s.loaded++
+	}
+	if cached {
+		known.at = at
+	}
+	s.clock++
+	known.used = s.clock
+	return load
+}
+
+// add makes room by forgetting the scripts that have not been used for the longest time.
+func (s *scripts) add(id scriptID, added *script) {
+	for len(s.known) >= maxScripts || len(s.known) > 0 && s.bytes+len(added.source) > maxScriptBytes {
+		var oldest scriptID
+		for other, known := range s.known {
+			if oldest.hash == "" || known.used < s.known[oldest].used {
+				oldest = other
+			}
+		}
+		s.bytes -= len(s.known[oldest].source)
+		delete(s.known, oldest)
+	}
+	if s.known == nil {
+		s.known = map[scriptID]*script{}
+	}
+	s.known[id] = added
+	s.bytes += len(added.source)
+}
+
+func (s *scripts) flush() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.known, s.bytes = nil, 0
+}

@@ -1,0 +1,238 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"holdfast/cluster/respconn"
+	"holdfast/cluster/status"
+	"holdfast/fsm"
+	"holdfast/resp"
+)
+
+// upstream is the keyspace as one user sees it: that of the side which is the truth. Commands about the
+// cluster always go there.
+type upstream struct {
+	resp.Upstream
+	relay *Relay
+}
+
+// Wrap puts the relay in front of a user's view of the cluster. Equal arguments give equal results.
+func (r *Relay) Wrap(cluster resp.Upstream) resp.Upstream { return upstream{cluster, r} }
+
+func (u upstream) Login(ctx context.Context, name, password string) (resp.Upstream, error) {
+	other, err := u.Upstream.Login(ctx, name, password)
+	if err == nil {
+		u.relay.countLogin(other, 1)
+	}
+	return u.relay.Wrap(other), err
+}
+
+func (u upstream) Leave() {
+	u.relay.countLogin(u.Upstream, -1)
+	u.Upstream.Leave()
+}
+
+func (u upstream) Write(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
+	return u.route(ctx, group, u.write, func(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
+		return u.Upstream.Write(ctx, group, limit)
+	})
+}
+
+// runner runs the first requests of a group on one side.
+type runner func(context.Context, []fsm.Request) ([]fsm.Reply, error)
+
+// route runs the first requests of a group on the side that is the truth, at least one. atSource returns errSwitched if that is the cluster.
+func (u upstream) route(ctx context.Context, group []fsm.Request, atSource, atCluster runner) ([]fsm.Reply, error) {
+	for {
+		replies, err := atSource(ctx, group)
+		if !errors.Is(err, errSwitched) {
+			return replies, err
+		}
+		replies, err = u.withScripts(ctx, inCluster, group, atCluster)
+		first := slices.IndexFunc(replies, fsm.IsStale)
+		switch {
+		case err != nil || first < 0 || group[first].Stage.Number != 0:
+			return replies, err
+		case !mayRepeat(group[first:], replies[first:]):
+			return replies, nil
+		case first > 0:
+			return replies[:first], nil
+		case group[0].Watch != 0: // as if a watched key had changed
+			return one(fsm.NilArray, nil)
+		}
+		if err := u.relay.outwaitCluster(ctx); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// mayRepeat reports whether requests were all refused as stale, or do no harm twice. A hold can end between two parts of a resent group.
+func mayRepeat(group []fsm.Request, replies []fsm.Reply) bool {
+	for i, reply := range replies {
+		if !fsm.IsStale(reply) && !isCommand(group[i], "SCRIPT") {
+			return false
+		}
+	}
+	return true
+}
+
+func (u upstream) write(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
+	first := group[0] // WATCH, UNWATCH and EXEC come alone
+	switch {
+	case first.Stage.Number != 0 && !u.relay.isSwitched():
+		return nil, fsm.NewError("ERR", "the transaction is too large for an agent that passes commands on to another server")
+	case first.Watch != 0:
+		return one(u.relay.exec(ctx, u, first))
+	case isCommand(first, "WATCH"):
+		if denial := u.denial(ctx, first); denial != nil {
+			return one(denial, nil)
+		}
+		return one(u.relay.watch(ctx, watchNumber(first), first.Calls[0]))
+	case isCommand(first, "UNWATCH"):
+		return one(u.relay.unwatch(ctx, watchNumber(first)))
+	case u.relay.isSwitched():
+		return nil, errSwitched
+	}
+	for i, request := range group {
+		if denial := u.denial(ctx, request); denial != nil && i == 0 {
+			return rejected(group[:1], denial), nil
+		} else if denial != nil {
+			group = group[:i]
+			break
+		}
+	}
+	return u.relay.run(ctx, u, group)
+}
+
+func one(reply fsm.Reply, err error) ([]fsm.Reply, error) {
+	if err != nil {
+		return nil, err
+	}
+	return []fsm.Reply{reply}, nil
+}
+
+func isCommand(r fsm.Request, name string) bool {
+	return !r.Multi && len(r.Calls) > 0 && strings.EqualFold(string(r.Calls[0].Args[0]), name)
+}
+
+func watchNumber(r fsm.Request) uint64 {
+	number, _ := strconv.ParseUint(string(r.Calls[0].Args[1]), 10, 64)
+	return number
+}
+
+var errLoginRevoked = fsm.NewError("NOAUTH", "the cluster refuses this connection's user or password")
+
+// denial checks a request as a node would. resp has checked the commands of a transaction when it queued them.
+func (u upstream) denial(ctx context.Context, request fsm.Request) fsm.Reply {
+	switch {
+	case u.relay.isSwitched():
+		return nil
+	case !u.LoggedIn():
+		return fsm.ErrorReply(errLoginRevoked)
+	case request.Multi:
+		return nil
+	}
+	args := request.Calls[0].Args
+	cmd, err := fsm.Lookup(args)
+	if err != nil {
+		return fsm.ErrorReply(err)
+	}
+	if cmd.Name == "WATCH" { // it has the client's number, and no row with keys
+		args = append(respconn.Args("EXISTS"), args[2:]...)
+		cmd, _ = fsm.Lookup(args)
+	}
+	check := func() *fsm.Denial {
+		if user := u.Users().Get(u.UserName()); user != nil {
+			return user.Check(cmd, args)
+		}
+		return &fsm.Denial{Reason: "command", Object: cmd.FullName()}
+	}
+	denial := check()
+	if denial != nil && u.LearnRights(ctx) == nil {
+		denial = check()
+	}
+	if denial == nil {
+		return nil
+	}
+	return fsm.ErrorReply(denial)
+}
+
+func requestsOf(calls []fsm.Call) []fsm.Request {
+	group := make([]fsm.Request, len(calls))
+	for i := range calls {
+		group[i].Calls = calls[i : i+1]
+	}
+	return group
+}
+
+func (u upstream) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
+	return u.read(ctx, calls, limit, u.Upstream.Read)
+}
+
+func (u upstream) ReadLocal(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
+	return u.read(ctx, calls, limit, u.Upstream.ReadLocal)
+}
+
+func (u upstream) read(ctx context.Context, calls []fsm.Call, limit int, read func(context.Context, []fsm.Call, int) ([]fsm.Reply, error)) ([]fsm.Reply, error) {
+	if string(calls[0].Args[0]) == "XAWAIT" { // awaitEntries changes it
+		calls = []fsm.Call{{DB: calls[0].DB, Args: slices.Clone(calls[0].Args)}}
+	}
+	atSource := func(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
+		return u.readSource(ctx, group, limit)
+	}
+	atCluster := func(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
+		return read(ctx, callsOf(group), limit)
+	}
+	return u.route(ctx, requestsOf(calls), atSource, atCluster)
+}
+
+func callsOf(group []fsm.Request) (calls []fsm.Call) {
+	for _, request := range group {
+		calls = append(calls, request.Calls...)
+	}
+	return calls
+}
+
+func (u upstream) readSource(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
+	switch first := group[0].Calls[0]; {
+	case u.relay.isSwitched():
+		return nil, errSwitched
+	case string(first.Args[0]) == "XAWAIT":
+		return one(u.awaitEntries(ctx, first))
+	case limit < math.MaxInt:
+		return u.write(ctx, group)
+	}
+	replies, err := u.write(ctx, []fsm.Request{{Calls: callsOf(group), Multi: true}}) // a transaction needs all replies from one state
+	switch {
+	case err != nil:
+		return nil, err
+	case replies[0].IsError():
+		return nil, fsm.NewError(respconn.Refusal(replies[0]))
+	}
+	return respconn.Elements(replies[0]), nil
+}
+
+var errNoSentinel = fsm.NewError("ERR", "an agent that relays to the old Redis is no Sentinel: connect to it as to a single Redis")
+
+// Call refuses to name a node as the master while the source is the truth, since the client would go past the agent.
+func (u upstream) Call(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
+	if strings.EqualFold(string(call.Args[0]), "SENTINEL") {
+		if record, err := u.relay.ask(ctx, ""); err != nil || record.Phase != status.Switched {
+			return nil, errNoSentinel
+		}
+	}
+	return u.Upstream.Call(ctx, call)
+}
+
+func (u upstream) Publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error) {
+	replies, err := u.relay.run(ctx, u, requestsOf(calls))
+	if errors.Is(err, errSwitched) {
+		return u.Upstream.Publish(ctx, calls)
+	}
+	return replies, err
+}

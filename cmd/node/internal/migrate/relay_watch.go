@@ -1,0 +1,120 @@
+package migrate
+
+import (
+	"context"
+	"errors"
+	"strconv"
+
+	"holdfast/cluster/respconn"
+	"holdfast/fsm"
+	"holdfast/resp"
+)
+
+// endWatch returns the connection of a client's WATCH, and whether the relay has to see to it. That is so if it began at the source,
+// or at a cluster that is no longer the truth.
+func (r *Relay) endWatch(number uint64) (c *conn, began bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c, began = r.watches[number]
+	began = began || r.watchedAtCluster[number] && !r.isSwitched()
+	delete(r.watches, number)
+	delete(r.watchedAtCluster, number)
+	return c, began
+}
+
+func (r *Relay) noteWatchAtCluster(number uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.watchedAtCluster[number] = true
+}
+
+// watch gives a client's WATCH a connection of its own.
+func (r *Relay) watch(ctx context.Context, number uint64, call fsm.Call) (reply fsm.Reply, err error) {
+	protocol := resp.Protocol(ctx)
+	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
+	defer cancel()
+	c, began := r.endWatch(number)
+	if !began {
+		c, err = r.admit(ctx, protocol)
+	}
+	if errors.Is(err, errSwitched) {
+		r.noteWatchAtCluster(number)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if reply = fsm.OK; c != nil {
+		if reply, err = r.watchOn(ctx, c, call); err != nil || reply.IsError() {
+			c.Close()
+			c = nil
+		}
+		if err != nil {
+			reply = fsm.OK
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.watches[number] = c
+	return reply, nil
+}
+
+// watchOn returns the first error reply, or OK.
+func (r *Relay) watchOn(ctx context.Context, c *conn, call fsm.Call) (fsm.Reply, error) {
+	commands := [][][]byte{append(respconn.Args("WATCH"), call.Args[2:]...)}
+	switch source := r.config.Source; {
+	case !source.covers(int(call.DB)):
+		return r.otherDatabase(call.DB), nil
+	case int(call.DB) != source.home():
+		commands = [][][]byte{respconn.Args("SELECT", strconv.Itoa(int(call.DB))), commands[0], respconn.Args("SELECT", "0")}
+	}
+	for _, args := range commands {
+		c.Add(args...)
+	}
+	if err := c.flush(ctx); err != nil {
+		return nil, err
+	}
+	for range commands {
+		if reply, err := c.Receive(); err != nil || reply.IsError() {
+			return reply, err
+		}
+	}
+	return fsm.OK, nil
+}
+
+func (r *Relay) unwatch(ctx context.Context, number uint64) (fsm.Reply, error) {
+	c, began := r.endWatch(number)
+	if !began && r.isSwitched() {
+		return nil, errSwitched
+	}
+	if c != nil {
+		if c.arm(ctx) == nil {
+			r.put(c)
+		} else {
+			c.Close()
+		}
+	}
+	return fsm.OK, nil
+}
+
+// exec runs a transaction that watches keys. If the gate has changed since the WATCH, it aborts as if one of them had.
+func (r *Relay) exec(ctx context.Context, u upstream, request fsm.Request) (fsm.Reply, error) {
+	c, began := r.endWatch(request.Watch)
+	switch {
+	case !began && r.isSwitched():
+		return nil, errSwitched
+	case c == nil:
+		return fsm.NilArray, nil
+	case r.isSwitched() || c.protocol != resp.Protocol(ctx):
+		c.Close()
+		return fsm.NilArray, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.config.Timeout)
+	defer cancel()
+	replies, err := r.runAs(ctx, u, c, []fsm.Request{request})
+	if errors.Is(err, errAgain) {
+		return fsm.NilArray, nil
+	} else if err != nil {
+		return nil, err
+	}
+	return replies[0], nil
+}

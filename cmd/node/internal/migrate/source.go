@@ -1,0 +1,182 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"holdfast/cluster/respconn"
+	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/cmd/node/internal/typed"
+	"holdfast/fsm"
+)
+
+// Source is the old Redis. The zero value stands for none.
+type Source struct {
+	URL typed.URL   // a database in it limits the migration to that one; under Sentinel, the address is not used
+	TLS *tls.Config // for rediss://
+
+	sentinels        []string
+	master           string // its name at the Sentinels
+	sentinelPassword string
+}
+
+const sentinelPort = 26379
+
+var (
+	sentinelURL = regexp.MustCompile(`^(?is)(rediss?)[+-]sentinel://(.*@)?([^@/?]*)/?([^/?]*)(/[^?]*)?(\?.*)?$`)
+	masterName  = regexp.MustCompile(`^[\w.:-]{1,200}$`)
+)
+
+// ParseSource parses what typed.ParseURL does, or redis[s]+sentinel://[[USER:]PASSWORD@]HOST[:PORT],.../NAME[/DB][?sentinel_password=PASSWORD].
+func ParseSource(text string) (s Source, err error) {
+	parts := sentinelURL.FindStringSubmatch(typed.Clean(text))
+	if parts == nil {
+		s.URL, err = typed.ParseURL(text)
+		return s, err
+	}
+	scheme, login, hosts, name, db, query := parts[1], parts[2], parts[3], parts[4], parts[5], parts[6]
+	if s.sentinels, err = typed.Addresses([]string{hosts}, sentinelPort); err != nil {
+		return s, err
+	}
+	if len(s.sentinels) == 0 || !masterName.MatchString(name) {
+		return s, errors.New("want redis+sentinel://[user:password@]host:port,host:port/master-name")
+	}
+	slices.Sort(s.sentinels)
+	parameters, _ := url.ParseQuery(strings.ReplaceAll(strings.TrimPrefix(query, "?"), "+", "%2B")) // keeps the valid ones
+	s.master, s.sentinelPassword = name, parameters.Get("sentinel_password")
+	s.URL, err = typed.ParseURL(scheme + "://" + login + "sentinel" + db + query)
+	return s, err
+}
+
+// String has no credentials, and ParseSource reads it.
+func (s Source) String() string {
+	if s.sentinels == nil {
+		return s.URL.String()
+	}
+	scheme, _, _ := strings.Cut(s.URL.String(), ":")
+	text := scheme + "+sentinel://" + strings.Join(s.sentinels, ",") + "/" + s.master
+	if s.URL.DB >= 0 {
+		text += "/" + strconv.Itoa(s.URL.DB)
+	}
+	return text
+}
+
+func (s Source) isGiven() bool { return s.URL.Address != "" }
+
+// home returns the database of the migration's own keys.
+func (s Source) home() int { return max(s.URL.DB, 0) }
+
+// covers reports whether a database belongs to the migration.
+func (s Source) covers(db int) bool { return s.URL.DB < 0 || s.URL.DB == db }
+
+// dial returns a connection to the master, in the home database. It follows a replica to its master, so that a failover is followed
+// even if the URL names one server.
+func (s Source) dial(ctx context.Context, protocol int) (*conn, error) {
+	address, err := s.locate(ctx)
+	if err != nil {
+		return nil, err
+	}
+	const maxHops = 3
+	var replica string
+	for range maxHops {
+		c, err := s.open(ctx, address, protocol)
+		switch {
+		case err != nil && replica != "":
+			return nil, fmt.Errorf("%s is a replica, and its master %s does not answer: %w", replica, address, err)
+		case err != nil:
+			return nil, err
+		case infoField(c.info, "role") != "slave":
+			return c, nil
+		}
+		c.Close()
+		replica, address = address, net.JoinHostPort(infoField(c.info, "master_host"), infoField(c.info, "master_port"))
+	}
+	return nil, fmt.Errorf("%s is a replica, and so are its masters", replica)
+}
+
+// locate returns the address in the URL, or the one that the first Sentinel to answer names.
+func (s Source) locate(ctx context.Context) (address string, err error) {
+	if s.sentinels == nil {
+		return s.URL.Address, nil
+	}
+	for _, sentinel := range s.sentinels {
+		if address, err = s.askSentinel(ctx, sentinel); err == nil {
+			return address, nil
+		}
+		err = fmt.Errorf("no Sentinel names the master; %s: %w", sentinel, err)
+	}
+	return "", err
+}
+
+func (s Source) askSentinel(ctx context.Context, address string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout/3) // leaves time for the others
+	defer cancel()
+	c, err := s.connect(ctx, address)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	ask := func() (fsm.Reply, error) { return c.do(ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", s.master) }
+	reply, err := ask()
+	if hasCode(reply, "NOAUTH") {
+		login := s.URL
+		if s.sentinelPassword != "" {
+			login = typed.URL{Password: s.sentinelPassword}
+		}
+		if err = c.login(ctx, login); err == nil {
+			reply, err = ask()
+		}
+	}
+	parts := elementsOf(reply)
+	if err != nil || len(parts) != 2 {
+		return "", cmp.Or(err, refuse("it knows no master called %s", s.master))
+	}
+	return net.JoinHostPort(respconn.Text(parts[0]), respconn.Text(parts[1])), nil
+}
+
+func (s Source) connect(ctx context.Context, address string) (*conn, error) {
+	u := s.URL
+	u.Address = address
+	nc, err := keycopy.Dial(ctx, u, s.TLS)
+	if err != nil {
+		return nil, err
+	}
+	return &conn{Conn: respconn.New(nc), nc: nc, address: address}, nil
+}
+
+// open logs in at one server, and learns what it is.
+func (s Source) open(ctx context.Context, address string, protocol int) (*conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	c, err := s.connect(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	c.protocol = protocol
+	if err := c.greet(ctx, s); err != nil {
+		c.Close()
+		return nil, keycopy.ExplainHangUp(s.URL, err)
+	}
+	return c, nil
+}
+
+// infoField returns a value from the reply to INFO, or "".
+func infoField(info, name string) string {
+	_, rest, _ := strings.Cut(info, "\n"+name+":")
+	value, _, _ := strings.Cut(rest, "\r")
+	return value
+}
+
+func infoNumber(info, name string) int64 {
+	n, _ := strconv.ParseInt(infoField(info, name), 10, 64)
+	return n
+}

@@ -1,0 +1,100 @@
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"holdfast/cluster/status"
+)
+
+// Status prints the phase and the agents. With a source, it fails if that has lost data or is used although it is out of date.
+func (m *Migrator) Status(ctx context.Context) error {
+	if err := m.runAtCluster(ctx, func() error { return m.describeCluster(ctx) }); err != nil || m.record.Truth() == "" {
+		return err
+	}
+	if !m.Source.isGiven() {
+		m.say("The source was not examined: give --from.")
+		return nil
+	}
+	err := m.run(ctx, func() error { return m.describeSource(ctx) })
+	if err != nil && m.record.Truth() == status.Cluster && !errors.As(err, new(outsiders)) { // it may have been shut down
+		m.say("The source was not examined: %v", err)
+		return nil
+	}
+	return err
+}
+
+func (m *Migrator) describeCluster(ctx context.Context) error {
+	agents, _, err := m.clients(ctx)
+	if err != nil {
+		return err
+	}
+	r := m.record
+	m.say("Phase:  %s", cmp.Or(r.Phase, "none"))
+	if r.Truth() != "" {
+		m.say("Truth:  the %s", r.Truth())
+	}
+	if r.Phase != "" {
+		m.say("Since:  %s\nSource: %s\nKeys:   %d in the first copy", time.UnixMilli(r.At).UTC().Format(time.RFC3339), r.Source, r.Keys)
+	}
+	counts := map[string]int{}
+	for _, a := range agents {
+		counts[a.name+", "+cmp.Or(a.source, "without --migrate-from, or too old for it")]++
+	}
+	for _, line := range slices.Sorted(maps.Keys(counts)) {
+		if counts[line] > 1 {
+			line += fmt.Sprintf(" (%d agents)", counts[line])
+		}
+		m.say("Agent:  %s", line)
+	}
+	return nil
+}
+
+func (m *Migrator) describeSource(ctx context.Context) error {
+	switch {
+	case !m.isRecordedSource():
+		return refuse("the migration is from %s, not from --from", m.record.Source)
+	case m.record.Truth() == status.Cluster:
+		return m.describeWriters(ctx)
+	}
+	if err := m.checkLoss(ctx); err != nil {
+		return err
+	}
+	if m.record.Phase != status.Copying && m.record.UnderWay() && !m.hasGate() {
+		return refuse("%s: run holdfast migrate start", lostGate)
+	}
+	m.say("The source is reachable, and shows no loss of data.")
+	return nil
+}
+
+func (m *Migrator) describeWriters(ctx context.Context) error {
+	if m.record.Phase != status.Switched {
+		m.say("The way back is writing to the source. If it has died, run holdfast migrate back again, or holdfast migrate switch to stay.")
+		return nil
+	}
+	if m.notes.At == 0 { // as far as is known
+		m.notes = notes{Databases: []int{m.Source.home()}, At: m.record.At / 1000}
+	}
+	signs, err := m.signsOfUse(ctx)
+	if err != nil {
+		return err
+	}
+	writers, err := m.writingClients(ctx)
+	if err != nil && !isDenied(err) {
+		return err
+	}
+	if writers != nil {
+		signs = append(signs, "its writers include "+some(writers))
+	}
+	if signs != nil {
+		return outsiders{refuse("somebody has used the old Redis since the switch, and the cluster lacks what was written there: %s", strings.Join(signs, "; "))}
+	}
+	m.say("No write to the old Redis was found since the switch.")
+	return nil
+}

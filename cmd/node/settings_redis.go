@@ -1,0 +1,85 @@
+package main
+
+import (
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"holdfast/cmd/node/internal/migrate"
+)
+
+// sourceTLS are the flags for connections to the Redis that keys come from.
+type sourceTLS struct {
+	SourceTLSCA          string `name:"source-tls-ca" help:"CA bundle for verifying a rediss:// source. Default: the system's." placeholder:"FILE"`
+	SourceTLSFingerprint string `name:"source-tls-fingerprint" help:"SHA-256 of the source's certificate, which is then trusted whatever its issuer, names and dates. Separate several by commas." placeholder:"HEX"`
+	SourceTLSCert        string `name:"source-tls-cert" help:"Client certificate to present to the source." placeholder:"FILE"`
+	SourceTLSKey         string `name:"source-tls-key" help:"Private key of --source-tls-cert." placeholder:"FILE"`
+}
+
+func (s sourceTLS) parseSource(flag, url string) (migrate.Source, error) {
+	source, err := migrate.ParseSource(url)
+	if err != nil {
+		return source, fmt.Errorf("%s: %w", flag, err)
+	}
+	source.TLS, err = s.sourceConfig(source.URL.TLS)
+	return source, err
+}
+
+// sourceConfig returns nil for a source without TLS.
+func (s sourceTLS) sourceConfig(secure bool) (*tls.Config, error) {
+	switch {
+	case (s.SourceTLSCert == "") != (s.SourceTLSKey == ""):
+		return nil, errors.New("--source-tls-cert and --source-tls-key belong together")
+	case s.SourceTLSFingerprint != "" && s.SourceTLSCA != "":
+		return nil, errors.New("give --source-tls-fingerprint or --source-tls-ca, not both")
+	case s.SourceTLSFingerprint != "" && !secure:
+		return nil, errors.New("--source-tls-fingerprint needs a source that begins with rediss://")
+	case !secure:
+		return nil, nil
+	}
+	config, err := clientTLS{s.SourceTLSCA, s.SourceTLSCert, s.SourceTLSKey}.config("rediss://")
+	if err != nil || s.SourceTLSFingerprint == "" {
+		return config, err
+	}
+	pinned, err := parseFingerprints(s.SourceTLSFingerprint)
+	config.InsecureSkipVerify = true // the handshake still proves that the server has the certificate's key
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		if shown := certificateSum(state.PeerCertificates[0]); !slices.Contains(pinned, shown) {
+			return fmt.Errorf("the source's certificate has the fingerprint %s, which --source-tls-fingerprint does not name", shown)
+		}
+		return nil
+	}
+	return config, err
+}
+
+// parseFingerprints also takes what openssl x509 -fingerprint -sha256 prints.
+func parseFingerprints(list string) (all []string, err error) {
+	for text := range strings.SplitSeq(strings.ToLower(list), ",") {
+		text = strings.TrimPrefix(text[strings.LastIndex(text, "=")+1:], "sha256:")
+		text = strings.Join(strings.Fields(strings.ReplaceAll(text, ":", " ")), "")
+		if sum, err := hex.DecodeString(text); err != nil || len(sum) != sha256.Size {
+			return nil, errors.New("--source-tls-fingerprint: want the 64 hexadecimal digits of a SHA-256")
+		}
+		all = append(all, text)
+	}
+	return all, nil
+}
+
+func certificateSum(certificate *x509.Certificate) string {
+	return fmt.Sprintf("%x", sha256.Sum256(certificate.Raw))
+}
+
+// explainCertificate adds the cures to the error about a certificate that could not be verified.
+func explainCertificate(err error) error {
+	failure, ok := errors.AsType[*tls.CertificateVerificationError](err)
+	if !ok || len(failure.UnverifiedCertificates) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w (--source-tls-ca verifies the source, --tls-ca the target. If the source has a self-signed certificate, "+
+		"compare this fingerprint with one that you trust, and pass --source-tls-fingerprint %s)", err, certificateSum(failure.UnverifiedCertificates[0]))
+}

@@ -1,0 +1,80 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/cmd/node/internal/migrate"
+)
+
+// plan is what a source knows of its items before the first one is written. Expired ones do not count.
+type plan struct {
+	databases  map[int]bool
+	bytes      int64 // of keys and values, which is less than they take in memory
+	longest    int   // value
+	longestKey string
+	skipsLong  bool   // values that are too long may be left out
+	gate       string // see migrate.Import
+}
+
+func planOf(source Source) plan {
+	if keys, ok := source.(*redisKeys); ok {
+		return keys.plan
+	}
+	return plan{}
+}
+
+func (p *plan) add(item Item) {
+	if migrate.IsGate(string(item.Key)) {
+		p.gate = string(item.Value)
+	}
+	if item.Library || item.isExpired() || migrate.IsOwnKey(item.DB, string(item.Key)) {
+		return
+	}
+	if p.databases == nil {
+		p.databases = map[int]bool{}
+	}
+	p.databases[item.DB] = true
+	p.bytes += int64(len(item.Key) + len(item.Value))
+	if len(item.Value) > p.longest {
+		p.longest, p.longestKey = len(item.Value), string(item.Key)
+	}
+}
+
+// check refuses an import that would fail halfway, or write to or from the stale side of a migration.
+func (r *run) check(ctx context.Context, server keycopy.Server, p plan) (err error) {
+	databases := slices.Sorted(maps.Keys(p.databases))
+	if r.DB >= 0 {
+		databases = []int{r.DB}
+	}
+	for _, db := range databases {
+		if err := r.target.CheckDatabase(ctx, db); err != nil {
+			return err
+		}
+	}
+	if r.longest, err = r.target.Longest(ctx); err != nil {
+		return err
+	}
+	if p.longest > r.longest && !p.skipsLong {
+		return fmt.Errorf("key %q is %s: %w; nothing was written. Raise the setting, or leave such keys out with --skip-unknown",
+			p.longestKey, tooLong, errTooLong(p.longest, r.longest))
+	}
+	capacity, err := r.target.Capacity(ctx)
+	switch {
+	case err != nil:
+		return err
+	case capacity > 0 && p.bytes > capacity && p.longest <= r.longest:
+		return fmt.Errorf("the keys need more than %d bytes, and the target's maxmemory is %d; nothing was written", p.bytes, capacity)
+	case r.DryRun:
+		return nil
+	}
+	_, err = migrate.Import{Target: server, Gate: p.gate, AllowStale: r.AllowStale, Patience: r.Patience}.Check(ctx)
+	return err
+}
+
+func errTooLong(length, longest int) error {
+	return fmt.Errorf("%d bytes, %d are possible (proto-max-bulk-len)", length, longest)
+}

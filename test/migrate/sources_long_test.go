@@ -1,0 +1,157 @@
+//go:build long
+
+package migrate
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
+)
+
+// useServer makes suite.StartRedis start another server that scripts/deps has installed.
+func useServer(t *testing.T, name string) {
+	installed, _ := filepath.Glob(filepath.Join(suite.Installed(t, name), "bin", "*-server"))
+	dir := t.TempDir()
+	if err := os.Symlink(installed[0], filepath.Join(dir, "redis-server")); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
+}
+
+func TestOtherServers(t *testing.T) {
+	for _, name := range []string{"redis-6.2", "redis-8", "valkey-9"} {
+		t.Run(name, func(t *testing.T) {
+			useServer(t, name)
+			t.Run("full", checkFullSource)
+			t.Run("there and back", func(t *testing.T) {
+				s := newPlainStage(t)
+				load := startWorkload(s, need.Seed(t), true, s.agent(1), s.agent(2))
+				for range 2 {
+					load.progress(t)
+					s.switchOver()
+					load.progress(t)
+					s.migrate("status").succeeds("No write to the old Redis")
+					s.goBack()
+				}
+				load.pause(func() {
+					load.audit()
+					if _, uncertain := load.totals(); uncertain > 0 {
+						t.Errorf("%d commands have failed", uncertain)
+					}
+				})
+			})
+		})
+	}
+}
+
+// Of the types of Redis 8.8, arrays are refused before anything is written, and entries that XNACK has released are no difference.
+func TestRedis8Types(t *testing.T) {
+	useServer(t, "redis-8")
+	s := newPlainStage(t)
+	old := s.dial(s.redis)
+	old.says("XADD s 1-1 f v", "1-1", "XGROUP CREATE s g 0", "OK", "XREADGROUP GROUP g c STREAMS s >", "[[s [[1-1 [f v]]]]]", "XNACK s g FAIL IDS 1 1-1", "1",
+		"ARSET array 0 x", "1")
+	s.migrate("check").fails("OBSTACLE  types", `"array"`)
+	s.holdfast("import", "redis", s.from[0], "--to", s.clusterURL()).fails("nothing was written", "--skip-unknown")
+	old.says("DEL array", "1", "PING", "PONG")
+	s.switchOver()
+}
+
+// Valkey shows the text of a script that no agent has seen.
+func TestValkeyScripts(t *testing.T) {
+	useServer(t, "valkey-9")
+	s := newPlainStage(t)
+	const script = "return(1)"
+	c := s.dial(s.agent(1))
+	s.dial(s.redis).says("SCRIPT LOAD "+script, hashOf(script))
+	s.migrate("start").succeeds()
+	c.says("EVALSHA "+hashOf(script)+" 0", "1")
+	s.migrate("switch", "--hold", "1m").succeeds("Switched")
+	c.says("EVALSHA "+hashOf(script)+" 0", "1")
+}
+
+// Agents and the command follow the Sentinels to a new master, although the old one stays down.
+func TestSentinelSource(t *testing.T) {
+	s := newPlainStage(t, "--repl-diskless-sync-delay", "0")
+	host, port, _ := net.SplitHostPort(s.redis.Addr)
+	replica := suite.StartRedis(t, "--replicaof", host, port)
+	wait.For(t, func() error {
+		if info, _ := replica.Info("replication"); info["master_link_status"] != "up" {
+			return fmt.Errorf("the replica says %v", info)
+		}
+		return nil
+	})
+	dir, address := t.TempDir(), "127.0.0.1:"+suite.UnusedPort(t)
+	config := filepath.Join(dir, "sentinel.conf")
+	os.WriteFile(config, fmt.Appendf(nil, "port %s\nbind 127.0.0.1\nrequirepass of-sentinel\nsentinel monitor app %s %s 1\nsentinel down-after-milliseconds app 2000\n",
+		strings.TrimPrefix(address, "127.0.0.1:"), host, port), 0o600)
+	sentinel := harness.NewProcess("sentinel", address, dir, "redis-server", config, "--sentinel")
+	sentinel.Password = "of-sentinel"
+	if err := sentinel.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { sentinel.Kill() })
+	wait.For(t, func() error {
+		if replicas, _ := sentinel.Do("SENTINEL", "REPLICAS", "app"); !strings.Contains(fmt.Sprint(replicas), "master-link-status ok") {
+			return fmt.Errorf("the Sentinel knows %v", replicas)
+		}
+		return nil
+	})
+	s.migrate("check").succeeds("Sentinels watch the source")
+
+	sentinels := fmt.Sprintf("redis+sentinel://127.0.0.1:1,%s/", address)
+	s.from = []string{sentinels + "other?sentinel_password=of-sentinel"}
+	s.migrate("check").fails("no master called other")
+	s.from = []string{sentinels + "app?sentinel_password=of-sentinel"}
+	c, subscriber := s.dial(s.agent(1)), s.dial(s.agent(2))
+	c.says("MSET n 1 out x", "OK")
+	s.migrate("start").succeeds("Copied 2 keys")
+	c.says("DEL out", "1")
+	s.dial(s.redis).soon("SET replicated x", "OK")
+	s.dial(replica).soon("GET replicated", "x")
+	s.redis.Kill()
+	c.soon("GET n", "1")
+	c.says("INCR n", "2")
+	s.dial(replica).says("GET n", "2")
+	s.migrate("switch", "--hold", "1m", "--force").succeeds(`"replicated"`, "Switched")
+	c.says("INCR n", "3", "EXISTS out", "0")
+	subscriber.says("SUBSCRIBE news", "[subscribe news 1]")
+	s.goBack()
+	s.dial(replica).says("GET n", "3", "PUBLISH news x", "1")
+}
+
+// The way back does not hand an agent over to a source that it cannot use.
+func TestBackWithLockedOutAgent(t *testing.T) {
+	s := newPlainStage(t)
+	old := s.dial(s.redis)
+	old.says("ACL SETUSER app on >pw ~* +@all", "OK")
+	c := s.dial(suite.StartAgent(t, s.cluster, 1, "--migrate-from", "redis://app:pw@"+s.redis.Addr))
+	c.says("SET k 1", "OK")
+	s.switchOver()
+	c.says("INCR k", "2")
+	old.says("ACL DELUSER app", "1")
+	s.migrate("back").fails("do not reach this Redis", "holdfast-agent@")
+	s.migrate("status").succeeds("switched", "No write to the old Redis")
+	old.says("GET k", "1")
+}
+
+// A switch that a large, busy key keeps from ending names the key.
+func TestBusyLargeKey(t *testing.T) {
+	s := newStage(t)
+	suite.MustDo(t, s.redis, "EVAL", "for i = 1, 150000 do redis.call('ZADD', 'ranking', i, i) end", "0")
+	c := s.dial(s.agent(1))
+	s.migrate("start").succeeds()
+	switching, release := s.stall(beforeHold, "switch", "--hold", "2s")
+	c.says("ZINCRBY ranking 1 1", "2")
+	s.setTrap([]string{"\r\nZSCAN\r\n"})
+	release()
+	switching.fails("gave up", `"ranking" of length 150000`)
+}
