@@ -40,6 +40,12 @@ func TestWithoutMajority(t *testing.T) {
 	runScript(t, &stage{t: t, c: startCluster(t), unload: func() {}}, "majority.js")
 }
 
+func TestDuringMigration(t *testing.T) {
+	need.Programs(t, "chromium")
+	need.NodeModules(t, ".")
+	runScript(t, &stage{t: t, c: startCluster(t), unload: func() {}}, "migration.js")
+}
+
 func runScript(t *testing.T, s *stage, file string, args ...string) {
 	defer func() { s.unload() }()
 	chromium, _ := exec.LookPath("chromium")

@@ -29,6 +29,7 @@ await run({
       await offersNothing(name)
       await check(`no-majority-${name.replace(' ', '-')}`)
     }
+    await sees('The majority is lost')
     await sees('“Remove” needs a majority')
     await sees('“Make leader” needs a majority')
   },

@@ -134,7 +134,7 @@ func me(r *request) (any, error) {
 	}
 	members := r.console.Node.Membership()
 	return object{"user": r.userName(), "anonymous": r.credentials == credentials{}, "may": may,
-		"majority": members.FailuresTolerated() >= 0}, nil
+		"majority": members.FailuresTolerated() >= 0, "copy": r.console.isCopy()}, nil
 }
 
 const (

@@ -14,6 +14,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"holdfast/cluster/status"
+	"holdfast/fsm"
 )
 
 const (
@@ -57,6 +58,16 @@ func (c *Console) lead() {
 func forgetMember(r *request) (any, error) {
 	_, err := r.do("CLUSTER", "FORGET", r.Form.Get("id"))
 	return object{}, err
+}
+
+// onTruth refuses an action on sessions while the cluster is a copy. From cluster version 4 on, the keyspace does so too.
+func onTruth(h handler) handler {
+	return func(r *request) (any, error) {
+		if r.console.isCopy() {
+			return nil, fsm.ErrStale
+		}
+		return h(r)
+	}
 }
 
 func setPolicy(r *request) (any, error) {

@@ -266,11 +266,19 @@ func describeCluster(r *request) (any, error) {
 	}
 	now := time.Now()
 	var migration *status.Migration
-	text, _ := r.console.Node.Setting(fsm.MigrationSetting)
-	if record, _ := status.ParseMigration(text); record.Phase != "" {
+	if record := r.console.migration(); record.Phase != "" {
 		migration = &record
 	}
 	return object{"at": now.UnixMilli(), "health": facts.Judge(), "failuresTolerated": facts.FailuresTolerated(),
 		"members": members, "events": events, "traffic": traffic,
-		"migration": migration}, nil
+		"migration": migration, "copy": r.console.isCopy()}, nil
 }
+
+func (c *Console) migration() status.Migration {
+	text, _ := c.Node.Setting(fsm.MigrationSetting)
+	record, _ := status.ParseMigration(text)
+	return record
+}
+
+// isCopy reports whether a migration has made the old Redis the truth.
+func (c *Console) isCopy() bool { return c.migration().Truth() == status.Source }

@@ -13,7 +13,7 @@ export class Refusal extends Error {
   }
 }
 
-/** @typedef {{user: string, anonymous: boolean, may: string[], majority: boolean}} User */
+/** @typedef {{user: string, anonymous: boolean, may: string[], majority: boolean, copy: boolean}} User */
 /** @type {{user: User | null}} */
 export const login = { user: null }
 
@@ -50,6 +50,11 @@ export const post = (path, values = {}) => call(path, { method: 'POST', body: ne
 /** @param {string} command one that may refuses */
 export const whyNot = (command) => hasRight(command) ? empty('Needs a majority', 'It returns when this node reaches a majority of the voters.')
   : empty('Not permitted', `This needs the right to ${command.replace('|', ' ').toUpperCase()}. An administrator can grant it with ACL SETUSER.`)
+
+/** Warns while a migration has made the old Redis the truth. */
+export const copyWarning = () => login.user?.copy === true && h('div.health.warning', {}, h('div', {},
+  h('strong', {}, 'This cluster is only a copy of the old Redis.'),
+  h('p', {}, 'The application’s sessions are there, so they can be neither found nor revoked here until holdfast migrate switch.')))
 
 /** @param {unknown} error */
 export const failure = (error) => h('p.error', { role: 'alert' }, error instanceof Error ? error.message : String(error))

@@ -21,10 +21,12 @@ export function clusterView(signal) {
     if (!cluster) return
     const { level, summary, remedy } = cluster.health
     render(health, h(`div.health.${level}`, {}, h('div', {}, h('strong', {}, summary), remedy && h('p', {}, remedy))))
-    render(migration, cluster.migration && move(cluster.migration, cluster.at))
+    render(migration, cluster.migration && migrationCard(cluster.migration, cluster.at))
     render(nodes, cluster.members.map((m) => node(m, cluster.at)))
-    render(timeline, cluster.events.length
-      ? h('ol.timeline', { tabindex: '0', 'aria-label': 'Events, newest first' }, cluster.events.toReversed().map(change))
+    const lost = cluster.failuresTolerated < 0 && h('li.failed', {},
+      h('div', {}, h('strong', {}, 'The majority is lost'), h('p', {}, 'No leader can be elected')), h('div.when', {}, 'now'))
+    render(timeline, lost || cluster.events.length
+      ? h('ol.timeline', { tabindex: '0', 'aria-label': 'Events, newest first' }, lost, cluster.events.toReversed().map(change))
       : empty('Nothing has happened yet'))
     render(agents, agentTable(cluster.members))
     render(backup, scheduledBackup(cluster.members), lastBackup(cluster.members), offer('sync', 'Download a backup', download))
@@ -79,22 +81,25 @@ function node(m, now) {
 }
 
 /**
- * Shows a move from Redis until a day after its end.
+ * Shows a migration from Redis until a day after its end.
  * @type {(m: import('./watch.js').Migration, now: number) => HTMLElement | false}
  */
-function move(m, now) {
+function migrationCard(m, now) {
   const keys = count(m.keys, 'key')
   /** @type {Record<string, string[]>} */
   const words = {
     copying: [`Copying: ${keys} so far.`, 'The source is the only truth. If the count stands still, run holdfast migrate start again.'],
     copied: [`Ready to switch: ${keys} copied.`, 'The source is the only truth until holdfast migrate switch.'],
     holding: ['Switching.', 'Agents hold commands while the last keys are copied.'],
-    switched: ['Switched.', 'This cluster is the truth. Remove --move-from from the agents.'],
+    switched: ['Switched.', 'This cluster is the truth. The agents need --migrate-from only for the way back.'],
+    returning: ['Going back.', 'This cluster is the truth while its keys are copied to the source.'],
+    'holding-back': ['Going back.', 'Commands are held while the last keys are copied.'],
+    returned: ['Gone back.', 'The source is the truth. Run holdfast migrate start to try again, or holdfast migrate abort to delete this copy.'],
     aborted: ['Aborted.', 'The copy was deleted, and the source is the only truth.'],
   }
   const [state, meaning] = words[m.phase] ?? [m.phase]
   const over = ['switched', 'aborted'].includes(m.phase) && now - m.at > 24 * 3600_000
-  return !over && card('Move from Redis', h('p', {}, h('strong', {}, state), ' ', meaning), h('p.muted', {}, code(m.source), ' · ', time(m.at)))
+  return !over && card('Migration from Redis', h('p', {}, h('strong', {}, state), ' ', meaning), h('p.muted', {}, code(m.source), ' · ', time(m.at)))
 }
 
 /** @param {Change} e */

@@ -1,5 +1,5 @@
 // @ts-check
-import { dialog, failure, fill, get, may, post, whyNot } from './api.js'
+import { copyWarning, dialog, failure, fill, get, may, post, whyNot } from './api.js'
 import { button, bytes, card, choice, code, count, duration, empty, field, form, h, loading, render, table, time } from './dom.js'
 
 /**
@@ -13,6 +13,9 @@ const pageKeys = 50
 /** @param {Key} key */
 const facts = (key) => [key.type || 'no access', key.bytes === null ? '–' : bytes(key.bytes),
   key.ttl === null ? '–' : key.ttl < 0 ? 'no expiry' : duration(key.ttl)]
+
+/** @param {Key} key */
+const nameOf = (key) => key.name.trim() ? key.name : JSON.stringify(key.name)
 
 /** @param {AbortSignal} signal */
 export function keysView(signal) {
@@ -36,7 +39,7 @@ export function keysView(signal) {
         keys = [...keys, ...page.keys]
         cursor = page.cursor
         render(results, keys.length > 0 ? table('Matching keys', ['Key', 'Type', 'Size', 'Time left'], keys.map((key) =>
-          [key.type && key.ref ? button(key.name, () => open(key, query.db), 'link') : code(key.name), ...facts(key)]))
+          [key.type && key.ref ? button(nameOf(key), () => open(key, query.db), 'link') : code(nameOf(key)), ...facts(key)]))
           : cursor === '0' && empty('No key matches', 'In a pattern, * stands for any text and ? for one character.'))
       } while (cursor !== '0' && keys.length < wanted && !stopped)
       render(progress, h('span.muted', {}, count(keys.length, 'key'), cursor !== '0' && ' so far'),
@@ -46,7 +49,8 @@ export function keysView(signal) {
     }
   }
   search({ pattern: '*', db: '0' }, [], '0')
-  return [card('Search', form('row', (query) => search(query, [], '0'), field('Pattern', 'pattern', { placeholder: 'user:*', type: 'search' }),
+  const warning = copyWarning()
+  return [...warning ? [warning] : [], card('Search', form('row', (query) => search(query, [], '0'), field('Pattern', 'pattern', { placeholder: 'user:*', type: 'search' }),
     choice('Database', 'db', Array.from({ length: 16 }, (_, db) => String(db))), h('button.primary', {}, 'Search')), results, progress)]
 }
 
@@ -57,7 +61,7 @@ function open({ ref }, db) {
   const show = (path) => fill(body, async () => {
     /** @type {{key: Key, value?: Tree, partial?: boolean}} */
     const { key, value, partial } = await post(path, { ref, db })
-    return [h('p', {}, code(key.name)), h('p.muted', {}, facts(key).join(' · ')),
+    return [h('p', {}, code(nameOf(key))), h('p.muted', {}, facts(key).join(' · ')),
       value ? h('div.value', { tabindex: '0', role: 'group', 'aria-label': 'Value' }, tree(value, 0))
         : h('div.empty', {}, h('strong', {}, 'This may be a session'), h('p', {}, 'Its key may be enough to act as its user. Revealing it is logged.'),
           button('Reveal key and value', () => show('keys/reveal'))),

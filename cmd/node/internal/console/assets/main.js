@@ -72,6 +72,6 @@ addEventListener('hashchange', () => {
 })
 addEventListener('loggedout', () => login.user && loginPage())
 addEventListener('rightschanged', start)
-addEventListener('majority', route)
+addEventListener('state', route)
 start()
 watch()

@@ -1,5 +1,5 @@
 // @ts-check
-import { ask, fill, get, may, post, whyNot } from './api.js'
+import { ask, copyWarning, fill, get, may, post, whyNot } from './api.js'
 import { chart } from './chart.js'
 import { evidence } from './evidence.js'
 import { button, card, choice, code, count, empty, field, form, h, loading, number, table, time } from './dom.js'
@@ -7,7 +7,7 @@ import { button, card, choice, code, count, empty, field, form, h, loading, numb
 /**
  * @typedef {{handle: string, prefix: string, db: number, began: number, seen: number, expires: number | null}} Session
  * @typedef {{prefix: string, kind: string, value: string}} Policy
- * @typedef {{name: string, prefix: string, path: string, users: number, anonymous: number}} Framework
+ * @typedef {{name: string, prefix: string, path: string, users: number, anonymous: number, unreadable: number}} Framework
  * @typedef {{at: number, logins: number, endings: number, dropped: number}} Minute
  */
 
@@ -15,6 +15,8 @@ const sessionKinds = ['user', 'fence', 'mark', 'lifetime', 'idle', 'cap', 'proba
 
 /** @param {AbortSignal} signal */
 export function sessionsView(signal) {
+  const warning = copyWarning()
+  if (warning) return [warning]
   const offer = h('div.stack')
   return [offer, ...may('info') ? figures(signal) : [card('Figures', whyNot('info'))],
     card('Find a user', ...may('session|list') ? finder() : [whyNot('session|list')]),
@@ -71,11 +73,18 @@ function finder() {
     return [
       h('div.foot', {}, h('p', {}, h('strong', {}, user), ` has ${count(total, 'session')}`, total > sessions.length && `; the newest ${sessions.length} are shown`),
         revocable && button('Revoke all', () => revoke(user), 'danger')),
-      table('Sessions of the user', ['Handle', 'Prefix', 'Database', 'Began', 'Last seen', 'Expires', ...revocable ? ['Action'] : []], sessions.map((s) => [
-        code(s.handle), code(s.prefix), s.db, s.began ? time(s.began) : 'before the policy', s.seen ? time(s.seen) : '–', s.expires ? time(s.expires) : 'never',
-        ...revocable ? [button('Revoke', () => revoke(user, s.handle))] : []]))]
+      table('Sessions of the user', [...revocable ? ['Action'] : [], 'Handle', 'Prefix', 'Database', 'Began', 'Last seen', 'Expires'], sessions.map((s) => [
+        ...revocable ? [button('Revoke', () => revoke(user, s.handle))] : [], // first, so that a phone shows it
+        code(s.handle), code(s.prefix), s.db, s.began ? time(s.began) : 'before the policy', s.seen ? time(s.seen) : '–', s.expires ? time(s.expires) : 'never']))]
   })
   return [form('row', ({ user }) => find(user), field('User id', 'user', { required: true }), h('button.primary', {}, 'Find sessions')), found]
+}
+
+/** @param {Framework} f */
+function nextStep(f) {
+  if (f.users) return 'The preset lets you find and revoke them.'
+  if (!f.anonymous) return 'Their values cannot be read: they may be encrypted, compressed or in another format.'
+  return 'Log in to the application and reload, so that the user can be located.'
 }
 
 /** @param {HTMLElement} offer for the presets, while there is no session policy */
@@ -96,8 +105,8 @@ function policies(offer) {
   /** @param {Framework[]} frameworks */
   const detected = (frameworks) => frameworks.length ? frameworks.map((f) => h('div.health.info', {},
     h('div', {}, h('strong', {}, `These look like ${f.name} sessions.`),
-      h('p', {}, `${count(f.users + f.anonymous, 'sampled key')} under `, code(f.prefix), `, ${number(f.users)} with a user. `,
-        f.users ? 'The preset lets you find and revoke them.' : 'Log in to the application and reload, so that the user can be located.')),
+      h('p', {}, `${count(f.users + f.anonymous + f.unreadable, 'sampled key')} under `, code(f.prefix), `, ${number(f.users)} with a user. `,
+        nextStep(f))),
     f.users > 0 && may('policy|preset') && button('Use the preset', () => ask({
       title: `Use the ${f.name} preset?`, verb: 'Set the policies',
       effect: `Keys under ${f.prefix} are indexed by user, and a late write can no longer undo a logout. No session ends.`,

@@ -14,7 +14,7 @@ import { h, part, render } from './dom.js'
  * @typedef {{at: number, rate: number | null, p50: number | null, p99: number | null}} Traffic
  * @typedef {{phase: string, source: string, keys: number, at: number}} Migration
  * @typedef {{at: number, health: {level: string, summary: string, remedy: string}, members: Member[], events: Change[],
- *   failuresTolerated: number, traffic: Traffic | null, migration: Migration | null}} Cluster
+ *   failuresTolerated: number, traffic: Traffic | null, migration: Migration | null, copy: boolean}} Cluster
  */
 
 const interval = 500
@@ -33,15 +33,18 @@ function record(cluster) {
     history.push(traffic.rate ? traffic : { ...traffic, p50: null, p99: null })
   }
   Object.assign(watched, { cluster, history })
-  noteMajority(cluster.failuresTolerated >= 0)
+  noteState({ majority: cluster.failuresTolerated >= 0, copy: cluster.copy })
   dispatchEvent(new Event('cluster'))
 }
 
-/** @param {boolean} majority whether the page's node reaches one. After each change, window gets the event `majority`. */
-function noteMajority(majority) {
-  if (!login.user || login.user.majority === majority) return
-  login.user.majority = majority
-  dispatchEvent(new Event('majority'))
+/**
+ * Notes whether the page's node reaches a majority, and whether the cluster is a copy. After each change, window gets the event `state`.
+ * @param {{majority: boolean, copy: boolean}} state
+ */
+function noteState({ majority, copy }) {
+  if (!login.user || login.user.majority === majority && login.user.copy === copy) return
+  Object.assign(login.user, { majority, copy })
+  dispatchEvent(new Event('state'))
 }
 
 function offline() {
@@ -60,7 +63,7 @@ export async function watch() {
       let lost = false
       try {
         if (may('info')) record(await get('cluster', {}, 3000))
-        else noteMajority((await get('me', {}, 3000)).majority)
+        else noteState(await get('me', {}, 3000))
       } catch (error) {
         lost = error instanceof Refusal && error.code === 'OFFLINE'
         if (error instanceof Refusal && error.code === 'NOPERM') dispatchEvent(new Event('rightschanged'))
