@@ -55,7 +55,7 @@ func (s settings) migrationRules() migrationRules {
 func (tx *Tx) isStale() bool { return tx.m.migration.stale && tx.since(Version4) }
 
 // noteEdit adds a key to Changes during the way back, which has to copy even what clients that watch or cache the key do not hear of:
-// the state of consumer groups, and the deadlines that policies move.
+// the state of consumer groups, and the marks and deadlines of policies.
 func (m *Machine) noteEdit(key []byte) {
 	if m.migration.returning && m.tracksChanges.Load() {
 		m.changes = append(m.changes, string(key))
