@@ -50,7 +50,7 @@ type Relay struct {
 
 	mu               sync.Mutex
 	idle             []*conn
-	server           string                // that connections must lead to: see connect
+	server           string                // that connections must lead to: see adopt
 	place            place                 // of that server
 	watchedAtCluster map[uint64]bool       // by the number of a client's WATCH
 	watches          map[uint64]*conn      // by the number of a client's WATCH; nil if its EXEC must abort
