@@ -20,16 +20,25 @@ const (
 	// BackupRecordSetting holds the outcome of the scheduled backups.
 	BackupRecordSetting = "backup-record"
 
+	// BackupRequestSetting holds the last request for a backup outside the schedule.
+	BackupRequestSetting = "backup-request"
+
+	// RestoreNoteSetting says what this cluster was restored from.
+	RestoreNoteSetting = "restore-note"
+
 	// RestoredFromSetting is the id of the first cluster whose data has come here through backups.
 	RestoredFromSetting = "restored-from"
 )
 
 // backupParts lists the parts that a full backup has. A new part stays out until it is added, since it may hold a secret.
 var backupParts = []string{"holdfast-version", "holdfast-index", "holdfast-clock", "holdfast-clock-set-back", "holdfast-cluster",
-	"holdfast-setting:", "holdfast-scripts", "holdfast-user", "holdfast-policies", "holdfast-functions", sessionsAux}
+	settingAux, "holdfast-scripts", "holdfast-user", "holdfast-policies", "holdfast-functions", sessionsAux}
+
+// clusterSettings say something of the cluster that has them, and nothing of its data.
+var clusterSettings = []string{NodeMemorySetting, BackupRecordSetting, BackupRequestSetting, RestoreNoteSetting, MigrationSetting}
 
 func inBackup(aux, suffix string) bool {
-	if aux == "holdfast-setting:" && (suffix == NodeMemorySetting || suffix == BackupRecordSetting || suffix == MigrationSetting) {
+	if aux == settingAux && slices.Contains(clusterSettings, suffix) {
 		return false
 	}
 	return slices.Contains(backupParts, aux)
@@ -37,15 +46,19 @@ func inBackup(aux, suffix string) bool {
 
 // WriteBackup writes a full backup: an RDB file that also has users, settings, policies, scripts and the session index.
 // Like WriteTo, it leaves the snapshot without keys.
-func (s *Snapshot) WriteBackup(w io.Writer) (int64, error) {
+func (s *Snapshot) WriteBackup(w io.Writer) (int64, error) { return s.writeBackup(w, false) }
+
+func (s *Snapshot) writeBackup(w io.Writer, isBase bool) (int64, error) {
 	return s.write(w, true, func(out *rdbWriter) {
 		out.aux(backupMark, "1")
 		for i, frozen := range s.parts {
 			frozen(func(suffix, value string) {
 				if inBackup(parts[i].aux, suffix) {
 					out.aux(parts[i].aux+suffix, value)
-					out.flushIfLarge()
+				} else if isBase {
+					out.aux(replayAux+parts[i].aux+suffix, value)
 				}
+				out.flushIfLarge()
 			})
 		}
 	})
@@ -103,16 +116,22 @@ func LoadBackup(r io.Reader, sessions bool) (*Machine, error) {
 	if !sessions && len(s.policies().ofSessions()) == 0 {
 		return nil, ErrNoSessions
 	}
+	m, err := s.finishBackup()
+	if err != nil {
+		return nil, err
+	}
+	if !sessions {
+		m.startPass(false) // which indexes the keys that were spared
+	}
+	m.Detach("")
+	return m, nil
+}
+
+// finishBackup returns the machine after the end of the file.
+func (s *restorer) finishBackup() (*Machine, error) {
 	if err := s.finish(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDamagedBackup, err)
 	}
-	if !sessions {
-		s.startPass(false) // which indexes the keys that were spared
-	}
-	if _, found := s.settings.find(RestoredFromSetting); !found {
-		s.settings.set(RestoredFromSetting, s.formed)
-	}
-	s.formed = ""
 	m := New()
 	m.Adopt(s.Machine)
 	return m, nil

@@ -69,6 +69,44 @@ func TestBackupHasAllButTheCluster(t *testing.T) {
 	}
 }
 
+// A base has all of the state for a replay, and is the plain full backup for every other reader.
+func TestBase(t *testing.T) {
+	m := backedUpMachine(t)
+	m.dedup.register(1, "n1", 1, 0)
+	runAll(t, m, "CONFIG|SET|node-memory|9000000|backup-record|{}", "WATCH|1|k", "AWAIT|2|BLPOP|q|0")
+	var base bytes.Buffer
+	m.Snapshot().WriteBase(&base)
+	loaded, isBase, err := LoadBase(bytes.NewReader(base.Bytes()))
+	if err != nil || !isBase || fileOf(t, loaded) != fileOf(t, m) {
+		t.Fatalf("the base differs from the state: %v, %v", isBase, err)
+	}
+	loaded.Detach("")
+	for _, file := range [][]byte{base.Bytes(), backupOf(t, m)} {
+		if plain, err := LoadBackup(bytes.NewReader(file), true); err != nil || fileOf(t, plain) != fileOf(t, loaded) {
+			t.Errorf("the full backup differs from the detached base: %v", err)
+		}
+	}
+	if _, isBase, err := LoadBase(bytes.NewReader(backupOf(t, m))); isBase || err != nil {
+		t.Errorf("a full backup: %v, %v", isBase, err)
+	}
+}
+
+func TestHousekeeping(t *testing.T) {
+	for lines, want := range map[string]bool{
+		"": true, "SET holdfast:health 1 NX XX,USED x,UNAWAIT 0,UNWATCH 0": true, "CONFIG SET backup-record {}": true, "CONFIG SET node-memory 1": true,
+		"USED x,SET k v": false, "SET holdfast:health 1 NX GET": false, "SEEN x": false, "CONFIG SET maxmemory 1": false, "CONFIG SET move-state x": false,
+	} {
+		s := Section{Incarnation: 1}
+		for line := range strings.FieldsFuncSeq(lines, func(r rune) bool { return r == ',' }) {
+			s.Count++
+			s.Requests = AppendRequest(s.Requests, uint64(s.Count), Request{Calls: []Call{{Args: bytes.Fields([]byte(line))}}})
+		}
+		if entry := AppendEntry(nil, 7, 0, []Section{s}); IsHousekeeping(entry) != want || TimeOf(entry) != 7 {
+			t.Errorf("%q: want %v", lines, want)
+		}
+	}
+}
+
 func TestBackupWithoutSessions(t *testing.T) {
 	m := backedUpMachine(t)
 	runAll(t, m, "SADD|sess:online|ann")

@@ -24,6 +24,10 @@ type Machine struct {
 	// script, or 0 for a script that only reads. OnScript must not call the machine.
 	OnScript func(origin uint64) ScriptWatcher
 
+	// OnChange is called for each key that is written, deleted or reaped, but not for those of a flush. A key that a command
+	// wants deleted counts even if it is missing. OnChange must not call the machine.
+	OnChange func(db int, key []byte)
+
 	mu sync.RWMutex
 
 	state
@@ -43,7 +47,8 @@ type Machine struct {
 	tracksChanges atomic.Bool
 	changes       []string // names of keys that the last entry has changed
 	allChanged    bool     // a database was flushed, or exchanged with another one
-	epoch         uint32   // incremented by every snapshot
+	flushes       []Flush
+	epoch         uint32 // incremented by every snapshot
 	results       []Result
 	scratch       scratch
 

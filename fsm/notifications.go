@@ -110,8 +110,15 @@ func (tx *Tx) changed(class EventClass, event string, key []byte) {
 func (m *Machine) touch(db int, key []byte) {
 	m.watches.touch(db, key)
 	m.waiters.touch(db, key)
+	m.tellChange(db, key)
 	if m.tracksChanges.Load() {
 		m.changes = append(m.changes, string(key))
+	}
+}
+
+func (m *Machine) tellChange(db int, key []byte) {
+	if m.OnChange != nil {
+		m.OnChange(db, key)
 	}
 }
 

@@ -69,3 +69,19 @@ func ReadDump(r io.Reader) iter.Seq2[DumpedKey, error] {
 		}
 	}
 }
+
+// All returns the libraries and the keys, expired ones too.
+func (s *Snapshot) All() iter.Seq[DumpedKey] {
+	return func(yield func(DumpedKey) bool) {
+		more := true
+		for _, l := range s.functions.libraries {
+			more = more && yield(DumpedKey{Key: []byte(l.name), Library: []byte(l.source)})
+		}
+		for db, keys := range s.dbs {
+			keys.walk(0, func(k *slot) bool {
+				more = more && yield(rdbKey{db: uint64(db), key: k.keyBytes(), deadline: k.deadline, value: k.value()}.dumped())
+				return more
+			})
+		}
+	}
+}

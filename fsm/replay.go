@@ -71,17 +71,4 @@ func (r *Replay) Len() int {
 }
 
 // All returns the libraries and the keys, expired ones too.
-func (r *Replay) All() iter.Seq[DumpedKey] {
-	return func(yield func(DumpedKey) bool) {
-		more := true
-		for _, l := range r.tx.m.functions.Load().libraries {
-			more = more && yield(DumpedKey{Key: []byte(l.name), Library: []byte(l.source)})
-		}
-		for db, d := range r.tx.m.dbs {
-			d.keys.walk(0, func(s *slot) bool {
-				more = more && yield(rdbKey{db: uint64(db), key: s.keyBytes(), deadline: s.deadline, value: s.value()}.dumped())
-				return more
-			})
-		}
-	}
-}
+func (r *Replay) All() iter.Seq[DumpedKey] { return r.tx.m.Snapshot().All() }

@@ -22,6 +22,9 @@ type Snapshot struct {
 // Index returns the index of the last entry in the snapshot.
 func (s *Snapshot) Index() uint64 { return s.index }
 
+// Clock returns the clock of the log at that entry.
+func (s *Snapshot) Clock() Millis { return s.clock }
+
 // Release frees the memory. The snapshot must not be used again.
 func (s *Snapshot) Release() { s.dbs, s.parts = [Databases]*keyspace{}, nil }
 

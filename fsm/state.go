@@ -89,7 +89,10 @@ func numberPart[T Version | Millis | uint64](aux string, least T, at func(*state
 	}
 }
 
-const auxPrefix = "holdfast-"
+const (
+	auxPrefix  = "holdfast-"
+	settingAux = "holdfast-setting:"
+)
 
 // parts are in the order of the file. Nodes of different releases compare digests of these bytes, so a new part must
 // write nothing before the cluster version that introduces it.
@@ -105,7 +108,7 @@ var parts = []part{
 		adopt:  func(to *Machine, from *state) { to.formed = from.formed },
 	},
 	{
-		aux: "holdfast-setting:",
+		aux: settingAux,
 		freeze: func(s *state) frozenPart {
 			all := s.settings
 			return func(write func(suffix, value string)) {

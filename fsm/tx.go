@@ -250,6 +250,7 @@ func (tx *Tx) flush(db int) {
 	tx.m.watches.touchAll(db, func(key string) bool { return tx.existsIn(db, []byte(key)) })
 	tx.m.allChanged = true
 	tx.m.waiters.touchAll(db)
+	tx.m.noteFlush(db)
 	old := tx.m.dbs[db]
 	tx.m.dbs[db] = newDatabase(&tx.m.rollback)
 	tx.m.rollback.add(func() { tx.m.dbs[db] = old })

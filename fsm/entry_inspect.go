@@ -1,0 +1,52 @@
+package fsm
+
+import (
+	"bytes"
+	"slices"
+
+	"holdfast/fsm/wire"
+)
+
+// TimeOf returns the leader's time stamp of an entry.
+func TimeOf(entry []byte) Millis {
+	d := wire.Decoder{Buf: entry}
+	d.Fixed(2)
+	return Millis(d.Uint())
+}
+
+// Probe returns a write that needs memory but changes nothing: its options contradict each other, and the keyspace looks at
+// them only after it has checked the limit. All releases treat it alike.
+func Probe() Call { return Call{Args: bytes.Fields([]byte("SET holdfast:health 1 NX XX"))} }
+
+// IsHousekeeping reports whether an entry holds no write of a client. Such entries arise in an idle cluster too: they reap
+// keys, keep nodes and agents registered, record reads for eviction and probe the cluster's health.
+func IsHousekeeping(entry []byte) bool {
+	d := wire.Decoder{Buf: entry}
+	d.Byte()
+	if d.Byte() != requestsEntry {
+		return true
+	}
+	d.Uint()
+	d.Fixed(8)
+	var memory scratch
+	for range d.Count() {
+		s := Section{Incarnation: d.Uint(), LowWater: d.Uint(), Count: int(d.Uint()), Requests: d.Bytes()}
+		for requests := (wire.Decoder{Buf: s.Requests}); requests.Left() > 0; {
+			_, r := decodeRequest(&requests, &memory)
+			if requests.Err != nil || r.Multi || !isHousekeeping(r.Calls[0].Args) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+func isHousekeeping(args [][]byte) bool {
+	switch {
+	case is(args[0], "CONFIG"):
+		return len(args) == 4 && string(args[2]) != MigrationSetting && !inBackup(settingAux, string(args[2]))
+	case is(args[0], "SET"):
+		return len(args) == 5 && slices.EqualFunc(args, Probe().Args, bytes.Equal)
+	}
+	return is(args[0], "USED") || is(args[0], "UNAWAIT") || is(args[0], "UNWATCH") // but not SEEN, which extends sessions
+}

@@ -1,0 +1,30 @@
+package fsm
+
+// Flush says that an entry has emptied a database that had keys, by FLUSHALL or FLUSHDB.
+type Flush struct {
+	Index uint64
+	DB    int
+	Keys  int
+}
+
+// maxFlushes is how many flushes a machine remembers. They are not part of the state, so a restore does not bring them.
+const maxFlushes = 4096
+
+func (m *Machine) noteFlush(db int) {
+	old, keys := m.flushes, m.dbs[db].keys.keys
+	if keys > 0 {
+		m.flushes = append(old[max(0, len(old)+1-maxFlushes):], Flush{m.index, db, keys})
+		m.rollback.add(func() { m.flushes = old })
+	}
+}
+
+// Flushes returns the flushes of the entries after an index that this machine has applied itself, the oldest first.
+func (m *Machine) Flushes(after uint64) []Flush {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	first := len(m.flushes)
+	for first > 0 && m.flushes[first-1].Index > after {
+		first--
+	}
+	return append([]Flush(nil), m.flushes[first:]...)
+}
