@@ -124,8 +124,7 @@ const (
 
 var errNoAnswer = fmt.Errorf("it was not committed within %v", testWriteTimeout)
 
-// testWrite commits a command that needs memory but changes nothing: its options contradict each other, and the keyspace looks
-// at them only after it has checked the limit. All releases treat it alike.
+// testWrite commits fsm.Probe.
 func (n *Node) testWrite(ctx context.Context) error {
 	if others, need := n.otherVoters(); n.raft() == nil || len(n.peers.links(others)) < need && n.peers.link(n.Membership().LeaderID) == nil {
 		return ErrNoLeader // without waiting for it
@@ -136,7 +135,7 @@ func (n *Node) testWrite(ctx context.Context) error {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, testWriteTimeout)
 	defer cancel()
-	reply, err := n.writeCommand(ctx, fsm.Call{Args: bytes.Fields([]byte("SET holdfast:health 1 NX XX"))})
+	reply, err := n.writeCommand(ctx, fsm.Probe())
 	if err != nil && ctx.Err() != nil {
 		return errNoAnswer
 	}

@@ -32,6 +32,8 @@ type formation struct {
 	n       *Node
 	offered atomic.Pointer[fsm.Users] // Config.FirstUsers of a node that has promised to follow this one
 
+	unseeded atomic.Pointer[string] // why the last founder was not followed: see mayFollow
+
 	mu       sync.Mutex
 	promised string    // the node that this one has promised to follow
 	until    time.Time // when the promise ends
@@ -118,6 +120,9 @@ func (f *formation) try(found *discovery) (clusterID string, founder bool, err e
 		if f.collectPromises(found) {
 			return newClusterID(), true, nil
 		}
+	}
+	if why := f.unseeded.Load(); why != nil && len(found.newNodes)+1 >= n.config.BootstrapExpect {
+		return "", false, found.waiting("%s", *why)
 	}
 	return "", false, found.waiting("waiting for new nodes to form a cluster: see %d of %d (%s)%s",
 		len(found.newNodes)+1, n.config.BootstrapExpect, strings.Join(found.names(), ", "), found.expectations(n.config.BootstrapExpect))

@@ -77,6 +77,9 @@ func openRemains(config *Config) (*Remains, error) {
 	return r, nil
 }
 
+// Setting returns a replicated setting, and false if it was never set.
+func (r *Remains) Setting(name string) (string, bool) { return r.machine.Setting(name) }
+
 // Close lets the node start again.
 func (r *Remains) Close() error { return r.recovery.Close() }
 

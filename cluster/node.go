@@ -75,7 +75,6 @@ type Node struct {
 	reachedMember atomic.Bool // another member has answered since the start
 	unwanted      member.Streak
 	onlyLocal     sync.Once // has warned: see checkClientAddress
-	unseeded      sync.Once // has warned: see mayFollow
 	admitting     chanMutex
 	admitted      map[string]uint64 // node id -> boot of the process that was admitted under it
 

@@ -177,6 +177,14 @@ type heldSnapshot struct {
 	n *Node
 }
 
+// Persist also counts the entries of KeepLog again, since the log has grown meanwhile.
+func (s heldSnapshot) Persist(sink raft.SnapshotSink) error {
+	if err := s.raftSnapshot.Persist(sink); err != nil || s.n.snapshots.kept() == 0 {
+		return err
+	}
+	return s.n.snapshots.setTrailing(s.n.raft())
+}
+
 // Release is called by raft when the snapshot is written, or has failed.
 func (s heldSnapshot) Release() {
 	s.raftSnapshot.Release()

@@ -74,10 +74,12 @@ func (n *Node) awaitsSeed() bool { return n.config.Seed != nil && !n.formed() }
 // backup could found an empty cluster for all.
 func (n *Node) mayFollow(founder string, seeds bool) bool {
 	if seeds || n.config.Seed == nil {
+		n.formation.unseeded.Store(nil)
 		return true
 	}
-	n.unseeded.Do(func() {
-		n.log.Error("not forming a cluster with a node that would start it empty: set restore-from on every node", "founder", founder)
-	})
+	const why = "not forming a cluster with a node that would start it empty: set restore-from on every node"
+	if n.formation.unseeded.Swap(new(why+", also on "+founder)) == nil {
+		n.log.Error(why, "founder", founder)
+	}
 	return false
 }

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -17,7 +18,8 @@ import (
 type snapshots struct {
 	n *Node
 
-	turn chanMutex // held while a snapshot is taken or installed: one at a time
+	turn     chanMutex                     // held while a snapshot is taken or installed: one at a time
+	keepFrom atomic.Pointer[func() uint64] // see KeepLog
 
 	mu sync.Mutex
 
@@ -117,9 +119,24 @@ func (s *snapshots) notePlace() {
 	}
 }
 
-// trailing returns how many entries a snapshot leaves in the log, for nodes that were away: at most TrailingLogs, and not
-// much more than trailingBytes. A few thousand long entries would fill the disk.
+// keepSlack covers the entries that arrive between the choice of a number of trailing entries and raft's use of it.
+const keepSlack = 4096
+
+// kept returns the index of KeepLog, or 0.
+func (s *snapshots) kept() uint64 {
+	if from := s.keepFrom.Load(); from != nil {
+		return (*from)()
+	}
+	return 0
+}
+
+// trailing returns how many entries a snapshot leaves in the log: TrailingLogs for nodes that were away, or those of KeepLog,
+// but not much more than trailingBytes. A few thousand long entries would fill the disk.
 func (s *snapshots) trailing(last uint64) uint64 {
+	wanted := s.n.config.TrailingLogs
+	if kept := s.kept(); kept > 0 {
+		wanted = max(wanted, last-min(kept, last)+keepSlack)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	from := s.n.appliedBytes.Load() - s.trailingBytes()
@@ -127,9 +144,16 @@ func (s *snapshots) trailing(last uint64) uint64 {
 		s.places = s.places[1:]
 	}
 	if len(s.places) == 0 || s.places[0].bytes > from || s.places[0].index >= last {
-		return s.n.config.TrailingLogs
+		return wanted
 	}
-	return min(s.n.config.TrailingLogs, last-s.places[0].index)
+	return min(wanted, last-s.places[0].index)
+}
+
+// setTrailing tells raft the result of trailing. Raft counts them from the end of the log once the snapshot is written.
+func (s *snapshots) setTrailing(r *raft.Raft) error {
+	c := r.ReloadableConfig()
+	c.TrailingLogs = s.trailing(r.LastIndex())
+	return r.ReloadConfig(c)
 }
 
 // save takes a snapshot and returns when it is on disk.
@@ -144,9 +168,7 @@ func (s *snapshots) save() error {
 	s.turn.lock()
 	defer s.turn.unlock()
 	applied := s.n.appliedBytes.Load()
-	c := r.ReloadableConfig()
-	c.TrailingLogs = s.trailing(r.LastIndex())
-	if err := r.ReloadConfig(c); err != nil {
+	if err := s.setTrailing(r); err != nil {
 		return err
 	}
 	s.mu.Lock()

@@ -137,3 +137,26 @@ func TestLogIsBounded(t *testing.T) {
 		})
 	}
 }
+
+// The entries of KeepLog survive a snapshot, until they exceed the log's limit.
+func TestKeepLog(t *testing.T) { synctest.Test(t, testKeepLog) }
+
+func testKeepLog(t *testing.T) {
+	c := newCluster(t, 1, func(config *Config) { forgetful(config); config.SnapshotBytes = 4 << 20 })
+	n := c.nodes[0]
+	c.write(0, "SET first entry")
+	kept, _ := n.Applied()
+	n.KeepLog(func() uint64 { return kept })
+	for _, megabytes := range []int{3, 30} {
+		for range 50 * megabytes {
+			c.write(0, "SET k "+strings.Repeat("v", 20<<10))
+			time.Sleep(10 * time.Millisecond) // the simulated disk would take no time
+		}
+		if err := n.Save(context.Background()); err != nil {
+			t.Fatal(err)
+		}
+		if entry, err := n.Entry(kept); strings.Contains(string(entry), "first") != (megabytes == 3) {
+			t.Errorf("after %d MB: %.50q, %v", megabytes, entry, err)
+		}
+	}
+}

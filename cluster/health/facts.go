@@ -4,7 +4,7 @@
 //	facts.go     what is known
 //	quorum.go    which members count, how many may fail, and whether one may stop
 //	verdict.go   the level, and the order of the findings
-//	findings.go  every cause, with its threshold and its words
+//	findings.go  every cause, with its threshold and its words; findings_backups.go has those of backups
 //
 // A new finding needs a fact here, and a Cause and a check in findings.go.
 package health
@@ -57,6 +57,7 @@ type Report struct {
 	SnapshotError      string // of the last attempt
 	Certificates       []Certificate
 	RefusedFiles       []string // why changed certificates or secrets are not in use
+	Ignored            []string // sentences about settings that have no effect
 	Backups            *Backups // nil without a schedule
 
 	// Settings has the flags that should be equal on all nodes, by name. Every user who may run INFO sees the values.
@@ -72,9 +73,30 @@ type Certificate struct {
 
 // Backups describes the scheduled backups.
 type Backups struct {
-	Every time.Duration
-	Last  time.Time // of the last verified one; zero without one
-	Error string    // of the last attempt
+	Every     time.Duration
+	Last      time.Time // of the last verified one; zero without one
+	Error     string    // of the last attempt
+	Unseen    string    // why this node does not find the last one at its destination
+	Lost      Incident  // the last time that a verified one had vanished, and its address
+	Retention string    // why old ones are not removed
+	Archive   *Archive  // nil without one
+}
+
+// Archive describes the archive of the log.
+type Archive struct {
+	Every        time.Duration
+	Since, Until time.Time // the present window; zero without one
+	Gap          Incident
+
+	// Only the leader knows these.
+	Lag   time.Duration // for how long it has lacked a write
+	Error string
+}
+
+// Incident is a fault that was mended at once.
+type Incident struct {
+	At   time.Time
+	What string
 }
 
 // Memory describes the keyspace, which is the same on all nodes.

@@ -40,10 +40,15 @@ const (
 	LogClockAhead       Cause = "log_clock_ahead"
 	BackupFailed        Cause = "backup_failed"
 	BackupOverdue       Cause = "backup_overdue"
+	BackupMissing       Cause = "backup_missing"
+	RetentionFailed     Cause = "retention_failed"
+	ArchiveBehind       Cause = "archive_behind"
+	ArchiveGap          Cause = "archive_gap"
 	SessionsEvicted     Cause = "sessions_evicted"
 	PolicyMisfit        Cause = "policy_misfit"
 	SessionsUnreadable  Cause = "sessions_unreadable"
 	SettingsDiffer      Cause = "settings_differ"
+	SettingIgnored      Cause = "setting_ignored"
 	HeldBack            Cause = "version_held_back"
 )
 
@@ -56,7 +61,6 @@ const (
 	maxSkew         = 500 * time.Millisecond
 	certificateTime = 14 * day
 	evictionTime    = 10 * time.Minute // for which an evicted session is reported
-	backupTime      = time.Minute      // that a backup may take beyond one and a half intervals, or after a start
 	holdBackTime    = day              // an upgrade is over sooner
 )
 
@@ -225,24 +229,6 @@ func (e *examination) checkKeyspace() {
 	}
 }
 
-// checkBackups goes by the leader, which writes them, or by this node if the leader reports no schedule.
-func (e *examination) checkBackups() {
-	m, _ := e.leader()
-	if m.Backups == nil {
-		m, _ = e.Member(e.Self)
-	}
-	b := m.Backups
-	if b == nil {
-		return
-	}
-	if b.Error != "" {
-		e.warn(BackupFailed, "", b.Error, "The last scheduled backup failed.")
-	}
-	if m.Uptime > backupTime && b.Last.Before(e.Now.Add(-3*b.Every/2-backupTime)) {
-		e.warn(BackupOverdue, "", "Check the leader's log and its backup settings.", "There is no verified backup of the last %v.", 3*b.Every/2)
-	}
-}
-
 func (e *examination) checkSessions() {
 	const detect = "A revoke by user can miss them. holdfast sessions detect proposes a policy that fits."
 	if e.Sessions.LastEvicted.After(e.Now.Add(-evictionTime)) {
@@ -257,6 +243,11 @@ func (e *examination) checkSessions() {
 }
 
 func (e *examination) checkSettings() {
+	for _, m := range e.Members {
+		for _, ignored := range m.Ignored {
+			e.warn(SettingIgnored, m.ID, "Correct or remove the setting, and restart the node.", "At %s, %s.", m.ID, ignored)
+		}
+	}
 	e.compare(func(m Member) map[string]string { return m.Settings }, func(value string, _ int) string { return value })
 	e.compare(func(m Member) map[string]string { return m.Secrets }, func(_ string, nth int) string { return fmt.Sprint("value ", nth) })
 }

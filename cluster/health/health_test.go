@@ -80,9 +80,26 @@ func TestJudge(t *testing.T) {
 		{func(f *Facts, a, b, c *Member) { f.LogAhead = time.Hour }, "critical:log_clock_ahead:", 1, "no key expires"},
 		{func(f *Facts, a, b, c *Member) { f.Disputed = true }, "critical:disputed:", 1, "states differ"},
 
-		{func(f *Facts, a, b, c *Member) { a.Backups = &Backups{time.Hour, f.Now, "refused"} }, "warning:backup_failed:", 1, "backup failed"},
+		{func(f *Facts, a, b, c *Member) { a.Backups = &Backups{Last: f.Now, Error: "refused"} }, "warning:backup_failed:", 1, "backup failed"},
 		{func(f *Facts, a, b, c *Member) { a.Backups = &Backups{Every: time.Hour} }, "warning:backup_overdue:", 1, "1h30m"},
 		{func(f *Facts, a, b, c *Member) { a.Backups, a.Uptime = &Backups{Every: time.Hour}, time.Second }, "", 1, "Healthy"},
+		{func(f *Facts, a, b, c *Member) { c.Backups = &Backups{Every: time.Hour} }, "warning:backup_overdue:", 1, "1h30m"},
+		{func(f *Facts, a, b, c *Member) { b.Backups = &Backups{Last: f.Now, Unseen: "gone"} }, "warning:backup_missing:b", 1, "b cannot find"},
+		{func(f *Facts, a, b, c *Member) { a.Backups = &Backups{Last: f.Now, Lost: Incident{f.Now, "x.rdb"}} }, "warning:backup_missing:", 1, "x.rdb"},
+		{func(f *Facts, a, b, c *Member) {
+			a.Backups = &Backups{Last: f.Now, Lost: Incident{At: f.Now.Add(-day)}}
+		}, "", 1, "Healthy"},
+		{func(f *Facts, a, b, c *Member) { a.Backups = &Backups{Last: f.Now, Retention: "locked"} }, "warning:retention_failed:", 1, "cannot be removed"},
+		{func(f *Facts, a, b, c *Member) {
+			a.Backups = &Backups{Last: f.Now, Archive: &Archive{Lag: time.Second}}
+		}, "", 1, "Healthy"},
+		{func(f *Facts, a, b, c *Member) {
+			a.Backups = &Backups{Last: f.Now, Archive: &Archive{Lag: time.Minute}}
+		}, "warning:archive_behind:", 1, "1m0s"},
+		{func(f *Facts, a, b, c *Member) {
+			a.Backups = &Backups{Last: f.Now, Archive: &Archive{Gap: Incident{f.Now, "at noon"}}}
+		}, "warning:archive_gap:", 1, "at noon"},
+		{func(f *Facts, a, b, c *Member) { b.Ignored = []string{"x is ignored"} }, "warning:setting_ignored:b", 1, "x is ignored"},
 
 		{func(f *Facts, a, b, c *Member) { f.Sessions.LastEvicted = f.Now.Add(-time.Minute) }, "warning:sessions_evicted:", 1, "evicted"},
 		{func(f *Facts, a, b, c *Member) { f.Sessions.LastEvicted = f.Now.Add(-time.Hour) }, "", 1, "Healthy"},

@@ -1,0 +1,62 @@
+package health
+
+import (
+	"cmp"
+	"time"
+)
+
+const (
+	backupTime   = time.Minute      // that a backup may take beyond one and a half intervals, or after a start
+	segmentTime  = 10 * time.Second // that a write may wait for the archive beyond two intervals
+	incidentTime = time.Hour        // for which a lost backup or a gap in the archive is reported
+)
+
+// checkBackups goes by the leader, which writes them. If that reports no schedule, it goes by this node or any other.
+func (e *examination) checkBackups() {
+	leader, _ := e.leader()
+	self, _ := e.Member(e.Self)
+	for _, m := range append([]Member{leader, self}, e.Members...) {
+		if m.Backups != nil {
+			e.checkSchedule(m)
+			break
+		}
+	}
+	for _, m := range e.Members {
+		if m.Backups != nil && m.Backups.Unseen != "" {
+			e.warn(BackupMissing, m.ID, m.Backups.Unseen, "%s cannot find the last backup.", m.ID)
+		}
+	}
+	if leader.Backups != nil && leader.Backups.Archive != nil {
+		e.checkArchive(leader.Backups.Archive)
+	} else if leader.Uptime > 0 && self.Backups != nil && self.Backups.Archive != nil {
+		e.warn(ArchiveBehind, "", "Give it --backup-log-every, or finish the upgrade.", "The leader %s does not archive the log.", leader.ID)
+	}
+}
+
+func (e *examination) checkSchedule(m Member) {
+	b := m.Backups
+	if b.Error != "" {
+		e.warn(BackupFailed, "", b.Error, "The last scheduled backup failed.")
+	}
+	if m.Uptime > backupTime && b.Last.Before(e.Now.Add(-3*b.Every/2-backupTime)) {
+		e.warn(BackupOverdue, "", "Check the leader's log and its backup settings.", "There is no verified backup of the last %v.", 3*b.Every/2)
+	}
+	if e.Now.Sub(b.Lost.At) < incidentTime {
+		e.warn(BackupMissing, "", "The leader replaces it. Check that all nodes share the destination, and that nothing else removes files there.",
+			"The verified backup %s has vanished in the last hour.", b.Lost.What)
+	}
+	if b.Retention != "" {
+		e.warn(RetentionFailed, "", b.Retention, "Old backups cannot be removed.")
+	}
+}
+
+func (e *examination) checkArchive(a *Archive) {
+	if a.Error != "" || a.Lag > 2*a.Every+segmentTime {
+		e.warn(ArchiveBehind, "", cmp.Or(a.Error, "The store is slow, or the archive waits for its first backup: see the leader's log."),
+			"The archive of the log is %v behind.", a.Lag.Round(time.Second))
+	}
+	if e.Now.Sub(a.Gap.At) < incidentTime {
+		e.warn(ArchiveGap, "", "It starts again from a new backup. holdfast backups list shows what can be restored.",
+			"The archive of the log has had a gap in the last hour: %s.", a.Gap.What)
+	}
+}
