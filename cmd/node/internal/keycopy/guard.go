@@ -39,6 +39,19 @@ func (l *link) exchangeGuarded(ctx context.Context, guard func(redis.Conn, int) 
 	return nil
 }
 
+// exchangeTogether runs transactions as one, since a cluster commits each of a connection's before it reads the next. If that one
+// is refused as a whole, nothing has run, and they go one by one.
+func (l *link) exchangeTogether(ctx context.Context, calls []*call) error {
+	err := l.exchangeGuarded(ctx, func(redis.Conn, int) error { return nil }, calls)
+	if !refusedWith(err, "NOPERM") && !refusedWith(err, "EXECABORT") {
+		return err
+	}
+	for _, c := range calls {
+		c.refusal = nil
+	}
+	return l.exchange(ctx, calls...)
+}
+
 // queue sends the commands of calls inside a transaction, and notes the refusals.
 func (l *link) queue(calls []*call) error {
 	for _, c := range calls {

@@ -193,6 +193,8 @@ func (s *side) at(ctx context.Context, address string, db int, calls ...*call) e
 	case err != nil:
 	case writes && s.guard != nil:
 		err = l.exchangeGuarded(ctx, s.guard, calls)
+	case writes && s.holdfast && len(calls) > 1 && l.isTransaction(calls[0]):
+		err = l.exchangeTogether(ctx, calls)
 	default:
 		err = l.exchange(ctx, calls...)
 	}
