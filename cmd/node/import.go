@@ -19,6 +19,7 @@ type importCommand struct {
 	FileStore importFileStore `cmd:"" set:"prefix=sess:" help:"Import sessions from a session-file-store directory."`
 	MongoDump importMongoDump `cmd:"" set:"prefix=sess:" help:"Import connect-mongo sessions from a dump of their collection."`
 	RDB       importRDB       `cmd:"" name:"rdb" set:"prefix=" help:"Import keys of all types and function libraries from the files of Redis or Valkey (RDB, AOF or appendonlydir), or from a backup."`
+	Backup    importBackup    `cmd:"" set:"prefix=" help:"Import keys from scheduled backups and their archive, encrypted or not, as of a time."`
 	Redis     importRedis     `cmd:"" set:"prefix=" help:"Copy keys from a running Redis, Valkey or Holdfast, with SCAN and ordinary reads. The target may be a Redis too."`
 }
 
@@ -31,6 +32,7 @@ can be repeated after a failure or to pick up newer keys. --dry-run shows what w
     mongodump --db app --archive | holdfast import mongo-dump -
     holdfast import rdb /var/lib/redis/dump.rdb --prefix old:
     holdfast import rdb /var/lib/redis/appendonlydir
+    holdfast import backup s3://bucket/shop --until 2030-01-02T15:04:05Z
     holdfast import redis rediss://default:password@old:6380 --match 'sess:*' --mirror --verify
 
 To keep passwords out of the command line, use the variables HOLDFAST_TO and HOLDFAST_FROM.

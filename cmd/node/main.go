@@ -11,6 +11,7 @@
 //	import.go   imports keys from another store (see package transfer)
 //	migrate.go  drives a migration from Redis (see package migrate)
 //	backup.go   writes an RDB file
+//	backups.go  lists, triggers and verifies scheduled backups (see package backups)
 //	sessions.go finds the web framework whose sessions a store holds
 //	recover.go  rebuilds a cluster from a surviving node
 //	template.go and completion.go derive the packages' settings files and shell completion from the flags
@@ -66,6 +67,7 @@ type commands struct {
 	Import   importCommand   `cmd:"" help:"Import keys from another store into a cluster."`
 	Migrate  migrateCommand  `cmd:"" help:"Migrate an application from Redis to the cluster, or back, without downtime."`
 	Backup   backupCommand   `cmd:"" help:"Write a consistent snapshot to an RDB file."`
+	Backups  backupsCommand  `cmd:"" help:"List, trigger or verify the scheduled backups."`
 	Sessions sessionsCommand `cmd:"" help:"Find the session preset that fits a store's keys, or revoke a user's sessions."`
 	Recover  recoverCommand  `cmd:"" help:"Rebuild a cluster from a surviving node after the quorum is lost for good."`
 	Version  versionCommand  `cmd:"" help:"Print the version."`

@@ -15,7 +15,7 @@ import (
 	"holdfast/cluster"
 	"holdfast/cluster/agent"
 	"holdfast/cluster/status"
-	"holdfast/cmd/node/internal/backups"
+	"holdfast/cmd/node/backups"
 	"holdfast/cmd/node/internal/certs"
 	"holdfast/cmd/node/internal/web"
 	"holdfast/resp"
@@ -131,7 +131,7 @@ func scrapeMember(t *testing.T) string {
 	secure := func() certs.Configs { return certs.Configs{} }
 	server, request := resp.New(resp.DefaultConfig(), node, logger), httptest.NewRequest("GET", "/metrics", nil)
 	defer server.Close()
-	schedule, err := backups.NewSchedule(backups.Config{To: t.TempDir(), Every: time.Hour, Keep: 1}, logger)
+	schedule, err := backups.NewSchedule(backups.Config{To: t.TempDir(), Every: time.Hour, Keep: 1, LogEvery: time.Hour}, logger)
 	if err != nil {
 		t.Fatal(err)
 	}

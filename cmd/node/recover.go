@@ -27,6 +27,8 @@ type recoverCommand struct {
 	Ignore  []string `env:"-" help:"Addresses not to ask, because what answers there is no node of this cluster." sep:"none" placeholder:"HOST:PORT"`
 	Confirm string   `env:"-" help:"Do it. CLUSTER-ID is the id of the lost cluster; the command prints it." placeholder:"CLUSTER-ID"`
 
+	BackupTo string `group:"Backups" help:"The node's scheduled backups, to compare with what it has." placeholder:"DIR|s3://BUCKET/PREFIX"`
+	backupAccess
 	busCredentials // a secret file also gets a new secret
 }
 
@@ -73,6 +75,9 @@ func (r *recoverCommand) Run() error {
 	if r.Confirm == "" {
 		r.explain(node)
 		return nil
+	}
+	if r.BackupTo != "" && !node.Interrupted {
+		fmt.Print(r.compareBackups(node))
 	}
 	return r.recover(node)
 }
@@ -158,6 +163,7 @@ func (r *recoverCommand) explain(node *cluster.Remains) {
 
 `, node.NodeID, node.ClusterID, strings.Join(voters, ", "), len(voters)/2+1, node.Term, node.Index,
 		node.LastWrite.UTC().Format(time.DateTime+" UTC"), node.Keys)
+	fmt.Print(r.compareBackups(node))
 	if node.Superseded != "" {
 		fmt.Printf("WARNING: %s. Take another node if you can.\n\n", node.Superseded)
 	}

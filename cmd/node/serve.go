@@ -15,7 +15,7 @@ import (
 
 	"holdfast/cluster"
 	"holdfast/cluster/socket"
-	"holdfast/cmd/node/internal/backups"
+	"holdfast/cmd/node/backups"
 	"holdfast/cmd/node/internal/certs"
 	"holdfast/cmd/node/internal/console"
 	"holdfast/cmd/node/internal/proc"
@@ -116,8 +116,9 @@ func (s *serveCommand) serve(d *daemon) error {
 	if s.upgrade.password != "" {
 		server.AcceptFormerPassword(s.upgrade.password)
 	}
+	stopBackups := func() {}
 	if schedule != nil {
-		defer schedule.Start(node)()
+		stopBackups = schedule.Start(node)
 	}
 	s.describeHealth(node, server, certificates, schedule)
 	consoleConfig.Node, consoleConfig.Server, consoleConfig.Backups = node, server, schedule
@@ -152,6 +153,7 @@ func (s *serveCommand) serve(d *daemon) error {
 	log.Info("serving", "version", version, "clients", clients.String(), "tls", certificates != nil, "dir", s.Dir)
 
 	err = d.wait(server.ShutdownAsked(), node.Done(), failed)
+	stopBackups()
 	return errors.Join(err, stop(node, server, log))
 }
 

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"strconv"
-	"strings"
 
 	"holdfast/cluster"
 	"holdfast/cluster/health"
-	"holdfast/cmd/node/internal/backups"
+	"holdfast/cmd/node/backups"
+	"holdfast/cmd/node/backups/store"
 	"holdfast/cmd/node/internal/certs"
 	"holdfast/resp"
 )
@@ -25,9 +25,13 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 			r.Certificates = append(r.Certificates, secure().Certificates...)
 		}
 		r.RefusedFiles = s.refusals.All() // after secure, which looks at the files
-		if schedule != nil {
-			last := schedule.Record()
-			r.Backups = &health.Backups{Every: schedule.Every, Last: last.At, Error: last.Error}
+		r.Ignored = append(s.ignoredSettings(), s.ignoredRestore(node)...)
+		if schedule == nil {
+			return
+		}
+		r.Backups = schedule.Health()
+		if key := schedule.Key(); key != "" { // Settings tell whether there is one
+			r.Secrets["backup-key-file"] = key
 		}
 	})
 }
@@ -35,13 +39,17 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 // sharedSettings returns the flags whose difference shows only after a failover: the new leader writes other backups, or the
 // next node turns a client away. No value may be a secret; the backups' location and endpoint take no credentials.
 func (s *settings) sharedSettings() map[string]string {
-	shared := map[string]string{"backup-to": s.BackupTo, "tls-cert": given(s.TLSCert), "tls-ca": given(s.TLSCA)}
+	shared := map[string]string{"backup-to": s.BackupTo, "tls-cert": given(s.TLSCert), "tls-ca": given(s.TLSCA), "restore-from": s.RestoreFrom}
+	if s.RestoreFrom != "" {
+		shared["restore-until"], shared["restore-sessions"] = s.RestoreUntil, s.RestoreSessions
+	}
 	if s.BackupTo != "" {
 		shared["backup-every"] = s.BackupEvery.String()
 		shared["backup-keep"] = strconv.Itoa(s.BackupKeep)
+		shared["backup-log-every"] = s.BackupLogEvery.String()
 		shared["backup-key-file"] = given(s.BackupKeyFile)
 	}
-	if strings.HasPrefix(s.BackupTo, "s3://") {
+	if store.IsS3(s.BackupTo) {
 		shared["backup-s3-endpoint"] = s.BackupS3Endpoint
 	}
 	return shared

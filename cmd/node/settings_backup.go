@@ -1,36 +1,67 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/alecthomas/kong"
 
 	"holdfast/cluster"
-	"holdfast/cmd/node/internal/backups"
+	"holdfast/cmd/node/backups"
+	"holdfast/cmd/node/backups/store"
+	"holdfast/fsm"
 )
 
 // backupSettings are a node's flags for scheduled backups, and for the restore at a cluster's first start.
 type backupSettings struct {
-	BackupTo         string        `group:"Backups" help:"Where the leader writes full backups. Default: none." placeholder:"DIR|s3://BUCKET/PREFIX"`
-	BackupEvery      time.Duration `group:"Backups" help:"Interval between backups." default:"1h"`
-	BackupKeep       int           `group:"Backups" help:"Number of backups kept." default:"48"`
-	BackupKeyFile    string        `group:"Backups" help:"age identities; the first encrypts, all decrypt." placeholder:"FILE"`
-	BackupS3Endpoint string        `group:"Backups" name:"backup-s3-endpoint" env:"HOLDFAST_BACKUP_S3_ENDPOINT" help:"S3 server. Default: AWS." placeholder:"https://HOST[:PORT]"`
-	BackupS3Region   string        `group:"Backups" name:"backup-s3-region" env:"HOLDFAST_BACKUP_S3_REGION" help:"Default: AWS_REGION, or the bucket's." placeholder:"REGION"`
-	BackupS3IAM      bool          `group:"Backups" name:"backup-s3-iam" env:"HOLDFAST_BACKUP_S3_IAM" help:"Get S3 credentials from STS or a metadata service."`
-	RestoreFrom      string        `group:"Backups" help:"Start a new cluster from the latest backup here, or from this file." placeholder:"PATH|s3://BUCKET/PREFIX"`
-	RestoreSessions  string        `group:"Backups" help:"Restore sessions, also those logged out since. Default: yes." enum:"yes,no" default:"yes" placeholder:"yes|no"`
+	BackupTo       string        `group:"Backups" help:"Where the leader writes full backups. Default: none." placeholder:"DIR|s3://BUCKET/PREFIX"`
+	BackupEvery    time.Duration `group:"Backups" help:"Interval between backups." default:"1h"`
+	BackupKeep     int           `group:"Backups" help:"Number of backups kept." default:"48"`
+	BackupLogEvery time.Duration `group:"Backups" help:"Also archive the log there at this interval, so that any moment can be restored. 0: no archive." default:"0"`
+	backupAccess
+	RestoreFrom     string `group:"Backups" help:"Start a new cluster from the latest backup here and its archive, or from this file." placeholder:"PATH|s3://BUCKET/PREFIX"`
+	RestoreUntil    string `group:"Backups" help:"Stop the restore at this time (RFC 3339) or after this index. Default: the end." placeholder:"TIME|INDEX"`
+	RestoreSessions string `group:"Backups" help:"Restore sessions, also those logged out since. Default: yes." enum:"yes,no" default:"yes" placeholder:"yes|no"`
 }
 
-// normalizeLocation reads a path, or a URL that package backups checks further. Logs show both, so it refuses credentials.
+// The defaults above.
+const (
+	defaultBackupEvery = time.Hour
+	defaultBackupKeep  = 48
+)
+
+// backupAccess are the flags that reading or writing a destination needs.
+type backupAccess struct {
+	BackupKeyFile      string `group:"Backups" help:"age identities; the first encrypts, all decrypt." placeholder:"FILE"`
+	BackupS3Endpoint   string `group:"Backups" name:"backup-s3-endpoint" env:"HOLDFAST_BACKUP_S3_ENDPOINT" help:"S3 server. Default: AWS." placeholder:"https://HOST[:PORT]"`
+	BackupS3Region     string `group:"Backups" name:"backup-s3-region" env:"HOLDFAST_BACKUP_S3_REGION" help:"Default: AWS_REGION, or the bucket's." placeholder:"REGION"`
+	BackupS3Addressing string `group:"Backups" name:"backup-s3-addressing" env:"HOLDFAST_BACKUP_S3_ADDRESSING" help:"Name the bucket in the path or the host name. Default: auto, which is virtual at AWS, Google and Alibaba." enum:"auto,path,virtual" default:"auto" placeholder:"auto|path|virtual"`
+	BackupS3KeysFile   string `group:"Backups" name:"backup-s3-keys-file" env:"HOLDFAST_BACKUP_S3_KEYS_FILE" help:"Has the lines AWS_ACCESS_KEY_ID=... and AWS_SECRET_ACCESS_KEY=... Default: those variables." placeholder:"FILE"`
+	BackupS3IAM        bool   `group:"Backups" name:"backup-s3-iam" env:"HOLDFAST_BACKUP_S3_IAM" help:"Get S3 credentials from STS or a metadata service."`
+}
+
+func (a *backupAccess) access() backups.Access {
+	return backups.Access{KeyFile: a.BackupKeyFile, S3: store.S3{
+		Endpoint: a.BackupS3Endpoint, Region: a.BackupS3Region, Addressing: a.BackupS3Addressing, KeysFile: a.BackupS3KeysFile, IAM: a.BackupS3IAM}}
+}
+
 func normalizeLocation(flag *kong.Flag, value string) (string, error) {
+	return checkLocation(value, flag.PlaceHolder)
+}
+
+// checkLocation reads a path, or a URL that package backups checks further. Logs show both, so it refuses credentials.
+func checkLocation(value, want string) (string, error) {
 	scheme, rest, isURL := strings.Cut(value, "://")
 	switch {
 	case otherSetting.MatchString(scheme), otherSetting.MatchString(rest), strings.ContainsAny(rest, "@?"):
-		return "", fmt.Errorf("want %s, without credentials or other settings", flag.PlaceHolder)
+		return "", fmt.Errorf("want %s, without credentials or other settings", want)
 	case isURL || value == "":
 		return value, nil
 	}
@@ -39,16 +70,78 @@ func normalizeLocation(flag *kong.Flag, value string) (string, error) {
 
 // backups gives a cluster's configuration its seed, and returns the schedule or nil.
 func (s *backupSettings) backups(c *cluster.Config, log *slog.Logger) (*backups.Schedule, error) {
-	access := backups.Access{KeyFile: s.BackupKeyFile, Endpoint: s.BackupS3Endpoint, Region: s.BackupS3Region, IAM: s.BackupS3IAM}
+	until, err := backups.ParsePoint(s.RestoreUntil)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("restore-until: %w", err)
+	case s.RestoreUntil != "" && s.RestoreFrom == "":
+		return nil, errors.New("restore-until needs restore-from: without it a new cluster would start empty")
+	case s.BackupLogEvery != 0 && s.BackupTo == "":
+		return nil, errors.New("backup-log-every needs backup-to")
+	}
+	s.RestoreUntil = until.String() // so that nodes compare it whatever its spelling
 	if s.RestoreFrom != "" {
-		restore, err := backups.NewRestore(s.RestoreFrom, s.RestoreSessions == "yes", access, log)
+		restore, err := backups.NewRestore(s.RestoreFrom, until, s.access(), log)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("restore-from: %w", err)
 		}
-		c.Seed = restore.Load
+		c.Seed = func(ctx context.Context) (*fsm.Machine, error) { return restore.Seed(ctx, s.RestoreSessions == "yes") }
+	}
+	for _, ignored := range s.ignoredSettings() {
+		log.Warn(ignored)
+	}
+	if s.RestoreFrom != "" && holdsNode(c.Dir) {
+		log.Warn("restore-from is ignored, since this node has data: a restore needs empty directories on all nodes", "dir", c.Dir)
 	}
 	if s.BackupTo == "" {
 		return nil, nil
 	}
-	return backups.NewSchedule(backups.Config{To: s.BackupTo, Every: s.BackupEvery, Keep: s.BackupKeep, Access: access}, log)
+	if !store.IsS3(s.BackupTo) && isInside(s.BackupTo, c.Dir) {
+		log.Warn("backup-to lies in the data directory, so the backups would be lost with it, and a restore needs it empty", "dir", c.Dir)
+	}
+	return backups.NewSchedule(backups.Config{To: s.BackupTo, Every: s.BackupEvery, Keep: s.BackupKeep, LogEvery: s.BackupLogEvery, Access: s.access()}, log)
+}
+
+func isInside(path, dir string) bool {
+	path, _ = filepath.Abs(path)
+	dir, _ = filepath.Abs(dir)
+	below, err := filepath.Rel(dir, path)
+	return err == nil && filepath.IsLocal(below)
+}
+
+// ignoredSettings has a sentence for each flag that is set without the one that it serves. Release 0.1.0 starts with those.
+func (s *backupSettings) ignoredSettings() (sentences []string) {
+	need := func(met bool, what string, set map[string]bool) {
+		for _, name := range slices.Sorted(maps.Keys(set)) {
+			if set[name] && !met {
+				sentences = append(sentences, fmt.Sprintf("%s is ignored without %s", name, what))
+			}
+		}
+	}
+	need(s.BackupTo != "", "backup-to", map[string]bool{"backup-every": s.BackupEvery != defaultBackupEvery, "backup-keep": s.BackupKeep != defaultBackupKeep})
+	need(s.BackupTo+s.RestoreFrom != "", "backup-to or restore-from", map[string]bool{"backup-key-file": s.BackupKeyFile != ""})
+	need(s.RestoreFrom != "", "restore-from", map[string]bool{"restore-sessions": s.RestoreSessions == "no"})
+	need(store.IsS3(s.BackupTo) || store.IsS3(s.RestoreFrom), "an s3:// location", map[string]bool{
+		"backup-s3-endpoint": s.BackupS3Endpoint != "", "backup-s3-region": s.BackupS3Region != "", "backup-s3-iam": s.BackupS3IAM,
+		"backup-s3-addressing": s.BackupS3Addressing != "auto", "backup-s3-keys-file": s.BackupS3KeysFile != "",
+	})
+	return sentences
+}
+
+// ignoredRestore returns a sentence if a cluster has another origin than restore-from names, or has long outlived the point that it
+// names. A restore-from that is simply backup-to stands ready for the loss of all disks.
+func (s *backupSettings) ignoredRestore(node *cluster.Node) []string {
+	if s.RestoreFrom == "" || s.RestoreFrom == s.BackupTo && s.RestoreUntil == "" || node.Ready() != nil {
+		return nil
+	}
+	note := backups.NoteOf(node)
+	_, restored := node.Setting(fsm.RestoredFromSetting)
+	switch {
+	case restored && note.From == "" && s.RestoreUntil == "": // by release 0.1.0, which notes nothing
+	case note.From != s.RestoreFrom || note.Until != s.RestoreUntil:
+		return []string{"restore-from is ignored, since the cluster did not begin with that restore: one needs empty directories on all nodes"}
+	case (s.RestoreUntil != "" || backups.NamesOne(s.RestoreFrom)) && s.BackupTo != "" && time.Since(note.At) > 24*time.Hour:
+		return []string{"restore-from is ignored until all disks are lost, and would then restore the old point that it names, not the latest backup"}
+	}
+	return nil
 }

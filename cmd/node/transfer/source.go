@@ -10,7 +10,7 @@
 //	source_mongosession.go   the documents in these dumps
 //	mongo_bson.go            mongodump's BSON files and archives
 //	mongo_json.go            mongoexport's JSON
-//	source_rdb.go            the files of Redis: RDB, or an AOF replayed in memory
+//	source_rdb.go            the files of Redis: RDB, or an AOF replayed in memory; and a restored state
 //	aof.go                   replays an AOF
 //	aof_command.go           reads its commands, and translates newer ones
 //	aof_manifest.go          the files of an appendonlydir
@@ -92,5 +92,5 @@ const (
 // expected reports whether an import leaves such items out by design. Others need the user's
 // attention.
 func expected(reason string) bool {
-	return reason == Expired || reason == present || reason == Fenced || reason == Foreign
+	return reason == Expired || reason == present || reason == Fenced || reason == Foreign || reason == Superseded
 }

@@ -27,6 +27,8 @@ type redisKeys struct {
 	remarks   []string
 	plan      plan
 	recounted []string // keys
+
+	superseded func(db int, key []byte) bool // only for a snapshot
 }
 
 // OpenRDB opens an RDB file, an AOF, or an appendonlydir or its manifest; "-" is standard input. It reads everything once before it
@@ -122,6 +124,8 @@ func checkRDB(in *input, skipForeign bool, p *plan) (commands bool, err error) {
 		return true, unsupported.err()
 	case at == 0 && len(tail) == 0:
 		return false, errors.New("the file is empty")
+	case at == 0 && (in.startsWith("age-encryption.org/") || in.startsWith("-----BEGIN AGE")):
+		return false, errors.New("the file is encrypted with age: use holdfast import backup with --backup-key-file, or pipe it through age -d")
 	case at == 0:
 		return false, fmt.Errorf("not an RDB file, nor an AOF: it begins with %s", excerpt(in.Reader))
 	case isRDB(in):
@@ -175,6 +179,27 @@ func replayed(name string, a *aof) (Source, error) {
 	return r, nil
 }
 
+// Superseded is the reason why a key of a snapshot is left out that has a later history.
+const Superseded = "written or deleted since the flush"
+
+// OpenSnapshot returns the keys of a state that was restored into memory, less the superseded ones.
+func OpenSnapshot(snapshot *fsm.Snapshot, superseded func(db int, key []byte) bool, notes []string) Source {
+	r := &redisKeys{remarks: notes, superseded: superseded}
+	if snapshot.Keys() == 0 {
+		r.remarks = append(r.remarks, "the cluster had no keys at that time: see holdfast backups list")
+	}
+	for key := range snapshot.All() {
+		if item, err := itemOf(key); err == nil {
+			r.plan.add(item)
+		}
+		r.total++
+	}
+	r.next, r.stop = iter.Pull2(func(yield func(fsm.DumpedKey, error) bool) {
+		snapshot.All()(func(key fsm.DumpedKey) bool { return yield(key, nil) })
+	})
+	return r
+}
+
 func (r *redisKeys) Progress() (done, total int64) {
 	if r.file != nil {
 		return r.file.Progress()
@@ -190,7 +215,7 @@ func (r *redisKeys) notes() []string {
 		}
 		return append(r.remarks, "these streams have another number of entries than the file says, and were imported with all of them: "+some(names))
 	}
-	if r.read == 0 {
+	if r.read == 0 && r.superseded == nil {
 		return append(r.remarks, fmt.Sprintf("no key found in %s: check CONFIG GET dir, and that the server has saved", r.name))
 	}
 	return r.remarks
@@ -215,6 +240,8 @@ func (r *redisKeys) Next() (Item, error) {
 		return Item{}, fmt.Errorf("%s: %w", r.name, err)
 	case key.Library == nil && migrate.IsOwnKey(int(key.DB), string(key.Key)):
 		return r.Next()
+	case key.Library == nil && r.superseded != nil && r.superseded(int(key.DB), key.Key):
+		return Item{}, &Skip{Reason: Superseded}
 	case key.Recounted:
 		r.recounted = append(r.recounted, string(key.Key))
 	}

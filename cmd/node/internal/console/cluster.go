@@ -76,14 +76,6 @@ type backup struct {
 	User  string `json:"user"`
 }
 
-// scheduled is the last scheduled backup, and the error of a later attempt.
-type scheduled struct {
-	At    int64  `json:"at"`
-	Bytes int64  `json:"bytes"`
-	Name  string `json:"name"`
-	Error string `json:"error"`
-}
-
 // refresh prepares the report for the next question. Status can wait for a script, and published messages must not queue
 // behind that.
 func (c *Console) refresh() {
@@ -120,8 +112,7 @@ func (c *Console) report() *report {
 		r.Backup = &backup{dump.At.UnixMilli(), dump.Bytes, printable(dump.User)}
 	}
 	if c.Backups != nil {
-		last := c.Backups.Record()
-		r.Scheduled = &scheduled{max(last.At.UnixMilli(), 0), last.Bytes, last.Name, last.Error}
+		r.Scheduled = c.scheduled()
 	}
 	return r
 }

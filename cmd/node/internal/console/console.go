@@ -21,7 +21,7 @@ import (
 
 	"holdfast/cluster"
 	"holdfast/cluster/lograte"
-	"holdfast/cmd/node/internal/backups"
+	"holdfast/cmd/node/backups"
 	"holdfast/resp"
 )
 
@@ -111,6 +111,8 @@ func (c *Console) routes() {
 		"POST /api/v1/cluster/leader":   audited(moveLeader, "id"),
 		"POST /api/v1/cluster/forget":   audited(forgetMember, "id"),
 		"POST /api/v1/backup":           audited(sendBackup),
+		"GET /api/v1/backups":           withSchedule("info", showBackups),
+		"POST /api/v1/backups":          audited(withSchedule("bgsave", askForBackup), "takeOver"),
 	} {
 		c.mux.Handle(pattern, c.open(identified(h)))
 	}

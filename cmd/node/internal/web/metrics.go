@@ -9,7 +9,7 @@ import (
 	"holdfast/cluster"
 	"holdfast/cluster/health"
 	"holdfast/cluster/status"
-	"holdfast/cmd/node/internal/backups"
+	"holdfast/cmd/node/backups"
 	"holdfast/cmd/node/internal/certs"
 	"holdfast/resp"
 )
@@ -31,7 +31,7 @@ func Metrics(node *cluster.Node, server *resp.Server, secure certs.Source, sched
 		m.measures(node.Measures())
 		m.certificates(s.CertificateExpires, secure)
 		if schedule != nil {
-			m.backups(schedule.Every, schedule.Record())
+			m.backups(schedule.Health(), schedule.Record().Bytes)
 		}
 
 		// Released under these names, so they stay beside their counters.
@@ -109,11 +109,16 @@ func (m samples) measures(node status.Measures) {
 	}
 }
 
-func (m samples) backups(every time.Duration, last backups.Record) {
-	m.gauge("backup_interval_seconds", "Interval of the scheduled backups.", every.Seconds())
-	m.gauge("backup_last_success_timestamp_seconds", "Time of the last verified backup, or 0.", float64(max(last.At.Unix(), 0)))
-	m.gauge("backup_size_bytes", "Size of the last verified backup.", float64(last.Bytes))
-	m.gauge("backup_failed", "Whether the last scheduled backup failed.", flag(last.Error != ""))
+func (m samples) backups(b *health.Backups, size int64) {
+	m.gauge("backup_interval_seconds", "Interval of the scheduled backups.", b.Every.Seconds())
+	m.gauge("backup_last_success_timestamp_seconds", "Time of the last verified backup, or 0.", float64(max(b.Last.Unix(), 0)))
+	m.gauge("backup_size_bytes", "Size of the last verified backup.", float64(size))
+	m.gauge("backup_failed", "Whether the last scheduled backup failed.", flag(b.Error != ""))
+	if a := b.Archive; a != nil {
+		m.gauge("backup_log_lag_seconds", "At the leader, for how long the archive of the log has lacked a write.", a.Lag.Seconds())
+		m.gauge("backup_log_start_timestamp_seconds", "Time from which on the archive is unbroken, or 0.", float64(max(a.Since.Unix(), 0)))
+		m.gauge("backup_log_end_timestamp_seconds", "Time of the last archived entry, or 0.", float64(max(a.Until.Unix(), 0)))
+	}
 }
 
 func (m samples) certificates(peers time.Time, clients certs.Source) {

@@ -8,7 +8,7 @@ import (
 	"net/http/pprof"
 
 	"holdfast/cluster"
-	"holdfast/cmd/node/internal/backups"
+	"holdfast/cmd/node/backups"
 	"holdfast/cmd/node/internal/certs"
 	"holdfast/resp"
 )

@@ -29,7 +29,7 @@ export function clusterView(signal) {
       ? h('ol.timeline', { tabindex: '0', 'aria-label': 'Events, newest first' }, lost, cluster.events.toReversed().map(change))
       : empty('Nothing has happened yet'))
     render(agents, agentTable(cluster.members))
-    render(backup, scheduledBackup(cluster.members), lastBackup(cluster.members), offer('sync', 'Download a backup', download))
+    render(backup, scheduledBackup(cluster.members), archivedLog(cluster.members), lastBackup(cluster.members), offer('sync', 'Download a backup', download))
     const from = Math.max(cluster.at - historyTime, Math.min(history[0]?.at ?? Infinity, cluster.at - 30_000))
     const marks = cluster.events.filter((e) => e.kind === 'election' && e.cause !== 'start')
       .map((e) => ({ at: e.at, label: `${e.node} leads · ${duration(e.waited)}` }))
@@ -132,6 +132,17 @@ function scheduledBackup(members) {
   const failure = last.error && ` The last attempt failed: ${last.error}`
   return last.at ? h('p', {}, 'Last scheduled backup: ', time(last.at), `, ${bytes(last.bytes)}, verified.${failure}`)
     : h('p', {}, `No scheduled backup yet.${failure}`)
+}
+
+/** @param {Member[]} members */
+function archivedLog(members) {
+  const scheduled = members.find((m) => m.up && m.leader)?.report?.scheduled // only the leader knows the lag
+  if (!scheduled) return null
+  const { archive } = scheduled
+  if (!archive) return h('p.muted', {}, 'The log is not archived: see --backup-log-every.')
+  const lag = ` The archive is ${Math.round(archive.lag / 1000)} s behind${archive.error ? `: ${archive.error}` : '.'}`
+  return archive.since ? h('p', {}, 'Restorable to any moment from ', time(archive.since), ' to ', time(archive.until), `.${lag}`)
+    : h('p', {}, `The archive of the log waits for a backup to begin with.${lag}`)
 }
 
 /** @param {Member[]} members */

@@ -7,7 +7,8 @@ import { h, part, render } from './dom.js'
  * @typedef {{url: string, version: string, memory: number, memoryLimit: number, diskFree: number, diskSize: number, diskError: string,
  *   certificate: number, agents: {host: string, user: string, connections: number}[],
  *   backup: {at: number, bytes: number, user: string} | null,
- *   scheduled: {at: number, bytes: number, name: string, error: string} | null}} Report
+ *   scheduled: {at: number, bytes: number, name: string, error: string, archive?: Archive | null} | null}} Report
+ * @typedef {{since: number, until: number, lag: number, error: string}} Archive
  * @typedef {{id: string, address: string, self: boolean, up: boolean, leader: boolean, voter: boolean, state: string, lag: number,
  *   skew: number | null, report: Report | null}} Member
  * @typedef {{at: number, kind: string, node: string, term: number, previous: string, cause: string, detail: string, waited: number}} Change

@@ -19,7 +19,7 @@ func TestKeyFileAsPeopleSaveIt(t *testing.T) {
 	for name, content := range map[string]string{
 		"UTF-16": string(powerShell), "BOM": "\ufeff# created\n" + key, "indented": "  # created\n \n  " + key + " \n", "CR": "# created\r" + key,
 	} {
-		a := archive{keyFile: filepath.Join(t.TempDir(), "key")}
+		a := destination{keyFile: filepath.Join(t.TempDir(), "key")}
 		os.WriteFile(a.keyFile, []byte(content), 0o600)
 		if all, _, err := a.identities(); err != nil || all[0].(*age.X25519Identity).String() != key {
 			t.Errorf("%s: %v", name, err)
@@ -32,7 +32,7 @@ func TestRestoreFromArmoredFile(t *testing.T) {
 	c, path := withKey(t, "c1"), filepath.Join(t.TempDir(), "monday.rdb.age")
 	var file bytes.Buffer
 	armored := armor.NewWriter(&file)
-	if err := encode(armored, c.machine.Snapshot(), identity.Recipient()); err != nil || armored.Close() != nil {
+	if err := encode(armored, c.machine.Snapshot().WriteBackup, identity.Recipient()); err != nil || armored.Close() != nil {
 		t.Fatal(err)
 	}
 	os.WriteFile(path, file.Bytes(), 0o600)

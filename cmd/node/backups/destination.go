@@ -7,16 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"filippo.io/age"
 	"filippo.io/age/armor"
 
+	"holdfast/cmd/node/backups/store"
 	"holdfast/fsm"
-	"holdfast/resp/text"
 )
 
 // stallTimeout ends a transfer without progress, since an upload holds a snapshot in memory.
@@ -28,9 +26,9 @@ var (
 	errWrongKey  = errors.New("no identity in backup-key-file decrypts it")
 )
 
-// isRefused reports whether an error is about a backup's content, so that reading it again cannot help.
+// isRefused reports whether an error is about a file's content, so that reading it again cannot help.
 func isRefused(err error) bool {
-	for _, refusal := range []error{fsm.ErrDamagedBackup, fsm.ErrNoFullBackup, fsm.ErrNoSessions, fsm.ErrUnsupported, errEncrypted, errWrongKey} {
+	for _, refusal := range []error{fsm.ErrDamagedBackup, fsm.ErrNoFullBackup, fsm.ErrNoSessions, fsm.ErrUnsupported, errOtherHistory, errEncrypted, errWrongKey} {
 		if errors.Is(err, refusal) {
 			return true
 		}
@@ -38,97 +36,102 @@ func isRefused(err error) bool {
 	return false
 }
 
-// archive is a store of backups.
-type archive struct {
-	store
+// Access is what a location needs beside its address.
+type Access struct {
+	KeyFile string // age identities; the first one encrypts. "": nothing is encrypted
+	store.S3
+
+	// Store takes the place of the location's store. The simulation sets it.
+	Store store.Store
+}
+
+// destination is a store of backups.
+type destination struct {
+	store.Store
 	keyFile string // read at each use, so that keys rotate without a restart
 }
 
-// identities returns none without a key file. Its errors quote neither the path nor the text: either may be a key.
-func (a archive) identities() (all []age.Identity, first age.Recipient, err error) {
-	if a.keyFile == "" {
-		return nil, nil, nil
+func openDestination(location string, access Access) (d destination, err error) {
+	d = destination{access.Store, access.KeyFile}
+	if d.Store == nil {
+		d.Store, err = store.Open(location, access.S3)
 	}
-	data, err := os.ReadFile(a.keyFile)
+	return d, err
+}
+
+// list returns the names in a folder that sort after a name.
+func (d destination) list(ctx context.Context, folder, after string) ([]string, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, stallTimeout, errStalled)
+	defer cancel()
+	names, err := d.List(ctx, folder, after)
 	if err != nil {
-		return nil, nil, fmt.Errorf("backup-key-file: %v", errors.Unwrap(err)) // not wrapped: fs.ErrNotExist means a missing backup
+		return nil, fmt.Errorf("list %s: %w", d.Address(folder), causeOr(ctx, err))
 	}
-	lines, err := text.Lines(data)
-	if err != nil {
-		return nil, nil, fmt.Errorf("backup-key-file: %w", err)
-	}
-	var trimmed bytes.Buffer
-	for _, line := range lines {
-		fmt.Fprintln(&trimmed, line.Text)
-	}
-	if all, err = age.ParseIdentities(&trimmed); err == nil {
-		switch identity := all[0].(type) {
-		case *age.X25519Identity:
-			return all, identity.Recipient(), nil
-		case *age.HybridIdentity:
-			return all, identity.Recipient(), nil
-		}
-	}
-	if slices.ContainsFunc(lines, func(line text.Line) bool { return strings.HasPrefix(line.Text, "age1") }) {
-		return nil, nil, errors.New("backup-key-file: this is a recipient, the public half of a key. Nodes read each backup back to verify it, " +
-			"so they need the file of age-keygen, with AGE-SECRET-KEY-")
-	}
-	return nil, nil, errors.New("backup-key-file: want the output of age-keygen, with lines that begin with AGE-SECRET-KEY-")
+	return names, nil
 }
 
 // entries lists the scheduled backups, the newest first.
-func (a archive) entries(ctx context.Context) ([]entry, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, stallTimeout, errStalled)
-	defer cancel()
-	names, err := a.list(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("list %s: %w", a.address(""), err)
-	}
-	return entriesOf(names), nil
+func (d destination) entries(ctx context.Context) ([]entry, error) {
+	names, err := d.list(ctx, "", "")
+	return entriesOf(names), err
 }
 
 // lacks reports whether a listing succeeds and is without a backup. S3 may deny a GET of a missing object, as it does to
 // whoever may not list the whole bucket.
-func (a archive) lacks(ctx context.Context, name string) bool {
-	entries, err := a.entries(ctx)
-	return err == nil && !slices.ContainsFunc(entries, func(e entry) bool { return e.name == name })
+func (d destination) lacks(ctx context.Context, name string) bool {
+	names, err := d.list(ctx, "", "")
+	return err == nil && !slices.Contains(names, name)
 }
 
-func (a archive) delete(ctx context.Context, name string) error {
+func (d destination) remove(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, stallTimeout, errStalled)
 	defer cancel()
-	if err := a.remove(ctx, name); err != nil {
-		return fmt.Errorf("remove %s: %w", a.address(name), err)
+	if err := d.Remove(ctx, name); err != nil {
+		return fmt.Errorf("remove %s: %w", d.Address(name), causeOr(ctx, err))
 	}
 	return nil
 }
 
-// write streams a snapshot to the store, encrypted if there is a recipient.
-func (a archive) write(ctx context.Context, name string, snapshot *fsm.Snapshot, to age.Recipient) error {
+// touch stores a file that says everything by its name.
+func (d destination) touch(ctx context.Context, name string) error {
+	return d.putBytes(ctx, name, []byte("holdfast\n"))
+}
+
+func (d destination) putBytes(ctx context.Context, name string, data []byte) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, stallTimeout, errStalled)
+	defer cancel()
+	if err := d.Put(ctx, name, bytes.NewReader(data), int64(len(data))); err != nil {
+		return fmt.Errorf("write %s: %w", d.Address(name), causeOr(ctx, err))
+	}
+	return nil
+}
+
+// write streams a file of any size to the store, encrypted if there is a recipient.
+func (d destination) write(ctx context.Context, name string, content func(io.Writer) (int64, error), to age.Recipient) error {
 	r, w := io.Pipe()
 	ctx, progress := watch(ctx, r)
 	defer progress.stop()
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
-		w.CloseWithError(encode(w, snapshot, to))
+		w.CloseWithError(encode(w, content, to))
 	}()
-	err := a.put(ctx, name, progress)
+	err := d.Put(ctx, name, progress, -1)
 	r.Close()
 	if <-written; err != nil {
-		return fmt.Errorf("write %s: %w", a.address(name), causeOr(ctx, err))
+		return fmt.Errorf("write %s: %w", d.Address(name), causeOr(ctx, err))
 	}
 	return nil
 }
 
-func encode(w io.Writer, snapshot *fsm.Snapshot, to age.Recipient) error {
+func encode(w io.Writer, content func(io.Writer) (int64, error), to age.Recipient) error {
 	if to == nil {
-		_, err := snapshot.WriteBackup(w)
+		_, err := content(w)
 		return err
 	}
 	encrypted, err := age.Encrypt(w, to)
 	if err == nil {
-		_, err = snapshot.WriteBackup(encrypted)
+		_, err = content(encrypted)
 	}
 	if err != nil {
 		return err
@@ -136,31 +139,31 @@ func encode(w io.Writer, snapshot *fsm.Snapshot, to age.Recipient) error {
 	return encrypted.Close()
 }
 
-// read passes a backup's plain text to load, and returns its stored size.
-func (a archive) read(ctx context.Context, name string, load func(io.Reader) error) (size int64, err error) {
+// read passes a file's plain text to load, and returns its stored size.
+func (d destination) read(ctx context.Context, name string, load func(io.Reader) error) (size int64, err error) {
 	ctx, progress := watch(ctx, nil)
 	defer progress.stop()
-	file, err := a.get(ctx, name)
+	file, err := d.Get(ctx, name)
 	if err == nil {
 		defer file.Close()
 		progress.r = file
-		err = a.decode(progress, load)
+		err = d.decode(progress, load)
 	}
 	if err != nil {
-		return 0, fmt.Errorf("read %s: %w", a.address(name), causeOr(ctx, err))
+		return 0, fmt.Errorf("read %s: %w", d.Address(name), causeOr(ctx, err))
 	}
 	return progress.bytes, nil
 }
 
 // decode tells the store's errors, which may pass, from damage: whatever age reports of bytes that did arrive is damage.
-func (a archive) decode(stored *watched, load func(io.Reader) error) error {
+func (d destination) decode(stored *watched, load func(io.Reader) error) error {
 	const magic = "age-encryption.org/"
 	in := bufio.NewReader(stored)
 	var plain io.Reader = in
 	var err error
 	head, _ := in.Peek(len(armor.Header))
 	if armored := string(head) == armor.Header; armored || bytes.HasPrefix(head, []byte(magic)) {
-		identities, _, keyErr := a.identities()
+		identities, _, keyErr := d.identities()
 		if keyErr != nil {
 			return keyErr
 		}

@@ -4,140 +4,19 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"filippo.io/age"
 
-	"holdfast/cluster/status"
-	"holdfast/fsm"
+	"holdfast/cmd/node/backups/store"
 )
-
-var quiet = slog.New(slog.DiscardHandler)
-
-// fakeCluster is one state machine that its nodes share, and the faults of their store.
-type fakeCluster struct {
-	t  *testing.T
-	id string
-
-	mu      sync.Mutex
-	machine *fsm.Machine
-	origin  uint64
-	leader  string
-	onGet   func(err error) error // replaces the store's error
-	onPut   func(ctx context.Context, put func(io.Reader) error, r io.Reader) error
-}
-
-func newFakeCluster(t *testing.T, id string, m *fsm.Machine) *fakeCluster {
-	c := &fakeCluster{t: t, id: id, machine: m, leader: "a", origin: m.Index() + 1}
-	m.Apply(c.origin, fsm.Stamp(fsm.AppendRegistration(nil, 1, "a", 1, 0), fsm.Version3))
-	m.Apply(c.origin+1, fsm.AppendFormed(nil, 1, id))
-	return c
-}
-
-func (c *fakeCluster) change(f func()) { c.mu.Lock(); defer c.mu.Unlock(); f() }
-
-func (c *fakeCluster) apply(r fsm.Request) fsm.Reply {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	index := c.machine.Index() + 1
-	section := fsm.Section{Incarnation: c.origin, Count: 1, Requests: fsm.AppendRequest(nil, index, r)}
-	return c.machine.Apply(index, fsm.AppendEntry(nil, 1, 0, []fsm.Section{section}))[0].Reply
-}
-
-func (c *fakeCluster) do(line string) {
-	c.apply(fsm.Request{Calls: []fsm.Call{{Args: bytes.Fields([]byte(line))}}})
-}
-
-type fakeNode struct {
-	*fakeCluster
-	name string
-}
-
-func (n fakeNode) Membership() (s status.Status) {
-	n.change(func() { s = status.Status{NodeID: n.name, LeaderID: n.leader, ClusterID: n.id} })
-	return s
-}
-
-func (n fakeNode) Setting(name string) (string, bool) { return n.machine.Setting(name) }
-
-func (n fakeNode) Read(context.Context, []fsm.Call, int) ([]fsm.Reply, error) { return nil, nil }
-
-func (n fakeNode) Write(_ context.Context, group []fsm.Request, _ int) ([]fsm.Reply, error) {
-	return []fsm.Reply{n.apply(group[0])}, nil
-}
-
-func (n fakeNode) Snapshot(context.Context) (s *fsm.Snapshot, _ error) {
-	n.change(func() { s = n.machine.Snapshot() })
-	return s, nil
-}
-
-type faultyStore struct {
-	store
-	c *fakeCluster
-}
-
-func (s faultyStore) put(ctx context.Context, name string, r io.Reader) error {
-	s.c.mu.Lock()
-	onPut := s.c.onPut
-	s.c.mu.Unlock()
-	if onPut == nil {
-		return s.store.put(ctx, name, r)
-	}
-	return onPut(ctx, func(r io.Reader) error { return s.store.put(ctx, name, r) }, r)
-}
-
-func (s faultyStore) get(ctx context.Context, name string) (io.ReadCloser, error) {
-	file, err := s.store.get(ctx, name)
-	if err != nil && s.c.onGet != nil {
-		err = s.c.onGet(err)
-	}
-	return file, err
-}
-
-const every = 10 * time.Minute
-
-// start runs a node's schedule, which keeps three backups.
-func (c *fakeCluster) start(name, dir string, access Access) (s *Schedule, stop func()) {
-	s, err := NewSchedule(Config{To: dir, Every: every, Keep: 3, Access: access}, quiet)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	s.archive.store = faultyStore{s.archive.store, c}
-	stop = s.Start(fakeNode{c, name})
-	c.t.Cleanup(stop)
-	return s, stop
-}
-
-// wantFiles compares a directory with a list of NUMBER:KEYS, the oldest first.
-func wantFiles(t *testing.T, dir, want string) {
-	t.Helper()
-	synctest.Wait()
-	names, _ := directory(dir).list(t.Context())
-	for i, name := range names {
-		if e, ok := parseName(name); ok {
-			names[i] = fmt.Sprintf("%d:%d", e.number, e.keys)
-		}
-	}
-	if got := strings.Join(names, " "); got != want {
-		t.Fatalf("the directory has %q, want %q", got, want)
-	}
-}
-
-func withKey(t *testing.T, id string) *fakeCluster {
-	c := newFakeCluster(t, id, fsm.New())
-	c.do("SET k v")
-	return c
-}
 
 func TestOneBackupPerIntervalWhoeverLeads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -147,7 +26,7 @@ func TestOneBackupPerIntervalWhoeverLeads(t *testing.T) {
 		b, _ := c.start("b", dir, Access{})
 		time.Sleep(time.Second)
 		wantFiles(t, dir, "1:1 notes.rdb")
-		c.change(func() { c.leader = "b" })
+		c.elect("b")
 		time.Sleep(every / 2)
 		wantFiles(t, dir, "1:1 notes.rdb")
 		time.Sleep(4 * every)
@@ -171,7 +50,8 @@ func TestLeaderLostDuringBackup(t *testing.T) {
 					if whole, _ := io.ReadAll(r); stored != nil {
 						put(bytes.NewReader(stored(whole)))
 					}
-					c.change(func() { c.leader, c.onPut = "b", nil })
+					c.change(func() { c.onPut = nil })
+					c.elect("b")
 					<-ctx.Done()
 					return ctx.Err()
 				}
@@ -266,40 +146,11 @@ func TestEmptyClusterDisplacesNothing(t *testing.T) {
 }
 
 func TestWrongClockDoesNotSuspendBackups(t *testing.T) {
-	s, now := Schedule{Config: Config{Every: time.Hour}}, time.Date(2030, 1, 1, 12, 59, 59, 0, time.UTC)
+	s, now := Config{Every: time.Hour}, time.Date(2030, 1, 1, 12, 59, 59, 0, time.UTC)
 	for ahead, want := range map[time.Duration]bool{-time.Hour: true, -time.Minute: false, 2 * time.Second: false, 24 * time.Hour: true} {
 		if s.isDue(Record{At: now.Add(ahead)}, now) != want {
 			t.Errorf("with a backup at %v from now, due is not %v", ahead, want)
 		}
-	}
-}
-
-// load gives a restore a minute.
-func load(t *testing.T, from string, access Access) (*fsm.Machine, error) {
-	r, err := NewRestore(from, true, access, quiet)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	return r.Load(ctx)
-}
-
-func keyFile(t *testing.T, lines ...string) Access {
-	path := filepath.Join(t.TempDir(), "key")
-	os.WriteFile(path, []byte(strings.Join(lines, "\r\n")+"\r\n"), 0o600)
-	return Access{KeyFile: path}
-}
-
-func newKey() string {
-	identity, _ := age.GenerateX25519Identity()
-	return identity.String()
-}
-
-func wantError(t *testing.T, err error, wants ...string) {
-	t.Helper()
-	if err == nil || slices.ContainsFunc(wants, func(want string) bool { return !strings.Contains(err.Error(), want) }) {
-		t.Errorf("got %v, want %q", err, wants)
 	}
 }
 
@@ -317,7 +168,7 @@ func TestRestoreNamesTheNextOlder(t *testing.T) {
 			_, stop := c.start("a", dir, access)
 			time.Sleep(2*every + time.Second)
 			stop()
-			files, _ := filepath.Glob(filepath.Join(dir, "*"))
+			files, _ := filepath.Glob(filepath.Join(dir, "holdfast-*"))
 			whole, _ := os.ReadFile(files[2])
 			if bytes.Contains(whole, []byte("session-id")) == encrypted {
 				t.Errorf("encrypted is %v, and the file is %q", encrypted, whole)
@@ -356,8 +207,8 @@ func TestSettingsAreRefusedWithoutEcho(t *testing.T) {
 	for _, c := range []Config{
 		{To: "s3://id:" + secret + "@bucket/x"}, {To: "s3://bucket?key=" + secret}, {To: "s3://id:a/" + secret + "@bucket"},
 		{To: "https://" + secret}, {To: "s3:/" + secret}, {To: "s3://"}, {To: "~/" + secret},
-		{To: "s3://bucket", Access: Access{Endpoint: "http://id:" + secret + "@127.0.0.1"}},
-		{To: "s3://bucket", Access: Access{Endpoint: secret}},
+		{To: "s3://bucket", Access: Access{S3: store.S3{Endpoint: "http://id:" + secret + "@127.0.0.1"}}},
+		{To: "s3://bucket", Access: Access{S3: store.S3{Endpoint: secret}}},
 		{To: "/backup", Access: Access{KeyFile: "AGE-SECRET-KEY-" + secret}},
 		{To: "/backup", Access: keyFile(t, secret)}, {To: "/backup", Access: keyFile(t, "AGE-SECRET-KEY-1"+secret)}, {To: "/backup", Access: keyFile(t)},
 	} {
@@ -366,7 +217,7 @@ func TestSettingsAreRefusedWithoutEcho(t *testing.T) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
-	for _, c := range []Config{{To: "/backup", Every: time.Hour}, {To: "/backup", Keep: 1}} {
+	for _, c := range []Config{{To: "/backup", Every: time.Hour}, {To: "/backup", Keep: 1}, {To: "/backup", Every: time.Hour, Keep: 1, LogEvery: time.Millisecond}} {
 		_, err := NewSchedule(c, quiet)
 		wantError(t, err, "want at least 1")
 	}
@@ -381,4 +232,121 @@ func TestRecipientIsNoKey(t *testing.T) {
 	if _, err := NewSchedule(c, quiet); err == nil || !strings.Contains(err.Error(), "this is a recipient") {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestBackupWithoutAMajorityThatStores(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dir := withKey(t, "c1"), t.TempDir()
+		s, _ := c.start("a", dir, Access{})
+		time.Sleep(time.Second)
+		c.do("SET last value")
+		c.change(func() { c.full = true })
+		time.Sleep(every)
+		wantState(t, dir, "", Access{}, c.digest())
+		c.refuse("put")
+		time.Sleep(every)
+		wantText(t, s.Health().Error, "refused")
+	})
+}
+
+func TestFolderThatIsNotShared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := withKey(t, "c1")
+		a, _ := c.start("a", t.TempDir(), Access{})
+		b, _ := c.start("b", t.TempDir(), Access{})
+		time.Sleep(3 * time.Second)
+		wantText(t, b.Health().Unseen, "is the destination shared")
+		if unseen := a.Health().Unseen; unseen != "" {
+			t.Error(unseen)
+		}
+	})
+}
+
+func TestVanishedBackupIsReportedAndReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dir := withKey(t, "c1"), t.TempDir()
+		s, _ := c.start("a", dir, Access{})
+		time.Sleep(time.Second)
+		lost := glob(dir, "holdfast-*")[0]
+		os.Remove(lost)
+		time.Sleep(maxWatchInterval + time.Second)
+		wantFiles(t, dir, "2:1")
+		wantText(t, s.Health().Lost.What, lost)
+	})
+}
+
+func TestNewDestinationIsNoLoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dir := withKey(t, "c1"), t.TempDir()
+		_, stop := c.start("a", t.TempDir(), keyFile(t, newKey()))
+		time.Sleep(time.Second)
+		stop()
+		s, _ := c.start("a", dir, Access{})
+		time.Sleep(3 * time.Second)
+		wantFiles(t, dir, "1:1")
+		if h := s.Health(); h.Error+h.Unseen+h.Lost.What != "" {
+			t.Errorf("%+v", h)
+		}
+	})
+}
+
+func TestEncryptedSeriesNeverGoesOnInPlainText(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _, dir, _ := archiving(t, keyFile(t, newKey()))
+		b, _ := c.start("b", dir, Access{})
+		c.elect("b")
+		c.work(every + time.Minute)
+		if plain := slices.Concat(glob(dir, "*.rdb"), glob(dir, "log/*.zst")); plain != nil {
+			t.Errorf("it has written %v", plain)
+		}
+		wantText(t, b.Health().Error, "no backup-key-file")
+		wantText(t, b.Health().Archive.Error, "no backup-key-file")
+	})
+}
+
+func TestReplacedKeyGetsItsBackupAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dir, access := withKey(t, "c1"), t.TempDir(), keyFile(t, newKey())
+		c.start("a", dir, access)
+		time.Sleep(time.Second)
+		os.WriteFile(access.KeyFile, []byte(newKey()), 0o600)
+		time.Sleep(maxWatchInterval + time.Second)
+		wantState(t, dir, "", access, c.digest())
+	})
+}
+
+func TestBackupOnRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dir := withKey(t, "c1"), t.TempDir()
+		c.start("a", dir, Access{})
+		b, _ := c.start("b", dir, Access{})
+		time.Sleep(time.Second)
+		for _, want := range []string{"1:1 2:1", "1:1 2:1 3:1"} {
+			number, err := b.Ask(t.Context(), false)
+			time.Sleep(time.Second)
+			wantFiles(t, dir, want)
+			if r := b.Record(); err != nil || r.Answered != number {
+				t.Errorf("request %d: %v, %+v", number, err, r)
+			}
+		}
+	})
+}
+
+// The record of release 0.1.0 has no cluster, and its backups have no labels.
+func TestSeriesOfEarlierRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dir := withKey(t, "c1"), t.TempDir()
+		name := nameOf(seriesOf("c1"), 7, time.Now(), 1, false)
+		var file bytes.Buffer
+		c.machine.Snapshot().WriteBackup(&file)
+		os.WriteFile(filepath.Join(dir, name), file.Bytes(), 0o600)
+		c.do(`CONFIG SET backup-record {"name":%q,"at":%q}`, name, FormatTime(time.Now()))
+		old, at := c.digest(), FormatTime(time.Now())
+		time.Sleep(time.Minute)
+		c.config.LogEvery = logEvery
+		c.start("a", dir, Access{})
+		c.work(3 * time.Second)
+		wantFiles(t, dir, "7:1 8:2")
+		wantState(t, dir, at, Access{}, old)
+	})
 }

@@ -1,0 +1,55 @@
+package backups
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"filippo.io/age"
+
+	"holdfast/resp/text"
+)
+
+// identities returns none without a key file. Its errors quote neither the path nor the text: either may be a key.
+func (d destination) identities() (all []age.Identity, first age.Recipient, err error) {
+	if d.keyFile == "" {
+		return nil, nil, nil
+	}
+	data, err := os.ReadFile(d.keyFile)
+	if err != nil {
+		return nil, nil, fmt.Errorf("backup-key-file: %v", errors.Unwrap(err)) // not wrapped: fs.ErrNotExist means a missing backup
+	}
+	lines, err := text.Lines(data)
+	if err != nil {
+		return nil, nil, fmt.Errorf("backup-key-file: %w", err)
+	}
+	var trimmed bytes.Buffer
+	for _, line := range lines {
+		fmt.Fprintln(&trimmed, line.Text)
+	}
+	if all, err = age.ParseIdentities(&trimmed); err == nil {
+		switch identity := all[0].(type) {
+		case *age.X25519Identity:
+			return all, identity.Recipient(), nil
+		case *age.HybridIdentity:
+			return all, identity.Recipient(), nil
+		}
+	}
+	if slices.ContainsFunc(lines, func(line text.Line) bool { return strings.HasPrefix(line.Text, "age1") }) {
+		return nil, nil, errors.New("backup-key-file: this is a recipient, the public half of a key. Nodes read each backup back to verify it, " +
+			"so they need the file of age-keygen, with AGE-SECRET-KEY-")
+	}
+	return nil, nil, errors.New("backup-key-file: want the output of age-keygen, with lines that begin with AGE-SECRET-KEY-")
+}
+
+// fingerprint identifies a key by its public half. It is "" without one.
+func fingerprint(to age.Recipient) string {
+	if to == nil {
+		return ""
+	}
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, to)))
+}

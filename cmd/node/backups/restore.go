@@ -1,0 +1,262 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"path"
+	"slices"
+	"syscall"
+	"time"
+
+	"holdfast/cmd/node/backups/store"
+	"holdfast/fsm"
+)
+
+const restoreRetry = 5 * time.Second
+
+// Restore reads a state from a backup and the archive.
+type Restore struct {
+	from        string
+	until       Point
+	destination destination
+	name        string // of the backup; "": the one that until needs
+	log         *slog.Logger
+}
+
+// NewRestore checks a location without touching it. One that ends in .rdb or .age names a backup, which is restored as it is
+// unless until is set. Any other is a directory or a prefix with scheduled ones.
+func NewRestore(from string, until Point, access Access, log *slog.Logger) (*Restore, error) {
+	r := &Restore{from: from, until: until, log: log}
+	_, err := openDestination(from, access) // with the name, which appears in errors
+	if NamesOne(from) {
+		from, r.name = path.Split(from)
+	}
+	if err == nil {
+		r.destination, err = openDestination(cmp.Or(from, "."), access)
+	}
+	return r, err
+}
+
+// NamesOne reports whether a location is that of one backup.
+func NamesOne(location string) bool {
+	extension := path.Ext(location)
+	return extension == ".rdb" || extension == encryptedSuffix
+}
+
+// finalError is a failure that another attempt would repeat.
+type finalError struct{ error }
+
+func (f finalError) Unwrap() error { return f.error }
+
+func finalf(format string, args ...any) error { return finalError{fmt.Errorf(format, args...)} }
+
+// IsFinal reports whether an error is that of a restore which another attempt would repeat.
+func IsFinal(err error) bool { return errors.As(err, new(finalError)) }
+
+// Note says what a cluster was restored from.
+type Note struct {
+	From  string    `json:"from"`
+	Until string    `json:"until,omitempty"`
+	At    time.Time `json:"at"`
+
+	// The cluster began with everything of this backup and its archive up to this index. Both are unset without the sessions.
+	Backup string `json:"backup,omitempty"`
+	Index  uint64 `json:"index,omitempty"`
+}
+
+// NoteOf returns the zero Note for a cluster that was not restored, or by release 0.1.0.
+func NoteOf(node Settings) Note { return decodeSetting[Note](node, fsm.RestoreNoteSetting) }
+
+// Seed is a cluster.Config.Seed. It waits for a store that is down or refuses, and never falls back to an older state or to none.
+// Unless sessions is true, the keys under session policies are left out.
+func (r *Restore) Seed(ctx context.Context, sessions bool) (*fsm.Machine, error) {
+	for {
+		state, err := r.Read(ctx)
+		switch {
+		case err == nil:
+			return r.seed(state, sessions)
+		case IsFinal(err):
+			return nil, fmt.Errorf("restore-from: %w", err)
+		case ctx.Err() == nil:
+			r.log.Error("restore failed; retrying", "error", err)
+		}
+		if !sleep(ctx, restoreRetry) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (r *Restore) seed(state *State, sessions bool) (m *fsm.Machine, err error) {
+	for _, warning := range state.Warnings {
+		r.log.Warn(warning)
+	}
+	m, note := state.Machine, Note{From: r.from, Until: r.until.String(), At: time.Now().UTC()}
+	if sessions {
+		note.Backup, note.Index = state.Backup, state.Index
+		r.log.Warn("sessions that were logged out or revoked since this backup are valid again; restore-sessions=no leaves sessions out", "since", state.Time)
+	} else if m, err = withoutSessions(m.Snapshot()); err != nil {
+		return nil, finalf("restore-from: %s: %w", r.destination.Address(state.Backup), err)
+	}
+	m.Detach(encodeJSON(note))
+	return m, nil
+}
+
+func withoutSessions(snapshot *fsm.Snapshot) (*fsm.Machine, error) {
+	r, w := io.Pipe()
+	go func() { w.CloseWithError(encode(w, snapshot.WriteBackup, nil)) }()
+	return fsm.LoadBackup(r, false) // which reads to the end
+}
+
+// Read restores the state into memory.
+func (r *Restore) Read(ctx context.Context) (*State, error) {
+	c, err := r.catalog(ctx)
+	if err != nil {
+		return nil, err
+	}
+	name := r.name
+	if name == "" {
+		if name, err = r.choose(c); err != nil {
+			return nil, err
+		}
+	}
+	state, isBase, err := r.load(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	e, _ := parseName(name)
+	base, labelled := c.label(e)
+	switch {
+	case isBase && !labelled && r.name == "" && r.until.IsEnd():
+		return nil, finalf("the label of %s is missing, so its archive cannot be found; nothing was restored. The last time that can be reached is %v: "+
+			"name that file to restore it alone", r.destination.Address(name), state.Position)
+	case isBase && labelled:
+		state.follow(c, base)
+	}
+	if r.name == "" || !r.until.IsEnd() {
+		if err := r.replay(ctx, state, c, base); err != nil {
+			return nil, err
+		}
+	}
+	state.warn()
+	r.log.Info("backup loaded", "file", r.destination.Address(name), "bytes", state.Bytes, "entries", state.Entries, "index", state.Index, "last-write", state.Time)
+	return state, nil
+}
+
+// catalog lists nothing for a named backup alone, so that the right to read it is enough.
+func (r *Restore) catalog(ctx context.Context) (*catalog, error) {
+	if r.name != "" && r.until.IsEnd() {
+		return catalogOf(nil), nil
+	}
+	c, err := r.destination.catalog(ctx)
+	if errors.Is(err, store.ErrNoCredentials) || errors.Is(err, syscall.ENOTDIR) {
+		return nil, finalError{err}
+	}
+	return c, err
+}
+
+// choose returns the newest backup from which the point can be reached. Without one, it returns the one that gets closest.
+func (r *Restore) choose(c *catalog) (string, error) {
+	if len(c.backups) == 0 {
+		return "", finalf("no scheduled backup in %s: name a file that ends in .rdb or .age, or unset it to start empty", r.destination.Address(""))
+	}
+	if other, found := foreign(c.backups, c.backups[0].series); found {
+		return "", finalf("there are backups of several clusters: name one, such as %s or %s",
+			r.destination.Address(c.backups[0].name), r.destination.Address(other.name))
+	}
+	var earlier, reaching []label
+	for _, e := range c.backups {
+		l, labelled := c.label(e)
+		if r.until.compare(l.Position) >= 0 && (labelled || r.until.index == 0) {
+			earlier = append(earlier, l)
+		}
+		if (Window{l.Position, c.reach(l)}).has(r.until) {
+			reaching = append(reaching, l)
+		}
+	}
+	chained := slices.DeleteFunc(slices.Clone(reaching), func(l label) bool { return l.chain == noChain })
+	if i := slices.IndexFunc(chained, func(l label) bool { return l.chain != chained[0].chain }); i >= 0 {
+		return "", finalf("%v lies in two histories, since a restored cluster counts on from its own last index: give a time, or also name the backup, %s or %s",
+			r.until, r.destination.Address(chained[0].backup.name), r.destination.Address(chained[i].backup.name))
+	}
+	if len(earlier) == 0 {
+		return "", finalf("no backup is as old as %v: the earliest time that can be reached is %v", r.until, c.windows()[0].From)
+	}
+	return slices.Concat(chained, reaching, earlier)[0].backup.name, nil
+}
+
+func (r *Restore) load(ctx context.Context, name string) (state *State, isBase bool, err error) {
+	r.log.Info("restoring", "file", r.destination.Address(name))
+	state = &State{Backup: name, destination: r.destination}
+	state.Bytes, err = r.destination.read(ctx, name, func(plain io.Reader) (err error) {
+		state.Machine, isBase, err = fsm.LoadBase(plain)
+		return err
+	})
+	switch {
+	case errors.Is(err, fsm.ErrDamagedBackup), errors.Is(err, errWrongKey), errors.Is(err, fs.ErrNotExist):
+		return nil, false, finalf("%w; nothing was restored. %s", err, r.older(ctx, name))
+	case isRefused(err), errors.Is(err, store.ErrNoCredentials):
+		return nil, false, finalError{err}
+	case err != nil:
+		return nil, false, err
+	}
+	state.Position = Position{state.Machine.Index(), timeOf(state.Machine.Clock())}
+	return state, isBase, nil
+}
+
+// replay takes a state to the point, or says how far it can go.
+func (r *Restore) replay(ctx context.Context, state *State, c *catalog, base label) error {
+	if start := (Position{state.Index, cmp.Or(base.Time, state.Time)}); r.until.compare(start) < 0 {
+		return finalf("%s begins after %v, at %v; nothing was restored", r.destination.Address(state.Backup), r.until, start)
+	}
+	passed, err := state.replay(ctx, r.until)
+	if err != nil {
+		return err
+	}
+	reached := Position{state.Index, later(state.Time, base.still().Time)}
+	if passed || r.until.compare(reached) <= 0 {
+		return nil
+	}
+	fault := state.fault()
+	switch {
+	case fault != nil:
+	case !r.until.IsEnd():
+		fault = fmt.Errorf("the archive does not reach %v", r.until)
+	default:
+		var missing string
+		if missing, fault = c.checkNewest(base, state.Index); missing != "" {
+			state.Warnings = append(state.Warnings, "the later backup "+missing+" is not finished, or has been removed")
+		}
+	}
+	if fault == nil {
+		return nil
+	}
+	return finalf("%w; nothing was restored. The last time that can be reached is %v: give that as the time to restore until", fault, reached)
+}
+
+// older tells the operator what to try after a backup.
+func (r *Restore) older(ctx context.Context, name string) string {
+	c, err := r.destination.catalog(ctx)
+	if err != nil {
+		return fmt.Sprintf("Older backups are unknown: %v", err)
+	}
+	bad, scheduled := parseName(name)
+	i := slices.IndexFunc(c.backups, func(e entry) bool {
+		return !scheduled || e.series == bad.series && (e.number < bad.number || e.number == bad.number && e.name < bad.name)
+	})
+	switch {
+	case i < 0:
+		return "There is no older scheduled backup"
+	case !scheduled:
+		return "The latest scheduled backup is " + r.destination.Address(c.backups[i].name)
+	}
+	advice := "The next older backup is " + r.destination.Address(c.backups[i].name) + ": set restore-from to it"
+	if l, _ := c.label(c.backups[i]); c.reach(l).Index > l.Index {
+		advice += fmt.Sprintf(". With restore-until, the last time that can be reached from it is %v", c.reach(l))
+	}
+	return advice
+}

@@ -1,0 +1,191 @@
+package backups
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"holdfast/cluster/health"
+	"holdfast/cluster/status"
+	"holdfast/fsm"
+)
+
+// Node is what a schedule needs of a cluster.Node.
+type Node interface {
+	Settings
+	Membership() status.Status
+	LeaderTerm() uint64
+	Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error)
+	Write(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error)
+	Snapshot(ctx context.Context) (*fsm.Snapshot, error)
+
+	Applied() (index, snapshot uint64)
+	Entry(index uint64) ([]byte, error)
+	Flushes(after uint64) []fsm.Flush
+	KeepLog(from func() uint64)
+}
+
+// Config describes the scheduled backups. Every node needs the same.
+type Config struct {
+	To       string        // a directory, or s3://BUCKET/PREFIX
+	Every    time.Duration // at least 1 s
+	Keep     int           // at least 1
+	LogEvery time.Duration // at least 1 s, or 0 for no archive
+	Access
+}
+
+const (
+	pollInterval     = 250 * time.Millisecond
+	maxWatchInterval = 20 * time.Second
+)
+
+// watchInterval is how often a leader lists the backups, which finds claims and losses.
+func (c Config) watchInterval() time.Duration {
+	return min(c.Every.Round(time.Second), maxWatchInterval)
+}
+
+// auditInterval is how often it lists the archive, and how often every node looks for the last backup.
+func (c Config) auditInterval() time.Duration { return 3 * c.watchInterval() }
+
+// Schedule makes one backup in each interval while its node leads, and archives the log between them.
+type Schedule struct {
+	Config
+	destination destination
+	node        Node
+	log         *slog.Logger
+
+	term   atomic.Pointer[term]   // nil unless this node leads
+	unseen atomic.Pointer[string] // see look
+}
+
+// NewSchedule checks a configuration, without touching the location.
+func NewSchedule(c Config, log *slog.Logger) (*Schedule, error) {
+	switch {
+	case c.Every < time.Second:
+		return nil, fmt.Errorf("backup-every %v: want at least 1s", c.Every)
+	case c.Keep < 1:
+		return nil, fmt.Errorf("backup-keep %d: want at least 1", c.Keep)
+	case c.LogEvery != 0 && c.LogEvery < time.Second:
+		return nil, fmt.Errorf("backup-log-every %v: want at least 1s, or 0 for no archive", c.LogEvery)
+	}
+	d, err := openDestination(c.To, c.Access)
+	if err != nil {
+		return nil, fmt.Errorf("backup-to: %w", err)
+	}
+	if _, _, err := d.identities(); err != nil {
+		return nil, err
+	}
+	s := &Schedule{Config: c, destination: d, log: log}
+	s.unseen.Store(new(""))
+	return s, nil
+}
+
+// stopTimeout bounds the wait for an attempt to end. Nothing interrupts a call to a hung network file system.
+const stopTimeout = 5 * time.Second
+
+// Start runs the schedule until stop is called. It must precede the other methods. A leader's stop archives the last entries,
+// so it should precede the node's.
+func (s *Schedule) Start(node Node) (stop func()) {
+	s.node = node
+	if s.LogEvery > 0 {
+		node.KeepLog(func() uint64 { return s.Record().Log.Index }) // at every node, since any may lead next
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		var looking sync.WaitGroup
+		looking.Go(func() { s.keepLooking(ctx) })
+		for sleep(ctx, pollInterval) {
+			if number := node.LeaderTerm(); number != 0 {
+				s.lead(ctx, number)
+			}
+		}
+		looking.Wait()
+	}()
+	return sync.OnceFunc(func() {
+		cancel()
+		select {
+		case <-done:
+		case <-time.After(stopTimeout):
+		}
+	})
+}
+
+// sleep reports whether ctx is still alive.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// Record returns the outcome as this node knows it. A leader knows more than it could replicate.
+func (s *Schedule) Record() Record {
+	if t := s.term.Load(); t != nil {
+		return t.get()
+	}
+	return RecordOf(s.node)
+}
+
+// keepLooking runs at every node, so that one with another folder or wrong credentials is known before it leads.
+func (s *Schedule) keepLooking(ctx context.Context) {
+	var sought string
+	for next := time.Now(); sleep(ctx, min(time.Second, s.Every/2)); {
+		if name := s.Record().Name; name != sought || !time.Now().Before(next) {
+			why := errorText(s.look(ctx, name))
+			if before := s.unseen.Swap(&why); why != "" && *before == "" && ctx.Err() == nil {
+				s.log.Warn("this node cannot find the last backup", "error", why)
+			}
+			sought, next = name, time.Now().Add(s.auditInterval())
+			if why != "" {
+				next = time.Now().Add(s.watchInterval())
+			}
+		}
+	}
+}
+
+// look returns an error unless this node finds a backup or a later one.
+func (s *Schedule) look(ctx context.Context, name string) error {
+	if _, _, err := s.destination.identities(); err != nil {
+		return err
+	}
+	entries, err := s.destination.entries(ctx)
+	sought, named := parseName(name)
+	if err != nil || !named || slices.ContainsFunc(entries, func(e entry) bool { return e == sought || e.number > sought.number }) {
+		return err
+	}
+	return fmt.Errorf("%s is not there: is the destination shared by all nodes, and does something else remove files?", s.destination.Address(name))
+}
+
+func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return fmt.Sprintf("%.700s", err)
+}
+
+// Key returns the fingerprint of the key that this node would encrypt with, or "" if it has none or cannot read it.
+func (s *Schedule) Key() string {
+	_, recipient, _ := s.destination.identities()
+	return fingerprint(recipient)
+}
+
+// Health returns this node's part of the cluster's health.
+func (s *Schedule) Health() *health.Backups {
+	r := s.Record()
+	b := &health.Backups{Every: s.Every, Last: r.At, Error: r.Error, Unseen: *s.unseen.Load(), Retention: r.Retention, Lost: health.Incident(r.Lost)}
+	if s.LogEvery == 0 {
+		return b
+	}
+	b.Archive = &health.Archive{Every: s.LogEvery, Since: r.Log.Since, Until: r.Log.Time, Gap: health.Incident(r.Gap)}
+	if t := s.term.Load(); t != nil {
+		b.Archive.Lag, b.Archive.Error = t.archiveState()
+	}
+	return b
+}

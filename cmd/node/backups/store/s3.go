@@ -1,0 +1,162 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+	"sync/atomic"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+)
+
+// partBytes is what an upload holds in memory. S3 takes 10,000 parts, so a backup can have 78 GiB.
+const partBytes = 8 << 20
+
+// bucket is a store below a prefix in S3.
+type bucket struct {
+	name   string
+	prefix string // "", or ends with a slash
+
+	host        string
+	options     minio.Options // Creds is nil without credentials
+	fixedRegion bool
+	client      atomic.Pointer[regional]
+}
+
+// regional is a client that signs for one region, or with "" for the one that the server reports.
+type regional struct {
+	*minio.Client
+	region string
+}
+
+var lookups = map[string]minio.BucketLookupType{"path": minio.BucketLookupPath, "virtual": minio.BucketLookupDNS}
+
+// openBucket takes BUCKET/PREFIX. Missing credentials fail only its use: a member may have kept restore-from without them.
+// transport is nil except in tests.
+func openBucket(location string, s3 S3, transport http.RoundTripper) (*bucket, error) {
+	name, prefix, _ := strings.Cut(location, "/")
+	if s3utils.CheckValidBucketName(name) != nil || strings.Contains(name, ":") || strings.ContainsAny(location, "@?#\r\n") {
+		return nil, errors.New("want s3://BUCKET/PREFIX, without credentials, host or query")
+	}
+	b := &bucket{name: name, fixedRegion: s3.Region != ""}
+	if prefix = strings.Trim(prefix, "/"); prefix != "" {
+		b.prefix = prefix + "/"
+	}
+	errEndpoint := errors.New("backup-s3-endpoint: want https://HOST[:PORT] or http://HOST[:PORT], without credentials or a path")
+	u, err := url.Parse(cmp.Or(s3.Endpoint, "https://s3.amazonaws.com"))
+	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.User != nil || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "" {
+		return nil, errEndpoint
+	}
+	creds, err := credentialsOf(s3)
+	if err != nil {
+		return nil, err
+	}
+	b.host = u.Host
+	b.options = minio.Options{Creds: creds, Secure: u.Scheme == "https", MaxRetries: 3, BucketLookup: lookups[s3.Addressing], Transport: transport}
+	if b.signFor(cmp.Or(s3.Region, variable("AWS_REGION"))) != nil {
+		return nil, errEndpoint
+	}
+	return b, nil
+}
+
+func (b *bucket) signFor(region string) error {
+	options := b.options
+	options.Region = region
+	client, err := minio.New(b.host, &options)
+	if err == nil {
+		b.client.Store(&regional{client, region})
+	}
+	return err
+}
+
+var regionName = regexp.MustCompile(`^[\w-]{1,64}$`)
+
+// call runs a request. If the server says that the bucket is in another region than AWS_REGION, which is the host's, later
+// requests go there, and so does this one if it can be repeated.
+func (b *bucket) call(repeatable bool, request func(*minio.Client) error) error {
+	if b.options.Creds == nil {
+		return ErrNoCredentials
+	}
+	client := b.client.Load()
+	err := request(client.Client)
+	refusal := minio.ToErrorResponse(err)
+	switch {
+	case client.region == "" || refusal.Region == client.region || !regionName.MatchString(refusal.Region) || refusal.Code == minio.NoSuchKey:
+	case b.fixedRegion:
+		return fmt.Errorf("%w, and says that the bucket is in the region %s: see backup-s3-region", explain(err), refusal.Region)
+	case b.signFor(refusal.Region) == nil && repeatable:
+		err = request(b.client.Load().Client)
+	}
+	return explain(err)
+}
+
+func (b *bucket) Address(name string) string { return "s3://" + b.name + "/" + b.prefix + name }
+
+func (b *bucket) Put(ctx context.Context, name string, r io.Reader, size int64) error {
+	return b.call(false, func(c *minio.Client) error {
+		// Not every server decodes chunked signatures, and buckets with Object Lock require the MD5. Google's server gets a
+		// file in one request, whose MD5 is unknown while its size is.
+		md5 := size >= 0 || !s3utils.IsGoogleEndpoint(*c.EndpointURL())
+		_, err := c.PutObject(ctx, b.name, b.prefix+name, r, size, minio.PutObjectOptions{
+			PartSize: partBytes, SendContentMd5: md5, DisableContentSha256: true, ContentType: "application/octet-stream"})
+		return err
+	})
+}
+
+func (b *bucket) Get(ctx context.Context, name string) (body io.ReadCloser, err error) {
+	err = b.call(true, func(c *minio.Client) (err error) {
+		body, _, _, err = minio.Core{Client: c}.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
+		return err
+	})
+	return body, err
+}
+
+func (b *bucket) List(ctx context.Context, folder, after string) (names []string, err error) {
+	options := minio.ListObjectsOptions{Prefix: b.prefix + folder}
+	if after != "" {
+		options.StartAfter = b.prefix + after
+	}
+	err = b.call(true, func(c *minio.Client) error {
+		names = nil
+		for object := range c.ListObjectsIter(ctx, b.name, options) {
+			if object.Err != nil {
+				return object.Err
+			}
+			if name := strings.TrimPrefix(object.Key, b.prefix); name > after {
+				names = append(names, name)
+			}
+		}
+		return ctx.Err() // the iterator may end silently with ctx
+	})
+	return names, err
+}
+
+func (b *bucket) Remove(ctx context.Context, name string) error {
+	err := b.call(true, func(c *minio.Client) error {
+		return c.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
+	})
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// explain reduces a server's refusal to its status and code. The text may echo the request with its token.
+func explain(err error) error {
+	var refusal minio.ErrorResponse
+	switch {
+	case !errors.As(err, &refusal) || refusal.StatusCode == 0:
+		return err
+	case refusal.Code == minio.NoSuchKey:
+		return fs.ErrNotExist
+	}
+	return fmt.Errorf("S3 answers %d %.64q", refusal.StatusCode, refusal.Code)
+}

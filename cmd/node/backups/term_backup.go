@@ -1,0 +1,195 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"time"
+
+	"holdfast/fsm"
+)
+
+const (
+	retryAfter = time.Minute // or Config.Every, if that is shorter
+	clockSlack = time.Minute // how far the previous leader's clock may have been ahead
+)
+
+// isDue reports whether the present interval lacks a backup. Intervals are aligned to UTC, so that all nodes agree on them.
+// A backup from the future was made under a wrong clock, and must not suspend the schedule.
+func (c Config) isDue(r Record, now time.Time) bool {
+	return r.Pending != "" || r.Redo || r.Error != "" || c.LogEvery > 0 && r.Log.Base == 0 ||
+		r.At.Before(now.Truncate(c.Every)) || r.At.After(now.Add(clockSlack))
+}
+
+// backUp makes a backup whenever one is due or asked for, and records the outcome.
+func (t *term) backUp(ctx context.Context) {
+	for retry := time.Now(); ; {
+		request, r := t.request(), t.get()
+		asked := request.Number > r.Answered
+		if asked || t.isDue(r, time.Now()) && !time.Now().Before(retry) {
+			began := time.Now()
+			err := t.attempt(ctx, asked, asked && request.TakeOver)
+			if ctx.Err() != nil || !t.leads() {
+				return
+			}
+			t.update(func(r *Record) { r.Error, r.Answered = errorText(err), max(r.Answered, request.Number) })
+			t.save(ctx) // or lead does, a moment later
+			if err != nil {
+				t.log.Error("backup failed", "error", err)
+				retry = time.Now().Add(min(retryAfter, t.Every))
+			} else {
+				retry = time.Now().Add(min(retryAfter, time.Since(began))) // or a store too slow for the archive would get backups without a pause
+				t.prune(ctx)
+			}
+		}
+		if !sleep(ctx, pollInterval) {
+			return
+		}
+	}
+}
+
+func (t *term) attempt(ctx context.Context, asked, insist bool) error {
+	if t.get().Pending != "" { // an earlier attempt was interrupted, perhaps after its upload
+		if err := t.confirm(ctx); err != nil && t.get().Pending != "" {
+			return err
+		}
+		if !asked && !t.isDue(t.get(), time.Now()) {
+			return nil
+		}
+	}
+	last, err := t.prepare(ctx, insist)
+	if err != nil {
+		return err
+	}
+	if err := t.write(ctx, last+1); err != nil {
+		return err
+	}
+	return t.confirm(ctx)
+}
+
+// prepare makes sure that this cluster is the writer of the series, and returns the highest number in it.
+func (t *term) prepare(ctx context.Context, insist bool) (last int, err error) {
+	names, err := t.survey(ctx)
+	if err != nil {
+		return 0, err
+	}
+	entries := entriesOf(names)
+	if t.mayWrite.Load() {
+		err = t.audit(ctx) // the backup must not join a chain that is broken, or a clone's
+	}
+	if err == nil && !t.mayWrite.Load() {
+		err = t.takeOver(ctx, insist)
+	}
+	if err != nil {
+		return 0, err
+	}
+	for _, name := range names {
+		if m := unfinished.FindStringSubmatch(name); m != nil && entryName.MatchString(m[1]) {
+			t.destination.remove(ctx, name) // to make room; it does no other harm
+		}
+	}
+	r := t.get()
+	for _, e := range append(entries, entriesOf([]string{r.Name, r.Follows})...) {
+		last = max(last, e.number)
+	}
+	return last, nil
+}
+
+// write stores a new backup as the pending one. Without a chain, it begins one.
+func (t *term) write(ctx context.Context, number int) error {
+	_, recipient, err := t.destination.identities()
+	if err != nil {
+		return err
+	}
+	snapshot, err := t.node.Snapshot(ctx)
+	if err != nil {
+		return fmt.Errorf("take a snapshot: %w", err)
+	}
+	defer snapshot.Release()
+	before, content := t.get(), snapshot.WriteBackup
+	l := label{chain: noChain, Position: Position{snapshot.Index(), timeOf(snapshot.Clock())}, watch: t.watchInterval(), first: before.Lacks}
+	l.backup, _ = parseName(nameOf(t.series, number, time.Now(), snapshot.Keys(), recipient != nil))
+	if t.LogEvery > 0 {
+		l.chain, content = cmp.Or(before.Log.ID, randomID()), snapshot.WriteBase
+	}
+	if err := t.destination.touch(ctx, l.name()); err != nil {
+		return err
+	}
+	t.update(func(r *Record) {
+		r.Pending, r.Key, r.Redo = l.backup.name, fingerprint(recipient), false
+		if before.Log.ID == "" && l.chain != noChain {
+			r.Log = Chain{ID: l.chain, Position: l.Position}
+		}
+		if r.Log.ID == l.chain {
+			r.Log.PendingBase = l.Index
+		}
+	})
+	// Without a majority that can store entries, this node's memory may be the last copy.
+	if err := t.save(ctx); errors.Is(err, errDeposed) || ctx.Err() != nil {
+		return err
+	} else if err != nil {
+		t.log.Warn("making a backup that the cluster cannot record", "error", err)
+	}
+	return t.destination.write(ctx, l.backup.name, content, recipient)
+}
+
+// confirm reads the pending backup back and makes it the last one. If it is missing or bad, it is dropped, with an error. It
+// stays pending if the store cannot tell.
+func (t *term) confirm(ctx context.Context) error {
+	e, _ := parseName(t.get().Pending)
+	size, err := t.check(ctx, e)
+	switch {
+	case err == nil:
+		t.update(func(r *Record) {
+			r.Former = r.Name
+			r.Name, r.At, r.Bytes, r.Error = e.name, e.at, size, ""
+			r.Pending, r.Follows, r.Lacks = "", "", false
+			r.Log.Base, r.Log.PendingBase = cmp.Or(r.Log.PendingBase, r.Log.Base), 0
+		})
+		t.log.Info("backup verified", "file", t.destination.Address(e.name), "keys", e.keys, "bytes", size)
+		return nil
+	case errors.Is(err, fs.ErrNotExist), !isRefused(err) && t.destination.lacks(ctx, e.name):
+	case errors.Is(err, errEncrypted), errors.Is(err, errWrongKey): // another leader's, and as good as its key
+	case !isRefused(err):
+		return err
+	default:
+		if failed := t.destination.remove(ctx, e.name); failed != nil {
+			err = fmt.Errorf("%w; %w", err, failed) // the next one will have a higher number
+		}
+	}
+	t.update(func(r *Record) { r.Pending, r.Former, r.Redo, r.Log.PendingBase = "", e.name, true, 0 })
+	return err
+}
+
+func (t *term) check(ctx context.Context, e entry) (size int64, err error) {
+	if e.name == "" {
+		return 0, fmt.Errorf("the pending backup has no valid name: %w", fs.ErrNotExist)
+	}
+	return t.destination.read(ctx, e.name, func(plain io.Reader) error {
+		keys, err := fsm.CheckBackup(plain)
+		if err == nil && keys != e.keys {
+			return fsm.ErrDamagedBackup
+		}
+		return err
+	})
+}
+
+// prune reports its failure apart, since the backup is good.
+func (t *term) prune(ctx context.Context) {
+	left, err := t.destination.prune(ctx, t.get().Name, t.Config)
+	if ctx.Err() != nil {
+		return
+	}
+	if err != nil {
+		t.log.Warn("retention failed", "error", err)
+	}
+	t.update(func(r *Record) {
+		r.Retention = errorText(err)
+		if left != nil && r.Log.Base != 0 {
+			r.Log.Since = left.unbrokenSince().Time
+		}
+	})
+}

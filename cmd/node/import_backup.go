@@ -1,0 +1,43 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"holdfast/cmd/node/transfer"
+)
+
+type importBackup struct {
+	importFlags
+	backupSource
+	Until string `env:"-" help:"Take the keys as of this time (RFC 3339) or index. Default: the end of the archive." placeholder:"TIME|INDEX"`
+}
+
+func (importBackup) Help() string {
+	return `To undo a flush, take the index before it from "holdfast backups list":
+
+    holdfast import backup --config /etc/holdfast/holdfast.conf --until 107 --to redis://:password@db1:6379
+
+Keys that exist are kept. So are later deletions: a key that the archive shows to have been written
+or deleted after the flush is left out, unless --replace is given.`
+}
+
+func (i *importBackup) Run() error {
+	state, err := i.restore(i.Until)
+	if err != nil {
+		return err
+	}
+	if state.IsCopy() && !i.AllowStale {
+		return errors.New("at that time a migration had made the old Redis the truth, and the cluster a stale copy. To import it all the same, pass --allow-stale")
+	}
+	fmt.Fprintf(os.Stderr, "Importing the keys as of %v.\n", state.Position)
+	snapshot, superseded := state.Machine.Snapshot(), func(int, []byte) bool { return false }
+	if !i.Replace {
+		if superseded, err = state.ChangedSinceFlush(context.Background()); err != nil {
+			return err
+		}
+	}
+	return i.run(transfer.OpenSnapshot(snapshot, superseded, state.Warnings))
+}
