@@ -69,14 +69,17 @@ backup:
   to: "" # s3://BUCKET/PREFIX, or a directory from extraVolumeMounts that all nodes share
   every: 1h
   keep: 48
+  logEvery: "" # such as 10s: also archive the log, so that any moment can be restored
   keySecret: "" # a Secret whose key "key" holds age identities; backups are then encrypted
   s3:
     endpoint: ""
     region: ""
+    addressing: "" # path or virtual; default: by the endpoint
     credentialsSecret: "" # with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
     iam: false # use the pod's web identity or the metadata service instead
 
 # Acts only when a new cluster forms. It uses backup.keySecret and backup.s3.
 restore:
-  from: "" # like backup.to for the latest backup, or one backup there
+  from: "" # like backup.to for the latest backup and its archive, or one backup there
+  until: "" # a time in RFC 3339, or an index; default: the end of the archive
   sessions: true

@@ -250,3 +250,43 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has no recent verified backup."
           runbook: docs/operate/backup.md#failures
+
+      - alert: HoldfastBackupMissing
+        expr: max by (job, namespace) (holdfast_health{cause="backup_missing"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A node of {{ $labels.job }} cannot find the last backup, or one has vanished."
+          runbook: docs/operate/backup.md#failures
+
+      - alert: HoldfastArchiveBehind
+        expr: max by (job, namespace) (holdfast_health{cause="archive_behind"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The archive of the log of {{ $labels.job }} lacks recent writes."
+          runbook: docs/operate/backup.md#failures
+
+      - alert: HoldfastArchiveGap
+        expr: max by (job, namespace) (holdfast_health{cause="archive_gap"})
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The archive of the log of {{ $labels.job }} has a gap."
+          runbook: docs/operate/backup.md#failures
+
+      - alert: HoldfastRetentionFailed
+        expr: max by (job, namespace) (holdfast_health{cause="retention_failed"})
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Old backups of {{ $labels.job }} cannot be removed."
+          runbook: docs/operate/backup.md#retention
+
+      - alert: HoldfastSettingIgnored
+        expr: max by (job, namespace) (holdfast_health{cause="setting_ignored"})
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A node of {{ $labels.job }} ignores a setting; holdfast status names it."
+          runbook: docs/operate/backup.md#failures

@@ -393,3 +393,63 @@ tests:
         exp_alerts:
           - exp_labels: {job: holdfast, namespace: ns, severity: critical}
             exp_annotations: {summary: "holdfast has no recent verified backup.", runbook: "docs/operate/backup.md#failures"}
+
+  - name: BackupMissing
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="warning", cause="backup_missing"}', values: '_x11 1x20'}
+    alert_rule_test:
+      - {alertname: HoldfastBackupMissing, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastBackupMissing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, severity: warning}
+            exp_annotations: {summary: "A node of holdfast cannot find the last backup, or one has vanished.", runbook: "docs/operate/backup.md#failures"}
+
+  - name: ArchiveBehind
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="warning", cause="archive_behind"}', values: '_x11 1x20'}
+    alert_rule_test:
+      - {alertname: HoldfastArchiveBehind, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastArchiveBehind
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, severity: warning}
+            exp_annotations: {summary: "The archive of the log of holdfast lacks recent writes.", runbook: "docs/operate/backup.md#failures"}
+
+  - name: ArchiveGap
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="warning", cause="archive_gap"}', values: '_x11 1x20'}
+    alert_rule_test:
+      - {alertname: HoldfastArchiveGap, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastArchiveGap
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, severity: warning}
+            exp_annotations: {summary: "The archive of the log of holdfast has a gap.", runbook: "docs/operate/backup.md#failures"}
+
+  - name: RetentionFailed
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="warning", cause="retention_failed"}', values: '_x11 1x20'}
+    alert_rule_test:
+      - {alertname: HoldfastRetentionFailed, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastRetentionFailed
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, severity: warning}
+            exp_annotations: {summary: "Old backups of holdfast cannot be removed.", runbook: "docs/operate/backup.md#retention"}
+
+  - name: SettingIgnored
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="warning", cause="setting_ignored"}', values: '_x11 1x20'}
+    alert_rule_test:
+      - {alertname: HoldfastSettingIgnored, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastSettingIgnored
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, severity: warning}
+            exp_annotations: {summary: "A node of holdfast ignores a setting; holdfast status names it.", runbook: "docs/operate/backup.md#failures"}

@@ -15,6 +15,7 @@ contents:
   - {dst: /etc/holdfast, type: dir, file_info: {mode: 0755}}
   - {src: "${GENERATED}/holdfast.conf", dst: /etc/holdfast/holdfast.conf, expand: true, type: config|noreplace, file_info: &private {mode: 0640, group: holdfast}}
   - {src: "${GENERATED}/agent.env", dst: /etc/holdfast/agent.env, expand: true, type: config|noreplace, file_info: *private}
+  - {src: scripts/packaging/s3.env, dst: /etc/holdfast/s3.env, type: config|noreplace, file_info: *private}
   - {src: "${GENERATED}/completion.bash", dst: /usr/share/bash-completion/completions/holdfast, expand: true, file_info: *public}
   - {src: "${GENERATED}/completion.fish", dst: /usr/share/fish/vendor_completions.d/holdfast.fish, expand: true, file_info: *public}
   - {src: "${GENERATED}/completion.zsh", dst: /usr/share/zsh/vendor-completions/_holdfast, expand: true, file_info: *public, packager: deb}

@@ -58,8 +58,8 @@ func read(t *testing.T, path ...string) string {
 
 const everyOption = "--set=tls.secret=tls,antiAffinity=required,storage.className=fast,settings.max-clients=2000000," +
 	"serviceMonitor.enabled=true,serviceMonitor.labels.release=p,alerts.enabled=true,alerts.labels.release=p," +
-	"backup.to=s3://b/p,backup.keySecret=age,backup.s3.endpoint=https://s3,backup.s3.region=r,backup.s3.iam=true,backup.s3.credentialsSecret=aws," +
-	"restore.from=s3://b/p,restore.sessions=false,extraEnv[0].name=A,extraVolumes[0].name=v,extraVolumeMounts[0].name=v"
+	"backup.to=s3://b/p,backup.keySecret=age,backup.s3.endpoint=https://s3,backup.s3.region=r,backup.s3.iam=true,backup.s3.addressing=virtual,backup.logEvery=10s,backup.s3.credentialsSecret=aws," +
+	"restore.from=s3://b/p,restore.until=123456789,restore.sessions=false,extraEnv[0].name=A,extraVolumes[0].name=v,extraVolumeMounts[0].name=v"
 
 func TestChartLint(t *testing.T) {
 	need.Programs(t, helm)
@@ -76,7 +76,8 @@ func TestChartOptions(t *testing.T) {
 		}
 	}
 	alerts := read(t, harness.Root(), "scripts/monitoring/alerts.yml")
-	for _, want := range []string{alerts, `name: HOLDFAST_MAX_CLIENTS value: "2000000"`, `name: HOLDFAST_RESTORE_SESSIONS value: "no"`} {
+	for _, want := range []string{alerts, `name: HOLDFAST_MAX_CLIENTS value: "2000000"`, `name: HOLDFAST_RESTORE_SESSIONS value: "no"`,
+		`name: HOLDFAST_RESTORE_UNTIL value: "123456789"`, `name: HOLDFAST_BACKUP_LOG_EVERY value: "10s"`, `name: HOLDFAST_BACKUP_S3_ADDRESSING value: "virtual"`} {
 		if !strings.Contains(strings.Join(strings.Fields(manifests), " "), strings.Join(strings.Fields(want), " ")) {
 			t.Errorf("the manifests lack %.80q", want)
 		}

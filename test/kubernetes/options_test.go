@@ -34,7 +34,7 @@ func backUpAndRestore(t *testing.T, dir string) {
 	apply(t, "---\n{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: backups}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}")
 	values := "--values=" + write(t, dir+"/values.yaml", backupValues)
 
-	run(t, helm, "install", first.name, chart, values, "--set=tls.secret=tls,backup.to=/backups")
+	run(t, helm, "install", first.name, chart, values, "--set=tls.secret=tls,backup.to=/backups,backup.logEvery=1s")
 	node := first.awaitPods(3)[0].Status.PodIP + ":6379"
 	awaitReply(t, first.startApp(), "OK", "SET", "k", "v")
 	if replies, err := ask(node, []string{"AUTH", password}); err == nil && replies[0] == "OK" {

@@ -133,9 +133,12 @@ func testPackages(t *testing.T, shared string) {
 		m.run("dpkg --install /shared/old/*.deb")
 		m.run("systemctl show holdfast -p ActiveState -p UnitFileState", "ActiveState=inactive", "UnitFileState=disabled")
 		m.run("stat -c '%U:%G %a' /etc/holdfast/holdfast.conf", "root:holdfast 640")
+		m.run("stat -c '%U:%G %a' /etc/holdfast/s3.env", "root:holdfast 640")
 		m.run(`sed -i -e 's/^#id .*/id ` + m.Name + `/' -e 's/^#listen .*/listen :6379/' -e 's/^#join .*/join 10.0.0.1,10.0.0.2,10.0.0.3/' \
 			-e 's/^#secret .*/secret 0123456789abcdefghijklmnopqrstuv/' -e 's/^#requirepass .*/requirepass hush/' /etc/holdfast/holdfast.conf`)
+		m.run("echo AWS_ACCESS_KEY_ID=of-the-file >> /etc/holdfast/s3.env")
 		m.run("systemctl enable --now holdfast; "+packagedClient+" INFO server", "holdfast_version:"+releaseVersion) // it listens, even without a quorum
+		m.run("cat /proc/$(systemctl show --value -p MainPID holdfast)/environ", "AWS_ACCESS_KEY_ID=of-the-file")
 	}
 	first.await(packagedStatus, healthyThree)
 	first.run(`printf 'HOLDFAST_NODES=10.0.0.2\nHOLDFAST_PASSWORD=hush\nHOLDFAST_LISTEN=127.0.0.1:6380\nHOLDFAST_UNIX_SOCKET=/run/holdfast-agent/agent.sock\n' \

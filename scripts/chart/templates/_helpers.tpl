@@ -59,13 +59,15 @@ seccompProfile: {type: RuntimeDefault}
 {{- end }}
 {{- with .Values.backup }}
   {{- if .to }}{{ $s = merge $s (dict "backup-to" .to "backup-every" .every "backup-keep" .keep) }}{{ end }}
+  {{- if .logEvery }}{{ $s = set $s "backup-log-every" .logEvery }}{{ end }}
   {{- if .keySecret }}{{ $s = set $s "backup-key-file" "/backup-key/key" }}{{ end }}
-  {{- range $name := list "endpoint" "region" "iam" }}
+  {{- range $name := list "endpoint" "region" "addressing" "iam" }}
     {{- with get $.Values.backup.s3 $name }}{{ $s = set $s (print "backup-s3-" $name) . }}{{ end }}
   {{- end }}
 {{- end }}
 {{- with .Values.restore }}
   {{- if .from }}{{ $s = set (set $s "restore-from" .from) "restore-sessions" (ternary "yes" "no" .sessions) }}{{ end }}
+  {{- if .until }}{{ $s = set $s "restore-until" .until }}{{ end }}
 {{- end }}
 {{- range $name, $value := .Values.settings }}
   {{- if or (hasKey $s $name) (has $name (list "requirepass" "secret" "bus" "bootstrap-expect")) }}
