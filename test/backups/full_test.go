@@ -11,24 +11,12 @@ import (
 	"time"
 
 	"holdfast/test/internal/suite"
-	"holdfast/test/kit/harness"
 	"holdfast/test/kit/wait"
 )
 
 // A full backup from a pipe is loaded by redis-server, and by a new cluster.
 func TestFullBackup(t *testing.T) {
-	start := func(flags ...string) *harness.Node {
-		c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir(), Nodes: 1, Flags: flags})
-		if err != nil {
-			t.Fatal(err)
-		}
-		suite.EndsWith(t, c)
-		if err := c.Start(); err != nil {
-			t.Fatal(err)
-		}
-		return c.Nodes[0]
-	}
-	old := start()
+	old := startOne(t)
 	conn := suite.DialNode(t, old)
 	suite.Do(t, conn, "POLICY", "SET", "sess:", "USER", "@text")
 	suite.Do(t, conn, "ACL", "SETUSER", "app", "on", ">password", "~*", "+@read")
@@ -48,7 +36,7 @@ func TestFullBackup(t *testing.T) {
 	}
 	redis := suite.StartRedis(t, "--dir", filepath.Dir(file), "--dbfilename", "full.rdb")
 	wait.For(t, func() error { _, err := redis.Do("DBSIZE"); return err })
-	restored := start("--restore-from", file)
+	restored := startOne(t, "--restore-from", file)
 	suite.SameKeys(t, old, redis)
 	suite.SameKeys(t, restored, redis)
 	for _, command := range [][]string{{"ACL", "LIST"}, {"POLICY", "LIST"}, {"CONFIG", "GET", "maxmemory-policy"},

@@ -3,7 +3,6 @@
 package backups
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -29,13 +28,6 @@ const s3Secret = "the-secret-access-key"
 type s3Server struct {
 	*harness.Node
 	root string
-}
-
-func check(t *testing.T, errs ...error) {
-	t.Helper()
-	if err := errors.Join(errs...); err != nil {
-		t.Fatal(err)
-	}
 }
 
 func (s s3Server) start(t *testing.T, secret string) {

@@ -38,6 +38,9 @@ func TestWeb(t *testing.T) {
 // The same beside an open console.
 func TestConsole(t *testing.T) { testTable(t, options{keys: 1000, web: true, console: true}) }
 
+// The same with an archive of the log.
+func TestArchive(t *testing.T) { testTable(t, options{keys: 1000, web: true, archive: true}) }
+
 // A report has a row for every load and a drawing. It leaves the rest of the page as it was.
 func TestReport(t *testing.T) {
 	t.Parallel()

@@ -8,6 +8,7 @@
 //   - web.go: the requests of a web application (--web)
 //   - summary.go, express.go: what the path through an agent costs, also for a real application (--agent)
 //   - console.go: the same beside an open console (--console)
+//   - archive.go: the same with an archive of the log (--archive)
 //   - report.go, draw.go: the table and the drawing of docs/measurements.md (--report)
 //   - memory.go, elements.go: memory per session, and per element of each data type
 //   - eviction.go, cache.go, workloads.go: how often a cache has a key when memory is full (--eviction)
@@ -43,6 +44,7 @@ type options struct {
 	web        bool
 	agent      bool
 	console    bool
+	archive    bool
 	report     string // a Markdown page
 	plain      bool
 	before     string // another binary of the node
@@ -72,6 +74,7 @@ func main() {
 	flag.BoolVar(&o.web, "web", false, "measure instead a web application that has one connection for many requests, or ten")
 	flag.BoolVar(&o.agent, "agent", false, "measure instead what the path through an agent costs: the web load, an Express application, and (with --before) one write at a time")
 	flag.BoolVar(&o.console, "console", false, "measure instead the load of --web through the leader, with and without a console polling it")
+	flag.BoolVar(&o.archive, "archive", false, "measure instead the load of --web through the leader, in a cluster with an archive of the log and one without")
 	flag.StringVar(&o.report, "report", "", "measure instead all that docs/measurements.md shows, and write it into this `page`; a round has up to 46 runs")
 	flag.BoolVar(&o.types, "types", false, "measure the main commands of each data type instead, at pipeline 16")
 	flag.BoolVar(&o.memory, "memory", false, "measure memory instead: resident bytes per session")
@@ -84,12 +87,12 @@ func main() {
 	flag.BoolVar(&o.policies, "policies", false, "measure instead what POLICY PRESET express costs, beside a cluster without policies (which runs the binary of --before, if given)")
 	flag.StringVar(&o.dir, "dir", "", "where data is written (default a temporary directory)")
 	flag.Parse()
-	if o.plain && o.before != "" {
-		fmt.Fprintln(os.Stderr, "bench: --plain and --before cannot be combined")
+	if o.plain && o.before != "" || o.archive && (o.plain || o.before != "") {
+		fmt.Fprintln(os.Stderr, "bench: --plain, --before and --archive cannot be combined")
 		os.Exit(2)
 	}
 	o.duration = time.Duration(*seconds * float64(time.Second))
-	o.web = o.web || o.console
+	o.web = o.web || o.console || o.archive
 	o.flags = flag.Args()
 	o.warmUp, o.elements, o.sizes = 10, 300_000, []int{1, 10, 1000, 100_000}
 	if *only != "" {

@@ -83,6 +83,8 @@ func (o options) plan() plan {
 		return summaryPlan(o.before != "")
 	case o.console:
 		loads, on = webLoads, []target{leader, watched, always}
+	case o.archive:
+		loads, on = webLoads, []target{leader, archiving, always}
 	case o.web:
 		loads, on = webLoads, []target{leader, follower, viaAgent, leaderAgent, always, stock}
 	case o.types:

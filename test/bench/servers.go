@@ -27,6 +27,7 @@ const (
 	inMemory    target = "memory"
 	plain       target = "plain"
 	watched     target = "console"
+	archiving   target = "archive"
 
 	before            target = "before"
 	beforeFollower    target = "before, follower"
@@ -68,6 +69,7 @@ func (t target) String() string {
 		always:      "redis, appendfsync always",
 		inMemory:    "redis, in memory",
 		watched:     "cluster, with a console open",
+		archiving:   "cluster, with an archive",
 		plain:       "not encrypted, through the leader",
 
 		before:            "before, through the leader",
@@ -81,7 +83,7 @@ func (t target) String() string {
 // load.
 type servers struct {
 	cluster *harness.Cluster
-	second  *harness.Cluster // nil without --plain and --before
+	second  *harness.Cluster // nil without --plain, --before and --archive
 	redis   map[target]*harness.Node
 
 	dir      string
@@ -116,8 +118,15 @@ func (s *servers) start(binary, dir string, o options) (err error) {
 	if err := s.startCluster(binary, dir, o); err != nil {
 		return err
 	}
-	if o.plain || o.before != "" {
+	if o.plain || o.before != "" || o.archive {
 		second := harness.Config{Binary: cmp.Or(o.before, binary), Dir: filepath.Join(dir, "second"), Flags: o.flags, Plain: o.plain}
+		if o.archive {
+			flags, err := archiveFlags(dir)
+			if err != nil {
+				return err
+			}
+			second.Flags = slices.Concat(o.flags, flags)
+		}
 		if s.second, err = harness.New(second); err != nil {
 			return err
 		}
@@ -140,6 +149,8 @@ func (s *servers) start(binary, dir string, o options) (err error) {
 	}
 	if o.plain {
 		filled = append(filled, plain)
+	} else if o.archive {
+		filled = append(filled, archiving)
 	} else if o.before != "" {
 		filled = append(filled, before)
 	}
@@ -207,7 +218,7 @@ func (s *servers) nodes(t target) (lead, other *harness.Node, err error) {
 }
 
 func (s *servers) clusterOf(t target) *harness.Cluster {
-	if t == plain || t != t.current() {
+	if t == plain || t == archiving || t != t.current() {
 		return s.second
 	}
 	return s.cluster

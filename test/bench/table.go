@@ -37,7 +37,7 @@ func goalOf(b benchmark) (g goal, ok bool) {
 	switch b.target {
 	case always, inMemory:
 		return goal{}, false
-	case plain, watched:
+	case plain, watched, archiving:
 		return goal{leader, 0}, true
 	case before, beforeFollower, beforeAgent, beforeLeaderAgent:
 		return goal{b.target.current(), 0}, true

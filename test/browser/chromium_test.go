@@ -9,6 +9,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -44,6 +45,17 @@ func TestDuringMigration(t *testing.T) {
 	need.Programs(t, "chromium")
 	need.NodeModules(t, ".")
 	runScript(t, &stage{t: t, c: startCluster(t), unload: func() {}}, "migration.js")
+}
+
+func TestArchiveInConsole(t *testing.T) {
+	need.Programs(t, "chromium")
+	need.NodeModules(t, ".")
+	destination := filepath.Join(t.TempDir(), "backups")
+	if err := os.Symlink(t.TempDir(), destination); err != nil {
+		t.Fatal(err)
+	}
+	c := startCluster(t, "--backup-to", destination, "--backup-log-every", "1s")
+	runScript(t, &stage{t: t, c: c, unload: func() {}}, "archive.js", destination)
 }
 
 func runScript(t *testing.T, s *stage, file string, args ...string) {

@@ -31,8 +31,8 @@ func TestChartLibrary(t *testing.T) {
 }
 
 // startCluster returns a cluster with the password "secret", at the latest cluster version.
-func startCluster(t *testing.T) *harness.Cluster {
-	c := suite.Start(t, "--requirepass", "secret")
+func startCluster(t *testing.T, flags ...string) *harness.Cluster {
+	c := suite.Start(t, append(flags, "--requirepass", "secret")...)
 	for _, n := range c.Nodes {
 		n.Password = "secret"
 	}

@@ -12,6 +12,7 @@
 //   - load_test.go: a cluster under load, for tests that measure pauses (failover_test.go,
 //     disks_test.go)
 //   - status_test.go: whether what the nodes say about the cluster's health is true
+//   - archive_test.go, bucket_test.go: backups and the archive of the log, in a store that fails
 //   - clocks_test.go: wrong clocks. bugs_test.go: planted bugs that must be found.
 //
 // Everything runs in a bubble of testing/synctest. Its clock moves only when every goroutine waits
@@ -46,8 +47,9 @@ import (
 type world struct {
 	seed    uint64
 	bugs    bugs
-	alter   func(*cluster.Config) // changes the configuration of the nodes; may be nil
-	limits  func(*resp.Config)    // the same for their client ports
+	alter   func(*cluster.Config)                       // changes the configuration of the nodes; may be nil
+	limits  func(*resp.Config)                          // the same for their client ports
+	beside  func(*process, *cluster.Node) (stop func()) // starts what else runs in a process; may be nil
 	network *virtual.Network
 	hosts   []*host
 	agents  []*agentHost
@@ -228,6 +230,9 @@ func (h *host) run() {
 			return
 		}
 		p.server = p.serve(node)
+		if h.world.beside != nil {
+			defer h.world.beside(p, node)()
+		}
 		p.node.Store(node)
 		select {
 		case <-p.ctx.Done():
