@@ -48,6 +48,20 @@ func TestConversation(t *testing.T) {
 	}
 }
 
+// Debian's Redis 7.0.15 gives these replies. The release 7.0.12 has faults there, so they cannot be part of a conversation.
+func TestRepliesOfPatchedRedis(t *testing.T) {
+	_, address := serve(t, DefaultConfig(), newMemoryStore())
+	c := dial(t, address)
+	for line, want := range map[string]string{
+		"ACL SETUSER alice %~a":                            "-ERR Error in ACL SETUSER modifier '%~a': Syntax error\r\n",
+		"COMMAND GETKEYSANDFLAGS SORT_RO a BY w_* GET x_*": "*1\r\n*2\r\n$1\r\na\r\n*2\r\n+RO\r\n+access\r\n",
+	} {
+		if got := c.do(strings.Fields(line)...); got != want {
+			t.Errorf("%s: got %q, want %q", line, got, want)
+		}
+	}
+}
+
 func converseAll(t *testing.T, file, redis, ours string) {
 	script, err := os.ReadFile(file)
 	if err != nil {
