@@ -323,7 +323,7 @@ func (n *Node) TrackChanges(on bool) { n.machine.TrackChanges(on) }
 // asked.
 func (n *Node) Committed(ctx context.Context) uint64 {
 	if n.knowsCommits.Load() {
-		return n.raft().CommitIndex()
+		return max(n.raft().CommitIndex(), n.answeredIndex.Load())
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.config.ElectionTimeout)
 	defer cancel()

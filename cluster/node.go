@@ -93,6 +93,7 @@ type Node struct {
 	fork          atomic.Pointer[fork] // the last leader that was heard, if it was refused
 	leaderCommit  atomic.Uint64        // the commit index that a leader has sent last
 	answeredIndex atomic.Uint64        // the entry with the last writes that this node has forwarded
+	toldIndex     atomic.Uint64        // the last entry whose changes the listener has heard of
 
 	// The keyspace.
 	machine       *fsm.Machine

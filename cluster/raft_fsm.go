@@ -147,6 +147,7 @@ func (n *Node) apply(l *raft.Log) any {
 	if !n.quarantine.diverged() {
 		n.tellEvents()
 	}
+	n.toldIndex.Store(l.Index)
 	if fsm.IsCheck(l.Data) {
 		n.digests.freeze(l.Index)
 	}

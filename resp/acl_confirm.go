@@ -96,10 +96,13 @@ func (s *Server) mayReadStale() bool {
 // could show or change more than the state of this node. If the login is not valid any more, the
 // connection is as before AUTH.
 func (c *conn) confirm(row *row) error {
-	if row.full == "ping" || row.run != nil && row.Flags&fsm.Stale != 0 && row.Flags&(fsm.Admin|fsm.PubSub) == 0 {
+	upstream, atAgent := c.server.store.(Upstream)
+	isLocal := row.full == "ping" || row.run != nil && row.Flags&fsm.Stale != 0 && row.Flags&(fsm.Admin|fsm.PubSub) == 0
+	needsNames := atAgent && row.full == "sentinel|masters" // they come from a node, with the users
+	if isLocal && !needsNames {
 		return nil
 	}
-	if upstream, ok := c.server.store.(Upstream); ok {
+	if atAgent {
 		return c.awaitNodes(upstream)
 	}
 	return c.confirmLogin(c.readOnly && row.Flags&fsm.ReadOnly != 0)

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"slices"
 	"time"
 
 	"holdfast/cluster/status"
@@ -113,7 +114,8 @@ var errMissed = fsm.NewError("MISSED", "this node has not retained all messages 
 //
 //	resumes u8 | [milliseconds without a node | count | { source | number }] | count | { kind | name | clients }
 //
-// 0 clients end a subscription. If the agent comes from another node, it first gets what it has missed.
+// 0 clients end a subscription. If the agent comes from another node, it first gets what it has missed. If it repeats its
+// subscription to all changes, it first gets those of the writes that this node has answered.
 func agentListen(c *conn, message *wire.Decoder) ([]byte, error) {
 	resumes, away, known := message.Bool(), uint64(0), map[string]uint64{}
 	if resumes {
@@ -151,6 +153,9 @@ func agentListen(c *conn, message *wire.Decoder) ([]byte, error) {
 		}
 	}
 	s := c.subscriber()
+	if c.server.hub.repeatsChanges(s, changes) && c.server.awaitChanges(c.ctx, nil) != nil {
+		c.server.tellAgents(nil, true)
+	}
 	if len(s.names[toChannel])+len(s.names[toPattern])+len(s.names[toShard])+len(s.names[toChanges])+len(changes) > maxSubscriptions {
 		return nil, errTooManySubscriptions
 	}
@@ -179,6 +184,11 @@ func (h *hub) clientsOf(s *subscriber, to subscription) int {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	return h.byName(to.kind)[to.name][s]
+}
+
+func (h *hub) repeatsChanges(s *subscriber, changes []agentSubscription) bool {
+	all := subscription{kind: toChanges}
+	return h.clientsOf(s, all) > 0 && slices.ContainsFunc(changes, func(change agentSubscription) bool { return change.subscription == all })
 }
 
 // sourceMemory is about what a source takes that an agent knows.

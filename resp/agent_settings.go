@@ -45,6 +45,7 @@ func (set *settings) appendForAgent(e *wire.Encoder) {
 		{"latency-tracking", tracking},
 		{latencyPercentiles, strings.Join(set.percentiles, " ")},
 		{"tracking-table-max-keys", number(set.trackedKeys)},
+		{SentinelNames, set.sentinelNames},
 		{status.TruthSetting, string(set.migration.Truth())},
 	}
 	e.Uint(uint64(set.queryBuffer - 64)) // for AGENT, its subcommand and their lengths

@@ -98,6 +98,7 @@ func (c *conn) runBatch() {
 		start := time.Now()
 		replies, err := c.callStore(c.beginWait(forReply), part)
 		c.endWait(forReply)
+		c.awaitInvalidations(part...)
 		c.answerBatch(len(part), replies, err, time.Since(start))
 		release()
 	}
@@ -240,13 +241,14 @@ func (c *conn) readRefused(ctx context.Context, group []fsm.Request, refusal fsm
 // keyspace, because the command line does not show every key: scripts, and SORT with BY or
 // GET.
 func (c *conn) needsACLInKeyspace(row *row) bool {
-	return (row.Group == "scripting" || row.Keys.Derived) && !c.user.Unrestricted()
+	return row.hasOtherKeys() && !c.user.Unrestricted()
 }
 
 // writeRequest writes a single request, without a batch.
 func (c *conn) writeRequest(request fsm.Request) (fsm.Reply, error) {
 	replies, err := c.store.Write(c.beginWait(forReply), []fsm.Request{request}, c.server.cfg.GroupBytes)
 	c.endWait(forReply)
+	c.awaitInvalidations(request)
 	if err != nil {
 		return nil, err
 	}

@@ -81,6 +81,7 @@ func (c *conn) wait(r *row, args [][]byte) {
 	case err != nil:
 		reply = errorReply(err)
 	}
+	c.awaitInvalidations(fsm.Request{Calls: calls})
 	r.stats.count(reply, 0) // the time until then is not that of the command
 	c.server.stats.commands.Add(1)
 	c.answer(reply)

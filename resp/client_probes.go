@@ -14,7 +14,8 @@ import (
 //   - RedisInsight takes any answer to SENTINEL MASTERS for a Sentinel, and cluster_state:ok for a cluster. It then needs
 //     CLUSTER SLOTS. A database that it has saved as one of Sentinel connects without these probes.
 func (c *conn) refuseProbe(r *row, args [][]byte) error {
-	if r.full != "cluster|nodes" && r.full != "cluster|info" && r.full != "sentinel|masters" {
+	asksCluster := (r.full == "cluster|nodes" || r.full == "cluster|info") && !c.emulates()
+	if !asksCluster && r.full != "sentinel|masters" {
 		return nil
 	}
 	info := c.currentInfo()
@@ -26,4 +27,10 @@ func (c *conn) refuseProbe(r *row, args [][]byte) error {
 		return errNoCluster
 	}
 	return nil
+}
+
+// seesRoles reports whether ROLE, INFO and HELLO show the connection the roles of a shard. GLIDE is the exception: its standalone
+// client refuses a node that is no master, and its Cluster client takes the roles from CLUSTER SLOTS.
+func (c *conn) seesRoles() bool {
+	return c.emulates() && !strings.HasPrefix(c.currentInfo().libName, "Glide")
 }

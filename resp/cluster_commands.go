@@ -27,21 +27,32 @@ var clusterCommands = []localCommand{{
 			Summary: "Explains how a node joins the cluster.", Syntax: "ip port [cluster-bus-port]", Cost: "O(1)"}, run: clusterMeet},
 		{Command: fsm.Command{Name: "MYID", Arity: 2, Flags: fsm.Stale, Group: "cluster", Since: "3.0.0",
 			Summary: "Returns the id of this node.", Cost: "O(1)"}, run: clusterMyID},
+		{Command: fsm.Command{Name: "MYSHARDID", Arity: 2, Flags: fsm.Stale, Group: "cluster", Since: "7.2.0",
+			Summary: "Returns the id of the one shard, with the cluster mode emulated.", Cost: "O(1)"}, run: sharded(clusterMyShardID)},
 		{Command: fsm.Command{Name: "NODES", Arity: 2, Flags: fsm.Stale, Group: "cluster", Since: "3.0.0",
 			Summary: "Lists the members of the cluster.", Cost: "O(N) where N is the total number of Cluster nodes"}, run: clusterNodes},
+		{Command: fsm.Command{Name: "REPLICAS", Arity: 3, Flags: fsm.Admin | fsm.Stale, Group: "cluster", Since: "5.0.0",
+			Summary: "Lists the nodes other than the primary, with the cluster mode emulated.", Syntax: "node-id", Cost: "O(N) where N is the number of nodes"}, run: sharded(clusterReplicas)},
+		{Command: fsm.Command{Name: "SHARDS", Arity: 2, Flags: fsm.Stale, Group: "cluster", Since: "7.0.0",
+			Summary: "Describes the one shard, with the cluster mode emulated.", Cost: "O(N) where N is the number of nodes"}, run: sharded(clusterShards)},
+		{Command: fsm.Command{Name: "SLAVES", Arity: 3, Flags: fsm.Admin | fsm.Stale, Group: "cluster", Since: "3.0.0",
+			Summary: "Lists the nodes other than the primary, with the cluster mode emulated.", Syntax: "node-id", Cost: "O(N) where N is the number of nodes"}, run: sharded(clusterReplicas)},
+		{Command: fsm.Command{Name: "SLOTS", Arity: 2, Flags: fsm.Loading | fsm.Stale, Group: "cluster", Since: "3.0.0",
+			Summary: "Names the nodes that serve all slots, with the cluster mode emulated.", Cost: "O(N) where N is the number of nodes"}, run: sharded(clusterSlots)},
 	},
 }}
 
 // errNoCluster is the answer of every Redis server that is not part of a Redis Cluster.
 var errNoCluster = fsm.NewError("ERR", "This instance has cluster support disabled")
 
-// slotCommands are the subcommands of CLUSTER that make sense only with slots. Cluster clients begin with one of them, and
-// its error keeps them out of cluster mode; see also refuseProbe.
+// errOneShard takes its place in a shard, for slotCommands.
+var errOneShard = fsm.NewError("ERR", "This subcommand is not supported: Redis Cluster is only emulated, with one shard that owns all slots")
+
+// slotCommands are the subcommands of CLUSTER that manage slots or look into them.
 var slotCommands = func() map[string]bool {
 	names := map[string]bool{}
 	for _, name := range strings.Fields(`addslots addslotsrange bumpepoch count-failure-reports countkeysinslot delslots
-		delslotsrange flushslots getkeysinslot links myshardid replicas replicate reset saveconfig set-config-epoch setslot
-		shards slaves slots`) {
+		delslotsrange flushslots getkeysinslot links replicate reset saveconfig set-config-epoch setslot`) {
 		names[name] = true
 	}
 	return names
@@ -54,7 +65,7 @@ func nodeHash(id string) string {
 }
 
 func clusterMyID(c *conn, args [][]byte) (fsm.Reply, error) {
-	return fsm.BulkString(nodeHash(c.server.store.Status().NodeID)), nil
+	return fsm.BulkString(nodeHash(c.selfID())), nil
 }
 
 // clusterFailover answers when this node is the leader. The options FORCE and TAKEOVER are
@@ -99,42 +110,49 @@ func clusterMeet(*conn, [][]byte) (fsm.Reply, error) {
 
 func clusterInfo(c *conn, args [][]byte) (fsm.Reply, error) {
 	status := c.server.store.Status()
+	var b strings.Builder
+	add := func(name string, value any) { b.WriteString(infoLine(name, value)) }
+	if c.emulates() {
+		c.shard().info(add)
+	} else {
+		unshardedInfo(&status, add)
+	}
+	if c.server.node != nil {
+		add("cluster_id", status.ClusterID)
+		add("cluster_leader_id", status.LeaderID)
+	}
+	return verbatim(b.String()), nil
+}
+
+func unshardedInfo(status *Status, add adder) {
 	state := "ok"
 	if status.LeaderID == "" {
 		state = "fail"
 	}
-	var b strings.Builder
-	for _, line := range []struct {
-		name  string
-		value any
-	}{
-		{"cluster_enabled", 0},
-		{"cluster_state", state},
-		{"cluster_slots_assigned", 0},
-		{"cluster_slots_ok", 0},
-		{"cluster_slots_pfail", 0},
-		{"cluster_slots_fail", 0},
-		{"cluster_known_nodes", len(status.Members)},
-		{"cluster_size", status.Voters},
-		{"cluster_current_epoch", status.Term},
-		{"cluster_my_epoch", status.Term},
-		{"cluster_id", status.ClusterID},
-		{"cluster_leader_id", status.LeaderID},
-	} {
-		fmt.Fprintf(&b, "%s:%v\r\n", line.name, line.value)
-	}
-	return verbatim(b.String()), nil
+	add("cluster_enabled", 0)
+	add("cluster_state", state)
+	add("cluster_slots_assigned", 0)
+	add("cluster_slots_ok", 0)
+	add("cluster_slots_pfail", 0)
+	add("cluster_slots_fail", 0)
+	add("cluster_known_nodes", len(status.Members))
+	add("cluster_size", status.Voters)
+	add("cluster_current_epoch", status.Term)
+	add("cluster_my_epoch", status.Term)
 }
 
 // clusterNodes lists the members in the line format of Redis:
 //
 //	<id> <ip:port@bus-port,hostname> <flags> <master> <ping-sent> <pong-received> <epoch> <link-state>
 //
-// Every member is a master without slots. The hostname is the id that operators gave it. Two
+// Outside a shard, every member is a master without slots. The hostname is the id that operators gave it. Two
 // flags tell of trouble:
 //   - "fail?": this node cannot reach the member. Other nodes may reach it.
 //   - "fail": the member's keyspace differs from that of a majority.
 func clusterNodes(c *conn, args [][]byte) (fsm.Reply, error) {
+	if c.emulates() {
+		return c.shard().nodes(), nil
+	}
 	status := c.server.store.Status()
 	var b strings.Builder
 	for _, m := range status.Members {
@@ -186,5 +204,5 @@ func keySlot(key []byte) uint16 {
 			}
 		}
 	}
-	return crc % 16384
+	return crc % slots
 }

@@ -103,8 +103,15 @@ type Config struct {
 	Dir  string
 
 	// Announce is the address that clients dial, if an operator has given it. Only then are clients sent to
-	// other nodes when this one stops. Default "".
+	// other nodes when this one stops. An agent names it to Sentinel and Cluster clients. Default "".
 	Announce string
+
+	// EmulateCluster makes the server describe itself as a Redis Cluster of one shard (cluster-enabled). Default false.
+	EmulateCluster bool
+
+	// SentinelNames are names, separated by commas, that a node adds to those of the cluster's master at its start
+	// (sentinel-names). Default "".
+	SentinelNames string
 
 	// TLS is how the listeners use TLS. CONFIG GET shows it. It has no other effect here.
 	TLS TLSConfig
@@ -184,6 +191,8 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("group-commands %d: want 1 to 65536", c.GroupCommands)
 	case c.GroupBytes < 1<<10 || c.GroupBytes > 16<<20:
 		return fmt.Errorf("group-bytes %d: want 1024 to %d", c.GroupBytes, 16<<20)
+	case len(c.SentinelNames) > maxParameterBytes:
+		return fmt.Errorf("sentinel-names of %d bytes: want at most %d", len(c.SentinelNames), maxParameterBytes)
 	}
 	return nil
 }

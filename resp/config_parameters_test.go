@@ -80,7 +80,7 @@ func TestParametersOfRedis(t *testing.T) {
 	}
 	theirs, here := parametersOf(a), parametersOf(b)
 	for name := range here {
-		if _, known := theirs[name]; !known && !slices.Contains(newerParameters, name) && !isLimit(name) {
+		if _, known := theirs[name]; !known && !slices.Contains(newerParameters, name) && !isLimit(name) && name != SentinelNames {
 			t.Errorf("Redis has no parameter %s", name)
 		}
 	}

@@ -23,6 +23,8 @@ type settings struct {
 	maxInline    int
 	pubsubBytes  int64 // bounds the hard limit in output
 
+	sentinelNames string // separated by commas
+
 	protectedMode bool
 	migration     status.Migration
 
@@ -71,6 +73,8 @@ func (s *Server) loadSettings() *settings {
 		maxArguments: int(number(nodeArguments, int64(s.cfg.MaxArguments))),
 		maxInline:    int(number(nodeInline, int64(s.cfg.MaxInlineBytes))),
 		pubsubBytes:  number(nodePubSubBytes, s.cfg.PubSubHardBytes),
+
+		sentinelNames: s.sentinelNames(),
 
 		protectedMode: yes("protected-mode", s.cfg.ProtectedMode),
 		migration:     migrationOf(s.store),

@@ -2,7 +2,6 @@ package resp
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -26,8 +25,9 @@ var connectionCommands = []localCommand{
 		Summary: "Returns PONG, or the given message.", Syntax: "[message]", Cost: "O(1)"}, run: pingCommand, early: true},
 	{Command: fsm.Command{Name: "QUIT", Arity: -1, Flags: noAuthFlags, Group: "connection", Since: "1.0.0",
 		Summary: "Closes the connection.", Cost: "O(1)"}, run: quitCommand},
-	{Command: fsm.Command{Name: "READONLY", Arity: 1, Flags: anytimeFlags, Group: "cluster", Since: "3.0.0",
-		Summary: "Allows this connection stale reads from the node's local copy.", Cost: "O(1)"}, run: readOnlyCommand},
+	{Command: fsm.Command{Name: "READONLY", Arity: -1, Flags: anytimeFlags, Group: "cluster", Since: "3.0.0",
+		Summary: "Allows this connection stale reads from the node's local copy; with the cluster mode emulated, only with STALE.",
+		Syntax:  "[STALE]", Cost: "O(1)"}, run: readOnlyCommand},
 	{Command: fsm.Command{Name: "READWRITE", Arity: 1, Flags: anytimeFlags, Group: "cluster", Since: "3.0.0",
 		Summary: "Makes reads of this connection linearizable again.", Cost: "O(1)"}, run: readWriteCommand},
 	{Command: fsm.Command{Name: "RESET", Arity: 1, Flags: noAuthFlags, Group: "connection", Since: "6.2.0",
@@ -72,37 +72,20 @@ func quitCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
+// readOnlyCommand has no effect in a shard, unless it is explicit. Cluster clients send it whether or not they read from replicas,
+// and the node's role does not tell which, because a client is never redirected from a former primary.
 func readOnlyCommand(c *conn, args [][]byte) (fsm.Reply, error) {
-	c.readOnly = true
+	explicit := len(args) == 2 && strings.EqualFold(string(args[1]), "STALE")
+	if len(args) > 1 && !explicit {
+		return nil, fsm.ErrArity("readonly")
+	}
+	c.readOnly = c.readOnly || explicit || !c.emulates()
 	return fsm.OK, nil
 }
 
 func readWriteCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	c.readOnly = false
 	return fsm.OK, nil
-}
-
-func selectCommand(c *conn, args [][]byte) (fsm.Reply, error) {
-	db, err := selectArg(args[1])
-	if err != nil {
-		return nil, err
-	}
-	c.db = db
-	return fsm.OK, nil
-}
-
-// selectArg parses the number of a database.
-func selectArg(arg []byte) (uint8, error) {
-	db, ok := fsm.ParseInt(arg)
-	switch {
-	case !ok:
-		return 0, fsm.ErrNotInteger
-	case db < math.MinInt32 || db > math.MaxInt32:
-		return 0, fsm.NewError("ERR", "value is out of range, value must between -2147483648 and 2147483647")
-	case db < 0 || db >= fsm.Databases:
-		return 0, fsm.ErrDBIndex
-	}
-	return uint8(db), nil
 }
 
 func resetCommand(c *conn, args [][]byte) (fsm.Reply, error) {
@@ -186,16 +169,20 @@ func helloCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return c.server.hello(c), nil
 }
 
-// hello returns the reply of HELLO. Every node says that it is a master, because every node
-// accepts writes. A client that is told "replica" would refuse to write to it.
+// hello returns the reply of HELLO. Its role is master even at a node that is cut off, which may serve the connection soon.
 func (s *Server) hello(c *conn) fsm.Reply {
+	role := "master"
+	if c.seesRoles() {
+		sh := c.shard()
+		role = newerRole(sh.role(sh.self))
+	}
 	var m mapBuilder
 	m.key("server").BulkString("redis")
 	m.key("version").BulkString(redisVersion)
 	m.key("proto").Int(int64(c.version))
 	m.key("id").Int(c.id)
-	m.key("mode").BulkString("standalone")
-	m.key("role").BulkString("master")
+	m.key("mode").BulkString(c.mode())
+	m.key("role").BulkString(role)
 	m.key("modules").Array(0)
 	return m.reply()
 }

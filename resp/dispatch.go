@@ -14,6 +14,9 @@ import (
 //   - If it is another command of this package, it runs the command at once.
 func (c *conn) dispatch(args [][]byte, size int) {
 	row, err := c.server.table.lookup(args)
+	if err == errNoCluster && c.emulates() {
+		err = errOneShard
+	}
 	if err != nil {
 		row = nil // an unknown subcommand counts for no command
 	} else if !row.Accepts(len(args)) {

@@ -21,10 +21,11 @@
 //	agent        the node's side of the agent protocol; upstream is the agent's side
 //	blocking     blocking commands: BLPOP and its family, XREAD (blocking_streams.go)
 //	client       CLIENT: the connection list, KILL, PAUSE, named clients elsewhere (client_remote.go), tools
-//	             that probe for the server's mode (client_probes.go); tracking.go has client-side caching
-//	cluster      CLUSTER, for operators
+//	             that probe for the server's mode (client_probes.go)
+//	cluster      CLUSTER, for operators, and the emulated shard (cluster_shard.go)
 //	config       limits and defaults (config.go), effective CONFIG parameters (config_parameters.go),
-//	             ignored ones (config_unused.go), and current values (config_settings.go)
+//	             ignored ones (config_unused.go), current values (config_settings.go), and those that a node stores
+//	             at its start (config_start.go)
 //	conn         HELLO, AUTH, PING, SELECT, READONLY, RESET, QUIT; limits before AUTH
 //	             (conn_unauthenticated.go)
 //	maintenance  notifications that redirect clients before this node stops
@@ -32,8 +33,9 @@
 //	             (pubsub_broadcast.go)
 //	replication  SYNC and PSYNC, which send the keyspace as an RDB file
 //	sentinel     Sentinel emulation; placement.go balances clients across nodes
-//	server       SAVE, ROLE, TIME, WAIT and others; shutdown and debug have their own files
+//	server       SAVE, TIME, WAIT and others; ROLE (info_role.go), shutdown and debug have their own files
 //	table        the command table and COMMAND
+//	tracking     CLIENT TRACKING, and replies that wait for invalidations (tracking_writes.go)
 //	transaction  MULTI, EXEC, WATCH
 //
 // Observability:

@@ -19,7 +19,12 @@ type section struct {
 	name  string
 	extra bool // shown only for "all", "everything" and its own name
 	node  bool // about the data or the cluster: an agent shows that of its node
-	lines func(s *Server, status *Status, add adder)
+	lines func(c *conn, status *Status, add adder)
+}
+
+// ofServer is for a section that is the same for all connections.
+func ofServer(lines func(*Server, *Status, adder)) func(*conn, *Status, adder) {
+	return func(c *conn, status *Status, add adder) { lines(c.server, status, add) }
 }
 
 // adder adds a line "name:value".
@@ -27,19 +32,19 @@ type adder func(name string, value any)
 
 var infoSections = []section{
 	{"Server", false, false, infoServer},
-	{"Clients", false, false, infoClients},
-	{"Memory", false, true, infoMemory},
-	{"Persistence", false, true, infoPersistence},
-	{"Stats", false, false, infoStats},
+	{"Clients", false, false, ofServer(infoClients)},
+	{"Memory", false, true, ofServer(infoMemory)},
+	{"Persistence", false, true, ofServer(infoPersistence)},
+	{"Stats", false, false, ofServer(infoStats)},
 	{"Replication", false, true, infoReplication},
-	{"CPU", false, false, infoCPU},
-	{"Modules", false, false, func(*Server, *Status, adder) {}},
-	{"Commandstats", true, false, infoCommandStats},
-	{"Errorstats", false, false, infoErrorStats},
-	{"Latencystats", true, false, infoLatencyStats},
-	{"Cluster", false, true, infoCluster},
-	{"Raft", false, true, infoRaft},
-	{"Keyspace", false, true, infoKeyspace},
+	{"CPU", false, false, ofServer(infoCPU)},
+	{"Modules", false, false, func(*conn, *Status, adder) {}},
+	{"Commandstats", true, false, ofServer(infoCommandStats)},
+	{"Errorstats", false, false, ofServer(infoErrorStats)},
+	{"Latencystats", true, false, ofServer(infoLatencyStats)},
+	{"Cluster", false, false, infoCluster},
+	{"Raft", false, true, ofServer(infoRaft)},
+	{"Keyspace", false, true, ofServer(infoKeyspace)},
 }
 
 // infoCommand answers with the requested sections, in their usual order. Like Redis it ignores
@@ -74,9 +79,9 @@ func (c *conn) infoText(sections []section) string {
 	for _, section := range sections {
 		lines, ok := "", true
 		if atAgent {
-			lines, ok = c.server.agentSection(section, &status, theirs)
+			lines, ok = c.agentSection(section, &status, theirs)
 		} else {
-			lines = c.server.sectionLines(section, &status)
+			lines = c.sectionLines(section, &status)
 		}
 		if ok {
 			texts = append(texts, "# "+section.name+"\r\n"+lines)
@@ -85,9 +90,9 @@ func (c *conn) infoText(sections []section) string {
 	return strings.Join(texts, "\r\n")
 }
 
-func (s *Server) sectionLines(section section, status *Status) string {
+func (c *conn) sectionLines(section section, status *Status) string {
 	var b strings.Builder
-	section.lines(s, status, func(name string, value any) { b.WriteString(infoLine(name, value)) })
+	section.lines(c, status, func(name string, value any) { b.WriteString(infoLine(name, value)) })
 	return b.String()
 }
 
@@ -101,7 +106,8 @@ func infoLine(name string, value any) string {
 	return fmt.Sprintf("%s:%v\r\n", name, value)
 }
 
-func infoServer(s *Server, status *Status, add adder) {
+func infoServer(c *conn, status *Status, add adder) {
+	s := c.server
 	now := time.Now()
 	uptime := int64(now.Sub(s.started).Seconds())
 	executable, _ := os.Executable()
@@ -109,7 +115,7 @@ func infoServer(s *Server, status *Status, add adder) {
 	add("redis_git_sha1", "00000000")
 	add("redis_git_dirty", 0)
 	add("redis_build_id", "0000000000000000")
-	add("redis_mode", "standalone")
+	add("redis_mode", c.mode())
 	add("holdfast_version", s.cfg.Build)
 	if s.node == nil {
 		add("agent_node", status.NodeID) // empty while no node answers
@@ -258,40 +264,6 @@ func infoStats(s *Server, status *Status, add adder) {
 	add("connection_panics", s.stats.panics.Load())
 }
 
-// masterGrace is how long a node without a leader still reports the role master. An election takes less, and clients wait
-// for it without an error, so a load balancer should not react.
-const masterGrace = 2 * time.Second
-
-// isCutOff reports whether this node has been without a leader for longer than masterGrace, or since its start.
-func (s *Server) isCutOff(status *Status) bool {
-	since := s.userState.leaderless.Load()
-	return status.LeaderID == "" && (!s.userState.known.Load() || since != 0 && time.Since(time.Unix(0, since)) > masterGrace)
-}
-
-// infoReplication shows every node as a master without replicas, for the reason given at Server.hello. The section Raft
-// shows the real role. A node that is cut off looks like a replica that has lost its master: it serves only stale reads, and
-// fails a load balancer's check for role:master.
-func infoReplication(s *Server, status *Status, add adder) {
-	if s.isCutOff(status) {
-		add("role", "slave")
-		add("master_host", "?")
-		add("master_port", 0)
-		add("master_link_status", "down")
-	} else {
-		add("role", "master")
-	}
-	add("connected_slaves", 0)
-	add("master_failover_state", "no-failover")
-	add("master_replid", nodeHash(status.ClusterID))
-	add("master_replid2", strings.Repeat("0", 40))
-	add("master_repl_offset", status.AppliedIndex)
-	add("second_repl_offset", -1)
-	add("repl_backlog_active", 0)
-	add("repl_backlog_size", 0)
-	add("repl_backlog_first_byte_offset", 0)
-	add("repl_backlog_histlen", 0)
-}
-
 func infoCPU(s *Server, status *Status, add adder) {
 	var usage syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &usage) != nil {
@@ -350,8 +322,7 @@ func infoLatencyStats(s *Server, status *Status, add adder) {
 	})
 }
 
-// infoCluster prevents clients from using cluster mode, because there are no slots.
-func infoCluster(s *Server, status *Status, add adder) { add("cluster_enabled", 0) }
+func infoCluster(c *conn, _ *Status, add adder) { add("cluster_enabled", c.emulates()) }
 
 func infoRaft(s *Server, status *Status, add adder) {
 	add("raft_node_id", status.NodeID)

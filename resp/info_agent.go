@@ -39,18 +39,18 @@ func (c *conn) nodeSections(upstream Upstream, sections []section) map[string]st
 }
 
 // agentSection returns the lines of a section at an agent. ok is false if the section is its node's, which has not answered.
-func (s *Server) agentSection(section section, status *Status, theirs map[string]string) (lines string, ok bool) {
+func (c *conn) agentSection(section section, status *Status, theirs map[string]string) (lines string, ok bool) {
 	lines, ok = theirs[section.name]
 	switch {
 	case section.name == "Memory":
-		own := s.memory(status)
+		own := c.server.memory(status)
 		return lines + infoLine("agent_used_memory", own.used) + infoLine("agent_used_memory_rss", own.rss), true
 	case section.node:
 		return lines, ok
 	case section.name == "Stats":
-		return pickStats(s.sectionLines(section, status), false) + pickStats(lines, true), true
+		return pickStats(c.sectionLines(section, status), false) + pickStats(lines, true), true
 	}
-	return s.sectionLines(section, status), true
+	return c.sectionLines(section, status), true
 }
 
 // pickStats returns the lines that are among dataStats, or the others.

@@ -62,6 +62,15 @@ func (p places) find(client string) (found place) {
 	return found
 }
 
+// primary returns the node that all clients of a shard belong to: the leader, which saves them a hop. Without one that takes clients,
+// any node will do as long as all name the same.
+func (p places) primary(leader string) place {
+	if i := slices.IndexFunc(p, func(one place) bool { return one.id == leader }); i >= 0 {
+		return p[i]
+	}
+	return p.find("")
+}
+
 func (p places) has(id string) bool {
 	return slices.ContainsFunc(p, func(one place) bool { return one.id == id })
 }
@@ -87,6 +96,12 @@ func (p *placement) current() places {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.places
+}
+
+func (p *placement) currentTerm() uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.term
 }
 
 func (p *placement) isOpen() bool {
@@ -248,11 +263,55 @@ func (s *Server) usePlaces(term uint64, list places) {
 	if term < p.term {
 		return
 	}
-	changed := !slices.Equal(p.places, list)
+	changed := !slices.Equal(p.places, list) || s.cfg.EmulateCluster && term != p.term // a new leader is a new primary
 	p.places, p.term, p.unled = list, term, 0
 	if changed {
 		s.tellSwitches(list)
 	}
+}
+
+// membership returns what the server knows of the nodes without waiting for commands that run.
+func (s *Server) membership() Status {
+	if s.node == nil {
+		return s.store.Status()
+	}
+	return s.node.Membership()
+}
+
+// openPlaces returns the nodes that take clients, without those to which the connection has just broken. The
+// leader takes them off the list soon, but clients ask at once.
+func (s *Server) openPlaces() places {
+	open := s.placement.current()
+	for _, m := range s.membership().Members {
+		if !m.Reachable {
+			open = open.without(m.ID)
+		}
+	}
+	return open
+}
+
+// openPlaces returns where a client may connect. An agent names only itself, since it is what hides failovers.
+func (c *conn) openPlaces() places {
+	if c.server.node == nil {
+		return places{c.agentPlace()}
+	}
+	return c.server.openPlaces()
+}
+
+// selfID returns the id under which this server is among the places.
+func (c *conn) selfID() string {
+	if c.server.node == nil {
+		return c.agentPlace().id
+	}
+	return c.server.membership().NodeID
+}
+
+// choose returns the place that a client belongs to. In a shard that is the primary, since Sentinel clients check its role.
+func (c *conn) choose(open places) place {
+	if c.server.cfg.EmulateCluster {
+		return open.primary(c.server.membership().LeaderID)
+	}
+	return open.find(c.clientHost())
 }
 
 // clientHost is what find needs to know of a client: its IP address, which is the same on every node.

@@ -35,15 +35,17 @@ type subscriber struct {
 	version       int
 	queue         []byte    // not written yet
 	writing       int       // number of bytes that run is writing
+	written       int64     // number of bytes that it has written
+	slowUntil     time.Time // see awaitWritten
 	overSoftSince time.Time // when the queue exceeded the soft limit; zero if it does not
 	closed        bool
 
-	holds    int    // calls of hold without a release
+	holds    int    // calls of hold without an endHold
 	holdsAll bool   // not only invalidations wait, but all messages
-	held     []byte // what waits for the last release
+	held     []byte // what waits for the last endHold
 }
 
-// hold makes pushAfterReplies wait until release, and with all also push.
+// hold makes the messages that must follow replies wait until endHold, and with all every message.
 func (s *subscriber) hold(all bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,17 +53,22 @@ func (s *subscriber) hold(all bool) {
 	s.holdsAll = s.holdsAll || all
 }
 
-func (s *subscriber) release() {
+// endHold ends a hold. The last one sends the replies so far and what has waited for them in one piece, so that a client that has read
+// the reply to its write has the invalidation too.
+func (c *conn) endHold() {
+	s := c.sub
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	if s.holds--; s.holds > 0 {
+		s.mu.Unlock()
 		return
 	}
-	if len(s.held) > 0 && !s.closed {
-		s.queue = append(s.queue, s.held...)
+	if !s.closed {
+		s.queue = append(append(s.queue, c.out...), s.held...)
 		s.changed.Broadcast()
 	}
-	s.holdsAll, s.held = false, nil
+	s.holdsAll, s.held, c.out = false, nil, c.out[:0]
+	s.mu.Unlock()
+	c.flush()
 }
 
 // holdMessages keeps a subscriber's messages back until release, which first sends the replies so far. So a message that
@@ -71,14 +78,8 @@ func (c *conn) holdMessages() (release func()) {
 		return func() {}
 	}
 	c.sub.hold(true)
-	return func() {
-		c.flush()
-		c.sub.release()
-	}
+	return c.endHold
 }
-
-// pushAfterReplies queues a message that must not come before the replies to commands that run now.
-func (s *subscriber) pushAfterReplies(m fsm.Reply) { s.add(m, true) }
 
 func (s *subscriber) protocol() int {
 	s.mu.Lock()
@@ -101,7 +102,7 @@ var errTooManySubscriptions = fsm.NewError("ERR", "too many subscriptions")
 func (c *conn) subscriber() *subscriber {
 	if c.sub == nil {
 		c.pulse.stop()
-		s := &subscriber{c: c, user: c.user.Name, store: c.store, version: c.version, node: c.server.openPlaces().find(c.clientHost())}
+		s := &subscriber{c: c, user: c.user.Name, store: c.store, version: c.version, node: c.choose(c.openPlaces())}
 		for kind := range s.names {
 			s.names[kind] = map[string]struct{}{}
 		}
@@ -124,6 +125,7 @@ func (s *subscriber) count(kind subscriptionKind) int {
 // push queues a message. If too much is waiting already, it closes the connection.
 func (s *subscriber) push(m fsm.Reply) { s.add(m, false) }
 
+// add is push. With afterReplies, the message does not come before the replies to commands that run now.
 func (s *subscriber) add(m fsm.Reply, afterReplies bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -204,6 +206,7 @@ func (s *subscriber) run() {
 	var out []byte
 	for {
 		s.mu.Lock()
+		s.written += int64(s.writing)
 		s.writing = 0
 		s.changed.Broadcast()
 		for len(s.queue) == 0 && !s.closed {

@@ -11,7 +11,7 @@ import (
 // Redis Sentinel tells clients which node is the master, and when another one is. Every node here answers
 // like a Sentinel, so clients in Sentinel mode can have all nodes as their sentinels. But every node takes
 // writes. So the "master" of a client is the node that it belongs to: see placement.go. A new leader
-// changes nothing for clients.
+// changes nothing for clients, unless the nodes emulate a shard.
 var sentinelCommands = []localCommand{{
 	Command: fsm.Command{Name: "SENTINEL", Arity: -2, Group: "sentinel", Since: "2.8.4",
 		Summary: "Tells clients which node to use, as Redis Sentinel does.", Cost: "Depends on subcommand."},
@@ -23,7 +23,7 @@ var sentinelCommands = []localCommand{{
 		{Command: fsm.Command{Name: "MASTER", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "2.8.4",
 			Summary: "Describes the node that this client should use.", Syntax: "master-name", Cost: "O(1)"}, run: sentinelMaster},
 		{Command: fsm.Command{Name: "MASTERS", Arity: 2, Flags: sentinelFlags, Group: "sentinel", Since: "2.8.4",
-			Summary: "Describes the same node under each name that clients of this node use.", Cost: "O(N) where N is the number of names"}, run: sentinelMasters},
+			Summary: "Describes the same node under each name in sentinel-names, and those that clients have asked for.", Cost: "O(N) where N is the number of names"}, run: sentinelMasters},
 		{Command: fsm.Command{Name: "MYID", Arity: 2, Flags: sentinelFlags, Group: "sentinel", Since: "6.2.0",
 			Summary: "Returns the id of this node.", Cost: "O(1)"}, run: clusterMyID},
 		{Command: fsm.Command{Name: "REPLICAS", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "5.0.0",
@@ -45,21 +45,9 @@ var (
 // master returns the node that the client should use. name is remembered for messages about switches. There
 // is no such node while this node does not know the others yet. The client then asks another one.
 func (c *conn) master(name []byte) (place, bool) {
-	c.server.switches.remember(string(name))
-	node := c.server.openPlaces().find(c.clientHost())
+	c.server.askedNames.remember(string(name))
+	node := c.choose(c.openPlaces())
 	return node, node.id != ""
-}
-
-// openPlaces returns the nodes that take clients, without those to which the connection has just broken. The
-// leader takes them off the list soon, but clients ask at once.
-func (s *Server) openPlaces() places {
-	open := s.placement.current()
-	for _, m := range s.store.Status().Members {
-		if !m.Reachable {
-			open = open.without(m.ID)
-		}
-	}
-	return open
 }
 
 func sentinelAddress(c *conn, args [][]byte) (fsm.Reply, error) {
@@ -84,7 +72,8 @@ func sentinelMasters(c *conn, args [][]byte) (fsm.Reply, error) {
 	if !ok {
 		return fsm.EmptyArray, nil
 	}
-	names := c.server.switches.list()
+	c.server.loadSettings() // a server that has just started may have learned the names only now
+	names := c.server.masterNames()
 	var b fsm.Builder
 	b.Array(len(names))
 	for _, name := range names {
@@ -94,7 +83,7 @@ func sentinelMasters(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 func (c *conn) describeMaster(name string, node place) fsm.Reply {
-	places := c.server.openPlaces()
+	places := c.openPlaces()
 	return node.describe(name, "master",
 		"role-reported", "master",
 		"num-slaves", strconv.Itoa(len(places)-1),
@@ -105,16 +94,16 @@ func (c *conn) describeMaster(name string, node place) fsm.Reply {
 func sentinelReplicas(c *conn, args [][]byte) (fsm.Reply, error) {
 	master, _ := c.master(args[2])
 	host, port := master.split()
-	return describeAll(c.server.openPlaces().without(master.id), "slave",
+	return describeAll(c.openPlaces().without(master.id), "slave",
 		"role-reported", "slave", "master-link-status", "ok", "master-host", host, "master-port", port, "slave-priority", "100"), nil
 }
 
 func sentinelSentinels(c *conn, _ [][]byte) (fsm.Reply, error) {
-	return describeAll(c.server.openPlaces().without(c.server.placement.self), "sentinel"), nil
+	return describeAll(c.openPlaces().without(c.selfID()), "sentinel"), nil
 }
 
 func sentinelQuorum(c *conn, _ [][]byte) (fsm.Reply, error) {
-	usable := len(c.server.openPlaces())
+	usable := len(c.openPlaces())
 	if usable <= c.server.store.Status().Voters/2 {
 		return nil, errNoQuorum
 	}

@@ -46,7 +46,9 @@ type Server struct {
 	kept         userQuota
 	largeQueued  userQuota // see reserveLarge
 	placement    placement
-	switches     switches
+	askedNames   askedNames
+	startStored  atomic.Bool // see storeStartParameters
+	startError   atomic.Pointer[error]
 	reports      clientReports // at a node
 	reportSecret string        // at an agent: identifies its reports
 	renamed      chan struct{} // see nameChanged
@@ -155,6 +157,7 @@ func (s *Server) Serve(l net.Listener) error {
 	}
 	if len(s.listeners) == 0 && s.node != nil {
 		s.wg.Go(s.place)
+		s.wg.Go(s.storeStartParameters)
 	}
 	s.listeners = append(s.listeners, l)
 	s.mu.Unlock()

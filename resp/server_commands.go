@@ -54,28 +54,6 @@ func timeCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return b.Reply(), nil
 }
 
-// roleCommand answers as a master without replicas. The offset is the index of the last
-// applied log entry. Clients would use replicas only for reads, but here they can read from
-// every node.
-func roleCommand(c *conn, args [][]byte) (fsm.Reply, error) {
-	var b fsm.Builder
-	status := c.server.store.Status()
-	if c.server.isCutOff(&status) { // as in infoReplication
-		b.Array(5)
-		b.BulkString("slave")
-		b.BulkString("?")
-		b.Int(0)
-		b.BulkString("connect")
-		b.Int(-1)
-		return b.Reply(), nil
-	}
-	b.Array(3)
-	b.BulkString("master")
-	b.Int(int64(status.AppliedIndex))
-	b.Array(0)
-	return b.Reply(), nil
-}
-
 func waitCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	replicas, ok := fsm.ParseInt(args[1])
 	if !ok {

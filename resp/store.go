@@ -108,6 +108,9 @@ type Node interface {
 	// TrackChanges makes the node call Server.Changed from now on, or not any more.
 	TrackChanges(on bool)
 
+	// AwaitChanged returns nil when Server.Changed has heard of every write that this node has answered.
+	AwaitChanged(ctx context.Context) error
+
 	// Committed returns the index of an entry, or 0. Every later Read sees its changes, and those of all entries
 	// before it.
 	Committed(ctx context.Context) uint64
@@ -169,7 +172,7 @@ type Upstream interface {
 	Leave()
 
 	// Subscribe tells the nodes that more or fewer clients listen to a channel or a pattern. If there are more,
-	// it returns when a node has confirmed it. Messages come through Server.Deliver.
+	// or as many as before, it returns when a node has confirmed it. Messages come through Server.Deliver.
 	Subscribe(ctx context.Context, kind uint64, name string, clients int) error
 
 	// Publish runs the first of some PUBLISH and SPUBLISH commands in their order, at least one, and returns a reply to each.

@@ -307,3 +307,5 @@ func (s *memoryStore) Committed(context.Context) uint64 { return s.machine.Index
 func (s *memoryStore) CheckScript(args [][]byte) error { return s.machine.CheckScript(args) }
 
 func (s *memoryStore) ScriptWrites(args [][]byte) bool { return s.machine.ScriptWrites(args) }
+
+func (s *memoryStore) AwaitChanged(context.Context) error { return nil }

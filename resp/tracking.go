@@ -1,14 +1,12 @@
 package resp
 
 import (
-	"fmt"
 	"maps"
 	"math"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"holdfast/cluster/status"
 	"holdfast/fsm"
@@ -23,6 +21,7 @@ type tracking struct {
 	mu      sync.Mutex
 	clients map[*tracker]struct{}
 	byKey   map[string]map[*tracker]struct{} // who may have a copy, without those in the mode BCAST
+	told    map[*subscriber]struct{}         // see unsent
 	items   int                              // copies in byKey
 	size    int                              // of these, in bytes
 	maxSize int
@@ -40,11 +39,14 @@ type tracker struct {
 	optOut   bool
 	noLoop   bool
 	keys     map[string]uint64 // it may have copies of these, which are at least as new as the entry with this index
-	reading  []string          // keys of the commands that run now
 	upstream Upstream          // at an agent: where the changes come from
 
-	caching string               // "yes" or "no" after CLIENT CACHING, until the next command has run; used by c only
-	own     map[string]time.Time // with noLoop: when the connection itself has changed a key
+	reading  []string        // the tracked keys of the commands that run now
+	using    map[string]bool // all keys that they name
+	usingAny bool            // they may use keys that they do not name
+	own      map[string]bool // with noLoop: the keys that they write
+
+	caching string // "yes" or "no" after CLIENT CACHING, until the next command has run; used by c only
 }
 
 const (
@@ -59,6 +61,7 @@ func (t *tracking) add(x *tracker) {
 	defer t.mu.Unlock()
 	if t.clients == nil {
 		t.clients, t.byKey, t.maxSize = map[*tracker]struct{}{}, map[string]map[*tracker]struct{}{}, maxTrackedSize
+		t.told = map[*subscriber]struct{}{}
 	}
 	t.clients[x] = struct{}{}
 	t.on.Store(true)
@@ -71,6 +74,7 @@ func (t *tracking) remove(x *tracker) {
 		t.forget(x, key)
 	}
 	delete(t.clients, x)
+	maps.DeleteFunc(t.told, func(sub *subscriber, _ struct{}) bool { return sub.c == x.target })
 	t.on.Store(len(t.clients) > 0)
 }
 
@@ -112,25 +116,24 @@ func (t *tracking) reads(x *tracker, keys [][]byte, index uint64, most int64) {
 	}
 }
 
-// hasRead notes that the replies are on their way.
-func (t *tracking) hasRead(x *tracker) {
-	t.mu.Lock()
-	x.reading = nil
-	t.mu.Unlock()
-}
-
-// changes notes that a client changes keys itself.
-func (t *tracking) changes(x *tracker, keys [][]byte) {
+// begin notes the keys of the commands that run now, and which of them they change.
+func (t *tracking) begin(x *tracker, using map[string]bool, usingAny bool, changed [][]byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now := time.Now()
-	maps.DeleteFunc(x.own, func(_ string, at time.Time) bool { return now.Sub(at) >= ownTime })
-	if x.own == nil {
-		x.own = map[string]time.Time{}
+	x.using, x.usingAny = using, usingAny
+	if x.noLoop {
+		x.own = make(map[string]bool, len(changed))
+		for _, key := range changed {
+			x.own[string(key)] = true
+		}
 	}
-	for _, key := range keys {
-		x.own[string(key)] = now
-	}
+}
+
+// end notes that their replies are on their way.
+func (t *tracking) end(x *tracker) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	x.reading, x.using, x.own = nil, nil, nil
 }
 
 // tell tells the clients that may have a copy of a key from before an entry. After that they have none. A node that
@@ -162,20 +165,12 @@ func (s *Server) Changed(index uint64, keys []string, all bool) {
 		}
 		return
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	if all {
-		for x := range t.clients {
-			for key := range x.keys {
-				t.forget(x, key)
-			}
-			if len(x.reading) > 0 {
-				x.send(x.reading...) // node-redis 6.3 keeps a value that comes with the message for all keys
-			}
-			x.send()
-		}
+		t.invalidateAll()
 		return
 	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for x := range t.clients {
 		if !x.bcast {
 			continue
@@ -184,6 +179,21 @@ func (s *Server) Changed(index uint64, keys []string, all bool) {
 	}
 	for _, key := range keys {
 		t.tell(key, index)
+	}
+}
+
+// invalidateAll tells every client to drop all its copies.
+func (t *tracking) invalidateAll() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for x := range t.clients {
+		for key := range x.keys {
+			t.forget(x, key)
+		}
+		if len(x.reading) > 0 {
+			x.send(x.reading...) // node-redis 6.3 keeps a value that comes with the message for all keys
+		}
+		x.send()
 	}
 }
 
@@ -202,14 +212,8 @@ func (x *tracker) broadcast(keys []string) {
 	}
 }
 
-// isOwn reports whether the connection itself has changed a key just now.
-func (x *tracker) isOwn(key string) bool {
-	at, changed := x.own[key]
-	return changed && time.Since(at) < ownTime
-}
-
-// ownTime is how long a node may need to apply what its client has written.
-const ownTime = time.Second
+// isOwn reports whether a change of a key is taken for the connection's own. Not if it also reads the key, perhaps after its write.
+func (x *tracker) isOwn(key string) bool { return x.own[key] && !slices.Contains(x.reading, key) }
 
 // counts returns what INFO shows.
 func (t *tracking) counts() (clients, keys, items, prefixes int) {
@@ -312,7 +316,7 @@ func (x *tracker) send(keys ...string) {
 			m.Push(2)
 			m.BulkString("tracking-redir-broken")
 			m.Int(x.redirect)
-			sub.pushAfterReplies(m.Reply())
+			sub.add(m.Reply(), true)
 		}
 		return
 	}
@@ -323,192 +327,26 @@ func (x *tracker) send(keys ...string) {
 	}
 	switch {
 	case sub == nil:
+		return
 	case sub.protocol() == 3:
 		m.Push(2)
 		m.BulkString("invalidate")
-		m.Append(list.Reply())
-		sub.pushAfterReplies(m.Reply())
 	case x.redirect != 0:
 		m.Push(3)
 		m.BulkString("message")
 		m.BulkString(invalidateChannel)
-		m.Append(list.Reply())
-		sub.pushAfterReplies(m.Reply())
-	}
-}
-
-var (
-	errTrackingSwitch   = fsm.NewError("ERR", "You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a different mode.")
-	errTrackingOpt      = fsm.NewError("ERR", "You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode.")
-	errTrackingBoth     = fsm.NewError("ERR", "You can't specify both OPTIN mode and OPTOUT mode")
-	errTrackingBcast    = fsm.NewError("ERR", "OPTIN and OPTOUT are not compatible with BCAST")
-	errTrackingPrefix   = fsm.NewError("ERR", "PREFIX option requires BCAST mode to be enabled")
-	errTrackingPrefixes = fsm.NewError("ERR", "too many prefixes")
-	errTrackingRedirect = fsm.NewError("ERR", "The client ID you want redirect to does not exist")
-	errCachingMode      = fsm.NewError("ERR", "CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled")
-	errCachingYes       = fsm.NewError("ERR", "CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode.")
-	errCachingNo        = fsm.NewError("ERR", "CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.")
-)
-
-func clientTracking(c *conn, args [][]byte) (fsm.Reply, error) {
-	next := &tracker{c: c, target: c}
-	for i := 3; i < len(args); i++ {
-		more := i+1 < len(args)
-		switch option := strings.ToUpper(string(args[i])); {
-		case option == "REDIRECT" && more:
-			i++
-			id, ok := fsm.ParseInt(args[i])
-			if !ok {
-				return nil, fsm.ErrNotInteger
-			}
-			clients := c.server.clients()
-			found := slices.IndexFunc(clients, func(other *conn) bool { return other.id == id })
-			if found < 0 {
-				return nil, errTrackingRedirect
-			}
-			next.redirect, next.target = id, clients[found]
-		case option == "BCAST":
-			next.bcast = true
-		case option == "OPTIN":
-			next.optIn = true
-		case option == "OPTOUT":
-			next.optOut = true
-		case option == "NOLOOP":
-			next.noLoop = true
-		case option == "PREFIX" && more:
-			i++
-			next.prefixes = append(next.prefixes, string(args[i]))
-		default:
-			return nil, fsm.ErrSyntax
-		}
-	}
-	switch strings.ToUpper(string(args[2])) {
-	case "OFF":
-		c.stopTracking()
-		return fsm.OK, nil
-	case "ON":
 	default:
-		return nil, fsm.ErrSyntax
+		return
 	}
-	if err := next.check(c.tracker); err != nil {
-		return nil, err
-	}
-	if c.tracker != nil && c.tracker.bcast {
-		next.prefixes = append(slices.Clone(c.tracker.prefixes), next.prefixes...)
-	}
-	bytes := 0
-	for _, prefix := range next.prefixes {
-		bytes += len(prefix)
-	}
-	if len(next.prefixes) > maxPrefixes || bytes > maxPrefixBytes {
-		return nil, errTrackingPrefixes
-	}
-	if next.bcast && len(next.prefixes) == 0 {
-		next.prefixes = []string{""}
-	}
-	slices.Sort(next.prefixes)
-	c.stopTracking()
-	c.tracker = next
-	c.tracked.Store(c.subscriber()) // so that messages can come at any time
-	c.server.tracking.add(next)
-	return fsm.OK, c.trackChanges()
+	m.Append(list.Reply())
+	sub.add(m.Reply(), x.isUsing(keys))
+	x.c.server.tracking.told[sub] = struct{}{}
 }
 
-// check compares the options with each other, and with those in effect.
-func (x *tracker) check(old *tracker) error {
-	switch {
-	case len(x.prefixes) > 0 && !x.bcast:
-		return errTrackingPrefix
-	case old != nil && old.bcast != x.bcast:
-		return errTrackingSwitch
-	case x.bcast && (x.optIn || x.optOut):
-		return errTrackingBcast
-	case x.optIn && x.optOut:
-		return errTrackingBoth
-	case old != nil && (x.optIn && old.optOut || x.optOut && old.optIn):
-		return errTrackingOpt
-	}
-	for i, p := range x.prefixes {
-		if old != nil {
-			for _, q := range old.prefixes {
-				if strings.HasPrefix(p, q) || strings.HasPrefix(q, p) {
-					return fsm.NewError("ERR", fmt.Sprintf("Prefix '%s' overlaps with an existing prefix '%s'. Prefixes for a single client must not overlap.", p, q))
-				}
-			}
-		}
-		for _, q := range x.prefixes[i+1:] {
-			if strings.HasPrefix(p, q) || strings.HasPrefix(q, p) {
-				return fsm.NewError("ERR", fmt.Sprintf("Prefix '%s' overlaps with another provided prefix '%s'. Prefixes for a single client must not overlap.", p, q))
-			}
-		}
-	}
-	return nil
-}
-
-func (c *conn) stopTracking() {
-	if c.tracker != nil {
-		c.server.tracking.remove(c.tracker)
-		if upstream := c.tracker.upstream; upstream != nil {
-			upstream.Subscribe(c.ctx, uint64(toChanges), "", -1)
-		}
-		c.tracker = nil
-	}
-}
-
-func clientCaching(c *conn, args [][]byte) (fsm.Reply, error) {
-	x := c.tracker
-	if x == nil || !x.optIn && !x.optOut {
-		return nil, errCachingMode
-	}
-	switch word := strings.ToLower(string(args[2])); {
-	case word == "yes" && !x.optIn:
-		return nil, errCachingYes
-	case word == "no" && !x.optOut:
-		return nil, errCachingNo
-	case word != "yes" && word != "no":
-		return nil, fsm.ErrSyntax
-	default:
-		x.caching = word
-	}
-	return fsm.OK, nil
-}
-
-func clientGetRedir(c *conn, args [][]byte) (fsm.Reply, error) {
-	if c.tracker == nil {
-		return fsm.Int(-1), nil
-	}
-	return fsm.Int(c.tracker.redirect), nil
-}
-
-// brokenRedirect reports whether the connection that should be told has gone.
-func (x *tracker) brokenRedirect() bool {
-	return x.broken.Load() || x.redirect != 0 && x.target.killed.Load()
-}
-
-func clientTrackingInfo(c *conn, args [][]byte) (fsm.Reply, error) {
-	x, flags, redirect := c.tracker, []string{"off"}, int64(-1)
-	var prefixes []string
-	if x != nil {
-		flags, redirect, prefixes = []string{"on"}, x.redirect, x.prefixes
-		for _, f := range []struct {
-			set  bool
-			name string
-		}{{x.bcast, "bcast"}, {x.optIn, "optin"}, {x.optOut, "optout"},
-			{x.noLoop, "noloop"}, {x.brokenRedirect(), "broken_redirect"}} {
-			if f.set {
-				flags = append(flags, f.name)
-			}
-		}
-	}
-	var m mapBuilder
-	b := m.key("flags")
-	b.Set(len(flags))
-	for _, flag := range flags {
-		b.BulkString(flag)
-	}
-	m.key("redirect").Int(redirect)
-	m.key("prefixes").Append(bulkStrings(prefixes))
-	return m.reply(), nil
+// isUsing reports whether the commands that run now may read or write one of the keys, or any if there are none. An invalidation
+// then has to follow their replies. Others do not wait, since the application may use its copy meanwhile.
+func (x *tracker) isUsing(keys []string) bool {
+	return len(keys) == 0 || x.usingAny || slices.ContainsFunc(keys, func(key string) bool { return x.using[key] })
 }
 
 // track notes what a part of a pipeline reads and changes. It has to come before the commands run, and what it returns after
@@ -518,25 +356,28 @@ func (c *conn) track(rows []*row, calls []fsm.Call) (done func()) {
 	if x == nil {
 		return func() {}
 	}
-	sub := c.tracked.Load()
-	sub.hold(false)
-	var read [][]byte
+	c.sub.hold(false)
+	var read, changed [][]byte
+	using, usingAny := map[string]bool{}, false
 	caches := !x.bcast && (!x.optIn || x.caching == "yes") && !(x.optOut && x.caching == "no")
-	var changed [][]byte
 	for i, row := range rows {
 		if row.run != nil {
 			continue
 		}
+		writes, named := row.Writes(calls[i].Args), false
 		row.KeysIn(calls[i].Args, func(key []byte, _ fsm.KeyRange) {
+			using[string(key)], named = true, true
 			switch {
-			case row.Writes(calls[i].Args):
+			case writes:
 				changed = append(changed, key)
 			case caches:
 				read = append(read, key)
 			}
 		})
+		usingAny = usingAny || !named || row.hasOtherKeys()
 	}
 	x.caching = ""
+	c.server.tracking.begin(x, using, usingAny, changed)
 	if len(read) > 0 {
 		var index uint64
 		if c.server.node != nil && !c.readOnly {
@@ -544,12 +385,8 @@ func (c *conn) track(rows []*row, calls []fsm.Call) (done func()) {
 		}
 		c.server.tracking.reads(x, read, index, c.server.settings.Load().trackedKeys)
 	}
-	if x.noLoop && len(changed) > 0 {
-		c.server.tracking.changes(x, changed)
-	}
 	return func() {
-		c.flush()
-		c.server.tracking.hasRead(x)
-		sub.release()
+		c.endHold()
+		c.server.tracking.end(x)
 	}
 }

@@ -1,12 +1,15 @@
 package resp
 
 import (
+	"context"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"holdfast/fsm"
 	"holdfast/fsm/wire"
 	"holdfast/test/kit/wait"
 )
@@ -132,13 +135,6 @@ func TestNobodyTracks(t *testing.T) {
 		keys, _ := store.machine.Changes()
 		return len(keys) > 0
 	}
-	listen := func(e *wire.Encoder) {
-		e.Bool(false)
-		e.Uint(1)
-		e.Uint(uint64(toChanges))
-		e.String("")
-		e.Uint(1)
-	}
 	for _, test := range []struct {
 		who   string
 		begin func() (end func())
@@ -151,7 +147,7 @@ func TestNobodyTracks(t *testing.T) {
 		}},
 		{"an agent", func() func() {
 			a := dialAgent(t, address, "", "")
-			a.ask("LISTEN", listen)
+			a.ask("LISTEN", listenToChanges)
 			return func() { a.Close() }
 		}},
 	} {
@@ -232,4 +228,105 @@ func TestTrackingInTransaction(t *testing.T) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
+}
+
+// followerStore answers a write before its listener hears of the changes.
+type followerStore struct {
+	*memoryStore
+	late chan func() // what AwaitChanged runs
+}
+
+func (s *followerStore) Write(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
+	listener := s.listener
+	s.listener = nil
+	defer func() { s.listener = listener }()
+	return s.memoryStore.Write(ctx, group, limit)
+}
+
+func (s *followerStore) AwaitChanged(ctx context.Context) error {
+	select {
+	case tell := <-s.late:
+		tell()
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// A write waits for its changes only if somebody may have a copy. If they do not come, all copies are invalidated.
+func TestWriteAwaitsChanges(t *testing.T) { synctest.Test(t, testWriteAwaitsChanges) }
+
+func testWriteAwaitsChanges(t *testing.T) {
+	store := &followerStore{newMemoryStore(), make(chan func(), 1)}
+	server, l := serveInMemory(t, DefaultConfig(), store)
+	client := l.dial(t)
+	client.do("HELLO", "3")
+	client.do("CLIENT", "TRACKING", "ON")
+	client.do("GET", "a")
+	start := time.Now()
+	client.want("+OK\r\n", "SET", "other", "1")
+	if waited := time.Since(start); waited > 0 {
+		t.Errorf("a key without copies waited %v", waited)
+	}
+	store.late <- func() { server.Changed(math.MaxUint64, []string{"a"}, false) }
+	client.want("+OK\r\n", "SET", "a", "1")
+	if got, want := client.reply(), ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\na\r\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	client.do("GET", "a")
+	client.want("+OK\r\n", "SET", "a", "2")
+	if got, want := client.reply(), ">2\r\n$10\r\ninvalidate\r\n_\r\n"; got != want {
+		t.Errorf("without the changes: got %q, want %q", got, want)
+	}
+}
+
+// A node confirms an agent's repeated subscription behind the changes of the writes that it has answered.
+func TestAgentAwaitsChanges(t *testing.T) {
+	store := &followerStore{newMemoryStore(), make(chan func(), 1)}
+	server, address := serve(t, DefaultConfig(), store)
+	agent := dialAgent(t, address, "", "")
+	agent.ask("LISTEN", listenToChanges)
+	store.late <- func() { server.Changed(1, []string{"a"}, false) }
+	if got := agent.ask("LISTEN", listenToChanges); got[0] != agentGotMessage {
+		t.Errorf("got %q, want the changes first", got)
+	}
+}
+
+// NOLOOP hides a connection's own change only, even if another one follows at once.
+func TestNoLoopHearsOfOthers(t *testing.T) {
+	_, address := serve(t, DefaultConfig(), newMemoryStore())
+	client, other := dial(t, address), dial(t, address)
+	client.do("HELLO", "3")
+	client.do("CLIENT", "TRACKING", "ON", "NOLOOP")
+	client.do("SET", "a", "1")
+	client.do("GET", "a")
+	other.do("SET", "a", "2")
+	if got, want := client.do("PING"), ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\na\r\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// A write waits until other connections have been sent their invalidations, but only once for a client that does not read.
+func TestWriteAwaitsReaders(t *testing.T) { synctest.Test(t, testWriteAwaitsReaders) }
+
+func testWriteAwaitsReaders(t *testing.T) {
+	_, l := serveInMemory(t, DefaultConfig(), newMemoryStore())
+	deaf, writer := l.dial(t), l.dial(t)
+	deaf.do("HELLO", "3")
+	deaf.do("CLIENT", "TRACKING", "ON", "BCAST")
+	start := time.Now()
+	for i := range 40 {
+		writer.want("+OK\r\n", "SET", fmt.Sprintf("%0100000d", i), "1")
+	}
+	if waited := time.Since(start); waited != readerPatience {
+		t.Errorf("the writes waited %v, want %v", waited, readerPatience)
+	}
+}
+
+func listenToChanges(e *wire.Encoder) {
+	e.Bool(false)
+	e.Uint(1)
+	e.Uint(uint64(toChanges))
+	e.String("")
+	e.Uint(1)
 }

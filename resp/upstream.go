@@ -11,7 +11,7 @@ import (
 // NewAgent returns the server of an agent. It has no keys, and asks the nodes through upstream. cfg must be
 // valid.
 func NewAgent(cfg Config, upstream Upstream, log *slog.Logger) *Server {
-	s := newServer(cfg, upstream, nil, newAgentTable(), log)
+	s := newServer(cfg, upstream, nil, newAgentTable(cfg.EmulateCluster), log)
 	s.wg.Go(s.reportClients)
 	return s
 }
@@ -33,10 +33,16 @@ func (r *row) isRanByNode() bool {
 var takeLong = map[string]bool{"wait": true, "waitaof": true, "save": true, "debug": true, "failover": true, "cluster|failover": true,
 	"cluster|forget": true, "session|revokeall": true, "policy|preset": true}
 
-func newAgentTable() *table {
+// aboutShard lists those that an agent with a shard answers, because that shard is the agent alone.
+var aboutShard = map[string]bool{"cluster|info": true, "cluster|myid": true, "cluster|myshardid": true, "cluster|nodes": true,
+	"cluster|replicas": true, "cluster|shards": true, "cluster|slaves": true, "cluster|slots": true}
+
+// newAgentTable keeps SENTINEL at the agent, or its clients would be sent past it. Nodes still run that for older agents.
+func newAgentTable(emulates bool) *table {
 	t := newTable()
 	t.all(func(r *row) {
-		if r.isRanByNode() && r.full != "info" {
+		own := r.full == "info" || strings.HasPrefix(r.full, "sentinel|") || emulates && aboutShard[r.full]
+		if r.isRanByNode() && !own {
 			r.run = r.callNode
 		}
 	})

@@ -51,7 +51,7 @@ type round struct {
 	err  error
 }
 
-// Subscribe adds clients to a subscription, or removes some. If it adds some, it returns when a node has confirmed
+// Subscribe adds clients to a subscription, or removes some. Unless it removes some, it returns when a node has confirmed
 // the subscription. They count after an error too, until the caller removes them.
 func (u *User) Subscribe(ctx context.Context, to Subscription, clients int) error {
 	e := &u.events

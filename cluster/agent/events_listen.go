@@ -165,17 +165,26 @@ func (l *listener) hear(from *node, message []byte) error {
 			listener.Ended(l.User, to)
 		}
 	case gotPositions:
-		if l.confirm(from, &d) { // the node does not say what has changed until now
+		if l.missedChanges() { // before the clients go on that wait for this answer
 			listener.Message(l.User, Subscription{Kind: changesKind}, nil)
 		}
+		l.confirm(from, &d)
 	default:
 		d.Fail()
 	}
 	return d.Err
 }
 
-// confirm takes the answer to a message of update. It reports whether changes of keys may have been missed before it.
-func (l *listener) confirm(from *node, d *wire.Decoder) (missed bool) {
+// missedChanges reports whether the answer that has come is the one that completes a move: a node does not say which keys have changed
+// until then.
+func (l *listener) missedChanges() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.unanswered <= 1 && !l.complete && l.node != nil && len(l.events.toChanges()) > 0
+}
+
+// confirm takes the answer to a message of update.
+func (l *listener) confirm(from *node, d *wire.Decoder) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.received == nil {
@@ -183,13 +192,11 @@ func (l *listener) confirm(from *node, d *wire.Decoder) (missed bool) {
 	}
 	l.received.merge(d)
 	if l.unanswered--; l.unanswered > 0 {
-		return false
+		return
 	}
-	missed = !l.complete && l.node != nil && len(l.events.toChanges()) > 0
 	l.complete, l.heard, l.node, l.misses = true, time.Now(), from, 0
 	l.events.settle(nil)
 	notify(l.events.wake)
-	return missed
 }
 
 // isNew notes a message, and reports whether it has not come before.

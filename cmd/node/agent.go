@@ -34,6 +34,9 @@ type agentCommand struct {
 	Nodes      []string `help:"Client addresses of one or more nodes; the agent discovers the other members from them. Required." sep:"none" placeholder:"HOST[:PORT]"`
 	Listen     string   `help:"Listen address for the application. Default: ${default}." default:"127.0.0.1:6379" placeholder:"HOST:PORT"`
 	UnixSocket string   `help:"Unix socket for the application, open to every local user who can enter its directory." placeholder:"FILE"`
+	// Not HOLDFAST_ANNOUNCE: an agent that shares its environment with a node would send its clients there.
+	Announce    string `env:"HOLDFAST_AGENT_ANNOUNCE" help:"Address announced to Sentinel and Cluster clients, as behind NAT. Default: the address at which each client's connection arrives." placeholder:"HOST:PORT"`
+	ClusterMode string `help:"With emulated, the agent looks like a Redis Cluster of one node, for clients in Cluster mode. The nodes need no setting. Default: ${default}." enum:"no,emulated" default:"no" placeholder:"no|emulated"`
 	// Not HOLDFAST_HTTP: the image sets that for nodes, and an agent shares its ports with the application.
 	HTTP string `name:"http" env:"HOLDFAST_AGENT_HTTP" help:"Listen address for /healthz, /readyz and /metrics. Default: none." placeholder:"HOST:PORT"`
 
@@ -165,6 +168,7 @@ func (a *agentCommand) configs(log *slog.Logger) (agent.Config, resp.Config, err
 	}
 	r.Port, r.Bind, r.Build, r.MaxClients, r.ProtectedMode = port, host, version, a.MaxClients, a.ProtectedMode == "yes"
 	r.QueryBufferBytes -= 1 << 20 // for a node that does not say its limit: it has the usual one, also for what the agent adds
+	r.Announce, r.EmulateCluster = a.Announce, a.ClusterMode == "emulated"
 	r.CommitTimeout = a.CommitTimeout
 	r.AuthTimeout = min(r.AuthTimeout+a.CommitTimeout, time.Hour) // a login may wait for a node
 	if err := r.Validate(); err != nil {

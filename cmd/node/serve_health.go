@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 
 	"holdfast/cluster"
@@ -25,7 +26,7 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 			r.Certificates = append(r.Certificates, secure().Certificates...)
 		}
 		r.RefusedFiles = s.refusals.All() // after secure, which looks at the files
-		r.Ignored = append(s.ignoredSettings(), s.ignoredRestore(node)...)
+		r.Ignored = slices.Concat(s.ignoredSettings(), s.ignoredRestore(node), server.IgnoredSettings())
 		if schedule == nil {
 			return
 		}
@@ -40,6 +41,7 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 // next node turns a client away. No value may be a secret; the backups' location and endpoint take no credentials.
 func (s *settings) sharedSettings() map[string]string {
 	shared := map[string]string{"backup-to": s.BackupTo, "tls-cert": given(s.TLSCert), "tls-ca": given(s.TLSCA), "restore-from": s.RestoreFrom}
+	shared["cluster-mode"] = s.ClusterMode
 	if s.RestoreFrom != "" {
 		shared["restore-until"], shared["restore-sessions"] = s.RestoreUntil, s.RestoreSessions
 	}

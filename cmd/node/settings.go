@@ -61,6 +61,9 @@ type settings struct {
 	AuthTimeout   time.Duration `group:"Clients" help:"Close a connection that has not authenticated within this time." default:"${authTimeout}"`
 	ACLFile       string        `group:"Clients" name:"acl-file" help:"Users of a new cluster, and the file of ACL LOAD and ACL SAVE. Users are replicated and durable without one." placeholder:"FILE"`
 
+	SentinelNames []string `group:"Clients" help:"Names under which Sentinel clients find the master, besides mymaster. At its start the node adds them to the cluster's parameter sentinel-names." sep:"none" placeholder:"NAME"`
+	ClusterMode   string   `group:"Clients" help:"With emulated, the nodes look like a Redis Cluster of one shard, for clients in Cluster mode. Set it on all nodes or on none. Default: ${default}." enum:"no,emulated" default:"no" placeholder:"no|emulated"`
+
 	MaxClients       int           `group:"Clients" help:"Maximum number of clients; lowered to fit the limit of open files." default:"${maxClients}"`
 	IdleTimeout      time.Duration `group:"Clients" help:"Close a connection that has been idle for this long; 0 disables it." default:"${idleTimeout}"`
 	KeepAlive        time.Duration `group:"Clients" help:"TCP keepalive interval; 0 disables it." default:"${keepAlive}"`
@@ -164,6 +167,10 @@ func (s *settings) configs() (cluster.Config, resp.Config, error) {
 	r.PubSubHardBytes, r.PubSubSoftBytes, r.PubSubSoftTime = int64(s.PubsubHardBytes), int64(s.PubsubSoftBytes), s.PubsubSoftTime
 	r.GroupCommands, r.GroupBytes = s.GroupCommands, int(s.GroupBytes)
 	r.Port, r.Bind, r.Announce, r.Dir, r.Build = port, host, s.Announce, s.Dir, version
+	r.EmulateCluster = s.ClusterMode == "emulated"
+	if r.SentinelNames, err = resp.ParseSentinelNames(strings.Join(s.SentinelNames, ",")); err != nil {
+		return c, r, fmt.Errorf("sentinel-names: %w", err)
+	}
 	fitMemory(&r, c.Memory.Bytes)
 	if err := s.protect(&r); err != nil {
 		return c, r, err

@@ -23,8 +23,13 @@ var different = map[string]string{
 	"client|maint_notifications":       "from Redis Enterprise: see [maintenance notifications](../guide/connect.md#maintenance-notifications)",
 	"script|debug":                     "there is no debugger, so only NO",
 	"client|pause":                     "pauses this node's or agent's clients; WRITE lets SORT and GEORADIUS without STORE pass; an agent holds no scripts, so its own pause also stops those flagged no-writes",
-	"cluster|info":                     "describes the nodes; there are no slots",
-	"cluster|nodes":                    "describes the nodes; there are no slots",
+	"cluster|info":                     "describes the nodes; there are slots only in [Cluster mode](../guide/connect.md#cluster-mode)",
+	"cluster|nodes":                    "describes the nodes; there are slots only in [Cluster mode](../guide/connect.md#cluster-mode)",
+	"cluster|myshardid":                oneShard,
+	"cluster|replicas":                 oneShard,
+	"cluster|shards":                   oneShard,
+	"cluster|slaves":                   oneShard,
+	"cluster|slots":                    oneShard,
 	"config|rewrite":                   "a no-op: CONFIG SET is durable on every node",
 	"config|set":                       "applies to the whole cluster: see [parameters](parameters.md)",
 	"debug":                            "only DIGEST and SLEEP",
@@ -47,9 +52,9 @@ var different = map[string]string{
 	"cluster|forget":                   "removes a stopped node from the whole cluster, by its id or its name",
 	"cluster|failover":                 "transfers leadership to this node; no FORCE or TAKEOVER, since only a majority elects a leader",
 	"sentinel|ckquorum":                "counts the nodes that accept clients",
-	"sentinel|get-master-addr-by-name": "any node answers, for any name: see [Sentinel mode](../guide/connect.md#sentinel-mode)",
+	"sentinel|get-master-addr-by-name": "any node or agent answers, for any name: see [Sentinel mode](../guide/connect.md#sentinel-mode)",
 	"sentinel|master":                  "as GET-MASTER-ADDR-BY-NAME",
-	"sentinel|masters":                 "as GET-MASTER-ADDR-BY-NAME",
+	"sentinel|masters":                 "lists the same master under mymaster, the names in sentinel-names, and those that clients have asked for",
 	"sentinel|myid":                    "the id in CLUSTER NODES",
 	"sentinel|replicas":                "the other nodes that accept clients",
 	"sentinel|sentinels":               "the other nodes that accept clients",
@@ -59,9 +64,9 @@ var different = map[string]string{
 	"object|encoding":                  "the encoding Redis would choose on loading the value, so a value that shrank is compact again",
 	"object|idletime":                  "0, unless maxmemory-policy is an LRU policy: recording reads costs log entries",
 	"publish":                          "counts the subscribers of all nodes that answer in time",
-	"readonly":                         "allows stale reads from this node's copy",
+	"readonly":                         "allows [stale reads](../guide/connect.md#stale-reads) from this node's copy; in Cluster mode, only READONLY STALE does",
 	"restore":                          "accepts dumps of [Redis and Valkey](../guide/import.md#redis), without further bytes after the value",
-	"role":                             "master on every node that [has a leader](../guide/connect.md#load-balancers)",
+	"role":                             "master on every node that [has a leader](../guide/connect.md#load-balancers); in Cluster mode, only on the primary",
 	"save":                             "writes this node's snapshot",
 	"script|kill":                      "never finds a script to kill: limits end them",
 	"sort":                             "ALPHA compares bytes, whatever the locale; the sort is stable",
@@ -96,15 +101,17 @@ var different = map[string]string{
 	"geosearchstore":                   "as GEORADIUS",
 }
 
+const oneShard = "only in [Cluster mode](../guide/connect.md#cluster-mode), where one shard owns all slots"
+
 // newer has the options of commands in Redis 7.0 that came after it.
 var newer = map[string]string{"set": "also IFEQ, IFNE, IFDEQ and IFDNE, from later versions of Redis"}
 
 // refused says why a command of Redis is not supported.
 var refused = map[string]string{
-	"asking": "there are no slots", "cluster": "there are no slots: INFO says cluster_enabled:0", "failover": "use CLUSTER FAILOVER",
+	"asking": "no slot ever moves", "cluster": "every node has all keys, so there are no slots to manage", "failover": "use CLUSTER FAILOVER",
 	"migrate": "there is one cluster, without slots to move", "module": "there are no modules",
 	"replicaof": "nodes replicate with Raft", "slaveof": "nodes replicate with Raft",
-	"restore-asking": "there are no slots", "pfdebug": "for the developers of Redis", "pfselftest": "for the developers of Redis",
+	"restore-asking": "no slot ever moves", "pfdebug": "for the developers of Redis", "pfselftest": "for the developers of Redis",
 	"bgrewriteaof": "snapshots compact the log automatically", "cluster|meet": "nodes join with `--join`",
 }
 

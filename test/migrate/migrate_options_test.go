@@ -26,6 +26,26 @@ func TestMigrateRefusesClusterMode(t *testing.T) {
 	s.dial(s.agent(1)).says("SET k 1", "-Cluster mode")
 }
 
+// An emulated Redis Cluster is one server with all its databases, as the target and as the source of the way back.
+func TestMigrateIntoEmulatedCluster(t *testing.T) {
+	s := &stage{T: t, redis: suite.StartRedis(t), cluster: suite.Start(t, "--cluster-mode", "emulated")}
+	s.from = []string{"redis://" + s.redis.Addr}
+	s.awaitVersion()
+	c := s.dial(s.agent(1))
+	c.says("MSET a 0 b 0", "OK", "SELECT 3", "OK", "MSET a 3 b 3", "OK")
+	s.switchOver()
+	for _, n := range s.cluster.Nodes {
+		s.dial(n).says("MGET a b", "[0 0]", "SELECT 3", "OK", "MGET a b", "[3 3]")
+	}
+	c.says("SET a new", "OK")
+	s.goBack()
+	s.dial(s.redis).says("MGET a b", "[0 0]", "SELECT 3", "OK", "MGET a b", "[new 3]")
+
+	other := suite.Start(t, "--cluster-mode", "emulated")
+	s.holdfast("import", "redis", s.from[0], "--to", "redis://"+other.Nodes[1].Addr).succeeds("4 taken")
+	s.dial(other.Nodes[2]).says("MGET a b", "[0 0]", "SELECT 3", "OK", "MGET a b", "[new 3]")
+}
+
 // With --declared-keys, the hold copies the keys of a script, and no others.
 func TestMigrateDeclaredKeys(t *testing.T) {
 	s := newStage(t)

@@ -223,7 +223,8 @@ func TestMessages(t *testing.T) {
 	s := newStage(t)
 	a := s.agent(1)
 	c := s.dial(a)
-	c.says("SET k x", "OK", "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", "-is no Sentinel")
+	itself := "[" + strings.Replace(a.Addr, ":", " ", 1) + "]" // at a node, a Sentinel client would bypass the source
+	c.says("SET k x", "OK", "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster", itself)
 	start, _ := s.stall(inFirstCopy, "start")
 	start.Process.Signal(os.Interrupt)
 	start.fails("run holdfast migrate start again")

@@ -12,7 +12,7 @@ var toolMutations = []mutation{
 		pkg: "resp", test: "FuzzRemoteLines",
 	}, {
 		name: "stay a master without a leader",
-		file: "resp/info.go", old: "since != 0 && time.Since(time.Unix(0, since)) > masterGrace", new: "since < 0",
+		file: "resp/info_role.go", old: "since != 0 && time.Since(time.Unix(0, since)) > masterGrace", new: "since < 0",
 		pkg: "resp", test: "TestRoleWithoutLeader",
 	},
 }

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"holdfast/cluster/respconn"
-	"holdfast/cluster/status"
 	"holdfast/fsm"
 	"holdfast/resp"
 )
@@ -215,18 +214,6 @@ func (u upstream) readSource(ctx context.Context, group []fsm.Request, limit int
 		return nil, fsm.NewError(respconn.Refusal(replies[0]))
 	}
 	return respconn.Elements(replies[0]), nil
-}
-
-var errNoSentinel = fsm.NewError("ERR", "an agent that relays to the old Redis is no Sentinel: connect to it as to a single Redis")
-
-// Call refuses to name a node as the master while the source is the truth, since the client would go past the agent.
-func (u upstream) Call(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
-	if strings.EqualFold(string(call.Args[0]), "SENTINEL") {
-		if record, err := u.relay.ask(ctx, ""); err != nil || record.Phase != status.Switched {
-			return nil, errNoSentinel
-		}
-	}
-	return u.Upstream.Call(ctx, call)
 }
 
 func (u upstream) Publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error) {

@@ -1,0 +1,229 @@
+package resp
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"holdfast/fsm"
+)
+
+// With Config.EmulateCluster, a server describes itself as a Redis Cluster of one shard that owns all slots. That only tells clients
+// where to connect: any node serves any key, so a client whose map is out of date needs no MOVED.
+
+// slots is the number of hash slots of a Redis Cluster.
+const slots = 16384
+
+// shard is what a client is told about the cluster. Every reply about slots or roles derives from it.
+type shard struct {
+	primary  place  // empty at a node that is cut off, so that its clients ask another one
+	replicas places // the other members that this node reaches
+	absent   places // the rest
+	self     string
+	epoch    uint64
+	cutOff   bool
+}
+
+// emulates reports whether this connection is told of a shard. An agent never is, since it tells its clients by its own mode.
+func (c *conn) emulates() bool { return c.server.cfg.EmulateCluster && !c.agent }
+
+// mode returns what INFO and HELLO call the server.
+func (c *conn) mode() string {
+	if c.emulates() {
+		return "cluster"
+	}
+	return "standalone"
+}
+
+func (c *conn) shard() shard {
+	s := c.server
+	now := s.membership()
+	sh := shard{self: c.selfID(), epoch: s.placement.currentTerm(), cutOff: s.isCutOff(&now)}
+	if s.node == nil {
+		sh.primary = c.agentPlace() // its clients have nowhere else to go, and their commands wait for a node
+		return sh
+	}
+	for _, m := range now.Members {
+		node := place{m.ID, m.Client}
+		switch {
+		case m.Client == "":
+		case sh.cutOff || !m.Reachable:
+			sh.absent = append(sh.absent, node)
+		default:
+			sh.replicas = append(sh.replicas, node)
+		}
+	}
+	if !sh.cutOff { // the leader's list is empty until it has sent one
+		sh.primary = cmp.Or(s.openPlaces().primary(now.LeaderID), sh.replicas.primary(now.LeaderID))
+	}
+	sh.replicas = sh.replicas.without(sh.primary.id)
+	return sh
+}
+
+// serving returns the primary, if there is one, and then the replicas.
+func (sh shard) serving() places {
+	if sh.primary.id == "" {
+		return nil
+	}
+	return append(places{sh.primary}, sh.replicas...)
+}
+
+// role returns Redis's word for what a node is.
+func (sh shard) role(id string) string {
+	if id == sh.primary.id {
+		return "master"
+	}
+	return "slave"
+}
+
+// agentPlace returns an agent as its client reaches it. The id comes from the address, so a restart does not change it.
+func (c *conn) agentPlace() place {
+	cfg := &c.server.cfg
+	address := c.nc.LocalAddr().String()
+	if _, _, err := net.SplitHostPort(address); err != nil { // a Unix socket
+		address = net.JoinHostPort(cmp.Or(cfg.Bind, "127.0.0.1"), strconv.Itoa(cfg.Port))
+	}
+	address = cmp.Or(cfg.Announce, address)
+	return place{"agent " + address, address}
+}
+
+// sharded returns the handler of a subcommand that makes sense only with slots. Cluster clients begin with one of them, and without
+// the emulation its error keeps them out of Cluster mode; see also refuseProbe.
+func sharded(run func(c *conn, sh shard, args [][]byte) (fsm.Reply, error)) handler {
+	return func(c *conn, args [][]byte) (fsm.Reply, error) {
+		if !c.emulates() {
+			return nil, errNoCluster
+		}
+		sh := c.shard()
+		if sh.primary.id == "" {
+			return nil, errNoPrimary
+		}
+		return run(c, sh, args)
+	}
+}
+
+var errNoPrimary = fsm.NewError("CLUSTERDOWN", "The cluster is down")
+
+func clusterSlots(_ *conn, sh shard, _ [][]byte) (fsm.Reply, error) {
+	nodes := sh.serving()
+	var b fsm.Builder
+	b.Array(1)
+	b.Array(2 + len(nodes))
+	b.Int(0)
+	b.Int(slots - 1)
+	for _, node := range nodes {
+		host, port := node.split()
+		b.Array(4)
+		b.BulkString(host)
+		b.Int(portNumber(port))
+		b.BulkString(nodeHash(node.id))
+		b.Map(0)
+	}
+	return b.Reply(), nil
+}
+
+func clusterShards(c *conn, sh shard, _ [][]byte) (fsm.Reply, error) {
+	nodes := slices.Concat(sh.serving(), sh.absent)
+	offset := int64(c.server.store.Status().AppliedIndex)
+	var b fsm.Builder
+	b.Array(1)
+	b.Map(2)
+	b.BulkString("slots")
+	b.Array(2)
+	b.Int(0)
+	b.Int(slots - 1)
+	b.BulkString("nodes")
+	b.Array(len(nodes))
+	for _, node := range nodes {
+		host, port := node.split()
+		health := "online"
+		if sh.absent.has(node.id) {
+			health = "fail"
+		}
+		var m mapBuilder
+		m.key("id").BulkString(nodeHash(node.id))
+		m.key("port").Int(portNumber(port))
+		if c.isSecure() {
+			m.key("tls-port").Int(portNumber(port))
+		}
+		m.key("ip").BulkString(host)
+		m.key("endpoint").BulkString(host)
+		m.key("role").BulkString(newerRole(sh.role(node.id)))
+		m.key("replication-offset").Int(offset)
+		m.key("health").BulkString(health)
+		b.Append(m.reply())
+	}
+	return b.Reply(), nil
+}
+
+// newerRole returns a role as HELLO and CLUSTER SHARDS spell it.
+func newerRole(role string) string { return strings.Replace(role, "slave", "replica", 1) }
+
+func portNumber(port string) int64 {
+	n, _ := strconv.ParseInt(port, 10, 64)
+	return n
+}
+
+func clusterReplicas(_ *conn, sh shard, args [][]byte) (fsm.Reply, error) {
+	others := slices.Concat(sh.replicas, sh.absent)
+	switch id := string(args[2]); {
+	case slices.ContainsFunc(others, func(node place) bool { return nodeHash(node.id) == id }):
+		return nil, fsm.NewError("ERR", "The specified node is not a master")
+	case id != nodeHash(sh.primary.id):
+		return nil, fsm.NewError("ERR", fmt.Sprintf("Unknown node %.128s", id))
+	}
+	return bulkStrings(sh.lines(others)), nil
+}
+
+func clusterMyShardID(c *conn, _ shard, _ [][]byte) (fsm.Reply, error) {
+	return fsm.BulkString(nodeHash(c.server.membership().ClusterID)), nil
+}
+
+// nodes returns the reply to CLUSTER NODES.
+func (sh shard) nodes() fsm.Reply {
+	lines := sh.lines(slices.Concat(sh.serving(), sh.absent))
+	return verbatim(strings.Join(lines, "\n") + "\n")
+}
+
+// lines describes nodes in the format of clusterNodes. It leaves the hostname out, because some clients would dial it.
+func (sh shard) lines(nodes places) (lines []string) {
+	for _, node := range nodes {
+		flags, master, link := sh.role(node.id), "-", "connected"
+		switch {
+		case node.id == sh.primary.id:
+			link += fmt.Sprintf(" 0-%d", slots-1)
+		case sh.primary.id != "":
+			master = nodeHash(sh.primary.id)
+		}
+		switch {
+		case node.id == sh.self:
+			flags = "myself," + flags
+		case sh.absent.has(node.id):
+			flags, link = flags+",fail", "disconnected"
+		}
+		host, port := node.split()
+		lines = append(lines, fmt.Sprintf("%s %s:%s@0 %s %s 0 0 %d %s", nodeHash(node.id), host, port, flags, master, sh.epoch, link))
+	}
+	return lines
+}
+
+// info adds the lines of CLUSTER INFO that Redis has.
+func (sh shard) info(add adder) {
+	state, size := "ok", min(len(sh.serving()), 1)
+	if sh.cutOff || size == 0 {
+		state = "fail"
+	}
+	add("cluster_enabled", 1)
+	add("cluster_state", state)
+	add("cluster_slots_assigned", size*slots)
+	add("cluster_slots_ok", size*slots)
+	add("cluster_slots_pfail", 0)
+	add("cluster_slots_fail", 0)
+	add("cluster_known_nodes", len(sh.serving())+len(sh.absent))
+	add("cluster_size", size)
+	add("cluster_current_epoch", sh.epoch)
+	add("cluster_my_epoch", sh.epoch)
+}
