@@ -172,7 +172,9 @@ func TestEmulatedClusterWithoutMajority(t *testing.T) {
 	if value := suite.Do(t, conn, "GET", "k"); value != "v" {
 		t.Errorf("after READONLY STALE: got %v", value)
 	}
-	wait.Until(t, "the state fail", func() bool { return strings.Contains(suite.Do(t, conn, "CLUSTER", "INFO").(string), "cluster_state:fail") })
+	wait.Until(t, "the state fail", func() bool {
+		return strings.Contains(suite.Do(t, conn, "CLUSTER", "INFO").(string), "cluster_state:fail")
+	})
 	wantReplyError(t, left, "CLUSTERDOWN", "CLUSTER", "SLOTS")
 	if nodes := suite.Do(t, conn, "CLUSTER", "NODES").(string); strings.Contains(nodes, "master") {
 		t.Errorf("CLUSTER NODES names a primary: %s", nodes)
