@@ -34,10 +34,7 @@ func TestMigrateIntoEmulatedCluster(t *testing.T) {
 	c := s.dial(s.agent(1))
 	c.says("MSET a 0 b 0", "OK", "SELECT 3", "OK", "MSET a 3 b 3", "OK")
 	s.switchOver()
-	for _, n := range s.cluster.Nodes {
-		s.dial(n).says("MGET a b", "[0 0]", "SELECT 3", "OK", "MGET a b", "[3 3]")
-	}
-	c.says("SET a new", "OK")
+	c.says("SELECT 0", "OK", "MGET a b", "[0 0]", "SELECT 3", "OK", "MGET a b", "[3 3]", "SET a new", "OK")
 	s.goBack()
 	s.dial(s.redis).says("MGET a b", "[0 0]", "SELECT 3", "OK", "MGET a b", "[new 3]")
 

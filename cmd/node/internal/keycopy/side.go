@@ -85,8 +85,8 @@ func (s *side) discover(ctx context.Context) error {
 	major, _, _ := strings.Cut(text(field(hello.replies[0], "version")), ".")
 	s.major, _ = strconv.Atoi(major)
 	s.modules = len(list(field(hello.replies[0], "modules"))) > 0
-	if slots.refusal != nil {
-		if text(field(hello.replies[0], "mode")) == "cluster" {
+	if s.holdfast || slots.refusal != nil { // any node of Holdfast has all keys, even if it emulates a Redis Cluster
+		if !s.holdfast && text(field(hello.replies[0], "mode")) == "cluster" {
 			return s.final("list the nodes of the Redis Cluster", slots.refusal)
 		}
 		s.owners, s.primaries, s.known = nil, []string{""}, true
