@@ -18,7 +18,7 @@ const startRetry = 100 * time.Millisecond
 // startPatience is how many of them fail before the node warns. A new cluster needs a moment to agree on its version.
 const startPatience = 5
 
-// storeStartParameters runs until the cluster has the parameters that this node was started with, or the server stops.
+// storeStartParameters runs until the cluster has the names that this node was started with, or the server stops.
 func (s *Server) storeStartParameters() {
 	defer s.startStored.Store(true)
 	defer s.startError.Store(nil)
@@ -26,7 +26,7 @@ func (s *Server) storeStartParameters() {
 		return
 	}
 	for failures := 0; ; {
-		done, err := s.raiseParameter()
+		done, err := s.addNames()
 		if done {
 			return
 		}
@@ -44,7 +44,7 @@ func (s *Server) storeStartParameters() {
 	}
 }
 
-// IgnoredSettings has a sentence while the cluster refuses the parameters that this node was started with.
+// IgnoredSettings has a sentence while the cluster refuses the names that this node was started with.
 func (s *Server) IgnoredSettings() []string {
 	if err := s.startError.Load(); err != nil {
 		return []string{fmt.Sprintf("--sentinel-names is not in effect: %v", *err)}
@@ -52,20 +52,21 @@ func (s *Server) IgnoredSettings() []string {
 	return nil
 }
 
-// raiseParameter stores one that is missing. It is done only when it has found none, because nodes that start together may
+// addNames stores the names that the cluster lacks. It is done only when it has found none, because nodes that start together may
 // overwrite each other's.
-func (s *Server) raiseParameter() (done bool, err error) {
+func (s *Server) addNames() (done bool, err error) {
 	if s.node.Ready() != nil {
 		return false, nil
 	}
 	if err := s.node.Settle(s.background); err != nil {
 		return false, err
 	}
-	name, value := s.missingParameter()
-	if name == "" {
+	stored, _ := s.store.Setting(SentinelNames)
+	all := strings.Join(splitNames(stored, s.cfg.SentinelNames), ",")
+	if all == stored {
 		return true, nil
 	}
-	call, _, err := s.parseConfigSet([][]byte{[]byte(name), []byte(value)})
+	call, _, err := s.parseConfigSet([][]byte{[]byte(SentinelNames), []byte(all)})
 	if err != nil {
 		return false, err
 	}
@@ -76,15 +77,6 @@ func (s *Server) raiseParameter() (done bool, err error) {
 	if replies[0].IsError() {
 		return false, errors.New(strings.Trim(string(replies[0]), "-\r\n"))
 	}
-	s.log.Info("setting stored in the cluster", "name", name, "value", value)
+	s.log.Info("setting stored in the cluster", "name", SentinelNames, "value", all)
 	return false, nil
-}
-
-// missingParameter returns a parameter that the cluster has less of than this node was started with, and the value that it needs.
-func (s *Server) missingParameter() (name, value string) {
-	stored, _ := s.store.Setting(SentinelNames)
-	if all := strings.Join(splitNames(stored, s.cfg.SentinelNames), ","); all != stored {
-		return SentinelNames, all
-	}
-	return "", ""
 }

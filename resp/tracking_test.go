@@ -66,12 +66,10 @@ func testTracking(t *testing.T) {
 				writer.do(words...)
 			}
 		}
-		for range 100 { // an expired key takes a moment
-			if ask("PING"); len(heard) >= len(test.want) {
-				break
-			}
-			time.Sleep(10 * time.Millisecond)
-		}
+		wait.Until(t, fmt.Sprint("the invalidations of ", test.steps), func() bool { // an expired key takes a moment
+			ask("PING")
+			return len(heard) >= len(test.want)
+		})
 		if got, want := strings.Join(heard, ""), strings.Join(test.want, ""); got != want {
 			t.Errorf("%s %q: heard %q, want %q", test.options, test.steps, got, want)
 		}
