@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/fsm"
 	"holdfast/fsm/wire"
 	"holdfast/test/kit/wait"
 )
@@ -228,17 +227,10 @@ func TestTrackingInTransaction(t *testing.T) {
 	}
 }
 
-// followerStore answers a write before its listener hears of the changes.
+// followerStore has no listener, so it answers a write before the server hears of the changes.
 type followerStore struct {
 	*memoryStore
 	late chan func() // what AwaitChanged runs
-}
-
-func (s *followerStore) Write(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
-	listener := s.listener
-	s.listener = nil
-	defer func() { s.listener = listener }()
-	return s.memoryStore.Write(ctx, group, limit)
 }
 
 func (s *followerStore) AwaitChanged(ctx context.Context) error {
