@@ -56,19 +56,26 @@ func (s *subscriber) hold(all bool) {
 // endHold ends a hold. The last one sends the replies so far and what has waited for them in one piece, so that a client that has read
 // the reply to its write has the invalidation too.
 func (c *conn) endHold() {
+	if c.queueHeld() {
+		c.flush()
+	}
+}
+
+// queueHeld is the part of endHold that does not wait. It reports whether the hold was the last.
+func (c *conn) queueHeld() bool {
 	s := c.sub
 	s.mu.Lock()
-	if s.holds--; s.holds > 0 {
-		s.mu.Unlock()
-		return
+	defer s.mu.Unlock()
+	s.holds--
+	if s.holds > 0 {
+		return false
 	}
 	if !s.closed {
 		s.queue = append(append(s.queue, c.out...), s.held...)
 		s.changed.Broadcast()
 	}
 	s.holdsAll, s.held, c.out = false, nil, c.out[:0]
-	s.mu.Unlock()
-	c.flush()
+	return true
 }
 
 // holdMessages keeps a subscriber's messages back until release, which first sends the replies so far. So a message that

@@ -129,11 +129,16 @@ func (t *tracking) begin(x *tracker, using map[string]bool, usingAny bool, chang
 	}
 }
 
-// end notes that their replies are on their way.
+// end sends their replies. No change may come between queueing these and forgetting the commands: it would either overtake the
+// replies, or be taken for the connection's own although it follows them.
 func (t *tracking) end(x *tracker) {
 	t.mu.Lock()
-	defer t.mu.Unlock()
 	x.reading, x.using, x.own = nil, nil, nil
+	last := x.c.queueHeld()
+	t.mu.Unlock()
+	if last {
+		x.c.flush()
+	}
 }
 
 // tell tells the clients that may have a copy of a key from before an entry. After that they have none. A node that
@@ -385,8 +390,5 @@ func (c *conn) track(rows []*row, calls []fsm.Call) (done func()) {
 		}
 		c.server.tracking.reads(x, read, index, c.server.settings.Load().trackedKeys)
 	}
-	return func() {
-		c.endHold()
-		c.server.tracking.end(x)
-	}
+	return func() { c.server.tracking.end(x) }
 }
