@@ -54,11 +54,11 @@ func TestClientCaches(t *testing.T) {
 	}
 	all := append(c.Others(), agent)
 	current(all...)
-	before := reads(t, c)
+	before := suite.Reads(t, c)
 	for _, server := range all {
 		suite.WaitAll(t, readers[server], 20)
 	}
-	if asked := reads(t, c) - before; asked > 20 {
+	if asked := suite.Reads(t, c) - before; asked > 20 {
 		t.Errorf("the nodes were asked %d times while each client read its copy 20 times", asked)
 	}
 	for range kills {
@@ -108,19 +108,4 @@ func cachedReaders(t *testing.T, server *harness.Node) []*suite.Counter {
 		}),
 		suite.StartCounter(t, name("node-redis"), []string{"NODES=" + server.Addr, "KEY=" + cachedKey}, "node", filepath.Join(suite.ClientsDir(), "counters", "cached.js")),
 	}
-}
-
-// reads returns how often all nodes together have been asked for a key.
-func reads(t *testing.T, c *harness.Cluster) (total int) {
-	t.Helper()
-	for _, n := range c.Nodes {
-		info, err := n.Info("commandstats")
-		if err != nil {
-			t.Fatal(err)
-		}
-		var calls int
-		fmt.Sscanf(strings.TrimPrefix(info["cmdstat_get"], "calls="), "%d", &calls)
-		total += calls
-	}
-	return total
 }

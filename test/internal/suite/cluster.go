@@ -1,6 +1,7 @@
 package suite
 
 import (
+	"fmt"
 	"testing"
 
 	"holdfast/test/internal/loadgen"
@@ -60,4 +61,19 @@ func StartLoad(t *testing.T, c *harness.Cluster, addrs []string, options loadgen
 		load.Stop()
 	})
 	return load
+}
+
+// Reads returns how often all nodes together have been asked for a key with GET.
+func Reads(t *testing.T, c *harness.Cluster) (total int) {
+	t.Helper()
+	for _, n := range c.Nodes {
+		info, err := n.Info("commandstats")
+		if err != nil {
+			t.Fatal(err)
+		}
+		var calls int
+		fmt.Sscanf(info["cmdstat_get"], "calls=%d", &calls)
+		total += calls
+	}
+	return total
 }

@@ -102,7 +102,7 @@ func WaitAll(t *testing.T, clients []*Counter, more int) {
 				break
 			}
 			if time.Now().After(deadline) {
-				t.Fatalf("%s had %d successful commands in 30 s; %d errors, at last: %s", c.Name, ok-before[i], len(failure), c.Said())
+				t.Fatalf("%s had %d successful commands in 2 minutes; %d errors, at last: %s", c.Name, ok-before[i], len(failure), c.Said())
 			}
 		}
 	}

@@ -19,10 +19,19 @@ const AgentAddress = "127.0.0.1:6379"
 // run is the shell command that starts it at 127.0.0.1:$PORT; Spring Boot needs none.
 func StartFramework(t *testing.T, name, run string, port int, agent string) {
 	t.Helper()
+	_, agentPort, _ := strings.Cut(agent, ":")
+	files := FrameworkFiles(t, name)
+	for file, text := range files {
+		files[file] = strings.NewReplacer(AgentAddress, agent, "redis.port=6379", "redis.port="+agentPort).Replace(text)
+	}
+	StartFrameworkFrom(t, name, run, port, files)
+}
+
+// StartFrameworkFrom is like StartFramework with FrameworkFiles that the caller has configured.
+func StartFrameworkFrom(t *testing.T, name, run string, port int, files map[string]string) {
+	t.Helper()
 	dir := t.TempDir()
-	for file, text := range FrameworkFiles(t, name) {
-		_, agentPort, _ := strings.Cut(agent, ":")
-		text = strings.NewReplacer(AgentAddress, agent, "redis.port=6379", "redis.port="+agentPort).Replace(text)
+	for file, text := range files {
 		if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

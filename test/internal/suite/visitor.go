@@ -65,10 +65,21 @@ func (v *Visitor) Stay(t *testing.T, tabs int) {
 	}
 }
 
+// Load returns the page as the visitor sees it.
+func (v *Visitor) Load() (string, error) { return body(v.browser.Get(v.page)) }
+
+// LogOut logs out, which only Express and Spring Boot offer.
+func (v *Visitor) LogOut(t *testing.T) {
+	t.Helper()
+	if reply, err := body(v.browser.PostForm(v.page+"logout", nil)); err != nil || reply != "goodbye" {
+		t.Fatalf("%s: nobody can log out: %q, %v", v.name, reply, err)
+	}
+}
+
 // visit loads the page once, and returns the count that it shows.
 func (v *Visitor) visit() (count int) {
 	asked := time.Now()
-	reply, err := body(v.browser.Get(v.page))
+	reply, err := v.Load()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.longest = max(v.longest, time.Since(asked))

@@ -31,16 +31,16 @@ func (c *Cluster) StartAgentOn(host Host, i int, flags ...string) (*Node, error)
 
 // UsedBy returns the node that an agent uses.
 func (c *Cluster) UsedBy(agent *Node) (*Node, error) {
-	id, err := agent.Do("CLUSTER", "MYID")
+	info, err := agent.Info("server")
 	if err != nil {
 		return nil, err
 	}
 	for _, n := range c.Nodes {
-		if own, err := n.Do("CLUSTER", "MYID"); err == nil && own == id {
+		if n.Name == info["agent_node"] {
 			return n, nil
 		}
 	}
-	return nil, fmt.Errorf("%v uses node %v, which is none of the cluster", agent, id)
+	return nil, fmt.Errorf("%v uses node %q, which is none of the cluster", agent, info["agent_node"])
 }
 
 func (c *Cluster) startAgent(binary string, host Host, i int, nodes, flags []string) (*Node, error) {

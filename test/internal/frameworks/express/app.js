@@ -27,4 +27,8 @@ app.get('/', (req, res) => {
   res.send(`${req.session.user} ${req.session.visits}`)
 })
 
+app.post('/logout', (req, res, next) => {
+  req.session.destroy((err) => (err ? next(err) : res.send('goodbye')))
+})
+
 app.listen(process.env.PORT, '127.0.0.1')
