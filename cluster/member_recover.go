@@ -129,7 +129,7 @@ func (r *Remains) read() error {
 	if r.Index == 0 {
 		return fmt.Errorf("node %q has no data: it was only about to become a member", r.NodeID)
 	}
-	for db := range fsm.Databases {
+	for db := range r.machine.Databases() {
 		keys, _ := r.machine.Keys(db)
 		r.Keys += keys
 	}

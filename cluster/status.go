@@ -28,7 +28,7 @@ func (n *Node) Status() status.Status {
 	for _, clients := range n.machine.Waiters() {
 		s.Waiting += clients
 	}
-	for db := range fsm.Databases {
+	for db := range n.machine.Databases() {
 		if keys, expires := n.machine.Keys(db); keys > 0 || db == 0 {
 			ttl := time.Duration(n.machine.MeanTTL(db, max(n.now(), n.machine.Clock()))) * time.Millisecond
 			s.Keys = append(s.Keys, status.Keys{DB: db, Keys: keys, Expires: expires, FieldExpires: n.machine.FieldExpires(db), MeanTTL: ttl})

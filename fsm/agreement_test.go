@@ -18,7 +18,8 @@ var agreementSeed = flag.Uint64("agreement-seed", 0, "the seed of TestAgreement;
 // Three machines that apply the same entries have the same replies, effects, digests and snapshots. The
 // second also runs reads between the writes. One machine is restored from a snapshot of another on the way, and
 // one snapshot is written long after it was taken. The entries contain all commands, also in
-// transactions. They come from nodes that restart and send some requests twice, while keys expire.
+// transactions. They come from nodes that restart and send some requests twice, while keys expire and, for
+// some seeds, the number of databases changes.
 func TestAgreement(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
@@ -69,7 +70,7 @@ func agree(t *testing.T, seed uint64) {
 			t.Fatalf("entry %d: got %q, want %q", i, got, want)
 		}
 		if i%10 == 0 {
-			if checked, _ := a.Read(0, 0, []fsm.Call{l.call("SESSION", "CHECK")}); checked[0].IsError() {
+			if checked, _ := a.Read(0, 0, []fsm.Call{{Args: l.call("SESSION", "CHECK").Args}}); checked[0].IsError() {
 				t.Fatalf("after entry %d: %s", i, checked[0])
 			}
 			now, dice, calls := l.clock+fsm.Millis(l.IntN(100)), l.Uint64(), []fsm.Call{l.call(l.Command()...), l.call(l.Command()...)}
@@ -88,7 +89,7 @@ func agree(t *testing.T, seed uint64) {
 			}
 			c.Adopt(restored)
 		case i%150 == 0:
-			for db := range fsm.Databases {
+			for db := range a.Databases() {
 				n, _ := a.Keys(db)
 				keys += n
 			}
@@ -105,11 +106,14 @@ func agree(t *testing.T, seed uint64) {
 			frozen, frozenBytes = a.Snapshot(), z
 		}
 	}
-	if a.Counts().Expired < 10 || a.Counts().Expired != b.Counts().Expired {
+	if a.Counts().Expired < 10 && !l.HighDatabases || a.Counts().Expired != b.Counts().Expired {
 		t.Errorf("%d and %d keys have expired", a.Counts().Expired, b.Counts().Expired)
 	}
 	if readsRun < entries/2 {
 		t.Errorf("%d reads have run between writes", readsRun)
+	}
+	if panics := a.Counts().Panics + b.Counts().Panics + c.Counts().Panics; panics > 0 {
+		t.Errorf("%d commands have panicked", panics)
 	}
 	if keys == 0 {
 		t.Error("there never were any keys")
@@ -170,7 +174,7 @@ type logNode struct {
 
 func newLog(seed uint64) *log {
 	l := &log{Source: random.New(seed), clock: 1_700_000_000_000}
-	l.Near, l.Sessions = true, seed%2 == 0
+	l.Near, l.Sessions, l.HighDatabases = true, seed%2 == 0, seed%3 == 0
 	return l
 }
 
@@ -235,6 +239,9 @@ func (l *log) section(n *logNode) fsm.Section {
 }
 
 func (l *log) request() fsm.Request {
+	if l.HighDatabases && l.IntN(30) == 0 {
+		return l.resize()
+	}
 	watcher := fmt.Sprint(1 + l.IntN(3))
 	switch l.IntN(20) {
 	case 0:
@@ -271,8 +278,25 @@ func (l *log) request() fsm.Request {
 	return fsm.Request{Calls: []fsm.Call{l.call(command...)}}
 }
 
+// resize returns a request that changes the number of databases. Some first remove what would stand in the way.
+func (l *log) resize() fsm.Request {
+	r, databases := fsm.Request{Multi: true}, []string{"16", "128", "256", "256", "256"}[l.IntN(5)]
+	add := func(args ...string) { r.Calls = append(r.Calls, fsm.Call{Args: l.call(args...).Args}) }
+	if databases != "256" && l.IntN(4) == 0 {
+		add("FLUSHALL")
+		for _, n := range l.nodes {
+			add("UNAWAIT", "0", fmt.Sprint(n.incarnation))
+		}
+		for watcher := range 4 {
+			add("UNWATCH", fmt.Sprint(watcher))
+		}
+	}
+	add("CONFIG", "SET", "databases", databases)
+	return r
+}
+
 func (l *log) call(args ...string) fsm.Call {
-	call := fsm.Call{DB: uint8(l.IntN(3))}
+	call := fsm.Call{DB: l.Database()}
 	for _, arg := range args {
 		call.Args = append(call.Args, []byte(arg))
 	}

@@ -62,12 +62,12 @@ func positiveDeadlineArg(arg []byte, unit, base Millis, name string) (Millis, er
 }
 
 // databaseArg reads the number of a database.
-func databaseArg(arg []byte) (int, error) {
+func (tx *Tx) databaseArg(arg []byte) (int, error) {
 	n, err := int32Arg(arg)
 	if err != nil {
 		return 0, err
 	}
-	if n < 0 || n >= Databases {
+	if n < 0 || n >= int64(len(tx.m.dbs)) {
 		return 0, ErrDBIndex
 	}
 	return int(n), nil

@@ -149,6 +149,13 @@ func readBackup(r io.Reader, visit rdbVisitor) error {
 		marked = marked || name == backupMark
 		return aux(name, data)
 	}
+	key := visit.key
+	visit.key = func(k rdbKey) error {
+		if !marked { // a dump of Redis, whose types and databases would pass for damage
+			return ErrNoFullBackup
+		}
+		return key(k)
+	}
 	err := readRDB(in, visit)
 	io.Copy(io.Discard, in) // only the checksum tells damage from a later format; in keeps the error
 	switch {
@@ -158,7 +165,7 @@ func readBackup(r io.Reader, visit rdbVisitor) error {
 		return ErrDamagedBackup
 	case errors.Is(err, ErrUnsupported):
 		return ErrUnsupported
-	case err != nil:
+	case err != nil && !errors.Is(err, ErrNoFullBackup):
 		return ErrDamagedBackup
 	case !marked:
 		return ErrNoFullBackup

@@ -206,6 +206,9 @@ func awaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if w.waiting[id] != nil {
 		return Waiting, nil
 	}
+	if !tx.m.has(call.DB) {
+		return nil, ErrDBIndex
+	}
 	if tx.isStale() {
 		return nil, ErrStale
 	}

@@ -24,7 +24,7 @@ func (m *Machine) prefetch(calls []Call, elements bool) (sum uint64) {
 	lookups := memory[:0]
 	for i := range calls[:min(len(calls), prefetchCalls)] {
 		call := &calls[i]
-		if keys, key := m.dbs[call.DB].keys, likelyKey(call.Args); keys.keys >= prefetchKeys && key != nil {
+		if keys, key := m.lookInto(int(call.DB)).keys, likelyKey(call.Args); keys.keys >= prefetchKeys && key != nil {
 			hash := hashOf(key)
 			lookups = append(lookups, prefetched{call: call, hash: hash, bucket: keys.directory[keys.index(hash)]})
 		}

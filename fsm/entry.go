@@ -302,7 +302,7 @@ func decodeCall(d *wire.Decoder, s *scratch) Call {
 	for range n {
 		s.args = append(s.args, d.Bytes())
 	}
-	if db >= Databases || len(s.args) == first {
+	if len(s.args) == first {
 		d.Fail()
 	}
 	return Call{DB: db, Args: s.args[first:len(s.args):len(s.args)]}

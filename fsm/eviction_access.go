@@ -112,8 +112,18 @@ type readNotes struct {
 	round atomic.Uint64
 
 	mu     sync.Mutex
-	hashes [Databases][]byte
+	hashes keyHashes
 	bytes  int
+}
+
+// keyHashes has the hashes of some keys, by database. It ends with the last database that has any.
+type keyHashes [][]byte
+
+func (h *keyHashes) add(db int, hash uint64) {
+	for len(*h) <= db {
+		*h = append(*h, nil)
+	}
+	(*h)[db] = binary.BigEndian.AppendUint64((*h)[db], hash)
 }
 
 // maxNotes limits the notes between two calls of TakeReads. If there are more reads, only some count.
@@ -132,14 +142,14 @@ func (tx *Tx) notesRead(db int, s *slot) {
 }
 
 func (n *readNotes) add(db int, hash uint64, noted chan<- struct{}) {
-	mark := hash ^ n.round.Load()<<4 ^ uint64(db)
+	mark := hash ^ n.round.Load()<<8 ^ uint64(db)
 	if n.seen[hash%uint64(len(n.seen))].Swap(mark) == mark {
 		return
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.bytes < maxNotes {
-		n.hashes[db] = binary.BigEndian.AppendUint64(n.hashes[db], hash)
+		n.hashes.add(db, hash)
 		n.bytes += 8
 	}
 	select {
@@ -156,17 +166,17 @@ func (m *Machine) TakeReads() []Call {
 	return append(hashCalls("USED", m.reads.take()), hashCalls("SEEN", m.stillUnseen(m.sessions.reads.take()))...)
 }
 
-func (n *readNotes) take() *[Databases][]byte {
+func (n *readNotes) take() keyHashes {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	hashes := n.hashes
-	n.hashes, n.bytes = [Databases][]byte{}, 0
+	n.hashes, n.bytes = nil, 0
 	n.round.Add(1)
-	return &hashes
+	return hashes
 }
 
 // hashCalls returns a call of a command for each database that has hashes.
-func hashCalls(command string, all *[Databases][]byte) (calls []Call) {
+func hashCalls(command string, all keyHashes) (calls []Call) {
 	for db, hashes := range all {
 		if len(hashes) > 0 {
 			calls = append(calls, Call{DB: uint8(db), Args: [][]byte{[]byte(command), hashes}})

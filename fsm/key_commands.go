@@ -161,7 +161,7 @@ func copyCommand(tx *Tx, args [][]byte) (Reply, error) {
 			replace = true
 		case is(args[i], "DB") && i+1 < len(args):
 			var err error
-			if db, err = databaseArg(args[i+1]); err != nil {
+			if db, err = tx.databaseArg(args[i+1]); err != nil {
 				return nil, err
 			}
 			i++
@@ -183,7 +183,7 @@ func copyCommand(tx *Tx, args [][]byte) (Reply, error) {
 }
 
 func moveCommand(tx *Tx, args [][]byte) (Reply, error) {
-	db, err := databaseArg(args[2])
+	db, err := tx.databaseArg(args[2])
 	if err != nil {
 		return nil, err
 	}

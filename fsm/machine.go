@@ -10,9 +10,6 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Databases is the number of databases (Redis: SELECT).
-const Databases = 16
-
 // Machine is the replicated state: log entries go in, replies come out. Machines that have
 // applied the same entries are equal. Apply, Restore, Snapshot and Adopt must not run at the
 // same time. All other methods may run at any time.
@@ -90,9 +87,7 @@ func New() *Machine {
 	m.memory, m.limits, m.reads.noted = settings(nil).memoryRules(), settings(nil).encodingLimits(), make(chan struct{}, 1)
 	m.programs.Environment, m.libraries.Environment = scriptEnvironment, functionEnvironment
 	m.lookupCommand, m.requestLimits = Lookup, settings(nil).requestLimits()
-	for i := range m.dbs {
-		m.dbs[i] = newDatabase(&m.rollback)
-	}
+	m.resize(Databases)
 	return m
 }
 
@@ -329,6 +324,8 @@ func (tx *Tx) run(call Call) Reply {
 	case err != nil:
 	case !cmd.Accepts(len(call.Args)):
 		err = ErrArity(cmd.FullName())
+	case !tx.m.has(call.DB) && cmd.Name != "AWAIT": // which may ask again for an element that it has taken
+		err = ErrDBIndex
 	case tx.readOnly && !(tx.touches && cmd.Touch != nil) && cmd.Writes(call.Args):
 		err = NewError("ERR", "write command in a read")
 	case !tx.readOnly && !tx.hasRoomFor(cmd, call):

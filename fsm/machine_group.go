@@ -93,7 +93,7 @@ func (m *Machine) valueBytes(cmd *Command, call Call) (bytes int) {
 	const few = 16 // arguments. A script may have fields among them, but many are too slow to look up in many hashes.
 	selected := selection{args: call.Args, hasFields: cmd.Group == "hash" || len(call.Args) < few}
 	cmd.KeysIn(call.Args, func(key []byte, _ KeyRange) {
-		if s := m.dbs[call.DB].keys.get(hashOf(key), key); !s.missing() {
+		if s := m.lookInto(int(call.DB)).keys.get(hashOf(key), key); !s.missing() {
 			if cmd.isSlowRead(call.Args) {
 				bytes += s.value().memory() // it may return all of it
 			} else {

@@ -95,7 +95,7 @@ func TestMalformedGroupReads(t *testing.T) {
 		{nil, ""},
 		{good[:len(good)-1], ""},
 		{append(slices.Clone(good), 0, 99, 1), "$-1 "},
-		{AppendRead(good, 0, Call{DB: Databases, Args: [][]byte{[]byte("GET"), nil}}), "$-1 "},
+		{AppendRead(good, 0, Call{DB: Databases, Args: [][]byte{[]byte("GET"), nil}}), "$-1 -ERR DB index is out of range "},
 		{AppendRead(good, 0, Call{}), "$-1 "},
 		{AppendRead(nil, 0, callOf("SET k v")), "-ERR write command in a read "},
 		{AppendRead(nil, 0, callOf("NONSENSE")), "-ERR unknown command 'NONSENSE', with args beginning with:  "},

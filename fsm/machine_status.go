@@ -81,14 +81,15 @@ func (m *Machine) RegisteredNodes() map[string]uint64 {
 func (m *Machine) Keys(db int) (keys, expires int) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.dbs[db].keys.keys, m.dbs[db].keys.expires
+	all := m.lookInto(db).keys
+	return all.keys, all.expires
 }
 
 // FieldExpires returns how many hashes of a database have fields with a deadline.
 func (m *Machine) FieldExpires(db int) int {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return len(m.dbs[db].timedHashes.items)
+	return len(m.lookInto(db).timedHashes.items)
 }
 
 // MeanTTL estimates the average time that the keys of a database have left at now. It uses a
@@ -97,7 +98,7 @@ func (m *Machine) MeanTTL(db int, now Millis) Millis {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	const samples = 64
-	buckets := m.dbs[db].keys.deadlines.items
+	buckets := m.lookInto(db).keys.deadlines.items
 	sum, n := Millis(0), Millis(0)
 	for i := range min(samples, len(buckets)) {
 		for _, s := range buckets[i*len(buckets)/min(samples, len(buckets))].slots {

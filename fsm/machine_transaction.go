@@ -10,6 +10,9 @@ import (
 // run a command that exceeds one of our limits, and its clients do not expect half a transaction. So from version 3 on one
 // rollback spans all commands, and such a limit undoes them and fails the EXEC.
 func (tx *Tx) exec(calls []Call, staged bool) Reply {
+	if slices.ContainsFunc(calls, func(call Call) bool { return !tx.m.has(call.DB) }) {
+		return Aborted(ErrorReply(ErrDBIndex)) // its client was told that SELECT has worked
+	}
 	var b Builder
 	b.Array(len(calls))
 	tx.multi = true

@@ -22,9 +22,11 @@ var ErrNotReplayed = errors.New("unsupported command")
 // MaxFieldDeadline is the latest deadline that a replayed command may give a hash field.
 const MaxFieldDeadline = maxFieldDeadline
 
-// NewReplay returns an empty keyspace. Relative TTLs count from now.
+// NewReplay returns an empty keyspace of MaxDatabases. Relative TTLs count from now.
 func NewReplay(now Millis) *Replay {
-	return &Replay{tx: Tx{m: New(), now: now, version: LatestVersion, replaying: true}}
+	m := New()
+	m.resize(MaxDatabases)
+	return &Replay{tx: Tx{m: m, now: now, version: LatestVersion, replaying: true}}
 }
 
 // Load reads the RDB file that the commands build on. It passes keys of unsupported types to foreign, and ignores empty ones.
@@ -48,8 +50,8 @@ func (r *Replay) Load(from io.Reader, foreign func(DumpedKey)) error {
 
 // Run runs a command. It returns ErrNotReplayed, or the command's error reply.
 func (r *Replay) Run(db int, args [][]byte) error {
-	if db < 0 || db >= Databases {
-		return fmt.Errorf("database %d: there are %d", db, Databases)
+	if db < 0 || db >= MaxDatabases {
+		return fmt.Errorf("database %d: there are at most %d", db, MaxDatabases)
 	}
 	if cmd, err := Lookup(args); err != nil || cmd.Run == nil || cmd.Flags&Internal != 0 || cmd.Since == notInRedis {
 		return ErrNotReplayed

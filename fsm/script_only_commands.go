@@ -23,7 +23,7 @@ var scriptOnlyCommands = []Command{
 	{Name: "PUBLISH", Arity: 3, Flags: MayReplicate | Internal | ScriptOnly, Group: "pubsub", Since: "2.0.0", Summary: "Publishes a message to a channel.", Cost: "O(1)", Run: publishCommand(false)},
 	{Name: "SELECT", Arity: 2, Flags: ReadOnly | Internal | ScriptOnly, Group: "connection", Since: "1.0.0", Summary: "Selects the database for the rest of the script.", Cost: "O(1)",
 		Run: func(tx *Tx, args [][]byte) (Reply, error) {
-			db, err := databaseArg(args[1])
+			db, err := tx.databaseArg(args[1])
 			if err == nil {
 				tx.db = db
 			}

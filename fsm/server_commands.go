@@ -4,7 +4,8 @@ var serverCommands = []Command{
 	// CONFIG lets a connection replicate settings that it has checked. Clients use the CONFIG
 	// of the connection's own table.
 	{Name: "CONFIG", Arity: -4, Flags: Write | Admin | Internal, Group: "server", Since: "2.0.0",
-		Summary: "Stores settings of the cluster.", Syntax: "SET parameter value [parameter value ...]", Cost: "O(N) where N is the number of settings", Run: configCommand},
+		Summary: "Stores settings of the cluster.", Syntax: "SET parameter value [parameter value ...]", Cost: "O(N) where N is the number of settings", Run: configCommand,
+		OptionsVersion: configVersion},
 	{Name: "DBSIZE", Arity: 1, Flags: ReadOnly | Fast, Group: "server", Since: "1.0.0",
 		Summary: "Counts the keys of a database.", Cost: "O(1)", Run: dbsizeCommand},
 	{Name: "FLUSHALL", Arity: -1, Flags: Write | Dangerous, Group: "server", Since: "1.0.0",
@@ -22,8 +23,16 @@ func configCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return nil, ErrSyntax
 	}
 	for i := 2; i < len(args); i += 2 {
+		if is(args[i], "DATABASES") && tx.since(Version4) {
+			if err := tx.m.checkDatabases(args[i+1]); err != nil {
+				return nil, err
+			}
+		}
+	}
+	for i := 2; i < len(args); i += 2 {
 		tx.set(string(args[i]), string(args[i+1]))
 	}
+	tx.m.resize(tx.m.wantedDatabases())
 	return OK, nil
 }
 
@@ -50,7 +59,7 @@ func flushallCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err := checkFlush(args); err != nil {
 		return nil, err
 	}
-	for db := range Databases {
+	for db := range tx.m.dbs {
 		tx.flush(db)
 	}
 	return OK, nil
@@ -66,7 +75,7 @@ func swapdbCommand(tx *Tx, args [][]byte) (Reply, error) {
 		dbs[i] = n
 	}
 	for _, n := range dbs {
-		if n < 0 || n >= Databases {
+		if n < 0 || n >= int64(len(tx.m.dbs)) {
 			return nil, ErrDBIndex
 		}
 	}

@@ -82,7 +82,7 @@ const maxBlock = 10 * 60_000
 
 // parseSessionFilter reads pairs of an option and its value. Each of the allowed options may occur once. Errors repeat no
 // argument, since it may be a key.
-func parseSessionFilter(args [][]byte, allowed ...string) (f sessionFilter, err error) {
+func (tx *Tx) parseSessionFilter(args [][]byte, allowed ...string) (f sessionFilter, err error) {
 	f.db = -1
 	handle := func(arg []byte) *session.Handle {
 		h, ok := session.ParseHandle(arg)
@@ -110,7 +110,7 @@ func parseSessionFilter(args [][]byte, allowed ...string) (f sessionFilter, err 
 		case "PREFIX":
 			f.prefix = new(string(value))
 		case "DB":
-			f.db, err = databaseArg(value)
+			f.db, err = tx.databaseArg(value)
 		case "BLOCK":
 			if f.block, _ = session.ParseDuration(string(value)); f.block == 0 || f.block > maxBlock {
 				err = errSessionBlock
@@ -191,7 +191,7 @@ func (tx *Tx) findSessions(f sessionFilter, args [][]byte) (found []liveSession,
 }
 
 func (tx *Tx) sessionsOfUser(args [][]byte) ([]liveSession, error) {
-	f, err := parseSessionFilter(slices.Concat([][]byte{[]byte("USER")}, args[2:]), "USER", "PREFIX", "DB")
+	f, err := tx.parseSessionFilter(slices.Concat([][]byte{[]byte("USER")}, args[2:]), "USER", "PREFIX", "DB")
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ func (m *Machine) fencesOf(db int, id session.ID) []session.Fence {
 }
 
 func (m *Machine) newFence(db int, r session.Record, duration int64) session.Fence {
-	f := session.Fence{ID: r.ID, User: r.User, DB: uint8(db), Until: m.fenceClock() + duration}
+	f := session.Fence{ID: r.ID, User: r.User, DB: uint16(db), Until: m.fenceClock() + duration}
 	if m.since(Version4) {
 		f.Readable, f.Marked, f.Since = !r.Named, r.Has(session.Marked), m.nextMark()
 	}
@@ -81,9 +81,7 @@ func (m *Machine) admit(k *sessionKey) {
 	}
 }
 
-// A block is a fence against a user on all keys: its ID stands for a prefix or for all, and its DB may be anyDatabase.
-const anyDatabase = 0x7f
-
+// A block is a fence against a user on all keys: its ID stands for a prefix or for all, and its DB may be session.AnyDatabase.
 func blockScope(prefix *string) session.ID {
 	if prefix == nil {
 		return session.ID{}
@@ -95,9 +93,9 @@ func blockScope(prefix *string) session.ID {
 func (m *Machine) block(f *sessionFilter) {
 	db := f.db
 	if db < 0 {
-		db = anyDatabase
+		db = session.AnyDatabase
 	}
-	added := session.Fence{ID: blockScope(f.prefix), User: f.user, DB: uint8(db), Until: m.fenceClock() + f.block}
+	added := session.Fence{ID: blockScope(f.prefix), User: f.user, DB: uint16(db), Until: m.fenceClock() + f.block}
 	if !m.sessions.blocks.Holds(db, added.ID, f.user, added.Until) {
 		m.sessions.blocks.Add(added, m.rollback.add)
 	}
@@ -108,7 +106,7 @@ func (m *Machine) isBlocked(k *sessionKey) bool {
 		return false
 	}
 	for _, prefix := range []*string{nil, &k.rule.App, &k.rule.Prefix} {
-		for _, db := range []int{anyDatabase, k.db} {
+		for _, db := range []int{session.AnyDatabase, k.db} {
 			if m.sessions.blocks.Holds(db, blockScope(prefix), k.next.User, m.fenceClock()) {
 				return true
 			}

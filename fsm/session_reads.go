@@ -52,7 +52,7 @@ func (tx *Tx) notesSession(key []byte) {
 }
 
 // stillUnseen drops the noted reads that a write has overtaken, as most are: frameworks extend a session after reading it.
-func (m *Machine) stillUnseen(noted *[Databases][]byte) *[Databases][]byte {
+func (m *Machine) stillUnseen(noted keyHashes) keyHashes {
 	if m.CountsReads() {
 		return noted
 	}
@@ -62,7 +62,7 @@ func (m *Machine) stillUnseen(noted *[Databases][]byte) *[Databases][]byte {
 		for piece := range slices.Chunk(hashes, 256*8) { // writes get the lock in between
 			m.mu.RLock()
 			for hash := range slices.Chunk(piece, 8) {
-				if slots := m.dbs[db].keys.withHash(binary.BigEndian.Uint64(hash)); len(slots) != 1 || slots[0].used+seenSeconds/2 < read {
+				if slots := m.lookInto(db).keys.withHash(binary.BigEndian.Uint64(hash)); len(slots) != 1 || slots[0].used+seenSeconds/2 < read {
 					noted[db] = append(noted[db], hash...)
 				}
 			}
@@ -82,7 +82,7 @@ func (m *Machine) Unseen(now Millis, calls []Call, stale bool) (requests []Reque
 		m.mu.RLock()
 		defer m.mu.RUnlock()
 	}
-	var hashes [Databases][]byte
+	var hashes keyHashes
 	for _, call := range calls {
 		cmd, err := Lookup(call.Args)
 		if err != nil || !cmd.Accepts(len(call.Args)) || cmd.Flags&NoTouch != 0 || cmd.Since == notInRedis || call.NoTouch && cmd.Name != "TOUCH" {
@@ -95,15 +95,15 @@ func (m *Machine) Unseen(now Millis, calls []Call, stale bool) (requests []Reque
 			}
 			hash := hashOf(key)
 			if !stale {
-				d := m.dbs[call.DB]
+				d := m.lookInto(int(call.DB))
 				if s := d.keys.get(hash, key); s.missing() || !d.needsSeen(rule, &s, max(now, m.clock)) {
 					return
 				}
 			}
-			hashes[call.DB] = binary.BigEndian.AppendUint64(hashes[call.DB], hash)
+			hashes.add(int(call.DB), hash)
 		})
 	}
-	for _, call := range hashCalls("SEEN", &hashes) {
+	for _, call := range hashCalls("SEEN", hashes) {
 		requests = append(requests, Request{Calls: []Call{call}})
 	}
 	return requests

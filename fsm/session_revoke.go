@@ -23,7 +23,7 @@ func sessionRevokeCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if tx.since(Version4) {
 		options = append(options, "BLOCK")
 	}
-	f, err := parseSessionFilter(args[2:], options...)
+	f, err := tx.parseSessionFilter(args[2:], options...)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ const revokeStep = 1024
 // with the option STEP and a handle to begin at; the reply is then "ended before next", where next is - at the end, and
 // before is the value of BEFORE for the further steps.
 func sessionRevokeAllCommand(tx *Tx, args [][]byte) (Reply, error) {
-	f, err := parseSessionFilter(args[2:], "STEP", "EXCEPT", "BEFORE", "PREFIX", "DB")
+	f, err := tx.parseSessionFilter(args[2:], "STEP", "EXCEPT", "BEFORE", "PREFIX", "DB")
 	if err == nil {
 		err = tx.answerable(&f)
 	}
@@ -137,7 +137,7 @@ func (tx *Tx) mayBeLoggedIn(db int, r session.Record) bool {
 }
 
 func sessionUnfenceCommand(tx *Tx, args [][]byte) (Reply, error) {
-	f, err := parseSessionFilter(args[2:], "HANDLE", "USER")
+	f, err := tx.parseSessionFilter(args[2:], "HANDLE", "USER")
 	if err != nil {
 		return nil, err
 	}

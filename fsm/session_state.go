@@ -96,7 +96,7 @@ const sessionsAux = "holdfast-sessions:"
 var sessionsPart = part{
 	aux: sessionsAux,
 	freeze: func(s *state) frozenPart {
-		var indexes [Databases]func(func([]byte))
+		indexes := make([]func(func([]byte)), len(s.dbs))
 		fences, tick, running := s.sessions.fences.Freeze(), s.sessions.tick, false
 		blocks, mark, history := s.sessions.blocks.Freeze(), s.sessions.lastMark, s.sessions.history.Encode()
 		for db, d := range s.dbs {
@@ -134,7 +134,7 @@ var sessionsPart = part{
 			return r.sessions.blocks.Decode(data)
 		case suffix == "fences":
 			return r.sessions.fences.Decode(data)
-		case err != nil || db < 0 || db >= Databases:
+		case err != nil || db < 0 || db >= len(r.dbs):
 			return ErrUnsupported
 		case r.checksOnly:
 			return nil
@@ -148,7 +148,7 @@ var sessionsPart = part{
 		to.sessions.blocks, to.sessions.lastMark, to.sessions.history = from.sessions.blocks, from.sessions.lastMark, from.sessions.history
 		to.sessions.rules.set(nil, rules)
 		to.sessions.on = !rules.Empty() || to.sessions.fences.Len() > 0 || to.passRuns() ||
-			slices.ContainsFunc(to.dbs[:], func(d *database) bool { return d.sessions.Bytes() > 0 }) // checks outlive their policy
+			slices.ContainsFunc(to.dbs, func(d *database) bool { return d.sessions.Bytes() > 0 }) // checks outlive their policy
 	},
 }
 

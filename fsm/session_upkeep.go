@@ -62,7 +62,7 @@ func (m *Machine) setPass(d *database, pass session.Pass) {
 }
 
 func (m *Machine) passRuns() bool {
-	return slices.ContainsFunc(m.dbs[:], func(d *database) bool { return d.sessions.Pass.Running })
+	return slices.ContainsFunc(m.dbs, func(d *database) bool { return d.sessions.Pass.Running })
 }
 
 // stepPass adopts the next keys, and returns its work.

@@ -81,13 +81,13 @@ func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 // destination returns the key that RENAME, RENAMENX, MOVE or COPY writes. The handler reports errors in the arguments.
 func (tx *Tx) destination(c *Command, args [][]byte) (db int, key []byte) {
 	if c.Name == "MOVE" {
-		db, _ = databaseArg(args[2])
+		db, _ = tx.databaseArg(args[2])
 		return db, args[1]
 	}
 	db = tx.db
 	for i := 3; i+1 < len(args); i++ {
 		if is(args[i], "DB") {
-			db, _ = databaseArg(args[i+1])
+			db, _ = tx.databaseArg(args[i+1])
 		}
 	}
 	return db, args[2]

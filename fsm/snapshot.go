@@ -9,7 +9,7 @@ import (
 
 // Snapshot is the state after one entry. It does not change any more.
 type Snapshot struct {
-	dbs       [Databases]*keyspace
+	dbs       []*keyspace
 	index     uint64
 	clock     Millis
 	steady    Millis       // clock, on the scale of slot.used
@@ -26,7 +26,7 @@ func (s *Snapshot) Index() uint64 { return s.index }
 func (s *Snapshot) Clock() Millis { return s.clock }
 
 // Release frees the memory. The snapshot must not be used again.
-func (s *Snapshot) Release() { s.dbs, s.parts = [Databases]*keyspace{}, nil }
+func (s *Snapshot) Release() { s.dbs, s.parts = nil, nil }
 
 // Digest returns 40 hexadecimal digits that depend on every key, value and deadline. Without
 // any key it returns zeros.
@@ -58,6 +58,7 @@ func (m *Machine) Snapshot() *Snapshot {
 	for _, p := range parts {
 		s.parts = append(s.parts, p.freeze(&m.state))
 	}
+	s.dbs = make([]*keyspace, len(m.dbs))
 	for i, d := range m.dbs {
 		s.dbs[i] = d.keys.snapshot()
 		s.hasFieldDeadlines = s.hasFieldDeadlines || len(d.timedHashes.items) > 0

@@ -38,6 +38,10 @@ func (m *Machine) RestoreWith(r io.Reader, helpers int, run func(work func())) e
 // finish completes the state after the end of the file.
 func (s *restorer) finish() error {
 	s.finishLoading()
+	if db, what := s.lastInUse(); db >= s.wantedDatabases() {
+		return fmt.Errorf("database %d has %s, but only %d databases exist", db, what, s.wantedDatabases())
+	}
+	s.resize(s.wantedDatabases())
 	all, err := newFunctions(s.reader.libraries)
 	if err == nil {
 		s.functions.set(nil, all)
@@ -61,8 +65,8 @@ func (s *restorer) key(k rdbKey) error {
 	if k.foreign != "" {
 		return fmt.Errorf("it is a %s, which Holdfast does not support", k.foreign)
 	}
-	if k.db >= Databases {
-		return fmt.Errorf("database %d out of range: %d databases exist", k.db, Databases)
+	if k.db >= uint64(len(s.dbs)) {
+		return fmt.Errorf("database %d out of range: %d databases exist", k.db, len(s.dbs))
 	}
 	db, hash := s.dbs[k.db], hashOf(k.key)
 	slot := slot{hash: hash, deadline: k.deadline}
@@ -107,5 +111,6 @@ func (s *restorer) aux(name string, data []byte) (err error) {
 	if s.version > LatestVersion {
 		return fmt.Errorf("cluster version %d: %w", s.version, ErrUnsupported)
 	}
+	s.resize(max(len(s.dbs), s.wantedDatabases())) // the version and the settings precede all that is in a database
 	return nil
 }

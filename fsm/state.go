@@ -12,7 +12,7 @@ import (
 // repairs and digests know of it. A command that changes a field records the inverse in the rollback log, as replaceable
 // does. TestParts checks all of this for every field.
 type state struct {
-	dbs        [Databases]*database
+	dbs        []*database // as many as Machine.wantedDatabases says
 	version    Version
 	index      uint64
 	clock      Millis

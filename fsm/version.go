@@ -17,7 +17,7 @@ const (
 
 	// Version4 has a share of the memory for staged transactions for each user, and marks, blocks and the history of sessions.
 	// Scripts are charged for large data, rare numbers and searches. Work and memory do not depend on a restore. A keyspace that
-	// a migration has made a copy refuses the commands of clients.
+	// a migration has made a copy refuses the commands of clients. DatabasesSetting gives the number of databases.
 	Version4
 
 	// LatestVersion is the highest version that this program can run.
@@ -97,7 +97,10 @@ func (m *Machine) rise(v Version) {
 	if v >= Version4 && !m.since(Version4) && !m.sessionRules().Empty() {
 		m.startPass(false) // which sorts the records into groups, and sessions from other keys
 	}
-	m.version = max(m.version, v)
+	if v > m.version {
+		m.version = v
+		m.resize(m.wantedDatabases())
+	}
 }
 
 // from raises the column Version of rows and their subcommands.
@@ -131,6 +134,9 @@ func CheckRequest(r Request, v Version) error {
 		if err == nil && v < LatestVersion && cmd.needs(call.Args) > v {
 			err = NewError("ERR", fmt.Sprintf("'%s' in this form needs cluster version %d, and the cluster runs version %d: see INFO raft",
 				cmd.FullName(), cmd.needs(call.Args), v))
+		}
+		if err == nil && v < Version4 && call.DB >= Databases { // earlier releases cannot decode it
+			err = ErrDBIndex
 		}
 		if err != nil && r.Multi {
 			return NewError("EXECABORT", "Transaction discarded because of: "+err.Error())

@@ -204,7 +204,7 @@ func decodeWatches(data []byte) (*watches, error) {
 		touched := d.Bool()
 		for range d.Count() {
 			db, existed, key := d.Uint(), d.Bool(), d.String()
-			if db >= Databases {
+			if db >= MaxDatabases {
 				d.Fail()
 				break
 			}

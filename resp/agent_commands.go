@@ -265,6 +265,9 @@ func encodeReplies(replies []fsm.Reply) []byte {
 // checkForAgent checks a command line of an agent's client like dispatch.
 func (c *conn) checkForAgent(call fsm.Call) (*row, error) {
 	args := call.Args
+	if call.DB >= fsm.Databases && int64(call.DB) >= c.server.settings.Load().databases && c.store.Status().Version < fsm.Version4 {
+		return nil, fsm.ErrDBIndex // the leader may be unable to decode it; from version 4 on, the keyspace decides
+	}
 	if row := c.server.table.watchRow(args); row != nil { // it has the number of a client
 		return row, c.checkACL(row, append(args[:1:1], args[2:]...))
 	}
@@ -405,7 +408,7 @@ func agentCall(c *conn, message *wire.Decoder) ([]byte, error) {
 	case err != nil:
 	case !found.Accepts(len(args)):
 		err = fsm.ErrArity(found.full)
-	case !found.isRanByNode() && found.full != "agent|report" && found.full != "agent|clients" && found.full != "agent|migration":
+	case !found.isRanByNode() && !slices.Contains([]string{"agent|report", "agent|clients", "agent|migration", "select"}, found.full):
 		err = errNotForAgents
 	default:
 		err = c.checkACL(found, args)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/cluster/status"
+	"holdfast/fsm"
 	"holdfast/fsm/wire"
 )
 
@@ -45,6 +46,7 @@ func (set *settings) appendForAgent(e *wire.Encoder) {
 		{"latency-tracking", tracking},
 		{latencyPercentiles, strings.Join(set.percentiles, " ")},
 		{"tracking-table-max-keys", number(set.trackedKeys)},
+		{fsm.DatabasesSetting, number(set.databases)},
 		{SentinelNames, set.sentinelNames},
 		{status.TruthSetting, string(set.migration.Truth())},
 	}

@@ -151,7 +151,7 @@ func unshardedInfo(status *Status, add adder) {
 //   - "fail": the member's keyspace differs from that of a majority.
 func clusterNodes(c *conn, args [][]byte) (fsm.Reply, error) {
 	if c.emulates() {
-		return c.shard().nodes(), nil
+		return sharded(shardNodes)(c, args)
 	}
 	status := c.server.store.Status()
 	var b strings.Builder

@@ -182,20 +182,19 @@ func clusterMyShardID(c *conn, _ shard, _ [][]byte) (fsm.Reply, error) {
 	return fsm.BulkString(nodeHash(c.server.membership().ClusterID)), nil
 }
 
-// nodes returns the reply to CLUSTER NODES.
-func (sh shard) nodes() fsm.Reply {
+// shardNodes is CLUSTER NODES. Unlike in Redis it fails without a primary: Lettuce asks all nodes, and may adopt a list without slots.
+func shardNodes(_ *conn, sh shard, _ [][]byte) (fsm.Reply, error) {
 	lines := sh.lines(slices.Concat(sh.serving(), sh.absent))
-	return verbatim(strings.Join(lines, "\n") + "\n")
+	return verbatim(strings.Join(lines, "\n") + "\n"), nil
 }
 
 // lines describes nodes in the format of clusterNodes. It leaves the hostname out, because some clients would dial it.
 func (sh shard) lines(nodes places) (lines []string) {
 	for _, node := range nodes {
 		flags, master, link := sh.role(node.id), "-", "connected"
-		switch {
-		case node.id == sh.primary.id:
+		if node.id == sh.primary.id {
 			link += fmt.Sprintf(" 0-%d", slots-1)
-		case sh.primary.id != "":
+		} else {
 			master = nodeHash(sh.primary.id)
 		}
 		switch {

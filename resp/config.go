@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"holdfast/fsm"
 )
 
 // Config has the limits for clients. Some fields name a Redis parameter in parentheses.
@@ -113,6 +115,9 @@ type Config struct {
 	// (sentinel-names). Default "".
 	SentinelNames string
 
+	// Databases is the number to which a node raises the cluster's databases at its start (databases). 0 to 256. Default 0.
+	Databases int
+
 	// TLS is how the listeners use TLS. CONFIG GET shows it. It has no other effect here.
 	TLS TLSConfig
 
@@ -191,6 +196,8 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("group-commands %d: want 1 to 65536", c.GroupCommands)
 	case c.GroupBytes < 1<<10 || c.GroupBytes > 16<<20:
 		return fmt.Errorf("group-bytes %d: want 1024 to %d", c.GroupBytes, 16<<20)
+	case c.Databases < 0 || c.Databases > fsm.MaxDatabases:
+		return fmt.Errorf("databases %d: want %d to %d", c.Databases, fsm.Databases, fsm.MaxDatabases)
 	case len(c.SentinelNames) > maxParameterBytes:
 		return fmt.Errorf("sentinel-names of %d bytes: want at most %d", len(c.SentinelNames), maxParameterBytes)
 	}

@@ -115,6 +115,9 @@ func (s *Server) parseConfigSet(pairs [][]byte) (call [][]byte, rules []string, 
 			call = append(call, []byte(p.name), []byte(value))
 		}
 	}
+	if rules != nil && seen[fsm.DatabasesSetting] { // the keyspace may refuse it after the password has changed
+		return nil, nil, errConfigSet(fsm.DatabasesSetting, "set it and requirepass in separate commands")
+	}
 	return call, rules, nil
 }
 

@@ -44,7 +44,7 @@ var parameters = sortedParameters(unusedParameters, limitParameters(), []paramet
 		"only the pubsub class has an effect, up to the limits set by flags"},
 	{"client-query-buffer-limit", fixed, func(s *Server) string { return fmt.Sprint(s.cfg.QueryBufferBytes) }, memory(1<<20, math.MaxInt64), isFlag},
 	{"cluster-enabled", immutable, func(s *Server) string { return yesOrNo(s.cfg.EmulateCluster) }, yesNo, ""},
-	{"databases", immutable, constant("16"), integer(1, math.MaxInt32), ""},
+	agreedParameter(fsm.DatabasesSetting, fmt.Sprint(fsm.Databases), integer(fsm.Databases, fsm.MaxDatabases)),
 	{"dbfilename", protected, constant("dump.rdb"), text, ""},
 	{"dir", protected, func(s *Server) string { return s.cfg.Dir }, text, ""},
 	encodingParameter("hash-max-listpack-entries", integer(0, math.MaxInt64)),
@@ -228,7 +228,7 @@ func (p *parameter) check(s *Server, value string) (string, error) {
 	case p.kind == fixed && value != p.value(s):
 		return "", fmt.Errorf("this server supports no value but '%s': %s", p.value(s), p.note)
 	case p.kind == agreed && value != p.value(s) && !p.isKnownSoon(s):
-		return "", errors.New("a node of an earlier version does not know this parameter. Upgrade all nodes first")
+		return "", p.errUnknown(s.store.Status())
 	case mostAllowed[p.name] != 0 && mustInt(value) > mostAllowed[p.name]:
 		return "", fmt.Errorf("this server allows at most %d", mostAllowed[p.name])
 	case p.name == "maxclients" && mustInt(value) > int64(s.cfg.ClientCeiling()):
@@ -260,7 +260,19 @@ func (p *parameter) isKnown(status Status) bool {
 	if isLimit(p.name) {
 		return status.Version >= fsm.Version3
 	}
+	if p.name == fsm.DatabasesSetting {
+		return status.Version >= fsm.Version4
+	}
 	return status.LimitsMemory
+}
+
+// errUnknown says why isKnown is false.
+func (p *parameter) errUnknown(status Status) error {
+	if p.name == fsm.DatabasesSetting {
+		return fmt.Errorf("more than %d databases need cluster version %d, and the cluster runs version %d: see INFO raft",
+			fsm.Databases, fsm.Version4, status.Version)
+	}
+	return errors.New("a node of an earlier version does not know this parameter. Upgrade all nodes first")
 }
 
 // mostAllowed limits what a parameter can cost. Redis has no such limits.

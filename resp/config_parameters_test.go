@@ -98,6 +98,9 @@ func TestParametersOfRedis(t *testing.T) {
 			if name == "bind" || name == "port" || name == "requirepass" {
 				continue // Redis would do it
 			}
+			if name == "databases" {
+				continue // Redis changes it only at a start
+			}
 			want, got := a.do("CONFIG", "SET", name, value), b.do("CONFIG", "SET", name, value)
 			if got != want && !strings.Contains(got, "this server ") && !strings.Contains(got, "argument must not exceed") {
 				t.Errorf("%s, %q\n got %q\nwant %q", name, value, got, want)

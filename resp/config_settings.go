@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/cluster/status"
+	"holdfast/fsm"
 )
 
 // settings are the current values of parameters that clients can change: those from CONFIG
@@ -23,6 +24,7 @@ type settings struct {
 	maxInline    int
 	pubsubBytes  int64 // bounds the hard limit in output
 
+	databases     int64
 	sentinelNames string // separated by commas
 
 	protectedMode bool
@@ -74,6 +76,7 @@ func (s *Server) loadSettings() *settings {
 		maxInline:    int(number(nodeInline, int64(s.cfg.MaxInlineBytes))),
 		pubsubBytes:  number(nodePubSubBytes, s.cfg.PubSubHardBytes),
 
+		databases:     number(fsm.DatabasesSetting, fsm.Databases),
 		sentinelNames: s.sentinelNames(),
 
 		protectedMode: yes("protected-mode", s.cfg.ProtectedMode),

@@ -3,30 +3,34 @@ package resp
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"holdfast/fsm"
 )
 
-// Config.SentinelNames is a setting of the cluster that a node brings along. It only ever adds to what the cluster has, so the
-// order in which nodes start does not matter, and a node without it takes nothing away.
+// Config.SentinelNames and Config.Databases are settings of the cluster that a node brings along. They only ever add to what the
+// cluster has, so the order in which nodes start does not matter, and a node without them takes nothing away.
 
-// startRetry is the pause between two attempts to store it.
+// startRetry is the pause between two attempts to store them.
 const startRetry = 100 * time.Millisecond
 
 // startPatience is how many of them fail before the node warns. A new cluster needs a moment to agree on its version.
 const startPatience = 5
 
-// storeStartParameters runs until the cluster has the names that this node was started with, or the server stops.
+// storeStartParameters runs until the cluster has the parameters that this node was started with, or the server stops.
 func (s *Server) storeStartParameters() {
+	known := sync.OnceFunc(func() { close(s.startKnown) })
+	defer known()
 	defer s.startStored.Store(true)
 	defer s.startError.Store(nil)
-	if s.cfg.SentinelNames == "" {
+	if s.cfg.SentinelNames == "" && s.cfg.Databases <= fsm.Databases {
 		return
 	}
 	for failures := 0; ; {
-		done, err := s.addNames()
+		done, err := s.raiseParameter()
 		if done {
 			return
 		}
@@ -34,7 +38,8 @@ func (s *Server) storeStartParameters() {
 			failures++
 		}
 		if err != nil && failures >= startPatience && s.startError.Swap(&err) == nil {
-			s.log.Warn("sentinel-names is not in effect yet; retrying", "error", err)
+			s.log.Warn("sentinel-names or databases is not in effect yet; retrying", "error", err)
+			known()
 		}
 		select {
 		case <-s.stop:
@@ -44,29 +49,41 @@ func (s *Server) storeStartParameters() {
 	}
 }
 
-// IgnoredSettings has a sentence while the cluster refuses the names that this node was started with.
+// awaitDatabase waits while a database is about to exist because this node was started with it. A client whose SELECT is refused
+// may go on to write into database 0.
+func (c *conn) awaitDatabase(db uint8) {
+	if int(db) >= c.server.cfg.Databases {
+		return
+	}
+	select {
+	case <-c.server.startKnown:
+	case <-c.ctx.Done():
+	case <-time.After(c.server.cfg.CommitTimeout):
+	}
+}
+
+// IgnoredSettings has a sentence while the cluster refuses the parameters that this node was started with.
 func (s *Server) IgnoredSettings() []string {
 	if err := s.startError.Load(); err != nil {
-		return []string{fmt.Sprintf("--sentinel-names is not in effect: %v", *err)}
+		return []string{fmt.Sprintf("--sentinel-names or --databases is not in effect: %v", *err)}
 	}
 	return nil
 }
 
-// addNames stores the names that the cluster lacks. It is done only when it has found none, because nodes that start together may
+// raiseParameter stores one that is missing. It is done only when it has found none, because nodes that start together may
 // overwrite each other's.
-func (s *Server) addNames() (done bool, err error) {
+func (s *Server) raiseParameter() (done bool, err error) {
 	if s.node.Ready() != nil {
 		return false, nil
 	}
 	if err := s.node.Settle(s.background); err != nil {
 		return false, err
 	}
-	stored, _ := s.store.Setting(SentinelNames)
-	all := strings.Join(splitNames(stored, s.cfg.SentinelNames), ",")
-	if all == stored {
+	name, value := s.missingParameter()
+	if name == "" {
 		return true, nil
 	}
-	call, _, err := s.parseConfigSet([][]byte{[]byte(SentinelNames), []byte(all)})
+	call, _, err := s.parseConfigSet([][]byte{[]byte(name), []byte(value)})
 	if err != nil {
 		return false, err
 	}
@@ -77,6 +94,18 @@ func (s *Server) addNames() (done bool, err error) {
 	if replies[0].IsError() {
 		return false, errors.New(strings.Trim(string(replies[0]), "-\r\n"))
 	}
-	s.log.Info("setting stored in the cluster", "name", SentinelNames, "value", all)
+	s.log.Info("setting stored in the cluster", "name", name, "value", value)
 	return false, nil
+}
+
+// missingParameter returns a parameter that the cluster has less of than this node was started with, and the value that it needs.
+func (s *Server) missingParameter() (name, value string) {
+	stored, _ := s.store.Setting(SentinelNames)
+	if all := strings.Join(splitNames(stored, s.cfg.SentinelNames), ","); all != stored {
+		return SentinelNames, all
+	}
+	if s.loadSettings().databases < int64(s.cfg.Databases) {
+		return fsm.DatabasesSetting, strconv.Itoa(s.cfg.Databases)
+	}
+	return "", ""
 }

@@ -56,6 +56,7 @@ type conn struct {
 
 	version       int // of the protocol: 2 or 3
 	db            uint8
+	databases     int64             // how many there were for the last SELECT or EXEC
 	authenticated bool              // see setAuthenticated
 	certificate   *x509.Certificate // the client's, if it has one and it has been verified
 	user          *fsm.User         // the default user before AUTH

@@ -2,12 +2,18 @@ package resp
 
 import (
 	"math"
+	"strconv"
 
 	"holdfast/fsm"
 )
 
 func selectCommand(c *conn, args [][]byte) (fsm.Reply, error) {
-	db, err := selectArg(args[1])
+	if !c.executing { // otherwise the answer must be the one that the transaction was routed by
+		if err := c.learnDatabases(askedDatabase(args[1])); err != nil {
+			return nil, err
+		}
+	}
+	db, err := selectArg(args[1], c.databases)
 	if err != nil {
 		return nil, err
 	}
@@ -15,16 +21,53 @@ func selectCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// selectArg parses the number of a database.
-func selectArg(arg []byte) (uint8, error) {
+// selectArg parses the number of one of so many databases.
+func selectArg(arg []byte, databases int64) (uint8, error) {
 	db, ok := fsm.ParseInt(arg)
 	switch {
 	case !ok:
 		return 0, fsm.ErrNotInteger
 	case db < math.MinInt32 || db > math.MaxInt32:
 		return 0, fsm.NewError("ERR", "value is out of range, value must between -2147483648 and 2147483647")
-	case db < 0 || db >= fsm.Databases:
+	case db < 0 || db >= databases:
 		return 0, fsm.ErrDBIndex
 	}
 	return uint8(db), nil
+}
+
+// askedDatabase returns the database that an argument of SELECT names, or 0 if no cluster has it.
+func askedDatabase(arg []byte) uint8 {
+	db, _ := selectArg(arg, fsm.MaxDatabases)
+	return db
+}
+
+// learnDatabases updates c.databases, for some databases in ascending order. An agent hears of a raised setting only after a
+// while, and so does a node that is behind. So the keyspace is asked before a database is refused.
+func (c *conn) learnDatabases(wanted ...uint8) error {
+	c.databases = c.server.settings.Load().databases
+	for _, db := range wanted {
+		if int64(db) < c.databases {
+			continue
+		}
+		c.awaitDatabase(db)
+		reply, err := c.trySelect(db)
+		if err != nil || reply.IsError() { // a node of an earlier release refuses an agent's question
+			return err
+		}
+		c.databases = int64(db) + 1
+	}
+	return nil
+}
+
+// trySelect returns what the present keyspace answers to SELECT.
+func (c *conn) trySelect(db uint8) (fsm.Reply, error) {
+	args := [][]byte{[]byte("SELECT"), strconv.AppendUint(nil, uint64(db), 10)}
+	if c.server.node == nil {
+		return c.server.table.rows["SELECT"].callNode(c, args)
+	}
+	replies, err := c.store.Read(c.ctx, []fsm.Call{{Args: args}}, math.MaxInt)
+	if err != nil {
+		return nil, err
+	}
+	return replies[0], nil
 }

@@ -49,6 +49,7 @@ type Server struct {
 	askedNames   askedNames
 	startStored  atomic.Bool // see storeStartParameters
 	startError   atomic.Pointer[error]
+	startKnown   chan struct{} // closed when one of these two is set
 	reports      clientReports // at a node
 	reportSecret string        // at an agent: identifies its reports
 	renamed      chan struct{} // see nameChanged
@@ -104,6 +105,7 @@ func newServer(cfg Config, store Store, node Node, table *table, log *slog.Logge
 		renamed:       make(chan struct{}, 1),
 		started:       time.Now(),
 		stop:          make(chan struct{}),
+		startKnown:    make(chan struct{}),
 		shutdownAsked: make(chan struct{}),
 		conns:         make(map[int64]*conn),
 	}

@@ -199,7 +199,7 @@ func (s *memoryStore) Status() Status {
 	now := s.status
 	now.CommitIndex, now.AppliedIndex, now.Counts = s.index, s.index, s.machine.Counts()
 	now.Memory = s.machine.Memory()
-	for db := range fsm.Databases {
+	for db := range s.machine.Databases() {
 		if keys, expires := s.machine.Keys(db); keys > 0 {
 			now.Keys = append(now.Keys, status.Keys{DB: db, Keys: keys, Expires: expires})
 		}

@@ -43,7 +43,7 @@ type tracker struct {
 
 	reading  []string        // the tracked keys of the commands that run now
 	using    map[string]bool // all keys that they name
-	usingAny bool            // they may use keys that they do not name
+	usingAny bool            // they may use keys that they do not name, and with BCAST those are tracked too
 	own      map[string]bool // with noLoop: the keys that they write
 
 	caching string // "yes" or "no" after CLIENT CACHING, until the next command has run; used by c only
@@ -233,9 +233,6 @@ func (t *tracking) counts() (clients, keys, items, prefixes int) {
 // trackChanges makes Changed hear of all changes. At an agent they come from its node, as long as a client tracks keys.
 func (c *conn) trackChanges() error {
 	x := c.tracker
-	c.server.tracking.mu.Lock()
-	x.upstream, _ = c.store.(Upstream)
-	c.server.tracking.mu.Unlock()
 	if x.upstream == nil {
 		c.server.node.TrackChanges(true)
 		return nil
@@ -379,7 +376,7 @@ func (c *conn) track(rows []*row, calls []fsm.Call) (done func()) {
 				read = append(read, key)
 			}
 		})
-		usingAny = usingAny || !named || row.hasOtherKeys()
+		usingAny = usingAny || x.bcast && (!named || row.hasOtherKeys())
 	}
 	x.caching = ""
 	c.server.tracking.begin(x, using, usingAny, changed)

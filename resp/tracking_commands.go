@@ -23,6 +23,7 @@ var (
 
 func clientTracking(c *conn, args [][]byte) (fsm.Reply, error) {
 	next := &tracker{c: c, target: c}
+	next.upstream, _ = c.store.(Upstream)
 	for i := 3; i < len(args); i++ {
 		more := i+1 < len(args)
 		switch option := strings.ToUpper(string(args[i])); {

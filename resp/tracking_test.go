@@ -296,6 +296,23 @@ func TestNoLoopHearsOfOthers(t *testing.T) {
 	}
 }
 
+// An invalidation does not wait for the reply to a command that has nothing to do with the key, since another connection may
+// answer from the same cache meanwhile.
+func TestInvalidationOvertakesScript(t *testing.T) {
+	server, address := serve(t, DefaultConfig(), newMemoryStore())
+	client := dial(t, address)
+	client.do("HELLO", "3")
+	client.do("CLIENT", "TRACKING", "ON")
+	script := callsOfLines("EVAL return 0")
+	eval, _ := server.table.lookup(script[0].Args)
+	for x := range server.tracking.clients {
+		defer x.c.track([]*row{eval}, script)()
+		if x.isUsing([]string{"k"}) {
+			t.Error("the invalidation of k waits for a script that does not name it")
+		}
+	}
+}
+
 // A write waits until other connections have been sent their invalidations, but only once for a client that does not read.
 func TestWriteAwaitsReaders(t *testing.T) { synctest.Test(t, testWriteAwaitsReaders) }
 

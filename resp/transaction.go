@@ -166,16 +166,27 @@ func (c *conn) callTransaction(t *transaction, request fsm.Request, write bool) 
 	return b.Reply(), nil
 }
 
+// selected returns the databases that the transaction wants to select, in ascending order.
+func (t *transaction) selected() (dbs []uint8) {
+	for i, row := range t.rows {
+		if row.full == "select" {
+			dbs = append(dbs, askedDatabase(t.calls[i].Args[1]))
+		}
+	}
+	slices.Sort(dbs)
+	return dbs
+}
+
 // keyspaceCalls returns the commands for the keyspace, and whether any of them writes. Each
 // has the database that the last SELECT before it has chosen.
-func (t *transaction) keyspaceCalls(db uint8) (calls []fsm.Call, write bool) {
+func (t *transaction) keyspaceCalls(db uint8, databases int64) (calls []fsm.Call, write bool) {
 	for i, row := range t.rows {
 		switch {
 		case row.run == nil:
 			calls = append(calls, fsm.Call{DB: db, Args: t.calls[i].Args})
 			write = write || row.Writes(t.calls[i].Args)
 		case row.full == "select":
-			if n, err := selectArg(t.calls[i].Args[1]); err == nil {
+			if n, err := selectArg(t.calls[i].Args[1], databases); err == nil {
 				db = n
 			}
 		}

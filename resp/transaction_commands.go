@@ -71,7 +71,11 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 		return fsm.NilArray, nil
 	}
 	c.dropForbidden(t)
-	calls, write := t.keyspaceCalls(c.db)
+	if err := c.learnDatabases(t.selected()...); err != nil {
+		c.unwatch()
+		return nil, err
+	}
+	calls, write := t.keyspaceCalls(c.db, c.databases)
 	watch := c.watchID
 	c.watchID, c.watched = 0, nil // the request ends the watch
 	c.replied = c.track(t.rows, t.calls)

@@ -1,7 +1,9 @@
 package resp
 
 import (
+	"fmt"
 	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -41,14 +43,25 @@ var aboutShard = map[string]bool{"cluster|info": true, "cluster|myid": true, "cl
 func newAgentTable(emulates bool) *table {
 	t := newTable()
 	t.all(func(r *row) {
-		own := r.full == "info" || strings.HasPrefix(r.full, "sentinel|") || emulates && aboutShard[r.full]
+		namesServers := strings.HasPrefix(r.full, "sentinel|") && r.full != "sentinel|ckquorum"
+		own := r.full == "info" || namesServers || emulates && aboutShard[r.full]
 		if r.isRanByNode() && !own {
 			r.run = r.callNode
 		}
 	})
+	t.byFullName([]byte("config|get")).run = configGetAtAgent
 	t.byFullName([]byte("config|set")).run = configSetAtAgent
 	t.byFullName([]byte("config|resetstat")).run = resetStatAtAgent
 	return t
+}
+
+var clusterEnabled = regexp.MustCompile(`(?i)(\$15\r\ncluster-enabled\r\n)\$\d\r\n(?:yes|no)\r\n`)
+
+// configGetAtAgent returns the node's parameters, but the agent's own cluster-enabled.
+func configGetAtAgent(c *conn, args [][]byte) (fsm.Reply, error) {
+	reply, err := c.server.table.byFullName([]byte("config|get")).callNode(c, args)
+	own := yesOrNo(c.server.cfg.EmulateCluster)
+	return clusterEnabled.ReplaceAll(reply, fmt.Appendf(nil, "${1}$$%d\r\n%s\r\n", len(own), own)), err
 }
 
 // configSetAtAgent applies the new settings at this agent before it answers.

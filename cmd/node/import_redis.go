@@ -106,7 +106,7 @@ func (r *liveImport) run(ctx context.Context, o keycopy.Options, named keycopy.D
 // that it has switched from is the way back, and so has to be recorded.
 func (r *liveImport) write(ctx context.Context, o keycopy.Options, named keycopy.DB) error {
 	check := migrate.Import{Source: o.Source, Target: o.Target, AllowStale: r.AllowStale, Patience: r.Timeout}
-	for _, db := range r.databases {
+	for _, db := range slices.Backward(r.databases) { // the highest tells how many are needed
 		if err := r.copier.CheckDatabase(ctx, db.To); err != nil {
 			return err
 		}

@@ -63,6 +63,7 @@ type settings struct {
 
 	SentinelNames []string `group:"Clients" help:"Names under which Sentinel clients find the master, besides mymaster. At its start the node adds them to the cluster's parameter sentinel-names." sep:"none" placeholder:"NAME"`
 	ClusterMode   string   `group:"Clients" help:"With emulated, the nodes look like a Redis Cluster of one shard, for clients in Cluster mode. Set it on all nodes or on none. Default: ${default}." enum:"no,emulated" default:"no" placeholder:"no|emulated"`
+	Databases     int      `group:"Clients" help:"Number of databases, up to 256. At its start the node raises the cluster's parameter databases to this; it never lowers it, and there are at least 16. Default: ${default}." default:"16" placeholder:"N"`
 
 	MaxClients       int           `group:"Clients" help:"Maximum number of clients; lowered to fit the limit of open files." default:"${maxClients}"`
 	IdleTimeout      time.Duration `group:"Clients" help:"Close a connection that has been idle for this long; 0 disables it." default:"${idleTimeout}"`
@@ -167,7 +168,7 @@ func (s *settings) configs() (cluster.Config, resp.Config, error) {
 	r.PubSubHardBytes, r.PubSubSoftBytes, r.PubSubSoftTime = int64(s.PubsubHardBytes), int64(s.PubsubSoftBytes), s.PubsubSoftTime
 	r.GroupCommands, r.GroupBytes = s.GroupCommands, int(s.GroupBytes)
 	r.Port, r.Bind, r.Announce, r.Dir, r.Build = port, host, s.Announce, s.Dir, version
-	r.EmulateCluster = s.ClusterMode == "emulated"
+	r.EmulateCluster, r.Databases = s.ClusterMode == "emulated", s.Databases
 	if r.SentinelNames, err = resp.ParseSentinelNames(strings.Join(s.SentinelNames, ",")); err != nil {
 		return c, r, fmt.Errorf("sentinel-names: %w", err)
 	}

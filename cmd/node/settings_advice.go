@@ -35,7 +35,6 @@ var counterparts = map[string]string{
 	"logfile syslog-enabled":       "remove it: the log goes to stderr",
 	"daemonize pidfile supervised": "remove it: a node runs in the foreground",
 	"cluster-enabled":              "use join, with the addresses of all nodes, and cluster-mode emulated for clients in Cluster mode",
-	"databases":                    "remove it: there are 16",
 	"include":                      "copy that file's lines into this one",
 	"loadmodule":                   "remove it: modules are not supported",
 	"sentinel":                     "use sentinel-names with the master's name: the nodes elect their leader, and answer Sentinel clients themselves",

@@ -16,9 +16,13 @@ import (
 //	check   'c' | at | user
 //	fence   id | user | until | database
 //	        id | user | until | database + extended | dormant | readable | marked | since
+//
+// A fence's database is one byte: its number, or anyDatabase. From wideDatabase on it is that byte, followed by the number.
 const (
-	pieceBytes = 48 << 10
-	extended   = 0x80
+	pieceBytes   = 48 << 10
+	extended     = 0x80
+	anyDatabase  = 0x7f
+	wideDatabase = 0x7e
 )
 
 type encoder struct {
@@ -59,12 +63,24 @@ func (e *encoder) fence(f Fence) {
 	e.hashes(uint64(f.Handle), f.Hash, f.User[0], f.User[1])
 	e.Uint(uint64(f.Until))
 	if f.Since == 0 {
-		e.Byte(f.DB)
+		e.database(f.DB, 0)
 		return
 	}
-	e.Byte(f.DB | extended)
+	e.database(f.DB, extended)
 	e.flags(f.Dormant, f.Readable, f.Marked)
 	e.Uint(f.Since)
+}
+
+func (e *encoder) database(db uint16, flag byte) {
+	switch {
+	case db == AnyDatabase:
+		e.Byte(anyDatabase | flag)
+	case db >= wideDatabase:
+		e.Byte(wideDatabase | flag)
+		e.Byte(byte(db))
+	default:
+		e.Byte(byte(db) | flag)
+	}
 }
 
 // flush writes the piece if it is longer than so many bytes.
@@ -108,9 +124,15 @@ func (d *decoder) record(tag byte) Record {
 }
 
 func (d *decoder) fence() Fence {
-	f := Fence{ID: d.id(), User: d.user(), Until: d.time(), DB: d.Byte()}
-	if f.DB&extended != 0 {
-		f.DB &^= extended
+	f := Fence{ID: d.id(), User: d.user(), Until: d.time()}
+	db := d.Byte()
+	switch f.DB = uint16(db &^ extended); f.DB {
+	case anyDatabase:
+		f.DB = AnyDatabase
+	case wideDatabase:
+		f.DB = uint16(d.Byte())
+	}
+	if db&extended != 0 {
 		f.Dormant, f.Readable, f.Marked, f.Since = d.Bool(), d.Bool(), d.Bool(), d.Uint()
 	}
 	return f

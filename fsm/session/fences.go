@@ -12,7 +12,7 @@ type Fence struct {
 	ID
 	User  User
 	Until int64
-	DB    uint8
+	DB    uint16 // 0 to 255, or AnyDatabase
 
 	// Fences from before cluster version 4 have none of the following.
 
@@ -21,6 +21,9 @@ type Fence struct {
 	Marked   bool   // the session's value had a mark, which a late write has too
 	Since    uint64 // marks from this one on were given after the session had ended
 }
+
+// AnyDatabase is the DB of a Fence that holds in all databases.
+const AnyDatabase = 256
 
 // Write is a change of a key, as a fence sees it.
 type Write struct {
@@ -151,7 +154,7 @@ func (f *Fences) From(h Handle) iter.Seq[Fence] { return f.byKey.from(Fence{ID: 
 
 // Of returns the fences of a key that have not ended, in the order of their users.
 func (f *Fences) Of(db int, id ID, now int64) (all []Fence) {
-	for found := range f.byKey.from(Fence{ID: id, DB: uint8(db)}) {
+	for found := range f.byKey.from(Fence{ID: id, DB: uint16(db)}) {
 		if found.ID != id || int(found.DB) != db {
 			break
 		}
@@ -164,7 +167,7 @@ func (f *Fences) Of(db int, id ID, now int64) (all []Fence) {
 
 // Any reports whether a key may have a fence that holds.
 func (f *Fences) Any(db int, id ID) bool {
-	for found := range f.byKey.from(Fence{ID: id, DB: uint8(db)}) {
+	for found := range f.byKey.from(Fence{ID: id, DB: uint16(db)}) {
 		return found.ID == id && int(found.DB) == db
 	}
 	return false
@@ -172,7 +175,7 @@ func (f *Fences) Any(db int, id ID) bool {
 
 // Holds reports whether a key has a fence against a user.
 func (f *Fences) Holds(db int, id ID, user User, now int64) bool {
-	found, ok := f.byKey.get(Fence{ID: id, DB: uint8(db), User: user})
+	found, ok := f.byKey.get(Fence{ID: id, DB: uint16(db), User: user})
 	return ok && found.Until > now
 }
 

@@ -26,6 +26,8 @@ func TestFullBackup(t *testing.T) {
 	for i := range 10 {
 		suite.Do(t, conn, "SET", "sess:"+strconv.Itoa(i), "ann", "EX", "9000")
 	}
+	suite.Do(t, conn, "CONFIG", "SET", "databases", "201")
+	suite.Do(t, conn, "COPY", "sess:0", "sess:0", "DB", "200")
 
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -34,13 +36,13 @@ func TestFullBackup(t *testing.T) {
 	if err != nil || os.WriteFile(file, dump, 0o600) != nil {
 		t.Fatalf("backup: %v", err)
 	}
-	redis := suite.StartRedis(t, "--dir", filepath.Dir(file), "--dbfilename", "full.rdb")
+	redis := suite.StartRedis(t, "--dir", filepath.Dir(file), "--dbfilename", "full.rdb", "--databases", "201")
 	wait.For(t, func() error { _, err := redis.Do("DBSIZE"); return err })
 	restored := startOne(t, "--restore-from", file)
 	suite.SameKeys(t, old, redis)
 	suite.SameKeys(t, restored, redis)
 	for _, command := range [][]string{{"ACL", "LIST"}, {"POLICY", "LIST"}, {"CONFIG", "GET", "maxmemory-policy"},
-		{"EVALSHA", script, "0"}, {"FCALL", "f", "0"}, {"SESSION", "COUNT", "ann"}} {
+		{"EVALSHA", script, "0"}, {"FCALL", "f", "0"}, {"SESSION", "COUNT", "ann"}, {"SESSION", "COUNT", "ann", "DB", "200"}} {
 		if got, want := suite.MustDo(t, restored, command...), suite.MustDo(t, old, command...); !reflect.DeepEqual(got, want) {
 			t.Errorf("%v: got %v, want %v", command, got, want)
 		}

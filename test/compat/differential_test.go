@@ -40,6 +40,23 @@ func TestDifferential(t *testing.T) {
 	}
 }
 
+// The same with as many databases as there can be.
+func TestDifferentialDatabases(t *testing.T) {
+	t.Parallel()
+	need.ReferenceRedis(t)
+	databases := strconv.Itoa(fsm.MaxDatabases)
+	d := newDifferential(t, "--databases", databases)
+	d.databases = fsm.MaxDatabases
+	for range max(1, *differentialRounds/4) {
+		machine := conversation.NewMachine()
+		machine.Run(0, []string{"CONFIG", "SET", "databases", databases})
+		d.round(machine, func(int) {
+			machine.Clock = fsm.Millis(time.Now().UnixMilli())
+			restoreFromItself(t, machine)
+		})
+	}
+}
+
 // The same with a cluster of three nodes. Each batch goes to another node. At the end the nodes
 // agree.
 func TestDifferentialCluster(t *testing.T) {
@@ -78,13 +95,14 @@ type differential struct {
 	seed              uint64        // of the round
 	history           []string      // of the round
 	lag               time.Duration // the longest that a batch of the round took on both sides
+	databases         int
 	commands, refused int
 }
 
-func newDifferential(t *testing.T) *differential {
-	d := &differential{t: t, seed: *differentialSeed}
+func newDifferential(t *testing.T, redisFlags ...string) *differential {
+	d := &differential{t: t, databases: fsm.Databases, seed: *differentialSeed}
 	for i := range d.redis {
-		d.redis[i] = suite.StartRedis(t, "--hz", "500").Addr // Redis ends a blocking command's timeout at its next tick
+		d.redis[i] = suite.StartRedis(t, append(redisFlags, "--hz", "500")...).Addr // Redis ends a blocking command's timeout at its next tick
 	}
 	if d.seed == 0 {
 		d.seed = need.Seed(t)
@@ -113,6 +131,7 @@ func (d *differential) round(ours keyspace, before func(batch int)) {
 	// Scripts have to be known from the beginning, and to stay so: EVAL_RO is a read, and a read
 	// cannot add a script to the state.
 	source := random.New(d.seed, append(withoutPeer(), "script|flush")...)
+	source.HighDatabases = d.databases == fsm.MaxDatabases
 	d.both(ours, redis, "SCRIPT", "FLUSH")
 	d.both(ours, redis, "FUNCTION", "FLUSH")
 	for _, script := range random.Scripts {
@@ -122,11 +141,11 @@ func (d *differential) round(ours keyspace, before func(batch int)) {
 		begun := time.Now()
 		before(batch)
 		if source.IntN(4) == 0 {
-			d.both(ours, redis, "SELECT", strconv.Itoa(source.IntN(3)))
+			d.both(ours, redis, "SELECT", fmt.Sprint(source.Database()))
 		}
 		d.batch(source, ours, redis, begun)
 	}
-	for db := range fsm.Databases {
+	for db := range d.databases {
 		d.compareKeys(ours, redis, db)
 	}
 	d.seed++

@@ -149,7 +149,8 @@ func (f fixture) content(t *testing.T, conn *harness.Conn) (lines []string) {
 		ask("SESSION", "STATS")
 		ask("SESSION", "DROPPED")
 	}
-	for db := range 16 {
+	databases, _ := strconv.Atoi(flatten(suite.Do(t, conn, "CONFIG", "GET", "databases"))[1])
+	for db := range databases {
 		suite.Do(t, conn, "SELECT", strconv.Itoa(db))
 		for _, key := range sorted("KEYS", "*") {
 			kind := suite.Do(t, conn, "TYPE", key)

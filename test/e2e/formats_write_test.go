@@ -54,7 +54,7 @@ func (f fixture) write(t *testing.T) {
 		run("FUNCTION", "LOAD", fmt.Sprintf("#!lua name=%s\nredis.register_function('%[1]s', function(keys) return redis.call('INCR', keys[1]) end)", part))
 		run("FCALL", part, "1", part+":function")
 		run("POLICY", "SET", part+":touched:", "TOUCH", "5%")
-		for line := range strings.Lines(strings.ReplaceAll(strings.TrimSpace(markedSessions), "%", part)) {
+		for line := range strings.Lines(strings.ReplaceAll(strings.TrimSpace(markedSessions+highDatabases), "%", part)) {
 			run(strings.Fields(line)...)
 		}
 		if part == "snapshot" {
@@ -147,6 +147,16 @@ SET %:s:switched {"user":5}
 SESSION REVOKE USER 3 BLOCK 10m
 SET %:s:blocked {"user":3}
 SET %:s:left {"user":2,"holdfast_mark":"0000000000000002"}
+`
+
+// highDatabases is the same for the setting databases.
+const highDatabases = `CONFIG SET databases 256
+COPY %:hash %:high DB 255
+COPY %:s:kept %:s:high DB 200
+SESSION REVOKE USER 1 DB 200 BLOCK 10m
+COPY %:s:kept %:s:high DB 200
+COPY %:s:kept %:s:high DB 127
+CONFIG SET databases 16
 `
 
 // largeValues makes a value of each type that is too large for the compact encodings.

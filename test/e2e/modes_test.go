@@ -151,13 +151,18 @@ func TestEmulatedCluster(t *testing.T) {
 		must(t, c.Start())
 	}
 	wantReplyError(t, c.Nodes[0], "ERR This subcommand is not supported", "CLUSTER", "ADDSLOTS", "1")
+	for agent, want := range map[*harness.Node]string{plain: "no", emulating: "yes"} {
+		if got := field(suite.MustDo(t, agent, "CONFIG", "GET", "cluster-*"), "cluster-enabled"); got != want {
+			t.Errorf("cluster-enabled at %v is %v, want %s", agent, got, want)
+		}
+	}
 }
 
 // Without a majority, READONLY alone gets no stale value, and a node names no primary, so that its clients ask another.
 func TestEmulatedClusterWithoutMajority(t *testing.T) {
 	t.Parallel()
 	c := suite.Start(t, "--cluster-mode", "emulated", "--commit-timeout", "1s")
-	left := c.Nodes[0]
+	left, agent := c.Nodes[0], suite.StartAgent(t, c, 1)
 	wait.For(t, func() error { _, err := left.Do("SET", "k", "v"); return err })
 	suite.Agree(t, c)
 	conn := suite.DialNode(t, left)
@@ -175,10 +180,13 @@ func TestEmulatedClusterWithoutMajority(t *testing.T) {
 	wait.Until(t, "the state fail", func() bool {
 		return strings.Contains(suite.Do(t, conn, "CLUSTER", "INFO").(string), "cluster_state:fail")
 	})
-	wantReplyError(t, left, "CLUSTERDOWN", "CLUSTER", "SLOTS")
-	if nodes := suite.Do(t, conn, "CLUSTER", "NODES").(string); strings.Contains(nodes, "master") {
-		t.Errorf("CLUSTER NODES names a primary: %s", nodes)
+	for _, form := range []string{"SLOTS", "SHARDS", "NODES"} {
+		wantReplyError(t, left, "CLUSTERDOWN", "CLUSTER", form)
 	}
+	wait.Until(t, "the agent to miss the quorum", func() bool {
+		_, err := agent.Do("SENTINEL", "CKQUORUM", "mymaster")
+		return err != nil
+	})
 }
 
 // masters returns the names and ports in a server's SENTINEL MASTERS.
@@ -189,13 +197,13 @@ func masters(t *testing.T, server *harness.Node) (names []string, port string) {
 	return names, port
 }
 
-// Names from the flags of single nodes become the cluster's, and stay when no node has the flags any more.
+// Names and databases from the flags of single nodes become the cluster's, and stay when no node has the flags any more.
 func TestStartParameters(t *testing.T) {
 	t.Parallel()
 	c := clusterOf(t, harness.Config{Binary: suite.Binary})
 	plain := len(c.Nodes[0].Flags)
-	c.Nodes[0].Flags = append(c.Nodes[0].Flags, "--sentinel-names", "shop-sessions,carts")
-	c.Nodes[1].Flags = append(c.Nodes[1].Flags, "--sentinel-names", "blog")
+	c.Nodes[0].Flags = append(c.Nodes[0].Flags, "--sentinel-names", "shop-sessions,carts", "--databases", "64")
+	c.Nodes[1].Flags = append(c.Nodes[1].Flags, "--sentinel-names", "blog", "--databases", "32")
 	must(t, c.Start())
 	want := []string{"mymaster", "blog", "carts", "shop-sessions"}
 	waitNames := func(servers ...*harness.Node) {
@@ -208,7 +216,7 @@ func TestStartParameters(t *testing.T) {
 		}
 	}
 	waitNames(c.Nodes...)
-	wait.For(t, func() error { _, err := c.Nodes[2].Do("SET", "k", "v"); return err })
+	wait.For(t, func() error { _, err := c.Nodes[2].Do("SELECT", "63"); return err })
 	for _, n := range c.Nodes {
 		must(t, n.Kill())
 		n.Flags = n.Flags[:plain]
@@ -219,6 +227,7 @@ func TestStartParameters(t *testing.T) {
 	if names, port := masters(t, agent); !slices.Equal(names, want) || !strings.HasSuffix(agent.Addr, ":"+port) {
 		t.Errorf("a new agent at %s lists %v at port %s, want %v at its own", agent.Addr, names, port, want)
 	}
+	suite.MustDo(t, agent, "SELECT", "63")
 
 	suite.MustDo(t, c.Nodes[2], "CONFIG", "SET", "sentinel-names", "blog wiki")
 	want = []string{"mymaster", "blog", "wiki"}

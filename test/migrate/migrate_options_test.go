@@ -20,7 +20,7 @@ func TestMigrateRefusesClusterMode(t *testing.T) {
 	s := &stage{T: t, cluster: suite.Start(t)}
 	for _, shard := range suite.StartRedisCluster(t) {
 		s.from = []string{"redis://" + shard.Addr}
-		s.migrate("start").fails("Cluster mode", "holdfast import redis")
+		s.migrate("start").fails("Cluster mode", "holdfast import redis", "--cluster-mode emulated")
 	}
 	s.migrate("status").succeeds("Phase:  none")
 	s.dial(s.agent(1)).says("SET k 1", "-Cluster mode")

@@ -45,7 +45,7 @@ func TestCheck(t *testing.T) {
 
 	s.from = plain
 	old.says("SELECT 28", "OK", "SET k x", "OK")
-	obstacle("database 28", "--db")
+	obstacle("database 28", "CONFIG SET databases 29")
 	old.says("MOVE k 3", "1", "SELECT 0", "OK", "CONFIG SET notify-keyspace-events Ex maxmemory 100000", "OK")
 	s.migrate("check").succeeds("1 keys in database 3", "will set notify-keyspace-events", "--follow")
 	old.says("CONFIG SET maxmemory 0", "OK", "SETRANGE large 40000000 x", "40000001")

@@ -10,9 +10,9 @@ import (
 
 // sequel is what the archive shows after the state that is imported.
 type sequel struct {
-	flush   Position                       // the first; zero until there is one
-	between bool                           // clients have written before it
-	changed [fsm.Databases]map[string]bool // since then, or since the database's own last flush
+	flush   Position                          // the first; zero until there is one
+	between bool                              // clients have written before it
+	changed [fsm.MaxDatabases]map[string]bool // since then, or since the database's own last flush
 }
 
 func (q *sequel) noteChange(db int, key []byte) {

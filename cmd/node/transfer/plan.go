@@ -50,7 +50,7 @@ func (r *run) check(ctx context.Context, server keycopy.Server, p plan) (err err
 	if r.DB >= 0 {
 		databases = []int{r.DB}
 	}
-	for _, db := range databases {
+	for _, db := range slices.Backward(databases) { // the highest tells how many are needed
 		if err := r.target.CheckDatabase(ctx, db); err != nil {
 			return err
 		}

@@ -59,7 +59,7 @@ func TestRedisFiles(t *testing.T) {
 		{"copied as text of a Mac", strings.ReplaceAll(commands("SET a 1"), "\n", ""), false, "refused: …the AOF was copied as text"},
 		{"a long argument", "*1\r\n$1000000000\r\n", false, "refused: …above the limit of 512 MiB"},
 		{"a long line", "*" + strings.Repeat("1", 300<<10), false, "refused: …a line above the limit of 256 KiB…"},
-		{"a database", commands("SELECT 16;SET a 1"), false, "refused: …database 16: there are 16…"},
+		{"a database", commands("SELECT 256;SET a 1"), false, "refused: …database 256: there are at most 256…"},
 		{"an option that Holdfast lacks", commands("SET a 1;BITOP DIFF d a a"), false, `refused: …byte 27: "BITOP": ERR syntax error; load the AOF…`},
 		{"commands that Holdfast lacks", commands("SET a 1;xnack s g;json.set j $ 1;XNACK s g;RENAME j k"), false,
 			`refused: …the first at byte 27 of …: "JSON.SET" (1), "XNACK" (2); load the AOF…`},

@@ -30,6 +30,9 @@ type Source struct {
 	// Sessions makes a third of the commands concern session policies.
 	Sessions bool
 
+	// HighDatabases makes commands use databases beyond the default 16.
+	HighDatabases bool
+
 	*rand.Rand
 	rows    []row
 	command string // the command that is being made, in lower case

@@ -238,7 +238,15 @@ func database(s *Source) string {
 	if s.IntN(15) == 0 {
 		return s.pick("16", "-1", "x", "99999999999", "")
 	}
-	return strconv.Itoa(s.IntN(3))
+	return strconv.Itoa(int(s.Database()))
+}
+
+// Database returns one of the databases that commands use.
+func (s *Source) Database() uint8 {
+	if s.HighDatabases {
+		return []uint8{0, 127, 255}[s.IntN(3)]
+	}
+	return uint8(s.IntN(3))
 }
 
 func pattern(s *Source) string {

@@ -23,14 +23,19 @@ func (c *Copier) Copy(ctx context.Context, db DB) error {
 	})
 }
 
-// CopyKeys copies the given keys, and removes from the target those that the source lacks.
+// CopyKeys copies the given keys, and removes from the target those that the source lacks. It ignores a database that the
+// source lacks.
 func (c *Copier) CopyKeys(ctx context.Context, db DB, keys []string) error {
-	return c.each(ctx, db, keys, func(ctx context.Context, db DB, items []*item) error {
+	err := c.each(ctx, db, keys, func(ctx context.Context, db DB, items []*item) error {
 		if err := c.copy(ctx, db, items); err != nil {
 			return err
 		}
 		return c.remove(ctx, db, where(items, absent))
 	})
+	if c.source.lacks(err) { // the keys were named by a command that has failed, such as MOVE
+		return nil
+	}
+	return err
 }
 
 // Prune removes the target's keys that have the prefix and match, if the source says that it lacks them. A key about which

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"holdfast/fsm"
 )
 
 // maxRescans bounds how often a scan starts over.
@@ -44,7 +46,7 @@ func (c *Copier) databases(ctx context.Context, s *side) (sizes map[int]int64, e
 	return sizes, err
 }
 
-// countKeys adds a node's keys to sizes. Without INFO, it tries the 16 databases that Redis has by default.
+// countKeys adds a node's keys to sizes. Without INFO, it tries one database after the other.
 func (s *side) countKeys(ctx context.Context, address string, sizes map[int]int64) error {
 	add := func(db int, keys int64) {
 		if keys > 0 {
@@ -63,7 +65,7 @@ func (s *side) countKeys(ctx context.Context, address string, sizes map[int]int6
 		}
 		return nil
 	}
-	for db := range 16 {
+	for db := range fsm.MaxDatabases {
 		size := newCall("", command{"DBSIZE"})
 		switch err := s.at(ctx, address, db, size); {
 		case errors.As(err, new(databaseError)):

@@ -17,6 +17,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"holdfast/cmd/node/internal/typed"
+	"holdfast/fsm"
 )
 
 const (
@@ -184,7 +185,7 @@ func (s *side) at(ctx context.Context, address string, db int, calls ...*call) e
 	if err == nil && db != anyDB && l.db != db {
 		choose := newCall("", command{"SELECT", db})
 		if err = l.exchange(ctx, choose); err == nil && choose.refusal != nil {
-			return s.final(fmt.Sprint("database ", db), databaseError{choose.refusal})
+			return s.final(fmt.Sprint("database ", db), databaseError{choose.refusal, s, db})
 		}
 		l.db = db
 	}
@@ -208,7 +209,34 @@ func (s *side) at(ctx context.Context, address string, db int, calls ...*call) e
 }
 
 // databaseError is the refusal of SELECT.
-type databaseError struct{ error }
+type databaseError struct {
+	refusal error
+	side    *side
+	db      int
+}
+
+func (e databaseError) isOutOfRange() bool {
+	return strings.Contains(e.refusal.Error(), "out of range")
+}
+
+func (e databaseError) Error() string {
+	switch needed := e.db + 1; {
+	case !e.isOutOfRange():
+		return e.refusal.Error()
+	case !e.side.holdfast:
+		return fmt.Sprintf("%v (its setting databases must be at least %d)", e.refusal, needed)
+	case needed > fsm.MaxDatabases:
+		return fmt.Sprintf("%v (the setting databases would have to be %d, and allows at most %d)", e.refusal, needed, fsm.MaxDatabases)
+	default:
+		return fmt.Sprintf("%v (run CONFIG SET databases %d there, or start the nodes with --databases %[2]d)", e.refusal, needed)
+	}
+}
+
+// lacks reports whether an error says that this side does not have a database.
+func (s *side) lacks(err error) bool {
+	var refused databaseError
+	return errors.As(err, &refused) && refused.side == s && refused.isOutOfRange()
+}
 
 var runID = regexp.MustCompile(`(?m)^run_id:(\w+)`)
 

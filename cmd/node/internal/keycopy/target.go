@@ -7,9 +7,14 @@ import (
 	"strconv"
 )
 
-// CheckDatabase returns an error if the target lacks a database.
+// TryDatabase returns a final error if the target lacks a database. It names the setting that provides it.
+func (c *Copier) TryDatabase(ctx context.Context, db int) error {
+	return c.persist(ctx, func() error { return c.target.at(ctx, "", db) })
+}
+
+// CheckDatabase is TryDatabase for an import that has yet to write.
 func (c *Copier) CheckDatabase(ctx context.Context, db int) error {
-	err := c.persist(ctx, func() error { return c.target.at(ctx, "", db) })
+	err := c.TryDatabase(ctx, db)
 	if errors.As(err, new(databaseError)) {
 		return fmt.Errorf("%w; nothing was written, and --db puts the keys into another database", err)
 	}

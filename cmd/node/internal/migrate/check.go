@@ -82,16 +82,20 @@ func (m *Migrator) inspectConnection(context.Context) (finding, error) {
 func (m *Migrator) inspectRole(ctx context.Context) (f finding, err error) {
 	f.fine = "a master"
 	if m.Source.sentinels != nil {
-		return f, nil
+		f.notes, err = m.adviseOnName(ctx, m.Source.master)
+		return f, err
 	}
 	if m.server.address != m.Source.URL.Address && !m.record.UnderWay() {
 		return f, refuse("%s is a replica of %s: name the master, or its Sentinels", m.Source.URL.Address, m.server.address)
 	}
-	if channels, _ := redis.Strings(m.atSource(ctx, "PUBSUB", "CHANNELS", "__sentinel__:*")); len(channels) > 0 {
-		f.notes = []string{"Sentinels watch the source. So that agents follow its failover even if it stays down, name them: " +
-			"redis+sentinel://HOST:PORT,HOST:PORT/MASTER-NAME"}
+	if channels, _ := redis.Strings(m.atSource(ctx, "PUBSUB", "CHANNELS", "__sentinel__:*")); len(channels) == 0 {
+		return f, nil
 	}
-	return f, nil
+	name := cmp.Or(m.overhearName(ctx), "MASTER-NAME")
+	f.notes, err = m.adviseOnName(ctx, name)
+	f.notes = slices.Insert(f.notes, 0, "Sentinels watch the source. So that agents follow its failover even if it stays down, name them: "+
+		"redis+sentinel://HOST:PORT,HOST:PORT/"+name)
+	return f, err
 }
 
 // What the source's user has to run, and what is lost without some others.
@@ -220,8 +224,9 @@ func (m *Migrator) inspectDatabases(ctx context.Context) (f finding, err error) 
 		counts = append(counts, fmt.Sprintf("%d keys in database %d", sizes[db], db))
 	}
 	if last := slices.Max(append(numbers, m.Source.home())); last >= fsm.Databases {
-		return f, refuse("the source's database %d is beyond the cluster's last, %d: name the application's own database in the URL, "+
-			"or stop the application and use holdfast import redis --db", last, fsm.Databases-1)
+		if err := tryDatabase(ctx, m.Cluster, last); err != nil {
+			return f, fmt.Errorf("%w. If it is another application's, name this one's database in the URL", err)
+		}
 	}
 	f.fine = cmp.Or(some(counts), "no keys")
 	switch {
@@ -231,6 +236,19 @@ func (m *Migrator) inspectDatabases(ctx context.Context) (f finding, err error) 
 		f.notes = []string{fmt.Sprintf("Only database %d moves, and agents refuse the others. To move all, name none in the URL.", m.Source.URL.DB)}
 	}
 	return f, nil
+}
+
+// tryDatabase returns a refusal if a server that keys are to be copied to lacks a database.
+func tryDatabase(ctx context.Context, target keycopy.Server, db int) error {
+	copier, err := keycopy.Open(ctx, keycopy.Options{Target: target})
+	if err != nil {
+		return err
+	}
+	defer copier.Close()
+	if err = copier.TryDatabase(ctx, db); keycopy.IsFinal(err) {
+		return refusal{err}
+	}
+	return err
 }
 
 // inspectTypes asks for the type of every key, unless a copy has already met them all.

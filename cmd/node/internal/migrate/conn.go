@@ -35,6 +35,9 @@ const dialTimeout = 3 * time.Second
 // process returns the server's run_id, or "" if it does not tell.
 func (c *conn) process() string { return infoField(c.info, "run_id") }
 
+// isHoldfast reports whether the server has all keys and takes writes, whatever mode and role it shows to cluster clients.
+func (c *conn) isHoldfast() bool { return infoField(c.info, "holdfast_version") != "" }
+
 // server is equal for two connections unless a restart or a failover lies between them.
 func (c *conn) server() string { return c.address + " " + c.process() }
 
@@ -67,7 +70,7 @@ func (c *conn) greet(ctx context.Context, s Source) error {
 	case !info.IsError(): // not every user may ask
 		c.info = respconn.Text(info)
 	}
-	if infoField(c.info, "cluster_enabled") == "1" {
+	if infoField(c.info, "cluster_enabled") == "1" && !c.isHoldfast() {
 		return errSharded
 	}
 	if c.protocol == 3 {

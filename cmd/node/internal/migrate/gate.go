@@ -117,7 +117,8 @@ var (
 	errOtherCluster = refuse("the source belongs to a migration into another cluster; if that is over, delete its key %s", gateKey)
 	errOutOfDate    = refuse("the source is out of date since a switch that this cluster has no record of, as after a restore: remove --migrate-from")
 	errBehind       = refuse("the source has lost what holdfast migrate back has copied, as in a restart: run that again")
-	errSharded      = refuse("the source is in Cluster mode: stop the application and use holdfast import redis")
+	errSharded      = refuse("the source is in Cluster mode: stop the application and use holdfast import redis. " +
+		"For its cluster clients, start the nodes with --cluster-mode emulated")
 )
 
 // reopened returns the gate that follows a hold which has left the source as the truth.

@@ -9,6 +9,7 @@ import (
 
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/fsm"
 )
 
 const lostGate = "the source has lost its data or a part of it, as in a restart, a failover or a flush: its key " + gateKey + " is gone"
@@ -148,6 +149,11 @@ func (m *Migrator) backDatabases(ctx context.Context) ([]int, error) {
 		if atSource[db] > 0 && !m.Discard {
 			return nil, refuse("the source has %d keys in database %d that are not known to have been moved, and the way back would overwrite or "+
 				"delete them. If they are out of date, pass --discard", atSource[db], db)
+		}
+		if db >= fsm.Databases {
+			if err := tryDatabase(ctx, m.sourceServer(), db); err != nil {
+				return nil, fmt.Errorf("the cluster has %d keys that cannot go back: %w", atCluster[db], err)
+			}
 		}
 		m.notes.Databases = append(m.notes.Databases, db)
 		if m.copying == nil { // prepareBack saves the notes

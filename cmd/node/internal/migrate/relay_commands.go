@@ -64,8 +64,8 @@ func (t *transaction) mark(call fsm.Call) {
 	t.writes = true
 	cmd.KeysIn(args, func(key []byte, _ fsm.KeyRange) { t.marks = append(t.marks, markOf(int(call.DB), key)) })
 	markIn := func(db, key []byte) {
-		if n, err := strconv.Atoi(string(db)); err == nil && n >= 0 && n < fsm.Databases {
-			t.marks = append(t.marks, markOf(n, key))
+		if n, err := strconv.ParseInt(string(db), 10, 32); err == nil && n >= 0 {
+			t.marks = append(t.marks, markOf(int(n), key))
 		}
 	}
 	switch {

@@ -94,7 +94,7 @@ func (s Source) dial(ctx context.Context, protocol int) (*conn, error) {
 			return nil, fmt.Errorf("%s is a replica, and its master %s does not answer: %w", replica, address, err)
 		case err != nil:
 			return nil, err
-		case infoField(c.info, "role") != "slave":
+		case infoField(c.info, "role") != "slave" || c.isHoldfast():
 			return c, nil
 		}
 		c.Close()

@@ -100,5 +100,5 @@ function explainer() {
     return [h('p', {}, h('strong', {}, e.state), e.reason && `: ${e.reason}`), facts]
   })
   return [form('row', explain, field('Key', 'key', { required: true, autocomplete: 'off' }),
-    field('Database', 'db', { type: 'number', min: '0', max: '15', value: '0' }), h('button.plain', {}, 'Explain')), result]
+    field('Database', 'db', { type: 'number', min: '0', max: '255', value: '0' }), h('button.plain', {}, 'Explain')), result]
 }

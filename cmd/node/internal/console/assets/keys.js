@@ -1,6 +1,6 @@
 // @ts-check
 import { copyWarning, dialog, failure, fill, get, may, post, whyNot } from './api.js'
-import { button, bytes, card, choice, code, count, duration, empty, field, form, h, loading, render, table, time } from './dom.js'
+import { button, bytes, card, code, count, duration, empty, field, form, h, loading, render, table, time } from './dom.js'
 
 /**
  * @typedef {{name: string, masked: boolean, ref: string, type: string, bytes: number | null, ttl: number | null}} Key
@@ -51,7 +51,7 @@ export function keysView(signal) {
   search({ pattern: '*', db: '0' }, [], '0')
   const warning = copyWarning()
   return [...warning ? [warning] : [], card('Search', form('row', (query) => search(query, [], '0'), field('Pattern', 'pattern', { placeholder: 'user:*', type: 'search' }),
-    choice('Database', 'db', Array.from({ length: 16 }, (_, db) => String(db))), h('button.primary', {}, 'Search')), results, progress)]
+    field('Database', 'db', { type: 'number', min: '0', max: '255', value: '0' }), h('button.primary', {}, 'Search')), results, progress)]
 }
 
 /** @type {(key: Key, db: string) => void} */

@@ -1,0 +1,104 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+)
+
+// Databases is the number of databases (Redis: SELECT), unless DatabasesSetting raises it, to MaxDatabases at most.
+const (
+	Databases        = 16
+	MaxDatabases     = 256
+	DatabasesSetting = "databases" // from version 4 on
+)
+
+// Databases returns the present number of databases.
+func (m *Machine) Databases() int {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return len(m.dbs)
+}
+
+// has reports whether a database exists. A call may name any: it was made before the setting was lowered, or this copy of
+// the state has yet to learn that it was raised.
+func (m *Machine) has(db uint8) bool { return int(db) < len(m.dbs) }
+
+var noDatabase = newDatabase(nil) // never changed
+
+// lookInto returns a database for reading. One that does not exist is empty.
+func (m *Machine) lookInto(db int) *database {
+	if db >= len(m.dbs) {
+		return noDatabase
+	}
+	return m.dbs[db]
+}
+
+// wantedDatabases returns the number of databases that the version and the setting call for.
+func (m *Machine) wantedDatabases() int {
+	if !m.since(Version4) {
+		return Databases
+	}
+	return min(max(m.settings.number(DatabasesSetting, Databases), Databases), MaxDatabases)
+}
+
+// resize adds empty databases or drops the last ones, until there are n.
+func (m *Machine) resize(n int) {
+	old := m.dbs
+	if n == len(old) {
+		return
+	}
+	m.rollback.add(func() { m.dbs = old })
+	m.allChanged = m.allChanged || n < len(old) // clients that wait for a stream there get an error
+	m.dbs = slices.Clone(old[:min(n, len(old))])
+	for len(m.dbs) < n {
+		m.dbs = append(m.dbs, newDatabase(&m.rollback))
+	}
+}
+
+// configVersion is the OptionsVersion of CONFIG.
+func configVersion(args [][]byte) Version {
+	for i := 2; i+1 < len(args); i += 2 {
+		if is(args[i], "DATABASES") && string(args[i+1]) != strconv.Itoa(Databases) {
+			return Version4
+		}
+	}
+	return 0
+}
+
+// checkDatabases returns why DatabasesSetting cannot have a value, or nil.
+func (m *Machine) checkDatabases(value []byte) error {
+	const failed = "CONFIG SET failed (possibly related to argument '" + DatabasesSetting + "') - "
+	n, ok := ParseInt(value)
+	if !ok || n < Databases || n > MaxDatabases {
+		return NewError("ERR", fmt.Sprintf(failed+"argument must be between %d and %d inclusive", Databases, MaxDatabases))
+	}
+	if db, what := m.lastInUse(); int64(db) >= n {
+		return NewError("ERR", fmt.Sprintf(failed+"database %d still has %s, so at least %d are needed", db, what, db+1))
+	}
+	return nil
+}
+
+// lastInUse returns the highest database that must not vanish, and what it has. Fences and blocks are no reason: they belong
+// to a number, and hold again if that returns. A staged transaction fails like any other.
+func (m *Machine) lastInUse() (last int, what string) {
+	note := func(db int, thing string) {
+		if db > last {
+			last, what = db, thing
+		}
+	}
+	for db, d := range m.dbs {
+		if d.keys.keys > 0 {
+			note(db, "keys")
+		}
+	}
+	for _, x := range m.waiters.waiting {
+		note(int(x.call.DB), "blocked clients")
+	}
+	for _, watcher := range m.watches.byID {
+		for _, k := range watcher.keys {
+			note(k.db, "watched keys")
+		}
+	}
+	return last, what
+}
