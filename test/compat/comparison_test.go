@@ -35,6 +35,11 @@ func hasNewOption(args []string) bool {
 	})
 }
 
+// breaksProtocol reports whether the error of Redis 7.0 could repeat an argument with its line break, and so be two replies.
+func breaksProtocol(args []string) bool {
+	return args[0] == "function" && len(args) > 2 && args[1] == "list" && strings.Contains(strings.Join(args, ""), "\n")
+}
+
 // withoutChance returns the command that makes Redis do the same as the Machine did by chance.
 func withoutChance(args []string, reply conversation.Value) []string {
 	if strings.EqualFold(args[0], "hscan") { // NOVALUES is new in Redis 7.4

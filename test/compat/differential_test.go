@@ -165,7 +165,7 @@ func (d *differential) both(ours, redis keyspace, args ...string) {
 func (d *differential) batch(source *random.Source, ours, redis keyspace, begun time.Time) {
 	var asked, commands [][]string
 	for len(asked) < batchCommands {
-		if args := source.Command(); !hasNewOption(args) {
+		if args := source.Command(); !hasNewOption(args) && !breaksProtocol(args) {
 			asked = append(asked, args)
 		}
 	}
