@@ -12,7 +12,8 @@ import (
 )
 
 // Config.SentinelNames and Config.Databases are settings of the cluster that a node brings along. They only ever add to what the
-// cluster has, so the order in which nodes start does not matter, and a node without them takes nothing away.
+// cluster has, so a node without them takes nothing away. Reading and raising are two steps, however: of two nodes that start at the
+// same moment with different values, one can overwrite the other's until that one starts again.
 
 // startRetry is the pause between two attempts to store them.
 const startRetry = 100 * time.Millisecond

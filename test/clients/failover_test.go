@@ -27,9 +27,11 @@ func TestSentinelMode(t *testing.T) {
 	t.Run("agent", func(t *testing.T) { failOver(t, atAgent(t), "sentinel", all) })
 }
 
-// Redisson's replicated mode asks each node for its role, so it needs nodes of which only one calls itself the master.
+// Redisson's replicated mode asks each node for its role, so it needs nodes of which only one calls itself the master, or an agent.
 func TestReplicatedMode(t *testing.T) {
-	failOver(t, atNodes(t, emulated...), "replicated", libraries(t, "replicated"))
+	all := libraries(t, "replicated")
+	t.Run("nodes", func(t *testing.T) { failOver(t, atNodes(t, emulated...), "replicated", all) })
+	t.Run("agent", func(t *testing.T) { failOver(t, atAgent(t), "replicated", all) })
 }
 
 // prompt are the libraries whose configurations for Sentinel mode have time limits of 1 to 2 s. They also leave a node that hangs.
