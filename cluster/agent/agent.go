@@ -13,7 +13,7 @@
 //	user.go       the keyspace with one user's rights
 //	login.go      that user's password and ticket
 //	pool.go       its connections for requests, and retries
-//	writes.go     writes, deduplicated by request id so that resending is safe
+//	writes*.go    writes, deduplicated by request id so that resending is safe
 //	lanes.go      batching, for reads.go and publishes.go
 //	stream.go     a connection on which the node pushes, for blocking.go and events*.go
 //

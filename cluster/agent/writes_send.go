@@ -1,0 +1,164 @@
+package agent
+
+import (
+	"cmp"
+	"sync/atomic"
+	"time"
+
+	"holdfast/cluster/outbox"
+	"holdfast/cluster/respconn"
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// writes is the state of a user's writes beside the outbox.
+type writes struct {
+	wake     chan struct{}
+	answered atomic.Int64          // Unix nanoseconds: when the cluster last answered a batch or a registration
+	doubted  atomic.Bool           // a write has failed since: see keepWriting
+	recheck  atomic.Bool           // sendWrites has to ask whether the registration still holds
+	stuck    atomic.Pointer[error] // why writes cannot run; nil if they can
+
+	// Only sendWrites uses these.
+	registeredIn string // the cluster that gave the outbox its incarnation
+	pause        backoff
+}
+
+// sendWrites sends what is in the outbox: one batch at a time, as a node does.
+func (u *User) sendWrites() {
+	w := &u.writes
+	var memory []byte
+	var delay outbox.Delay
+	for {
+		select {
+		case <-w.wake:
+		case <-u.ctx.Done():
+			return
+		}
+		for u.ctx.Err() == nil && u.outbox.WakeAt(1) > 0 {
+			if w.recheck.Swap(false) || !u.outbox.Registered() {
+				u.register()
+				continue
+			}
+			delay.Wait(u.outbox.WakeAt, w.wake)
+			c := u.connForWrites()
+			if c == nil {
+				continue
+			}
+			b := u.outbox.Take(u.agent.batchBytes(), &memory)
+			if b.ID == 0 {
+				u.put(c)
+				break
+			}
+			start := time.Now()
+			if u.send(c, b) {
+				delay.Answered(b.Groups()+u.outbox.WakeAt(1), start)
+			}
+		}
+	}
+}
+
+// connForWrites returns a connection to the cluster that the user is registered in, or nil if sendWrites has to start over.
+// It comes before the batch, because a request in a batch counts as sent: it would end as uncertain while there is no node.
+func (u *User) connForWrites() *conn {
+	c, err := u.take(u.ctx)
+	if err != nil {
+		u.outbox.GiveUp(0, err)
+		return nil
+	}
+	w := &u.writes
+	if w.registeredIn = cmp.Or(w.registeredIn, c.cluster); w.registeredIn != c.cluster {
+		// An incarnation is a log index of one cluster. Requests that the old one may have run end as uncertain.
+		u.put(c)
+		u.outbox.Register(0)
+		return nil
+	}
+	return c
+}
+
+// send sends a batch, and reports whether the requests have run. If not, they wait again or have an error.
+func (u *User) send(c *conn, b outbox.Batch) bool {
+	e := wire.Encoder{Buf: u.identity()}
+	fsm.AppendAgentGroup(&e, b.Again, b.Section)
+	var answer []byte
+	err := u.use(u.ctx, c, question("WRITE", e.Buf, &answer))
+	switch {
+	case err == nil:
+		u.writes.pause = 0
+		u.writes.stuck.Store(nil)
+		u.writes.answered.Store(time.Now().UnixNano())
+		u.outbox.Answered(b, outbox.Answer{Replies: fsm.ReadReplies(&wire.Decoder{Buf: answer})})
+		return true
+	case isBroken(err), hasCode(err, "UNCERTAIN"):
+	case err == outbox.ErrDiskFull:
+		u.outbox.NotRun(b.ID, err)
+	case hasCode(err, "CLUSTERDOWN"): // another node may still run them, or the same one later
+		u.outbox.NotRun(b.ID, nil)
+	case hasCode(err, "FORGOTTEN"):
+		u.outbox.NotRun(b.ID, nil)
+		u.outbox.Register(0)
+	default: // the batch is at fault, and would hold up all others
+		u.outbox.GiveUp(b.ID, err)
+		return false
+	}
+	u.outbox.Resend(b.ID)
+	u.writes.pause.wait(u.ctx, c.node)
+	return false
+}
+
+// register makes the cluster keep the replies to this user's requests. It tries once. A cluster that knows the user's secret
+// answers with the same incarnation.
+func (u *User) register() {
+	begun := time.Now()
+	var incarnation uint64
+	_, err := u.pooled(u.ctx, func(c *conn) error {
+		answer, err := c.ask("REGISTER", u.identity())
+		if err != nil {
+			return err
+		}
+		if incarnation = (&wire.Decoder{Buf: answer}).Uint(); incarnation == 0 {
+			return wire.ErrMalformed
+		}
+		if incarnation != u.outbox.Incarnation() || c.cluster != u.writes.registeredIn {
+			u.writes.registeredIn = c.cluster
+			u.writes.answered.Store(time.Now().UnixNano())
+			u.outbox.Register(incarnation)
+			notify(u.blocking.wake)
+		}
+		return nil
+	})
+	if err == nil {
+		return
+	}
+	if err != outbox.ErrNoLeader && !u.outbox.Registered() {
+		u.outbox.Refuse(begun, err) // the user may not log in any more, there are too many agents, or there is no node
+	}
+	u.agent.limitedLog.Warn("registration failed; retrying", "user", u.name, "error", err)
+	sleep(u.ctx, slowAnswer)
+}
+
+// keepWriting sends a write without an effect when the user has been quiet, because the cluster would forget its registration
+// and with it its watched keys. It does so too after a write has failed, and the outcome decides whether the agent is ready.
+func (u *User) keepWriting() {
+	w := &u.writes
+	if !u.LoggedIn() {
+		return
+	}
+	doubted := w.doubted.Swap(false)
+	quiet := u.outbox.Registered() && time.Since(time.Unix(0, w.answered.Load())) >= renewInterval
+	if !doubted && !quiet {
+		return
+	}
+	w.recheck.Store(doubted)                                 // after a rollback, a node before protocol 2 does not say that it has forgotten the agent
+	nothing := fsm.Call{Args: respconn.Args("UNAWAIT", "0")} // no client has this number
+	_, err := u.Write(u.ctx, []fsm.Request{{Calls: []fsm.Call{nothing}}}, 0)
+	if err == nil || err == outbox.ErrDiskFull { // reads go on with full disks, and no other agent could do better
+		w.stuck.Store(nil)
+	} else {
+		w.stuck.Store(&err)
+	}
+	if err != nil {
+		w.doubted.Store(true)
+		sleep(u.ctx, idleInterval)
+	}
+}
