@@ -52,6 +52,7 @@ const (
 	rpcHandingOver                        // leader, why, nanoseconds since it has taken no writes -> nothing
 	rpcLeave                              // node id, replicas -> nothing, once that node is no member
 	rpcHealthReport                       // -> health.Report as JSON
+	rpcReadOrIndex                        // applied index, and as rpcRead -> as rpcRead, or no replies and as rpcReadIndex
 )
 
 const (
@@ -73,6 +74,7 @@ type link struct {
 	entries  entrySender
 	progress followerProgress
 	standing standing
+	distance distance
 
 	mu      sync.Mutex
 	next    uint64
@@ -249,7 +251,7 @@ func readPayload(r io.Reader, memory []byte, size int) (payload []byte, err erro
 // maxRPCBytes and maxResponseBytes bound the payload of each kind of frame.
 func maxRPCBytes(kind byte) uint32 {
 	switch kind {
-	case rpcPropose, rpcRead, rpcBroadcast, rpcBroadcasts, rpcNumberedBroadcasts: // what clients send
+	case rpcPropose, rpcRead, rpcReadOrIndex, rpcBroadcast, rpcBroadcasts, rpcNumberedBroadcasts: // what clients send
 		return maxFrameBytes
 	}
 	return 1 << 20

@@ -80,7 +80,7 @@ func testAnnouncedFrame(t *testing.T) {
 	}
 	for kind := range byte(responseError + 10) {
 		size := maxRPCBytes(kind)
-		if size == maxFrameBytes != (kind == rpcPropose || kind == rpcRead || kind == rpcBroadcast || kind == rpcBroadcasts || kind == rpcNumberedBroadcasts) {
+		if size == maxFrameBytes != (kind == rpcPropose || kind == rpcRead || kind == rpcReadOrIndex || kind == rpcBroadcast || kind == rpcBroadcasts || kind == rpcNumberedBroadcasts) {
 			t.Errorf("a question of kind %d may have %d bytes", kind, size)
 		}
 		conn := announce(kind, size+1)

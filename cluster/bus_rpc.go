@@ -51,6 +51,7 @@ var rpcKinds = [...]rpcKind{
 	rpcHandingOver:        {read: (*Node).handleHandingOver},
 	rpcLeave:              {read: (*Node).handleLeave, waits: true},
 	rpcHealthReport:       {read: (*Node).handleHealthReport, waits: true},
+	rpcReadOrIndex:        {read: (*Node).handleReadOrIndex, waits: true},
 }
 
 // handle responds to another node's RPC. It is called by the goroutine that reads the link, so it

@@ -251,6 +251,10 @@ func (n *Node) rpcClock(l *link) {
 		if err == nil {
 			err = d.Err
 		}
+		if err == nil {
+			l.distance.add(n.clocks.elapsed() - asked)
+			n.updateDistance()
+		}
 		n.clocks.answer(id, asked, reading, err)
 		n.compareClocks()
 	})

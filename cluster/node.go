@@ -45,9 +45,9 @@ type Node struct {
 	awaited  awaited
 
 	// Reads.
-	quorumReads *readIndexBatcher // at the leader: asks a quorum whether this node still leads
-	readIndexes *readIndexBatcher // at a follower: asks the leader for a read index
-	roundNumber atomic.Uint64     // of the last RPC to a quorum
+	quorumReads *readIndexLanes // at the leader: asks a quorum whether this node still leads
+	readIndexes *readIndexLanes // at a follower: asks the leader for a read index
+	roundNumber atomic.Uint64   // of the last RPC to a quorum
 	progress    progress
 
 	// The leader, and reasons to replace it.
@@ -82,6 +82,7 @@ type Node struct {
 	credentials atomic.Pointer[peertls.Credentials] // nil: connections are not encrypted
 	bus         *bus
 	peers       *peers
+	distance    atomic.Int64 // a time.Duration: see updateDistance
 	listener    atomic.Pointer[Listener]
 
 	// Raft. storage and transport are set before running, and used only after it.
@@ -172,7 +173,7 @@ func open(ctx context.Context, config Config) (*Node, error) {
 	n.outbox = outbox.New(config.CommitTimeout, config.MaxPendingBytes, n.wakeWriter)
 	n.awaited.own.Write = n.writeCommand
 	n.sender, n.proposer, n.reaper = newSender(n), newProposer(n), newReaper(n)
-	n.quorumReads, n.readIndexes = &readIndexBatcher{start: n.startQuorumRound}, &readIndexBatcher{start: n.requestReadIndex}
+	n.quorumReads, n.readIndexes = newReadIndexLanes(n.overlap, n.startQuorumRound), newReadIndexLanes(n.overlap, n.requestReadIndex)
 	n.snapshots = &snapshots{n: n, turn: newChanMutex()}
 	n.silence.timeout = config.ElectionTimeout
 	n.logHealth.Latency, n.logHealth.Fatal, n.logHealth.StallAfter = n.synced, n.fail, stallTimeouts*config.ElectionTimeout

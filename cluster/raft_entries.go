@@ -16,7 +16,7 @@ import (
 // reflection, and copy each entry several times. It is still used for heartbeats and long requests, for nodes of older
 // versions, and whenever this connection is not open. So nothing ever waits for a handshake here.
 //
-// The frames are those of a link, one at a time. The sender belongs to the link to the node, and ends with it.
+// The frames are those of a link, and are answered in their order. The sender belongs to the link to the node, and ends with it.
 type entrySender struct {
 	mu     sync.Mutex
 	idle   *entryConn
@@ -32,14 +32,10 @@ const (
 
 // appendEntries sends a request with the entrySender of a node. sent is false if raft's transport has to do it.
 func (n *Node) appendEntries(id string, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) (sent bool, err error) {
-	l := n.peers.link(id)
-	if l == nil || !fitsEntryConn(request) {
+	if !fitsEntryConn(request) {
 		return false, nil
 	}
-	conn, dial := l.entries.take()
-	if dial {
-		go func() { l.entries.put(n.dialEntries(l)) }()
-	}
+	l, conn := n.takeEntryConn(id)
 	if conn == nil {
 		return false, nil
 	}
@@ -49,6 +45,20 @@ func (n *Node) appendEntries(id string, request *raft.AppendEntriesRequest, resp
 	}
 	l.entries.put(conn)
 	return true, err
+}
+
+// takeEntryConn returns the connection to a node, which has to go back to the link's entrySender. If there is none, it returns nil
+// and opens one in the background.
+func (n *Node) takeEntryConn(id string) (*link, *entryConn) {
+	l := n.peers.link(id)
+	if l == nil {
+		return nil, nil
+	}
+	conn, dial := l.entries.take()
+	if dial {
+		go func() { l.entries.put(n.dialEntries(l)) }()
+	}
+	return l, conn
 }
 
 func fitsEntryConn(request *raft.AppendEntriesRequest) bool {
@@ -132,6 +142,7 @@ type entryConn struct {
 	net.Conn
 	reader  *bufio.Reader
 	in, out []byte // memory for a payload that is read, and for a frame that is written
+	broken  bool   // see pipeline
 }
 
 func newEntryConn(conn net.Conn) *entryConn {
@@ -139,10 +150,20 @@ func newEntryConn(conn net.Conn) *entryConn {
 }
 
 func (c *entryConn) call(request *raft.AppendEntriesRequest, timeout time.Duration) (none raft.AppendEntriesResponse, err error) {
-	c.SetDeadline(time.Now().Add(timeout))
-	if err := c.send(appendEntriesRequest(c.header(askAppend), request)); err != nil {
+	if err := c.ask(request, timeout); err != nil {
 		return none, err
 	}
+	return c.response()
+}
+
+// ask sends a request. It and all earlier ones have to be answered within the timeout.
+func (c *entryConn) ask(request *raft.AppendEntriesRequest, timeout time.Duration) error {
+	c.SetDeadline(time.Now().Add(timeout))
+	return c.send(appendEntriesRequest(c.header(askAppend), request))
+}
+
+// response reads the answer to the oldest request. It may run beside ask.
+func (c *entryConn) response() (none raft.AppendEntriesResponse, err error) {
 	if err := c.receive(responseOK); err != nil {
 		return none, err
 	}

@@ -33,6 +33,7 @@ var raftLevels = map[string]slog.Level{
 	"failed to get log":                          slog.LevelInfo, // the node gets a snapshot in its place
 	"peer has newer term, stopping replication":  slog.LevelInfo,
 	"failed to appendEntries to":                 slog.LevelWarn,
+	"failed to pipeline appendEntries":           slog.LevelWarn,
 	"failed to heartbeat to":                     slog.LevelWarn,
 	"failed to make requestVote RPC":             slog.LevelWarn,
 }
@@ -48,6 +49,9 @@ func (w *raftLog) Write(line []byte) (int, error) {
 	}
 	if fields["error"] == raft.ErrTransportShutdown.Error() {
 		return len(line), nil // this node is stopping
+	}
+	if fields["error"] == errPipelineEnded.Error() {
+		return len(line), nil // raft goes on without it, and reports what fails then
 	}
 	message, _ := fields["@message"].(string)
 	if text, _ := fields["error"].(string); message == "failed to decode incoming command" && strings.HasSuffix(text, net.ErrClosed.Error()) {

@@ -218,17 +218,14 @@ func (n *Node) newTransport() *transport {
 		Stream:                stream{n.bus},
 		ServerAddressProvider: stream{n.bus},
 		MaxPool:               maxPooled,
-		// 1 disables pipelining. With pipelining, the goroutine that sends may wait for ever when a
-		// follower answers with a later term (github.com/hashicorp/raft/issues/612). It would gain
-		// nothing, as only one entry is in flight.
-		MaxRPCsInFlight: 1,
-		Timeout:         n.deliveryTimeout(),
-		Logger:          raftLogger(n.log),
+		Timeout:               n.deliveryTimeout(),
+		Logger:                raftLogger(n.log),
 	})
 	return &transport{
 		NetworkTransport: network, direct: make(chan raft.RPC), requests: make(chan raft.RPC), closing: n.closing,
 		check: n.checkLeader, routine: n.isRoutine, unfit: n.logHealth.Unfit, await: n.awaitNode, storage: n.storage,
-		pacing: newPacing(), idling: &idling{n: n}, commitIndex: n.commitIndex, appendEntries: n.appendEntries, process: n.memberProcess, witness: &n.witness,
+		pacing: newPacing(), idling: &idling{n: n}, commitIndex: n.commitIndex, appendEntries: n.appendEntries, openPipeline: n.openPipeline,
+		process: n.memberProcess, witness: &n.witness,
 	}
 }
 
@@ -250,6 +247,7 @@ func (n *Node) raftConfig() *raft.Config {
 	c.ElectionTimeout = n.config.ElectionTimeout
 	// No read relies on the leader's lease. With a shorter one, leaders on busy machines step down.
 	c.LeaderLeaseTimeout = n.config.ElectionTimeout
+	c.MaxAppendEntries = maxAppendEntries
 	c.TrailingLogs = n.config.TrailingLogs
 	// Raft must take no snapshots by itself: see snapshots. The threshold alone does not prevent
 	// that, since raft's count of new entries underflows when the log is empty.

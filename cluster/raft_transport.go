@@ -33,6 +33,7 @@ const maxPooled = 3
 //   - Followers that a majority does not need get several entries at a time: see pacing.
 //   - Followers that have applied everything get only heartbeats: see idling.
 //   - Most entries go on a connection of their own: see entrySender.
+//   - Entries for distant followers overlap: see pipeline.
 type transport struct {
 	*raft.NetworkTransport
 	direct   chan raft.RPC     // from acceptEntries and timeoutNow to filterRPCs
@@ -51,6 +52,11 @@ type transport struct {
 	idling        *idling
 	commitIndex   func() uint64
 	appendEntries func(id string, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) (sent bool, err error)
+	openPipeline  func(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error)
+}
+
+func (t *transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
+	return t.openPipeline(id, target)
 }
 
 func (t *transport) Consumer() <-chan raft.RPC { return t.requests }
@@ -109,9 +115,8 @@ func (t *transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, 
 	return checkTerm(err, resp.Term)
 }
 
-func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (err error) {
-	args.LeaderCommitIndex = min(args.LeaderCommitIndex, t.storage.Durable())
-	if args.Entries, err = t.storage.WithData(args.Entries, maxRequestBytes); err != nil {
+func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if err := t.prepare(args); err != nil {
 		return err
 	}
 	send := func(to *process) error { return t.sendEntries(id, target, to, *args, resp) }
@@ -130,10 +135,22 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		t.pacing.endDelays()
 		t.await(string(id))
 	} else if resp.Success {
-		t.witness.Saw(process.NodeID, process.Directory, member.Progress{Term: args.Term, Acked: args.PrevLogEntry + uint64(len(args.Entries))})
+		t.acknowledged(process, args)
 		t.pacing.delay(string(id), args.Entries, t.commitIndex())
 	}
 	return checkTerm(err, resp.Term)
+}
+
+// prepare makes a request of raft fit to be sent. It may leave out the last entries.
+func (t *transport) prepare(args *raft.AppendEntriesRequest) (err error) {
+	args.LeaderCommitIndex = min(args.LeaderCommitIndex, t.storage.Durable())
+	args.Entries, err = t.storage.WithData(args.Entries, maxRequestBytes)
+	return err
+}
+
+// acknowledged notes that a process has stored the entries of a request.
+func (t *transport) acknowledged(by *process, args *raft.AppendEntriesRequest) {
+	t.witness.Saw(by.NodeID, by.Directory, member.Progress{Term: args.Term, Acked: args.PrevLogEntry + uint64(len(args.Entries))})
 }
 
 // sendEntries adds the log's history to a request, unless the process has accepted that in this term.
@@ -152,8 +169,11 @@ func (t *transport) sendEntries(id raft.ServerID, target raft.ServerAddress, to 
 	return err
 }
 
-// maxRequestBytes is how long the entries of one request may be together. Raft sends up to 64 entries, and each may have
-// 48 MB. It sends those that are left out in its next request.
+// maxAppendEntries is how many entries raft puts into one request at most.
+const maxAppendEntries = 64
+
+// maxRequestBytes is how long the entries of one request may be together, since each may have
+// 48 MB. Raft sends those that are left out in its next request.
 const maxRequestBytes = 32 << 20
 
 // requestConn is a connection on which raft sends requests. Raft allows the same time for each of them. A long one needs

@@ -17,6 +17,13 @@ type readIndex struct {
 	now   fsm.Millis
 }
 
+func (p readIndex) encode(e *wire.Encoder) {
+	e.Uint(p.index)
+	e.Uint(uint64(p.now))
+}
+
+func decodeReadIndex(d *wire.Decoder) readIndex { return readIndex{d.Uint(), fsm.Millis(d.Uint())} }
+
 // Read runs commands on a state that includes every write acknowledged before the call. For that
 // the leader has asked a quorum, after the call, whether it still leads (Ongaro, "Consensus:
 // Bridging Theory and Practice", section 6.4). Read returns one reply to each command, all from the
@@ -35,7 +42,7 @@ func (n *Node) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Rep
 		case !n.formed():
 			err = ErrNotFormed
 		case leader == n.identity.NodeID:
-			replies, err = n.readLeading(ctx, asker{}, calls, limit)
+			replies, _, err = n.readLeading(ctx, asker{}, calls, limit)
 		case leader != "":
 			replies, err = n.readFollowing(ctx, leader, changed, calls, limit)
 		}
@@ -65,18 +72,22 @@ func (n *Node) ReadLocal(ctx context.Context, calls []fsm.Call, limit int) ([]fs
 	return replies, nil
 }
 
-func (n *Node) readLeading(ctx context.Context, from asker, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
+// readLeading returns the replies, or only the read index if the asker has applied that.
+func (n *Node) readLeading(ctx context.Context, from asker, calls []fsm.Call, limit int) (replies []fsm.Reply, only readIndex, err error) {
 	for {
 		point, err := n.readIndexFor(ctx, from)
 		if err != nil {
-			return nil, err
+			return nil, only, err
+		}
+		if from.applied > 0 && from.applied >= point.index {
+			return nil, point, nil
 		}
 		if err := n.waitApplied(ctx, point.index, 0); err != nil {
-			return nil, err
+			return nil, only, err
 		}
 		replies, due := n.machine.ReadSome(point.now, rand.Uint64(), calls, limit)
 		if due == 0 {
-			return replies, nil
+			return replies, only, nil
 		}
 		// The key's deadline has passed, but no entry has removed the key yet.
 		n.proposer.wantReap()
@@ -84,7 +95,7 @@ func (n *Node) readLeading(ctx context.Context, from asker, calls []fsm.Call, li
 		err = n.waitApplied(reaped, 0, due)
 		cancel()
 		if err != nil {
-			return nil, err
+			return nil, only, err
 		}
 	}
 }
@@ -97,151 +108,4 @@ func (n *Node) waitApplied(ctx context.Context, index uint64, clock fsm.Millis) 
 	ctx, cancel := context.WithTimeout(ctx, n.config.CommitTimeout)
 	defer cancel()
 	return n.progress.wait(ctx, n.machine, index, clock)
-}
-
-func (n *Node) readFollowing(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
-	if n.machine.Index() < n.answeredIndex.Load() { // a read index would only show that this node is behind
-		return n.readAtLeader(ctx, leader, changed, calls, limit)
-	}
-	point, err := n.readIndexes.confirm(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if n.machine.Index() >= point.index && !n.quarantine.on() {
-		replies, due := n.machine.ReadSome(point.now, rand.Uint64(), calls, limit)
-		if due == 0 {
-			return replies, nil
-		}
-	}
-	// Followers learn late what has been committed if no other entry follows. The leader knows it.
-	// It also has the right state if this node is quarantined.
-	return n.readAtLeader(ctx, leader, changed, calls, limit)
-}
-
-// readAtLeader has the leader run the commands. It gives up when changed is closed: then another
-// node leads.
-func (n *Node) readAtLeader(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, n.config.CommitTimeout)
-	defer cancel()
-	l := n.peers.link(leader)
-	if l == nil {
-		return nil, errLinkDown
-	}
-	var e wire.Encoder
-	e.Uint(uint64(limit))
-	fsm.AppendCalls(&e, calls)
-	if n.appendAsker(&e) {
-		fsm.AppendNoTouch(&e, calls)
-	}
-	type outcome struct {
-		replies []fsm.Reply
-		err     error
-	}
-	done := make(chan outcome, 1)
-	l.send(rpcRead, e.Buf, func(answer []byte, err error) {
-		d := wire.Decoder{Buf: answer}
-		replies := fsm.ReadReplies(&d)
-		if err == nil {
-			err = d.Err
-		}
-		done <- outcome{replies, err}
-	})
-	select {
-	case o := <-done:
-		return o.replies, o.err
-	case <-changed:
-		return nil, errNotLeader
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
-// rpcTimeout bounds a follower's wait for a read index.
-const rpcTimeout = time.Second
-
-// requestReadIndex asks the leader for a read index: see Node.readIndexes. If the leader has died
-// without an answer, followLeader or expireRequests ends the RPC.
-func (n *Node) requestReadIndex(done func(readIndex, error)) {
-	leader, _ := n.leader.current()
-	l := n.peers.link(leader)
-	if l == nil {
-		done(readIndex{}, errLinkDown)
-		return
-	}
-	var e wire.Encoder
-	n.appendAsker(&e)
-	l.send(rpcReadIndex, e.Buf, func(answer []byte, err error) {
-		d := wire.Decoder{Buf: answer}
-		point := readIndex{index: d.Uint(), now: fsm.Millis(d.Uint())}
-		if err == nil {
-			err = d.Err
-		}
-		done(point, err)
-	})
-}
-
-// asker is a follower that asks the leader on behalf of reads, with its term after they had arrived. It is empty for
-// the leader's own reads, and for a node of an older version.
-type asker struct {
-	id   string
-	term uint64
-}
-
-func (n *Node) appendAsker(e *wire.Encoder) (appended bool) {
-	r := n.raft()
-	if r != nil {
-		e.String(n.identity.NodeID)
-		e.Uint(r.CurrentTerm())
-	}
-	return r != nil
-}
-
-func readAsker(fields *wire.Decoder) asker {
-	if fields.Left() == 0 {
-		return asker{}
-	}
-	return asker{fields.String(), fields.Uint()}
-}
-
-// readIndexFor returns a read index at the leader.
-func (n *Node) readIndexFor(ctx context.Context, from asker) (readIndex, error) {
-	if r := n.raft(); from.id != "" && n.isQuorumWith(r, from.id, from.term) {
-		return readIndex{n.leaderReadIndex(r), n.now()}, nil
-	}
-	return n.quorumReads.confirm(ctx)
-}
-
-func (n *Node) handleReadIndex(fields *wire.Decoder) respondFunc {
-	from := readAsker(fields)
-	return func() ([]byte, error) {
-		if !n.leader.isSelf() {
-			return nil, errNotLeader
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), n.config.CommitTimeout)
-		defer cancel()
-		if _, ok := n.member(from.id); ok {
-			n.transport.pacing.need(from.id) // it can answer reads only if it has the latest entries
-		}
-		point, err := n.readIndexFor(ctx, from)
-		var e wire.Encoder
-		e.Uint(point.index)
-		e.Uint(uint64(point.now))
-		return e.Buf, err
-	}
-}
-
-func (n *Node) handleRead(fields *wire.Decoder) respondFunc {
-	limit, calls, from := int(fields.Uint()), fsm.ReadCalls(fields), readAsker(fields)
-	fsm.ReadNoTouch(fields, calls)
-	return func() ([]byte, error) {
-		if !n.leader.isSelf() {
-			return nil, errNotLeader
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), n.config.CommitTimeout)
-		defer cancel()
-		replies, err := n.readLeading(ctx, from, calls, limit)
-		var e wire.Encoder
-		fsm.AppendReplies(&e, replies)
-		return e.Buf, err
-	}
 }

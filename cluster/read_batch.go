@@ -5,7 +5,40 @@ import (
 	"runtime"
 	"sync"
 	"time"
+
+	"holdfast/cluster/outbox"
 )
+
+// readIndexLanes lets the RPCs of several batchers overlap, so that on a long path a read does not wait for the RPC before its own.
+type readIndexLanes struct {
+	overlap func() int // how many lanes are in use
+	lanes   [outbox.MaxOverlap]readIndexBatcher
+}
+
+func newReadIndexLanes(overlap func() int, start func(done func(readIndex, error))) *readIndexLanes {
+	l := &readIndexLanes{overlap: overlap}
+	for i := range l.lanes {
+		l.lanes[i].start = start
+	}
+	return l
+}
+
+// confirm uses the lane that is free, or likely to be so first.
+func (l *readIndexLanes) confirm(ctx context.Context) (readIndex, error) {
+	best := &l.lanes[0]
+	for i := 1; i < l.overlap(); i++ {
+		if l.lanes[i].busySince().Before(best.busySince()) {
+			best = &l.lanes[i]
+		}
+	}
+	return best.confirm(ctx)
+}
+
+func (l *readIndexLanes) abort(sentBefore time.Time, err error) {
+	for i := range l.lanes {
+		l.lanes[i].abort(sentBefore, err)
+	}
+}
 
 // readIndexBatcher shares one RPC among all reads that arrived before it was sent. Invariant:
 // at most one RPC is on its way, and the reads in waiting arrived after it was sent.
@@ -108,6 +141,16 @@ func (b *readIndexBatcher) sendNext(batch []chan result) {
 		b.full = nil
 	}
 	b.send()
+}
+
+// busySince returns when the RPC on its way was sent, or the zero time without one.
+func (b *readIndexBatcher) busySince() time.Time {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.done == nil {
+		return time.Time{}
+	}
+	return b.asked
 }
 
 // abort answers the RPC on its way with an error, if it was sent before sentBefore.

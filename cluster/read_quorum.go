@@ -83,7 +83,10 @@ func (n *Node) askQuorum(r *raft.Raft, term uint64, done func(readIndex, error))
 	first := int(n.roundNumber.Add(1)) % len(links)
 	links = slices.Concat(links[first:], links[:first])
 	round := quorumRound{term: term, finish: finish, missing: need}
-	round.start(links)
+	if n.overlap() > 1 {
+		need = len(links) // on long paths it pays to take the fastest answer
+	}
+	round.start(links, need)
 }
 
 // isQuorumWith reports whether this node still led when another one asked it for a read index. The asker sends
@@ -106,11 +109,11 @@ type quorumRound struct {
 	timer   *time.Timer
 }
 
-func (q *quorumRound) start(links []*link) {
-	need := q.missing
+// start asks the first few nodes at once, and the others if that has not been enough.
+func (q *quorumRound) start(links []*link, few int) {
 	q.mu.Lock()
 	q.timer = time.AfterFunc(secondPeerAfter, func() {
-		q.ask(links[need:])
+		q.ask(links[few:])
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		if !q.over {
@@ -118,7 +121,7 @@ func (q *quorumRound) start(links []*link) {
 		}
 	})
 	q.mu.Unlock()
-	q.ask(links[:need])
+	q.ask(links[:few])
 }
 
 func (q *quorumRound) ask(links []*link) {

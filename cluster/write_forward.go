@@ -3,41 +3,36 @@ package cluster
 import (
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"holdfast/cluster/outbox"
 	"holdfast/fsm/wire"
 )
 
-// sender sends what is in the outbox to the leader, if that is another node. One batch is on its
-// way at a time. The next batch takes everything that has arrived meanwhile. More batches at a time
-// measured slower.
+// sender sends what is in the outbox to the leader, if that is another node. To a nearby leader, one batch is on its way at a time,
+// and the next takes everything that has arrived meanwhile: more batches at a time measured slower. To a distant one they overlap.
 type sender struct {
-	n     *Node
-	wake  signal
-	epoch atomic.Uint64 // raised by reset
-	busy  atomic.Uint64 // the epoch in which the batch on its way was sent; 0 without one
+	n    *Node
+	wake signal
 
 	memory, message []byte // reused for the requests of each batch, and for what is sent
 
-	mu    sync.Mutex
-	delay outbox.Delay
+	mu     sync.Mutex
+	epoch  uint64 // raised by reset
+	flying int    // batches of this epoch that are not answered
+	room   int    // how many of them there may be when the next is sent: see outbox.Batch.Room
+	delay  outbox.Delay
 }
 
-func newSender(n *Node) *sender {
-	s := &sender{n: n, wake: newSignal()}
-	s.epoch.Store(1)
-	return s
-}
+func newSender(n *Node) *sender { return &sender{n: n, wake: newSignal()} }
 
-// reset stops waiting for the batch on its way, because another node leads or its requests have
-// been given up. If its answer comes after all, it still counts.
+// reset stops waiting for the batches on their way, because another node leads or their requests have
+// been given up. If their answers come after all, they still count.
 func (s *sender) reset() {
-	s.epoch.Add(1)
 	s.mu.Lock()
-	s.delay = outbox.Delay{}
-	s.mu.Unlock()
+	defer s.mu.Unlock()
+	s.epoch++
+	s.flying, s.delay = 0, outbox.Delay{}
 }
 
 func (s *sender) run() {
@@ -52,29 +47,25 @@ func (s *sender) run() {
 }
 
 func (s *sender) send() {
-	epoch := s.epoch.Load()
+	s.mu.Lock()
+	epoch, full, last := s.epoch, s.flying > s.room, s.delay
+	s.mu.Unlock()
 	leader, _ := s.n.leader.current()
-	if leader == "" || leader == s.n.identity.NodeID || s.busy.Load() == epoch {
+	if leader == "" || leader == s.n.identity.NodeID || full {
 		return
 	}
 	l := s.n.peers.link(leader)
 	if l == nil {
 		return // linkUp wakes the sender
 	}
-	s.mu.Lock()
-	last := s.delay
-	s.mu.Unlock()
-	last.Wait(s.n.outbox.WakeAt, s.wake)
-	if s.epoch.Load() != epoch {
-		s.n.outbox.WakeAt(1)
-		s.wake.send()
-		return
+	overlap := s.n.overlap()
+	if overlap == 1 {
+		last.Wait(s.n.outbox.WakeAt, s.wake)
 	}
-	b := s.n.outbox.Take(s.n.config.MaxEntryBytes, &s.memory)
+	b := s.take(epoch, overlap)
 	if b.ID == 0 {
 		return
 	}
-	s.busy.Store(epoch)
 	start := time.Now()
 	e := wire.Encoder{Buf: slices.Grow(s.message[:0], len(b.Requests)+64)}
 	appendBatch(&e, b)
@@ -82,6 +73,32 @@ func (s *sender) send() {
 		s.message = e.Buf
 	}
 	l.send(rpcPropose, e.Buf, func(answer []byte, err error) { s.answered(b, epoch, start, answer, err) })
+}
+
+// take returns the next batch, and counts it as on its way. It returns none if the sender has been reset since the epoch.
+func (s *sender) take(epoch uint64, overlap int) outbox.Batch {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.epoch != epoch {
+		s.n.outbox.WakeAt(1)
+		s.wake.send()
+		return outbox.Batch{}
+	}
+	b := s.n.outbox.Take(s.n.config.MaxEntryBytes, &s.memory)
+	if b.ID != 0 {
+		s.flying++
+		s.room = b.Room(overlap)
+	}
+	return b
+}
+
+// landed counts a batch that was sent in an epoch as no longer on its way.
+func (s *sender) landed(epoch uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.epoch == epoch {
+		s.flying--
+	}
 }
 
 // answered takes the leader's answer to a batch that was sent at start.
@@ -98,7 +115,7 @@ func (s *sender) answered(b outbox.Batch, epoch uint64, start time.Time, answer 
 		s.mu.Lock()
 		s.delay.Answered(b.Groups()+waiting, start)
 		s.mu.Unlock()
-		s.busy.CompareAndSwap(epoch, 0)
+		s.landed(epoch)
 		s.wake.send()
 		return
 	}
@@ -109,5 +126,5 @@ func (s *sender) answered(b outbox.Batch, epoch uint64, start time.Time, answer 
 	// ids. A node that has just lost leadership, or does not know yet that it has won an election,
 	// refuses a batch. So give the news a moment to arrive.
 	time.AfterFunc(2*time.Millisecond, func() { s.n.outbox.Resend(b.ID) })
-	s.busy.CompareAndSwap(epoch, 0)
+	s.landed(epoch)
 }

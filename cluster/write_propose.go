@@ -1,29 +1,25 @@
 package cluster
 
 import (
-	"errors"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
 )
 
-// maxForwarded bounds the batches of other nodes that wait at the leader. Each node has one on its
-// way. It may have a second one after a short time with another leader.
-const maxForwarded = 256
+// maxForwarded bounds the batches of other nodes and of agents that wait at the leader. Each has at most outbox.MaxOverlap in flight.
+const maxForwarded = 256 * outbox.MaxOverlap
 
 // proposer packs all requests that wait at the leader, its own and those of other nodes, into one
 // log entry at a time (group commit). Requests that arrive while an entry is on its way go into the
 // next one. So the load sets the size of an entry, and an idle cluster commits a single command at
-// once. One entry in flight measured faster than two or four: more entries are smaller, and each
-// costs every node an fsync.
+// once. Between nearby nodes, one entry in flight measured faster than two or four: more entries are smaller, and each
+// costs every node an fsync. Between distant ones, several overlap: see flight.
 type proposer struct {
 	n     *Node
 	wake  signal
@@ -35,13 +31,14 @@ type proposer struct {
 	reap      bool // an entry is wanted even without requests: see wantReap
 
 	// Used only by run.
-	delay  outbox.Delay
-	memory []byte          // reused for this node's requests in each entry
-	turn   bool            // the last entry was one without requests: next come the requests that wait
-	others bool            // the last entry had no room for those of other nodes: they come next
-	passed map[uint64]bool // incarnations whose requests were all deferred in their last entry: they come first in the next one
+	flights []*flight // the oldest first
+	delay   outbox.Delay
+	memory  []byte          // reused for this node's requests in each entry
+	turn    bool            // the last entry was one without requests: next come the requests that wait
+	others  bool            // the last entry had no room for those of other nodes: they come next
+	passed  map[uint64]bool // incarnations whose requests were all deferred in their last entry: they come first in the next one
 
-	reads atomic.Pointer[[]*fsm.GroupReads] // of other nodes, for the entry on its way
+	reads atomic.Pointer[[]*fsm.GroupReads] // of other nodes, for the flights
 }
 
 // forwarded is a batch of another node.
@@ -112,7 +109,10 @@ func (p *proposer) run() {
 	for {
 		select {
 		case <-p.wake:
+		case <-p.nextLanding():
+			p.land(len(p.flights) - 1)
 		case <-p.n.closing:
+			p.land(0)
 			p.refuse()
 			return
 		}
@@ -143,8 +143,7 @@ func (p *proposer) sendBack(why error) {
 // refuseDiskFull refuses what waits here: no majority has room for it.
 func (p *proposer) refuseDiskFull() { p.sendBack(ErrDiskFull) }
 
-// proposeNext proposes one entry and waits until it has been applied. It returns false if there is
-// nothing to propose.
+// proposeNext proposes one entry and waits until another may follow. It returns false if there is nothing to propose.
 func (p *proposer) proposeNext() bool {
 	if p.n.logHealth.IsFull() || p.n.diskMonitor.noMajorityHasRoom.Load() {
 		return false // another node is to lead, or writes are refused: see diskMonitor
@@ -155,6 +154,7 @@ func (p *proposer) proposeNext() bool {
 	if !p.turn || !p.n.formed() || p.waiting(1) == 0 {
 		if c, ok := p.takeControl(); ok {
 			p.turn = true
+			p.land(0)
 			_, _, err := p.commit(c.encode(p.n.now()), 0)
 			c.done(err)
 			return true
@@ -168,7 +168,9 @@ func (p *proposer) proposeNext() bool {
 	if !p.knowsVersion() {
 		return true // leadership was lost, or is being handed over
 	}
-	p.delay.Wait(p.waiting, p.wake)
+	if p.n.overlap() == 1 {
+		p.delay.Wait(p.waiting, p.wake)
+	}
 	if len(p.passed) > 0 {
 		time.Sleep(2 * time.Millisecond) // what was deferred comes again
 	}
@@ -179,7 +181,7 @@ func (p *proposer) proposeNext() bool {
 	p.n.agentUse.wrote(others)
 	batches := others
 	if own.ID != 0 {
-		batches = append(batches, forwarded{section: own.Section, answer: func(_ outbox.Answer, err error) {
+		batches = append(batches, forwarded{section: own.Section, replyBytes: own.ReplyBytes, answer: func(_ outbox.Answer, err error) {
 			if err != nil {
 				p.n.outbox.Resend(own.ID)
 			} // otherwise the outbox took the replies when they were applied
@@ -187,32 +189,7 @@ func (p *proposer) proposeNext() bool {
 	}
 	slices.SortStableFunc(batches, func(a, b forwarded) int { return p.turnOf(a) - p.turnOf(b) })
 	p.passed = nil
-	entry, count := p.encodeEntry(batches)
-	start := time.Now()
-	p.setReads(others)
-	index, results, err := p.commit(entry, count)
-	p.setReads(nil)
-	if err != nil {
-		p.delay = outbox.Delay{}
-		for _, f := range batches {
-			f.answer(outbox.Answer{}, errNotLeader)
-		}
-		return true
-	}
-	p.delay.Answered(own.Groups()+len(others)+p.waiting(1), start)
-	for _, f := range batches {
-		answer := outbox.Answer{Replies: make([]fsm.Reply, f.section.Count), Index: index}
-		for i := range answer.Replies {
-			answer.Replies[i] = results[i].Reply
-		}
-		p.noteTurn(f, answer.Replies)
-		results = results[f.section.Count:]
-		// If this answer is lost, the other node runs the reads itself when it applies the entry.
-		for _, group := range f.reads {
-			answer.Reads = append(answer.Reads, group.Replies)
-		}
-		f.answer(answer, nil)
-	}
+	p.launch(batches, own.Groups()+len(others))
 	return true
 }
 
@@ -236,23 +213,6 @@ func (p *proposer) knowsVersion() bool {
 	case <-p.n.closing:
 	}
 	return false
-}
-
-// setReads keeps the reads of batches for the time when their entry is applied.
-func (p *proposer) setReads(batches []forwarded) {
-	var all []*fsm.GroupReads
-	for _, f := range batches {
-		all = append(all, f.reads...)
-	}
-	p.reads.Store(&all)
-}
-
-// readsOnTheirWay returns the reads of other nodes that belong to the entry on its way.
-func (p *proposer) readsOnTheirWay() []*fsm.GroupReads {
-	if reads := p.reads.Load(); reads != nil {
-		return *reads
-	}
-	return nil
 }
 
 // turnOf returns 0 for a batch that has to be before others in the next entry, and 1 for others.
@@ -353,34 +313,6 @@ func (p *proposer) takeForwarded(max, present int) (taken []forwarded, noRoom, r
 	taken, reap = p.forwarded[:n:n], p.reap
 	p.forwarded, p.reap = p.forwarded[n:], false
 	return taken, noRoom, reap
-}
-
-// commit replicates an entry with count requests, and returns its index and their results. After an
-// error the entry may still be applied. It is safe to send its requests again, because they have ids.
-func (p *proposer) commit(entry []byte, count int) (index uint64, results []fsm.Result, err error) {
-	r := p.n.raft()
-	if r == nil {
-		return 0, nil, errNotLeader
-	}
-	began := time.Now()
-	future := r.Apply(fsm.Stamp(entry, max(fsm.StampOf(entry), p.n.machine.Version())), 0)
-	if err := future.Error(); err != nil {
-		if errors.Is(err, raft.ErrLeadershipTransferInProgress) {
-			// Leadership is being handed over. What waits goes to the new leader in a moment.
-			_, changed := p.n.leader.current()
-			p.n.leader.waitChange(p.n.ctx, changed, 5*time.Millisecond)
-		}
-		return 0, nil, err
-	}
-	p.n.commits.Add(time.Since(began))
-	results, applied := future.Response().([]fsm.Result)
-	if !applied || len(results) != count {
-		// The entry was applied just after this node had learned that it leads no longer. Such a
-		// node keeps no results. The next leader has them in its state, under the ids. Or the entry was
-		// not applied, because this node's disk has failed.
-		return 0, nil, errNotLeader
-	}
-	return future.Index(), results, nil
 }
 
 // now returns the time for an entry or a read. The machine uses its own clock where that is later. Taking the later one

@@ -85,7 +85,8 @@ var (
 // agentOpen answers with
 //
 //	protocol | Holdfast's version | user as in ACL LIST, without passwords | node id | has a leader | count | { address for clients } |
-//	number of commands | cluster id | leads | bytes of staged transactions | limits and settings: see appendForAgent
+//	number of commands | cluster id | leads | bytes of staged transactions | limits and settings: see appendForAgent |
+//	microseconds of Status.Distance
 //
 // Agents ignore fields after those that they know.
 func agentOpen(c *conn, message *wire.Decoder) ([]byte, error) {
@@ -112,6 +113,7 @@ func agentOpen(c *conn, message *wire.Decoder) ([]byte, error) {
 	e.Bool(now.LeaderID == now.NodeID)
 	e.Uint(uint64(now.MaxStaged))
 	c.server.settings.Load().appendForAgent(&e)
+	e.Uint(uint64(now.Distance.Microseconds()))
 	return e.Buf, nil
 }
 

@@ -33,6 +33,7 @@ type welcome struct {
 
 	maxMessage int               // bytes; 0 if the node is too old to say it
 	settings   map[string]string // that the agent applies to its own clients
+	distance   time.Duration     // see status.Status
 }
 
 // loginTimeout is for the answer to a password. A node answers a wrong one up to five seconds late, and a right one up to
@@ -204,6 +205,9 @@ func readWelcome(answer []byte) (w welcome, err error) {
 			name := d.String()
 			w.settings[name] = d.String()
 		}
+	}
+	if d.Left() > 0 {
+		w.distance = time.Duration(d.Uint()) * time.Microsecond
 	}
 	if d.Err != nil {
 		return w, d.Err

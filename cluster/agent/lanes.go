@@ -17,7 +17,7 @@ const maxCalls = 1024
 // client carries a batch itself, so each can leave at its own deadline.
 type lanes struct {
 	user *User
-	most int // messages on their way at a time
+	most func() int // messages on their way at a time
 
 	// send returns the replies to the first commands of a message, at least to one.
 	send func(ctx context.Context, count int, encoded []byte) ([]fsm.Reply, error)
@@ -49,9 +49,10 @@ func (l *lanes) do(ctx context.Context, count int, encoded []byte) (replies []fs
 	timer := time.NewTimer(a.config.Timeout)
 	defer timer.Stop()
 	j := &job{count: count, encoded: encoded, deadline: time.Now().Add(a.config.Timeout), done: make(chan struct{})}
+	most := l.most()
 	l.mu.Lock()
 	j.place = l.waiting.PushBack(j)
-	if l.running < l.most {
+	if l.running < most {
 		l.running++
 		go l.run()
 	}

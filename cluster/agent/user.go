@@ -42,10 +42,10 @@ type User struct {
 func newUser(a *Agent, who credentials) *User {
 	u := &User{agent: a, credentials: who, secret: newSecret(), wakeKeeper: make(chan struct{}, 1)}
 	u.ctx, u.cancel = context.WithCancel(a.ctx)
-	u.writes.wake = make(chan struct{}, 1)
+	u.writes.wake, u.writes.landed = make(chan struct{}, 1), make(chan struct{}, outbox.MaxOverlap)
 	u.outbox = outbox.New(a.config.Timeout, a.config.MaxBytes, func() { notify(u.writes.wake) })
-	u.reads = lanes{user: u, most: readLanes, send: u.sendReads}
-	u.publishes = publishes{lanes: lanes{user: u, most: 1, send: u.sendPublishes}, secret: newSecret()}
+	u.reads = lanes{user: u, most: func() int { return max(readLanes, a.overlap()) }, send: u.sendReads}
+	u.publishes = publishes{lanes: lanes{user: u, most: func() int { return 1 }, send: u.sendPublishes}, secret: newSecret()}
 	u.events = events{wake: make(chan struct{}, 1), wanted: map[Subscription]int{}, ended: map[Subscription]error{}}
 	u.blocking = blocking{wake: make(chan struct{}, 1), clients: map[uint64]context.CancelCauseFunc{}}
 	u.blocking.awaiting.Write = u.writeCommand

@@ -19,12 +19,23 @@ type writes struct {
 	recheck  atomic.Bool           // sendWrites has to ask whether the registration still holds
 	stuck    atomic.Pointer[error] // why writes cannot run; nil if they can
 
+	forgotten atomic.Bool   // a node has said that the registration no longer holds
+	pause     atomic.Int64  // a backoff
+	landed    chan struct{} // gets an element for each batch that was sent in the background
+
 	// Only sendWrites uses these.
 	registeredIn string // the cluster that gave the outbox its incarnation
-	pause        backoff
+	flying       int    // batches in the background, as far as landed has been read
 }
 
-// sendWrites sends what is in the outbox: one batch at a time, as a node does.
+// overlap returns how many messages of one kind a user may have on their way.
+func (a *Agent) overlap() int {
+	a.nodes.mu.Lock()
+	defer a.nodes.mu.Unlock()
+	return outbox.Overlap(a.nodes.said.distance)
+}
+
+// sendWrites sends what is in the outbox. As at a node, batches overlap only if their way is long.
 func (u *User) sendWrites() {
 	w := &u.writes
 	var memory []byte
@@ -36,11 +47,20 @@ func (u *User) sendWrites() {
 			return
 		}
 		for u.ctx.Err() == nil && u.outbox.WakeAt(1) > 0 {
+			if w.forgotten.Load() {
+				w.land(0) // Register would give the others up as uncertain, though they have not run either
+				w.forgotten.Store(false)
+				u.outbox.Register(0)
+			}
 			if w.recheck.Swap(false) || !u.outbox.Registered() {
+				w.land(0)
 				u.register()
 				continue
 			}
-			delay.Wait(u.outbox.WakeAt, w.wake)
+			overlap := u.agent.overlap()
+			if overlap == 1 {
+				delay.Wait(u.outbox.WakeAt, w.wake)
+			}
 			c := u.connForWrites()
 			if c == nil {
 				continue
@@ -50,11 +70,29 @@ func (u *User) sendWrites() {
 				u.put(c)
 				break
 			}
+			e := wire.Encoder{Buf: u.identity()}
+			fsm.AppendAgentGroup(&e, b.Again, b.Section)
+			if room := b.Room(overlap); room > 0 {
+				w.flying++
+				u.agent.wg.Go(func() {
+					u.send(c, b, e.Buf)
+					w.landed <- struct{}{}
+				})
+				w.land(room)
+				continue
+			}
 			start := time.Now()
-			if u.send(c, b) {
+			if u.send(c, b, e.Buf) {
 				delay.Answered(b.Groups()+u.outbox.WakeAt(1), start)
 			}
 		}
+	}
+}
+
+// land waits until at most so many batches are left in the background.
+func (w *writes) land(left int) {
+	for ; w.flying > left; w.flying-- {
+		<-w.landed
 	}
 }
 
@@ -76,15 +114,13 @@ func (u *User) connForWrites() *conn {
 	return c
 }
 
-// send sends a batch, and reports whether the requests have run. If not, they wait again or have an error.
-func (u *User) send(c *conn, b outbox.Batch) bool {
-	e := wire.Encoder{Buf: u.identity()}
-	fsm.AppendAgentGroup(&e, b.Again, b.Section)
+// send sends the message of a batch, and reports whether the requests have run. If not, they wait again or have an error.
+func (u *User) send(c *conn, b outbox.Batch, message []byte) bool {
 	var answer []byte
-	err := u.use(u.ctx, c, question("WRITE", e.Buf, &answer))
+	err := u.use(u.ctx, c, question("WRITE", message, &answer))
 	switch {
 	case err == nil:
-		u.writes.pause = 0
+		u.writes.pause.Store(0)
 		u.writes.stuck.Store(nil)
 		u.writes.answered.Store(time.Now().UnixNano())
 		u.outbox.Answered(b, outbox.Answer{Replies: fsm.ReadReplies(&wire.Decoder{Buf: answer})})
@@ -96,13 +132,15 @@ func (u *User) send(c *conn, b outbox.Batch) bool {
 		u.outbox.NotRun(b.ID, nil)
 	case hasCode(err, "FORGOTTEN"):
 		u.outbox.NotRun(b.ID, nil)
-		u.outbox.Register(0)
+		u.writes.forgotten.Store(true)
 	default: // the batch is at fault, and would hold up all others
 		u.outbox.GiveUp(b.ID, err)
 		return false
 	}
+	pause := backoff(u.writes.pause.Load())
+	pause.wait(u.ctx, c.node)
+	u.writes.pause.Store(int64(pause))
 	u.outbox.Resend(b.ID)
-	u.writes.pause.wait(u.ctx, c.node)
 	return false
 }
 

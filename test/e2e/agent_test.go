@@ -336,6 +336,7 @@ func TestUsersOfAgents(t *testing.T) {
 	// The password is replaced while the agent runs.
 	write("new")
 	suite.Do(t, admin, "ACL", "SETUSER", "app", ">new", "<pw")
+	open.Password = "first" // its own user may not run INFO
 	victim := nodeOf(t, c, open)
 	if err := victim.Kill(); err != nil {
 		t.Fatal(err)

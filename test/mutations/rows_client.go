@@ -4,7 +4,7 @@ package main
 var clientMutations = []mutation{
 	{
 		name: "let an agent send requests with new ids to the next node",
-		file: "cluster/agent/writes.go", old: `case isBroken(err), hasCode(err, "UNCERTAIN"):`,
+		file: "cluster/agent/writes_send.go", old: `case isBroken(err), hasCode(err, "UNCERTAIN"):`,
 		new: "case isBroken(err):\n\t\tu.outbox.NotRun(b.ID, nil)\n\t\tu.outbox.Register(0)\n\t\tu.secret = newSecret()\n\tcase hasCode(err, \"UNCERTAIN\"):",
 		pkg: "test/sim", test: "TestPipelinesOfAgent",
 	}, {
@@ -125,7 +125,7 @@ var clientMutations = []mutation{
 		pkg: "cluster/agent", test: "TestAgentStaysWithItsCluster",
 	}, {
 		name: "let an agent keep its ids in another cluster",
-		file: "cluster/agent/writes.go", old: "; w.registeredIn != c.cluster {", new: "; false {",
+		file: "cluster/agent/writes_send.go", old: "; w.registeredIn != c.cluster {", new: "; false {",
 		pkg: "cluster/agent", test: "TestRequestsOfOldCluster",
 	}, {
 		name: "let an agent ignore a recovered cluster",

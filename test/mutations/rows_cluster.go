@@ -52,7 +52,7 @@ var clusterMutations = []mutation{
 		pkg: "cluster", test: "TestAskerIsQuorum",
 	}, {
 		name: "read at a follower without waiting for the index",
-		file: "cluster/read.go", old: "if n.machine.Index() >= point.index && !n.quarantine.on() {\n\t\treplies", new: "if true {\n\t\treplies",
+		file: "cluster/read_follower.go", old: "if n.machine.Index() >= point.index && !n.quarantine.on() {\n\t\treplies", new: "if true {\n\t\treplies",
 		pkg: "cluster", test: "TestWriteAnywhereReadEverywhere",
 	}, {
 		name: "delay the follower that a commit waits for",
@@ -152,7 +152,7 @@ var clusterMutations = []mutation{
 		pkg: "cluster", test: "TestDivergedLeader",
 	}, {
 		name: "answer from a state that is not the majority's",
-		file: "cluster/read.go", old: "n.machine.Index() >= point.index && !n.quarantine.on()", new: "n.machine.Index() >= point.index",
+		file: "cluster/read_follower.go", old: "n.machine.Index() >= point.index && !n.quarantine.on()", new: "n.machine.Index() >= point.index",
 		pkg: "cluster", test: "TestDivergedFollower",
 	}, {
 		name: "forget a node that runs",

@@ -1,0 +1,190 @@
+package cluster
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/fsm"
+	"holdfast/test/kit/need"
+)
+
+// The virtual network takes once to twice oneWay for each packet.
+const (
+	oneWay      = 5 * time.Millisecond
+	longestTrip = 4 * oneWay
+)
+
+// newZones returns a cluster whose nodes know that they are far apart.
+func newZones(t *testing.T, alter func(*Config)) *testCluster {
+	c := newSite(t)
+	c.lan.Level(oneWay)
+	c.form(3, alter)
+	time.Sleep(5 * time.Second)
+	return c
+}
+
+// steadily starts a function at an interval for two seconds, whether or not the earlier calls have ended. It returns the longest
+// time that one of them took in the second half.
+func steadily(interval time.Duration, f func(i int)) (longest time.Duration) {
+	var mu sync.Mutex
+	var running sync.WaitGroup
+	for i, begun := 0, time.Now(); time.Since(begun) < 2*time.Second; i++ {
+		running.Go(func() {
+			start := time.Now()
+			f(i)
+			mu.Lock()
+			defer mu.Unlock()
+			if start.Sub(begun) > time.Second {
+				longest = max(longest, time.Since(start))
+			}
+		})
+		time.Sleep(interval)
+	}
+	running.Wait()
+	return longest
+}
+
+// While all nodes read and write, a read takes one round trip everywhere, and a write one at the leader and two elsewhere.
+func TestRoundTripsAcrossZones(t *testing.T) { synctest.Test(t, testRoundTripsAcrossZones) }
+
+func testRoundTripsAcrossZones(t *testing.T) {
+	c := newZones(t, undisturbed)
+	leader := c.leader()
+	var running sync.WaitGroup
+	measure := func(what string, at, trips int, interval time.Duration, f func(int)) {
+		running.Go(func() {
+			if got := steadily(interval, f); got > time.Duration(trips)*longestTrip {
+				t.Errorf("%s at n%d took %v, more than %d round trips; n%d leads", what, at+1, got, trips, leader+1)
+			}
+		})
+	}
+	for at := range c.nodes {
+		trips := 2
+		if at == leader {
+			trips = 1
+		}
+		measure("a write", at, trips, 17*time.Millisecond, func(i int) { c.write(at, fmt.Sprint("SET k ", i)) })
+		measure("a read", at, 1, 3*time.Millisecond, func(int) { c.read(at, "GET k") })
+	}
+	running.Wait()
+	c.same()
+}
+
+// A distant follower answers from its own copy if that is current, and never if it is not.
+func TestDistantFollowerReads(t *testing.T) { synctest.Test(t, testDistantFollowerReads) }
+
+func testDistantFollowerReads(t *testing.T) {
+	c := newZones(t, undisturbed)
+	leader := c.leader()
+	follower := (leader + 1) % 3
+	for i := range 20 {
+		c.write(leader, fmt.Sprint("SET k ", i))
+		if got, want := c.read(follower, "GET k"), string(fsm.BulkString(fmt.Sprint(i))); got != want {
+			t.Fatalf("got %q, want %q", got, want)
+		}
+	}
+	time.Sleep(time.Second)
+	before := c.nodes[follower].Status().Counts.Hits
+	c.read(follower, "GET k")
+	if got := c.nodes[follower].Status().Counts.Hits - before; got != 1 {
+		t.Errorf("the follower has run %d reads, want 1", got)
+	}
+}
+
+// No entry is proposed behind a script before that has been applied, so scripts cannot queue up ahead of other clients.
+func TestScriptsDoNotOverlap(t *testing.T) { synctest.Test(t, testScriptsDoNotOverlap) }
+
+func testScriptsDoNotOverlap(t *testing.T) {
+	c := newZones(t, undisturbed)
+	leader := c.leader()
+	n := c.nodes[leader]
+	c.write(leader, "SET k v")
+	steadily(3*time.Millisecond, func(i int) {
+		if waiting := n.raft().LastIndex() - n.machine.Index(); waiting > 1 {
+			t.Errorf("%d entries wait to be applied", waiting)
+		}
+		c.write(i%3, "EVAL return 0")
+	})
+}
+
+// Each increment counts once while entries overlap, whatever interrupts that: long entries, cuts, restarts, another leader or a
+// shorter way.
+func TestOverlapUnderFaults(t *testing.T) { synctest.Test(t, testOverlapUnderFaults) }
+
+func testOverlapUnderFaults(t *testing.T) {
+	c := newZones(t, nil)
+	dice := rand.New(rand.NewPCG(need.Seed(t), 2))
+	host := func(i int) string { return strings.Split(c.bus[i], ":")[0] }
+	long := fsm.Call{Args: [][]byte{[]byte("SET"), []byte("long"), bytes.Repeat([]byte("x"), maxAppendBytes)}}
+	faults := []func(other int){
+		func(int) { c.nodes[0].Write(t.Context(), []fsm.Request{{Calls: []fsm.Call{long}}}, 1) },
+		func(other int) { c.nodes[other].Lead(t.Context()) },
+		func(other int) {
+			c.stop(other)
+			c.start(other)
+		},
+		func(other int) {
+			c.lan.SetHeld(host(other), true)
+			time.Sleep(time.Duration(dice.IntN(3000)) * time.Millisecond)
+			c.lan.SetHeld(host(other), false)
+		},
+	}
+	faults = append(faults, faults...)
+	dice.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
+	faults = append(faults, func(int) { c.lan.Level(100 * time.Microsecond) })
+	var mu sync.Mutex
+	replies := map[string]bool{}
+	for _, fault := range faults {
+		var running sync.WaitGroup
+		running.Go(func() {
+			steadily(5*time.Millisecond, func(int) {
+				reply := c.write(0, "INCR n")
+				mu.Lock()
+				defer mu.Unlock()
+				if replies[reply] {
+					t.Errorf("two increments were answered %q", reply)
+				}
+				replies[reply] = true
+			})
+		})
+		time.Sleep(500 * time.Millisecond)
+		fault(1 + dice.IntN(2))
+		running.Wait()
+		c.ready()
+	}
+	if got, want := c.read(1, "GET n"), string(fsm.BulkString(fmt.Sprint(len(replies)))); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	c.same()
+	for i, n := range c.nodes {
+		if n.overlap() != 1 {
+			t.Errorf("n%d overlaps %d messages on a short way", i+1, n.overlap())
+		}
+	}
+}
+
+// Slow answers do not make a node distant until no quick one is left in the last half minute.
+func TestDistanceIsTheShortest(t *testing.T) {
+	var d distance
+	d.add(time.Second)
+	if got := d.shortest.Load(); got != 0 {
+		t.Errorf("after one slow answer: %v", time.Duration(got))
+	}
+	d.add(time.Microsecond)
+	for i := range len(d.samples) {
+		d.add(time.Millisecond)
+		want := time.Microsecond
+		if i == len(d.samples)-1 {
+			want = time.Millisecond
+		}
+		if got := time.Duration(d.shortest.Load()); got != want {
+			t.Fatalf("after %d slow answers: got %v, want %v", i+1, got, want)
+		}
+	}
+}

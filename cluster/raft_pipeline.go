@@ -1,0 +1,167 @@
+package cluster
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/outbox"
+)
+
+// pipeline sends entries to a distant follower without waiting for its answer to the previous ones. It uses the connection of the
+// entrySender. A request that does not fit there waits for the others, and then takes the transport's usual way.
+//
+// It takes the place of raft's own pipeline, which would bypass the transport's checks, and whose sender can wait for ever once a
+// follower has answered with a later term (github.com/hashicorp/raft/issues/612).
+type pipeline struct {
+	n      *Node
+	id     raft.ServerID
+	target raft.ServerAddress
+
+	sent       chan *appendCall       // to receive, in the order of the answers
+	unanswered sync.WaitGroup         // counts those
+	answers    chan raft.AppendFuture // to raft
+	ended      atomic.Bool            // raft has got an answer after which it takes no more
+	closed     chan struct{}
+
+	// Only raft's goroutine for this follower uses these.
+	link *link      // that conn belongs to
+	conn *entryConn // nil while the entrySender has it
+}
+
+// appendCall is a request in a pipeline. Raft gets it only once it is answered, and a failure is a response without success.
+type appendCall struct {
+	request  *raft.AppendEntriesRequest
+	response *raft.AppendEntriesResponse
+	start    time.Time
+	conn     *entryConn
+	to       *process
+}
+
+func (c *appendCall) Error() error                          { return nil }
+func (c *appendCall) Start() time.Time                      { return c.start }
+func (c *appendCall) Request() *raft.AppendEntriesRequest   { return c.request }
+func (c *appendCall) Response() *raft.AppendEntriesResponse { return c.response }
+
+var errPipelineEnded = errors.New("the pipeline has ended")
+
+// openPipeline is called by raft whenever a follower has caught up.
+func (n *Node) openPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
+	if n.overlap() == 1 {
+		return nil, raft.ErrPipelineReplicationNotSupported
+	}
+	p := &pipeline{n: n, id: id, target: target,
+		sent: make(chan *appendCall, 2*outbox.MaxOverlap), answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
+	go p.receive()
+	return p, nil
+}
+
+func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
+
+func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if p.ended.Load() {
+		return nil, errPipelineEnded
+	}
+	t, offered := p.n.transport, len(request.Entries)
+	err := t.prepare(request)
+	if err != nil {
+		return nil, err
+	}
+	call := &appendCall{request: request, response: response, start: time.Now()}
+	call.to, err = t.process(string(p.id))
+	if err != nil {
+		return nil, err
+	}
+	// In a pipeline, raft sends a backlog no faster than new entries come.
+	backlog := offered >= maxAppendEntries || len(request.Entries) < offered
+	last := backlog || p.n.overlap() == 1
+	if !last && p.send(call) {
+		return call, nil
+	}
+	p.drain()
+	if err := t.AppendEntries(p.id, p.target, request, response); err != nil {
+		return nil, err
+	}
+	p.deliver(call)
+	if last {
+		p.deliver(&appendCall{request: request, response: &raft.AppendEntriesResponse{}, start: call.start})
+	}
+	return call, nil
+}
+
+// send returns false if a request has to take the usual way: it is long, needs the log's history, or is for an idle follower.
+func (p *pipeline) send(call *appendCall) bool {
+	id, request := string(p.id), call.request
+	if !fitsEntryConn(request) || call.to.follows.Load() != request.Term || p.n.transport.idling.upToDate(id, request) != nil {
+		return false
+	}
+	if p.conn == nil {
+		p.link, p.conn = p.n.takeEntryConn(id)
+	}
+	if p.conn == nil {
+		return false
+	}
+	call.conn = p.conn
+	if p.conn.ask(request, p.n.deliveryTimeout()) != nil {
+		p.conn.Close() // receive reports it
+	}
+	p.unanswered.Add(1)
+	p.sent <- call
+	return true
+}
+
+// receive reads the answers until the pipeline is closed.
+func (p *pipeline) receive() {
+	for call := range p.sent {
+		response, err := call.conn.response()
+		if err == nil {
+			err = checkTerm(call.to.current.Err(), response.Term) // only the member's present process counts
+		}
+		if err == nil {
+			*call.response = response
+		} else {
+			call.conn.Close()
+			call.conn.broken = true
+		}
+		if call.response.Success {
+			p.n.transport.acknowledged(call.to, call.request)
+		}
+		p.deliver(call)
+		p.unanswered.Done()
+	}
+}
+
+// deliver gives raft an answer. After one without success, raft closes the pipeline and sends one request at a time.
+func (p *pipeline) deliver(call *appendCall) {
+	if p.ended.Load() {
+		return
+	}
+	p.ended.Store(!call.response.Success || call.response.Term > call.request.Term)
+	select {
+	case p.answers <- call:
+	case <-p.closed:
+	}
+}
+
+// drain waits for all answers, and returns the connection to the entrySender.
+func (p *pipeline) drain() {
+	p.unanswered.Wait()
+	if p.conn == nil {
+		return
+	}
+	if p.conn.broken {
+		p.conn = nil
+	}
+	p.link.entries.put(p.conn)
+	p.conn = nil
+}
+
+func (p *pipeline) Close() error {
+	close(p.closed)
+	p.drain()
+	close(p.sent)
+	return nil
+}

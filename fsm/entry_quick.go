@@ -1,0 +1,26 @@
+package fsm
+
+import "holdfast/fsm/wire"
+
+// IsQuick reports whether the time to apply a section is bounded by its length, so that further requests can be sent behind it
+// before its cost is known. A script, a SORT or a blocking command is not.
+func (s Section) IsQuick() bool {
+	d, memory := wire.Decoder{Buf: s.Requests}, scratch{}
+	for range s.Count {
+		memory.calls, memory.args = memory.calls[:0], memory.args[:0]
+		_, request := decodeRequest(&d, &memory)
+		if d.Err != nil || request.Stage.Number != 0 {
+			return false
+		}
+		for _, call := range request.Calls {
+			cmd, err := Lookup(call.Args)
+			if err != nil || cmd.Flags&Fast == 0 && !quickCommands[cmd.Name] {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// quickCommands are those of sessions that are quick although they lack the flag Fast.
+var quickCommands = map[string]bool{"SET": true, "SETEX": true, "PSETEX": true, "MSET": true, "DEL": true, "RENAME": true, "SEEN": true, "USED": true}
