@@ -53,6 +53,7 @@ const (
 	rpcLeave                              // node id, replicas -> nothing, once that node is no member
 	rpcHealthReport                       // -> health.Report as JSON
 	rpcReadOrIndex                        // applied index, and as rpcRead -> as rpcRead, or no replies and as rpcReadIndex
+	rpcSnapshotting                       // -> whether the node takes a snapshot, or is about to
 )
 
 const (

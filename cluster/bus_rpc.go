@@ -52,6 +52,7 @@ var rpcKinds = [...]rpcKind{
 	rpcLeave:              {read: (*Node).handleLeave, waits: true},
 	rpcHealthReport:       {read: (*Node).handleHealthReport, waits: true},
 	rpcReadOrIndex:        {read: (*Node).handleReadOrIndex, waits: true},
+	rpcSnapshotting:       {read: (*Node).handleSnapshotting},
 }
 
 // handle responds to another node's RPC. It is called by the goroutine that reads the link, so it

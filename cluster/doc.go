@@ -6,11 +6,13 @@
 //	write_     The write path.
 //	             forward         forwarding to the leader
 //	             propose         group commit: the leader packs requests into log entries
+//	             flight          the entries in flight, and their answers
 //	             register        an incarnation id for each start of a node, the prefix of its request ids
 //	             expire          reap entries for expired keys
 //	             access_times    replicating the key accesses that LRU and LFU eviction need
 //	             agent           writes on behalf of agents, and their tickets
 //	read_      Linearizable reads; start at read.go.
+//	             follower        a follower's requests to the leader, and their handlers
 //	             quorum          ReadIndex: the leader confirms its leadership with a quorum
 //	             batch           concurrent reads share one ReadIndex RPC
 //	             wait            waiting until an index is applied
@@ -50,6 +52,7 @@
 //	             rpc             the handler of each kind
 //	             codec           fields shared by several messages
 //	             peers           a link to every other node
+//	             distance        round trips, which decide how many messages overlap
 //	             delivery        TCP's retransmission timeout
 //	             broadcast       messages to all nodes, such as PUBLISH
 //	             inbox           the queue of a peer's broadcasts
@@ -57,9 +60,11 @@
 //	             start           its configuration, and goroutine startup
 //	             fsm             applying entries to the keyspace
 //	             snapshots       snapshot scheduling
+//	             snapshot_turns  one large snapshot at a time in the cluster, with pauses
 //	             transport       its RPCs
 //	             stream          its connections, to verified members only
 //	             entries         a cheaper connection for AppendEntries; entries_codec encodes it
+//	             pipeline        overlapping AppendEntries to distant followers
 //	             pacing          fewer RPCs to followers that the quorum does not need
 //	             idle            only heartbeats to followers that have applied everything
 //	             filter          peer RPCs that it would mishandle

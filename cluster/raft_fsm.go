@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/storage"
 	"holdfast/fsm"
 )
 
@@ -180,6 +181,7 @@ type heldSnapshot struct {
 
 // Persist also counts the entries of KeepLog again, since the log has grown meanwhile.
 func (s heldSnapshot) Persist(sink raft.SnapshotSink) error {
+	storage.Pace(sink, s.n.pace)
 	if err := s.raftSnapshot.Persist(sink); err != nil || s.n.snapshots.kept() == 0 {
 		return err
 	}

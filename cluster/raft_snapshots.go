@@ -20,6 +20,7 @@ type snapshots struct {
 
 	turn     chanMutex                     // held while a snapshot is taken or installed: one at a time
 	keepFrom atomic.Pointer[func() uint64] // see KeepLog
+	claimed  atomic.Bool                   // see claimTurn
 
 	mu sync.Mutex
 
@@ -60,8 +61,13 @@ func (s *snapshots) run() {
 		if wait -= snapshotInterval; wait > 0 || !s.due() || s.n.quarantine.on() {
 			continue
 		}
+		if s.needsTurn() && !s.claimTurn() {
+			continue
+		}
 		start := time.Now()
-		if err := s.save(); err != nil {
+		err := s.save()
+		s.claimed.Store(false)
+		if err != nil {
 			s.n.log.Error("snapshot", "error", err)
 			wait = 10 * time.Second // trying again soon does not help on a full disk
 			continue

@@ -5,6 +5,7 @@
 //	group.go     what one connection submits at a time: writes, and the reads between them
 //	pool.go      memory that groups reuse
 //	delay.go     how long a batch waits for more requests
+//	overlap.go   how many batches may be in flight
 //	blocking.go  blocked clients
 //	errors.go    the errors for a request that got no reply
 package outbox

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -117,6 +118,14 @@ type syncedSink struct {
 	size     int64
 	sum      stateChecksum // of everything written so far
 	closed   bool
+	pace     func(written int64, fsync time.Duration) // nil unless Pace has set it
+}
+
+// Pace makes a sink of Storage.Snapshots call pause after each fsync, with the bytes written so far and the time that the fsync took.
+func Pace(sink raft.SnapshotSink, pause func(written int64, fsync time.Duration)) {
+	if s, ok := sink.(*syncedSink); ok {
+		s.pace = pause
+	}
 }
 
 func (s *syncedSink) Write(p []byte) (int, error) {
@@ -125,7 +134,11 @@ func (s *syncedSink) Write(p []byte) (int, error) {
 	s.sum.Write(p[:n])
 	if s.unsynced += n; err == nil && s.unsynced >= bytesPerSync {
 		s.unsynced = 0
+		start := time.Now()
 		err = s.file.Datasync()
+		if s.pace != nil {
+			s.pace(s.size, time.Since(start))
+		}
 	}
 	s.store.noteRoom(err)
 	return n, err
