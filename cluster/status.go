@@ -80,7 +80,7 @@ func (n *Node) Membership() status.Status {
 	leader, _ := n.leader.current()
 	consistency, diverged := n.quarantine.status()
 	s := status.Status{NodeID: n.identity.NodeID, ClusterID: n.clusterID(), LeaderID: leader, Consistency: consistency, Events: n.history.Events()}
-	s.MaxStaged, s.Distance = n.machine.MaxStaged(), time.Duration(n.distance.Load())
+	s.MaxStaged, s.RoundTrip = n.machine.MaxStaged(), time.Duration(n.distance.Load())
 	for _, server := range n.members() {
 		m := n.memberStatus(server)
 		m.Leader = m.ID == leader

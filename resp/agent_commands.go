@@ -86,7 +86,7 @@ var (
 //
 //	protocol | Holdfast's version | user as in ACL LIST, without passwords | node id | has a leader | count | { address for clients } |
 //	number of commands | cluster id | leads | bytes of staged transactions | limits and settings: see appendForAgent |
-//	microseconds of Status.Distance
+//	microseconds of Status.RoundTrip
 //
 // Agents ignore fields after those that they know.
 func agentOpen(c *conn, message *wire.Decoder) ([]byte, error) {
@@ -113,7 +113,7 @@ func agentOpen(c *conn, message *wire.Decoder) ([]byte, error) {
 	e.Bool(now.LeaderID == now.NodeID)
 	e.Uint(uint64(now.MaxStaged))
 	c.server.settings.Load().appendForAgent(&e)
-	e.Uint(uint64(now.Distance.Microseconds()))
+	e.Uint(uint64(now.RoundTrip.Microseconds()))
 	return e.Buf, nil
 }
 

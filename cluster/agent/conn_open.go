@@ -33,7 +33,7 @@ type welcome struct {
 
 	maxMessage int               // bytes; 0 if the node is too old to say it
 	settings   map[string]string // that the agent applies to its own clients
-	distance   time.Duration     // see status.Status
+	onward     time.Duration     // see status.Status.RoundTrip
 }
 
 // loginTimeout is for the answer to a password. A node answers a wrong one up to five seconds late, and a right one up to
@@ -207,7 +207,7 @@ func readWelcome(answer []byte) (w welcome, err error) {
 		}
 	}
 	if d.Left() > 0 {
-		w.distance = time.Duration(d.Uint()) * time.Microsecond
+		w.onward = time.Duration(d.Uint()) * time.Microsecond
 	}
 	if d.Err != nil {
 		return w, d.Err

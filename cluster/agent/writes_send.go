@@ -32,7 +32,7 @@ type writes struct {
 func (a *Agent) overlap() int {
 	a.nodes.mu.Lock()
 	defer a.nodes.mu.Unlock()
-	return outbox.Overlap(a.nodes.said.distance)
+	return outbox.Overlap(a.nodes.said.onward)
 }
 
 // sendWrites sends what is in the outbox. As at a node, batches overlap only if their way is long.
