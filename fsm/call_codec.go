@@ -176,3 +176,22 @@ func ReadAgentGroup(d *wire.Decoder) (g AgentGroup) {
 	}
 	return g
 }
+
+// An agent asks a node for the touches of several clients in one message. Each has a pipeline in it, as AppendCalls writes them,
+// and gets one answer: logged | replies. The replies are those to its first commands. If there are none, so many of the first
+// commands as logged says have to go through the log.
+
+// TouchAnswer encodes the answer to one pipeline.
+func TouchAnswer(logged int, replies []Reply) Reply {
+	var e wire.Encoder
+	e.Uint(uint64(logged))
+	AppendReplies(&e, replies)
+	return e.Buf
+}
+
+// ReadTouchAnswer decodes what TouchAnswer has written.
+func ReadTouchAnswer(answer Reply) (logged int, replies []Reply, err error) {
+	d := wire.Decoder{Buf: answer}
+	logged, replies = int(d.Uint()), ReadReplies(&d)
+	return logged, replies, d.Err
+}

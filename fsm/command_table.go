@@ -23,6 +23,7 @@ var commandTable = newCommandTable(
 	from(Version2, streamCommands, streamReadCommands, streamGroupCommands, streamPendingCommands, streamInfoCommands,
 		geoCommands, hyperloglogCommands, functionCommands, waiterCommands, blockingCommands, policyCommands),
 	from(Version3, migrationCommands, sessionCommands),
+	from(Version4, grantCommands),
 )
 
 // newCommandTable returns the rows by name, with their derived columns.

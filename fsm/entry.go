@@ -33,6 +33,9 @@ type Request struct {
 	Watch uint64 // if not 0: run only if the keys watched under this number are unchanged
 	Stage Stage  // only with Multi
 	Read  bool   // changes nothing, so it is not part of the log: see GroupReads
+
+	// NeedsLog means that the request is known not to be a touch that changes nothing, so nobody has to ask. It is not encoded.
+	NeedsLog bool
 }
 
 // Section holds the requests of an entry that came in at one node.

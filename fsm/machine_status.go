@@ -13,6 +13,9 @@ func (m *Machine) Formed() string { m.mu.RLock(); defer m.mu.RUnlock(); return m
 
 // Setting returns a replicated setting, or false if it was never set.
 func (m *Machine) Setting(name string) (string, bool) {
+	if name == TouchSetting || name == LocalTouchSetting {
+		return string(m.policies().touchPrefixes(name == LocalTouchSetting)), true
+	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	if i, found := m.settings.find(strings.ToLower(name)); found {

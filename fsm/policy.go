@@ -19,6 +19,7 @@ type policies []prefixPolicy
 type prefixPolicy struct {
 	kind, prefix, value string
 	number              int64 // what value means to the commands that follow the rule
+	local               bool  // of a touch policy: see Grant
 }
 
 // policies returns the present policies.
@@ -71,8 +72,12 @@ func newPolicy(prefix, kind, value string) (prefixPolicy, error) {
 		}
 		return prefixPolicy{kind: kind, prefix: prefix, value: value}, nil
 	}
-	number, err := policyKinds[kind](value)
-	return prefixPolicy{kind, prefix, value, number}, err
+	rest, local := value, false
+	if kind == touchPolicy {
+		rest, local = cutLocal(value)
+	}
+	number, err := policyKinds[kind](rest)
+	return prefixPolicy{kind, prefix, value, number, local}, err
 }
 
 // search returns how many policies are not after the one of this kind and prefix.

@@ -18,7 +18,7 @@ var policyCommands = []Command{
 				Summary: "Lists the prefix, the kind and the value of all policies.",
 				Cost:    "O(N) where N is the number of policies", Run: policyListCommand},
 			{Name: "SET", Arity: -5, Flags: Write | Admin | NoScript | NoMulti, Group: "server", Since: notInRedis,
-				Summary: "Sets policies for all keys that begin with a prefix. If several prefixes match, the longest one applies. TOUCH: a key may expire later than asked, by at most this percentage, so that fewer commands have to write. EVICT: at maxmemory, a key is evicted before all others (first), or never. The other kinds concern sessions; an empty value deletes such a policy.",
+				Summary: "Sets policies for all keys that begin with a prefix. If several prefixes match, the longest one applies. TOUCH: a key may expire later than asked, by at most this percentage, so that fewer commands have to write; with ,local behind it, an agent or node answers a touch from the read before it. EVICT: at maxmemory, a key is evicted before all others (first), or never. The other kinds concern sessions; an empty value deletes such a policy.",
 				Syntax:  "prefix <TOUCH percentage | EVICT class | USER path | FIELD field | ENDED field | SHAPE shape | FENCE duration | MARK when | LIFETIME duration | IDLE duration | CAP count | PROBATION duration> [kind value ...]",
 				Cost:    "O(N) where N is the number of policies", Run: policySetCommand, OptionsVersion: policySetVersion},
 			{Name: "TEST", Arity: 3, Flags: ReadOnly | Fast, Keys: KeySpec{First: 2, Last: 2, Step: 1}, Group: "server", Since: notInRedis,
@@ -33,10 +33,13 @@ func policySetVersion(args [][]byte) (v Version) {
 	}
 	for i := 3; i < len(args); i += 2 {
 		v = max(v, policyVersion(string(args[i])))
-		if i+1 < len(args) && is(args[i], "FENCE") {
-			if _, observes := session.CutObserve(string(args[i+1])); observes {
-				v = Version4
-			}
+		if i+1 == len(args) {
+			break
+		}
+		_, observes := session.CutObserve(string(args[i+1]))
+		_, local := cutLocal(string(args[i+1]))
+		if is(args[i], "FENCE") && observes || is(args[i], "TOUCH") && local {
+			v = Version4
 		}
 	}
 	return v
@@ -63,7 +66,11 @@ func (tx *Tx) newPolicy(prefix, kind, value string) (prefixPolicy, error) {
 			return prefixPolicy{}, errFenceModeOfVersion3
 		}
 	}
-	return newPolicy(prefix, kind, value)
+	added, err := newPolicy(prefix, kind, value)
+	if added.local && !tx.since(Version4) {
+		return prefixPolicy{}, errPercent
+	}
+	return added, err
 }
 
 func policySetCommand(tx *Tx, args [][]byte) (Reply, error) {

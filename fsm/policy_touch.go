@@ -1,6 +1,9 @@
 package fsm
 
-import "bytes"
+import (
+	"bytes"
+	"strings"
+)
 
 // touchPolicy is for keys that are given more time again and again, such as sessions: most of their
 // writes only move the deadline. With this policy a command that asks for more time gets a little more
@@ -11,13 +14,23 @@ import "bytes"
 // key expires early.
 const touchPolicy = "touch"
 
+// cutLocal splits the option ,local from the value of a touch policy.
+func cutLocal(value string) (rest string, local bool) {
+	return strings.CutSuffix(strings.ToLower(value), ",local")
+}
+
 // latest returns the latest deadline that a key may have after a command has asked for one.
 func (tx *Tx) latest(key []byte, asked Millis) Millis {
 	rule := tx.m.policies().find(touchPolicy, key)
 	if rule == nil || asked <= tx.now {
 		return asked
 	}
-	time, percent := asked-tx.now, Millis(rule.number)
+	return withSlack(asked, tx.now, rule.number)
+}
+
+// withSlack adds a share of the time from now until a deadline to that deadline.
+func withSlack(asked, now Millis, share int64) Millis {
+	time, percent := asked-now, Millis(share)
 	more := time/wholePercent*percent + time%wholePercent*percent/wholePercent
 	if sum, fits := addInts(int64(asked), int64(more)); fits {
 		return Millis(sum)
@@ -85,9 +98,12 @@ func getexTouch(tx *Tx, args [][]byte) (Reply, error) {
 	return getReply(tx, args[1])
 }
 
+// onlyTimes reports whether a SET with these options does no more than ask for a deadline, if the key has the value already.
+func (o *setOptions) onlyTimes() bool { return o.expiry != nil && !o.nx && o.condition.option == "" }
+
 func setTouch(tx *Tx, args [][]byte) (Reply, error) {
 	o, err := parseSet(args, 3)
-	if err != nil || o.expiry == nil || o.nx || o.condition.option != "" {
+	if err != nil || !o.onlyTimes() {
 		return nil, err
 	}
 	asked, err := o.deadline(tx.Now(), "set")
@@ -118,53 +134,4 @@ func (tx *Tx) hasValueAndTime(key, value []byte, asked Millis) bool {
 	}
 	b, ok := bytesOf(s.value())
 	return ok && bytes.Equal(b, value) && tx.hasTime(key, s, asked)
-}
-
-// AnswersTouches reports whether the log is probably not needed for a group of requests, because they only
-// read, and touch keys that have enough time. A PFCOUNT that finds its estimate counts as a touch, if the group
-// begins with it. AnswersTouches looks at the requests up to the touch with which the replies have
-// limit bytes. now returns the leader's clock. If it returns true, call ReadSome. The state may have changed by
-// then, so ReadSome checks again, and stops at a command that needs the log.
-func (m *Machine) AnswersTouches(now func() Millis, group []Request, limit int) bool {
-	if !m.policies().has(touchPolicy) && !beginsWithCount(group) {
-		return false
-	}
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	tx := Tx{m: m, now: max(now(), m.clock), readOnly: true, touches: true}
-	for i := 0; i < len(group) && (i == 0 || limit > 0); i++ {
-		if i%prefetchCalls == 0 {
-			m.prefetchGroup(group[i:])
-		}
-		r := &group[i]
-		if r.Multi || r.Watch != 0 || r.User != "" {
-			return false
-		}
-		cmd, err := Lookup(r.Calls[0].Args)
-		if err == nil && !cmd.Writes(r.Calls[0].Args) {
-			continue
-		}
-		reply := tx.touch(cmd, r.Calls[0])
-		if reply == nil {
-			return false
-		}
-		limit -= len(reply)
-	}
-	return true
-}
-
-func beginsWithCount(group []Request) bool {
-	return len(group) > 0 && len(group[0].Calls) == 1 && is(group[0].Calls[0].Args[0], "PFCOUNT")
-}
-
-// touch answers a touch of a key with the policy, or a PFCOUNT. It returns nil for any other command.
-func (tx *Tx) touch(cmd *Command, call Call) Reply {
-	if tx.isStale() { // the log refuses it
-		return nil
-	}
-	if cmd == nil || cmd.Touch == nil || !cmd.Accepts(len(call.Args)) ||
-		cmd.Flags&Write != 0 && tx.m.policies().find(touchPolicy, call.Args[cmd.Keys.First]) == nil {
-		return nil
-	}
-	return tx.run(call)
 }

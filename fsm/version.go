@@ -17,7 +17,8 @@ const (
 
 	// Version4 has a share of the memory for staged transactions for each user, and marks, blocks and the history of sessions.
 	// Scripts are charged for large data, rare numbers and searches. Work and memory do not depend on a restore. A keyspace that
-	// a migration has made a copy refuses the commands of clients. DatabasesSetting gives the number of databases.
+	// a migration has made a copy refuses the commands of clients. DatabasesSetting gives the number of databases. A touch
+	// policy can be local: see Grant.
 	Version4
 
 	// LatestVersion is the highest version that this program can run.

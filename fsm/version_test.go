@@ -84,6 +84,7 @@ func TestSessionsKeepTheRulesOfVersion3(t *testing.T) {
 		{"a limit beside the sessions", fenced + "POLICY|SET||idle|1h", "+OK", "-ERR IDLE on the prefix"},
 		{"marks", "POLICY|SET|s|mark|login", "-ERR unknown policy", "+OK"},
 		{"a trial", "POLICY|SET|s|fence|1m,observe", "-ERR FENCE: only ,all or ,delete may", "+OK"},
+		{"local touches", "POLICY|SET|s|touch|5%,local", "-ERR the value is not a percentage from 0% to 100%, such as 1% or 0.25%", "+OK"},
 		{"a block", fenced + "SESSION|REVOKE|USER|1|BLOCK|1s", "-ERR syntax", ":1"},
 		{"HGETEX", "POLICY|SET|h|field|u|probation|1h;HSET|h|a|1;HGETEX|h|FIELDS|1|a;TTL|h", ":3600", ":-1"},
 	} {
@@ -143,7 +144,7 @@ func TestCommandsOfEachVersion(t *testing.T) {
 			got[max(sub.Version, Version1)]++
 		}
 	}
-	if want := (map[Version]int{Version1: 179, Version2: 69, Version3: 12, Version4: 5}); !maps.Equal(got, want) {
+	if want := (map[Version]int{Version1: 179, Version2: 69, Version3: 12, Version4: 6}); !maps.Equal(got, want) {
 		t.Errorf("rows by version: %v, want %v", got, want)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -246,5 +247,16 @@ func (r *Rule) Deadline(record *Record, asked, idleEnd int64) int64 {
 
 // NeedsRead reports whether a key with a deadline would end too early unless the log learns of a read at now.
 func (r *Rule) NeedsRead(record Record, deadline, now int64) bool {
-	return record.Unread && r.Probation != 0 || record.Limit == Idle && deadline < now+r.Idle
+	return now >= r.NeedsReadFrom(record, deadline)
+}
+
+// NeedsReadFrom returns the earliest time at which NeedsRead holds.
+func (r *Rule) NeedsReadFrom(record Record, deadline int64) int64 {
+	switch {
+	case record.Unread && r.Probation != 0:
+		return 0
+	case record.Limit == Idle:
+		return deadline - r.Idle + 1
+	}
+	return math.MaxInt64
 }

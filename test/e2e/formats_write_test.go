@@ -54,6 +54,7 @@ func (f fixture) write(t *testing.T) {
 		run("FUNCTION", "LOAD", fmt.Sprintf("#!lua name=%s\nredis.register_function('%[1]s', function(keys) return redis.call('INCR', keys[1]) end)", part))
 		run("FCALL", part, "1", part+":function")
 		run("POLICY", "SET", part+":touched:", "TOUCH", "5%")
+		run("POLICY", "SET", part+":local:", "TOUCH", "5%,local")
 		for line := range strings.Lines(strings.ReplaceAll(strings.TrimSpace(markedSessions+highDatabases), "%", part)) {
 			run(strings.Fields(line)...)
 		}

@@ -85,7 +85,7 @@ var stateMutations = []mutation{
 		pkg: "fsm", test: "TestWorkOfEntry",
 	}, {
 		name: "keep watches for ever if there is a policy",
-		file: "fsm/policy_touch.go", old: "(i == 0 || limit > 0)", new: "limit > 0",
+		file: "fsm/policy_touch_group.go", old: "(i == 0 || limit > 0)", new: "limit > 0",
 		pkg: "fsm", test: "TestCommandsBesideTouches",
 	}, {
 		name: "take the key of SORT STORE for an option",

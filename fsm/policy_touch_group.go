@@ -1,0 +1,107 @@
+package fsm
+
+// AnswersTouches reports whether the log is probably not needed for a group of requests, because they only
+// read, and touch keys that have enough time. A PFCOUNT that finds its estimate counts as a touch, if the group
+// begins with it. AnswersTouches looks at the requests up to the touch with which the replies have
+// limit bytes. now returns the leader's clock. If it returns true, call ReadSome. The state may have changed by
+// then, so ReadSome checks again, and stops at a command that needs the log.
+func (m *Machine) AnswersTouches(now func() Millis, group []Request, limit int) bool {
+	if !m.policies().has(touchPolicy) && !beginsWithCount(group) {
+		return false
+	}
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	tx := Tx{m: m, now: max(now(), m.clock), readOnly: true, touches: true}
+	for i := 0; i < len(group) && (i == 0 || limit > 0); i++ {
+		if i%prefetchCalls == 0 {
+			m.prefetchGroup(group[i:])
+		}
+		reply, reads := tx.withoutLog(&group[i])
+		if reply == nil && !reads {
+			return false
+		}
+		limit -= len(reply)
+	}
+	return true
+}
+
+// SplitTouches returns how many of the first requests of a client's pipeline belong together, and whether they probably need the
+// log. Touches before the first write that needs it, and those behind the last one, are kept out of it. Those in between stay,
+// since the entry is written anyway and every further cut would cost a round trip. The parameters are those of AnswersTouches.
+func (m *Machine) SplitTouches(now func() Millis, group []Request, limit int) (count int, logged bool) {
+	if !m.policies().has(touchPolicy) {
+		return len(group), true
+	}
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	tx := Tx{m: m, now: max(now(), m.clock), readOnly: true, touches: true}
+	firstTouch := -1 // since the last write
+	for ; count < len(group) && (count == 0 || limit > 0); count++ {
+		if count%prefetchCalls == 0 {
+			m.prefetchGroup(group[count:])
+		}
+		switch reply, reads := tx.withoutLog(&group[count]); {
+		case reads:
+		case reply != nil:
+			limit -= len(reply)
+			if firstTouch < 0 {
+				firstTouch = count
+			}
+		case !logged && firstTouch >= 0:
+			return count, false
+		default:
+			logged, firstTouch = true, -1
+		}
+	}
+	if logged && firstTouch >= 0 {
+		return firstTouch, true
+	}
+	return count, logged
+}
+
+// withoutLog returns the reply to a request that is a touch and changes nothing, or else whether the request only reads.
+func (tx *Tx) withoutLog(r *Request) (reply Reply, reads bool) {
+	if r.alwaysLogged() {
+		return nil, false
+	}
+	cmd, err := Lookup(r.Calls[0].Args)
+	if err == nil && !cmd.Writes(r.Calls[0].Args) {
+		return nil, true
+	}
+	return tx.touch(cmd, r.Calls[0]), false
+}
+
+func (r *Request) alwaysLogged() bool { return r.Multi || r.Watch != 0 || r.User != "" || r.NeedsLog }
+
+// MayBeTouch reports whether a request can be a touch that changes nothing, as far as can be told without the keyspace.
+func (r *Request) MayBeTouch(touched Prefixes) bool {
+	if r.alwaysLogged() {
+		return false
+	}
+	args := r.Calls[0].Args
+	cmd, err := Lookup(args)
+	if err != nil || cmd.Touch == nil || cmd.Flags&Write == 0 || !cmd.Accepts(len(args)) || !touched.Match(args[1]) {
+		return false
+	}
+	if cmd.Name == "SET" {
+		o, err := parseSet(args, 3)
+		return err == nil && o.onlyTimes()
+	}
+	return true
+}
+
+func beginsWithCount(group []Request) bool {
+	return len(group) > 0 && len(group[0].Calls) == 1 && is(group[0].Calls[0].Args[0], "PFCOUNT")
+}
+
+// touch answers a touch of a key with the policy, or a PFCOUNT. It returns nil for any other command.
+func (tx *Tx) touch(cmd *Command, call Call) Reply {
+	if tx.isStale() { // the log refuses it
+		return nil
+	}
+	if cmd == nil || cmd.Touch == nil || !cmd.Accepts(len(call.Args)) ||
+		cmd.Flags&Write != 0 && tx.m.policies().find(touchPolicy, call.Args[cmd.Keys.First]) == nil {
+		return nil
+	}
+	return tx.run(call)
+}
