@@ -16,3 +16,9 @@ func (n *Node) readTouches(ctx context.Context, group []fsm.Request, limit int) 
 	}
 	return n.readGroup(ctx, group, limit)
 }
+
+// SplitTouches returns how many of the first requests of a client's pipeline belong together, at least one, and whether they
+// need the log according to this node's copy. If not, Read answers them.
+func (n *Node) SplitTouches(group []fsm.Request, limit int) (count int, logged bool) {
+	return n.machine.SplitTouches(n.now, group, limit)
+}

@@ -11,10 +11,14 @@ import (
 // stand between the writes. Each sees the writes before it, and none behind it.
 //
 // If the replies would have more than limit bytes, Write runs only the first requests, at least one. It
-// may do so for other reasons as well: see readTouches. An error holds for the whole group: after
+// may do so for other reasons as well: see SplitTouches. An error holds for the whole group: after
 // ErrUncertain, each request may or may not have run; after any other error, none has run. Write keeps
 // no reference to the group.
 func (n *Node) Write(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
+	if len(group) > 1 {
+		together, _ := n.SplitTouches(group, limit)
+		group = group[:together]
+	}
 	if touched, err := n.readTouches(ctx, group, limit); err != nil || len(touched) > 0 {
 		return touched, err
 	}

@@ -14,7 +14,7 @@
 //	login.go      that user's password and ticket
 //	pool.go       its connections for requests, and retries
 //	writes*.go    writes, deduplicated by request id so that resending is safe
-//	lanes.go      batching, for reads.go and publishes.go
+//	lanes.go      batching, for reads.go, touches.go and publishes.go
 //	stream.go     a connection on which the node pushes, for blocking.go and events*.go
 //
 // The other side of the connection is in package resp (agent_*.go) and package cluster

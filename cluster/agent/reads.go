@@ -64,14 +64,19 @@ func (u *User) sendReads(ctx context.Context, count int, encoded []byte) ([]fsm.
 	return u.read(ctx, false, maxReadBytes, count, encoded)
 }
 
-// read asks until ctx ends, because a node that sees no majority may give up sooner than this agent, or than another node.
 func (u *User) read(ctx context.Context, local bool, limit, count int, encoded []byte) ([]fsm.Reply, error) {
 	e := wire.Encoder{Buf: make([]byte, 0, 32+len(encoded))}
 	e.Bool(local)
 	e.Uint(uint64(limit))
 	e.Uint(uint64(count))
+	return u.askForReplies(ctx, "READ", append(e.Buf, encoded...))
+}
+
+// askForReplies sends a message that changes nothing. It asks until ctx ends, because a node that sees no majority may give up
+// sooner than this agent, or than another node.
+func (u *User) askForReplies(ctx context.Context, kind string, message []byte) ([]fsm.Reply, error) {
 	var answer []byte
-	exchange := question("READ", append(e.Buf, encoded...), &answer)
+	exchange := question(kind, message, &answer)
 	_, err := u.retry(ctx, u.take, exchange)
 	for hasCode(err, "CLUSTERDOWN") && u.ctx.Err() == nil {
 		if sleep(ctx, 2*time.Millisecond); ctx.Err() != nil {

@@ -34,6 +34,7 @@ type User struct {
 	outbox    *outbox.Outbox
 	writes    writes
 	reads     lanes
+	touches   lanes
 	publishes publishes
 	events    events
 	blocking  blocking
@@ -44,7 +45,9 @@ func newUser(a *Agent, who credentials) *User {
 	u.ctx, u.cancel = context.WithCancel(a.ctx)
 	u.writes.wake, u.writes.landed = make(chan struct{}, 1), make(chan struct{}, outbox.MaxOverlap)
 	u.outbox = outbox.New(a.config.Timeout, a.config.MaxBytes, func() { notify(u.writes.wake) })
-	u.reads = lanes{user: u, most: func() int { return max(readLanes, a.overlap()) }, send: u.sendReads}
+	readers := func() int { return max(readLanes, a.overlap()) }
+	u.reads = lanes{user: u, most: readers, send: u.sendReads}
+	u.touches = lanes{user: u, most: readers, send: u.sendTouches}
 	u.publishes = publishes{lanes: lanes{user: u, most: func() int { return 1 }, send: u.sendPublishes}, secret: newSecret()}
 	u.events = events{wake: make(chan struct{}, 1), wanted: map[Subscription]int{}, ended: map[Subscription]error{}}
 	u.blocking = blocking{wake: make(chan struct{}, 1), clients: map[uint64]context.CancelCauseFunc{}}

@@ -15,6 +15,13 @@ func (u *User) Write(ctx context.Context, group []fsm.Request, _ int) ([]fsm.Rep
 		return u.Read(ctx, reads, maxReadBytes)
 	}
 	group = group[:u.agent.fitting(len(group), func(i int) []fsm.Call { return group[i].Calls })]
+	if touched, _ := u.Setting(fsm.TouchSetting); touched != "" {
+		replies, together, err := u.tryTouches(ctx, group, fsm.Prefixes(touched))
+		if err != nil || len(replies) > 0 {
+			return replies, err
+		}
+		group = group[:together]
+	}
 	logged := make([]fsm.Request, 0, len(group))
 	for _, r := range group {
 		if r.Read && isSlow(r.Calls) {
