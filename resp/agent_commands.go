@@ -29,6 +29,7 @@ var agentCommands = []localCommand{{
 		agentCommand("REGISTER", 0, "Gives an agent the number that the ids of its requests begin with.", agentRegister),
 		agentCommand("WRITE", 0, "Runs requests that count once, however often an agent sends them.", agentWrite),
 		agentCommand("READ", fsm.Stale, "Runs commands that only read.", agentRead),
+		agentCommand("TOUCH", 0, "Answers touches that need no log entry, or says that they need one.", agentTouch),
 		agentCommand("CALL", 0, "Runs a command about the node or the cluster.", agentCall),
 		agentCommand("AWAIT", 0, "Tells an agent what its clients get that have waited.", agentAwait),
 		agentCommand("LISTEN", 0, "Changes the subscriptions of an agent.", agentListen),
@@ -211,7 +212,10 @@ func agentWrite(c *conn, message *wire.Decoder) ([]byte, error) {
 			return nil, errNoReply
 		}
 		start := time.Now()
-		if replies, err = c.server.node.WriteForAgent(c.ctx, allowed, c.server.cfg.GroupBytes); err != nil {
+		use := c.server.grants.Begin(allowed.Requests...)
+		replies, err = c.server.node.WriteForAgent(c.ctx, allowed, c.server.cfg.GroupBytes)
+		use.End()
+		if err != nil {
 			return nil, err
 		}
 		c.countWritesForAgent(allowed.Requests, rows, calls, replies, time.Since(start))
@@ -273,6 +277,9 @@ func (c *conn) checkForAgent(call fsm.Call) (*row, error) {
 	if row := c.server.table.watchRow(args); row != nil { // it has the number of a client
 		return row, c.checkACL(row, append(args[:1:1], args[2:]...))
 	}
+	if string(args[0]) == fsm.GrantName {
+		return c.server.table.grant, c.checkGrant(args)
+	}
 	if strings.EqualFold(string(args[0]), "XAWAIT") { // what an agent sends for a client's XREAD
 		args = append([][]byte{[]byte("XREAD")}, args[1:]...)
 	}
@@ -319,7 +326,12 @@ func (t *table) watchRow(args [][]byte) *row {
 // countForAgent adds commands to the statistics. Each has one reply.
 func (c *conn) countForAgent(rows []*row, calls []fsm.Call, replies []fsm.Reply, took time.Duration) {
 	took /= time.Duration(max(1, len(rows)))
+	commands := 0
 	for i, row := range rows {
+		if row == c.server.table.grant { // no client has sent it
+			continue
+		}
+		commands++
 		failed := int64(0)
 		if replies[i].IsError() {
 			failed = 1
@@ -327,7 +339,7 @@ func (c *conn) countForAgent(rows []*row, calls []fsm.Call, replies []fsm.Reply,
 		}
 		row.stats.add(1, failed, took)
 	}
-	c.server.stats.commands.Add(int64(len(rows)))
+	c.server.stats.commands.Add(int64(commands))
 	c.observe(rows, calls, took)
 }
 

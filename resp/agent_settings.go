@@ -49,6 +49,8 @@ func (set *settings) appendForAgent(e *wire.Encoder) {
 		{fsm.DatabasesSetting, number(set.databases)},
 		{SentinelNames, set.sentinelNames},
 		{status.TruthSetting, string(set.migration.Truth())},
+		{fsm.TouchSetting, set.touched},
+		{fsm.LocalTouchSetting, set.touchedLocally},
 	}
 	e.Uint(uint64(set.queryBuffer - 64)) // for AGENT, its subcommand and their lengths
 	e.Uint(uint64(len(all)))

@@ -94,6 +94,9 @@ func (c *conn) runBatch() {
 			c.closing = true
 			break
 		}
+		if c.answerLocalTouches(part) {
+			continue
+		}
 		release := c.holdMessages()
 		start := time.Now()
 		replies, err := c.callStore(c.beginWait(forReply), part)
@@ -188,6 +191,28 @@ func (c *conn) callStore(ctx context.Context, group []fsm.Request) ([]fsm.Reply,
 	if c.batch.publishes() {
 		return c.publish(ctx, calls)
 	}
+	use, sent := c.server.grants.BeginPipeline((*grantee)(c), group)
+	if use.Rewrites() {
+		calls = callsOf(sent)
+	}
+	replies, err := c.readOrWrite(ctx, sent, calls)
+	replies, local := use.EndPipeline(replies)
+	if local > 0 {
+		c.server.stats.localTouches.Add(int64(local))
+	}
+	return replies, err
+}
+
+func callsOf(group []fsm.Request) []fsm.Call {
+	calls := make([]fsm.Call, len(group))
+	for i, r := range group {
+		calls[i] = r.Calls[0]
+	}
+	return calls
+}
+
+// readOrWrite passes a group to the Store. calls has the command of each request.
+func (c *conn) readOrWrite(ctx context.Context, group []fsm.Request, calls []fsm.Call) ([]fsm.Reply, error) {
 	if !slices.ContainsFunc(group, func(r fsm.Request) bool { return !r.Read }) {
 		return c.read(ctx, calls)
 	}
@@ -246,7 +271,9 @@ func (c *conn) needsACLInKeyspace(row *row) bool {
 
 // writeRequest writes a single request, without a batch.
 func (c *conn) writeRequest(request fsm.Request) (fsm.Reply, error) {
+	use := c.server.grants.Begin(request)
 	replies, err := c.store.Write(c.beginWait(forReply), []fsm.Request{request}, c.server.cfg.GroupBytes)
+	use.End()
 	c.endWait(forReply)
 	c.awaitInvalidations(request)
 	if err != nil {

@@ -60,7 +60,9 @@ func (c *conn) wait(r *row, args [][]byte) {
 	var err error
 	if r.Writes(args) {
 		c.server.waiting.Add(1)
+		use := c.server.grants.Begin(fsm.Request{Calls: calls})
 		reply, err = c.store.Await(ctx, c.server.lastWatchID.Add(1), calls[0])
+		use.End()
 		c.server.waiting.Add(-1)
 	} else {
 		reply, held, err = c.awaitEntries(ctx, r, args)

@@ -30,6 +30,8 @@ type settings struct {
 	protectedMode bool
 	migration     status.Migration
 
+	touched, touchedLocally string // see fsm.Prefixes
+
 	slowerThan       int64 // microseconds, for the slow log; negative: the log is off
 	slowLogMax       int64
 	latencyThreshold int64 // milliseconds, for latency events; 0: none are kept
@@ -91,6 +93,9 @@ func (s *Server) loadSettings() *settings {
 		output:      output,
 		trackedKeys: number("tracking-table-max-keys", 1000000),
 	}
+	set.touched, _ = s.store.Setting(fsm.TouchSetting)
+	set.touchedLocally, _ = s.store.Setting(fsm.LocalTouchSetting)
+	s.grants.Follow(fsm.Prefixes(set.touchedLocally))
 	s.settings.Store(set)
 	return set
 }

@@ -60,6 +60,7 @@ type conn struct {
 	authenticated bool              // see setAuthenticated
 	certificate   *x509.Certificate // the client's, if it has one and it has been verified
 	user          *fsm.User         // the default user before AUTH
+	rights        rights            // of user, once they were needed
 	provisional   bool              // the login was not checked with the present users: see confirm
 	password      string            // hash of the password that it has logged in with; "" for another kind of login
 	ticket        ticket            // that it has logged in with

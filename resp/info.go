@@ -262,6 +262,7 @@ func infoStats(s *Server, status *Status, add adder) {
 	add("client_query_buffer_limit_disconnections", s.stats.inputLimit.Load())
 	add("client_output_buffer_limit_disconnections", s.stats.outputLimit.Load())
 	add("connection_panics", s.stats.panics.Load())
+	add("local_touches", s.stats.localTouches.Load())
 }
 
 func infoCPU(s *Server, status *Status, add adder) {

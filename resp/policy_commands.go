@@ -26,7 +26,7 @@ var policyCommands = []localCommand{{
 	subs:    []localCommand{{Command: keyspaceCommand("SESSION", "REVOKEALL"), run: sessionRevokeAll}},
 }}
 
-// keyspaceCommand returns the row that the keyspace has for a subcommand.
+// keyspaceCommand returns the row that the keyspace has for a subcommand, or for a command without any.
 func keyspaceCommand(container, name string) fsm.Command {
 	command, err := fsm.Lookup([][]byte{[]byte(container), []byte(name)})
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"holdfast/cluster/lograte"
 	"holdfast/cluster/tick"
 	"holdfast/fsm"
+	"holdfast/resp/internal/grant"
 )
 
 // Server serves clients of one node or agent, on any number of listeners.
@@ -41,6 +42,7 @@ type Server struct {
 	latency      latencyEvents
 	monitors     monitors
 	tracking     tracking
+	grants       grant.Memory
 	entryWaiters entryWaiters
 	changedKeys  changedKeys
 	kept         userQuota

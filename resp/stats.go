@@ -14,6 +14,7 @@ import (
 type stats struct {
 	connections, rejected, commands, input, output, panics, inputLimit, outputLimit atomic.Int64
 	reads, writes                                                                   atomic.Int64 // calls on sockets
+	localTouches                                                                    atomic.Int64
 
 	mu       sync.Mutex
 	errors   map[string]int64 // by error code
@@ -44,6 +45,9 @@ type Traffic struct {
 func (s *Server) Traffic() Traffic {
 	return Traffic{int64(len(s.clients())), s.stats.connections.Load(), s.stats.rejected.Load(), s.stats.commands.Load()}
 }
+
+// LocalTouches returns how many touches were answered from the read before them. CONFIG RESETSTAT sets it to 0.
+func (s *Server) LocalTouches() int64 { return s.stats.localTouches.Load() }
 
 // Build returns Config.Build.
 func (s *Server) Build() string { return s.cfg.Build }
@@ -130,7 +134,7 @@ func (s *stats) evictedSince(memory fsm.Memory) uint64 {
 
 // reset does the part of CONFIG RESETSTAT that belongs to the whole node.
 func (s *stats) reset(status Status) {
-	for _, counter := range []*atomic.Int64{&s.reads, &s.writes, &s.connections, &s.rejected, &s.commands, &s.input, &s.output, &s.panics, &s.inputLimit, &s.outputLimit} {
+	for _, counter := range []*atomic.Int64{&s.reads, &s.writes, &s.connections, &s.rejected, &s.commands, &s.input, &s.output, &s.panics, &s.inputLimit, &s.outputLimit, &s.localTouches} {
 		counter.Store(0)
 	}
 	s.mu.Lock()

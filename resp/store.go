@@ -133,6 +133,10 @@ type AgentStore interface {
 	// has to register again: then nothing has run.
 	WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit int) ([]fsm.Reply, error)
 
+	// SplitTouches returns how many of the first requests of a client's pipeline belong together, at least one, and whether they
+	// probably need the log. If not, they are reads and touches, which Read answers up to one that needs the log after all.
+	SplitTouches(group []fsm.Request, limit int) (count int, logged bool)
+
 	// CheckAgent returns an error if an incarnation does not belong to the agent with a name.
 	CheckAgent(ctx context.Context, name string, incarnation uint64) error
 

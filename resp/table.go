@@ -42,6 +42,9 @@ type row struct {
 type table struct {
 	rows map[string]*row // by upper case name
 	list []*row          // sorted by name
+
+	grant   *row   // of the internal command that agents send behind reads: see checkGrant
+	touches []*row // of the writes that can be touches
 }
 
 // newTable joins the rows of the keyspace, as far as they are for clients, with the rows of
@@ -51,7 +54,11 @@ func newTable() *table {
 	for _, command := range fsm.Commands() {
 		r := keyspaceRow(command)
 		t.rows[r.Name] = r
+		if r.Touch != nil && r.Flags&fsm.Write != 0 {
+			t.touches = append(t.touches, r)
+		}
 	}
+	t.grant = keyspaceRow(keyspaceCommand(fsm.GrantName, ""))
 	for _, group := range [][]localCommand{
 		aclCommands, agentCommands, clientCommands, clusterCommands, commandCommands, configCommands, connectionCommands,
 		debugCommands, latencyCommands, memoryCommands, migrationCommands, monitorCommands, policyCommands, pubsubCommands, replicationCommands,

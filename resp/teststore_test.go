@@ -105,11 +105,8 @@ func (s *memoryStore) Write(ctx context.Context, group []fsm.Request, limit int)
 	return replies, nil
 }
 
-func callsOf(group []fsm.Request) (calls []fsm.Call) {
-	for _, r := range group {
-		calls = append(calls, r.Calls[0])
-	}
-	return calls
+func (s *memoryStore) SplitTouches(group []fsm.Request, limit int) (int, bool) {
+	return s.machine.SplitTouches(func() fsm.Millis { return fsm.Millis(time.Now().UnixMilli()) }, group, limit)
 }
 
 func (s *memoryStore) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {

@@ -147,7 +147,9 @@ func (c *conn) callTransaction(t *transaction, request fsm.Request, write bool) 
 	if c.readOnly {
 		read = c.store.ReadLocal
 	}
+	use := c.server.grants.Begin(request)
 	replies, err := read(c.beginWait(forReply), request.Calls, math.MaxInt)
+	use.End()
 	c.endWait(forReply)
 	if err == nil && len(replies) < len(request.Calls) {
 		err = errNoReply // to an agent, from a node of an older version

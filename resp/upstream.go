@@ -90,6 +90,9 @@ func callNode(c *conn, args [][]byte) (fsm.Reply, error) {
 
 // callNode is the handler of a row that a node runs.
 func (r *row) callNode(c *conn, args [][]byte) (fsm.Reply, error) {
+	if r.Flags&fsm.Write != 0 || r.Container == "ACL" || r.Name == "DEBUG" {
+		defer c.server.grants.BeginAny().End()
+	}
 	if takeLong[r.full] || takeLong[strings.ToLower(r.Container)] {
 		defer c.endWait(forEver)
 		return c.store.(Upstream).CallLong(c.beginWait(forEver), fsm.Call{DB: c.db, Args: args})

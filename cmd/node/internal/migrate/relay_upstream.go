@@ -36,6 +36,14 @@ func (u upstream) Leave() {
 	u.Upstream.Leave()
 }
 
+// Setting hides the local touch policies. The source knows no grants, and only the relay knows which side is the truth.
+func (u upstream) Setting(name string) (string, bool) {
+	if name == fsm.LocalTouchSetting {
+		return "", false
+	}
+	return u.Upstream.Setting(name)
+}
+
 func (u upstream) Write(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
 	return u.route(ctx, group, u.write, func(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
 		return u.Upstream.Write(ctx, group, limit)

@@ -69,6 +69,7 @@ func (m samples) server(s *resp.Server) {
 	m.counter("connections_rejected_total", "Connections refused at maxclients.", float64(t.RejectedConnections))
 	m.counter("commands_total", "Commands answered.", float64(l.All().Count()))
 	m.counter("command_errors_total", "Commands that failed or were rejected.", float64(l.Errors))
+	m.counter("local_touches_total", "Touches answered from the read before them, without asking the cluster.", float64(s.LocalTouches()))
 	for kind, h := range map[string]status.Histogram{"read": l.Read, "write": l.Write, "other": l.Other} {
 		m.histogram("command_duration_seconds", "Command latency, for the kinds read, write and other. Time spent blocked is excluded.", h, "kind", kind)
 	}

@@ -1,0 +1,112 @@
+package resp
+
+import (
+	"time"
+
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// touchPipeline is what one client of an agent has sent: reads, and writes that may be touches.
+type touchPipeline struct {
+	rows    []*row
+	calls   []fsm.Call // the first commands, which need no log
+	logged  int        // how many of the first commands go through the log if there are no replies
+	replies []fsm.Reply
+}
+
+// agentTouch judges the pipeline of each client by itself, so that none waits for the log because of another. The message is a
+// sequence of pipelines, and the answer has a fsm.TouchAnswer for each of the first ones, at least for one.
+func agentTouch(c *conn, message *wire.Decoder) ([]byte, error) {
+	var pipelines []touchPipeline
+	for commands := 0; message.Left() > 0 && commands < c.server.cfg.GroupCommands; {
+		done, err := c.reserveDecoded(fsm.MemoryOfCalls(*message))
+		if err != nil {
+			return nil, err
+		}
+		defer done()
+		calls := fsm.ReadCalls(message)
+		if len(calls) == 0 {
+			return nil, errAgentMessage
+		}
+		pipelines = append(pipelines, c.judgeTouches(calls))
+		commands += len(calls)
+	}
+	if len(pipelines) == 0 {
+		return nil, errAgentMessage
+	}
+	answered, err := c.readTouches(pipelines)
+	if err != nil {
+		return nil, err
+	}
+	answers := make([]fsm.Reply, answered)
+	for i, p := range pipelines[:answered] {
+		answers[i] = fsm.TouchAnswer(p.logged, p.replies)
+	}
+	return encodeReplies(answers), nil
+}
+
+// judgeTouches finds the first commands of a pipeline that need no log. It leaves to agentWrite whatever has to be refused, or has
+// to wait for the end of a pause.
+func (c *conn) judgeTouches(calls []fsm.Call) touchPipeline {
+	if c.server.pause.on.Load() {
+		return touchPipeline{logged: len(calls)}
+	}
+	rows, group := make([]*row, len(calls)), make([]fsm.Request, len(calls))
+	for i, call := range calls {
+		rows[i] = c.allowedRow(call)
+		group[i] = fsm.Request{Calls: calls[i : i+1], NeedsLog: rows[i] == nil}
+	}
+	count, logged := c.server.node.SplitTouches(group, c.server.cfg.GroupBytes)
+	if logged {
+		return touchPipeline{logged: count}
+	}
+	return touchPipeline{rows: rows[:count], calls: calls[:count], logged: count}
+}
+
+// allowedRow returns the row of a command that may run outside the log, or nil. It adds nothing to the ACL log.
+func (c *conn) allowedRow(call fsm.Call) *row {
+	row, err := c.server.table.lookup(call.Args)
+	if err == nil && (!row.Accepts(len(call.Args)) || row.hasOtherKeys() || c.user.Check(&row.Command, call.Args) != nil) {
+		return nil
+	}
+	row, err = c.checkForAgent(call)
+	if err != nil || row.run != nil || c.checkSide(row, false) != nil {
+		return nil
+	}
+	return row
+}
+
+// readTouches gives the first pipelines their replies, in one read, and returns how many of them can be answered. The read ends at
+// long replies, and at a touch that needs the log after all. The agent asks again for the pipelines behind that.
+func (c *conn) readTouches(pipelines []touchPipeline) (answered int, err error) {
+	var rows []*row
+	var calls []fsm.Call
+	for _, p := range pipelines {
+		rows, calls = append(rows, p.rows...), append(calls, p.calls...)
+	}
+	if len(calls) == 0 {
+		return len(pipelines), nil
+	}
+	start := time.Now()
+	replies, err := c.store.Read(c.ctx, calls, c.server.cfg.GroupBytes)
+	if err != nil {
+		return 0, err
+	}
+	c.refuseIfStale(replies)
+	c.countForAgent(rows[:len(replies)], calls[:len(replies)], replies, time.Since(start))
+	progress := len(replies) > 0
+	for i := range pipelines {
+		p := &pipelines[i]
+		n := min(len(p.calls), len(replies))
+		p.replies, replies = replies[:n], replies[n:]
+		switch {
+		case n == len(p.calls):
+		case n == 0 && progress:
+			return i, nil
+		default:
+			return i + 1, nil
+		}
+	}
+	return len(pipelines), nil
+}

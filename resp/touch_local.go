@@ -1,0 +1,73 @@
+package resp
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"slices"
+	"time"
+
+	"holdfast/fsm"
+)
+
+// answerLocalTouches answers the touches at the beginning of the rest of the batch from the reads before them, and reports
+// whether there were any. Their replies leave at once, since the commands behind them take a round trip.
+func (c *conn) answerLocalTouches(group []fsm.Request) bool {
+	if !c.server.grants.On() {
+		return false
+	}
+	start := time.Now()
+	replies := c.server.grants.Answer((*grantee)(c), group)
+	if len(replies) == 0 {
+		return false
+	}
+	c.server.stats.localTouches.Add(int64(len(replies)))
+	c.answerBatch(len(replies), replies, nil, time.Since(start))
+	if c.batch.replied < len(c.batch.rows) && !c.closing {
+		c.closing = c.flush() != nil
+	}
+	return true
+}
+
+// grantee is a connection as grant.Client.
+type grantee conn
+
+func (c *grantee) User() *fsm.User  { return c.user }
+func (c *grantee) Rights() []byte   { return c.rights.of(c.user) }
+func (c *grantee) ReadsStale() bool { return c.readOnly }
+
+// rights keeps the digest of a user's permissions, which changes seldom and is needed for every read.
+type rights struct {
+	user   *fsm.User
+	digest [sha256.Size]byte
+}
+
+func (r *rights) of(user *fsm.User) []byte {
+	if r.user != user {
+		public := *user
+		public.Passwords = nil // an agent does not know them
+		r.user, r.digest = user, sha256.Sum256([]byte(public.String()))
+	}
+	return r.digest[:16]
+}
+
+var errNoGrant = fsm.NewError("NOPERM", "this user gets no grants")
+
+// checkGrant checks an agent's command line GRANT. The agent checks a local touch against the permissions that it knows, and hears
+// of changes only every few seconds. So it gets grants only while it knows the present ones, and only for keys that its user may
+// touch, since a grant shows the deadline.
+func (c *conn) checkGrant(args [][]byte) error {
+	t := c.server.table
+	if !t.grant.Accepts(len(args)) || !bytes.Equal(args[1], c.rights.of(c.user)) {
+		return errNoGrant
+	}
+	if c.user.Unrestricted() {
+		return nil
+	}
+	for _, key := range args[2:] {
+		allows := func(r *row) bool { return c.user.Check(&r.Command, [][]byte{[]byte(r.Name), key}) == nil }
+		if !slices.ContainsFunc(t.touches, allows) {
+			return errNoGrant
+		}
+	}
+	return nil
+}
