@@ -10,6 +10,7 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 const (
@@ -183,4 +184,50 @@ func TestTouchesCountAsWrites(t *testing.T) {
 	if got, err := conn.Do("EXPIRE", "sess:1", "1000"); err == nil {
 		t.Errorf("EXPIRE of a user who may only read: %v", got)
 	}
+}
+
+// Agents and nodes answer touches from the reads before them, and count that. An agent of the first release goes on asking its node.
+func TestLocalTouchesAreCounted(t *testing.T) {
+	t.Parallel()
+	c := suite.Start(t)
+	admin := suite.DialNode(t, c.Nodes[0])
+	suite.Do(t, admin, "POLICY", "SET", "sess:", "TOUCH", "50%,local")
+	suite.Do(t, admin, "SET", "sess:1", "v", "EX", "100")
+	suite.Do(t, admin, "EXPIRE", "sess:1", "10000")
+	page := func(conn *harness.Conn) {
+		expect(t, conn, "GET sess:1", "v")
+		expect(t, conn, "EXPIRE sess:1 10000", "1")
+	}
+	counter := func(n *harness.Node, name string) (count int) {
+		info, err := n.Info("everything")
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Sscan(info[name], &count)
+		return count
+	}
+	for _, server := range []*harness.Node{suite.StartAgent(t, c, 1), c.Nodes[1]} {
+		conn := suite.DialNode(t, server)
+		wait.Until(t, "local touches at "+server.Name, func() bool {
+			page(conn)
+			return counter(server, "local_touches") >= 20
+		})
+	}
+	if local := counter(c.Nodes[0], "local_touches") + counter(c.Nodes[2], "local_touches"); local != 0 {
+		t.Errorf("nodes without clients have counted %d local touches", local)
+	}
+
+	if format3.err != nil {
+		t.Fatal(format3.err)
+	}
+	old, err := c.StartAgentOf(format3.binary, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer old.Kill()
+	conn, before := suite.DialNode(t, old), counter(old, "raft_touches_without_log")
+	wait.Until(t, "touches without the log through an old agent", func() bool {
+		page(conn)
+		return counter(old, "raft_touches_without_log") >= before+20
+	})
 }

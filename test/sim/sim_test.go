@@ -63,6 +63,11 @@ func runFor(t *testing.T, life time.Duration, seed uint64, nodes int, names []st
 			}
 			stop := make(chan struct{})
 			running := w.startClients(workloads, stop)
+			if b == (bugs{}) {
+				touches := consistency.Touches()
+				workloads = append(workloads, touches)
+				w.startAtPorts(touches, running, stop)
+			}
 			counts = faults.Run(w, plan)
 			w.Ready()
 			close(stop)

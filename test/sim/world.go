@@ -7,6 +7,7 @@
 //   - setback_test.go: any nodes return to any earlier state, up to a majority
 //   - world.go: the simulated cluster: hosts, processes, clocks, findings
 //   - agents.go: agents, and how they reach the nodes
+//   - touches*_test.go: clients at the client ports of nodes and agents, where local touches are answered
 //   - neighbours*_test.go: whole agents with badly behaved clients, which must not disturb the others
 //   - client.go, history.go, journal.go: clients, what they saw, and what the nodes logged
 //   - load_test.go: a cluster under load, for tests that measure pauses (failover_test.go,

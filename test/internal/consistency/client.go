@@ -4,7 +4,7 @@
 //
 //   - workload.go: the list of workloads. Begin there.
 //   - registers.go, counters.go, sets.go, lists.go, sessions.go, queues.go, pipelines.go, waiting.go,
-//     logins.go: one workload each
+//     logins.go, touches.go: one workload each
 //   - serial.go: the check for strict serializability of lists
 //   - client.go: a client, and its connection to a node
 //   - agents.go: which errors clients of agents may see
