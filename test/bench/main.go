@@ -9,6 +9,7 @@
 //   - summary.go, express.go: what the path through an agent costs, also for a real application (--agent)
 //   - console.go: the same beside an open console (--console)
 //   - archive.go: the same with an archive of the log (--archive)
+//   - zones.go, zones_*.go: how long a request waits across three zones (--zones)
 //   - report.go, draw.go: the table and the drawing of docs/measurements.md (--report)
 //   - memory.go, elements.go: memory per session, and per element of each data type
 //   - eviction.go, cache.go, workloads.go: how often a cache has a key when memory is full (--eviction)
@@ -45,7 +46,9 @@ type options struct {
 	agent      bool
 	console    bool
 	archive    bool
-	report     string // a Markdown page
+	zones      bool
+	calm       time.Duration // of --zones: agents that have not moved for so long have made their choice
+	report     string        // a Markdown page
 	plain      bool
 	before     string // another binary of the node
 	memory     bool
@@ -75,6 +78,7 @@ func main() {
 	flag.BoolVar(&o.agent, "agent", false, "measure instead what the path through an agent costs: the web load, an Express application, and (with --before) one write at a time")
 	flag.BoolVar(&o.console, "console", false, "measure instead the load of --web through the leader, with and without a console polling it")
 	flag.BoolVar(&o.archive, "archive", false, "measure instead the load of --web through the leader, in a cluster with an archive of the log and one without")
+	flag.BoolVar(&o.zones, "zones", false, "measure instead how long the requests of web frameworks wait across three zones, by default in 5 rounds of 0.7 seconds; \"express 5ms local\" is one run, and --report writes only this section")
 	flag.StringVar(&o.report, "report", "", "measure instead all that docs/measurements.md shows, and write it into this `page`; a round has up to 46 runs")
 	flag.BoolVar(&o.types, "types", false, "measure the main commands of each data type instead, at pipeline 16")
 	flag.BoolVar(&o.memory, "memory", false, "measure memory instead: resident bytes per session")
@@ -87,6 +91,10 @@ func main() {
 	flag.BoolVar(&o.policies, "policies", false, "measure instead what POLICY PRESET express costs, beside a cluster without policies (which runs the binary of --before, if given)")
 	flag.StringVar(&o.dir, "dir", "", "where data is written (default a temporary directory)")
 	flag.Parse()
+	if o.zones { // it has many runs, and a range needs several rounds
+		o.rounds, *seconds = 5, 0.7
+		flag.Parse() // again, so that the flags override these defaults
+	}
 	if o.plain && o.before != "" || o.archive && (o.plain || o.before != "") {
 		fmt.Fprintln(os.Stderr, "bench: --plain, --before and --archive cannot be combined")
 		os.Exit(2)
@@ -95,6 +103,7 @@ func main() {
 	o.web = o.web || o.console || o.archive
 	o.flags = flag.Args()
 	o.warmUp, o.elements, o.sizes = 10, 300_000, []int{1, 10, 1000, 100_000}
+	o.calm = 15 * time.Second
 	if *only != "" {
 		o.only = regexp.MustCompile(*only)
 	}
@@ -117,7 +126,7 @@ func run(o options, out io.Writer) error {
 	}
 	var page page
 	if o.report != "" {
-		if page, err = readPage(o.report); err != nil {
+		if page, err = readPage(o.report, o.mark()); err != nil {
 			return err
 		}
 	}
@@ -134,6 +143,8 @@ func run(o options, out io.Writer) error {
 	}()
 
 	switch {
+	case o.zones:
+		return reportZones(binary, dir, o, page, out)
 	case o.memory:
 		return measureMemory(s, binary, dir, o, out)
 	case o.perElement:

@@ -24,20 +24,29 @@ type page struct{ path, before, after string }
 
 const (
 	beginMark = "<!-- begin: written by scripts/bench --report -->\n"
+	zonesMark = "<!-- begin: written by scripts/bench --zones --report -->\n"
 	endMark   = "<!-- end -->\n"
 )
 
-// readPage reads a page. If there is none, a new one will have only the results.
-func readPage(path string) (p page, err error) {
+// mark returns the line after which a run writes its results.
+func (o options) mark() string {
+	if o.zones {
+		return zonesMark
+	}
+	return beginMark
+}
+
+// readPage reads a page whose results follow the mark begin. If there is none, a new one will have only the results.
+func readPage(path, begin string) (p page, err error) {
 	p.path = path
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, nil
 	}
-	before, rest, begins := strings.Cut(string(text), beginMark)
+	before, rest, begins := strings.Cut(string(text), begin)
 	_, after, ends := strings.Cut(rest, endMark)
 	if err == nil && !(begins && ends) {
-		err = fmt.Errorf("%s has no lines %q and %q", path, strings.TrimSpace(beginMark), strings.TrimSpace(endMark))
+		err = fmt.Errorf("%s has no lines %q and %q", path, strings.TrimSpace(begin), strings.TrimSpace(endMark))
 	}
 	p.before, p.after = before, after
 	return p, err

@@ -33,10 +33,12 @@ const (
 	touched     = "sess:"
 )
 
+const webTTL = "3600" // seconds
+
 // fillTouched stores the sessions of active users, and sets their policy: they may end 1 % later.
 func fillTouched(addr string, policies bool) error {
 	err := harness.Fill(addr, activeUsers, func(i int) []string {
-		return []string{"SET", fmt.Sprintf("%s%012d", touched, i), keyValue, "EX", "3600"}
+		return []string{"SET", fmt.Sprintf("%s%012d", touched, i), keyValue, "EX", webTTL}
 	})
 	if err != nil || !policies {
 		return err
@@ -159,11 +161,11 @@ func (a *application) save(r *request) {
 	r.read = true
 	switch {
 	case a.dice.IntN(a.saves) != 0:
-		a.send(r, "EXPIRE", r.key, "3600")
+		a.send(r, "EXPIRE", r.key, webTTL)
 	case a.express:
-		a.send(r, "SET", r.key, expressValue(r.number, a.keys, a.left), "EX", "3600")
+		a.send(r, "SET", r.key, expressValue(r.number, a.keys, a.left), "EX", webTTL)
 	default:
-		a.send(r, "SET", r.key, fmt.Sprintf("%08d", a.left)+keyValue[8:], "EX", "3600")
+		a.send(r, "SET", r.key, fmt.Sprintf("%08d", a.left)+keyValue[8:], "EX", webTTL)
 	}
 }
 
@@ -172,22 +174,22 @@ func (a *application) send(r *request, args ...string) {
 	a.waiting = append(a.waiting, r)
 }
 
-// skipReply reads a reply that is no array. An error reply is an error.
+// skipReply reads a reply that is no array. An error reply is an error, and so is one that says that a session is missing.
 func skipReply(in *bufio.Reader) error {
 	line, err := in.ReadSlice('\n')
 	if err != nil {
 		return err
 	}
-	switch line[0] {
-	case '-':
+	switch {
+	case line[0] == '-', string(line) == "$-1\r\n", string(line) == ":0\r\n":
 		return fmt.Errorf("answered %q", line)
-	case '$':
-		if n, err := strconv.Atoi(string(line[1 : len(line)-2])); err != nil {
-			return err
-		} else if n >= 0 {
-			_, err = in.Discard(n + 2)
+	case line[0] == '$':
+		n, err := strconv.Atoi(string(line[1 : len(line)-2]))
+		if err != nil {
 			return err
 		}
+		_, err = in.Discard(n + 2)
+		return err
 	}
 	return nil
 }

@@ -20,10 +20,14 @@ func StartRedis(dir string, flags ...string) (*Node, error) {
 	if err != nil {
 		return nil, fmt.Errorf("redis-server is needed to compare with: %w", err)
 	}
+	return StartRedisOf(binary, dir, flags...)
+}
+
+// StartRedisOf is like StartRedis with another binary.
+func StartRedisOf(binary, dir string, flags ...string) (n *Node, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	var n *Node
 	for range 10 {
 		n, err = startRedis(binary, dir, flags)
 		if err == nil || !strings.Contains(err.Error(), "Address already in use") {

@@ -1,0 +1,103 @@
+package main
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// zoneLoad is what the applications of all zones send at the same time.
+type zoneLoad struct {
+	title       string
+	rate        float64 // requests per second in each zone
+	multiplexed bool    // all requests of a zone share one connection
+	hash        bool    // sessions are hashes
+	request     func(webSession) []exchange
+}
+
+var (
+	zoneLoadNames = []string{"django", "express", "multiplexed", "laravel", "spring", "write"}
+	zoneLoads     = map[string]zoneLoad{
+		"django":      {title: "Django: a read", rate: 100, request: django},
+		"express":     {title: "Express", rate: 100, request: express},
+		"multiplexed": {title: "Express on one connection", rate: 400, multiplexed: true, request: express},
+		"laravel":     {title: "Laravel", rate: 100, request: laravel},
+		"spring":      {title: "Spring", rate: 50, hash: true, request: spring},
+		"write":       {title: "A write among writes", rate: 200, request: saveOnly},
+	}
+)
+
+// sessionTTL is so long that the slack of TOUCH 5% outlasts a run.
+const sessionTTL = 24 * time.Hour
+
+var ttlSeconds = strconv.Itoa(int(sessionTTL.Seconds()))
+
+// webSession is the session of a request.
+type webSession struct {
+	key string
+	now time.Time
+}
+
+// value returns valueBytes that begin with the key, and differ from request to request.
+func (s webSession) value() string {
+	head := fmt.Sprintf("%s %d ", s.key, s.now.UnixNano())
+	return head + keyValue[len(head):]
+}
+
+func (s webSession) isValue(reply any) bool {
+	text, _ := reply.(string)
+	return len(text) == valueBytes && strings.HasPrefix(text, s.key+" ")
+}
+
+// exchange is a command of a request, which waits for the reply before it sends the next.
+type exchange struct {
+	args   []string
+	writes bool
+	valid  func(reply any) bool
+}
+
+func isOK(reply any) bool  { return reply == "OK" }
+func isOne(reply any) bool { return reply == int64(1) }
+
+func (s webSession) get() exchange { return exchange{[]string{"GET", s.key}, false, s.isValue} }
+func (s webSession) set() exchange {
+	return exchange{[]string{"SETEX", s.key, ttlSeconds, s.value()}, true, isOK}
+}
+func (s webSession) expire() exchange {
+	return exchange{[]string{"EXPIRE", s.key, ttlSeconds}, true, isOne}
+}
+
+func django(s webSession) []exchange   { return []exchange{s.get()} }
+func express(s webSession) []exchange  { return []exchange{s.get(), s.expire()} }
+func laravel(s webSession) []exchange  { return []exchange{s.get(), s.set()} }
+func saveOnly(s webSession) []exchange { return []exchange{s.set()} }
+
+// spring is the least that Spring Session sends. It stores the time of every access.
+func spring(s webSession) []exchange {
+	return []exchange{
+		{[]string{"HGETALL", s.key}, false, s.isHash},
+		{[]string{"EXISTS", s.key}, false, isOne},
+		{[]string{"HMSET", s.key, "lastAccessedTime", millis(s.now)}, true, isOK},
+		{[]string{"PEXPIREAT", s.key, millis(s.now.Add(sessionTTL))}, true, isOne},
+	}
+}
+
+func millis(t time.Time) string { return strconv.FormatInt(t.UnixMilli(), 10) }
+
+const springAttribute = "sessionAttr:SPRING_SECURITY_CONTEXT"
+
+// createHash returns the command that stores a session of Spring.
+func (s webSession) createHash() []string {
+	return []string{"HSET", s.key, "creationTime", millis(s.now), "lastAccessedTime", millis(s.now), "maxInactiveInterval", ttlSeconds, springAttribute, s.value()}
+}
+
+func (s webSession) isHash(reply any) bool {
+	pairs, _ := reply.([]any)
+	for i := 0; i+1 < len(pairs); i += 2 {
+		if pairs[i] == springAttribute {
+			return len(pairs) == 8 && s.isValue(pairs[i+1])
+		}
+	}
+	return false
+}

@@ -1,0 +1,148 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"holdfast/test/kit/harness"
+)
+
+// figure is what a ratio takes from the outcome of a round.
+type figure func(outcome) float64
+
+func inZone(zone int) figure { return func(o outcome) float64 { return middle(o.waits[zone]) } }
+
+func (o outcome) inOtherZones() float64 { return (inZone(1)(o) + inZone(2)(o)) / 2 }
+func (o outcome) meanOfZones() float64 {
+	return (inZone(0)(o) + inZone(1)(o) + inZone(2)(o)) / zoneCount
+}
+func (o outcome) worstZone() float64 { return max(inZone(0)(o), inZone(1)(o), inZone(2)(o)) }
+func (o outcome) getRate() float64   { return o.rate }
+func (o outcome) getOthers() float64 { return o.others }
+
+// unsteady marks a ratio whose range exceeds a fifth of its median.
+const unsteady = " †"
+
+// ratio divides a figure of a trial by one of another store in the same round, and returns the median and the range. It
+// returns "" if --only has left either out.
+func (r *zoneResults) ratio(t zoneTrial, mine figure, other zoneStore, theirs figure) string {
+	if r.unsupported[t.store] {
+		return "unsupported"
+	}
+	dividends, divisors := r.outcomes[t], r.outcomes[zoneTrial{t.load, t.roundTrip, other}]
+	if len(dividends) == 0 || len(divisors) == 0 {
+		return ""
+	}
+	var ratios []float64
+	for round := range dividends {
+		ratios = append(ratios, mine(dividends[round])/theirs(divisors[round]))
+	}
+	least, most := slices.Min(ratios), slices.Max(ratios)
+	text := fmt.Sprintf("%.2f (%.2f to %.2f)", middle(ratios), least, most)
+	if most-least > middle(ratios)/5 {
+		text += unsteady
+	}
+	return text
+}
+
+// markdown returns the results: the main ratios, then a table for each distance.
+func (r *zoneResults) markdown(o options) string {
+	var text strings.Builder
+	text.WriteString(markdown(r.headlines(o)))
+	for _, roundTrip := range roundTrips {
+		if r.conditions[roundTrip] != "" {
+			fmt.Fprintf(&text, "\n**%s between zones.** %s\n\n%s", inMillis(roundTrip), r.conditions[roundTrip], markdown(r.acrossZones(o, roundTrip)))
+		}
+	}
+	if r.conditions[0] != "" {
+		fmt.Fprintf(&text, "\n**On loopback.** %s\n\n%s", r.conditions[0], markdown(r.onLoopback(o)))
+	}
+	fmt.Fprintf(&text, "\nMedians of %d rounds of %v, with their range;%s marks a range above a fifth of the median.\n", o.rounds, o.duration, unsteady)
+	all := slices.Concat(slices.Collect(maps.Values(r.outcomes))...)
+	if len(all) > 0 {
+		fmt.Fprintf(&text, "Other processes took %.2f CPUs. ", median(all, outcome.getOthers))
+	}
+	fmt.Fprintf(&text, "Machine: %s.\n", harness.Machine())
+	return text.String()
+}
+
+func inMillis(d time.Duration) string { return fmt.Sprintf("%d ms", d.Milliseconds()) }
+
+// headlines returns the main ratios, with a column for each policy and build.
+func (r *zoneResults) headlines(o options) [][]string {
+	rows := [][]string{{"Through an agent"}}
+	for _, s := range o.clusterStores() {
+		rows[0] = append(rows[0], s.title)
+	}
+	add := func(title, load string, roundTrip time.Duration, mine figure, other zoneStore, theirs figure) {
+		if len(r.outcomes[zoneTrial{load, roundTrip, other}]) == 0 {
+			return
+		}
+		row := []string{title}
+		for _, s := range o.clusterStores() {
+			row = append(row, r.ratio(zoneTrial{load, roundTrip, s}, mine, other, theirs))
+		}
+		rows = append(rows, row)
+	}
+	for _, d := range roundTrips {
+		add("Wait at "+inMillis(d)+": a read from the worst zone ÷ Redis in another zone", "django", d, outcome.worstZone, defaultRedis, outcome.inOtherZones)
+	}
+	for _, d := range roundTrips {
+		add("Wait at "+inMillis(d)+": an Express request, mean of the zones ÷ Redis in another zone", "express", d, outcome.meanOfZones, defaultRedis, outcome.inOtherZones)
+	}
+	for _, load := range loopbackLoadNames {
+		add("Rate on loopback: "+loopbackLoads[load].title+" ÷ Redis with fsync", load, 0, outcome.getRate, syncingRedis, outcome.getRate)
+	}
+	return rows
+}
+
+// acrossZones returns the waits of each trial at a distance.
+func (r *zoneResults) acrossZones(o options, roundTrip time.Duration) [][]string {
+	rows := [][]string{{"Load", "Store", "p50 in A / B / C, ms", "p99, ms", "A ÷ Redis in another zone", "B ÷ the same", "C ÷ the same", "Mean ÷ the same", "Mean ÷ mean with `WAITAOF`"}}
+	for _, t := range o.trials(roundTrip) {
+		row := []string{zoneLoads[t.load].title, t.store.title}
+		if r.unsupported[t.store] {
+			rows = append(rows, append(row, "unsupported", "", "", "", "", "", ""))
+			continue
+		}
+		row = append(row, figures(r.outcomes[t]), fmt.Sprintf("%.2f", p99(r.outcomes[t])))
+		for _, mine := range []figure{inZone(0), inZone(1), inZone(2), outcome.meanOfZones} {
+			row = append(row, r.ratio(t, mine, defaultRedis, outcome.inOtherZones))
+		}
+		rows = append(rows, append(row, r.ratio(t, outcome.meanOfZones, durableRedis, outcome.meanOfZones)))
+	}
+	return rows
+}
+
+// onLoopback returns the rate of each trial without zones.
+func (r *zoneResults) onLoopback(o options) [][]string {
+	rows := [][]string{{"Load", "Store", "Requests per second", "÷ Redis with fsync"}}
+	for _, t := range o.trials(0) {
+		rows = append(rows, []string{loopbackLoads[t.load].title, t.store.title, figures(r.outcomes[t]), r.ratio(t, outcome.getRate, syncingRedis, outcome.getRate)})
+	}
+	return rows
+}
+
+// figures returns the medians of some rounds: the wait in each zone, or on loopback the rate.
+func figures(rounds []outcome) string {
+	switch {
+	case len(rounds) == 0:
+		return ""
+	case rounds[0].rate > 0:
+		return fmt.Sprintf("%.0f", median(rounds, outcome.getRate))
+	}
+	return fmt.Sprintf("%.2f / %.2f / %.2f", median(rounds, inZone(0)), median(rounds, inZone(1)), median(rounds, inZone(2)))
+}
+
+// p99 is over all zones and rounds, because one of them has too few requests for it.
+func p99(rounds []outcome) float64 {
+	var waits []float64
+	for _, o := range rounds {
+		waits = append(waits, slices.Concat(o.waits[:]...)...)
+	}
+	slices.Sort(waits)
+	return waits[(len(waits)-1)*99/100]
+}

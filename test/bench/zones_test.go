@@ -1,0 +1,125 @@
+//go:build long
+
+package main
+
+import (
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
+)
+
+// Every trial has a row with figures, and the page gets them in the section of --zones alone. The test does not judge them.
+func TestZones(t *testing.T) {
+	t.Parallel()
+	need.Programs(t, "redis-server", newerRedis())
+	dir := t.TempDir()
+	binary, err := harness.Build(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, rest := filepath.Join(dir, "page.md"), endMark+beginMark+"other results\n"+endMark
+	writeFile(t, page, "before\n"+zonesMark+"old\n"+rest)
+	o := options{zones: true, before: binary, report: page, rounds: 1, duration: 20 * time.Millisecond, warmUp: 1, others: 1e9, dir: dir}
+	o.only = regexp.MustCompile(`(1ms|loopback) (default|waitaof|always|none|local)$|express 1ms before-touch`)
+	var out strings.Builder
+	err = run(o, &out)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(page)
+	if err != nil || string(text) != "before\n"+zonesMark+out.String()+rest {
+		t.Errorf("the page: %v\n%s", err, text)
+	}
+	const ratio = ` \| \d+\.\d\d \(\S+ to \S+\)`
+	rows := []string{"`PING` takes [1-9]\\d*\\.\\d\\d ms between zones", `previous build in A, B, C use the nodes in [ABC], [ABC], [ABC]\.`}
+	for _, trial := range o.trials(time.Millisecond) {
+		figures := `(\d+\.\d\d[ /|]+){3}\d+\.\d\d(` + ratio + `){4}`
+		rows = append(rows, zoneRow(zoneLoads[trial.load].title, trial.store, figures))
+	}
+	for _, trial := range o.trials(0) {
+		rows = append(rows, zoneRow(loopbackLoads[trial.load].title, trial.store, `\d+`+ratio))
+	}
+	for _, row := range rows {
+		if !regexp.MustCompile(row).MatchString(out.String()) {
+			t.Errorf("nothing like %s in\n%s", row, out.String())
+		}
+	}
+}
+
+// zoneRow returns the pattern of a row. HOLDFAST_BIN may be a release without local touches.
+func zoneRow(load string, s zoneStore, figures string) string {
+	if s.name == "local" {
+		figures += `|[ |]*unsupported`
+	}
+	return regexp.QuoteMeta("| "+load+" | "+s.title+" | ") + "(" + figures + ")"
+}
+
+// Each ratio divides the right zones of the right stores, round by round.
+func TestZoneRatios(t *testing.T) {
+	none, touch, local := policyStores[0], policyStores[1], policyStores[2]
+	r := &zoneResults{outcomes: map[zoneTrial][]outcome{}, unsupported: map[zoneStore]bool{local: true}}
+	r.conditions = map[time.Duration]string{time.Millisecond: "Calm."}
+	for round, speed := range []float64{1, 3, 2} { // of the machine
+		add := func(load string, s zoneStore, a, b, c float64) {
+			trial := zoneTrial{load, time.Millisecond, s}
+			r.outcomes[trial] = append(r.outcomes[trial], outcome{waits: [zoneCount][]float64{{a * speed}, {b * speed}, {0, c * speed, 99}}})
+		}
+		for _, load := range []string{"django", "express"} {
+			add(load, defaultRedis, 1, 3, 5)
+			add(load, durableRedis, 10, 12, 14)
+			add(load, none, 4, 8, 6)
+			add(load, touch, 3, 3, 3+float64(round)*0.8)
+		}
+		for s, rate := range map[zoneStore]float64{syncingRedis: 100, none: 50, touch: 120} {
+			trial := zoneTrial{"web", 0, s}
+			r.outcomes[trial] = append(r.outcomes[trial], outcome{rate: rate * speed})
+		}
+	}
+	text := r.markdown(options{only: regexp.MustCompile("django|express")})
+	for _, want := range []string{
+		"a read from the worst zone ÷ Redis in another zone | 2.00 (2.00 to 2.00) | 0.95 (0.75 to 1.15) † | unsupported |",
+		"mean of the zones ÷ Redis in another zone | 1.50 (1.50 to 1.50) | 0.82 (0.75 to 0.88) |",
+		"one in ten saves ÷ Redis with fsync | 0.50 (0.50 to 0.50) | 1.20 (1.20 to 1.20) | unsupported |",
+		"| Express | No policy | 8.00 / 16.00 / 12.00 | 99.00 | 1.00 (1.00 to 1.00) | 2.00 (2.00 to 2.00) | 1.50 (1.50 to 1.50) | 1.50 (1.50 to 1.50) | 0.50 (0.50 to 0.50) |",
+	} {
+		if !strings.Contains(text, want) {
+			t.Errorf("want %s in\n%s", want, text)
+		}
+	}
+}
+
+// A store that has lost its sessions would be fast, so it fails the run.
+func TestLostSessionsFail(t *testing.T) {
+	t.Parallel()
+	need.Programs(t, "redis-server")
+	redis, err := harness.StartRedis(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer redis.Kill()
+	for _, load := range []string{"django", "express", "laravel", "spring"} {
+		conn, err := redis.Dial()
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := make(pool, 1)
+		p <- &connection{conn: conn}
+		_, err = p.offer(zoneTrial{load, time.Millisecond, defaultRedis}, 0, rand.New(rand.NewPCG(1, 1)))
+		p.close()
+		if err == nil || !strings.Contains(err.Error(), "answered") {
+			t.Errorf("%s: got %v, want a wrong answer", load, err)
+		}
+	}
+	w := &world{redisAddrs: map[target][zoneCount]string{always: {redis.Addr}}}
+	_, err = w.saturate(zoneTrial{"extend", 0, syncingRedis}, 1, 0)
+	if err == nil || !strings.Contains(err.Error(), "answered") {
+		t.Errorf("on loopback: got %v, want a wrong answer", err)
+	}
+}
