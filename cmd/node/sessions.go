@@ -32,6 +32,7 @@ type detectCommand struct {
 func (detectCommand) Help() string {
 	return `Log in to the application first, so that a session names a user. The command changes nothing,
 and prints neither session ids nor values. At a cluster, it compares its advice with the policies in force.
+For a framework that extends its session on every request, it also proposes the policy TOUCH.
 
     holdfast sessions detect --from redis://admin:password@db1:6379
 
@@ -76,6 +77,7 @@ func (d *detectCommand) report(w io.Writer, sampled transfer.Sampled) error {
 		switch {
 		case f.Users > 0:
 			advise(w, f, sampled)
+			adviseTouch(w, f, sampled)
 		case f.Unfit > 0:
 			f.Guess = "NAME.PROPERTY"
 			fmt.Fprintf(w, "The session holds its user as an object. Name the property with the id:\n\n    %s\n", presetCommand(f))

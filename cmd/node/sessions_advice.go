@@ -27,6 +27,14 @@ func advise(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	fmt.Fprintf(w, "Paste into redis-cli:\n\n    %s\n", presetCommand(f))
 }
 
+// adviseTouch prints the policy TOUCH as a choice, with what it gives up.
+func adviseTouch(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
+	touch, ok := sampled.ProposeTouch(f)
+	if ok {
+		fmt.Fprintf(w, "\nOptional, so that extending a session rarely needs a write:\n\n    POLICY SET %s TOUCH %s\n\n%s\n", cliWord(f.Prefix), touch.Value, touch.Caveat)
+	}
+}
+
 // shortcomings says in what a rule is worse than the preset of a finding.
 func shortcomings(rule *session.Rule, f preset.Finding, samples []preset.Sample) (faults []string) {
 	if users := preset.Try(rule, samples).Users; users < f.Users {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"holdfast/cmd/node/transfer"
+	"holdfast/fsm"
 	"holdfast/fsm/session"
 	"holdfast/fsm/session/preset"
 	"holdfast/fsm/wire"
@@ -49,6 +50,37 @@ func TestDetectReport(t *testing.T) {
 		}
 		if got := out.String(); !strings.Contains(got, test.want) || strings.Contains(got, id) {
 			t.Errorf("%s: want %q and no id, got\n%s", test.name, test.want, got)
+		}
+	}
+}
+
+func TestDetectProposesTouch(t *testing.T) {
+	const id, passport = "0123456789abcdefghijklmnopqrstuv", `{"passport":{"user":7}}`
+	const local = "    POLICY SET sess: TOUCH 5%,local\n\nA session may end up to 5 % late, and a touch may answer 1"
+	const slack = "    POLICY SET sess: TOUCH 5%\n\nA session may end up to 5 % late.\n"
+	none := []session.Policy{}
+	for _, test := range []struct {
+		name, flag, key, value string
+		store                  transfer.Sampled
+		want                   string // "" for no proposal
+	}{
+		{"a Redis server", "", "sess:" + id, passport, transfer.Sampled{}, local},
+		{"version 4", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Version: fsm.Version4}, local},
+		{"version 3", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Version: fsm.Version3}, slack},
+		{"a hidden version", "", "sess:" + id, passport, transfer.Sampled{Policies: none}, slack},
+		{"hidden policies", "", "sess:" + id, passport, transfer.Sampled{Version: fsm.Version4}, ""},
+		{"a policy of the prefix", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Touched: []string{"sess:"}}, ""},
+		{"a policy of a shorter prefix", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Touched: []string{""}}, ""},
+		{"policies of other prefixes", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Touched: []string{"sess:x", "t"}}, slack},
+		{"an odd prefix", "a\"\n", "a\"\n" + id, passport, transfer.Sampled{}, `POLICY SET "a\x22\x0a" TOUCH 5%,local` + "\n"},
+		{"Django only reads", "", ":1:django.contrib.sessions.cache" + id, `{"_auth_user_id":"7"}`, transfer.Sampled{}, ""},
+	} {
+		test.store.Keys, test.store.Samples = 1, []preset.Sample{{Key: test.key, Value: []byte(test.value)}}
+		var out strings.Builder
+		err := (&detectCommand{Prefix: test.flag}).report(&out, test.store)
+		got := out.String()
+		if err != nil || !strings.Contains(got, test.want) || strings.Contains(got, "TOUCH") != (test.want != "") {
+			t.Errorf("%s: want %q, got %v\n%s", test.name, test.want, err, got)
 		}
 	}
 }

@@ -46,12 +46,13 @@ func startCluster(t *testing.T, flags ...string) *harness.Cluster {
 	return c
 }
 
-// The page that a node serves lets a user log in, shows the cluster, and notices the death of a node.
+// The page that a node serves lets a user log in, shows the cluster, sets a preset with the touch policy, and notices the death of a node.
 func TestPage(t *testing.T) {
 	t.Parallel()
 	need.NodeModules(t, ".")
 	c := startCluster(t)
 	suite.MustDo(t, c.Nodes[0], "SET", "<b>key</b>", "v")
+	suite.MustDo(t, c.Nodes[0], "SET", "sess:1", `{"passport":{"user":"ada"}}`)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*wait.Patience)
 	defer cancel()
 	script := exec.CommandContext(ctx, "node", "page.js", "http://"+c.Nodes[0].HTTP, strconv.Itoa(c.Nodes[2].PID()))

@@ -35,6 +35,10 @@ function logIn(password) {
   document.querySelector('form').requestSubmit()
 }
 
+function press(label) {
+  [...document.querySelectorAll('button')].find((button) => button.textContent === label).click()
+}
+
 await sees('Log in to the cluster')
 logIn('wrong')
 await sees('invalid username-password')
@@ -44,6 +48,14 @@ await sees('leader', '.nodes')
 
 location.hash = '#keys'
 await sees('<b>key</b>')
+
+location.hash = '#sessions'
+await sees('These look like express sessions')
+press('Use it with the touch policy')
+await sees('A session may end up to 5 % late', 'dialog')
+document.querySelector('dialog form').requestSubmit()
+await sees('5%,local', '[aria-label=Policies]')
+await sees('@json.(passport.user|', '[aria-label=Policies]')
 
 location.hash = '#cluster'
 process.kill(Number(victim), 'SIGKILL')

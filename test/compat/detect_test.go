@@ -46,9 +46,10 @@ func TestDetectInRedis(t *testing.T) {
 
 	// redis-cli reads the printed prefix as it was.
 	_, word, _ := strings.Cut(detect(true, " 1 with a user", "", "", "--prefix", prefix), " PREFIX ")
+	word, _, _ = strings.Cut(word, "\n")
 	_, port, _ := net.SplitHostPort(redis.Addr)
 	cli := exec.Command("redis-cli", "-p", port)
-	cli.Stdin = strings.NewReader("ECHO " + word)
+	cli.Stdin = strings.NewReader("ECHO " + word + "\n")
 	if out, err := cli.Output(); err != nil || string(out) != prefix+"\n" {
 		t.Errorf("redis-cli reads %s as %q, %v", word, out, err)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/typed"
+	"holdfast/fsm"
 	policy "holdfast/fsm/session"
 	"holdfast/fsm/session/preset"
 	"holdfast/fsm/session/scan"
@@ -46,6 +47,8 @@ type Sampled struct {
 
 	// Policies are those of sessions that are in force. They are nil at a Redis server, or if the ACL hides them.
 	Policies []policy.Policy
+	Touched  []string    // the prefixes that have the policy TOUCH
+	Version  fsm.Version // of the cluster; 0 at a Redis server, or if the ACL hides it
 }
 
 // Sample reads some keys of a node or a Redis server: strings as far as a scanner would, and of hashes the fields that
@@ -69,7 +72,7 @@ func Sample(o SampleOptions) (Sampled, error) {
 			s.fields = append(s.fields, p.Field, p.EndedField)
 		}
 	}
-	s.Policies = s.policies()
+	s.readPolicies()
 	databases := []int{u.DB}
 	if u.DB < 0 {
 		databases = s.databases()
@@ -94,20 +97,6 @@ var (
 	databaseLine = regexp.MustCompile(`(?m)^db(\d+):`)
 	globEscapes  = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`)
 )
-
-func (s *sampler) policies() []policy.Policy {
-	replies, err := redis.Values(s.conn.Do("POLICY", "LIST"))
-	if err != nil {
-		return nil
-	}
-	all := []policy.Policy{}
-	for _, reply := range replies {
-		if p, _ := redis.Strings(reply, nil); len(p) == 3 && policy.IsKind(p[1]) {
-			all = append(all, policy.Policy{Prefix: p[0], Kind: p[1], Value: p[2]})
-		}
-	}
-	return all
-}
 
 // databases returns those that have keys, or database 0 if INFO is refused.
 func (s *sampler) databases() (all []int) {

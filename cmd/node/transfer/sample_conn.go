@@ -14,6 +14,7 @@ func SampleConn(conn redis.Conn, keys int) (Sampled, error) {
 			s.fields = append(s.fields, p.Field, p.EndedField)
 		}
 	}
+	s.readPolicies()
 	databases := s.databases()
 	for i, db := range databases {
 		if err := s.sample(db, "", (keys-s.Keys)/(len(databases)-i)); err != nil {

@@ -40,6 +40,11 @@ type Preset struct {
 	// nothing of the logout is left in the value. It selects MARK login rather than MARK logout.
 	MarksLogins bool
 
+	// Touches means that an ordinary request extends the session or saves it unchanged, so that the policy TOUCH saves a write.
+	Touches bool
+	// LockSuffix follows the id in the key of a session's lock. TOUCH does not affect a lock that is never extended.
+	LockSuffix string
+
 	// Cluster version 3 has no marks, and gets by with these.
 	ShortFence bool // ids are reused, so the fence also keeps the same user from logging in again
 	Deletes    bool // a key is deleted when its user leaves it, so that the framework takes a new id
@@ -55,13 +60,13 @@ func All() []Preset {
 	objects := []string{"passport.user", "user", "currentUser", "current_user", "account", "auth"}
 	const passport = "passport.user|passport.user.id|passport.user._id"
 	return []Preset{
-		{Name: "express", Prefix: "sess:", Root: "@json", User: passport, Guesses: common, Objects: objects},
-		{Name: "fastify", Prefix: "sess:", Root: "@json", User: "passport|passport.id|passport._id"},
+		{Name: "express", Prefix: "sess:", Root: "@json", User: passport, Guesses: common, Objects: objects, Touches: true},
+		{Name: "fastify", Prefix: "sess:", Root: "@json", User: "passport|passport.id|passport._id", Touches: true},
 		{Name: "koa", Shape: "uuid", Root: "@json", User: passport, Guesses: common, Objects: objects, MarksLogins: true},
 		{Name: "better-auth", Prefix: "better-auth:", Shape: "[A-Za-z0-9]{32}", Root: "@json", User: "session.userId"},
 		{Name: "authjs", Prefix: "user:session:", Shape: "uuid", Root: "@json", User: "userId"},
 		{Name: "php", Prefix: "PHPREDIS_SESSION:", Shape: phpID, Root: "@phpsession", Guesses: common, Objects: objects,
-			MarksLogins: true, ShortFence: true},
+			MarksLogins: true, ShortFence: true, Touches: true, LockSuffix: "_LOCK"},
 		{Name: "laravel", Prefix: "laravel-database-laravel-cache-", Shape: "[A-Za-z0-9]{40}",
 			Root: "@php.(@php|@json)", User: "login_web_*", MarksLogins: true},
 		// A token nests its parent class's data, which begins with the user: at 2 for passwords and
@@ -71,7 +76,7 @@ func All() []Preset {
 		// The shape leaves out cached_db, whose keys have the same prefix.
 		{Name: "django", Prefix: ":1:" + djangoCache, Shape: "[a-z0-9]{32}", Root: "(@pickle|@json)", User: "_auth_user_id"},
 		{Name: "flask", Prefix: "session:", Root: "(@msgpack|@json|@pickle)", User: "_user_id", Guesses: common, Objects: objects,
-			MarksLogins: true, Deletes: true},
+			MarksLogins: true, Deletes: true, Touches: true},
 		{Name: "rails", Prefix: "_session_id:2::", OtherPrefix: "2::", Shape: "[0-9a-f]{64}",
 			Root: "@rails", User: "[warden.user.user.key][0][0]", Guesses: common},
 		{Name: "scs", Prefix: "scs:session:", Root: "@gob.Values", Guesses: common, Objects: objects},
@@ -80,7 +85,7 @@ func All() []Preset {
 		{Name: "spring", Prefix: "spring:session:sessions:", Shape: "uuid", Root: "@java.authentication",
 			User:    "principal.(username|userName|email|login|(user|account|member).(username|userName|email))|principal",
 			Objects: []string{"principal", "principal.user", "principal.account", "principal.member"},
-			Field:   "sessionAttr:SPRING_SECURITY_CONTEXT", EndedField: "maxInactiveInterval", Fence: FenceAll},
+			Field:   "sessionAttr:SPRING_SECURITY_CONTEXT", EndedField: "maxInactiveInterval", Fence: FenceAll, Touches: true},
 	}
 }
 

@@ -6,9 +6,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
+	"holdfast/fsm/session/preset"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
@@ -21,7 +23,7 @@ const user, otherUser = "4711", "815"
 func CheckExpressPreset(t *testing.T) { checkPresets(t, expressApplications...) }
 
 // CheckOtherPresets runs the applications through an agent: first without a policy and then
-// with the command that `holdfast sessions detect` prints. What happens without it must be what docs/guide/sessions.md says.
+// with the commands that `holdfast sessions detect` prints. What happens without it must be what docs/guide/sessions.md says.
 func CheckOtherPresets(t *testing.T) { checkPresets(t, applications...) }
 
 func checkPresets(t *testing.T, applications ...application) {
@@ -74,7 +76,9 @@ func (r run) withoutPreset() string {
 func (r run) withPreset() {
 	r.flush()
 	laptop, phone, other := r.newBrowser().logIn(user), r.newBrowser().logIn(user), r.newBrowser().logIn(otherUser)
-	r.paste(r.detect())
+	for _, command := range r.detect() {
+		r.paste(command)
+	}
 	wait.For(r.t, func() error { // the sessions are older than the policy
 		_, err := r.store.Do("SESSION", "COUNT", user)
 		return err
@@ -126,15 +130,24 @@ func (r run) indexes(sessions int64) {
 	}
 }
 
-// detect returns the command that is proposed for three logins.
-func (r run) detect() string {
+var touchCommand = regexp.MustCompile(`POLICY SET \S+ TOUCH \S+\n`)
+
+// detect returns the commands that are proposed for three logins: the preset, and for some frameworks the touch policy.
+func (r run) detect() []string {
 	out, err := exec.Command(suite.Binary, "sessions", "detect", "--from", "redis://"+r.store.Addr).CombinedOutput()
 	command := "POLICY PRESET " + r.options + "\n"
 	if text := string(out); err != nil || !strings.Contains(text, " 3 with a user") || !strings.Contains(text, " 0 unreadable") ||
 		strings.Count(text, "POLICY PRESET") != 1 || !strings.Contains(text, command) {
 		r.t.Fatalf("want three users and %sholdfast sessions detect: %v\n%s", command, err, out)
 	}
-	return command
+	name, _, _ := strings.Cut(r.options, " ")
+	p, _ := preset.Lookup(name)
+	touch := touchCommand.FindAllString(string(out), -1)
+	want := p.Touches && r.index == "" // Spring's indexed repository has other keys under the prefix
+	if (len(touch) == 1) != want {
+		r.t.Fatalf("want a touch policy: %v\n%s", want, out)
+	}
+	return append([]string{command}, touch...)
 }
 
 func (r run) paste(command string) {

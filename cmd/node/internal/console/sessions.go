@@ -153,8 +153,13 @@ func detectFrameworks(r *request) (any, error) {
 	sampled, err := transfer.SampleConn(conn, sampledKeys)
 	found := []object{}
 	for _, f := range preset.Detect(sampled.Samples) {
-		found = append(found, object{"name": f.Preset.Name, "prefix": strings.ToValidUTF8(f.Prefix, "?"), "path": f.Guess,
-			"users": f.Users, "anonymous": f.None, "unreadable": f.Unreadable})
+		framework := object{"name": f.Preset.Name, "prefix": strings.ToValidUTF8(f.Prefix, "?"), "path": f.Guess,
+			"users": f.Users, "anonymous": f.None, "unreadable": f.Unreadable}
+		touch, ok := sampled.ProposeTouch(f)
+		if ok {
+			framework["touch"] = object{"value": touch.Value, "caveat": touch.Caveat}
+		}
+		found = append(found, framework)
 	}
 	return object{"sampled": sampled.Keys, "frameworks": found}, err
 }

@@ -7,7 +7,8 @@ import { button, card, choice, code, count, empty, field, form, h, loading, numb
 /**
  * @typedef {{handle: string, prefix: string, db: number, began: number, seen: number, expires: number | null}} Session
  * @typedef {{prefix: string, kind: string, value: string}} Policy
- * @typedef {{name: string, prefix: string, path: string, users: number, anonymous: number, unreadable: number}} Framework
+ * @typedef {{value: string, caveat: string}} Touch
+ * @typedef {{name: string, prefix: string, path: string, users: number, anonymous: number, unreadable: number, touch?: Touch}} Framework
  * @typedef {{at: number, logins: number, endings: number, dropped: number}} Minute
  */
 
@@ -102,16 +103,27 @@ function policies(offer) {
     return all.length ? table('Policies by prefix', ['Prefix', 'Kind', 'Value'], all.map((p) => [code(p.prefix), p.kind, code(p.value)])) : empty('No policy is set')
   })
 
+  /** @type {(f: Framework, touch?: Touch) => void} */
+  const usePreset = (f, touch) => ask({
+    title: `Use the ${f.name} preset${touch ? ' and the touch policy' : ''}?`, verb: 'Set the policies',
+    effect: `Keys under ${f.prefix} are indexed by user, and a late write can no longer undo a logout. No session ends.`
+      + (touch ? ` With TOUCH ${touch.value}, extending a session rarely needs a write. ${touch.caveat}` : ''),
+    async run() {
+      const outcome = await change('policies/preset', { name: f.name, prefix: f.prefix, path: f.path })
+      return touch ? change('policies', { prefix: f.prefix, kind: 'touch', value: touch.value }) : outcome
+    },
+  })
+
+  /** @param {Framework} f */
+  const choices = (f) => [button('Use the preset', () => usePreset(f), 'primary'),
+    f.touch && may('policy|set') && button('Use it with the touch policy', () => usePreset(f, f.touch))]
+
   /** @param {Framework[]} frameworks */
   const detected = (frameworks) => frameworks.length ? frameworks.map((f) => h('div.health.info', {},
     h('div', {}, h('strong', {}, `These look like ${f.name} sessions.`),
       h('p', {}, `${count(f.users + f.anonymous + f.unreadable, 'sampled key')} under `, code(f.prefix), `, ${number(f.users)} with a user. `,
         nextStep(f))),
-    f.users > 0 && may('policy|preset') && button('Use the preset', () => ask({
-      title: `Use the ${f.name} preset?`, verb: 'Set the policies',
-      effect: `Keys under ${f.prefix} are indexed by user, and a late write can no longer undo a logout. No session ends.`,
-      run: () => change('policies/preset', { name: f.name, prefix: f.prefix, path: f.path }),
-    }), 'primary')))
+    f.users > 0 && may('policy|preset') && choices(f)))
     : h('div.health.info', {}, h('div', {}, h('strong', {}, 'No session policy is set, and no known framework was found.'),
       h('p', {}, 'Log in to your application and reload, or set the policy "user" below.')))
 

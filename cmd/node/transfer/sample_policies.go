@@ -1,0 +1,54 @@
+package transfer
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gomodule/redigo/redis"
+
+	"holdfast/fsm"
+	policy "holdfast/fsm/session"
+	"holdfast/fsm/session/preset"
+)
+
+var versionLine = regexp.MustCompile(`(?m)^raft_cluster_version:(\d+)`)
+
+// readPolicies notes the policies in force and the cluster version, as far as the server tells them.
+func (s *sampler) readPolicies() {
+	info, _ := redis.String(s.conn.Do("INFO", "raft"))
+	line := versionLine.FindStringSubmatch(info)
+	if line != nil {
+		version, _ := strconv.Atoi(line[1])
+		s.Version = fsm.Version(version)
+	}
+	replies, err := redis.Values(s.conn.Do("POLICY", "LIST"))
+	if err != nil {
+		return
+	}
+	s.Policies = []policy.Policy{}
+	for _, reply := range replies {
+		p, _ := redis.Strings(reply, nil)
+		switch {
+		case len(p) != 3:
+		case p[1] == "touch":
+			s.Touched = append(s.Touched, p[0])
+		case policy.IsKind(p[1]):
+			s.Policies = append(s.Policies, policy.Policy{Prefix: p[0], Kind: p[1], Value: p[2]})
+		}
+	}
+}
+
+// ProposeTouch returns the policy TOUCH to propose for a finding, if any. It never proposes to override an operator's choice.
+func (s Sampled) ProposeTouch(f preset.Finding) (_ preset.Touch, ok bool) {
+	hidden := s.Policies == nil && s.Version != 0
+	chosen := slices.ContainsFunc(s.Touched, func(prefix string) bool { return strings.HasPrefix(f.Prefix, prefix) })
+	switch {
+	case hidden || chosen || !f.SuitsTouch(s.Samples):
+		return preset.Touch{}, false
+	case s.Policies == nil || s.Version >= fsm.Version4: // the sessions of a Redis server move to a new cluster
+		return preset.LocalTouch, true
+	}
+	return preset.SlackTouch, true
+}

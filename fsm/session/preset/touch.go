@@ -1,0 +1,33 @@
+package preset
+
+import (
+	"slices"
+	"strings"
+
+	"holdfast/fsm/session/scan"
+)
+
+// Touch is a value of the policy TOUCH that is proposed beside a preset. POLICY PRESET never sets it, because it gives
+// something up.
+type Touch struct{ Value, Caveat string }
+
+const endsLate = "A session may end up to 5 % late"
+
+// SlackTouch and LocalTouch are the proposals below cluster version 4, and from it on.
+var (
+	SlackTouch = Touch{"5%", endsLate + "."}
+	LocalTouch = Touch{"5%,local", endsLate + ", and a touch may answer 1 for a session that another host has just deleted."}
+)
+
+// SuitsTouch reports whether the framework gains by the policy TOUCH, and its prefix holds nothing but sessions. The policy
+// knows no shape, so it would also delay the expiry of other keys, such as the expires: keys of Spring's indexed repository.
+func (f Finding) SuitsTouch(samples []Sample) bool {
+	shape, err := scan.ParseShape(f.Preset.Shape)
+	if err != nil || !f.Preset.Touches || f.Prefix == "" {
+		return false
+	}
+	return !slices.ContainsFunc(samples, func(s Sample) bool {
+		id, covered := strings.CutPrefix(s.Key, f.Prefix)
+		return covered && !shape.Match(strings.TrimSuffix(id, f.Preset.LockSuffix))
+	})
+}
