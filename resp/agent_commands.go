@@ -24,6 +24,8 @@ var agentCommands = []localCommand{{
 	subs: []localCommand{
 		agentGreeting("PULSE", "Makes a node send signs of life while it works on an agent's request.", agentPulse),
 		agentGreeting("RESUME", "Logs an agent in with a ticket.", agentResume),
+		agentGreeting("PING", "Lets an agent measure its distance from a node.", agentPing),
+		agentCommand("READY", fsm.Stale, "Tells an agent whether it may move to a node.", agentReady),
 		agentCommand("TICKET", 0, "Gives an agent a ticket, which outlives a change of the password.", agentTicket),
 		agentCommand("OPEN", fsm.Stale, "Tells an agent about its user and the nodes.", agentOpen),
 		agentCommand("REGISTER", 0, "Gives an agent the number that the ids of its requests begin with.", agentRegister),

@@ -18,7 +18,8 @@ type clientInfo struct {
 	version                   int
 	noEvict, noTouch          bool
 	readOnly, monitoring      bool
-	agent                     bool // the connection is an agent's
+	agent                     bool          // the connection is an agent's
+	distance                  time.Duration // that an agent has reported: see agentPing
 	store                     Store
 	tracker                   *tracker
 	queued                    int    // commands since MULTI; -1 outside a transaction

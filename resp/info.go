@@ -119,6 +119,8 @@ func infoServer(c *conn, status *Status, add adder) {
 	add("holdfast_version", s.cfg.Build)
 	if s.node == nil {
 		add("agent_node", status.NodeID) // empty while no node answers
+		add("agent_node_distance_usec", status.Distance.Microseconds())
+		add("agent_moves", status.AgentMoves)
 	}
 	add("os", runtime.GOOS+" "+runtime.GOARCH)
 	add("arch_bits", strconv.IntSize)

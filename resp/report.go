@@ -17,10 +17,12 @@ type Dump struct {
 type AgentHost struct {
 	Host, User  string
 	Connections int
+	Distance    time.Duration // the longest round trip that an agent of the host has reported; 0 if none has
 }
 
 // Report returns the hosts of a node's agents, and the last dump since the node started or nil.
 func Report(s *Server) (agents []AgentHost, last *Dump) {
+	distances := map[string]time.Duration{} // by host, because an agent reports on the connection of one user only
 	for _, c := range s.clients() {
 		info := c.currentInfo()
 		if !info.agent {
@@ -32,6 +34,10 @@ func Report(s *Server) (agents []AgentHost, last *Dump) {
 			i, agents = len(agents), append(agents, AgentHost{Host: host, User: info.user})
 		}
 		agents[i].Connections++
+		distances[host] = max(distances[host], info.distance)
+	}
+	for i, a := range agents {
+		agents[i].Distance = distances[a.Host]
 	}
 	return agents, s.lastDump.Load()
 }

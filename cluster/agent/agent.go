@@ -7,6 +7,9 @@
 //	nodes.go      the node in use
 //	watch.go      its health check, and the only decision to fail over
 //	search.go     finding the next node
+//	distance.go   measuring round trips
+//	nearest.go    looking for a better node while the one in use works
+//	move.go       going there without breaking anything
 //	identity.go   which cluster the agent belongs to, and when that changes
 //	conn*.go      a connection to a node, and opening one
 //	users.go      the ACL users that clients have authenticated as, and the node's limits
@@ -51,6 +54,8 @@ type Config struct {
 	Timeout  time.Duration                    // how long a command waits for its outcome
 	MaxBytes int64                            // of requests that wait
 	MaxConns int                              // to the node in use, besides the one that watches it; 0 means no limit
+	Stay     bool                             // keep a node until it fails, instead of moving to the nearest
+	Haste    int                              // divides the times between surveys and moves, for simulations whose faults come every second; 0 means 1
 	Listener Listener
 	Logger   *slog.Logger
 

@@ -81,6 +81,10 @@ func (u *User) hearAnswers() {
 		if err == nil {
 			err = u.hearAnswersAt(c)
 		}
+		for err == errMoved {
+			c = c.successor
+			err = u.hearAnswersAt(c)
+		}
 		switch {
 		case isBroken(err):
 			pause.wait(u.ctx, c.node)
@@ -96,6 +100,9 @@ func (u *User) hearAnswersAt(c *conn) error {
 	tell := func(bool) error {
 		if u.outbox.Incarnation() != incarnation || b.isIdle(false) {
 			return errStreamOver
+		}
+		if c.successor != nil { // the next node repeats the answers of the last seconds
+			return errMoved
 		}
 		if begun {
 			c.resp.AddWords("HELLO") // needs no permission, and its reply is no string

@@ -38,6 +38,7 @@ type conn struct {
 	onClose   func()               // nil for a monitor
 	pool      atomic.Pointer[pool] // that counts it; nil if none does
 	idleSince time.Time
+	successor *conn // continues a stream after a move: see stream
 }
 
 // Close may be called several times. It bypasses TLS, whose goodbye could wait for the node.

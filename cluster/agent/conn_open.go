@@ -34,6 +34,8 @@ type welcome struct {
 	maxMessage int               // bytes; 0 if the node is too old to say it
 	settings   map[string]string // that the agent applies to its own clients
 	onward     time.Duration     // see status.Status.RoundTrip
+
+	roundTrip time.Duration // how long the agent has waited for this
 }
 
 // loginTimeout is for the answer to a password. A node answers a wrong one up to five seconds late, and a right one up to
@@ -164,6 +166,7 @@ func (a *Agent) open(c *conn, command ...string) (refused, err error) {
 	if len(command) > 0 {
 		c.resp.AddWords(command...)
 	}
+	begun := time.Now()
 	answer, err := c.ask("OPEN", []byte(a.config.Source))
 	if len(command) > 0 && !isBroken(err) {
 		refused = err
@@ -172,10 +175,12 @@ func (a *Agent) open(c *conn, command ...string) (refused, err error) {
 	if err != nil {
 		return refused, err
 	}
+	took := time.Since(begun)
 	said, err := readWelcome(answer)
 	if err != nil {
 		return refused, linkError{err}
 	}
+	said.roundTrip = took
 	c.welcome = said
 	return refused, nil
 }

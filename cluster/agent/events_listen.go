@@ -35,6 +35,10 @@ func (u *User) listen() {
 		if err == nil {
 			err = l.listenAt(c)
 		}
+		for err == errMoved {
+			c = c.successor
+			err = l.listenAt(c)
+		}
 		switch {
 		case err == errStreamOver:
 			l.received = nil
@@ -74,11 +78,15 @@ func (l *listener) giveUp(why error) {
 
 func (l *listener) listenAt(c *conn) error {
 	l.complete, l.unanswered = false, 0
-	first := true
+	first, last := true, false
 	tell := func(ping bool) error {
 		if l.events.isIdle(idleTime, false) {
 			return errStreamOver
 		}
+		if last && l.isAnswered() { // the positions are fresh, so the next node has little to repeat
+			return errMoved
+		}
+		last = c.successor != nil
 		if ping {
 			for _, to := range l.events.refusals() { // a client may have been confirmed while the others were ended
 				l.agent.config.Listener.Ended(l.User, to)
@@ -93,6 +101,12 @@ func (l *listener) listenAt(c *conn) error {
 		return nil
 	}
 	return l.stream(c, l.events.wake, tell, func(message []byte) error { return l.hear(c.node, message) })
+}
+
+func (l *listener) isAnswered() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.unanswered == 0
 }
 
 // update returns the messages with all that the node does not know yet: see agentListen in package resp. Changes that come while
@@ -165,7 +179,7 @@ func (l *listener) hear(from *node, message []byte) error {
 			listener.Ended(l.User, to)
 		}
 	case gotPositions:
-		if l.missedChanges() { // before the clients go on that wait for this answer
+		if l.missedChanges(from) { // before the clients go on that wait for this answer
 			listener.Message(l.User, Subscription{Kind: changesKind}, nil)
 		}
 		l.confirm(from, &d)
@@ -175,12 +189,12 @@ func (l *listener) hear(from *node, message []byte) error {
 	return d.Err
 }
 
-// missedChanges reports whether the answer that has come is the one that completes a move: a node does not say which keys have changed
-// until then.
-func (l *listener) missedChanges() bool {
+// missedChanges reports whether the answer that has come is the one that completes a change of the connection: a node does not say
+// which keys have changed until then. After a move, the last node does not vouch for the writes at the next: see invalidateCopies.
+func (l *listener) missedChanges(from *node) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.unanswered <= 1 && !l.complete && l.node != nil && len(l.events.toChanges()) > 0
+	return (l.unanswered <= 1 && !l.complete && l.node != nil || from.hasMoved()) && len(l.events.toChanges()) > 0
 }
 
 // confirm takes the answer to a message of update.

@@ -11,9 +11,12 @@ import (
 // Health is what probes and monitoring see of an agent.
 type Health struct {
 	HasNode         bool
-	Err             error // why commands would wait or fail; nil if the agent is ready
-	Failovers       int64 // times that it has lost or left a node
-	PasswordRefused bool  // the agent may still serve on its ticket, but would not after a restart
+	Err             error         // why commands would wait or fail; nil if the agent is ready
+	Failovers       int64         // times that it has lost a node, or left one that did not serve it
+	Moves           int64         // times that it has left a working node for a better one
+	Node            string        // the id of the node in use; "" if unknown
+	Distance        time.Duration // the round trip to that node; 0 if unknown
+	PasswordRefused bool          // the agent may still serve on its ticket, but would not after a restart
 }
 
 // Health asks no node. An agent that was given no credentials counts as ready although the nodes refuse it, because it is meant
@@ -25,6 +28,10 @@ func (a *Agent) Health() Health {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h := Health{HasNode: s.current != nil, Failovers: s.left, PasswordRefused: refused || a.rotated.Load() && !a.anonymous.Load()}
+	h.Moves, h.Distance = s.moves, s.current.distance()
+	if h.HasNode {
+		h.Node = s.said.nodeID
+	}
 	switch {
 	case !h.HasNode:
 		h.Err = errors.New("the agent cannot reach a node")

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,6 +26,9 @@ type process struct {
 	redis    bool // it does not know AGENT
 	hangs    bool // on writes
 	leads    bool
+	refuses  string               // a password
+	trip     func() time.Duration // how long an exchange takes; nil is no time
+	logins   atomic.Int32
 }
 
 // world is a network of fake nodes, for testing/synctest.
@@ -43,14 +47,16 @@ type world struct {
 // inWorlds runs a test against current and old nodes.
 func inWorlds(t *testing.T, test func(*testing.T, *world)) {
 	for name, old := range map[string]bool{"current nodes": false, "old nodes": true} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w := &world{old: old, processes: map[string]*process{}, conns: map[string][]net.Conn{}, secrets: map[string]string{}}
-				t.Cleanup(func() { time.Sleep(time.Minute); w.served.Wait() })
-				test(t, w)
-			})
-		})
+		t.Run(name, func(t *testing.T) { inWorld(t, old, test) })
 	}
+}
+
+func inWorld(t *testing.T, old bool, test func(*testing.T, *world)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{old: old, processes: map[string]*process{}, conns: map[string][]net.Conn{}, secrets: map[string]string{}}
+		t.Cleanup(func() { time.Sleep(time.Minute); w.served.Wait() })
+		test(t, w)
+	})
 }
 
 // start replaces what runs at the addresses; nil is nothing.
@@ -82,8 +88,14 @@ func (w *world) dial(address string, _ time.Duration) (net.Conn, error) {
 func (w *world) answer(p *process, kind, message string) string {
 	var e wire.Encoder
 	d := wire.Decoder{Buf: []byte(message)}
+	if p.trip != nil {
+		time.Sleep(p.trip())
+	}
+	if kind == "AUTH" {
+		p.logins.Add(1)
+	}
 	switch {
-	case kind == "AUTH" && message != "client's" && p.password != "":
+	case kind == "AUTH" && (message != "client's" && p.password != "" || message == p.refuses):
 		return "-WRONGPASS invalid username-password pair"
 	case kind == "AUTH":
 		return "OK"

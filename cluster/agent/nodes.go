@@ -42,9 +42,11 @@ type nodes struct {
 	mu        sync.Mutex
 	said      welcome              // what a node has said last
 	current   *node                // nil while there is none
-	left      int64                // how many nodes have been current before
+	left      int64                // how many nodes it has left by a failover
+	moves     int64                // and how many for a better one
 	changed   chan struct{}        // closed when current changes
 	avoided   map[string]time.Time // by address: until when
+	shunned   map[string]shunning  // by address
 	cluster   string               // the agent's own; "" until a node has named it
 	strangers map[string]stranger  // by address, since the last admitted connection
 }
@@ -57,26 +59,31 @@ type node struct {
 	found    attempt                // of the search
 	used     context.Context        // ends when the agent does not use it any more
 	leave    context.CancelFunc
+	moved    chan struct{} // closed before used ends if the agent moves to a better node
+	deposed  chan struct{} // tells scout that the node has stopped leading
+	trips    roundTrips
 	reports  chan error   // see report
 	fullAt   atomic.Int64 // Unix nanoseconds: when it last refused a connection because of maxclients
 	monitor  *conn        // only for the question whether the node is alive; nil if no user can log in
 
 	mu    sync.Mutex
-	conns map[*conn]struct{} // nil when the agent does not use the node any more
+	conns map[*conn]struct{} // nil after closeConns
 
 	firstDenied, lastDenied time.Time // of the connections that have failed in a row
 }
 
 func newNode(address string) *node {
 	used, leave := context.WithCancel(context.Background())
-	return &node{address: address, reports: make(chan error, 1), used: used, leave: leave, conns: map[*conn]struct{}{}}
+	return &node{address: address, reports: make(chan error, 1), used: used, leave: leave, conns: map[*conn]struct{}{},
+		moved: make(chan struct{}), deposed: make(chan struct{}, 1)}
 }
 
 func newNodes(a *Agent) *nodes {
 	rand.Shuffle(len(a.config.Nodes), func(i, j int) { // so agents spread over the nodes while none leads
 		a.config.Nodes[i], a.config.Nodes[j] = a.config.Nodes[j], a.config.Nodes[i]
 	})
-	s := &nodes{agent: a, changed: make(chan struct{}), avoided: map[string]time.Time{}, strangers: map[string]stranger{}}
+	s := &nodes{agent: a, changed: make(chan struct{}), avoided: map[string]time.Time{}, shunned: map[string]shunning{},
+		strangers: map[string]stranger{}}
 	s.noNode.Store(errNoNode)
 	return s
 }
@@ -134,23 +141,22 @@ func (s *nodes) replace(old, n *node) bool {
 		s.mu.Unlock()
 		return false
 	}
-	if s.current = n; old != nil {
+	if old != nil {
 		s.left++
 	}
-	close(s.changed)
-	s.changed = make(chan struct{})
+	s.setCurrent(n)
 	s.mu.Unlock()
 	if old != nil {
-		old.mu.Lock()
-		conns := old.conns
-		old.conns = nil
-		old.mu.Unlock()
-		old.leave()
-		for c := range conns {
-			c.Close()
-		}
+		old.closeConns()
 	}
 	return true
+}
+
+// setCurrent needs s.mu.
+func (s *nodes) setCurrent(n *node) {
+	s.current = n
+	close(s.changed)
+	s.changed = make(chan struct{})
 }
 
 // delay returns when find asks the i-th address. If all nodes are equally near, their order decides.
@@ -169,11 +175,25 @@ func (s *nodes) delay(i int, address string) time.Duration {
 func (s *nodes) run() {
 	for n := s.find(s.agent.ctx, nil); n != nil; {
 		s.use(n)
-		next, why := s.watch(n)
-		s.leave(n, why)
-		if n = next; n == nil {
+		n = s.keep(n)
+		if n == nil {
 			n = s.find(s.agent.ctx, nil)
 		}
+	}
+}
+
+// keep watches a node, and each that the agent moves to from there, until one fails. It returns the next node if watch has found one.
+func (s *nodes) keep(n *node) *node {
+	for {
+		next, m, why := s.watch(n)
+		s.shun(n.address)
+		if m == nil {
+			n.close()
+			s.leave(n, why)
+			return next
+		}
+		s.move(n, m)
+		n = m.to
 	}
 }
 
@@ -225,6 +245,7 @@ func (s *nodes) addresses() []string {
 // learn takes what a node has said. An address that means "this machine" is of no use on another one.
 func (s *nodes) learn(from *node, said welcome) {
 	s.agent.learn(&said)
+	from.trips.add(said.roundTrip)
 	local := isLocal(from.address)
 	incomplete := slices.Contains(said.nodes, "") // a restarted node lacks the addresses of members that are down
 	said.nodes = slices.DeleteFunc(said.nodes, func(address string) bool { return address == "" || isLocal(address) && !local })
@@ -267,11 +288,29 @@ func (s *nodes) timeout(usual time.Duration) time.Duration {
 func (n *node) add(c *conn) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.conns == nil {
+	if n.conns == nil || n.hasMoved() {
 		return false
 	}
 	n.conns[c], n.firstDenied = struct{}{}, time.Time{}
 	return true
+}
+
+// closeConns ends the use of the node and all its connections, except for the monitor.
+func (n *node) closeConns() {
+	n.mu.Lock()
+	conns := n.conns
+	n.conns = nil
+	n.mu.Unlock()
+	n.leave()
+	for c := range conns {
+		c.Close()
+	}
+}
+
+func (n *node) hasConns() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return len(n.conns) > 0
 }
 
 // deny notes a connection that the node has turned down or that has not come about.

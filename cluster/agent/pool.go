@@ -167,7 +167,7 @@ func (u *User) put(c *conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case u.ctx.Err() != nil || c.closed.Load():
+	case u.ctx.Err() != nil || c.closed.Load() || c.node.hasMoved():
 		c.Close()
 	case p.waiting.Len() > 0:
 		p.waiting.Remove(p.waiting.Front()).(chan taken) <- taken{conn: c}
@@ -193,6 +193,9 @@ func (p *pool) closeIdle(since time.Time, keep int) {
 func (u *User) use(ctx context.Context, c *conn, exchange func(*conn) error) error {
 	c.patience = u.agent.patience(c)
 	err := c.within(ctx, exchange)
+	if c.node.hasMoved() {
+		u.agent.invalidateCopies()
+	}
 	if hasCode(err, "NOAUTH") { // the node had let the user in by an outdated password
 		err = linkError{err}
 	}

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"time"
 )
@@ -12,10 +13,24 @@ const pingInterval = 500 * time.Millisecond
 // errStreamOver ends a stream that is of no more use.
 var errStreamOver = errors.New("the stream is not needed any more")
 
+// errMoved ends a stream that goes on at its successor.
+var errMoved = errors.New("the agent has moved to another node")
+
 // stream serves a connection on which the node sends by itself, until that or one of the functions fails. hear gets each
-// string that comes. tell sends what is due: at first, after each wake, and with ping at pingInterval.
+// string that comes. tell sends what is due: at first, after each wake, and with ping at pingInterval. After a move it is
+// also called once c.successor is open, and should soon return errMoved. Then the caller owns the successor.
 func (u *User) stream(c *conn, wake <-chan struct{}, tell func(ping bool) error, hear func(message []byte) error) (err error) {
-	defer func() { u.drop(c, err) }()
+	defer func() {
+		u.drop(c, err)
+		if c.successor != nil && err != errMoved {
+			c.successor.Close()
+			c.successor = nil
+		}
+	}()
+	ctx, cancel := context.WithCancel(u.ctx)
+	defer cancel()
+	moved := c.node.moved
+	var successor <-chan *conn
 	c.socket.expect(pingInterval + u.agent.patience(c))
 	failed := make(chan error, 1)
 	go func() {
@@ -37,6 +52,10 @@ func (u *User) stream(c *conn, wake <-chan struct{}, tell func(ping bool) error,
 		case <-wake:
 			err = tell(false)
 		case <-ticker.C:
+			err = tell(true)
+		case <-moved:
+			moved, successor = nil, u.follow(ctx)
+		case c.successor = <-successor:
 			err = tell(true)
 		case err := <-failed:
 			return err

@@ -83,8 +83,10 @@ func (u *User) CheckScript([][]byte) error { return nil }
 func (u *User) Status() status.Status {
 	now := status.Status{MaxStaged: u.agent.limits.Load().maxStaged}
 	nodes := u.agent.nodes
+	now.Distance = nodes.distance()
 	nodes.mu.Lock()
 	defer nodes.mu.Unlock()
+	now.AgentMoves = nodes.moves
 	if nodes.current != nil {
 		now.NodeID, now.LeaderID = nodes.said.nodeID, nodes.said.nodeID
 		now.PendingWrites, now.KnowsMoves = u.outbox.Pending(), true

@@ -10,8 +10,13 @@ import (
 //   - a node that answers neither its monitor nor a new connection in time,
 //   - one that has shown itself unfit,
 //   - and one that has known no leader for a while, refuses the agent or gives it no connections, for a better one, which it returns.
-func (s *nodes) watch(n *node) (next *node, why error) {
-	defer n.close()
+//
+// It also returns a move that scout has prepared, unless the node has given a reason to fail over.
+func (s *nodes) watch(n *node) (next *node, m *move, why error) {
+	moves := make(chan *move)
+	if !s.agent.config.Stay {
+		s.agent.wg.Go(func() { s.scout(n, moves) })
+	}
 	asked, led, wasLeader := time.Now(), time.Now(), n.leads()
 	var logins <-chan attempt // nil unless one is under way
 	var tried time.Time       // when the last one began
@@ -20,25 +25,30 @@ func (s *nodes) watch(n *node) (next *node, why error) {
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	for {
-		interval := idleInterval
+		interval, offered := idleInterval, moves
+		if !n.hasLeader() { // drain needs a monitor, and a node that finishes its requests
+			offered = nil
+		}
 		select {
+		case m := <-offered:
+			return nil, m, nil
 		case <-ticker.C:
 		case err := <-n.reports:
 			if isUnfit(err) {
-				return nil, err
+				return nil, nil, err
 			}
 			interval = 0
 		case a := <-logins:
 			if logins = nil; isUnfit(a.err) {
-				return nil, a.err
+				return nil, nil, a.err
 			}
 			s.loggedIn(n, a)
 		case other := <-better.found:
-			return other, errors.New("it knows no leader, or refuses this agent's user or connections")
+			return other, nil, errors.New("it knows no leader, or refuses this agent's user or connections")
 		case <-n.used.Done():
-			return nil, n.used.Err()
+			return nil, nil, n.used.Err()
 		case <-s.agent.ctx.Done():
-			return nil, s.agent.ctx.Err()
+			return nil, nil, s.agent.ctx.Err()
 		}
 		now := time.Now()
 		if n.monitor == nil && logins == nil && now.Sub(tried) > idleInterval && s.agent.watcher().LoggedIn() {
@@ -52,12 +62,15 @@ func (s *nodes) watch(n *node) (next *node, why error) {
 		}
 		asked = now
 		if err := s.check(n); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		switch {
 		case n.starves():
 			better.start(s, n)
 		case n.hasLeader():
+			if wasLeader && !n.leads() {
+				notify(n.deposed)
+			}
 			led, wasLeader = now, n.leads()
 			better.stop()
 		case n.monitor != nil && (wasLeader || now.Sub(led) > s.timeout(leaderless)), // a deposed leader may be cut off
@@ -87,7 +100,7 @@ func (s *nodes) check(n *node) error {
 	second := make(chan (<-chan attempt), 1)
 	monitor.patience = s.timeout(answerTimeout)
 	hedge := time.AfterFunc(monitor.patience/2, func() { second <- s.startLogin(ctx, n, quickLogin) })
-	_, err := s.agent.open(monitor)
+	_, err := s.agent.open(monitor, n.distanceReport()...)
 	var opinion <-chan attempt
 	if !hedge.Stop() {
 		opinion = <-second

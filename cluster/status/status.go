@@ -48,6 +48,9 @@ type Status struct {
 	LogAhead     time.Duration // how far the log's clock is ahead of the voters' clocks; 0 within --max-clock-skew
 	ClockSetBack time.Duration // the sum of all corrections of the log's clock
 
+	Distance   time.Duration // at an agent, the round trip to its node; 0 if unknown
+	AgentMoves int64         // times that an agent has left a working node for a better one
+
 	CertificateExpires time.Time // the one between nodes; zero without one
 	Events             []Event   // the recent ones of the whole cluster, oldest first; read-only
 	Consistency

@@ -49,6 +49,7 @@ type agentCommand struct {
 	MigrateFrom string `aliases:"move-from" help:"An old Redis that gets all commands until holdfast migrate switch, named as for holdfast migrate --from. Prefer the variable if it has a password." placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
 	sourceTLS
 
+	Nearest       string        `help:"Move to the nearest node, or to the leader if they tie: yes or no. With no, the agent keeps a node until it fails." enum:"yes,no" default:"yes"`
 	ProtectedMode string        `help:"Refuse non-loopback clients, which would otherwise get the rights of --user without a password: yes or no." enum:"yes,no" default:"yes"`
 	CommitTimeout time.Duration `help:"How long a command waits for its outcome before it fails with CLUSTERDOWN or UNCERTAIN." default:"${commitTimeout}"`
 	MaxClients    int           `help:"Maximum number of clients; lowered to fit the limit of open files." default:"${maxClients}"`
@@ -63,7 +64,7 @@ func (agentCommand) Help() string {
 
     holdfast agent --nodes a,b,c
 
-The agent stores no data. It proxies to one node of its cluster and fails over when that node
+The agent stores no data. It proxies to the nearest node and fails over when that node
 dies: the application's connections stay open, no command fails, and none runs twice.
 
 It waits for nodes that are not up yet. If they require a password, set HOLDFAST_PASSWORD or
@@ -176,6 +177,7 @@ func (a *agentCommand) configs(log *slog.Logger) (agent.Config, resp.Config, err
 	}
 	name, _ := os.Hostname()
 	c := agent.Config{User: a.User, Password: a.password, Name: "holdfast-agent@" + name, Timeout: a.CommitTimeout, MaxBytes: 64 << 20, Logger: log}
+	c.Stay = a.Nearest == "no"
 	if c.Nodes, err = typed.Addresses(a.Nodes, 6379); err != nil || len(c.Nodes) == 0 {
 		//lint:ignore ST1005 this is kong's text for a required flag
 		return c, r, cmp.Or(err, errors.New("missing flags: --nodes=HOST[:PORT],..."))

@@ -73,6 +73,7 @@ func TestMetricsOfNodeAndAgent(t *testing.T) {
 	get("", "/readyz", http.StatusOK)
 	suite.MustDo(t, agent, "SET", "k", "v")
 	awaitMetric("holdfast_agent_has_node 1")
+	awaitMetric(`holdfast_agent_node_distance_seconds{node="n\d"} [\d.]*[1-9].*`)
 	lintMetrics(t, awaitMetric(`holdfast_agent_command_duration_seconds_count{kind="write"} 1`))
 	text, err := suite.Fetch("http://"+c.Nodes[0].HTTP+"/metrics", http.StatusOK)
 	if err != nil {

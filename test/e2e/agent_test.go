@@ -70,7 +70,7 @@ func TestAgentWaitsForMajority(t *testing.T) {
 func TestSubscriberAvoidsNewNode(t *testing.T) {
 	t.Parallel()
 	c := suite.Start(t)
-	agent, err := c.StartAgentAt(c.Nodes[0])
+	agent, err := c.StartAgentAt(c.Nodes[0], "--nearest", "no")
 	if err != nil {
 		t.Fatal(err)
 	}

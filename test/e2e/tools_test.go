@@ -162,7 +162,7 @@ func TestNamedClientsWithPreviousRelease(t *testing.T) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
-	atOld, err := c.StartAgentAt(c.Nodes[2])
+	atOld, err := c.StartAgentAt(c.Nodes[2], "--nearest", "no")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,9 +19,10 @@ func (c *Cluster) StartAgentOf(binary string, i int, flags ...string) (*Node, er
 	return c.startAgent(binary, Host{}, i, c.Addrs(), flags)
 }
 
-// StartAgentAt starts an agent that first uses one node.
-func (c *Cluster) StartAgentAt(first *Node) (*Node, error) {
-	return c.startAgent(c.config.Binary, Host{}, 1, []string{first.Addr}, nil)
+// StartAgentAt starts an agent that first uses one node. It moves to the leader after some seconds, unless the flags
+// have "--nearest no".
+func (c *Cluster) StartAgentAt(first *Node, flags ...string) (*Node, error) {
+	return c.startAgent(c.config.Binary, Host{}, 1, []string{first.Addr}, flags)
 }
 
 // StartAgentOn is like StartAgent on another host.

@@ -65,9 +65,10 @@ type report struct {
 }
 
 type agent struct {
-	Host        string `json:"host"`
-	User        string `json:"user"`
-	Connections int    `json:"connections"`
+	Host        string  `json:"host"`
+	User        string  `json:"user"`
+	Connections int     `json:"connections"`
+	Distance    float64 `json:"distance"` // milliseconds of a round trip; 0 if unknown
 }
 
 type backup struct {
@@ -106,7 +107,7 @@ func (c *Console) report() *report {
 	}
 	agents, dump := resp.Report(c.Server)
 	for _, a := range agents {
-		r.Agents = append(r.Agents, agent{a.Host, printable(a.User), a.Connections})
+		r.Agents = append(r.Agents, agent{a.Host, printable(a.User), a.Connections, a.Distance.Seconds() * 1000})
 	}
 	if dump != nil {
 		r.Backup = &backup{dump.At.UnixMilli(), dump.Bytes, printable(dump.User)}

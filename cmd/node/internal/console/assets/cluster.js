@@ -120,8 +120,9 @@ function change(e) {
 
 /** @param {Member[]} members */
 function agentTable(members) {
-  const rows = members.flatMap((m) => (m.up && m.report?.agents || []).map((a) => [code(a.host), m.id, a.user, a.connections]))
-  return rows.length ? table('Agents by host', ['Host', 'Node', 'User', 'Connections'], rows)
+  const rows = members.flatMap((m) => (m.up && m.report?.agents || [])
+    .map((a) => [code(a.host), m.id, a.distance ? `${number(a.distance, 2)} ms` : 'unknown', a.user, a.connections]))
+  return rows.length ? table('Agents by host', ['Host', 'Node', 'Round trip', 'User', 'Connections'], rows)
     : empty('No agent is connected', 'Run holdfast agent beside an application to hide failovers from it.')
 }
 

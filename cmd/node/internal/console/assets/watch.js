@@ -5,7 +5,7 @@ import { h, part, render } from './dom.js'
 
 /**
  * @typedef {{url: string, version: string, memory: number, memoryLimit: number, diskFree: number, diskSize: number, diskError: string,
- *   certificate: number, agents: {host: string, user: string, connections: number}[],
+ *   certificate: number, agents: {host: string, user: string, connections: number, distance: number}[],
  *   backup: {at: number, bytes: number, user: string} | null,
  *   scheduled: {at: number, bytes: number, name: string, error: string, archive?: Archive | null} | null}} Report
  * @typedef {{since: number, until: number, lag: number, error: string}} Archive

@@ -1,0 +1,101 @@
+package agent
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"holdfast/fsm/wire"
+)
+
+// A distance is the shortest of several round trips, because load at either end only ever adds to a round trip.
+const (
+	samples     = 16
+	samplePause = 5 * time.Millisecond // so that one stall does not spoil all samples
+)
+
+// distance returns the round trip to the node in use, or 0 if it is unknown.
+func (s *nodes) distance() time.Duration {
+	n, _ := s.state()
+	return n.distance()
+}
+
+func (n *node) distance() time.Duration {
+	if n == nil {
+		return 0
+	}
+	return time.Duration(n.trips.least.Load())
+}
+
+// roundTrips has the monitor's latest exchanges with the node in use. Only the goroutine that watches the node adds any.
+type roundTrips struct {
+	latest []time.Duration
+	least  atomic.Int64 // a time.Duration
+}
+
+func (r *roundTrips) add(trip time.Duration) {
+	r.latest = append(r.latest, trip)
+	r.latest = r.latest[max(0, len(r.latest)-samples):]
+	r.least.Store(int64(slices.Min(r.latest)))
+}
+
+// reading is the outcome of measuring one node.
+type reading struct {
+	node     *node
+	process  string // see conn
+	distance time.Duration
+
+	// doubt is how far the quickest quarter of the samples are apart. If they do not agree, even the quickest has probably waited
+	// for a processor, and the node may be nearer by about as much.
+	doubt time.Duration
+}
+
+// measure pings a node on a connection of its own, without a login. It returns nil if the node does not answer.
+func (s *nodes) measure(ctx context.Context, n *node) *reading {
+	var trips []time.Duration
+	c, err := s.agent.reach(ctx, n, false, func(c *conn) error {
+		for range samples {
+			sleep(ctx, samplePause)
+			begun := time.Now()
+			_, err := c.do(ping(0)...)
+			if isBroken(err) { // the error reply of a node before protocol 2 takes a round trip as well
+				return err
+			}
+			trips = append(trips, time.Since(begun))
+		}
+		return nil
+	})
+	if err != nil {
+		return nil
+	}
+	c.Close()
+	slices.Sort(trips)
+	return &reading{node: n, process: c.process, distance: trips[0], doubt: trips[samples/4-1] - trips[0]}
+}
+
+// ping returns the command that tells a node its distance: see agentPing in package resp.
+func ping(distance time.Duration) []string {
+	var e wire.Encoder
+	e.Uint(uint64(distance.Microseconds()))
+	return []string{"AGENT", "PING", string(e.Buf)}
+}
+
+// distanceReport returns what the monitor sends before its question, for the console. A node before protocol 2 would count it
+// as an error.
+func (n *node) distanceReport() []string {
+	if n.monitor.process == "" {
+		return nil
+	}
+	return ping(n.distance())
+}
+
+// slack is by how much two measurements of a distance may differ. Twice that is less than the millisecond between close zones.
+func slack(distance time.Duration) time.Duration { return 250*time.Microsecond + distance/8 }
+
+// ties reports whether a node is about as near as another, or nearer.
+func ties(distance, other time.Duration) bool { return distance <= other+slack(other) }
+
+// isClearlyNearer takes twice the difference that ties allows. So a distance that wavers around one of the two limits does not
+// move the agent back and forth.
+func isClearlyNearer(distance, other time.Duration) bool { return distance+2*slack(distance) < other }

@@ -1,0 +1,49 @@
+package resp
+
+import (
+	"time"
+
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// agentPing is the exchange by which an agent measures its round trip to this node. It needs no login, so the measuring is
+// not throttled. The message has the microseconds that the agent has measured so far if it uses this node, and otherwise 0.
+func agentPing(c *conn, message *wire.Decoder) ([]byte, error) {
+	microseconds := message.Uint()
+	if message.Err != nil || microseconds > uint64(time.Hour.Microseconds()) {
+		return nil, errAgentMessage
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.info.distance = time.Duration(microseconds) * time.Microsecond
+	return nil, nil
+}
+
+var (
+	errAboutToStop = fsm.NewError("CLUSTERDOWN", "this node is about to stop")
+	errNearlyFull  = fsm.NewError("CLUSTERDOWN", "this node is close to maxclients")
+)
+
+// agentReady answers with an error unless an agent may move here from a node that serves it well.
+func agentReady(c *conn, _ *wire.Decoder) ([]byte, error) {
+	switch s := c.server; {
+	case s.Leaving():
+		return nil, errAboutToStop
+	case s.isNearlyFull():
+		return nil, errNearlyFull
+	}
+	err := c.server.node.Ready()
+	if err != nil {
+		return nil, fsm.NewError("CLUSTERDOWN", "this node is not ready")
+	}
+	return nil, nil
+}
+
+// isNearlyFull keeps the last tenth of maxclients for clients that have no other node, and for the agents that are here.
+func (s *Server) isNearlyFull() bool {
+	most := s.settings.Load().maxClients
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.conns)-s.unauthenticated.Len() >= most-most/10
+}
