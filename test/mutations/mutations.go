@@ -18,4 +18,4 @@ type edit struct{ file, old, new string }
 
 func (m mutation) edits() []edit { return append([]edit{{m.file, m.old, m.new}}, m.more...) }
 
-var mutations = slices.Concat(stateMutations, limitMutations, scanMutations, storageMutations, clusterMutations, clientMutations, modeMutations, distanceMutations, toolMutations, settingsMutations, importMutations, migrateMutations, keycopyMutations, sessionMutations, detectMutations, monitoringMutations, scaleMutations, copyMutations, consoleMutations, backupMutations, releaseMutations, touchMutations)
+var mutations = slices.Concat(stateMutations, limitMutations, scanMutations, storageMutations, clusterMutations, clientMutations, modeMutations, distanceMutations, toolMutations, settingsMutations, importMutations, migrateMutations, keycopyMutations, sessionMutations, detectMutations, monitoringMutations, scaleMutations, copyMutations, consoleMutations, backupMutations, releaseMutations, touchMutations, nearestMutations)

@@ -56,6 +56,7 @@ func (w *world) startAgents(count int) error {
 		var err error
 		h.agent, err = agent.Open(agent.Config{
 			Nodes: nodes, User: "default", Name: h.name, Timeout: agentTimeout, MaxBytes: 64 << 20, Logger: w.log.logger(),
+			Haste:    agentHaste,
 			Password: func() (string, error) { return "", nil },
 			Dial: func(to string, timeout time.Duration) (net.Conn, error) {
 				return w.network.Dial(h.ip, to, timeout, func() bool { return true })

@@ -57,7 +57,7 @@ func (s *street) live() {
 		return names
 	}
 	time.Sleep(settleTime)
-	conns, goroutines := s.network.Conns(s.agent.ip), lastingGoroutines()
+	conns, goroutines := s.lastingConns(), lastingGoroutines()
 	s.startCitizens()
 	var queue []string
 	for _, trouble := range shuffled(slices.Sorted(maps.Keys(troubles))) {
@@ -71,12 +71,19 @@ func (s *street) live() {
 	}
 	s.stopCitizens()
 	time.Sleep(time.Minute + settleTime) // users without clients are kept for a minute
-	if now := s.network.Conns(s.agent.ip); now > conns {
+	if now := s.lastingConns(); now > conns {
 		s.fail(kindLeak, "the agent has %d connections to the nodes, and had %d before its clients came", now, conns)
 	}
 	if now := lastingGoroutines(); total(now) > total(goroutines) {
 		s.fail(kindLeak, "agents and client ports have the goroutines %v, and had %v before the clients came", now, goroutines)
 	}
+}
+
+// lastingConns counts the agent's connections at two moments, because those of a survey come and go.
+func (s *street) lastingConns() int {
+	first := s.network.Conns(s.agent.ip)
+	time.Sleep(time.Second)
+	return min(first, s.network.Conns(s.agent.ip))
 }
 
 // settleTime is enough for an agent to close what is idle.

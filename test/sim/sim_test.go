@@ -26,6 +26,7 @@ type totals struct {
 	clusters, failovers int
 	refusals            int // of nodes to start from a damaged disk
 	commands, open      int64
+	moves               int64 // of agents
 	simulated           time.Duration
 	faults              faults.Counts
 }
@@ -68,6 +69,7 @@ func runFor(t *testing.T, life time.Duration, seed uint64, nodes int, names []st
 				workloads = append(workloads, touches)
 				w.startAtPorts(touches, running, stop)
 			}
+			running.Go(func() { w.shuffleZones(stop) })
 			counts = faults.Run(w, plan)
 			w.Ready()
 			close(stop)
@@ -88,6 +90,7 @@ func runFor(t *testing.T, life time.Duration, seed uint64, nodes int, names []st
 		defer sum.Unlock()
 		sum.clusters++
 		sum.failovers += w.log.failovers()
+		sum.moves += w.moves()
 		sum.refusals += w.refusals
 		sum.commands += w.book.Asked.Load()
 		sum.open += w.book.Open.Load()
@@ -140,4 +143,8 @@ func TestSim(t *testing.T) {
 	t.Logf("%d clusters lived %v together, in %v: %d failovers (%.0f a real minute), %d commands, %d of them without an outcome",
 		sum.clusters, sum.simulated.Round(time.Second), took.Round(time.Second), sum.failovers, float64(sum.failovers)/took.Minutes(), sum.commands, sum.open)
 	t.Logf("faults: %v; %d nodes refused to start from a damaged disk", sum.faults, sum.refusals)
+	t.Logf("agents moved %d times", sum.moves)
+	if sum.moves == 0 && len(seeds) >= 3 && len(names) == len(actions) { // a single fault or cluster may leave them no calm moment
+		t.Error("no agent has moved")
+	}
 }

@@ -8,6 +8,7 @@
 //   - world.go: the simulated cluster: hosts, processes, clocks, findings
 //   - agents.go: agents, and how they reach the nodes
 //   - touches*_test.go: clients at the client ports of nodes and agents, where local touches are answered
+//   - zones.go, zones_test.go: distances, and agents that move to their nearest node
 //   - neighbours*_test.go: whole agents with badly behaved clients, which must not disturb the others
 //   - client.go, history.go, journal.go: clients, what they saw, and what the nodes logged
 //   - load_test.go: a cluster under load, for tests that measure pauses (failover_test.go,

@@ -97,6 +97,15 @@ func (n *Network) SetHeld(host string, held bool) { n.change(func() { n.held[hos
 // SetSlow adds a random delay to every packet.
 func (n *Network) SetSlow(most time.Duration) { n.change(func() { n.slow = most }) }
 
+// SetLatency sets the least delay of wires. A packet takes up to twice as long.
+func (n *Network) SetLatency(latency time.Duration, wires ...Wire) {
+	n.change(func() {
+		for _, w := range wires {
+			n.latency[w] = latency
+		}
+	})
+}
+
 // Level gives all wires the same delay.
 func (n *Network) Level(latency time.Duration) {
 	n.change(func() {
