@@ -47,16 +47,21 @@ type world struct {
 // inWorlds runs a test against current and old nodes.
 func inWorlds(t *testing.T, test func(*testing.T, *world)) {
 	for name, old := range map[string]bool{"current nodes": false, "old nodes": true} {
-		t.Run(name, func(t *testing.T) { inWorld(t, old, test) })
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { test(t, newWorld(t, old)) })
+		})
 	}
 }
 
-func inWorld(t *testing.T, old bool, test func(*testing.T, *world)) {
-	synctest.Test(t, func(t *testing.T) {
-		w := &world{old: old, processes: map[string]*process{}, conns: map[string][]net.Conn{}, secrets: map[string]string{}}
-		t.Cleanup(func() { time.Sleep(time.Minute); w.served.Wait() })
-		test(t, w)
-	})
+// inCurrentWorld is for a test that needs nodes which say whether they lead.
+func inCurrentWorld(t *testing.T, test func(*testing.T, *world)) {
+	synctest.Test(t, func(t *testing.T) { test(t, newWorld(t, false)) })
+}
+
+func newWorld(t *testing.T, old bool) *world {
+	w := &world{old: old, processes: map[string]*process{}, conns: map[string][]net.Conn{}, secrets: map[string]string{}}
+	t.Cleanup(func() { time.Sleep(time.Minute); w.served.Wait() })
+	return w
 }
 
 // start replaces what runs at the addresses; nil is nothing.

@@ -53,7 +53,7 @@ func TestNearestNode(t *testing.T) {
 }
 
 func TestLeaderWinsTie(t *testing.T) {
-	inWorld(t, false, func(t *testing.T, w *world) {
+	inCurrentWorld(t, func(t *testing.T, w *world) {
 		w.startAt(always(2*sameZone), always(sameZone), always(sameZone/2))
 		a := w.open(t, "b:1")
 		time.Sleep(10 * time.Minute)
@@ -82,7 +82,7 @@ func TestNoFlapping(t *testing.T) {
 		{"a leader at the limit of being far", jitter(sameZone+2*slack(sameZone), sameZone), jitter(sameZone, sameZone), 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			inWorld(t, false, func(t *testing.T, w *world) {
+			inCurrentWorld(t, func(t *testing.T, w *world) {
 				w.startAt(test.leader, test.follower, test.follower)
 				a := w.open(t, "a:1")
 				time.Sleep(10 * time.Minute)
@@ -96,7 +96,7 @@ func TestNoFlapping(t *testing.T) {
 
 // No exchange with a busy leader is quick, but their times do not agree either.
 func TestBusyNodeIsNotFar(t *testing.T) {
-	inWorld(t, false, func(t *testing.T, w *world) {
+	inCurrentWorld(t, func(t *testing.T, w *world) {
 		var exchanges atomic.Int64
 		busy := func() time.Duration { return otherZone + time.Duration(exchanges.Add(7)%16)*300*time.Microsecond }
 		w.startAt(busy, always(sameZone), always(sameZone))
@@ -156,7 +156,7 @@ func TestSurveysAreCheap(t *testing.T) {
 		most          int
 	}{{"beside the leader", "a:1", sameZone, sameZone, 0}, {"beside a follower", "b:1", otherZone, sameZone, 30}} {
 		t.Run(test.name, func(t *testing.T) {
-			inWorld(t, false, func(t *testing.T, w *world) {
+			inCurrentWorld(t, func(t *testing.T, w *world) {
 				w.startAt(always(test.a), always(test.b), always(otherZone))
 				a := w.open(t, test.address)
 				time.Sleep(10 * time.Minute)

@@ -14,13 +14,13 @@ import (
 	"holdfast/test/kit/wait"
 )
 
-// nodeOf returns the node that an agent uses.
-func nodeOf(t *testing.T, c *harness.Cluster, agent *harness.Node) *harness.Node {
+// nodeOf returns the node that an agent uses. An agent serves before it has one.
+func nodeOf(t *testing.T, c *harness.Cluster, agent *harness.Node) (n *harness.Node) {
 	t.Helper()
-	n, err := c.UsedBy(agent)
-	if err != nil {
-		t.Fatal(err)
-	}
+	wait.For(t, func() (err error) {
+		n, err = c.UsedBy(agent)
+		return err
+	})
 	return n
 }
 
