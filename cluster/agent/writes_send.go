@@ -30,9 +30,10 @@ type writes struct {
 
 // overlap returns how many messages of one kind a user may have on their way.
 func (a *Agent) overlap() int {
+	toNode := a.nodes.distance()
 	a.nodes.mu.Lock()
 	defer a.nodes.mu.Unlock()
-	return outbox.Overlap(a.nodes.said.onward)
+	return outbox.Overlap(max(toNode, a.nodes.said.onward)) // their sum would make two short ways a long one
 }
 
 // sendWrites sends what is in the outbox. As at a node, batches overlap only if their way is long.

@@ -36,6 +36,7 @@ func (s *servers) agent(t target) (*harness.Node, error) {
 	}
 	addr := fmt.Sprintf("127.0.0.1:%d", cluster.Base+9-slices.Index(cluster.Nodes, node)) // the ports that the harness leaves to agents
 	agent := harness.NewProcess("agent", addr, dir, s.binaries[cluster], "agent", "--nodes", node.Addr, "--listen", addr)
+	agent.Env = []string{"HOLDFAST_NEAREST=no"} // a variable, since release 0.1.0 would refuse the flag
 	s.agents[node] = agent
 	if err := agent.Start(); err != nil {
 		return nil, err

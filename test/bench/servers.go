@@ -19,7 +19,7 @@ type target string
 const (
 	leader      target = "leader"
 	follower    target = "follower"
-	viaAgent    target = "agent" // at a follower, like two agents in three
+	viaAgent    target = "agent" // at a follower, as in another zone than the leader's
 	leaderAgent target = "agent at leader"
 	spread      target = "spread"
 	always      target = "always"

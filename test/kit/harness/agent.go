@@ -36,12 +36,20 @@ func (c *Cluster) UsedBy(agent *Node) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	id, named := info["agent_node"]
+	if !named { // release 0.1.0 only passes on what its node says
+		info, err = agent.Info("raft")
+		id = info["raft_node_id"]
+	}
+	if err != nil {
+		return nil, err
+	}
 	for _, n := range c.Nodes {
-		if n.Name == info["agent_node"] {
+		if n.Name == id {
 			return n, nil
 		}
 	}
-	return nil, fmt.Errorf("%v uses node %q, which is none of the cluster", agent, info["agent_node"])
+	return nil, fmt.Errorf("%v uses node %q, which is none of the cluster", agent, id)
 }
 
 func (c *Cluster) startAgent(binary string, host Host, i int, nodes, flags []string) (*Node, error) {
