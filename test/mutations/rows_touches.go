@@ -42,6 +42,10 @@ var touchMutations = []mutation{
 		file: "resp/touch_local.go", old: "!bytes.Equal(args[1], c.rights.of(c.user))", new: "!bytes.Equal(args[1], args[1])",
 		pkg: "test/sim", test: "TestWhichTouchesAreLocal",
 	}, {
+		name: "local touch: answer it at an agent of a migration",
+		file: "cmd/node/internal/migrate/relay_upstream.go", old: "name == fsm.LocalTouchSetting", new: "false",
+		pkg: "test/migrate", test: "TestNoLocalTouchesInMigration",
+	}, {
 		name: "touch: send it with the writes of an agent's other clients",
 		file: "cluster/agent/writes.go", old: `touched != ""`, new: "false",
 		pkg: "test/sim", test: "TestTouchesDoNotWaitForOthers",
