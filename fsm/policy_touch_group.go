@@ -26,8 +26,8 @@ func (m *Machine) AnswersTouches(now func() Millis, group []Request, limit int) 
 }
 
 // SplitTouches returns how many of the first requests of a client's pipeline belong together, and whether they probably need the
-// log. Touches before the first write that needs it, and those behind the last one, are kept out of it. Those in between stay,
-// since the entry is written anyway and every further cut would cost a round trip. The parameters are those of AnswersTouches.
+// log. Touches before the first write that needs it, or behind the last one, are kept out of it if that is WorthCutting. The
+// others stay, since the entry is written anyway. The parameters are those of AnswersTouches.
 func (m *Machine) SplitTouches(now func() Millis, group []Request, limit int) (count int, logged bool) {
 	if !m.policies().has(touchPolicy) {
 		return len(group), true
@@ -47,17 +47,21 @@ func (m *Machine) SplitTouches(now func() Millis, group []Request, limit int) (c
 			if firstTouch < 0 {
 				firstTouch = count
 			}
-		case !logged && firstTouch >= 0:
+		case !logged && firstTouch >= 0 && WorthCutting(count, len(group)):
 			return count, false
 		default:
 			logged, firstTouch = true, -1
 		}
 	}
-	if logged && firstTouch >= 0 {
+	if logged && firstTouch >= 0 && WorthCutting(count-firstTouch, count) {
 		return firstTouch, true
 	}
 	return count, logged
 }
+
+// WorthCutting reports whether a part of a pipeline that needs no log should run apart from the rest. A cut costs a round trip, and
+// saves only some bytes of an entry. With a cut at every chance, a web load with one save in ten measured a third slower.
+func WorthCutting(part, all int) bool { return 3*part >= 2*all }
 
 // withoutLog returns the reply to a request that is a touch and changes nothing, or else whether the request only reads.
 func (tx *Tx) withoutLog(r *Request) (reply Reply, reads bool) {

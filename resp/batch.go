@@ -25,6 +25,8 @@ type batch struct {
 	// Other commands may run while the batch is collected. Their replies wait here.
 	early   []earlyReply
 	replied int // commands of the batch that have been answered
+
+	readTook time.Duration // the last part without a write that the Store has answered; reset keeps it
 }
 
 // earlyReply is the reply to a command that came after a number of commands of the batch.
@@ -214,7 +216,7 @@ func callsOf(group []fsm.Request) []fsm.Call {
 // readOrWrite passes a group to the Store. calls has the command of each request.
 func (c *conn) readOrWrite(ctx context.Context, group []fsm.Request, calls []fsm.Call) ([]fsm.Reply, error) {
 	if !slices.ContainsFunc(group, func(r fsm.Request) bool { return !r.Read }) {
-		return c.read(ctx, calls)
+		return c.readTimed(ctx, calls)
 	}
 	replies, err := c.store.Write(ctx, group, c.server.cfg.GroupBytes)
 	if hasCode(err, "CLUSTERDOWN") {

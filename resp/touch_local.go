@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"slices"
 	"time"
@@ -9,8 +10,12 @@ import (
 	"holdfast/fsm"
 )
 
+// slowRead is longer than a read within a zone. Below it, early replies measured slower: the client's next commands then arrive in
+// two parts, and each takes a round trip.
+const slowRead = time.Millisecond
+
 // answerLocalTouches answers the touches at the beginning of the rest of the batch from the reads before them, and reports
-// whether there were any. Their replies leave at once, since the commands behind them take a round trip.
+// whether there were any. If reads are slow, the replies leave without waiting for the commands behind them.
 func (c *conn) answerLocalTouches(group []fsm.Request) bool {
 	if !c.server.grants.On() {
 		return false
@@ -22,10 +27,21 @@ func (c *conn) answerLocalTouches(group []fsm.Request) bool {
 	}
 	c.server.stats.localTouches.Add(int64(len(replies)))
 	c.answerBatch(len(replies), replies, nil, time.Since(start))
-	if c.batch.replied < len(c.batch.rows) && !c.closing {
+	if c.batch.replied < len(c.batch.rows) && c.batch.readTook > slowRead && !c.closing {
 		c.closing = c.flush() != nil
 	}
 	return true
+}
+
+// readTimed is read, and notes for answerLocalTouches how long that took.
+func (c *conn) readTimed(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error) {
+	if !c.server.grants.On() {
+		return c.read(ctx, calls)
+	}
+	start := time.Now()
+	replies, err := c.read(ctx, calls)
+	c.batch.readTook = time.Since(start)
+	return replies, err
 }
 
 // grantee is a connection as grant.Client.

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
@@ -10,9 +11,11 @@ import (
 
 // tryTouches asks a node to answer the touches at the beginning of a group without the log. They do not go through the outbox,
 // where they would wait for the writes of other clients. If there are no replies, the first together requests have to be written,
-// at least one. Touches behind the last write are not among them.
+// at least one: see fsm.Machine.SplitTouches.
 func (u *User) tryTouches(ctx context.Context, group []fsm.Request, touched fsm.Prefixes) (replies []fsm.Reply, together int, err error) {
-	mayBeTouch := func(r fsm.Request) bool { return !r.Read && r.MayBeTouch(touched) }
+	// An application that touches by EXPIRE sends SET for real changes only, so asking about those would only cost an exchange.
+	expires := slices.ContainsFunc(group, func(r fsm.Request) bool { return isExpire(r) && r.MayBeTouch(touched) })
+	mayBeTouch := func(r fsm.Request) bool { return !r.Read && (!expires || isExpire(r)) && r.MayBeTouch(touched) }
 	needsOutbox := func(r fsm.Request) bool {
 		return !mayBeTouch(r) && (!r.Read || isSlow(r.Calls) || fsm.HasNoTouch(r.Calls))
 	}
@@ -20,7 +23,7 @@ func (u *User) tryTouches(ctx context.Context, group []fsm.Request, touched fsm.
 	if i := slices.IndexFunc(group, needsOutbox); i >= 0 {
 		lead = group[:i]
 	}
-	if slices.ContainsFunc(lead, mayBeTouch) {
+	if slices.ContainsFunc(lead, mayBeTouch) && fsm.WorthCutting(len(lead), len(group)) {
 		replies, together, err = u.askTouches(ctx, lead)
 		if err != nil || len(replies) > 0 || len(lead) == len(group) {
 			return replies, together, err
@@ -30,10 +33,20 @@ func (u *User) tryTouches(ctx context.Context, group []fsm.Request, touched fsm.
 	for last > 0 && !needsOutbox(group[last]) {
 		last--
 	}
-	if i := slices.IndexFunc(group[last+1:], mayBeTouch); i >= 0 {
-		return nil, last + 1 + i, nil
+	i := slices.IndexFunc(group[last+1:], mayBeTouch)
+	if head := last + 1 + i; i >= 0 && fsm.WorthCutting(len(group)-head, len(group)) {
+		return nil, head, nil
 	}
 	return nil, len(group), nil
+}
+
+// isExpire reports whether a request is EXPIRE or one of its variants.
+func isExpire(r fsm.Request) bool {
+	if r.Read || r.Multi {
+		return false
+	}
+	command, err := fsm.Lookup(r.Calls[0].Args)
+	return err == nil && strings.Contains(command.Name, "EXPIRE")
 }
 
 // askTouches returns the replies to the first requests, or else how many of them have to be written.
