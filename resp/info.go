@@ -334,6 +334,7 @@ func infoRaft(s *Server, status *Status, add adder) {
 	for _, n := range status.Numbers() {
 		add("raft_"+n.Name, int64(n.Value))
 	}
+	add("raft_round_trip_usec", status.RoundTrip.Microseconds())
 	disk := "ok"
 	if status.DiskErr != nil {
 		disk = status.DiskErr.Error()

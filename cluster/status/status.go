@@ -110,7 +110,6 @@ func (s *Status) Numbers() []Number {
 		{"last_snapshot_index", "The last log entry in this node's newest snapshot.", float64(s.SnapshotIndex)},
 		{"voters", "Members of the cluster that vote.", float64(s.Voters)},
 		{"failures_tolerated", "Voters that can fail without ending writes. Only those count that acknowledge entries.", float64(s.FailuresTolerated())},
-		{"round_trip_seconds", "The shortest recent round trip to the leader, or from the leader to its nearest quorum.", s.RoundTrip.Seconds()},
 		{"agents", "Agents that have written in the last minute.", float64(s.Agents)},
 		{"waiting_clients", "Clients of all nodes that wait for an element, as with BLPOP.", float64(s.Waiting)},
 		{"touches_without_log", "Commands that were answered without a log entry, because of the policy touch.", float64(s.Counts.Touches)},

@@ -15,6 +15,10 @@ var distanceMutations = []mutation{
 		file: "cluster/read_batch.go", old: "i < l.overlap()", new: "false",
 		pkg: "cluster", test: "TestRoundTripsAcrossZones",
 	}, {
+		name: "distance: let an agent send one batch at a time",
+		file: "cluster/agent/writes_send.go", old: "room > 0 {", new: "room > 99 {",
+		pkg: "test/sim", test: "TestAgentOverlaps",
+	}, {
 		name: "distance: propose entries behind a script",
 		file: "cluster/outbox/overlap.go", old: " || !b.IsQuick()", new: "",
 		pkg: "cluster", test: "TestScriptsDoNotOverlap",

@@ -171,7 +171,7 @@ func (s *street) touchesWithoutLog() (sum uint64) {
 	return sum
 }
 
-// Only the touches between two writes of a pipeline are in the log, and the order of its commands holds.
+// A real write does not take a run of touches before or behind it into the log, and the order of its commands holds.
 func TestTouchesAreJudgedOneByOne(t *testing.T) {
 	touches, ones := forSessions("EXPIRE s:# 1000;"), forSessions("1 ")
 	atBoth(t, "10%", func(t *testing.T, s *street, _ *resp.Server, dial func() *respClient) {
@@ -183,9 +183,9 @@ func TestTouchesAreJudgedOneByOne(t *testing.T) {
 			{touches + "SET other w", ones + "OK", 20},
 			{"SET s:0 w EX 1000;" + touches, "OK " + ones, 20},
 			{"SET other w;" + touches, "OK " + ones, 20},
-			{forSessions("EXPIRE s:# 1000; SET s:new# w EX 1000;"), forSessions("1 OK "), 1},
-			{forSessions("SET other# w; SET s:# v EX 1000;"), forSessions("OK OK "), 1},
-			{"EXPIRE s:1 1000; DEL s:1; GET s:1; EXPIRE s:1 1000", "1 1 <nil> 0", 2},
+			{forSessions("EXPIRE s:# 1000; SET s:new# w EX 1000;"), forSessions("1 OK "), 0},
+			{forSessions("SET other# w; SET s:# v EX 1000;"), forSessions("OK OK "), 0},
+			{"EXPIRE s:1 1000; DEL s:1; GET s:1; EXPIRE s:1 1000", "1 1 <nil> 0", 0},
 			{"SET s:1 w EX 1000; SET s:1 v EX 1000; GET s:1", "OK OK v", 0},
 		} {
 			s.fillSessions()

@@ -25,6 +25,8 @@ func Metrics(node *cluster.Node, server *resp.Server, secure certs.Source, sched
 		for _, n := range s.Numbers() {
 			m.gauge(n.Name, n.Help, n.Value)
 		}
+		m.gauge("round_trip_seconds", "The shortest recent round trip to the leader, or from the leader to its nearest quorum. In INFO: raft_round_trip_usec.",
+			s.RoundTrip.Seconds())
 		m.server(server)
 		m.health(&s)
 		m.keyspace(&s)
