@@ -49,3 +49,25 @@ func (n *Node) updateDistance() {
 
 // overlap returns how many entries, batches or read indexes this node may have in flight.
 func (n *Node) overlap() int { return outbox.Overlap(time.Duration(n.distance.Load())) }
+
+// entryOverlap is overlap for the leader's entries. A disk syncs one after the other, so more of them than fit into a round trip
+// would only queue there, where one larger entry needs one fsync.
+func (n *Node) entryOverlap() int {
+	fsync := max(n.quorumWrite.Load(), 1)
+	return int(min(int64(n.overlap()), 1+n.distance.Load()/fsync))
+}
+
+// updateQuorumWrite stores how long a write takes on the slowest disk of the fastest quorum, if that is known. need others make a
+// majority with the leader.
+func (n *Node) updateQuorumWrite(need int, reports []diskReport) {
+	var known []time.Duration
+	for _, report := range reports {
+		if report.typicalWrite > 0 {
+			known = append(known, report.typicalWrite)
+		}
+	}
+	slices.Sort(known)
+	if need > 0 && need <= len(known) {
+		n.quorumWrite.Store(int64(max(known[need-1], n.logHealth.TypicalWrite())))
+	}
+}

@@ -76,6 +76,21 @@ func testRoundTripsAcrossZones(t *testing.T) {
 	c.same()
 }
 
+// Where an fsync takes longer than a round trip, entries do not queue at the disks: a write waits for its own entry and little more.
+func TestSlowDisksAcrossZones(t *testing.T) { synctest.Test(t, testSlowDisksAcrossZones) }
+
+func testSlowDisksAcrossZones(t *testing.T) {
+	const fsync = 30 * time.Millisecond
+	c := newZones(t, func(config *Config) { config.DigestInterval = 0 })
+	c.disk.Pace.Store(int64(fsync))
+	leader := c.leader()
+	write := func(i int) { c.write(leader, fmt.Sprint("SET k ", i)) }
+	steadily(2*time.Millisecond, write) // the leader learns how slow the disks are
+	if got := steadily(2*time.Millisecond, write); got > 3*(fsync+longestTrip) {
+		t.Errorf("a write took %v", got)
+	}
+}
+
 // A distant follower answers from its own copy if that is current, and never if it is not.
 func TestDistantFollowerReads(t *testing.T) { synctest.Test(t, testDistantFollowerReads) }
 

@@ -150,6 +150,7 @@ func (n *Node) compareDisks(r *raft.Raft) {
 		n.diskMonitor.slowRounds = 0
 		return
 	}
+	n.updateQuorumWrite(need, reports)
 	n.leaveBadDisk(r, others, need, reports)
 }
 

@@ -83,6 +83,7 @@ type Node struct {
 	bus         *bus
 	peers       *peers
 	distance    atomic.Int64 // a time.Duration: see updateDistance
+	quorumWrite atomic.Int64 // a time.Duration: see updateQuorumWrite
 	listener    atomic.Pointer[Listener]
 
 	// Raft. storage and transport are set before running, and used only after it.

@@ -50,7 +50,7 @@ var errPipelineEnded = errors.New("the pipeline has ended")
 
 // openPipeline is called by raft whenever a follower has caught up.
 func (n *Node) openPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
-	if n.overlap() == 1 {
+	if n.entryOverlap() == 1 {
 		return nil, raft.ErrPipelineReplicationNotSupported
 	}
 	p := &pipeline{n: n, id: id, target: target,
@@ -77,7 +77,7 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest, response *r
 	}
 	// In a pipeline, raft sends a backlog no faster than new entries come.
 	backlog := offered >= maxAppendEntries || len(request.Entries) < offered
-	last := backlog || p.n.overlap() == 1
+	last := backlog || p.n.entryOverlap() == 1
 	if !last && p.send(call) {
 		return call, nil
 	}

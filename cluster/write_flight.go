@@ -26,7 +26,7 @@ func (p *proposer) launch(batches []forwarded, senders int) {
 	p.flights = append(p.flights, f)
 	p.publishReads()
 	f.proposal = p.apply(entry, count)
-	room := roomBehind(batches, p.n.overlap())
+	room := roomBehind(batches, p.n.entryOverlap())
 	if room > 0 && f.future != nil {
 		f.applied = make(chan struct{})
 		go func() {

@@ -19,8 +19,10 @@ type touchPipeline struct {
 // sequence of pipelines, and the answer has a fsm.TouchAnswer for each of the first ones, at least for one.
 func agentTouch(c *conn, message *wire.Decoder) ([]byte, error) {
 	var pipelines []touchPipeline
-	for commands := 0; message.Left() > 0 && commands < c.server.cfg.GroupCommands; {
-		done, err := c.reserveDecoded(fsm.MemoryOfCalls(*message))
+	for commands, memory := 0, 0; message.Left() > 0 && commands < c.server.cfg.GroupCommands && memory <= freeDecoded; {
+		needed := fsm.MemoryOfCalls(*message)
+		memory += needed // many pipelines that are each too short to be accounted for must not add up
+		done, err := c.reserveDecoded(needed)
 		if err != nil {
 			return nil, err
 		}

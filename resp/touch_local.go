@@ -80,7 +80,7 @@ func (c *conn) checkGrant(args [][]byte) error {
 		return nil
 	}
 	for _, key := range args[2:] {
-		allows := func(r *row) bool { return c.user.Check(&r.Command, [][]byte{[]byte(r.Name), key}) == nil }
+		allows := func(r *row) bool { return c.user.Check(&r.Command, [][]byte{[]byte(r.Name), key, nil}) == nil }
 		if !slices.ContainsFunc(t.touches, allows) {
 			return errNoGrant
 		}

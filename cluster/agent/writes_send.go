@@ -78,6 +78,7 @@ func (u *User) sendWrites() {
 				u.agent.wg.Go(func() {
 					u.send(c, b, e.Buf)
 					w.landed <- struct{}{}
+					notify(w.wake) // what a node has left out of the batch waits again
 				})
 				w.land(room)
 				continue

@@ -4,7 +4,7 @@ package main
 var distanceMutations = []mutation{
 	{
 		name: "distance: send entries to a follower one request at a time",
-		file: "cluster/raft_pipeline.go", old: "if n.overlap() == 1 {", new: "if true {",
+		file: "cluster/raft_pipeline.go", old: "if n.entryOverlap() == 1 {", new: "if true {",
 		pkg: "cluster", test: "TestRoundTripsAcrossZones",
 	}, {
 		name: "distance: let a follower that is behind ask twice",
@@ -17,6 +17,14 @@ var distanceMutations = []mutation{
 	}, {
 		name: "distance: let an agent send one batch at a time",
 		file: "cluster/agent/writes_send.go", old: "room > 0 {", new: "room > 99 {",
+		pkg: "test/sim", test: "TestAgentOverlaps",
+	}, {
+		name: "distance: queue entries at slow disks",
+		file: "cluster/leader_disk.go", old: "n.updateQuorumWrite(need, reports)", new: "",
+		pkg: "cluster", test: "TestSlowDisksAcrossZones",
+	}, {
+		name: "distance: forget what a node has left out of an overlapping batch",
+		file: "cluster/agent/writes_send.go", old: "notify(w.wake) //", new: "//",
 		pkg: "test/sim", test: "TestAgentOverlaps",
 	}, {
 		name: "distance: propose entries behind a script",

@@ -78,6 +78,8 @@ func TestWhichTouchesAreLocal(t *testing.T) {
 	atBoth(t, "10%,local", func(t *testing.T, s *street, server *resp.Server, dial func() *respClient) {
 		s.admin("ACL", "SETUSER", "writer", "on", "nopass", "%W~*", "+@all")
 		s.admin("ACL", "SETUSER", "reader", "on", "nopass", "~*", "+@read", "+psetex")
+		s.admin("ACL", "SETUSER", "saver", "on", "nopass", "~s:*", "+get", "+set")
+		s.admin("ACL", "SETUSER", "viewer", "on", "nopass", "%R~s:*", "+@all")
 		far := s.dial(s.others(s.leader())[0].setupNow().ip)
 		defer far.close()
 		far.do("AUTH", adminPassword)
@@ -116,6 +118,8 @@ func TestWhichTouchesAreLocal(t *testing.T) {
 			{"a user who may not read", "GET s:1|AUTH writer x|SET s:1 v EX 1000", "OK", 0},
 			{"a user who may not extend", "AUTH reader x|GET s:1" + touch, "NOPERM", 0},
 			{"but may save", "AUTH reader x|GET s:1|PSETEX s:1 1000000 v", "OK", 1},
+			{"a user with SET for some keys", "AUTH saver x|GET s:1|SET s:1 v EX 1000", "OK", 1},
+			{"one who may only read them", "AUTH viewer x|GET s:1|GET s:1; SET s:1 v EX 1000", "v NOPERM", 0},
 			{"a permission that was just taken", "AUTH reader x|far:ACL SETUSER reader -psetex +setex|GET s:1|PSETEX s:1 1000000 v", "NOPERM", 0},
 		} {
 			s.fillSessions()

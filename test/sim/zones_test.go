@@ -255,5 +255,18 @@ func TestAgentOverlaps(t *testing.T) {
 				s.find("%d of %d %s took more than %d round trips", slow.Load(), all.Load(), command[0], trips)
 			}
 		}
+		// A node ends a batch before a read whose reply a write may have made long. The agent sends the rest, though nothing follows.
+		var clients crowd
+		defer clients.stop()
+		for range 12 {
+			clients.conns = append(clients.conns, s.logIn())
+		}
+		for _, c := range clients.conns {
+			clients.running.Go(func() {
+				if got := c.pipeline("GET missing; APPEND text x"); strings.Contains(got, "CLUSTERDOWN") {
+					s.find("the end of a burst got %q", got)
+				}
+			})
+		}
 	})
 }
