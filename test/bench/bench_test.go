@@ -48,7 +48,7 @@ func TestReport(t *testing.T) {
 	need.NodeModules(t, filepath.Join(harness.Root(), "examples", "express-login"))
 	dir := t.TempDir()
 	page, drawing := filepath.Join(dir, "page.md"), filepath.Join(dir, "page.svg")
-	o := options{keys: 1000, report: page, only: regexp.MustCompile("WEB|EXPRESS c20 (agent|default)$"), rounds: 1, duration: 50 * time.Millisecond, warmUp: 1, others: 1e9, dir: dir}
+	o := options{keys: 1000, report: page, only: regexp.MustCompile("WEB|EXPRESS"), rounds: 1, turns: 2, duration: 50 * time.Millisecond, warmUp: 1, others: 1e9, dir: dir}
 	for _, marks := range []string{"", beginMark, endMark + beginMark} {
 		writeFile(t, page, "before\n"+marks+"after\n")
 		if err := run(o, io.Discard); err == nil || !strings.Contains(err.Error(), "has no lines") {
@@ -67,6 +67,7 @@ func TestReport(t *testing.T) {
 		t.Errorf("the page:\n%s", text)
 	}
 	for row, want := range map[string]int{
+		`serves \d+ pages .* and \d+ on .*\nThe ratio is \d`:    1,
 		`(?m)^\| web[^|]*( \| \d+, \d+\.\d\d ms){5} \|$`:        4,
 		`(?m)^\| web[^|]*( \| \d+\.\d\d \(\S+ to \S+\)){3} \|$`: 4,
 	} {

@@ -38,7 +38,9 @@ func (s *servers) website(store string) (*website, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &website{process: harness.NewProcess("express", "", dir, "node", filepath.Join(harness.Root(), "examples", "express-login", "app.js"))}
+	// Without the flag, V8 shrinks the heap of a process that waits for its turn, which then runs slower for many seconds.
+	app := filepath.Join(harness.Root(), "examples", "express-login", "app.js")
+	w := &website{process: harness.NewProcess("express", "", dir, "node", "--no-memory-reducer", app)}
 	w.process.Env = []string{"PORT=0", "REDIS_URL=redis://" + store, "NODE_ENV="} // production would want HTTPS
 	s.websites[store] = w
 	if err := errors.Join(w.process.Start(), w.waitListening()); err != nil {

@@ -3,7 +3,7 @@
 // in turn. A ratio compares two runs of the same round.
 //
 //   - main.go: flags
-//   - measure.go, table.go: operations per second, and the table of results
+//   - rounds.go, measure.go, table.go: the order of the runs, operations per second, and the table of results
 //   - types.go: the commands of each data type (--types)
 //   - web.go: the requests of a web application (--web)
 //   - summary.go, express.go: what the path through an agent costs, also for a real application (--agent)
@@ -37,6 +37,7 @@ import (
 type options struct {
 	rounds     int
 	duration   time.Duration // of one run
+	turns      int           // into which a run is cut
 	warmUp     int           // requests in the first run of a load, for each client and each place in its pipeline
 	keys       int
 	others     float64        // CPUs that other processes may use during a run
@@ -70,8 +71,9 @@ func main() {
 	seconds := flag.Float64("seconds", 2, "how long one run lasts, about")
 	only := flag.String("only", "", "run what matches a regular `expression`: \"SET c50 P16 leader\" is one run")
 	flag.IntVar(&o.rounds, "rounds", 3, "how often each run is repeated")
+	flag.IntVar(&o.turns, "turns", 1, "cut each run of a rate into so many turns, which alternate with those of the other servers; its figures are then means over the turns")
 	flag.IntVar(&o.keys, "keys", 100_000, "how many keys there are")
-	flag.Float64Var(&o.others, "others", float64(runtime.NumCPU()), "repeat a run, up to 30 times, while others take more than so many `CPUs`")
+	flag.Float64Var(&o.others, "others", float64(runtime.NumCPU()), "repeat a run, up to 300 times, while others take more than so many `CPUs`")
 	flag.BoolVar(&o.plain, "plain", false, "measure a second cluster as well, whose nodes do not encrypt their connections")
 	flag.StringVar(&o.before, "before", "", "measure a second cluster as well, which runs this `binary`: an earlier version")
 	flag.BoolVar(&o.web, "web", false, "measure instead a web application that has one connection for many requests, or ten")
@@ -79,7 +81,7 @@ func main() {
 	flag.BoolVar(&o.console, "console", false, "measure instead the load of --web through the leader, with and without a console polling it")
 	flag.BoolVar(&o.archive, "archive", false, "measure instead the load of --web through the leader, in a cluster with an archive of the log and one without")
 	flag.BoolVar(&o.zones, "zones", false, "measure instead how long the requests of web frameworks wait across three zones, by default in 5 rounds of 0.7 seconds; \"express 5ms local\" is one run, and --report writes only this section")
-	flag.StringVar(&o.report, "report", "", "measure instead all that docs/measurements.md shows, and write it into this `page`; a round has 40 runs")
+	flag.StringVar(&o.report, "report", "", "measure instead the throughput that docs/measurements.md shows, and write it into this `page`; a round has 37 runs")
 	flag.BoolVar(&o.types, "types", false, "measure the main commands of each data type instead, at pipeline 16")
 	flag.BoolVar(&o.memory, "memory", false, "measure memory instead: resident bytes per session")
 	flag.IntVar(&o.sessions, "sessions", 1_000_000, "how many sessions --memory, --large and --policies store, and keys --outages")

@@ -4,7 +4,6 @@ import (
 	"encoding/csv"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os/exec"
 	"slices"
@@ -16,6 +15,9 @@ import (
 )
 
 const valueBytes = 300
+
+// attempts bounds how often a disturbed run is repeated. The other guests of a shared host can stay busy for minutes.
+const attempts = 300
 
 // load is a command with a number of clients.
 type load struct {
@@ -78,7 +80,8 @@ func (o options) plan() plan {
 	loads, on := stringLoads, []target{leader, follower, viaAgent, spread, always, inMemory}
 	switch {
 	case o.report != "":
-		return plan{}.with(reportLoads, reportTargets...)
+		express := plan{}.with([]load{expressLoad}, expressOnRedis.target, expressOnAgent.target)
+		return express.with(reportLoads, reportTargets...)
 	case o.agent:
 		return summaryPlan(o.before != "")
 	case o.console:
@@ -119,51 +122,10 @@ type benchmark struct {
 
 func (b benchmark) String() string { return fmt.Sprintf("%s %s", b.load, string(b.target)) }
 
-// measure returns a sample for each benchmark and round.
-func measure(s *servers, o options, progress io.Writer) (map[benchmark][]sample, error) {
-	results := map[benchmark][]sample{}
-	plan := o.plan()
-	rates := map[benchmark]float64{} // of the last run; they give the number of requests for the next one
-	for round := range o.rounds {
-		for _, step := range plan {
-			// Each round begins with another target, so that no target always follows the same
-			// one.
-			for i := range step.targets {
-				b := benchmark{step.load, step.targets[(i+round)%len(step.targets)]}
-				if o.only != nil && !o.only.MatchString(b.String()) {
-					continue
-				}
-				if rates[b] == 0 { // first a short run to warm up
-					requests := o.warmUp * max(20, b.clients*b.pipeline)
-					if b.load == expressLoad {
-						requests *= 50 // Node.js keeps getting faster for some thousands of requests
-					}
-					first, err := s.run(b, o, requests)
-					if err != nil {
-						return nil, err
-					}
-					rates[b] = first.rate
-				}
-				got, err := s.run(b, o, max(1, int(rates[b]*o.duration.Seconds())))
-				if err != nil {
-					return nil, err
-				}
-				rates[b] = got.rate
-				results[b] = append(results[b], got)
-				fmt.Fprintf(progress, "round %d: %-38s %9.0f ops/s  p50 %6.2f ms  p99 %6.2f ms  %21s µs  others %.2f CPUs\n", round+1, b, got.rate, got.p50, got.p99, costs(results[b][round:]), got.others)
-			}
-		}
-	}
-	if len(results) == 0 {
-		return nil, errors.New("nothing to run")
-	}
-	return results, nil
-}
-
 // run measures a load. It repeats the run if the leader has changed, or if other processes used
 // too much of the machine.
 func (s *servers) run(b benchmark, o options, requests int) (got sample, err error) {
-	for range 30 {
+	for range attempts {
 		before, err := s.addrs(b.target)
 		if err != nil {
 			return got, err

@@ -15,8 +15,15 @@ import (
 // reportLoads and reportTargets are the rows and columns of the tables in docs/measurements.md. Every
 // server does the same work for these loads, which rules out PUBLISH and touch policies.
 var (
-	reportLoads   = []load{expressLoad, web(1, 1), web(20, 1), web(100, 1), web(500, 1), loneWrite, {"SET", 50, 1, 0}, {"GET", 50, 1, 0}}
+	reportLoads   = []load{web(1, 1), web(20, 1), web(100, 1), web(500, 1), loneWrite, {"SET", 50, 1, 0}, {"GET", 50, 1, 0}}
 	reportTargets = []target{stock, always, leader, leaderAgent, viaAgent}
+)
+
+// The Express application is compared on two stores only. Its rate depends more on which process of Node.js runs it than on
+// the path to the leader, so further columns would show noise.
+var (
+	expressOnRedis = benchmark{expressLoad, stock}
+	expressOnAgent = benchmark{expressLoad, viaAgent}
 )
 
 // page is a Markdown page. The text between the two marks is replaced.
@@ -57,15 +64,26 @@ func (p page) write(o options, results map[benchmark][]sample) error {
 	drawing := strings.TrimSuffix(p.path, filepath.Ext(p.path)) + ".svg"
 	var text strings.Builder
 	text.WriteString(p.before + beginMark)
-	text.WriteString("**Requests per second,** with the median latency.\n\n")
+	text.WriteString(pages(results))
+	text.WriteString("**Requests per second at the store alone,** with the median latency.\n\n")
 	text.WriteString(markdown(rates(results)))
 	text.WriteString("\n**Ratios of the rates,** where higher is better.\n\n")
 	text.WriteString(markdown(shares(results)))
 	fmt.Fprintf(&text, "\n![Requests per second and latency, by the number of concurrent requests](%s)\n", filepath.Base(drawing))
 	text.WriteString(method(o))
-	fmt.Fprintf(&text, "Machine: %s.\n", harness.Machine())
+	fmt.Fprintf(&text, "Other processes took at most %.2f CPUs in a round. Machine: %s.\n", worstDisturbance(results), harness.Machine())
 	text.WriteString(endMark + p.after)
 	return errors.Join(os.WriteFile(drawing, []byte(draw(results)), 0o644), os.WriteFile(p.path, []byte(text.String()), 0o644))
+}
+
+// pages returns a paragraph about the Express application, or "" if --only has left it out.
+func pages(results map[benchmark][]sample) string {
+	mine, theirs := results[expressOnAgent], results[expressOnRedis]
+	if len(mine) == 0 || len(theirs) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("**An Express application** serves %.0f pages per second through an agent at a follower, and %.0f on a default Redis.\n"+
+		"The ratio is %s.\n\n", median(mine, sample.getRate), median(theirs, sample.getRate), withRange(compare(mine, theirs)))
 }
 
 // rates returns the rate and the latency of each load on each target.
@@ -98,6 +116,16 @@ func shares(results map[benchmark][]sample) [][]string {
 		rows = append(rows, []string{title(l), share(leader, always), share(leaderAgent, always), share(leaderAgent, stock)})
 	}
 	return rows
+}
+
+// worstDisturbance returns the most CPUs that other processes took in any sample.
+func worstDisturbance(results map[benchmark][]sample) (most float64) {
+	for _, samples := range results {
+		for _, s := range samples {
+			most = max(most, s.others)
+		}
+	}
+	return most
 }
 
 // unsteady marks a ratio whose range exceeds a fifth of its median.

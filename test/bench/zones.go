@@ -182,7 +182,7 @@ func (w *world) undisturbed(t zoneTrial, round int) (got outcome, err error) {
 	if w.roundTrip == 0 {
 		run = w.runOnLoopback
 	}
-	for range 30 {
+	for range attempts {
 		begin, err := w.cpuTimes()
 		if err != nil {
 			return got, err
