@@ -71,7 +71,7 @@ func main() {
 	seconds := flag.Float64("seconds", 2, "how long one run lasts, about")
 	only := flag.String("only", "", "run what matches a regular `expression`: \"SET c50 P16 leader\" is one run")
 	flag.IntVar(&o.rounds, "rounds", 3, "how often each run is repeated")
-	flag.IntVar(&o.turns, "turns", 1, "cut each run of a rate into so many turns, which alternate with those of the other servers; its figures are then means over the turns")
+	flag.IntVar(&o.turns, "turns", 1, "cut each run into so many turns, which alternate with those of the other servers, and take the means of their figures; for the default table, --web, --agent, --types and --report without --zones")
 	flag.IntVar(&o.keys, "keys", 100_000, "how many keys there are")
 	flag.Float64Var(&o.others, "others", float64(runtime.NumCPU()), "repeat a run, up to 300 times, while others take more than so many `CPUs`")
 	flag.BoolVar(&o.plain, "plain", false, "measure a second cluster as well, whose nodes do not encrypt their connections")
