@@ -278,7 +278,9 @@ var Attempts = []Attempt{
 	}},
 	{"replace an address", asOtherNode('L')},
 	{"append", overRaft(func(t *raft.NetworkTransport, h raft.RPCHeader, id raft.ServerID, at raft.ServerAddress) error {
-		request := &raft.AppendEntriesRequest{RPCHeader: h, Term: 1000, Entries: []*raft.Log{{Index: 1, Term: 1000, Type: raft.LogNoop}}}
+		// The entry lies beyond the log, because a node refuses one that contradicts a committed entry, whoever sends it.
+		entries := []*raft.Log{{Index: 1<<40 + 1, Term: 1000, Type: raft.LogNoop}}
+		request := &raft.AppendEntriesRequest{RPCHeader: h, Term: 1000, PrevLogEntry: 1 << 40, PrevLogTerm: 1000, Entries: entries}
 		return t.AppendEntries(id, at, request, new(raft.AppendEntriesResponse))
 	})},
 	{"open a connection for entries", asOtherNode('E')},
