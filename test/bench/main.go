@@ -1,6 +1,6 @@
 // Bench compares a cluster with redis-server, by redis-benchmark, and prints medians and ratios.
-// All servers run on the same machine at the same time. Each round runs every load on every target
-// in turn. A ratio compares two runs of the same round.
+// All servers run on the same machine at the same time. Each load gets several rounds, in which the
+// targets take turns. A ratio compares two runs of the same round.
 //
 //   - main.go: flags
 //   - rounds.go, measure.go, table.go: the order of the runs, operations per second, and the table of results
