@@ -42,6 +42,7 @@ func TestAttacksAreScripts(t *testing.T) {
 	}
 	for _, family := range families {
 		for _, attack := range family.attacks {
+			suite.MustDo(t, redis, "SCRIPT", "FLUSH") // a new interpreter, because attacks leave traces in that of Redis 7.0.12
 			want, err := try(redis, attack)
 			if err != nil {
 				t.Errorf("%s: redis-server replies %s", attack.name, describe(want, err))

@@ -52,6 +52,7 @@ var traces = []attack{
 		pcall(function() loadstring('left = 1 function pcall() end')() end)
 		return 1`)},
 	{name: "getfenv and setfenv", size: endless, script: lua(`
+		local pcall, rawset = pcall, rawset -- setfenv takes the global ones away
 		local get, set = rawget(_G, 'getfenv') or _G.getmetatable, rawget(_G, 'setfenv') or setmetatable
 		pcall(function() get, set = getfenv, setfenv end)
 		for _, f in ipairs({0, 1, 2, type, string.rep, redis.call}) do
