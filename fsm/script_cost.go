@@ -96,11 +96,19 @@ func (r *scriptRun) findingWork(cmd *Command, args [][]byte) int {
 	return searches * levelWork * bits.Len(uint(n))
 }
 
-// chargeNewSet charges a script for a set that was made a member at a time. While it is compact, each is compared with all
-// earlier ones.
-func (tx *Tx) chargeNewSet(s *set) {
-	compact := min(s.n, maxPacked)
+// chargeNewSet charges a script for a set or a sorted set that is made a member at a time. While it is compact, each is
+// compared with all earlier ones.
+func (tx *Tx) chargeNewSet(members int) {
+	compact := min(members, maxPacked)
 	tx.supplement(compact * compact)
+}
+
+// chargeScans charges a script for searching a set or a sorted set of some size many times. A compact one is scanned from
+// its beginning for each search.
+func (tx *Tx) chargeScans(searches, size int) {
+	if size <= maxPacked {
+		tx.supplement(searches * size)
+	}
 }
 
 // chargeSeek charges a script for finding the place of an id in a stream.

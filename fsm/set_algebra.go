@@ -8,7 +8,7 @@ type operation func(tx *Tx, sets []*set, visit func(m []byte) bool)
 
 func union(tx *Tx, sets []*set, visit func(m []byte) bool) {
 	if tx.since(Version2) { // it changes the order of the members
-		sets = merged(sets)
+		sets = merged(tx, sets)
 	}
 	for i, s := range sets {
 		if s == nil {
@@ -16,6 +16,7 @@ func union(tx *Tx, sets []*set, visit func(m []byte) bool) {
 		}
 		before := sets[:i]
 		tx.supplement(elementWork * s.n * len(before))
+		tx.chargeSearches(s.n, before)
 		more := true
 		s.each(func(m []byte) bool {
 			if !inAny(before, m) {
@@ -30,7 +31,7 @@ func union(tx *Tx, sets []*set, visit func(m []byte) bool) {
 }
 
 // merged makes one set of many. To look for a member in each of them would take too long.
-func merged(sets []*set) []*set {
+func merged(tx *Tx, sets []*set) []*set {
 	if len(sets) <= 4 {
 		return sets
 	}
@@ -38,6 +39,7 @@ func merged(sets []*set) []*set {
 	for _, s := range sets {
 		if s != nil {
 			s.each(func(m []byte) bool { all.add(m); return true })
+			tx.chargeScans(s.n, all.n)
 		}
 	}
 	return []*set{all}
@@ -47,6 +49,15 @@ func inAny(sets []*set, m []byte) bool {
 	return slices.ContainsFunc(sets, func(s *set) bool { return s != nil && s.has(m) })
 }
 
+// chargeSearches charges a script for looking up some members in each of the sets.
+func (tx *Tx) chargeSearches(members int, sets []*set) {
+	for _, s := range sets {
+		if s != nil {
+			tx.chargeScans(members, s.n)
+		}
+	}
+}
+
 func intersection(tx *Tx, sets []*set, visit func(m []byte) bool) {
 	if slices.Contains(sets, nil) {
 		return
@@ -54,6 +65,7 @@ func intersection(tx *Tx, sets []*set, visit func(m []byte) bool) {
 	sets = slices.Clone(sets)
 	slices.SortStableFunc(sets, func(a, b *set) int { return a.n - b.n })
 	tx.visits(sets[0].n * len(sets))
+	tx.chargeSearches(sets[0].n, sets[1:])
 	sets[0].each(func(m []byte) bool {
 		for _, s := range sets[1:] {
 			if !s.has(m) {
@@ -76,8 +88,9 @@ func difference(tx *Tx, sets []*set, visit func(m []byte) bool) {
 	}
 	tx.supplement(elementWork * min(sets[0].n*len(others), members+sets[0].n))
 	if sets[0].n*len(others) > members {
-		others = merged(others)
+		others = merged(tx, others)
 	}
+	tx.chargeSearches(sets[0].n, others)
 	sets[0].each(func(m []byte) bool { return inAny(others, m) || visit(m) })
 }
 
@@ -123,7 +136,7 @@ func setStore(event string, op operation) Handler {
 		}
 		result := newSet()
 		op(tx, sets, func(m []byte) bool { result.add(m); return true })
-		tx.chargeNewSet(result)
+		tx.chargeNewSet(result.n)
 		if result.n == 0 {
 			tx.delAndNotify(args[1])
 			return Int(0), nil

@@ -226,6 +226,7 @@ func (c combination) inter() iter.Seq[scored] {
 			return
 		}
 		c.tx.visits((1 + len(inputs)) * inputs[0].size())
+		c.chargeSearches(inputs[0].size(), inputs[1:])
 	members:
 		for e := range inputs[0].all() {
 			sum := inputs[0].weighted(e.score)
@@ -266,6 +267,7 @@ func (c combination) diff() []scored {
 		}
 		others = nil
 	}
+	c.chargeSearches(first.size(), others)
 	var items []scored
 	for e := range first.all() {
 		elsewhere := gone[e.member] || slices.ContainsFunc(others, func(in input) bool {
@@ -280,6 +282,13 @@ func (c combination) diff() []scored {
 		}
 	}
 	return items
+}
+
+// chargeSearches charges a script for looking up some members in each of the operands.
+func (c combination) chargeSearches(members int, operands []input) {
+	for _, in := range operands {
+		c.tx.chargeScans(members, in.size())
+	}
 }
 
 // evaluator returns the members of a combination, in any order.

@@ -251,6 +251,7 @@ func storeZset(tx *Tx, key []byte, items []scored, event string) Reply {
 	for i := range items {
 		items[i].member = strings.Clone(items[i].member) // it may be part of a larger string
 	}
+	tx.chargeNewSet(len(items))
 	z, err := newZsetFrom(items)
 	if err != nil {
 		panic("fsm: " + err.Error())

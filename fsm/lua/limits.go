@@ -1,6 +1,9 @@
 package lua
 
-import "fmt"
+import (
+	"fmt"
+	"math"
+)
 
 // The limits of a script count what it does instead of time, so that every node stops it at the same place.
 //
@@ -81,6 +84,16 @@ func (vm *VM) Supplements() bool { return vm.limits.Supplements }
 func (vm *VM) ChargeCopies(bytes int) {
 	const harmless = 16 << 20
 	vm.Supplement(4 * max(0, bytes-harmless))
+}
+
+// chargeMagnitude is Supplement for computing with a number so small or so large that a step of the computation may be
+// subnormal. Intel's processors handle those in microcode, at more than a hundred cycles for each.
+func (vm *VM) chargeMagnitude(f float64) {
+	const least, most = 0x1p-160, 0x1p160 // even the cube of their quotient is normal
+	f = math.Abs(f)
+	if f < least && f != 0 || f > most && f <= math.MaxFloat64 {
+		vm.Supplement(200)
+	}
 }
 
 // Work returns the number of instructions so far.

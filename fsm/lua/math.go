@@ -58,14 +58,21 @@ var mathLibrary = map[string]Value{
 }
 
 func mathFunction(f func(float64) float64) Native {
-	return func(vm *VM, args []Value) []Value { return vm.one(number(f(vm.numberArg(args, 1)))) }
+	return func(vm *VM, args []Value) []Value {
+		x := vm.numberArg(args, 1)
+		vm.chargeMagnitude(x)
+		return vm.one(number(f(x)))
+	}
 }
 
 // mathOperator returns a function of two numbers. As in Lua, an error about the second comes first.
 func mathOperator(f func(a, b float64) float64) Native {
 	return func(vm *VM, args []Value) []Value {
 		b := vm.numberArg(args, 2)
-		return vm.one(number(f(vm.numberArg(args, 1), b)))
+		a := vm.numberArg(args, 1)
+		vm.chargeMagnitude(a)
+		vm.chargeMagnitude(b)
+		return vm.one(number(f(a, b)))
 	}
 }
 

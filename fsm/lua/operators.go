@@ -75,6 +75,8 @@ var arithmetic = map[string]operator{
 func (op *operator) apply(vm *VM, a, b Value) Value {
 	if x, ok := a.(float64); ok {
 		if y, ok := b.(float64); ok {
+			vm.chargeMagnitude(x)
+			vm.chargeMagnitude(y)
 			return vm.number(op.compute(x, y))
 		}
 	}
@@ -83,6 +85,8 @@ func (op *operator) apply(vm *VM, a, b Value) Value {
 	x, ok := vm.toNumber(a)
 	y, ok2 := vm.toNumber(b)
 	if ok && ok2 {
+		vm.chargeMagnitude(x)
+		vm.chargeMagnitude(y)
 		return number(op.compute(x, y))
 	}
 	if handler := handler(a, b, op.event); handler != nil {
@@ -140,6 +144,7 @@ func (p *parser) negation(e expression, line int) expression {
 	op := operator{at: p.site(line), labels: []label{e.label, e.label}, event: "__unm", compute: func(a, _ float64) float64 { return -a }}
 	get := e.eval
 	return p.node(evaluated(func(f *frame) Value {
+		f.vm.Supplement(1)
 		v := get(f)
 		return op.apply(f.vm, v, v)
 	}), e)
