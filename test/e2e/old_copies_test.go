@@ -108,7 +108,14 @@ func testLoneCopyOfEarlierRelease(t *testing.T, old release) {
 	setSoon(t, others[0], "kept")
 	must(t, first.Wipe())
 	must(t, os.Rename(first.Dir+".copy", first.Dir))
+	for _, n := range others { // a copy that hears of the leader before it has elected itself simply catches up
+		must(t, n.Pause())
+	}
 	must(t, alone.Start())
+	must(t, alone.WaitReady(wait.Patience))
+	for _, n := range others {
+		must(t, n.Resume())
+	}
 	for _, n := range others {
 		wait.Until(t, n.Name+" has met the copy", func() bool {
 			return strings.Contains(n.Log(), "refusal ignored") || strings.Contains(n.Log(), "member excluded")

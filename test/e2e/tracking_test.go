@@ -83,12 +83,13 @@ func TestOwnWritesInvalidate(t *testing.T) {
 	follower := c.Others(leader)[0]
 	random := rand.New(rand.NewPCG(need.Seed(t), 0))
 	key := func() string { return fmt.Sprint("k", random.IntN(4)) }
+	rounds := need.Count(150, 3000)
 	for _, server := range []*harness.Node{leader, follower, suite.StartAgent(t, c, 1)} {
 		for _, options := range []string{"", "BCAST PREFIX k"} {
 			plain := &cachingConn{Conn: suite.DialNode(t, server), name: "a plain connection", copies: map[string]any{}}
 			pool := []*cachingConn{dialCaching(t, server, options), dialCaching(t, server, options)}
 			kept, flushes := 0, 0
-			for i := range need.Count(150, 3000) {
+			for i := range rounds {
 				pool[random.IntN(2)].do(t, "DUMP "+key())
 				writer := append(pool, plain)[random.IntN(3)]
 				write := strings.NewReplacer("$a", key(), "$b", key(), "$v", fmt.Sprint(i)).Replace(ownWrites[random.IntN(len(ownWrites))])
@@ -111,7 +112,8 @@ func TestOwnWritesInvalidate(t *testing.T) {
 			if kept == 0 {
 				t.Errorf("%s: no copy outlived a write", server)
 			}
-			if pool[0].flushes > flushes {
+			// A server flushes if it lags behind a write for 100 ms, which the tests beside this one cause now and then.
+			if pool[0].flushes > flushes+rounds/300 {
 				need.TooSlow(t, "%s: all copies were invalidated %d times, for %d flushes", server, pool[0].flushes, flushes)
 			}
 			for _, reader := range pool {
