@@ -137,7 +137,7 @@ func interrupt(r release, app string) {
 		}
 		t.Logf("%-28s so far %d errors, longest pause %v", name, len(failures), pause.Round(time.Millisecond))
 	}
-	step("all pods deleted", func() { run(t, "kubectl", "delete", "pods", r.selector(), "--now") })
+	step("all pods deleted", func() { r.deletePods(r.selector(), "--now") })
 	step("paused", func() {
 		r.upgrade("replicas=0")
 		r.awaitPods(0)

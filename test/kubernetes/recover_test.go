@@ -34,7 +34,7 @@ func TestRecovery(t *testing.T) {
 			r.breakPod(ordinal)
 			run(t, "kubectl", "delete", "pvc", fmt.Sprintf("data-%s-%d", r.name, ordinal), "--wait=false")
 		}
-		run(t, "kubectl", "delete", "pods", r.name+"-0", r.name+"-2", r.name+"-3", "--now")
+		r.deletePods(r.name+"-0", r.name+"-2", r.name+"-3", "--now")
 		awaitSuccess(t, "kubectl", "exec", r.name+"-0", "--", "/holdfast", "version")
 		claim = r.volume(1)
 		if out, err := try(replaceVolume, "sh"); err == nil {

@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -52,6 +53,27 @@ func (r release) secret(key string) string {
 		r.t.Fatal(err)
 	}
 	return string(value)
+}
+
+// deletePods deletes several pods and waits until they are gone. kubectl's own wait can mistake the successor of one for the
+// old pod, and then hangs: see issue 135562 of Kubernetes.
+func (r release) deletePods(args ...string) {
+	r.t.Helper()
+	before := r.pods()
+	command := append([]string{"kubectl", "delete", "pods", "--wait=false", "--output=name"}, args...)
+	names := strings.Fields(run(r.t, command...))
+	deleted := map[string]bool{} // by UID
+	for _, p := range before {
+		deleted[p.Metadata.UID] = slices.Contains(names, "pod/"+p.Metadata.Name)
+	}
+	await(r.t, func() error {
+		for _, p := range r.pods() {
+			if deleted[p.Metadata.UID] {
+				return fmt.Errorf("%s is still there", p.Metadata.Name)
+			}
+		}
+		return nil
+	})
 }
 
 // awaitPods waits until there are so many pods, all ready. None may have crashed.

@@ -47,7 +47,7 @@ func TestRollout(t *testing.T) {
 			run(t, "kubectl", "delete", "pod", r.name+"-0")
 		})
 		unnoticed("two pods deleted at once", func() {
-			run(t, "kubectl", "delete", "pod", r.name+"-2", r.name+"-1")
+			r.deletePods(r.name+"-2", r.name+"-1")
 			run(t, "kubectl", "exec", r.name+"-0", "--", "/holdfast", "status") // the first is back before the second is gone
 		})
 		if r.hookGaveUp(1) || r.hookGaveUp(2) {
@@ -73,7 +73,7 @@ func TestRollout(t *testing.T) {
 				t.Errorf("%s has waited for a hook", name)
 			}
 		}
-		promptly("all pods deleted", func() { run(t, "kubectl", "delete", "pods", r.selector()) })
+		promptly("all pods deleted", func() { r.deletePods(r.selector()) })
 		r.awaitVoters(3)
 		r.breakPod(0)
 		promptly("pause", func() {
