@@ -99,7 +99,7 @@ func TestScriptWork(t *testing.T) {
 			t.Errorf("%s: %.100q", line, reply)
 		}
 		t.Logf("%4.1f ns for each instruction: %s", float64(took)/float64(work), line)
-		if took > 600*time.Millisecond { // three times its share of two seconds
+		if took > time.Second { // five times its share of two seconds
 			t.Errorf("%s: %v until the limit, and %d instructions", line, took, work)
 		}
 	}

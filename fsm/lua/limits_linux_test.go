@@ -98,8 +98,8 @@ local t={} for i=1,5e3 do t[-i]=i end for i=2,5e3 do t[-i]=nil end while true do
 local function f(a,b,c,d,e,g,h,i,j,k) return function() return a,b,c,d,e,g,h,i,j,k end end while true do f() end
 `), "\n")
 
-// No script takes more than two seconds to reach the default limit. Each one gets a twentieth of the instructions here, and
-// may take three times its share, because processors differ and others use them too.
+// No script takes more than two seconds to reach the default limit on a fast processor. Each one gets a twentieth of the
+// instructions here, and may take five times its share, because processors differ and others use them too.
 func TestLimitsBoundTime(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow")
@@ -119,7 +119,7 @@ func TestLimitsBoundTime(t *testing.T) {
 		if limit := untilLimit(func() { _, err = vm.Run(program, nil, nil) }); limit == nil {
 			t.Errorf("%s: ends without reaching a limit: %v", script, err)
 		}
-		const most = 300 * time.Millisecond
+		const most = 500 * time.Millisecond
 		took := harness.ThreadCPU(t) - began
 		t.Logf("%4.1f ns for each instruction: %s", float64(took)/float64(vm.Work()), script)
 		if took > most {

@@ -10,7 +10,7 @@ type mutation struct {
 	pkg      string
 	test     string
 	more     []edit // further changes, for a promise that several checks keep
-	slow     bool   // the test needs more than 40 seconds to notice it
+	slow     bool   // the test needs more than 40 seconds to notice it, or bounds processor time; it is compiled with optimization
 }
 
 // edit replaces the one occurrence of a text in a file.

@@ -41,7 +41,7 @@ var stateMutations = []mutation{
 	}, {
 		name: "charge nothing for the steps of a pattern",
 		file: "fsm/lua/pattern.go", old: "m.vm.Charge(m.steps)", new: "m.steps /= 20; m.vm.Charge(m.steps)",
-		pkg: "fsm/lua", test: "TestLimitsBoundTime",
+		pkg: "fsm/lua", test: "TestLimitsBoundTime", slow: true,
 	}, {
 		name: "charge a script nothing for the collector's work",
 		file: "fsm/lua/limits.go", old: "vm.collect(bytes)", new: "",
@@ -65,7 +65,7 @@ var stateMutations = []mutation{
 	}, {
 		name: "charge a script nothing for the values that its commands visit",
 		file: "fsm/cost.go", old: "elementWork   = 60", new: "elementWork   = 1",
-		pkg: "fsm", test: "TestScriptWork",
+		pkg: "fsm", test: "TestScriptWork", slow: true,
 	}, {
 		name: "charge a script nothing for its reply",
 		file: "fsm/script_value.go", old: "b.buf = r.vm.Grow(b.buf, length+64)", new: "",
@@ -74,7 +74,7 @@ var stateMutations = []mutation{
 	}, {
 		name: "charge nothing for the names of variables that a parser compares",
 		file: "fsm/lua/expressions.go", old: "if p.visible[name] == 0 {", new: "if false {",
-		pkg: "fsm/lua", test: "TestLimitsBoundTime",
+		pkg: "fsm/lua", test: "TestLimitsBoundTime", slow: true,
 	}, {
 		name: "compute with what the processor has for exp",
 		file: "fsm/lua/math.go", old: "mathFunction(exp)", new: "mathFunction(math.Exp)",

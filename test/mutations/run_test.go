@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Each run tries one random mutation that is not slow. To try all takes an hour: go run ./test/mutations.
+// Each run tries one random mutation that is not slow. To try all takes an hour or two: go run ./test/mutations.
 func TestOneMutation(t *testing.T) {
 	quick := slices.DeleteFunc(slices.Clone(mutations), func(m mutation) bool { return m.slow })
 	one := quick[rand.IntN(len(quick))]
