@@ -20,7 +20,7 @@ import (
 )
 
 // A snapshot arrives late, and the follower has caught up in the meantime. It must not install the
-// snapshot: it would lose what has been acknowledged since.
+// snapshot: its keyspace would go back, and it could lose what has been acknowledged since.
 func TestLateSnapshot(t *testing.T) { synctest.Test(t, testLateSnapshot) }
 
 func testLateSnapshot(t *testing.T) {
@@ -39,8 +39,12 @@ func testLateSnapshot(t *testing.T) {
 		if at, err := follower.storage.Log.LastIndex(); err != nil || at < last {
 			return fmt.Errorf("the follower has entries up to %d of %d: %v", at, last, err)
 		}
+		if at := follower.machine.Index(); at <= meta.Index {
+			return fmt.Errorf("the follower has applied entry %d, and the snapshot has entry %d", at, meta.Index)
+		}
 		return nil
 	})
+	applied := follower.machine.Index()
 
 	request := installation(leader, meta)
 	var response raft.InstallSnapshotResponse
@@ -52,8 +56,8 @@ func testLateSnapshot(t *testing.T) {
 	if at, err := follower.storage.Log.LastIndex(); err != nil || at < last {
 		t.Errorf("the follower's log ends at %d, and ended at %d before: %v", at, last, err)
 	}
-	if at := follower.machine.Index(); at < meta.Index {
-		t.Errorf("the follower has applied entry %d, but the snapshot has entry %d", at, meta.Index)
+	if at := follower.machine.Index(); at < applied {
+		t.Errorf("the follower has gone back from entry %d to entry %d", applied, at)
 	}
 	c.write(lead, "SET k v")
 	c.same()
