@@ -37,8 +37,9 @@ func (d *database) addTimed(s slot) {
 	}
 }
 
+// removeTimed takes a hash out of the heap. One whose command was ended before updateFieldDeadlines may not be in it yet.
 func (d *database) removeTimed(s slot) {
-	if !s.missing() && s.fieldDeadlines() != nil {
+	if !s.missing() && s.fieldDeadlines() != nil && s.fieldDeadlines().heapPos >= 0 {
 		d.timedHashes.remove(timedHash{s.hash, s.object})
 	}
 }
@@ -112,9 +113,7 @@ func (d *database) moveDeadline(b *bucket, s *slot, deadline Millis) {
 
 // restoreValue gives an object the value that it had before.
 func (d *database) restoreValue(s slot, v value) {
-	if t := s.fieldDeadlines(); t != nil && t.heapPos >= 0 {
-		d.removeTimed(s)
-	}
+	d.removeTimed(s)
 	s.object.box().value = v
 	d.addTimed(s)
 }
