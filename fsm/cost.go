@@ -148,6 +148,21 @@ func (tx *Tx) looksUp(v value) {
 	tx.charge(v.memory() / 16)
 }
 
+// shape is the form of a hash, a set or a sorted set, and its size. The elements decide the form, so it is the same on every node.
+type shape struct {
+	form     setForm
+	elements int
+}
+
+// chargeChange must be called after a change of such a collection, with its shapes. It charges for the search and for a
+// conversion: a new form is built from all elements, and a collection at the limit of its form can be converted by every change.
+func (tx *Tx) chargeChange(before, after shape) {
+	tx.chargeSearch(before)
+	if before.form != after.form && tx.since(Version4) {
+		tx.visits(min(before.elements, after.elements))
+	}
+}
+
 // What is charged for each byte of a source that is compiled: for usual code, and for the densest.
 const (
 	sourceWork      = 6

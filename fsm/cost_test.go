@@ -68,6 +68,20 @@ func TestWorkOfRequest(t *testing.T) {
 	}
 }
 
+// Each of these pairs converts a hash of 512 fields. Without a charge for that, one command could hold up the cluster for minutes.
+func TestWorkOfConversions(t *testing.T) {
+	t.Parallel()
+	const fill = "EVAL|for i=1,512 do redis.call('hset','h',i,i) end|0;CONFIG|SET|write-max-instructions|1000000;"
+	line := "HSET|h" + strings.Repeat("|1|"+strings.Repeat("v", maxPackedBytes+1)+"|1|short", 50)
+	for v, want := range map[Version]string{Version3: "$5 short", Version4: "$1 1"} {
+		m := newVersioned(v)
+		reply := m.do(fill + line)
+		if got := m.do("HGET|h|1"); got != want || strings.Contains(reply, WriteWorkSetting) != (v == Version4) {
+			t.Errorf("version %d: got %q and then %q, want %q", v, reply, got, want)
+		}
+	}
+}
+
 // Reads may do more, because they hold up only the clients of one node. But the reads of a transaction, and one that names a key
 // very often, would go on for hours.
 func TestWorkOfReads(t *testing.T) {

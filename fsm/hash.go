@@ -40,6 +40,13 @@ func (h *hash) len() int {
 	return h.packed.n
 }
 
+func (h *hash) shape() shape {
+	if h.tree != nil {
+		return shape{treeForm, h.len()}
+	}
+	return shape{packedForm, h.len()}
+}
+
 // find returns a field of a small hash and its offset, or the end if there is none.
 func (h *hash) find(name []byte) (at int, f hashField, ok bool) {
 	for at < len(h.packed.b) {

@@ -103,6 +103,7 @@ func (h *hash) deleteExpired(now Millis, most int) (reaped int) {
 
 // liveField returns the field with a name, if it has not expired.
 func (tx *Tx) liveField(h *hash, name []byte) (f hashField, ok bool) {
+	tx.chargeSearch(h.shape())
 	f, ok = h.get(name)
 	if !ok || tx.passed(f.deadline) {
 		return hashField{}, false
@@ -154,15 +155,25 @@ func (tx *Tx) liveByRank(h *hash, often bool) (byRank func(rank int) hashField, 
 
 // setField sets a field of a hash that the command is changing, and reports whether it is new.
 func (tx *Tx) setField(key []byte, h *hash, f hashField) (added bool) {
+	before := h.shape()
 	old, replaced := h.set(f)
+	tx.chargeChange(before, h.shape())
 	return !replaced || tx.wasExpired(key, old)
 }
 
 // deleteField deletes a field of a hash that the command is changing, and reports whether it
 // existed.
 func (tx *Tx) deleteField(key []byte, h *hash, name []byte) bool {
-	old, ok := h.delete(name)
+	old, ok := tx.removeField(h, name)
 	return ok && !tx.wasExpired(key, old)
+}
+
+// removeField is hash.delete for a command.
+func (tx *Tx) removeField(h *hash, name []byte) (old Millis, ok bool) {
+	before := h.shape()
+	old, ok = h.delete(name)
+	tx.chargeChange(before, h.shape())
+	return old, ok
 }
 
 // wasExpired is called with the deadline of a field that was just deleted or replaced. If the
@@ -180,6 +191,7 @@ func (tx *Tx) wasExpired(key []byte, deadline Millis) bool {
 // among the deadlines and deletes the key if no field is left.
 func (tx *Tx) finishHash(key []byte, h *hash) {
 	if h.deadlines != nil {
+		tx.chargeSearch(h.shape())
 		d := tx.m.dbs[tx.db]
 		d.updateFieldDeadlines(d.keys.get(hashOf(key), key), h)
 	}

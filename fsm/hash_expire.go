@@ -134,10 +134,11 @@ type fieldChanges struct{ changed, deleted int }
 // has passed, the field is deleted.
 func (c *fieldChanges) setDeadline(tx *Tx, h *hash, name, value []byte, deadline Millis) int {
 	if deadline != 0 && deadline <= tx.horizon() {
-		h.delete(name)
+		tx.removeField(h, name)
 		c.deleted++
 		return fieldHasExpired
 	}
+	tx.chargeSearch(h.shape())
 	h.set(hashField{name, append([]byte(nil), value...), deadline})
 	c.changed++
 	return fieldChanged

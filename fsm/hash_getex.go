@@ -32,7 +32,7 @@ func hgetdelCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	var c fieldChanges
 	reply := fieldValues(tx, h, there, names, func(f hashField) {
-		h.delete(f.name)
+		tx.removeField(h, f.name)
 		c.deleted++
 	})
 	if there {
@@ -203,7 +203,7 @@ func hsetexCommand(tx *Tx, args [][]byte) (Reply, error) {
 		switch {
 		case !o.hasExpiry:
 		case f.deadline <= tx.horizon():
-			h.delete(f.name)
+			tx.removeField(h, f.name)
 			c.deleted++
 		default:
 			c.changed++

@@ -16,6 +16,8 @@ const (
 	scriptArgumentWork = 20  // for converting an argument
 	scriptPublishWork  = 400 // for a message
 	newKeyWork         = 400 // for each new key of a command but the first, which has scatteredWork
+	scanWork           = 3   // for an element of a compact collection that is searched
+	levelWork          = 8   // for each doubling of a tree that is searched
 	seekWork           = 8   // for an element of the block of a stream in which an entry is searched
 	errorWork          = 200 // for a command that fails
 	geoSearchWork      = 600 // for finding the nine areas of a search
@@ -60,40 +62,41 @@ func (r *scriptRun) chargeArguments(cmd *Command, args [][]byte) {
 	}
 }
 
-// findingWork returns the work of finding the arguments of a command in the keyspace, or in the collection at its key.
+// findingWork returns the work of finding the arguments of a command in the keyspace, or in the set or sorted set at its key.
+// A write changes what it searches, so it calls chargeSearch for each of its elements instead, as do all commands on hashes.
 func (r *scriptRun) findingWork(cmd *Command, args [][]byte) int {
-	const (
-		included  = 4 // words of a command on a sorted set that scriptCallWork and scatteredWork cover
-		levelWork = 8 // for each doubling of a tree
-	)
-	searches, scanned, passes := len(args)-included, maxPacked, 0
+	const included = 4 // words of a command on a sorted set that scriptCallWork covers
+	searches, passes := len(args)-2, 0
 	switch {
 	case len(args) < 3:
 		return 0
 	case cmd.Keys.Last < 0:
 		return lookupWork * (len(args) - 2) // further keys, each elsewhere in memory
-	case cmd.Group == "hash" && cmd.Flags&Write != 0:
-		searches, scanned = (len(args)-1)/2, maxPackedFields
-	case cmd.Group == "hash":
-		searches, scanned = len(args)-2, maxPackedFields
-	case cmd.Group == "set":
-		searches = len(args) - 2
 	case cmd.Group == "sorted-set" || cmd.Group == "geo":
-		searches, passes = max(searches, 0), 3 // for the two ends of a range, and what lies between
-	default:
+		searches, passes = max(len(args)-included, 0), 3 // for the two ends of a range, and what lies between
+	case cmd.Group != "set":
 		return 0
 	}
-	n := 0 // elements, with those that the command may add
 	if cmd.Flags&Write != 0 {
-		n = searches / 2
+		searches = 0
 	}
+	n := 0
 	if s := r.tx.m.dbs[r.db].keys.get(hashOf(args[1]), args[1]); !s.missing() {
-		n += elements(s.value())
+		n = elements(s.value())
 	}
-	if n <= scanned {
-		return max(searches, passes) * n * 3
+	if n <= maxPacked {
+		return max(searches, passes) * scanWork * n
 	}
 	return searches * levelWork * bits.Len(uint(n))
+}
+
+// chargeSearch charges a script for finding an element in a collection of some shape.
+func (tx *Tx) chargeSearch(s shape) {
+	if s.form == packedForm {
+		tx.supplement(scanWork * s.elements)
+	} else {
+		tx.supplement(levelWork * bits.Len(uint(s.elements)))
+	}
 }
 
 // chargeNewSet charges a script for a set or a sorted set that is made a member at a time. While it is compact, each is

@@ -20,14 +20,16 @@ func TestScriptCharges(t *testing.T) {
 		{"a usual number", "return tonumber('1729000000.25')", 386, 386},
 		{"a huge quotient", "return math.fmod(1e308,1e-308)", 418, 6_863},
 		{"a subnormal product", "local a=1e-155 return a*a,-a,math.sin(a)", 374, 1_375},
-		{"an intersection of compact sorted sets", "for i=1,100 do redis.call('zadd','z',i,i) end redis.call('zinterstore','o',2,'z','z')", 114_064, 175_216},
+		{"an intersection of compact sorted sets", "for i=1,100 do redis.call('zadd','z',i,i) end redis.call('zinterstore','o',2,'z','z')", 114_064, 204_916},
 		{"a union of compact sets", "for i=1,100 do redis.call('sadd','s','m'..i) end redis.call('sunion','s','s') redis.call('sunion','s','s','s','s','s')", 100_136, 180_409},
 		{"a tiny score", "return redis.call('zcount','z','1e-320','1')", 682, 5_418},
 		{"new databases", "return redis.call('flushall')", 609, 8_644},
-		{"many members at once", "local t={} for i=1,250 do t[i]=i end redis.call('zadd','z',unpack(t))", 20_393, 107_380},
+		{"many members at once", "local t={} for i=1,250 do t[i]=i end redis.call('zadd','z',unpack(t))", 20_393, 61_624},
+		{"a set that changes its form", "for i=1,129 do redis.call('sadd','s','m'..i) end redis.call('srem','s','m1')", 49_182, 93_780},
+		{"searches in a compact hash", "for i=1,500 do redis.call('hset','h',i,i) end redis.call('hexpire','h',9,'fields',3,7,8,9)", 195_031, 563_436},
 		{"an element that is copied in one piece", "redis.call('rpush','l',('x'):rep(2e7))", 5_001_177, 20_392_298},
 		{"a search in a block of a stream", "for i=1,100 do redis.call('xadd','x',i,'a',i) end redis.call('xrange','x',99,99)", 49_323, 47_487},
-		{"the commands that add a job to a queue", "redis.call('hmset','j','name','n','data','{}','opts','{}','delay',0) redis.call('lpush','w',1) redis.call('publish','c',1)", 4_234, 2_869},
+		{"the commands that add a job to a queue", "redis.call('hmset','j','name','n','data','{}','opts','{}','delay',0) redis.call('lpush','w',1) redis.call('publish','c',1)", 4_234, 2_863},
 	} {
 		for v, want := range map[Version]int{Version3: test.v3, Version4: test.v4} {
 			m := newVersioned(v)

@@ -68,6 +68,8 @@ func (s *set) clone() value {
 	return &c
 }
 
+func (s *set) shape() shape { return shape{s.form, s.n} }
+
 // bestForm returns the form that the members decide.
 func (s *set) bestForm() setForm {
 	switch {

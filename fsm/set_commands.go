@@ -48,7 +48,7 @@ func saddCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	added := 0
 	for _, m := range args[2:] {
-		if s.add(m) {
+		if tx.addMember(s, m) {
 			added++
 		}
 	}
@@ -58,10 +58,20 @@ func saddCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(int64(added)), nil
 }
 
+// addMember is set.add for a command.
+func (tx *Tx) addMember(s *set, m []byte) bool {
+	before := s.shape()
+	added := s.add(m)
+	tx.chargeChange(before, s.shape())
+	return added
+}
+
 // removeMember is set.remove. A set of integers then shrinks to the width of those that are left, because otherwise a node that
 // has restored it from a snapshot would count less memory than the others, and evict other keys.
 func (tx *Tx) removeMember(s *set, m []byte) bool {
+	before := s.shape()
 	removed := s.remove(m)
+	tx.chargeChange(before, s.shape())
 	if tx.since(Version4) {
 		s.ints.narrow()
 	}
@@ -73,7 +83,11 @@ func sremCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil || !ok {
 		return Int(0), err
 	}
-	if !slices.ContainsFunc(args[2:], s.has) {
+	has := func(m []byte) bool {
+		tx.chargeSearch(s.shape())
+		return s.has(m)
+	}
+	if !slices.ContainsFunc(args[2:], has) {
 		return Int(0), nil
 	}
 	s, _, _ = edit[*set](tx, args[1])
@@ -139,7 +153,7 @@ func smoveCommand(tx *Tx, args [][]byte) (Reply, error) {
 	tx.changed(setEvent, "srem", args[1])
 	tx.deleteIfEmpty(args[1], source.n)
 	target, _ := getOrCreate(tx, args[2], newSet)
-	if target.add(args[3]) {
+	if tx.addMember(target, args[3]) {
 		tx.changed(setEvent, "sadd", args[2])
 	}
 	return Int(1), nil

@@ -21,6 +21,7 @@ const (
 	//   - Sessions have marks, blocks and a history. A touch policy can be local: see Grant.
 	//   - POLICY SET refuses a prefix with an asterisk, and names a wrong option of TOUCH in its error.
 	//   - Scripts are charged for large data, rare numbers and searches. Work and memory do not depend on a restore.
+	//   - A command is charged for converting a collection to another form: see Tx.chargeChange.
 	//   - A keyspace that a migration has made a copy refuses the commands of clients.
 	//   - DatabasesSetting gives the number of databases.
 	//   - CONFIG REPLACE stores a setting only if it has not changed since it was read.

@@ -105,6 +105,13 @@ func (z *zset) len() int {
 	return z.byScore.len()
 }
 
+func (z *zset) shape() shape {
+	if z.byScore != nil {
+		return shape{treeForm, z.len()}
+	}
+	return shape{packedForm, z.len()}
+}
+
 // score returns a member's score.
 func (z *zset) score(member string) (score float64, ok bool) {
 	if z.byScore != nil {

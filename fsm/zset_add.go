@@ -93,6 +93,8 @@ func (o zaddOptions) add(tx *Tx, key []byte, items []scored) (Reply, error) {
 	}
 	added, updated, last, done := 0, 0, 0.0, false
 	for _, e := range items {
+		before := z.shape()
+		tx.chargeSearch(before)
 		old, there := z.score(e.member)
 		last, done = o.becomes(e.score, old, there)
 		switch {
@@ -101,8 +103,11 @@ func (o zaddOptions) add(tx *Tx, key []byte, items []scored) (Reply, error) {
 			return nil, errScore
 		case !there:
 			z.add(e.member, last)
+			tx.chargeChange(before, z.shape())
 			added++
 		case last != old:
+			tx.chargeSearch(before) // for the old place
+			tx.chargeSearch(before) // and for the new one
 			z.move(e.member, old, last)
 			updated++
 		}

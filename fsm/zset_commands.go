@@ -206,8 +206,11 @@ func zremCommand(tx *Tx, args [][]byte) (Reply, error) {
 	removed := 0
 	for _, arg := range args[2:] {
 		member := string(arg)
+		before := z.shape()
+		tx.chargeSearch(before)
 		if score, there := z.score(member); there {
 			z.remove(member, score)
+			tx.chargeChange(before, z.shape())
 			removed++
 		}
 	}

@@ -305,7 +305,9 @@ func removeRange(tx *Tx, key []byte, first, end int, event string) {
 	z, _, _ := edit[*zset](tx, key)
 	left := z.len() - (end - first)
 	if left > 0 {
+		before := z.shape()
 		z.removeRange(first, end)
+		tx.chargeChange(before, z.shape())
 	}
 	tx.changed(zsetEvent, event, key)
 	tx.deleteIfEmpty(key, left)

@@ -39,6 +39,14 @@ var stateMutations = []mutation{
 		file: "fsm/rollback.go", old: "u.watch(v.owner)", new: "_ = v",
 		pkg: "fsm", test: "TestPanicIsUndone",
 	}, {
+		name: "fail to undo a hash that got its first deadline",
+		file: "fsm/database.go", old: " && s.fieldDeadlines().heapPos >= 0", new: "",
+		pkg: "fsm", test: "TestLimitInsideCommandIsUndone",
+	}, {
+		name: "charge nothing for converting a collection",
+		file: "fsm/cost.go", old: "tx.visits(min(before.elements, after.elements))", new: "",
+		pkg: "fsm", test: "TestWorkOfConversions",
+	}, {
 		name: "charge nothing for the steps of a pattern",
 		file: "fsm/lua/pattern.go", old: "m.vm.Charge(m.steps)", new: "m.steps /= 20; m.vm.Charge(m.steps)",
 		pkg: "fsm/lua", test: "TestLimitsBoundTime", slow: true,
