@@ -150,9 +150,7 @@ func TestLeakedConnections(t *testing.T) {
 	want(direct, "try with 98", "CONFIG", "SET", "maxclients", "10000")
 	want(direct, "maxclients 98", "CONFIG", "GET", "maxclients")
 	want(direct, "OK", "CONFIG", "SET", "requirepass", "pw")
-	for range 260 { // each leaves the agent an idle connection to the node
-		want(proxied, "OK", "AUTH", "default", "pw")
-	}
+	want(proxied, "OK", "AUTH", "default", "pw")
 	silent := func(net.Conn) {}
 	leak(agent.Addr, silent)
 	want(dial(agent), "max number of clients", "PING")
@@ -183,17 +181,19 @@ func TestLeakedConnections(t *testing.T) {
 	}
 }
 
-// Each login leaves an agent an idle connection to its node, which here has room for more than the agent.
+// Each user who has logged in leaves an agent an idle connection to its node, which here has room for more than the agent.
 func TestLoginsAtAgent(t *testing.T) {
 	t.Parallel()
-	_, agent := startWrapped(t, `[ "$2" != agent ] || ulimit -n 256; HOLDFAST_PASSWORD=pw exec "$@"`, "--requirepass", "pw")
+	node, agent := startWrapped(t, `[ "$2" != agent ] || ulimit -n 256; exec "$@"`)
 	c, err := agent.Dial()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
 	for i := range 300 {
-		if got, err := c.Do("AUTH", "default", "pw"); got != "OK" || strings.Contains(agent.Log(), "too many open files") {
+		user := fmt.Sprint("user", i)
+		suite.MustDo(t, node, "ACL", "SETUSER", user, "on", ">pw")
+		if got, err := c.Do("AUTH", user, "pw"); got != "OK" || strings.Contains(agent.Log(), "too many open files") {
 			t.Fatalf("login %d: %v, %v; the log:\n%s", i, got, err, agent.Log())
 		}
 	}
