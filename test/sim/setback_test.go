@@ -106,15 +106,37 @@ func TestAgentsAvoidLoneCopy(t *testing.T) {
 	})
 }
 
-// A copy that has been told to rejoin finds a leader at once: a lone copy, which nobody recognises because its id is gone.
+// A copy that has been told to rejoin finds a leader: a lone copy, which nobody recognises because its id is gone. If the first
+// copy has not yet saved how far it had committed, only the entry that it has heard of shows what that leader lacks.
 func TestOldCopyDoesNotRejoinAnother(t *testing.T) {
-	withStory(t, 1, 3, func(s *story) {
-		s.begin(true, false)
-		s.grow()
-		s.replace(s.hosts[0], "n1-1")
-		s.replace(s.hosts[2], "n3")
-		s.setBack([]moment{s.past[0], s.past[2]}, "present")
-	})
+	for _, saved := range []bool{true, false} {
+		withStory(t, 1, 3, func(s *story) {
+			s.begin(true, false)
+			s.grow()
+			s.replace(s.hosts[0], "n1-1")
+			s.replace(s.hosts[2], "n3")
+			s.set(s.t, s.hosts[0], keptValue)
+			time.Sleep(7 * time.Second)
+			s.log.mayFork.Store(true)
+			lone, told := s.past[0], s.past[2]
+			if !saved {
+				told.disk.Remove("/data/raft/committed")
+			}
+			s.restore(lone)
+			s.restore(told)
+			s.split([]*host{lone.host}) // a copy that hears first from the lone one takes itself for removed, and does not start
+			runAll(s.hosts)
+			time.Sleep(3 * time.Second)
+			s.network.Mend()
+			ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
+			defer cancel()
+			s.watch(ctx, told.host)
+			wantWaiting(s.t, told.host, "runs from an old copy too")
+			if members := lone.host.node().Status().Members; len(members) != 1 {
+				s.find("the lone copy has the members %+v", members)
+			}
+		})
+	}
 }
 
 // Two VMs return to before the upgrade that gave their directories identities.
