@@ -3,6 +3,10 @@ package main
 // backupMutations lose good backups, trust bad ones, or restore at the wrong time.
 var backupMutations = []mutation{
 	{
+		name: "make a backup that nobody records while shutting down",
+		file: "cmd/node/backups/term_backup.go", old: "errors.Is(err, outbox.ErrClosed)", new: "errors.Is(err, outbox.ErrUncertain)",
+		pkg: "cmd/node/backups", test: "TestLeaderThatShutsDownLeavesTheBackupToTheNext",
+	}, {
 		name: "backup: count one that was not read back",
 		file: "cmd/node/backups/term_backup.go", old: "keys, err := fsm.CheckBackup(plain)", new: "keys, err := e.keys, error(nil)",
 		pkg: "cmd/node/backups", test: "TestFailedBackupsDoNotCount",

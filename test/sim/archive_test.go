@@ -22,8 +22,8 @@ import (
 )
 
 // TestArchive breaks clusters that archive their log, and in every second one the bucket too. A restore to an index has exactly
-// the state that a node had there, byte for byte. While the bucket works, the archive has no gap. Every third cluster begins at
-// an earlier cluster version. HOLDFAST_SEED repeats a run.
+// the state that a node had there, byte for byte. While the bucket works and the cluster can record its backups, the archive
+// has no gap. Every third cluster begins at an earlier cluster version. HOLDFAST_SEED repeats a run.
 func TestArchive(t *testing.T) {
 	dice := rand.New(rand.NewPCG(need.Seed(t), 0))
 	for i := range need.Count(2, 12) {
@@ -85,7 +85,7 @@ func runArchive(t *testing.T, seed uint64, badBucket, upgrades bool) {
 		running.Wait()
 	}
 	if !w.Failed() {
-		t.Log(w.judge(badBucket))
+		t.Log(w.judge(badBucket || w.log.unrecorded.Load()))
 	}
 	w.close()
 	w.bucket.late.Wait()
@@ -151,22 +151,21 @@ func (w *archiveWorld) restore(until string) (*backups.State, error) {
 }
 
 // judge returns a summary.
-func (w *archiveWorld) judge(badBucket bool) string {
+func (w *archiveWorld) judge(mayHaveGaps bool) string {
 	time.Sleep(10 * time.Second) // for requests that are late, and the last segment
 	o, err := backups.List(context.Background(), "bucket", w.access(), true)
-	if err != nil || len(o.Faults) > 0 && !badBucket {
+	if err != nil || len(o.Faults) > 0 && !mayHaveGaps {
 		w.find("the list: %+v, %v", o, err)
 		return ""
 	}
 	restored := 0
 	for index, want := range w.states {
-		listed := slices.ContainsFunc(o.Windows, func(x backups.Window) bool { return x.From.Index <= index && index <= x.To.Index })
 		switch state, err := w.restore(fmt.Sprint(index)); {
 		case err == nil && stateOf(state.Machine.Snapshot()) != want:
 			w.find("the restore to %d from %s has another state", index, state.Backup)
 		case err == nil:
 			restored++
-		case listed || !badBucket || !backups.IsFinal(err):
+		case !mayHaveGaps || !backups.IsFinal(err) || isListed(o.Windows, index) && w.isStillListed(index):
 			w.find("the restore to %d: %v; the windows are %v", index, err, o.Windows)
 		}
 	}
@@ -175,6 +174,16 @@ func (w *archiveWorld) judge(badBucket bool) string {
 	}
 	w.judgeEnd()
 	return fmt.Sprintf("%d of %d states restored from %d windows, through %d failovers", restored, len(w.states), len(o.Windows), w.log.failovers())
+}
+
+func isListed(windows []backups.Window, index uint64) bool {
+	return slices.ContainsFunc(windows, func(x backups.Window) bool { return x.From.Index <= index && index <= x.To.Index })
+}
+
+// isStillListed lists the backups again, since retention may have removed some while the others were restored.
+func (w *archiveWorld) isStillListed(index uint64) bool {
+	o, err := backups.List(context.Background(), "bucket", w.access(), true)
+	return err != nil || isListed(o.Windows, index)
 }
 
 // judgeIdle checks that what nodes, agents and monitoring write by themselves makes no segment.

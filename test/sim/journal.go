@@ -21,6 +21,7 @@ type journal struct {
 	mayRejoin     func(node string) bool
 	latestVersion atomic.Bool // the cluster has committed it
 	mayFork       atomic.Bool // old copies may hold a term again
+	unrecorded    atomic.Bool // a leader has made a backup that the cluster could not record
 
 	mu    sync.Mutex
 	lines []string
@@ -90,6 +91,9 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 	}
 	if r.Message == "cluster version committed" && values["version"] == fmt.Sprint(fsm.LatestVersion) {
 		h.journal.latestVersion.Store(true)
+	}
+	if r.Message == "making a backup that the cluster cannot record" {
+		h.journal.unrecorded.Store(true)
 	}
 	h.journal.add(h.node, b.String())
 	unexplainedFork := r.Message == "two histories" && !h.journal.mayFork.Load()

@@ -37,7 +37,7 @@ type fakeCluster struct {
 	origin  uint64
 	leader  string
 	term    uint64
-	full    bool // no entry can be stored
+	refusal error // of every write
 	config  Config
 
 	onGet    func(err error) error                                                   // replaces the store's error
@@ -149,9 +149,10 @@ func (n fakeNode) Setting(name string) (string, bool) { return n.machine.Setting
 func (n fakeNode) Read(context.Context, []fsm.Call, int) ([]fsm.Reply, error) { return nil, nil }
 
 func (n fakeNode) Write(_ context.Context, group []fsm.Request, _ int) ([]fsm.Reply, error) {
-	var full bool
-	if n.change(func() { full = n.full }); full {
-		return nil, errors.New("CLUSTERDOWN")
+	var refusal error
+	n.change(func() { refusal = n.refusal })
+	if refusal != nil {
+		return nil, refusal
 	}
 	reply, _ := n.apply(group[0])
 	return []fsm.Reply{reply}, nil

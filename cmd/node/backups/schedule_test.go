@@ -15,6 +15,7 @@ import (
 
 	"filippo.io/age"
 
+	"holdfast/cluster/outbox"
 	"holdfast/cmd/node/backups/store"
 )
 
@@ -240,12 +241,31 @@ func TestBackupWithoutAMajorityThatStores(t *testing.T) {
 		s, _ := c.start("a", dir, Access{})
 		time.Sleep(time.Second)
 		c.do("SET last value")
-		c.change(func() { c.full = true })
+		c.change(func() { c.refusal = outbox.ErrDiskFull })
 		time.Sleep(every)
 		wantState(t, dir, "", Access{}, c.digest())
 		c.refuse("put")
 		time.Sleep(every)
 		wantText(t, s.Health().Error, "refused")
+	})
+}
+
+// The successor would take a backup that is not recorded for another cluster's, and end the archive's chain.
+func TestLeaderThatShutsDownLeavesTheBackupToTheNext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _, dir, stop := archiving(t, Access{})
+		c.change(func() { c.refusal = outbox.ErrClosed })
+		time.Sleep(every)
+		stop()
+		c.change(func() { c.refusal = nil })
+		c.elect("b")
+		c.start("b", dir, Access{})
+		c.work(logEvery)
+		time.Sleep(2 * logEvery)
+		if gap := RecordOf(c.machine).Gap.What; gap != "" {
+			t.Errorf("the archive has a gap: %s", gap)
+		}
+		wantState(t, dir, "", Access{}, c.digest())
 	})
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"holdfast/cluster/outbox"
 	"holdfast/cmd/node/internal/retry"
 	"holdfast/fsm"
 	"holdfast/test/kit/need"
@@ -123,9 +124,9 @@ func TestNewLeaderThatCaughtUpBySnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, _, dir, stop := archiving(t, Access{})
 		c.work(3 * time.Second)
-		c.change(func() { c.full = true })
+		c.change(func() { c.refusal = outbox.ErrDiskFull })
 		stop() // it stores the last entries, but does not record that
-		c.change(func() { c.full, c.log = false, map[uint64][]byte{} })
+		c.change(func() { c.refusal, c.log = nil, map[uint64][]byte{} })
 		b, _ := c.start("a", dir, Access{})
 		c.work(logEvery)
 		time.Sleep(logEvery)

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"time"
 
+	"holdfast/cluster/outbox"
 	"holdfast/cmd/node/internal/retry"
 	"holdfast/fsm"
 )
@@ -141,8 +142,8 @@ func (t *term) write(ctx context.Context, number int) error {
 		}
 	})
 	err = t.save(ctx)
-	if errors.Is(err, errDeposed) || ctx.Err() != nil {
-		return err
+	if errors.Is(err, errDeposed) || errors.Is(err, outbox.ErrClosed) || ctx.Err() != nil {
+		return err // the next leader makes it, and would take this one for another cluster's
 	}
 	if err != nil { // without a majority that can store entries, this node's memory may be the last copy
 		t.log.Warn("making a backup that the cluster cannot record", "error", err)
