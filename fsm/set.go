@@ -103,7 +103,14 @@ func (s *set) changeForm() {
 	if form == treeForm {
 		to.tree = newTree[member]()
 	}
-	s.each(func(m []byte) bool { to.insert(m); return true })
+	insert := to.insert
+	if s.form == treeForm && form == packedForm { // the order is the same, and searching would hash all earlier members for each
+		insert = func(m []byte) { to.packed.splice(len(to.packed.b), 0, m) }
+	}
+	s.each(func(m []byte) bool {
+		insert(m)
+		return true
+	})
 	*s = to
 }
 
