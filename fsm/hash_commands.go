@@ -391,7 +391,11 @@ func hscanCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	var found Builder
 	count := 0
-	tx.visits(min(o.count, h.len()))
+	visited := min(o.count, h.len())
+	tx.visits(visited)
+	if h.tree == nil { // a compact hash is returned whole
+		tx.supplement(elementWork * (h.len() - visited))
+	}
 	next := h.scan(o.cursor, o.count, func(f hashField) {
 		if tx.passed(f.deadline) || o.pattern != nil && !tx.match(o.pattern, f.name) {
 			return

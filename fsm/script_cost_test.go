@@ -26,6 +26,8 @@ func TestScriptCharges(t *testing.T) {
 		{"new databases", "return redis.call('flushall')", 609, 8_644},
 		{"many members at once", "local t={} for i=1,250 do t[i]=i end redis.call('zadd','z',unpack(t))", 20_393, 61_624},
 		{"a set that changes its form", "for i=1,129 do redis.call('sadd','s','m'..i) end redis.call('srem','s','m1')", 49_182, 93_780},
+		{"a scan of a compact set", "for i=1,100 do redis.call('sadd','s',i) end redis.call('sscan','s',0)", 37_246, 46_795},
+		{"a scan of a compact hash", "for i=1,100 do redis.call('hset','h',i,i) end redis.call('hscan','h',0)", 45_534, 62_319},
 		{"searches in a compact hash", "for i=1,500 do redis.call('hset','h',i,i) end redis.call('hexpire','h',9,'fields',3,7,8,9)", 195_031, 563_436},
 		{"an element that is copied in one piece", "redis.call('rpush','l',('x'):rep(2e7))", 5_001_177, 20_392_298},
 		{"a search in a block of a stream", "for i=1,100 do redis.call('xadd','x',i,'a',i) end redis.call('xrange','x',99,99)", 49_323, 47_487},

@@ -257,6 +257,7 @@ func sscanCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return true
 	}
 	if s.form != treeForm {
+		tx.supplement(elementWork * s.n)
 		s.each(visit)
 	} else {
 		tx.visits(min(o.count, s.n))
