@@ -112,13 +112,15 @@ func (e edit) apply(text string) (string, error) {
 	return strings.Replace(text, e.old, e.new, 1), nil
 }
 
-const timeout = 10 * time.Minute
+// timeout bounds one run of a test, with its compilation. It leaves room for a slow or busy machine:
+// TestSim, the longest, takes about 8 minutes on two idle processors.
+const timeout = time.Hour
 
 // try runs the mutation's test. An error contains its output.
 func (m mutation) try(dir string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	args := []string{"test", "-trimpath", "-vet=off", "-count=1", "-tags=long", "-run", "^" + m.test + "$"}
+	args := []string{"test", "-trimpath", "-vet=off", "-count=1", "-tags=long", "-timeout", timeout.String(), "-run", "^" + m.test + "$"}
 	if !m.slow { // compiling takes longer than the test, and five times less without optimization
 		args = append(args, "-gcflags=holdfast/...=-N -l -dwarf=false", "-ldflags=-w")
 	}

@@ -118,7 +118,7 @@ var stateMutations = []mutation{
 	}, {
 		name: "skip the client sessions, while everything breaks",
 		file: "fsm/dedup.go", old: "if i, found := s.find(seq); found {", new: "if i, found := s.find(seq); found && false {",
-		pkg: "test/sim", test: "TestSim",
+		pkg: "test/sim", test: "TestSim", slow: true,
 	}, {
 		name: "apply twice after a restart: no client sessions in snapshots",
 		file: "fsm/dedup.go", old: "for _, r := range replies {\n\t\t\te.Uint(r.seq)", new: "for _, r := range replies {\n\t\t\te.Uint(r.seq + 1<<40)",
@@ -163,7 +163,7 @@ var stateMutations = []mutation{
 	}, {
 		name: "one node applies an entry otherwise",
 		file: "cluster/raft_fsm.go", old: "results := n.machine.ApplyWithReads(l.Index, l.Data, all)", new: "data := l.Data\n\tif n.identity.NodeID == \"n2\" && l.Index%500 == 0 {\n\t\tdata = fsm.AppendCheck(nil, 0)\n\t}\n\tresults := n.machine.ApplyWithReads(l.Index, data, all)",
-		pkg: "test/sim", test: "TestSim",
+		pkg: "test/sim", test: "TestSim", slow: true,
 	}, {
 		name: "believe the last term",
 		file: "cluster/raft_check.go", old: "if number > maxNumber {", new: "if number > maxNumber && false {",
