@@ -59,8 +59,13 @@ test-kubernetes:
 
 # A test named ...NoRace is too slow for the race detector, or changes a member's address, at which
 # hashicorp/raft 1.8.0 has a data race (replication.go, raft.go).
-race: deps # fsm has no goroutines, so the race detector would only make its tests slower
-	$(tools) REQUIRE_TEST_DEPS=1 GOFLAGS=-trimpath go test -vet off -count 1 -timeout 30m -race -skip 'NoRace$$' ./cluster/... ./resp/... ./cmd/...
+# -cpu 1, because the race detector of Go 1.26 can crash when two threads run the timers of one
+# synctest bubble at once (golang/go#78156). It finds races by missing synchronization, so it
+# does not need goroutines to run in parallel.
+# fsm starts goroutines only to load a snapshot, so only the test of that runs here.
+race: deps
+	$(tools) REQUIRE_TEST_DEPS=1 GOFLAGS=-trimpath go test -vet off -count 1 -timeout 30m -race -cpu 1 -skip 'NoRace$$' ./cluster/... ./resp/... ./cmd/...
+	$(tools) GOFLAGS=-trimpath go test -vet off -count 1 -race -run '^TestRestoreWithHelpers$$' ./fsm
 
 lint: fmt
 	scripts/deps lint
