@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"math"
 	"math/rand/v2"
 	"time"
 
@@ -46,8 +47,8 @@ func (n *Node) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Rep
 		case leader != "":
 			replies, err = n.readFollowing(ctx, leader, changed, calls, limit)
 		}
-		if err == nil {
-			return replies, nil
+		if err == nil || err == ErrDiskFull {
+			return replies, err
 		}
 		// Reads have no effect, so it is always right to try again.
 		if time.Since(start) <= n.config.CommitTimeout {
@@ -94,6 +95,10 @@ func (n *Node) readLeading(ctx context.Context, from asker, calls []fsm.Call, li
 			return replies, only, nil
 		}
 		// The key's deadline has passed, but no entry has removed the key yet.
+		if n.diskMonitor.noMajorityHasRoom.Load() {
+			replies, err = n.readWithFullDisks(point.now, calls, limit)
+			return replies, only, err
+		}
 		n.proposer.wantReap()
 		reaped, cancel := context.WithTimeout(ctx, clockInterval) // if the clocks are set back, it is no longer due
 		err = n.waitApplied(reaped, 0, due)
@@ -102,6 +107,17 @@ func (n *Node) readLeading(ctx context.Context, from asker, calls []fsm.Call, li
 			return nil, only, err
 		}
 	}
+}
+
+// readWithFullDisks answers calls of which some meet an expired key, while no entry can remove it. Those
+// are refused: to answer that the key is gone would be wrong, because the next leader's clock may be
+// behind. The others may come from other clients of an agent, so they get their replies, unless all are one transaction.
+func (n *Node) readWithFullDisks(now fsm.Millis, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
+	if limit == math.MaxInt {
+		return nil, ErrDiskFull
+	}
+	refusal := fsm.ErrorReply(fsm.NewError(ErrDiskFull.Code(), ErrDiskFull.Error()))
+	return n.machine.ReadOrRefuse(now, rand.Uint64(), calls, limit, refusal), nil
 }
 
 // waitApplied is progress.wait with the commit timeout.

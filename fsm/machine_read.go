@@ -24,6 +24,17 @@ const maxReadWork = 3_000_000
 // together, or after much work. Among the calls there may be touches: see
 // AnswersTouches. ReadSome stops before one that needs the log.
 func (m *Machine) ReadSome(now Millis, seed uint64, calls []Call, limit int) (replies []Reply, due Millis) {
+	return m.read(now, seed, calls, limit, nil)
+}
+
+// ReadOrRefuse is ReadSome for a caller that cannot wait for the clock of the log. Each call that
+// would have to wait gets the refusal as its reply, and the other replies may be used.
+func (m *Machine) ReadOrRefuse(now Millis, seed uint64, calls []Call, limit int, refusal Reply) []Reply {
+	replies, _ := m.read(now, seed, calls, limit, refusal)
+	return replies
+}
+
+func (m *Machine) read(now Millis, seed uint64, calls []Call, limit int, refusal Reply) (replies []Reply, due Millis) {
 	replies = make([]Reply, 0, len(calls))
 	if slices.ContainsFunc(calls, isScript) {
 		// A node has memory for one script at its limit.
@@ -45,6 +56,10 @@ func (m *Machine) ReadSome(now Millis, seed uint64, calls []Call, limit int) (re
 		}
 		tx.replyMemory = call.Memory
 		reply := run(call)
+		if refusal != nil && tx.due != 0 {
+			reply = slices.Clone(refusal)
+			tx.due = 0
+		}
 		if reply == nil {
 			break
 		}

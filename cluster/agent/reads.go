@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"holdfast/cluster/outbox"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
 )
@@ -73,12 +74,12 @@ func (u *User) read(ctx context.Context, local bool, limit, count int, encoded [
 }
 
 // askForReplies sends a message that changes nothing. It asks until ctx ends, because a node that sees no majority may give up
-// sooner than this agent, or than another node.
+// sooner than this agent, or than another node. Full disks are the same at every node.
 func (u *User) askForReplies(ctx context.Context, kind string, message []byte) ([]fsm.Reply, error) {
 	var answer []byte
 	exchange := question(kind, message, &answer)
 	_, err := u.retry(ctx, u.take, exchange)
-	for hasCode(err, "CLUSTERDOWN") && u.ctx.Err() == nil {
+	for hasCode(err, "CLUSTERDOWN") && err != outbox.ErrDiskFull && u.ctx.Err() == nil {
 		sleep(ctx, 2*time.Millisecond)
 		if ctx.Err() != nil {
 			break

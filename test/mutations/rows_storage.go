@@ -123,6 +123,10 @@ var storageMutations = []mutation{
 		file: "cluster/leader_disk.go", old: "n.setNoMajorityHasRoom(anyFull && room <= need)", new: "n.setNoMajorityHasRoom(false)",
 		pkg: "test/sim", test: "TestFullDisk",
 	}, {
+		name: "keep a read waiting for an expiry that no disk can store",
+		file: "cluster/read.go", old: "if n.diskMonitor.noMajorityHasRoom.Load() {", new: "if false {",
+		pkg: "test/sim", test: "TestFullDisksAndExpiredKeys",
+	}, {
 		name: "write where there is no room for the next segment",
 		file: "cluster/storage/log_files.go", old: "f.reportRoom(f.prepare())", new: "f.prepare()",
 		pkg: "test/sim", test: "TestFullDisk",

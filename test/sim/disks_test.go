@@ -1,10 +1,16 @@
 package sim
 
 import (
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
 
+	"holdfast/cluster"
+	"holdfast/fsm"
 	"holdfast/test/internal/consistency"
 )
 
@@ -155,6 +161,57 @@ func TestFullDisk(t *testing.T) {
 		w.during(15 * time.Second)
 		if answers, refused, unknown, _ = w.during(5 * time.Second); answers < 250 || refused+unknown > 0 {
 			t.Errorf("there is room again: %d answers, %d refused, %d unknown", answers, refused, unknown)
+		}
+	})
+}
+
+// Only a log entry makes an expiry final, and full disks take none. So a read that meets an expired
+// key is refused at once and with that cause, at nodes and at agents. The reads beside it are answered.
+func TestFullDisksAndExpiredKeys(t *testing.T) {
+	// These nodes do not compare their states, which takes entries that would make the expiry final.
+	withStatusCheck(t, 3, rand.New(rand.NewPCG(1, 0)), func(w *statusCheck) {
+		if err := w.startAgents(1); err != nil {
+			t.Error(err)
+			return
+		}
+		stores := map[string]store{"the agent": w.agents[0].agent}
+		for _, h := range w.hosts {
+			stores[h.name] = h.node()
+		}
+		c := w.newClient(w.hosts[0])
+		c.Do("SET", "live", "v")
+		c.Do("SET", "expired", "v", "EX", "15")
+		w.full(true, w.hosts...)
+		for range 200 { // they use up the room that the log has reserved
+			c.Do("SET", "filler", strings.Repeat("x", 1000))
+		}
+		time.Sleep(15 * time.Second)
+
+		live, expired := call([]string{"GET", "live"}), call([]string{"GET", "expired"})
+		calls := []fsm.Call{live, expired, live}
+		refusal := "-CLUSTERDOWN " + cluster.ErrDiskFull.Error() + "\r\n"
+		for name, s := range stores {
+			began := time.Now()
+			replies, err := s.Read(context.Background(), calls, 1<<20)
+			if got := fmt.Sprintf("%s", replies); err != nil || got != "[$1\r\nv\r\n "+refusal+" $1\r\nv\r\n]" {
+				t.Errorf("a pipeline at %s: %q, %v", name, got, err)
+			}
+			replies, err = s.Read(context.Background(), calls, math.MaxInt)
+			if err != cluster.ErrDiskFull {
+				t.Errorf("a transaction at %s: %q, %v", name, replies, err)
+			}
+			if waited := time.Since(began); waited > time.Second {
+				t.Errorf("the reads at %s took %v", name, waited)
+			}
+		}
+
+		w.full(false, w.hosts...)
+		time.Sleep(15 * time.Second)
+		for name, s := range stores {
+			replies, err := s.Read(context.Background(), calls, 1<<20)
+			if got := fmt.Sprintf("%s", replies); err != nil || got != "[$1\r\nv\r\n $-1\r\n $1\r\nv\r\n]" {
+				t.Errorf("there is room again at %s: %q, %v", name, got, err)
+			}
 		}
 	})
 }

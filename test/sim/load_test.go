@@ -103,7 +103,7 @@ func (w *loadedWorld) pace(pace time.Duration, hosts ...*host) {
 	}
 }
 
-func (w *loadedWorld) full(full bool, hosts ...*host) {
+func (w *world) full(full bool, hosts ...*host) {
 	for _, h := range hosts {
 		h.process.disk.Full.Store(full)
 	}
