@@ -93,6 +93,7 @@ func TestStoreOutage(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c, s, dir, _ := archiving(t, Access{})
 			c.work(time.Minute)
+			outage := time.Now()
 			c.refuse("")
 			c.work(time.Minute)
 			during, index := c.digest(), c.do("GET k")
@@ -115,7 +116,18 @@ func TestStoreOutage(t *testing.T) {
 				return
 			}
 			_, err := loadUntil(t, dir, index, Access{})
-			wantError(t, err, "does not reach", "The last time that can be reached is 2000-01-01T00:01:0")
+			wantError(t, err, "does not reach")
+			named := lastReachable.FindStringSubmatch(fmt.Sprint(err))
+			if named == nil {
+				t.Fatalf("no time is named: %v", err)
+			}
+			// The archiver keeps the first segment that the store refuses. One is due at the very instant
+			// at which the outage begins, so it keeps either that one or the next.
+			lastWrite := outage.Add(-time.Second)
+			reached, err := time.Parse(time.RFC3339, named[2])
+			if err != nil || reached.Before(lastWrite) || reached.After(outage.Add(logEvery)) {
+				t.Errorf("the outage began at %s, and the archive ends at %s", FormatTime(outage), named[2])
+			}
 		})
 	}
 }
