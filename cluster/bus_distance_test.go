@@ -91,6 +91,38 @@ func testSlowDisksAcrossZones(t *testing.T) {
 	}
 }
 
+// When the nodes turn out to be near, the next request to a follower is the last of its pipeline. An entry that is appended
+// during that request follows it at once, and does not wait for raft's timer, which takes 50 ms or more. The scheduler decides
+// which of raft's goroutines sees the end first, so the test ends many pipelines.
+func TestNoPauseWhenOverlapEnds(t *testing.T) { synctest.Test(t, testNoPauseWhenOverlapEnds) }
+
+func testNoPauseWhenOverlapEnds(t *testing.T) {
+	const near = 100 * time.Microsecond
+	c := newZones(t, undisturbed)
+	n := c.nodes[c.leader()]
+	c.lan.Level(near)
+	time.Sleep(longestTrip) // until the slow packets have arrived
+	commit := func() {
+		t.Helper()
+		began := time.Now()
+		if err := n.raft().Barrier(0).Error(); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(began); took > 25*time.Millisecond {
+			t.Fatalf("an entry took %v", took)
+		}
+	}
+	for range 100 {
+		n.distance.Store(int64(longestTrip))
+		commit() // raft opens the pipelines
+		time.Sleep(longestTrip)
+		n.distance.Store(int64(near))
+		n.raft().Barrier(0)
+		time.Sleep(near)
+		commit()
+	}
+}
+
 // A distant follower answers from its own copy if that is current, and never if it is not.
 func TestDistantFollowerReads(t *testing.T) { synctest.Test(t, testDistantFollowerReads) }
 

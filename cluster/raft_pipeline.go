@@ -87,8 +87,10 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest, response *r
 		return nil, err
 	}
 	p.deliver(call)
-	if last {
-		p.deliver(&appendCall{request: request, response: &raft.AppendEntriesResponse{}, start: call.start})
+	if last || p.ended.Load() {
+		// An error makes raft leave the pipeline at once. Otherwise it could spend its signal for the next entry on a pipeline
+		// that takes no more, and send that entry only when its timer has run out.
+		return nil, errPipelineEnded
 	}
 	return call, nil
 }

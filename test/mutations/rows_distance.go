@@ -7,6 +7,10 @@ var distanceMutations = []mutation{
 		file: "cluster/raft_pipeline.go", old: "if n.entryOverlap() == 1 {", new: "if true {",
 		pkg: "cluster", test: "TestRoundTripsAcrossZones",
 	}, {
+		name: "distance: let raft give an entry to a pipeline that has ended",
+		file: "cluster/raft_pipeline.go", old: "if last || p.ended.Load() {", new: "if p.ended.Store(last); false {",
+		pkg: "cluster", test: "TestNoPauseWhenOverlapEnds",
+	}, {
 		name: "distance: let a follower that is behind ask twice",
 		file: "cluster/read_follower.go", old: "case n.overlap() > 1:", new: "case false:",
 		pkg: "cluster", test: "TestRoundTripsAcrossZones",
