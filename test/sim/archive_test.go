@@ -39,7 +39,7 @@ func TestArchive(t *testing.T) {
 type archiveWorld struct {
 	*world
 	bucket    *bucket
-	schedules sync.Map // by host: the last one started
+	schedules sync.Map // by process, because a dead process may start its schedule after its successor
 	states    map[uint64]string
 }
 
@@ -107,9 +107,12 @@ func (w *archiveWorld) schedule(config backups.Config, p *process, node *cluster
 	if err != nil {
 		panic(err)
 	}
-	stop = s.Start(node)
-	w.schedules.Store(p.host, s)
-	return stop
+	stopSchedule := s.Start(node)
+	w.schedules.Store(p, s)
+	return func() {
+		stopSchedule()
+		w.schedules.Delete(p)
+	}
 }
 
 // stateOf covers the request ids, blocked clients and all else that a snapshot has.
@@ -215,7 +218,7 @@ func (w *archiveWorld) judgeEnd() {
 	if state, err := w.restore(""); err != nil || state.Machine.Snapshot().Digest() != want {
 		w.find("the restore to the end has other keys: %v", err)
 	}
-	s, _ := w.schedules.Load(h)
+	s, _ := w.schedules.Load(h.alive())
 	if b := s.(*backups.Schedule).Health(); b.Error+b.Unseen+b.Retention+b.Lost.What+b.Archive.Error != "" {
 		w.find("the backups' health: %+v, %+v", b, b.Archive)
 	}
