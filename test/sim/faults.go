@@ -63,6 +63,9 @@ func (w *world) Mend() {
 		h.setFull(false)
 		h.spare()
 	}
+	w.mu.Lock()
+	w.lasting = nil
+	w.mu.Unlock()
 	w.network.Mend()
 	for _, h := range w.hosts {
 		w.revive(h)
@@ -97,9 +100,15 @@ func crashVoter(w *world, victims []*host, dice *rand.Rand) {
 	time.Sleep(time.Millisecond + upTo(dice, 20*time.Millisecond))
 }
 
-// cut cuts the wires that a fault is about: see faults.CutWires.
+// cut cuts the wires that a fault is about until the next Mend.
 func cut(fault string) action {
-	return func(w *world, victims []*host, _ *rand.Rand) { w.setCut(true, fault, victims) }
+	return func(w *world, victims []*host, _ *rand.Rand) {
+		wires := w.wires(fault, victims)
+		w.mu.Lock()
+		w.lasting = append(w.lasting, wires...)
+		w.mu.Unlock()
+		w.network.SetCut(true, wires...)
+	}
 }
 
 func flap(w *world, victims []*host, dice *rand.Rand) {
@@ -109,7 +118,18 @@ func flap(w *world, victims []*host, dice *rand.Rand) {
 	}
 }
 
+// setCut cuts or mends the wires that a fault is about, except those that a lasting fault has cut. To mend a part of these
+// would let a mute node lead, and serve its own clients, while no agent hears it.
 func (w *world) setCut(cut bool, fault string, victims []*host) {
+	wires := w.wires(fault, victims)
+	w.mu.Lock()
+	wires = slices.DeleteFunc(wires, func(wire virtual.Wire) bool { return slices.Contains(w.lasting, wire) })
+	w.mu.Unlock()
+	w.network.SetCut(cut, wires...)
+}
+
+// wires returns the wires that a fault is about: see faults.CutWires.
+func (w *world) wires(fault string, victims []*host) (wires []virtual.Wire) {
 	var agents []string
 	for _, h := range w.agents {
 		agents = append(agents, h.ip)
@@ -117,11 +137,10 @@ func (w *world) setCut(cut bool, fault string, victims []*host) {
 	if extra := w.extra; extra != nil { // or it would keep nodes serving that no agent can reach
 		agents = append(agents, extra.setupNow().ip)
 	}
-	var wires []virtual.Wire
 	for _, ends := range faults.CutWires(fault, addresses(w.hosts), agents, addresses(victims)) {
 		wires = append(wires, virtual.Wire{From: ends[0], To: ends[1]})
 	}
-	w.network.SetCut(cut, wires...)
+	return wires
 }
 
 func addresses(hosts []*host) (ips []string) {

@@ -76,6 +76,7 @@ type world struct {
 	mu       sync.Mutex
 	findings []string
 	history  []question
+	lasting  []virtual.Wire // cut until the next Mend
 }
 
 // bugs are planted in the simulated hosts. They break promises, and tests have to find that.

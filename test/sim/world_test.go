@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,6 +27,33 @@ func TestReadyAfterStop(t *testing.T) {
 		}
 		if now := h.alive(); now == nil || now == before {
 			t.Error("ready before the host has stopped and runs again")
+		}
+		w.close()
+	})
+}
+
+// A wire that one fault has cut stays cut when another fault on the same wire ends.
+func TestFlapLeavesOtherCuts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(1, 3, bugs{})
+		runAll(w.hosts)
+		w.Ready()
+		mute, flapping, whole := w.hosts[0], w.hosts[1], w.hosts[2]
+		reachesFlapping := func(h *host) bool {
+			conn, err := w.network.Dial(h.setupNow().ip, flapping.setupNow().ip+clientPort, time.Second, func() bool { return true })
+			if err == nil {
+				conn.Close()
+			}
+			return err == nil
+		}
+		dice := rand.New(rand.NewPCG(1, 0))
+		w.Do("mute", []*host{mute}, dice)
+		w.Do("flap", []*host{flapping}, dice)
+		if reachesFlapping(mute) {
+			t.Error("the mute node is heard after a flap")
+		}
+		if !reachesFlapping(whole) {
+			t.Error("the flap has not mended its own wires")
 		}
 		w.close()
 	})
