@@ -67,21 +67,20 @@ func (s site) used(t *testing.T) *harness.Node {
 
 // A fault is something that happens to a node.
 type fault struct {
-	name   string
-	begin  func(*harness.Node) error
-	errors int // of a prompt worker at the nodes, at most: the command that is on its way can fail
+	name  string
+	begin func(*harness.Node) error
 }
 
 var (
-	kill  = fault{"kill", (*harness.Node).Kill, 1}
-	stop  = fault{"stop", (*harness.Node).Stop, 0}
-	pause = fault{"pause", (*harness.Node).Pause, 1}
+	kill  = fault{"kill", (*harness.Node).Kill}
+	stop  = fault{"stop", (*harness.Node).Stop}
+	pause = fault{"pause", (*harness.Node).Pause}
 )
 
 // A worker is a client that counts.
 type worker struct {
 	*suite.Counter
-	prompt bool          // at the nodes, it has no more errors than the fault allows
+	prompt bool          // at the nodes, it has at most one error in a fault
 	only   *harness.Node // if it knows no other node, and so has to wait for the return of this one
 }
 
@@ -115,7 +114,7 @@ func (s site) inflict(t *testing.T, f fault, workers []worker, nodes []*harness.
 		for j, w := range workers {
 			_, longest, failures := w.State()
 			w.Reset()
-			s.judge(t, fmt.Sprintf("%s, %s of %s", w.Name, f.name, n.Name), f, w, longest, failures)
+			s.judge(t, fmt.Sprintf("%s, %s of %s", w.Name, f.name, n.Name), w, longest, failures)
 			records[j].errors = append(records[j].errors, len(failures))
 			records[j].pauses = append(records[j].pauses, longest)
 		}
@@ -161,7 +160,7 @@ func goOn(t *testing.T, workers []worker) {
 var timedOut = regexp.MustCompile(`(?i)timeout|timed out`)
 
 // judge checks the failures of a worker in one fault.
-func (s site) judge(t *testing.T, what string, f fault, w worker, longest time.Duration, failures []string) {
+func (s site) judge(t *testing.T, what string, w worker, longest time.Duration, failures []string) {
 	t.Helper()
 	if len(failures) == 0 {
 		return
@@ -171,7 +170,7 @@ func (s site) judge(t *testing.T, what string, f fault, w worker, longest time.D
 	if s.agent != nil {
 		allowed = 0
 	} else if w.prompt {
-		allowed = f.errors
+		allowed = 1 // the command that crosses the end of its connection, also at a stop: these nodes redirect nobody
 	}
 	wrong := slices.ContainsFunc(failures, func(text string) bool { return strings.Contains(text, suite.WentBack) })
 	switch {
