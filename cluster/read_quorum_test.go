@@ -1,12 +1,53 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"holdfast/fsm"
+	"holdfast/test/kit/wait"
 )
+
+// A leader that has not noticed its successor must not answer a read from its own state. It hears nothing here, and its
+// election timeout outlasts the test, as if it had been paused: so it certainly still calls itself the leader.
+func TestDeposedLeaderServesNoRead(t *testing.T) { synctest.Test(t, testDeposedLeaderServesNoRead) }
+
+func testDeposedLeaderServesNoRead(t *testing.T) {
+	c := newCluster(t, 3, func(config *Config) {
+		if config.ID == "n1" {
+			undisturbed(config)
+		}
+	})
+	deposed := c.nodes[0]
+	c.eventually(func() error {
+		if at := c.leader(); at != 0 {
+			c.nodes[at].TransferLeadership(t.Context())
+			return fmt.Errorf("n%d leads", at+1)
+		}
+		return nil
+	})
+	c.write(0, "SET k before")
+	c.read(0, "GET k")
+	host, _, _ := net.SplitHostPort(c.bus[0])
+	c.lan.SetHeld(host, true)
+	defer c.lan.SetHeld(host, false)
+	wait.Until(t, "another node leads", func() bool { return c.nodes[1].leader.isSelf() || c.nodes[2].leader.isSelf() })
+	c.write(1, "SET k after")
+
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	replies, err := deposed.Read(ctx, []fsm.Call{call("GET k")}, 1)
+	if err == nil {
+		t.Errorf("the deposed leader answers %q", replies)
+	}
+	if !deposed.leader.isSelf() {
+		t.Error("the deposed leader has stepped down, so its read shows nothing")
+	}
+}
 
 // A node that asks for a read index is a majority together with the leader, if both are voters of the same
 // term. A node of another term may have elected another leader already.

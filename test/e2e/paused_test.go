@@ -30,10 +30,11 @@ func TestPausedLeaderServesNoStaleRead(t *testing.T) {
 }
 
 // The test above is worth something only if it can fail. Here the leader answers reads locally,
-// without asking a quorum. Then the same commands get stale answers.
+// without asking a quorum. Then the same commands get stale answers, unless the leader learns of
+// its successor first. That is a race, so the test tries until it has seen one.
 func TestPausedLeaderWithLocalReadsIsStale(t *testing.T) {
 	c := suite.Start(t, "--unsafe-local-reads")
-	const trials = 10
+	const trials = 200
 	for trial := range trials {
 		stale, fresh := askPausedLeader(t, c, trial)
 		if stale > 0 {

@@ -37,7 +37,7 @@ var clusterMutations = []mutation{
 	}, {
 		name: "answer reads locally",
 		file: "cluster/read_quorum.go", old: "if need == 0 || n.config.UnsafeLocalReads {", new: "if true {",
-		pkg: "test/e2e", test: "TestPausedLeaderServesNoStaleRead",
+		pkg: "cluster", test: "TestDeposedLeaderServesNoRead",
 	}, {
 		name: "confirm leadership with an old answer",
 		file: "cluster/read_batch.go", old: "for _, ch := range batch {\n\t\t\t\tch <-", new: "b.mu.Lock()\n\t\t\tbatch = append(batch, b.waiting...)\n\t\t\tb.waiting = nil\n\t\t\tb.mu.Unlock()\n\t\t\tfor _, ch := range batch {\n\t\t\t\tch <-",
