@@ -5,8 +5,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -72,27 +70,3 @@ func TestHeadsWithEffectsAreFound(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
-
-// A doc.go is the map of its package, so it names each file of the package, and no file that is gone.
-func TestMapsNameEveryFile(t *testing.T) {
-	sources := product(t)
-	for name, text := range sources {
-		if path.Base(name) != "doc.go" {
-			continue
-		}
-		directory := path.Dir(name)
-		named := fileName.FindAllString(text, -1)
-		for _, file := range named {
-			if sources[path.Join(directory, file)] == "" {
-				t.Errorf("%s names %s, which does not exist", name, file)
-			}
-		}
-		for other := range sources {
-			if path.Dir(other) == directory && other != name && !slices.Contains(named, path.Base(other)) {
-				t.Errorf("%s does not name %s", name, path.Base(other))
-			}
-		}
-	}
-}
-
-var fileName = regexp.MustCompile(`[\w/]+\.go\b`)

@@ -10,25 +10,6 @@
 // value on every platform and Go release; changing any of them, or a limit, needs a new cluster
 // version.
 //
-// Finding users and marks:
-//
-//	scan.go         the Scanner and its results
-//	path.go         where a session names its user
-//	shape.go        what the id of a session looks like
-//	mark.go         reading and replacing a mark
-//	mark_insert.go  adding a mark, in each format
-//	reader.go       a cursor over the input
-//	outline.go      the index of a value by offset
-//
-// The formats:
-//
-//	json.go     JSON
-//	php.go      PHP's serialize and its session format
-//	pickle.go   Python's pickle
-//	msgpack.go  MessagePack
-//	marshal.go  Ruby's Marshal
-//	rails.go    the cache envelopes of Rails
-//	inflate.go  zlib, for compressed envelopes
-//	gob.go      Go's gob
-//	java.go     Java's object serialization
+// Begin reading at the Scanner in scan.go. Each format has a file of its name, and the files mark*
+// read, replace and add marks.
 package scan

@@ -2,10 +2,8 @@
 // Each host has its own network interface and its own disk, and a test can make both fail as
 // real ones do.
 //
-//   - host.go: a Host, and how to run something on it (Enter)
-//   - network.go, wire.go: the network between hosts: cut wires, delay, loss, reordering
-//   - disk.go: the disk of a host: full, slow, without power
-//   - memory.go: a MemoryGroup, which limits the memory of processes as a container does
+// The network can be cut, or delay, lose and reorder packets. A disk can be full, slow or without
+// power. A MemoryGroup limits the memory of processes as a container does.
 //
 // The package needs Linux, root, and the programs ip (iproute2), mount, mkfs.ext4 and fsfreeze.
 // It needs neither netem nor device-mapper.

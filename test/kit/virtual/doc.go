@@ -1,8 +1,5 @@
 // Package virtual has a network and disks in memory, for nodes that run in a bubble of testing/synctest. Its clock would
 // stand still while a goroutine waits for a real socket.
 //
-//   - network.go, conn.go: the network
-//   - disk.go: disks that lose what was not fsynced
-//   - stores.go: what takes the place of Bolt and of raft's snapshot files
-//   - files.go: how a test reads, changes and damages files
+// The disks lose what was not fsynced, and stores on them take the place of Bolt and of raft's snapshot files.
 package virtual
