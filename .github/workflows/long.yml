@@ -30,7 +30,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # the upgrade tests build the previous release
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
       - uses: actions/setup-node@v4
@@ -39,4 +39,4 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       # Root installs packages and creates namespaces and cgroups.
       - run: sudo git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: sudo env "PATH=$PATH" CI=true make test-long PART=${{ matrix.part }}
+      - run: sudo env "PATH=$PATH" REQUIRE_REFERENCE_REDIS=1 make test-long PART=${{ matrix.part }}

@@ -1,0 +1,132 @@
+//go:build long
+
+package lint
+
+import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"flag"
+	"go/token"
+	"go/types"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"golang.org/x/exp/apidiff"
+	"golang.org/x/tools/go/gcexportdata"
+	"golang.org/x/tools/go/packages"
+
+	"holdfast/test/kit/harness"
+)
+
+// apiRecord has the types of the last release's public packages, as a bundle of gcexportdata.
+const apiRecord = "testdata/api.gz"
+
+var recordAPI = flag.String("record-api", "", "write "+apiRecord+" from this commit of a release before it is checked")
+
+// Programs that compile against the last release compile against this source, and there is no new public package.
+func TestAPI(t *testing.T) {
+	if *recordAPI != "" {
+		dir := t.TempDir()
+		must(t, harness.UnpackRelease(*recordAPI, dir))
+		must(t, os.WriteFile(apiRecord, encodeAPI(t, dir), 0o644))
+	}
+	record, err := os.ReadFile(apiRecord)
+	must(t, err)
+	for _, change := range forbiddenChanges(t, record, harness.Root()) {
+		t.Error(change)
+	}
+}
+
+func TestAPIRules(t *testing.T) {
+	const released = "package fsm; const LatestVersion = 4; const Limit = 1; type Store interface{ Get() }; type Fence struct{ DB int }"
+	changed := func(old, new string) string { return strings.Replace(released, old, new, 1) }
+	module := func(file, text string) string {
+		dir := t.TempDir()
+		source := fstest.MapFS{"go.mod": {Data: []byte("module holdfast")}, "fsm/a.go": {Data: []byte(released)}}
+		source[file] = &fstest.MapFile{Data: []byte(text)}
+		must(t, os.CopyFS(dir, source))
+		return dir
+	}
+	record := encodeAPI(t, module("fsm/a.go", released))
+	for _, test := range []struct{ file, text, want string }{
+		{"fsm/a.go", changed("= 4", "= 5"), ""},
+		{"fsm/b.go", "package fsm; func (Fence) New() {}", ""},
+		{"fsm/internal/a/a.go", "package a", ""},
+		{"test/a/a.go", "package a", ""},
+		{"cmd/a/a.go", "package main; func main() {}", ""},
+		{"fsm/a.go", changed("LatestVersion", "Newest"), "./fsm.LatestVersion: removed"},
+		{"fsm/a.go", changed("= 1", "= 2"), "./fsm.Limit: value changed from 1 to 2"},
+		{"fsm/a.go", changed("Get()", "Get(); Set()"), "./fsm.Store.Set: added"},
+		{"fsm/a.go", changed("DB int", "DB uint8"), "./fsm.Fence.DB: changed from int to uint8"},
+		{"fsm/a/a.go", "package a", "package holdfast/fsm/a: added, but new packages must be internal"},
+	} {
+		got := strings.Join(forbiddenChanges(t, record, module(test.file, test.text)), "\n")
+		if got != test.want {
+			t.Errorf("%s: %s: got %q, want %q", test.file, test.text, got, test.want)
+		}
+	}
+}
+
+// forbiddenChanges compares the module in dir with a record.
+func forbiddenChanges(t *testing.T, record []byte, dir string) (changes []string) {
+	newVersion := regexp.MustCompile(`^\./(fsm\.LatestVersion|cluster/storage\.LatestVersion|cluster/status\.AgentProtocol): value changed`)
+	released := &apidiff.Module{Path: "holdfast", Packages: decodeAPI(t, record)}
+	current := &apidiff.Module{Path: "holdfast", Packages: publicPackages(t, dir)}
+	for _, change := range apidiff.ModuleChanges(released, current).Changes {
+		switch {
+		case newVersion.MatchString(change.Message):
+		case !change.Compatible:
+			changes = append(changes, change.Message)
+		case strings.HasPrefix(change.Message, "package "):
+			changes = append(changes, change.Message+", but new packages must be internal")
+		}
+	}
+	slices.Sort(changes)
+	return changes
+}
+
+// publicPackages returns the packages of the module in dir whose names are promised.
+func publicPackages(t *testing.T, dir string) (public []*types.Package) {
+	unpromised := regexp.MustCompile(`(^holdfast/(test|examples)|/internal)(/|$)`)
+	all, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedTypes}, "./...")
+	must(t, err)
+	for _, p := range all {
+		if p.Name == "main" || unpromised.MatchString(p.PkgPath) {
+			continue
+		}
+		if len(p.Errors) > 0 {
+			t.Fatalf("load %s: %v", p.PkgPath, p.Errors)
+		}
+		public = append(public, p.Types)
+	}
+	return public
+}
+
+func encodeAPI(t *testing.T, dir string) []byte {
+	var record bytes.Buffer
+	w := gzip.NewWriter(&record)
+	// An empty file set keeps this machine's paths out of the record.
+	err := gcexportdata.WriteBundle(w, token.NewFileSet(), publicPackages(t, dir))
+	must(t, errors.Join(err, w.Close()))
+	return record.Bytes()
+}
+
+func decodeAPI(t *testing.T, record []byte) []*types.Package {
+	r, err := gzip.NewReader(bytes.NewReader(record))
+	must(t, err)
+	public, err := gcexportdata.ReadBundle(r, token.NewFileSet(), map[string]*types.Package{})
+	must(t, err)
+	return public
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
