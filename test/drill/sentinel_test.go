@@ -4,12 +4,12 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"testing"
-	"time"
 
+	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 // A replaced primary comes back only when no sentinel sends clients to it any more.
@@ -24,6 +24,10 @@ func TestMendWaitsForSentinels(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := store.(*sentinelStore)
+	// Left to themselves, sentinels take a server that waits for a processor for dead, and fail over once more.
+	for _, n := range s.sentinels {
+		suite.MustDo(t, n, "SENTINEL", "SET", masterName, "down-after-milliseconds", "3600000")
+	}
 	old, err := s.leader()
 	if err != nil {
 		t.Fatal(err)
@@ -36,12 +40,13 @@ func TestMendWaitsForSentinels(t *testing.T) {
 		addr, err := s.primary(n)
 		return err == nil && addr != old.Addr
 	}
-	// A sentinel that had no processor for 2 s does nothing for 30 s (TILT), and a split vote costs 20 s.
-	for deadline := time.Now().Add(healTimeout); !slices.ContainsFunc(s.sentinels, knows); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("no sentinel knows of another primary")
-		}
-	}
+	first := s.sentinels[0]
+	suite.MustDo(t, first, "SENTINEL", "SET", masterName, "failover-timeout", "3600000")
+	wait.For(t, func() error { // refused while it has no recent news of a replica
+		_, err := first.Do("SENTINEL", "FAILOVER", masterName)
+		return err
+	})
+	wait.Until(t, "another primary", func() bool { return knows(first) })
 	err = s.mend(old, func() error {
 		for _, n := range s.sentinels {
 			if !knows(n) {

@@ -21,8 +21,10 @@ func TestBacklogs(t *testing.T) {
 	need.Programs(t, "node")
 	need.Success(t, "php", "-r", "require 'Illuminate/Queue/autoload.php'; require_once 'Illuminate/Redis/autoload.php';")
 	bull := suite.Installed(t, "bull")
-	c := suite.Start(t)
-	agent := suite.StartAgent(t, c, 1)
+	// The limits count work, and are the same on every machine. How long three nodes take for that work is not.
+	timeout := "--commit-timeout=" + wait.Patience.String()
+	c := suite.Start(t, timeout)
+	agent := suite.StartAgent(t, c, 1, timeout)
 	suite.MustDo(t, c.Nodes[0], "CONFIG", "SET", "maxmemory", "480mb")
 	wait.For(t, func() error { // a new cluster first learns how much memory its nodes have
 		_, err := agent.Do("EVAL", "return #('x'):rep(6e7)", "0")
