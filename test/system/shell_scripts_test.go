@@ -78,6 +78,17 @@ func (s *localCluster) must(args ...string) string {
 	return out
 }
 
+// up starts the cluster, and checks what the script says.
+func (s *localCluster) up(sentences ...string) {
+	s.t.Helper()
+	out := s.must("up")
+	for _, sentence := range sentences {
+		if !strings.Contains(out, sentence) {
+			s.t.Errorf("up does not say %q:\n%s", sentence, out)
+		}
+	}
+}
+
 // refused runs a command that has to fail with this message.
 func (s *localCluster) refused(sentence string, args ...string) {
 	s.t.Helper()
@@ -188,10 +199,11 @@ func TestScriptsCluster(t *testing.T) {
 	s := newLocalCluster(t)
 	s.inside = likeMac(t)
 	s.refused("no node runs", "wait")
-	if out := s.must("up"); !strings.Contains(out, fmt.Sprint("redis-cli -p ", s.base+1)) {
-		t.Errorf("up: %q", out)
+	s.up("the cluster works", "redis-cli is missing", fmt.Sprint("redis-cli -p ", s.base+1), "scripts/cluster kill 1")
+	s.up("the cluster works") // nothing to start
+	if keys := s.at("1", "DBSIZE"); keys != int64(0) {
+		t.Errorf("up has left %v keys", keys)
 	}
-	s.must("up") // nothing to do
 	s.refused("runs already", "start", "1")
 	s.refused("want a node", "kill", "4")
 
@@ -304,10 +316,11 @@ func TestScriptsClusterOutlivesTerminal(t *testing.T) {
 func TestScriptsClusterWithPassword(t *testing.T) {
 	t.Parallel()
 	s := newLocalCluster(t)
-	s.env = []string{"HOLDFAST_REQUIREPASS=" + strings.Repeat("long: ", 20)}
-	s.must("up")
+	s.env = []string{"HOLDFAST_REQUIREPASS=" + strings.Repeat(`lông: "%s\n`, 20), "LC_ALL=C.UTF-8"}
+	s.up("the cluster works")
 	leader, _ := s.settled()
 	s.env = nil
+	s.up("NOAUTH", "did not accept this test")
 	wait.For(t, func() error { // the script waits only 2 s for an answer
 		if status := s.must("status"); strings.Count(status, "NOAUTH") != 3 {
 			return fmt.Errorf("status without the password: %q", status)
