@@ -49,7 +49,7 @@ func TestUsersSurviveSnapshots(t *testing.T) {
 		index := m.Index() + 1
 		return m.Apply(index, entryOf(m.v, m.now, index, Request{Calls: []Call{{Args: args}}}))[0].Reply
 	}
-	for round := range need.Count(2000, 50_000) {
+	for round := range need.Count(500, 50_000) {
 		m := newVersioned(Version3 + Version(round%2))
 		name := []string{"ann", "(ann", "ann\u00a0on", "\xff)"}[dice.IntN(4)]
 		var history []string

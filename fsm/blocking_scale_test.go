@@ -67,7 +67,7 @@ func line(args ...string) Request {
 
 // Very many clients may wait. What ends their waiting takes a time that grows with their number, not with its square.
 func TestManyWaiters(t *testing.T) {
-	const clients = 50_000
+	clients := need.Count(5000, 50_000)
 	for _, test := range []struct {
 		what string
 		key  func(i int) string

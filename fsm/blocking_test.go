@@ -66,7 +66,7 @@ func TestAnswersWithoutMajority(t *testing.T) {
 
 // One client waits for many keys, and another one changes all of them. That takes time in proportion to their number.
 func TestManyAwaitedKeys(t *testing.T) {
-	const keys = 100_000
+	keys := need.Count(10_000, 100_000)
 	wait, set := []string{"BLPOP"}, []string{"MSET"}
 	for i := range keys {
 		wait, set = append(wait, fmt.Sprint("key", i)), append(set, fmt.Sprint("key", i), "x")

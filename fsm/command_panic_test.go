@@ -100,7 +100,7 @@ func TestPanicIsUndone(t *testing.T) {
 	p := &planted{dice: source.Rand, more: source.Command}
 	plant(t, p.wrap)
 	commands := map[string]bool{}
-	for end := seed + 10; seed < end && !t.Failed(); seed++ {
+	for end := seed + uint64(need.Count(3, 10)); seed < end && !t.Failed(); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			l := newLog(seed)
 			p.compare(t, seed, 1000, l.next, commands)
@@ -171,7 +171,7 @@ func TestPanicIsUndoneInLargeValues(t *testing.T) {
 		t.Skip("slow")
 	}
 	seed := panicSeed(t)
-	for end := seed + 10; seed < end && !t.Failed(); seed++ {
+	for end := seed + uint64(need.Count(3, 10)); seed < end && !t.Failed(); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			dice := rand.New(rand.NewPCG(seed, 1))
 			p := &planted{dice: dice, more: func() []string { return largeCommand(dice) }}

@@ -219,7 +219,7 @@ func TestEvictionAgrees(t *testing.T) {
 				m.config(MaxMemoryPolicySetting, policy)
 				m.config(MaxMemorySetting, "300000")
 			}
-			for i := range 20_000 {
+			for i := range need.Count(5000, 20_000) {
 				key := fmt.Sprint("key:", int(r.ExpFloat64()*500))
 				switch r.IntN(10) {
 				case 0:
@@ -291,7 +291,7 @@ func TestSearchForVictimEnds(t *testing.T) {
 		m := newTimedMachine()
 		m.config(MaxMemoryPolicySetting, policy)
 		m.write("POLICY SET session: EVICT never")
-		for i := range 200_000 {
+		for i := range need.Count(30_000, 200_000) {
 			m.write(fmt.Sprintf("SET session:%d x", i))
 		}
 		m.config(MaxMemorySetting, "1000000")

@@ -13,7 +13,7 @@ import (
 // During the way back, Changes names every key whose value or deadline a random entry changes. Otherwise the old Redis would miss a write.
 func TestChangesAreComplete(t *testing.T) {
 	first := need.Seed(t)
-	for seed := first; seed < first+uint64(need.Count(4, 40)); seed++ {
+	for seed := first; seed < first+uint64(need.Count(1, 40)); seed++ {
 		l, m := newLog(seed), fsm.New()
 		m.TrackChanges(true)
 		var before map[[2]string]string

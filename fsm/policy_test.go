@@ -44,7 +44,7 @@ func TestTouches(t *testing.T) {
 	}
 	t.Logf("-touch-seed %d", seed)
 	answered, commands := 0, 0
-	for end := seed + 30; seed < end && !t.Failed(); seed++ {
+	for end := seed + uint64(need.Count(6, 30)); seed < end && !t.Failed(); seed++ {
 		s := newTouched(seed)
 		for range 2000 {
 			if s.step(t); t.Failed() {

@@ -17,9 +17,11 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"github.com/hashicorp/raft-wal/metadb"
+
+	"holdfast/test/kit/need"
 )
 
-const damages = 150 // how often each file is damaged
+var damages = need.Count(25, 150) // how often each file is damaged
 
 // logAndVote says what a node's files should have: log entries of one kilobyte each, and a vote.
 type logAndVote struct{ last, term uint64 }
@@ -158,7 +160,7 @@ func TestBoltCheckKnowsBolt(t *testing.T) {
 	defer func() { store.Close() }()
 	keys := slices.Sorted(maps.Keys(boltKeys["conf"]))
 	dice := rand.New(rand.NewPCG(3, 4))
-	for step := range 1000 {
+	for step := range need.Count(200, 1000) {
 		size := dice.IntN(300)
 		if dice.IntN(5) == 0 {
 			size = dice.IntN(20_000) // more than a page

@@ -28,7 +28,7 @@ func TestTornOrDamaged(t *testing.T) {
 	dir := t.TempDir()
 	files := newSegmentFiles(SystemFS{}, filepath.Join(dir, "spare"), 256<<10, newLateSync(nil), &presence{}, func(error) {})
 	checked := checkedSegments{segment.NewFiler(dir, files), SystemFS{}, dir, slog.New(slog.NewTextHandler(io.Discard, nil))}
-	for round := range uint64(150) {
+	for round := range uint64(need.Count(40, 150)) {
 		info := types.SegmentInfo{ID: round, BaseIndex: 1, MinIndex: 1, Codec: 1, SizeLimit: 256 << 10, CreateTime: time.Now()}
 		w, err := checked.Create(info)
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	presets "holdfast/test/internal/frameworks"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 func TestExpressPreset(t *testing.T) {
@@ -20,7 +21,7 @@ func TestExpressPreset(t *testing.T) {
 
 func TestExpressFlows(t *testing.T) {
 	t.Parallel()
-	presets.CheckExpressFlows(t, 200)
+	presets.CheckExpressFlows(t, need.Count(60, 200))
 }
 
 func TestLoginThatClears(t *testing.T) {

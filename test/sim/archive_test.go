@@ -26,7 +26,7 @@ import (
 // has no gap. Every third cluster begins at an earlier cluster version. HOLDFAST_SEED repeats a run.
 func TestArchive(t *testing.T) {
 	dice := rand.New(rand.NewPCG(need.Seed(t), 0))
-	for i := range need.Count(2, 12) {
+	for i := range need.Count(1, 12) {
 		seed := dice.Uint64()
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

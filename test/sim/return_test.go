@@ -3,6 +3,8 @@ package sim
 import (
 	"testing"
 	"time"
+
+	"holdfast/test/kit/need"
 )
 
 // A node that comes back is whole again at once, however long it was away: while it is, the cluster
@@ -10,7 +12,8 @@ import (
 func TestReturn(t *testing.T) {
 	withLoad(t, 3, func(w *loadedWorld) {
 		w.network.Level(300 * time.Microsecond)
-		for _, away := range []time.Duration{100 * time.Millisecond, 3 * time.Second, 20 * time.Second, 2 * time.Minute} {
+		times := []time.Duration{100 * time.Millisecond, 3 * time.Second, 20 * time.Second, 2 * time.Minute}
+		for _, away := range times[:need.Count(3, 4)] {
 			for _, cut := range []bool{false, true} {
 				h := w.others(w.leader())[0]
 				if cut {

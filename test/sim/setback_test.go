@@ -39,10 +39,7 @@ import (
 // HOLDFAST_SETBACKS is the number of clusters, and HOLDFAST_SEED repeats one.
 func TestSetBack(t *testing.T) {
 	dice := rand.New(rand.NewPCG(need.Seed(t), 0))
-	count := harness.Setting(t, "HOLDFAST_SETBACKS", need.Count(12, 200), parseCount)
-	if testing.Short() {
-		count = 2
-	}
+	count := harness.Setting(t, "HOLDFAST_SETBACKS", need.Count(2, 200), parseCount)
 	seeds := make([]uint64, count)
 	for i := range seeds {
 		seeds[i] = dice.Uint64() >> 1

@@ -104,7 +104,7 @@ func runFor(t *testing.T, life time.Duration, seed uint64, nodes int, names []st
 
 // TestSim breaks clusters in every way, in virtual time. They keep their promises.
 //
-//   - HOLDFAST_SIM: how long all clusters together live, in virtual time. Default: 6 minutes, and 30 in `make test-long`.
+//   - HOLDFAST_SIM: how long all clusters together live, in virtual time. Default: 2 minutes, and 30 in `make test-long`.
 //   - HOLDFAST_SEED: simulate only the cluster of this seed. The same faults come at the same
 //     moments, but goroutines may run in another order.
 //   - HOLDFAST_SIM_FAULTS: the only faults that may come, as in "pause,cut"
@@ -113,7 +113,7 @@ func runFor(t *testing.T, life time.Duration, seed uint64, nodes int, names []st
 //
 //	HOLDFAST_SIM=10h go test ./test/sim -run TestSim -timeout 2h -v
 func TestSim(t *testing.T) {
-	duration := harness.Setting(t, "HOLDFAST_SIM", time.Duration(need.Count(6, 30))*time.Minute, time.ParseDuration)
+	duration := harness.Setting(t, "HOLDFAST_SIM", time.Duration(need.Count(2, 30))*time.Minute, time.ParseDuration)
 	names := harness.Setting(t, "HOLDFAST_SIM_FAULTS", slices.Sorted(maps.Keys(actions)), harness.ParseList)
 	seeds := make([]uint64, max(1, int(duration/life)))
 	dice := rand.New(rand.NewPCG(need.Seed(t), 0))

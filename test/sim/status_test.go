@@ -46,6 +46,7 @@ func (h *host) setPace(pace time.Duration) {
 //   - Once all is mended, every node says that all is well, and keeps saying so.
 //
 // Each fault hits a follower and the leader, and then comes with a second one. HOLDFAST_SIM_ROUNDS is how often.
+// With a single round, as in `make test`, only the first fault gets a second one.
 func TestStatus(t *testing.T) {
 	rounds := harness.Setting(t, "HOLDFAST_SIM_ROUNDS", need.Count(1, 2), strconv.Atoi)
 	seed, names := need.Seed(t), slices.Sorted(maps.Keys(steadyFaults))
@@ -57,6 +58,9 @@ func TestStatus(t *testing.T) {
 				c.round(false, hit{name, c.follower()})
 				c.round(dice.IntN(2) == 0, hit{name, c.leader()})
 			})
+			if rounds == 1 && i > 0 {
+				return
+			}
 			withStatusCheck(t, 3+2*dice.IntN(2), dice, func(c *statusCheck) {
 				c.round(dice.IntN(2) == 0, hit{name, c.anyHost()}, hit{names[dice.IntN(len(names))], c.anyHost()})
 			})
