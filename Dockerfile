@@ -1,12 +1,21 @@
-# The image holds only the static binary that `make build` writes to bin/. So no other image
-# has to be pulled.
+# GO_IMAGE needs only `go` in its PATH. Its default is the toolchain of go.mod.
+ARG GO_IMAGE=golang:1.26.8
+FROM ${GO_IMAGE} AS build
+ENV CGO_ENABLED=0
+# This makes the directory that the volumes begin with.
+WORKDIR /empty
+WORKDIR /src
+COPY . .
+RUN ["go", "build", "-trimpath", "-ldflags", "-s -w", "-o", "/holdfast", "./cmd/node"]
+
+# The image holds only the static program.
 FROM scratch
-COPY bin/holdfast /holdfast
+COPY --from=build /holdfast /holdfast
 
 # A new volume starts as a copy of this directory, with its owner. So the node can write to
-# it without being root. docs is empty here, because .dockerignore excludes its files.
-COPY --chown=65532:65532 docs /data
-COPY --chown=65532:65532 docs /secret
+# it without being root.
+COPY --from=build --chown=65532:65532 /empty /data
+COPY --from=build --chown=65532:65532 /empty /secret
 USER 65532:65532
 VOLUME /data
 

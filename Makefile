@@ -1,7 +1,7 @@
 # What people run. `make up` and `make test` are all the set-up there is. build, install, up, down
 # and check are for every developer, so this file keeps to what GNU make 3.81 (macOS) and the
 # make of FreeBSD can read. `make test` needs Linux.
-.PHONY: build program install dist up down check docs fmt test test-long test-kubernetes race lint platforms deps drill bench clean
+.PHONY: build program install dist up down check docs fmt test test-long test-kubernetes api upgrade race lint platforms deps drill bench clean
 
 PREFIX ?= /usr/local
 PLATFORMS = linux/amd64,linux/arm64,darwin/amd64,darwin/arm64
@@ -15,10 +15,9 @@ tools = deps=$${XDG_CACHE_HOME:-$$HOME/.cache}/holdfast-deps; PATH="$$deps/redis
 go = CGO_ENABLED=0 GOFLAGS=-trimpath go
 gotest = $(tools) REQUIRE_TEST_DEPS=1 $(go) test -vet off -count 1 -timeout 30m
 
-build: program # bin/holdfast, and bin/go-login for docker-compose.yml; both static
-	$(gobuild) -o bin/go-login ./examples/go-login
+build: program
 
-program:
+program: # bin/holdfast, which is static
 	$(gobuild) -o bin/holdfast ./cmd/node
 
 # root often has no Go in its PATH: `make && sudo make install` installs what is built.
@@ -40,22 +39,28 @@ down:
 check: fmt # before a commit: needs only Go
 	$(go) vet ./...
 	$(go) test -vet off -short ./fsm/... ./cluster/... ./resp/... ./cmd/... ./test/lint
-	HOLDFAST_SIM=2m $(go) test -vet off -run '^TestSim$$' ./test/sim
+	$(go) test -vet off -run '^TestSim$$' ./test/sim
 
 docs: # the generated pages of docs/reference; that of the commands needs redis-server 7.0
-	export CI=true; $(gotest) ./cmd/node ./resp ./test/compat -run '^Test(Flags|Metrics|Parameters|Commands)Page$$' -update
+	export REQUIRE_REFERENCE_REDIS=1; $(gotest) ./cmd/node ./resp ./test/compat -run '^Test(Flags|Metrics|Parameters|Commands)Page$$' -update
 
 fmt:
 	@unformatted=$$("$$(go env GOROOT)/bin/gofmt" -l cmd cluster examples fsm resp scripts test); test -z "$$unformatted" || { echo "gofmt would change: $$unformatted"; exit 1; }
 
 test: deps program # all tests without the build tag long; the slowest packages come first
-	export HOLDFAST_BIN="$(CURDIR)/bin/holdfast"; $(gotest) -parallel 3 ./test/e2e ./fsm ./test/compat ./test/sim ./...
+	export HOLDFAST_BIN="$(CURDIR)/bin/holdfast"; $(gotest) -parallel 3 ./test/sim ./test/migrate ./fsm ./test/e2e ./test/compat ./resp ./...
 
 test-long: program # the other tests, in parts: all, or those of PART="NAME..."
 	@$(tools) scripts/test-long $(PART)
 
 test-kubernetes:
 	$(MAKE) test-long PART=kubernetes
+
+api: # the exported Go names of the last release still work
+	$(go) test -vet off -count 1 -tags long -run '^TestAPI' ./test/lint
+
+upgrade: program # a rolling upgrade from the last release; skipped, with the reason, if the git history lacks that
+	HOLDFAST_BIN="$(CURDIR)/bin/holdfast" $(go) test -vet off -count 1 -timeout 30m -tags long -v -run '^TestRollingUpgrade$$' ./test/e2e
 
 # A test named ...NoRace is too slow for the race detector, or changes a member's address, at which
 # hashicorp/raft 1.8.0 has a data race (replication.go, raft.go).

@@ -1,7 +1,8 @@
 # Three nodes, each with a volume of its own, and an application with an agent, on this machine:
 #
-#     make build
-#     docker compose up --build -d         # docker-compose 1.29 does as well
+#     docker compose up -d                 # docker-compose 1.29 does as well
+#
+# The first run compiles the programs in a container. After a change of the source, add --build.
 #
 # Open http://127.0.0.1:3000 and log in. Then kill any node, and reload the page: you are still
 # logged in. The console at http://127.0.0.1:8001 shows the failover.
@@ -24,8 +25,14 @@
 #     HOLDFAST_HTTP_1 ...    ports of HTTP (the console, /healthz, /readyz), 8001 to 8003
 #     HOLDFAST_PORT_LOGIN    port of the application, 3000
 #     HOLDFAST_IMAGE         name of the image
+#     GO_IMAGE               image with the Go toolchain that builds it
+x-build: &build
+  context: .
+  args: {GO_IMAGE: "${GO_IMAGE:-golang:1.26.8}"}
+
 x-node: &node
   image: ${HOLDFAST_IMAGE:-holdfast}
+  pull_policy: never # no registry has it: n1 builds it
   restart: unless-stopped
   # A node that is told to stop hands leadership over and answers what it was asked;
   # only then are its clients cut off.
@@ -53,7 +60,7 @@ x-settings: &settings
 services:
   n1:
     <<: *node
-    build: . # once: all three run this image
+    build: *build # once: all three run this image
     environment:
       <<: *settings
       HOLDFAST_ID: n1
@@ -93,7 +100,10 @@ services:
 
   login:
     image: ${HOLDFAST_IMAGE:-holdfast}-login
-    build: {context: ., dockerfile: examples/go-login/Dockerfile}
+    pull_policy: never
+    build:
+      <<: *build
+      dockerfile: examples/go-login/Dockerfile
     restart: unless-stopped
     depends_on: [agent]
     ports: ["127.0.0.1:${HOLDFAST_PORT_LOGIN:-3000}:3000"]

@@ -10,20 +10,14 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
-	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
 )
 
 // Two nodes are behind slow proxies, and the agent is given one of those. It moves to the third node while clients write and
-// subscribe, also if the nodes are of the previous release.
+// subscribe.
 func TestAgentMovesToNearestNode(t *testing.T) {
-	for name, nodes := range map[string]release{"current nodes": {binary: suite.Binary}, "nodes of 0.1.0": format3} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			need.Met(t, "the previous release", nodes.err)
-			testAgentMoves(t, nodes.binary)
-		})
-	}
+	t.Parallel()
+	testAgentMoves(t, suite.Binary)
 }
 
 func testAgentMoves(t *testing.T, binary string) {

@@ -33,7 +33,7 @@ var fixtures = []fixture{
 	{"format1-bolt", 1, harness.Format1Release, "bolt"},
 	{"format2", 2, harness.Format2Release, "wal"},
 	{"format3", 3, harness.Format3Release, "wal"},
-	{"format4", 4, "", "wal"},
+	{"format4", 4, harness.Format4Release, "wal"},
 }
 
 func (f fixture) path(suffix string) string {

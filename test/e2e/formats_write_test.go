@@ -23,10 +23,7 @@ import (
 func (f fixture) write(t *testing.T) {
 	program, flags := suite.Binary, []string{"--trailing-logs", "4"}
 	if f.release != "" {
-		var err error
-		if program, err = harness.BuildRelease(f.release); err != nil {
-			t.Fatal(err)
-		}
+		program = suite.Release(t, f.release)
 	}
 	if f.format == 1 {
 		flags = append(flags, "--log-store", f.logStore)
@@ -36,6 +33,8 @@ func (f fixture) write(t *testing.T) {
 	if f.release == "" {
 		waitForLatestVersion(t, c)
 		waitForLatestVersion(t, other)
+	}
+	if f.format >= 4 {
 		for _, to := range []*harness.Conn{conn, scratch} { // the defaults would take long to replay
 			suite.Do(t, to, "CONFIG", "SET", "script-max-instructions", "30000000", "script-max-memory", "48mb")
 		}

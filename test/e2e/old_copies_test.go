@@ -12,17 +12,15 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
-	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
 )
 
 // Two VMs return to snapshots from before an upgrade while the third node is down, and take a write. When that node is back,
 // all stop serving, and either side can be recovered with its own write, as docs/operate/recover.md says.
-func TestTwoHistories(t *testing.T) { fromReleases(t, testTwoHistories) }
+func TestTwoHistories(t *testing.T) { fromReleases(t, olderReleases, testTwoHistories) }
 
 func testTwoHistories(t *testing.T, old release) {
-	need.Met(t, "the previous release", old.err)
-	c, err := harness.New(harness.Config{Binary: old.binary, Dir: t.TempDir()})
+	c, err := harness.New(harness.Config{Binary: old.binary(t), Dir: t.TempDir()})
 	must(t, err)
 	suite.EndsWith(t, c)
 	must(t, c.Start())
@@ -85,16 +83,17 @@ func testTwoHistories(t *testing.T, old release) {
 
 // The first node's VM returns to when it was alone, program included, while the cluster version is held back. The other two
 // are strangers to it. They go on, also after a restart.
-func TestLoneCopyOfEarlierRelease(t *testing.T) { fromReleases(t, testLoneCopyOfEarlierRelease) }
+func TestLoneCopyOfEarlierRelease(t *testing.T) {
+	fromReleases(t, olderReleases, testLoneCopyOfEarlierRelease)
+}
 
 func testLoneCopyOfEarlierRelease(t *testing.T, old release) {
-	need.Met(t, "the previous release", old.err)
 	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir()})
 	must(t, err)
 	suite.EndsWith(t, c)
 	first, others := c.Nodes[0], c.Nodes[1:]
 	alone := first.With("--join", first.Bus, "--bootstrap-expect", "1")
-	alone.SetBinary(old.binary)
+	alone.SetBinary(old.binary(t))
 	t.Cleanup(func() { alone.Kill() })
 	must(t, alone.Start())
 	must(t, alone.WaitReady(wait.Patience))

@@ -3,7 +3,6 @@ package e2e
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -45,52 +44,6 @@ func wantReplyError(t *testing.T, n *harness.Node, code string, args ...string) 
 	defer conn.Close()
 	if _, err := conn.Do(args...); err == nil || !strings.HasPrefix(err.Error(), code) {
 		t.Errorf("%s: %v: got %v, want %s", n, args, err, code)
-	}
-}
-
-// The previous release took quotes, a line end and a BOM for parts of the password, the directory and the secret. A rolling upgrade
-// keeps all three, and the operator can then mend the files one node at a time.
-func TestUpgradeKeepsFormerReadings(t *testing.T) {
-	t.Parallel()
-	must(t, format2.err)
-	const secret, warning = "hunter2hunter2hunter2hunter2\n", "read a setting differently"
-	c := clusterOf(t, harness.Config{Binary: format2.binary, Plain: true})
-	for _, n := range c.Nodes {
-		n.Flags = slices.Delete(n.Flags, slices.Index(n.Flags, "--dir"), slices.Index(n.Flags, "--dir")+2)
-		n.Flags = append(n.Flags, "--config", writeText(t, n.Dir+".conf", "requirepass 'hunter2'\n"),
-			"--secret-file", writeText(t, n.Dir+".secret", "\ufeff"+secret))
-		n.Env, n.Password = []string{"HOLDFAST_DIR=" + n.Dir + "\n"}, "'hunter2'"
-	}
-	must(t, c.Start())
-	suite.MustDo(t, c.Nodes[0], "SET", "k", "v")
-	restart := func(n *harness.Node, change func(), passwords ...string) {
-		must(t, n.Stop())
-		change()
-		must(t, c.Start())
-		for _, n.Password = range passwords {
-			if got := suite.MustDo(t, n, "GET", "k"); got != "v" {
-				t.Errorf("%s with the password %s: got %v", n, n.Password, got)
-			}
-		}
-	}
-	for _, n := range c.Nodes {
-		restart(n, func() { n.SetBinary(suite.Binary) }, "hunter2", "'hunter2'")
-		suite.WaitLog(t, n, warning, "line 1: requirepass", `"HOLDFAST_DIR"`, `"--secret-file"`)
-		if _, err := os.Stat(n.Dir); err == nil {
-			t.Errorf("%s has made a second directory", n)
-		}
-	}
-
-	n := c.Nodes[0]
-	restart(n, func() {
-		must(t, os.Rename(n.Dir+"\n", n.Dir))
-		writeText(t, n.Dir+".conf", "requirepass hunter2\n")
-		writeText(t, n.Dir+".secret", secret)
-	}, "hunter2")
-	restart(n, func() { writeText(t, n.Dir+".conf", "requirepass 'hunter2'\n") }, "hunter2")
-	wantReplyError(t, n, "WRONGPASS", "AUTH", "'hunter2'")
-	if log := n.Log(); strings.Count(log, warning) != 3 || strings.Contains(log, "hunter2") {
-		t.Errorf("want the three warnings of one start, and no credential:\n%s", log)
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
-	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
 )
 
@@ -90,27 +89,4 @@ func TestStatusNamesFilesAndSettings(t *testing.T) {
 
 	must(t, os.WriteFile(key, []byte("half written"), 0o600))
 	awaitAnswer(t, asked, "status", 0, odd.Name+" does not use its changed files")
-}
-
-// During an upgrade, the nodes of the previous release count by their work too, as followers and as the leader.
-func TestMayStopAmongReleases(t *testing.T) {
-	t.Parallel()
-	need.Met(t, "the previous release", format3.err)
-	c, err := harness.New(harness.Config{Binary: format3.binary, Dir: t.TempDir()})
-	must(t, err)
-	suite.EndsWith(t, c)
-	upgraded, old, hung := c.Nodes[0], c.Nodes[1], c.Nodes[2]
-	upgraded.SetBinary(suite.Binary)
-	must(t, c.Start())
-	wait.For(t, func() error {
-		_, err := old.Do("CLUSTER", "FAILOVER")
-		return err
-	})
-	awaitAnswer(t, upgraded, "may-stop "+old.Name, 0)
-	awaitAnswer(t, old, "may-stop", 1, "earlier release")
-	awaitAnswer(t, old, "status", 0, "voter")
-
-	must(t, hung.Pause())
-	awaitAnswer(t, upgraded, "may-stop "+old.Name, 1, hung.Name+": silent")
-	must(t, hung.Resume())
 }

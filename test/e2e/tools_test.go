@@ -152,13 +152,12 @@ func TestNamedClientsEverywhere(t *testing.T) {
 // Nodes and agents of the previous release list only their own clients, and are left out by the others.
 func TestNamedClientsWithPreviousRelease(t *testing.T) {
 	t.Parallel()
-	need.Met(t, "the previous release", format2.err)
 	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	suite.EndsWith(t, c)
-	c.Nodes[2].SetBinary(format2.binary)
+	c.Nodes[2].SetBinary(format2.binary(t))
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -167,7 +166,7 @@ func TestNamedClientsWithPreviousRelease(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer atOld.Kill()
-	old, err := c.StartAgentOf(format2.binary, 2)
+	old, err := c.StartAgentOf(format2.binary(t), 2)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -217,10 +217,7 @@ func TestLocalTouchesAreCounted(t *testing.T) {
 		t.Errorf("nodes without clients have counted %d local touches", local)
 	}
 
-	if format3.err != nil {
-		t.Fatal(format3.err)
-	}
-	old, err := c.StartAgentOf(format3.binary, 2)
+	old, err := c.StartAgentOf(format3.binary(t), 2)
 	if err != nil {
 		t.Fatal(err)
 	}

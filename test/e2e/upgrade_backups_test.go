@@ -28,12 +28,12 @@ func TestUpgradeWithBackups(t *testing.T) {
 	u.wantVersion("3")
 	u.backUp("held back")
 	u.wantRestore(suite.Binary, destination, "held back")
-	u.wantRestore(format3.binary, destination, "held back")
+	u.wantRestore(format3.binary(t), destination, "held back")
 
-	u.roll(format3.binary)
+	u.roll(format3.binary(t))
 	u.wantVersion("3")
 	u.backUp("rolled back")
-	u.wantRestore(format3.binary, destination, "rolled back")
+	u.wantRestore(format3.binary(t), destination, "rolled back")
 
 	u.roll(suite.Binary, "HOLDFAST_MAX_CLUSTER_VERSION=3")
 	u.roll(suite.Binary, "HOLDFAST_BACKUP_LOG_EVERY=1s")

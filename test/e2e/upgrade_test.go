@@ -1,3 +1,5 @@
+//go:build long
+
 package e2e
 
 import (
@@ -18,13 +20,39 @@ import (
 	"holdfast/test/internal/loadgen"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
-	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
 )
 
-// A rolling upgrade from the previous release raises the cluster version without an error for any
-// client. From then on that release cannot be a node, and is still served as an agent.
-func TestRollingUpgrade(t *testing.T) { fromReleases(t, testRollingUpgrade) }
+// release is an earlier program.
+type release struct {
+	commit  string
+	version uint64 // the highest cluster version that it runs
+}
+
+var (
+	format2     = release{harness.Format2Release, 2}
+	format3     = release{harness.Format3Release, 3}
+	lastRelease = release{harness.Format4Release, 4}
+
+	olderReleases = []release{format2, format3}
+)
+
+func (r release) binary(t *testing.T) string {
+	t.Helper()
+	return suite.Release(t, r.commit)
+}
+
+// A rolling upgrade from the last release causes no error for any client. If it raises the cluster
+// version, that release cannot be a node from then on, and is still served as an agent.
+// `make upgrade` runs this test.
+func TestRollingUpgrade(t *testing.T) {
+	t.Parallel()
+	testRollingUpgrade(t, lastRelease)
+}
+
+func TestRollingUpgradeFromOlderReleases(t *testing.T) {
+	fromReleases(t, olderReleases, testRollingUpgrade)
+}
 
 func testRollingUpgrade(t *testing.T, old release) {
 	u := startReleased(t, old)
@@ -36,25 +64,33 @@ func testRollingUpgrade(t *testing.T, old release) {
 		u.everyNodeLeads()
 	}
 	waitForLatestVersion(t, u.Cluster)
+	if old.version < storage.LatestVersion {
+		u.wantLockedOut(old)
+	}
+	u.finish()
+}
 
-	n := u.Nodes[2]
+// wantLockedOut checks that a release refuses an upgraded directory, and cannot join with an empty one.
+func (u *upgrade) wantLockedOut(old release) {
+	t, n := u.t, u.Nodes[2]
 	u.stop(n)
 	before := files(t, n.Dir)
-	n.SetBinary(old.binary)
+	n.SetBinary(old.binary(t))
 	wantRefusal(t, n, "a newer release")
-	out, _ := exec.Command(old.binary, "recover", "--dir", n.Dir, "--confirm", identity(t, n)).CombinedOutput()
+	out, _ := exec.Command(old.binary(t), "recover", "--dir", n.Dir, "--confirm", identity(t, n)).CombinedOutput()
 	if !strings.Contains(string(out), "a newer release") || !maps.Equal(files(t, n.Dir), before) {
 		t.Errorf("the previous release has changed the directory, or its recover has not refused it: %s", out)
 	}
 	wantRefusal(t, n.With("--dir", t.TempDir()), "cluster version")
 	u.start(n, suite.Binary)
 	u.everyNodeLeads()
-	u.finish()
 }
 
 // While the cluster version is held back, the previous release can take over again: from the new
 // one's log, from its snapshot, and from a directory that the new one has created.
-func TestRollingDowngrade(t *testing.T) { fromReleases(t, testRollingDowngrade) }
+func TestRollingDowngrade(t *testing.T) {
+	fromReleases(t, append(olderReleases, lastRelease), testRollingDowngrade)
+}
 
 func testRollingDowngrade(t *testing.T, old release) {
 	u := startReleased(t, old)
@@ -70,16 +106,15 @@ func testRollingDowngrade(t *testing.T, old release) {
 	u.check(err)
 	for i, n := range u.Nodes {
 		n.Env = nil
-		u.replace(n, old.binary, i%2 == 0)
+		u.replace(n, old.binary(t), i%2 == 0)
 		u.everyNodeLeads()
 	}
 	u.finish()
 }
 
-// fromReleases runs a test from the previous release, and in the long part also from the one before.
-func fromReleases(t *testing.T, test func(*testing.T, release)) {
+func fromReleases(t *testing.T, releases []release, test func(*testing.T, release)) {
 	t.Parallel()
-	for _, old := range []release{format3, format2}[:need.Count(1, 2)] {
+	for _, old := range releases {
 		t.Run(fmt.Sprint("format", old.version), func(t *testing.T) {
 			t.Parallel()
 			test(t, old)
@@ -95,17 +130,16 @@ type upgrade struct {
 }
 
 func startReleased(t *testing.T, old release, flags ...string) *upgrade {
-	need.Met(t, "the previous release", old.err)
 	// A leadership transfer times out after the election timeout, and the previous release may then block all writes for
 	// good (hashicorp/raft#696). So that timeout must outlast a node's wait for a processor.
 	flags = append(flags, "--digest-interval", "200ms", "--election-timeout", "2s")
-	c, err := harness.New(harness.Config{Binary: old.binary, Dir: t.TempDir(), Flags: flags})
+	c, err := harness.New(harness.Config{Binary: old.binary(t), Dir: t.TempDir(), Flags: flags})
 	u := &upgrade{Cluster: c, t: t}
 	u.check(err)
 	suite.EndsWith(t, c)
 	u.check(c.Start())
 	addrs := c.Addrs()
-	for i, program := range []string{old.binary, suite.Binary} {
+	for i, program := range []string{old.binary(t), suite.Binary} {
 		agent, err := c.StartAgentOf(program, i+1)
 		if agent != nil {
 			t.Cleanup(func() {
@@ -232,28 +266,6 @@ func (c *scriptedConn) Do(args ...string) (any, error) {
 	return c.Conn.Do(args...)
 }
 
-// recordedVersion returns the cluster version in a node's data directory.
-func recordedVersion(t *testing.T, n *harness.Node) uint64 {
-	t.Helper()
-	id, err := storage.LoadIdentity(storage.Config{Dir: n.Dir, FS: storage.SystemFS{}}, n.Name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return id.ClusterVersion
-}
-
-func waitForLatestVersion(t *testing.T, c *harness.Cluster) {
-	t.Helper()
-	for _, n := range c.Nodes {
-		wait.For(t, func() error {
-			if version := recordedVersion(t, n); version != storage.LatestVersion {
-				return fmt.Errorf("%s has recorded cluster version %d", n, version)
-			}
-			return nil
-		})
-	}
-}
-
 // files returns the size and the time of the last change of everything in a directory.
 func files(t *testing.T, dir string) map[string]string {
 	t.Helper()
@@ -284,29 +296,4 @@ func identity(t *testing.T, n *harness.Node) string {
 		t.Fatal(err)
 	}
 	return id.ClusterID
-}
-
-// wantRefusal starts a node that has to end with status 1, and with a message that contains some
-// words.
-func wantRefusal(t *testing.T, n *harness.Node, words ...string) {
-	t.Helper()
-	if err := n.Start(); err != nil {
-		t.Fatal(err)
-	}
-	status, err := n.Wait(time.Minute)
-	if err != nil {
-		n.Kill()
-		t.Fatalf("%v; its log:\n%s", err, n.Log())
-	}
-	log := n.Log()
-	if status != 1 {
-		t.Errorf("%s ended with status %d, want 1; its log:\n%s", n.Name, status, log)
-	}
-	lines := strings.Split(strings.TrimSpace(log), "\n")
-	sentence := lines[len(lines)-1]
-	for _, word := range append(words, "holdfast: ") {
-		if !strings.Contains(sentence, word) {
-			t.Errorf("%s ended with %q, want %q in it", n.Name, sentence, word)
-		}
-	}
 }

@@ -183,3 +183,28 @@ func TestMigrateForgottenFlag(t *testing.T) {
 	s.redis.Kill()
 	s.dial(s.agent(3)).says("GET k", "new", "SUBSCRIBE c", "[subscribe c 1]")
 }
+
+// An agent of a release without migrations would serve from the cluster's copy, so it blocks each step and is refused.
+func TestMigrateRefusesOldAgent(t *testing.T) {
+	release := suite.Release(t, harness.Format2Release)
+	s := newStage(t)
+	s.dial(s.agent(1)).says("MSET k 1 other 1", "OK")
+	outdated, err := s.cluster.StartAgentOf(release, 2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer outdated.Kill()
+	s.dial(outdated).says("GET k", "<nil>")
+	s.migrate("start").fails("too old", "holdfast-agent@")
+	outdated.Kill()
+	s.migrate("start").succeeds("Copied 2 keys")
+	outdated.Start()
+	wait.For(t, func() error {
+		if _, err := outdated.Do("GET", "k"); !strings.Contains(fmt.Sprint(err), "takes no part") {
+			return fmt.Errorf("the old agent answers with %v", err)
+		}
+		return nil
+	})
+	s.migrate("status").succeeds("copied", "too old")
+	s.migrate("switch").fails("too old")
+}

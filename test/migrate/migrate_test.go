@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"holdfast/test/internal/suite"
-	"holdfast/test/kit/harness"
 	"holdfast/test/kit/wait"
 )
 
@@ -79,30 +78,7 @@ func TestMigrateRefusalsAndAbort(t *testing.T) {
 	s.migrate("start").fails("key policies")
 	node.says("POLICY DEL sess:", "1")
 
-	release, err := harness.BuildRelease(harness.Format2Release)
-	if err != nil {
-		t.Fatal(err)
-	}
-	outdated, err := s.cluster.StartAgentOf(release, 2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer outdated.Kill()
-	s.dial(outdated).says("GET k", "<nil>")
-	s.migrate("start").fails("too old", "holdfast-agent@")
-	outdated.Kill()
 	s.migrate("start").succeeds("Copied 2 keys")
-	outdated.Start()
-	wait.For(t, func() error {
-		if _, err := outdated.Do("GET", "k"); !strings.Contains(fmt.Sprint(err), "takes no part") {
-			return fmt.Errorf("the old agent answers with %v", err)
-		}
-		return nil
-	})
-	s.migrate("status").succeeds("copied", "too old")
-	s.migrate("switch").fails("too old")
-	outdated.Kill()
-
 	old.says("INCR k", "2")
 	s.migrate("switch").fails("changed without an agent", `"k"`)
 	s.migrate("switch").fails("write to the source without an agent", "incr")

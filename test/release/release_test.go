@@ -166,8 +166,9 @@ func testImage(t *testing.T, clone, archive string) {
 	}
 	t.Cleanup(func() { docker.Run("rmi", loaded, built) })
 	run("load", "--input", archive)
-	mustRun(t, clone, "make", "program")
-	run("build", "--tag", built, clone)
+	goImage, err := docker.GoImage()
+	noError(t, err)
+	run("build", "--build-arg", "GO_IMAGE="+goImage, "--tag", built, clone)
 	// Docker adds PATH, which means nothing to an image with one program.
 	const settings = `{{with .Config}}{{.User}} {{.Entrypoint}} {{.ExposedPorts}} {{.Volumes}} {{json .Healthcheck}}
 		{{range .Env}}{{if ne (index (split . "=") 0) "PATH"}}{{.}} {{end}}{{end}}{{end}}`
@@ -180,24 +181,6 @@ func testImage(t *testing.T, clone, archive string) {
 		out, err := docker.Run("exec", id, "/holdfast", "status")
 		return containsAll(out, err, "survives no failure")
 	})
-}
-
-// In Compose, the application and its agent may each restart alone.
-func TestComposeRestarts(t *testing.T) {
-	stack, err := harness.NewStack(openDocker(t), suite.Binary, t.TempDir())
-	noError(t, err)
-	t.Cleanup(func() { noError(t, stack.Close()) })
-	noError(t, stack.Compose(nil, "up", "--build", "--detach"))
-	noError(t, stack.WaitHealthy(time.Minute))
-	suite.WaitLogin(t, stack)
-	browser := suite.NewBrowser(t)
-	browser.Submit(stack.Login, "user=ada", 200)
-	for _, command := range []string{"restart login", "up --detach --no-deps --force-recreate login", "restart agent"} {
-		noError(t, stack.Compose(nil, strings.Fields(command)...))
-		suite.WaitLogin(t, stack)
-		browser.CloseIdleConnections()
-		browser.Sees(stack.Login, "Hello ada")
-	}
 }
 
 func openDocker(t *testing.T) *harness.Docker {

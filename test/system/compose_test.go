@@ -18,16 +18,16 @@ import (
 )
 
 // TestCompose uses docker-compose.yml like somebody who has just checked it out: up, a killed
-// container, containers that come back with other addresses, down and up again.
+// container, containers that come back with other addresses, down and up again. It does not run in
+// parallel, because its build takes all processors.
 func TestCompose(t *testing.T) {
 	if os.Getenv("HOLDFAST_NO_DOCKER") != "" {
 		t.Skip("HOLDFAST_NO_DOCKER is set")
 	}
-	t.Parallel()
 	docker, err := harness.OpenDocker()
 	need.Met(t, "Docker", err)
 	t.Cleanup(func() { check(t, docker.Close()) })
-	stack, err := harness.NewStack(docker, suite.Binary, t.TempDir())
+	stack, err := harness.NewStack(docker, t.TempDir())
 	check(t, err)
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -38,13 +38,14 @@ func TestCompose(t *testing.T) {
 		check(t, stack.Close())
 	})
 
-	check(t, stack.Compose(nil, "up", "--build", "--detach"))
+	check(t, stack.Compose(nil, "up", "--detach"))
 	check(t, stack.WaitHealthy(time.Minute))
 	c := composeTest{t, stack}
 	c.anyNodeAnswers()
 	c.notRoot()
 	suite.WaitLogin(t, stack)
 	user := c.staysLoggedIn()
+	c.restartAlone(user)
 	c.killLeader()
 	c.comeBackElsewhere()
 	c.downAndUp()
@@ -120,6 +121,16 @@ func (c composeTest) staysLoggedIn() *suite.Browser {
 		c.comeBack(n)
 	}
 	return b
+}
+
+// restartAlone restarts the application and its agent, each without the other.
+func (c composeTest) restartAlone(user *suite.Browser) {
+	for _, command := range []string{"restart login", "up --detach --no-deps --force-recreate login", "restart agent"} {
+		c.check(c.stack.Compose(nil, strings.Fields(command)...))
+		suite.WaitLogin(c.T, c.stack)
+		user.CloseIdleConnections()
+		user.Sees(c.stack.Login, "Hello ada")
+	}
 }
 
 // killLeader runs `docker kill` on the leader while clients of all nodes write. Clients of the

@@ -16,18 +16,16 @@ func Build(dir string) (string, error) {
 		return filepath.Abs(binary)
 	}
 	binary := filepath.Join(dir, "holdfast")
-	return binary, build(binary, "./cmd/node")
+	return binary, build(Root(), binary)
 }
 
-// build compiles a program of this repository into a static binary.
-func build(binary, program string) error { return buildIn(Root(), binary, program) }
-
-func buildIn(module, binary, program string) error {
-	command := exec.Command("go", "build", "-o", binary, program)
+// build compiles the node in a copy of the source into a static binary.
+func build(module, binary string) error {
+	command := exec.Command("go", "build", "-o", binary, "./cmd/node")
 	command.Dir = module
 	command.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := command.CombinedOutput(); err != nil {
-		return fmt.Errorf("build %s: %w\n%s", program, err, out)
+		return fmt.Errorf("build %s: %w\n%s", binary, err, out)
 	}
 	return nil
 }

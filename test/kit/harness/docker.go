@@ -15,6 +15,7 @@ import (
 // Docker runs the programs that control a Docker engine.
 type Docker struct {
 	compose []string // the command for docker compose
+	goImage string   // see GoImage; empty until it is made
 
 	// These belong to a private engine. They are empty if the engine was there before.
 	dir    string
@@ -96,8 +97,11 @@ func (d *Docker) start() error {
 
 func (d *Docker) host() string { return "unix://" + filepath.Join(d.dir, "docker.sock") }
 
-// Close ends the private engine and removes its files.
+// Close removes the Go image, and ends the private engine and removes its files.
 func (d *Docker) Close() error {
+	if d.goImage != "" {
+		d.Run("rmi", "--force", d.goImage)
+	}
 	if d.engine != nil {
 		d.engine.cmd.Process.Signal(syscall.SIGTERM)
 		select {

@@ -1,7 +1,7 @@
 package harness
 
 import (
-	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,11 +13,15 @@ const (
 	Format1Release = "56774996ab42bbeee4b5e59b625c050ac8220732"
 	Format2Release = "e7a781f4c2a9cef346de9b7b9d2a737db767bce7"
 	Format3Release = "f79ce91c8b5fd6c052777ecffdc55f33a7a7dfc8"
+	Format4Release = "f8d75051149c53357c4f2a0a2da1e86524824400"
 )
 
+// ErrNoHistory means that this copy of the source lacks a release's commit, as an archive or a shallow clone does.
+var ErrNoHistory = errors.New("the git history lacks the release (in a shallow clone: git fetch --unshallow)")
+
 // BuildRelease returns the path of a release's binary. It builds the binary from the repository's
-// history once, and keeps it in the user's cache directory. Call it from TestMain: with a cold build
-// cache it takes minutes.
+// history once, and keeps it in the user's cache directory. Call it before any deadline runs: with a
+// cold build cache it takes minutes.
 func BuildRelease(commit string) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
@@ -36,16 +40,31 @@ func BuildRelease(commit string) (string, error) {
 		return "", err
 	}
 	defer os.RemoveAll(source)
-	archive := filepath.Join(source, "source.tar")
-	if out, err := exec.Command("git", "-C", Root(), "archive", "-o", archive, commit).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("the git history must include release %.7s (in a shallow clone: git fetch --unshallow): %w: %s", commit, err, bytes.TrimSpace(out))
-	}
-	if out, err := exec.Command("tar", "-xf", archive, "-C", source).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("unpack release %.7s: %w: %s", commit, err, out)
+	if err := UnpackRelease(commit, source); err != nil {
+		return "", err
 	}
 	built := filepath.Join(source, "holdfast.built")
-	if err := buildIn(source, built, "./cmd/node"); err != nil {
+	if err := build(source, built); err != nil {
 		return "", fmt.Errorf("release %.7s: %w", commit, err)
 	}
 	return binary, os.Rename(built, binary) // atomic, as several test binaries may build at once
+}
+
+// UnpackRelease writes the source of a release into a directory that exists.
+func UnpackRelease(commit, dir string) error {
+	git := func(args ...string) error {
+		// Root runs the long parts, in a clone that another user may own.
+		_, err := run(exec.Command("git", append([]string{"-c", "safe.directory=" + Root(), "-C", Root()}, args...)...))
+		return err
+	}
+	if err := git("cat-file", "-e", commit); err != nil {
+		return fmt.Errorf("%w: %w", ErrNoHistory, err)
+	}
+	archive := filepath.Join(dir, "source.tar")
+	defer os.Remove(archive)
+	if err := git("archive", "-o", archive, commit); err != nil {
+		return err
+	}
+	_, err := run(exec.Command("tar", "-xf", archive, "-C", dir))
+	return err
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -20,53 +19,40 @@ type Stack struct {
 	Login string // address of the application
 
 	docker  *Docker
-	dir     string // with docker-compose.yml and its files
-	project string // name of the project and of the image
-	ports   []string
+	dir     string   // with docker-compose.yml and its files
+	project string   // name of the project and of the image
+	env     []string // the variables of docker-compose.yml
 }
 
-// NewStack copies the files that a checkout has after `make build` into an empty directory.
-func NewStack(docker *Docker, binary, dir string) (*Stack, error) {
+// NewStack copies the source into an empty directory.
+func NewStack(docker *Docker, dir string) (*Stack, error) {
+	if err := CopySource(dir); err != nil {
+		return nil, err
+	}
+	goImage, err := docker.GoImage()
+	if err != nil {
+		return nil, err
+	}
 	base, lock, err := reserveBase(3)
 	if err != nil {
 		return nil, err
 	}
 	s := &Stack{Cluster: Cluster{Base: base, ports: lock}, docker: docker, dir: dir, project: fmt.Sprintf("holdfast-test-%d", os.Getpid())}
+	s.env = []string{"HOLDFAST_IMAGE=" + s.project, "GO_IMAGE=" + goImage}
 	for i := 1; i <= 3; i++ {
 		s.Cluster.Nodes = append(s.Cluster.Nodes, &Node{Name: fmt.Sprintf("n%d", i), Addr: s.Cluster.address(i), HTTP: s.Cluster.address(httpOffset + i)})
-		s.ports = append(s.ports, fmt.Sprintf("HOLDFAST_PORT_%d=%d", i, base+i), fmt.Sprintf("HOLDFAST_HTTP_%d=%d", i, base+httpOffset+i))
+		s.env = append(s.env, fmt.Sprintf("HOLDFAST_PORT_%d=%d", i, base+i), fmt.Sprintf("HOLDFAST_HTTP_%d=%d", i, base+httpOffset+i))
 	}
 	s.Login = "http://" + s.Cluster.address(4)
-	s.ports = append(s.ports, fmt.Sprintf("HOLDFAST_PORT_LOGIN=%d", base+4))
-	for _, name := range []string{"Dockerfile", ".dockerignore", "docker-compose.yml", "examples/go-login/Dockerfile"} {
-		data, err := os.ReadFile(filepath.Join(Root(), name))
-		if err == nil {
-			err = os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755)
-		}
-		if err == nil {
-			err = os.WriteFile(filepath.Join(dir, name), data, 0o644)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	node, err := os.ReadFile(binary)
-	if err != nil {
-		return nil, err
-	}
-	return s, errors.Join(
-		os.CopyFS(filepath.Join(dir, "docs"), os.DirFS(filepath.Join(Root(), "docs"))),
-		os.Mkdir(filepath.Join(dir, "bin"), 0o755),
-		os.WriteFile(filepath.Join(dir, "bin", "holdfast"), node, 0o755),
-		build(filepath.Join(dir, "bin", "go-login"), "./examples/go-login"),
-	)
+	s.env = append(s.env, fmt.Sprintf("HOLDFAST_PORT_LOGIN=%d", base+4))
+	return s, nil
 }
 
 // Compose runs docker compose. settings are variables for docker-compose.yml.
 func (s *Stack) Compose(settings []string, args ...string) error {
 	cmd := s.docker.command(slices.Concat(s.docker.compose, []string{"--project-name", s.project}, args))
 	cmd.Dir = s.dir
-	cmd.Env = slices.Concat(cmd.Env, []string{"HOLDFAST_IMAGE=" + s.project}, s.ports, settings)
+	cmd.Env = slices.Concat(cmd.Env, s.env, settings)
 	_, err := run(cmd)
 	return err
 }

@@ -59,7 +59,8 @@ func Root(t testing.TB) {
 }
 
 // ReferenceRedis requires Redis 7.0, whose replies Holdfast gives. Other versions answer some commands differently, which is no
-// fault of Holdfast. So with one of those the test is skipped, which scripts/deps announces, unless CI is set.
+// fault of Holdfast. So with one of those the test is skipped, which scripts/deps announces, unless
+// REQUIRE_REFERENCE_REDIS is set, as it is by .ci/run.
 func ReferenceRedis(t testing.TB) {
 	t.Helper()
 	version, err := exec.Command("redis-server", "--version").Output()
@@ -68,7 +69,7 @@ func ReferenceRedis(t testing.TB) {
 		return
 	}
 	end := t.Skipf
-	if os.Getenv("CI") != "" {
+	if os.Getenv("REQUIRE_REFERENCE_REDIS") != "" {
 		end = t.Fatalf
 	}
 	end("this test compares with Redis 7.0, and redis-server is %s", version)
