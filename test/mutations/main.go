@@ -29,6 +29,10 @@ func main() {
 			chosen = append(chosen, m)
 		}
 	}
+	if len(chosen) == 0 {
+		fmt.Fprintf(os.Stderr, "mutations: no name contains any of %q\n", os.Args[1:])
+		os.Exit(2)
+	}
 	caught, err := run(chosen, os.Stdout)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "mutations:", err)
@@ -46,7 +50,7 @@ func run(chosen []mutation, out io.Writer) (caught bool, err error) {
 		return false, err
 	}
 	defer os.RemoveAll(dir)
-	if err := copyTree(dir); err != nil {
+	if err := harness.CopySource(dir); err != nil {
 		return false, err
 	}
 	caught = true
@@ -112,18 +116,16 @@ func (e edit) apply(text string) (string, error) {
 	return strings.Replace(text, e.old, e.new, 1), nil
 }
 
-// timeout bounds one run of a test, with its compilation. It leaves room for a slow or busy machine:
-// TestSim, the longest, takes about 8 minutes on two idle processors.
-const timeout = time.Hour
+// timeout bounds one run of a test, with its compilation. It leaves room for a slow or busy machine.
+const timeout = 20 * time.Minute
 
 // try runs the mutation's test. An error contains its output.
 func (m mutation) try(dir string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	args := []string{"test", "-trimpath", "-vet=off", "-count=1", "-tags=long", "-timeout", timeout.String(), "-run", "^" + m.test + "$"}
-	if !m.slow { // compiling takes longer than the test, and five times less without optimization
-		args = append(args, "-gcflags=holdfast/...=-N -l -dwarf=false", "-ldflags=-w")
-	}
+	// Compiling takes longer than the test, and five times less without optimization.
+	args = append(args, "-gcflags=holdfast/...=-N -l -dwarf=false", "-ldflags=-w")
 	cmd := exec.CommandContext(ctx, "go", append(args, "./"+m.pkg)...)
 	cmd.Dir = dir
 	for _, entry := range os.Environ() {
@@ -134,33 +136,6 @@ func (m mutation) try(dir string) error {
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%w\n%s", err, out)
-	}
-	return nil
-}
-
-// copyTree copies the files of the repository, with changes that are not committed.
-func copyTree(dir string) error {
-	list := exec.Command("git", "ls-files", "--cached", "--others", "--exclude-standard")
-	list.Dir = harness.Root()
-	names, err := list.Output()
-	if err != nil {
-		return err
-	}
-	for name := range strings.Lines(string(names)) {
-		name = strings.TrimSpace(name)
-		data, err := os.ReadFile(filepath.Join(harness.Root(), name))
-		if errors.Is(err, os.ErrNotExist) {
-			continue // deleted, but not committed
-		}
-		if err != nil {
-			return err
-		}
-		if err := os.MkdirAll(filepath.Join(dir, filepath.Dir(name)), 0o755); err != nil {
-			return err
-		}
-		if err := os.WriteFile(filepath.Join(dir, name), data, 0o644); err != nil {
-			return err
-		}
 	}
 	return nil
 }

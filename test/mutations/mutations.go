@@ -10,7 +10,6 @@ type mutation struct {
 	pkg      string
 	test     string
 	more     []edit // further changes, for a promise that several checks keep
-	slow     bool   // the test needs more than 40 seconds to notice it, or bounds processor time; it is compiled with optimization
 }
 
 // edit replaces the one occurrence of a text in a file.
@@ -18,4 +17,4 @@ type edit struct{ file, old, new string }
 
 func (m mutation) edits() []edit { return append([]edit{{m.file, m.old, m.new}}, m.more...) }
 
-var mutations = slices.Concat(stateMutations, limitMutations, scanMutations, storageMutations, clusterMutations, clientMutations, modeMutations, distanceMutations, toolMutations, settingsMutations, importMutations, migrateMutations, keycopyMutations, sessionMutations, detectMutations, monitoringMutations, scaleMutations, copyMutations, consoleMutations, backupMutations, releaseMutations, touchMutations, nearestMutations)
+var mutations = slices.Concat(durabilityMutations, consistencyMutations, accessMutations, logoutMutations)

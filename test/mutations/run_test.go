@@ -3,21 +3,17 @@
 package main
 
 import (
-	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 )
 
-// Each run tries one random mutation that is not slow. To try all takes an hour or two: go run ./test/mutations.
-func TestOneMutation(t *testing.T) {
-	quick := slices.DeleteFunc(slices.Clone(mutations), func(m mutation) bool { return m.slow })
-	one := quick[rand.IntN(len(quick))]
-	var out strings.Builder
-	caught, err := run([]mutation{one}, &out)
-	t.Log("\n" + out.String())
-	if err != nil || !caught {
-		t.Errorf("nobody noticed (%v); the name says how to try it again: go run ./test/mutations WORD", err)
+func TestMutationsAreCaught(t *testing.T) {
+	caught, err := run(mutations, t.Output())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !caught {
+		t.Error("not every mutation was caught; to repeat one: go run ./test/mutations 'PART OF ITS NAME'")
 	}
 }
 

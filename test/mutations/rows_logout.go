@@ -1,14 +1,11 @@
 package main
 
-var sessionMutations = []mutation{
+// logoutMutations let a session outlive its end, or end one that should live.
+var logoutMutations = []mutation{
 	{
 		name: "session fence: let a late write through",
 		file: "fsm/session_writes.go", old: "k.dropped = m.sessions.holds && use&changesKey != 0 && tx.drops(k, use)", new: "k.dropped = false",
 		pkg: "fsm", test: "TestSessionModel",
-	}, {
-		name: "session fence: set none at a DEL, under faults",
-		file: "fsm/session_writes.go", old: "m.fence(k.db, k.rule, k.old, k.rule.Fence, true)", new: "",
-		pkg: "test/sim", test: "TestSim", slow: true,
 	}, {
 		name: "session fence: set none when an overwrite logs out",
 		file: "fsm/session_writes.go", old: "m.fence(k.db, k.rule, k.old, k.rule.Fence, false)", new: "",
@@ -16,10 +13,6 @@ var sessionMutations = []mutation{
 	}, {
 		name: "session fence: let a late write change the value in place",
 		file: "fsm/session_writes.go", old: "d.share(s, m.epoch)", new: "",
-		pkg: "fsm", test: "TestLateWriteLeavesNoTrace",
-	}, {
-		name: "session fence: tell watchers of a late write",
-		file: "fsm/session_writes.go", old: "case found && keys[i].dropped:", new: "case found && i < 0:",
 		pkg: "fsm", test: "TestLateWriteLeavesNoTrace",
 	}, {
 		name: "session fence: let an unreadable value through",
@@ -42,14 +35,6 @@ var sessionMutations = []mutation{
 		file: "fsm/session_writes.go", old: "tx.freeForLogin(k)", new: "",
 		pkg: "fsm", test: "TestFlowsWithRaces",
 	}, {
-		name: "session index: take a counter for a session",
-		file: "fsm/session/record.go", old: "foreign := found.Reason == scan.Stray", new: "foreign := false",
-		pkg: "fsm", test: "TestOnlySessionsAreTouched",
-	}, {
-		name: "session index: keep a key that was evicted",
-		file: "fsm/eviction.go", old: "m.sessionLost(db, s)", new: "",
-		pkg: "fsm", test: "TestSessionModel",
-	}, {
 		name: "session index: keep a change that was undone",
 		file: "fsm/session/index.go", old: "undo(func() { x.delete(r.ID) })", new: "",
 		pkg: "fsm", test: "TestSessionModel",
@@ -62,10 +47,6 @@ var sessionMutations = []mutation{
 		file: "fsm/session_commands.go", old: "pass.Incomplete && (", new: "pass.Incomplete && f.handle != nil && (",
 		pkg: "fsm", test: "TestBackgroundIndexing",
 	}, {
-		name: "session index: show sessions that the ACL user cannot read",
-		file: "fsm/session_commands.go", old: ` && tx.mayUse(args, s.slot.keyBytes(), "access") {`, new: " {",
-		pkg: "resp", test: "TestSessionPermissions",
-	}, {
 		name: "session lifetime: count from the last write",
 		file: "fsm/session_writes.go", old: "k.id, min(k.next.Began, now)", new: "k.id, now",
 		pkg: "fsm", test: "TestLifetime",
@@ -77,5 +58,9 @@ var sessionMutations = []mutation{
 		name: "session idle: answer a read before the log has it",
 		file: "cluster/read_sessions.go", old: "len(requests) > 0; {", new: "len(requests) < 0; {",
 		pkg: "cluster", test: "TestReadsThatPostponeAreCommitted",
+	}, {
+		name: "scan: accept a session with a damaged end",
+		file: "fsm/session/scan/scan.go", old: "if !s.finished() {", new: "if false {",
+		pkg: "fsm/session/scan", test: "TestRealValues",
 	},
 }

@@ -1,0 +1,94 @@
+package main
+
+// accessMutations let somebody in who does not belong, or show a user what is not theirs.
+var accessMutations = []mutation{
+	{
+		name: "let clients of other machines in without a password",
+		file: "resp/conn_open.go", old: "return !isLocal(client) && s.isOpen()", new: "return false && !isLocal(client) && s.isOpen()",
+		pkg: "resp", test: "TestProtectedMode",
+	}, {
+		name: "let a made-up password past protected mode",
+		file: "resp/acl_login.go", old: "if user.NoPass && s.isProtectedFrom(client) {", new: "if false {",
+		pkg: "cmd/node/internal/web", test: "TestMetricsWithMadeUpPassword",
+	}, {
+		name: "answer wrong passwords at once",
+		file: "resp/acl_guesses.go", old: "time.Now())-time.Since(begun))", new: "begun)-time.Hour)",
+		pkg: "resp", test: "TestWrongPasswordsAreSlow",
+	}, {
+		name: "believe old users after a start",
+		file: "resp/conn_open.go", old: "c.provisional = !c.server.userState.current.Load()", new: "c.provisional = false",
+		pkg: "resp", test: "TestProvisionalLogins",
+	}, {
+		name: "confirm a login before the cluster has its users",
+		file: "cluster/read_users.go", old: "err != nil || n.formed()", new: "true",
+		pkg: "cluster", test: "TestUsersAreUnknownUntilFormed",
+	}, {
+		name: "run what was forbidden since MULTI",
+		file: "resp/transaction_commands.go", old: "c.dropForbidden(t)\n", new: "\n",
+		pkg: "resp", test: "TestExecAfterWithdrawal",
+	}, {
+		name: "let tickets outlive CLIENT KILL USER",
+		file: "resp/client_kill.go", old: "RevokeTickets(c.ctx, \"\", filter.user)", new: "RevokeTickets(c.ctx, \"none\", filter.user)",
+		pkg: "test/sim", test: "TestTicketsAreRevoked",
+	}, {
+		name: "staged scripts may use every key",
+		file: "fsm/machine_staging.go", old: "cmp.Or(r.User, part.User)", new: "cmp.Or(r.User)",
+		pkg: "fsm", test: "TestStagedScriptsKeepTheirUser",
+	}, {
+		name: "session index: show sessions that the ACL user cannot read",
+		file: "fsm/session_commands.go", old: ` && tx.mayUse(args, s.slot.keyBytes(), "access") {`, new: " {",
+		pkg: "resp", test: "TestSessionPermissions",
+	}, {
+		name: "local touch: use another user's read",
+		file: "resp/internal/grant/memory.go", old: "h.user != user ||", new: "h.user == nil ||",
+		pkg: "test/sim", test: "TestWhichTouchesAreLocal",
+	}, {
+		name: "backup: send users to whoever may SYNC",
+		file: "resp/replication_commands.go", old: "if !c.replconf.full {", new: "if true {",
+		pkg: "resp", test: "TestFullBackupNeedsAdministrator",
+	}, {
+		name: "backup: go on in plain text",
+		file: "cmd/node/backups/term.go", old: "recipient == nil && t.isEncrypted(entries)", new: "false",
+		pkg: "cmd/node/backups", test: "TestEncryptedSeriesNeverGoesOnInPlainText",
+	}, {
+		name: "show /metrics to strangers",
+		file: "cmd/node/internal/web/access.go", old: "name, pass, command); err != nil {", new: "name, pass, command); err != nil && false {",
+		pkg: "cmd/node/internal/web", test: "TestHTTPUsers",
+	}, {
+		name: "the console accepts a foreign Host",
+		file: "cmd/node/internal/console/access.go", old: `err != nil && !isHost("localhost")`, new: `err != nil && isHost("localhost")`,
+		pkg: "cmd/node/internal/console", test: "TestCheckOrigin",
+	}, {
+		name: "the console accepts a foreign Origin",
+		file: "cmd/node/internal/console/access.go", old: `if origin != "" &&`, new: `if origin == "never" &&`,
+		pkg: "cmd/node/internal/console", test: "TestCheckOrigin",
+	}, {
+		name: "the console needs no client certificate where the Redis port does",
+		file: "cmd/node/internal/web/console.go", old: `if secure != nil {`, new: `if false {`,
+		pkg: "cmd/node/internal/web", test: "TestConsoleNeedsMandatoryClientCertificate",
+	}, {
+		name: "do without TLS where others can reach the node",
+		file: "cmd/node/credentials.go", old: "if isLoopback(bus) {", new: "if true {",
+		pkg: "cmd/node", test: "TestPlainOnlyOnLoopback",
+	}, {
+		name: "take a node with another secret",
+		file: "cluster/peertls/secret.go", old: "if !ok || !accepted[string(key)] {", new: "if !ok || len(key) == 0 {",
+		pkg: "cluster/peertls", test: "TestSecrets",
+	}, {
+		name: "take a node with a certificate of any CA",
+		file: "cluster/peertls/certificate.go", old: "_, err := verify(peer, at)\n\t\treturn err", new: "return nil",
+		pkg: "cluster/peertls", test: "TestCertificates",
+	}, {
+		name: "let an empty variable remove a password",
+		file: "cmd/node/settings_sources.go", old: "offer(name, value, !isEmpty(value))", new: "offer(name, value, true)",
+		pkg: "cmd/node", test: "TestEverySourceMeansTheSame",
+	}, {
+		name: "print an argument that may be a password",
+		file: "cmd/node/usage.go", old: "m := strayArgument.FindStringSubmatch(err.Error())", new: "var m []string",
+		pkg: "cmd/node", test: "TestNoPasswordInAnyMessage",
+	}, {
+		name: "let nopass in the ACL file remove requirepass",
+		file: "cmd/node/acl_file.go", old: `inFile == nil || s.Requirepass == ""`, new: "true",
+		pkg: "cmd/node", test: "TestACLFileRemovesNoPassword",
+	},
+}

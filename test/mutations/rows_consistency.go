@@ -1,0 +1,123 @@
+package main
+
+// consistencyMutations let a write count twice or by half, a read go stale, or nodes disagree.
+var consistencyMutations = []mutation{
+	{
+		name: "skip the client sessions",
+		file: "fsm/dedup.go", old: "if i, found := s.find(seq); found {", new: "if i, found := s.find(seq); found && false {",
+		pkg: "cluster", test: "TestAppliedAfterLeadershipWasLost",
+	}, {
+		name: "apply twice after a restart: no client sessions in snapshots",
+		file: "fsm/dedup.go", old: "for _, r := range replies {\n\t\t\te.Uint(r.seq)", new: "for _, r := range replies {\n\t\t\te.Uint(r.seq + 1<<40)",
+		pkg: "fsm", test: "TestRequestCountsOnce",
+	}, {
+		name: "run what was given up",
+		file: "fsm/dedup.go", old: "if seq <= s.lowWater {\n\t\treturn nil, true", new: "if seq <= s.lowWater {\n\t\treturn nil, false",
+		pkg: "fsm", test: "TestDedup",
+	}, {
+		name: "take a request of a replaced incarnation",
+		file: "fsm/machine_apply.go", old: "return ErrorReply(errReplaced)", new: "from = &origin{total: new(int)}",
+		pkg: "fsm", test: "TestRequestCountsOnce",
+	}, {
+		name: "forget the low-water mark",
+		file: "cluster/outbox/outbox.go", old: "return o.groups[0].first - 1", new: "return 0",
+		pkg: "cluster/outbox", test: "TestLowWater",
+	}, {
+		name: "let an agent send requests with new ids to the next node",
+		file: "cluster/agent/writes_send.go", old: `case isBroken(err), hasCode(err, "UNCERTAIN"):`,
+		new: "case isBroken(err):\n\t\tu.outbox.NotRun(b.ID, nil)\n\t\tu.outbox.Register(0)\n\t\tu.secret = newSecret()\n\tcase hasCode(err, \"UNCERTAIN\"):",
+		pkg: "test/sim", test: "TestPipelinesOfAgent",
+	}, {
+		name: "let an agent run slow reads of a pipeline behind its writes",
+		file: "cluster/agent/writes.go", old: "break // all nodes would have to run it", new: "continue",
+		pkg: "test/sim", test: "TestPipelinesOfAgent",
+	}, {
+		name: "let an agent use nodes of another cluster",
+		file: "cluster/agent/identity.go", old: "if len(named) == len(f.addresses) &&", new: "if len(named) > 0 &&",
+		pkg: "cluster/agent", test: "TestAgentStaysWithItsCluster",
+	}, {
+		name: "let an agent keep its ids in another cluster",
+		file: "cluster/agent/writes_send.go", old: "if w.registeredIn != c.cluster {", new: "if false {",
+		pkg: "cluster/agent", test: "TestRequestsOfOldCluster",
+	}, {
+		name: "answer reads locally",
+		file: "cluster/read_quorum.go", old: "if need == 0 || n.config.UnsafeLocalReads {", new: "if true {",
+		pkg: "cluster", test: "TestDeposedLeaderServesNoRead",
+	}, {
+		name: "confirm leadership with an old answer",
+		file: "cluster/read_batch.go", old: "for _, ch := range batch {\n\t\t\t\tch <-", new: "b.mu.Lock()\n\t\t\tbatch = append(batch, b.waiting...)\n\t\t\tb.waiting = nil\n\t\t\tb.mu.Unlock()\n\t\t\tfor _, ch := range batch {\n\t\t\t\tch <-",
+		pkg: "cluster", test: "TestBatcherAsksAfterwards",
+	}, {
+		name: "read before an entry of the own term",
+		file: "cluster/read_quorum.go", old: "if n.appliedTerm.Load() != term {", new: "if false {",
+		pkg: "cluster", test: "TestReadAfterElection",
+	}, {
+		name: "take the term of another election for the leader's",
+		file: "cluster/read_quorum.go", old: "r.State() == raft.Leader && r.CurrentTerm() == term && ", new: "r.State() == raft.Leader && ",
+		pkg: "cluster", test: "TestAskerIsQuorum",
+	}, {
+		name: "read at a follower without waiting for the index",
+		file: "cluster/read_follower.go", old: "if n.machine.Index() >= point.index && !n.quarantine.on() {\n\t\treplies", new: "if true {\n\t\treplies",
+		pkg: "cluster", test: "TestWriteAnywhereReadEverywhere",
+	}, {
+		name: "backup: answer local reads during a restore",
+		file: "cluster/read.go", old: "if n.awaitsSeed() {", new: "if false {",
+		pkg: "cluster", test: "TestNobodyIsServedBeforeTheSeed",
+	}, {
+		name: "give stale reads to a Cluster client that sends READONLY",
+		file: "resp/conn_commands.go", old: "explicit || !c.emulates()", new: "explicit || true",
+		pkg: "test/e2e", test: "TestEmulatedClusterWithoutMajority",
+	}, {
+		name: "answer a write before its invalidations",
+		file: "resp/tracking_writes.go", old: "if found {", new: "if false && found {",
+		pkg: "resp", test: "TestWriteAwaitsChanges",
+	}, {
+		name: "let a key end early that was touched",
+		file: "fsm/policy_touch.go", old: "return asked > tx.now && deadline >= asked &&", new: "return asked > tx.now &&",
+		pkg: "fsm", test: "TestTouches",
+	}, {
+		name: "answer touches from a copy that may be old",
+		file: "cluster/read.go", old: "\t}\n\treturn n.Read(ctx, calls, limit)", new: "\t}\n\treturn n.ReadLocal(ctx, calls, limit)",
+		pkg: "cluster", test: "TestTouchSeesLatestWrites",
+	}, {
+		name: "local touch: answer after a write through the same server",
+		file: "resp/internal/grant/use.go", old: "u.endGrant(u.table.slotOf(key))", new: "",
+		pkg: "test/sim", test: "TestLocalTouches",
+	}, {
+		name: "a limit leaves half a transaction",
+		file: "fsm/machine_transaction.go", old: "tx.rollback(before)", new: "_ = before; tx.m.rollback.end()",
+		pkg: "fsm", test: "TestLimitUndoesTransaction",
+	}, {
+		name: "a staged transaction runs without one of its parts",
+		file: "fsm/machine_staging.go", old: "uint64(len(own)) != r.Stage.Parts", new: "false",
+		pkg: "fsm", test: "TestStagedTransactionFails",
+	}, {
+		name: "let a command that panics leave its changes behind",
+		file: "fsm/command_run.go", old: "m.rollback.rollback()", new: "m.rollback.end()",
+		pkg: "fsm", test: "TestPanicIsUndone",
+	}, {
+		name: "set the clock back before all that has expired is reaped",
+		file: "fsm/machine_clock.go", old: "(next == 0 || next > m.clock)", new: "next >= 0",
+		pkg: "fsm", test: "TestCorrectionBringsNothingBack",
+	}, {
+		name: "judge deadlines by a clock that goes back",
+		file: "fsm/machine_apply.go", old: "m.clock = max(m.clock, at)", new: "m.clock = at",
+		pkg: "fsm", test: "TestClockGoesForward",
+	}, {
+		name: "let commands of a later version into the log",
+		file: "cluster/write.go", old: "if r.Read && !logsReads {", new: "if true {",
+		pkg: "cluster", test: "TestNewerCommandsStayOutOfTheLog",
+	}, {
+		name: "let a set keep the width of an integer that it has lost",
+		file: "fsm/set_commands.go", old: "s.ints.narrow()", new: "",
+		pkg: "fsm", test: "TestRestoredMachineCountsTheSame",
+	}, {
+		name: "lead with a state that is not the majority's",
+		file: "cluster/leader_tracker.go", old: "if known.leader == n.identity.NodeID && n.quarantine.on() {", new: "if known.leader == n.identity.NodeID && n.quarantine.on() && false {",
+		pkg: "cluster", test: "TestDivergedLeader",
+	}, {
+		name: "answer from a state that is not the majority's",
+		file: "cluster/read_follower.go", old: "n.machine.Index() >= point.index && !n.quarantine.on()", new: "n.machine.Index() >= point.index",
+		pkg: "cluster", test: "TestDivergedFollower",
+	},
+}
