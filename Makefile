@@ -47,8 +47,14 @@ docs: # the generated pages of docs/reference; that of the commands needs redis-
 fmt:
 	@unformatted=$$("$$(go env GOROOT)/bin/gofmt" -l cmd cluster examples fsm resp scripts test); test -z "$$unformatted" || { echo "gofmt would change: $$unformatted"; exit 1; }
 
-test: deps program # all tests without the build tag long; the slowest packages come first
-	export HOLDFAST_BIN="$(CURDIR)/bin/holdfast"; $(gotest) -parallel 3 ./test/sim ./test/migrate ./fsm ./test/e2e ./test/compat ./resp ./...
+# The slowest packages come first. Those without a test are left out, because some import large client libraries.
+tested = ./test/sim ./test/migrate ./fsm ./test/e2e ./test/compat ./resp \
+	$$($(go) list -e -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./...)
+
+# One more package runs than there are processors, because tests of real processes often wait.
+test: deps program # all tests without the build tag long
+	set -e; packages="$(tested)"; export HOLDFAST_BIN="$(CURDIR)/bin/holdfast"; \
+		$(gotest) -p $$(($$(nproc) + 1)) -parallel 3 $$packages
 
 test-long: program # the other tests, in parts: all, or those of PART="NAME..."
 	@$(tools) scripts/test-long $(PART)

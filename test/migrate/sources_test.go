@@ -181,7 +181,13 @@ func TestScriptsAndSettings(t *testing.T) {
 	node.soon("SCRIPT EXISTS "+hashOf(sent), "[1]")
 	s.migrate("start").succeeds()
 	c.says("EVALSHA "+hashOf(preloaded)+" 0", "3")
-	s.migrate("switch", "--hold", "1m").succeeds("Switched", hashOf(preloaded), `Set maxmemory-policy to "volatile-lru"`)
+	says := []string{"Switched", `Set maxmemory-policy to "volatile-lru"`}
+	if _, err := s.redis.Do("SCRIPT", "SHOW", hashOf(preloaded)); err == nil { // only Valkey tells a script's text
+		s.migrate("switch", "--hold", "1m").succeeds(says...)
+		other.says("EVALSHA "+hashOf(preloaded)+" 0", "3")
+	} else {
+		s.migrate("switch", "--hold", "1m").succeeds(append(says, hashOf(preloaded))...)
+	}
 	other.says("EVALSHA "+hashOf(sent)+" 0", "1")
 	limited.says("MULTI", "OK", "INCR n", "QUEUED", "EVALSHA "+hashOf(late)+" 0", "QUEUED", "EXEC", "[1 2]")
 	c.says("EXPIRE k 1000", "1")
