@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"holdfast/test/internal/suite"
+	"holdfast/test/kit/need"
 )
 
 // What cannot arrive is refused before the first write, from a file and from a server.
@@ -49,7 +50,7 @@ func TestImportUnderPolicies(t *testing.T) {
 	node.says("GET sess:stays", "{}")
 }
 
-// Redis loads a stream whose stored length differs from its entries, and so does an import.
+// Redis 7.0 loads a stream whose stored length differs from its entries, and so does an import.
 func TestImportMiscountedStream(t *testing.T) {
 	s := newPlainStage(t, "--rdbcompression", "no", "--rdbchecksum", "no")
 	s.dial(s.redis).says("XADD s 7-7 f v", "7-7", "XADD s 9-9 f w", "9-9", "SAVE", "OK")
@@ -60,8 +61,13 @@ func TestImportMiscountedStream(t *testing.T) {
 		t.Fatalf("the dump is %q, %v", data, err)
 	}
 	os.WriteFile(dump, bytes.Replace(data, []byte(lengthAndLastID), []byte("\xff\x05\x09\x09"), 1), 0o600)
-	s.restart(s.redis)
-	s.dial(s.redis).says("XLEN s", "5")
+	t.Run("Redis", func(t *testing.T) {
+		need.ReferenceRedis(t) // Redis 8 refuses the file
+		redis := suite.StartRedis(t, "--dir", s.redis.Dir)
+		if length := suite.MustDo(t, redis, "XLEN", "s"); length != int64(5) {
+			t.Errorf("XLEN: got %v, want 5", length)
+		}
+	})
 	s.holdfast("import", "rdb", dump, "--to", s.clusterURL()).succeeds("1 taken", `another number of entries than the file says, and were imported with all of them: "s"`)
 	s.dial(s.cluster.Nodes[0]).says("XLEN s", "2", "XRANGE s - +", "[[7-7 [f v]] [9-9 [f w]]]")
 }
