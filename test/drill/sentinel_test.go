@@ -26,6 +26,9 @@ func TestMendWaitsForSentinels(t *testing.T) {
 	s := store.(*sentinelStore)
 	// Left to themselves, sentinels take a server that waits for a processor for dead, and fail over once more.
 	for _, n := range s.sentinels {
+		if err := n.WaitServing(wait.Patience); err != nil {
+			t.Fatal(err)
+		}
 		suite.MustDo(t, n, "SENTINEL", "SET", masterName, "down-after-milliseconds", "3600000")
 	}
 	old, err := s.leader()
