@@ -42,6 +42,15 @@ func (r release) binary(t *testing.T) string {
 	return suite.Release(t, r.commit)
 }
 
+// This test is not parallel, so the compiler is done before the parallel tests with their deadlines begin.
+func TestReleasesBuild(t *testing.T) {
+	for _, r := range append(olderReleases, lastRelease) {
+		if out, err := exec.Command(r.binary(t), "--help").CombinedOutput(); err != nil {
+			t.Errorf("release %.7s does not run: %v: %s", r.commit, err, out)
+		}
+	}
+}
+
 // A rolling upgrade from the last release causes no error for any client. If it raises the cluster
 // version, that release cannot be a node from then on, and is still served as an agent.
 // `make upgrade` runs this test.

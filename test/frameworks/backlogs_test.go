@@ -22,7 +22,7 @@ func TestBacklogs(t *testing.T) {
 	need.Success(t, "php", "-r", "require 'Illuminate/Queue/autoload.php'; require_once 'Illuminate/Redis/autoload.php';")
 	bull := suite.Installed(t, "bull")
 	// The limits count work, and are the same on every machine. How long three nodes take for that work is not.
-	const timeout = "--commit-timeout=15m"
+	const timeout = "--commit-timeout=10m"
 	c := suite.Start(t, timeout)
 	agent := suite.StartAgent(t, c, 1, timeout)
 	suite.MustDo(t, c.Nodes[0], "CONFIG", "SET", "maxmemory", "480mb")
