@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/cluster"
+	"holdfast/cmd/node/internal/cli"
 	"holdfast/fsm"
 	"holdfast/resp"
 )
@@ -27,7 +28,7 @@ func (s *settings) firstUsers(log *slog.Logger) (*fsm.Users, error) {
 		return users, nil
 	case errors.Is(err, fs.ErrNotExist):
 		log.Warn("the ACL file is missing, so no users are loaded from it", "file", s.ACLFile)
-	case holdsNode(s.Dir):
+	case cli.HoldsNode(s.Dir):
 		log.Warn("the ACL file cannot be read; the cluster keeps its users", "error", err)
 	default:
 		return nil, fmt.Errorf("acl-file: %w", err)

@@ -15,6 +15,7 @@ import (
 
 	"holdfast/cluster/agent"
 	"holdfast/cluster/socket"
+	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/migrate"
 	"holdfast/cmd/node/internal/proc"
 	"holdfast/cmd/node/internal/web"
@@ -37,10 +38,10 @@ type agentCommand struct {
 	Password     string `help:"Log in with this password. Prefer the variable or a file, because flags are visible in the process list." placeholder:"PASSWORD"`
 	PasswordFile string `help:"Read the password from this file, anew for every connection to a node." placeholder:"FILE"`
 	TLS          bool   `name:"tls" help:"Connect to the nodes with TLS."`
-	clientTLS
+	cli.ClientTLS
 
 	MigrateFrom string `aliases:"move-from" help:"Send all commands to this Redis until holdfast migrate switch. Name it as for holdfast migrate --from. Prefer the variable if it has a password." placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
-	sourceTLS
+	cli.SourceTLS
 
 	Nearest       string        `help:"With yes, the agent moves to the nearest node, or to the leader if they tie. With no, the agent keeps a node until it fails." enum:"yes,no" default:"yes"`
 	ProtectedMode string        `help:"With yes, the agent refuses clients from other hosts, which with no get the rights of --user without a password." enum:"yes,no" default:"yes"`
@@ -49,7 +50,7 @@ type agentCommand struct {
 	LogLevel      string        `help:"Log from this level up: debug, info, warn or error." default:"info" enum:"debug,info,warn,error"`
 	LogFormat     string        `help:"Write the log as text or as json. With auto, a terminal gets text and anything else json." default:"auto" enum:"auto,text,json"`
 
-	listenOfImage bool // Listen is not the operator's choice: see imageListen
+	listenOfImage bool // Listen is not the operator's choice: see cli.ImageListen
 }
 
 func (agentCommand) Help() string {
@@ -77,7 +78,7 @@ func (a *agentCommand) Run() error {
 	}
 	relayConfig := migrate.RelayConfig{Process: rand.Text(), Timeout: a.CommitTimeout, Log: log}
 	if a.MigrateFrom != "" {
-		relayConfig.Source, err = a.parseSource("--migrate-from", a.MigrateFrom)
+		relayConfig.Source, err = a.ParseSource("--migrate-from", a.MigrateFrom)
 		if err != nil {
 			return wrongSetting{err}
 		}

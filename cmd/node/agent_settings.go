@@ -11,6 +11,7 @@ import (
 
 	"holdfast/cluster/agent"
 	"holdfast/cmd/node/internal/certs"
+	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/typed"
 	"holdfast/resp"
 	"holdfast/resp/text"
@@ -34,7 +35,7 @@ func (a *agentCommand) configs(log *slog.Logger) (agent.Config, resp.Config, err
 
 func (a *agentCommand) respConfig() (r resp.Config, err error) {
 	r = resp.DefaultConfig()
-	r.Bind, r.Port, err = splitPort("listen", a.Listen)
+	r.Bind, r.Port, err = cli.SplitPort("listen", a.Listen)
 	if err != nil {
 		return r, err
 	}
@@ -73,12 +74,12 @@ func (a *agentCommand) upstreamConfig(log *slog.Logger) (c agent.Config, err err
 		return c, err
 	}
 	if !a.TLS {
-		if len(a.files()) > 0 {
+		if len(a.TLSFiles()) > 0 {
 			log.Warn("tls-ca, tls-cert and tls-key are ignored without --tls, so the connections to the nodes are not encrypted")
 		}
 		return c, nil
 	}
-	config, err := certs.Reloaded(log, a.files(), func() (*tls.Config, error) { return a.config("rediss://") })
+	config, err := certs.Reloaded(log, a.TLSFiles(), func() (*tls.Config, error) { return a.TLSConfig("rediss://") })
 	if err != nil {
 		return c, err
 	}
@@ -126,7 +127,7 @@ func (a *agentCommand) readPassword() (password string, err error) {
 		password, err = parsePassword(data)
 	}
 	if err != nil {
-		err = fmt.Errorf("password-file: %w", withoutPath(err))
+		err = fmt.Errorf("password-file: %w", cli.WithoutPath(err))
 	}
 	return password, err
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"holdfast/cmd/node/internal/cli"
 )
 
 func TestComplete(t *testing.T) {
@@ -30,11 +32,11 @@ func TestComplete(t *testing.T) {
 		"--nothing=":                  "",
 		"completion ":                 "bash zsh fish",
 	} {
-		if got := complete(app, strings.Split(line, " ")); !slices.Equal(got, strings.Fields(want)) {
+		if got := cli.Complete(app, strings.Split(line, " ")); !slices.Equal(got, strings.Fields(want)) {
 			t.Errorf("%q: got %q, want %q", line, got, want)
 		}
 	}
-	if got := complete(app, nil); got != nil {
+	if got := cli.Complete(app, nil); got != nil {
 		t.Errorf("no words: got %q", got)
 	}
 }

@@ -6,10 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"holdfast/cluster/peertls"
+	"holdfast/cmd/node/internal/cli"
+	"holdfast/resp/text/texttest"
 	"holdfast/test/kit/harness"
 )
 
@@ -38,7 +39,7 @@ func TestCredentialsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	secret := peertls.NewSecret()
-	for want, s := range map[string]busCredentials{
+	for want, s := range map[string]cli.BusCredentials{
 		"not both":                   {Secret: secret, SecretFile: "file"},
 		"a secret or certificates":   {Secret: secret, PeerCert: "cert"},
 		"--peer-key and --peer-ca":   {PeerCert: "cert"},
@@ -48,7 +49,7 @@ func TestCredentialsRefused(t *testing.T) {
 		"no such file or directory":  {SecretFile: filepath.Join(t.TempDir(), "none", "secret")},
 		"certificate none with key ": {PeerCert: "none", PeerKey: "none", PeerCA: "none"},
 	} {
-		if _, err := (&settings{busCredentials: s}).credentials(slog.New(slog.DiscardHandler), "127.0.0.1:1"); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := (&settings{BusCredentials: s}).credentials(slog.New(slog.DiscardHandler), "127.0.0.1:1"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
@@ -64,7 +65,7 @@ func TestPeerCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := settings{busCredentials: busCredentials{PeerCert: certificate, PeerKey: key, PeerCA: ca.File, PeerName: "n1"}}
+	s := settings{BusCredentials: cli.BusCredentials{PeerCert: certificate, PeerKey: key, PeerCA: ca.File, PeerName: "n1"}}
 	if c, err := s.credentials(slog.New(slog.DiscardHandler), ":16379"); err != nil || c() == nil {
 		t.Errorf("%v", err)
 	}
@@ -74,38 +75,17 @@ func TestPeerCertificate(t *testing.T) {
 	}
 }
 
-// Nodes that start at the same time, with a directory that they share, all get the same secret. Only its
-// owner can read it, and a file that is there stays as it is.
-func TestMakeSecret(t *testing.T) {
-	for range 20 {
-		dir := t.TempDir()
-		file := filepath.Join(dir, "secret")
-		var read [8]string
-		var wg sync.WaitGroup
-		for i := range read {
-			wg.Go(func() {
-				if err := makeSecret(slog.New(slog.DiscardHandler), file); err != nil {
-					t.Error(err)
-				}
-				text, err := os.ReadFile(file)
-				if err != nil {
-					t.Error(err)
-				}
-				read[i] = string(text)
-			})
+func TestPasswordFile(t *testing.T) {
+	forms := texttest.Forms("\n#pä ss \n\n")
+	for name, data := range forms {
+		if got, err := (&agentCommand{PasswordFile: tempFile(t, string(data))}).password(); err != nil || got != "#pä ss" {
+			t.Errorf("%s: got %q, %v", name, got, err)
 		}
-		wg.Wait()
-		for _, text := range read {
-			if text != read[0] || len(text) < 23 {
-				t.Fatalf("the nodes have read %q", read)
-			}
-		}
-		info, err := os.Stat(file)
-		if err != nil || info.Mode().Perm() != 0o600 {
-			t.Errorf("mode %v, %v", info.Mode(), err)
-		}
-		if files, _ := os.ReadDir(dir); len(files) != 1 {
-			t.Errorf("left behind: %v", files)
-		}
+	}
+	if got, err := (&agentCommand{PasswordFile: tempFile(t, "a\xe9\n")}).password(); err != nil || got != "a\xe9" {
+		t.Errorf("a binary password: got %q, %v", got, err)
+	}
+	if _, err := parsePassword([]byte("a\n# May")); err == nil || !strings.Contains(err.Error(), "line 2 looks like a comment") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"holdfast/cmd/node/internal/cli"
 	"holdfast/test/kit/golden"
 )
 
@@ -76,7 +77,7 @@ func writeArguments(b *strings.Builder, command *kong.Node) {
 func writeFlags(b *strings.Builder, command *kong.Node) {
 	var groups []string
 	rows := map[string]string{}
-	for _, f := range visibleFlags(command) {
+	for _, f := range cli.VisibleFlags(command) {
 		if f.Name == "help" {
 			continue
 		}
@@ -124,9 +125,9 @@ func valueOf(f *kong.Flag) string {
 		return "=" + strings.Join(f.EnumSlice(), "|")
 	case f.Target.Type() == reflect.TypeFor[time.Duration]():
 		return "=DURATION"
-	case f.Target.Type() == reflect.TypeFor[size]():
+	case f.Target.Type() == reflect.TypeFor[cli.Size]():
 		return "=SIZE"
-	case isText(f):
+	case cli.IsText(f):
 		return "=TEXT"
 	}
 	return "=N"

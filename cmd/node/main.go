@@ -8,7 +8,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/proc"
+	"holdfast/cmd/node/internal/tools"
 )
 
 // version is the release, which scripts/chart/Chart.yaml repeats.
@@ -16,23 +18,13 @@ var version = "0.2.0"
 
 // commands is the command line.
 type commands struct {
-	Serve    serveCommand    `cmd:"" default:"withargs" help:"Run a node. This is the default command."`
-	Agent    agentCommand    `cmd:"" help:"Run a sidecar proxy that fails over between nodes without the application noticing."`
-	Health   healthCommand   `cmd:"" help:"Check whether a node or an agent is ready; exit with status 1 if not."`
-	Status   statusCommand   `cmd:"" help:"Show the cluster's health and members."`
-	MayStop  mayStopCommand  `cmd:"" help:"Check whether writes go on without a node; exit with status 1 if not."`
-	PreStop  preStopCommand  `cmd:"" help:"Keep a deleted Kubernetes pod running until its node may stop."`
-	Member   memberCommand   `cmd:"" help:"List or remove members, or transfer leadership."`
-	Import   importCommand   `cmd:"" help:"Import keys from another store into a cluster."`
-	Migrate  migrateCommand  `cmd:"" help:"Migrate an application from Redis to the cluster, or back, without downtime."`
-	Backup   backupCommand   `cmd:"" help:"Write a consistent snapshot to an RDB file."`
-	Backups  backupsCommand  `cmd:"" help:"List, trigger or verify the scheduled backups."`
-	Sessions sessionsCommand `cmd:"" help:"Find the session preset that fits a store's keys, or revoke a user's sessions."`
-	Recover  recoverCommand  `cmd:"" help:"Rebuild a cluster from a surviving node after the majority is lost for good."`
-	Version  versionCommand  `cmd:"" help:"Print the version."`
+	Serve serveCommand `cmd:"" default:"withargs" help:"Run a node. This is the default command."`
+	Agent agentCommand `cmd:"" help:"Run a sidecar proxy that fails over between nodes without the application noticing."`
+	tools.Commands
+	Version versionCommand `cmd:"" help:"Print the version."`
 
-	Template   templateCommand   `cmd:"" help:"Print a commented settings file."`
-	Completion completionCommand `cmd:"" help:"Print a shell completion script."`
+	Template   cli.TemplateCommand   `cmd:"" help:"Print a commented settings file."`
+	Completion cli.CompletionCommand `cmd:"" help:"Print a shell completion script."`
 
 	VersionFlag kong.VersionFlag `name:"version" hidden:"" env:"-"` // many people try it first
 }
@@ -58,14 +50,14 @@ Kubernetes (512mb, 2Gi), and durations as seconds or with a unit (500ms, 5m, 14d
 func main() {
 	var c commands
 	parser := newParser(&c)
-	if len(os.Args) > 1 && os.Args[1] == completeArgument {
-		fmt.Println(strings.Join(complete(parser.Model, os.Args[2:]), "\n"))
+	if len(os.Args) > 1 && os.Args[1] == cli.CompleteArgument {
+		fmt.Println(strings.Join(cli.Complete(parser.Model, os.Args[2:]), "\n"))
 		return
 	}
-	args := withHelpFlag(parser.Model, os.Args[1:])
+	args := cli.WithHelpFlag(parser.Model, os.Args[1:])
 	context, err := parser.Parse(args)
 	if err != nil {
-		fail(wrongSetting{usageError(err, args, parser.Model)})
+		fail(wrongSetting{cli.UsageError(err, args, parser.Model)})
 	}
 	switch context.Command() {
 	case "serve": // stays on the main thread, for daemon.restart
@@ -78,7 +70,7 @@ func main() {
 		runtime.UnlockOSThread()
 	}
 	var warnings strings.Builder
-	for _, name := range unknownEnvironment(parser.Model, os.Environ()) {
+	for _, name := range cli.UnknownEnvironment(parser.Model, os.Environ()) {
 		fmt.Fprintf(&warnings, "holdfast: ignoring unknown variable %s\n", name)
 	}
 	if warnings.Len() > 0 {
@@ -94,10 +86,25 @@ func main() {
 
 // newParser returns the parser of the command line. Its result is complete only after resolve.
 func newParser(c *commands, options ...kong.Option) *kong.Kong {
-	return takeOverValues(kong.Must(c, append(options, kong.Name("holdfast"), kong.Description(description),
-		kong.DefaultEnvars("HOLDFAST"), kong.ValueFormatter(helpWithVariable),
-		kong.ConfigureHelp(kong.HelpOptions{NoExpandSubcommands: true, WrapUpperBound: 100}),
-		kong.Vars{"version": "holdfast " + version}, defaults())...))
+	options = append(options, kong.Description(description), kong.Vars{"version": "holdfast " + version}, defaults())
+	return cli.NewParser(c, options...)
+}
+
+// resolve completes the flags that kong has parsed from the environment and the settings file.
+func resolve(ctx *kong.Context, c *commands) error {
+	readings, err := cli.Read(ctx, tell)
+	if err != nil {
+		return err
+	}
+	switch ctx.Command() {
+	case "serve":
+		c.Serve.Upgrade = readings.HonourFormer()
+	case "recover":
+		c.Recover.Upgrade = readings.HonourFormer()
+	case "agent":
+		c.Agent.listenOfImage = readings.Origin("listen") == cli.ImageListen
+	}
+	return readings.Apply()
 }
 
 // fail prints an error for the operator and ends the program.

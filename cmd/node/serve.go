@@ -14,6 +14,7 @@ import (
 
 	"holdfast/cluster"
 	"holdfast/cmd/node/internal/certs"
+	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/console"
 	"holdfast/cmd/node/internal/proc"
 	"holdfast/cmd/node/internal/retry"
@@ -74,8 +75,8 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 		return err
 	}
 	server := resp.New(setup.resp, node, log)
-	if s.upgrade.password != "" {
-		server.AcceptFormerPassword(s.upgrade.password)
+	if s.Upgrade.Password != "" {
+		server.AcceptFormerPassword(s.Upgrade.Password)
 	}
 	stopBackups := func() {}
 	if setup.schedule != nil {
@@ -128,9 +129,9 @@ func tuneMemory(c *cluster.Config, log *slog.Logger) {
 func (s *serveCommand) openNode(config cluster.Config, log *slog.Logger) (*cluster.Node, error) {
 	// A new directory is marked before Open, which can fail or be killed after it has made the directory a node's. Open
 	// reports what is wrong with the directory.
-	if !holdsNode(s.Dir) {
+	if !cli.HoldsNode(s.Dir) {
 		if err := config.FS.MkdirAll(s.Dir); err == nil {
-			s.upgrade.settle(s.Dir)
+			s.Upgrade.Settle(s.Dir)
 		}
 	}
 	node, err := cluster.Open(context.Background(), config)
@@ -140,8 +141,8 @@ func (s *serveCommand) openNode(config cluster.Config, log *slog.Logger) (*clust
 	if err != nil {
 		return nil, err
 	}
-	if err := s.upgrade.settle(s.Dir); err != nil {
-		log.Warn("mark the data directory", "file", settledFile, "error", err)
+	if err := s.Upgrade.Settle(s.Dir); err != nil {
+		log.Warn("mark the data directory", "file", cli.SettledFile, "error", err)
 	}
 	// Open has read whole segments of the log. If a collection has seen one, the heap could grow to five times its size.
 	// After a kill, clients would wait until the kernel has freed all that.

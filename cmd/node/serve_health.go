@@ -25,7 +25,7 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 		if secure != nil {
 			r.Certificates = append(r.Certificates, secure().Certificates...)
 		}
-		r.RefusedFiles = s.refusals.All() // after secure, which looks at the files
+		r.RefusedFiles = s.Refusals.All() // after secure, which looks at the files
 		r.Ignored = slices.Concat(s.ignoredSettings(), s.ignoredRestore(node), server.IgnoredSettings())
 		if schedule == nil {
 			return

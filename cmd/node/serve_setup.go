@@ -29,7 +29,7 @@ func (s *settings) setUp(log *slog.Logger) (setup *nodeSetup, err error) {
 		return nil, err
 	}
 	setup.cluster.Logger = log
-	s.refusals = new(certs.Refusals)
+	s.Refusals = new(certs.Refusals)
 	setup.certificates, err = s.certificates(log)
 	if err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func (s *settings) setUp(log *slog.Logger) (setup *nodeSetup, err error) {
 	if setup.console.URL != "" {
 		log.Info("console", "url", setup.console.URL)
 	}
-	s.upgrade.warn(log)
+	s.Upgrade.Warn(log)
 	warnOfPassword(log, s.Requirepass, "HOLDFAST_REQUIREPASS", "HOLDFAST_PASSWORD")
 	setup.fileUsers, err = s.firstUsers(log)
 	if err != nil {

@@ -10,26 +10,27 @@ import (
 	"github.com/alecthomas/kong"
 
 	"holdfast/cluster"
+	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/proc"
 	"holdfast/cmd/node/internal/typed"
 	"holdfast/resp"
 )
 
-// settings are the flags of a node; settings_sources.go reads them from elsewhere. A new one needs a field here, its default
-// value in defaults, and a line in clusterConfig or respConfig. Its placeholder decides how it is read: see normalize.
+// settings are the flags of a node; package cli reads them from elsewhere. A new one needs a field here, its default
+// value in defaults, and a line in clusterConfig or respConfig. Its placeholder decides how it is read: see normalize in cli.
 type settings struct {
 	Config string `help:"Read settings from this file, which has one NAME VALUE per line, quoted as in redis.conf." placeholder:"FILE"`
 
-	ID         string `group:"Node" help:"Give the node this id, which it keeps for good. Default: the id in the data directory, or a generated one." placeholder:"NAME"`
-	Dir        string `group:"Node" help:"Keep the log and the snapshots in this directory. Default: ${default}." default:"holdfast-data" placeholder:"DIR"`
-	Listen     string `group:"Node" help:"Listen for Redis clients at this address. Default: ${default}." default:"127.0.0.1:6379" placeholder:"HOST:PORT"`
-	Announce   string `group:"Node" help:"Announce this address to clients and agents. Set it if they cannot reach --listen, as behind NAT or in a container. Default: --listen, with the host of --advertise if --listen has none." placeholder:"HOST:PORT"`
-	HTTP       string `group:"Node" name:"http" help:"Serve the console, /healthz, /readyz, /status and /metrics at this address. Default: none." placeholder:"HOST:PORT"`
-	ConsoleURL string `group:"Node" name:"console-url" help:"Expect browsers to reach the console at this URL, which may have a path. Set it if it differs from --http, as in a container, under a DNS name or behind a proxy." placeholder:"URL"`
-	Maxmemory  size   `group:"Node" help:"Let the keys take this much memory on this node. The lowest value in the cluster applies. Default: derived from the machine, the cgroup and GOMEMLIMIT." placeholder:"SIZE"`
-	Pprof      bool   `group:"Node" hidden:"" help:"Also serve /debug/pprof at --http."`
-	LogLevel   string `group:"Node" help:"Log from this level up: debug, info, warn or error." default:"info" enum:"debug,info,warn,error"`
-	LogFormat  string `group:"Node" help:"Write the log as text or as json. With auto, a terminal gets text and anything else json." default:"auto" enum:"auto,text,json"`
+	ID         string   `group:"Node" help:"Give the node this id, which it keeps for good. Default: the id in the data directory, or a generated one." placeholder:"NAME"`
+	Dir        string   `group:"Node" help:"Keep the log and the snapshots in this directory. Default: ${default}." default:"holdfast-data" placeholder:"DIR"`
+	Listen     string   `group:"Node" help:"Listen for Redis clients at this address. Default: ${default}." default:"127.0.0.1:6379" placeholder:"HOST:PORT"`
+	Announce   string   `group:"Node" help:"Announce this address to clients and agents. Set it if they cannot reach --listen, as behind NAT or in a container. Default: --listen, with the host of --advertise if --listen has none." placeholder:"HOST:PORT"`
+	HTTP       string   `group:"Node" name:"http" help:"Serve the console, /healthz, /readyz, /status and /metrics at this address. Default: none." placeholder:"HOST:PORT"`
+	ConsoleURL string   `group:"Node" name:"console-url" help:"Expect browsers to reach the console at this URL, which may have a path. Set it if it differs from --http, as in a container, under a DNS name or behind a proxy." placeholder:"URL"`
+	Maxmemory  cli.Size `group:"Node" help:"Let the keys take this much memory on this node. The lowest value in the cluster applies. Default: derived from the machine, the cgroup and GOMEMLIMIT." placeholder:"SIZE"`
+	Pprof      bool     `group:"Node" hidden:"" help:"Also serve /debug/pprof at --http."`
+	LogLevel   string   `group:"Node" help:"Log from this level up: debug, info, warn or error." default:"info" enum:"debug,info,warn,error"`
+	LogFormat  string   `group:"Node" help:"Write the log as text or as json. With auto, a terminal gets text and anything else json." default:"auto" enum:"auto,text,json"`
 
 	Bus               string        `group:"Cluster" help:"Listen for the other nodes at this address. Their connections, which carry Raft, are called the bus. Default: the port of --listen + 10000." placeholder:"HOST:PORT"`
 	Advertise         string        `group:"Cluster" help:"Advertise this bus address to the other nodes. Default: this node's entry in --join, otherwise --bus." placeholder:"HOST:PORT"`
@@ -42,14 +43,14 @@ type settings struct {
 	CommitTimeout     time.Duration `group:"Cluster" help:"Fail a command with CLUSTERDOWN or UNCERTAIN when it has waited this long for its outcome." default:"${commitTimeout}"`
 	ElectionTimeout   time.Duration `group:"Cluster" help:"Elect another leader when the present one has been silent for this long." default:"${electionTimeout}"`
 	MaxClockSkew      time.Duration `group:"Cluster" help:"Let wrong clocks make a key expire at most this much early or late. A leader whose clock is off by more than half of it transfers leadership." default:"${maxClockSkew}"`
-	SnapshotBytes     size          `group:"Cluster" help:"Take a snapshot when the log has grown by this much. The node raises the value when its snapshots are large." default:"${snapshotBytes}"`
+	SnapshotBytes     cli.Size      `group:"Cluster" help:"Take a snapshot when the log has grown by this much. The node raises the value when its snapshots are large." default:"${snapshotBytes}"`
 	SnapshotRetain    int           `group:"Cluster" help:"Keep this many snapshots on the disk." default:"${snapshotRetain}"`
 	TrailingLogs      uint64        `group:"Cluster" help:"Keep at most this many log entries behind a snapshot." default:"${trailingLogs}"`
 	DigestInterval    time.Duration `group:"Cluster" help:"Compare digests of the nodes' states at this interval; 0 disables the check." default:"${digestInterval}"`
-	MaxEntryBytes     size          `group:"Cluster" help:"Batch requests into one log entry up to this size." default:"${maxEntryBytes}"`
-	MaxPendingBytes   size          `group:"Cluster" help:"Stop reading from clients while the requests pending on this node have this size." default:"${maxPendingBytes}"`
+	MaxEntryBytes     cli.Size      `group:"Cluster" help:"Batch requests into one log entry up to this size." default:"${maxEntryBytes}"`
+	MaxPendingBytes   cli.Size      `group:"Cluster" help:"Stop reading from clients while the requests pending on this node have this size." default:"${maxPendingBytes}"`
 
-	busCredentials
+	cli.BusCredentials
 
 	UnsafeLocalReads bool `group:"Cluster" hidden:"" help:"For tests only: answer reads without checking that this node still leads."`
 
@@ -68,18 +69,18 @@ type settings struct {
 	MaxClients       int           `group:"Clients" help:"Admit at most this many clients, or fewer if the limit of open files is too low." default:"${maxClients}"`
 	IdleTimeout      time.Duration `group:"Clients" help:"Close a connection that has been idle for this long; 0 disables it." default:"${idleTimeout}"`
 	KeepAlive        time.Duration `group:"Clients" help:"Send TCP keepalives at this interval; 0 disables it." default:"${keepAlive}"`
-	MaxBulkBytes     size          `group:"Clients" help:"Refuse an argument above this size. Redis calls the limit proto-max-bulk-len." default:"${maxBulkBytes}"`
+	MaxBulkBytes     cli.Size      `group:"Clients" help:"Refuse an argument above this size. Redis calls the limit proto-max-bulk-len." default:"${maxBulkBytes}"`
 	MaxArguments     int           `group:"Clients" help:"Refuse a command with more arguments than this." default:"${maxArguments}"`
-	MaxInlineBytes   size          `group:"Clients" help:"Refuse an inline command above this size." default:"${maxInlineBytes}"`
-	QueryBufferBytes size          `group:"Clients" help:"Refuse a command above this size, all arguments together. Redis calls the limit client-query-buffer-limit." default:"${queryBufferBytes}"`
-	InflightBytes    size          `group:"Clients" help:"Let the large commands of all connections together take this much memory." default:"${inflightBytes}"`
+	MaxInlineBytes   cli.Size      `group:"Clients" help:"Refuse an inline command above this size." default:"${maxInlineBytes}"`
+	QueryBufferBytes cli.Size      `group:"Clients" help:"Refuse a command above this size, all arguments together. Redis calls the limit client-query-buffer-limit." default:"${queryBufferBytes}"`
+	InflightBytes    cli.Size      `group:"Clients" help:"Let the large commands of all connections together take this much memory." default:"${inflightBytes}"`
 	StallTimeout     time.Duration `group:"Clients" help:"Close a connection that holds or waits for --inflight-bytes without progress for this long." default:"${stallTimeout}"`
 	OutputTimeout    time.Duration `group:"Clients" help:"Close a connection that has not read its replies for this long." default:"${outputTimeout}"`
-	PubsubHardBytes  size          `group:"Clients" help:"Close a subscriber whose output buffer exceeds this size." default:"${pubsubHardBytes}"`
-	PubsubSoftBytes  size          `group:"Clients" help:"Close a subscriber whose output buffer exceeds this size for --pubsub-soft-time." default:"${pubsubSoftBytes}"`
+	PubsubHardBytes  cli.Size      `group:"Clients" help:"Close a subscriber whose output buffer exceeds this size." default:"${pubsubHardBytes}"`
+	PubsubSoftBytes  cli.Size      `group:"Clients" help:"Close a subscriber whose output buffer exceeds this size for --pubsub-soft-time." default:"${pubsubSoftBytes}"`
 	PubsubSoftTime   time.Duration `group:"Clients" help:"Close a subscriber whose output buffer exceeds --pubsub-soft-bytes for this long." default:"${pubsubSoftTime}"`
 	GroupCommands    int           `group:"Clients" help:"Process at most this many pipelined commands as one group." default:"${groupCommands}"`
-	GroupBytes       size          `group:"Clients" help:"Process pipelined commands as one group up to this size." default:"${groupBytes}"`
+	GroupBytes       cli.Size      `group:"Clients" help:"Process pipelined commands as one group up to this size." default:"${groupBytes}"`
 
 	TLSCert            string `group:"TLS for clients" name:"tls-cert" help:"Offer TLS to clients and at --http, with this certificate chain (PEM). The certificate, key and CA are reloaded when they change and on SIGHUP." placeholder:"FILE"`
 	TLSKey             string `group:"TLS for clients" name:"tls-key" help:"Read the private key of --tls-cert from this file." placeholder:"FILE"`
@@ -98,29 +99,29 @@ func defaults() kong.Vars {
 		"commitTimeout":   c.CommitTimeout.String(),
 		"electionTimeout": c.ElectionTimeout.String(),
 		"maxClockSkew":    c.MaxClockSkew.String(),
-		"snapshotBytes":   size(c.SnapshotBytes).String(),
+		"snapshotBytes":   cli.Size(c.SnapshotBytes).String(),
 		"snapshotRetain":  strconv.Itoa(c.SnapshotRetain),
 		"trailingLogs":    strconv.FormatUint(c.TrailingLogs, 10),
 		"digestInterval":  c.DigestInterval.String(),
-		"maxEntryBytes":   size(c.MaxEntryBytes).String(),
-		"maxPendingBytes": size(c.MaxPendingBytes).String(),
+		"maxEntryBytes":   cli.Size(c.MaxEntryBytes).String(),
+		"maxPendingBytes": cli.Size(c.MaxPendingBytes).String(),
 
 		"maxClients":       strconv.Itoa(r.MaxClients),
 		"authTimeout":      r.AuthTimeout.String(),
 		"idleTimeout":      r.IdleTimeout.String(),
 		"keepAlive":        r.KeepAlive.String(),
-		"maxBulkBytes":     size(r.MaxBulkBytes).String(),
+		"maxBulkBytes":     cli.Size(r.MaxBulkBytes).String(),
 		"maxArguments":     strconv.Itoa(r.MaxArguments),
-		"maxInlineBytes":   size(r.MaxInlineBytes).String(),
-		"queryBufferBytes": size(r.QueryBufferBytes).String(),
-		"inflightBytes":    size(r.InflightBytes).String(),
+		"maxInlineBytes":   cli.Size(r.MaxInlineBytes).String(),
+		"queryBufferBytes": cli.Size(r.QueryBufferBytes).String(),
+		"inflightBytes":    cli.Size(r.InflightBytes).String(),
 		"stallTimeout":     r.StallTimeout.String(),
 		"outputTimeout":    r.OutputTimeout.String(),
-		"pubsubHardBytes":  size(r.PubSubHardBytes).String(),
-		"pubsubSoftBytes":  size(r.PubSubSoftBytes).String(),
+		"pubsubHardBytes":  cli.Size(r.PubSubHardBytes).String(),
+		"pubsubSoftBytes":  cli.Size(r.PubSubSoftBytes).String(),
 		"pubsubSoftTime":   r.PubSubSoftTime.String(),
 		"groupCommands":    strconv.Itoa(r.GroupCommands),
-		"groupBytes":       size(r.GroupBytes).String(),
+		"groupBytes":       cli.Size(r.GroupBytes).String(),
 	}
 }
 
@@ -136,7 +137,7 @@ func (s *settings) configs() (cluster.Config, resp.Config, error) {
 
 // busAddress returns --bus, or its default.
 func (s *settings) busAddress() (string, error) {
-	host, port, err := splitPort("listen", s.Listen)
+	host, port, err := cli.SplitPort("listen", s.Listen)
 	switch {
 	case err != nil:
 		return "", err
@@ -156,7 +157,7 @@ func (s *settings) clusterConfig() (c cluster.Config, err error) {
 	if err != nil {
 		return c, err
 	}
-	_, busPort, err := splitPort("bus", c.Bus)
+	_, busPort, err := cli.SplitPort("bus", c.Bus)
 	if err != nil {
 		return c, err
 	}
@@ -200,7 +201,7 @@ func (s *settings) clusterConfig() (c cluster.Config, err error) {
 // respConfig fits the limits that the operator has not set to the node's memory.
 func (s *settings) respConfig(memory int64) (r resp.Config, err error) {
 	r = resp.DefaultConfig()
-	r.Bind, r.Port, err = splitPort("listen", s.Listen)
+	r.Bind, r.Port, err = cli.SplitPort("listen", s.Listen)
 	if err != nil {
 		return r, err
 	}
@@ -236,15 +237,4 @@ func (s *settings) respConfig(memory int64) (r resp.Config, err error) {
 		return r, err
 	}
 	return r, r.Validate()
-}
-
-func splitPort(name, address string) (host string, port int, err error) {
-	host, text, err := net.SplitHostPort(address)
-	if err == nil {
-		port, err = strconv.Atoi(text)
-	}
-	if err != nil {
-		return "", 0, fmt.Errorf("%s: want host:port", name)
-	}
-	return host, port, nil
 }

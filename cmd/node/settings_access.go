@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"holdfast/cmd/node/internal/certs"
+	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/typed"
 	"holdfast/resp"
 )
@@ -28,7 +29,7 @@ func (s *settings) protect(r *resp.Config) error {
 	if err != nil || files == nil {
 		return err
 	}
-	_, port, err := splitPort("tls-listen", cmp.Or(s.TLSListen, s.Listen))
+	_, port, err := cli.SplitPort("tls-listen", cmp.Or(s.TLSListen, s.Listen))
 	if err != nil {
 		return err
 	}
@@ -87,7 +88,7 @@ func (s *settings) certificates(log *slog.Logger) (certs.Source, error) {
 
 // serverTLS returns the files for TLS, or nil without TLS.
 func (s *settings) serverTLS() (*certs.Files, error) {
-	files := &certs.Files{Cert: s.TLSCert, Key: s.TLSKey, CA: s.TLSCA, Refusals: s.refusals}
+	files := &certs.Files{Cert: s.TLSCert, Key: s.TLSKey, CA: s.TLSCA, Refusals: s.Refusals}
 	switch s.TLSAuthClients {
 	case "optional":
 		files.Clients = tls.VerifyClientCertIfGiven

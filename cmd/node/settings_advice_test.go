@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+
+	"holdfast/cmd/node/internal/cli"
 )
 
 // said returns all that a command prints or logs about its settings before it opens a socket: its errors and warnings, and the
@@ -24,7 +26,7 @@ func said(parser *kong.Kong, c *commands, args []string) string {
 	case "serve":
 		s := c.Serve
 		_, _, err := s.configs()
-		_, credentialsErr := s.load(log)
+		_, credentialsErr := s.Load(log)
 		_, tlsErr := s.certificates(log)
 		_, aclErr := s.firstUsers(log)
 		warnOfPassword(log, s.Requirepass, "", "")
@@ -34,11 +36,11 @@ func said(parser *kong.Kong, c *commands, args []string) string {
 		fmt.Fprint(&out, err, credentialsErr, tlsErr, aclErr)
 	case "agent":
 		upstream, _, err := c.Agent.configs(log)
-		fmt.Fprint(&out, err, upstream.Nodes, c.Agent.Listen, c.Agent.UnixSocket, c.Agent.clientTLS)
+		fmt.Fprint(&out, err, upstream.Nodes, c.Agent.Listen, c.Agent.UnixSocket, c.Agent.ClientTLS)
 	case "import", "backup":
-		fmt.Fprint(&out, c.Import.FileStore.Dir, c.Import.MongoDump.File, c.Import.RDB.File, c.Backup.File, c.Backup.clientTLS)
+		fmt.Fprint(&out, c.Import.FileStore.Dir, c.Import.MongoDump.File, c.Import.RDB.File, c.Backup.File, c.Backup.ClientTLS)
 	case "recover":
-		fmt.Fprint(&out, c.Recover.Dir, c.Recover.Join, c.Recover.Ignore, c.Recover.checkSecret(), c.Recover.PeerCert, c.Recover.PeerKey)
+		fmt.Fprint(&out, c.Recover.Dir, c.Recover.Join, c.Recover.Ignore, c.Recover.PeerCert, c.Recover.PeerKey)
 	}
 	return out.String()
 }
@@ -76,7 +78,7 @@ func TestNoPasswordInAnyMessage(t *testing.T) {
 		}
 		for _, flag := range command.Flags {
 			values := []string{"redis://u:hunter2@h:1", "1 requirepass hunter2"}
-			if !isText(flag) && !flag.IsSlice() || isCredential(flag) || slices.Contains([]string{"password-file", "secret-file", "published-ip", "listen"}, flag.Name) {
+			if !cli.IsText(flag) && !flag.IsSlice() || cli.IsCredential(flag) || slices.Contains([]string{"password-file", "secret-file", "published-ip", "listen"}, flag.Name) {
 				values = append(values, "hunter2") // elsewhere that is a valid name
 			}
 			for _, value := range values {
@@ -90,7 +92,7 @@ func TestNoPasswordInAnyMessage(t *testing.T) {
 			if command.Name == "serve" {
 				checkFile(flag.Name + " " + values[len(values)-1])
 			}
-			if name := "--" + flag.Name; isCredential(flag) {
+			if name := "--" + flag.Name; cli.IsCredential(flag) {
 				for _, args := range [][]string{{name, "my", "hunter2"}, {name, "-hunter2"}, {name, "--hunter"}, {name, "my", "--hunter"}, {name + " hunter2"},
 					{name + ":hunter2"}, {name + "hunter"}, {name + "x=hunter2"}, {name[2:] + "=hunter2"}, {name[1:] + "=hunter2"}, {name, "=", "hunter2"}} {
 					check(slices.Concat(base, args)...)
@@ -106,12 +108,7 @@ func TestNoPasswordInAnyMessage(t *testing.T) {
 	}
 	check("agent", "--nodes=a,:hunter2@b")
 	check("agent", "--nodes=a:hunter2")
-	for _, address := range []string{"redis://:hunter2@h", "u:hunter2", "http://u:1#hunter2@h"} {
-		if u, err := readyURL(address); strings.Contains(fmt.Sprint(u.Host, err), "hunter") {
-			t.Errorf("health %s: %s, %v", address, u.Host, err)
-		}
-	}
-	if names := unknownEnvironment(parser.Model, []string{"HOLDFAST_REQUIREPASS hunter2=", "HOLDFAST_SECREThunter="}); len(names) != 2 ||
+	if names := cli.UnknownEnvironment(parser.Model, []string{"HOLDFAST_REQUIREPASS hunter2=", "HOLDFAST_SECREThunter="}); len(names) != 2 ||
 		strings.Contains(fmt.Sprint(names), "hunter") {
 		t.Errorf("unknown variables: %q", names)
 	}

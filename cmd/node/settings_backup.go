@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"holdfast/cluster"
 	"holdfast/cmd/node/backups"
 	"holdfast/cmd/node/backups/store"
+	"holdfast/cmd/node/internal/cli"
 	"holdfast/fsm"
 )
 
@@ -21,7 +21,7 @@ type backupSettings struct {
 	BackupEvery    time.Duration `group:"Backups" help:"Make one backup in each interval of this length." default:"1h"`
 	BackupKeep     int           `group:"Backups" help:"Keep this many backups." default:"48"`
 	BackupLogEvery time.Duration `group:"Backups" help:"Also archive the log to --backup-to at this interval, so that any moment can be restored; 0 disables the archive." default:"0"`
-	backupAccess
+	cli.BackupAccess
 	RestoreFrom     string `group:"Backups" help:"Start a new cluster from the latest backup here and its archive, or from this file." placeholder:"PATH|s3://BUCKET/PREFIX"`
 	RestoreUntil    string `group:"Backups" help:"Stop the restore at this time (RFC 3339) or after this index. Default: the end." placeholder:"TIME|INDEX"`
 	RestoreSessions string `group:"Backups" help:"With yes, a restore includes the sessions, also those that were logged out later. With no, it leaves all sessions out. Default: yes." enum:"yes,no" default:"yes" placeholder:"yes|no"`
@@ -32,38 +32,6 @@ const (
 	defaultBackupEvery = time.Hour
 	defaultBackupKeep  = 48
 )
-
-// backupAccess are the flags that reading or writing a destination needs.
-type backupAccess struct {
-	BackupKeyFile      string `group:"Backups" help:"Read keys of the encryption tool age from this file. The first one encrypts backups, and all of them decrypt." placeholder:"FILE"`
-	BackupS3Endpoint   string `group:"Backups" name:"backup-s3-endpoint" env:"HOLDFAST_BACKUP_S3_ENDPOINT" help:"Use this S3 server. Default: AWS." placeholder:"https://HOST[:PORT]"`
-	BackupS3Region     string `group:"Backups" name:"backup-s3-region" env:"HOLDFAST_BACKUP_S3_REGION" help:"Sign S3 requests for this region. Default: AWS_REGION, or the bucket's." placeholder:"REGION"`
-	BackupS3Addressing string `group:"Backups" name:"backup-s3-addressing" env:"HOLDFAST_BACKUP_S3_ADDRESSING" help:"Name the bucket in the path, or with virtual in the host name. Default: auto, which is virtual at AWS, Google and Alibaba." enum:"auto,path,virtual" default:"auto" placeholder:"auto|path|virtual"`
-	BackupS3KeysFile   string `group:"Backups" name:"backup-s3-keys-file" env:"HOLDFAST_BACKUP_S3_KEYS_FILE" help:"Read the S3 credentials from this file, which sets AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY as an env file does. Default: those variables." placeholder:"FILE"`
-	BackupS3IAM        bool   `group:"Backups" name:"backup-s3-iam" env:"HOLDFAST_BACKUP_S3_IAM" help:"Get S3 credentials from STS or a metadata service."`
-}
-
-func (a *backupAccess) access() backups.Access {
-	return backups.Access{KeyFile: a.BackupKeyFile, S3: store.S3{
-		Endpoint:   a.BackupS3Endpoint,
-		Region:     a.BackupS3Region,
-		Addressing: a.BackupS3Addressing,
-		KeysFile:   a.BackupS3KeysFile,
-		IAM:        a.BackupS3IAM,
-	}}
-}
-
-// checkLocation reads a path, or a URL that package backups checks further. Logs show both, so it refuses credentials.
-func checkLocation(value, want string) (string, error) {
-	scheme, rest, isURL := strings.Cut(value, "://")
-	switch {
-	case otherSetting.MatchString(scheme), otherSetting.MatchString(rest), strings.ContainsAny(rest, "@?"):
-		return "", fmt.Errorf("want %s, without credentials or other settings", want)
-	case isURL || value == "":
-		return value, nil
-	}
-	return expandHome(value)
-}
 
 // backups gives a cluster's configuration its seed, and returns the schedule or nil.
 func (s *backupSettings) backups(c *cluster.Config, log *slog.Logger) (*backups.Schedule, error) {
@@ -78,7 +46,7 @@ func (s *backupSettings) backups(c *cluster.Config, log *slog.Logger) (*backups.
 	}
 	s.RestoreUntil = until.String() // so that nodes compare it whatever its spelling
 	if s.RestoreFrom != "" {
-		restore, err := backups.NewRestore(s.RestoreFrom, until, s.access(), log)
+		restore, err := backups.NewRestore(s.RestoreFrom, until, s.Access(), log)
 		if err != nil {
 			return nil, fmt.Errorf("restore-from: %w", err)
 		}
@@ -87,7 +55,7 @@ func (s *backupSettings) backups(c *cluster.Config, log *slog.Logger) (*backups.
 	for _, ignored := range s.ignoredSettings() {
 		log.Warn(ignored)
 	}
-	if s.RestoreFrom != "" && holdsNode(c.Dir) {
+	if s.RestoreFrom != "" && cli.HoldsNode(c.Dir) {
 		log.Warn("restore-from is ignored, since this node has data: a restore needs empty directories on all nodes", "dir", c.Dir)
 	}
 	if s.BackupTo == "" {
@@ -96,7 +64,7 @@ func (s *backupSettings) backups(c *cluster.Config, log *slog.Logger) (*backups.
 	if !store.IsS3(s.BackupTo) && isInside(s.BackupTo, c.Dir) {
 		log.Warn("backup-to lies in the data directory, so the backups would be lost with it, and a restore needs it empty", "dir", c.Dir)
 	}
-	config := backups.Config{To: s.BackupTo, Every: s.BackupEvery, Keep: s.BackupKeep, LogEvery: s.BackupLogEvery, Access: s.access()}
+	config := backups.Config{To: s.BackupTo, Every: s.BackupEvery, Keep: s.BackupKeep, LogEvery: s.BackupLogEvery, Access: s.Access()}
 	return backups.NewSchedule(config, log)
 }
 

@@ -3,12 +3,15 @@ package main
 import (
 	"bytes"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"holdfast/cmd/node/internal/cli"
 	"holdfast/resp/text/texttest"
 )
 
@@ -47,7 +50,7 @@ func TestEverySourceMeansTheSame(t *testing.T) {
 			value = strings.ToUpper(flag.EnumSlice()[len(flag.EnumSlice())-1])
 		case flag.IsBool():
 			value = "On"
-		case isPath(flag):
+		case cli.IsPath(flag):
 			value = "~/a"
 		case strings.HasPrefix(flag.PlaceHolder, "HOST"):
 			value = "tcp://a:7"
@@ -91,11 +94,6 @@ func TestTypedValues(t *testing.T) {
 		c.Import.FileStore.TTL != 24*time.Hour || !slices.Equal(c.Import.FileStore.To, []string{"c:1"}) {
 		t.Errorf("got %+v, %v", c.Import.FileStore, err)
 	}
-	for address, want := range map[string]string{":8080\n": "http://:8080/readyz", "HTTPS://a/readyz": "https://a:443/readyz", "a:1/n1/": "http://a:1/n1/readyz"} {
-		if got, err := readyURL(address); err != nil || got.String() != want {
-			t.Errorf("%q: got %v, %v, want %s", address, &got, err, want)
-		}
-	}
 }
 
 func TestRedisConfIsAnsweredAtOnce(t *testing.T) {
@@ -110,7 +108,7 @@ func TestRedisConfIsAnsweredAtOnce(t *testing.T) {
 }
 
 func TestListenInTheImage(t *testing.T) {
-	t.Setenv(imageListen, ":6379")
+	t.Setenv(cli.ImageListen, ":6379")
 	if s, err := parse(t); err != nil || s.Listen != ":6379" {
 		t.Errorf("a node: got %q, %v", s.Listen, err)
 	}
@@ -141,18 +139,31 @@ func TestPasswordInTheWrongVariable(t *testing.T) {
 
 func FuzzSettingsFile(f *testing.F) {
 	f.Add("dir ~/a\njoin a, b\njoin [::1]\nmaxmemory 1Gi\nport 1\nlog-level x", " # a")
-	flags := newParser(new(commands)).Model.DefaultCmd.Flags
+	c := new(commands)
+	parser := newParser(c)
 	f.Fuzz(func(t *testing.T, before, after string) {
-		file, err := parseSettings("f", []byte(before+"\nrequirepass hunter2"+after), flags)
-		faults := []error{err, file.unknown}
-		for _, flag := range flags {
-			_, err := normalize(flag, file.lines[flag.Name].value)
-			faults = append(faults, err, file.lines[flag.Name].err)
-		}
-		for _, err := range faults {
-			if err != nil && strings.Contains(err.Error(), "hunter2") {
-				t.Fatal(err)
-			}
+		err := parseWith(parser, c, []string{"--config", tempFile(t, before+"\nrequirepass hunter2"+after)})
+		if err != nil && strings.Contains(err.Error(), "hunter2") {
+			t.Fatal(err)
 		}
 	})
+}
+
+func TestFormerDirectory(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("HOME", "/home/a")
+	file := tempFile(t, "dir ~/data")
+	if err := os.MkdirAll("~/data", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"/home/a/data", "~/data"} { // without a node there, and then with one
+		node, err := parse(t, "--config", file)
+		c, recoverErr := parseAll(t, "recover", "--config", file)
+		if err != nil || recoverErr != nil || node.Dir != want || c.Recover.Dir != want {
+			t.Errorf("got %q, %v, and for recover %q, %v, want %q", node.Dir, err, c.Recover.Dir, recoverErr, want)
+		}
+		if err := os.WriteFile(filepath.Join("~/data", "node.json"), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
 }

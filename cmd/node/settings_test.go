@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
+
+	"holdfast/cmd/node/internal/cli"
 )
 
 // parseAll reads a command line as main does.
@@ -20,7 +22,7 @@ func parseAll(t *testing.T, args ...string) (*commands, error) {
 func parseWith(parser *kong.Kong, c *commands, args []string) error {
 	ctx, err := parser.Parse(args)
 	if err != nil {
-		return usageError(err, args, parser.Model)
+		return cli.UsageError(err, args, parser.Model)
 	}
 	return resolve(ctx, c)
 }
@@ -119,7 +121,7 @@ func TestSettingsRefused(t *testing.T) {
 func TestUnknownEnvironment(t *testing.T) {
 	parser := newParser(&commands{})
 	environment := []string{"HOME=/", "HOLDFAST_ID=a", "HOLDFAST_TO=redis://a", "HOLDFAST_BASE=7000", "HOLDFAST_DRY_RUN=true", "HOLDFAST_IDD=a"}
-	if got := strings.Join(unknownEnvironment(parser.Model, environment), " "); got != "HOLDFAST_DRY_RUN HOLDFAST_IDD" {
+	if got := strings.Join(cli.UnknownEnvironment(parser.Model, environment), " "); got != "HOLDFAST_DRY_RUN HOLDFAST_IDD" {
 		t.Errorf("got %s", got)
 	}
 }
@@ -149,24 +151,6 @@ func TestVersionFlag(t *testing.T) {
 	}
 }
 
-func TestSize(t *testing.T) {
-	for text, want := range map[string]size{"0": 0, "512": 512, "1kb": 1 << 10, "64MB": 64 << 20, "2gb": 2 << 30, "7b": 7} {
-		var s size
-		if err := s.UnmarshalText([]byte(text)); err != nil || s != want {
-			t.Errorf("%s: %d, %v", text, s, err)
-		}
-		var again size
-		if err := again.UnmarshalText([]byte(s.String())); err != nil || again != s {
-			t.Errorf("%d is written %s", s, s)
-		}
-	}
-	for _, text := range []string{"", "x", "-1", "9999999999gb"} {
-		if err := new(size).UnmarshalText([]byte(text)); err == nil {
-			t.Errorf("%q is taken for a size", text)
-		}
-	}
-}
-
 // An old name works wherever the new one does, with the same precedence.
 func TestOldNames(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "holdfast.conf")
@@ -192,7 +176,7 @@ func TestOldNames(t *testing.T) {
 	if _, err := parser.Parse([]string{"backup", "all.rdb", "--patience=7s"}); err != nil || c.Backup.Timeout.String() != "7s" {
 		t.Errorf("--patience: got %v, %v", c.Backup.Timeout, err)
 	}
-	if unknown := unknownEnvironment(parser.Model, []string{"HOLDFAST_PUBLISH=::1"}); len(unknown) > 0 {
+	if unknown := cli.UnknownEnvironment(parser.Model, []string{"HOLDFAST_PUBLISH=::1"}); len(unknown) > 0 {
 		t.Errorf("%v is reported as unknown", unknown)
 	}
 }

@@ -5,12 +5,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"holdfast/cmd/node/internal/cli"
 )
 
 // Removing the # before a default changes nothing, and no setting is missing.
 func TestNodeTemplate(t *testing.T) {
 	app := newParser(new(commands)).Model
-	text := settingsTemplate(app, "node")
+	text := cli.SettingsTemplate(app, "node")
 	want, err := parse(t, "--config", tempFile(t, text))
 	if err != nil || want.Dir != "/var/lib/holdfast" || want.HTTP != "127.0.0.1:8080" {
 		t.Fatalf("dir %q, http %q: %v", want.Dir, want.HTTP, err)
@@ -31,7 +33,7 @@ func TestNodeTemplate(t *testing.T) {
 }
 
 func TestAgentTemplate(t *testing.T) {
-	text := settingsTemplate(newParser(new(commands)).Model, "agent")
+	text := cli.SettingsTemplate(newParser(new(commands)).Model, "agent")
 	for _, want := range []string{"\n#HOLDFAST_NODES=", "\n#HOLDFAST_LISTEN=127.0.0.1:6379\n", "\n#HOLDFAST_AGENT_HTTP=", "\n#HOLDFAST_TLS=no\n"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%s", want, text)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"holdfast/cmd/node/internal/cli"
 )
 
 func TestUsageErrors(t *testing.T) {
@@ -34,7 +36,7 @@ func TestHelpIsOnlyACommand(t *testing.T) {
 		"member remove help": "member remove help",
 		"--id help":          "--id help",
 	} {
-		if got := strings.Join(withHelpFlag(app, strings.Fields(line)), " "); got != want {
+		if got := strings.Join(cli.WithHelpFlag(app, strings.Fields(line)), " "); got != want {
 			t.Errorf("%s: got %q, want %q", line, got, want)
 		}
 	}

@@ -80,11 +80,11 @@ var accessMutations = []mutation{
 		pkg: "cluster/peertls", test: "TestCertificates",
 	}, {
 		name: "let an empty variable remove a password",
-		file: "cmd/node/settings_sources.go", old: "offer(name, value, !isEmpty(value))", new: "offer(name, value, true)",
+		file: "cmd/node/internal/cli/sources.go", old: "offer(name, value, !isEmpty(value))", new: "offer(name, value, true)",
 		pkg: "cmd/node", test: "TestEverySourceMeansTheSame",
 	}, {
 		name: "print an argument that may be a password",
-		file: "cmd/node/usage.go", old: "m := strayArgument.FindStringSubmatch(err.Error())", new: "var m []string",
+		file: "cmd/node/internal/cli/usage.go", old: "m := strayArgument.FindStringSubmatch(err.Error())", new: "var m []string",
 		pkg: "cmd/node", test: "TestNoPasswordInAnyMessage",
 	}, {
 		name: "let nopass in the ACL file remove requirepass",

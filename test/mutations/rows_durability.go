@@ -120,7 +120,7 @@ var durabilityMutations = []mutation{
 		pkg: "test/sim", test: "TestNoClusterWhileAnAddressHangs",
 	}, {
 		name: "recover beside a living majority",
-		file: "cmd/node/recover.go", old: "if err := r.checkLost(node); err != nil {", new: "if err := r.checkLost(node); false {",
+		file: "cmd/node/internal/tools/recover.go", old: "if err := r.checkLost(node); err != nil {", new: "if err := r.checkLost(node); false {",
 		pkg: "test/e2e", test: "TestRecoverAsksTheMembers",
 	}, {
 		name: "delete committed entries",

@@ -17,6 +17,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"holdfast/cluster"
 )
 
 // Account is where Kubernetes mounts a pod's service account.
@@ -36,6 +38,15 @@ func Open(name, account string) (Set, error) {
 		return Set{}, fmt.Errorf("the pod has no service account token: %w", err)
 	}
 	return Set{"https://" + net.JoinHostPort(host, port), strings.TrimSpace(string(namespace)), name, account}, nil
+}
+
+// OfPod opens the set of the pod that this process runs in, given the id of its node.
+func OfPod(id string) (Set, error) {
+	name, _, ok := cluster.SplitOrdinal(id)
+	if !ok {
+		return Set{}, fmt.Errorf("id %q is no pod name of a StatefulSet, such as holdfast-0", id)
+	}
+	return Open(name, Account)
 }
 
 // Replicas returns spec.replicas.

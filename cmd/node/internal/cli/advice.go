@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/alecthomas/kong"
+
+	"holdfast/resp"
+)
+
+// counterparts has the directives of redis.conf that a setting or a command replaces, separated by spaces.
+var counterparts = map[string]string{
+	"port bind":                    "use listen HOST:PORT",
+	"tls-port":                     "use tls-listen HOST:PORT",
+	"tls-cert-file":                "use tls-cert",
+	"tls-key-file":                 "use tls-key",
+	"tls-ca-cert-file":             "use tls-ca",
+	"aclfile":                      "use acl-file",
+	"user":                         "move the line to the file of acl-file",
+	"rename-command":               "deny the command with ACL rules, in the file of acl-file",
+	"maxclients":                   "use max-clients",
+	"timeout":                      "use idle-timeout",
+	"tcp-keepalive":                "use keep-alive",
+	"loglevel":                     "use log-level",
+	"proto-max-bulk-len":           "use max-bulk-bytes",
+	"client-query-buffer-limit":    "use query-buffer-bytes",
+	"client-output-buffer-limit":   "use pubsub-hard-bytes, pubsub-soft-bytes and pubsub-soft-time; for other clients, output-timeout",
+	"cluster-port":                 "use bus HOST:PORT",
+	"unixsocket unixsocketperm":    "use --unix-socket of an agent",
+	"logfile syslog-enabled":       "remove it: the log goes to stderr",
+	"daemonize pidfile supervised": "remove it: a node runs in the foreground",
+	"cluster-enabled":              "use join, with the addresses of all nodes, and cluster-mode emulated for clients in Cluster mode",
+	"include":                      "copy that file's lines into this one",
+	"loadmodule":                   "remove it: modules are not supported",
+	"sentinel":                     "use sentinel-names with the master's name: the nodes elect their leader, and answer Sentinel clients themselves",
+
+	"replicaof slaveof": "use join, with the addresses of all nodes",
+	"masterauth masteruser tls-replication tls-cluster": "use secret-file, which authenticates and encrypts replication",
+	"dbfilename appendfilename appenddirname":           "remove it; holdfast import rdb loads existing data",
+	"replica-announce-ip replica-announce-port":         "use announce HOST:PORT",
+	"cluster-announce-ip cluster-announce-port":         "use announce HOST:PORT",
+	"tls-key-file-pass tls-client-key-file-pass":        "remove the key's passphrase with openssl pkey",
+}
+
+// redisCounterpart says what to do about a directive of redis.conf, or returns "" if Redis has no such directive.
+func redisCounterpart(name string) string {
+	for names, advice := range counterparts {
+		if slices.Contains(strings.Fields(names), name) {
+			return advice
+		}
+	}
+	return resp.ParameterAdvice(name)
+}
+
+// suggest returns "; did you mean NAME?" for the flag that a word resembles most, or "". It never repeats the word, which may be
+// a password.
+func suggest(word string, flags []*kong.Flag, dashes string) string {
+	var names []string
+	for _, flag := range flags {
+		if !flag.Hidden {
+			names = append(names, flag.Name)
+		}
+	}
+	return suggestName(word, names, dashes)
+}
+
+func suggestName(word string, names []string, dashes string) string {
+	word = strings.ReplaceAll(strings.ToLower(word), "_", "-")
+	word = strings.TrimPrefix(strings.Trim(word, `-"'`), "holdfast-")
+	best, least := "", 3
+	for _, name := range names {
+		d := editDistance(word, name)
+		if len(name) > 4 && strings.HasPrefix(word, name) {
+			d = min(d, 2)
+		}
+		if d < least && d < len(name)/2 {
+			best, least = name, d
+		}
+	}
+	if best == "" {
+		return ""
+	}
+	return "; did you mean " + dashes + best + "?"
+}
+
+// editDistance returns Levenshtein's distance between b and the first 64 bytes of a.
+func editDistance(a, b string) int {
+	row := make([]int, len(b)+1)
+	for j := range row {
+		row[j] = j
+	}
+	for i := range min(len(a), 64) {
+		diagonal := row[0]
+		row[0]++
+		for j := range len(b) {
+			if a[i] != b[j] {
+				diagonal++
+			}
+			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
+		}
+	}
+	return row[len(b)]
+}

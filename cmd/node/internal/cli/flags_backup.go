@@ -1,0 +1,42 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+
+	"holdfast/cmd/node/backups"
+	"holdfast/cmd/node/backups/store"
+)
+
+// BackupAccess are the flags that reading or writing a destination needs.
+type BackupAccess struct {
+	BackupKeyFile      string `group:"Backups" help:"Read keys of the encryption tool age from this file. The first one encrypts backups, and all of them decrypt." placeholder:"FILE"`
+	BackupS3Endpoint   string `group:"Backups" name:"backup-s3-endpoint" env:"HOLDFAST_BACKUP_S3_ENDPOINT" help:"Use this S3 server. Default: AWS." placeholder:"https://HOST[:PORT]"`
+	BackupS3Region     string `group:"Backups" name:"backup-s3-region" env:"HOLDFAST_BACKUP_S3_REGION" help:"Sign S3 requests for this region. Default: AWS_REGION, or the bucket's." placeholder:"REGION"`
+	BackupS3Addressing string `group:"Backups" name:"backup-s3-addressing" env:"HOLDFAST_BACKUP_S3_ADDRESSING" help:"Name the bucket in the path, or with virtual in the host name. Default: auto, which is virtual at AWS, Google and Alibaba." enum:"auto,path,virtual" default:"auto" placeholder:"auto|path|virtual"`
+	BackupS3KeysFile   string `group:"Backups" name:"backup-s3-keys-file" env:"HOLDFAST_BACKUP_S3_KEYS_FILE" help:"Read the S3 credentials from this file, which sets AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY as an env file does. Default: those variables." placeholder:"FILE"`
+	BackupS3IAM        bool   `group:"Backups" name:"backup-s3-iam" env:"HOLDFAST_BACKUP_S3_IAM" help:"Get S3 credentials from STS or a metadata service."`
+}
+
+// Access returns the flags in the form that package backups takes.
+func (a *BackupAccess) Access() backups.Access {
+	return backups.Access{KeyFile: a.BackupKeyFile, S3: store.S3{
+		Endpoint:   a.BackupS3Endpoint,
+		Region:     a.BackupS3Region,
+		Addressing: a.BackupS3Addressing,
+		KeysFile:   a.BackupS3KeysFile,
+		IAM:        a.BackupS3IAM,
+	}}
+}
+
+// CheckLocation reads a path, or a URL that package backups checks further. Logs show both, so it refuses credentials.
+func CheckLocation(value, want string) (string, error) {
+	scheme, rest, isURL := strings.Cut(value, "://")
+	switch {
+	case otherSetting.MatchString(scheme), otherSetting.MatchString(rest), strings.ContainsAny(rest, "@?"):
+		return "", fmt.Errorf("want %s, without credentials or other settings", want)
+	case isURL || value == "":
+		return value, nil
+	}
+	return expandHome(value)
+}

@@ -1,0 +1,52 @@
+package cli
+
+import (
+	"crypto/tls"
+	"errors"
+	"slices"
+	"strings"
+
+	"holdfast/cmd/node/internal/pemfile"
+	"holdfast/cmd/node/internal/typed"
+)
+
+// ClientTLS are the flags of subcommands that connect to a node.
+type ClientTLS struct {
+	TLSCA   string `name:"tls-ca" help:"Verify the nodes with this CA bundle when TLS is used. Default: the system's." placeholder:"FILE"`
+	TLSCert string `name:"tls-cert" help:"Present this client certificate to the node." placeholder:"FILE"`
+	TLSKey  string `name:"tls-key" help:"Read the private key of --tls-cert from this file." placeholder:"FILE"`
+}
+
+// TLSFiles lists the files that the flags name.
+func (c ClientTLS) TLSFiles() []string {
+	return slices.DeleteFunc([]string{c.TLSCA, c.TLSCert, c.TLSKey}, func(file string) bool { return file == "" })
+}
+
+// TLSConfig returns nil if no URL needs TLS. Then it reads no files: the environment of a node has
+// these settings for the node itself.
+func (c ClientTLS) TLSConfig(urls ...string) (*tls.Config, error) {
+	if !slices.ContainsFunc(urls, needsTLS) {
+		return nil, nil
+	}
+	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	if (c.TLSCert == "") != (c.TLSKey == "") {
+		return nil, errors.New("--tls-cert and --tls-key belong together")
+	}
+	if c.TLSCert != "" {
+		pair, err := pemfile.KeyPair(c.TLSCert, c.TLSKey)
+		if err != nil {
+			return nil, err
+		}
+		config.Certificates = []tls.Certificate{pair}
+	}
+	var err error
+	if c.TLSCA != "" {
+		config.RootCAs, err = pemfile.Pool(c.TLSCA)
+	}
+	return config, err
+}
+
+func needsTLS(url string) bool {
+	u, _ := typed.ParseURL(url)
+	return u.TLS || strings.HasPrefix(url, "rediss://") || strings.HasPrefix(url, "https://")
+}

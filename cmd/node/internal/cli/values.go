@@ -1,0 +1,184 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"holdfast/cluster/storage"
+	"holdfast/cmd/node/internal/console"
+	"holdfast/cmd/node/internal/typed"
+)
+
+// normalize returns a value in the form that kong decodes. The value's kind follows from the flag's type and placeholder, and
+// is read alike from a flag, a variable and the settings file. An error never repeats the value, which may be a misplaced password.
+func normalize(flag *kong.Flag, value string) (string, error) {
+	switch {
+	case IsCredential(flag):
+		return strings.TrimRight(strings.TrimPrefix(value, "\ufeff"), "\r\n"), nil
+	case flag.Enum != "":
+		return oneOf(flag.EnumSlice(), value)
+	case flag.IsBool():
+		return oneOf([]string{"yes", "no"}, value)
+	case flag.Target.Type() == reflect.TypeFor[time.Duration]():
+		d, err := typed.Duration(value)
+		return d.String(), err
+	case flag.Target.Type() == reflect.TypeFor[Size]():
+		return value, new(Size).UnmarshalText([]byte(value))
+	case flag.Target.CanInt(), flag.Target.CanUint():
+		n, err := strconv.ParseInt(typed.Clean(value), 0, 64)
+		underflows := n < 0 && flag.Target.CanUint()
+		if err != nil || underflows {
+			return "", errors.New("want a whole number, in digits only")
+		}
+		return strconv.FormatInt(n, 10), nil
+	case flag.Group != nil && flag.Group.Key == "Backups" && strings.Contains(flag.PlaceHolder, "://"):
+		return CheckLocation(typed.Clean(value), flag.PlaceHolder)
+	case flag.PlaceHolder == "", strings.Contains(flag.PlaceHolder, "://"):
+		return value, nil // data, such as a prefix, or a URL that its command parses
+	}
+	return normalizeText(flag, typed.Clean(value))
+}
+
+// otherSetting matches a URL, PEM (also in base64), or a value that has swallowed a credential by a missing line end or wrong quotes.
+var otherSetting = regexp.MustCompile(`(?i)://|-----BEGIN|^LS0tLS1|\n|requirepass[\s=:]|--(password|secret)\s|(password|secret)=`)
+
+func normalizeText(flag *kong.Flag, value string) (string, error) {
+	switch {
+	case value == "":
+		return "", nil
+	case flag.IsSlice() && strings.HasPrefix(flag.PlaceHolder, "HOST"):
+		_, err := typed.Addresses([]string{value}, 1) // the command knows the default port
+		if errors.Is(err, typed.ErrCredentials) && flag.Name == "nodes" {
+			err = fmt.Errorf("%w: set --user, and HOLDFAST_PASSWORD or --password-file", err)
+		}
+		return value, err
+	case flag.PlaceHolder == "HOST:PORT":
+		return typed.Address(value, 0)
+	case flag.Name == "console-url":
+		return console.ParseURL(value)
+	case otherSetting.MatchString(value):
+		return "", fmt.Errorf("want one %s, not a URL, the contents of a file or several settings", strings.ToLower(flag.PlaceHolder))
+	case IsPath(flag):
+		return expandHome(value)
+	case flag.Name == "id" && !storage.ValidNodeID(value):
+		return "", errors.New("want 1 to 64 letters, digits, '.', '_' or '-'")
+	}
+	return value, nil
+}
+
+// IsCredential reports whether a flag takes a password or a secret.
+func IsCredential(flag *kong.Flag) bool {
+	return flag.PlaceHolder == "PASSWORD" || flag.PlaceHolder == "SECRET"
+}
+
+// IsPath reports whether a flag takes a file or a directory.
+func IsPath(flag *kong.Flag) bool { return flag.PlaceHolder == "FILE" || flag.PlaceHolder == "DIR" }
+
+// IsText reports whether kong takes any value for a flag. Those are normalized later than the others, by Read, which needs
+// them as they were typed.
+func IsText(flag *kong.Flag) bool { return flag.Target.Kind() == reflect.String && flag.Enum == "" }
+
+func expandHome(path string) (string, error) {
+	switch {
+	case path == "~" || strings.HasPrefix(path, "~/"):
+		home, err := os.UserHomeDir()
+		return filepath.Join(home, path[1:]), err
+	case path[0] == '~' || path[0] == '$':
+		return "", errors.New("only ~/ is expanded, not ~user or a variable: write the whole path")
+	}
+	return path, nil
+}
+
+var synonyms = map[string]string{
+	"true": "yes", "on": "yes", "1": "yes", "false": "no", "off": "no", "0": "no",
+	"verbose": "debug", "notice": "info", "warning": "warn", // Redis's log levels
+}
+
+func oneOf(choices []string, value string) (string, error) {
+	value = strings.ToLower(typed.Clean(value))
+	for _, choice := range choices {
+		isSynonym := choice != "" && choice == synonyms[value]
+		if strings.ToLower(choice) == value || isSynonym {
+			return choice, nil
+		}
+	}
+	return "", errors.New("want one of " + strings.TrimPrefix(strings.Join(choices, ", "), ", "))
+}
+
+// normalizing is a kong.Mapper that normalizes a flag's value before the flag's own mapper decodes it.
+type normalizing struct {
+	kong.Mapper
+	flag *kong.Flag
+}
+
+func (m normalizing) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
+	if m.flag.IsBool() && ctx.Scan.Peek().Type != kong.FlagValueToken {
+		return m.Mapper.Decode(ctx, target)
+	}
+	token, err := ctx.Scan.PopValue("")
+	if err != nil {
+		return fmt.Errorf("no value; write one that begins with - as --%s=VALUE", m.flag.Name)
+	}
+	value := token.String()
+	if !IsText(m.flag) {
+		value, err = normalize(m.flag, value)
+		if err != nil {
+			return err
+		}
+	}
+	return m.Mapper.Decode(ctx.WithScanner(scanValue(value)), target)
+}
+
+// pathArgument is a kong.Mapper that refuses a URL in the place of a file or a node's id, which a later error would quote.
+type pathArgument struct{ kong.Mapper }
+
+func (m pathArgument) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
+	if strings.Contains(ctx.Scan.Peek().String(), "://") {
+		return errors.New("a URL needs its flag before it")
+	}
+	return m.Mapper.Decode(ctx, target)
+}
+
+func scanValue(value string) *kong.Scanner {
+	return kong.ScanFromTokens(kong.Token{Type: kong.FlagValueToken, Value: value})
+}
+
+// Size is a number of bytes. It is written as "64mb" if it is a multiple of a unit.
+type Size int64
+
+func (s Size) String() string {
+	for i, suffix := range []string{"gb", "mb", "kb"} {
+		if unit := Size(1) << (30 - 10*i); s != 0 && s%unit == 0 {
+			return strconv.FormatInt(int64(s/unit), 10) + suffix
+		}
+	}
+	return strconv.FormatInt(int64(s), 10)
+}
+
+func (s *Size) UnmarshalText(text []byte) error {
+	n, err := typed.Size(string(text))
+	*s = Size(n)
+	return err
+}
+
+// SplitPort splits the address of the flag with this name.
+func SplitPort(name, address string) (host string, port int, err error) {
+	host, text, err := net.SplitHostPort(address)
+	if err == nil {
+		port, err = strconv.Atoi(text)
+	}
+	if err != nil {
+		return "", 0, fmt.Errorf("%s: want host:port", name)
+	}
+	return host, port, nil
+}

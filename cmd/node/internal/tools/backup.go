@@ -1,0 +1,174 @@
+package tools
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/mattn/go-isatty"
+
+	"holdfast/cluster/storage"
+	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/plural"
+	"holdfast/cmd/node/transfer"
+	"holdfast/fsm"
+)
+
+// backupCommand writes a backup to a file or to standard output.
+type backupCommand struct {
+	File string `arg:"" type:"path" help:"Write to this file, or with - to standard output. An existing file is replaced only once the backup is complete."`
+	From string `help:"Read from this node, which may be any of the cluster. Write rediss:// for TLS. Default: ${default}." default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT"`
+	Full bool   `env:"-" help:"Include the ACL users, settings, policies and scripts."`
+	cli.ClientTLS
+	Timeout time.Duration `env:"-" aliases:"patience" help:"Give up when the node sends nothing for this long." default:"1m"`
+}
+
+func (backupCommand) Help() string {
+	return `The backup is an RDB file, which redis-server can also read. It is a consistent snapshot with
+every write acknowledged before the command began, and does not block clients. When the command
+succeeds, it has verified the backup and fsynced the file. "holdfast import rdb" restores its keys,
+and --restore-from starts a new cluster from a backup that was made with --full.
+
+    holdfast backup /backup/$(date +%F).rdb --from redis://admin:password@db1:6379
+
+To keep a password out of the command line, use the variable HOLDFAST_FROM for --from.`
+}
+
+func (b *backupCommand) Run() error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	begun := time.Now()
+	write, report := b.toFile, os.Stdout
+	if b.File == "-" {
+		write, report = b.toPipe, os.Stderr
+	}
+	keys, size, err := write(ctx)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(report, "%8d %s\n%8d bytes, in %v\n", keys, plural.Noun(keys, "key"), size, time.Since(begun).Round(time.Millisecond))
+	return nil
+}
+
+// toPipe checks the backup while it passes. Only the exit status tells the reader whether it is whole.
+func (b *backupCommand) toPipe(ctx context.Context) (keys int, size int64, err error) {
+	if isatty.IsTerminal(os.Stdout.Fd()) {
+		return 0, 0, errors.New("standard output is a terminal: redirect it, or name a file")
+	}
+	r, w := io.Pipe()
+	checked := make(chan error, 1)
+	go func() {
+		var err error
+		keys, size, err = b.check(ctx, r)
+		r.CloseWithError(err)
+		checked <- err
+	}()
+	err = b.fetch(ctx, io.MultiWriter(w, os.Stdout))
+	w.CloseWithError(err)
+	err = cmp.Or(err, <-checked)
+	return keys, size, err
+}
+
+// toFile writes a temporary file, checks it and gives it its name.
+func (b *backupCommand) toFile(ctx context.Context) (keys int, size int64, err error) {
+	if old, err := os.Stat(b.File); err == nil && !old.Mode().IsRegular() {
+		return 0, 0, fmt.Errorf("%s is not a regular file: name one, or - for standard output", b.File)
+	}
+	temp, err := os.CreateTemp(filepath.Dir(b.File), "."+filepath.Base(b.File)+".*")
+	if err != nil {
+		return 0, 0, err
+	}
+	defer func() {
+		temp.Close()
+		if err != nil {
+			os.Remove(temp.Name())
+		}
+	}()
+	if err := b.fetch(ctx, temp); err != nil {
+		return 0, 0, err
+	}
+	if _, err := temp.Seek(0, io.SeekStart); err != nil {
+		return 0, 0, err
+	}
+	keys, size, err = b.check(ctx, temp)
+	if err != nil {
+		return 0, 0, err
+	}
+	if err := temp.Sync(); err != nil {
+		return 0, 0, err
+	}
+	if err := os.Rename(temp.Name(), b.File); err != nil {
+		return 0, 0, err
+	}
+	return keys, size, syncDir(filepath.Dir(b.File))
+}
+
+func (b *backupCommand) fetch(ctx context.Context, out io.Writer) error {
+	if isatty.IsTerminal(os.Stderr.Fd()) {
+		bar := newBar(-1, asBytes)
+		defer bar.Finish()
+		out = io.MultiWriter(out, bar.ProgressBar) // it counts what is written to it
+	}
+	secure, err := b.TLSConfig(b.From)
+	if err != nil {
+		return err
+	}
+	var options []string
+	if b.Full {
+		options = []string{"full-backup", "1"}
+	}
+	return transfer.Fetch(ctx, b.From, secure, b.Timeout, out, options...)
+}
+
+// check reads a whole dump, as a restore would, and counts its keys and bytes.
+func (b *backupCommand) check(ctx context.Context, dump io.Reader) (keys int, size int64, err error) {
+	in := &countingReader{ctx: ctx, r: dump}
+	if b.Full {
+		keys, err = fsm.CheckBackup(in)
+	} else {
+		keys, err = countKeys(in)
+	}
+	if err != nil {
+		return 0, 0, fmt.Errorf("the dump that was sent: %w", err)
+	}
+	_, err = io.Copy(io.Discard, in)
+	return keys, in.bytes, err
+}
+
+func countKeys(dump io.Reader) (keys int, err error) {
+	for key, err := range fsm.ReadDump(dump) {
+		if err != nil {
+			return 0, err
+		}
+		if key.Library == nil {
+			keys++
+		}
+	}
+	return keys, nil
+}
+
+// countingReader also fails once ctx has ended.
+type countingReader struct {
+	ctx   context.Context
+	r     io.Reader
+	bytes int64
+}
+
+func (c *countingReader) Read(p []byte) (int, error) {
+	if err := c.ctx.Err(); err != nil {
+		return 0, err
+	}
+	n, err := c.r.Read(p)
+	c.bytes += int64(n)
+	return n, err
+}
+
+// syncDir makes a new file name durable.
+func syncDir(path string) error { return storage.SystemFS{}.SyncDir(path) }

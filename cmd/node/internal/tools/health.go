@@ -1,0 +1,98 @@
+package tools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"path"
+	"strings"
+	"time"
+
+	"holdfast/cluster/socket"
+	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/typed"
+)
+
+// healthCommand is the health check of containers that have no shell and no curl.
+type healthCommand struct {
+	Address string `arg:"" help:"Ask the node or agent that has this --http address. Write https://HOST:PORT for TLS." placeholder:"HOST:PORT"`
+	cli.ClientTLS
+	Timeout time.Duration `help:"Wait this long for the connection, and as long again for the response." default:"2s"`
+}
+
+func (healthCommand) Help() string {
+	return `The command asks /readyz, for containers that have neither a shell nor curl. It prints nothing if the
+node is ready, and otherwise the reason.
+
+    holdfast health 127.0.0.1:8080`
+}
+
+func (h *healthCommand) Run() error {
+	target, err := readyURL(h.Address)
+	if err != nil {
+		return fmt.Errorf("<address>: %w", err)
+	}
+	secure, err := h.TLSConfig(target.Scheme + "://")
+	if err != nil {
+		return err
+	}
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: secure, DialContext: h.dial}}
+	response, err := client.Get(target.String())
+	if err != nil {
+		return unanswered(target.Host, errors.Unwrap(err)) // the wrapper quotes the URL, which may hold a credential
+	}
+	defer response.Body.Close()
+	body, _ := io.ReadAll(io.LimitReader(response.Body, 4096)) // what has arrived is judged
+	return readiness(response.StatusCode, body)
+}
+
+// readiness judges a response to /readyz. The status alone is not enough, because many web applications answer every path with 200.
+func readiness(status int, body []byte) error {
+	text := strings.TrimSpace(string(body))
+	switch {
+	case status == http.StatusOK && text == "ok":
+		return nil
+	case status == http.StatusServiceUnavailable && text != "":
+		return errors.New("not ready: " + inert(text))
+	}
+	return fmt.Errorf("the answer is not a Holdfast node's or agent's, so check the address: %s", excerpt(status, body))
+}
+
+// readyURL returns the URL of /readyz for [http[s]://][USER:PASSWORD@]HOST[:PORT][/PATH].
+func readyURL(address string) (u url.URL, err error) {
+	address = typed.Clean(address)
+	u.Scheme = "http"
+	if scheme, rest, ok := strings.Cut(address, "://"); ok {
+		u.Scheme = strings.ToLower(scheme)
+		address = rest
+	}
+	port := map[string]int{"http": 80, "https": 443}[u.Scheme]
+	if port == 0 {
+		return u, errors.New("want the node's --http address, or https://HOST:PORT")
+	}
+	if at := strings.LastIndexByte(address, '@'); at >= 0 { // for a proxy before the node
+		user, password, _ := strings.Cut(address[:at], ":")
+		if plain, err := url.PathUnescape(password); err == nil {
+			password = plain
+		}
+		u.User = url.UserPassword(user, password)
+		address = address[at+1:]
+	}
+	host, prefix, _ := strings.Cut(address, "/")
+	u.Path = path.Join("/", strings.TrimSuffix(prefix, "readyz"), "readyz")
+	u.Host, err = typed.Address(host, port)
+	return u, err
+}
+
+// dial starts the timeout after the name lookup, so that a slow name server does not fail the check.
+func (h *healthCommand) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	c, err := socket.DialContext(ctx, address, h.Timeout)
+	if err != nil {
+		return nil, err
+	}
+	return c, c.SetDeadline(time.Now().Add(h.Timeout))
+}

@@ -1,0 +1,147 @@
+package tools
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/mattn/go-isatty"
+
+	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/plural"
+	"holdfast/cmd/node/transfer"
+)
+
+// importCommand copies keys from another store. Each source is a subcommand.
+type importCommand struct {
+	FileStore importFileStore `cmd:"" set:"prefix=sess:" help:"Import sessions from a session-file-store directory."`
+	MongoDump importMongoDump `cmd:"" set:"prefix=sess:" help:"Import connect-mongo sessions from a dump of their collection."`
+	RDB       importRDB       `cmd:"" name:"rdb" set:"prefix=" help:"Import keys of all types and function libraries from the files of Redis or Valkey (RDB, AOF or appendonlydir), or from a backup."`
+	Backup    importBackup    `cmd:"" set:"prefix=" help:"Import keys from scheduled backups and their archive, encrypted or not, as of a time."`
+	Redis     importRedis     `cmd:"" set:"prefix=" help:"Copy keys from a running Redis, Valkey or Holdfast, with SCAN and ordinary reads. The target may be a Redis too."`
+}
+
+func (importCommand) Help() string {
+	return `Keys keep their TTL, and expired ones are skipped. Existing keys are left unchanged, so an import
+can be repeated after a failure or to pick up newer keys. --dry-run shows what would happen.
+
+    holdfast import file-store ./sessions --to redis://user:password@db1:6379 --dry-run
+    holdfast import mongo-dump dump/app/sessions.bson
+    mongodump --db app --archive | holdfast import mongo-dump -
+    holdfast import rdb /var/lib/redis/dump.rdb --prefix old:
+    holdfast import rdb /var/lib/redis/appendonlydir
+    holdfast import backup s3://bucket/shop --until 2030-01-02T15:04:05Z
+    holdfast import redis rediss://default:password@old:6380 --match 'sess:*' --mirror --verify
+
+To keep passwords out of the command line, use the variables HOLDFAST_TO and HOLDFAST_FROM.
+The exit status is 0 if only expired keys, existing keys and ended sessions were skipped.`
+}
+
+// importFlags are the flags that all sources have.
+type importFlags struct {
+	To []string `help:"Connect to this node, which may be any of the cluster. Write rediss:// for TLS. Repeat the flag to add nodes to fail over to. Default: ${default}." sep:"none" default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
+	cli.ClientTLS
+	Prefix     string        `env:"-" help:"Put this prefix before every key." default:"${prefix}"`
+	DB         int           `env:"-" name:"db" help:"Write into this database. Default: the one in --to, otherwise the one in the source." default:"-1" placeholder:"N"`
+	Replace    bool          `env:"-" help:"Overwrite existing keys."`
+	AllowStale bool          `env:"-" help:"Import although the source is out of date, because a migration has made the other side the truth."`
+	DryRun     bool          `env:"-" help:"Read the source and check which keys exist, but write nothing."`
+	Batch      int           `env:"-" help:"Send this many keys in one pipeline." default:"512"`
+	Timeout    time.Duration `env:"-" aliases:"patience" help:"Give up when a server has been unavailable for this long." default:"1m"`
+}
+
+// run copies a source, shows its progress on a terminal, and prints a summary.
+func (f *importFlags) run(source transfer.Source) error {
+	defer source.Close()
+	if f.Batch < 1 {
+		return fmt.Errorf("batch %d: want at least 1", f.Batch)
+	}
+	secure, err := f.TLSConfig(f.To...)
+	if err != nil {
+		return err
+	}
+	options := transfer.Options{
+		To: f.To, TLS: secure, Prefix: f.Prefix, DB: f.DB, Replace: f.Replace, DryRun: f.DryRun, AllowStale: f.AllowStale,
+		BatchKeys: f.Batch, BatchBytes: 1 << 20, Patience: f.Timeout, Messages: os.Stderr,
+	}
+	finish := func() error { return nil }
+	if isatty.IsTerminal(os.Stderr.Fd()) {
+		_, total := source.Progress()
+		bar := newBar(total, asCount)
+		options.Progress = bar.show
+		options.Messages = bar
+		finish = bar.Clear
+	}
+	begun := time.Now()
+	summary, err := transfer.Run(source, options)
+	finish()
+	if err != nil && summary.Read() == 0 {
+		return err
+	}
+	f.report(os.Stdout, summary, time.Since(begun))
+	for _, note := range summary.Notes {
+		fmt.Fprintln(os.Stderr, "note:", note)
+	}
+	if err == nil && summary.Failed() > 0 {
+		err = fmt.Errorf("import incomplete: %d of %s failed", summary.Failed(), plural.Of(summary.Read(), "key"))
+	}
+	return err
+}
+
+func (f *importFlags) report(w io.Writer, s transfer.Summary, took time.Duration) {
+	verb := "taken"
+	if f.DryRun {
+		verb = "would be taken"
+	}
+	fmt.Fprintf(w, "%8d read, in %v\n%8d %s\n", s.Read(), took.Round(time.Millisecond), s.Taken, verb)
+	for _, reason := range slices.Sorted(maps.Keys(s.Skipped)) {
+		fmt.Fprintf(w, "%8d left out: %s\n", s.Skipped[reason], reason)
+	}
+}
+
+type importFileStore struct {
+	importFlags
+	Dir       string        `arg:"" type:"existingdir" help:"Read this directory, which is the store's path option."`
+	TTL       time.Duration `env:"-" name:"ttl" help:"Let a session whose cookie has no expiry date expire this long after its last use. Give the store's ttl option." default:"1h"`
+	Extension string        `env:"-" help:"Read the files with this extension. Give the store's fileExtension option." default:".json"`
+}
+
+func (i *importFileStore) Run() error {
+	source, err := transfer.OpenFileStore(i.Dir, i.Extension, i.TTL)
+	if err != nil {
+		return err
+	}
+	return i.run(source)
+}
+
+type importMongoDump struct {
+	importFlags
+	File       string        `arg:"" type:"path" help:"Read this BSON file, directory or archive of mongodump, or this JSON of mongoexport. It may be gzipped, and - means standard input."`
+	Collection string        `env:"-" help:"Read this collection of a directory or archive. Default: the only one, otherwise sessions." placeholder:"[DB.]NAME"`
+	TTL        time.Duration `env:"-" name:"ttl" help:"Give this TTL to sessions that have an expiry date in neither document nor cookie." default:"24h"`
+}
+
+func (i *importMongoDump) Run() error {
+	source, err := transfer.OpenMongoCollection(i.File, i.Collection, i.TTL)
+	if err != nil {
+		return err
+	}
+	return i.run(source)
+}
+
+type importRDB struct {
+	importFlags
+	File        string `arg:"" type:"path" help:"Read this RDB file, AOF or appendonlydir. It may be gzipped, and - means standard input."`
+	SkipUnknown bool   `env:"-" help:"Skip module values and values above proto-max-bulk-len, which cannot arrive, instead of refusing the file."`
+}
+
+func (i *importRDB) Run() error {
+	source, err := transfer.OpenRDB(i.File, i.SkipUnknown)
+	if err != nil {
+		return err
+	}
+	return i.run(source)
+}

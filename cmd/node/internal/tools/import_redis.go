@@ -1,0 +1,336 @@
+package tools
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/mattn/go-isatty"
+
+	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/cmd/node/internal/migrate"
+	"holdfast/cmd/node/internal/plural"
+	"holdfast/cmd/node/internal/typed"
+	"holdfast/cmd/node/transfer"
+)
+
+// importRedis copies keys from a running server, or compares them with it.
+type importRedis struct {
+	importFlags
+	URL  string `arg:"" optional:"" name:"url" help:"Read from redis://[USER:PASSWORD@]HOST:PORT[/DB], or rediss:// for TLS. Any node of a Redis Cluster will do. Without DB, all databases are read."`
+	From string `help:"Read from this server, if no argument names one." placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
+	cli.SourceTLS
+	Match  string `env:"-" help:"Copy only the keys that match this glob, and no function libraries." placeholder:"PATTERN"`
+	Rate   int    `env:"-" help:"Copy at most this many keys per second. Default: no limit." placeholder:"N"`
+	Verify bool   `env:"-" help:"Compare both sides and name what differs. With --replace or --mirror the comparison follows the copy, and otherwise nothing is copied."`
+	Mirror bool   `env:"-" help:"Overwrite existing keys, and remove those that the source lacks. Only keys within --prefix, --match and the database are removed."`
+
+	SkipUnknown bool `env:"-" help:"Copy the other keys although some are of types that Holdfast does not support."`
+}
+
+func (i *importRedis) Run() error {
+	options, db, err := i.options()
+	if err != nil {
+		return err
+	}
+	r := liveImport{importRedis: i, out: os.Stdout, messages: os.Stderr, terminal: isatty.IsTerminal(os.Stderr.Fd())}
+	return cli.ExplainCertificate(r.run(context.Background(), options, db))
+}
+
+// copies reports whether the command writes. With --verify alone, it only compares.
+func (i *importRedis) copies() bool { return i.Replace || i.Mirror || !i.Verify }
+
+// options also returns the databases that the command line names, or -1.
+func (i *importRedis) options() (o keycopy.Options, db keycopy.DB, err error) {
+	from := cmp.Or(i.URL, i.From)
+	switch {
+	case from == "":
+		return o, db, errors.New("no source: give its URL, or set HOLDFAST_FROM")
+	case i.Batch < 1:
+		return o, db, fmt.Errorf("batch %d: want at least 1", i.Batch)
+	case i.Rate < 0:
+		return o, db, fmt.Errorf("rate %d: want keys per second, or 0 for no limit", i.Rate)
+	}
+	source, err := typed.ParseURL(from)
+	if err != nil {
+		return o, db, fmt.Errorf("the source is no URL: %w", err)
+	}
+	o = keycopy.Options{Match: i.Match, Prefix: i.Prefix, Replace: i.Replace || i.Mirror, DryRun: i.DryRun, DistrustEmpty: true,
+		Batch: i.Batch, Rate: i.Rate, Patience: i.Timeout, Skip: migrate.IsOwnKey}
+	o.Source.URLs = []typed.URL{source}
+	db.From = source.DB
+	o.Target.URLs, db.To, err = transfer.ParseTargets(i.To, i.DB)
+	if err != nil {
+		return o, db, err
+	}
+	o.Target.TLS, err = i.TLSConfig(i.To...)
+	if err != nil {
+		return o, db, err
+	}
+	o.Source.TLS, err = i.SourceConfig(source.TLS)
+	return o, db, err
+}
+
+// liveImport is one run of importRedis.
+type liveImport struct {
+	*importRedis
+	out, messages io.Writer
+	terminal      bool
+
+	copier    *keycopy.Copier
+	wentBack  bool // the copy has run as the way back of a migration
+	databases []keycopy.DB
+	total     int64 // keys in them at the source; -1 if the pattern leaves that open
+
+	counts    map[keycopy.Outcome]int // of the present phase
+	done, end int64                   // of the bar; end is -1 if unknown
+	bar       *bar                    // nil between phases, and without a terminal
+}
+
+func (r *liveImport) run(ctx context.Context, o keycopy.Options, named keycopy.DB) error {
+	o.Report = r.count
+	o.Notice = func(text string) { r.say("note: %s", text) }
+	copier, err := keycopy.Open(ctx, o)
+	if err != nil {
+		return err
+	}
+	defer copier.Close()
+	r.copier = copier
+	if err := r.chooseDatabases(ctx, named); err != nil {
+		return err
+	}
+	if r.copies() {
+		if err := r.write(ctx, o, named); err != nil {
+			return err
+		}
+	}
+	if !r.Verify {
+		return nil
+	}
+	err = r.verify(ctx)
+	if err != nil && r.wentBack {
+		return fmt.Errorf("%w. The target is the truth again all the same, and what the application has written to it since "+
+			"also counts as a difference", err)
+	}
+	return err
+}
+
+// write copies, unless that would fail halfway or lead from the stale side of a migration. A mirror of a whole cluster onto the Redis
+// that it has switched from is the way back, and so has to be recorded.
+func (r *liveImport) write(ctx context.Context, o keycopy.Options, named keycopy.DB) error {
+	check := migrate.Import{Source: o.Source, Target: o.Target, AllowStale: r.AllowStale, Patience: r.Timeout}
+	for _, db := range slices.Backward(r.databases) { // the highest tells how many are needed
+		if err := r.copier.CheckDatabase(ctx, db.To); err != nil {
+			return err
+		}
+		check.Databases = append(check.Databases, db.From)
+	}
+	if err := r.checkTypes(ctx); err != nil {
+		return err
+	}
+	old, err := check.Check(ctx)
+	switch {
+	case err != nil:
+		return err
+	case old == nil || !r.mirrorsAll(old.URL.DB, named):
+		return r.copy(ctx)
+	case r.DryRun:
+		r.say("note: this is the way back of a migration, so without --dry-run it runs as holdfast migrate back --force")
+		return r.copy(ctx)
+	}
+	return r.goBack(ctx, *old, o.Source)
+}
+
+// mirrorsAll reports whether the command mirrors all that a migration of a database has moved. The database is -1 for all.
+func (r *liveImport) mirrorsAll(migrated int, named keycopy.DB) bool {
+	covers := func(db int) bool { return db < 0 || db == migrated }
+	return r.Mirror && r.Match == "" && r.Prefix == "" && covers(named.From) && covers(named.To)
+}
+
+func (r *liveImport) goBack(ctx context.Context, old migrate.Source, cluster keycopy.Server) error {
+	r.say("note: this is the way back of a migration, so it runs as holdfast migrate back --force")
+	options := migrate.Options{Rate: r.Rate, Hold: time.Minute, Force: true}
+	migrator := migrate.Migrator{Source: old, Cluster: cluster, Out: r.out, Options: options}
+	err := migrator.Back(ctx)
+	if errors.Is(err, migrate.ErrTooOld) {
+		r.say("note: the cluster's version is too old for that, so the migration's record stays at switched")
+		return r.copy(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("%w (for its flags, run holdfast migrate back itself)", err)
+	}
+	r.wentBack = true
+	return nil
+}
+
+func (r *liveImport) checkTypes(ctx context.Context) error {
+	if r.SkipUnknown || !r.copier.MayHaveForeignTypes() {
+		return nil
+	}
+	r.counts = map[keycopy.Outcome]int{}
+	err := r.phase(ctx, -1, r.copier.Survey)
+	if failed := r.counts[keycopy.Failed]; err == nil && failed > 0 {
+		return fmt.Errorf("%s cannot be copied; nothing was written, and --skip-unknown copies the others", plural.Of(failed, "key"))
+	}
+	return err
+}
+
+func (r *liveImport) chooseDatabases(ctx context.Context, named keycopy.DB) error {
+	sizes, err := r.copier.Databases(ctx)
+	if err != nil {
+		return err
+	}
+	numbers := slices.Sorted(maps.Keys(sizes))
+	if named.From >= 0 || len(numbers) == 0 {
+		numbers = []int{max(named.From, 0)}
+	}
+	for _, from := range numbers {
+		db := keycopy.DB{From: from, To: named.To}
+		if db.To < 0 {
+			db.To = from
+		}
+		r.databases = append(r.databases, db)
+		r.total += sizes[from]
+	}
+	if r.total == 0 {
+		r.say("note: the source has no keys in database %d", numbers[0])
+	}
+	if r.Match != "" || r.total == 0 {
+		r.total = -1
+	}
+	switch {
+	case !r.Mirror && !r.Verify:
+	case len(numbers) > 1 && named.To >= 0:
+		return fmt.Errorf("--mirror and --verify cannot merge the source's databases %v into one: name one in its URL", numbers)
+	case named.From < 0 && named.To < 0:
+		others, _ := r.copier.TargetDatabases(ctx) // only for the note
+		for _, db := range slices.Sorted(maps.Keys(others)) {
+			if !slices.Contains(numbers, db) {
+				r.say("note: database %d is left out, since only the target has keys in it", db)
+			}
+		}
+	}
+	return nil
+}
+
+// phase runs a method on each database, with a progress bar.
+func (r *liveImport) phase(ctx context.Context, total int64, method func(context.Context, keycopy.DB) error) error {
+	r.done, r.end = 0, total
+	if r.terminal {
+		r.bar = new(newBar(total, asCount))
+		defer func() {
+			r.bar.Clear()
+			r.bar = nil
+		}()
+	}
+	for _, db := range r.databases {
+		if err := method(ctx, db); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *liveImport) copy(ctx context.Context) error {
+	r.counts = map[keycopy.Outcome]int{}
+	begun := time.Now()
+	err := r.phase(ctx, r.total, r.copier.Copy)
+	if err == nil && r.Match == "" {
+		err = r.copier.CopyFunctions(ctx)
+	}
+	s := transfer.Summary{Taken: r.counts[keycopy.Copied], Skipped: map[string]int{
+		"there already": r.counts[keycopy.Present], "expired or deleted meanwhile": r.counts[keycopy.Gone],
+		transfer.Fenced: r.counts[keycopy.Fenced], "failed": r.counts[keycopy.Failed]}}
+	maps.DeleteFunc(s.Skipped, func(_ string, n int) bool { return n == 0 })
+	if err != nil && s.Read() == 0 {
+		return err
+	}
+	if s.Read() == 0 && r.Match != "" {
+		r.say("note: no key matches %q", r.Match)
+	}
+	r.report(r.out, s, time.Since(begun))
+	if err == nil && r.Mirror {
+		err = r.phase(ctx, -1, r.copier.Prune)
+		verb := "removed"
+		if r.DryRun {
+			verb = "would be removed"
+		}
+		fmt.Fprintf(r.out, "%8d %s\n", r.counts[keycopy.Removed], verb)
+	}
+	if failed := r.counts[keycopy.Failed]; err == nil && failed > 0 {
+		err = fmt.Errorf("import incomplete: %s failed", plural.Of(failed, "key"))
+	}
+	return err
+}
+
+func (r *liveImport) verify(ctx context.Context) error {
+	r.counts = map[keycopy.Outcome]int{}
+	begun := time.Now()
+	err := r.phase(ctx, r.total, r.copier.Compare)
+	all := 0
+	for _, n := range r.counts {
+		all += n
+	}
+	if err != nil && all == 0 {
+		return err
+	}
+	if all == 0 && r.Match != "" && !r.copies() { // a copy has said so
+		r.say("note: no key matches %q", r.Match)
+	}
+	fmt.Fprintf(r.out, "%8d compared, in %v\n", all, time.Since(begun).Round(time.Millisecond))
+	for _, outcome := range []keycopy.Outcome{keycopy.Equal, keycopy.Differs, keycopy.Missing, keycopy.Extra, keycopy.Failed} {
+		if n := r.counts[outcome]; n > 0 || outcome == keycopy.Equal {
+			fmt.Fprintf(r.out, "%8d %s\n", n, cmp.Or(findings[outcome], string(outcome)))
+		}
+	}
+	if unequal := all - r.counts[keycopy.Equal]; err == nil && unequal > 0 {
+		err = fmt.Errorf("verification failed for %d of %s", unequal, plural.Of(all, "key"))
+	}
+	return err
+}
+
+// findings are the outcomes for which each key is named.
+var findings = map[keycopy.Outcome]string{
+	keycopy.Failed: "failed", keycopy.Differs: "different", keycopy.Missing: "only at the source", keycopy.Extra: "only at the target",
+}
+
+func (r *liveImport) count(e keycopy.Event) {
+	r.counts[e.Outcome]++
+	r.done++
+	if r.bar != nil {
+		if r.end >= 0 && r.done > r.end { // the source has grown
+			r.end = r.done + r.done/100
+			r.bar.ChangeMax64(r.end)
+		}
+		r.bar.Set64(r.done)
+	}
+	finding := findings[e.Outcome]
+	if e.Outcome == keycopy.Removed && r.DryRun {
+		finding = "would be removed"
+	}
+	if finding == "" {
+		return
+	}
+	name := fmt.Sprintf("%q in database %d", e.Key, e.DB)
+	if e.DB < 0 {
+		name = fmt.Sprintf("library %q", e.Key)
+	}
+	if e.Detail != "" {
+		name += ": " + e.Detail
+	}
+	r.say("%s: %s", finding, name)
+}
+
+func (r *liveImport) say(format string, args ...any) {
+	if r.bar != nil {
+		r.bar.Clear()
+	}
+	fmt.Fprintf(r.messages, format+"\n", args...)
+}

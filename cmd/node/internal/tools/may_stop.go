@@ -1,0 +1,66 @@
+package tools
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+// mayStopCommand is the check before each step of a rolling restart.
+type mayStopCommand struct {
+	nodeAPI
+	ID   string        `arg:"" optional:"" help:"Ask about the node with this id. Default: the node that is asked."`
+	Wait time.Duration `env:"-" help:"Keep asking for this long until the answer is yes. Default: ask once." placeholder:"DURATION"`
+}
+
+func (mayStopCommand) Help() string {
+	return `The node that is asked commits a test write and sees which voters store it. The exit status is 0 if
+a majority of the voters does so without ID, and 1 otherwise: also for the only voter, while writes
+fail already, and if nobody can tell. In a node's container no flag is needed.
+
+    holdfast may-stop --wait 5m && systemctl restart holdfast
+
+The answer reserves nothing, so stop one node at a time, and ask again before the next.`
+}
+
+const mayStopInterval = 500 * time.Millisecond
+
+func (c *mayStopCommand) Run() error {
+	deadline := time.Now().Add(c.Wait)
+	for {
+		why, err := c.ask()
+		if err == nil {
+			fmt.Println(why)
+			return nil
+		}
+		if time.Until(deadline) <= 0 {
+			return err
+		}
+		time.Sleep(min(mayStopInterval, time.Until(deadline)))
+	}
+}
+
+// ask returns why the node may stop, or as an error why it may not.
+func (c *mayStopCommand) ask() (string, error) {
+	view, err := c.cluster()
+	if err != nil {
+		return "", fmt.Errorf("cannot tell: %w", err)
+	}
+	for _, m := range view.Members {
+		isMeant := m.ID == c.ID || c.ID == "" && m.Self
+		switch {
+		case !isMeant:
+			continue
+		case m.MayStop == nil:
+			return "", errors.New("cannot tell: the node that was asked runs an earlier release; ask an upgraded one with --http")
+		case m.MayStop.Yes:
+			return fmt.Sprintf("%s may stop. %s", inert(m.ID), inert(m.MayStop.Reason)), nil
+		default:
+			return "", fmt.Errorf("%s must not stop. %s", inert(m.ID), inert(m.MayStop.Reason))
+		}
+	}
+	if c.ID == "" {
+		return "", errors.New("cannot tell: the node that was asked is not a member yet")
+	}
+	return "", fmt.Errorf("cannot tell: the node that was asked knows no member %s", inert(c.ID))
+}

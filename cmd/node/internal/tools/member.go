@@ -1,0 +1,82 @@
+package tools
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"slices"
+)
+
+// memberCommand changes the membership without a Redis client, which the image lacks.
+type memberCommand struct {
+	nodeAPI
+	List     memberList     `cmd:"" help:"List the members."`
+	Remove   memberRemove   `cmd:"" help:"Remove a stopped node from the cluster, as CLUSTER FORGET does."`
+	Handover memberHandover `cmd:"" help:"Transfer leadership, and wait until the new leader has taken over."`
+}
+
+type memberList struct {
+	JSON bool `name:"json" env:"-" help:"Print the members as JSON."`
+}
+
+func (l *memberList) Run(m *memberCommand) error {
+	view, err := m.cluster()
+	if err != nil {
+		return err
+	}
+	if !l.JSON {
+		return printMembers(os.Stdout, view.Members)
+	}
+	var whole struct{ Members json.RawMessage }
+	if err := json.Unmarshal(view.raw, &whole); err != nil {
+		return err
+	}
+	return printJSON(whole.Members)
+}
+
+type memberRemove struct {
+	ID string `arg:"" help:"Remove the node with this id."`
+}
+
+func (r *memberRemove) Run(m *memberCommand) error {
+	if err := m.post("cluster/forget", url.Values{"id": {r.ID}}, &struct{}{}); err != nil {
+		return err
+	}
+	fmt.Println(inert(r.ID), "is removed; drop it from --join of the other nodes")
+	return nil
+}
+
+type memberHandover struct {
+	ID string `arg:"" optional:"" help:"Make the voter with this id the leader. Default: the follower with the least lag."`
+}
+
+func (h *memberHandover) Run(m *memberCommand) error {
+	id := h.ID
+	if id == "" {
+		view, err := m.cluster()
+		if err != nil {
+			return err
+		}
+		id, err = successor(view.Members)
+		if err != nil {
+			return err
+		}
+	}
+	if err := m.post("cluster/leader", url.Values{"id": {id}}, &struct{}{}); err != nil {
+		return err
+	}
+	fmt.Println(inert(id), "leads")
+	return nil
+}
+
+// successor returns the follower that is up, votes and has the least lag.
+func successor(members []memberView) (string, error) {
+	fit := slices.DeleteFunc(slices.Clone(members), func(m memberView) bool { return m.role() != "voter" || m.state() != "up" })
+	if len(fit) == 0 {
+		return "", errors.New("no other voter is up")
+	}
+	return slices.MinFunc(fit, func(a, b memberView) int { return cmp.Compare(a.Lag, b.Lag) }).ID, nil
+}

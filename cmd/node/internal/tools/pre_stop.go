@@ -1,0 +1,53 @@
+package tools
+
+import (
+	"errors"
+	"time"
+
+	"holdfast/cluster/health"
+	"holdfast/cmd/node/internal/statefulset"
+)
+
+// preStopCommand is may-stop as the preStop hook of a StatefulSet's pod.
+type preStopCommand struct {
+	nodeAPI
+	ID string `help:"Hold the node with this id, which is its pod's name." placeholder:"ID"`
+}
+
+func (preStopCommand) Help() string {
+	return `This is the Helm chart's preStop hook. It waits until may-stop says yes and the pods that were deleted
+earlier have stopped, but leaves the node the last minute of the pod's grace period. It does not wait
+if the pod is scaled away or all pods are stopping. It waits 10 s at most if the node has no majority
+or does not answer. The exit status is 1 if it has given up.`
+}
+
+// preStopTimeout keeps a node that hangs from using up its grace period. Its answer takes 2.4 s at most.
+const preStopTimeout = 5 * time.Second
+
+func (c *preStopCommand) Run() error {
+	set, err := statefulset.OfPod(c.ID)
+	if err != nil {
+		return err
+	}
+	c.Timeout = min(c.Timeout, preStopTimeout)
+	return statefulset.Hold(c.ID, set.Pods, c.ask)
+}
+
+func (c *preStopCommand) ask() (answer statefulset.Answer, err error) {
+	view, err := c.cluster()
+	if err != nil {
+		return answer, err
+	}
+	if view.FailuresTolerated < 0 {
+		return answer, errors.New("the node has no majority")
+	}
+	for _, m := range view.Members {
+		if m.Self && m.MayStop != nil {
+			answer.MayStop = m.MayStop.Yes
+		}
+		if m.Voter && m.State == string(health.Up) {
+			answer.Working = append(answer.Working, m.ID)
+		}
+	}
+	return answer, nil
+}

@@ -1,0 +1,121 @@
+package tools
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"holdfast/cmd/node/transfer"
+	"holdfast/fsm"
+	"holdfast/fsm/session"
+	"holdfast/fsm/session/preset"
+	"holdfast/fsm/wire"
+)
+
+func FuzzCLIWord(f *testing.F) {
+	for _, word := range []string{"", "sess:", "a b", "a\n", `"`, `'`, `\x41`, "\x1b[2J", "é\xff\x00"} {
+		f.Add(word)
+	}
+	f.Fuzz(func(t *testing.T, word string) {
+		quoted := cliWord(word)
+		words, ok := wire.SplitWords([]byte(quoted), nil)
+		if !ok || len(words) != 1 || string(words[0]) != word || strings.ContainsFunc(quoted, func(r rune) bool { return r < ' ' || r > '~' }) {
+			t.Errorf("%q is quoted as %q, which reads as %q", word, quoted, words)
+		}
+	})
+}
+
+func TestDetectReport(t *testing.T) {
+	const id, passport = "0123456789abcdefghijklmnopqrstuv", `{"passport":{"user":7}}`
+	for _, test := range []struct{ name, flag, prefix, value, want string }{
+		{"default prefix", "", "sess:", passport, "1 with a user, 0 without, 0 unreadable\nPaste into redis-cli:\n\n    POLICY PRESET express\n"},
+		{"no Passport", "", "sess:", `{"userId":7}`, "POLICY PRESET express PATH userId\n"},
+		{"Passport before a guess", "", "sess:", `{"userId":7,"passport":7}`, "POLICY PRESET fastify\n"},
+		{"the example", "login:", "login:", `{"user":"ada"}`, "POLICY PRESET express PREFIX login: PATH user\n"},
+		{"start of the default prefix", "se", "sess:", passport, "POLICY PRESET express\n"},
+		{"unknown prefix", "", "my app:", passport, "give --prefix"},
+		{"named prefix", "my app:", "my app:", passport, `POLICY PRESET express PREFIX "my app:"` + "\n"},
+		{"named prefix and guessed path", "p:", "p:", "uid|i:7;", "POLICY PRESET php PREFIX p: PATH uid\n"},
+		{"named prefix of something else", "p:", "p:", "\xff\xfe", "no sessions of a known framework"},
+		{"no user", "", "PHPREDIS_SESSION:", "who|i:7;", "POLICY PRESET php PATH NAME\n"},
+		{"unreadable", "", "PHPREDIS_SESSION:", "\xff\xfe", "may be encrypted"},
+		{"an object", "", "sess:", `{"passport":{"user":{"login":"ada"}}}`, "POLICY PRESET express PATH NAME.PROPERTY\n"},
+		{"Django's KEY_PREFIX", "shop:", "shop:1:django.contrib.sessions.cache", `{"_auth_user_id":"7"}`, "django PREFIX shop:1:django.contrib.sessions.cache\n"},
+		{"cached_db", "", ":1:django.contrib.sessions.cached_db", `{}`, "cached_db engine"},
+	} {
+		var out strings.Builder
+		sampled := transfer.Sampled{Keys: 1, Samples: []preset.Sample{{Key: test.prefix + id, Value: []byte(test.value)}}}
+		if err := (&detectCommand{Prefix: test.flag}).report(&out, sampled); err != nil {
+			out.WriteString(err.Error())
+		}
+		if got := out.String(); !strings.Contains(got, test.want) || strings.Contains(got, id) {
+			t.Errorf("%s: want %q and no id, got\n%s", test.name, test.want, got)
+		}
+	}
+}
+
+func TestDetectProposesTouch(t *testing.T) {
+	const id, passport = "0123456789abcdefghijklmnopqrstuv", `{"passport":{"user":7}}`
+	const local = "    POLICY SET sess: TOUCH 5%,local\n\nA session may end up to 5 % late, and a touch may answer 1"
+	const slack = "    POLICY SET sess: TOUCH 5%\n\nA session may end up to 5 % late.\n"
+	none := []session.Policy{}
+	for _, test := range []struct {
+		name, flag, key, value string
+		store                  transfer.Sampled
+		want                   string // "" for no proposal
+	}{
+		{"a Redis server", "", "sess:" + id, passport, transfer.Sampled{}, local},
+		{"version 4", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Version: fsm.Version4}, local},
+		{"version 3", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Version: fsm.Version3}, slack},
+		{"a hidden version", "", "sess:" + id, passport, transfer.Sampled{Policies: none}, slack},
+		{"hidden policies", "", "sess:" + id, passport, transfer.Sampled{Version: fsm.Version4}, ""},
+		{"a policy of the prefix", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Touched: []string{"sess:"}}, ""},
+		{"a policy of a shorter prefix", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Touched: []string{""}}, ""},
+		{"policies of other prefixes", "", "sess:" + id, passport, transfer.Sampled{Policies: none, Touched: []string{"sess:x", "t"}}, slack},
+		{"an odd prefix", "a\"\n", "a\"\n" + id, passport, transfer.Sampled{}, `POLICY SET "a\x22\x0a" TOUCH 5%,local` + "\n"},
+		{"Django only reads", "", ":1:django.contrib.sessions.cache" + id, `{"_auth_user_id":"7"}`, transfer.Sampled{}, ""},
+	} {
+		test.store.Keys, test.store.Samples = 1, []preset.Sample{{Key: test.key, Value: []byte(test.value)}}
+		var out strings.Builder
+		err := (&detectCommand{Prefix: test.flag}).report(&out, test.store)
+		got := out.String()
+		if err != nil || !strings.Contains(got, test.want) || strings.Contains(got, "TOUCH") != (test.want != "") {
+			t.Errorf("%s: want %q, got %v\n%s", test.name, test.want, err, got)
+		}
+	}
+}
+
+func TestDetectAdmitsUnreadableSessions(t *testing.T) {
+	sampled := transfer.Sampled{Keys: 2, Samples: []preset.Sample{
+		{Key: "sess:1", Value: []byte(`{"passport":{"user":7}}`)}, {Key: "sess:2", Value: []byte("U2FsdGVk")},
+	}}
+	for kind, value := range map[string]string{"user": "@json.passport.user", "fence": "1m", "mark": "logout"} {
+		sampled.Policies = append(sampled.Policies, session.Policy{Prefix: "sess:", Kind: kind, Value: value})
+	}
+	var out strings.Builder
+	err := new(detectCommand).report(&out, sampled)
+	if err != nil || !strings.Contains(out.String(), "fits the readable sessions") {
+		t.Errorf("got %v\n%s", err, out.String())
+	}
+}
+
+func TestDetectComparesPolicies(t *testing.T) {
+	for policies, want := range map[string]string{
+		"sess: user @json.passport.user fence 1m mark logout":         "The policy in force fits.\n",
+		"sess: user @json.passport.user fence 1m":                     "lacks the preset's MARK",
+		"sess: user @json.passport.user fence 1m,observe mark logout": "only observes",
+		"sess: user @json.uid":                                        `finds 0 of these 1 users, with USER "@json.uid", and has no fence.`,
+		"session: user @json.passport.user":                           "for the prefix session: matches no sampled session.",
+	} {
+		sampled := transfer.Sampled{Keys: 1, Samples: []preset.Sample{{Key: "sess:1", Value: []byte(`{"passport":{"user":7}}`)}}}
+		words := strings.Fields(policies)
+		for pair := range slices.Chunk(words[1:], 2) {
+			sampled.Policies = append(sampled.Policies, session.Policy{Prefix: words[0], Kind: pair[0], Value: pair[1]})
+		}
+		var out strings.Builder
+		err := new(detectCommand).report(&out, sampled)
+		if got := out.String(); err != nil || !strings.Contains(got, want) || strings.Contains(got, "fits") == strings.Contains(got, "POLICY PRESET express") {
+			t.Errorf("%s: want %q, got %v\n%s", policies, want, err, got)
+		}
+	}
+}

@@ -1,0 +1,141 @@
+package tools
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+)
+
+// statusCommand prints what the console's overview shows.
+type statusCommand struct {
+	nodeAPI
+	JSON bool `name:"json" env:"-" help:"Print the node's whole answer as JSON."`
+}
+
+func (statusCommand) Help() string {
+	return `The view is that of one node, which must run with --http. In a node's container no flag is needed,
+and on its host the settings file supplies the address and the password:
+
+    sudo holdfast status --config /etc/holdfast/holdfast.conf
+
+The exit status is 1 if the node does not answer or the cluster's health is critical, as it is whenever
+a test write fails. A warning leaves it 0. Before you stop a node, ask holdfast may-stop.`
+}
+
+func (s *statusCommand) Run() error {
+	view, err := s.cluster()
+	if err != nil {
+		return err
+	}
+	if s.JSON {
+		err = printJSON(view.raw)
+	} else {
+		err = view.print(os.Stdout)
+	}
+	if err == nil && view.Health.Level == "critical" {
+		err = errors.New("the cluster's health is critical")
+	}
+	return err
+}
+
+// clusterView is the answer to GET /api/v1/cluster.
+type clusterView struct {
+	Health struct {
+		Level, Summary, Remedy string
+		Findings               []struct{ Level, Summary, Remedy string }
+	}
+	Members           []memberView
+	FailuresTolerated int // negative without a majority
+	raw               json.RawMessage
+}
+
+type memberView struct {
+	ID, Address, State                string
+	MayStop                           *stopVerdict // nil from release 0.1.0, which sends no State either
+	Self, Up, Leader, Voter, Diverged bool
+	Lag                               uint64
+	Report                            *struct {
+		Version             string
+		Memory, MemoryLimit int64
+		Agents              []json.RawMessage
+	}
+}
+
+type stopVerdict struct {
+	Yes    bool
+	Reason string
+}
+
+func (v *clusterView) print(out io.Writer) error {
+	fmt.Fprintln(out, inert(v.Health.Summary))
+	if v.Health.Remedy != "" {
+		fmt.Fprintln(out, inert(v.Health.Remedy))
+	}
+	for _, f := range v.Health.Findings[min(1, len(v.Health.Findings)):] { // the first is the summary
+		fmt.Fprintf(out, "Also (%s): %s %s\n", inert(f.Level), inert(f.Summary), inert(f.Remedy))
+	}
+	fmt.Fprintln(out)
+	return printMembers(out, v.Members)
+}
+
+func printMembers(out io.Writer, members []memberView) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "ID\tADDRESS\tROLE\tSTATE\tLAG\tMEMORY\tAGENTS\tVERSION")
+	for _, m := range members {
+		figures := "-\t-\t-\t-" // those of a node that is down are stale
+		if r := m.Report; r != nil && m.Up {
+			memory := fmt.Sprint(r.Memory >> 20)
+			if r.MemoryLimit > 0 {
+				memory += fmt.Sprint("/", r.MemoryLimit>>20)
+			}
+			figures = fmt.Sprintf("%d\t%s MiB\t%d\t%s", m.Lag, memory, len(r.Agents), inert(r.Version))
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", inert(m.ID), inert(cmp.Or(m.Address, "-")), m.role(), m.state(), figures)
+	}
+	return w.Flush()
+}
+
+func (m memberView) role() string {
+	switch {
+	case m.Leader && m.Up:
+		return "leader"
+	case m.Voter:
+		return "voter"
+	}
+	return "non-voter"
+}
+
+func (m memberView) state() string {
+	switch {
+	case m.State != "":
+		return inert(m.State)
+	case !m.Up:
+		return "down"
+	case m.Diverged:
+		return "quarantined"
+	}
+	return "up"
+}
+
+func printJSON(value any) error {
+	document, err := json.MarshalIndent(value, "", "  ")
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Printf("%s\n", document)
+	return err
+}
+
+// inert quotes a text from the network if it could control the terminal or break the table.
+func inert(text string) string {
+	if strings.ContainsFunc(text, func(r rune) bool { return !strconv.IsPrint(r) }) {
+		return strconv.Quote(text)
+	}
+	return text
+}

@@ -1,0 +1,20 @@
+// Package tools has the operator's commands, which ask a running cluster or work on files, and then exit.
+//
+// Commands lists them, and each has a file of its name. Those that use a node's HTTP port share api_client.go. They read flags and
+// print results; packages transfer, keycopy, migrate and backups do the work of the larger ones.
+package tools
+
+// Commands is the tools' part of the command line, in the order of the help.
+type Commands struct {
+	Health   healthCommand   `cmd:"" help:"Check whether a node or an agent is ready; exit with status 1 if not."`
+	Status   statusCommand   `cmd:"" help:"Show the cluster's health and members."`
+	MayStop  mayStopCommand  `cmd:"" help:"Check whether writes go on without a node; exit with status 1 if not."`
+	PreStop  preStopCommand  `cmd:"" help:"Keep a deleted Kubernetes pod running until its node may stop."`
+	Member   memberCommand   `cmd:"" help:"List or remove members, or transfer leadership."`
+	Import   importCommand   `cmd:"" help:"Import keys from another store into a cluster."`
+	Migrate  migrateCommand  `cmd:"" help:"Migrate an application from Redis to the cluster, or back, without downtime."`
+	Backup   backupCommand   `cmd:"" help:"Write a consistent snapshot to an RDB file."`
+	Backups  backupsCommand  `cmd:"" help:"List, trigger or verify the scheduled backups."`
+	Sessions sessionsCommand `cmd:"" help:"Find the session preset that fits a store's keys, or revoke a user's sessions."`
+	Recover  recoverCommand  `cmd:"" help:"Rebuild a cluster from a surviving node after the majority is lost for good."`
+}
