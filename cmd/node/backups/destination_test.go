@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 	"unicode/utf16"
 
 	"filippo.io/age"
@@ -41,4 +42,18 @@ func TestRestoreFromArmoredFile(t *testing.T) {
 	}
 	_, err := load(t, path, Access{})
 	wantError(t, err, "set backup-key-file")
+}
+
+func TestLoggerIsOptional(t *testing.T) {
+	restore, err := NewRestore(filepath.Join(t.TempDir(), "missing.rdb"), Point{}, Access{}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := restore.Read(t.Context()); err == nil {
+		t.Error("a missing backup was read")
+	}
+	schedule, err := NewSchedule(Config{To: t.TempDir(), Every: time.Hour, Keep: 1}, nil)
+	if err != nil || schedule.log == nil {
+		t.Errorf("the schedule has no logger: %v", err)
+	}
 }

@@ -30,9 +30,9 @@ type Restore struct {
 }
 
 // NewRestore checks a location without touching it. One that ends in .rdb or .age names a backup, which is restored as it is
-// unless until is set. Any other is a directory or a prefix with scheduled ones.
+// unless until is set. Any other is a directory or a prefix with scheduled ones. log may be nil.
 func NewRestore(from string, until Point, access Access, log *slog.Logger) (*Restore, error) {
-	r := &Restore{from: from, until: until, log: log}
+	r := &Restore{from: from, until: until, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
 	if _, err := openDestination(from, access); err != nil { // this checks the name too, which later errors repeat
 		return nil, err
 	}

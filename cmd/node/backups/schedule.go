@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -63,7 +64,7 @@ type Schedule struct {
 	unseen atomic.Pointer[string] // see look
 }
 
-// NewSchedule checks a configuration, without touching the location.
+// NewSchedule checks a configuration, without touching the location. log may be nil.
 func NewSchedule(c Config, log *slog.Logger) (*Schedule, error) {
 	switch {
 	case c.Every < time.Second:
@@ -80,7 +81,7 @@ func NewSchedule(c Config, log *slog.Logger) (*Schedule, error) {
 	if _, _, err := d.identities(); err != nil {
 		return nil, err
 	}
-	s := &Schedule{Config: c, destination: d, log: log}
+	s := &Schedule{Config: c, destination: d, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
 	s.unseen.Store(new(""))
 	return s, nil
 }

@@ -25,7 +25,7 @@ type Options struct {
 	BatchBytes int           // most bytes in a pipeline, unless one key is longer
 	Patience   time.Duration // how long to wait for a cluster that does not answer
 	AllowStale bool          // import a file of the old Redis although a migration has left it behind
-	Messages   io.Writer     // gets a line for each item that was left out unexpectedly
+	Messages   io.Writer     // gets a line for each item that was left out unexpectedly; may be nil
 	Progress   func(done, total int64)
 }
 
@@ -207,7 +207,7 @@ func (r *run) count(e keycopy.Event) {
 // skip counts an item that is left out. If that was not expected, it prints a message.
 func (r *run) skip(s Skip) {
 	r.summary.Skipped[s.Reason]++
-	if !expected(s.Reason) {
+	if !expected(s.Reason) && r.Messages != nil {
 		fmt.Fprintf(r.Messages, "left out: %v\n", &s)
 	}
 }
