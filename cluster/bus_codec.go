@@ -46,7 +46,7 @@ func readForwarded(d *wire.Decoder) forwarded {
 	return f
 }
 
-// appendProposed encodes the answer to a batch: replies | index | { replies }. There is a list of replies
+// appendProposed encodes the answer to a batch: replies | index | { replies } | fates. There is a list of replies
 // for each group with reads.
 func appendProposed(e *wire.Encoder, p outbox.Answer) {
 	fsm.AppendReplies(e, p.Replies)
@@ -54,6 +54,7 @@ func appendProposed(e *wire.Encoder, p outbox.Answer) {
 	for _, replies := range p.Reads {
 		fsm.AppendReplies(e, replies)
 	}
+	fsm.AppendFates(e, p.Fates)
 }
 
 // readProposed decodes the answer to a batch in which a number of groups have reads.
@@ -66,5 +67,6 @@ func readProposed(d *wire.Decoder, groups int) outbox.Answer {
 	for range groups {
 		p.Reads = append(p.Reads, fsm.ReadReplies(d))
 	}
+	p.Fates = fsm.ReadFates(d)
 	return p
 }

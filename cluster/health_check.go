@@ -137,13 +137,15 @@ func (n *Node) testWrite(ctx context.Context) error {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, testWriteTimeout)
 	defer cancel()
-	reply, err := n.writeCommand(ctx, fsm.Probe())
+	probe := fsm.Probe()
+	probe.Fate = new(fsm.Fate)
+	reply, err := n.writeCommand(ctx, probe)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return errNoAnswer
 	case err != nil:
 		return err
-	case fsm.IsReplaced(reply): // a probe that has run gets an error too, so other errors show nothing
+	case *probe.Fate == fsm.FateReplaced: // a probe that has run gets an error too, so other errors show nothing
 		return replyError(reply)
 	}
 	n.testWrites.record(began, bytes.HasPrefix(reply, []byte("-OOM ")), n.machine.Memory())

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"math"
 	"math/rand/v2"
 	"time"
 
@@ -113,7 +112,7 @@ func (n *Node) readLeading(ctx context.Context, from asker, calls []fsm.Call, li
 // are refused: to answer that the key is gone would be wrong, because the next leader's clock may be
 // behind. The others may come from other clients of an agent, so they get their replies, unless all are one transaction.
 func (n *Node) readWithFullDisks(now fsm.Millis, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
-	if limit == math.MaxInt {
+	if fsm.ScopeOf(limit).Transaction {
 		return nil, ErrDiskFull
 	}
 	refusal := fsm.ErrorReply(fsm.NewError(ErrDiskFull.Code(), ErrDiskFull.Error()))
@@ -133,7 +132,7 @@ func (n *Node) waitApplied(ctx context.Context, index uint64, clock fsm.Millis) 
 func (n *Node) readGroup(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
 	calls := make([]fsm.Call, len(group))
 	for i, r := range group {
-		calls[i] = r.Calls[0]
+		calls[i] = r.AsRead()
 	}
 	return n.Read(ctx, calls, limit)
 }

@@ -66,6 +66,7 @@ func (n *Node) readAtLeader(ctx context.Context, leader string, changed <-chan s
 	}
 	type outcome struct {
 		replies []fsm.Reply
+		fates   fsm.Fates
 		point   readIndex
 		err     error
 	}
@@ -76,11 +77,13 @@ func (n *Node) readAtLeader(ctx context.Context, leader string, changed <-chan s
 		if d.Left() > 0 {
 			o.point = decodeReadIndex(&d)
 		}
+		o.fates = fsm.ReadFates(&d)
 		o.err = cmp.Or(err, d.Err)
 		done <- o
 	})
 	select {
 	case o := <-done:
+		o.fates.Tell(calls)
 		return o.replies, o.point, o.err
 	case <-changed:
 		return nil, point, errNotLeader
@@ -181,12 +184,12 @@ func (n *Node) respondToRead(fields *wire.Decoder, applied uint64) respondFunc {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), n.config.CommitTimeout)
 		defer cancel()
+		fates := fsm.AskFates(calls)
 		replies, point, err := n.readLeading(ctx, from, calls, limit)
 		var e wire.Encoder
 		fsm.AppendReplies(&e, replies)
-		if point != (readIndex{}) {
-			point.encode(&e)
-		}
+		point.encode(&e) // zero if there are replies
+		fsm.AppendFates(&e, fates[:len(replies)])
 		return e.Buf, err
 	}
 }

@@ -3,8 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"slices"
-	"time"
 
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
@@ -18,17 +16,15 @@ func (n *Node) commitSessionReads(ctx context.Context, calls []fsm.Call) error {
 	}
 	stale := n.behind(n.machine.Index()) || n.quarantine.on()
 	requests := n.machine.Unseen(n.now(), calls, stale)
-	for start := time.Now(); len(requests) > 0; {
+	for len(requests) > 0 {
 		replies, err := n.outbox.Write(ctx, requests, 0)
 		if errors.Is(err, outbox.ErrDiskFull) {
 			return nil // reads go on while nothing can be written
 		}
-		if err != nil || time.Since(start) > n.config.CommitTimeout && slices.ContainsFunc(replies, fsm.IsPutOff) {
+		if err != nil {
 			return ErrNoLeader // the client's command has not run
 		}
-		for len(replies) > 0 && !fsm.IsPutOff(replies[0]) {
-			requests, replies = requests[1:], replies[1:]
-		}
+		requests = requests[len(replies):] // the others were deferred
 	}
 	return nil
 }

@@ -85,6 +85,7 @@ func (n *Node) Membership() status.Status {
 	leader, _ := n.leader.current()
 	consistency, diverged := n.quarantine.status()
 	s := status.Status{NodeID: n.identity.NodeID, ClusterID: n.clusterID(), LeaderID: leader, Consistency: consistency, Events: n.history.Events()}
+	s.Version = n.reachedVersion()
 	s.MaxStaged = n.machine.MaxStaged()
 	s.RoundTrip = time.Duration(n.distance.Load())
 	for _, server := range n.members() {

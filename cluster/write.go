@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 
 	"holdfast/fsm"
 )
@@ -22,7 +23,9 @@ func (n *Node) Write(ctx context.Context, group []fsm.Request, limit int) ([]fsm
 	if err != nil || len(replies) > 0 {
 		return replies, err
 	}
-	count, refusal := n.screen(ctx, group, false)
+	noTouch := slices.ContainsFunc(group, func(r fsm.Request) bool { return fsm.HasNoTouch(r.Calls) })
+	logsNoTouch := noTouch && n.version() >= fsm.VersionNoTouch
+	count, refusal := n.screen(ctx, group, logsNoTouch)
 	if count == 0 {
 		return []fsm.Reply{refusal}, nil
 	}
@@ -31,17 +34,34 @@ func (n *Node) Write(ctx context.Context, group []fsm.Request, limit int) ([]fsm
 	group = group[:length]
 	// A leader of version 1 ignores the reads. They would wait until this node applies the entry.
 	same := sameKind(group)
-	if same < len(group) && n.leaderSupports() < fsm.Version2 {
+	losesNoTouch := noTouch && !logsNoTouch
+	if same < len(group) && (n.leaderSupports() < fsm.Version2 || losesNoTouch) {
 		group = group[:same]
 	}
 	if same == len(group) && group[0].Read {
 		return n.readGroup(ctx, group, limit)
+	}
+	if logsNoTouch {
+		group = withNoTouch(group)
 	}
 	replies, err = n.outbox.Write(ctx, group, replyBytes)
 	if err == ErrNoLeader && n.forming() {
 		err = ErrNotFormed
 	}
 	return replies, err
+}
+
+// withNoTouch returns a copy of a group that carries NO-TOUCH into the log. Such reads go there too, because fsm.GroupReads
+// has no room for it.
+func withNoTouch(group []fsm.Request) []fsm.Request {
+	group = slices.Clone(group)
+	for i := range group {
+		if fsm.HasNoTouch(group[i].Calls) {
+			group[i].NoTouch = true
+			group[i].Read = false
+		}
+	}
+	return group
 }
 
 // sameKind returns how many of the first requests are all reads, or all writes.
@@ -110,9 +130,9 @@ func (n *Node) screen(ctx context.Context, group []fsm.Request, logsReads bool) 
 	return len(group), nil
 }
 
-// writeCommand has the keyspace run one command of this node.
+// writeCommand has the keyspace run one command of this node, and states its fate if the call asks for it.
 func (n *Node) writeCommand(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
-	replies, err := n.outbox.Write(ctx, []fsm.Request{{Calls: []fsm.Call{call}}}, 0)
+	replies, err := n.outbox.Write(ctx, []fsm.Request{{Calls: []fsm.Call{call}, Fate: call.Fate}}, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -125,6 +125,7 @@ func (n *Node) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit in
 	for len(replies) == 0 || group.Again && len(replies) < len(group.Requests) {
 		count, refusal := n.screen(ctx, group.Requests[len(replies):], true) // keeps what is too new for the cluster out of the log
 		if count == 0 {
+			group.Requests[len(replies)].Fate.Set(fsm.FateAnswered)
 			replies = append(replies, refusal)
 			continue
 		}
@@ -132,6 +133,7 @@ func (n *Node) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit in
 		allowed.Requests = group.Requests[:len(replies)+count]
 		batch := n.nextForAgent(&allowed, len(replies), limit)
 		if err := outbox.CheckSize(len(batch.Requests)); err != nil {
+			group.Requests[len(replies)].Fate.Set(fsm.FateAnswered)
 			replies = append(replies, fsm.ErrorReply(err))
 			continue
 		}
@@ -139,15 +141,16 @@ func (n *Node) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit in
 		if err != nil {
 			return nil, err
 		}
-		replies = slices.Grow(replies, len(next))
-		for _, reply := range next {
+		replies = slices.Grow(replies, batch.Count)
+		for i, reply := range next.Replies {
+			group.Requests[len(replies)].Fate.Set(next.Fate(i))
 			if bytes > maxAgentReplies {
 				reply = fsm.LeftOut(reply)
 			}
 			replies = append(replies, reply)
 			bytes += len(reply)
 		}
-		if fsm.IsPutOff(replies[len(replies)-1]) {
+		if next.Fate(batch.Count-1) == fsm.FateDeferred {
 			break // the agent sends the rest again, under new numbers
 		}
 	}
@@ -183,28 +186,28 @@ func (n *Node) nextForAgent(group *fsm.AgentGroup, from, limit int) outbox.Batch
 }
 
 // writeBatch has the leader run requests of an agent. sent says whether a leader may have got some of the same group.
-func (n *Node) writeBatch(ctx context.Context, batch outbox.Batch, sent *bool) ([]fsm.Reply, error) {
+func (n *Node) writeBatch(ctx context.Context, batch outbox.Batch, sent *bool) (outbox.Answer, error) {
 	for {
 		leader, changed := n.leader.current()
 		answer, err := n.proposeForAgent(ctx, leader, changed, batch)
 		switch {
 		case err == nil && len(answer.Replies) == batch.Count:
-			if fsm.IsReplaced(answer.Replies[0]) && !*sent {
-				return nil, ErrForgotten
+			if answer.Fate(0) == fsm.FateReplaced && !*sent {
+				return outbox.Answer{}, ErrForgotten
 			}
 			*sent = true
 			n.agentsIndex.raise(answer.Index)
-			return answer.Replies, nil
+			return answer, nil
 		case err == ErrDiskFull && !*sent:
-			return nil, err
+			return outbox.Answer{}, err
 		case err != ErrNoLeader:
 			*sent = true // a leader may have got them
 		}
 		if n.leader.waitChange(ctx, changed, 2*time.Millisecond) != nil {
 			if *sent {
-				return nil, ErrUncertain
+				return outbox.Answer{}, ErrUncertain
 			}
-			return nil, ErrNoLeader
+			return outbox.Answer{}, ErrNoLeader
 		}
 	}
 }

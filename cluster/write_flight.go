@@ -82,11 +82,12 @@ func (p *proposer) land(left int) {
 // answer gives each batch its part of an entry's results.
 func (p *proposer) answer(batches []forwarded, index uint64, results []fsm.Result) {
 	for _, f := range batches {
-		answer := outbox.Answer{Replies: make([]fsm.Reply, f.section.Count), Index: index}
+		answer := outbox.Answer{Replies: make([]fsm.Reply, f.section.Count), Fates: make(fsm.Fates, f.section.Count), Index: index}
 		for i := range answer.Replies {
 			answer.Replies[i] = results[i].Reply
+			answer.Fates[i] = results[i].Fate
 		}
-		p.noteTurn(f, answer.Replies)
+		p.noteTurn(f, answer.Fates)
 		results = results[f.section.Count:]
 		// If this answer is lost, the other node runs the reads itself when it applies the entry.
 		for _, group := range f.reads {

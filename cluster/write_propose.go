@@ -223,8 +223,8 @@ func (p *proposer) turnOf(f forwarded) int {
 	return 1
 }
 
-func (p *proposer) noteTurn(f forwarded, replies []fsm.Reply) {
-	if len(replies) == 0 || !fsm.IsPutOff(replies[0]) {
+func (p *proposer) noteTurn(f forwarded, fates fsm.Fates) {
+	if fates.At(0) != fsm.FateDeferred {
 		return
 	}
 	if p.passed == nil {

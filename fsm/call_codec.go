@@ -106,7 +106,7 @@ func MemoryOfAgentGroup(d wire.Decoder) (bytes int) {
 func AppendReplies(e *wire.Encoder, replies []Reply) {
 	size := 0
 	for _, reply := range replies {
-		size += len(reply) + 4
+		size += len(reply) + 5 // with its length, and a fate that may follow
 	}
 	e.Buf = slices.Grow(e.Buf, size+16)
 	e.Uint(uint64(len(replies)))

@@ -45,6 +45,9 @@ type Command struct {
 	prefetch prefetchHint // what Machine.prefetch loads besides the first key; most rows have none
 	use      keyUse       // for session policies; most rows have none, and either read or change their keys, as their flags say
 
+	// returnsValue reports whether the options of a write make it read its key too. Only rows with such options have it.
+	returnsValue func(args [][]byte) bool
+
 	ranges     []KeyRange // set by Complete
 	categories []string
 }
@@ -74,6 +77,17 @@ func (c *Command) Writes(args [][]byte) bool {
 		return c.Flags&(ReadOnly|MayReplicate) == ReadOnly|MayReplicate && len(args) == 2
 	}
 	return !(c.Keys.Store && storedAt(args) == 0)
+}
+
+// onlyReads reports whether a command line is a read for its client, even if it goes through the log as PFCOUNT may.
+func (c *Command) onlyReads(args [][]byte) bool { return c.Flags&ReadOnly != 0 || !c.Writes(args) }
+
+// obeysNoTouch reports whether Call.NoTouch applies to a command line. Writes and TOUCH use their keys regardless.
+func (c *Command) obeysNoTouch(args [][]byte) bool { return c.onlyReads(args) && c.Name != "TOUCH" }
+
+// ignoresUse reports whether a command line does not count as a use of its keys. noTouch is Call.NoTouch.
+func (c *Command) ignoresUse(args [][]byte, noTouch bool) bool {
+	return c.Flags&NoTouch != 0 || noTouch && c.obeysNoTouch(args)
 }
 
 // MayWait reports whether a command line waits if there is nothing to return. XREAD and XREADGROUP do so only with BLOCK.

@@ -28,7 +28,7 @@ func (tx *Tx) explain(cmd *Command, p any) error {
 		return r.err
 	}
 	if limit, ok := p.(lua.LimitError); ok {
-		return NewError("ERR", limit.Error()+" and was undone script: "+tx.script.name)
+		return limitError("ERR", limit.Error()+" and was undone script: "+tx.script.name)
 	}
 	name := cmd.FullName()
 	if tx.script != nil && tx.command != nil && tx.command != cmd {

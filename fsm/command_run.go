@@ -12,6 +12,7 @@ func (tx *Tx) answer(call Call) Reply {
 
 // run checks one command and runs its handler. It returns nil only for a touch that needs the log: see Command.Touch.
 func (tx *Tx) run(call Call) Reply {
+	tx.fate = FateAnswered
 	cmd, err := Lookup(call.Args)
 	switch {
 	case err != nil: // the command is unknown
@@ -29,7 +30,8 @@ func (tx *Tx) run(call Call) Reply {
 		tx.db = int(call.DB)
 		tx.command = cmd
 		tx.usedKey = 0
-		tx.ignoresUse = cmd.Flags&NoTouch != 0 || call.NoTouch && tx.readOnly && cmd.Name != "TOUCH"
+		tx.noTouch = call.NoTouch
+		tx.ignoresUse = cmd.ignoresUse(call.Args, tx.noTouch)
 		var reply Reply
 		reply, err = tx.handle(cmd, call.Args)
 		if err == nil {

@@ -41,15 +41,12 @@ const (
 
 var (
 	errTooMuchWork = NewError("ERR", "the command would visit too many elements, and all clients would wait for it; it was undone")
-	errLongRead    = NewError("ERR", "the command would visit too many elements, and other clients would wait for it")
+	errLongRead    = limitError("ERR", "the command would visit too many elements, and other clients would wait for it")
 
 	// ErrPutOff answers a request that has to be sent again: see maxEntryWork.
 	ErrPutOff     = NewError("TRYAGAIN", "the cluster was busy; the command did not run")
 	deferredReply = ErrorReply(ErrPutOff)
 )
-
-// IsPutOff reports whether a request did not run because of the work before it in its entry.
-func IsPutOff(reply Reply) bool { return string(reply) == string(deferredReply) }
 
 // Effort returns how long the last entry took, as the length of an entry of common commands that takes as long. Only the
 // caller of Apply may call it.

@@ -105,7 +105,9 @@ func (tx *Tx) checkWork() {
 }
 
 // naming adds the setting behind a limit to its error. The errors of version 2 name none, and replies are part of the state.
-func naming(err *Error, setting string) *Error { return NewError(err.code, err.text+" ("+setting+")") }
+func naming(err *Error, setting string) *Error {
+	return &Error{err.code, err.text + " (" + setting + ")", err.fate}
+}
 
 // What the rollback log, the events and the keyspace take for a write, beside the bytes of its arguments.
 const (

@@ -37,6 +37,7 @@ const maxSavedBytes = 64 << 20
 type savedReply struct {
 	seq   uint64
 	reply Reply
+	fate  Fate // unstated if it was saved before savedFates
 }
 
 func (r savedReply) compare(other savedReply) int { return cmp.Compare(r.seq, other.seq) }
@@ -160,37 +161,36 @@ func (s *origin) find(seq uint64) (int, bool) {
 
 // answered reports whether a request was applied before, and returns its reply. The reply is
 // nil if the node already has it.
-func (s *origin) answered(seq uint64) (Reply, bool) {
+func (s *origin) answered(seq uint64) (savedReply, bool) {
 	if seq <= s.lowWater {
-		return nil, true
+		return savedReply{}, true
 	}
 	if i, found := s.find(seq); found {
-		return s.replies[i].reply, true
+		return s.replies[i], true
 	}
 	if s.late != nil {
-		r, found := s.late.get(savedReply{seq: seq})
-		return r.reply, found
+		return s.late.get(savedReply{seq: seq})
 	}
-	return nil, false
+	return savedReply{}, false
 }
 
 // save keeps the reply to a request. Numbers usually rise. An agent may send any, and to make room in a long list for each
 // would take long.
-func (s *origin) save(seq uint64, reply Reply) {
+func (s *origin) save(r savedReply) {
 	const near = 64
 	if s.bytes >= maxSavedBytes {
-		reply = LeftOut(reply)
+		r.reply = LeftOut(r.reply)
 	}
-	s.grow(len(reply) + savedOverhead)
-	i, _ := s.find(seq)
+	s.grow(len(r.reply) + savedOverhead)
+	i, _ := s.find(r.seq)
 	if len(s.replies)-i > near {
 		if s.late == nil {
 			s.late = newTree[savedReply]()
 		}
-		s.late.set(savedReply{seq, reply})
+		s.late.set(r)
 		return
 	}
-	s.replies = slices.Insert(s.replies, i, savedReply{seq, reply})
+	s.replies = slices.Insert(s.replies, i, r)
 }
 
 // shorten drops the oldest replies, until half of the bytes are left. A request whose reply was dropped does not run again.
@@ -227,9 +227,12 @@ func (c *dedupTable) clone() *dedupTable {
 
 // encode writes the origins for an AUX field of the snapshot:
 //
-//	count | { node id | id | nonce | low water | count | { seq | reply } }
+//	count | { node id | id | nonce | low water | count | { seq | reply } } | [fates]
+//
+// The fates are those of all replies, and are left out unless one is stated.
 func (c *dedupTable) encode() []byte {
 	var e wire.Encoder
+	var fates Fates
 	e.Uint(uint64(len(c.list)))
 	for _, s := range c.list {
 		e.String(s.nodeID)
@@ -241,7 +244,11 @@ func (c *dedupTable) encode() []byte {
 		for _, r := range replies {
 			e.Uint(r.seq)
 			e.Bytes(r.reply)
+			fates = append(fates, r.fate)
 		}
+	}
+	if slices.ContainsFunc(fates, func(f Fate) bool { return f != FateUnstated }) {
+		AppendFates(&e, fates)
 	}
 	return e.Buf
 }
@@ -256,13 +263,23 @@ func decodeDedupTable(data []byte) (*dedupTable, error) {
 			if seq <= s.lowWater || len(s.replies) > 0 && seq <= s.replies[len(s.replies)-1].seq {
 				d.Fail()
 			}
-			s.replies = append(s.replies, savedReply{seq, append(Reply(nil), reply...)})
+			s.replies = append(s.replies, savedReply{seq: seq, reply: append(Reply(nil), reply...)})
 			s.grow(len(reply) + savedOverhead)
 		}
 		if n := len(c.list); n > 0 && s.id <= c.list[n-1].id {
 			d.Fail()
 		}
 		c.list = append(c.list, s)
+	}
+	fates, next := ReadFates(&d), 0
+	for _, s := range c.list {
+		for i := range s.replies {
+			s.replies[i].fate = fates.At(next)
+			next++
+		}
+	}
+	if fates != nil && len(fates) != next {
+		d.Fail()
 	}
 	return c, d.Err
 }

@@ -59,7 +59,8 @@ func TestDedup(t *testing.T) {
 			m.low[id] = max(m.low[id], low)
 		}
 		seq := max(1, m.low[id]+uint64(rand.IntN(12))-min(3, m.low[id]))
-		reply, answered := inc.answered(seq)
+		found, answered := inc.answered(seq)
+		reply := found.reply
 		switch want, applied := m.replies[[2]uint64{id, seq}]; {
 		case seq <= m.low[id]:
 			if !answered || reply != nil {
@@ -69,7 +70,7 @@ func TestDedup(t *testing.T) {
 			t.Fatalf("%d: request %d has the reply %q, %v; want %q, %v", index, seq, reply, answered, want, applied)
 		case !applied:
 			text := fmt.Sprint("+", index)
-			inc.save(seq, Reply(text))
+			inc.save(savedReply{seq: seq, reply: Reply(text)})
 			m.replies[[2]uint64{id, seq}] = text
 		}
 		if index%100 == 0 {
@@ -214,7 +215,7 @@ func TestHighestLowWater(t *testing.T) {
 		c.register(1, "agent", 1, 0)
 		s := c.byID(1)
 		for _, seq := range []uint64{4, 5, 6, math.MaxUint64} {
-			s.save(seq, OK)
+			s.save(savedReply{seq: seq, reply: OK})
 		}
 		s.raiseLowWater(low)
 		decoded, err := decodeDedupTable(c.encode())
@@ -235,7 +236,7 @@ func TestFallingNumbers(t *testing.T) {
 		if _, answered := s.answered(seq); answered {
 			t.Fatalf("request %d is answered", seq)
 		}
-		s.save(seq, Int(int64(seq)))
+		s.save(savedReply{seq: seq, reply: Int(int64(seq))})
 	}
 	if took := time.Since(begun); took > 10*time.Second {
 		need.TooSlow(t, "it took %v", took)
@@ -251,8 +252,8 @@ func TestFallingNumbers(t *testing.T) {
 			if seq == 1000 {
 				want = nil
 			}
-			if reply, answered := s.answered(seq); !answered || string(reply) != string(want) {
-				t.Errorf("request %d: %q, %v", seq, reply, answered)
+			if got, answered := s.answered(seq); !answered || string(got.reply) != string(want) {
+				t.Errorf("request %d: %q, %v", seq, got.reply, answered)
 			}
 		}
 		before := len(s.all())

@@ -17,11 +17,15 @@ type Call struct {
 	DB   uint8
 	Args [][]byte
 
-	// NoTouch means that a read does not count as a use of its keys. It is not part of the log: see AppendNoTouch.
+	// NoTouch means that a read does not count as a use of its keys. Messages and the log hold it apart
+	// from the call: see AppendNoTouch and Request.NoTouch.
 	NoTouch bool
 
-	// Memory is where Machine.ReadSome may put the reply, or nil. It is not part of the log either.
+	// Memory is where Machine.ReadSome may put the reply, or nil. It is not part of the log.
 	Memory *ReplyMemory
+
+	// Fate is where a read states the fate of the call before it returns, or nil. It is not encoded.
+	Fate *Fate
 }
 
 // Request is one command, or all commands of a MULTI. It is applied as a whole, and only once
@@ -36,6 +40,19 @@ type Request struct {
 
 	// NeedsLog means that the request is known not to be a touch that changes nothing, so nobody has to ask. It is not encoded.
 	NeedsLog bool
+
+	// NoTouch is encoded, and gives every decoded call its NoTouch. It needs VersionNoTouch.
+	NoTouch bool
+
+	// Fate is where a write states the fate of the request before it returns, or nil. It is not encoded.
+	Fate *Fate
+}
+
+// AsRead returns the one call of a request for a read, which then states the request's fate.
+func (r *Request) AsRead() Call {
+	call := r.Calls[0]
+	call.Fate = r.Fate
+	return call
 }
 
 // Section holds the requests of an entry that came in at one node.
@@ -108,7 +125,8 @@ const (
 	multiFlag byte = 1 << iota
 	watchFlag
 	userFlag
-	stageFlag // from version 3 on
+	stageFlag   // from version 3 on
+	noTouchFlag // from version 5 on
 )
 
 // AppendEntry encodes an entry of requests. at is the leader's clock, and seed the source of
@@ -143,6 +161,9 @@ func AppendRequest(buf []byte, seq uint64, r Request) []byte {
 	}
 	if r.Stage.Number != 0 {
 		flags |= stageFlag
+	}
+	if r.NoTouch {
+		flags |= noTouchFlag
 	}
 	e.Buf = append(e.Buf, flags)
 	if r.Watch != 0 {
@@ -275,6 +296,7 @@ func decodeRequest(d *wire.Decoder, s *scratch) (seq uint64, r Request) {
 	seq = d.Uint()
 	flags := d.Byte()
 	r.Multi = flags&multiFlag != 0
+	r.NoTouch = flags&noTouchFlag != 0
 	if flags&watchFlag != 0 {
 		r.Watch = d.Uint()
 	}
@@ -284,12 +306,14 @@ func decodeRequest(d *wire.Decoder, s *scratch) (seq uint64, r Request) {
 	if flags&stageFlag != 0 {
 		r.Stage = Stage{d.Uint(), d.Uint()}
 	}
-	if flags&^(multiFlag|watchFlag|userFlag|stageFlag) != 0 || flags&(multiFlag|stageFlag) == stageFlag {
+	if flags&^(multiFlag|watchFlag|userFlag|stageFlag|noTouchFlag) != 0 || flags&(multiFlag|stageFlag) == stageFlag {
 		d.Fail()
 	}
 	first := len(s.calls)
 	for range d.Count() {
-		s.calls = append(s.calls, decodeCall(d, s))
+		call := decodeCall(d, s)
+		call.NoTouch = r.NoTouch
+		s.calls = append(s.calls, call)
 	}
 	r.Calls = s.calls[first:len(s.calls):len(s.calls)]
 	if !r.Multi && len(r.Calls) != 1 {

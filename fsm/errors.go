@@ -7,10 +7,13 @@ import (
 
 // Error is an error for a client, with the code that Redis uses for it: ERR, WRONGTYPE,
 // NOAUTH, ...
-type Error struct{ code, text string }
+type Error struct {
+	code, text string
+	fate       Fate // unstated in most: see FateOf
+}
 
 // NewError returns an error that clients see as "-code text".
-func NewError(code, text string) *Error { return &Error{code, text} }
+func NewError(code, text string) *Error { return &Error{code: code, text: text} }
 
 func (e *Error) Code() string  { return e.code }
 func (e *Error) Error() string { return e.code + " " + e.text }

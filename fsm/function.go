@@ -48,7 +48,7 @@ const (
 	functionBytes = 240
 )
 
-var errFunctionsFull = NewError("ERR", fmt.Sprintf("the function libraries would take more than %d bytes", maxFunctionBytes))
+var errFunctionsFull = limitError("ERR", fmt.Sprintf("the function libraries would take more than %d bytes", maxFunctionBytes))
 
 func (l *library) memory() int {
 	bytes := libraryBytes + len(l.name) + len(l.source)

@@ -74,7 +74,7 @@ func (r *scriptRun) loadLibrary(programs *lua.Programs, name, source string) (*l
 	case len(l.functions) == 0:
 		return nil, NewError("ERR", "No functions registered")
 	case r.vm.Work()-compiled > maxLoadWork:
-		return nil, NewError("ERR", fmt.Sprintf(
+		return nil, limitError("ERR", fmt.Sprintf(
 			"Error registering functions: this takes %d instructions, and every FCALL would repeat them: more than %d are not allowed",
 			r.vm.Work()-compiled, maxLoadWork))
 	}

@@ -91,7 +91,7 @@ func sortCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	first, end := o.limit(len(elements))
 	if o.store != nil {
-		return tx.storeSorted(o, elements[first:end]), nil
+		return tx.storeSorted(o, elements[first:end])
 	}
 	var b Builder
 	b.Array((end - first) * max(1, len(o.gets)))
@@ -279,7 +279,7 @@ func (tx *Tx) sortResults(o sortOptions, elements [][]byte, visit func(s []byte,
 }
 
 // storeSorted stores the results as a list. Results that do not exist become empty strings.
-func (tx *Tx) storeSorted(o sortOptions, elements [][]byte) Reply {
+func (tx *Tx) storeSorted(o sortOptions, elements [][]byte) (Reply, error) {
 	result := newList()
 	fits := true
 	tx.sortResults(o, elements, func(s []byte, _ bool) {
@@ -289,7 +289,7 @@ func (tx *Tx) storeSorted(o sortOptions, elements [][]byte) Reply {
 		}
 	})
 	if !fits {
-		return ErrorReply(errOOM)
+		return nil, errOOM
 	}
 	if result.n > 0 {
 		tx.put(o.store, result, 0)
@@ -297,5 +297,5 @@ func (tx *Tx) storeSorted(o sortOptions, elements [][]byte) Reply {
 	} else {
 		tx.delAndNotify(o.store)
 	}
-	return Int(int64(result.n))
+	return Int(int64(result.n)), nil
 }

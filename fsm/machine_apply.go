@@ -11,10 +11,8 @@ type Result struct {
 	Incarnation uint64 // of the node that received the request
 	Seq         uint64 // the request's number at that node
 	Reply       Reply  // nil if the request was answered before and its reply is no longer kept
+	Fate        Fate
 }
-
-// IsReplaced reports whether a request did not run because its incarnation is not registered any more.
-func IsReplaced(reply Reply) bool { return string(reply) == string(ErrorReply(errReplaced)) }
 
 // errReplaced answers a request of an incarnation that is no longer registered.
 var errReplaced = NewError("UNCERTAIN", "the node that took the command was restarted or replaced meanwhile; it was not applied again")
@@ -124,8 +122,8 @@ func (m *Machine) applyRequests(d *wire.Decoder, reads []*GroupReads) {
 			for i := range group {
 				r := &group[i]
 				between.before(from, id, r.seq)
-				reply := m.applyOnce(&tx, from, r.seq, &r.request)
-				m.results = append(m.results, Result{id, r.seq, reply})
+				reply, fate := m.applyOnce(&tx, from, r.seq, &r.request)
+				m.results = append(m.results, Result{id, r.seq, reply, fate})
 				between.after()
 			}
 		}
@@ -141,23 +139,43 @@ func (m *Machine) applyRequests(d *wire.Decoder, reads []*GroupReads) {
 
 // applyOnce applies a request and saves its reply. If the request was applied before, it returns the saved reply instead. from is
 // nil if the request's incarnation is not registered.
-func (m *Machine) applyOnce(tx *Tx, from *origin, seq uint64, request *Request) Reply {
+func (m *Machine) applyOnce(tx *Tx, from *origin, seq uint64, request *Request) (Reply, Fate) {
 	tx.beginRequest()
 	if from == nil {
-		return ErrorReply(errReplaced)
+		return ErrorReply(errReplaced), FateReplaced
 	}
-	if reply, answered := from.answered(seq); answered {
-		tx.defers = tx.defers || IsPutOff(reply) // what comes behind it will be sent again together with it
-		return reply
+	if saved, answered := from.answered(seq); answered {
+		fate := saved.fate.Or(saved.reply)
+		tx.defers = tx.defers || fate == FateDeferred // what comes behind it will be sent again together with it
+		return saved.reply, fate
 	}
 	if request.Multi && tx.since(Version3) && tx.replied >= m.maxReplies() {
 		tx.defers = true // a transaction may add as many again: see exec
 	}
 	if tx.defers || tx.limited && tx.work > maxEntryWork {
-		from.save(seq, deferredReply) // under this number it must not run later
-		return deferredReply
+		from.save(tx.toSave(seq, deferredReply, FateDeferred)) // under this number it must not run later
+		return deferredReply, FateDeferred
 	}
+	reply, fate := tx.runRequest(request)
+	tx.beginRequest() // the work of serving blocked clients does not count for this request
+	m.serveWaiters(tx)
+	from.save(tx.toSave(seq, reply, fate))
+	m.dedup.limit(2 * m.maxReplies())
+	return reply, fate
+}
+
+// toSave returns what the dedup table keeps of an outcome.
+func (tx *Tx) toSave(seq uint64, reply Reply, fate Fate) savedReply {
+	if !tx.since(savedFates) {
+		fate = FateUnstated
+	}
+	return savedReply{seq, reply, fate}
+}
+
+// runRequest runs a request whose turn it is, or refuses it.
+func (tx *Tx) runRequest(request *Request) (Reply, Fate) {
 	var reply Reply
+	fate := FateAnswered
 	if request.Stage.Number != 0 {
 		whole := *request // Machine.scratch must not keep the commands of all parts
 		request = &whole
@@ -165,13 +183,16 @@ func (m *Machine) applyOnce(tx *Tx, from *origin, seq uint64, request *Request) 
 	}
 	tx.user = nil
 	if request.User != "" {
-		tx.user = m.users.Load().Get(request.User)
+		tx.user = tx.m.users.Load().Get(request.User)
 		if tx.user == nil {
 			tx.user = NewUser(request.User) // the user has been deleted since, and may do nothing
 		}
 	}
 	if reply == nil && tx.isStale() {
 		reply = request.refuse(ErrStale, func(c *Command) bool { return !c.RunsOnCopy() })
+		if reply != nil {
+			fate = FateStale
+		}
 	}
 	tx.full = !tx.makeRoom()
 	if tx.full && reply == nil {
@@ -186,10 +207,7 @@ func (m *Machine) applyOnce(tx *Tx, from *origin, seq uint64, request *Request) 
 		reply = tx.exec(request.Calls, request.Stage.Number != 0)
 	default:
 		reply = tx.answer(request.Calls[0])
+		fate = tx.fate
 	}
-	tx.beginRequest() // the work of serving blocked clients does not count for this request
-	m.serveWaiters(tx)
-	from.save(seq, reply)
-	m.dedup.limit(2 * m.maxReplies())
-	return reply
+	return reply, fate
 }

@@ -163,13 +163,13 @@ func TestTooManyLongReplies(t *testing.T) {
 	long, short := Bulk(make([]byte, 1<<20)), OK
 	session := &origin{total: new(int)}
 	for seq := range uint64(100) {
-		session.save(2*seq+1, long)
-		session.save(2*seq+2, short)
+		session.save(savedReply{seq: 2*seq + 1, reply: long})
+		session.save(savedReply{seq: 2*seq + 2, reply: short})
 	}
 	wantKept := func(seq uint64, want Reply) {
 		t.Helper()
-		if got, _ := session.answered(seq); !bytes.Equal(got, want) {
-			t.Errorf("request %d: %.100q, want %.100q", seq, got, want)
+		if got, _ := session.answered(seq); !bytes.Equal(got.reply, want) {
+			t.Errorf("request %d: %.100q, want %.100q", seq, got.reply, want)
 		}
 	}
 	if session.bytes > maxSavedBytes+2<<20 {
@@ -179,7 +179,7 @@ func TestTooManyLongReplies(t *testing.T) {
 	wantKept(199, ErrorReply(errLeftOut))
 	wantKept(200, short)
 	session.raiseLowWater(100)
-	session.save(201, long)
+	session.save(savedReply{seq: 201, reply: long})
 	wantKept(201, long)
 	if session.raiseLowWater(1000); session.bytes != 0 {
 		t.Errorf("an empty session has %d bytes", session.bytes)

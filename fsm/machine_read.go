@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"bytes"
-	"math"
 	"slices"
 )
 
@@ -14,7 +13,7 @@ import (
 // returns its deadline as due. Then the replies must not be used: the caller has to wait until
 // Clock() has reached due and read again.
 func (m *Machine) Read(now Millis, seed uint64, calls []Call) (replies []Reply, due Millis) {
-	return m.ReadSome(now, seed, calls, math.MaxInt)
+	return m.read(now, seed, calls, ReadScope{Transaction: true}, nil)
 }
 
 // maxReadWork is the work after which a read lets others have the machine: about 30 ms.
@@ -22,19 +21,19 @@ const maxReadWork = 3_000_000
 
 // ReadSome is like Read, but stops after the call at which the replies have limit bytes
 // together, or after much work. Among the calls there may be touches: see
-// AnswersTouches. ReadSome stops before one that needs the log.
+// AnswersTouches. ReadSome stops before one that needs the log. limit is a ReadScope.Limit.
 func (m *Machine) ReadSome(now Millis, seed uint64, calls []Call, limit int) (replies []Reply, due Millis) {
-	return m.read(now, seed, calls, limit, nil)
+	return m.read(now, seed, calls, ScopeOf(limit), nil)
 }
 
 // ReadOrRefuse is ReadSome for a caller that cannot wait for the clock of the log. Each call that
 // would have to wait gets the refusal as its reply, and the other replies may be used.
 func (m *Machine) ReadOrRefuse(now Millis, seed uint64, calls []Call, limit int, refusal Reply) []Reply {
-	replies, _ := m.read(now, seed, calls, limit, refusal)
+	replies, _ := m.read(now, seed, calls, ScopeOf(limit), refusal)
 	return replies
 }
 
-func (m *Machine) read(now Millis, seed uint64, calls []Call, limit int, refusal Reply) (replies []Reply, due Millis) {
+func (m *Machine) read(now Millis, seed uint64, calls []Call, scope ReadScope, refusal Reply) (replies []Reply, due Millis) {
 	replies = make([]Reply, 0, len(calls))
 	if slices.ContainsFunc(calls, isScript) {
 		// A node has memory for one script at its limit.
@@ -44,13 +43,13 @@ func (m *Machine) read(now Millis, seed uint64, calls []Call, limit int, refusal
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	tx := Tx{m: m, now: max(now, m.clock), rand: Rand{seed}, readOnly: true, touches: true}
-	all := limit == math.MaxInt // a transaction: its scripts share one limit, as in the log
+	replyBytes := 0
 	for i, call := range calls {
 		if i%prefetchCalls == 0 {
 			m.prefetch(calls[i:], true)
 		}
 		run := tx.answer
-		if !all {
+		if !scope.Transaction {
 			run = tx.run
 			tx.beginRequest()
 		}
@@ -59,13 +58,16 @@ func (m *Machine) read(now Millis, seed uint64, calls []Call, limit int, refusal
 		if refusal != nil && tx.due != 0 {
 			reply = slices.Clone(refusal)
 			tx.due = 0
+			tx.fate = FateAnswered
 		}
 		if reply == nil {
 			break
 		}
 		replies = append(replies, reply)
-		limit -= len(reply)
-		if limit <= 0 || !all && tx.work > maxReadWork {
+		call.Fate.Set(tx.fate)
+		replyBytes += len(reply)
+		enough := replyBytes >= scope.Bytes || tx.work > maxReadWork
+		if enough && !scope.Transaction {
 			break
 		}
 	}

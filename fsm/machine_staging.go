@@ -102,7 +102,7 @@ func (tx *Tx) stage(r *Request) Reply {
 			number:  r.Stage.Number,
 			at:      m.steady(m.clock),
 			bytes:   max(bytes, minPartBytes),
-			request: AppendRequest(make([]byte, 0, bytes), 0, Request{Calls: r.Calls, Multi: true, User: r.User}),
+			request: AppendRequest(make([]byte, 0, bytes), 0, Request{Calls: r.Calls, Multi: true, User: r.User, NoTouch: r.NoTouch}),
 			user:    r.User,
 		})
 		return OK

@@ -32,7 +32,7 @@ func (tx *Tx) exec(calls []Call, staged bool) Reply {
 	for _, call := range calls {
 		var reply Reply
 		if !wasFull && tx.m.room() < 0 && mayGrow(call) {
-			reply = ErrorReply(errOOM)
+			reply = tx.errorReply(errOOM)
 		} else {
 			reply = tx.answer(call)
 		}
@@ -42,7 +42,7 @@ func (tx *Tx) exec(calls []Call, staged bool) Reply {
 				reply = tx.errorReply(errLongReply)
 			}
 		}
-		if !tx.m.rollback.recording || ExceedsLimit(reply) { // Tx.handle may have rolled back already
+		if !tx.m.rollback.recording || tx.metLimit(reply) { // Tx.handle may have rolled back already
 			tx.rollback(before)
 			tx.replied = others
 			return Aborted(reply)
@@ -54,28 +54,18 @@ func (tx *Tx) exec(calls []Call, staged bool) Reply {
 	return b.Reply()
 }
 
+// metLimit reports whether the command that has just got a reply must fail its transaction.
+func (tx *Tx) metLimit(reply Reply) bool {
+	if !tx.since(typedLimits) {
+		return ExceedsLimit(reply)
+	}
+	return tx.fate == FateOverLimit
+}
+
 // mayGrow reports whether a command line may take more memory.
 func mayGrow(call Call) bool {
 	cmd, err := Lookup(call.Args)
 	return err == nil && (cmd.Flags&DenyOOM != 0 || cmd.Group == "scripting" && cmd.Flags&LongReply != 0 && cmd.Writes(call.Args))
-}
-
-// limitErrors are the beginnings of the errors about limits that Redis does not have.
-var limitErrors = []string{
-	errOOM.Error() + "\r\n", // with more text it is a script's, which Redis has
-	errLongReply.Error(),
-	errLongRead.Error(),
-	errScriptsFull.Error(),
-	errFunctionsFull.Error(),
-	"ERR Script exceeded the limit of ",
-	"ERR Error compiling script (new function): the script is longer than ",
-	"ERR Error compiling function: the script is longer than ",
-	"ERR Error registering functions: this takes ",
-}
-
-// ExceedsLimit reports whether the reply to a command of a transaction must fail the EXEC.
-func ExceedsLimit(reply Reply) bool {
-	return reply.IsError() && slices.ContainsFunc(limitErrors, func(text string) bool { return bytes.HasPrefix(reply[1:], []byte(text)) })
 }
 
 // Aborted returns the reply to an EXEC that has changed nothing because of the error of one of its commands.

@@ -111,7 +111,7 @@ func (s settings) memoryRules() memoryRules {
 	return r
 }
 
-var errOOM = NewError("OOM", "command not allowed when used memory > 'maxmemory'.")
+var errOOM = limitError("OOM", "command not allowed when used memory > 'maxmemory'.")
 
 // overrun is how much of the limit one command may exceed it by. Redis has no such rule: there a short command such as
 // SETBIT or SUNIONSTORE can take any amount of memory if it comes just before the limit. Here this would end

@@ -25,15 +25,8 @@ var migrationCommands = []Command{
 var errFenced = NewError("FENCED", "the migration has another owner")
 
 // ErrStale answers a request that has not run, because the keyspace is only a copy of the old Redis, or is about to become one.
-var ErrStale = NewError("ERR", "a migration has made the old Redis the truth, and this cluster a copy: "+
-	"use an agent with --migrate-from, and see holdfast migrate status")
-
-var staleReply, staleAbort = ErrorReply(ErrStale), Aborted(ErrorReply(ErrStale))
-
-// IsStale reports whether a reply is ErrStale, to a command or to a transaction.
-func IsStale(reply Reply) bool {
-	return string(reply) == string(staleReply) || string(reply) == string(staleAbort)
-}
+var ErrStale = &Error{fate: FateStale, code: "ERR", text: "a migration has made the old Redis the truth, and this cluster a copy: " +
+	"use an agent with --migrate-from, and see holdfast migrate status"}
 
 // StalePhases are those in which the keyspace takes only the writes of the migration's owner, from version 4 on.
 var StalePhases = []string{"copying", "copied", "holding", "holding-back", "returned"}

@@ -45,7 +45,7 @@ func (m *Machine) maxReplies() int {
 	return min(maxEntryReplyBytes, max(m.memory.limit/8, 1<<20))
 }
 
-var errLongReply = NewError("ERR", "the reply would take too much memory: ask for less at a time")
+var errLongReply = limitError("ERR", "the reply would take too much memory: ask for less at a time")
 
 // repliesTooMuch reports whether a read would have a reply that takes too much of the memory. A short command can repeat a
 // long value a thousand times: MGET k k k, SRANDMEMBER s -1000000.
@@ -101,8 +101,9 @@ func (tx *Tx) checkReply(b *Builder) {
 	}
 }
 
-// errorReply is ErrorReply, with the setting behind the limit of replies.
+// errorReply is ErrorReply, with the setting behind the limit of replies. It notes the fate of the command.
 func (tx *Tx) errorReply(err error) Reply {
+	tx.fate = FateOf(err)
 	if err == error(errLongReply) && tx.since(Version3) {
 		err = naming(errLongReply, MaxMemorySetting)
 	}

@@ -31,7 +31,7 @@ const (
 	maxScriptBytes = 64 << 20 // of all scripts
 )
 
-var errScriptsFull = NewError("ERR", fmt.Sprintf("more than %d bytes of scripts are loaded: SCRIPT FLUSH forgets them", maxScriptBytes))
+var errScriptsFull = limitError("ERR", fmt.Sprintf("more than %d bytes of scripts are loaded: SCRIPT FLUSH forgets them", maxScriptBytes))
 
 // scriptBytes returns what a script takes in memory. Most of a short one is its place in the cache.
 func scriptBytes(source string) int { return len(source) + scriptOverhead }

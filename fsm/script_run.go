@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -162,7 +161,7 @@ func (r *scriptRun) call(args [][]byte) (Reply, error) {
 	tx.db = r.db
 	tx.command = cmd
 	tx.usedKey = 0
-	tx.ignoresUse = cmd.Flags&NoTouch != 0
+	tx.ignoresUse = cmd.ignoresUse(args, tx.noTouch)
 	if tx.since(Version3) && tx.repliesTooMuch(cmd, Call{DB: uint8(r.db), Args: args}) {
 		panic(refusal{errLongReply})
 	}
@@ -178,8 +177,8 @@ func (r *scriptRun) call(args [][]byte) (Reply, error) {
 		}
 		tx.supplement(newKeyWork*max(0, d.keys.keys-keys-1) + (tx.kept-kept)/keptPerStep)
 	}
-	if tx.atomic && (err != nil && ExceedsLimit(ErrorReply(err)) || ExceedsLimit(reply)) {
-		panic(refusal{cmp.Or[error](err, errOOM)}) // no pcall must hide it. Only SORT has it as its reply.
+	if tx.atomic && FateOf(err) == FateOverLimit {
+		panic(refusal{err}) // no pcall must hide it
 	}
 	return reply, err
 }

@@ -12,16 +12,25 @@ const (
 	copiesKey                     // to the second key
 	loadsKey                      // with a value that was stored elsewhere
 	timesKey                      // only its deadline
+	managesKey                    // as a session, so its handler applies the rules itself
 )
 
 // mayLogIn reports whether a write can be that of a login. One that brings a stored value, as imports do, cannot.
 func (u keyUse) mayLogIn() bool { return u&(movesKey|copiesKey|loadsKey) == 0 }
 
+// bypassesSessions reports whether a command is none of an application's, so that session rules do not follow it.
+func (c *Command) bypassesSessions() bool { return c.Flags&Internal != 0 || c.use == managesKey }
+
+// readsAsWell reports whether a command line reads its keys, even if other lines of the command only change them.
+func (c *Command) readsAsWell(args [][]byte) bool {
+	return c.onlyReads(args) || c.returnsValue != nil && c.returnsValue(args)
+}
+
 // followSessions makes a row's handlers keep the index, the fences and the limits of the keys in its command lines. No
 // handler knows of sessions, and every way of running one is covered: requests, scripts and blocked clients.
 func (c *Command) followSessions() {
-	if c.Keys == (KeySpec{}) || c.Group == "scripting" || c.Flags&Internal != 0 || c.Since == notInRedis ||
-		c.Flags&(NoTouch|Write) == NoTouch {
+	onlyPeeks := c.Flags&(NoTouch|Write) == NoTouch
+	if c.Keys == (KeySpec{}) || c.Group == "scripting" || c.bypassesSessions() || onlyPeeks {
 		return
 	}
 	use := cmp.Or(c.use, readsKey)
@@ -49,8 +58,14 @@ func (tx *Tx) runOnSessions(c *Command, use keyUse, run Handler, args [][]byte) 
 		c.KeysIn(args, func(key []byte, _ KeyRange) { tx.notesSession(key) })
 		return run(tx, args)
 	}
+	if tx.noTouch && c.obeysNoTouch(args) {
+		return run(tx, args)
+	}
 	t := &tx.m.sessions
 	defer t.endCommand()
+	if c.readsAsWell(args) && tx.since(readsByOptions) {
+		use |= readsKey
+	}
 	if use&changesKey != 0 && !tx.since(Version4) {
 		use &^= readsKey
 	}

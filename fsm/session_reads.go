@@ -89,7 +89,7 @@ func (m *Machine) Unseen(now Millis, calls []Call, stale bool) (requests []Reque
 		if err != nil || !cmd.Accepts(len(call.Args)) {
 			continue
 		}
-		if cmd.Flags&NoTouch != 0 || cmd.Since == notInRedis || call.NoTouch && cmd.Name != "TOUCH" {
+		if cmd.bypassesSessions() || cmd.ignoresUse(call.Args, call.NoTouch) {
 			continue // the call does not count as a use
 		}
 		cmd.KeysIn(call.Args, func(key []byte, _ KeyRange) {

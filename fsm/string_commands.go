@@ -50,7 +50,7 @@ var stringCommands = []Command{
 		Summary: "Sets several keys at once, if none of them exists.", Syntax: "key value [key value ...]", Cost: "O(N) where N is the number of keys", Run: msetnxCommand},
 	{Name: "PSETEX", Arity: 4, Flags: Write | DenyOOM | Partial, Keys: firstKey, KeyFlags: "OW update", Group: "string", Since: "2.6.0",
 		Summary: "Sets a key that expires after a number of milliseconds.", Syntax: "key milliseconds value", Cost: "O(1)", Run: psetexCommand, Touch: psetexTouch},
-	{Name: "SET", Arity: -3, Flags: Write | DenyOOM | Partial | LongReply, Keys: firstKey, KeyFlags: "RW access update variable_flags", Group: "string", Since: "1.0.0",
+	{Name: "SET", returnsValue: setReturnsValue, Arity: -3, Flags: Write | DenyOOM | Partial | LongReply, Keys: firstKey, KeyFlags: "RW access update variable_flags", Group: "string", Since: "1.0.0",
 		Summary: "Sets a key to a string, and replaces any earlier value.",
 		Syntax:  "key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]", Cost: "O(1)", Run: setCommand, Touch: setTouch, OptionsVersion: conditionVersion},
 	{Name: "SETEX", Arity: 4, Flags: Write | DenyOOM | Partial, Keys: firstKey, KeyFlags: "OW update", Group: "string", Since: "2.0.0",
@@ -138,6 +138,11 @@ func parseSet(args [][]byte, at int) (o setOptions, err error) {
 		}
 	}
 	return o, nil
+}
+
+func setReturnsValue(args [][]byte) bool {
+	o, err := parseSet(args, 3)
+	return err == nil && o.get
 }
 
 func setCommand(tx *Tx, args [][]byte) (Reply, error) {

@@ -16,6 +16,8 @@ type Tx struct {
 	multi      bool       // the command is one of a transaction
 	atomic     bool       // and one rollback spans all of them: see exec
 	ignoresUse bool       // the command does not count as a use of its keys
+	noTouch    bool       // see Call.NoTouch
+	fate       Fate       // of the last command that a client has sent
 	usedKey    uint64     // hash of the key that the command has used last
 	noVictims  bool       // no key was found that may be deleted to make room
 	evictions  int        // keys deleted to make room, for the whole entry

@@ -30,8 +30,10 @@ const (
 	//   - LCS answers as Redis does if its table would exceed proto-max-bulk-len.
 	Version4
 
+	Version5 // fates beside replies; NO-TOUCH in the log
+
 	// LatestVersion is the highest version that this program can run.
-	LatestVersion = Version4
+	LatestVersion = Version5
 )
 
 // ErrUnsupported is wrapped by errors about an entry or a snapshot that a later release has written. A node must stop at
@@ -138,6 +140,9 @@ func (c *Command) needs(args [][]byte) Version {
 func CheckRequest(r Request, v Version) error {
 	if r.Stage.Number != 0 && v < Version3 {
 		return NewError("ERR", fmt.Sprintf("a transaction of this size needs cluster version %d, and the cluster runs version %d", Version3, v))
+	}
+	if r.NoTouch && v < VersionNoTouch {
+		return NewError("ERR", fmt.Sprintf("NO-TOUCH in the log needs cluster version %d, and the cluster runs version %d", VersionNoTouch, v))
 	}
 	for _, call := range r.Calls {
 		err := checkCall(call, v)

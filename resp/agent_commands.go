@@ -85,7 +85,7 @@ var (
 //
 //	protocol | Holdfast's version | user as in ACL LIST, without passwords | node id | has a leader | count | { address for clients } |
 //	number of commands | cluster id | leads | bytes of staged transactions | limits and settings: see appendForAgent |
-//	microseconds of Status.RoundTrip
+//	microseconds of Status.RoundTrip | cluster version
 //
 // Agents ignore fields after those that they know.
 func agentOpen(c *conn, message *wire.Decoder) ([]byte, error) {
@@ -113,6 +113,7 @@ func agentOpen(c *conn, message *wire.Decoder) ([]byte, error) {
 	e.Uint(uint64(now.MaxStaged))
 	c.server.settings.Load().appendForAgent(&e)
 	e.Uint(uint64(now.RoundTrip.Microseconds()))
+	e.Uint(uint64(now.Version))
 	return e.Buf, nil
 }
 

@@ -105,3 +105,10 @@ func encodeReplies(replies []fsm.Reply) []byte {
 	fsm.AppendReplies(&e, replies)
 	return e.Buf
 }
+
+// encodeOutcomes answers AGENT READ or AGENT WRITE: replies | fates. fates may go on beyond the replies.
+func encodeOutcomes(replies []fsm.Reply, fates fsm.Fates) []byte {
+	e := wire.Encoder{Buf: encodeReplies(replies)}
+	fsm.AppendFates(&e, fates[:len(replies)])
+	return e.Buf
+}

@@ -8,10 +8,11 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// agentRead answers with the replies to the first commands, at least to one. Those that the user may not send do not run. If
-// the limit is that of a transaction, it answers all commands.
+// agentRead answers with the replies to the first commands, at least to one. Those that the user may not send do not run. It
+// answers all commands of a transaction.
 func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
-	local, limit := message.Bool(), message.Uint()
+	local := message.Bool()
+	scope := fsm.ScopeOf(int(min(message.Uint(), math.MaxInt)))
 	if c.provisional { // dispatch cannot see whether the reads may be stale
 		if err := c.confirmLogin(local); err != nil {
 			return nil, err
@@ -30,11 +31,12 @@ func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
 	if message.Err != nil || len(sent) == 0 {
 		return nil, errAgentMessage
 	}
-	if limit < math.MaxInt {
+	if !scope.Transaction {
 		sent = sent[:min(len(sent), c.server.cfg.GroupCommands)]
-		limit = min(limit, uint64(c.server.cfg.QueryBufferBytes))
+		scope.Bytes = min(scope.Bytes, int(c.server.cfg.QueryBufferBytes))
 	}
 	refusals := make([]fsm.Reply, len(sent))
+	fates := fsm.AskFates(sent)
 	var rows []*row
 	var calls []fsm.Call
 	for i, call := range sent {
@@ -47,12 +49,13 @@ func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
 		}
 		if err != nil {
 			refusals[i] = errorReply(err)
+			fates[i] = fsm.FateOf(err)
 			continue
 		}
 		rows, calls = append(rows, row), append(calls, call)
 	}
 	if len(calls) == 0 {
-		return encodeReplies(refusals), nil
+		return encodeOutcomes(refusals, fates), nil
 	}
 	read := c.store.Read
 	if local {
@@ -62,11 +65,11 @@ func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
 		return nil, errNoReply
 	}
 	start := time.Now()
-	replies, err := read(c.ctx, calls, int(min(limit, math.MaxInt)))
+	replies, err := read(c.ctx, calls, scope.Limit())
 	if err != nil {
 		return nil, err
 	}
-	c.refuseIfStale(replies)
+	c.refuseIfStale(calls, replies)
 	c.countForAgent(rows[:len(replies)], calls[:len(replies)], replies, time.Since(start))
-	return encodeReplies(withRefusals(refusals, replies)), nil
+	return encodeOutcomes(withRefusals(refusals, replies), fates), nil
 }

@@ -98,7 +98,7 @@ func (c *conn) readTouches(pipelines []touchPipeline) (answered int, err error) 
 	if err != nil {
 		return 0, err
 	}
-	c.refuseIfStale(replies)
+	c.refuseIfStale(calls, replies)
 	c.countForAgent(rows[:len(replies)], calls[:len(replies)], replies, time.Since(start))
 	progress := len(replies) > 0
 	for i := range pipelines {

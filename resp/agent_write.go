@@ -25,25 +25,28 @@ func agentWrite(c *conn, message *wire.Decoder) ([]byte, error) {
 	allowed.Agent = name
 	allowed.Requests, allowed.Numbers = sent.Requests[:0], sent.Numbers[:0]
 	refusals := make([]fsm.Reply, len(sent.Requests))
+	fates := make(fsm.Fates, len(sent.Requests))
 	rows, calls := make([]*row, 0, len(sent.Requests)), make([]fsm.Call, 0, len(sent.Requests))
 	for i, request := range sent.Requests {
 		checked, err := c.checkRequest(&request, sent.Again, rows)
 		if err != nil {
 			refusals[i] = errorReply(err)
+			fates[i] = fsm.FateOf(err)
 			continue
 		}
 		rows, calls = checked, append(calls, request.Calls...)
+		request.Fate = &fates[i]
 		allowed.Requests = append(allowed.Requests, request)
 		allowed.Numbers = append(allowed.Numbers, sent.Numbers[i])
 	}
 	if len(allowed.Requests) == 0 {
-		return encodeReplies(refusals), nil
+		return encodeOutcomes(refusals, fates), nil
 	}
 	replies, err := c.writeForAgent(allowed, rows, calls)
 	if err != nil {
 		return nil, err
 	}
-	return encodeReplies(withRefusals(refusals, replies)), nil
+	return encodeOutcomes(withRefusals(refusals, replies), fates), nil
 }
 
 // checkRequest checks the commands of an agent's request, and appends their rows. It sets the request's User and Read anew, because

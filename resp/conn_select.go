@@ -65,7 +65,7 @@ func (c *conn) trySelect(db uint8) (fsm.Reply, error) {
 	if c.server.node == nil {
 		return c.server.table.rows["SELECT"].callNode(c, args)
 	}
-	replies, err := c.store.Read(c.ctx, []fsm.Call{{Args: args}}, math.MaxInt)
+	replies, err := c.store.Read(c.ctx, []fsm.Call{{Args: args}}, c.server.cfg.GroupBytes)
 	if err != nil {
 		return nil, err
 	}

@@ -149,11 +149,12 @@ func (c *conn) checkSide(row *row, resent bool) error {
 
 // refuseIfStale replaces what was just read for an agent of a migration if the source may have newer values. The record is at least as
 // new as the keys were.
-func (c *conn) refuseIfStale(replies []fsm.Reply) {
+func (c *conn) refuseIfStale(calls []fsm.Call, replies []fsm.Reply) {
 	if c.migratesFrom.Load() == nil || migrationOf(c.store).Serves() {
 		return
 	}
 	for i := range replies {
 		replies[i] = errorReply(fsm.ErrStale)
+		calls[i].Fate.Set(fsm.FateStale)
 	}
 }

@@ -13,6 +13,8 @@ import (
 // requests:
 //   - CLUSTERDOWN: they did not run.
 //   - UNCERTAIN: it is not known whether they ran.
+//
+// The text of a reply tells nothing of the kind. A caller that needs to know asks with fsm.Request.Fate or fsm.Call.Fate.
 type Store interface {
 	// Write replicates a group of requests in one log entry. It returns one reply for each
 	// request, in order. Requests that only read may stand between the others. Each sees the writes
@@ -25,6 +27,7 @@ type Store interface {
 	// Read runs commands on a single state of the keyspace, which includes every write that
 	// was acknowledged before the call. It returns one reply for each command. But it stops
 	// early when the replies have reached limit bytes, so there may be fewer, at least one.
+	// limit is a fsm.ReadScope.Limit.
 	Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error)
 
 	// ReadLocal is like Read, but uses this node's copy, which may be out of date. Clients

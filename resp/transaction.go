@@ -153,8 +153,9 @@ func (c *conn) callTransaction(t *transaction, request fsm.Request, write bool) 
 	case len(request.Calls) == 0:
 		return fsm.EmptyArray, nil
 	}
+	fates := fsm.AskFates(request.Calls)
 	use := c.server.grants.Begin(request)
-	replies, err := c.read(c.beginWait(forReply), request.Calls, math.MaxInt) // one call, so that all commands see the same state
+	replies, err := c.read(c.beginWait(forReply), request.Calls, fsm.ReadScope{Transaction: true}.Limit())
 	use.End()
 	c.endWait(forReply)
 	if err == nil && len(replies) < len(request.Calls) {
@@ -163,8 +164,10 @@ func (c *conn) callTransaction(t *transaction, request fsm.Request, write bool) 
 	if err != nil {
 		return nil, err
 	}
-	if i := slices.IndexFunc(replies, fsm.ExceedsLimit); i >= 0 {
-		return fsm.Aborted(replies[i]), nil
+	for i, reply := range replies {
+		if fates[i].Or(reply) == fsm.FateOverLimit {
+			return fsm.Aborted(reply), nil
+		}
 	}
 	var b fsm.Builder
 	b.Array(len(replies))

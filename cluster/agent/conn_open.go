@@ -17,16 +17,17 @@ import (
 
 // welcome is what a node says of itself and of the user: see agentOpen in package resp.
 type welcome struct {
-	protocol  uint64 // see status.AgentProtocol
-	version   string // of Holdfast
-	user      *fsm.User
-	nodeID    string
-	hasLeader bool
-	leads     bool     // false if the node is too old to say it
-	nodes     []string // where clients reach them
-	members   int      // how many there are, including those that learn leaves out
-	commands  uint64   // see fsm.CountCommands; 0 if the node is too old to say it
-	maxStaged int64    // see status.Status
+	protocol       uint64 // see status.AgentProtocol
+	version        string // of Holdfast
+	user           *fsm.User
+	nodeID         string
+	hasLeader      bool
+	leads          bool        // false if the node is too old to say it
+	nodes          []string    // where clients reach them
+	members        int         // how many there are, including those that learn leaves out
+	commands       uint64      // see fsm.CountCommands; 0 if the node is too old to say it
+	clusterVersion fsm.Version // 0 if the node is too old to say it
+	maxStaged      int64       // see status.Status
 
 	cluster      string // "" if the node is no member yet
 	namesCluster bool   // false if the node is too old to say it
@@ -221,6 +222,9 @@ func readWelcome(answer []byte) (w welcome, err error) {
 	}
 	if d.Left() > 0 {
 		w.onward = time.Duration(d.Uint()) * time.Microsecond
+	}
+	if d.Left() > 0 {
+		w.clusterVersion = fsm.Version(d.Uint())
 	}
 	if d.Err != nil {
 		return w, d.Err

@@ -41,5 +41,5 @@ func (u *User) sendPublishes(ctx context.Context, count int, encoded []byte) ([]
 	if err != nil {
 		return nil, uncertain(sent, err)
 	}
-	return decodeReplies(answer, count)
+	return decodeReplies(&wire.Decoder{Buf: answer}, count)
 }

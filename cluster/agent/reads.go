@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"encoding/binary"
-	"math"
 	"time"
 
 	"holdfast/cluster/outbox"
@@ -16,10 +15,11 @@ const (
 	maxReadBytes = 4 << 20 // of the replies to one message of several clients
 )
 
-// Read runs commands at a node. They all see the same state.
+// Read runs commands at a node. They all see the same state. It states no fates for quick reads, which include no script.
 func (u *User) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
-	if limit > maxReadBytes || isSlow(calls) || fsm.HasNoTouch(calls) {
-		return u.readAlone(ctx, calls, limit, false)
+	scope := fsm.ScopeOf(limit)
+	if scope.Transaction || scope.Bytes > maxReadBytes || isSlow(calls) || fsm.HasNoTouch(calls) {
+		return u.readAlone(ctx, calls, scope, false)
 	}
 	calls = u.agent.fittingCalls(calls)
 	replies, _, err := u.reads.do(ctx, len(calls), encodeCalls(calls))
@@ -28,7 +28,7 @@ func (u *User) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Rep
 
 // ReadLocal runs commands on the node's own copy, which may be out of date.
 func (u *User) ReadLocal(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
-	return u.readAlone(ctx, calls, limit, true)
+	return u.readAlone(ctx, calls, fsm.ScopeOf(limit), true)
 }
 
 // isSlow reports whether other reads should not have to wait for these.
@@ -50,35 +50,38 @@ func encodeCalls(calls []fsm.Call) []byte {
 }
 
 // readAlone sends reads in a message of their own.
-func (u *User) readAlone(ctx context.Context, calls []fsm.Call, limit int, local bool) ([]fsm.Reply, error) {
-	if limit < math.MaxInt { // a transaction needs all its replies
+func (u *User) readAlone(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope, local bool) ([]fsm.Reply, error) {
+	if !scope.Transaction {
 		calls = u.agent.fittingCalls(calls)
 	}
 	ctx, cancel := context.WithTimeout(ctx, u.agent.config.Timeout)
 	defer cancel()
 	e := wire.Encoder{Buf: encodeCalls(calls)}
 	fsm.AppendNoTouch(&e, calls)
-	return u.read(ctx, local, limit, len(calls), e.Buf)
+	replies, rest, err := u.askForReplies(ctx, "READ", readMessage(local, scope, len(calls), e.Buf))
+	fsm.ReadFates(&rest).Tell(calls)
+	return replies, err
 }
 
 func (u *User) sendReads(ctx context.Context, count int, encoded []byte) ([]fsm.Reply, error) {
-	return u.read(ctx, false, maxReadBytes, count, encoded)
+	replies, _, err := u.askForReplies(ctx, "READ", readMessage(false, fsm.ReadScope{Bytes: maxReadBytes}, count, encoded))
+	return replies, err
 }
 
-func (u *User) read(ctx context.Context, local bool, limit, count int, encoded []byte) ([]fsm.Reply, error) {
+func readMessage(local bool, scope fsm.ReadScope, count int, encoded []byte) []byte {
 	e := wire.Encoder{Buf: make([]byte, 0, 32+len(encoded))}
 	e.Bool(local)
-	e.Uint(uint64(limit))
+	e.Uint(uint64(scope.Limit()))
 	e.Uint(uint64(count))
-	return u.askForReplies(ctx, "READ", append(e.Buf, encoded...))
+	return append(e.Buf, encoded...)
 }
 
 // askForReplies sends a message that changes nothing. It asks until ctx ends, because a node that sees no majority may give up
-// sooner than this agent, or than another node. Full disks are the same at every node.
-func (u *User) askForReplies(ctx context.Context, kind string, message []byte) ([]fsm.Reply, error) {
+// sooner than this agent, or than another node. Full disks are the same at every node. rest is what follows the replies.
+func (u *User) askForReplies(ctx context.Context, kind string, message []byte) (replies []fsm.Reply, rest wire.Decoder, err error) {
 	var answer []byte
 	exchange := question(kind, message, &answer)
-	_, err := u.retry(ctx, u.take, exchange)
+	_, err = u.retry(ctx, u.take, exchange)
 	for hasCode(err, "CLUSTERDOWN") && err != outbox.ErrDiskFull && u.ctx.Err() == nil {
 		sleep(ctx, 2*time.Millisecond)
 		if ctx.Err() != nil {
@@ -87,15 +90,16 @@ func (u *User) askForReplies(ctx context.Context, kind string, message []byte) (
 		_, err = u.retry(ctx, u.take, exchange)
 	}
 	if err != nil {
-		return nil, err
+		return nil, rest, err
 	}
-	return decodeReplies(answer, 1)
+	rest.Buf = answer
+	replies, err = decodeReplies(&rest, 1)
+	return replies, rest, err
 }
 
 // decodeReplies fails if there are fewer replies than least.
-func decodeReplies(answer []byte, least int) ([]fsm.Reply, error) {
-	d := wire.Decoder{Buf: answer}
-	replies := fsm.ReadReplies(&d)
+func decodeReplies(d *wire.Decoder, least int) ([]fsm.Reply, error) {
+	replies := fsm.ReadReplies(d)
 	if d.Err != nil || len(replies) < least {
 		return nil, wire.ErrMalformed
 	}

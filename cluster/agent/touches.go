@@ -17,7 +17,8 @@ func (u *User) tryTouches(ctx context.Context, group []fsm.Request, touched fsm.
 	expires := slices.ContainsFunc(group, func(r fsm.Request) bool { return isExpire(r) && r.MayBeTouch(touched) })
 	mayBeTouch := func(r fsm.Request) bool { return !r.Read && (!expires || isExpire(r)) && r.MayBeTouch(touched) }
 	needsOutbox := func(r fsm.Request) bool {
-		return !mayBeTouch(r) && (!r.Read || isSlow(r.Calls) || fsm.HasNoTouch(r.Calls))
+		quickRead := r.Read && !isSlow(r.Calls)
+		return !(mayBeTouch(r) || quickRead) || fsm.HasNoTouch(r.Calls) // the message has no room for NO-TOUCH
 	}
 	lead := group
 	if i := slices.IndexFunc(group, needsOutbox); i >= 0 {
@@ -73,5 +74,6 @@ func (u *User) askTouches(ctx context.Context, group []fsm.Request) (replies []f
 
 // sendTouches returns an answer to each of the first pipelines of a message: see fsm.TouchAnswer.
 func (u *User) sendTouches(ctx context.Context, _ int, encoded []byte) ([]fsm.Reply, error) {
-	return u.askForReplies(ctx, "TOUCH", encoded)
+	answers, _, err := u.askForReplies(ctx, "TOUCH", encoded)
+	return answers, err
 }

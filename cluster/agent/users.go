@@ -109,7 +109,7 @@ func (a *Agent) watcher() *User {
 
 // learn takes what the node in use says of a user and of its own limits.
 func (a *Agent) learn(said *welcome) {
-	a.limits.Store(&limits{said.maxMessage, said.maxStaged, said.settings})
+	a.limits.Store(&limits{said.maxMessage, said.maxStaged, said.settings, said.clusterVersion})
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	known, user := a.rights.Load(), said.user
@@ -132,6 +132,7 @@ type limits struct {
 	maxMessage int
 	maxStaged  int64
 	settings   map[string]string
+	version    fsm.Version
 }
 
 // maxBatchBytes limits what several commands take in one message. A longer command has a message of its own.

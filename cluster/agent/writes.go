@@ -11,7 +11,8 @@ import (
 // a node: if the node dies after it has applied the group, nobody else could run them at their place. The log
 // keeps their replies.
 func (u *User) Write(ctx context.Context, group []fsm.Request, _ int) ([]fsm.Reply, error) {
-	if reads := u.readsAlone(group); len(reads) > 0 {
+	logsNoTouch := u.agent.limits.Load().version >= fsm.VersionNoTouch
+	if reads := readsAlone(group, logsNoTouch); len(reads) > 0 {
 		return u.Read(ctx, reads, maxReadBytes)
 	}
 	group = group[:u.agent.fitting(len(group), func(i int) []fsm.Call { return group[i].Calls })]
@@ -24,10 +25,11 @@ func (u *User) Write(ctx context.Context, group []fsm.Request, _ int) ([]fsm.Rep
 	}
 	logged := make([]fsm.Request, 0, len(group))
 	for _, r := range group {
-		if r.Read && isSlow(r.Calls) {
-			break // all nodes would have to run it
+		if r.Read && !mayLog(r.Calls, logsNoTouch) {
+			break
 		}
 		r.Read = false
+		r.NoTouch = logsNoTouch && fsm.HasNoTouch(r.Calls)
 		logged = append(logged, r)
 	}
 	replies, err := u.outbox.Write(ctx, logged, 0)
@@ -49,18 +51,24 @@ func (u *User) writeCommand(ctx context.Context, call fsm.Call) (fsm.Reply, erro
 	return replies[0], nil
 }
 
+// mayLog reports whether reads may enter the log. All nodes would have to run a slow one, and a log that does not hold NO-TOUCH
+// would count a use.
+func mayLog(reads []fsm.Call, logsNoTouch bool) bool {
+	return !isSlow(reads) && (logsNoTouch || !fsm.HasNoTouch(reads))
+}
+
 // readsAlone returns the reads at the beginning of a group if they have to run without the writes behind
-// them, because one of them is slow.
-func (u *User) readsAlone(group []fsm.Request) (calls []fsm.Call) {
-	slow := false
+// them, because one of them must stay out of the log.
+func readsAlone(group []fsm.Request, logsNoTouch bool) (calls []fsm.Call) {
+	loggable := true
 	for _, r := range group {
 		if !r.Read {
 			break
 		}
-		slow = slow || isSlow(r.Calls)
-		calls = append(calls, r.Calls[0])
+		loggable = loggable && mayLog(r.Calls, logsNoTouch)
+		calls = append(calls, r.AsRead())
 	}
-	if !slow && len(calls) < len(group) {
+	if loggable && len(calls) < len(group) {
 		return nil
 	}
 	return calls

@@ -127,7 +127,8 @@ func (u *User) send(c *conn, b outbox.Batch, message []byte) bool {
 		u.writes.pause.Store(0)
 		u.writes.stuck.Store(nil)
 		u.writes.answered.Store(time.Now().UnixNano())
-		u.outbox.Answered(b, outbox.Answer{Replies: fsm.ReadReplies(&wire.Decoder{Buf: answer})})
+		d := wire.Decoder{Buf: answer}
+		u.outbox.Answered(b, outbox.Answer{Replies: fsm.ReadReplies(&d), Fates: fsm.ReadFates(&d)})
 		return true
 	case isBroken(err), hasCode(err, "UNCERTAIN"):
 	case err == outbox.ErrDiskFull:

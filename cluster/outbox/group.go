@@ -1,6 +1,7 @@
 package outbox
 
 import (
+	"slices"
 	"time"
 
 	"holdfast/fsm"
@@ -20,6 +21,7 @@ type group struct {
 	replyBytes int    // expected
 
 	replies     []fsm.Reply // to the writes
+	fates       []*fsm.Fate // the Request.Fate of each write; nil if none has one
 	missing     int         // replies to writes that have not come yet
 	readCount   int
 	readReplies []fsm.Reply // to the first reads, or to all
@@ -33,7 +35,7 @@ type group struct {
 	done  chan error      // gets one value
 	ended bool            // done has got its value
 
-	deferred bool // no request has run, and all have to be sent again: see fsm.IsPutOff
+	deferred bool // no request has run, and all have to be sent again: see fsm.FateDeferred
 }
 
 func newGroup(requests []fsm.Request, replyBytes int, since time.Time) *group {
@@ -46,18 +48,28 @@ func newGroup(requests []fsm.Request, replyBytes int, since time.Time) *group {
 	g.missing = len(requests) - g.readCount
 	g.readsOpen = g.readCount > 0
 	g.replies = make([]fsm.Reply, g.missing)
+	if slices.ContainsFunc(requests, func(r fsm.Request) bool { return r.Fate != nil }) {
+		for _, r := range requests {
+			if !r.Read {
+				g.fates = append(g.fates, r.Fate)
+			}
+		}
+	}
 	return g
 }
 
 // answer takes the reply to a write.
-func (g *group) answer(seq uint64, reply fsm.Reply) {
+func (g *group) answer(seq uint64, reply fsm.Reply, fate fsm.Fate) {
 	k := seq - g.first
 	if g.ended || k >= uint64(len(g.replies)) || g.replies[k] != nil {
 		return
 	}
-	if fsm.IsPutOff(reply) {
+	if fate == fsm.FateDeferred {
 		g.cut(int(k))
 		return
+	}
+	if g.fates != nil {
+		g.fates[k].Set(fate)
 	}
 	g.replies[k] = reply
 	g.missing--

@@ -168,9 +168,13 @@ func (b *Batch) Groups() int { return len(b.numbers) }
 // Answer is the leader's answer to a batch.
 type Answer struct {
 	Replies []fsm.Reply   // to the writes
+	Fates   fsm.Fates     // of the writes
 	Index   uint64        // of the entry; 0 if the leader has a version that does not run reads
 	Reads   [][]fsm.Reply // for each group with reads: the replies to the first reads, usually to all
 }
+
+// Fate returns the fate of the write that has Replies[i].
+func (a *Answer) Fate(i int) fsm.Fate { return a.Fates.At(i).Or(a.Replies[i]) }
 
 // EntryWeight is the part of an entry's size that a number of requests takes. Long replies count as well,
 // because every node has all replies of an entry in memory.
@@ -299,7 +303,7 @@ func (o *Outbox) Applied(index uint64, results []fsm.Result, reads []*fsm.GroupR
 	o.appliedIndex = index
 	for _, r := range results {
 		if r.Incarnation == o.incarnation && r.Reply != nil {
-			o.answer(r.Seq, r.Reply)
+			o.answer(r.Seq, r.Reply, r.Fate.Or(r.Reply))
 		}
 	}
 	for _, r := range reads {
@@ -327,9 +331,9 @@ func (o *Outbox) find(seq uint64) *group {
 	return o.groups[i]
 }
 
-func (o *Outbox) answer(seq uint64, reply fsm.Reply) {
+func (o *Outbox) answer(seq uint64, reply fsm.Reply, fate fsm.Fate) {
 	if g := o.find(seq); g != nil {
-		g.answer(seq, reply)
+		g.answer(seq, reply, fate)
 	}
 }
 
@@ -469,15 +473,15 @@ func (o *Outbox) Pending() int {
 func (o *Outbox) Answered(b Batch, answer Answer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	replies := answer.Replies
+	next := 0 // in answer.Replies
 	for _, s := range b.numbers {
-		n := min(s.count, len(replies))
-		for i, reply := range replies[:n] {
+		n := min(s.count, len(answer.Replies)-next)
+		for i, reply := range answer.Replies[next:][:n] {
 			if len(reply) > 0 {
-				o.answer(s.first+uint64(i), reply)
+				o.answer(s.first+uint64(i), reply, answer.Fate(next+i))
 			}
 		}
-		replies = replies[n:]
+		next += n
 		if n < s.count {
 			if g := o.find(s.first); g != nil {
 				g.shorten(n)

@@ -70,9 +70,17 @@ type compileError string
 
 func (e compileError) Error() string { return string(e) }
 
+// lengthError refuses a source that is longer than maxSource.
+type lengthError string
+
+func (e lengthError) Error() string { return string(e) }
+
+// OverLimit tells the host that Redis would have compiled the source.
+func (lengthError) OverLimit() {}
+
 func (e *Environment) compileScript(source string) (*Program, error) {
 	if len(source) > maxSource {
-		return nil, compileError(fmt.Sprintf("Error compiling %s: the script is longer than %d bytes", e.compiling, maxSource))
+		return nil, lengthError(fmt.Sprintf("Error compiling %s: the script is longer than %d bytes", e.compiling, maxSource))
 	}
 	p := &Program{Flags: Undeclared}
 	if rest, ok := strings.CutPrefix(source, "#!"); ok {

@@ -12,7 +12,7 @@ var consistencyMutations = []mutation{
 		pkg: "fsm", test: "TestRequestCountsOnce",
 	}, {
 		name: "run what was given up",
-		file: "fsm/dedup.go", old: "if seq <= s.lowWater {\n\t\treturn nil, true", new: "if seq <= s.lowWater {\n\t\treturn nil, false",
+		file: "fsm/dedup.go", old: "if seq <= s.lowWater {\n\t\treturn savedReply{}, true", new: "if seq <= s.lowWater {\n\t\treturn savedReply{}, false",
 		pkg: "fsm", test: "TestDedup",
 	}, {
 		name: "take a request of a replaced incarnation",
@@ -29,7 +29,7 @@ var consistencyMutations = []mutation{
 		pkg: "test/sim", test: "TestPipelinesOfAgent",
 	}, {
 		name: "let an agent run slow reads of a pipeline behind its writes",
-		file: "cluster/agent/writes.go", old: "break // all nodes would have to run it", new: "continue",
+		file: "cluster/agent/writes.go", old: "if r.Read && !mayLog(r.Calls, logsNoTouch) {", new: "if false {",
 		pkg: "test/sim", test: "TestPipelinesOfAgent",
 	}, {
 		name: "let an agent use nodes of another cluster",

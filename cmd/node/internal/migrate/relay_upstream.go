@@ -3,7 +3,6 @@ package migrate
 import (
 	"context"
 	"errors"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -58,14 +57,17 @@ func (u upstream) route(ctx context.Context, group []fsm.Request, atSource, atCl
 	for {
 		replies, err := atSource(ctx, group)
 		if !errors.Is(err, errSwitched) {
+			for i := range replies {
+				group[i].Fate.Set(fsm.FateAnswered)
+			}
 			return replies, err
 		}
-		replies, err = u.withScripts(ctx, inCluster, group, atCluster)
-		first := slices.IndexFunc(replies, fsm.IsStale)
+		replies, fates, err := u.runAtCluster(ctx, group, atCluster)
+		first := slices.Index(fates, fsm.FateStale)
 		switch {
 		case err != nil || first < 0 || group[first].Stage.Number != 0:
 			return replies, err
-		case !mayRepeat(group[first:], replies[first:]):
+		case !mayRepeat(group[first:], fates[first:]):
 			return replies, nil
 		case first > 0:
 			return replies[:first], nil
@@ -78,10 +80,24 @@ func (u upstream) route(ctx context.Context, group []fsm.Request, atSource, atCl
 	}
 }
 
-// mayRepeat reports whether requests were all refused as stale, or do no harm twice. A hold can end between two parts of a resent group.
-func mayRepeat(group []fsm.Request, replies []fsm.Reply) bool {
+// runAtCluster returns the replies to the first requests, and the fate of each.
+func (u upstream) runAtCluster(ctx context.Context, group []fsm.Request, run runner) ([]fsm.Reply, fsm.Fates, error) {
+	asking, fates := slices.Clone(group), make(fsm.Fates, len(group))
+	for i := range asking {
+		asking[i].Fate = &fates[i]
+	}
+	replies, err := u.withScripts(ctx, inCluster, asking, run)
 	for i, reply := range replies {
-		if !fsm.IsStale(reply) && !isCommand(group[i], "SCRIPT") {
+		fates[i] = fates[i].Or(reply)
+		group[i].Fate.Set(fates[i])
+	}
+	return replies, fates[:len(replies)], err
+}
+
+// mayRepeat reports whether requests were all refused as stale, or do no harm twice. A hold can end between two parts of a resent group.
+func mayRepeat(group []fsm.Request, fates fsm.Fates) bool {
+	for i, fate := range fates {
+		if fate != fsm.FateStale && !isCommand(group[i], "SCRIPT") {
 			return false
 		}
 	}
@@ -174,6 +190,7 @@ func requestsOf(calls []fsm.Call) []fsm.Request {
 	group := make([]fsm.Request, len(calls))
 	for i := range calls {
 		group[i].Calls = calls[i : i+1]
+		group[i].Fate = calls[i].Fate
 	}
 	return group
 }
@@ -191,13 +208,18 @@ type reader func(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply,
 
 func (u upstream) read(ctx context.Context, calls []fsm.Call, limit int, read reader) ([]fsm.Reply, error) {
 	if string(calls[0].Args[0]) == "XAWAIT" { // awaitEntries changes it
-		calls = []fsm.Call{{DB: calls[0].DB, Args: slices.Clone(calls[0].Args)}}
+		calls = []fsm.Call{calls[0]}
+		calls[0].Args = slices.Clone(calls[0].Args)
 	}
 	atSource := func(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
-		return u.readSource(ctx, group, limit)
+		return u.readSource(ctx, group, fsm.ScopeOf(limit))
 	}
 	atCluster := func(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
-		return read(ctx, callsOf(group), limit)
+		reads := make([]fsm.Call, len(group))
+		for i := range group {
+			reads[i] = group[i].AsRead()
+		}
+		return read(ctx, reads, limit)
 	}
 	return u.route(ctx, requestsOf(calls), atSource, atCluster)
 }
@@ -209,13 +231,13 @@ func callsOf(group []fsm.Request) (calls []fsm.Call) {
 	return calls
 }
 
-func (u upstream) readSource(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
+func (u upstream) readSource(ctx context.Context, group []fsm.Request, scope fsm.ReadScope) ([]fsm.Reply, error) {
 	switch first := group[0].Calls[0]; {
 	case u.relay.isSwitched():
 		return nil, errSwitched
 	case string(first.Args[0]) == "XAWAIT":
 		return one(u.awaitEntries(ctx, first))
-	case limit < math.MaxInt:
+	case !scope.Transaction:
 		return u.write(ctx, group)
 	}
 	replies, err := u.write(ctx, []fsm.Request{{Calls: callsOf(group), Multi: true}}) // a transaction needs all replies from one state

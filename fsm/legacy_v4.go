@@ -1,0 +1,55 @@
+package fsm
+
+import (
+	"bytes"
+	"slices"
+)
+
+// Up to cluster version 4, the text of a reply is all that tells its fate, although a script can answer with any of these texts.
+
+func fateByText(reply Reply) Fate {
+	switch {
+	case !reply.IsError():
+		return FateAnswered
+	case IsPutOff(reply):
+		return FateDeferred
+	case IsReplaced(reply):
+		return FateReplaced
+	case IsStale(reply):
+		return FateStale
+	case ExceedsLimit(reply):
+		return FateOverLimit
+	}
+	return FateAnswered
+}
+
+// IsPutOff reports whether a reply has the text that comes with FateDeferred.
+func IsPutOff(reply Reply) bool { return string(reply) == string(deferredReply) }
+
+// IsReplaced reports whether a reply has the text that comes with FateReplaced.
+func IsReplaced(reply Reply) bool { return string(reply) == string(ErrorReply(errReplaced)) }
+
+var staleReply, staleAbort = ErrorReply(ErrStale), Aborted(ErrorReply(ErrStale))
+
+// IsStale reports whether a reply has the text that comes with FateStale, to a command or to a transaction.
+func IsStale(reply Reply) bool {
+	return string(reply) == string(staleReply) || string(reply) == string(staleAbort)
+}
+
+// limitErrors are the beginnings of the errors about limits that Redis does not have.
+var limitErrors = []string{
+	errOOM.Error() + "\r\n", // with more text it is a script's, which Redis has
+	errLongReply.Error(),
+	errLongRead.Error(),
+	errScriptsFull.Error(),
+	errFunctionsFull.Error(),
+	"ERR Script exceeded the limit of ",
+	"ERR Error compiling script (new function): the script is longer than ",
+	"ERR Error compiling function: the script is longer than ",
+	"ERR Error registering functions: this takes ",
+}
+
+// ExceedsLimit reports whether a reply has one of the texts that come with FateOverLimit.
+func ExceedsLimit(reply Reply) bool {
+	return reply.IsError() && slices.ContainsFunc(limitErrors, func(text string) bool { return bytes.HasPrefix(reply[1:], []byte(text)) })
+}
