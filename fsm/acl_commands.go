@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"slices"
-
 	"holdfast/fsm/internal/acl"
 )
 
@@ -22,10 +20,10 @@ func aclCommand(tx *Tx, args [][]byte) (Reply, error) {
 		words = append(words, string(arg))
 	}
 	users := tx.m.users.Load()
-	dialect := acl.Dialect{Version3: !tx.since(Version4)}
+	dialect := acl.Dialect{Version3: !tx.since(exactACL)}
 	switch {
 	case is(args[1], "SETUSER") && len(words) > 0:
-		if !acl.IsWord(words[0]) && tx.since(Version4) {
+		if !acl.IsWord(words[0]) && tx.since(exactACL) {
 			return nil, errUserName
 		}
 		user := users.Get(words[0])
@@ -57,43 +55,4 @@ func aclCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return OK, nil
 	}
 	return nil, ErrSyntax
-}
-
-// aclVersion is the column OptionsVersion of ACL. A name or a rule needs version 4 if a release of an earlier version would misread
-// it, in the entry or in its own snapshot.
-func aclVersion(args [][]byte) Version {
-	misread := false
-	switch {
-	case len(args) < 3:
-	case is(args[1], "SETUSER"):
-		blank := NewUser(string(args[2]))
-		misread = misreadsLine(blank.String()) ||
-			slices.ContainsFunc(args[3:], func(rule []byte) bool { return misreadsRule(blank, string(rule)) })
-	case is(args[1], "LOAD"):
-		misread = slices.ContainsFunc(args[2:], func(line []byte) bool { return misreadsLine(string(line)) })
-	}
-	if misread {
-		return Version4
-	}
-	return Version1
-}
-
-// misreadsRule reports whether version 3 fails to give a user what a valid rule means, or to restore the result.
-func misreadsRule(user *User, rule string) bool {
-	meant, _, err := user.With([]string{rule}, nil)
-	if err != nil {
-		return false
-	}
-	got, _, err := user.with([]string{rule}, acl.Dialect{Version3: true})
-	return err != nil || got.String() != meant.String() || misreadsLine(meant.String())
-}
-
-// misreadsLine reports whether version 3 fails to read a valid line of ACL LIST.
-func misreadsLine(line string) bool {
-	meant, err := ParseUser(line)
-	if err != nil {
-		return false
-	}
-	got, err := parseUser(line, acl.Dialect{Version3: true})
-	return err != nil || got.String() != meant.String()
 }

@@ -21,7 +21,8 @@ var commandTable = newCommandTable(
 	scriptOnlyCommands,
 	watchCommands,
 	from(Version2, streamCommands, streamReadCommands, streamGroupCommands, streamPendingCommands, streamInfoCommands,
-		geoCommands, hyperloglogCommands, functionCommands, waiterCommands, blockingCommands, policyCommands),
+		geoCommands, hyperloglogCommands, functionCommands, policyCommands),
+	from(VersionBlocking, waiterCommands, blockingCommands),
 	from(Version3, migrationCommands, sessionCommands),
 	from(Version4, grantCommands),
 )

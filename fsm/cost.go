@@ -64,7 +64,7 @@ func (tx *Tx) charge(work int) {
 
 // surcharge is charge for what version 2 undercharges, from when scripts have the limits of version 3.
 func (tx *Tx) surcharge(work int) {
-	if tx.m.requestLimits.forScripts && tx.since(Version3) {
+	if tx.m.requestLimits.forScripts && tx.since(VersionLimitSettings) {
 		tx.charge(work)
 	}
 }
@@ -106,7 +106,7 @@ func (tx *Tx) copies(bytes int) {
 // stores must be called before a command stores a value that takes so much memory. It must not depend on how the
 // value is stored: a node that is writing a snapshot copies more than the others.
 func (tx *Tx) stores(key, value int) {
-	if value > littleRoom && tx.since(Version3) && tx.command != nil && movesValue[tx.command.Name] {
+	if value > littleRoom && tx.since(freeMoves) && tx.command != nil && movesValue[tx.command.Name] {
 		value = 0
 	}
 	tx.copies(key + value)
@@ -155,7 +155,7 @@ type shape struct {
 // conversion: a new form is built from all elements, and a collection at the limit of its form can be converted by every change.
 func (tx *Tx) chargeChange(before, after shape) {
 	tx.chargeSearch(before)
-	if before.form != after.form && tx.since(Version4) {
+	if before.form != after.form && tx.since(chargedConversions) {
 		tx.visits(min(before.elements, after.elements))
 	}
 }
@@ -181,7 +181,7 @@ func (tx *Tx) compileWork(allBytes int, hash, source string) int {
 	switch {
 	case allBytes <= lua.CacheBytes || slices.Contains(c.hashes, hash):
 		return 0
-	case !tx.since(Version3) || !tx.multi && !tx.readOnly:
+	case !tx.since(compiledOnce) || !tx.multi && !tx.readOnly:
 		return sourceWork * len(source)
 	}
 	c.bytes += len(source)

@@ -78,7 +78,7 @@ func (r *requestLimits) scriptReply() int { return min(max(r.memory/2, minReques
 func (tx *Tx) scriptLimits() lua.Limits {
 	r := &tx.m.requestLimits
 	l := lua.Limits{Steps: r.scriptWork, StepsSetting: ScriptWorkSetting, Memory: r.scriptMemory, MemorySetting: ScriptMemorySetting}
-	l.Supplements = tx.since(Version4)
+	l.Supplements = tx.since(scriptSupplements)
 	if left := max(r.memory-tx.kept, 0); left < l.Memory {
 		l.Memory, l.MemorySetting = left, ScriptMemorySetting+", capped by "+MaxMemorySetting
 	}
@@ -91,15 +91,13 @@ func (tx *Tx) checkWork() {
 	if done <= minWorkLimit {
 		return // nearly always
 	}
-	r, v3 := &tx.m.requestLimits, tx.since(Version3)
+	r := &tx.m.requestLimits
 	switch {
-	case !v3 && tx.readOnly && done > maxReadingWork:
-		panic(refusal{errLongRead})
-	case !v3 && tx.limited && done > maxRequestWork:
-		panic(refusal{errTooMuchWork})
-	case v3 && tx.readOnly && done > r.readWork:
+	case !tx.since(VersionLimitSettings):
+		tx.checkWorkV2(done)
+	case tx.readOnly && done > r.readWork:
 		panic(refusal{naming(errLongRead, ReadWorkSetting)})
-	case v3 && tx.limited && done > r.writeWork:
+	case tx.limited && done > r.writeWork:
 		panic(refusal{naming(errTooMuchWork, WriteWorkSetting)})
 	}
 }

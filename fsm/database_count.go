@@ -36,7 +36,7 @@ func (m *Machine) lookInto(db int) *database {
 
 // wantedDatabases returns the number of databases that the version and the setting call for.
 func (m *Machine) wantedDatabases() int {
-	if !m.since(Version4) {
+	if !m.since(VersionDatabases) {
 		return Databases
 	}
 	return min(max(m.settings.number(DatabasesSetting, Databases), Databases), MaxDatabases)
@@ -59,11 +59,11 @@ func (m *Machine) resize(n int) {
 // configVersion is the OptionsVersion of CONFIG.
 func configVersion(args [][]byte) Version {
 	if len(args) > 1 && is(args[1], "REPLACE") {
-		return Version4
+		return VersionConfigReplace
 	}
 	for i := 2; i+1 < len(args); i += 2 {
 		if is(args[i], "DATABASES") && string(args[i+1]) != strconv.Itoa(Databases) {
-			return Version4
+			return VersionDatabases
 		}
 	}
 	return 0

@@ -29,6 +29,8 @@
 //	session_   session policies, whose rules, index and fences are in package session
 //	acl_       ACL users, whose rules are in package internal/acl
 //	snapshot_  taking, writing and restoring a snapshot
+//	version_   cluster versions, and the table of their differences
+//	legacy_    what earlier cluster versions do instead, for the entries that were written under them
 //	backup_    full backups
 //	rdb_       the RDB format of Redis
 package fsm

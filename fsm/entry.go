@@ -84,7 +84,7 @@ func (s Section) check(v Version) error {
 		if d.Err != nil {
 			return errMalformedRequests
 		}
-		for i := 0; v >= Version3 && i < len(memory.calls); i++ {
+		for i := 0; v >= knownCommands && i < len(memory.calls); i++ {
 			if _, err := Lookup(memory.calls[i].Args); err != nil {
 				return fmt.Errorf("command %.64q: %w", memory.calls[i].Args[0], ErrUnsupported)
 			}

@@ -62,7 +62,7 @@ func functionRestoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 
 // readFunctions loads the libraries of a FUNCTION DUMP.
 func (tx *Tx) readFunctions(dump []byte) (libraries []*library, err error) {
-	body, _, err := dumpBody(dump, tx.since(Version3))
+	body, _, err := dumpBody(dump, tx.since(currentPayloads))
 	if err != nil {
 		return nil, err
 	}

@@ -29,7 +29,7 @@ func fieldDeadlineArg(arg []byte, unit, base Millis, name string) (Millis, error
 
 // askedDeadline returns the deadline for a time that a command names. It must not be 0, which means never.
 func (tx *Tx) askedDeadline(at Millis) Millis {
-	if tx.since(Version2) {
+	if tx.since(fieldsExpireAtZero) {
 		return max(at, 1)
 	}
 	return at

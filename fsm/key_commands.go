@@ -216,13 +216,8 @@ func objectEncodingCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	tx.supplement(2 * searchWork * min(elements(s.value()), maxPackedFields)) // the encoding depends on the longest
 	name := s.value().encoding(&tx.m.limits)
-	if name == "listpack" && !tx.since(Version2) { // lists and sets have it from version 2 on
-		switch s.value().(type) {
-		case *list:
-			name = "quicklist"
-		case *set:
-			name = "hashtable"
-		}
+	if !tx.since(listpackNames) {
+		name = encodingV1(s.value(), name)
 	}
 	return BulkString(name), nil
 }

@@ -52,7 +52,7 @@ func (w *rdbWriter) finishDump(version uint16) {
 }
 
 // dumpBody returns what comes before version and checksum, if those are right, and the version. current means that the
-// cluster runs Version3: see payloadVersion.
+// cluster has currentPayloads: see payloadVersion.
 func dumpBody(dump []byte, current bool) (body []byte, version int, err error) {
 	at := len(dump) - dumpFooter
 	if at < 0 {
@@ -66,14 +66,14 @@ func dumpBody(dump []byte, current bool) (body []byte, version int, err error) {
 	return dump[:at], version, nil
 }
 
-// isCurrentDump reports whether Version3 has added a version of payloads: those of Redis 8.6 to 8.10 and of Valkey 9. Before,
+// isCurrentDump reports whether currentPayloads has added a version of payloads: those of Redis 8.6 to 8.10 and of Valkey 9. Before,
 // RESTORE took what Redis 7.4 takes. It runs from the log, so these numbers do not follow what files may have.
 func isCurrentDump(version int) bool {
 	return 13 <= version && version <= 15 || version == 80 || version == 81
 }
 
 // readDump reads what DUMP has written. Compressed strings in it may have most bytes together. current stands for
-// Version3.
+// currentPayloads.
 func readDump(dump []byte, most int, current bool) (value, error) {
 	body, version, err := dumpBody(dump, current)
 	if err != nil {
@@ -153,7 +153,7 @@ func restoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return nil, NewError("ERR", "Invalid TTL value, must be >= 0")
 	}
 	tx.supplement(4 * len(args[3])) // also for one that is damaged at its end
-	v, err := readDump(args[3], max(tx.m.room(), 1<<20), tx.since(Version3))
+	v, err := readDump(args[3], max(tx.m.room(), 1<<20), tx.since(currentPayloads))
 	if err != nil {
 		return nil, err
 	}
@@ -197,11 +197,11 @@ func (tx *Tx) reapRestored(v value) bool {
 func payloadVersion(args [][]byte) Version {
 	if len(args) > 3 && len(args[3]) > 0 {
 		if at := len(args[3]) - dumpFooter; at >= 0 && isCurrentDump(int(binary.LittleEndian.Uint16(args[3][at:]))) {
-			return Version3
+			return currentPayloads
 		}
 		if kind := args[3][0]; kind == rdbStream || kind == rdbStream2 || kind == rdbStream3 {
-			return Version2
+			return streamPayloads
 		}
 	}
-	return Version1
+	return 0
 }

@@ -96,14 +96,14 @@ func (m *Machine) applyRequests(d *wire.Decoder, reads []*GroupReads) {
 		seed = seed<<8 | uint64(b)
 	}
 	tx := Tx{m: m, now: m.clock, rand: Rand{seed}}
-	tx.follow(max(m.stamped(), Version1))
+	tx.follow(m.versionOfRequests(false))
 	between := newBetweenWrites(m, seed, reads)
 	defer between.end()
 	for range d.Count() {
 		id, lowWater, count := d.Uint(), d.Uint(), d.Uint()
 		tx.defers = false
 		if id == 0 { // a mark: see Marks
-			tx.follow(max(m.stamped(), Version2))
+			tx.follow(m.versionOfRequests(true))
 		}
 		requests := wire.Decoder{Buf: d.Bytes()}
 		if d.Err != nil {
@@ -149,7 +149,7 @@ func (m *Machine) applyOnce(tx *Tx, from *origin, seq uint64, request *Request) 
 		tx.defers = tx.defers || fate == FateDeferred // what comes behind it will be sent again together with it
 		return saved.reply, fate
 	}
-	if request.Multi && tx.since(Version3) && tx.replied >= m.maxReplies() {
+	if request.Multi && tx.since(roomForTransactions) && tx.replied >= m.maxReplies() {
 		tx.defers = true // a transaction may add as many again: see exec
 	}
 	if tx.defers || tx.limited && tx.work > maxEntryWork {

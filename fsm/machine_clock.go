@@ -6,7 +6,7 @@ package fsm
 // entry it reaps some, so the leader repeats it until the clock has moved. Deadlines of keys and fields, ids of streams
 // and times of delivery are points in time, and stay as they are.
 func AppendClockCorrection(buf []byte, at Millis) []byte {
-	return Stamp(entryHeader(buf, clockEntry, at).Buf, Version3)
+	return Stamp(entryHeader(buf, clockEntry, at).Buf, VersionClockCorrections)
 }
 
 func (m *Machine) correctClock(to Millis) {

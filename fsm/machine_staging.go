@@ -46,7 +46,7 @@ func QueuedBytes(args [][]byte) int { return 256 + 64*len(args) + lineBytes(args
 // MaxStaged returns the QueuedBytes that the staged transactions of one user may have together: 0 before version 3.
 // It does not wait for the lock.
 func (m *Machine) MaxStaged() int64 {
-	if m.Version() < Version3 {
+	if m.Version() < stagedTransactions {
 		return 0
 	}
 	return m.progress.maxStaged.Load()
@@ -62,7 +62,7 @@ func (tx *Tx) mayStage(user string, bytes uint64) bool {
 	most := int64(tx.m.requestLimits.staged)
 	for _, p := range tx.m.staged {
 		total += p.bytes
-		if p.user == user || !tx.since(Version4) {
+		if p.user == user || !tx.since(stagingShares) {
 			own += p.bytes
 		}
 	}

@@ -7,22 +7,19 @@ import (
 )
 
 // exec runs the commands of a transaction. As in Redis, an error of a command is that command's reply. But Redis would have
-// run a command that exceeds one of our limits, and its clients do not expect half a transaction. So from version 3 on one
+// run a command that exceeds one of our limits, and its clients do not expect half a transaction. So one
 // rollback spans all commands, and such a limit undoes them and fails the EXEC.
 func (tx *Tx) exec(calls []Call, staged bool) Reply {
 	if slices.ContainsFunc(calls, func(call Call) bool { return !tx.m.has(call.DB) }) {
 		return Aborted(ErrorReply(ErrDBIndex)) // its client was told that SELECT has worked
 	}
-	var b Builder
-	b.Array(len(calls))
 	tx.multi = true
 	defer func() { tx.multi, tx.atomic = false, false }()
-	if !tx.since(Version3) {
-		for _, call := range calls {
-			b.Append(tx.answer(call))
-		}
-		return b.Reply()
+	if !tx.since(atomicTransactions) {
+		return tx.execV2(calls)
 	}
+	var b Builder
+	b.Array(len(calls))
 	before := tx.begin()
 	tx.atomic = true
 	wasFull := tx.full

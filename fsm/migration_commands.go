@@ -45,7 +45,7 @@ func (s settings) migrationRules() migrationRules {
 	return migrationRules{stale: slices.Contains(StalePhases, words[1]), returning: words[1] == "returning"}
 }
 
-func (tx *Tx) isStale() bool { return tx.m.migration.stale && tx.since(Version4) }
+func (tx *Tx) isStale() bool { return tx.m.migration.stale && tx.since(VersionStaleCopies) }
 
 // noteEdit adds a key to Changes during the way back, which has to copy even what clients that watch or cache the key do not hear of:
 // the state of consumer groups, and the marks and deadlines of policies.

@@ -41,11 +41,11 @@ func policyVersion(kind string) Version {
 	kind = strings.ToLower(kind)
 	switch {
 	case policyKinds[kind] != nil:
-		return Version2
+		return keyPolicies
 	case kind == markPolicy:
-		return Version4
+		return VersionSessionMarks
 	case session.IsKind(kind):
-		return Version3
+		return sessionPolicies
 	}
 	return 0
 }

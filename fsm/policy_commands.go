@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,7 +29,7 @@ var policyCommands = []Command{
 
 func policySetVersion(args [][]byte) (v Version) {
 	if len(args) > 5 {
-		v = Version3
+		v = policyLists
 	}
 	for i := 3; i < len(args); i += 2 {
 		v = max(v, policyVersion(string(args[i])))
@@ -39,8 +38,11 @@ func policySetVersion(args [][]byte) (v Version) {
 		}
 		_, observes := session.CutObserve(string(args[i+1]))
 		_, local := cutLocal(string(args[i+1]))
-		if is(args[i], "FENCE") && observes || is(args[i], "TOUCH") && local {
-			v = Version4
+		if is(args[i], "FENCE") && observes {
+			v = max(v, fenceTrials)
+		}
+		if is(args[i], "TOUCH") && local {
+			v = max(v, VersionLocalTouches)
 		}
 	}
 	return v
@@ -55,35 +57,25 @@ func policyDelVersion(args [][]byte) (v Version) {
 
 // knowsPolicy reports whether the entry's version has a kind of policy. The kinds of version 2 are as old as POLICY itself.
 func (tx *Tx) knowsPolicy(kind string) bool {
-	return KnowsPolicy(kind) && tx.since(policyVersion(kind)) || policyVersion(kind) == Version2
+	return KnowsPolicy(kind) && tx.since(policyVersion(kind)) || policyVersion(kind) == keyPolicies
 }
 
-var (
-	errFenceModeOfVersion3 = NewError("ERR", "FENCE: only ,all or ,delete may follow the duration, as in 10m,all")
-	errTouchOption         = NewError("ERR", "TOUCH: only ,local may follow the percentage, as in 5%,local")
-)
+var errTouchOption = NewError("ERR", "TOUCH: only ,local may follow the percentage, as in 5%,local")
 
 // checkPolicy returns the objections to a new policy that depend on the entry's version. newPolicy cannot have them, because it also
 // reads what earlier versions have stored.
 func (tx *Tx) checkPolicy(prefix, kind, value string) error {
-	rest, local := cutLocal(value)
-	if tx.since(Version4) {
-		start, _, isPattern := strings.Cut(prefix, "*")
-		switch {
-		case isPattern:
-			return NewError("ERR", fmt.Sprintf(
-				"a prefix is not a pattern, so %q would match only keys with that asterisk: use the prefix %q", prefix, start))
-		case kind == touchPolicy && strings.Contains(rest, "%,"):
-			return errTouchOption
-		}
-		return nil
+	if !tx.since(checkedPolicies) {
+		return checkPolicyV3(kind, value)
 	}
-	_, observes := session.CutObserve(value)
+	rest, _ := cutLocal(value)
+	start, _, isPattern := strings.Cut(prefix, "*")
 	switch {
-	case kind == fencePolicy && (observes || errors.Is(session.CheckValue(kind, value), session.ErrFenceMode)):
-		return errFenceModeOfVersion3
-	case kind == touchPolicy && local:
-		return errPercent
+	case isPattern:
+		return NewError("ERR", fmt.Sprintf(
+			"a prefix is not a pattern, so %q would match only keys with that asterisk: use the prefix %q", prefix, start))
+	case kind == touchPolicy && strings.Contains(rest, "%,"):
+		return errTouchOption
 	}
 	return nil
 }
@@ -109,7 +101,7 @@ func (tx *Tx) withPolicy(all policies, prefix, kind, value string) (policies, er
 }
 
 func policySetCommand(tx *Tx, args [][]byte) (Reply, error) {
-	if len(args)%2 == 0 || len(args) > 5 && !tx.since(Version3) {
+	if len(args)%2 == 0 || len(args) > 5 && !tx.since(policyLists) {
 		return nil, ErrArity("policy|set")
 	}
 	prefix, changed := string(args[2]), tx.m.policies()
@@ -126,7 +118,7 @@ func policySetCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if len(changed) > maxPolicies {
 		return nil, NewError("ERR", "too many policies: POLICY DEL deletes those that are not needed")
 	}
-	if tx.since(Version4) {
+	if tx.since(checkedPolicies) {
 		tx.charge(len(changed) * len(changed))
 		if err := session.CheckChange(tx.m.policies().ofSessions(), changed.ofSessions()); err != nil {
 			return nil, NewError("ERR", err.Error())

@@ -72,7 +72,7 @@ func (tx *Tx) repliesTooMuch(cmd *Command, call Call) bool {
 // repeatsTooOften reports whether a transaction asks for more random elements than maxRepeated. Redis has no such limit,
 // so it has to fail the EXEC.
 func (tx *Tx) repeatsTooOften(cmd *Command, call Call) bool {
-	if !tx.multi || !tx.since(Version3) || len(call.Args) < 3 || !strings.Contains(cmd.Name, "RAND") {
+	if !tx.multi || !tx.since(atomicTransactions) || len(call.Args) < 3 || !strings.Contains(cmd.Name, "RAND") {
 		return false
 	}
 	count, _ := ParseInt(call.Args[2])
@@ -86,7 +86,7 @@ func (tx *Tx) mostReply() int {
 		return math.MaxInt
 	case tx.readOnly:
 		return tx.m.memory.limit / 4
-	case tx.script != nil && tx.since(Version3): // the reply ends with the call
+	case tx.script != nil && tx.since(boundedCallReplies): // the reply ends with the call
 		return max(tx.m.memory.limit/4, tx.m.maxReplies())
 	}
 	return tx.m.maxReplies() - tx.replied // every node has the reply
@@ -104,7 +104,7 @@ func (tx *Tx) checkReply(b *Builder) {
 // errorReply is ErrorReply, with the setting behind the limit of replies. It notes the fate of the command.
 func (tx *Tx) errorReply(err error) Reply {
 	tx.fate = FateOf(err)
-	if err == error(errLongReply) && tx.since(Version3) {
+	if err == error(errLongReply) && tx.since(VersionLimitSettings) {
 		err = naming(errLongReply, MaxMemorySetting)
 	}
 	return ErrorReply(err)

@@ -42,7 +42,7 @@ func (tx *Tx) newRun(env *lua.Environment, name string, flags lua.Flags, readOnl
 	run.readOnly = readOnly || flags&lua.NoWrites != 0
 	run.wrote = flags&lua.AllowOOM != 0
 	run.vm = env.NewVM(run)
-	if tx.since(Version3) && tx.m.requestLimits.forScripts {
+	if tx.since(VersionLimitSettings) && tx.m.requestLimits.forScripts {
 		run.vm.SetLimits(tx.scriptLimits())
 	}
 	run.watch()
@@ -53,7 +53,7 @@ func (tx *Tx) newRun(env *lua.Environment, name string, flags lua.Flags, readOnl
 // runScript runs a script in the database of tx. If the script exceeds a limit, it panics with a
 // lua.LimitError: see Tx.handle.
 func (tx *Tx) runScript(hash, source string, keys, args [][]byte, readOnly bool) (Reply, error) {
-	if !tx.since(Version2) {
+	if !tx.since(ownInterpreter) {
 		return tx.runScriptV1(hash, source, keys, args, readOnly)
 	}
 	program, err := tx.m.programs.Compile(hash, source)
@@ -162,7 +162,7 @@ func (r *scriptRun) call(args [][]byte) (Reply, error) {
 	tx.command = cmd
 	tx.usedKey = 0
 	tx.ignoresUse = cmd.ignoresUse(args, tx.noTouch)
-	if tx.since(Version3) && tx.repliesTooMuch(cmd, Call{DB: uint8(r.db), Args: args}) {
+	if tx.since(boundedCallReplies) && tx.repliesTooMuch(cmd, Call{DB: uint8(r.db), Args: args}) {
 		panic(refusal{errLongReply})
 	}
 	kept, d := tx.kept, tx.m.dbs[r.db]

@@ -24,7 +24,7 @@ func configCommand(tx *Tx, args [][]byte) (Reply, error) {
 	switch {
 	case is(args[1], "SET") && len(args)%2 == 0:
 		return storeSettings(tx, args[2:])
-	case !is(args[1], "REPLACE") || len(args) != 5 || !tx.since(Version4):
+	case !is(args[1], "REPLACE") || len(args) != 5 || !tx.since(VersionConfigReplace):
 		return nil, ErrSyntax
 	}
 	name, old, value := args[2], args[3], args[4]
@@ -37,7 +37,7 @@ func configCommand(tx *Tx, args [][]byte) (Reply, error) {
 // storeSettings stores all pairs of a name and a value, or none.
 func storeSettings(tx *Tx, pairs [][]byte) (Reply, error) {
 	for i := 0; i < len(pairs); i += 2 {
-		if is(pairs[i], "DATABASES") && tx.since(Version4) {
+		if is(pairs[i], "DATABASES") && tx.since(VersionDatabases) {
 			if err := tx.m.checkDatabases(pairs[i+1]); err != nil {
 				return nil, err
 			}

@@ -289,7 +289,7 @@ func sessionSetUserCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	tx.nextRecord(k, nil, 0)
 	k.next.Name(user, int64(tx.now))
-	if tx.since(Version4) { // the name can decide whether the key is a session
+	if tx.since(classifiedSessions) { // the name can decide whether the key is a session
 		found := findUser(&tx.m.sessions.scanner, k.rule, &k.now)
 		tx.charge(found.Work / scanShare)
 		k.next.Classify(k.rule, found, int64(tx.now))

@@ -66,7 +66,7 @@ func (tx *Tx) runOnSessions(c *Command, use keyUse, run Handler, args [][]byte) 
 	if c.readsAsWell(args) && tx.since(readsByOptions) {
 		use |= readsKey
 	}
-	if use&changesKey != 0 && !tx.since(Version4) {
+	if use&changesKey != 0 && !tx.since(readingWrites) {
 		use &^= readsKey
 	}
 	if use&(movesKey|copiesKey) != 0 {

@@ -19,7 +19,7 @@ type PrefixStats struct {
 
 // prefixStats returns nil before version 4, whose index does not count by prefix.
 func (m *Machine) prefixStats() (all []PrefixStats) {
-	if !m.since(Version4) {
+	if !m.since(sessionEvidence) {
 		return nil
 	}
 	for _, rule := range m.sessionRules().All() {
@@ -52,7 +52,7 @@ func (s *PrefixStats) misfit() string {
 var errNoEvidence = NewError("ERR", "sessions and dropped writes are counted from cluster version 4 on: see INFO raft")
 
 func sessionStatsCommand(tx *Tx, _ [][]byte) (Reply, error) {
-	if !tx.m.since(Version4) {
+	if !tx.m.since(sessionEvidence) {
 		return nil, errNoEvidence
 	}
 	all := tx.m.prefixStats()
@@ -78,7 +78,7 @@ func sessionStatsCommand(tx *Tx, _ [][]byte) (Reply, error) {
 }
 
 func sessionDroppedCommand(tx *Tx, _ [][]byte) (Reply, error) {
-	if !tx.m.since(Version4) {
+	if !tx.m.since(sessionEvidence) {
 		return nil, errNoEvidence
 	}
 	drops := tx.m.sessions.history.Drops()

@@ -17,7 +17,7 @@ func (m *Machine) fencesOf(db int, id session.ID) []session.Fence {
 
 func (m *Machine) newFence(db int, r session.Record, duration int64) session.Fence {
 	f := session.Fence{ID: r.ID, User: r.User, DB: uint16(db), Until: m.fenceClock() + duration}
-	if m.since(Version4) {
+	if m.since(VersionSessionMarks) {
 		f.Readable, f.Marked, f.Since = !r.Named, r.Has(session.Marked), m.nextMark()
 	}
 	return f
@@ -70,7 +70,7 @@ func (m *Machine) fenceLater(db int, rule *session.Rule, r session.Record) {
 
 // admit follows a login that no fence has dropped: the key's fence against that user has served its purpose.
 func (m *Machine) admit(k *sessionKey) {
-	if !m.since(Version4) {
+	if !m.since(dormantFences) {
 		return
 	}
 	m.sessions.history.SawUser(k.rule.Prefix, m.rollback.add)
@@ -134,7 +134,7 @@ func (tx *Tx) drops(k *sessionKey, use keyUse) bool {
 	if !observed {
 		m.tally(&m.sessions.totals.Dropped)
 	}
-	if m.since(Version4) {
+	if m.since(sessionEvidence) {
 		m.sessions.history.Add(session.Drop{At: int64(tx.now), Handle: k.id.Handle, DB: uint8(k.db), Prefix: k.rule.Prefix,
 			Command: tx.command.FullName(), User: user, Cause: k.cause, Observed: observed}, m.rollback.add)
 	}
@@ -148,7 +148,7 @@ func (tx *Tx) fenced(k *sessionKey, use keyUse) session.Cause {
 		return session.Passes
 	}
 	w := session.Write{Was: k.old.User, User: k.next.User, Creates: k.was.missing(), MayLogIn: use.mayLogIn() && k.rule.Marks == session.MarkLogin}
-	if tx.since(Version4) {
+	if tx.since(VersionSessionMarks) {
 		if !mayBeSession(&k.now) {
 			return session.Passes
 		}

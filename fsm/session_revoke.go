@@ -12,7 +12,7 @@ import (
 func sessionRevokeVersion(args [][]byte) Version {
 	for i := 2; i < len(args); i += 2 {
 		if is(args[i], "BLOCK") {
-			return Version4
+			return userBlocks
 		}
 	}
 	return 0
@@ -20,7 +20,7 @@ func sessionRevokeVersion(args [][]byte) Version {
 
 func sessionRevokeCommand(tx *Tx, args [][]byte) (Reply, error) {
 	options := []string{"USER", "HANDLE", "EXCEPT", "BEFORE", "PREFIX", "DB"}
-	if tx.since(Version4) {
+	if tx.since(userBlocks) {
 		options = append(options, "BLOCK")
 	}
 	f, err := tx.parseSessionFilter(args[2:], options...)
@@ -134,7 +134,7 @@ func sessionRevokeAllCommand(tx *Tx, args [][]byte) (Reply, error) {
 
 // mayBeLoggedIn reports whether REVOKEALL ends the session of a record.
 func (tx *Tx) mayBeLoggedIn(db int, r session.Record) bool {
-	if r.Unreadable && tx.since(Version4) && tx.m.dbs[db].sessions.Pass.Pending(r.Hash) { // version 3 may have written it
+	if r.Unreadable && tx.since(classifiedSessions) && tx.m.dbs[db].sessions.Pass.Pending(r.Hash) { // version 3 may have written it
 		if s, ok := tx.live(db, r); ok {
 			found := findUser(&tx.m.sessions.scanner, s.rule, &s.slot)
 			tx.charge(found.Work / scanShare)

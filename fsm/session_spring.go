@@ -32,7 +32,7 @@ func (m *Machine) springShadow(db int, rule *session.Rule, s slot) slot {
 }
 
 func (m *Machine) isIndexedBySpring(db int, rule *session.Rule, s slot) bool {
-	if !m.since(Version4) || rule.Ended == "" || !strings.HasSuffix(rule.App, springSessions) {
+	if !m.since(springIndexes) || rule.Ended == "" || !strings.HasSuffix(rule.App, springSessions) {
 		return false
 	}
 	shadow := m.springShadow(db, rule, s)

@@ -221,7 +221,7 @@ func findUser(scanner *scan.Scanner, rule *session.Rule, s *slot) scan.Result {
 
 // see updates a record with what its key's value says.
 func (m *Machine) see(r *session.Record, rule *session.Rule, found scan.Result, now int64) {
-	if m.since(Version4) {
+	if m.since(classifiedSessions) {
 		r.Classify(rule, found, now)
 	} else {
 		r.See(found, now)

@@ -120,7 +120,7 @@ func (m *Machine) adoptSession(db int, s slot) (work int) {
 			record.Adopted = true
 		}
 		record.Set(session.Marked, record.Has(session.Marked) && rule.Marks == session.MarkLogin)
-		if m.since(Version4) && (found.Outcome == scan.User || record.Named) {
+		if m.since(sessionEvidence) && (found.Outcome == scan.User || record.Named) {
 			m.sessions.history.SawUser(rule.Prefix, m.rollback.add)
 		}
 		idleEnd := rule.IdleEnd(now)

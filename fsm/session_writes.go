@@ -232,7 +232,7 @@ func (tx *Tx) userChanged(k *sessionKey) bool {
 	m, logsIn := tx.m, k.next.User != session.Nobody
 	if k.old.User != session.Nobody {
 		switch {
-		case logsIn && m.since(Version4):
+		case logsIn && m.since(dormantFences):
 			m.fenceLater(k.db, k.rule, k.old)
 		case !logsIn && k.rule.Deletes && !k.rule.Observes:
 			m.endSession(k.db, k.rule, k.old, k.now)

@@ -7,7 +7,7 @@ import "slices"
 type operation func(tx *Tx, sets []*set, visit func(m []byte) bool)
 
 func union(tx *Tx, sets []*set, visit func(m []byte) bool) {
-	if tx.since(Version2) { // it changes the order of the members
+	if tx.since(mergedUnions) { // it changes the order of the members
 		sets = merged(tx, sets)
 	}
 	for i, s := range sets {

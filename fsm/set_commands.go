@@ -72,7 +72,7 @@ func (tx *Tx) removeMember(s *set, m []byte) bool {
 	before := s.shape()
 	removed := s.remove(m)
 	tx.chargeChange(before, s.shape())
-	if tx.since(Version4) {
+	if tx.since(narrowedIntsets) {
 		s.ints.narrow()
 	}
 	return removed

@@ -97,7 +97,7 @@ const (
 // parts are in the order of the file. Nodes of different releases compare digests of these bytes, so a new part must
 // write nothing before the cluster version that introduces it.
 var parts = []part{
-	numberPart("holdfast-version", Version3, func(s *state) *Version { return &s.version }),
+	numberPart("holdfast-version", VersionRecorded, func(s *state) *Version { return &s.version }),
 	numberPart("holdfast-index", 0, func(s *state) *uint64 { return &s.index }),
 	numberPart("holdfast-clock", 0, func(s *state) *Millis { return &s.clock }),
 	numberPart("holdfast-clock-set-back", 1, func(s *state) *Millis { return &s.setBack }),

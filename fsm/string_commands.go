@@ -52,7 +52,7 @@ var stringCommands = []Command{
 		Summary: "Sets a key that expires after a number of milliseconds.", Syntax: "key milliseconds value", Cost: "O(1)", Run: psetexCommand, Touch: psetexTouch},
 	{Name: "SET", returnsValue: setReturnsValue, Arity: -3, Flags: Write | DenyOOM | Partial | LongReply, Keys: firstKey, KeyFlags: "RW access update variable_flags", Group: "string", Since: "1.0.0",
 		Summary: "Sets a key to a string, and replaces any earlier value.",
-		Syntax:  "key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]", Cost: "O(1)", Run: setCommand, Touch: setTouch, OptionsVersion: conditionVersion},
+		Syntax:  "key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]", Cost: "O(1)", Run: setInAnyVersion, Touch: setTouch, OptionsVersion: conditionVersion},
 	{Name: "SETEX", Arity: 4, Flags: Write | DenyOOM | Partial, Keys: firstKey, KeyFlags: "OW update", Group: "string", Since: "2.0.0",
 		Summary: "Sets a key that expires after a number of seconds.", Syntax: "key seconds value", Cost: "O(1)", Run: setexCommand, Touch: setexTouch},
 	{Name: "SETNX", Arity: 3, Flags: Write | DenyOOM | Fast, Keys: firstKey, KeyFlags: "OW insert", Group: "string", Since: "1.0.0",
@@ -146,9 +146,6 @@ func setReturnsValue(args [][]byte) bool {
 }
 
 func setCommand(tx *Tx, args [][]byte) (Reply, error) {
-	if !tx.since(Version2) && conditionVersion(args) == Version2 {
-		return nil, ErrSyntax
-	}
 	o, err := parseSet(args, 3)
 	if err != nil {
 		return nil, err

@@ -26,10 +26,10 @@ var conditions = []string{"IFEQ", "IFNE", "IFDEQ", "IFDNE"}
 func conditionVersion(args [][]byte) Version {
 	for _, arg := range args[min(3, len(args)):] {
 		if slices.ContainsFunc(conditions, func(option string) bool { return is(arg, option) }) {
-			return Version2
+			return setConditions
 		}
 	}
-	return Version1
+	return 0
 }
 
 // parse reads option i and its argument if it is a condition. Otherwise it returns false.

@@ -49,7 +49,7 @@ func lcsCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	a, b := strings[0], strings[1]
 	switch cells := (len(a) + 1) * (len(b) + 1); {
-	case 4*cells > maxStringBytes && tx.since(Version4):
+	case 4*cells > maxStringBytes && tx.since(lcsBulkLimit):
 		return nil, NewError("ERR", "Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
 	case cells > maxLCSCells: // Redis has no such limit, and says this when its allocation fails
 		return nil, NewError("ERR", "Insufficient memory, failed allocating transient memory for LCS")

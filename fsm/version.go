@@ -7,30 +7,16 @@ import (
 )
 
 // Version is a cluster version: a set of commands, limits and formats. Every entry names the version that it was
-// written under, and is always applied by that version's rules. See docs/internals/versions.md.
+// written under, and is always applied by that version's rules. version_rules.go lists the differences, and
+// docs/internals/versions.md explains them.
 type Version uint64
 
 const (
 	Version1 Version = iota + 1 // the first release
 	Version2                    // streams, functions, blocking commands, policies, maxmemory, limits of work
 	Version3                    // the version is recorded in the state; directory identities; clock corrections; sessions; Stage
-
-	// Version4 differs from version 3 in these outcomes:
-	//
-	//   - Each ACL user has a share of the memory for staged transactions.
-	//   - Sessions have marks, blocks and a history. A touch policy can be local: see Grant.
-	//   - POLICY SET refuses a prefix with an asterisk, and names a wrong option of TOUCH in its error.
-	//   - Scripts are charged for large data, rare numbers and searches. Work and memory do not depend on a restore.
-	//   - A command is charged for converting a collection to another form: see Tx.chargeChange.
-	//   - A keyspace that a migration has made a copy refuses the commands of clients.
-	//   - DatabasesSetting gives the number of databases.
-	//   - CONFIG REPLACE stores a setting only if it has not changed since it was read.
-	//   - ACL keeps every byte of a pattern after %R~ or %W~, takes %R~* with %W~* for all keys, refuses a name with a space,
-	//     and loads exactly the users that its lines describe: see acl.Dialect and acl.Read.
-	//   - LCS answers as Redis does if its table would exceed proto-max-bulk-len.
-	Version4
-
-	Version5 // fates beside replies; NO-TOUCH in the log
+	Version4                    // marks and evidence for sessions; local touches; more databases; the way back of a migration
+	Version5                    // fates beside replies; NO-TOUCH in the log
 
 	// LatestVersion is the highest version that this program can run.
 	LatestVersion = Version5
@@ -47,7 +33,7 @@ func (m *Machine) Version() Version { return Version(m.progress.version.Load()) 
 // Stamp marks an encoded entry as written under a version, and returns it. Below version 3 it changes nothing: see
 // Marks.
 func Stamp(entry []byte, v Version) []byte {
-	if v >= Version3 {
+	if v >= VersionRecorded {
 		entry[0] = byte(v)
 	}
 	return entry
@@ -63,7 +49,7 @@ func StampOf(entry []byte) Version {
 
 // Marks returns the sections that an entry of requests begins with under a version. Only version 2 has one.
 func Marks(v Version) []Section {
-	if v == Version2 {
+	if v == VersionEntryMarks {
 		return []Section{KeysAreNoFields}
 	}
 	return nil
@@ -78,24 +64,27 @@ var (
 )
 
 func knownStamp(b byte) bool {
-	return b == unstamped || Version3 <= Version(b) && Version(b) <= LatestVersion
+	return b == unstamped || VersionRecorded <= Version(b) && Version(b) <= LatestVersion
 }
 
-// stamped returns the version that overrides the marks of entries, or 0 before version 3.
-func (m *Machine) stamped() Version {
-	if m.version < Version3 {
-		return 0
+// versionOfRequests returns the version of the requests in the present entry, which may have a mark. A recorded version overrides that.
+func (m *Machine) versionOfRequests(marked bool) Version {
+	switch {
+	case m.since(VersionRecorded):
+		return m.version
+	case marked:
+		return VersionEntryMarks
 	}
-	return m.version
+	return Version1
 }
 
 // follow sets the version whose rules the requests of an entry follow.
 func (tx *Tx) follow(v Version) {
 	tx.version = v
-	tx.limited = v >= Version2
+	tx.limited = v >= workLimits
 }
 
-// since reports whether the rules of a version hold. Every difference between versions is a call of it. Reads and
+// since reports whether a rule of version_rules.go holds. Reads and
 // blocked clients follow the version of the state, and never version 1.
 func (tx *Tx) since(v Version) bool {
 	if tx.version != 0 {
@@ -109,7 +98,7 @@ func (m *Machine) since(v Version) bool { return m.version >= v }
 
 // rise follows the version of an entry, before anything else of the entry happens.
 func (m *Machine) rise(v Version) {
-	if v >= Version4 && !m.since(Version4) && !m.sessionRules().Empty() {
+	if v >= classifiedSessions && !m.since(classifiedSessions) && !m.sessionRules().Empty() {
 		m.startPass(false) // the pass sorts the records into groups, and sessions from other keys
 	}
 	if v > m.version {
@@ -138,8 +127,8 @@ func (c *Command) needs(args [][]byte) Version {
 
 // CheckRequest returns why a request must not enter the log of a cluster at a version, or nil.
 func CheckRequest(r Request, v Version) error {
-	if r.Stage.Number != 0 && v < Version3 {
-		return NewError("ERR", fmt.Sprintf("a transaction of this size needs cluster version %d, and the cluster runs version %d", Version3, v))
+	if r.Stage.Number != 0 && v < stagedTransactions {
+		return NewError("ERR", fmt.Sprintf("a transaction of this size needs cluster version %d, and the cluster runs version %d", stagedTransactions, v))
 	}
 	if r.NoTouch && v < VersionNoTouch {
 		return NewError("ERR", fmt.Sprintf("NO-TOUCH in the log needs cluster version %d, and the cluster runs version %d", VersionNoTouch, v))
@@ -170,7 +159,7 @@ func checkCall(call Call, v Version) error {
 	case v < LatestVersion && cmd.needs(args) > v:
 		return NewError("ERR", fmt.Sprintf("'%s' in this form needs cluster version %d, and the cluster runs version %d: see INFO raft",
 			cmd.FullName(), cmd.needs(args), v))
-	case v < Version4 && call.DB >= Databases: // earlier releases cannot decode it
+	case v < VersionDatabases && call.DB >= Databases: // earlier releases cannot decode it
 		return ErrDBIndex
 	}
 	return nil

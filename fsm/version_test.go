@@ -40,58 +40,11 @@ func (m *versioned) do(lines string) (reply string) {
 	return strings.TrimSpace(strings.ReplaceAll(reply, "\r\n", " "))
 }
 
-// Each reply is what the release with that version answers, or the beginning of it.
-func TestEntriesKeepTheirRules(t *testing.T) {
-	t.Parallel()
-	dump := strings.ReplaceAll(strings.Trim(fmt.Sprint(dumpOf(newStream())), "[]"), " ", ",")
-	const bitmaps = "EVAL|for i=1,30 do redis.call('setbit','b'..i,8388607,1) end|0;DBSIZE"
-	for _, test := range []struct{ name, lines, v1, later string }{
-		{"a script that makes 30 MB of bitmaps", bitmaps, ":30", ":0"},
-		{"just within the instructions of version 1", "EVAL|redis.call('set','k',1) for i=1,4999900 do end|0;EXISTS|k", ":1", ":1"},
-		{"just beyond them", "EVAL|redis.call('set','k',1) for i=1,5000000 do end|0;EXISTS|k", ":0", ":1"},
-		{"a script that is undone stays cached", "EVAL|string.rep('x',1e8)|0;SCRIPT|EXISTS|" + scriptHash([]byte("string.rep('x',1e8)")), "*1 :1", "*1 :0"},
-		{"an option", "SET|k|acknowledged;SET|k|refused|IFEQ|acknowledged;GET|k", "$12 acknowledged", "$7 refused"},
-		{"an option in a script", "ZADD|z|1|a;EVAL|return redis.pcall('zrank','z','a','withscore')|0", "-ERR Wrong number", "*2 :0"},
-		{"a command in a script", "EVAL|redis.pcall('xadd','s','1','f','v')|0;EXISTS|s", ":0", ":1"},
-		{"a stream's dump", fmt.Sprintf("EVAL|redis.call('restore','s',0,string.char(%s))|0;EXISTS|s", dump), ":0", ":1"},
-		{"the version of Redis", "EVAL|return redis.REDIS_VERSION|0", "$5 7.2.4", "$5 7.4.9"},
-		{"the order of a union", "SADD|a|2;SADD|b|1;SUNION|a|b|c|d|e", "~2 $1 2 $1 1", "~2 $1 1 $1 2"},
-		{"the encoding of a list", "RPUSH|l|a;OBJECT|ENCODING|l", "$9 quicklist", "$8 listpack"},
-	} {
-		for v, want := range map[Version]string{Version1: test.v1, Version2: test.later} {
-			if got := newVersioned(v).do(test.lines); !strings.HasPrefix(got, want) {
-				t.Errorf("%s, version %d: got %q, want %q", test.name, v, got, want)
-			}
-		}
-	}
-}
-
 func TestSessionPoliciesNeedVersion3(t *testing.T) {
 	for line, want := range map[string]string{"POLICY|SET|s|user|@text": "-ERR unknown policy 'user'", "POLICY|SET|s|idle|": "-ERR unknown policy 'idle'",
 		"POLICY|DEL|s|fence": "-ERR unknown policy 'fence'", "POLICY|SET|s|touch|1%|evict|never": "-ERR wrong number"} {
 		if got := newVersioned(Version2).do(line); !strings.HasPrefix(got, want) || CheckRequest(requestOf(line), Version2) == nil {
 			t.Errorf("%s: got %q, want %q, and a refusal before the log", line, got, want)
-		}
-	}
-}
-
-func TestSessionsKeepTheRulesOfVersion3(t *testing.T) {
-	const fenced = `POLICY|SET|s|user|@json.u|fence|1m;SET|s1|{"u":1};`
-	for _, test := range []struct{ name, lines, v3, v4 string }{
-		{"a switch and back", fenced + `SET|s1|{"u":2};SET|s1|{"u":1};GET|s1`, `$7 {"u":2}`, `$7 {"u":1}`},
-		{"an unreadable late write", fenced + "DEL|s1;SET|s1|{;EXISTS|s1", ":1", ":0"},
-		{"a key that is no session", fenced + "SADD|s2|a;SESSION|REVOKEALL", ":2", ":1"},
-		{"a limit beside the sessions", fenced + "POLICY|SET||idle|1h", "+OK", "-ERR IDLE on the prefix"},
-		{"marks", "POLICY|SET|s|mark|login", "-ERR unknown policy", "+OK"},
-		{"a trial", "POLICY|SET|s|fence|1m,observe", "-ERR FENCE: only ,all or ,delete may", "+OK"},
-		{"local touches", "POLICY|SET|s|touch|5%,local", "-ERR the value is not a percentage from 0% to 100%, such as 1% or 0.25%", "+OK"},
-		{"a block", fenced + "SESSION|REVOKE|USER|1|BLOCK|1s", "-ERR syntax", ":1"},
-		{"HGETEX", "POLICY|SET|h|field|u|probation|1h;HSET|h|a|1;HGETEX|h|FIELDS|1|a;TTL|h", ":3600", ":-1"},
-	} {
-		for v, want := range map[Version]string{Version3: test.v3, Version4: test.v4} {
-			if got := newVersioned(v).do(test.lines); !strings.HasPrefix(got, want) {
-				t.Errorf("%s, version %d: got %q, want %q", test.name, v, got, want)
-			}
 		}
 	}
 }

@@ -223,7 +223,7 @@ func decodeWatches(data []byte) (*watches, error) {
 // watchedKeys returns about how many keys are watched, for the work of visiting them. The size of byKey, which entries before
 // version 4 go by, is greater on a node that has restored a snapshot.
 func (tx *Tx) watchedKeys() int {
-	if !tx.since(Version4) {
+	if !tx.since(watchesByQuota) {
 		return len(tx.m.watches.byKey)
 	}
 	return int(tx.m.watches.quota.Total() / watchedMemory)

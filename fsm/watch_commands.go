@@ -24,7 +24,7 @@ func watchCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if tx.since(Version2) && !tx.m.watches.quota.fits(tx.holder, lineBytes(args)+watchedMemory*len(args), tx.m.maxReplies()) {
+	if tx.since(watchQuotas) && !tx.m.watches.quota.fits(tx.holder, lineBytes(args)+watchedMemory*len(args), tx.m.maxReplies()) {
 		return nil, errTooManyWatched
 	}
 	for _, key := range args[2:] {

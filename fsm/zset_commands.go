@@ -156,9 +156,9 @@ func eachScore(tx *Tx, args [][]byte, write func(*Builder, float64), missing fun
 // rankVersion is the column OptionsVersion of ZRANK and ZREVRANK.
 func rankVersion(args [][]byte) Version {
 	if len(args) > 3 {
-		return Version2 // WITHSCORE
+		return ranksWithScores // WITHSCORE
 	}
-	return Version1
+	return 0
 }
 
 // rankCommand returns the handler of ZRANK or ZREVRANK.

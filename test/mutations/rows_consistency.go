@@ -29,7 +29,7 @@ var consistencyMutations = []mutation{
 		pkg: "test/sim", test: "TestPipelinesOfAgent",
 	}, {
 		name: "let an agent run slow reads of a pipeline behind its writes",
-		file: "cluster/agent/writes.go", old: "if r.Read && !mayLog(r.Calls, logsNoTouch) {", new: "if false {",
+		file: "cluster/agent/writes.go", old: "logsNoTouch) {\n\t\t\tbreak", new: "logsNoTouch) {\n\t\t\tcontinue",
 		pkg: "test/sim", test: "TestPipelinesOfAgent",
 	}, {
 		name: "let an agent use nodes of another cluster",

@@ -73,7 +73,7 @@ var durabilityMutations = []mutation{
 		pkg: "cluster/storage", test: "TestInterruptedBoltMigration",
 	}, {
 		name: "run old scripts on the present interpreter",
-		file: "fsm/script_run.go", old: "if !tx.since(Version2) {", new: "if false {",
+		file: "fsm/script_run.go", old: "if !tx.since(ownInterpreter) {", new: "if false {",
 		pkg: "fsm", test: "TestEntriesKeepTheirRules",
 	}, {
 		name: "forget a part of the state in a repair",

@@ -14,7 +14,7 @@ type scriptV1 struct {
 
 // compile returns the error that a script gets if it cannot be compiled.
 func (tx *Tx) compile(hash, source string) (err error) {
-	if tx.since(Version2) {
+	if tx.since(ownInterpreter) {
 		_, err = tx.m.programs.Compile(hash, source)
 	} else {
 		_, err = tx.m.scriptsV1.Compile(hash, source)

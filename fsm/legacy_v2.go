@@ -1,0 +1,21 @@
+package fsm
+
+// execV2 is exec before atomicTransactions: a limit fails only its own command.
+func (tx *Tx) execV2(calls []Call) Reply {
+	var b Builder
+	b.Array(len(calls))
+	for _, call := range calls {
+		b.Append(tx.answer(call))
+	}
+	return b.Reply()
+}
+
+// checkWorkV2 is checkWork before VersionLimitSettings: the limits are fixed.
+func (tx *Tx) checkWorkV2(done int) {
+	switch {
+	case tx.readOnly && done > maxReadingWork:
+		panic(refusal{errLongRead})
+	case tx.limited && done > maxRequestWork:
+		panic(refusal{errTooMuchWork})
+	}
+}

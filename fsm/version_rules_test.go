@@ -1,0 +1,212 @@
+package fsm
+
+import (
+	"encoding/binary"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"slices"
+	"strings"
+	"testing"
+
+	"holdfast/fsm/lua"
+)
+
+// ruleCase has the outcomes of a trial in the last version without a rule and in the first one with it, or their beginnings.
+// Those of a released version are final.
+type ruleCase struct {
+	rule          string
+	try           trial
+	before, after string
+}
+
+type trial func(m *versioned) string
+
+// replyTo gives the last reply to lines as in versioned.do.
+func replyTo(lines string) trial { return func(m *versioned) string { return m.do(lines) } }
+
+// replyToExec gives the reply to a transaction that follows some lines.
+func replyToExec(lines, transaction string) trial {
+	return func(m *versioned) string {
+		m.do(lines)
+		return m.exec(transaction)
+	}
+}
+
+// workOf gives the work of a trial's last entry.
+func workOf(try trial) trial {
+	return func(m *versioned) string {
+		try(m)
+		return fmt.Sprint(m.work, " steps")
+	}
+}
+
+// admits tells whether a request may enter the log.
+func admits(r Request) trial {
+	return func(m *versioned) string { return fmt.Sprint(CheckRequest(r, m.v) == nil) }
+}
+
+// together applies requests in one entry. Their numbers are the same in every call.
+func (m *versioned) together(requests ...Request) []Result {
+	encoded, _ := EncodeGroup(nil, requests, 1000)
+	section := Section{Incarnation: 1, Count: len(requests), Requests: encoded}
+	return m.Apply(m.Index()+1, Stamp(AppendEntry(nil, m.now, 1, append(Marks(m.v), section)), m.v))
+}
+
+// restoring returns the lines that restore a payload, whatever bytes it has, and ask whether that has worked.
+func restoring(dump []byte) string {
+	codes := strings.ReplaceAll(strings.Trim(fmt.Sprint(dump), "[]"), " ", ",")
+	return "EVAL|redis.call('restore','s',0,string.char(" + codes + "))|0;EXISTS|s"
+}
+
+func casesOfVersion2() []ruleCase {
+	return []ruleCase{
+		{"ownInterpreter", replyTo("EVAL|for i=1,30 do redis.call('setbit','b'..i,8388607,1) end|0;DBSIZE"), ":30", ":0"},
+		{"ownInterpreter", replyTo("EVAL|redis.call('set','within',1) for i=1,4999900 do end|0;" +
+			"EVAL|redis.call('set','beyond',1) for i=1,5000000 do end|0;MGET|within|beyond"), "*2 $1 1 $-1", "*2 $1 1 $1 1"},
+		{"ownInterpreter", replyTo("EVAL|string.rep('x',1e8)|0;SCRIPT|EXISTS|" + scriptHash([]byte("string.rep('x',1e8)"))), "*1 :1", "*1 :0"},
+		{"ownInterpreter", replyTo("EVAL|return redis.REDIS_VERSION|0"), "$5 7.2.4", "$5 7.4.9"},
+		{"scriptOverheads", func(m *versioned) string {
+			m.scripts.bytes = maxScriptBytes - 100
+			return m.do("SCRIPT|LOAD|return 1")
+		}, "$40", "-ERR more than"},
+		{"workLimits", func(m *versioned) string {
+			m.do("SETRANGE|k|21000000|x")
+			return string(m.together(requestOf("BITCOUNT|k"), requestOf("INCR|n"))[1].Reply)
+		}, ":1", "-TRYAGAIN"},
+		{"watchQuotas", replyTo("CONFIG|SET|maxmemory|8000000;WATCH|1|" + strings.Repeat("k", 2<<20)), "+OK", "-ERR"},
+		{"setConditions", replyTo("SET|k|acknowledged;SET|k|refused|IFEQ|acknowledged;GET|k"), "$12 acknowledged", "$7 refused"},
+		{"ranksWithScores", replyTo("ZADD|z|1|a;EVAL|return redis.pcall('zrank','z','a','withscore')|0"), "-ERR Wrong number", "*2 :0"},
+		{"streamPayloads", replyTo(restoring(dumpOf(newStream()))), ":0", ":1"},
+		{"fieldsExpireAtZero", replyTo("HSET|h|a|1|b|2;HGETEX|h|PXAT|0|FIELDS|1|a;HLEN|h"), ":2", ":1"},
+		{"listpackNames", replyTo("RPUSH|l|a;OBJECT|ENCODING|l"), "$9 quicklist", "$8 listpack"},
+		{"mergedUnions", replyTo("SADD|a|2;SADD|b|1;SUNION|a|b|c|d|e"), "~2 $1 2 $1 1", "~2 $1 1 $1 2"},
+		{"keyPolicies", admits(requestOf("POLICY|SET|p|touch|1%")), "false", "true"},
+		{"VersionBlocking", admits(requestOf("AWAIT|1|BLPOP|q|0")), "false", "true"},
+		{"VersionEntryMarks", replyTo("EVAL|redis.pcall('xadd','s','1','f','v')|0;EXISTS|s"), ":0", ":1"},
+	}
+}
+
+func casesOfVersion3() []ruleCase {
+	const big = "CONFIG|SET|maxmemory|8000000;SETRANGE|big|599999|x"
+	const dumpOfRedis8 = "\x00\x01v\x0d\x00"
+	return []ruleCase{
+		{"knownCommands", func(m *versioned) string { return fmt.Sprint(CheckEntry(entryOf(m.v, 1, 1, requestOf("LATER")))) }, "<nil>", "command"},
+		{"atomicTransactions", replyToExec(big, "INCR|n;SETRANGE|k|20000000|x"), "*2 :1 -OOM", "-EXECABORT"},
+		{"roomForTransactions", func(m *versioned) string {
+			m.do(big)
+			get := Request{Multi: true, Calls: requestOf("GET|big").Calls}
+			return string(m.together(get, get, get)[2].Reply)
+		}, "*1", "-TRYAGAIN"},
+		{"stagedTransactions", admits(Request{Multi: true, Stage: Stage{Number: 1}}), "false", "true"},
+		{"boundedCallReplies", replyTo(big + ";EVAL|return #redis.call('mget'" + strings.Repeat(",'big'", 16) + ")|0"), ":16", "-ERR the reply"},
+		{"freeMoves", workOf(replyTo("SETRANGE|k|4000000|x;RENAME|k|l")), "262436 steps", "290 steps"},
+		{"compiledOnce", workOf(func(m *versioned) string {
+			m.scripts.bytes = lua.CacheBytes
+			return m.exec(strings.Repeat("EVAL|return 1|0;", 20) + "DBSIZE")
+		}), "6990 steps", "6270 steps"},
+		{"currentPayloads", replyTo(restoring(binary.LittleEndian.AppendUint64([]byte(dumpOfRedis8), updateCRC(0, []byte(dumpOfRedis8))))), ":0", ":1"},
+		{"policyLists", replyTo("POLICY|SET|s|touch|1%|evict|never"), "-ERR wrong number", "+OK"},
+		{"sessionPolicies", replyTo("POLICY|SET|s|user|@text"), "-ERR unknown policy", "+OK"},
+		{"VersionLimitSettings", replyTo(big + ";CONFIG|SET|write-max-instructions|100000;BITCOUNT|big"), ":4", "-ERR the command would visit"},
+		{"VersionRecorded", func(m *versioned) string { return fmt.Sprint(StampOf(Stamp(AppendCheck(nil, 1), m.v))) }, "0", "3"},
+		{"VersionClockCorrections", func(m *versioned) string { return fmt.Sprint(StampOf(AppendClockCorrection(nil, 1)) <= m.v) }, "false", "true"},
+	}
+}
+
+func casesOfVersion4() []ruleCase {
+	const fenced = `POLICY|SET|s|user|@json.u|fence|1m;SET|s1|{"u":1};`
+	return []ruleCase{
+		{"exactACL", replyTo("ACL|SETUSER|u v"), "+OK", "-ERR Usernames"},
+		{"stagingShares", func(m *versioned) string {
+			m.do("CONFIG|SET|maxmemory|1000000")
+			part := "SET|k|" + strings.Repeat("x", 150_000)
+			m.step(0, part)
+			return m.step(0, part, func(r *Request) { r.User, r.Stage.Number = "other", 8 })
+		}, "-EXECABORT", "+OK"},
+		{"scriptSupplements", workOf(replyTo("CONFIG|SET|script-limits|1;EVAL|return tonumber('1e309')|0")), "378 steps", "5028 steps"},
+		{"chargedConversions", workOf(replyTo("HSET|h|a|1|b|2;HSET|h|a|" + strings.Repeat("v", 5000))), "340 steps", "460 steps"},
+		{"narrowedIntsets", func(m *versioned) string {
+			m.do("SADD|s|1|2|3|4|5|6|7|8|9000000000;SREM|s|9000000000;SADD|t|1|2|3|4|5|6|7|8")
+			return fmt.Sprint(m.do("MEMORY|USAGE|s") == m.do("MEMORY|USAGE|t"))
+		}, "false", "true"},
+		{"watchesByQuota", workOf(replyTo("WATCH|1|k;WATCH|2|k;FLUSHDB")), "210 steps", "390 steps"},
+		{"lcsBulkLimit", replyTo("SETRANGE|k|12000|a;LCS|k|k"), "-ERR Insufficient memory, failed", "-ERR Insufficient memory, transient"},
+		{"checkedPolicies", replyTo(fenced + "POLICY|SET||idle|1h"), "+OK", "-ERR IDLE on the prefix"},
+		{"classifiedSessions", replyTo(fenced + "SADD|s2|a;SESSION|REVOKEALL"), ":2", ":1"},
+		{"sessionEvidence", replyTo(fenced + `DEL|s1;SET|s1|{"u":1};SESSION|DROPPED`), "-ERR", "*1"},
+		{"dormantFences", replyTo(fenced + `SET|s1|{"u":2};SET|s1|{"u":1};GET|s1`), `$7 {"u":2}`, `$7 {"u":1}`},
+		{"fenceTrials", replyTo("POLICY|SET|s|fence|1m,observe"), "-ERR FENCE: only ,all or ,delete may", "+OK"},
+		{"fenceTrials", admits(requestOf("POLICY|SET|s|fence|1m,observe")), "false", "true"},
+		{"userBlocks", replyTo(fenced + "SESSION|REVOKE|USER|1|BLOCK|1s"), "-ERR syntax", ":1"},
+		{"springIndexes", replyTo("POLICY|SET|n:sessions:|field|user|ended|timeout|shape|[12]{1};HSET|n:sessions:1|user|ann;" +
+			"SET|n:sessions:expires:1|;SESSION|REVOKE|USER|ann;EXISTS|n:sessions:expires:1"), ":1", ":0"},
+		{"readingWrites", replyTo("POLICY|SET|h|field|u|probation|1h;HSET|h|a|1;HGETEX|h|FIELDS|1|a;TTL|h"), ":3600", ":-1"},
+		{"VersionSessionMarks", replyTo("POLICY|SET|s|mark|login"), "-ERR unknown policy", "+OK"},
+		{"VersionSessionMarks", replyTo(fenced + "DEL|s1;SET|s1|{;EXISTS|s1"), ":1", ":0"},
+		{"VersionLocalTouches", replyTo("POLICY|SET|s|touch|5%,local"), "-ERR the value is not a percentage from 0% to 100%, such as 1% or 0.25%", "+OK"},
+		{"VersionLocalTouches", admits(requestOf("POLICY|SET|s|touch|5%,local")), "false", "true"},
+		{"VersionStaleCopies", replyTo("SETMIGRATION||owner copying;SET|k|v"), "+OK", "-ERR a migration"},
+		{"VersionDatabases", replyTo("CONFIG|SET|databases|32;SWAPDB|0|31"), "-ERR", "+OK"},
+		{"VersionConfigReplace", replyTo("CONFIG|REPLACE|timeout||1"), "-ERR syntax", "+OK"},
+	}
+}
+
+func casesOfVersion5() []ruleCase {
+	return []ruleCase{
+		{"savedFates", func(m *versioned) string {
+			script := requestOf("EVAL|return {err=ARGV[1]}|0|" + ErrPutOff.Error())
+			m.together(script)
+			return string(m.together(script, requestOf("INCR|n"))[1].Reply)
+		}, "-TRYAGAIN", ":1"},
+		{"typedLimits", replyToExec("DBSIZE", "EVAL|return {err=ARGV[1]}|0|"+errOOM.Error()), "-EXECABORT", "*1 -OOM"},
+		{"readsByOptions", replyTo("POLICY|SET|s|user|@json.u|probation|1h;SET|s|{};SET|s|{}|GET;TTL|s"), ":3600", ":-1"},
+		{"VersionNoTouch", admits(Request{Calls: requestOf("GET|k").Calls, NoTouch: true}), "false", "true"},
+	}
+}
+
+// rulesOfNodes decide only what a node proposes or sends, so no Machine can show them. TestRollingUpgradeFromOlderReleases and
+// TestRollingDowngrade run this release beside those that lack them.
+var rulesOfNodes = []string{"VersionMaxMemory", "VersionFullBus", "VersionDirectories", "VersionHistory", "VersionReadOrIndex"}
+
+func ruleCases() map[Version][]ruleCase {
+	return map[Version][]ruleCase{Version2: casesOfVersion2(), Version3: casesOfVersion3(), Version4: casesOfVersion4(), Version5: casesOfVersion5()}
+}
+
+func TestEntriesKeepTheirRules(t *testing.T) {
+	t.Parallel()
+	for v, cases := range ruleCases() {
+		for _, c := range cases {
+			before, after := c.try(newVersioned(v-1)), c.try(newVersioned(v))
+			if !strings.HasPrefix(before, c.before) || !strings.HasPrefix(after, c.after) || before == after {
+				t.Errorf("%s: got %.100q and then %.100q, want %q and then %q", c.rule, before, after, c.before, c.after)
+			}
+		}
+	}
+}
+
+func TestEveryRuleHasCase(t *testing.T) {
+	table, err := parser.ParseFile(token.NewFileSet(), "version_rules.go", nil, parser.SkipObjectResolution)
+	if err != nil {
+		t.Fatal(err)
+	}
+	shown := map[string]string{}
+	for v, cases := range ruleCases() {
+		for _, c := range cases {
+			shown[c.rule] = fmt.Sprint("Version", v)
+		}
+	}
+	for node := range ast.Preorder(table) {
+		if row, ok := node.(*ast.ValueSpec); ok {
+			rule, version := row.Names[0].Name, fmt.Sprint(row.Values[0])
+			if shown[rule] != version && !slices.Contains(rulesOfNodes, rule) {
+				t.Errorf("no case shows that %s begins with %s", rule, version)
+			}
+			delete(shown, rule)
+		}
+	}
+	if len(shown) > 0 {
+		t.Errorf("cases for rules that are not in the table: %v", shown)
+	}
+}
