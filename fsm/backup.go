@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/fsm/internal/rdbenc"
 	"holdfast/fsm/session"
 	"holdfast/fsm/session/scan"
 )
@@ -49,16 +50,16 @@ func inBackup(aux, suffix string) bool {
 func (s *Snapshot) WriteBackup(w io.Writer) (int64, error) { return s.writeBackup(w, false) }
 
 func (s *Snapshot) writeBackup(w io.Writer, isBase bool) (int64, error) {
-	return s.write(w, true, func(out *rdbWriter) {
-		out.aux(backupMark, "1")
+	return s.write(w, true, func(out *rdbenc.Writer) {
+		out.Aux(backupMark, "1")
 		for i, frozen := range s.parts {
 			frozen(func(suffix, value string) {
 				if inBackup(parts[i].aux, suffix) {
-					out.aux(parts[i].aux+suffix, value)
+					out.Aux(parts[i].aux+suffix, value)
 				} else if isBase {
-					out.aux(replayAux+parts[i].aux+suffix, value)
+					out.Aux(replayAux+parts[i].aux+suffix, value)
 				}
-				out.flushIfLarge()
+				out.FlushIfLarge()
 			})
 		}
 	})

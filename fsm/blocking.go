@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"holdfast/fsm/internal/container"
 	"holdfast/fsm/wire"
 )
 
@@ -13,9 +14,9 @@ import (
 // first, at whichever node it is.
 type waiters struct {
 	waiting   map[watchID]*waiter
-	byKey     map[awaitedKey]*tree[*waiter] // in the order in which they came
-	byOrigin  map[uint64]int                // their number
-	deadlines heap[*waiter]
+	byKey     map[awaitedKey]*container.Tree[*waiter] // in the order in which they came
+	byOrigin  map[uint64]int                          // their number
+	deadlines container.Heap[*waiter]
 	arrivals  uint64
 	quota     originQuota
 
@@ -65,12 +66,12 @@ type waiter struct {
 	heapAt   int32
 }
 
-// compare orders those who wait at a key. Those of a consumer group are together.
-func (x *waiter) compare(y *waiter) int {
+// Compare orders those who wait at a key. Those of a consumer group are together.
+func (x *waiter) Compare(y *waiter) int {
 	return cmp.Or(cmp.Compare(x.group, y.group), cmp.Compare(x.arrival, y.arrival))
 }
-func (x *waiter) index() *int32 { return &x.heapAt }
-func (x *waiter) before(y *waiter) bool {
+func (x *waiter) HeapIndex() *int32 { return &x.heapAt }
+func (x *waiter) Before(y *waiter) bool {
 	return cmp.Or(cmp.Compare(x.deadline, y.deadline), cmp.Compare(x.arrival, y.arrival)) < 0
 }
 
@@ -117,7 +118,7 @@ var ErrTooManyWaiters = NewError("ERR", "too many clients wait already")
 func newWaiters(rollback *rollbackLog) *waiters {
 	return &waiters{
 		waiting:    map[watchID]*waiter{},
-		byKey:      map[awaitedKey]*tree[*waiter]{},
+		byKey:      map[awaitedKey]*container.Tree[*waiter]{},
 		byOrigin:   map[uint64]int{},
 		served:     map[watchID]ServedWaiter{},
 		changedSet: map[awaitedKey]struct{}{},
@@ -191,12 +192,12 @@ func (w *waiters) add(x *waiter) {
 	w.quota.add(x.holder, x.bytes())
 	for _, k := range x.keys {
 		if w.byKey[k] == nil {
-			w.byKey[k] = newTree[*waiter]()
+			w.byKey[k] = container.NewTree[*waiter]()
 		}
-		w.byKey[k].set(x)
+		w.byKey[k].Set(x)
 	}
 	if x.deadline != 0 {
-		w.deadlines.add(x)
+		w.deadlines.Add(x)
 	}
 }
 
@@ -210,13 +211,13 @@ func (w *waiters) remove(x *waiter) {
 	}
 	w.quota.add(x.holder, -x.bytes())
 	for _, k := range x.keys {
-		w.byKey[k].delete(x)
-		if w.byKey[k].len() == 0 {
+		w.byKey[k].Delete(x)
+		if w.byKey[k].Len() == 0 {
 			delete(w.byKey, k)
 		}
 	}
 	if x.deadline != 0 {
-		w.deadlines.remove(x)
+		w.deadlines.Remove(x)
 	}
 }
 
@@ -285,7 +286,7 @@ func (w *waiters) drop(origin uint64) (dropped []*waiter) {
 
 // expire answers those whose time is over.
 func (w *waiters) expire(now Millis) (served []ServedWaiter) {
-	for x, ok := w.deadlines.first(); ok && x.deadline <= now; x, ok = w.deadlines.first() {
+	for x, ok := w.deadlines.First(); ok && x.deadline <= now; x, ok = w.deadlines.First() {
 		served = append(served, w.answer(x, NilArray, now))
 	}
 	return served
@@ -293,7 +294,7 @@ func (w *waiters) expire(now Millis) (served []ServedWaiter) {
 
 // deadline returns when the time of the next client is over, or 0.
 func (w *waiters) deadline() Millis {
-	if x, ok := w.deadlines.first(); ok {
+	if x, ok := w.deadlines.First(); ok {
 		return x.deadline
 	}
 	return 0
@@ -427,7 +428,7 @@ func (m *Machine) serveWaiters(tx *Tx) {
 				w.note(k)
 				return
 			}
-			x := w.byKey[k].at(0)
+			x := w.byKey[k].At(0)
 			reply := tx.run(Call{DB: x.call.DB, Args: onlyKey(x.call.Args, k.key)})
 			if isNull(reply) {
 				break

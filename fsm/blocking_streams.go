@@ -14,16 +14,16 @@ var (
 // as in later ones: a client goes on waiting if an entry was added and deleted again.
 func (m *Machine) serveGroups(tx *Tx, k awaitedKey) {
 	w := m.waiters
-	for at := 0; w.byKey[k] != nil && at < w.byKey[k].len(); {
+	for at := 0; w.byKey[k] != nil && at < w.byKey[k].Len(); {
 		if w.given >= maxGiven {
 			w.note(k)
 			return
 		}
-		x := w.byKey[k].at(at)
+		x := w.byKey[k].At(at)
 		reply := tx.readForWaiter(x, k)
 		if isNull(reply) { // it is the same for all clients of the group
 			w.looked++
-			at = w.byKey[k].rank(&waiter{group: x.group, arrival: math.MaxUint64})
+			at = w.byKey[k].Rank(&waiter{group: x.group, arrival: math.MaxUint64})
 			continue
 		}
 		m.servedNow = append(m.servedNow, w.answer(x, reply, m.steady(m.clock)))

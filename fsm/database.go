@@ -1,11 +1,14 @@
 package fsm
 
-import "holdfast/fsm/session"
+import (
+	"holdfast/fsm/internal/container"
+	"holdfast/fsm/session"
+)
 
 // database holds the keys of one database (Redis: SELECT), and finds those that expire next.
 type database struct {
 	keys        *keyspace
-	timedHashes heap[timedHash]
+	timedHashes container.Heap[timedHash]
 	sessions    session.Index
 	rollback    *rollbackLog // of the machine
 }
@@ -33,14 +36,14 @@ func (d *database) delete(hash uint64, key []byte, epoch uint32) (old slot) {
 
 func (d *database) addTimed(s slot) {
 	if !s.missing() && s.fieldDeadlines() != nil {
-		d.timedHashes.add(timedHash{s.hash, s.object})
+		d.timedHashes.Add(timedHash{s.hash, s.object})
 	}
 }
 
 // removeTimed takes a hash out of the heap. One whose command was ended before updateFieldDeadlines may not be in it yet.
 func (d *database) removeTimed(s slot) {
 	if !s.missing() && s.fieldDeadlines() != nil && s.fieldDeadlines().heapPos >= 0 {
-		d.timedHashes.remove(timedHash{s.hash, s.object})
+		d.timedHashes.Remove(timedHash{s.hash, s.object})
 	}
 }
 
@@ -57,7 +60,7 @@ func (d *database) own(hash uint64, key []byte, epoch uint32) *slot {
 	s.object, s.shared = old.object.clone(), false
 	d.rollback.replaced(d, old, *s)
 	if s.fieldDeadlines() != nil {
-		d.timedHashes.replace(timedHash{hash, old.object}, timedHash{hash, s.object})
+		d.timedHashes.Replace(timedHash{hash, old.object}, timedHash{hash, s.object})
 	}
 	return s
 }
@@ -126,12 +129,12 @@ func (d *database) updateFieldDeadlines(s slot, h *hash) {
 	case t == nil:
 	case !h.updateDeadlines():
 		if t.heapPos >= 0 {
-			d.timedHashes.remove(timed)
+			d.timedHashes.Remove(timed)
 		}
 		h.deadlines = nil
 	case t.heapPos < 0:
-		d.timedHashes.add(timed)
+		d.timedHashes.Add(timed)
 	default:
-		d.timedHashes.fix(timed)
+		d.timedHashes.Fix(timed)
 	}
 }

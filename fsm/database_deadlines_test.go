@@ -71,7 +71,7 @@ func TestDeadlines(t *testing.T) {
 		last = next.deadline
 		d.delete(next.hash, next.keyBytes(), epoch)
 	}
-	if n := len(d.keys.deadlines.items); n > 0 {
+	if n := len(d.keys.deadlines.Items()); n > 0 {
 		t.Errorf("%d buckets are left among the deadlines", n)
 	}
 }
@@ -92,11 +92,11 @@ func checkBuckets(t *testing.T, k *keyspace) {
 		if b.next == 0 {
 			continue
 		}
-		if timed++; k.deadlines.items[b.heapPos] != b {
+		if timed++; k.deadlines.Items()[b.heapPos] != b {
 			t.Fatal("the heap holds another bucket than the table")
 		}
 	}
-	if timed != len(k.deadlines.items) {
-		t.Fatalf("%d buckets in the heap, %d with deadlines", len(k.deadlines.items), timed)
+	if timed != len(k.deadlines.Items()) {
+		t.Fatalf("%d buckets in the heap, %d with deadlines", len(k.deadlines.Items()), timed)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"math/bits"
 	"slices"
 
+	"holdfast/fsm/internal/container"
+
 	"github.com/cespare/xxhash/v2"
 )
 
@@ -26,7 +28,7 @@ type keyspace struct {
 	keys      int
 	expires   int // keys with a deadline
 	bytes     int // what all keys take: see object.memory
-	deadlines heap[*bucket]
+	deadlines container.Heap[*bucket]
 }
 
 // bucket holds the keys whose hashes have the same first depth bits.
@@ -112,7 +114,7 @@ func (k *keyspace) own(hash uint64, epoch uint32) *bucket {
 	mine.slots, mine.epoch = b.sharedSlots(epoch), epoch
 	k.pointTo(hash, &mine)
 	if mine.next != 0 {
-		k.deadlines.replace(b, &mine)
+		k.deadlines.Replace(b, &mine)
 	}
 	return &mine
 }
@@ -250,14 +252,14 @@ func (k *keyspace) count(s *slot, by int) {
 	}
 }
 
-func (b *bucket) before(other *bucket) bool {
+func (b *bucket) Before(other *bucket) bool {
 	if b.next != other.next {
 		return b.next < other.next
 	}
 	return b.slots[0].hash < other.slots[0].hash // all hashes of one bucket are lower than those of the other
 }
 
-func (b *bucket) index() *int32 { return &b.heapPos }
+func (b *bucket) HeapIndex() *int32 { return &b.heapPos }
 
 // reschedule updates the place of a bucket among the deadlines after one of its keys has got another deadline.
 func (k *keyspace) reschedule(b *bucket, old, deadline Millis) {
@@ -271,11 +273,11 @@ func (k *keyspace) reschedule(b *bucket, old, deadline Millis) {
 	switch {
 	case b.next == before:
 	case before == 0:
-		k.deadlines.add(b)
+		k.deadlines.Add(b)
 	case b.next == 0:
-		k.deadlines.remove(b)
+		k.deadlines.Remove(b)
 	default:
-		k.deadlines.fix(b)
+		k.deadlines.Fix(b)
 	}
 }
 
@@ -292,13 +294,13 @@ func (b *bucket) earliest() (next Millis) {
 func (k *keyspace) exchange(old []*bucket, now ...*bucket) {
 	for _, b := range old {
 		if b.next != 0 {
-			k.deadlines.remove(b)
+			k.deadlines.Remove(b)
 		}
 	}
 	for _, b := range now {
 		b.next = b.earliest()
 		if b.next != 0 {
-			k.deadlines.add(b)
+			k.deadlines.Add(b)
 		}
 	}
 }
@@ -306,7 +308,7 @@ func (k *keyspace) exchange(old []*bucket, now ...*bucket) {
 // first returns the key with the earliest deadline, or an empty slot if none has one. Of several, it is the one
 // that walk visits first.
 func (k *keyspace) first() slot {
-	if b, ok := k.deadlines.first(); ok {
+	if b, ok := k.deadlines.First(); ok {
 		for _, s := range b.slots {
 			if s.deadline == b.next {
 				return s
@@ -401,6 +403,6 @@ func (k *keyspace) random(r *Rand, alive func(*slot) bool) slot {
 // snapshot returns a copy that stays as it is.
 func (k *keyspace) snapshot() *keyspace {
 	f := *k
-	f.directory, f.deadlines = slices.Clone(k.directory), heap[*bucket]{}
+	f.directory, f.deadlines = slices.Clone(k.directory), container.Heap[*bucket]{}
 	return &f
 }

@@ -1,5 +1,7 @@
 package fsm
 
+import "holdfast/fsm/internal/container"
+
 // prefetchHint is the column of a command's row that names the part of a list that the command reads.
 type prefetchHint uint8
 
@@ -38,14 +40,14 @@ func prefetchListEnds(keys []prefetched) (sum uint64) {
 		case listTail:
 			ends = append(ends, l.chunks[len(l.chunks)-1])
 		}
-		sum += uint64(l.owner.changes)
+		sum += prefetchOwner(l.owner)
 	}
 	for _, c := range ends {
-		sum += uint64(c.n)
+		sum += uint64(c.Len())
 	}
 	for _, c := range ends {
-		for at := 0; at < min(len(c.b), chunkBytes); at += cacheLine {
-			sum += uint64(c.b[at])
+		for at := 0; at < min(len(c.Bytes()), chunkBytes); at += cacheLine {
+			sum += uint64(c.Bytes()[at])
 		}
 	}
 	return sum
@@ -58,19 +60,19 @@ func prefetchMembers(keys []prefetched) (sum uint64) {
 	searches := memory[:0]
 	for _, key := range keys {
 		s, ok := key.object.value().(*set)
-		if args := key.call.Args; ok && s.form == treeForm && s.tree.root != nil && len(args) > 2 && len(args[2]) <= prefetchBytes {
+		if args := key.call.Args; ok && s.form == treeForm && s.tree.Root() != nil && len(args) > 2 && len(args[2]) <= prefetchBytes {
 			searches = append(searches, s.search(hashOf(args[2])))
-			sum += uint64(s.tree.owner.changes)
+			sum += prefetchOwner(s.tree.Owner())
 		}
 	}
 	for len(searches) > 0 {
 		for _, s := range searches {
-			sum += uint64(s.node.count)
+			sum += uint64(len(s.node.Items()))
 		}
 		for _, s := range searches { // the member is often a few items away from the guess
-			items, at := s.node.items, s.guess()
+			items, at := s.node.Items(), s.guess()
 			sum += items[max(at-3, 0)].hash + items[min(at, len(items)-1)].hash + items[min(at+3, len(items)-1)].hash
-			if children := s.node.children; children != nil && children[at] != nil {
+			if children := s.node.Children(); children != nil && children[at] != nil {
 				sum++
 			}
 		}
@@ -86,4 +88,12 @@ func prefetchMembers(keys []prefetched) (sum uint64) {
 		searches = open
 	}
 	return sum
+}
+
+// prefetchOwner reads an owner, which every change of its list or tree consults.
+func prefetchOwner(o *container.Owner) uint64 {
+	if o.Recording() {
+		return 1
+	}
+	return 0
 }

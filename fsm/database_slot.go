@@ -44,7 +44,7 @@ type timedHash struct {
 	object *object
 }
 
-func (a timedHash) before(b timedHash) bool {
+func (a timedHash) Before(b timedHash) bool {
 	at, bt := a.object.fieldDeadlines().earliest, b.object.fieldDeadlines().earliest
 	switch {
 	case at != bt:
@@ -55,4 +55,4 @@ func (a timedHash) before(b timedHash) bool {
 	return a.object.key() < b.object.key()
 }
 
-func (a timedHash) index() *int32 { return &a.object.fieldDeadlines().heapPos }
+func (a timedHash) HeapIndex() *int32 { return &a.object.fieldDeadlines().heapPos }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"holdfast/fsm/internal/container"
 	"holdfast/fsm/wire"
 )
 
@@ -18,13 +19,13 @@ type dedupTable struct {
 // that is sent again is answered from here.
 type origin struct {
 	nodeID   string
-	id       uint64            // of the node's incarnation: the index of the entry that registered it
-	nonce    uint64            // chosen by the node at its start
-	lowWater uint64            // the node has the replies to all requests up to this number
-	replies  []savedReply      // by seq, all above lowWater
-	late     *tree[savedReply] // those that belong far before the end of replies, or nil: see save
-	bytes    int               // of replies
-	total    *int              // dedupTable.bytes
+	id       uint64                      // of the node's incarnation: the index of the entry that registered it
+	nonce    uint64                      // chosen by the node at its start
+	lowWater uint64                      // the node has the replies to all requests up to this number
+	replies  []savedReply                // by seq, all above lowWater
+	late     *container.Tree[savedReply] // those that belong far before the end of replies, or nil: see save
+	bytes    int                         // of replies
+	total    *int                        // dedupTable.bytes
 }
 
 // savedOverhead is what a saved reply takes beside its bytes.
@@ -40,7 +41,7 @@ type savedReply struct {
 	fate  Fate // unstated if it was saved before savedFates
 }
 
-func (r savedReply) compare(other savedReply) int { return cmp.Compare(r.seq, other.seq) }
+func (r savedReply) Compare(other savedReply) int { return cmp.Compare(r.seq, other.seq) }
 
 func (c *dedupTable) byID(id uint64) *origin {
 	i, found := slices.BinarySearchFunc(c.list, id, func(s *origin, id uint64) int { return cmp.Compare(s.id, id) })
@@ -127,10 +128,10 @@ func (s *origin) raiseLowWater(lowWater uint64) {
 	k := copy(s.replies, s.replies[n:])
 	clear(s.replies[k:])
 	s.replies = s.replies[:k]
-	for s.late != nil && s.late.at(0).seq <= lowWater {
-		r, _ := s.late.delete(s.late.at(0))
+	for s.late != nil && s.late.At(0).seq <= lowWater {
+		r, _ := s.late.Delete(s.late.At(0))
 		s.grow(-len(r.reply) - savedOverhead)
-		if s.late.len() == 0 {
+		if s.late.Len() == 0 {
 			s.late = nil
 		}
 	}
@@ -146,8 +147,8 @@ func (s *origin) all() []savedReply {
 	if s.late == nil {
 		return s.replies
 	}
-	all := slices.AppendSeq(slices.Clone(s.replies), s.late.from(0))
-	slices.SortFunc(all, savedReply.compare)
+	all := slices.AppendSeq(slices.Clone(s.replies), s.late.From(0))
+	slices.SortFunc(all, savedReply.Compare)
 	return all
 }
 
@@ -169,7 +170,7 @@ func (s *origin) answered(seq uint64) (savedReply, bool) {
 		return s.replies[i], true
 	}
 	if s.late != nil {
-		return s.late.get(savedReply{seq: seq})
+		return s.late.Get(savedReply{seq: seq})
 	}
 	return savedReply{}, false
 }
@@ -185,9 +186,9 @@ func (s *origin) save(r savedReply) {
 	i, _ := s.find(r.seq)
 	if len(s.replies)-i > near {
 		if s.late == nil {
-			s.late = newTree[savedReply]()
+			s.late = container.NewTree[savedReply]()
 		}
-		s.late.set(r)
+		s.late.Set(r)
 		return
 	}
 	s.replies = slices.Insert(s.replies, i, r)

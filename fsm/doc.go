@@ -17,7 +17,7 @@
 //	command_   the command table, from which COMMAND, ACL checks and docs/reference/commands.md are derived
 //	reply_     building replies, and the limits on their length
 //	database_  the hash table of keys and deadlines
-//	value_     what the data types share: containers, and the accounting of memory
+//	value_     the accounting of memory for all data types, whose containers are in package internal/container
 //	key_       the commands for keys of any type
 //	cost_      counting and limiting the work of a request, equally on every node
 //	eviction_  choosing the keys to delete at the memory limit
@@ -32,5 +32,5 @@
 //	version_   cluster versions, and the table of their differences
 //	legacy_    what earlier cluster versions do instead, for the entries that were written under them
 //	backup_    full backups
-//	rdb_       the RDB format of Redis
+//	rdb_       the keys and types in RDB files, whose codec is package internal/rdbenc
 package fsm

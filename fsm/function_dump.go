@@ -7,24 +7,25 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/fsm/internal/rdbenc"
 	"holdfast/fsm/lua"
 	"holdfast/fsm/wire"
 )
 
-// functions writes the libraries as Redis does in an RDB file and in FUNCTION DUMP: { FUNCTION2 source }.
-func (w *rdbWriter) functions(f *functions) {
+// writeFunctions writes the libraries as Redis does in an RDB file and in FUNCTION DUMP: { FUNCTION2 source }.
+func writeFunctions(w *rdbenc.Writer, f *functions) {
 	for _, l := range f.libraries {
-		w.buf = appendRDBString(append(w.buf, rdbFunction2), l.source)
-		w.flushIfLarge()
+		w.Buf = rdbenc.AppendString(append(w.Buf, rdbenc.OpFunction2), l.source)
+		w.FlushIfLarge()
 	}
 }
 
 // functionDumpCommand returns the libraries, the RDB version, and the checksum of both: see dumpFooter.
 func functionDumpCommand(tx *Tx, _ [][]byte) (Reply, error) {
 	var dump bytes.Buffer
-	w := &rdbWriter{w: &dump}
-	w.functions(tx.m.functions.Load())
-	w.finishDump(rdbVersion)
+	w := &rdbenc.Writer{To: &dump}
+	writeFunctions(w, tx.m.functions.Load())
+	w.FinishDump(rdbenc.Version)
 	return Bulk(dump.Bytes()), nil
 }
 
@@ -66,19 +67,19 @@ func (tx *Tx) readFunctions(dump []byte) (libraries []*library, err error) {
 	if err != nil {
 		return nil, err
 	}
-	in := &rdbReader{r: bytes.NewReader(body), unpackLimit: maxFunctionBytes}
+	in := newRDBReader(bytes.NewReader(body), maxFunctionBytes)
 	names := map[string]bool{}
-	for in.n < int64(len(body)) {
-		kind, err := in.byte()
+	for in.Offset() < int64(len(body)) {
+		kind, err := in.Byte()
 		switch {
 		case err != nil:
 			return nil, errData
-		case kind == rdbFunction:
+		case kind == rdbenc.OpFunction:
 			return nil, NewError("ERR", errOldFunctions.Error())
-		case kind != rdbFunction2:
+		case kind != rdbenc.OpFunction2:
 			return nil, NewError("ERR", "given type is not a function")
 		}
-		source, err := in.string()
+		source, err := in.String()
 		if err != nil {
 			return nil, NewError("ERR", "Failed loading library payload")
 		}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"holdfast/fsm/internal/rdbenc"
 )
 
 // do runs a command as an entry would, in a transaction of its own, and returns the reply and the instructions.
@@ -83,15 +85,15 @@ func TestHostileLibraries(t *testing.T) {
 				return // TestManyLibraries restores such
 			}
 			var dump bytes.Buffer
-			w := &rdbWriter{w: &dump}
-			w.functions(&functions{libraries: []*library{{source: source}}})
-			w.finishDump(rdbVersion)
+			w := &rdbenc.Writer{To: &dump}
+			writeFunctions(w, &functions{libraries: []*library{{source: source}}})
+			w.FinishDump(rdbenc.Version)
 			file := append([]byte("REDIS0010"), dump.Bytes()[:dump.Len()-dumpFooter]...)
 			if reply, _ := m.do("FUNCTION", "RESTORE", dump.String()); !reply.IsError() || !strings.Contains(string(reply), test.want) {
 				t.Errorf("restored: got %.300q, want %q", reply, test.want)
 			}
 			// Nor does it hold a node that starts with it.
-			if err := New().Restore(bytes.NewReader(append(append(file, rdbEOF), make([]byte, 8)...))); err == nil || !strings.Contains(err.Error(), test.want) {
+			if err := New().Restore(bytes.NewReader(append(append(file, rdbenc.OpEOF), make([]byte, 8)...))); err == nil || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("in a file: %.300v, want %q", err, test.want)
 			}
 		})
@@ -105,9 +107,9 @@ func TestManyLibraries(t *testing.T) {
 		libraries = append(libraries, &library{source: fmt.Sprintf("#!lua name=l%d\nfor i = 1, 2.5e5 do end redis.register_function('f%d', function() end)", i, i)})
 	}
 	var dump bytes.Buffer
-	w := &rdbWriter{w: &dump}
-	w.functions(&functions{libraries: libraries})
-	w.finishDump(rdbVersion)
+	w := &rdbenc.Writer{To: &dump}
+	writeFunctions(w, &functions{libraries: libraries})
+	w.FinishDump(rdbenc.Version)
 	m := New()
 	if reply, work := m.do("FUNCTION", "RESTORE", dump.String()); !strings.Contains(string(reply), "exceeded the limit") || work > 31e6 {
 		t.Errorf("%d instructions: %.200q", work, reply)
@@ -116,7 +118,7 @@ func TestManyLibraries(t *testing.T) {
 		t.Error("some were restored")
 	}
 	file := append([]byte("REDIS0010"), dump.Bytes()[:dump.Len()-dumpFooter]...)
-	if err := m.Restore(bytes.NewReader(append(append(file, rdbEOF), make([]byte, 8)...))); err == nil || !strings.Contains(err.Error(), "exceeded the limit") {
+	if err := m.Restore(bytes.NewReader(append(append(file, rdbenc.OpEOF), make([]byte, 8)...))); err == nil || !strings.Contains(err.Error(), "exceeded the limit") {
 		t.Errorf("from a file: %v", err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/fsm/internal/rdbenc"
 	"holdfast/fsm/wire"
 )
 
@@ -143,9 +144,9 @@ func FuzzRestore(f *testing.F) {
 		f.Add([]byte("REDIS0003" + string([]byte{form.kind}) + "\x01k" + form.data + "\xff"))
 	}
 	aux := func(name, value string) []byte { // a file with a single field
-		out := rdbWriter{buf: []byte("REDIS0003")}
-		out.aux(name, value)
-		return append(out.buf, rdbEOF)
+		out := rdbenc.Writer{Buf: []byte("REDIS0003")}
+		out.Aux(name, value)
+		return append(out.Buf, rdbenc.OpEOF)
 	}
 	var watches wire.Encoder // of a client, in a database that does not exist
 	for _, n := range []uint64{1, 1, 1, 0, 1, 1 << 63, 1, 0} {
@@ -155,7 +156,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add(aux("holdfast-once", "\x02\x02n1\x01\x01\x05\x02\x04\x01+\x03\x01+\x02n1\x01\x01\x00\x00"))
 	f.Add(aux("holdfast-index", "18446744073709551615"))
 	f.Add(aux("holdfast-clock", "-5"))
-	f.Add(append(append([]byte("REDIS0003\xf5"), rdbText(counterLibrary)...), rdbEOF))
+	f.Add(append(append([]byte("REDIS0003\xf5"), rdbText(counterLibrary)...), rdbenc.OpEOF))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if len(data) > fuzzBytes {
 			return
@@ -193,8 +194,8 @@ func FuzzRestoreFunctions(f *testing.F) {
 			return
 		}
 		var dump bytes.Buffer
-		w := &rdbWriter{w: &dump, buf: body}
-		w.finishDump(rdbVersion)
+		w := &rdbenc.Writer{To: &dump, Buf: body}
+		w.FinishDump(rdbenc.Version)
 		m, again := New(), New()
 		if reply, _ := m.do("FUNCTION", "RESTORE", dump.String()); !reply.IsError() {
 			restored, _ := m.do("FUNCTION", "DUMP")
@@ -222,7 +223,7 @@ func FuzzLoadValue(f *testing.F) {
 		if len(data) > fuzzBytes {
 			return
 		}
-		in := &rdbReader{r: bytes.NewReader(data), unpackLimit: maxStringBytes}
+		in := newRDBReader(bytes.NewReader(data), maxStringBytes)
 		var v value
 		var err error
 		bytes := allocated(func() { v, err = in.value(kind) })
@@ -233,9 +234,9 @@ func FuzzLoadValue(f *testing.F) {
 			return
 		}
 		var file strings.Builder
-		out := &rdbWriter{w: &file}
+		out := &rdbenc.Writer{To: &file}
 		v.writeRDB(out)
-		out.flush()
+		out.Flush()
 		if got, want := loadText(v.rdbType(), file.String()), contentOf(v); got != want {
 			t.Errorf("it holds %q, written and read again %q", want, got)
 		}

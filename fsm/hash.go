@@ -1,6 +1,10 @@
 package fsm
 
-import "iter"
+import (
+	"iter"
+
+	"holdfast/fsm/internal/container"
+)
 
 // hash maps fields to values, some of them with deadlines. It has two forms:
 //
@@ -9,11 +13,11 @@ import "iter"
 //   - A larger one is a tree in the order of the hashes of the field names. If it becomes small
 //     again, it is packed in this order.
 type hash struct {
-	packed    packed             // records of a small hash: see appendRecord
-	tree      *tree[fieldByHash] // nil while the hash is small
-	long      int                // how many names and values are too long for a small hash
-	bytes     int                // of the records of a large hash, as Go allocates them
-	deadlines *fieldDeadlines    // nil if no field has a deadline
+	packed    container.Packed             // records of a small hash: see appendRecord
+	tree      *container.Tree[fieldByHash] // nil while the hash is small
+	long      int                          // how many names and values are too long for a small hash
+	bytes     int                          // of the records of a large hash, as Go allocates them
+	deadlines *fieldDeadlines              // nil if no field has a deadline
 }
 
 // maxPackedFields is the largest number of fields of a small hash (Redis:
@@ -25,9 +29,9 @@ func newHash() *hash { return &hash{} }
 func (h *hash) kind() string { return "hash" }
 
 func (h *hash) clone() value {
-	c := &hash{packed: h.packed.clone(), long: h.long, bytes: h.bytes, deadlines: h.deadlines.clone()}
+	c := &hash{packed: h.packed.Clone(), long: h.long, bytes: h.bytes, deadlines: h.deadlines.clone()}
 	if h.tree != nil {
-		c.tree = h.tree.clone()
+		c.tree = h.tree.Clone()
 	}
 	return c
 }
@@ -35,9 +39,9 @@ func (h *hash) clone() value {
 // len counts the fields, including those that have expired but are not reaped yet.
 func (h *hash) len() int {
 	if h.tree != nil {
-		return h.tree.len()
+		return h.tree.Len()
 	}
-	return h.packed.n
+	return h.packed.Len()
 }
 
 func (h *hash) shape() shape {
@@ -49,8 +53,8 @@ func (h *hash) shape() shape {
 
 // find returns a field of a small hash and its offset, or the end if there is none.
 func (h *hash) find(name []byte) (at int, f hashField, ok bool) {
-	for at < len(h.packed.b) {
-		record, next := h.packed.at(at)
+	for at < len(h.packed.Bytes()) {
+		record, next := h.packed.At(at)
 		if isRecordOf(record, name) {
 			return at, readRecord(record), true
 		}
@@ -65,7 +69,7 @@ func (h *hash) get(name []byte) (f hashField, ok bool) {
 		_, f, ok = h.find(name)
 		return f, ok
 	}
-	found, ok := h.tree.get(newFieldByHash(hashField{name: name}))
+	found, ok := h.tree.Get(newFieldByHash(hashField{name: name}))
 	if !ok {
 		return f, false
 	}
@@ -80,27 +84,27 @@ func (h *hash) set(f hashField) (old Millis, replaced bool) {
 	}
 	if h.tree == nil {
 		at, found, ok := h.find(f.name)
-		if f.long() == 0 && (ok || h.packed.n < maxPackedFields) {
+		if f.long() == 0 && (ok || h.packed.Len() < maxPackedFields) {
 			old = found.deadline
 			var buf [2*maxPackedBytes + 16]byte
 			removed := 0
 			if ok {
 				removed = 1
 			}
-			h.packed.splice(at, removed, appendRecord(buf[:0], f))
+			h.packed.Splice(at, removed, appendRecord(buf[:0], f))
 			return old, ok
 		}
 		h.toTree()
 	}
 	item := newFieldByHash(f)
-	was, replaced := h.tree.set(item)
+	was, replaced := h.tree.Set(item)
 	h.long += f.long()
 	h.bytes += sizeClass(len(item.record))
 	if replaced {
 		old = h.forget(was)
 	}
 	if f.deadline != 0 {
-		h.deadlines.byTime.set(item.byTime())
+		h.deadlines.byTime.Set(item.byTime())
 	}
 	if replaced {
 		h.packIfSmall()
@@ -114,11 +118,11 @@ func (h *hash) delete(name []byte) (old Millis, ok bool) {
 		at, f, ok := h.find(name)
 		if ok {
 			old = f.deadline
-			h.packed.splice(at, 1)
+			h.packed.Splice(at, 1)
 		}
 		return old, ok
 	}
-	was, ok := h.tree.delete(newFieldByHash(hashField{name: name}))
+	was, ok := h.tree.Delete(newFieldByHash(hashField{name: name}))
 	if ok {
 		old = h.forget(was)
 		h.packIfSmall()
@@ -133,20 +137,20 @@ func (h *hash) forget(was fieldByHash) Millis {
 	h.long -= f.long()
 	h.bytes -= sizeClass(len(was.record))
 	if f.deadline != 0 {
-		h.deadlines.byTime.delete(was.byTime())
+		h.deadlines.byTime.Delete(was.byTime())
 	}
 	return f.deadline
 }
 
 // toTree turns a small hash into a large one.
 func (h *hash) toTree() {
-	large := newTree[fieldByHash]()
+	large := container.NewTree[fieldByHash]()
 	for f := range h.all() {
 		item := newFieldByHash(f)
-		large.set(item)
+		large.Set(item)
 		h.bytes += sizeClass(len(item.record))
 	}
-	h.tree, h.packed = large, packed{}
+	h.tree, h.packed = large, container.Packed{}
 	if h.deadlines != nil {
 		h.deadlines.byTime = orderByDeadline(large)
 	}
@@ -154,14 +158,14 @@ func (h *hash) toTree() {
 
 // packIfSmall turns a large hash into a small one if it fits.
 func (h *hash) packIfSmall() {
-	if h.long > 0 || h.tree.len() > maxPackedFields {
+	if h.long > 0 || h.tree.Len() > maxPackedFields {
 		return
 	}
 	var records [][]byte
 	for f := range h.all() {
 		records = append(records, appendRecord(nil, f))
 	}
-	h.packed.push(records...)
+	h.packed.Push(records...)
 	h.tree, h.bytes = nil, 0
 	if h.deadlines != nil {
 		h.deadlines.byTime = nil
@@ -172,15 +176,15 @@ func (h *hash) packIfSmall() {
 func (h *hash) all() iter.Seq[hashField] {
 	return func(yield func(hashField) bool) {
 		if h.tree != nil {
-			for item := range h.tree.from(0) {
+			for item := range h.tree.From(0) {
 				if !yield(item.field()) {
 					return
 				}
 			}
 			return
 		}
-		for at := 0; at < len(h.packed.b); {
-			record, next := h.packed.at(at)
+		for at := 0; at < len(h.packed.Bytes()); {
+			record, next := h.packed.At(at)
 			if !yield(readRecord(record)) {
 				return
 			}
@@ -192,9 +196,9 @@ func (h *hash) all() iter.Seq[hashField] {
 // at returns the field with a rank in this order.
 func (h *hash) at(rank int) hashField {
 	if h.tree != nil {
-		return h.tree.at(rank).field()
+		return h.tree.At(rank).field()
 	}
-	record, _ := h.packed.at(h.packed.skip(0, rank))
+	record, _ := h.packed.At(h.packed.Skip(0, rank))
 	return readRecord(record)
 }
 
@@ -203,7 +207,7 @@ func (h *hash) byRank() func(rank int) hashField {
 	if h.tree != nil {
 		return h.at
 	}
-	fields := make([]hashField, 0, h.packed.n)
+	fields := make([]hashField, 0, h.packed.Len())
 	for f := range h.all() {
 		fields = append(fields, f)
 	}

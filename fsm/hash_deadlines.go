@@ -3,22 +3,24 @@ package fsm
 import (
 	"iter"
 	"slices"
+
+	"holdfast/fsm/internal/container"
 )
 
 // fieldDeadlines are the deadlines of a hash's fields. Like keys, fields expire by the clock
 // of the log: an entry reaps those whose deadline is not after it. Until then commands ignore
 // expired fields: see liveFields.
 type fieldDeadlines struct {
-	earliest Millis             // the database orders hashes by it
-	latest   Millis             // when the last field expires, or 0 if one never does
-	byTime   *tree[fieldByTime] // only in a large hash
-	heapPos  int32              // index in database.timedHashes, or -1
+	earliest Millis                       // the database orders hashes by it
+	latest   Millis                       // when the last field expires, or 0 if one never does
+	byTime   *container.Tree[fieldByTime] // only in a large hash
+	heapPos  int32                        // index in database.timedHashes, or -1
 }
 
 func newFieldDeadlines(h *hash) *fieldDeadlines {
 	t := &fieldDeadlines{heapPos: -1}
 	if h.tree != nil {
-		t.byTime = newTree[fieldByTime]()
+		t.byTime = container.NewTree[fieldByTime]()
 	}
 	return t
 }
@@ -29,16 +31,16 @@ func (t *fieldDeadlines) clone() *fieldDeadlines {
 	}
 	c := *t
 	if t.byTime != nil {
-		c.byTime = t.byTime.clone()
+		c.byTime = t.byTime.Clone()
 	}
 	return &c
 }
 
-func orderByDeadline(fields *tree[fieldByHash]) *tree[fieldByTime] {
-	order := newTree[fieldByTime]()
-	for item := range fields.from(0) {
+func orderByDeadline(fields *container.Tree[fieldByHash]) *container.Tree[fieldByTime] {
+	order := container.NewTree[fieldByTime]()
+	for item := range fields.From(0) {
 		if item.field().deadline != 0 {
-			order.set(item.byTime())
+			order.Set(item.byTime())
 		}
 	}
 	return order
@@ -50,9 +52,9 @@ func (h *hash) updateDeadlines() bool {
 	count := 0
 	t.earliest, t.latest = 0, 0
 	if h.tree != nil {
-		count = t.byTime.len()
+		count = t.byTime.Len()
 		if count > 0 {
-			t.earliest, t.latest = t.byTime.at(0).deadline, t.byTime.at(count-1).deadline
+			t.earliest, t.latest = t.byTime.At(0).deadline, t.byTime.At(count-1).deadline
 		}
 	} else {
 		for f := range h.all() {
@@ -77,7 +79,7 @@ func (h *hash) updateDeadlines() bool {
 func (h *hash) deleteExpired(now Millis, most int) (reaped int) {
 	var names [][]byte
 	if h.tree != nil {
-		for f := range h.deadlines.byTime.from(0) {
+		for f := range h.deadlines.byTime.From(0) {
 			if f.deadline > now || len(names) == most {
 				break
 			}
@@ -90,7 +92,7 @@ func (h *hash) deleteExpired(now Millis, most int) (reaped int) {
 				dead = append(dead, newFieldByHash(f).byTime())
 			}
 		}
-		slices.SortFunc(dead, fieldByTime.compare)
+		slices.SortFunc(dead, fieldByTime.Compare)
 		for _, f := range dead[:min(most, len(dead))] {
 			names = append(names, []byte(f.name))
 		}
@@ -134,8 +136,8 @@ func (tx *Tx) liveCount(h *hash) int {
 		}
 		return n
 	}
-	dead := h.deadlines.byTime.search(func(f fieldByTime) bool { return f.deadline <= tx.now })
-	tx.passed(h.deadlines.byTime.at(dead - 1).deadline)
+	dead := h.deadlines.byTime.Search(func(f fieldByTime) bool { return f.deadline <= tx.now })
+	tx.passed(h.deadlines.byTime.At(dead - 1).deadline)
 	return h.len() - dead
 }
 

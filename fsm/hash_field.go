@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"unsafe"
+
+	"holdfast/fsm/internal/container"
 )
 
 // hashField is a field of a hash. If it comes from a hash, it must not be changed, and is
@@ -30,7 +32,7 @@ func appendRecord(buf []byte, f hashField) []byte {
 }
 
 func (f hashField) recordLen() int {
-	size := uvarintLen(len(f.name)<<1) + len(f.name) + len(f.value)
+	size := container.UvarintLen(len(f.name)<<1) + len(f.name) + len(f.value)
 	if f.deadline != 0 {
 		size += 8
 	}
@@ -85,7 +87,7 @@ func (a fieldByHash) field() hashField {
 	return readRecord(unsafe.Slice(unsafe.StringData(a.record), len(a.record)))
 }
 
-func (a fieldByHash) compare(b fieldByHash) int {
+func (a fieldByHash) Compare(b fieldByHash) int {
 	if a.hash != b.hash {
 		return cmp.Compare(a.hash, b.hash)
 	}
@@ -108,6 +110,6 @@ func (a fieldByHash) byTime() fieldByTime {
 	return fieldByTime{f.deadline, a.hash, a.record[from : from+len(f.name)]}
 }
 
-func (a fieldByTime) compare(b fieldByTime) int {
+func (a fieldByTime) Compare(b fieldByTime) int {
 	return cmp.Or(cmp.Compare(a.deadline, b.deadline), cmp.Compare(a.hash, b.hash), cmp.Compare(a.name, b.name))
 }

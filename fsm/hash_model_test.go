@@ -334,16 +334,16 @@ func checkFieldDeadlines(t *testing.T, m *Machine) {
 		if forEver {
 			last = 0
 		}
-		if h.deadlines.earliest != next || h.deadlines.latest != last || d.timedHashes.items[h.deadlines.heapPos].object != s.object {
+		if h.deadlines.earliest != next || h.deadlines.latest != last || d.timedHashes.Items()[h.deadlines.heapPos].object != s.object {
 			t.Fatalf("%s: %+v, want next %d and last %d", s.key(), h.deadlines, next, last)
 		}
 		return true
 	})
-	if timed != len(d.timedHashes.items) {
-		t.Fatalf("%d hashes with deadlines, but %d in order", timed, len(d.timedHashes.items))
+	if timed != len(d.timedHashes.Items()) {
+		t.Fatalf("%d hashes with deadlines, but %d in order", timed, len(d.timedHashes.Items()))
 	}
-	for i, item := range d.timedHashes.items {
-		if i > 0 && item.before(d.timedHashes.items[(i-1)/2]) {
+	for i, item := range d.timedHashes.Items() {
+		if i > 0 && item.Before(d.timedHashes.Items()[(i-1)/2]) {
 			t.Fatalf("place %d is before the one above", i)
 		}
 	}

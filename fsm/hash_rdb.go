@@ -21,29 +21,29 @@ func (h *hash) rdbType() byte {
 //
 // Here the deadline of a field is 0 for never. Otherwise it is 1 plus the difference to the
 // earliest one.
-func (h *hash) writeRDB(w *rdbWriter) {
+func (h *hash) writeRDB(w *rdbenc.Writer) {
 	if h.deadlines != nil {
-		w.buf = binary.LittleEndian.AppendUint64(w.buf, uint64(h.deadlines.earliest))
+		w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(h.deadlines.earliest))
 	}
-	w.length(h.len())
+	w.Length(h.len())
 	for f := range h.all() {
 		if h.deadlines != nil {
 			after := 0
 			if f.deadline != 0 {
 				after = int(f.deadline-h.deadlines.earliest) + 1
 			}
-			w.length(after)
+			w.Length(after)
 		}
-		w.string(f.name)
-		w.string(f.value)
-		w.flushIfLarge()
+		w.String(f.name)
+		w.String(f.value)
+		w.FlushIfLarge()
 	}
 }
 
 func loadHash(r *rdbReader) (value, error) { return r.hash(nil) }
 
 func loadHashMetadata(r *rdbReader) (value, error) {
-	b, err := r.fixed(8)
+	b, err := r.Fixed(8)
 	if err != nil {
 		return nil, err
 	}
@@ -62,17 +62,17 @@ func loadHashMetadataPre(r *rdbReader) (value, error) {
 //	count | { name | value | deadline i64 }
 func loadValkeyHash(r *rdbReader) (value, error) {
 	b := newHashBuilder()
-	err := r.repeat(func() (err error) {
+	err := r.Repeat(func() (err error) {
 		var f hashField
-		f.name, err = r.string()
+		f.name, err = r.String()
 		if err != nil {
 			return err
 		}
-		f.value, err = r.string()
+		f.value, err = r.String()
 		if err != nil {
 			return err
 		}
-		at, err := r.fixed(8)
+		at, err := r.Fixed(8)
 		if err != nil {
 			return err
 		}
@@ -91,7 +91,7 @@ func loadValkeyHash(r *rdbReader) (value, error) {
 func loadHashOf(unpack rdbenc.Unpacker) func(r *rdbReader) (value, error) {
 	return func(r *rdbReader) (value, error) {
 		b := newHashBuilder()
-		err := r.packedGroups(2, unpack, func(field [][]byte) error {
+		err := r.PackedGroups(2, unpack, func(field [][]byte) error {
 			return b.add(hashField{name: field[0], value: field[1]})
 		})
 		if err != nil {
@@ -102,7 +102,7 @@ func loadHashOf(unpack rdbenc.Unpacker) func(r *rdbReader) (value, error) {
 }
 
 func loadHashListpackEx(r *rdbReader) (value, error) {
-	if _, err := r.fixed(8); err != nil { // the earliest deadline
+	if _, err := r.Fixed(8); err != nil { // the earliest deadline
 		return nil, err
 	}
 	return loadHashListpackPre(r)
@@ -112,7 +112,7 @@ func loadHashListpackEx(r *rdbReader) (value, error) {
 // never.
 func loadHashListpackPre(r *rdbReader) (value, error) {
 	b := newHashBuilder()
-	err := r.packedGroups(3, rdbenc.UnpackListpack, func(field [][]byte) error {
+	err := r.PackedGroups(3, rdbenc.UnpackListpack, func(field [][]byte) error {
 		deadline, ok := ParseInt(field[2])
 		if !ok {
 			return fmt.Errorf("field %q has invalid deadline %q", field[0], field[2])
@@ -128,7 +128,7 @@ func loadHashListpackPre(r *rdbReader) (value, error) {
 // hash reads the fields. If earliest is not nil, there is a deadline before each field,
 // relative to earliest.
 func (r *rdbReader) hash(earliest *Millis) (value, error) {
-	n, err := r.length()
+	n, err := r.Length()
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +136,7 @@ func (r *rdbReader) hash(earliest *Millis) (value, error) {
 	for range n {
 		var f hashField
 		if earliest != nil {
-			after, err := r.length()
+			after, err := r.Length()
 			if err != nil {
 				return nil, err
 			}
@@ -147,11 +147,11 @@ func (r *rdbReader) hash(earliest *Millis) (value, error) {
 				f.deadline = *earliest + Millis(after) - 1
 			}
 		}
-		f.name, err = r.string()
+		f.name, err = r.String()
 		if err != nil {
 			return nil, err
 		}
-		f.value, err = r.string()
+		f.value, err = r.String()
 		if err != nil {
 			return nil, err
 		}

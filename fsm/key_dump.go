@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+
+	"holdfast/fsm/internal/rdbenc"
 )
 
 // What DUMP returns, here and in Redis:
@@ -32,23 +34,15 @@ func dumpCommand(tx *Tx, args [][]byte) (Reply, error) {
 
 // dumpOf returns a value as DUMP does. The RDB version is the oldest one that has its type.
 func dumpOf(v value) []byte {
-	version := uint16(rdbVersion)
+	version := uint16(rdbenc.Version)
 	if v.rdbType() == rdbHashMetadata {
-		version = rdbVersionFieldDeadlines
+		version = rdbenc.VersionFieldDeadlines
 	}
 	var dump bytes.Buffer
-	w := &rdbWriter{w: &dump, buf: []byte{v.rdbType()}}
+	w := &rdbenc.Writer{To: &dump, Buf: []byte{v.rdbType()}}
 	v.writeRDB(w)
-	w.finishDump(version)
+	w.FinishDump(version)
 	return dump.Bytes()
-}
-
-// finishDump writes the version and the checksum.
-func (w *rdbWriter) finishDump(version uint16) {
-	w.buf = binary.LittleEndian.AppendUint16(w.buf, version)
-	w.flush()
-	w.buf = binary.LittleEndian.AppendUint64(w.buf, w.crc)
-	w.flush()
 }
 
 // dumpBody returns what comes before version and checksum, if those are right, and the version. current means that the
@@ -59,8 +53,8 @@ func dumpBody(dump []byte, current bool) (body []byte, version int, err error) {
 		return nil, 0, errPayload
 	}
 	version = int(binary.LittleEndian.Uint16(dump[at:]))
-	if version > rdbVersionFieldDeadlines && !(current && isCurrentDump(version)) ||
-		binary.LittleEndian.Uint64(dump[at+2:]) != updateCRC(0, dump[:at+2]) {
+	if version > rdbenc.VersionFieldDeadlines && !(current && isCurrentDump(version)) ||
+		binary.LittleEndian.Uint64(dump[at+2:]) != rdbenc.UpdateCRC(0, dump[:at+2]) {
 		return nil, 0, errPayload
 	}
 	return dump[:at], version, nil
@@ -79,16 +73,17 @@ func readDump(dump []byte, most int, current bool) (value, error) {
 	if err != nil {
 		return nil, err
 	}
-	in := &rdbReader{r: bytes.NewReader(body), valkey: version >= rdbVersionValkey, unpackLimit: uint64(min(max(most, 0), maxStringBytes))}
-	kind, err := in.byte()
+	in := newRDBReader(bytes.NewReader(body), uint64(min(max(most, 0), maxStringBytes)))
+	in.valkey = version >= rdbenc.VersionValkey
+	kind, err := in.Byte()
 	if err != nil || kind > rdbStream5 || kind > rdbHashListpackEx && !isCurrentDump(version) {
 		return nil, errData
 	}
 	v, err := in.value(kind)
-	if in.overLimit && current {
+	if in.OverLimit() && current {
 		return nil, errOOM
 	}
-	if err != nil || in.n != int64(len(body)) {
+	if err != nil || in.Offset() != int64(len(body)) {
 		return nil, errData
 	}
 	return v, nil

@@ -7,12 +7,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"holdfast/fsm/internal/rdbenc"
 )
 
 // withFooter returns the DUMP of a type and a value.
 func withFooter(body string, version uint16) []byte {
 	dump := binary.LittleEndian.AppendUint16([]byte(body), version)
-	return binary.LittleEndian.AppendUint64(dump, updateCRC(0, dump))
+	return binary.LittleEndian.AppendUint64(dump, rdbenc.UpdateCRC(0, dump))
 }
 
 // A value that is dumped and restored stays the same, and has the same dump.
@@ -79,9 +81,9 @@ func TestRestoreRefuses(t *testing.T) {
 // The uncompressed size of a compressed string is limited, because the command is in the log
 // of every node.
 func TestRestoreBomb(t *testing.T) {
-	in := &rdbReader{r: strings.NewReader("\xc3\x02\x44\x00\x00x\xc3\x02\x44\x00\x00x"), unpackLimit: 1500}
+	in := newRDBReader(strings.NewReader("\xc3\x02\x44\x00\x00x\xc3\x02\x44\x00\x00x"), 1500)
 	for _, want := range []string{"corrupt LZF data", "compressed string of 1024 bytes exceeds the remaining limit of 476"} {
-		if _, err := in.string(); err == nil || err.Error() != want {
+		if _, err := in.String(); err == nil || err.Error() != want {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}

@@ -1,6 +1,10 @@
 package fsm
 
-import "strconv"
+import (
+	"strconv"
+
+	"holdfast/fsm/internal/container"
+)
 
 type scanOptions struct {
 	cursor  uint64
@@ -136,18 +140,18 @@ func (tx *Tx) scan(cursor uint64, count int, visit func(*slot)) (next uint64) {
 
 // hashed is an item of a tree that is ordered by hash first.
 type hashed[T any] interface {
-	ordered[T]
+	container.Ordered[T]
 	hashOf() uint64
 }
 
 // scanTree visits at least count items of a tree. Cursors are like those of Tx.scan.
-func scanTree[T hashed[T]](t *tree[T], cursor uint64, count int, visit func(T)) (next uint64) {
+func scanTree[T hashed[T]](t *container.Tree[T], cursor uint64, count int, visit func(T)) (next uint64) {
 	if cursor >= 1<<cursorBits {
 		return 0
 	}
 	from := cursor << (64 - cursorBits)
 	visited, last := 0, uint64(0)
-	for item := range t.from(t.search(func(item T) bool { return item.hashOf() < from })) {
+	for item := range t.From(t.Search(func(item T) bool { return item.hashOf() < from })) {
 		position := item.hashOf() >> (64 - cursorBits)
 		if visited >= count && position != last {
 			return position

@@ -1,6 +1,10 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+
+	"holdfast/fsm/internal/container"
+)
 
 // list is a sequence of strings in chunks, like Redis's quicklist. Each chunk knows the list
 // that owns it. Before a list changes a chunk of another owner, it copies the chunk.
@@ -8,13 +12,13 @@ type list struct {
 	chunks []*chunk // none of them is empty
 	n      int      // number of elements
 	bytes  int      // of all elements with their lengths
-	owner  *owner
+	owner  *container.Owner
 	shared bool // another list uses the same slice: copy it before changing it
 }
 
 type chunk struct {
-	owner *owner
-	packed
+	owner *container.Owner
+	container.Packed
 }
 
 // A chunk is split if it exceeds one of these limits. A single element may be longer.
@@ -23,12 +27,12 @@ const (
 	chunkBytes    = 4 << 10
 )
 
-func newList() *list { return &list{owner: new(owner)} }
+func newList() *list { return &list{owner: new(container.Owner)} }
 
 func (l *list) kind() string { return "list" }
 
 func (l *list) clone() value {
-	return &list{chunks: l.chunks, n: l.n, bytes: l.bytes, owner: new(owner), shared: true}
+	return &list{chunks: l.chunks, n: l.n, bytes: l.bytes, owner: new(container.Owner), shared: true}
 }
 
 // own returns the i-th chunk to be changed, after copying it if necessary.
@@ -36,7 +40,7 @@ func (l *list) own(i int) *chunk {
 	l.ownSlice()
 	c := l.chunks[i]
 	if c.owner != l.owner {
-		c = &chunk{l.owner, c.packed.clone()}
+		c = &chunk{l.owner, c.Clone()}
 		l.chunks[i] = c
 	}
 	return c
@@ -54,17 +58,17 @@ func (l *list) locate(index int) (i, within int) {
 	if index > l.n/2 { // search from the end
 		end := l.n
 		for i := len(l.chunks) - 1; i >= 0; i-- {
-			end -= l.chunks[i].n
+			end -= l.chunks[i].Len()
 			if index >= end {
 				return i, index - end
 			}
 		}
 	}
 	for i, c := range l.chunks {
-		if index < c.n {
+		if index < c.Len() {
 			return i, index
 		}
-		index -= c.n
+		index -= c.Len()
 	}
 	return len(l.chunks), 0
 }
@@ -73,17 +77,17 @@ func (l *list) locate(index int) (i, within int) {
 func (l *list) at(index int) []byte {
 	i, within := l.locate(index)
 	c := l.chunks[i]
-	element, _ := c.packed.at(c.skip(0, within))
+	element, _ := c.At(c.Skip(0, within))
 	return element
 }
 
 // records reports whether changes have to record their inverse: see rollbackLog.
 func (l *list) records(changes int) bool {
-	inverse, copy := l.owner.records(changes)
-	if copy {
+	inverse, fork := l.owner.Plan(changes)
+	if fork {
 		was := *l
-		l.owner.log.add(func() { *l = was })
-		l.owner, l.shared = new(owner), true
+		l.owner.Record(func() { *l = was })
+		l.owner, l.shared = new(container.Owner), true
 	}
 	return inverse
 }
@@ -91,18 +95,18 @@ func (l *list) records(changes int) bool {
 // insert inserts an element before the one at an index, or at the end.
 func (l *list) insert(index int, element []byte) {
 	if l.records(1) {
-		l.owner.log.add(func() { l.remove(index, 1) })
+		l.owner.Record(func() { l.remove(index, 1) })
 	}
 	l.ownSlice()
 	i, within := l.locate(index)
 	l.n++
-	l.bytes += packedLen(element)
+	l.bytes += container.PackedLen(element)
 	switch {
 	case i < len(l.chunks) && l.chunks[i].hasRoom(element):
 	case within == 0 && i > 0 && l.chunks[i-1].hasRoom(element):
 		i--
-		within = l.chunks[i].n
-	case within > 0 && within < l.chunks[i].n:
+		within = l.chunks[i].Len()
+	case within > 0 && within < l.chunks[i].Len():
 		l.divide(i, within)
 		if !l.chunks[i].hasRoom(element) {
 			i, within = i+1, 0
@@ -115,36 +119,33 @@ func (l *list) insert(index int, element []byte) {
 		l.chunks = slices.Insert(l.chunks, i, &chunk{owner: l.owner})
 	}
 	c := l.own(i)
-	c.splice(c.skip(0, within), 0, element)
+	c.Splice(c.Skip(0, within), 0, element)
 }
 
 func (c *chunk) hasRoom(element []byte) bool {
-	return c.n == 0 || c.n < chunkElements && len(c.b)+len(element) < chunkBytes
+	return c.Len() == 0 || c.Len() < chunkElements && len(c.Bytes())+len(element) < chunkBytes
 }
 
 // divide splits a chunk in two, before one of its elements.
 func (l *list) divide(i, within int) {
-	c := l.chunks[i]
-	offset := c.skip(0, within)
-	first := &chunk{l.owner, packed{b: slices.Clone(c.b[:offset]), n: within}}
-	second := &chunk{l.owner, packed{b: slices.Clone(c.b[offset:]), n: c.n - within}}
-	l.chunks[i] = first
-	l.chunks = slices.Insert(l.chunks, i+1, second)
+	first, rest := l.chunks[i].Split(within)
+	l.chunks[i] = &chunk{l.owner, first}
+	l.chunks = slices.Insert(l.chunks, i+1, &chunk{l.owner, rest})
 }
 
 // set replaces the element at an existing index.
 func (l *list) set(index int, element []byte) {
 	if l.records(1) {
 		old := slices.Clone(l.at(index))
-		l.owner.log.add(func() { l.set(index, old) })
+		l.owner.Record(func() { l.set(index, old) })
 	}
 	i, within := l.locate(index)
 	c := l.own(i)
-	l.bytes -= len(c.b)
-	c.splice(c.skip(0, within), 1, element)
-	l.bytes += len(c.b)
-	if len(c.b) > 2*chunkBytes && c.n > 1 {
-		l.divide(i, c.n/2)
+	l.bytes -= len(c.Bytes())
+	c.Splice(c.Skip(0, within), 1, element)
+	l.bytes += len(c.Bytes())
+	if len(c.Bytes()) > 2*chunkBytes && c.Len() > 1 {
+		l.divide(i, c.Len()/2)
 	}
 }
 
@@ -153,23 +154,23 @@ func (l *list) remove(index, count int) {
 	inverse := l.records(count)
 	for count > 0 {
 		i, within := l.locate(index)
-		n := min(count, l.chunks[i].n-within)
-		offset := l.chunks[i].skip(0, within)
+		n := min(count, l.chunks[i].Len()-within)
+		offset := l.chunks[i].Skip(0, within)
 		if inverse {
 			l.recordRemoval(index, l.chunks[i], offset, n)
 		}
 		count -= n
 		l.n -= n
-		if n == l.chunks[i].n {
-			l.bytes -= len(l.chunks[i].b)
+		if n == l.chunks[i].Len() {
+			l.bytes -= len(l.chunks[i].Bytes())
 			l.ownSlice()
 			l.chunks = slices.Delete(l.chunks, i, i+1)
 			continue
 		}
 		c := l.own(i)
-		l.bytes -= len(c.b)
-		c.splice(offset, n)
-		l.bytes += len(c.b)
+		l.bytes -= len(c.Bytes())
+		c.Splice(offset, n)
+		l.bytes += len(c.Bytes())
 		l.merge(i)
 	}
 }
@@ -177,9 +178,9 @@ func (l *list) remove(index, count int) {
 // recordRemoval records how to put back n elements at an index. They are in a chunk, from an offset on.
 func (l *list) recordRemoval(index int, c *chunk, offset, n int) {
 	for range n {
-		element, next := c.packed.at(offset)
+		element, next := c.At(offset)
 		old := slices.Clone(element)
-		l.owner.log.add(func() { l.insert(index, old) })
+		l.owner.Record(func() { l.insert(index, old) })
 		offset = next
 	}
 }
@@ -189,12 +190,12 @@ func (l *list) merge(i int) {
 	if i+1 == len(l.chunks) {
 		i--
 	}
-	if i < 0 || l.chunks[i].n+l.chunks[i+1].n > chunkElements/2 || len(l.chunks[i].b)+len(l.chunks[i+1].b) > chunkBytes/2 {
+	if i < 0 || l.chunks[i].Len()+l.chunks[i+1].Len() > chunkElements/2 || len(l.chunks[i].Bytes())+len(l.chunks[i+1].Bytes()) > chunkBytes/2 {
 		return
 	}
 	next := l.chunks[i+1]
 	c := l.own(i)
-	c.packed = packed{b: slices.Concat(c.b, next.b), n: c.n + next.n}
+	c.Packed = c.Concat(&next.Packed)
 	l.chunks = slices.Delete(l.chunks, i+1, i+2)
 }
 
@@ -206,8 +207,8 @@ func (l *list) forward(index int, visit func(index int, element []byte) bool) {
 	i, within := l.locate(index)
 	for ; i < len(l.chunks); i, within = i+1, 0 {
 		c := l.chunks[i]
-		for offset := c.skip(0, within); offset < len(c.b); index++ {
-			element, next := c.packed.at(offset)
+		for offset := c.Skip(0, within); offset < len(c.Bytes()); index++ {
+			element, next := c.At(offset)
 			if !visit(index, element) {
 				return
 			}
@@ -226,19 +227,19 @@ func (l *list) backward(index int, visit func(index int, element []byte) bool) {
 	for index = min(index, l.n-1); i >= 0; i-- {
 		c := l.chunks[i]
 		offsets = offsets[:0]
-		for offset := 0; offset < len(c.b) && len(offsets) <= within; {
+		for offset := 0; offset < len(c.Bytes()) && len(offsets) <= within; {
 			offsets = append(offsets, offset)
-			_, offset = c.packed.at(offset)
+			_, offset = c.At(offset)
 		}
 		for k := len(offsets) - 1; k >= 0; k-- {
-			element, _ := c.packed.at(offsets[k])
+			element, _ := c.At(offsets[k])
 			if !visit(index, element) {
 				return
 			}
 			index--
 		}
 		if i > 0 {
-			within = l.chunks[i-1].n - 1
+			within = l.chunks[i-1].Len() - 1
 		}
 	}
 }

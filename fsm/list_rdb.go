@@ -10,32 +10,32 @@ import (
 
 func loadListZiplist(r *rdbReader) (value, error) {
 	l := newList()
-	if err := r.packed(rdbenc.UnpackZiplist, l.append); err != nil {
+	if err := r.Packed(rdbenc.UnpackZiplist, l.append); err != nil {
 		return nil, err
 	}
 	return l, notEmpty(l.n)
 }
 
 func loadQuicklist(r *rdbReader) (value, error) {
-	return r.list(func(l *list) error { return r.packed(rdbenc.UnpackZiplist, l.append) })
+	return r.list(func(l *list) error { return r.Packed(rdbenc.UnpackZiplist, l.append) })
 }
 
 // loadQuicklist2 reads a list of nodes. The number before a node is 1 if the node is a single
 // long element, and 2 if it is a listpack.
 func loadQuicklist2(r *rdbReader) (value, error) {
 	return r.list(func(l *list) error {
-		form, err := r.length()
+		form, err := r.Length()
 		switch {
 		case err != nil:
 			return err
 		case form == 1:
-			element, err := r.string()
+			element, err := r.String()
 			if err != nil {
 				return err
 			}
 			return l.append(element)
 		case form == 2:
-			return r.packed(rdbenc.UnpackListpack, l.append)
+			return r.Packed(rdbenc.UnpackListpack, l.append)
 		}
 		return fmt.Errorf("unknown quicklist container %d", form)
 	})
@@ -45,7 +45,7 @@ func loadQuicklist2(r *rdbReader) (value, error) {
 // elements to the list. Some versions of Redis have written empty parts.
 func (r *rdbReader) list(part func(*list) error) (value, error) {
 	l := newList()
-	if err := r.repeat(func() error { return part(l) }); err != nil {
+	if err := r.Repeat(func() error { return part(l) }); err != nil {
 		return nil, err
 	}
 	return l, notEmpty(l.n)
@@ -53,21 +53,21 @@ func (r *rdbReader) list(part func(*list) error) (value, error) {
 
 func (l *list) rdbType() byte { return rdbList }
 
-func (l *list) writeRDB(w *rdbWriter) {
-	w.length(l.n)
+func (l *list) writeRDB(w *rdbenc.Writer) {
+	w.Length(l.n)
 	for _, c := range l.chunks {
-		for offset := 0; offset < len(c.b); {
+		for offset := 0; offset < len(c.Bytes()); {
 			var element []byte
-			element, offset = c.at(offset)
-			w.string(element)
-			w.flushIfLarge()
+			element, offset = c.At(offset)
+			w.String(element)
+			w.FlushIfLarge()
 		}
 	}
 }
 
 func loadList(r *rdbReader) (value, error) {
 	return r.list(func(l *list) error {
-		element, err := r.string()
+		element, err := r.String()
 		if err != nil {
 			return err
 		}

@@ -84,10 +84,10 @@ func checkList(t *testing.T, l *list, model [][]byte) {
 	}
 	small := 0
 	for _, c := range l.chunks {
-		if c.n == 0 {
+		if c.Len() == 0 {
 			t.Fatal("an empty chunk")
 		}
-		if c.n < 8 && len(c.b) < chunkBytes/8 {
+		if c.Len() < 8 && len(c.Bytes()) < chunkBytes/8 {
 			small++
 		}
 	}

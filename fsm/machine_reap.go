@@ -18,7 +18,7 @@ func (m *Machine) reap() {
 			m.reportExpiredKey(db, first)
 			budget--
 		default:
-			first, _ := m.dbs[db].timedHashes.first()
+			first, _ := m.dbs[db].timedHashes.First()
 			budget -= m.reapFields(db, first, budget)
 		}
 	}
@@ -39,7 +39,7 @@ func (m *Machine) nextDeadline() (db int, next Millis) {
 
 // nextKey returns the earliest deadline of all keys, and 0 without one.
 func (d *database) nextKey() Millis {
-	if b, ok := d.keys.deadlines.first(); ok {
+	if b, ok := d.keys.deadlines.First(); ok {
 		return b.next
 	}
 	return 0
@@ -47,7 +47,7 @@ func (d *database) nextKey() Millis {
 
 // nextField returns the earliest deadline of all fields, and 0 without one.
 func (d *database) nextField() Millis {
-	if h, ok := d.timedHashes.first(); ok {
+	if h, ok := d.timedHashes.First(); ok {
 		return h.object.fieldDeadlines().earliest
 	}
 	return 0

@@ -93,7 +93,7 @@ func (m *Machine) Keys(db int) (keys, expires int) {
 func (m *Machine) FieldExpires(db int) int {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return len(m.lookInto(db).timedHashes.items)
+	return len(m.lookInto(db).timedHashes.Items())
 }
 
 // MeanTTL estimates the average time that the keys of a database have left at now. It uses a
@@ -102,7 +102,7 @@ func (m *Machine) MeanTTL(db int, now Millis) Millis {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	const samples = 64
-	buckets := m.lookInto(db).keys.deadlines.items
+	buckets := m.lookInto(db).keys.deadlines.Items()
 	sum, n := Millis(0), Millis(0)
 	for i := range min(samples, len(buckets)) {
 		for _, s := range buckets[i*len(buckets)/min(samples, len(buckets))].slots {

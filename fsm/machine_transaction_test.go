@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"holdfast/fsm/internal/rdbenc"
 )
 
 // exec applies a transaction, with lines as in do.
@@ -27,7 +29,7 @@ func TestLimitUndoesTransaction(t *testing.T) {
 	body := binary.BigEndian.AppendUint32([]byte("\x00\xc3\x80"), 2+3*repeats)
 	body = binary.BigEndian.AppendUint32(append(body, 0x80), 1+264*repeats)
 	var packed bytes.Buffer
-	(&rdbWriter{w: &packed, buf: append(body, "\x00x"+strings.Repeat("\xe0\xff\x00", repeats)...)}).finishDump(rdbVersion)
+	(&rdbenc.Writer{To: &packed, Buf: append(body, "\x00x"+strings.Repeat("\xe0\xff\x00", repeats)...)}).FinishDump(rdbenc.Version)
 	for _, test := range []struct{ name, lines, want string }{
 		{"instructions of a script", "EVAL|while true do end|0", "1000000 instructions (script-max-instructions)"},
 		{"instructions of all scripts", strings.Repeat("EVAL|for i=1,1e5 do end|0;", 5) + "GET|k", "(script-max-instructions)"},

@@ -3,6 +3,8 @@ package fsm
 import (
 	"slices"
 	"unsafe"
+
+	"holdfast/fsm/internal/rdbenc"
 )
 
 // object is a key with its value. Most values are short strings, such as sessions. Then the key and the string
@@ -99,11 +101,11 @@ func (o *object) clone() *object {
 // short is a short string as a value.
 type short struct{ *object }
 
-func (s short) kind() string          { return "string" }
-func (s short) clone() value          { return s } // newObject copies it
-func (s short) memory() int           { return stringMemory(s.shortBytes()) }
-func (s short) rdbType() byte         { return rdbString }
-func (s short) writeRDB(w *rdbWriter) { w.string(s.shortBytes()) }
+func (s short) kind() string              { return "string" }
+func (s short) clone() value              { return s } // newObject copies it
+func (s short) memory() int               { return stringMemory(s.shortBytes()) }
+func (s short) rdbType() byte             { return rdbString }
+func (s short) writeRDB(w *rdbenc.Writer) { w.String(s.shortBytes()) }
 
 // bytesOf returns the bytes of a string, and false for any other value.
 func bytesOf(v value) ([]byte, bool) {

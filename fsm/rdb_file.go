@@ -7,15 +7,25 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"strconv"
-	"strings"
+
+	"holdfast/fsm/internal/rdbenc"
 )
 
-// The latest versions of files that are read.
-const (
-	rdbMaxVersion       = 15 // of Redis 8.10
-	rdbMaxVersionValkey = 81 // of Valkey 9.2
-)
+// rdbReader reads keys and values from an RDB file or a DUMP payload.
+type rdbReader struct {
+	rdbenc.Reader
+
+	valkey bool // the types from 22 on, and the opcode 0xf3, are those of Valkey 9
+
+	recounts  bool // take a stream by its entries if its stored length differs, as Redis does
+	recounted bool // that has happened to the last value
+
+	short str // the last value, if it was a short string
+}
+
+func newRDBReader(r io.Reader, unpackLimit uint64) *rdbReader {
+	return &rdbReader{Reader: rdbenc.NewReader(r, unpackLimit)}
+}
 
 // rdbKey is a key as a file has it. The key and a short string are valid only until the next one is read.
 type rdbKey struct {
@@ -43,84 +53,63 @@ type rdbVisitor struct {
 
 // readRDB reads a file and checks its checksum. An error names the offset.
 func readRDB(from io.Reader, visit rdbVisitor) error {
-	in := &rdbReader{r: bufio.NewReaderSize(from, DumpBuffer), unpackLimit: math.MaxUint64}
+	in := newRDBReader(bufio.NewReaderSize(from, DumpBuffer), math.MaxUint64)
 	err := in.file(visit)
-	in.closeWindow()
+	in.Release()
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = errors.New("unexpected end of file")
 	}
 	if err != nil {
-		return fmt.Errorf("RDB file, offset %d: %w", in.n, err)
+		return fmt.Errorf("RDB file, offset %d: %w", in.Offset(), err)
 	}
 	return nil
 }
 
-// header reads the magic and the version.
-func (r *rdbReader) header() (version int, err error) {
-	magic, err := r.fixed(9)
-	if err != nil {
-		return 0, err
-	}
-	digits, ok := strings.CutPrefix(string(magic), "REDIS")
-	least, most := 1, rdbMaxVersion
-	if !ok {
-		digits, r.valkey = strings.CutPrefix(string(magic), "VALKEY")
-		least, most = rdbVersionValkey, rdbMaxVersionValkey
-	}
-	version, err = strconv.Atoi(digits)
-	if !ok && !r.valkey || err != nil {
-		return 0, fmt.Errorf("not an RDB file: starts with %q", magic)
-	}
-	if version < least || version > most {
-		return 0, fmt.Errorf("unsupported RDB version %d: want %d to %d", version, least, most)
-	}
-	return version, nil
-}
-
 func (r *rdbReader) file(visit rdbVisitor) error {
-	version, err := r.header()
+	version, err := r.Header()
 	if err != nil {
 		return err
 	}
+	r.valkey = version >= rdbenc.VersionValkey
 	k := rdbKey{idle: -1}
 	for {
-		op, err := r.byte()
+		op, err := r.Byte()
 		if err != nil {
 			return err
 		}
 		switch op {
-		case rdbEOF:
-			return r.checksum(version)
-		case rdbSelectDB:
-			k.db, err = r.length()
-		case rdbExpireMillis:
+		case rdbenc.OpEOF:
+			return r.VerifyChecksum(version)
+		case rdbenc.OpSelectDB:
+			k.db, err = r.Length()
+		case rdbenc.OpExpireMillis:
 			k.deadline, err = r.deadline(8)
-		case rdbExpire:
+		case rdbenc.OpExpire:
 			k.deadline, err = r.deadline(4)
-		case rdbResizeDB:
-			err = r.lengths(2)
-		case rdbSlotInfo:
-			err = r.lengths(3)
-		case rdbIdle:
+		case rdbenc.OpResizeDB:
+			err = r.SkipLengths(2)
+		case rdbenc.OpSlotInfo:
+			err = r.SkipLengths(3)
+		case rdbenc.OpIdle:
 			var seconds uint64
-			seconds, err = r.length()
+			seconds, err = r.Length()
 			k.idle = Millis(min(seconds, math.MaxUint32)) * 1000
-		case rdbFreq:
-			k.uses, err = r.byte()
-		case rdbFunction2:
+		case rdbenc.OpFreq:
+			k.uses, err = r.Byte()
+		case rdbenc.OpFunction2:
 			err = r.library(visit)
-		case rdbFunction:
+		case rdbenc.OpFunction:
 			err = errOldFunctions
-		case rdbModuleAux:
-			err = r.skipModuleAux()
-		case rdbKeyMeta:
+		case rdbenc.OpModuleAux:
+			err = r.SkipModuleAux()
+		case rdbenc.OpKeyMeta:
 			if r.valkey {
 				return errors.New("the file was saved during a slot migration: save it again when that has ended")
 			}
-			err = r.skipKeyMeta()
-		case rdbTemplates:
+			err = r.SkipKeyMeta()
+		case rdbenc.OpTemplates:
 			err = errors.New("unsupported opcode 242: the hash templates of Redis 8.10, or the inline updates of Valkey 9.2")
-		case rdbAux:
+		case rdbenc.OpAux:
 			err = r.aux(visit)
 		default:
 			err = r.key(op, &k, visit)
@@ -134,7 +123,7 @@ func (r *rdbReader) file(visit rdbVisitor) error {
 
 // deadline reads a deadline: 4 bytes for seconds, or 8 for milliseconds.
 func (r *rdbReader) deadline(size int) (Millis, error) {
-	b, err := r.fixed(size)
+	b, err := r.Fixed(size)
 	if err != nil {
 		return 0, err
 	}
@@ -145,11 +134,11 @@ func (r *rdbReader) deadline(size int) (Millis, error) {
 }
 
 func (r *rdbReader) aux(visit rdbVisitor) error {
-	name, err := r.string()
+	name, err := r.String()
 	if err != nil {
 		return err
 	}
-	data, err := r.string()
+	data, err := r.String()
 	if err != nil || visit.aux == nil {
 		return err
 	}
@@ -157,7 +146,7 @@ func (r *rdbReader) aux(visit rdbVisitor) error {
 }
 
 func (r *rdbReader) library(visit rdbVisitor) error {
-	source, err := r.string()
+	source, err := r.String()
 	if err != nil || visit.library == nil {
 		return err
 	}
@@ -166,7 +155,7 @@ func (r *rdbReader) library(visit rdbVisitor) error {
 
 // key reads a key and its value of the given type.
 func (r *rdbReader) key(kind byte, k *rdbKey, visit rdbVisitor) (err error) {
-	k.key, err = r.stringInto(k.key)
+	k.key, err = r.StringInto(k.key)
 	if err != nil {
 		return err
 	}
@@ -197,27 +186,11 @@ func (r *rdbReader) key(kind byte, k *rdbKey, visit rdbVisitor) (err error) {
 
 // stringValue reads the string at a key. Most keys have short ones, which newObject copies. So they share memory.
 func (r *rdbReader) stringValue(key []byte) (value, error) {
-	b, err := r.stringInto(r.short.b)
+	b, err := r.StringInto(r.short.b)
 	r.short.b = b
 	if len(key)+len(b) <= maxShort {
 		return &r.short, err
 	}
 	r.short.b = nil
 	return &str{b: b}, err
-}
-
-func (r *rdbReader) checksum(version int) error {
-	r.closeWindow()
-	want := r.crc
-	if version < 5 {
-		return nil
-	}
-	b, err := r.fixed(8)
-	if err != nil {
-		return err
-	}
-	if got := binary.LittleEndian.Uint64(b); got != 0 && got != want { // 0: written without a checksum
-		return fmt.Errorf("checksum mismatch (stored %016x, computed %016x): the file is corrupt", got, want)
-	}
-	return nil
 }

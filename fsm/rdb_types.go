@@ -77,8 +77,8 @@ var rdbForeign = map[byte]struct {
 	skip func(r *rdbReader) error
 }{
 	rdbModule:  {"module value", nil},
-	rdbModule2: {"module value", (*rdbReader).skipModule},
-	rdbArray:   {"sparse array", (*rdbReader).skipArray},
+	rdbModule2: {"module value", (*rdbReader).SkipModule},
+	rdbArray:   {"sparse array", (*rdbReader).SkipArray},
 }
 
 // knows reports whether the tables above apply to a type.

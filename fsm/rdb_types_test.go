@@ -43,7 +43,7 @@ func packZiplist(elements ...string) string {
 	return string(head) + string(b) + "\xff"
 }
 
-func rdbText(s string) string { return string(appendRDBString(nil, s)) }
+func rdbText(s string) string { return string(rdbenc.AppendString(nil, s)) }
 
 // contentOf returns the content of a value as text.
 func contentOf(v value) string {
@@ -74,13 +74,13 @@ func contentOf(v value) string {
 
 // loadText reads a value of a type.
 func loadText(kind byte, data string) string {
-	r := &rdbReader{r: strings.NewReader(data), unpackLimit: maxStringBytes}
+	r := newRDBReader(strings.NewReader(data), maxStringBytes)
 	v, err := r.value(kind)
 	if err != nil {
 		return "error: " + err.Error()
 	}
-	if r.n != int64(len(data)) {
-		return fmt.Sprintf("%d bytes of %d were read", r.n, len(data))
+	if r.Offset() != int64(len(data)) {
+		return fmt.Sprintf("%d bytes of %d were read", r.Offset(), len(data))
 	}
 	return contentOf(v)
 }

@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"holdfast/fsm/internal/container"
 	"holdfast/fsm/internal/pieces"
 )
 
@@ -18,10 +19,10 @@ type rollbackLog struct {
 	steps     []rollbackStep
 	fresh     []freshObject // may be changed in place
 	freshSet  map[*object]struct{}
-	edited    []freshObject // those of them that may have changed since settle
-	owners    []*owner      // of the trees and lists that record their changes
-	strings   []savedString // see saveString
-	bytes     []byte        // of values, before they changed
+	edited    []freshObject      // those of them that may have changed since settle
+	owners    []*container.Owner // of the trees and lists that record their changes
+	strings   []savedString      // see saveString
+	bytes     []byte             // of values, before they changed
 }
 
 type freshObject struct {
@@ -61,13 +62,18 @@ func (u *rollbackLog) settle() {
 	u.edited = u.edited[:0]
 }
 
+// stop ends the recording, and keeps what was recorded.
+func (u *rollbackLog) stop() {
+	u.recording = false
+	for _, o := range u.owners {
+		o.RecordTo(nil)
+	}
+}
+
 // end forgets everything.
 func (u *rollbackLog) end() {
 	const most = 1024 // of the memory that is kept for the next command
-	u.recording = false
-	for _, o := range u.owners {
-		o.log, o.changes = nil, 0
-	}
+	u.stop()
 	for _, f := range u.fresh {
 		f.d.keys.recount(f.o)
 	}
@@ -90,7 +96,7 @@ func (u *rollbackLog) end() {
 
 // rollback undoes everything and ends the recording.
 func (u *rollbackLog) rollback() {
-	u.recording = false
+	u.stop()
 	for _, s := range slices.Backward(u.strings) {
 		copy(s.was.b[s.from:s.to], u.bytes[s.start:])
 		*s.s = s.was
@@ -124,6 +130,9 @@ func (u *rollbackLog) add(rollback func()) {
 		u.steps = append(u.steps, rollbackStep{run: rollback})
 	}
 }
+
+// Record implements container.UndoLog.
+func (u *rollbackLog) Record(undo func()) { u.add(undo) }
 
 // replaced records that a slot now has the place of another one. Either may be empty. The object of the old one must
 // not be changed any more, unless both have the same.
@@ -192,14 +201,14 @@ func (u *rollbackLog) mayChange(d *database, s slot) bool {
 		before := *v
 		step.value = &before
 		if v.tree != nil {
-			u.watch(v.tree.owner)
+			u.watch(v.tree.Owner())
 		}
 	case *zset:
 		before := *v
 		step.value = &before
 		if v.byScore != nil {
-			u.watch(v.byScore.owner)
-			u.watch(v.byHash.owner)
+			u.watch(v.byScore.Owner())
+			u.watch(v.byHash.Owner())
 		}
 	case *stream:
 		before := *v
@@ -214,7 +223,7 @@ func (u *rollbackLog) mayChange(d *database, s slot) bool {
 		before := *v
 		step.value = &before
 		if v.tree != nil {
-			u.watch(v.tree.owner)
+			u.watch(v.tree.Owner())
 		}
 	}
 	if step.value != nil {
@@ -233,19 +242,19 @@ func bytesInPlace(v value) []byte {
 	switch v := v.(type) {
 	case *set:
 		if v.form == intsForm {
-			return v.ints.b
+			return v.ints.Bytes()
 		}
-		return v.packed.b
+		return v.packed.Bytes()
 	case *zset:
-		return v.packed.b
+		return v.packed.Bytes()
 	case *hash:
-		return v.packed.b
+		return v.packed.Bytes()
 	}
 	return nil
 }
 
-func (u *rollbackLog) watch(o *owner) {
-	o.log, o.changes = u, 0
+func (u *rollbackLog) watch(o *container.Owner) {
+	o.RecordTo(u)
 	u.owners = append(u.owners, o)
 }
 
@@ -260,24 +269,4 @@ func (u *rollbackLog) saveString(s *str, from, to int) {
 		}
 		u.bytes = pieces.Append(u.bytes, s.b[from:to])
 	}
-}
-
-// owner identifies the tree or the list that owns a node or a chunk.
-type owner struct {
-	log     *rollbackLog // nil unless changes have to record their inverse
-	changes int
-}
-
-// maxInverses is the number of changes after which a tree or a list keeps what it was and goes on
-// with copies of the parts that change.
-const maxInverses = 64
-
-// records is called before a number of changes. inverse means that the changes have to record
-// their inverse, and copy that the tree or list has to go on with copies from now on.
-func (o *owner) records(changes int) (inverse, copy bool) {
-	if o.log == nil || !o.log.recording {
-		return false, false
-	}
-	o.changes += changes
-	return o.changes <= maxInverses, o.changes > maxInverses
 }

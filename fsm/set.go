@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 	"strings"
+
+	"holdfast/fsm/internal/container"
 )
 
 // set is a set of strings. Its members decide which of three forms it has:
@@ -16,9 +18,9 @@ import (
 // So the form and the order do not depend on the history of the set.
 type set struct {
 	form   setForm
-	ints   intset
-	packed packed
-	tree   *tree[member]
+	ints   container.Intset
+	packed container.Packed
+	tree   *container.Tree[member]
 
 	n       int
 	notInts int // number of members that are not integers
@@ -34,6 +36,9 @@ const (
 	treeForm
 )
 
+// maxInts is the largest number of members in intsForm (Redis: set-max-intset-entries).
+const maxInts = 512
+
 // The limits of packed sets and sorted sets (Redis: zset-max-listpack-entries and -value).
 const (
 	maxPacked      = 128
@@ -48,7 +53,7 @@ type member struct {
 
 func newMember[T string | []byte](s T) member { return member{hashOf([]byte(s)), string(s)} }
 
-func (a member) compare(b member) int {
+func (a member) Compare(b member) int {
 	if c := cmp.Compare(a.hash, b.hash); c != 0 {
 		return c
 	}
@@ -61,9 +66,9 @@ func (s *set) kind() string { return "set" }
 
 func (s *set) clone() value {
 	c := *s
-	c.ints, c.packed = s.ints.clone(), s.packed.clone()
+	c.ints, c.packed = s.ints.Clone(), s.packed.Clone()
 	if s.tree != nil {
-		c.tree = s.tree.clone()
+		c.tree = s.tree.Clone()
 	}
 	return &c
 }
@@ -101,11 +106,11 @@ func (s *set) changeForm() {
 	}
 	to := set{form: form, n: s.n, notInts: s.notInts, long: s.long, bytes: s.bytes}
 	if form == treeForm {
-		to.tree = newTree[member]()
+		to.tree = container.NewTree[member]()
 	}
 	insert := to.insert
 	if s.form == treeForm && form == packedForm { // the order is the same, and searching would hash all earlier members for each
-		insert = func(m []byte) { to.packed.splice(len(to.packed.b), 0, m) }
+		insert = func(m []byte) { to.packed.Splice(len(to.packed.Bytes()), 0, m) }
 	}
 	s.each(func(m []byte) bool {
 		insert(m)
@@ -120,18 +125,18 @@ func (s *set) has(m []byte) bool {
 	case intsForm:
 		n, ok := ParseInt(m)
 		if ok {
-			_, ok = s.ints.find(n)
+			_, ok = s.ints.Find(n)
 		}
 		return ok
 	case packedForm:
-		_, ok := s.packed.find(m, 1)
+		_, ok := s.packed.Find(m, 1)
 		return ok
 	}
 	found := s.findHash(hashOf(m))
 	if found == nil || found.s == string(m) {
 		return found != nil
 	}
-	_, ok := s.tree.get(newMember(m)) // another member has the same hash
+	_, ok := s.tree.Get(newMember(m)) // another member has the same hash
 	return ok
 }
 
@@ -147,40 +152,41 @@ func (s *set) findHash(hash uint64) (found *member) {
 // the hash should be (interpolation search). A binary search waits for memory at each of its steps.
 type memberSearch struct {
 	hash      uint64
-	node      *node[member] // nil when the search has ended
-	low, high uint64        // the hashes in node are between these
+	node      *container.Node[member] // nil when the search has ended
+	low, high uint64                  // the hashes in node are between these
 }
 
 func (s *set) search(hash uint64) memberSearch {
-	return memberSearch{hash: hash, node: s.tree.root, high: math.MaxUint64}
+	return memberSearch{hash: hash, node: s.tree.Root(), high: math.MaxUint64}
 }
 
 // guess returns where the hash should be among the items of the node: from 0 to their number.
 func (s *memberSearch) guess() int {
-	return int((s.hash - s.low) / ((s.high-s.low)/uint64(len(s.node.items)+1) + 1))
+	return int((s.hash - s.low) / ((s.high-s.low)/uint64(len(s.node.Items())+1) + 1))
 }
 
 // step returns the member if the node has it. Otherwise the search goes on at a child, if there is one.
 func (s *memberSearch) step() *member {
-	n, i := s.node, s.guess()
-	for i > 0 && n.items[i-1].hash >= s.hash {
+	items, children := s.node.Items(), s.node.Children()
+	i := s.guess()
+	for i > 0 && items[i-1].hash >= s.hash {
 		i--
 	}
-	for i < len(n.items) && n.items[i].hash < s.hash {
+	for i < len(items) && items[i].hash < s.hash {
 		i++
 	}
 	s.node = nil
 	if i > 0 {
-		s.low = n.items[i-1].hash
+		s.low = items[i-1].hash
 	}
-	if i < len(n.items) {
-		s.high = n.items[i].hash
+	if i < len(items) {
+		s.high = items[i].hash
 		if s.high == s.hash {
-			return &n.items[i]
+			return &items[i]
 		}
 	}
-	if n.children != nil {
-		s.node = n.children[i]
+	if children != nil {
+		s.node = children[i]
 	}
 	return nil
 }
@@ -201,18 +207,18 @@ func (s *set) insert(m []byte) {
 	switch s.form {
 	case intsForm:
 		n, _ := ParseInt(m)
-		s.ints.add(n)
+		s.ints.Add(n)
 	case packedForm:
-		s.packed.splice(s.insertOffset(newMember(m)), 0, m)
+		s.packed.Splice(s.insertOffset(newMember(m)), 0, m)
 	default:
-		s.tree.set(newMember(m))
+		s.tree.Set(newMember(m))
 	}
 }
 
 // insertOffset returns the offset in the packed form at which a new member belongs.
 func (s *set) insertOffset(m member) (offset int) {
-	for offset < len(s.packed.b) {
-		element, next := s.packed.at(offset)
+	for offset < len(s.packed.Bytes()) {
+		element, next := s.packed.At(offset)
 		if hash := hashOf(element); hash > m.hash || hash == m.hash && string(element) > m.s {
 			break
 		}
@@ -229,12 +235,12 @@ func (s *set) remove(m []byte) bool {
 	switch s.form {
 	case intsForm:
 		n, _ := ParseInt(m)
-		s.ints.remove(n)
+		s.ints.Remove(n)
 	case packedForm:
-		offset, _ := s.packed.find(m, 1)
-		s.packed.splice(offset, 1)
+		offset, _ := s.packed.Find(m, 1)
+		s.packed.Splice(offset, 1)
 	default:
-		s.tree.delete(newMember(m))
+		s.tree.Delete(newMember(m))
 	}
 	s.count(m, -1)
 	s.changeForm()
@@ -245,12 +251,12 @@ func (s *set) remove(m []byte) bool {
 func (s *set) at(i int) []byte {
 	switch s.form {
 	case intsForm:
-		return strconv.AppendInt(nil, s.ints.at(i), 10)
+		return strconv.AppendInt(nil, s.ints.At(i), 10)
 	case packedForm:
-		element, _ := s.packed.at(s.packed.skip(0, i))
+		element, _ := s.packed.At(s.packed.Skip(0, i))
 		return append([]byte(nil), element...)
 	}
-	return []byte(s.tree.at(i).s)
+	return []byte(s.tree.At(i).s)
 }
 
 // each visits the members until visit returns false. They are valid during the visit.
@@ -258,21 +264,21 @@ func (s *set) each(visit func(m []byte) bool) {
 	switch s.form {
 	case intsForm:
 		var buf [20]byte
-		for i := range s.ints.len() {
-			if !visit(strconv.AppendInt(buf[:0], s.ints.at(i), 10)) {
+		for i := range s.ints.Len() {
+			if !visit(strconv.AppendInt(buf[:0], s.ints.At(i), 10)) {
 				return
 			}
 		}
 	case packedForm:
-		for offset := 0; offset < len(s.packed.b); {
-			element, next := s.packed.at(offset)
+		for offset := 0; offset < len(s.packed.Bytes()); {
+			element, next := s.packed.At(offset)
 			if !visit(element) {
 				return
 			}
 			offset = next
 		}
 	default:
-		for m := range s.tree.from(0) {
+		for m := range s.tree.From(0) {
 			if !visit([]byte(m.s)) {
 				return
 			}

@@ -73,7 +73,7 @@ func (tx *Tx) removeMember(s *set, m []byte) bool {
 	removed := s.remove(m)
 	tx.chargeChange(before, s.shape())
 	if tx.since(narrowedIntsets) {
-		s.ints.narrow()
+		s.ints.Narrow()
 	}
 	return removed
 }

@@ -8,19 +8,19 @@ import (
 
 func (s *set) rdbType() byte { return rdbSet }
 
-func (s *set) writeRDB(w *rdbWriter) {
-	w.length(s.n)
+func (s *set) writeRDB(w *rdbenc.Writer) {
+	w.Length(s.n)
 	s.each(func(m []byte) bool {
-		w.string(m)
-		w.flushIfLarge()
+		w.String(m)
+		w.FlushIfLarge()
 		return true
 	})
 }
 
 func loadSet(r *rdbReader) (value, error) {
 	s := newSet()
-	err := r.repeat(func() error {
-		m, err := r.string()
+	err := r.Repeat(func() error {
+		m, err := r.String()
 		if err != nil {
 			return err
 		}
@@ -36,7 +36,7 @@ func loadSet(r *rdbReader) (value, error) {
 func loadSetOf(unpack rdbenc.Unpacker) func(r *rdbReader) (value, error) {
 	return func(r *rdbReader) (value, error) {
 		s := newSet()
-		if err := r.packed(unpack, s.addOnce); err != nil {
+		if err := r.Packed(unpack, s.addOnce); err != nil {
 			return nil, err
 		}
 		return s, notEmpty(s.n)

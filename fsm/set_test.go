@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"testing"
+
+	"holdfast/fsm/internal/container"
 )
 
 // A set behaves like a map in each of its forms. Its order depends only on its members. Clones
@@ -103,11 +105,11 @@ func TestRandomIndexes(t *testing.T) {
 
 // Clients can choose members whose hashes are close together, or equal.
 func TestSetWithUnevenHashes(t *testing.T) {
-	s := &set{form: treeForm, tree: newTree[member]()}
+	s := &set{form: treeForm, tree: container.NewTree[member]()}
 	for i := range uint64(3000) {
-		s.tree.set(member{hash: 2 * i})
-		s.tree.set(member{hash: ^(2 * i)})
-		s.tree.set(member{hashOf([]byte("m")), fmt.Sprint(i)})
+		s.tree.Set(member{hash: 2 * i})
+		s.tree.Set(member{hash: ^(2 * i)})
+		s.tree.Set(member{hashOf([]byte("m")), fmt.Sprint(i)})
 	}
 	for i := range uint64(6000) {
 		for _, hash := range []uint64{i, ^i} {

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"strings"
+
+	"holdfast/fsm/internal/rdbenc"
 )
 
 // Snapshot is the state after one entry. It does not change any more.
@@ -32,19 +34,19 @@ func (s *Snapshot) Release() { s.dbs, s.parts = nil, nil }
 // any key it returns zeros.
 func (s *Snapshot) Digest() string {
 	hash := sha1.New()
-	out := &rdbWriter{w: hash}
+	out := &rdbenc.Writer{To: hash}
 	for db, keys := range s.dbs {
 		keys.walk(0, func(s *slot) bool {
-			out.buf = append(out.buf, byte(db), s.value().rdbType())
-			out.buf = binary.BigEndian.AppendUint64(out.buf, uint64(s.deadline))
-			out.buf = appendRDBString(out.buf, s.key())
+			out.Buf = append(out.Buf, byte(db), s.value().rdbType())
+			out.Buf = binary.BigEndian.AppendUint64(out.Buf, uint64(s.deadline))
+			out.Buf = rdbenc.AppendString(out.Buf, s.key())
 			s.value().writeRDB(out)
-			out.flushIfLarge()
+			out.FlushIfLarge()
 			return true
 		})
 	}
-	out.flush()
-	if out.n == 0 {
+	out.Flush()
+	if out.Written() == 0 {
 		return strings.Repeat("0", 2*sha1.Size)
 	}
 	return hex.EncodeToString(hash.Sum(nil))
@@ -62,7 +64,7 @@ func (m *Machine) Snapshot() *Snapshot {
 	s.dbs = make([]*keyspace, len(m.dbs))
 	for i, d := range m.dbs {
 		s.dbs[i] = d.keys.snapshot()
-		s.hasFieldDeadlines = s.hasFieldDeadlines || len(d.timedHashes.items) > 0
+		s.hasFieldDeadlines = s.hasFieldDeadlines || len(d.timedHashes.Items()) > 0
 	}
 	m.epoch++
 	return s

@@ -3,6 +3,8 @@ package fsm
 import (
 	"encoding/binary"
 	"errors"
+
+	"holdfast/fsm/internal/rdbenc"
 )
 
 // SnapshotCheck finds out whether what is written to it is a whole snapshot, by the checksum at its end.
@@ -16,11 +18,11 @@ func (c *SnapshotCheck) Write(p []byte) (int, error) {
 	if len(p) < checksum {
 		c.tail = append(c.tail, p...)
 		over := max(len(c.tail)-checksum, 0)
-		c.crc = updateCRC(c.crc, c.tail[:over])
+		c.crc = rdbenc.UpdateCRC(c.crc, c.tail[:over])
 		c.tail = append(c.tail[:0], c.tail[over:]...)
 		return len(p), nil
 	}
-	c.crc = updateCRC(updateCRC(c.crc, c.tail), p[:len(p)-checksum])
+	c.crc = rdbenc.UpdateCRC(rdbenc.UpdateCRC(c.crc, c.tail), p[:len(p)-checksum])
 	c.tail = append(c.tail[:0], p[len(p)-checksum:]...)
 	return len(p), nil
 }

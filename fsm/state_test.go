@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"holdfast/fsm/internal/rdbenc"
 )
 
 // partChanges changes each field of state: by commands, which a rollback must undo, or else by an entry.
@@ -122,7 +124,7 @@ func TestMachineHasNoOtherState(t *testing.T) {
 func TestSnapshotOfLaterRelease(t *testing.T) {
 	for name, refused := range map[string]bool{"holdfast-fences": true, "holdfast-users": true, "holdfast-version": true, "aof-base": false} {
 		var file bytes.Buffer
-		New().Snapshot().write(&file, false, func(w *rdbWriter) { w.aux(name, "200") })
+		New().Snapshot().write(&file, false, func(w *rdbenc.Writer) { w.Aux(name, "200") })
 		restore, check := New().Restore(bytes.NewReader(file.Bytes())), CheckSnapshot(&file)
 		if errors.Is(restore, ErrUnsupported) != refused || (restore != nil) != refused || (check != nil) != refused {
 			t.Errorf("%s: Restore returns %v, and CheckSnapshot %v", name, restore, check)

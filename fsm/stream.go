@@ -4,6 +4,8 @@ import (
 	"iter"
 	"math"
 	"slices"
+
+	"holdfast/fsm/internal/container"
 )
 
 // stream is a sequence of entries, each with an id and fields. It may be empty, unlike other collections.
@@ -13,7 +15,7 @@ import (
 // The entries are in blocks. Which entries share a block is part of the state, because XTRIM with "~" deletes
 // whole blocks. So snapshots have the same blocks.
 type stream struct {
-	blocks  *tree[streamBlock]
+	blocks  *container.Tree[streamBlock]
 	n       int      // entries that are not deleted
 	bytes   int      // of the blocks, as Go allocates them
 	last    streamID // the greatest id that an entry ever had, or what XSETID has set
@@ -22,36 +24,36 @@ type stream struct {
 	groups  streamGroups
 }
 
-func newStream() *stream { return &stream{blocks: newTree[streamBlock]()} }
+func newStream() *stream { return &stream{blocks: container.NewTree[streamBlock]()} }
 
 func (s *stream) kind() string { return "stream" }
 
 func (s *stream) clone() value {
 	c := *s
-	c.blocks, c.groups = s.blocks.clone(), s.groups.clone()
+	c.blocks, c.groups = s.blocks.Clone(), s.groups.clone()
 	return &c
 }
 
 // owners returns the owners of all trees.
-func (s *stream) owners() []*owner { return append(s.groups.owners(), s.blocks.owner) }
+func (s *stream) owners() []*container.Owner { return append(s.groups.owners(), s.blocks.Owner()) }
 
 // own returns a block whose bytes may be changed. Bytes that are appended need no undo, because nobody reads
 // beyond the length that a block had.
 func (s *stream) own(b streamBlock) streamBlock {
-	if b.owner != s.blocks.owner {
-		b.b, b.owner = slices.Clone(b.b), s.blocks.owner
+	if b.owner != s.blocks.Owner() {
+		b.b, b.owner = slices.Clone(b.b), s.blocks.Owner()
 	}
 	return b
 }
 
 // put adds or replaces a block.
 func (s *stream) put(b streamBlock) {
-	old, _ := s.blocks.set(b)
+	old, _ := s.blocks.Set(b)
 	s.bytes += sizeClass(len(b.b)) - sizeClass(len(old.b))
 }
 
 func (s *stream) drop(b streamBlock) {
-	s.blocks.delete(b)
+	s.blocks.Delete(b)
 	s.bytes -= sizeClass(len(b.b))
 	s.n -= b.live
 }
@@ -59,22 +61,22 @@ func (s *stream) drop(b streamBlock) {
 // add appends an entry. Its id must be greater than the last one. pairs are names and values.
 func (s *stream) add(id streamID, pairs [][]byte, limits *encodingLimits) {
 	var b streamBlock
-	for b = range s.blocks.backward(s.blocks.len() - 1) {
+	for b = range s.blocks.Backward(s.blocks.Len() - 1) {
 		break
 	}
 	if s.n == 0 && id.before(b.first) { // XSETID has gone back, and what is in the blocks is deleted
-		for s.blocks.len() > 0 {
-			s.drop(s.blocks.at(0))
+		for s.blocks.Len() > 0 {
+			s.drop(s.blocks.At(0))
 		}
 		b = streamBlock{}
 	}
 	switch {
 	case b.b == nil:
-		b = newStreamBlock(id, pairs, s.blocks.owner)
+		b = newStreamBlock(id, pairs, s.blocks.Owner())
 	case !b.hasRoom(pairs, limits):
 		b.shrink()
 		s.put(b)
-		b = newStreamBlock(id, pairs, s.blocks.owner)
+		b = newStreamBlock(id, pairs, s.blocks.Owner())
 	default:
 		b = s.own(b)
 	}
@@ -91,7 +93,7 @@ func (s *stream) entries(from, to streamID, backward bool) iter.Seq[streamEntry]
 		return s.backward(from, to)
 	}
 	return func(yield func(streamEntry) bool) {
-		for b := range s.blocks.from(s.blockWith(from)) {
+		for b := range s.blocks.From(s.blockWith(from)) {
 			for e := range b.entries() {
 				if e.deleted || e.id.before(from) {
 					continue
@@ -106,13 +108,13 @@ func (s *stream) entries(from, to streamID, backward bool) iter.Seq[streamEntry]
 
 // blockWith returns the rank of the block that has an id, if there is an entry with it.
 func (s *stream) blockWith(id streamID) int {
-	return max(0, s.blocks.search(func(b streamBlock) bool { return !id.before(b.first) })-1)
+	return max(0, s.blocks.Search(func(b streamBlock) bool { return !id.before(b.first) })-1)
 }
 
 func (s *stream) backward(from, to streamID) iter.Seq[streamEntry] {
 	return func(yield func(streamEntry) bool) {
 		var list []streamEntry // of a block
-		for b := range s.blocks.backward(s.blockWith(to)) {
+		for b := range s.blocks.Backward(s.blockWith(to)) {
 			list = list[:0]
 			for e := range b.entries() {
 				if !e.deleted && !to.before(e.id) {
@@ -131,20 +133,20 @@ func (s *stream) backward(from, to streamID) iter.Seq[streamEntry] {
 // elementsBeside returns how many elements of a block are visited, at most, to find an entry. One that is alone in its block
 // may have a million fields, but find does not look at them.
 func (s *stream) elementsBeside(id streamID) int {
-	if s.blocks.len() == 0 {
+	if s.blocks.Len() == 0 {
 		return 0
 	}
-	if b := s.blocks.at(s.blockWith(id)); b.live+b.deleted > 1 {
+	if b := s.blocks.At(s.blockWith(id)); b.live+b.deleted > 1 {
 		return b.elements
 	}
 	return 1
 }
 
 func (s *stream) find(id streamID) (e streamEntry, ok bool) {
-	if s.blocks.len() == 0 {
+	if s.blocks.Len() == 0 {
 		return e, false
 	}
-	if b := s.blocks.at(s.blockWith(id)); b.live+b.deleted == 1 && b.first != id {
+	if b := s.blocks.At(s.blockWith(id)); b.live+b.deleted == 1 && b.first != id {
 		return e, false
 	}
 	for e := range s.entries(id, id, false) {
@@ -176,7 +178,7 @@ func (s *stream) delete(id streamID) bool {
 	if !ok {
 		return false
 	}
-	if b := s.blocks.at(s.blockWith(id)); b.live == 1 {
+	if b := s.blocks.At(s.blockWith(id)); b.live == 1 {
 		s.drop(b)
 	} else {
 		s.mark(b, e)
@@ -190,7 +192,7 @@ func (s *stream) mark(b streamBlock, entries ...streamEntry) {
 	bytes := b.b
 	for _, e := range entries {
 		bytes[e.start] |= isDeleted // a small integer is one byte
-		s.blocks.owner.log.add(func() { bytes[e.start] &^= isDeleted })
+		s.blocks.Owner().Record(func() { bytes[e.start] &^= isDeleted })
 	}
 	b.live -= len(entries)
 	b.deleted += len(entries)
@@ -209,8 +211,8 @@ type trimming struct {
 
 // trim deletes entries and returns how many.
 func (s *stream) trim(t trimming) (deleted int64) {
-	for s.blocks.len() > 0 && (t.byID || int64(s.n) > t.maxLen) {
-		b := s.blocks.at(0)
+	for s.blocks.Len() > 0 && (t.byID || int64(s.n) > t.maxLen) {
+		b := s.blocks.At(0)
 		if t.limit > 0 && deleted+int64(b.live) > t.limit {
 			break
 		}

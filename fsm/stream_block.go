@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 
+	"holdfast/fsm/internal/container"
 	"holdfast/fsm/internal/rdbenc"
 	"holdfast/fsm/wire"
 )
@@ -20,11 +21,11 @@ import (
 // The names of the block are those of its first entry. ms and seq are differences to the first id. A deleted entry is
 // only marked. "entries" counts the others.
 type streamBlock struct {
-	first         streamID // of the first entry, which may be deleted
-	b             []byte   // the elements from "fields" on
-	elements      int      // in b
-	live, deleted int      // entries
-	owner         *owner   // of the tree that may change b: see stream.own
+	first         streamID         // of the first entry, which may be deleted
+	b             []byte           // the elements from "fields" on
+	elements      int              // in b
+	live, deleted int              // entries
+	owner         *container.Owner // of the tree that may change b: see stream.own
 }
 
 // The marks of an entry.
@@ -36,11 +37,11 @@ const (
 // listpackFrame is how many bytes a listpack of a block has around b: its header, two small numbers and its end.
 const listpackFrame = 6 + 2*2 + 1
 
-func (a streamBlock) compare(b streamBlock) int { return a.first.compare(b.first) }
+func (a streamBlock) Compare(b streamBlock) int { return a.first.compare(b.first) }
 
 // newStreamBlock returns a block with the names of its first entry, but without the entry. pairs are names and
 // values.
-func newStreamBlock(id streamID, pairs [][]byte, o *owner) streamBlock {
+func newStreamBlock(id streamID, pairs [][]byte, o *container.Owner) streamBlock {
 	b := streamBlock{first: id, owner: o, elements: 2 + len(pairs)/2}
 	b.b = rdbenc.AppendListpackInt(nil, int64(len(pairs)/2))
 	for i := 0; i < len(pairs); i += 2 {

@@ -151,7 +151,7 @@ func xgroupSetidCommand(tx *Tx, args [][]byte) (Reply, error) {
 		}
 	}
 	group.read = o.read
-	s.groups.byName.set(group)
+	s.groups.byName.Set(group)
 	tx.groupChanged("xgroup-setid", args[2])
 	return OK, nil
 }

@@ -5,17 +5,19 @@ import (
 	"iter"
 	"slices"
 	"strings"
+
+	"holdfast/fsm/internal/container"
 )
 
 // streamGroups are the consumer groups of a stream. There is one tree for each kind of thing, and not one for each group:
 // so copy on write and undo are those of trees. The trees are nil until the stream has a group.
 type streamGroups struct {
-	byName    *tree[streamGroup]
-	consumers *tree[streamConsumer] // by group and name
-	pending   *tree[pendingEntry]   // by group and id
-	owned     *tree[ownedEntry]     // the same entries by consumer and id
-	numbers   uint64                // the last number of a group or a consumer; nobody sees it
-	bytes     int                   // of the names, as Go allocates them
+	byName    *container.Tree[streamGroup]
+	consumers *container.Tree[streamConsumer] // by group and name
+	pending   *container.Tree[pendingEntry]   // by group and id
+	owned     *container.Tree[ownedEntry]     // the same entries by consumer and id
+	numbers   uint64                          // the last number of a group or a consumer; nobody sees it
+	bytes     int                             // of the names, as Go allocates them
 }
 
 // streamGroup is a consumer group. All its consumers together get each entry once.
@@ -55,20 +57,20 @@ type ownedEntry struct {
 	id       streamID
 }
 
-func (a streamGroup) compare(b streamGroup) int { return strings.Compare(a.name, b.name) }
+func (a streamGroup) Compare(b streamGroup) int { return strings.Compare(a.name, b.name) }
 
-func (a streamConsumer) compare(b streamConsumer) int {
+func (a streamConsumer) Compare(b streamConsumer) int {
 	return cmp.Or(cmp.Compare(a.group, b.group), strings.Compare(a.name, b.name))
 }
 
-func (a pendingEntry) compare(b pendingEntry) int {
+func (a pendingEntry) Compare(b pendingEntry) int {
 	if a.group != b.group {
 		return cmp.Compare(a.group, b.group)
 	}
 	return a.id.compare(b.id)
 }
 
-func (a ownedEntry) compare(b ownedEntry) int {
+func (a ownedEntry) Compare(b ownedEntry) int {
 	if a.consumer != b.consumer {
 		return cmp.Compare(a.consumer, b.consumer)
 	}
@@ -77,30 +79,30 @@ func (a ownedEntry) compare(b ownedEntry) int {
 
 func (g streamGroups) clone() streamGroups {
 	if g.byName != nil {
-		g.byName, g.consumers, g.pending, g.owned = g.byName.clone(), g.consumers.clone(), g.pending.clone(), g.owned.clone()
+		g.byName, g.consumers, g.pending, g.owned = g.byName.Clone(), g.consumers.Clone(), g.pending.Clone(), g.owned.Clone()
 	}
 	return g
 }
 
-func (g *streamGroups) owners() []*owner {
+func (g *streamGroups) owners() []*container.Owner {
 	if g.byName == nil {
 		return nil
 	}
-	return []*owner{g.byName.owner, g.consumers.owner, g.pending.owner, g.owned.owner}
+	return []*container.Owner{g.byName.Owner(), g.consumers.Owner(), g.pending.Owner(), g.owned.Owner()}
 }
 
 func (g *streamGroups) len() int {
 	if g.byName == nil {
 		return 0
 	}
-	return g.byName.len()
+	return g.byName.Len()
 }
 
 func (g *streamGroups) group(name []byte) (group streamGroup, ok bool) {
 	if g.byName == nil {
 		return group, false
 	}
-	return g.byName.get(streamGroup{name: string(name)})
+	return g.byName.Get(streamGroup{name: string(name)})
 }
 
 // all visits the groups by name.
@@ -108,18 +110,18 @@ func (g *streamGroups) all() iter.Seq[streamGroup] {
 	if g.byName == nil {
 		return func(func(streamGroup) bool) {}
 	}
-	return g.byName.from(0)
+	return g.byName.From(0)
 }
 
 // createGroup adds a group. There must be none of this name.
 func (g *streamGroups) createGroup(name []byte, last streamID, read int64) streamGroup {
 	if g.byName == nil {
-		g.byName, g.consumers = newTree[streamGroup](), newTree[streamConsumer]()
-		g.pending, g.owned = newTree[pendingEntry](), newTree[ownedEntry]()
+		g.byName, g.consumers = container.NewTree[streamGroup](), container.NewTree[streamConsumer]()
+		g.pending, g.owned = container.NewTree[pendingEntry](), container.NewTree[ownedEntry]()
 	}
 	g.numbers++
 	group := streamGroup{name: string(name), number: g.numbers, last: last, read: read}
-	g.byName.set(group)
+	g.byName.Set(group)
 	g.bytes += sizeClass(len(name))
 	return group
 }
@@ -128,29 +130,29 @@ func (g *streamGroups) destroyGroup(group streamGroup) {
 	for _, c := range slices.Collect(g.consumersOf(group)) {
 		g.deleteConsumer(c)
 	}
-	g.byName.delete(group)
+	g.byName.Delete(group)
 	g.bytes -= sizeClass(len(group.name))
 }
 
 func (g *streamGroups) consumer(group streamGroup, name []byte) (c streamConsumer, ok bool) {
-	return g.consumers.get(streamConsumer{consumerName: &consumerName{group: group.number, name: string(name)}})
+	return g.consumers.Get(streamConsumer{consumerName: &consumerName{group: group.number, name: string(name)}})
 }
 
 // consumersOf visits the consumers of a group by name.
 func (g *streamGroups) consumersOf(group streamGroup) iter.Seq[streamConsumer] {
-	rank := g.consumers.rank(streamConsumer{consumerName: &consumerName{group: group.number}})
-	return while(g.consumers.from(rank), func(c streamConsumer) bool { return c.group == group.number })
+	rank := g.consumers.Rank(streamConsumer{consumerName: &consumerName{group: group.number}})
+	return while(g.consumers.From(rank), func(c streamConsumer) bool { return c.group == group.number })
 }
 
 func (g *streamGroups) countConsumers(group streamGroup) int {
 	of := func(number uint64) streamConsumer { return streamConsumer{consumerName: &consumerName{group: number}} }
-	return g.consumers.rank(of(group.number+1)) - g.consumers.rank(of(group.number))
+	return g.consumers.Rank(of(group.number+1)) - g.consumers.Rank(of(group.number))
 }
 
 func (g *streamGroups) createConsumer(group streamGroup, name []byte, now Millis) streamConsumer {
 	g.numbers++
 	c := streamConsumer{&consumerName{group: group.number, number: g.numbers, name: string(name)}, now}
-	g.consumers.set(c)
+	g.consumers.Set(c)
 	g.bytes += sizeClass(len(name))
 	return c
 }
@@ -161,15 +163,15 @@ func (g *streamGroups) deleteConsumer(c streamConsumer) int {
 	for _, p := range pending {
 		g.acknowledge(p)
 	}
-	g.consumers.delete(c)
+	g.consumers.Delete(c)
 	g.bytes -= sizeClass(len(c.name))
 	return len(pending)
 }
 
 // pendingIn visits the pending entries of a group from an id on.
 func (g *streamGroups) pendingIn(group streamGroup, from streamID) iter.Seq[pendingEntry] {
-	rank := g.pending.rank(pendingEntry{group: group.number, id: from})
-	return while(g.pending.from(rank), func(p pendingEntry) bool { return p.group == group.number })
+	rank := g.pending.Rank(pendingEntry{group: group.number, id: from})
+	return while(g.pending.From(rank), func(p pendingEntry) bool { return p.group == group.number })
 }
 
 // nextPending returns the first pending entry of a group from an id on.
@@ -182,18 +184,18 @@ func (g *streamGroups) nextPending(group streamGroup, from streamID) (p pendingE
 
 // countPending returns how many pending entries a group has.
 func (g *streamGroups) countPending(group streamGroup) int {
-	return g.pending.rank(pendingEntry{group: group.number + 1}) - g.pending.rank(pendingEntry{group: group.number})
+	return g.pending.Rank(pendingEntry{group: group.number + 1}) - g.pending.Rank(pendingEntry{group: group.number})
 }
 
 // ownedBy visits the pending entries of a consumer from an id on.
 func (g *streamGroups) ownedBy(c *consumerName, from streamID) iter.Seq[pendingEntry] {
-	rank := g.owned.rank(ownedEntry{c.number, from})
+	rank := g.owned.Rank(ownedEntry{c.number, from})
 	return func(yield func(pendingEntry) bool) {
-		for o := range g.owned.from(rank) {
+		for o := range g.owned.From(rank) {
 			if o.consumer != c.number {
 				return
 			}
-			if p, _ := g.pending.get(pendingEntry{group: c.group, id: o.id}); !yield(p) {
+			if p, _ := g.pending.Get(pendingEntry{group: c.group, id: o.id}); !yield(p) {
 				return
 			}
 		}
@@ -201,24 +203,24 @@ func (g *streamGroups) ownedBy(c *consumerName, from streamID) iter.Seq[pendingE
 }
 
 func (g *streamGroups) countOwned(c streamConsumer) int {
-	return g.owned.rank(ownedEntry{consumer: c.number + 1}) - g.owned.rank(ownedEntry{consumer: c.number})
+	return g.owned.Rank(ownedEntry{consumer: c.number + 1}) - g.owned.Rank(ownedEntry{consumer: c.number})
 }
 
 // deliver adds a pending entry, or replaces the one with its id, which may be of another consumer.
 func (g *streamGroups) deliver(p pendingEntry) {
-	old, there := g.pending.set(p)
+	old, there := g.pending.Set(p)
 	if there && old.consumer != p.consumer {
-		g.owned.delete(ownedEntry{old.consumer.number, p.id})
+		g.owned.Delete(ownedEntry{old.consumer.number, p.id})
 	}
 	if !there || old.consumer != p.consumer {
-		g.owned.set(ownedEntry{p.consumer.number, p.id})
+		g.owned.Set(ownedEntry{p.consumer.number, p.id})
 	}
 }
 
 // acknowledge deletes a pending entry.
 func (g *streamGroups) acknowledge(p pendingEntry) {
-	g.pending.delete(p)
-	g.owned.delete(ownedEntry{p.consumer.number, p.id})
+	g.pending.Delete(p)
+	g.owned.Delete(ownedEntry{p.consumer.number, p.id})
 }
 
 // firstID returns the id of the first entry, or 0-0. The functions below get it from their callers: there may be many deleted

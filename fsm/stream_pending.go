@@ -41,7 +41,7 @@ func xackCommand(tx *Tx, args [][]byte) (Reply, error) {
 	s, _, _ := edit[*stream](tx, args[1])
 	acknowledged := int64(0)
 	for _, id := range ids {
-		if p, ok := s.groups.pending.get(pendingEntry{group: group.number, id: id}); ok {
+		if p, ok := s.groups.pending.Get(pendingEntry{group: group.number, id: id}); ok {
 			tx.charge(pendingWork)
 			s.groups.acknowledge(p)
 			acknowledged++
@@ -146,9 +146,9 @@ func (tx *Tx) pendingSummary(s *stream, group streamGroup) Reply {
 		b.NilArray()
 		return b.Reply()
 	}
-	first := s.groups.pending.rank(pendingEntry{group: group.number})
-	b.streamID(s.groups.pending.at(first).id)
-	b.streamID(s.groups.pending.at(first + n - 1).id)
+	first := s.groups.pending.Rank(pendingEntry{group: group.number})
+	b.streamID(s.groups.pending.At(first).id)
+	b.streamID(s.groups.pending.At(first + n - 1).id)
 	var list Builder
 	consumers := 0
 	for c := range s.groups.consumersOf(group) {
@@ -290,14 +290,14 @@ func xclaimCommand(tx *Tx, args [][]byte) (Reply, error) {
 	s, _, _ := edit[*stream](tx, args[1])
 	if group.last.before(o.last) {
 		group.last = o.last
-		s.groups.byName.set(group)
+		s.groups.byName.Set(group)
 	}
 	c := claim{tx: tx, key: args[1], s: s, group: group, name: args[3],
 		idle: Millis(idle), time: o.time, retries: o.retries, justID: o.justID}
 	for _, id := range o.ids {
 		tx.charge(s.elementsBeside(id))
 		tx.chargeSeek(s, id)
-		p, pending := s.groups.pending.get(pendingEntry{group: group.number, id: id})
+		p, pending := s.groups.pending.Get(pendingEntry{group: group.number, id: id})
 		e, exists := s.find(id)
 		switch {
 		case !exists && pending:

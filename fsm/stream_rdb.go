@@ -23,43 +23,43 @@ func (s *stream) rdbType() byte { return rdbStream2 }
 //   - 21, of Redis 7.2: "active"
 //   - 26, of Redis 8.6: producers, at the end; see skipProducers
 //   - 27, of Redis 8.8: released | { id }, at the end of each group
-func (s *stream) writeRDB(w *rdbWriter) {
-	w.length(s.blocks.len())
-	for b := range s.blocks.from(0) {
-		w.string(appendStreamKey(nil, b.first))
-		w.string(b.listpack())
-		w.flushIfLarge()
+func (s *stream) writeRDB(w *rdbenc.Writer) {
+	w.Length(s.blocks.Len())
+	for b := range s.blocks.From(0) {
+		w.String(appendStreamKey(nil, b.first))
+		w.String(b.listpack())
+		w.FlushIfLarge()
 	}
-	w.length(s.n)
-	w.streamID(s.last)
-	w.streamID(s.firstID())
-	w.streamID(s.deleted)
-	w.length(int(s.added))
-	w.length(s.groups.len())
+	w.Length(s.n)
+	writeStreamID(w, s.last)
+	writeStreamID(w, s.firstID())
+	writeStreamID(w, s.deleted)
+	w.Length(int(s.added))
+	w.Length(s.groups.len())
 	for group := range s.groups.all() {
 		s.groups.writeGroup(w, group)
 	}
 }
 
-func (g *streamGroups) writeGroup(w *rdbWriter, group streamGroup) {
-	w.string([]byte(group.name))
-	w.streamID(group.last)
-	w.length(int(group.read))
-	w.length(g.countPending(group))
+func (g *streamGroups) writeGroup(w *rdbenc.Writer, group streamGroup) {
+	w.String([]byte(group.name))
+	writeStreamID(w, group.last)
+	w.Length(int(group.read))
+	w.Length(g.countPending(group))
 	for p := range g.pendingIn(group, streamID{}) {
-		w.buf = appendStreamKey(w.buf, p.id)
-		w.buf = binary.LittleEndian.AppendUint64(w.buf, uint64(p.delivered))
-		w.length(int(p.deliveries))
-		w.flushIfLarge()
+		w.Buf = appendStreamKey(w.Buf, p.id)
+		w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(p.delivered))
+		w.Length(int(p.deliveries))
+		w.FlushIfLarge()
 	}
-	w.length(g.countConsumers(group))
+	w.Length(g.countConsumers(group))
 	for c := range g.consumersOf(group) {
-		w.string([]byte(c.name))
-		w.buf = binary.LittleEndian.AppendUint64(w.buf, uint64(c.seen))
-		w.length(g.countOwned(c))
+		w.String([]byte(c.name))
+		w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(c.seen))
+		w.Length(g.countOwned(c))
 		for p := range g.ownedBy(c.consumerName, streamID{}) {
-			w.buf = appendStreamKey(w.buf, p.id)
-			w.flushIfLarge()
+			w.Buf = appendStreamKey(w.Buf, p.id)
+			w.FlushIfLarge()
 		}
 	}
 }
@@ -73,14 +73,14 @@ func streamKey(b []byte) streamID {
 	return streamID{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])}
 }
 
-func (w *rdbWriter) streamID(id streamID) {
-	w.buf = appendRDBLength(appendRDBLength(w.buf, id.ms), id.seq)
+func writeStreamID(w *rdbenc.Writer, id streamID) {
+	w.Buf = rdbenc.AppendLength(rdbenc.AppendLength(w.Buf, id.ms), id.seq)
 }
 
 func (r *rdbReader) streamID() (id streamID, err error) {
-	id.ms, err = r.length()
+	id.ms, err = r.Length()
 	if err == nil {
-		id.seq, err = r.length()
+		id.seq, err = r.Length()
 	}
 	return id, err
 }
@@ -89,25 +89,25 @@ func (r *rdbReader) streamID() (id streamID, err error) {
 func loadStream(version int) func(r *rdbReader) (value, error) {
 	return func(r *rdbReader) (value, error) {
 		s := newStream()
-		if err := r.repeat(func() error { return r.streamBlock(s) }); err != nil {
+		if err := r.Repeat(func() error { return r.streamBlock(s) }); err != nil {
 			return nil, err
 		}
 		if err := r.streamNumbers(s, version); err != nil {
 			return nil, err
 		}
 		first := s.firstID()
-		if err := r.repeat(func() error { return r.streamGroup(s, first, version) }); err != nil {
+		if err := r.Repeat(func() error { return r.streamGroup(s, first, version) }); err != nil {
 			return nil, err
 		}
 		if version >= 4 {
-			return s, r.skipProducers()
+			return s, r.SkipProducers()
 		}
 		return s, nil
 	}
 }
 
 func (r *rdbReader) streamNumbers(s *stream, version int) error {
-	n, err := r.length()
+	n, err := r.Length()
 	if err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func (r *rdbReader) streamNumbers(s *stream, version int) error {
 	if err != nil {
 		return err
 	}
-	s.added, err = r.length()
+	s.added, err = r.Length()
 	if r.recounted {
 		s.added = max(s.added, n)
 	}
@@ -142,14 +142,14 @@ func (r *rdbReader) streamNumbers(s *stream, version int) error {
 
 // streamBlock reads a block and adds it to a stream. Until all are read, the last id is that of the last entry.
 func (r *rdbReader) streamBlock(s *stream) error {
-	key, err := r.string()
+	key, err := r.String()
 	if err != nil {
 		return err
 	}
 	if len(key) != 16 {
 		return fmt.Errorf("stream with an id of %d bytes", len(key))
 	}
-	piece, err := r.string()
+	piece, err := r.String()
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (r *rdbReader) streamBlock(s *stream) error {
 	if err != nil {
 		return err
 	}
-	if n := s.blocks.len(); n > 0 && (!s.last.before(b.first) || s.blocks.at(n-1).compare(b) >= 0) {
+	if n := s.blocks.Len(); n > 0 && (!s.last.before(b.first) || s.blocks.At(n-1).Compare(b) >= 0) {
 		return fmt.Errorf("stream blocks out of order: %s after %s", b.first, s.last)
 	}
 	// No setting allows such long blocks, except for one entry. The encoding of an entry can take some times as much as
@@ -176,7 +176,7 @@ func (r *rdbReader) streamBlock(s *stream) error {
 		asItIs = asItIs && !e.id.before(b.first) && (n > 1 || e.id == b.first) // see stream.add and stream.find
 	}
 	if asItIs {
-		b.owner = s.blocks.owner
+		b.owner = s.blocks.Owner()
 		s.put(b)
 		s.n += b.live
 		s.last = last
@@ -277,7 +277,7 @@ func (c *blockChecker) skip(elements int) {
 
 // streamGroup reads a consumer group.
 func (r *rdbReader) streamGroup(s *stream, first streamID, version int) error {
-	name, err := r.string()
+	name, err := r.String()
 	if err != nil {
 		return err
 	}
@@ -287,7 +287,7 @@ func (r *rdbReader) streamGroup(s *stream, first streamID, version int) error {
 	}
 	read := uint64(s.position(last, first))
 	if version > 1 {
-		read, err = r.length()
+		read, err = r.Length()
 		if err != nil {
 			return err
 		}
@@ -296,19 +296,19 @@ func (r *rdbReader) streamGroup(s *stream, first streamID, version int) error {
 		return fmt.Errorf("duplicate group %q", name)
 	}
 	group := s.groups.createGroup(name, last, int64(read))
-	if err := r.repeat(func() error { return r.pendingEntry(s, group) }); err != nil {
+	if err := r.Repeat(func() error { return r.pendingEntry(s, group) }); err != nil {
 		return err
 	}
-	owned := s.groups.owned.len()
-	if err := r.repeat(func() error { return r.streamConsumer(s, group, version) }); err != nil {
+	owned := s.groups.owned.Len()
+	if err := r.Repeat(func() error { return r.streamConsumer(s, group, version) }); err != nil {
 		return err
 	}
 	if version >= 5 {
-		if err := r.repeat(func() error { return r.releasedEntry(s, group) }); err != nil {
+		if err := r.Repeat(func() error { return r.releasedEntry(s, group) }); err != nil {
 			return err
 		}
 	}
-	if s.groups.owned.len()-owned != s.groups.countPending(group) {
+	if s.groups.owned.Len()-owned != s.groups.countPending(group) {
 		return fmt.Errorf("group %q has pending entries without a consumer", name)
 	}
 	return nil
@@ -316,22 +316,22 @@ func (r *rdbReader) streamGroup(s *stream, first streamID, version int) error {
 
 // pendingEntry reads a pending entry. Its consumer follows later.
 func (r *rdbReader) pendingEntry(s *stream, group streamGroup) error {
-	b, err := r.fixed(16)
+	b, err := r.Fixed(16)
 	if err != nil {
 		return err
 	}
 	p := pendingEntry{group: group.number, id: streamKey(b)}
-	b, err = r.fixed(8)
+	b, err = r.Fixed(8)
 	if err != nil {
 		return err
 	}
 	p.delivered = Millis(binary.LittleEndian.Uint64(b))
-	deliveries, err := r.length()
+	deliveries, err := r.Length()
 	if err != nil {
 		return err
 	}
 	p.deliveries = int64(deliveries)
-	if _, twice := s.groups.pending.set(p); twice {
+	if _, twice := s.groups.pending.Set(p); twice {
 		return fmt.Errorf("group %q has duplicate pending entry %s", group.name, p.id)
 	}
 	return nil
@@ -339,17 +339,17 @@ func (r *rdbReader) pendingEntry(s *stream, group streamGroup) error {
 
 // streamConsumer reads a consumer with the ids of its pending entries.
 func (r *rdbReader) streamConsumer(s *stream, group streamGroup, version int) error {
-	name, err := r.string()
+	name, err := r.String()
 	if err != nil {
 		return err
 	}
-	b, err := r.fixed(8)
+	b, err := r.Fixed(8)
 	if err != nil {
 		return err
 	}
 	seen := Millis(binary.LittleEndian.Uint64(b))
 	if version > 2 {
-		if _, err := r.fixed(8); err != nil {
+		if _, err := r.Fixed(8); err != nil {
 			return err
 		}
 	}
@@ -357,7 +357,7 @@ func (r *rdbReader) streamConsumer(s *stream, group streamGroup, version int) er
 		return fmt.Errorf("duplicate consumer %q", name)
 	}
 	c := s.groups.createConsumer(group, name, seen)
-	return r.repeat(func() error { return r.ownedEntry(s, c) })
+	return r.Repeat(func() error { return r.ownedEntry(s, c) })
 }
 
 // releasedEntry reads the id of a pending entry that has no consumer. Here each has one. So it goes to the consumer
@@ -372,16 +372,16 @@ func (r *rdbReader) releasedEntry(s *stream, group streamGroup) error {
 
 // ownedEntry reads the id of a pending entry, and gives the entry to a consumer.
 func (r *rdbReader) ownedEntry(s *stream, c streamConsumer) error {
-	b, err := r.fixed(16)
+	b, err := r.Fixed(16)
 	if err != nil {
 		return err
 	}
-	p, ok := s.groups.pending.get(pendingEntry{group: c.group, id: streamKey(b)})
+	p, ok := s.groups.pending.Get(pendingEntry{group: c.group, id: streamKey(b)})
 	if !ok || p.consumer != nil {
 		return fmt.Errorf("consumer %q claims entry %s, which is not pending or belongs to another consumer", c.name, streamKey(b))
 	}
 	p.consumer = c.consumerName
-	s.groups.pending.set(p)
-	s.groups.owned.set(ownedEntry{c.number, p.id})
+	s.groups.pending.Set(p)
+	s.groups.owned.Set(ownedEntry{c.number, p.id})
 	return nil
 }

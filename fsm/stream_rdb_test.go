@@ -3,6 +3,8 @@ package fsm
 import (
 	"strings"
 	"testing"
+
+	"holdfast/fsm/internal/rdbenc"
 )
 
 const streamTime = "\x05\x00\x00\x00\x00\x00\x00\x00"
@@ -77,17 +79,17 @@ func TestLoadLongBlock(t *testing.T) {
 	for i := range uint64(250) {
 		b.add(streamID{1, i + 1}, [][]byte{[]byte("a"), value})
 	}
-	w := rdbWriter{buf: []byte{1}}
-	w.string(appendStreamKey(nil, b.first))
-	w.string(b.listpack())
-	w.length(250)
-	w.streamID(streamID{2, 0})
-	r := &rdbReader{r: strings.NewReader(string(w.buf) + "\x00"), unpackLimit: maxStringBytes}
+	w := rdbenc.Writer{Buf: []byte{1}}
+	w.String(appendStreamKey(nil, b.first))
+	w.String(b.listpack())
+	w.Length(250)
+	writeStreamID(&w, streamID{2, 0})
+	r := newRDBReader(strings.NewReader(string(w.Buf)+"\x00"), maxStringBytes)
 	v, err := r.value(rdbStream)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s := v.(*stream); s.n != 250 || s.added != 250 || s.blocks.len() != 250 || s.last != (streamID{2, 0}) || !s.delete(streamID{1, 250}) {
-		t.Errorf("%d entries of %d, in %d blocks, last %s", s.n, s.added, s.blocks.len(), s.last)
+	if s := v.(*stream); s.n != 250 || s.added != 250 || s.blocks.Len() != 250 || s.last != (streamID{2, 0}) || !s.delete(streamID{1, 250}) {
+		t.Errorf("%d entries of %d, in %d blocks, last %s", s.n, s.added, s.blocks.Len(), s.last)
 	}
 }

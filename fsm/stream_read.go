@@ -275,7 +275,7 @@ func (tx *Tx) serves(key []byte, s *stream, group streamGroup, name []byte) stre
 		tx.groupChanged("xgroup-createconsumer", key)
 	} else if c.seen != tx.Now() {
 		c.seen = tx.Now()
-		s.groups.consumers.set(c)
+		s.groups.consumers.Set(c)
 	}
 	return c
 }
@@ -302,7 +302,7 @@ func (tx *Tx) deliver(s *stream, group streamGroup, c streamConsumer, o xreadOpt
 			}
 		}
 	}, o.count)
-	s.groups.byName.set(group)
+	s.groups.byName.Set(group)
 	return reply
 }
 

@@ -94,8 +94,8 @@ func TestStream(t *testing.T) {
 			s = s.clone().(*stream)
 		}
 	}
-	if s.blocks.len() < 20 {
-		t.Errorf("only %d blocks", s.blocks.len())
+	if s.blocks.Len() < 20 {
+		t.Errorf("only %d blocks", s.blocks.Len())
 	}
 }
 
@@ -109,7 +109,7 @@ func checkStream(t *testing.T, s *stream, model []modelEntry, rand *Rand) {
 		first, last = model[from].id, model[to-1].id
 	}
 	bytes := 0
-	for b := range s.blocks.from(0) {
+	for b := range s.blocks.From(0) {
 		bytes += sizeClass(len(b.b))
 	}
 	if s.n != len(model) || s.bytes != bytes {

@@ -1,6 +1,9 @@
 package fsm
 
-import "holdfast/fsm/internal/pieces"
+import (
+	"holdfast/fsm/internal/pieces"
+	"holdfast/fsm/internal/rdbenc"
+)
 
 // maxStringBytes is the length of the longest string (Redis: proto-max-bulk-len).
 const maxStringBytes = 512 << 20
@@ -32,9 +35,9 @@ func (s *str) append(b []byte) {
 	s.b = pieces.Append(s.b, b)
 }
 
-func (s *str) writeRDB(w *rdbWriter) { w.string(s.b) }
+func (s *str) writeRDB(w *rdbenc.Writer) { w.String(s.b) }
 
 func loadString(r *rdbReader) (value, error) {
-	b, err := r.string()
+	b, err := r.String()
 	return &str{b: b}, err
 }

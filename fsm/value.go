@@ -1,6 +1,10 @@
 package fsm
 
-import "errors"
+import (
+	"errors"
+
+	"holdfast/fsm/internal/rdbenc"
+)
 
 // value is the value of a key: a string, list, set, sorted set, hash or stream.
 //
@@ -12,7 +16,7 @@ import "errors"
 // A snapshot copies no values. Instead, a value is copied when it changes while a snapshot holds
 // it. There are three forms of copy-on-write, each the cheapest for its structure:
 //
-//   - A flag "shared", for one piece of memory: strings, packed, intset. The first change copies
+//   - A flag "shared", for one piece of memory: strings, Packed, Intset. The first change copies
 //     the whole piece, which is one fast copy.
 //   - A pointer "owner", for nodes of trees and chunks of lists. A clone is a new owner, and a
 //     change copies only the nodes on its way that belong to another one.
@@ -30,7 +34,7 @@ type value interface {
 	memory() int
 
 	rdbType() byte
-	writeRDB(w *rdbWriter) // without type and key; equal values are written as equal bytes
+	writeRDB(w *rdbenc.Writer) // without type and key; equal values are written as equal bytes
 }
 
 // errEmpty is the error for a file with an empty collection. No key may have one.

@@ -92,38 +92,38 @@ func (l *list) memory() int {
 func (s *set) memory() int {
 	switch s.form {
 	case intsForm:
-		return setBytes + sizeClass(len(s.ints.b))
+		return setBytes + sizeClass(len(s.ints.Bytes()))
 	case packedForm:
-		return setBytes + sizeClass(len(s.packed.b))
+		return setBytes + sizeClass(len(s.packed.Bytes()))
 	}
 	return setBytes + s.n*memberBytes + s.bytes
 }
 
 func (h *hash) memory() int {
 	if h.tree == nil {
-		return hashBytes + sizeClass(len(h.packed.b))
+		return hashBytes + sizeClass(len(h.packed.Bytes()))
 	}
 	size := hashBytes + h.len()*fieldBytes + h.bytes
 	if h.deadlines != nil {
-		size += h.deadlines.byTime.len() * timeBytes
+		size += h.deadlines.byTime.Len() * timeBytes
 	}
 	return size
 }
 
 func (z *zset) memory() int {
 	if z.byScore == nil {
-		return zsetBytes + sizeClass(len(z.packed.b))
+		return zsetBytes + sizeClass(len(z.packed.Bytes()))
 	}
 	return zsetBytes + z.len()*scoredBytes + z.bytes
 }
 
 func (s *stream) memory() int {
-	return streamBytes + s.blocks.len()*blockBytes + s.bytes + s.groups.memory()
+	return streamBytes + s.blocks.Len()*blockBytes + s.bytes + s.groups.memory()
 }
 
 func (g *streamGroups) memory() int {
 	if g.byName == nil {
 		return 0
 	}
-	return g.byName.len()*groupBytes + g.consumers.len()*consumerBytes + g.pending.len()*pendingBytes + g.bytes
+	return g.byName.Len()*groupBytes + g.consumers.Len()*consumerBytes + g.pending.Len()*pendingBytes + g.bytes
 }

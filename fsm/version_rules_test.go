@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/fsm/internal/rdbenc"
 	"holdfast/fsm/lua"
 )
 
@@ -106,7 +107,7 @@ func casesOfVersion3() []ruleCase {
 			m.scripts.bytes = lua.CacheBytes
 			return m.exec(strings.Repeat("EVAL|return 1|0;", 20) + "DBSIZE")
 		}), "6990 steps", "6270 steps"},
-		{"currentPayloads", replyTo(restoring(binary.LittleEndian.AppendUint64([]byte(dumpOfRedis8), updateCRC(0, []byte(dumpOfRedis8))))), ":0", ":1"},
+		{"currentPayloads", replyTo(restoring(binary.LittleEndian.AppendUint64([]byte(dumpOfRedis8), rdbenc.UpdateCRC(0, []byte(dumpOfRedis8))))), ":0", ":1"},
 		{"policyLists", replyTo("POLICY|SET|s|touch|1%|evict|never"), "-ERR wrong number", "+OK"},
 		{"sessionPolicies", replyTo("POLICY|SET|s|user|@text"), "-ERR unknown policy", "+OK"},
 		{"VersionLimitSettings", replyTo(big + ";CONFIG|SET|write-max-instructions|100000;BITCOUNT|big"), ":4", "-ERR the command would visit"},

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/fsm/internal/container"
+
 	"github.com/cespare/xxhash/v2"
 )
 
@@ -19,7 +21,7 @@ type scored struct {
 	member string
 }
 
-func (a scored) compare(b scored) int {
+func (a scored) Compare(b scored) int {
 	if a.score != b.score { // -0 equals 0
 		return cmp.Compare(a.score, b.score)
 	}
@@ -33,7 +35,7 @@ type hashedMember struct {
 	scored
 }
 
-func (a hashedMember) compare(b hashedMember) int {
+func (a hashedMember) Compare(b hashedMember) int {
 	if a.hash != b.hash {
 		return cmp.Compare(a.hash, b.hash)
 	}
@@ -47,9 +49,9 @@ func (a hashedMember) hashOf() uint64 { return a.hash }
 // zset is a sorted set. A small one is packed: each member is followed by its score. A large
 // one has two trees of the same members. The form depends only on the members.
 type zset struct {
-	packed  packed
-	byScore *tree[scored] // nil in a small set
-	byHash  *tree[hashedMember]
+	packed  container.Packed
+	byScore *container.Tree[scored] // nil in a small set
+	byHash  *container.Tree[hashedMember]
 	long    int // number of members that are longer than maxPackedBytes
 	bytes   int // of the members of a large set, as Go allocates them
 }
@@ -64,7 +66,7 @@ func newZsetFrom(items []scored) (*zset, error) {
 	if err := notEmpty(len(items)); err != nil {
 		return nil, err
 	}
-	slices.SortFunc(items, scored.compare)
+	slices.SortFunc(items, scored.Compare)
 	z := newZset()
 	for _, e := range items {
 		if len(e.member) > maxPackedBytes {
@@ -76,11 +78,11 @@ func newZsetFrom(items []scored) (*zset, error) {
 			if _, there := z.score(e.member); there {
 				return nil, errTwice
 			}
-			z.packed.push([]byte(e.member), encodeScore(e.score))
+			z.packed.Push([]byte(e.member), encodeScore(e.score))
 		}
 		return z, nil
 	}
-	z.byScore, z.byHash = newTree[scored](), newTree[hashedMember]()
+	z.byScore, z.byHash = container.NewTree[scored](), container.NewTree[hashedMember]()
 	for _, e := range items {
 		if z.put(e) {
 			return nil, errTwice
@@ -93,16 +95,16 @@ func (z *zset) kind() string { return "zset" }
 
 func (z *zset) clone() value {
 	if z.byScore == nil {
-		return &zset{packed: z.packed.clone()}
+		return &zset{packed: z.packed.Clone()}
 	}
-	return &zset{byScore: z.byScore.clone(), byHash: z.byHash.clone(), long: z.long, bytes: z.bytes}
+	return &zset{byScore: z.byScore.Clone(), byHash: z.byHash.Clone(), long: z.long, bytes: z.bytes}
 }
 
 func (z *zset) len() int {
 	if z.byScore == nil {
-		return z.packed.n / 2
+		return z.packed.Len() / 2
 	}
-	return z.byScore.len()
+	return z.byScore.Len()
 }
 
 func (z *zset) shape() shape {
@@ -115,10 +117,10 @@ func (z *zset) shape() shape {
 // score returns a member's score.
 func (z *zset) score(member string) (score float64, ok bool) {
 	if z.byScore != nil {
-		e, ok := z.byHash.get(hashMember(scored{member: member}))
+		e, ok := z.byHash.Get(hashMember(scored{member: member}))
 		return e.score, ok
 	}
-	offset, ok := z.packed.find([]byte(member), 2)
+	offset, ok := z.packed.Find([]byte(member), 2)
 	if !ok {
 		return 0, false
 	}
@@ -129,8 +131,8 @@ func (z *zset) score(member string) (score float64, ok bool) {
 // pair returns the member at an offset of a small set, its score, and the offset of the next
 // member.
 func (z *zset) pair(offset int) (member []byte, score float64, next int) {
-	member, offset = z.packed.at(offset)
-	b, next := z.packed.at(offset)
+	member, offset = z.packed.At(offset)
+	b, next := z.packed.At(offset)
 	return member, decodeScore(b), next
 }
 
@@ -147,14 +149,14 @@ func (z *zset) add(member string, score float64) {
 		return
 	}
 	offset := 0
-	for offset < len(z.packed.b) {
+	for offset < len(z.packed.Bytes()) {
 		m, s, next := z.pair(offset)
 		if s > score || s == score && string(m) > member {
 			break
 		}
 		offset = next
 	}
-	z.packed.splice(offset, 0, []byte(member), encodeScore(score))
+	z.packed.Splice(offset, 0, []byte(member), encodeScore(score))
 }
 
 // move changes the score of a member.
@@ -164,7 +166,7 @@ func (z *zset) move(member string, from, to float64) {
 		z.add(member, to)
 		return
 	}
-	e, _ := z.byScore.delete(scored{from, member})
+	e, _ := z.byScore.Delete(scored{from, member})
 	z.put(scored{to, e.member})
 	z.bytes -= sizeClass(len(member))
 }
@@ -172,16 +174,16 @@ func (z *zset) move(member string, from, to float64) {
 // put adds a member to both trees and reports whether it was in the set.
 func (z *zset) put(e scored) bool {
 	z.bytes += sizeClass(len(e.member))
-	z.byScore.set(e)
-	_, there := z.byHash.set(hashMember(e))
+	z.byScore.Set(e)
+	_, there := z.byHash.Set(hashMember(e))
 	return there
 }
 
 // remove removes a member, which must have this score.
 func (z *zset) remove(member string, score float64) {
 	if z.byScore == nil {
-		offset, _ := z.packed.find([]byte(member), 2)
-		z.packed.splice(offset, 2)
+		offset, _ := z.packed.Find([]byte(member), 2)
+		z.packed.Splice(offset, 2)
 		return
 	}
 	z.take(scored{score, member})
@@ -190,8 +192,8 @@ func (z *zset) remove(member string, score float64) {
 
 // take removes a member from both trees.
 func (z *zset) take(e scored) {
-	z.byScore.delete(e)
-	z.byHash.delete(hashMember(e))
+	z.byScore.Delete(e)
+	z.byHash.Delete(hashMember(e))
 	z.bytes -= sizeClass(len(e.member))
 	if len(e.member) > maxPackedBytes {
 		z.long--
@@ -201,7 +203,7 @@ func (z *zset) take(e scored) {
 // removeRange removes the members with ranks from first up to but not including end.
 func (z *zset) removeRange(first, end int) {
 	if z.byScore == nil {
-		z.packed.splice(z.packed.skip(0, 2*first), 2*(end-first))
+		z.packed.Splice(z.packed.Skip(0, 2*first), 2*(end-first))
 		return
 	}
 	for _, e := range z.slice(first, end) {
@@ -213,7 +215,7 @@ func (z *zset) removeRange(first, end int) {
 // toTrees turns a small set into a large one.
 func (z *zset) toTrees() {
 	items := z.list(0, z.len())
-	z.packed, z.byScore, z.byHash = packed{}, newTree[scored](), newTree[hashedMember]()
+	z.packed, z.byScore, z.byHash = container.Packed{}, container.NewTree[scored](), container.NewTree[hashedMember]()
 	for _, e := range items {
 		e.member = strings.Clone(e.member) // a part of the string would keep all of it in memory
 		z.put(e)
@@ -228,18 +230,18 @@ func (z *zset) packIfSmall() {
 	items := z.slice(0, z.len())
 	z.byScore, z.byHash, z.bytes = nil, nil, 0
 	for _, e := range items {
-		z.packed.push([]byte(e.member), encodeScore(e.score))
+		z.packed.Push([]byte(e.member), encodeScore(e.score))
 	}
 }
 
 // list returns the members of a small set with ranks from first up to but not including end. They are parts of one string.
 func (z *zset) list(first, end int) []scored {
 	items := make([]scored, 0, end-first)
-	from := z.packed.skip(0, 2*first)
-	all := string(z.packed.b[from:z.packed.skip(from, 2*(end-first))])
+	from := z.packed.Skip(0, 2*first)
+	all := string(z.packed.Bytes()[from:z.packed.Skip(from, 2*(end-first))])
 	for offset := from; offset < from+len(all); {
 		member, score, next := z.pair(offset)
-		start := offset - from + uvarintLen(len(member))
+		start := offset - from + container.UvarintLen(len(member))
 		items = append(items, scored{score, all[start : start+len(member)]})
 		offset = next
 	}
@@ -258,25 +260,25 @@ func (z *zset) slice(first, end int) []scored {
 // at returns the member with a rank from 0 to len-1.
 func (z *zset) at(rank int) scored {
 	if z.byScore != nil {
-		return z.byScore.at(rank)
+		return z.byScore.At(rank)
 	}
-	member, score, _ := z.pair(z.packed.skip(0, 2*rank))
+	member, score, _ := z.pair(z.packed.Skip(0, 2*rank))
 	return scored{score, string(member)}
 }
 
 // rank returns the number of members before one.
 func (z *zset) rank(e scored) int {
-	return z.search(func(other scored) bool { return other.compare(e) < 0 })
+	return z.search(func(other scored) bool { return other.Compare(e) < 0 })
 }
 
 // search returns the number of members for which before is true. They must be the first ones, and before must not
 // keep them.
 func (z *zset) search(before func(scored) bool) int {
 	if z.byScore != nil {
-		return z.byScore.search(before)
+		return z.byScore.Search(before)
 	}
 	n := 0
-	for offset := 0; offset < len(z.packed.b); n++ {
+	for offset := 0; offset < len(z.packed.Bytes()); n++ {
 		member, score, next := z.pair(offset)
 		if !before(scored{score, view(member)}) {
 			break
@@ -291,7 +293,7 @@ func (z *zset) search(before func(scored) bool) int {
 func (z *zset) searcher() func(score float64) iter.Seq[scored] {
 	if z.byScore != nil {
 		return func(score float64) iter.Seq[scored] {
-			return z.byScore.from(z.byScore.search(func(e scored) bool { return e.score < score }))
+			return z.byScore.From(z.byScore.Search(func(e scored) bool { return e.score < score }))
 		}
 	}
 	items := z.list(0, z.len())
@@ -313,9 +315,9 @@ func (z *zset) walk(first, end int, backward bool) iter.Seq[scored] {
 		var items iter.Seq[scored]
 		switch {
 		case z.byScore != nil && backward:
-			items = z.byScore.backward(end - 1)
+			items = z.byScore.Backward(end - 1)
 		case z.byScore != nil:
-			items = z.byScore.from(first)
+			items = z.byScore.From(first)
 		default:
 			list := z.list(first, end)
 			if backward {

@@ -304,7 +304,7 @@ func algebraCommand(evaluate evaluator, takes algebraOptions) Handler {
 			return nil, err
 		}
 		items := evaluate(c)
-		slices.SortFunc(items, scored.compare)
+		slices.SortFunc(items, scored.Compare)
 		return tx.membersReply(slices.Values(items), len(items), c.withScores), nil
 	}
 }

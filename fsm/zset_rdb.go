@@ -9,12 +9,12 @@ import (
 )
 
 // writeRDB writes the members in order, each with its score as a double.
-func (z *zset) writeRDB(w *rdbWriter) {
-	w.length(z.len())
+func (z *zset) writeRDB(w *rdbenc.Writer) {
+	w.Length(z.len())
 	for e := range z.all() {
-		w.buf = appendRDBString(w.buf, e.member)
-		w.buf = binary.LittleEndian.AppendUint64(w.buf, math.Float64bits(e.score))
-		w.flushIfLarge()
+		w.Buf = rdbenc.AppendString(w.Buf, e.member)
+		w.Buf = binary.LittleEndian.AppendUint64(w.Buf, math.Float64bits(e.score))
+		w.FlushIfLarge()
 	}
 }
 
@@ -23,13 +23,13 @@ func loadZset2(r *rdbReader) (value, error) { return r.zset((*rdbReader).score) 
 
 // zset reads a sorted set. The parameter reads a score.
 func (r *rdbReader) zset(score func(*rdbReader) (float64, error)) (value, error) {
-	n, err := r.length()
+	n, err := r.Length()
 	if err != nil {
 		return nil, err
 	}
 	var items []scored
 	for range n {
-		member, err := r.string()
+		member, err := r.String()
 		if err != nil {
 			return nil, err
 		}
@@ -54,7 +54,7 @@ func (r *rdbReader) zset(score func(*rdbReader) (float64, error)) (value, error)
 func loadZsetOf(unpack rdbenc.Unpacker) func(r *rdbReader) (value, error) {
 	return func(r *rdbReader) (value, error) {
 		z := newZset()
-		err := r.packedGroups(2, unpack, func(pair [][]byte) error {
+		err := r.PackedGroups(2, unpack, func(pair [][]byte) error {
 			score, ok := strtod(string(pair[1]))
 			if !ok {
 				return fmt.Errorf("member %q has invalid score %q", pair[0], pair[1])
@@ -75,7 +75,7 @@ func loadZsetOf(unpack rdbenc.Unpacker) func(r *rdbReader) (value, error) {
 
 // score reads a score as a double.
 func (r *rdbReader) score() (float64, error) {
-	b, err := r.fixed(8)
+	b, err := r.Fixed(8)
 	if err != nil {
 		return 0, err
 	}
@@ -85,7 +85,7 @@ func (r *rdbReader) score() (float64, error) {
 // textScore reads a score as text after its length. Three lengths stand for infinities and
 // NaN.
 func (r *rdbReader) textScore() (float64, error) {
-	n, err := r.byte()
+	n, err := r.Byte()
 	if err != nil {
 		return 0, err
 	}
@@ -97,7 +97,7 @@ func (r *rdbReader) textScore() (float64, error) {
 	case 255:
 		return math.Inf(-1), nil
 	}
-	text, err := r.read(nil, uint64(n))
+	text, err := r.Raw(nil, uint64(n))
 	if err != nil {
 		return 0, err
 	}

@@ -44,14 +44,14 @@ func TestZset(t *testing.T) {
 					z.remove(e.member, old)
 					model = slices.Delete(model, at, at+1)
 				case len(model) > 2 && rand.IntN(20) == 0:
-					slices.SortFunc(model, scored.compare)
+					slices.SortFunc(model, scored.Compare)
 					first := rand.IntN(len(model))
 					end := first + rand.IntN(min(len(model)-first, 20))
 					z.removeRange(first, end)
 					model = slices.Delete(model, first, end)
 				}
 				if step%500 == 499 {
-					slices.SortFunc(model, scored.compare)
+					slices.SortFunc(model, scored.Compare)
 					checkZset(t, z, model)
 					checkZset(t, frozen, frozenModel)
 					frozen, frozenModel = z, slices.Clone(model)
@@ -273,7 +273,7 @@ func TestZscan(t *testing.T) {
 // Scores stored as text can be read, and damage is reported.
 func TestLoadZset(t *testing.T) {
 	load := func(kind byte, data string) string {
-		r := &rdbReader{r: strings.NewReader(data), unpackLimit: maxStringBytes}
+		r := newRDBReader(strings.NewReader(data), maxStringBytes)
 		v, err := r.value(kind)
 		if err != nil {
 			return err.Error()

@@ -109,7 +109,7 @@ var consistencyMutations = []mutation{
 		pkg: "cluster", test: "TestNewerCommandsStayOutOfTheLog",
 	}, {
 		name: "let a set keep the width of an integer that it has lost",
-		file: "fsm/set_commands.go", old: "s.ints.narrow()", new: "",
+		file: "fsm/set_commands.go", old: "s.ints.Narrow()", new: "",
 		pkg: "fsm", test: "TestRestoredMachineCountsTheSame",
 	}, {
 		name: "lead with a state that is not the majority's",

@@ -1,6 +1,8 @@
-// Package rdbenc implements the compact encodings that Redis embeds in RDB files and DUMP payloads: listpack,
-// ziplist, zipmap, intset and LZF. The decoders validate untrusted input. Listpacks can also be written, because
-// streams keep their entries in that form.
+// Package rdbenc is the codec of Redis's RDB files and DUMP payloads. It knows nothing of how values are kept in memory.
+//
+// Reader and Writer handle lengths, strings and checksums. The Unpackers and DecompressLZF decode the compact encodings
+// inside strings: listpack, ziplist, zipmap, intset and LZF. All decoders validate untrusted input. Listpacks can also be
+// written, because streams keep their entries in that form.
 package rdbenc
 
 import "fmt"

@@ -1,36 +1,37 @@
-package fsm
+package container
 
 import (
 	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 )
 
 type number int
 
-func (a number) compare(b number) int { return cmp.Compare(a, b) }
+func (a number) Compare(b number) int { return cmp.Compare(a, b) }
 
 // checkTree compares a tree with a sorted slice of its items.
-func checkTree(t *testing.T, tree *tree[number], want []number) {
+func checkTree(t *testing.T, tree *Tree[number], want []number) {
 	t.Helper()
-	if got := slices.Collect(tree.from(0)); !slices.Equal(got, want) {
+	if got := slices.Collect(tree.From(0)); !slices.Equal(got, want) {
 		t.Fatalf("%d items, want %d, or others", len(got), len(want))
 	}
-	if tree.len() != len(want) {
-		t.Fatalf("length %d, want %d", tree.len(), len(want))
+	if tree.Len() != len(want) {
+		t.Fatalf("length %d, want %d", tree.Len(), len(want))
 	}
 	for _, rank := range []int{0, 1, len(want) / 3, len(want) - 1} {
 		if rank < 0 || rank >= len(want) {
 			continue
 		}
-		if got := tree.at(rank); got != want[rank] {
+		if got := tree.At(rank); got != want[rank] {
 			t.Fatalf("at(%d) is %v, want %v", rank, got, want[rank])
 		}
-		if got := slices.Collect(tree.from(rank)); !slices.Equal(got, want[rank:]) {
+		if got := slices.Collect(tree.From(rank)); !slices.Equal(got, want[rank:]) {
 			t.Fatalf("from(%d) gives %d items", rank, len(got))
 		}
-		backward := slices.Collect(tree.backward(rank))
+		backward := slices.Collect(tree.Backward(rank))
 		slices.Reverse(backward)
 		if !slices.Equal(backward, want[:rank+1]) {
 			t.Fatalf("backward(%d) gives %d items", rank, len(backward))
@@ -41,10 +42,11 @@ func checkTree(t *testing.T, tree *tree[number], want []number) {
 	}
 }
 
-func checkNode(t *testing.T, n *node[number], root bool) (height int) {
+func checkNode(t *testing.T, n *Node[number], root bool) (height int) {
 	t.Helper()
 	count := len(n.items)
-	if count > maxItems || !root && count < minItems {
+	tooFew := !root && count < minItems-1 // what the split of a last child leaves
+	if count > maxItems || tooFew {
 		t.Fatalf("a node has %d items", count)
 	}
 	if n.children != nil {
@@ -70,46 +72,46 @@ func checkNode(t *testing.T, n *node[number], root bool) (height int) {
 func TestTree(t *testing.T) {
 	for _, spread := range []int{10, 1000, 100000} {
 		t.Run(fmt.Sprint(spread), func(t *testing.T) {
-			rand := Rand{uint64(spread)}
-			tree := newTree[number]()
-			frozen := newTree[number]()
+			dice := rand.New(rand.NewPCG(uint64(spread), 0))
+			tree := NewTree[number]()
+			frozen := NewTree[number]()
 			var model, frozenModel []number
 			for step := range 20000 {
 				growing := step/4000%2 == 0
-				n := number(rand.IntN(spread))
+				n := number(dice.IntN(spread))
 				i, there := slices.BinarySearch(model, n)
-				if rank := tree.rank(n); rank != i {
+				if rank := tree.Rank(n); rank != i {
 					t.Fatalf("rank of %d is %d, want %d", n, rank, i)
 				}
-				if growing == (rand.IntN(10) != 0) {
-					if _, replaced := tree.set(n); replaced != there {
+				if growing == (dice.IntN(10) != 0) {
+					if _, replaced := tree.Set(n); replaced != there {
 						t.Fatalf("set %d: replaced %v", n, replaced)
 					}
 					if !there {
 						model = slices.Insert(model, i, n)
 					}
 				} else {
-					if _, deleted := tree.delete(n); deleted != there {
+					if _, deleted := tree.Delete(n); deleted != there {
 						t.Fatalf("delete %d: %v", n, deleted)
 					}
 					if there {
 						model = slices.Delete(model, i, i+1)
 					} else if len(model) > 0 {
-						i := rand.IntN(len(model))
-						if got, _ := tree.delete(tree.at(i)); got != model[i] {
+						i := dice.IntN(len(model))
+						if got, _ := tree.Delete(tree.At(i)); got != model[i] {
 							t.Fatalf("the item of rank %d is %d, want %d", i, got, model[i])
 						}
 						model = slices.Delete(model, i, i+1)
 					}
 				}
-				if _, ok := tree.get(n); ok != slices.Contains(model, n) && spread == 10 {
+				if _, ok := tree.Get(n); ok != slices.Contains(model, n) && spread == 10 {
 					t.Fatalf("get %d: %v", n, ok)
 				}
 				if step%1000 == 999 {
 					checkTree(t, tree, model)
 					checkTree(t, frozen, frozenModel)
 					frozen, frozenModel = tree, slices.Clone(model)
-					tree = tree.clone()
+					tree = tree.Clone()
 				}
 			}
 		})
@@ -118,14 +120,14 @@ func TestTree(t *testing.T) {
 
 // Items that arrive in order leave nodes behind that are three quarters full.
 func TestTreeInOrder(t *testing.T) {
-	tree := newTree[number]()
+	tree := NewTree[number]()
 	const n = 100000
 	for i := range n {
-		tree.set(number(i))
+		tree.Set(number(i))
 	}
 	nodes, slots := 0, 0
-	var visit func(*node[number])
-	visit = func(n *node[number]) {
+	var visit func(*Node[number])
+	visit = func(n *Node[number]) {
 		nodes++
 		slots += cap(n.items)
 		for _, child := range n.children {
@@ -138,5 +140,40 @@ func TestTreeInOrder(t *testing.T) {
 	}
 	if perNode := n / nodes; perNode < maxItems*2/3 {
 		t.Errorf("%d items a node", perNode)
+	}
+}
+
+type undoList []func()
+
+func (l *undoList) Record(undo func()) { *l = append(*l, undo) }
+
+// Recorded changes can be undone, and the log stays short however many there are.
+func TestTreeUndo(t *testing.T) {
+	for _, changes := range []int{1, maxInverses, maxInverses + 1, 1000} {
+		tree := NewTree[number]()
+		for n := range number(1000) {
+			tree.Set(2 * n)
+		}
+		want := slices.Collect(tree.From(0))
+		var log undoList
+		owner := tree.Owner()
+		owner.RecordTo(&log)
+		for n := range number(changes) {
+			if n%4 == 0 {
+				tree.Delete(n)
+			} else {
+				tree.Set(n)
+			}
+		}
+		owner.RecordTo(nil)
+		if len(log) != min(changes, maxInverses+1) {
+			t.Errorf("%d changes take %d steps to undo", changes, len(log))
+		}
+		for _, undo := range slices.Backward(log) {
+			undo()
+		}
+		if got := slices.Collect(tree.From(0)); !slices.Equal(got, want) {
+			t.Errorf("after undoing %d changes: %d items, want %d, or others", changes, len(got), len(want))
+		}
 	}
 }

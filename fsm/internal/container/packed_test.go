@@ -1,29 +1,30 @@
-package fsm
+package container
 
 import (
 	"bytes"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 )
 
 // A packed sequence behaves like a slice of slices, and clones of it do not change.
 func TestPacked(t *testing.T) {
-	rand := Rand{7}
-	var p, frozen packed
+	dice := rand.New(rand.NewPCG(7, 0))
+	var p, frozen Packed
 	var model, frozenModel [][]byte
 	equal := func(a, b [][]byte) bool { return slices.EqualFunc(a, b, bytes.Equal) }
 	for step := range 5000 {
-		at := rand.IntN(len(model) + 1)
-		removed := rand.IntN(min(len(model)-at, 3) + 1)
+		at := dice.IntN(len(model) + 1)
+		removed := dice.IntN(min(len(model)-at, 3) + 1)
 		var added [][]byte
-		for range rand.IntN(3) {
-			added = append(added, bytes.Repeat([]byte{byte(step)}, rand.IntN(200)))
+		for range dice.IntN(3) {
+			added = append(added, bytes.Repeat([]byte{byte(step)}, dice.IntN(200)))
 		}
 		if len(model) > 100 {
 			added = nil
 		}
-		p.splice(p.skip(0, at), removed, added...)
+		p.Splice(p.Skip(0, at), removed, added...)
 		model = slices.Replace(model, at, at+removed, added...)
 		if !equal(p.elements(), model) || p.n != len(model) {
 			t.Fatalf("step %d: got %d elements, want %d, or others", step, p.n, len(model))
@@ -33,22 +34,22 @@ func TestPacked(t *testing.T) {
 		}
 		if step%50 == 0 {
 			frozen, frozenModel = p, slices.Clone(model)
-			p = p.clone()
+			p = p.Clone()
 		}
 	}
 }
 
 func TestPackedFind(t *testing.T) {
-	var p packed
+	var p Packed
 	for _, s := range []string{"a", "b", "b", "c"} {
-		p.push([]byte(s))
+		p.Push([]byte(s))
 	}
 	for _, test := range []struct {
 		s    string
 		step int
 		want string
 	}{{"b", 1, "2 true"}, {"b", 2, "4 true"}, {"c", 2, "8 false"}, {"c", 1, "6 true"}} {
-		offset, ok := p.find([]byte(test.s), test.step)
+		offset, ok := p.Find([]byte(test.s), test.step)
 		if got := fmt.Sprint(offset, ok); got != test.want {
 			t.Errorf("find %s, step %d: %s, want %s", test.s, test.step, got, test.want)
 		}
@@ -56,10 +57,10 @@ func TestPackedFind(t *testing.T) {
 }
 
 // elements returns copies of all elements.
-func (p *packed) elements() [][]byte {
+func (p *Packed) elements() [][]byte {
 	list := make([][]byte, 0, p.n)
 	for offset := 0; offset < len(p.b); {
-		element, next := p.at(offset)
+		element, next := p.At(offset)
 		list = append(list, slices.Clone(element))
 		offset = next
 	}

@@ -1,43 +1,58 @@
-package fsm
+package container
 
 import (
 	"iter"
 	"slices"
 )
 
-// tree is an ordered set, a counted B-tree. It finds items, the rank of an item and the item
+// Tree is an ordered set, a counted B-tree. It finds items, the rank of an item and the item
 // with a rank in logarithmic time (Bayer and McCreight, "Organization and Maintenance of Large
 // Ordered Indexes", 1972; counts as in the order-statistic trees of Cormen et al., chapter
 // 14).
 //
 // A clone takes constant time and shares the nodes. A tree copies a node of another owner
 // before changing it.
-type tree[T ordered[T]] struct {
-	root  *node[T] // nil if the tree is empty
-	owner *owner
+type Tree[T Ordered[T]] struct {
+	root  *Node[T] // nil if the tree is empty
+	owner *Owner   // never nil
 }
 
-// ordered is a total order. Items that compare as 0 are the same item.
-type ordered[T any] interface{ compare(T) int }
+// Ordered is a total order. Items that compare as 0 are the same item.
+type Ordered[T any] interface{ Compare(T) int }
 
-type node[T any] struct {
-	owner    *owner
-	items    []T
-	children []*node[T] // nil in a leaf, otherwise one more than items
+// Node is a node of a Tree. Callers that can guess where an item lies may search the nodes themselves.
+type Node[T any] struct {
+	owner    *Owner     // only a tree with this owner may change the node
+	items    []T        // ascending; between changes, from 1 to maxItems
+	children []*Node[T] // nil in a leaf, otherwise one more than items
 	count    int        // number of items here and below
 }
+
+// Items returns the items of the node in order. The caller must not change them.
+func (n *Node[T]) Items() []T { return n.items }
+
+// Children returns nil for a leaf. Otherwise child i has the items between Items()[i-1] and Items()[i].
+func (n *Node[T]) Children() []*Node[T] { return n.children }
 
 const (
 	maxItems = 64
 	minItems = maxItems / 4 // less than half, so that alternating sets and deletes do not split and merge each time
 )
 
-func newTree[T ordered[T]]() *tree[T] { return &tree[T]{owner: new(owner)} }
+// NewTree returns an empty tree.
+func NewTree[T Ordered[T]]() *Tree[T] { return &Tree[T]{owner: new(Owner)} }
 
-// clone returns an equal tree. The original must not be changed any more.
-func (t *tree[T]) clone() *tree[T] { return &tree[T]{root: t.root, owner: new(owner)} }
+// Clone returns an equal tree. The original must not be changed any more.
+func (t *Tree[T]) Clone() *Tree[T] { return &Tree[T]{root: t.root, owner: new(Owner)} }
 
-func (t *tree[T]) len() int {
+// Owner returns the tree's present owner. A recorded change may replace it.
+func (t *Tree[T]) Owner() *Owner { return t.owner }
+
+// Root returns the top node, or nil if the tree is empty. It is valid until the tree changes.
+func (t *Tree[T]) Root() *Node[T] { return t.root }
+
+// Len returns the number of items.
+func (t *Tree[T]) Len() int {
 	if t.root == nil {
 		return 0
 	}
@@ -45,14 +60,14 @@ func (t *tree[T]) len() int {
 }
 
 // find returns the index of item in the node, or the index where it belongs.
-func (n *node[T]) find(item T, compare func(a, b T) int) (int, bool) {
+func (n *Node[T]) find(item T, compare func(a, b T) int) (int, bool) {
 	return slices.BinarySearchFunc(n.items, item, compare)
 }
 
-func compare[T ordered[T]](a, b T) int { return a.compare(b) }
+func compare[T Ordered[T]](a, b T) int { return a.Compare(b) }
 
-// get returns the item that equals key.
-func (t *tree[T]) get(key T) (item T, ok bool) {
+// Get returns the item that equals key.
+func (t *Tree[T]) Get(key T) (item T, ok bool) {
 	for n := t.root; n != nil; {
 		i, found := n.find(key, compare[T])
 		if found {
@@ -67,53 +82,53 @@ func (t *tree[T]) get(key T) (item T, ok bool) {
 }
 
 // own returns n to be changed, as a copy if another tree owns it.
-func (t *tree[T]) own(n *node[T]) *node[T] {
+func (t *Tree[T]) own(n *Node[T]) *Node[T] {
 	if n.owner == t.owner {
 		return n
 	}
-	return &node[T]{owner: t.owner, items: slices.Clone(n.items), children: slices.Clone(n.children), count: n.count}
+	return &Node[T]{owner: t.owner, items: slices.Clone(n.items), children: slices.Clone(n.children), count: n.count}
 }
 
-// records reports whether a change has to record its inverse: see rollbackLog.
-func (t *tree[T]) records() bool {
-	inverse, copy := t.owner.records(1)
-	if copy {
+// records reports whether a change has to record its inverse: see Owner.Plan.
+func (t *Tree[T]) records() bool {
+	inverse, fork := t.owner.Plan(1)
+	if fork {
 		was := *t
-		t.owner.log.add(func() { *t = was })
-		t.owner = new(owner)
+		t.owner.Record(func() { *t = was })
+		t.owner = new(Owner)
 	}
 	return inverse
 }
 
-// set adds an item, or replaces the one that equals it.
-func (t *tree[T]) set(item T) (old T, replaced bool) {
+// Set adds an item, or replaces the one that equals it.
+func (t *Tree[T]) Set(item T) (old T, replaced bool) {
 	inverse := t.records()
 	old, replaced = t.insert(item)
 	switch was := old; {
 	case inverse && replaced:
-		t.owner.log.add(func() { t.insert(was) })
+		t.owner.Record(func() { t.insert(was) })
 	case inverse:
-		t.owner.log.add(func() { t.delete(item) })
+		t.owner.Record(func() { t.Delete(item) })
 	}
 	return old, replaced
 }
 
-func (t *tree[T]) insert(item T) (old T, replaced bool) {
+func (t *Tree[T]) insert(item T) (old T, replaced bool) {
 	if t.root == nil {
-		t.root = &node[T]{owner: t.owner, items: []T{item}, count: 1}
+		t.root = &Node[T]{owner: t.owner, items: []T{item}, count: 1}
 		return old, false
 	}
 	t.root = t.own(t.root)
 	old, replaced = t.setIn(t.root, item)
 	if len(t.root.items) > maxItems {
-		root := &node[T]{owner: t.owner, children: []*node[T]{t.root}, count: t.root.count}
+		root := &Node[T]{owner: t.owner, children: []*Node[T]{t.root}, count: t.root.count}
 		t.split(root, 0)
 		t.root = root
 	}
 	return old, replaced
 }
 
-func (t *tree[T]) setIn(n *node[T], item T) (old T, replaced bool) {
+func (t *Tree[T]) setIn(n *Node[T], item T) (old T, replaced bool) {
 	i, found := n.find(item, compare[T])
 	switch {
 	case found:
@@ -140,7 +155,7 @@ func (t *tree[T]) setIn(n *node[T], item T) (old T, replaced bool) {
 
 // split splits the i-th child of n, which is too full. The last child of a node is split near
 // its end, so that items that arrive in order leave nearly full nodes behind.
-func (t *tree[T]) split(n *node[T], i int) {
+func (t *Tree[T]) split(n *Node[T], i int) {
 	middle := len(n.children[i].items) / 2
 	if i == len(n.children)-1 {
 		middle = len(n.children[i].items) - minItems
@@ -149,10 +164,10 @@ func (t *tree[T]) split(n *node[T], i int) {
 }
 
 // cut splits the i-th child of n at one of its items. The tree must own the child.
-func (t *tree[T]) cut(n *node[T], i, at int) {
+func (t *Tree[T]) cut(n *Node[T], i, at int) {
 	child := n.children[i]
 	item := child.items[at]
-	right := &node[T]{owner: t.owner, items: slices.Clone(child.items[at+1:])}
+	right := &Node[T]{owner: t.owner, items: slices.Clone(child.items[at+1:])}
 	child.items = slices.Clone(child.items[:at])
 	if child.children != nil {
 		right.children = slices.Clone(child.children[at+1:])
@@ -164,16 +179,16 @@ func (t *tree[T]) cut(n *node[T], i, at int) {
 	n.children = slices.Insert(n.children, i+1, right)
 }
 
-func (n *node[T]) recount() {
+func (n *Node[T]) recount() {
 	n.count = len(n.items)
 	for _, child := range n.children {
 		n.count += child.count
 	}
 }
 
-// delete deletes the item that equals key and returns it.
-func (t *tree[T]) delete(key T) (item T, ok bool) {
-	if _, there := t.get(key); !there {
+// Delete deletes the item that equals key and returns it.
+func (t *Tree[T]) Delete(key T) (item T, ok bool) {
+	if _, there := t.Get(key); !there {
 		return item, false
 	}
 	inverse := t.records()
@@ -181,13 +196,13 @@ func (t *tree[T]) delete(key T) (item T, ok bool) {
 	item = t.deleteIn(t.root, key)
 	t.shrink()
 	if was := item; inverse {
-		t.owner.log.add(func() { t.insert(was) })
+		t.owner.Record(func() { t.insert(was) })
 	}
 	return item, true
 }
 
 // shrink removes a root without items.
-func (t *tree[T]) shrink() {
+func (t *Tree[T]) shrink() {
 	if len(t.root.items) > 0 {
 		return
 	}
@@ -199,7 +214,7 @@ func (t *tree[T]) shrink() {
 }
 
 // deleteIn deletes key, which must exist, below n.
-func (t *tree[T]) deleteIn(n *node[T], key T) (item T) {
+func (t *Tree[T]) deleteIn(n *Node[T], key T) (item T) {
 	i, found := n.find(key, compare[T])
 	n.count--
 	if n.children == nil {
@@ -218,7 +233,7 @@ func (t *tree[T]) deleteIn(n *node[T], key T) (item T) {
 	return item
 }
 
-func (t *tree[T]) deleteLast(n *node[T]) (item T) {
+func (t *Tree[T]) deleteLast(n *Node[T]) (item T) {
 	n.count--
 	last := len(n.items) - 1
 	if n.children == nil {
@@ -234,7 +249,7 @@ func (t *tree[T]) deleteLast(n *node[T]) (item T) {
 
 // balance merges the i-th child of n with its neighbour if the child is too small. If the
 // result is too large, it is split again.
-func (t *tree[T]) balance(n *node[T], i int) {
+func (t *Tree[T]) balance(n *Node[T], i int) {
 	if len(n.children[i].items) >= minItems {
 		return
 	}
@@ -255,8 +270,8 @@ func (t *tree[T]) balance(n *node[T], i int) {
 	}
 }
 
-// at returns the item with a rank from 0 to len-1.
-func (t *tree[T]) at(rank int) T {
+// At returns the item with a rank from 0 to Len-1.
+func (t *Tree[T]) At(rank int) T {
 	n := t.root
 descend:
 	for n.children != nil {
@@ -271,18 +286,18 @@ descend:
 			}
 			rank--
 		}
-		panic("fsm: rank beyond the tree")
+		panic("container: rank beyond the tree")
 	}
 	return n.items[rank]
 }
 
-// rank returns the number of items before key.
-func (t *tree[T]) rank(key T) int {
-	return t.search(func(item T) bool { return item.compare(key) < 0 })
+// Rank returns the number of items before key.
+func (t *Tree[T]) Rank(key T) int {
+	return t.Search(func(item T) bool { return item.Compare(key) < 0 })
 }
 
-// search returns the number of items for which before is true. They must be the first ones.
-func (t *tree[T]) search(before func(T) bool) (rank int) {
+// Search returns the number of items for which before is true. They must be the first ones.
+func (t *Tree[T]) Search(before func(T) bool) (rank int) {
 	for n := t.root; n != nil; {
 		low, high := 0, len(n.items)
 		for low < high {
@@ -303,9 +318,9 @@ func (t *tree[T]) search(before func(T) bool) (rank int) {
 	return rank
 }
 
-// from visits the items in order, starting at a rank. The tree must not change during the
+// From visits the items in order, starting at a rank. The tree must not change during the
 // visit.
-func (t *tree[T]) from(rank int) iter.Seq[T] {
+func (t *Tree[T]) From(rank int) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		if t.root != nil {
 			t.root.visit(max(rank, 0), yield)
@@ -314,7 +329,7 @@ func (t *tree[T]) from(rank int) iter.Seq[T] {
 }
 
 // visit skips a number of items and visits the others until yield returns false.
-func (n *node[T]) visit(skip int, yield func(T) bool) bool {
+func (n *Node[T]) visit(skip int, yield func(T) bool) bool {
 	if n.children == nil {
 		for _, item := range n.items[min(skip, len(n.items)):] {
 			if !yield(item) {
@@ -344,8 +359,8 @@ func (n *node[T]) visit(skip int, yield func(T) bool) bool {
 	return true
 }
 
-// backward visits the items from a rank back to the first.
-func (t *tree[T]) backward(rank int) iter.Seq[T] {
+// Backward visits the items from a rank back to the first.
+func (t *Tree[T]) Backward(rank int) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		if t.root != nil {
 			t.root.visitBackward(max(t.root.count-1-rank, 0), yield)
@@ -353,7 +368,7 @@ func (t *tree[T]) backward(rank int) iter.Seq[T] {
 	}
 }
 
-func (n *node[T]) visitBackward(skip int, yield func(T) bool) bool {
+func (n *Node[T]) visitBackward(skip int, yield func(T) bool) bool {
 	if n.children == nil {
 		for i := len(n.items) - 1 - skip; i >= 0; i-- {
 			if !yield(n.items[i]) {

@@ -1,4 +1,4 @@
-package fsm
+package rdbenc
 
 import (
 	"bufio"
@@ -7,35 +7,36 @@ import (
 	"io"
 	"slices"
 	"strconv"
-
-	"holdfast/fsm/internal/rdbenc"
 )
 
-// rdbReader reads the parts of an RDB file. It does not trust lengths: it allocates memory
+// Reader reads the parts of an RDB file. It does not trust lengths: it allocates memory
 // only for data that it has read.
-type rdbReader struct {
-	r   io.Reader // should be buffered: most reads are small
-	crc uint64    // without window[:taken]
-	n   int64
-	tmp [16]byte
+type Reader struct {
+	r   io.Reader
+	n   int64    // bytes consumed, including window[:taken]
+	crc uint64   // of the bytes consumed, without window[:taken]
+	tmp [16]byte // backs the result of Fixed when the window is too short
 
 	// If r is a bufio.Reader, small reads are served from its buffer, and checksummed together.
-	window []byte
-	taken  int
-
-	valkey bool // the types from 22 on, and the opcode 0xf3, are those of Valkey 9
-
-	recounts  bool // take a stream by its entries if its stored length differs, as Redis does
-	recounted bool // that has happened to the last value
-
-	short str // the last value, if it was a short string
+	window []byte // the next bytes of r, or nil
+	taken  int    // window[:taken] is consumed, but r still holds it
 
 	unpackLimit uint64 // how many bytes compressed strings may still produce
-	overLimit   bool   // one has asked for more
+	overLimit   bool   // see OverLimit
 }
 
+// NewReader returns a Reader of r, which should be in memory or a bufio.Reader, because most reads are small. All
+// compressed strings together may produce unpackLimit bytes.
+func NewReader(r io.Reader, unpackLimit uint64) Reader { return Reader{r: r, unpackLimit: unpackLimit} }
+
+// Offset returns the number of bytes consumed.
+func (r *Reader) Offset() int64 { return r.n }
+
+// OverLimit reports whether a read has failed because a compressed string of a plausible size exceeded the limit.
+func (r *Reader) OverLimit() bool { return r.overLimit }
+
 // take returns the next n bytes if the window has them. They are valid until the next read.
-func (r *rdbReader) take(n uint64) ([]byte, bool) {
+func (r *Reader) take(n uint64) ([]byte, bool) {
 	if n > uint64(len(r.window)-r.taken) {
 		return nil, false
 	}
@@ -45,47 +46,48 @@ func (r *rdbReader) take(n uint64) ([]byte, bool) {
 	return b, true
 }
 
-// closeWindow brings r.r and r.crc up to date.
-func (r *rdbReader) closeWindow() {
+// Release advances the underlying reader and the checksum to Offset. Call it before reading on from the underlying reader.
+func (r *Reader) Release() {
 	if buffered, ok := r.r.(*bufio.Reader); ok {
-		r.crc = updateCRC(r.crc, r.window[:r.taken])
+		r.crc = UpdateCRC(r.crc, r.window[:r.taken])
 		buffered.Discard(r.taken)
 		r.window, r.taken = nil, 0
 	}
 }
 
-func (r *rdbReader) openWindow() {
+func (r *Reader) openWindow() {
 	if buffered, ok := r.r.(*bufio.Reader); ok {
 		r.window, _ = buffered.Peek(buffered.Buffered())
 	}
 }
 
-// fixed reads up to 16 bytes. They are valid until the next read.
-func (r *rdbReader) fixed(n int) ([]byte, error) {
+// Fixed reads up to 16 bytes. They are valid until the next read.
+func (r *Reader) Fixed(n int) ([]byte, error) {
 	if b, ok := r.take(uint64(n)); ok {
 		return b, nil
 	}
-	r.closeWindow()
+	r.Release()
 	defer r.openWindow()
 	b := r.tmp[:n]
 	if _, err := io.ReadFull(r.r, b); err != nil {
 		return nil, err
 	}
-	r.crc = updateCRC(r.crc, b)
+	r.crc = UpdateCRC(r.crc, b)
 	r.n += int64(n)
 	return b, nil
 }
 
-func (r *rdbReader) byte() (byte, error) {
-	b, err := r.fixed(1)
+// Byte reads one byte, such as an opcode or a type.
+func (r *Reader) Byte() (byte, error) {
+	b, err := r.Fixed(1)
 	if err != nil {
 		return 0, err
 	}
 	return b[0], nil
 }
 
-// read reads n bytes into buf, or into new memory if it is too small. Memory grows with what was really read.
-func (r *rdbReader) read(buf []byte, n uint64) ([]byte, error) {
+// Raw reads n bytes into buf, or into new memory if it is too small. Memory grows with what was really read.
+func (r *Reader) Raw(buf []byte, n uint64) ([]byte, error) {
 	const chunk = 1 << 20
 	if n > 1<<32 {
 		return nil, fmt.Errorf("string of %d bytes", n)
@@ -97,7 +99,7 @@ func (r *rdbReader) read(buf []byte, n uint64) ([]byte, error) {
 	if data, ok := r.take(n); ok {
 		return append(b, data...), nil
 	}
-	r.closeWindow()
+	r.Release()
 	defer r.openWindow()
 	for uint64(len(b)) < n {
 		part := int(min(n-uint64(len(b)), chunk))
@@ -108,14 +110,14 @@ func (r *rdbReader) read(buf []byte, n uint64) ([]byte, error) {
 		}
 		b = b[:len(b)+got]
 	}
-	r.crc = updateCRC(r.crc, b)
+	r.crc = UpdateCRC(r.crc, b)
 	r.n += int64(n)
 	return b, nil
 }
 
 // lengthOrEncoding reads a length, or the number of a special encoding of strings.
-func (r *rdbReader) lengthOrEncoding() (n uint64, encoded bool, err error) {
-	first, err := r.byte()
+func (r *Reader) lengthOrEncoding() (n uint64, encoded bool, err error) {
+	first, err := r.Byte()
 	if err != nil {
 		return 0, false, err
 	}
@@ -123,20 +125,20 @@ func (r *rdbReader) lengthOrEncoding() (n uint64, encoded bool, err error) {
 	case 0:
 		return uint64(first & 0x3f), false, nil
 	case 1:
-		next, err := r.byte()
+		next, err := r.Byte()
 		return uint64(first&0x3f)<<8 | uint64(next), false, err
 	case 3:
 		return uint64(first & 0x3f), true, nil
 	}
 	switch first {
 	case 0x80:
-		b, err := r.fixed(4)
+		b, err := r.Fixed(4)
 		if err != nil {
 			return 0, false, err
 		}
 		return uint64(binary.BigEndian.Uint32(b)), false, nil
 	case 0x81:
-		b, err := r.fixed(8)
+		b, err := r.Fixed(8)
 		if err != nil {
 			return 0, false, err
 		}
@@ -145,7 +147,8 @@ func (r *rdbReader) lengthOrEncoding() (n uint64, encoded bool, err error) {
 	return 0, false, fmt.Errorf("invalid length prefix %#x", first)
 }
 
-func (r *rdbReader) length() (uint64, error) {
+// Length reads a number that AppendLength has written.
+func (r *Reader) Length() (uint64, error) {
 	n, encoded, err := r.lengthOrEncoding()
 	if err == nil && encoded {
 		err = fmt.Errorf("expected a length, got encoding %d", n)
@@ -153,30 +156,31 @@ func (r *rdbReader) length() (uint64, error) {
 	return n, err
 }
 
-func (r *rdbReader) lengths(n int) error {
+// SkipLengths skips n lengths.
+func (r *Reader) SkipLengths(n int) error {
 	for range n {
-		if _, err := r.length(); err != nil {
+		if _, err := r.Length(); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// string reads a string. It may be stored as it is, as an integer, or compressed.
-func (r *rdbReader) string() ([]byte, error) { return r.stringInto(nil) }
+// String reads a string. It may be stored as it is, as an integer, or compressed.
+func (r *Reader) String() ([]byte, error) { return r.StringInto(nil) }
 
-// stringInto is like string, but uses the memory of buf if the string fits there.
-func (r *rdbReader) stringInto(buf []byte) ([]byte, error) {
+// StringInto is like String, but uses the memory of buf if the string fits there.
+func (r *Reader) StringInto(buf []byte) ([]byte, error) {
 	n, encoded, err := r.lengthOrEncoding()
 	if err != nil {
 		return nil, err
 	}
 	if !encoded {
-		return r.read(buf, n)
+		return r.Raw(buf, n)
 	}
 	switch n {
 	case 0, 1, 2: // an integer of 1, 2 or 4 bytes
-		b, err := r.fixed(1 << n)
+		b, err := r.Fixed(1 << n)
 		if err != nil {
 			return nil, err
 		}
@@ -196,16 +200,16 @@ func (r *rdbReader) stringInto(buf []byte) ([]byte, error) {
 	return nil, fmt.Errorf("unknown string encoding %d", n)
 }
 
-func (r *rdbReader) compressed() ([]byte, error) {
-	packed, err := r.length()
+func (r *Reader) compressed() ([]byte, error) {
+	packed, err := r.Length()
 	if err != nil {
 		return nil, err
 	}
-	size, err := r.length()
+	size, err := r.Length()
 	if err != nil {
 		return nil, err
 	}
-	data, err := r.read(nil, packed)
+	data, err := r.Raw(nil, packed)
 	if err != nil {
 		return nil, err
 	}
@@ -214,5 +218,19 @@ func (r *rdbReader) compressed() ([]byte, error) {
 		return nil, fmt.Errorf("compressed string of %d bytes exceeds the remaining limit of %d", size, r.unpackLimit)
 	}
 	r.unpackLimit -= size
-	return rdbenc.DecompressLZF(data, size)
+	return DecompressLZF(data, size)
+}
+
+// Repeat reads a number and calls do as often.
+func (r *Reader) Repeat(do func() error) error {
+	n, err := r.Length()
+	if err != nil {
+		return err
+	}
+	for range n {
+		if err := do(); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -1,0 +1,123 @@
+package container
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+)
+
+// Intset is a small set of integers in ascending order. As in Redis, all integers have the
+// width that the largest needs.
+type Intset struct {
+	b      []byte // distinct integers, ascending, each little-endian
+	width  int    // of an integer: 2, 4 or 8 bytes, or 0 before the first Add
+	shared bool   // another set uses the same bytes: copy them before changing them
+}
+
+// Bytes returns the encoded integers without copying them. Later changes may overwrite them in place.
+func (s *Intset) Bytes() []byte { return s.b }
+
+// Len returns the number of integers.
+func (s *Intset) Len() int {
+	if s.width == 0 {
+		return 0
+	}
+	return len(s.b) / s.width
+}
+
+// Clone returns an equal set that shares the bytes until it changes. The original must not be changed any more.
+func (s Intset) Clone() Intset { return Intset{b: slices.Clip(s.b), width: s.width, shared: true} }
+
+// At returns the integer with an index from 0 to Len-1.
+func (s *Intset) At(i int) int64 {
+	b := s.b[i*s.width:]
+	switch s.width {
+	case 2:
+		return int64(int16(binary.LittleEndian.Uint16(b)))
+	case 4:
+		return int64(int32(binary.LittleEndian.Uint32(b)))
+	}
+	return int64(binary.LittleEndian.Uint64(b))
+}
+
+// Find returns the index of n, or the index where it belongs.
+func (s *Intset) Find(n int64) (int, bool) {
+	low, high := 0, s.Len()
+	for low < high {
+		if middle := int(uint(low+high) >> 1); s.At(middle) < n {
+			low = middle + 1
+		} else {
+			high = middle
+		}
+	}
+	return low, low < s.Len() && s.At(low) == n
+}
+
+func widthOf(n int64) int {
+	switch {
+	case n >= math.MinInt16 && n <= math.MaxInt16:
+		return 2
+	case n >= math.MinInt32 && n <= math.MaxInt32:
+		return 4
+	}
+	return 8
+}
+
+// Add adds n and reports whether it is new.
+func (s *Intset) Add(n int64) bool {
+	at, found := s.Find(n)
+	if found {
+		return false
+	}
+	if width := widthOf(n); width > s.width {
+		s.setWidth(width)
+	}
+	s.own(s.width)
+	s.b = slices.Insert(s.b, at*s.width, appendInt(make([]byte, 0, 8), n, s.width)...)
+	return true
+}
+
+// Remove removes n and reports whether it was in the set. The width of the others stays.
+func (s *Intset) Remove(n int64) bool {
+	at, found := s.Find(n)
+	if found {
+		s.own(0)
+		s.b = slices.Delete(s.b, at*s.width, (at+1)*s.width)
+	}
+	return found
+}
+
+// Narrow gives the integers the width that the largest of them needs, which is the one that they have after a restore.
+func (s *Intset) Narrow() {
+	if s.Len() == 0 {
+		return
+	}
+	if width := max(widthOf(s.At(0)), widthOf(s.At(s.Len()-1))); width < s.width {
+		s.setWidth(width)
+	}
+}
+
+func (s *Intset) setWidth(width int) {
+	to := Intset{width: width, b: make([]byte, 0, (s.Len()+1)*width)}
+	for i := range s.Len() {
+		to.b = appendInt(to.b, s.At(i), width)
+	}
+	*s = to
+}
+
+// own copies the bytes if another set uses them, or if there is no room for more.
+func (s *Intset) own(room int) {
+	if s.shared || cap(s.b)-len(s.b) < room {
+		s.b, s.shared = append(make([]byte, 0, len(s.b)+room+len(s.b)/8), s.b...), false
+	}
+}
+
+func appendInt(b []byte, n int64, width int) []byte {
+	switch width {
+	case 2:
+		return binary.LittleEndian.AppendUint16(b, uint16(n))
+	case 4:
+		return binary.LittleEndian.AppendUint32(b, uint32(n))
+	}
+	return binary.LittleEndian.AppendUint64(b, uint64(n))
+}

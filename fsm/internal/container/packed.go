@@ -1,0 +1,132 @@
+package container
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+)
+
+// Packed is a short sequence of byte strings in one piece of memory, like Redis's listpack.
+// Small collections have this form. Each string comes after its length, a uvarint. Strings are
+// found by reading from the beginning, so Packed is good for some hundred of them.
+//
+// An element is identified by its offset. The offset of the end is len(Bytes()).
+type Packed struct {
+	b      []byte // exactly n elements
+	n      int    // number of elements
+	shared bool   // another sequence uses the same bytes: copy them before changing them
+}
+
+// Clone returns an equal sequence that shares the bytes until it changes. The original must
+// not be changed any more.
+func (p Packed) Clone() Packed { return Packed{b: p.b[:len(p.b):len(p.b)], n: p.n, shared: true} }
+
+// Len returns the number of elements.
+func (p *Packed) Len() int { return p.n }
+
+// Bytes returns the encoded elements without copying them. Later changes may overwrite them in place.
+func (p *Packed) Bytes() []byte { return p.b }
+
+// Split returns copies of the first n elements and of the rest.
+func (p *Packed) Split(n int) (first, rest Packed) {
+	offset := p.Skip(0, n)
+	return Packed{b: slices.Clone(p.b[:offset]), n: n}, Packed{b: slices.Clone(p.b[offset:]), n: p.n - n}
+}
+
+// Concat returns a copy of the elements, followed by those of next.
+func (p *Packed) Concat(next *Packed) Packed {
+	return Packed{b: slices.Concat(p.b, next.b), n: p.n + next.n}
+}
+
+// At returns the element at an offset, and the offset of the next one. The offset must not be
+// the end. The element is valid until the sequence changes.
+func (p *Packed) At(offset int) (element []byte, next int) {
+	size, n := uint64(p.b[offset]), 1
+	if size >= 0x80 {
+		size, n = binary.Uvarint(p.b[offset:])
+	}
+	next = offset + n + int(size)
+	return p.b[offset+n : next : next], next
+}
+
+// Find returns the offset of the first element that equals s. It compares only every step-th
+// element: step 2 finds a field in a sequence of fields and values.
+func (p *Packed) Find(s []byte, step int) (offset int, ok bool) {
+	for i, offset := 0, 0; offset < len(p.b); i++ {
+		element, next := p.At(offset)
+		if i%step == 0 && bytes.Equal(element, s) {
+			return offset, true
+		}
+		offset = next
+	}
+	return len(p.b), false
+}
+
+// Skip returns the offset that is n elements after another one.
+func (p *Packed) Skip(offset, n int) int {
+	if n == p.n {
+		return len(p.b)
+	}
+	for range n {
+		if size := p.b[offset]; size < 0x80 {
+			offset += 1 + int(size)
+		} else {
+			_, offset = p.At(offset)
+		}
+	}
+	return offset
+}
+
+// Splice replaces a number of elements from an offset on by others. The new ones must not be
+// part of this sequence.
+func (p *Packed) Splice(offset, removed int, elements ...[]byte) {
+	end := p.Skip(offset, removed)
+	size := 0
+	for _, s := range elements {
+		size += PackedLen(s)
+	}
+	growth := size - (end - offset)
+	fits := len(p.b)+growth <= cap(p.b)
+	if p.shared || !fits {
+		// Only little room for more, because most collections are read more often than
+		// changed.
+		room := max(len(p.b), len(p.b)+growth)
+		p.b, p.shared = append(make([]byte, 0, room+room/8), p.b...), false
+	}
+	tail := len(p.b) - end
+	if growth > 0 {
+		p.b = p.b[:len(p.b)+growth]
+	}
+	copy(p.b[offset+size:], p.b[end:end+tail])
+	p.b = p.b[:offset+size+tail]
+	p.n += len(elements) - removed
+	at := p.b[:offset]
+	for _, s := range elements {
+		at = append(binary.AppendUvarint(at, uint64(len(s))), s...)
+	}
+	p.shrink()
+}
+
+// shrink gives memory back when most of it is unused.
+func (p *Packed) shrink() {
+	const small = 256
+	mostlyUnused := cap(p.b) > small && len(p.b) < cap(p.b)/4
+	if mostlyUnused {
+		p.b = append(make([]byte, 0, len(p.b)+len(p.b)/8), p.b...)
+	}
+}
+
+// Push appends elements.
+func (p *Packed) Push(elements ...[]byte) { p.Splice(len(p.b), 0, elements...) }
+
+// PackedLen returns how many bytes an element takes.
+func PackedLen(element []byte) int { return UvarintLen(len(element)) + len(element) }
+
+// UvarintLen returns how many bytes n takes as a uvarint.
+func UvarintLen(n int) int {
+	size := 1
+	for ; n >= 0x80; n >>= 7 {
+		size++
+	}
+	return size
+}

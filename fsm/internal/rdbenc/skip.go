@@ -1,0 +1,130 @@
+package rdbenc
+
+import "fmt"
+
+// The types of the fields that a module writes.
+const (
+	moduleEnd = iota
+	moduleSigned
+	moduleUnsigned
+	moduleFloat
+	moduleDouble
+	moduleString
+)
+
+// SkipModule skips the value of a module: its id, fields and an end.
+func (r *Reader) SkipModule() error {
+	if err := r.SkipLengths(1); err != nil {
+		return err
+	}
+	return r.skipModuleFields()
+}
+
+// SkipModuleAux skips what a module stores beside its values: its id, the time for reading it,
+// fields and an end.
+func (r *Reader) SkipModuleAux() error {
+	if err := r.SkipLengths(1); err != nil {
+		return err
+	}
+	kind, err := r.Length()
+	if err != nil {
+		return err
+	}
+	if kind != moduleUnsigned {
+		return fmt.Errorf("module opcode %d, want %d", kind, moduleUnsigned)
+	}
+	if err := r.SkipLengths(1); err != nil {
+		return err
+	}
+	return r.skipModuleFields()
+}
+
+// SkipKeyMeta skips what modules have attached to the next key: for each of them 4 bytes, fields and an end.
+func (r *Reader) SkipKeyMeta() error {
+	return r.Repeat(func() error {
+		if _, err := r.Fixed(4); err != nil {
+			return err
+		}
+		return r.skipModuleFields()
+	})
+}
+
+func (r *Reader) skipModuleFields() error {
+	for {
+		kind, err := r.Length()
+		if err != nil {
+			return err
+		}
+		switch kind {
+		case moduleEnd:
+			return nil
+		case moduleSigned, moduleUnsigned:
+			err = r.SkipLengths(1)
+		case moduleFloat:
+			_, err = r.Fixed(4)
+		case moduleDouble:
+			_, err = r.Fixed(8)
+		case moduleString:
+			_, err = r.String()
+		default:
+			err = fmt.Errorf("unknown module opcode %d", kind)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// SkipArray skips an array of Redis 8.8:
+//
+//	elements | 0, or 1 and the index for ARINSERT | { index | kind | value }
+func (r *Reader) SkipArray() error {
+	elements, err := r.Length()
+	if err == nil {
+		err = r.Repeat(func() error { return r.SkipLengths(1) })
+	}
+	for ; elements > 0 && err == nil; elements-- {
+		err = r.skipArrayElement()
+	}
+	return err
+}
+
+func (r *Reader) skipArrayElement() error {
+	const longString, integer, double, shortString = 0, 1, 2, 3
+	if err := r.SkipLengths(1); err != nil {
+		return err
+	}
+	kind, err := r.Length()
+	switch {
+	case err != nil:
+	case kind == longString || kind == shortString:
+		_, err = r.String()
+	case kind == integer || kind == double:
+		_, err = r.Fixed(8)
+	default:
+		err = fmt.Errorf("unknown array element type %d", kind)
+	}
+	return err
+}
+
+// SkipProducers skips what a stream remembers for the option IDMP of XADD, which Holdfast does not have:
+//
+//	seconds | limit | producers | { name | messages | { name | id } } | added | duplicates
+func (r *Reader) SkipProducers() error {
+	named := func(rest func() error) error {
+		return r.Repeat(func() error {
+			if _, err := r.String(); err != nil {
+				return err
+			}
+			return rest()
+		})
+	}
+	twoNumbers := func() error { return r.SkipLengths(2) }
+	if err := twoNumbers(); err != nil {
+		return err
+	}
+	if err := named(func() error { return named(twoNumbers) }); err != nil {
+		return err
+	}
+	return twoNumbers()
+}

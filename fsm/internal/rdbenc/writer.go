@@ -1,0 +1,87 @@
+package rdbenc
+
+import (
+	"encoding/binary"
+	"io"
+)
+
+// Writer buffers the parts of a file and writes them in large pieces.
+type Writer struct {
+	To  io.Writer
+	Buf []byte // not flushed yet; callers may append to it
+
+	n   int64  // bytes passed to To
+	crc uint64 // of those bytes
+	err error  // the first error of To, after which it gets nothing more
+}
+
+// Written returns the number of bytes flushed.
+func (w *Writer) Written() int64 { return w.n }
+
+// Err returns the first error of a flush.
+func (w *Writer) Err() error { return w.err }
+
+// FlushIfLarge writes the buffer if it is large. Values call it after each element.
+func (w *Writer) FlushIfLarge() {
+	if len(w.Buf) > 16<<10 {
+		w.Flush()
+	}
+}
+
+// Flush writes the buffer and empties it.
+func (w *Writer) Flush() {
+	if w.err == nil {
+		w.crc = UpdateCRC(w.crc, w.Buf)
+		_, w.err = w.To.Write(w.Buf)
+		w.n += int64(len(w.Buf))
+	}
+	w.Buf = w.Buf[:0]
+}
+
+// FinishFile ends a file with OpEOF and the checksum, and flushes it.
+func (w *Writer) FinishFile() {
+	w.Buf = append(w.Buf, OpEOF)
+	w.checksum()
+}
+
+// FinishDump ends a DUMP payload with the version and the checksum, and flushes it.
+func (w *Writer) FinishDump(version uint16) {
+	w.Buf = binary.LittleEndian.AppendUint16(w.Buf, version)
+	w.checksum()
+}
+
+func (w *Writer) checksum() {
+	w.Flush()
+	w.Buf = binary.LittleEndian.AppendUint64(w.Buf, w.crc)
+	w.Flush()
+}
+
+// Length writes a number of elements or bytes.
+func (w *Writer) Length(n int) { w.Buf = AppendLength(w.Buf, uint64(n)) }
+
+// String writes a string after its length.
+func (w *Writer) String(s []byte) { w.Buf = AppendString(w.Buf, s) }
+
+// Aux writes an auxiliary field.
+func (w *Writer) Aux(name, value string) {
+	w.Buf = AppendString(AppendString(append(w.Buf, OpAux), name), value)
+}
+
+// AppendString appends a string after its length, uncompressed.
+func AppendString[T string | []byte](buf []byte, s T) []byte {
+	return append(AppendLength(buf, uint64(len(s))), s...)
+}
+
+// AppendLength writes a length in 1, 2, 5 or 9 bytes. The top two bits of the first byte
+// tell how many.
+func AppendLength(buf []byte, n uint64) []byte {
+	switch {
+	case n < 1<<6:
+		return append(buf, byte(n))
+	case n < 1<<14:
+		return append(buf, 0x40|byte(n>>8), byte(n))
+	case n < 1<<32:
+		return binary.BigEndian.AppendUint32(append(buf, 0x80), uint32(n))
+	}
+	return binary.BigEndian.AppendUint64(append(buf, 0x81), n)
+}
