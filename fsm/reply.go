@@ -1,8 +1,11 @@
 package fsm
 
 import (
-	"fmt"
+	"slices"
 	"strconv"
+	"strings"
+
+	"github.com/tidwall/redcon"
 
 	"holdfast/fsm/internal/pieces"
 )
@@ -16,26 +19,32 @@ import (
 //   - "&n" announces n pairs in the same way. RESP3 clients get a map, and RESP2 clients an array
 //     of arrays with two elements each.
 //
-// Nodes send each other replies in this form, and the dedup table keeps them.
+// Nodes send each other replies in this form, and the dedup table keeps them. The types of RESP2 are encoded by
+// redcon, which has none of the others.
 type Reply []byte
 
 // Replies without data.
 var (
-	OK         = Status("OK")
-	Nil        = Reply("$-1\r\n") // a null that is a null bulk string in RESP2
-	NilArray   = Reply("*-1\r\n") // a null that is a null array in RESP2
-	EmptyArray = Reply("*0\r\n")
+	OK         = constant(redcon.AppendOK(nil))
+	Nil        = constant(redcon.AppendNull(nil))      // a null that is a null bulk string in RESP2
+	NilArray   = constant(redcon.AppendArray(nil, -1)) // a null that is a null array in RESP2
+	EmptyArray = constant(redcon.AppendArray(nil, 0))
 )
 
-// Status is a simple string: +text.
-func Status(text string) Reply { return Reply("+" + text + "\r\n") }
+// constant returns a reply that may be shared: appending to it copies it.
+func constant(encoded []byte) Reply { return slices.Clip(encoded) }
+
+// Status is a simple string: +text. Line breaks become spaces.
+func Status(text string) Reply {
+	return redcon.AppendString(make(Reply, 0, len(text)+lineFraming), text)
+}
 
 // Int is an integer: :n.
 func Int(n int64) Reply {
 	if n >= 0 && n < int64(len(smallInts)) {
 		return smallInts[n]
 	}
-	return appendHeader(make(Reply, 0, 24), ':', n)
+	return redcon.AppendInt(make(Reply, 0, 24), n)
 }
 
 // Bool is the integer 1 or 0, the answer of most Redis commands to a question.
@@ -47,16 +56,10 @@ func Bool(b bool) Reply {
 }
 
 // Bulk is a binary-safe string. It copies b.
-func Bulk(b []byte) Reply {
-	r := appendHeader(make(Reply, 0, len(b)+16), '$', int64(len(b)))
-	return append(pieces.Append(r, b), '\r', '\n')
-}
+func Bulk(b []byte) Reply { return BulkString(view(b)) }
 
 // BulkString is like Bulk, for a string.
-func BulkString(s string) Reply {
-	r := appendHeader(make(Reply, 0, len(s)+16), '$', int64(len(s)))
-	return append(pieces.AppendString(r, s), '\r', '\n')
-}
+func BulkString(s string) Reply { return appendBulk(make(Reply, 0, len(s)+bulkFraming), s) }
 
 // Double is a RESP3 double. RESP2 clients get a bulk string.
 func Double(f float64) Reply { var b Builder; b.Double(f); return b.Reply() }
@@ -64,12 +67,21 @@ func Double(f float64) Reply { var b Builder; b.Double(f); return b.Reply() }
 // ErrorReply returns the reply for an error. The code is that of err's method Code, or ERR.
 func ErrorReply(err error) Reply {
 	if e, ok := err.(*Error); ok {
-		return appendLine(Reply("-"+e.Code()+" "), e.text)
+		return errorLine(e.Code(), e.text)
 	}
 	if e, ok := err.(interface{ Code() string }); ok {
-		return appendLine(Reply("-"+e.Code()+" "), err.Error())
+		return errorLine(e.Code(), err.Error())
 	}
-	return appendLine(Reply("-ERR "), err.Error())
+	return errorLine("ERR", err.Error())
+}
+
+// errorLine returns "-code text". The text may quote what a client has sent, so its line breaks become spaces. Those of the
+// code stay, because stored entries have such replies: see scriptRun.explain.
+func errorLine(code, text string) Reply {
+	line := oneLine(code + " " + text)
+	reply := redcon.AppendError(make(Reply, 0, len(line)+lineFraming), line)
+	copy(reply[1:], code)
+	return reply
 }
 
 // IsError reports whether the reply is an error.
@@ -79,31 +91,25 @@ func (r Reply) IsError() bool { return len(r) > 0 && r[0] == '-' }
 // first, then the elements.
 type Builder struct{ buf []byte }
 
-func (b *Builder) Array(n int)     { b.buf = appendHeader(b.buf, '*', int64(n)) }
-func (b *Builder) Map(n int)       { b.buf = appendHeader(b.buf, '%', int64(n)) } // n pairs
-func (b *Builder) Pairs(n int)     { b.buf = appendHeader(b.buf, '^', int64(n)) } // n pairs
-func (b *Builder) Keyed(n int)     { b.buf = appendHeader(b.buf, '&', int64(n)) } // n pairs
-func (b *Builder) Set(n int)       { b.buf = appendHeader(b.buf, '~', int64(n)) }
-func (b *Builder) Push(n int)      { b.buf = appendHeader(b.buf, '>', int64(n)) }
-func (b *Builder) Int(n int64)     { b.buf = appendHeader(b.buf, ':', n) }
-func (b *Builder) Nil()            { b.buf = append(b.buf, Nil...) }
-func (b *Builder) NilArray()       { b.buf = append(b.buf, NilArray...) }
-func (b *Builder) Status(s string) { b.buf = append(append(append(b.buf, '+'), s...), '\r', '\n') }
+func (b *Builder) Array(n int)     { b.buf = redcon.AppendArray(b.buf, n) }
+func (b *Builder) Map(n int)       { b.buf = appendHeader(b.buf, '%', n) } // n pairs
+func (b *Builder) Pairs(n int)     { b.buf = appendHeader(b.buf, '^', n) } // n pairs
+func (b *Builder) Keyed(n int)     { b.buf = appendHeader(b.buf, '&', n) } // n pairs
+func (b *Builder) Set(n int)       { b.buf = appendHeader(b.buf, '~', n) }
+func (b *Builder) Push(n int)      { b.buf = appendHeader(b.buf, '>', n) }
+func (b *Builder) Int(n int64)     { b.buf = redcon.AppendInt(b.buf, n) }
+func (b *Builder) Nil()            { b.buf = redcon.AppendNull(b.buf) }
+func (b *Builder) NilArray()       { b.buf = redcon.AppendArray(b.buf, -1) }
+func (b *Builder) Status(s string) { b.buf = redcon.AppendString(b.buf, s) }
 func (b *Builder) Append(r Reply)  { b.buf = append(b.buf, r...) }
 func (b *Builder) Reply() Reply    { return b.buf }
-func (b *Builder) Bulk(s []byte) {
-	b.bulkHeader(len(s))
-	b.buf = pieces.AppendString(pieces.Append(b.buf, s), "\r\n")
-}
-func (b *Builder) BulkString(s string) {
-	b.bulkHeader(len(s))
-	b.buf = pieces.AppendString(pieces.AppendString(b.buf, s), "\r\n")
-}
-func (b *Builder) bulkHeader(n int) { b.buf = appendHeader(b.buf, '$', int64(n)) }
+
+func (b *Builder) Bulk(s []byte)       { b.BulkString(view(s)) }
+func (b *Builder) BulkString(s string) { b.buf = appendBulk(b.buf, s) }
 
 // Verbatim is a text of type "txt". RESP2 clients get a bulk string.
 func (b *Builder) Verbatim(text string) {
-	b.buf = appendHeader(b.buf, '=', int64(len(text)+4))
+	b.buf = appendHeader(b.buf, '=', len(text)+4)
 	b.buf = append(append(append(b.buf, "txt:"...), text...), '\r', '\n')
 }
 
@@ -120,9 +126,7 @@ func (b *Builder) Bool(v bool) {
 func (b *Builder) Double(f float64) { b.DoubleText(FormatDouble(f)) }
 
 // DoubleText writes a RESP3 double with the digits of text.
-func (b *Builder) DoubleText(text string) {
-	b.buf = append(append(append(b.buf, ','), text...), '\r', '\n')
-}
+func (b *Builder) DoubleText(text string) { b.buf = appendLine(b.buf, ',', text) }
 
 // helpReply answers the subcommand HELP.
 func helpReply(lines ...string) Reply {
@@ -136,24 +140,49 @@ func helpReply(lines ...string) Reply {
 
 var smallInts = func() (replies [64]Reply) {
 	for i := range replies {
-		replies[i] = Reply(fmt.Sprintf(":%d\r\n", i))
+		replies[i] = constant(redcon.AppendInt(nil, int64(i)))
 	}
 	return replies
 }()
 
-func appendHeader(buf []byte, kind byte, n int64) []byte {
-	return append(strconv.AppendInt(append(buf, kind), n, 10), '\r', '\n')
+// The most bytes that the encoding adds to a text.
+const (
+	lineFraming = 3
+	bulkFraming = 16
+)
+
+// appendBulk appends a bulk string. redcon would copy a long value, or a long buffer that has to grow, in one step that
+// cannot be preempted: see package pieces.
+func appendBulk(buf []byte, s string) []byte {
+	buf = pieces.Reserve(buf, len(s)+bulkFraming)
+	if len(s) <= pieces.Size {
+		return redcon.AppendBulkString(buf, s)
+	}
+	buf = appendHeader(buf, '$', len(s))
+	return append(pieces.AppendString(buf, s), '\r', '\n')
 }
 
-// appendLine appends a text and the end of its line. Line breaks in the text would end the reply, so they
-// become spaces: an error may quote what a client has sent.
-func appendLine(buf []byte, text string) []byte {
-	start := len(buf)
-	buf = append(buf, text...)
-	for i, c := range buf[start:] {
+// appendHeader appends a header that redcon has no function for.
+func appendHeader(buf []byte, kind byte, n int) []byte {
+	return append(strconv.AppendInt(append(buf, kind), int64(n), 10), '\r', '\n')
+}
+
+// appendLine appends a RESP3 type that consists of one line.
+func appendLine(buf []byte, kind byte, text string) []byte {
+	return append(append(append(buf, kind), text...), '\r', '\n')
+}
+
+// oneLine replaces line breaks by spaces. redcon does the same, but with two copies and a search for each break, which on a
+// client's text could take much longer than a script is charged for.
+func oneLine(text string) string {
+	if !strings.Contains(text, "\r") && !strings.Contains(text, "\n") {
+		return text
+	}
+	line := pieces.Bytes(text)
+	for i, c := range line {
 		if c == '\r' || c == '\n' {
-			buf[start+i] = ' '
+			line[i] = ' '
 		}
 	}
-	return append(buf, '\r', '\n')
+	return view(line)
 }

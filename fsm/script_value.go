@@ -3,6 +3,8 @@ package fsm
 import (
 	"strconv"
 
+	"github.com/tidwall/redcon"
+
 	"holdfast/fsm/internal/pieces"
 	"holdfast/fsm/lua"
 )
@@ -49,11 +51,11 @@ func (r *scriptRun) appendReply(b *Builder, value lua.Value, depth int) {
 
 func (r *scriptRun) appendTable(b *Builder, t *lua.Table, depth int) {
 	if text, ok := t.Get("err").(string); ok {
-		r.appendLine(b, '-', text)
+		r.appendLine(b, redcon.AppendError, text)
 		return
 	}
 	if text, ok := t.Get("ok").(string); ok {
-		r.appendLine(b, '+', text)
+		r.appendLine(b, redcon.AppendString, text)
 		return
 	}
 	if n, ok := t.Get("double").(float64); ok {
@@ -78,7 +80,7 @@ func (r *scriptRun) appendTable(b *Builder, t *lua.Table, depth int) {
 		return
 	}
 	if text, ok := t.Get("big_number").(string); ok {
-		r.appendLine(b, '(', text) // RESP2 clients get a bulk string
+		r.appendLine(b, appendBigNumber, text) // RESP2 clients get a bulk string
 		return
 	}
 	if verbatim, ok := t.Get("verbatim_string").(*lua.Table); ok {
@@ -106,10 +108,12 @@ func (r *scriptRun) grow(b *Builder, length int) {
 	}
 }
 
-func (r *scriptRun) appendLine(b *Builder, kind byte, text string) {
+func (r *scriptRun) appendLine(b *Builder, encode func([]byte, string) []byte, text string) {
 	r.grow(b, len(text))
-	b.buf = appendLine(append(b.buf, kind), text)
+	b.buf = encode(b.buf, oneLine(text))
 }
+
+func appendBigNumber(buf []byte, digits string) []byte { return appendLine(buf, '(', digits) }
 
 // value converts the first reply to a Lua value, and returns the bytes after it.
 func (r *scriptRun) value(reply Reply) (lua.Value, Reply) {

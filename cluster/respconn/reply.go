@@ -48,12 +48,7 @@ func Elements(reply fsm.Reply) []fsm.Reply {
 }
 
 // Bulk returns the bytes of a bulk string, and nil for any other reply.
-func Bulk(reply fsm.Reply) []byte {
-	if _, text, _ := bytes.Cut(reply, []byte("\r\n")); len(text) >= 2 && reply[0] == '$' {
-		return text[:len(text)-2]
-	}
-	return nil
-}
+func Bulk(reply fsm.Reply) []byte { return reply.Payload() }
 
 // Text is Bulk as a string.
 func Text(reply fsm.Reply) string { return string(Bulk(reply)) }

@@ -7,7 +7,8 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"strconv"
+
+	"github.com/tidwall/redcon"
 
 	"holdfast/fsm"
 )
@@ -28,18 +29,10 @@ func New(rw io.ReadWriter) *Conn { return &Conn{w: rw, in: bufio.NewReaderSize(r
 
 // Add appends a command to the next Flush.
 func (c *Conn) Add(args ...[]byte) {
-	c.addHeader('*', len(args))
+	c.out = redcon.AppendArray(c.out, len(args))
 	for _, arg := range args {
-		c.addHeader('$', len(arg))
-		c.out = append(c.out, arg...)
-		c.out = append(c.out, "\r\n"...)
+		c.out = redcon.AppendBulk(c.out, arg)
 	}
-}
-
-func (c *Conn) addHeader(kind byte, n int) {
-	c.out = append(c.out, kind)
-	c.out = strconv.AppendInt(c.out, int64(n), 10)
-	c.out = append(c.out, "\r\n"...)
 }
 
 // AddWords is Add for strings.

@@ -10,6 +10,17 @@ import (
 
 func read(input []byte) (fsm.Reply, error) { return New(bytes.NewBuffer(bytes.Clone(input))).Receive() }
 
+func TestSend(t *testing.T) {
+	var sent bytes.Buffer
+	c := New(&sent)
+	c.Add([]byte("SET"), nil, []byte("a\r\n\xff456789"))
+	c.AddWords("PING")
+	const want = "*3\r\n$3\r\nSET\r\n$0\r\n\r\n$10\r\na\r\n\xff456789\r\n*1\r\n$4\r\nPING\r\n"
+	if err := c.Flush(); err != nil || sent.String() != want {
+		t.Errorf("got %q, %v, want %q", &sent, err, want)
+	}
+}
+
 func TestReceive(t *testing.T) {
 	long := strings.Repeat("x", 3*trustedBytes+1)
 	for name, test := range map[string]struct{ before, reply string }{

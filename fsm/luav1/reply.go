@@ -3,6 +3,8 @@ package luav1
 import (
 	"fmt"
 	"strings"
+
+	"github.com/tidwall/redcon"
 )
 
 // scriptError is an error reply: a code such as ERR, and a text.
@@ -13,7 +15,7 @@ func (e scriptError) Error() string { return e.text }
 
 func newError(code, text string) error { return scriptError{code, text} }
 
-// builder writes a reply in the encoding of fsm.Reply.
+// builder writes a reply in the encoding of fsm.Reply. Its methods are for the types of RESP3, which redcon lacks.
 type builder struct{ buf []byte }
 
 func (b *builder) header(kind byte, n int64) { b.buf = fmt.Appendf(b.buf, "%c%d\r\n", kind, n) }
@@ -29,8 +31,4 @@ func (b *builder) line(kind byte, s string) {
 	b.buf = append(append(append(b.buf, kind), lineBreaks.Replace(s)...), "\r\n"...)
 }
 
-func errorReply(text string) []byte {
-	var b builder
-	b.line('-', text)
-	return b.buf
-}
+func errorReply(text string) []byte { return redcon.AppendError(nil, text) }

@@ -3,6 +3,7 @@ package luav1
 import (
 	"strconv"
 
+	"github.com/tidwall/redcon"
 	lua "github.com/yuin/gopher-lua"
 )
 
@@ -18,26 +19,26 @@ const maxReplyDepth = 24 // less than what a connection accepts
 func (v *vm) appendReply(b *builder, value lua.LValue, depth int) {
 	switch value := value.(type) {
 	case lua.LString:
-		b.text('$', string(value))
+		b.buf = redcon.AppendBulkString(b.buf, string(value))
 	case lua.LNumber:
-		b.header(':', truncate(value))
+		b.buf = redcon.AppendInt(b.buf, truncate(value))
 	case lua.LBool:
 		switch {
 		case v.run.resp3:
 			b.line('#', value.String()[:1])
 		case bool(value):
-			b.header(':', 1)
+			b.buf = redcon.AppendInt(b.buf, 1)
 		default:
-			b.header('$', -1)
+			b.buf = redcon.AppendNull(b.buf)
 		}
 	case *lua.LTable:
 		if depth > maxReplyDepth {
-			b.line('-', "ERR reached lua stack limit")
+			b.buf = redcon.AppendError(b.buf, "ERR reached lua stack limit")
 			return
 		}
 		v.appendTable(b, value, depth)
 	default:
-		b.header('$', -1)
+		b.buf = redcon.AppendNull(b.buf)
 	}
 }
 
@@ -52,11 +53,11 @@ func truncate(n lua.LNumber) int64 {
 
 func (v *vm) appendTable(b *builder, t *lua.LTable, depth int) {
 	if text, ok := t.RawGetString("err").(lua.LString); ok {
-		b.line('-', string(text))
+		b.buf = redcon.AppendError(b.buf, string(text))
 		return
 	}
 	if text, ok := t.RawGetString("ok").(lua.LString); ok {
-		b.line('+', string(text))
+		b.buf = redcon.AppendString(b.buf, string(text))
 		return
 	}
 	if n, ok := t.RawGetString("double").(lua.LNumber); ok {
@@ -93,7 +94,7 @@ func (v *vm) appendTable(b *builder, t *lua.LTable, depth int) {
 	for t.RawGetInt(n+1) != lua.LNil {
 		n++
 	}
-	b.header('*', int64(n))
+	b.buf = redcon.AppendArray(b.buf, n)
 	for i := 1; i <= n; i++ {
 		v.appendReply(b, t.RawGetInt(i), depth+1)
 	}

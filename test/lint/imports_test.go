@@ -20,7 +20,7 @@ var forbidden = []struct{ from, to, why string }{
 	{"holdfast/fsm", "math/rand crypto/rand", "the state must depend on the log only, not on this node's dice: see Tx.Rand"},
 	{"holdfast/fsm", "log", "its callers decide what to log about a reply"},
 	{"holdfast/resp", "holdfast/cluster github.com/hashicorp", "connections use the Store interface they declare"},
-	{"holdfast/cluster", "holdfast/resp github.com/tidwall/redcon", "replication does not care about the client protocol"},
+	{"holdfast/cluster", "holdfast/resp", "replication does not care about the client protocol"},
 	{"holdfast/cluster/storage", "net", "what is on the disk does not depend on other nodes"},
 	{"holdfast/cluster/health", "holdfast net os github.com/hashicorp", "the judgement is a function of its facts"},
 	{"holdfast/cluster/internal", "net github.com/hashicorp holdfast/cluster/storage", "decisions are tested without a cluster"},

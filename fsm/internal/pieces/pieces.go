@@ -8,22 +8,28 @@ package pieces
 
 import "unsafe"
 
-// piece is the number of elements that are copied without a pause.
-const piece = 256 << 10
+// Size is the number of elements that are copied without a pause.
+const Size = 256 << 10
 
 // Append is the built-in append.
 func Append[E any](to, from []E) []E {
-	if len(to)+len(from) <= piece {
+	if len(to)+len(from) <= Size {
 		return append(to, from...)
 	}
-	if len(from) > cap(to)-len(to) {
-		to = Grow(to, len(from)+len(to)/4)
-	}
+	to = Reserve(to, len(from))
 	for len(from) > 0 {
-		n := min(len(from), piece)
+		n := min(len(from), Size)
 		to, from = appendPiece(to, from[:n]), from[n:]
 	}
 	return to
+}
+
+// Reserve prepares s so that the built-in append of n more elements does not have to move more than a piece.
+func Reserve[E any](s []E, n int) []E {
+	if len(s)+n <= max(Size, cap(s)) {
+		return s
+	}
+	return Grow(s, n+len(s)/4)
 }
 
 // appendPiece is a function of its own because a call is where a goroutine can be preempted.
@@ -44,7 +50,7 @@ func Bytes(s string) []byte { return AppendString(make([]byte, 0, len(s)), s) }
 
 // String is string(b).
 func String(b []byte) string {
-	if len(b) <= piece {
+	if len(b) <= Size {
 		return string(b)
 	}
 	return unsafe.String(&Grow(b, 0)[0], len(b))

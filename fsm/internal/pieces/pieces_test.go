@@ -7,8 +7,8 @@ import (
 )
 
 func TestSameAsBuiltIn(t *testing.T) {
-	text := strings.Repeat("0123456", piece)
-	lengths := []int{0, 1, piece - 1, piece, piece + 1, 3*piece + 5}
+	text := strings.Repeat("0123456", Size)
+	lengths := []int{0, 1, Size - 1, Size, Size + 1, 3*Size + 5}
 	for _, i := range lengths {
 		for _, s := range []string{"", "a", "abc"} {
 			if got := Repeat(s, i); got != strings.Repeat(s, i) {
@@ -31,7 +31,7 @@ func TestSameAsBuiltIn(t *testing.T) {
 
 // What a script is charged depends on the capacity of its buffers.
 func TestGrowIsExact(t *testing.T) {
-	for _, n := range []int{0, 3, 2*piece + 1} {
+	for _, n := range []int{0, 3, 2*Size + 1} {
 		s := slices.Repeat([]int{7}, n)
 		if got := Grow(s, 5); cap(got) != n+5 || !slices.Equal(got, s) {
 			t.Errorf("%d elements: got %d, and room for %d", n, len(got), cap(got))
