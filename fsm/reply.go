@@ -76,7 +76,7 @@ func ErrorReply(err error) Reply {
 }
 
 // errorLine returns "-code text". The text may quote what a client has sent, so its line breaks become spaces. Those of the
-// code stay, because stored entries have such replies: see scriptRun.explain.
+// code stay, because stored entries have such replies: see oneLineCodes.
 func errorLine(code, text string) Reply {
 	line := oneLine(code + " " + text)
 	reply := redcon.AppendError(make(Reply, 0, len(line)+lineFraming), line)

@@ -70,6 +70,16 @@ func TestReplyBytes(t *testing.T) {
 	}
 }
 
+// A line break in an error would make the rest of it pass for the replies to later commands.
+func TestRaisedErrorIsOneReply(t *testing.T) {
+	const raised = "A\r\n+OK\r\n-B text"
+	for version, want := range map[Version]string{oneLineCodes - 1: "-" + raised, oneLineCodes: "-A  +OK  -B text"} {
+		if got := scriptReplyAt(version, "error({err=ARGV[1]})", raised); !strings.HasPrefix(string(got), want) {
+			t.Errorf("version %d: got %q, want it to begin with %q", version, got, want)
+		}
+	}
+}
+
 func TestReplyAllocations(t *testing.T) {
 	short, long := make([]byte, 300), make([]byte, 2*pieces.Size)
 	var memory ReplyMemory

@@ -116,6 +116,9 @@ func (r *scriptRun) end() {
 // explain returns the answer to a script that has raised an error. It says where.
 func (r *scriptRun) explain(raised *lua.Error) error {
 	code, text := raised.Reply()
+	if r.tx.since(oneLineCodes) {
+		code = oneLine(code)
+	}
 	r.vm.Allocate(6 * len(text)) // for copies of it
 	r.vm.ChargeCopies(len(text))
 	if raised.Line == 0 && r.chunk == functionEnvironment.Chunk {

@@ -61,5 +61,6 @@ const (
 	savedFates     = Version5 // a saved reply has its Fate, so no text of a script defers a request
 	typedLimits    = Version5 // no text of a script fails its transaction
 	readsByOptions = Version5 // a write whose options make it a read ends a probation, as SET with GET does
+	oneLineCodes   = Version5 // line breaks in the first word of an error that a script raises become spaces
 	VersionNoTouch = Version5 // the log holds Request.NoTouch
 )

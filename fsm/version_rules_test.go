@@ -163,6 +163,7 @@ func casesOfVersion5() []ruleCase {
 		}, "-TRYAGAIN", ":1"},
 		{"typedLimits", replyToExec("DBSIZE", "EVAL|return {err=ARGV[1]}|0|"+errOOM.Error()), "-EXECABORT", "*1 -OOM"},
 		{"readsByOptions", replyTo("POLICY|SET|s|user|@json.u|probation|1h;SET|s|{};SET|s|{}|GET;TTL|s"), ":3600", ":-1"},
+		{"oneLineCodes", replyTo(`EVAL|error({err="A\r\n+OK"})|0`), "-A +OK", "-A  +OK"},
 		{"VersionNoTouch", admits(Request{Calls: requestOf("GET|k").Calls, NoTouch: true}), "false", "true"},
 	}
 }
