@@ -1,35 +1,62 @@
 package resp
 
 import (
+	"net"
 	"slices"
 	"strings"
-	"time"
+	"sync/atomic"
+
+	"golang.org/x/sync/singleflight"
 
 	"holdfast/fsm"
+	"holdfast/resp/internal/guess"
 )
 
+// accounts has the ACL users as a server knows them, and checks their passwords. It is safe for concurrent use.
+type accounts struct {
+	env   *environment
+	store Store
+	role  guestRole
+
+	defaultUser   *fsm.User                 // used until the cluster has a user "default"
+	enforcedUsers atomic.Pointer[fsm.Users] // those that enforceACL has last checked the connections against
+	guesses       guess.Throttle
+	aclLog        aclLog
+
+	// After a start, or without a leader, the server may have missed a new password or a deleted user. A login at such a time is
+	// provisional.
+	current    atomic.Bool  // the Store has the present users
+	known      atomic.Bool  // the users have come from a leader at least once since the start
+	leaderless atomic.Int64 // Unix nanoseconds since when there is no leader; 0 if there is one
+	asking     singleflight.Group
+}
+
 // users returns all users sorted by name, including the default user.
-func (s *Server) users() []*fsm.User {
-	users := s.store.Users()
+func (a *accounts) users() []*fsm.User {
+	users := a.store.Users()
 	list := slices.Clone(users.All())
 	if users.Get("default") == nil {
 		i, _ := slices.BinarySearchFunc(list, "default", func(u *fsm.User, name string) int { return strings.Compare(u.Name, name) })
-		list = slices.Insert(list, i, s.defaultUser)
+		list = slices.Insert(list, i, a.defaultUser)
 	}
 	return list
 }
 
 // user returns a user by name, or nil if there is none.
-func (s *Server) user(name string) *fsm.User {
-	switch user := s.store.Users().Get(name); {
+func (a *accounts) user(name string) *fsm.User {
+	switch user := a.store.Users().Get(name); {
 	case user != nil:
 		return user
 	case name == "default":
-		return s.defaultUser
-	case s.node == nil && name == s.firstName(): // an agent that no node has let in yet
+		return a.defaultUser
+	case name == a.role.firstName(): // an agent that no node has let in yet
 		return fsm.NewUser(name)
 	}
 	return nil
+}
+
+func (a *accounts) isProtectedFrom(client net.Addr) bool {
+	return !isLocal(client) && a.role.isOpen() && a.env.settings.Load().protectedMode
 }
 
 // HasCommand is part of fsm.CommandNames, which checks the names in ACL rules.
@@ -43,71 +70,45 @@ var aclCategories = []string{"keyspace", "read", "write", "set", "sortedset", "l
 	"hyperloglog", "geo", "stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection",
 	"transaction", "scripting"}
 
-// refreshUser looks up the connection's user again if the users have changed. It returns
-// false if the user has been deleted.
-func (c *conn) refreshUser() bool {
-	users := c.server.store.Users()
-	if users == c.users {
-		return true
-	}
-	c.users = users
-	name := c.server.firstName()
-	if c.user != nil {
-		name = c.user.Name
-	}
-	user := c.server.user(name)
-	if user != nil {
-		c.setUser(user)
-	}
-	return user != nil
-}
-
-func (c *conn) setUser(user *fsm.User) {
-	c.user = user
-	c.mu.Lock()
-	c.info.user = user.Name
-	c.mu.Unlock()
-}
-
 // checkACL checks whether the user may run a command line. It adds a denial to the ACL log.
 func (c *conn) checkACL(row *row, args [][]byte) error {
-	if c.server.node == nil && c.multi == nil && (row.run == nil || row.isRanByNode() && row.full != "info") {
+	if row.checkedByNode && c.multi == nil {
 		return nil // the node checks it, and this agent may not know the present rights
 	}
-	denial := c.user.Check(&row.Command, args)
-	if denial != nil || row.Flags&fsm.Admin != 0 {
-		if learned := c.learnRights(); learned {
-			denial = c.user.Check(&row.Command, args)
-		}
-	}
-	if denial == nil {
+	if row.Flags&fsm.Admin == 0 && c.login.user.Check(&row.Command, args) == nil {
 		return nil
 	}
-	c.lastRow.Store(row)
-	context := "toplevel"
+	c.learnRights() // neither a denial nor an administrator's command may rest on old rights
 	if c.multi != nil {
-		context = "multi"
+		return c.login.check(row, args, "multi")
 	}
-	c.server.aclLog.add(denial.Reason, context, denial.Object, c.user.Name, c.describe(time.Now()))
-	return denial
+	return c.login.check(row, args, "toplevel")
+}
+
+// learnRights reports whether it has brought the rights of the connection's user up to date, which only an agent does.
+func (c *conn) learnRights() bool {
+	if learned := c.server.role.learnRights(c, forStep); !learned {
+		return false
+	}
+	return c.login.refresh()
 }
 
 // enforceACL closes connections after the users have changed: those of deleted users, and
 // those with subscriptions that their user is not allowed any more.
 func (s *Server) enforceACL() {
 	users := s.store.Users()
-	before := s.enforcedUsers.Swap(users)
+	before := s.accounts.enforcedUsers.Swap(users)
 	if before == users {
 		return
 	}
-	if s.node != nil && before != nil {
+	if before != nil {
 		go s.revokeDeleted(s.background, before) // in case the node that ran the command has died
 	}
-	for _, c := range s.clients() {
-		user := s.user(c.currentInfo().user)
+	for _, c := range s.clients.all() {
+		user := s.accounts.user(c.profile.currentInfo().user)
 		mayStay := user != nil
 		if mayStay {
-			mayStay = s.hub.enforce(c, user)
+			mayStay = s.hub.enforce(c.socket, user)
 		}
 		if !mayStay {
 			c.kill()
@@ -117,10 +118,10 @@ func (s *Server) enforceACL() {
 
 // enforce reports whether a connection may stay with its subscriptions. An agent of protocol 2 loses only those that its user is
 // not allowed.
-func (h *hub) enforce(c *conn, user *fsm.User) bool {
+func (h *hub) enforce(sock *socket, user *fsm.User) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s := h.byConn[c]
+	s := h.byConn[sock]
 	if s == nil {
 		return true
 	}

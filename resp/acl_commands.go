@@ -50,7 +50,7 @@ var aclCommands = []localCommand{{
 	},
 }}
 
-func aclWhoAmI(c *conn, _ [][]byte) (fsm.Reply, error) { return fsm.BulkString(c.user.Name), nil }
+func aclWhoAmI(c *conn, _ [][]byte) (fsm.Reply, error) { return fsm.BulkString(c.login.user.Name), nil }
 
 func aclUsers(c *conn, _ [][]byte) (fsm.Reply, error) {
 	return c.server.listUsers(func(u *fsm.User) string { return u.Name }), nil
@@ -63,7 +63,7 @@ func aclList(c *conn, _ [][]byte) (fsm.Reply, error) {
 // listUsers answers with one line for each user.
 func (s *Server) listUsers(line func(*fsm.User) string) fsm.Reply {
 	var lines []string
-	for _, user := range s.users() {
+	for _, user := range s.accounts.users() {
 		lines = append(lines, line(user))
 	}
 	return bulkStrings(lines)
@@ -109,7 +109,7 @@ func aclGenPass(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 func aclGetUser(c *conn, args [][]byte) (fsm.Reply, error) {
-	user := c.server.user(string(args[2]))
+	user := c.server.accounts.user(string(args[2]))
 	if user == nil {
 		return fsm.Nil, nil
 	}
@@ -165,7 +165,7 @@ func (c *conn) changeUser(name string, words []string) (fsm.Reply, error) {
 	if bad != "" {
 		return nil, fsm.NewError("ERR", fmt.Sprintf("Unmatched parenthesis in acl selector starting at '%s'.", bad))
 	}
-	user := s.user(name)
+	user := s.accounts.user(name)
 	if user == nil {
 		user = fsm.NewUser(name)
 	}
@@ -173,7 +173,7 @@ func (c *conn) changeUser(name string, words []string) (fsm.Reply, error) {
 		return nil, fsm.ErrRule(bad, err)
 	}
 	call := [][]byte{[]byte("ACL"), []byte("SETUSER"), []byte(name)}
-	if user == s.defaultUser { // make it one of the cluster's users, with the rules that it has here
+	if user == s.accounts.defaultUser { // make it one of the cluster's users, with the rules that it has here
 		for _, rule := range strings.Fields(user.String())[2:] {
 			call = append(call, []byte(rule))
 		}
@@ -187,7 +187,7 @@ func (c *conn) changeUser(name string, words []string) (fsm.Reply, error) {
 // changeUsers writes a command that changes users. It returns when every node that can be
 // reached has the change.
 func (c *conn) changeUsers(call [][]byte) (fsm.Reply, error) {
-	before := c.store.Users()
+	before := c.login.store.Users()
 	reply, err := c.writeEverywhere(call)
 	if err != nil {
 		return nil, err
@@ -206,7 +206,7 @@ func aclDelUser(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 func aclDryRun(c *conn, args [][]byte) (fsm.Reply, error) {
-	user := c.server.user(string(args[2]))
+	user := c.server.accounts.user(string(args[2]))
 	if user == nil {
 		return nil, fsm.NewError("ERR", fmt.Sprintf("User '%s' not found", args[2]))
 	}
@@ -231,7 +231,7 @@ func aclLogCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	case len(args) > 3:
 		return nil, fsm.ErrSubcommandSyntax("ACL", args[1])
 	case len(args) == 3 && strings.EqualFold(string(args[2]), "reset"):
-		c.server.aclLog.reset()
+		c.server.accounts.aclLog.reset()
 		return fsm.OK, nil
 	case len(args) == 3:
 		n, ok := fsm.ParseInt(args[2])
@@ -240,5 +240,5 @@ func aclLogCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 		}
 		count = max(n, 0)
 	}
-	return c.server.aclLog.describe(int(min(count, math.MaxInt32)), time.Now()), nil
+	return c.server.accounts.aclLog.describe(int(min(count, math.MaxInt32)), time.Now()), nil
 }

@@ -25,7 +25,7 @@ func aclSave(c *conn, _ [][]byte) (fsm.Reply, error) {
 		return nil, errNoACLFile
 	}
 	var lines strings.Builder
-	for _, user := range c.server.users() {
+	for _, user := range c.server.accounts.users() {
 		lines.WriteString(user.String() + "\n")
 	}
 	if err := replaceFile(path, lines.String()); err != nil {
@@ -151,7 +151,7 @@ func parseACLLine(line plain.Line, commands fsm.CommandNames) (*fsm.User, error)
 // SameUsers reports whether two sets of users mean the same at this node, which supplies the user "default" where it is missing.
 func (s *Server) SameUsers(a, b *fsm.Users) bool {
 	describe := func(users *fsm.Users) map[string]string {
-		lines := map[string]string{"default": s.defaultUser.String()}
+		lines := map[string]string{"default": s.accounts.defaultUser.String()}
 		for _, user := range users.All() {
 			lines[user.Name] = user.String()
 		}

@@ -60,8 +60,9 @@ func TestACLFileFaults(t *testing.T) {
 }
 
 func TestSameUsers(t *testing.T) {
-	s, open := &Server{defaultUser: fsm.DefaultUser(fsm.PasswordHash("a"))}, &Server{defaultUser: fsm.DefaultUser("")}
-	saved, _ := fsm.ParseUsers([]string{s.defaultUser.String()})
+	s := &Server{accounts: accounts{defaultUser: fsm.DefaultUser(fsm.PasswordHash("a"))}}
+	open := &Server{accounts: accounts{defaultUser: fsm.DefaultUser("")}}
+	saved, _ := fsm.ParseUsers([]string{s.accounts.defaultUser.String()})
 	if none := new(fsm.Users); !s.SameUsers(saved, none) || open.SameUsers(saved, none) {
 		t.Error("a saved default user must equal that of requirepass, and no other")
 	}

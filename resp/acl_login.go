@@ -3,58 +3,32 @@ package resp
 import (
 	"context"
 	"crypto/subtle"
+	"errors"
 	"net"
-	"time"
 
 	"holdfast/fsm"
+	"holdfast/resp/internal/guess"
 )
 
-// authenticate logs the connection in as a user.
-func (c *conn) authenticate(name, pass []byte) error {
-	if upstream, ok := c.server.store.(Upstream); ok {
-		return c.loginUpstream(upstream, string(name), string(pass), false)
-	}
-	current := c.server.userState.current.Load()
-	user, hash := c.server.user(string(name)), fsm.PasswordHash(string(pass))
-	// To repeat the password of this connection is no guess. An agent does so for each login of its clients.
-	sameLogin := c.authenticated && c.password == hash && string(name) == c.user.Name
-	repeats := sameLogin && user != nil && user.Enabled && hasPasswordHash(user, hash)
-	if !repeats {
-		var err error
-		user, err = c.server.login(c.ctx, c.nc.RemoteAddr(), string(name), string(pass))
-		if err != nil {
-			c.server.aclLog.add("auth", "toplevel", "AUTH", string(name), c.describe(time.Now()))
-			return err
-		}
-	}
-	c.provisional = !current
-	c.password, c.ticket = hash, ticket{}
-	if err := c.setAuthenticated(true); err != nil {
-		return err
-	}
-	c.setUser(user)
-	return nil
-}
-
 // login returns the user with this name and password. After several wrong passwords it takes
-// longer: see guesses.
-func (s *Server) login(ctx context.Context, client net.Addr, name, pass string) (*fsm.User, error) {
-	user := s.user(name)
+// longer: see package guess.
+func (a *accounts) login(ctx context.Context, client net.Addr, name, pass string) (*fsm.User, error) {
+	user := a.user(name)
 	if user != nil && user.Enabled && user.NoPass {
 		return user, nil
 	}
-	err := s.guesses.check(ctx, guesserAddress(client), name, pass, func() error {
-		user = s.user(name)
+	err := a.throttled(ctx, client, name, pass, func() error {
+		user = a.user(name)
 		if hasPassword(user, pass) && user.Enabled {
 			return nil
 		}
-		if s.userState.current.Load() {
+		if a.current.Load() {
 			return errWrongPass
 		}
-		if err := s.learnUsers(ctx); err != nil {
+		if err := a.learnUsers(ctx); err != nil {
 			return errWrongPass
 		}
-		user = s.user(name)
+		user = a.user(name)
 		if hasPassword(user, pass) && user.Enabled { // it may be a new password
 			return nil
 		}
@@ -68,27 +42,28 @@ func (s *Server) login(ctx context.Context, client net.Addr, name, pass string) 
 
 // loginThrough has the nodes check a password at an agent. They do not throttle a password that they know from this agent, so the
 // agent does, or it would confirm guesses at full speed.
-func (s *Server) loginThrough(ctx context.Context, upstream Upstream, client net.Addr, name, pass string) (store Upstream, err error) {
-	err = s.guesses.check(ctx, guesserAddress(client), name, pass, func() (err error) {
+func (a *accounts) loginThrough(ctx context.Context, upstream Upstream, client net.Addr, name, pass string) (store Upstream, err error) {
+	err = a.throttled(ctx, client, name, pass, func() (err error) {
 		store, err = upstream.Login(ctx, name, pass)
 		return err
 	})
 	return store, err
 }
 
-// loginAtNode is login at an agent, which knows no passwords. It fails with CLUSTERDOWN if no node answers soon.
-func (s *Server) loginAtNode(ctx context.Context, upstream Upstream, client net.Addr, name, pass string) (*fsm.User, error) {
-	ctx, cancel := context.WithTimeout(ctx, longestDelay+time.Second)
-	defer cancel()
-	store, err := s.loginThrough(ctx, upstream, client, name, pass)
-	if err != nil {
-		return nil, err
-	}
-	store.Leave()
-	if user := s.user(name); user != nil {
-		return user, nil
-	}
-	return nil, errWrongPass
+// throttled runs try, which checks a password, when the throttle allows it. If ctx ends first, the password counts as wrong.
+func (a *accounts) throttled(ctx context.Context, client net.Addr, name, pass string, try func() error) error {
+	var err error = errWrongPass
+	a.guesses.Check(ctx, guess.Address(client), name, pass, func() guess.Verdict {
+		err = try()
+		switch {
+		case err == nil:
+			return guess.Right
+		case hasCode(err, "WRONGPASS"), errors.Is(context.Cause(ctx), errGone): // a guesser does not wait for the node's delay
+			return guess.Wrong
+		}
+		return guess.Undecided
+	})
+	return err
 }
 
 // hasPassword compares hashes, so the time it takes does not depend on the password or its length.
@@ -109,27 +84,23 @@ func hasPasswordHash(user *fsm.User, hash string) (right bool) {
 // as HTTP. Without name and password they are the default user. The codes of its errors are
 // NOAUTH, WRONGPASS, NOPERM, and DENIED for protected mode.
 func (s *Server) Authorize(ctx context.Context, client net.Addr, name, pass, command string) error {
-	user := s.user(s.firstName())
+	user := s.accounts.user(s.role.firstName())
 	switch {
 	case name != "" || pass != "":
 		if name == "" {
 			name = "default"
 		}
 		var err error
-		if upstream, ok := s.store.(Upstream); ok {
-			user, err = s.loginAtNode(ctx, upstream, client, name, pass)
-		} else {
-			user, err = s.login(ctx, client, name, pass)
-		}
+		user, err = s.role.checkPassword(ctx, client, name, pass)
 		if err != nil {
 			return err
 		}
-		if user.NoPass && s.isProtectedFrom(client) { // any password passes for such a user
+		if user.NoPass && s.accounts.isProtectedFrom(client) { // any password passes for such a user
 			return errProtected
 		}
-	case !s.isOpen():
+	case !s.role.isOpen():
 		return errNoAuth
-	case s.isProtectedFrom(client):
+	case s.accounts.isProtectedFrom(client):
 		return errProtected
 	}
 	if denial := user.Check(&s.table.byFullName([]byte(command)).Command, [][]byte{[]byte(command)}); denial != nil {
@@ -141,5 +112,5 @@ func (s *Server) Authorize(ctx context.Context, client net.Addr, name, pass, com
 // AcceptFormerPassword accepts a second password wherever Config.RequirePass counts, so that an upgrade locks nobody out. It must be
 // called before Serve.
 func (s *Server) AcceptFormerPassword(password string) {
-	s.defaultUser.Passwords = append(s.defaultUser.Passwords, fsm.PasswordHash(password))
+	s.accounts.defaultUser.Passwords = append(s.accounts.defaultUser.Passwords, fsm.PasswordHash(password))
 }

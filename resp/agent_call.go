@@ -8,7 +8,7 @@ import (
 // agentCall runs a command of this package as if the connection had sent it. It leaves the connection's database alone, because
 // nothing has checked the one in the message.
 func agentCall(c *conn, message *wire.Decoder) ([]byte, error) {
-	done, err := c.reserveDecoded(fsm.MemoryOfCalls(*message))
+	done, err := c.agent.reserveDecoded(fsm.MemoryOfCalls(*message))
 	if err != nil {
 		return nil, err
 	}
@@ -18,7 +18,7 @@ func agentCall(c *conn, message *wire.Decoder) ([]byte, error) {
 		return nil, errAgentMessage
 	}
 	args := calls[0].Args
-	found, err := c.checkCall(args)
+	found, err := c.agent.checkCall(args)
 	if err != nil {
 		return errorReply(err), nil
 	}
@@ -37,8 +37,8 @@ func agentCall(c *conn, message *wire.Decoder) ([]byte, error) {
 var calledByAgents = map[string]bool{"agent|report": true, "agent|clients": true, "agent|migration": true, "select": true}
 
 // checkCall checks the command line in AGENT CALL like dispatch.
-func (c *conn) checkCall(args [][]byte) (*row, error) {
-	found, err := c.server.table.lookup(args)
+func (a *agentLink) checkCall(args [][]byte) (*row, error) {
+	found, err := a.env.table.lookup(args)
 	switch {
 	case err != nil:
 		return nil, err
@@ -47,5 +47,5 @@ func (c *conn) checkCall(args [][]byte) (*row, error) {
 	case !found.isRanByNode() && !calledByAgents[found.full]:
 		return nil, errNotForAgents
 	}
-	return found, c.checkACL(found, args)
+	return found, a.login.check(found, args, "toplevel")
 }

@@ -45,7 +45,7 @@ type agentHandler func(c *conn, message *wire.Decoder) ([]byte, error)
 // agentCommand returns a row. Every user may send it, because what it contains is checked by itself.
 func agentCommand(name string, flags fsm.Flags, summary string, run agentHandler) localCommand {
 	return agentRow(name, flags, summary, func(c *conn, message *wire.Decoder) ([]byte, error) {
-		if !c.authenticated {
+		if !c.login.authenticated {
 			return nil, errNoAuth
 		}
 		return run(c, message)
@@ -62,11 +62,8 @@ func agentRow(name string, flags fsm.Flags, summary string, run agentHandler) lo
 		Command: fsm.Command{Name: name, Arity: 3, Flags: fsm.NoAuth | fsm.NoScript | fsm.NoMulti | fsm.SkipMonitor | fsm.SkipSlowlog | flags,
 			Group: "connection", Since: "7.2.0", Summary: summary, Syntax: "message", Cost: "Depends on the message."},
 		run: func(c *conn, args [][]byte) (fsm.Reply, error) {
-			if c.server.node == nil {
-				return nil, errNotNode
-			}
 			answer, err := run(c, &wire.Decoder{Buf: args[2]})
-			if err != nil || c.sub != nil { // a subscriber gets its answers as messages
+			if err != nil || c.subs.sub != nil { // a subscriber gets its answers as messages
 				return nil, err
 			}
 			return fsm.Bulk(answer), nil
@@ -91,8 +88,8 @@ var (
 func agentOpen(c *conn, message *wire.Decoder) ([]byte, error) {
 	noteSource(c, message.Buf)
 	now := c.server.node.Membership() // the agent leaves a node that does not answer soon
-	c.agent = true
-	user := *c.user
+	c.agent.opened = true
+	user := *c.login.user
 	user.Passwords = nil
 	var e wire.Encoder
 	e.Uint(status.AgentProtocol)
@@ -119,19 +116,19 @@ func agentOpen(c *conn, message *wire.Decoder) ([]byte, error) {
 
 // reserveDecoded accounts for the memory that a message takes when it is decoded, until done is called. The message
 // itself is accounted for already.
-func (c *conn) reserveDecoded(bytes int) (done func(), err error) {
+func (a *agentLink) reserveDecoded(bytes int) (done func(), err error) {
 	if bytes <= freeDecoded {
 		return func() {}, nil
 	}
-	if int64(bytes) > c.server.cfg.InflightBytes/2 {
+	if int64(bytes) > a.env.cfg.InflightBytes/2 {
 		return nil, errAgentMemory
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, c.server.cfg.StallTimeout)
+	ctx, cancel := context.WithTimeout(a.sock.ctx, a.env.cfg.StallTimeout)
 	defer cancel()
-	if err := c.server.inflight.Acquire(ctx, int64(bytes)); err != nil {
+	if err := a.env.inflight.Acquire(ctx, int64(bytes)); err != nil {
 		return nil, errAgentMemory
 	}
-	return func() { c.server.inflight.Release(int64(bytes)) }, nil
+	return func() { a.env.inflight.Release(int64(bytes)) }, nil
 }
 
 // freeDecoded is how much a message may take without being accounted for: more than most take.
@@ -148,7 +145,7 @@ func agentRegister(c *conn, message *wire.Decoder) ([]byte, error) {
 	if message.Err != nil || len(secret) < 16 {
 		return nil, errAgentMessage
 	}
-	incarnation, err := c.server.node.RegisterAgent(c.ctx, agentName(secret), c.user.Name)
+	incarnation, err := c.server.node.RegisterAgent(c.ctx, agentName(secret), c.login.user.Name)
 	var e wire.Encoder
 	e.Uint(incarnation)
 	return e.Buf, err
@@ -162,5 +159,5 @@ func agentEnd(c *conn, message *wire.Decoder) ([]byte, error) {
 	if err := c.server.node.ForgetAgent(c.ctx, name); err != nil {
 		return nil, err
 	}
-	return nil, c.server.node.RevokeTickets(c.ctx, name, c.user.Name)
+	return nil, c.server.node.RevokeTickets(c.ctx, name, c.login.user.Name)
 }

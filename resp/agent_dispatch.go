@@ -2,36 +2,56 @@ package resp
 
 import (
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/resp/internal/grant"
 )
 
-// checkForAgent checks a command line of an agent's client like dispatch.
-func (c *conn) checkForAgent(call fsm.Call) (*row, error) {
+// agentLink is the node's side of an agent's connection. It checks, runs and counts the commands of the agent's clients, as conn does
+// for a client of its own. The handlers of AGENT decode the messages for it, and encode the answers.
+type agentLink struct {
+	env      *environment
+	node     Node
+	pause    *pause
+	grants   *grant.Memory
+	activity *activity
+	sock     *socket
+	profile  *profile
+	login    *login
+
+	opened       bool                   // the client has sent AGENT OPEN, so it is an agent
+	protocol2    bool                   // it has sent AGENT PULSE, so it speaks protocol 2 or later
+	stopAnswers  func()                 // ends what AGENT AWAIT has begun; nil before that
+	migratesFrom atomic.Pointer[string] // nil unless the agent takes part in a migration from this source; others read it
+}
+
+// check checks a command line of an agent's client like dispatch.
+func (a *agentLink) check(call fsm.Call) (*row, error) {
 	args := call.Args
-	unknownDB := call.DB >= fsm.Databases && int64(call.DB) >= c.server.settings.Load().databases
-	if unknownDB && c.store.Status().Version < fsm.Version4 {
+	unknownDB := call.DB >= fsm.Databases && int64(call.DB) >= a.env.settings.Load().databases
+	if unknownDB && a.login.store.Status().Version < fsm.Version4 {
 		return nil, fsm.ErrDBIndex // the leader may be unable to decode it; from version 4 on, the keyspace decides
 	}
-	if row := c.server.table.watchRow(args); row != nil { // it has the number of a client
-		return row, c.checkACL(row, append(args[:1:1], args[2:]...))
+	if row := a.env.table.watchRow(args); row != nil { // it has the number of a client
+		return row, a.login.check(row, append(args[:1:1], args[2:]...), "toplevel")
 	}
 	if string(args[0]) == fsm.GrantName {
-		return c.server.table.grant, c.checkGrant(args)
+		return a.env.table.grant, a.checkGrant(args)
 	}
 	if strings.EqualFold(string(args[0]), "XAWAIT") { // what an agent sends for a client's XREAD
 		args = append([][]byte{[]byte("XREAD")}, args[1:]...)
 	}
 	waits := fsm.Waits(args)
 	if waits && len(args) == 2 { // UNAWAIT number
-		return c.server.table.rows["PING"], nil
+		return a.env.table.rows["PING"], nil
 	}
 	if waits { // AWAIT number command
 		args = args[2:]
 	}
-	row, err := c.server.table.lookup(args)
+	row, err := a.env.table.lookup(args)
 	switch {
 	case err != nil:
 		return nil, err
@@ -40,16 +60,16 @@ func (c *conn) checkForAgent(call fsm.Call) (*row, error) {
 	case row.run != nil, waits && !(row.MayWait(args) && row.Writes(args)):
 		return nil, errNotForAgents
 	case row.MayWait(args) && row.Writes(args):
-		err = c.server.node.CheckBlocking()
+		err = a.node.CheckBlocking()
 	}
 	if err == nil {
-		err = c.checkACL(row, args)
+		err = a.login.check(row, args, "toplevel")
 	}
 	if err != nil {
 		return nil, err
 	}
 	if row.Group == "scripting" {
-		if err := c.store.CheckScript(args); err != nil {
+		if err := a.login.store.CheckScript(args); err != nil {
 			return nil, err
 		}
 	}
@@ -65,24 +85,24 @@ func (t *table) watchRow(args [][]byte) *row {
 	return nil
 }
 
-// countForAgent adds commands to the statistics. Each has one reply.
-func (c *conn) countForAgent(rows []*row, calls []fsm.Call, replies []fsm.Reply, took time.Duration) {
+// count adds commands to the statistics. Each has one reply.
+func (a *agentLink) count(rows []*row, calls []fsm.Call, replies []fsm.Reply, took time.Duration) {
 	took /= time.Duration(max(1, len(rows)))
 	commands := 0
 	for i, row := range rows {
-		if row == c.server.table.grant { // no client has sent it
+		if row == a.env.table.grant { // no client has sent it
 			continue
 		}
 		commands++
 		failed := int64(0)
 		if replies[i].IsError() {
 			failed = 1
-			c.server.stats.countError(replies[i], 1)
+			a.env.stats.countError(replies[i], 1)
 		}
 		row.stats.add(1, failed, took)
 	}
-	c.server.stats.commands.Add(int64(commands))
-	c.observe(rows, calls, took)
+	a.env.stats.commands.Add(int64(commands))
+	a.activity.observeClient(a.profile, rows, calls, took)
 }
 
 // withRefusals puts replies where there are no refusals, as far as there are any: the other commands have not run.

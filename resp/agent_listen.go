@@ -52,46 +52,46 @@ type sharedQueue struct {
 func (q *sharedQueue) reset() { *q = sharedQueue{} }
 
 // pushToAgent queues a message for the clients of one subscription. Without a reply, the message is lost.
-func (s *subscriber) pushToAgent(at status.Position, to subscription, reply fsm.Reply) {
+func (q *pushQueue) pushToAgent(at status.Position, to subscription, reply fsm.Reply) {
 	m := agentMessage(agentGotMessage, at, to, reply)
-	q := s.shared
-	if q == nil {
-		s.push(m)
+	shared := q.shared
+	if shared == nil {
+		q.push(m)
 		return
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	switch size := int64(len(m)); {
-	case q.lost[to]:
-	case reply != nil && q.Fits(to, size, 2*s.hardLimit()):
-		q.Add(to, size)
-		s.queueLocked(m)
+	case shared.lost[to]:
+	case reply != nil && shared.Fits(to, size, 2*q.hardLimit()):
+		shared.Add(to, size)
+		q.queueLocked(m)
 	default:
-		if q.lost == nil {
-			q.lost = map[subscription]bool{}
+		if shared.lost == nil {
+			shared.lost = map[subscription]bool{}
 		}
-		q.lost[to] = true
-		s.queueLocked(agentMessage(agentGotLoss, at, to, nil))
+		shared.lost[to] = true
+		q.queueLocked(agentMessage(agentGotLoss, at, to, nil))
 	}
 }
 
 // tellAgent queues what is no message. An agent of protocol 2 waits for each answer, so there is little of that.
-func (s *subscriber) tellAgent(message []byte) {
-	s.mu.Lock()
-	fits := s.shared != nil && int64(len(s.queue)) < 3*s.hardLimit()
+func (q *pushQueue) tellAgent(message []byte) {
+	q.mu.Lock()
+	fits := q.shared != nil && int64(len(q.pending)) < 3*q.hardLimit()
 	if fits {
-		s.queueLocked(fsm.Bulk(message))
+		q.queueLocked(fsm.Bulk(message))
 	}
-	s.mu.Unlock()
+	q.mu.Unlock()
 	if !fits {
-		s.push(fsm.Bulk(message))
+		q.push(fsm.Bulk(message))
 	}
 }
 
-func (s *subscriber) queueLocked(m fsm.Reply) {
-	if !s.closed {
-		s.queue = append(s.queue, m...)
-		s.changed.Broadcast()
+func (q *pushQueue) queueLocked(m fsm.Reply) {
+	if !q.closed {
+		q.pending = append(q.pending, m...)
+		q.changed.Broadcast()
 	}
 }
 
@@ -119,7 +119,7 @@ var errMissed = fsm.NewError("MISSED", "this node has not retained all messages 
 // 0 clients end a subscription. If the agent comes from another node, it first gets what it has missed. If it repeats its
 // subscription to all changes, it first gets those of the writes that this node has answered.
 func agentListen(c *conn, message *wire.Decoder) ([]byte, error) {
-	done, err := c.reserveDecoded(memoryOfListen(*message))
+	done, err := c.agent.reserveDecoded(memoryOfListen(*message))
 	if err != nil {
 		return nil, err
 	}
@@ -131,13 +131,13 @@ func agentListen(c *conn, message *wire.Decoder) ([]byte, error) {
 	}
 	for i := range changes {
 		changes[i].refusal = c.checkSubscription(changes[i])
-		if changes[i].refusal != nil && c.pulse == nil { // an agent before protocol 2 knows no refusals
+		if changes[i].refusal != nil && !c.agent.protocol2 { // an agent before protocol 2 knows no refusals
 			return nil, changes[i].refusal
 		}
 	}
 	s := c.subscriber()
 	if c.server.hub.repeatsChanges(s, changes) {
-		if err := c.server.awaitChanges(c.ctx, nil); err != nil {
+		if err := c.server.role.awaitChanges(c.ctx, nil); err != nil {
 			c.server.tellAgents(nil, true)
 		}
 	}
@@ -148,7 +148,7 @@ func agentListen(c *conn, message *wire.Decoder) ([]byte, error) {
 	if subscriptions > maxSubscriptions {
 		return nil, errTooManySubscriptions
 	}
-	return nil, c.server.hub.listen(s, changes, from)
+	return nil, c.server.hub.listen(s, changes, from, c.agent.protocol2)
 }
 
 // resumption is how far an agent has come at another node.
@@ -209,7 +209,7 @@ func readSubscriptions(d *wire.Decoder) (changes []agentSubscription) {
 // checkSubscription checks the user's right to a subscription that gains clients. As in Redis, one that exists needs only its
 // channel: see enforceACL.
 func (c *conn) checkSubscription(change agentSubscription) error {
-	if change.clients <= c.server.hub.clientsOf(c.sub, change.subscription) {
+	if change.clients <= c.server.hub.clientsOf(c.subs.sub, change.subscription) {
 		return nil
 	}
 	name, line := change.kind.verb(false), [][]byte{nil, []byte(change.name)}
@@ -240,11 +240,11 @@ func (h *hub) repeatsChanges(s *subscriber, changes []agentSubscription) bool {
 const maxReplay = 5_000_000
 
 // listen changes the subscriptions of an agent. from is nil unless the agent wants what it has missed.
-func (h *hub) listen(s *subscriber, changes []agentSubscription, from *resumption) error {
+func (h *hub) listen(s *subscriber, changes []agentSubscription, from *resumption, protocol2 bool) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s.agent = true
-	if s.shared == nil && s.c.pulse != nil {
+	if s.shared == nil && protocol2 {
 		s.mu.Lock()
 		s.shared = &sharedQueue{}
 		s.mu.Unlock()
@@ -304,7 +304,7 @@ func (h *hub) changeLocked(s *subscriber, change agentSubscription) error {
 	case refusal == nil:
 		h.addLocked(s, change.kind, change.name, change.clients)
 		if change.kind == toChanges {
-			s.c.server.node.TrackChanges(true)
+			h.trackChanges(true)
 		}
 	case s.shared == nil:
 		return refusal

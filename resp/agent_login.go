@@ -25,8 +25,8 @@ func agentTicket(c *conn, message *wire.Decoder) ([]byte, error) {
 	if message.Err != nil || len(secret) < 16 {
 		return nil, errAgentMessage
 	}
-	valid := c.user.Enabled && !c.user.NoPass && hasPasswordHash(c.user, c.password)
-	number, err := c.server.node.RenewTicket(c.ctx, agentName(secret), c.user.Name, valid)
+	valid := c.login.user.Enabled && !c.login.user.NoPass && hasPasswordHash(c.login.user, c.login.password)
+	number, err := c.server.node.RenewTicket(c.ctx, agentName(secret), c.login.user.Name, valid)
 	var e wire.Encoder
 	e.Uint(number)
 	return e.Buf, err
@@ -41,27 +41,12 @@ func agentResume(c *conn, message *wire.Decoder) ([]byte, error) {
 	if message.Err != nil {
 		return nil, errAgentMessage
 	}
-	current := c.server.userState.current.Load() // before the user, who is then at least as new
-	user := c.server.user(name)
-	switch {
-	case c.server.accepts(t, user):
-	case current:
-		return nil, errNoTicket
-	default:
-		return nil, errLaterTicket
-	}
-	if err := c.setAuthenticated(true); err != nil {
-		return nil, err
-	}
-	c.provisional = !current
-	c.password, c.ticket = "", t
-	c.setUser(user)
-	return nil, nil
+	return nil, c.login.byTicket(c.server.node, name, t)
 }
 
-// accepts reports whether a ticket lets a user in, who may be nil.
-func (s *Server) accepts(t ticket, user *fsm.User) bool {
-	return t.number != 0 && user != nil && user.Enabled && s.node.HasTicket(t.name, user.Name, t.number)
+// admits reports whether a ticket lets a user in, who may be nil.
+func (t ticket) admits(user *fsm.User, tickets AgentStore) bool {
+	return t.number != 0 && user != nil && user.Enabled && tickets.HasTicket(t.name, user.Name, t.number)
 }
 
 // revokeDeleted ends the tickets of the users that were deleted since before, so that they do not hold for a new user of the same name.
@@ -71,7 +56,7 @@ func (s *Server) revokeDeleted(ctx context.Context, before *fsm.Users) error {
 		if now.Get(user.Name) != nil {
 			continue
 		}
-		if err := s.node.RevokeAppliedTickets(ctx, "", user.Name); err != nil {
+		if err := s.role.RevokeAppliedTickets(ctx, "", user.Name); err != nil {
 			return err
 		}
 	}

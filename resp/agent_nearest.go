@@ -14,9 +14,7 @@ func agentPing(c *conn, message *wire.Decoder) ([]byte, error) {
 	if message.Err != nil || microseconds > uint64(time.Hour.Microseconds()) {
 		return nil, errAgentMessage
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.info.distance = time.Duration(microseconds) * time.Microsecond
+	c.profile.update(func(info *clientInfo) { info.distance = time.Duration(microseconds) * time.Microsecond })
 	return nil, nil
 }
 
@@ -30,19 +28,11 @@ func agentReady(c *conn, _ *wire.Decoder) ([]byte, error) {
 	switch s := c.server; {
 	case s.Leaving():
 		return nil, errAboutToStop
-	case s.isNearlyFull():
+	case s.clients.isNearlyFull():
 		return nil, errNearlyFull
 	}
 	if err := c.server.node.Ready(); err != nil {
 		return nil, fsm.NewError("CLUSTERDOWN", "this node is not ready")
 	}
 	return nil, nil
-}
-
-// isNearlyFull keeps the last tenth of maxclients for clients that have no other node, and for the agents that are here.
-func (s *Server) isNearlyFull() bool {
-	most := s.settings.Load().maxClients
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.conns)-s.unauthenticated.Len() >= most-most/10
 }

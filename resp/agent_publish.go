@@ -23,7 +23,7 @@ func agentPublish(c *conn, message *wire.Decoder) ([]byte, error) {
 	if message.Err != nil || count > maxPublished {
 		return nil, errAgentMessage
 	}
-	if !c.server.publishers.admit(c.user.Name, first.Source, time.Now()) {
+	if !c.server.publishers.admit(c.login.user.Name, first.Source, time.Now()) {
 		return nil, errTooManySources
 	}
 	messages := make([][]byte, count)

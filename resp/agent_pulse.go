@@ -10,8 +10,8 @@ import (
 // pulse sends an agent a newline now and then while its request runs. So the agent can tell a slow request from a dead
 // connection, and the node notices an agent that has stopped waiting. The nil pulse does nothing.
 type pulse struct {
-	c        *conn
-	interval time.Duration // 0 sends none
+	sock     *socket
+	interval time.Duration
 	timer    *time.Timer
 
 	mu sync.Mutex // keeps a newline from falling into a reply
@@ -30,18 +30,18 @@ const (
 // life, or 0. The answer is the node's run id.
 func agentPulse(c *conn, message *wire.Decoder) ([]byte, error) {
 	milliseconds := message.Uint()
-	if message.Err != nil || c.pulse != nil || milliseconds > uint64(time.Hour.Milliseconds()) {
+	if message.Err != nil || c.agent.protocol2 || milliseconds > uint64(time.Hour.Milliseconds()) {
 		return nil, errAgentMessage
 	}
-	c.pulse = &pulse{c: c}
+	c.agent.protocol2 = true
 	if milliseconds > 0 {
-		c.pulse.interval = max(time.Duration(milliseconds)*time.Millisecond, shortestPulse)
+		c.out.pulse = &pulse{sock: c.socket, interval: max(time.Duration(milliseconds)*time.Millisecond, shortestPulse)}
 	}
 	return []byte(c.server.runID), nil
 }
 
 func (p *pulse) start() {
-	if p == nil || p.interval == 0 || p.c.sub != nil { // another goroutine writes to a subscriber
+	if p == nil {
 		return
 	}
 	p.mu.Lock()
@@ -73,8 +73,8 @@ func (p *pulse) beat() {
 	if !p.on {
 		return
 	}
-	if p.c.write([]byte("\n")) != nil {
-		p.c.kill()
+	if p.sock.write([]byte("\n")) != nil {
+		p.sock.kill()
 		return
 	}
 	p.timer.Reset(p.interval)

@@ -13,15 +13,15 @@ import (
 func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
 	local := message.Bool()
 	scope := fsm.ScopeOf(int(min(message.Uint(), math.MaxInt)))
-	if c.provisional { // dispatch cannot see whether the reads may be stale
+	if c.login.provisional { // dispatch cannot see whether the reads may be stale
 		if err := c.confirmLogin(local); err != nil {
 			return nil, err
 		}
-		if !c.authenticated {
+		if !c.login.authenticated {
 			return nil, errNoAuth
 		}
 	}
-	done, err := c.reserveDecoded(fsm.MemoryOfCalls(*message))
+	done, err := c.agent.reserveDecoded(fsm.MemoryOfCalls(*message))
 	if err != nil {
 		return nil, err
 	}
@@ -40,11 +40,11 @@ func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
 	var rows []*row
 	var calls []fsm.Call
 	for i, call := range sent {
-		row, err := c.checkForAgent(call)
+		row, err := c.agent.check(call)
 		if err == nil {
-			err = c.checkSide(row, false)
+			err = c.agent.checkSide(row, false)
 		}
-		if err == nil && (row.Writes(call.Args) || c.needsACLInKeyspace(row)) {
+		if err == nil && (row.Writes(call.Args) || c.login.needsACLInKeyspace(row)) {
 			err = errNotForAgents
 		}
 		if err != nil {
@@ -57,9 +57,9 @@ func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
 	if len(calls) == 0 {
 		return encodeOutcomes(refusals, fates), nil
 	}
-	read := c.store.Read
+	read := c.login.store.Read
 	if local {
-		read = c.store.ReadLocal
+		read = c.login.store.ReadLocal
 	}
 	if !c.server.pause.wait(c.ctx, false) {
 		return nil, errNoReply
@@ -69,7 +69,7 @@ func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.refuseIfStale(calls, replies)
-	c.countForAgent(rows[:len(replies)], calls[:len(replies)], replies, time.Since(start))
+	c.agent.refuseIfStale(calls, replies)
+	c.agent.count(rows[:len(replies)], calls[:len(replies)], replies, time.Since(start))
 	return encodeOutcomes(withRefusals(refusals, replies), fates), nil
 }

@@ -24,7 +24,7 @@ func agentTouch(c *conn, message *wire.Decoder) ([]byte, error) {
 	for message.Left() > 0 && room > 0 && memory <= freeDecoded {
 		needed := fsm.MemoryOfCalls(*message)
 		memory += needed // many pipelines that are each too short to be accounted for must not add up
-		done, err := c.reserveDecoded(needed)
+		done, err := c.agent.reserveDecoded(needed)
 		if err != nil {
 			return nil, err
 		}
@@ -35,12 +35,12 @@ func agentTouch(c *conn, message *wire.Decoder) ([]byte, error) {
 		}
 		calls = calls[:min(len(calls), room)]
 		room -= len(calls)
-		pipelines = append(pipelines, c.judgeTouches(calls))
+		pipelines = append(pipelines, c.agent.judgeTouches(calls))
 	}
 	if len(pipelines) == 0 {
 		return nil, errAgentMessage
 	}
-	answered, err := c.readTouches(pipelines)
+	answered, err := c.agent.readTouches(pipelines)
 	if err != nil {
 		return nil, err
 	}
@@ -53,16 +53,16 @@ func agentTouch(c *conn, message *wire.Decoder) ([]byte, error) {
 
 // judgeTouches finds the first commands of a pipeline that need no log. It leaves to agentWrite whatever has to be refused, or has
 // to wait for the end of a pause.
-func (c *conn) judgeTouches(calls []fsm.Call) touchPipeline {
-	if c.server.pause.on.Load() {
+func (a *agentLink) judgeTouches(calls []fsm.Call) touchPipeline {
+	if a.pause.on.Load() {
 		return touchPipeline{logged: len(calls)}
 	}
 	rows, group := make([]*row, len(calls)), make([]fsm.Request, len(calls))
 	for i, call := range calls {
-		rows[i] = c.allowedRow(call)
+		rows[i] = a.allowedRow(call)
 		group[i] = fsm.Request{Calls: calls[i : i+1], NeedsLog: rows[i] == nil}
 	}
-	count, logged := c.server.node.SplitTouches(group, c.server.cfg.GroupBytes)
+	count, logged := a.node.SplitTouches(group, a.env.cfg.GroupBytes)
 	if logged {
 		return touchPipeline{logged: count}
 	}
@@ -70,13 +70,13 @@ func (c *conn) judgeTouches(calls []fsm.Call) touchPipeline {
 }
 
 // allowedRow returns the row of a command that may run outside the log, or nil. It adds nothing to the ACL log.
-func (c *conn) allowedRow(call fsm.Call) *row {
-	row, err := c.server.table.lookup(call.Args)
-	if err == nil && (!row.Accepts(len(call.Args)) || row.hasOtherKeys() || c.user.Check(&row.Command, call.Args) != nil) {
+func (a *agentLink) allowedRow(call fsm.Call) *row {
+	row, err := a.env.table.lookup(call.Args)
+	if err == nil && (!row.Accepts(len(call.Args)) || row.hasOtherKeys() || a.login.user.Check(&row.Command, call.Args) != nil) {
 		return nil
 	}
-	row, err = c.checkForAgent(call)
-	if err != nil || row.run != nil || c.checkSide(row, false) != nil {
+	row, err = a.check(call)
+	if err != nil || row.run != nil || a.checkSide(row, false) != nil {
 		return nil
 	}
 	return row
@@ -84,7 +84,7 @@ func (c *conn) allowedRow(call fsm.Call) *row {
 
 // readTouches gives the first pipelines their replies, in one read, and returns how many of them can be answered. The read ends at
 // long replies, and at a touch that needs the log after all. The agent asks again for the pipelines behind that.
-func (c *conn) readTouches(pipelines []touchPipeline) (answered int, err error) {
+func (a *agentLink) readTouches(pipelines []touchPipeline) (answered int, err error) {
 	var rows []*row
 	var calls []fsm.Call
 	for _, p := range pipelines {
@@ -94,12 +94,12 @@ func (c *conn) readTouches(pipelines []touchPipeline) (answered int, err error) 
 		return len(pipelines), nil
 	}
 	start := time.Now()
-	replies, err := c.store.Read(c.ctx, calls, c.server.cfg.GroupBytes)
+	replies, err := a.login.store.Read(a.sock.ctx, calls, a.env.cfg.GroupBytes)
 	if err != nil {
 		return 0, err
 	}
-	c.refuseIfStale(calls, replies)
-	c.countForAgent(rows[:len(replies)], calls[:len(replies)], replies, time.Since(start))
+	a.refuseIfStale(calls, replies)
+	a.count(rows[:len(replies)], calls[:len(replies)], replies, time.Since(start))
 	progress := len(replies) > 0
 	for i := range pipelines {
 		p := &pipelines[i]

@@ -12,7 +12,7 @@ import (
 // send do not run.
 func agentWrite(c *conn, message *wire.Decoder) ([]byte, error) {
 	name := agentName(message.Bytes())
-	done, err := c.reserveDecoded(fsm.MemoryOfAgentGroup(*message))
+	done, err := c.agent.reserveDecoded(fsm.MemoryOfAgentGroup(*message))
 	if err != nil {
 		return nil, err
 	}
@@ -28,7 +28,7 @@ func agentWrite(c *conn, message *wire.Decoder) ([]byte, error) {
 	fates := make(fsm.Fates, len(sent.Requests))
 	rows, calls := make([]*row, 0, len(sent.Requests)), make([]fsm.Call, 0, len(sent.Requests))
 	for i, request := range sent.Requests {
-		checked, err := c.checkRequest(&request, sent.Again, rows)
+		checked, err := c.agent.checkRequest(&request, sent.Again, rows)
 		if err != nil {
 			refusals[i] = errorReply(err)
 			fates[i] = fsm.FateOf(err)
@@ -42,7 +42,7 @@ func agentWrite(c *conn, message *wire.Decoder) ([]byte, error) {
 	if len(allowed.Requests) == 0 {
 		return encodeOutcomes(refusals, fates), nil
 	}
-	replies, err := c.writeForAgent(allowed, rows, calls)
+	replies, err := c.agent.write(allowed, rows, calls)
 	if err != nil {
 		return nil, err
 	}
@@ -51,17 +51,17 @@ func agentWrite(c *conn, message *wire.Decoder) ([]byte, error) {
 
 // checkRequest checks the commands of an agent's request, and appends their rows. It sets the request's User and Read anew, because
 // an agent is not trusted with those.
-func (c *conn) checkRequest(request *fsm.Request, resent bool, rows []*row) ([]*row, error) {
+func (a *agentLink) checkRequest(request *fsm.Request, resent bool, rows []*row) ([]*row, error) {
 	staged := request.Stage.Number != 0
 	request.User = ""
 	request.Read = !request.Multi
 	if staged {
-		request.User = c.stagingUser()
+		request.User = a.login.stagingUser()
 	}
 	for _, call := range request.Calls {
-		row, err := c.checkForAgent(call)
+		row, err := a.check(call)
 		if err == nil {
-			err = c.checkSide(row, resent)
+			err = a.checkSide(row, resent)
 		}
 		if staged && fsm.Waits(call.Args) { // UNAWAIT needs no permission
 			err = errNotForAgents
@@ -71,36 +71,36 @@ func (c *conn) checkRequest(request *fsm.Request, resent bool, rows []*row) ([]*
 		}
 		rows = append(rows, row)
 		request.Read = request.Read && row.run == nil && !row.Writes(call.Args)
-		if c.needsACLInKeyspace(row) {
-			request.User = c.user.Name
+		if a.login.needsACLInKeyspace(row) {
+			request.User = a.login.user.Name
 			request.Read = false
 		}
 	}
 	return rows, nil
 }
 
-// writeForAgent runs requests that have been checked. rows and calls have the commands of all of them.
-func (c *conn) writeForAgent(group fsm.AgentGroup, rows []*row, calls []fsm.Call) ([]fsm.Reply, error) {
-	if !c.waitForPauseOfAll(rows, calls) {
+// write runs requests that have been checked. rows and calls have the commands of all of them.
+func (a *agentLink) write(group fsm.AgentGroup, rows []*row, calls []fsm.Call) ([]fsm.Reply, error) {
+	if !a.pause.waitForAll(a.sock.ctx, rows, calls) {
 		return nil, errNoReply
 	}
 	staged := slices.ContainsFunc(group.Requests, func(r fsm.Request) bool { return r.Stage.Parts > 0 }) // may run earlier commands
-	if staged && !c.server.pause.wait(c.ctx, true) {
+	if staged && !a.pause.wait(a.sock.ctx, true) {
 		return nil, errNoReply
 	}
 	start := time.Now()
-	use := c.server.grants.Begin(group.Requests...)
-	replies, err := c.server.node.WriteForAgent(c.ctx, group, c.server.cfg.GroupBytes)
+	use := a.grants.Begin(group.Requests...)
+	replies, err := a.node.WriteForAgent(a.sock.ctx, group, a.env.cfg.GroupBytes)
 	use.End()
 	if err != nil {
 		return nil, err
 	}
-	c.countWritesForAgent(group.Requests, rows, calls, replies, time.Since(start))
+	a.countWrites(group.Requests, rows, calls, replies, time.Since(start))
 	return replies, nil
 }
 
-// countWritesForAgent is countForAgent for requests, which may be transactions. Commands that have not run do not count.
-func (c *conn) countWritesForAgent(requests []fsm.Request, rows []*row, calls []fsm.Call, replies []fsm.Reply, took time.Duration) {
+// countWrites is count for requests, which may be transactions. Commands that have not run do not count.
+func (a *agentLink) countWrites(requests []fsm.Request, rows []*row, calls []fsm.Call, replies []fsm.Reply, took time.Duration) {
 	each := make([]fsm.Reply, 0, len(rows))
 	next := 0
 	for i, reply := range replies {
@@ -120,7 +120,7 @@ func (c *conn) countWritesForAgent(requests []fsm.Request, rows []*row, calls []
 			next++
 		}
 	}
-	c.countForAgent(rows[:len(each)], calls[:len(each)], each, took)
+	a.count(rows[:len(each)], calls[:len(each)], each, took)
 }
 
 // agentAwait makes the connection hear what the agent's clients get that have waited. The message is
@@ -131,14 +131,14 @@ func (c *conn) countWritesForAgent(requests []fsm.Request, rows []*row, calls []
 // That is the second choice, because the keyspace keeps only so many bytes of replies.
 func agentAwait(c *conn, message *wire.Decoder) ([]byte, error) {
 	name, incarnation := agentName(message.Bytes()), message.Uint()
-	if message.Err != nil || c.stopAnswers != nil {
+	if message.Err != nil || c.agent.stopAnswers != nil {
 		return nil, errAgentMessage
 	}
 	if err := c.server.node.CheckAgent(c.ctx, name, incarnation); err != nil {
 		return nil, err
 	}
 	s := c.subscriber()
-	c.stopAnswers = c.server.node.AnswersFor(incarnation, func(number uint64, reply fsm.Reply) {
+	c.agent.stopAnswers = c.server.node.AnswersFor(incarnation, func(number uint64, reply fsm.Reply) {
 		if len(reply) > outputChunk && !s.hasRoom(len(reply)) {
 			reply = fsm.Dropped
 		}
@@ -151,8 +151,8 @@ func agentAwait(c *conn, message *wire.Decoder) ([]byte, error) {
 }
 
 // stopAwaiting ends what agentAwait has begun.
-func (c *conn) stopAwaiting() {
-	if c.stopAnswers != nil {
-		c.stopAnswers()
+func (a *agentLink) stopAwaiting() {
+	if a.stopAnswers != nil {
+		a.stopAnswers()
 	}
 }

@@ -63,14 +63,24 @@ func (c *conn) enqueue(row *row, args [][]byte, size int, asWrite bool) {
 		c.runBatch()
 	}
 	request := fsm.Request{Read: !asWrite && !row.Writes(args)}
-	if c.needsACLInKeyspace(row) {
+	if c.login.needsACLInKeyspace(row) {
 		request.Read = false
-		request.User = c.user.Name
+		request.User = c.login.user.Name
 	}
 	b.rows = append(b.rows, row)
-	b.calls = append(b.calls, fsm.Call{DB: c.db, Args: args, NoTouch: c.info.noTouch})
+	b.calls = append(b.calls, fsm.Call{DB: c.db, Args: args, NoTouch: c.profile.info.noTouch})
 	b.group = append(b.group, request)
 	b.bytes += size
+}
+
+// answer answers a command that is not in the batch. If commands before it are still there, the reply waits
+// for theirs.
+func (c *conn) answer(reply fsm.Reply) {
+	if b := &c.batch; !b.empty() {
+		b.early = append(b.early, earlyReply{len(b.rows), reply})
+		return
+	}
+	c.out.send(reply)
 }
 
 // All connections share the memory for replies, so that an idle one has none.
@@ -82,7 +92,7 @@ func (c *conn) runBatch() {
 	if b.empty() {
 		return
 	}
-	c.lastRow.Store(b.rows[len(b.rows)-1])
+	c.profile.lastRow.Store(b.rows[len(b.rows)-1])
 	endTracking := c.track(b.rows, b.calls)
 	defer endTracking()
 	memory := replyMemories.Get().(*fsm.ReplyMemory)
@@ -92,19 +102,19 @@ func (c *conn) runBatch() {
 		b.calls[i].Memory = memory
 		b.group[i].Calls = b.calls[i : i+1 : i+1]
 	}
-	for b.replied < len(b.rows) && !c.closing { // nobody would see replies after that
+	for b.replied < len(b.rows) && !c.isClosing() { // nobody would see replies after that
 		part, ok := c.waitForPause(b.group[b.replied:])
 		if !ok {
-			c.closing = true
+			c.closeAfterReply()
 			break
 		}
 		if c.answerLocalTouches(part) {
 			continue
 		}
-		release := c.holdMessages()
+		release := c.subs.holdMessages()
 		start := time.Now()
-		replies, err := c.callStore(c.beginWait(forReply), part)
-		c.endWait(forReply)
+		replies, err := c.callStore(c.waits.begin(forReply), part)
+		c.waits.end(forReply)
 		c.awaitInvalidations(part...)
 		c.answerBatch(len(part), replies, err, time.Since(start))
 		release()
@@ -120,12 +130,12 @@ func (c *conn) waitForPause(group []fsm.Request) (part []fsm.Request, ok bool) {
 		return group, true
 	}
 	rows := c.batch.rows[c.batch.replied:]
-	write := c.server.pausesAsWrite(rows[0], group[0].Calls[0].Args)
+	write := c.server.pause.countsAsWrite(rows[0], group[0].Calls[0].Args)
 	n := 1
-	for n < len(group) && c.server.pausesAsWrite(rows[n], group[n].Calls[0].Args) == write {
+	for n < len(group) && c.server.pause.countsAsWrite(rows[n], group[n].Calls[0].Args) == write {
 		n++
 	}
-	if c.flush() != nil { // the wait may be long
+	if c.out.flush() != nil { // the wait may be long
 		return nil, false
 	}
 	return group[:n], c.server.pause.wait(c.ctx, write)
@@ -161,7 +171,7 @@ func (c *conn) answerBatch(n int, replies []fsm.Reply, err error, took time.Dura
 			default:
 				ran++
 			}
-			c.send(reply)
+			c.out.send(reply)
 			b.replied++
 			c.answerEarly()
 		}
@@ -183,7 +193,7 @@ func (r *row) isRefused(reply fsm.Reply) bool {
 func (c *conn) answerEarly() {
 	b := &c.batch
 	for len(b.early) > 0 && b.early[0].after == b.replied {
-		c.send(b.early[0].reply)
+		c.out.send(b.early[0].reply)
 		b.early[0] = earlyReply{} // reset does not see it any more
 		b.early = b.early[1:]
 	}
@@ -224,7 +234,7 @@ func (c *conn) readOrWrite(ctx context.Context, group []fsm.Request, calls []fsm
 	if !slices.ContainsFunc(group, func(r fsm.Request) bool { return !r.Read }) {
 		return c.readTimed(ctx, calls)
 	}
-	replies, err := c.store.Write(ctx, group, c.server.cfg.GroupBytes)
+	replies, err := c.login.store.Write(ctx, group, c.server.cfg.GroupBytes)
 	if hasCode(err, "CLUSTERDOWN") {
 		return c.readRefused(ctx, group, errorReply(err)), nil
 	}
@@ -245,9 +255,9 @@ func (c *conn) readTimed(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, er
 // read is Store.Read, or Store.ReadLocal after READONLY.
 func (c *conn) read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
 	if c.readOnly {
-		return c.store.ReadLocal(ctx, calls, limit)
+		return c.login.store.ReadLocal(ctx, calls, limit)
 	}
-	return c.store.Read(ctx, calls, limit)
+	return c.login.store.Read(ctx, calls, limit)
 }
 
 // readRefused answers a group of which nothing has run, for example because the disks are full. The writes
@@ -283,19 +293,12 @@ func (c *conn) readRefused(ctx context.Context, group []fsm.Request, refusal fsm
 	return replies
 }
 
-// needsACLInKeyspace reports whether the user's permissions have to be checked inside the
-// keyspace, because the command line does not show every key: scripts, and SORT with BY or
-// GET.
-func (c *conn) needsACLInKeyspace(row *row) bool {
-	return row.hasOtherKeys() && !c.user.Unrestricted()
-}
-
 // writeRequest writes a single request, without a batch.
 func (c *conn) writeRequest(request fsm.Request) (fsm.Reply, error) {
 	use := c.server.grants.Begin(request)
-	replies, err := c.store.Write(c.beginWait(forReply), []fsm.Request{request}, c.server.cfg.GroupBytes)
+	replies, err := c.login.store.Write(c.waits.begin(forReply), []fsm.Request{request}, c.server.cfg.GroupBytes)
 	use.End()
-	c.endWait(forReply)
+	c.waits.end(forReply)
 	c.awaitInvalidations(request)
 	if err != nil {
 		return nil, err

@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"sync/atomic"
-	"time"
 
 	"holdfast/fsm"
 )
@@ -27,22 +24,22 @@ var (
 
 // wait runs a command that may have to wait. Others of the same client wait meanwhile.
 func (c *conn) wait(r *row, args [][]byte) {
-	c.lastRow.Store(r)
+	c.profile.lastRow.Store(r)
 	calls := []fsm.Call{{DB: c.db, Args: args}}
 	endTracking := c.track([]*row{r}, calls)
 	endTracking() // at once, since invalidations must not wait for as long as the client does
-	if c.flush() != nil || !c.server.pause.wait(c.ctx, r.Writes(args)) {
-		c.closing = true
+	if c.out.flush() != nil || !c.server.pause.wait(c.ctx, r.Writes(args)) {
+		c.closeAfterReply()
 		return
 	}
-	if !c.keep(c.waitingBytes(r, args)) {
+	if !c.in.block(c.login.user.Name, waitingBytes(r, args)) {
 		r.stats.count(errorReply(fsm.ErrTooManyWaiters), 0)
 		c.answer(errorReply(fsm.ErrTooManyWaiters))
 		return
 	}
-	defer c.endKeeping()
+	defer c.in.unblock()
 	c.updateInfo()
-	if c.patience.spent >= c.server.cfg.CommitTimeout { // at an agent, behind a command that has timed out
+	if c.waits.isLate() { // at an agent, behind a command that has timed out
 		c.reject(r, errLate)
 		return
 	}
@@ -50,22 +47,22 @@ func (c *conn) wait(r *row, args [][]byte) {
 	defer end(nil)
 	b := &blocked{end, make(chan struct{})}
 	defer close(b.ended)
-	c.blocked.Store(b)
+	c.profile.blocked.Store(b)
 	if c.ctx.Err() != nil { // killed, perhaps by somebody who did not see that it waits: see killClients
-		c.closing = true
+		c.closeAfterReply()
 		return
 	}
-	stop := c.watchForEnd(end)
+	stop := c.in.watchForEnd(end)
 	reply, held, err := c.await(ctx, r, calls[0])
 	defer c.server.inflight.Release(held)
 	stop()
-	c.patience.spent = 0 // the commands behind it had to wait anyway
-	c.blocked.Store(nil)
+	c.waits.restart() // the commands behind it had to wait anyway
+	c.profile.blocked.Store(nil)
 	switch {
 	case errors.Is(err, errTimeIsUp):
 		reply = fsm.NilArray
 	case errors.Is(err, errGone), c.ctx.Err() != nil:
-		c.closing = true
+		c.closeAfterReply()
 		return
 	case err != nil:
 		reply = errorReply(err)
@@ -75,7 +72,7 @@ func (c *conn) wait(r *row, args [][]byte) {
 	c.server.stats.commands.Add(1)
 	c.answer(reply)
 	if held > 0 {
-		c.flush()
+		c.out.flush()
 	}
 	c.observe([]*row{r}, calls, 0)
 }
@@ -93,42 +90,6 @@ func (c *conn) await(ctx context.Context, r *row, call fsm.Call) (reply fsm.Repl
 	defer c.server.waiting.Add(-1)
 	use := c.server.grants.Begin(fsm.Request{Calls: []fsm.Call{call}})
 	defer use.End()
-	reply, err = c.store.Await(ctx, c.server.lastWatchID.Add(1), call)
+	reply, err = c.login.store.Await(ctx, c.server.lastWatchID.Add(1), call)
 	return reply, 0, err
-}
-
-// watchForEnd calls end if the client closes the connection. What the client sends is kept. It has to be stopped before
-// the connection is used again.
-func (c *conn) watchForEnd(end context.CancelCauseFunc) (stop func()) {
-	done := make(chan struct{})
-	var stopped atomic.Bool
-	go func() {
-		defer close(done)
-		for {
-			if !c.makeRoomWaiting() {
-				end(errGone)
-				return
-			}
-			n, err := c.readInput(c.buf[c.w:])
-			c.w += n
-			if errors.Is(err, os.ErrDeadlineExceeded) { // usually one for silent clients, which does not count here
-				c.nc.SetReadDeadline(time.Time{})
-				if stopped.Load() {
-					return
-				}
-				err = nil
-			}
-			if err != nil || c.server.stopping.Load() {
-				end(errGone)
-				return
-			}
-		}
-	}()
-	return func() {
-		stopped.Store(true)
-		c.nc.SetReadDeadline(time.Unix(1, 0))
-		<-done
-		c.nc.SetReadDeadline(time.Time{})
-		c.readBy = time.Time{}
-	}
 }

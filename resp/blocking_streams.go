@@ -104,18 +104,16 @@ func (c *conn) awaitEntries(ctx context.Context, r *row, args [][]byte) (reply f
 	}
 	waiters, changed := &c.server.entryWaiters, make(chan struct{}, 1)
 	defer waiters.remove(changed, keys)
-	upstream, atAgent := c.store.(Upstream)
+	upstream, atAgent := c.login.store.(Upstream)
 	defer func() {
 		for _, key := range subscribed {
 			upstream.Subscribe(c.ctx, uint64(toChanges), key, -1)
 		}
 	}()
-	call := fsm.Call{DB: c.db, Args: append([][]byte{[]byte("XAWAIT")}, args[1:]...), NoTouch: c.info.noTouch}
+	call := fsm.Call{DB: c.db, Args: append([][]byte{[]byte("XAWAIT")}, args[1:]...), NoTouch: c.profile.info.noTouch}
 	for waited := false; ; waited = true {
 		waiters.add(changed, keys)
-		if !atAgent {
-			c.server.node.TrackChanges(true)
-		}
+		c.server.role.TrackChanges(true)
 		if waited {
 			reply, held, err = c.readInTurn(ctx, call)
 		} else {

@@ -10,19 +10,24 @@ import (
 // Changed takes the names of the keys that the entry at an index has changed; all means every key. It passes them on to agents,
 // the way back of a migration, clients that wait in XREAD, and clients that track keys.
 func (s *Server) Changed(index uint64, keys []string, all bool) {
-	if s.node != nil {
-		s.tellAgents(keys, all)
-		s.changedKeys.add(keys, all)
+	s.tellAgents(keys, all)
+	s.changedKeys.add(keys, all)
+	if tracks := s.tellClients(index, keys, all); !tracks {
+		s.stopChanges()
 	}
+}
+
+// tellClients is the part of Changed that an agent has too. It reports whether a client tracks keys.
+func (s *Server) tellClients(index uint64, keys []string, all bool) (tracks bool) {
 	s.entryWaiters.changed(keys, all)
-	switch tracks := s.tracking.on.Load(); {
+	tracks = s.tracking.on.Load()
+	switch {
 	case tracks && all:
 		s.tracking.invalidateAll()
 	case tracks:
 		s.tracking.changed(index, keys)
-	case s.node != nil:
-		s.stopChanges()
 	}
+	return tracks
 }
 
 // stopChanges makes the node forget the names of changed keys if nobody wants to hear them any more. Somebody who begins to
@@ -37,7 +42,7 @@ func (s *Server) stopChanges() {
 	s.changedKeys.mu.Lock()
 	defer s.changedKeys.mu.Unlock()
 	if len(s.hub.changes) == 0 && !s.tracking.on.Load() && len(s.entryWaiters.byKey) == 0 && s.changedKeys.reader == nil {
-		s.node.TrackChanges(false)
+		s.role.TrackChanges(false)
 	}
 }
 
@@ -84,5 +89,5 @@ func (s *Server) changedUpstream(message []byte) {
 	for d.Left() > 0 && d.Err == nil {
 		keys = append(keys, d.String())
 	}
-	s.Changed(math.MaxUint64, keys, all || d.Err != nil)
+	s.tellClients(math.MaxUint64, keys, all || d.Err != nil)
 }

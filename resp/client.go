@@ -3,15 +3,40 @@ package resp
 import (
 	"cmp"
 	"fmt"
-	"net"
-	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"holdfast/fsm"
 )
 
-// clientInfo is the part of a connection's state that other connections can read.
+// profile is what other goroutines may know of a connection, for CLIENT LIST, CLIENT KILL and INFO. Only the connection's own
+// goroutine changes it, so that one may read info without the lock.
+type profile struct {
+	sock       *socket
+	lastActive atomic.Int64            // when input last arrived, in Unix milliseconds
+	lastRow    atomic.Pointer[row]     // nil before the first command
+	blocked    atomic.Pointer[blocked] // nil unless the client waits in a command such as BLPOP
+
+	mu   sync.Mutex
+	info clientInfo
+}
+
+func (p *profile) update(change func(*clientInfo)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	change(&p.info)
+}
+
+// reset makes the profile that of a new connection, but keeps the user and the library.
+func (p *profile) reset() {
+	p.update(func(info *clientInfo) {
+		*info = clientInfo{version: 2, queued: -1, user: info.user, libName: info.libName, libVersion: info.libVersion}
+	})
+}
+
+// clientInfo has what a client has said about itself, and a copy of its connection's state.
 type clientInfo struct {
 	name, libName, libVersion string
 	user                      string
@@ -30,38 +55,38 @@ type clientInfo struct {
 	outCap                    int    // bytes of the output buffer
 }
 
-// updateInfo copies to info what the last commands have changed.
+// updateInfo copies to the profile what the last commands have changed.
 func (c *conn) updateInfo() {
-	c.mu.Lock()
-	c.info.db = c.db
-	c.info.version = c.version
-	c.info.readOnly = c.readOnly
-	c.info.monitoring = c.monitoring
-	c.info.queued = -1
-	if c.multi != nil {
-		c.info.queued = len(c.multi.rows)
-	}
-	c.info.watched = len(c.watched)
-	c.info.tracking = c.trackingOptions()
-	c.info.agent = c.agent
-	c.info.store = c.store
-	if c.sub != nil {
-		for kind, names := range c.sub.names[:toChanges] {
-			c.info.listening[kind] = len(names)
+	c.profile.update(func(info *clientInfo) {
+		info.db = c.db
+		info.version = c.out.version
+		info.readOnly = c.readOnly
+		info.monitoring = c.subs.monitoring
+		info.queued = -1
+		if c.multi != nil {
+			info.queued = len(c.multi.rows)
 		}
-	}
-	c.info.buffered = c.w - c.r
-	c.info.free = len(c.buf) - c.info.buffered
-	c.info.outCap = cap(c.out)
-	c.mu.Unlock()
+		info.watched = len(c.watch.keys)
+		info.tracking = c.subs.trackingOptions()
+		info.agent = c.agent.opened
+		info.store = c.login.store
+		if c.subs.sub != nil {
+			for kind, names := range c.subs.sub.names[:toChanges] {
+				info.listening[kind] = len(names)
+			}
+		}
+		info.buffered = c.in.buffered()
+		info.free = len(c.in.buf) - info.buffered
+		info.outCap = cap(c.out.buf)
+	})
 }
 
 // describe returns the connection's line in CLIENT LIST.
-func (c *conn) describe(now time.Time) string {
+func (p *profile) describe(now time.Time) string {
 	return clientLine{
-		clientInfo: c.currentInfo(), id: c.id, addr: c.address(), laddr: c.localAddress(), fd: c.fd, command: c.lastName(),
-		age: int64(now.Sub(c.since).Seconds()), idle: max(0, now.UnixMilli()-c.lastActive.Load()) / 1000,
-		blocked: c.blocked.Load() != nil, unix: isUnix(c.nc),
+		clientInfo: p.currentInfo(), id: p.sock.id, addr: p.sock.address(), laddr: p.sock.localAddress(), fd: p.sock.fd, command: p.lastName(),
+		age: int64(now.Sub(p.sock.since).Seconds()), idle: max(0, now.UnixMilli()-p.lastActive.Load()) / 1000,
+		blocked: p.blocked.Load() != nil, unix: isUnix(p.sock.nc),
 	}.String()
 }
 
@@ -122,10 +147,10 @@ func (i clientInfo) kind() string {
 }
 
 // currentInfo can be called from any goroutine.
-func (c *conn) currentInfo() clientInfo {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.info
+func (p *profile) currentInfo() clientInfo {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.info
 }
 
 // parseClientType returns a client type in lower case, and "replica" for "slave".
@@ -138,29 +163,6 @@ func parseClientType(arg []byte) (string, error) {
 	}
 	return "", fsm.NewError("ERR", fmt.Sprintf("Unknown client type '%s'", arg))
 }
-
-// openClients lists the connections, except those that have had their last reply.
-func (s *Server) openClients() []*conn {
-	return slices.DeleteFunc(s.clients(), func(c *conn) bool { return c.lingering.Load() })
-}
-
-// address returns the client's address for CLIENT LIST and CLIENT KILL. Clients of a Unix
-// socket have no address of their own, so the socket's is used.
-func (c *conn) address() string {
-	if isUnix(c.nc) {
-		return c.localAddress()
-	}
-	return c.nc.RemoteAddr().String()
-}
-
-func (c *conn) localAddress() string {
-	if isUnix(c.nc) {
-		return c.nc.LocalAddr().String() + ":0"
-	}
-	return c.nc.LocalAddr().String()
-}
-
-func isUnix(nc net.Conn) bool { return nc.LocalAddr().Network() == "unix" }
 
 // maxClientName is the length of the longest name of a client or a library. The slow log and the ACL log keep copies.
 const maxClientName = 1024
@@ -181,16 +183,16 @@ func checkClientName(name []byte, invalid error) error {
 }
 
 func (c *conn) setName(name []byte) {
-	c.mu.Lock()
-	c.info.name = string(name)
-	c.info.store = c.store // an agent reports the name as this user
-	c.mu.Unlock()
+	c.profile.update(func(info *clientInfo) {
+		info.name = string(name)
+		info.store = c.login.store // an agent reports the name as this user
+	})
 	c.server.nameChanged()
 }
 
 // lastName returns the name of the last command, for CLIENT LIST.
-func (c *conn) lastName() string {
-	if row := c.lastRow.Load(); row != nil {
+func (p *profile) lastName() string {
+	if row := p.lastRow.Load(); row != nil {
 		return row.full
 	}
 	return "NULL"

@@ -68,7 +68,7 @@ var clientCommands = []localCommand{{
 func clientID(c *conn, args [][]byte) (fsm.Reply, error) { return fsm.Int(c.id), nil }
 
 func clientGetName(c *conn, args [][]byte) (fsm.Reply, error) {
-	if name := c.currentInfo().name; name != "" {
+	if name := c.profile.currentInfo().name; name != "" {
 		return fsm.BulkString(name), nil
 	}
 	return fsm.Nil, nil
@@ -83,14 +83,14 @@ func clientSetName(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 func clientSetInfo(c *conn, args [][]byte) (fsm.Reply, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.profile.mu.Lock()
+	defer c.profile.mu.Unlock()
 	var field *string
 	switch strings.ToLower(string(args[2])) {
 	case "lib-name":
-		field = &c.info.libName
+		field = &c.profile.info.libName
 	case "lib-ver":
-		field = &c.info.libVersion
+		field = &c.profile.info.libVersion
 	default:
 		return nil, fsm.NewError("ERR", fmt.Sprintf("Unrecognized option '%s'", args[2]))
 	}
@@ -103,35 +103,35 @@ func clientSetInfo(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 func clientNoEvict(c *conn, args [][]byte) (fsm.Reply, error) {
-	return c.toggle(&c.info.noEvict, args[2])
+	return c.profile.toggle(&c.profile.info.noEvict, args[2])
 }
 
 func clientNoTouch(c *conn, args [][]byte) (fsm.Reply, error) {
-	return c.toggle(&c.info.noTouch, args[2])
+	return c.profile.toggle(&c.profile.info.noTouch, args[2])
 }
 
-func (c *conn) toggle(field *bool, word []byte) (fsm.Reply, error) {
+func (p *profile) toggle(field *bool, word []byte) (fsm.Reply, error) {
 	on := strings.EqualFold(string(word), "on")
 	if !on && !strings.EqualFold(string(word), "off") {
 		return nil, fsm.ErrSyntax
 	}
-	c.mu.Lock()
+	p.mu.Lock()
 	*field = on
-	c.mu.Unlock()
+	p.mu.Unlock()
 	return fsm.OK, nil
 }
 
 func clientReply(c *conn, args [][]byte) (fsm.Reply, error) {
 	switch strings.ToLower(string(args[2])) {
 	case "on":
-		c.reply = replyOn
+		c.out.mode = replyOn
 		return fsm.OK, nil
 	case "off":
-		c.reply = replyOff
+		c.out.mode = replyOff
 		return nil, nil
 	case "skip":
-		if c.reply != replyOff {
-			c.reply = replySkip
+		if c.out.mode != replyOff {
+			c.out.mode = replySkip
 		}
 		return nil, nil
 	}
@@ -154,8 +154,8 @@ func clientUnblock(c *conn, args [][]byte) (fsm.Reply, error) {
 	if !ok {
 		return nil, fsm.ErrNotInteger
 	}
-	for _, other := range c.server.clients() {
-		if b := other.blocked.Load(); b != nil && other.id == id {
+	for _, other := range c.server.clients.all() {
+		if b := other.profile.blocked.Load(); b != nil && other.id == id {
 			b.end(why)
 			return fsm.Int(1), nil
 		}
@@ -166,7 +166,7 @@ func clientUnblock(c *conn, args [][]byte) (fsm.Reply, error) {
 // clientInfoCommand answers CLIENT INFO.
 func clientInfoCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	c.updateInfo()
-	return verbatim(c.describe(time.Now()) + "\n"), nil
+	return verbatim(c.profile.describe(time.Now()) + "\n"), nil
 }
 
 func clientList(c *conn, args [][]byte) (fsm.Reply, error) {
@@ -181,7 +181,7 @@ func clientList(c *conn, args [][]byte) (fsm.Reply, error) {
 		if err != nil {
 			return nil, err
 		}
-		wanted = func(other *conn) bool { return other.currentInfo().kind() == kind }
+		wanted = func(other *conn) bool { return other.profile.currentInfo().kind() == kind }
 		remote = func(line string) bool { return remoteKind(line) == kind }
 	case len(args) > 3 && strings.EqualFold(string(args[2]), "id"):
 		var ids []int64
@@ -198,14 +198,14 @@ func clientList(c *conn, args [][]byte) (fsm.Reply, error) {
 	}
 	var list strings.Builder
 	now := time.Now()
-	for _, other := range c.server.openClients() {
+	for _, other := range c.server.clients.open() {
 		if wanted(other) {
-			list.WriteString(other.describe(now))
+			list.WriteString(other.profile.describe(now))
 			list.WriteByte('\n')
 		}
 	}
 	if remote != nil {
-		for line := range strings.Lines(c.remoteClients()) {
+		for line := range strings.Lines(c.server.role.remoteClients(c)) {
 			if remote(line) {
 				list.WriteString(line)
 			}

@@ -12,7 +12,7 @@ import (
 
 func clientKill(c *conn, args [][]byte) (fsm.Reply, error) {
 	if len(args) == 3 { // the old form, of Redis 2.4: an address
-		for _, other := range c.server.openClients() {
+		for _, other := range c.server.clients.open() {
 			if other.address() == string(args[2]) {
 				c.killClients(other)
 				return fsm.OK, nil
@@ -25,11 +25,11 @@ func clientKill(c *conn, args [][]byte) (fsm.Reply, error) {
 		return nil, err
 	}
 	killed := c.killMatching(filter)
-	if !filter.isWholeUser() || c.server.node == nil {
+	if !filter.isWholeUser() {
 		return fsm.Int(int64(killed)), nil
 	}
 	// Agents would come back with their tickets, and some have until those are gone.
-	if err := c.server.node.RevokeTickets(c.ctx, "", filter.user); err != nil {
+	if err := c.server.role.RevokeTickets(c.ctx, "", filter.user); err != nil {
 		return nil, afterEffect(err)
 	}
 	c.killMatching(filter)
@@ -38,7 +38,7 @@ func clientKill(c *conn, args [][]byte) (fsm.Reply, error) {
 
 func (c *conn) killMatching(filter killFilter) int {
 	var killed []*conn
-	for _, other := range c.server.openClients() {
+	for _, other := range c.server.clients.open() {
 		if filter.matches(other) && !(filter.skipMe && other == c) {
 			killed = append(killed, other)
 		}
@@ -52,13 +52,13 @@ func (c *conn) killMatching(filter killFilter) int {
 func (c *conn) killClients(others ...*conn) {
 	for _, other := range others {
 		if other == c {
-			c.closing = true
+			c.closeAfterReply()
 		} else {
 			other.kill()
 		}
 	}
 	for _, other := range others {
-		if b := other.blocked.Load(); b != nil {
+		if b := other.profile.blocked.Load(); b != nil {
 			select {
 			case <-b.ended:
 			case <-c.ctx.Done():
@@ -111,7 +111,7 @@ func (s *Server) parseKill(args [][]byte) (killFilter, error) {
 		case "laddr":
 			f.laddr = &value
 		case "user":
-			if s.user(value) == nil {
+			if s.accounts.user(value) == nil {
 				return f, fsm.NewError("ERR", fmt.Sprintf("No such user '%s'", value))
 			}
 			f.user = value
@@ -137,7 +137,7 @@ func (f *killFilter) isWholeUser() bool {
 }
 
 func (f *killFilter) matches(c *conn) bool {
-	info := c.currentInfo()
+	info := c.profile.currentInfo()
 	return time.Since(c.since) >= f.maxAge &&
 		(f.user == "" || f.user == info.user) &&
 		(f.id == 0 || f.id == c.id) &&

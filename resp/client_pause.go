@@ -13,6 +13,8 @@ import (
 
 // pause is the state of CLIENT PAUSE. Commands wait until the pause ends.
 type pause struct {
+	scriptWrites func(args [][]byte) bool // see Node.ScriptWrites
+
 	on     atomic.Bool // whether there is a pause; every command checks this first
 	mu     sync.Mutex
 	active chan struct{} // closed when the pause ends; nil if there is none
@@ -94,38 +96,38 @@ func (p *pause) wait(ctx context.Context, write bool) bool {
 	return true
 }
 
-// pausesAsWrite reports whether a command line waits during CLIENT PAUSE WRITE. As in Redis, SCRIPT and scripts with the flag
-// no-writes do not, though they go through the log. An agent does not know the flags.
-func (s *Server) pausesAsWrite(r *row, args [][]byte) bool {
+// countsAsWrite reports whether a command line waits during CLIENT PAUSE WRITE. As in Redis, SCRIPT and scripts with the flag
+// no-writes do not, though they go through the log.
+func (p *pause) countsAsWrite(r *row, args [][]byte) bool {
 	switch {
 	case r.run != nil:
 		return r.Flags&(fsm.Write|fsm.MayReplicate) != 0
 	case r.Container == "SCRIPT" || !r.Writes(args):
 		return false
-	case r.Group == "scripting" && r.Container == "" && s.node != nil:
-		return s.node.ScriptWrites(args)
+	case r.Group == "scripting" && r.Container == "":
+		return p.scriptWrites(args)
 	}
 	return true
 }
 
-// waitForPauseOfAll waits until commands may run together. It returns false if the connection ends first.
-func (c *conn) waitForPauseOfAll(rows []*row, calls []fsm.Call) bool {
-	if !c.server.pause.on.Load() {
+// waitForAll waits until commands may run together. It returns false if ctx ends first.
+func (p *pause) waitForAll(ctx context.Context, rows []*row, calls []fsm.Call) bool {
+	if !p.on.Load() {
 		return true
 	}
 	write := false
 	for i, r := range rows {
-		write = write || c.server.pausesAsWrite(r, calls[i].Args)
+		write = write || p.countsAsWrite(r, calls[i].Args)
 	}
-	return c.server.pause.wait(c.ctx, write)
+	return p.wait(ctx, write)
 }
 
-// waitForPauseOf is waitForPauseOfAll for one command. EXEC stands for the commands that it will run.
+// waitForPauseOf is pause.waitForAll for one command. EXEC stands for the commands that it will run.
 func (c *conn) waitForPauseOf(r *row, args [][]byte) bool {
 	if r.full == "exec" && c.multi != nil && !c.multi.aborted {
-		return c.waitForPauseOfAll(c.multi.rows, c.multi.calls)
+		return c.server.pause.waitForAll(c.ctx, c.multi.rows, c.multi.calls)
 	}
-	return c.waitForPauseOfAll([]*row{r}, []fsm.Call{{Args: args}})
+	return c.server.pause.waitForAll(c.ctx, []*row{r}, []fsm.Call{{Args: args}})
 }
 
 // clientPause makes the commands of this node's clients wait. Other nodes are not affected.

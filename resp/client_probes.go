@@ -18,7 +18,7 @@ func (c *conn) refuseProbe(r *row, args [][]byte) error {
 	if !asksCluster && r.full != "sentinel|masters" {
 		return nil
 	}
-	info := c.currentInfo()
+	info := c.profile.currentInfo()
 	insight := strings.HasPrefix(info.name, "redisinsight-")
 	switch {
 	case insight && r.full == "sentinel|masters":
@@ -32,5 +32,5 @@ func (c *conn) refuseProbe(r *row, args [][]byte) error {
 // seesRoles reports whether ROLE, INFO and HELLO show the connection the roles of a shard. GLIDE is the exception: its standalone
 // client refuses a node that is no master, and its Cluster client takes the roles from CLUSTER SLOTS.
 func (c *conn) seesRoles() bool {
-	return c.emulates() && !strings.HasPrefix(c.currentInfo().libName, "Glide")
+	return c.emulates() && !strings.HasPrefix(c.profile.currentInfo().libName, "Glide")
 }

@@ -90,12 +90,12 @@ func (all *clientReports) list() []clientReport {
 func (s *Server) namedClients() (lines string, via Upstream) {
 	var b strings.Builder
 	now := time.Now()
-	for _, c := range s.openClients() {
-		info := c.currentInfo()
+	for _, c := range s.clients.open() {
+		info := c.profile.currentInfo()
 		if info.name == "" || info.agent {
 			continue
 		}
-		line := c.describe(now) + "\n"
+		line := c.profile.describe(now) + "\n"
 		if b.Len()+len(line) > maxListBytes {
 			break
 		}
@@ -171,17 +171,6 @@ func (s *Server) gatherClients(ctx context.Context, except string) string {
 	return b.String()
 }
 
-// remoteClients returns the lines of the named clients elsewhere, as far as they can be had.
-func (c *conn) remoteClients() string {
-	s := c.server
-	if s.node != nil {
-		return s.gatherClients(c.ctx, s.placement.self)
-	}
-	var e wire.Encoder
-	e.String(s.reportSecret)
-	return callAgentCommand(c.ctx, c.store.(Upstream), "CLIENTS", e.Buf)
-}
-
 // callAgentCommand returns a node's answer to a subcommand of AGENT, or "". It travels inside AGENT CALL, so that a node
 // which lacks it does not count an error.
 func callAgentCommand(ctx context.Context, upstream Upstream, name string, message []byte) string {
@@ -203,7 +192,8 @@ func (s *Server) nameChanged() {
 }
 
 // reportClients keeps an agent's node informed until the agent stops. An agent without named clients sends nothing.
-func (s *Server) reportClients() {
+func (r *agentRole) reportClients() {
+	s := r.server
 	var via Upstream // of the last report that had clients
 	var due <-chan time.Time
 	for number := uint64(1); ; number++ {
@@ -219,7 +209,7 @@ func (s *Server) reportClients() {
 		}
 		if via != nil && via.LoggedIn() {
 			var e wire.Encoder
-			e.String(s.reportSecret)
+			e.String(r.reportSecret)
 			e.Uint(number)
 			e.Uint(uint64(s.cfg.Port))
 			e.String(lines)
@@ -242,7 +232,7 @@ var errTooManyReports = fsm.NewError("ERR", "this user's agents have too many na
 //
 //	secret | number | the agent's port | lines of CLIENT LIST
 func agentReport(c *conn, message *wire.Decoder) ([]byte, error) {
-	r := clientReport{source: agentName(message.Bytes()), number: message.Uint(), user: c.user.Name, received: time.Now()}
+	r := clientReport{source: agentName(message.Bytes()), number: message.Uint(), user: c.login.user.Name, received: time.Now()}
 	port, lines := message.Uint(), message.Bytes()
 	if message.Err != nil || len(lines) > maxListBytes {
 		return nil, errAgentMessage

@@ -86,8 +86,8 @@ func TestRoleWithoutLeader(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var s Server
-			if s.userState.known.Store(test.hadLeader); test.leaderless > 0 {
-				s.userState.leaderless.Store(time.Now().Add(-test.leaderless).UnixNano())
+			if s.accounts.known.Store(test.hadLeader); test.leaderless > 0 {
+				s.accounts.leaderless.Store(time.Now().Add(-test.leaderless).UnixNano())
 			}
 			if got := s.isCutOff(&Status{LeaderID: test.leader}); got != test.want {
 				t.Errorf("%+v: got %v", test, got)

@@ -69,7 +69,7 @@ func nodeHash(id string) string {
 }
 
 func clusterMyID(c *conn, args [][]byte) (fsm.Reply, error) {
-	return fsm.BulkString(nodeHash(c.selfID())), nil
+	return fsm.BulkString(nodeHash(c.server.role.selfID(c.socket))), nil
 }
 
 // clusterFailover answers when this node is the leader. The options FORCE and TAKEOVER are
@@ -117,14 +117,11 @@ func clusterInfo(c *conn, args [][]byte) (fsm.Reply, error) {
 	var b strings.Builder
 	add := func(name string, value any) { b.WriteString(infoLine(name, value)) }
 	if c.emulates() {
-		c.shard().info(add)
+		c.server.role.shard(c.socket).info(add)
 	} else {
 		unshardedInfo(&status, add)
 	}
-	if c.server.node != nil {
-		add("cluster_id", status.ClusterID)
-		add("cluster_leader_id", status.LeaderID)
-	}
+	c.server.role.addClusterInfo(&status, add)
 	return verbatim(b.String()), nil
 }
 

@@ -1,9 +1,7 @@
 package resp
 
 import (
-	"cmp"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -28,7 +26,7 @@ type shard struct {
 }
 
 // emulates reports whether this connection is told of a shard. An agent never is, since it tells its clients by its own mode.
-func (c *conn) emulates() bool { return c.server.cfg.EmulateCluster && !c.agent }
+func (c *conn) emulates() bool { return c.server.cfg.EmulateCluster && !c.agent.opened }
 
 // mode returns what INFO and HELLO call the server.
 func (c *conn) mode() string {
@@ -36,31 +34,6 @@ func (c *conn) mode() string {
 		return "cluster"
 	}
 	return "standalone"
-}
-
-func (c *conn) shard() shard {
-	s := c.server
-	now := s.membership()
-	sh := shard{self: c.selfID(), epoch: s.placement.currentTerm(), cutOff: s.isCutOff(&now)}
-	if s.node == nil {
-		sh.primary = c.agentPlace() // its clients have nowhere else to go, and their commands wait for a node
-		return sh
-	}
-	for _, m := range now.Members {
-		node := place{m.ID, m.Client}
-		switch {
-		case m.Client == "":
-		case sh.cutOff || !m.Reachable:
-			sh.absent = append(sh.absent, node)
-		default:
-			sh.replicas = append(sh.replicas, node)
-		}
-	}
-	if !sh.cutOff { // the leader's list is empty until it has sent one
-		sh.primary = cmp.Or(s.openPlaces().primary(now.LeaderID), sh.replicas.primary(now.LeaderID))
-	}
-	sh.replicas = sh.replicas.without(sh.primary.id)
-	return sh
 }
 
 // serving returns the primary, if there is one, and then the replicas.
@@ -79,17 +52,6 @@ func (sh shard) role(id string) string {
 	return "slave"
 }
 
-// agentPlace returns an agent as its client reaches it. The id comes from the address, so a restart does not change it.
-func (c *conn) agentPlace() place {
-	cfg := &c.server.cfg
-	address := c.nc.LocalAddr().String()
-	if _, _, err := net.SplitHostPort(address); err != nil { // a Unix socket
-		address = net.JoinHostPort(cmp.Or(cfg.Bind, "127.0.0.1"), strconv.Itoa(cfg.Port))
-	}
-	address = cmp.Or(cfg.Announce, address)
-	return place{"agent " + address, address}
-}
-
 // sharded returns the handler of a subcommand that makes sense only with slots. Cluster clients begin with one of them, and without
 // the emulation its error keeps them out of Cluster mode; see also refuseProbe.
 func sharded(run func(c *conn, sh shard, args [][]byte) (fsm.Reply, error)) handler {
@@ -97,7 +59,7 @@ func sharded(run func(c *conn, sh shard, args [][]byte) (fsm.Reply, error)) hand
 		if !c.emulates() {
 			return nil, errNoCluster
 		}
-		sh := c.shard()
+		sh := c.server.role.shard(c.socket)
 		if sh.primary.id == "" {
 			return nil, errNoPrimary
 		}
@@ -179,7 +141,7 @@ func clusterReplicas(_ *conn, sh shard, args [][]byte) (fsm.Reply, error) {
 }
 
 func clusterMyShardID(c *conn, _ shard, _ [][]byte) (fsm.Reply, error) {
-	return fsm.BulkString(nodeHash(c.server.membership().ClusterID)), nil
+	return fsm.BulkString(nodeHash(c.server.role.Membership().ClusterID)), nil
 }
 
 // shardNodes is CLUSTER NODES. Unlike in Redis it fails without a primary: Lettuce asks all nodes, and may adopt a list without slots.

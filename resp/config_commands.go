@@ -55,7 +55,7 @@ func shownAs(name, pattern string) (shown string, ok bool) {
 
 func configResetStat(c *conn, args [][]byte) (fsm.Reply, error) {
 	c.server.stats.reset(c.server.store.Status())
-	c.server.aclLog.resetCounts()
+	c.server.accounts.aclLog.resetCounts()
 	c.server.table.all(func(r *row) { r.stats.reset() })
 	return fsm.OK, nil
 }

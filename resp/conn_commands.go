@@ -48,7 +48,7 @@ var (
 var pong = fsm.Status("PONG")
 
 func pingCommand(c *conn, args [][]byte) (fsm.Reply, error) {
-	if c.version == 2 && c.isSubscribed() && len(args) <= 2 {
+	if c.out.version == 2 && c.subs.isSubscribed() && len(args) <= 2 {
 		var b fsm.Builder
 		b.Array(2)
 		b.BulkString("pong")
@@ -69,7 +69,7 @@ func echoCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 func quitCommand(c *conn, args [][]byte) (fsm.Reply, error) {
-	c.closing = true
+	c.closeAfterReply()
 	return fsm.OK, nil
 }
 
@@ -91,39 +91,26 @@ func readWriteCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 
 func resetCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	c.endTransaction()
-	c.unwatch()
-	c.stopMonitoring()
-	c.stopTracking()
-	if c.sub != nil {
-		c.server.hub.removeAll(c.sub)
-		c.sub.setVersion(2)
-	}
+	c.watch.end(c.login.store)
+	c.subs.endAll()
+	c.out.setVersion(2)
 	c.db = 0
-	c.version = 2
 	c.readOnly = false
-	c.reply = replyOn
+	c.out.mode = replyOn
 	c.replconf = replconf{}
 	if err := c.restart(); err != nil {
 		return nil, err
 	}
-	c.mu.Lock()
-	c.info = clientInfo{version: 2, queued: -1, user: c.info.user, libName: c.info.libName, libVersion: c.info.libVersion}
-	c.mu.Unlock()
+	c.profile.reset()
 	return fsm.Status("RESET"), nil
 }
 
 func authCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	switch len(args) {
 	case 2:
-		if upstream, ok := c.server.store.(Upstream); ok { // it may hear of the user only when it logs in
-			return fsm.OK, c.loginUpstream(upstream, "default", string(args[1]), true)
-		}
-		if c.server.user("default").NoPass {
-			return nil, errNoPassword
-		}
-		return fsm.OK, c.authenticate([]byte("default"), args[1])
+		return fsm.OK, c.server.role.authenticate(c, "default", string(args[1]), true)
 	case 3:
-		return fsm.OK, c.authenticate(args[1], args[2])
+		return fsm.OK, c.server.role.authenticate(c, string(args[1]), string(args[2]), false)
 	}
 	return nil, fsm.ErrSyntax
 }
@@ -131,7 +118,7 @@ func authCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 // helloCommand checks all options before it changes anything. There is one exception, as in
 // Redis: a correct password authenticates the client even if a later option is wrong.
 func helloCommand(c *conn, args [][]byte) (fsm.Reply, error) {
-	version := c.version
+	version := c.out.version
 	if len(args) > 1 {
 		n, ok := fsm.ParseInt(args[1])
 		if !ok {
@@ -147,7 +134,7 @@ func helloCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 		more := len(args) - 1 - i
 		switch option := strings.ToUpper(string(args[i])); {
 		case option == "AUTH" && more >= 2:
-			if err := c.authenticate(args[i+1], args[i+2]); err != nil {
+			if err := c.server.role.authenticate(c, string(args[i+1]), string(args[i+2]), false); err != nil {
 				return nil, err
 			}
 			i += 2
@@ -161,16 +148,13 @@ func helloCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 			return nil, fsm.NewError("ERR", fmt.Sprintf("Syntax error in HELLO option '%.128s'", args[i]))
 		}
 	}
-	if !c.authenticated {
+	if !c.login.authenticated {
 		return nil, errHelloAuth
 	}
 	if name != nil {
 		c.setName(name)
 	}
-	c.version = version
-	if c.sub != nil {
-		c.sub.setVersion(version)
-	}
+	c.out.setVersion(version)
 	return c.server.hello(c), nil
 }
 
@@ -178,13 +162,13 @@ func helloCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 func (s *Server) hello(c *conn) fsm.Reply {
 	role := "master"
 	if c.seesRoles() {
-		sh := c.shard()
+		sh := c.server.role.shard(c.socket)
 		role = newerRole(sh.role(sh.self))
 	}
 	var m mapBuilder
 	m.key("server").BulkString("redis")
 	m.key("version").BulkString(redisVersion)
-	m.key("proto").Int(int64(c.version))
+	m.key("proto").Int(int64(c.out.version))
 	m.key("id").Int(c.id)
 	m.key("mode").BulkString(c.mode())
 	m.key("role").BulkString(role)

@@ -160,7 +160,7 @@ func TestTLSEnds(t *testing.T) {
 			t.Errorf("idle: %q", rest)
 		}
 		last.Close()
-		wait.Until(t, "the connections to end", func() bool { return len(s.clients()) == 0 })
+		wait.Until(t, "the connections to end", func() bool { return len(s.clients.all()) == 0 })
 		last = connect()
 		last.want("+PONG\r\n", "PING")
 		if err := s.Shutdown(t.Context()); err != nil {

@@ -50,24 +50,11 @@ func (c *conn) learnDatabases(wanted ...uint8) error {
 			continue
 		}
 		c.awaitDatabase(db)
-		reply, err := c.trySelect(db)
+		reply, err := c.server.role.trySelect(c, [][]byte{[]byte("SELECT"), strconv.AppendUint(nil, uint64(db), 10)})
 		if err != nil || reply.IsError() { // a node of an earlier release refuses an agent's question
 			return err
 		}
 		c.databases = int64(db) + 1
 	}
 	return nil
-}
-
-// trySelect returns what the present keyspace answers to SELECT.
-func (c *conn) trySelect(db uint8) (fsm.Reply, error) {
-	args := [][]byte{[]byte("SELECT"), strconv.AppendUint(nil, uint64(db), 10)}
-	if c.server.node == nil {
-		return c.server.table.rows["SELECT"].callNode(c, args)
-	}
-	replies, err := c.store.Read(c.ctx, []fsm.Call{{Args: args}}, c.server.cfg.GroupBytes)
-	if err != nil {
-		return nil, err
-	}
-	return replies[0], nil
 }

@@ -9,25 +9,29 @@ import (
 	"time"
 )
 
-// patience bounds how long a client of an agent waits for the nodes. A command has Config.CommitTimeout from its arrival, however
+// waits bounds how long a client of an agent waits for the nodes. A command has Config.CommitTimeout from its arrival, however
 // many steps it takes and however many commands before it time out. Its wait also ends when the client leaves.
 //
 // Almost all waits are short, and cost only a timer. One that lasts watches the connection, and keeps what arrives with its time.
-type patience struct {
+type waits struct {
+	env     *environment
+	sock    *socket
+	bounded bool // the Store has deadlines of its own, so only waits without one are watched
+
 	ctx    context.Context // of the next wait; it is replaced only after it has ended
 	cancel context.CancelCauseFunc
-	timer  *time.Timer // starts watchWait
+	timer  *time.Timer // starts watch; nil before the first wait
 
 	begun    time.Time
 	deadline time.Time     // zero without one
 	spent    time.Duration // what the next command has used of its time
 
 	over    atomic.Bool   // the wait has ended
-	watched chan struct{} // gets an element when watchWait returns
-	expiry  *time.Timer   // that it has started
+	watched chan struct{} // gets an element when watch returns
+	expiry  *time.Timer   // ends the wait at its deadline; nil unless watch has started it
 
-	ahead      []arrival // input that it has read
-	aheadBytes int
+	ahead      []arrival // what watch has read, and read has yet to return
+	aheadBytes int       // the length of all input in ahead
 }
 
 type arrival struct {
@@ -50,110 +54,111 @@ const (
 
 // grace is how long a wait lasts before the connection is watched. Until then, which covers a failover, a client that sends
 // a command and closes its sending side is served as by Redis.
-func (c *conn) grace() time.Duration { return min(time.Second, c.server.cfg.CommitTimeout/10) }
+func (w *waits) grace() time.Duration { return min(time.Second, w.env.cfg.CommitTimeout/10) }
 
-// beginWait returns the context for a call of the Store, which endWait has to follow. A node bounds its own waits, so there it
-// only watches those without a deadline.
-func (c *conn) beginWait(kind waitKind) context.Context {
-	if c.server.node != nil && kind != forEver {
-		return c.ctx
+// begin returns the context for a call of the Store, which end has to follow.
+func (w *waits) begin(kind waitKind) context.Context {
+	if w.bounded && kind != forEver {
+		return w.sock.ctx
 	}
-	p := &c.patience
-	if p.ctx == nil || p.ctx.Err() != nil {
-		p.ctx, p.cancel = context.WithCancelCause(c.ctx)
+	if w.ctx == nil || w.ctx.Err() != nil {
+		w.ctx, w.cancel = context.WithCancelCause(w.sock.ctx)
 	}
-	p.begun, p.deadline = time.Now(), time.Time{}
-	first := c.grace()
+	w.begun, w.deadline = time.Now(), time.Time{}
+	first := w.grace()
 	if kind != forEver {
-		left := c.server.cfg.CommitTimeout - p.spent
-		p.deadline = p.begun.Add(left)
+		left := w.env.cfg.CommitTimeout - w.spent
+		w.deadline = w.begun.Add(left)
 		first = min(first, left)
 	}
 	if first <= 0 {
-		p.cancel(context.DeadlineExceeded)
+		w.cancel(context.DeadlineExceeded)
 	}
-	p.over.Store(false)
-	if p.timer == nil {
-		p.watched = make(chan struct{}, 1)
-		p.timer = time.AfterFunc(first, c.watchWait)
+	w.over.Store(false)
+	if w.timer == nil {
+		w.watched = make(chan struct{}, 1)
+		w.timer = time.AfterFunc(first, w.watch)
 	} else {
-		p.timer.Reset(first)
+		w.timer.Reset(first)
 	}
-	return p.ctx
+	return w.ctx
 }
 
-func (c *conn) endWait(kind waitKind) {
-	if c.server.node != nil && kind != forEver {
+func (w *waits) end(kind waitKind) {
+	if w.bounded && kind != forEver {
 		return
 	}
-	p := &c.patience
-	if !p.timer.Stop() {
-		p.over.Store(true)
-		c.nc.SetReadDeadline(time.Unix(1, 0))
-		<-p.watched
-		if p.expiry != nil && !p.expiry.Stop() { // it must not end the next wait
-			p.cancel(context.DeadlineExceeded)
+	if !w.timer.Stop() {
+		w.over.Store(true)
+		w.sock.interruptRead(w.watched)
+		if w.expiry != nil && !w.expiry.Stop() { // it must not end the next wait
+			w.cancel(context.DeadlineExceeded)
 		}
-		p.expiry = nil
-		c.nc.SetReadDeadline(time.Time{})
-		c.readBy = time.Time{}
-		c.closing = c.closing || errors.Is(context.Cause(p.ctx), errGone)
+		w.expiry = nil
+		if errors.Is(context.Cause(w.ctx), errGone) {
+			w.sock.closeAfterReply()
+		}
 	}
-	p.spent += time.Since(p.begun)
-	if kind == forEver || kind == forReply && p.spent < c.server.cfg.CommitTimeout {
-		p.spent = 0 // the nodes answer, so those behind it have not waited in vain
+	w.spent += time.Since(w.begun)
+	answeredInTime := kind == forReply && !w.isLate()
+	if kind == forEver || answeredInTime {
+		w.restart() // the nodes answer, so those behind it have not waited in vain
 	}
 }
 
-// watchWait ends the wait at its deadline, or when the client leaves.
-func (c *conn) watchWait() {
-	p := &c.patience
-	defer func() { p.watched <- struct{}{} }()
-	if cancel := p.cancel; !p.deadline.IsZero() {
-		p.expiry = time.AfterFunc(time.Until(p.deadline), func() { cancel(context.DeadlineExceeded) })
+// isLate reports whether the next command has spent all its time behind others.
+func (w *waits) isLate() bool { return w.spent >= w.env.cfg.CommitTimeout }
+
+// restart gives the next command its whole time.
+func (w *waits) restart() { w.spent = 0 }
+
+// watch ends the wait at its deadline, or when the client leaves.
+func (w *waits) watch() {
+	defer func() { w.watched <- struct{}{} }()
+	if cancel := w.cancel; !w.deadline.IsZero() {
+		w.expiry = time.AfterFunc(time.Until(w.deadline), func() { cancel(context.DeadlineExceeded) })
 	}
 	buf := make([]byte, firstBuffer)
-	for !p.over.Load() && p.aheadBytes < maxAhead {
-		n, err := c.nc.Read(buf)
+	for !w.over.Load() && w.aheadBytes < maxAhead {
+		n, err := w.sock.nc.Read(buf)
 		if n > 0 {
-			p.keep(buf[:n], c.grace())
+			w.keep(buf[:n], w.grace())
 		}
-		if errors.Is(err, os.ErrDeadlineExceeded) { // that of endWait, or one for silent clients, which does not count here
-			c.nc.SetReadDeadline(time.Time{})
+		if errors.Is(err, os.ErrDeadlineExceeded) { // that of end, or one for silent clients, which does not count here
+			w.sock.nc.SetReadDeadline(time.Time{})
 		} else if err != nil {
-			p.cancel(errGone)
+			w.cancel(errGone)
 			return
 		}
 	}
 }
 
 // keep adds input that may have been there for as long as grace. What comes within that time stays together.
-func (p *patience) keep(input []byte, grace time.Duration) {
+func (w *waits) keep(input []byte, grace time.Duration) {
 	at := time.Now().Add(-grace)
-	if n := len(p.ahead); n == 0 || at.Sub(p.ahead[n-1].at) > grace {
-		p.ahead = append(p.ahead, arrival{at: at})
+	if n := len(w.ahead); n == 0 || at.Sub(w.ahead[n-1].at) > grace {
+		w.ahead = append(w.ahead, arrival{at: at})
 	}
-	last := &p.ahead[len(p.ahead)-1]
+	last := &w.ahead[len(w.ahead)-1]
 	last.input = append(last.input, input...)
-	p.aheadBytes += len(input)
+	w.aheadBytes += len(input)
 }
 
-// readInput reads from the client, beginning with what watchWait has kept.
-func (c *conn) readInput(buf []byte) (int, error) {
-	p := &c.patience
-	if len(p.ahead) == 0 {
-		p.spent = 0
-		return c.nc.Read(buf)
+// read reads from the client, beginning with what watch has kept.
+func (w *waits) read(buf []byte) (int, error) {
+	if len(w.ahead) == 0 {
+		w.spent = 0
+		return w.sock.nc.Read(buf)
 	}
-	first := &p.ahead[0]
-	if p.spent > 0 {
-		p.spent = time.Since(first.at)
+	first := &w.ahead[0]
+	if w.spent > 0 {
+		w.spent = time.Since(first.at)
 	}
 	n := copy(buf, first.input)
-	p.aheadBytes -= n
+	w.aheadBytes -= n
 	first.input = first.input[n:]
 	if len(first.input) == 0 {
-		p.ahead = slices.Delete(p.ahead, 0, 1)
+		w.ahead = slices.Delete(w.ahead, 0, 1)
 	}
 	return n, nil
 }

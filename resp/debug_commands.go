@@ -50,7 +50,7 @@ func (c *conn) sleep(arg []byte) (fsm.Reply, error) {
 	select {
 	case <-time.After(time.Duration(seconds * float64(time.Second))):
 	case <-c.ctx.Done():
-		c.closing = true
+		c.closeAfterReply()
 	}
 	return fsm.OK, nil
 }

@@ -22,16 +22,16 @@ func (c *conn) dispatch(args [][]byte, size int) {
 	} else if !row.Accepts(len(args)) {
 		err = fsm.ErrArity(row.full)
 	}
-	if !c.refreshUser() {
+	if !c.login.refresh() {
 		c.runBatch()
-		c.closing = true // the user has been deleted
+		c.closeAfterReply() // the user has been deleted
 		return
 	}
-	if err == nil && c.provisional && c.authenticated {
+	if err == nil && c.login.provisional && c.login.authenticated {
 		c.runBatch()
-		err = c.confirm(row)
+		err = c.server.role.confirm(c, row)
 	}
-	if err == nil && !c.authenticated && row.Flags&fsm.NoAuth == 0 {
+	if err == nil && !c.login.authenticated && row.Flags&fsm.NoAuth == 0 {
 		err = errNoAuth
 	}
 	if err == nil {
@@ -43,22 +43,18 @@ func (c *conn) dispatch(args [][]byte, size int) {
 		// follow could contain commands.
 		c.runBatch()
 		c.server.limitedLog.Warn("possible attack: an HTTP request", "client", c.nc.RemoteAddr().String())
-		c.closing = true
+		c.closeAfterReply()
 	case err != nil:
 		c.runBatchUnlessEarly(row, size)
 		c.reject(row, err)
-	case c.sub != nil && c.version == 2 && !allowedWhileSubscribed[row.full] && c.isSubscribed():
+	case c.subs.sub != nil && c.out.version == 2 && !allowedWhileSubscribed[row.full] && c.subs.isSubscribed():
 		c.runBatch()
 		c.answer(errorReply(errWhileSubscribed(row.full)))
-	case c.monitoring && (row.Flags&(fsm.Write|fsm.ReadOnly) != 0 || row.full == "publish" || row.full == "spublish"):
+	case c.subs.monitoring && (row.Flags&(fsm.Write|fsm.ReadOnly) != 0 || row.full == "publish" || row.full == "spublish"):
 		c.runBatch()
 		c.reject(row, errMonitor)
 	case c.multi != nil && !runsInMulti[row.full]:
-		before := len(c.multi.rows)
 		c.queue(row, args)
-		if len(c.multi.rows) == before {
-			row.stats.rejected.Add(1)
-		}
 	case row.publishes:
 		c.enqueue(row, args, size, true)
 	case row.run != nil:
@@ -72,7 +68,7 @@ func (c *conn) dispatch(args [][]byte, size int) {
 	default:
 		c.enqueue(row, args, size, false)
 	}
-	if c.tracker != nil {
+	if c.subs.tracker != nil {
 		c.endCaching(row)
 	}
 }
@@ -80,7 +76,7 @@ func (c *conn) dispatch(args [][]byte, size int) {
 // runScript adds a command about scripts to the batch, unless its script cannot be compiled.
 func (c *conn) runScript(r *row, args [][]byte, size int) {
 	inLog := c.showScript(r, args)
-	err := c.store.CheckScript(args)
+	err := c.login.store.CheckScript(args)
 	if err == nil {
 		c.enqueue(r, args, size, inLog)
 		return
@@ -99,7 +95,7 @@ func (c *conn) runScript(r *row, args [][]byte, size int) {
 // subscriber's reply must not overtake the messages that the batch causes: see holdMessages.
 func (c *conn) runBatchUnlessEarly(row *row, size int) {
 	early := row == nil || row.run == nil || row.publishes || row.early
-	if b := &c.batch; !early || b.isFull(&c.server.cfg, size) || c.server.monitors.any.Load() || c.isSubscribed() {
+	if b := &c.batch; !early || b.isFull(&c.server.cfg, size) || c.server.activity.monitors.any.Load() || c.subs.isSubscribed() {
 		c.runBatch()
 	} else if !b.empty() {
 		b.bytes += size
@@ -127,13 +123,13 @@ var errNoAuth = fsm.NewError("NOAUTH", "Authentication required.")
 
 // runLocal runs a command of this package: one about the connection or the node.
 func (c *conn) runLocal(r *row, args [][]byte) {
-	c.lastRow.Store(r)
+	c.profile.lastRow.Store(r)
 	if !c.waitForPauseOf(r, args) {
-		c.closing = true
+		c.closeAfterReply()
 		return
 	}
 	if r.full == "exec" {
-		release := c.holdMessages()
+		release := c.subs.holdMessages()
 		defer release()
 	}
 	reply, took := c.call(r, args)
@@ -141,10 +137,7 @@ func (c *conn) runLocal(r *row, args [][]byte) {
 	if len(reply) > 0 { // some commands have none, such as CLIENT REPLY OFF
 		c.answer(reply)
 	}
-	if c.replied != nil {
-		c.replied()
-		c.replied = nil
-	}
+	c.subs.replied()
 	c.observe([]*row{r}, []fsm.Call{{DB: c.db, Args: args}}, took)
 }
 

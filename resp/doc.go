@@ -5,20 +5,22 @@
 //
 //	server.go                accepts connections
 //	conn_open.go             sets one up: TLS, the login by certificate, protected mode
-//	conn.go                  the connection's loop: read, run, write
-//	conn_read.go             reads input, which package internal/proto parses
+//	conn.go                  the connection's parts, and its loop: read, run, write
+//	conn_input.go            reads input, which package internal/proto parses
 //	dispatch.go              checks a command, and then runs, queues or batches it
 //	table.go                 the command table, in which it is looked up
 //	acl.go                   the ACL users, and the check of their rights
 //	batch.go                 sends consecutive commands of a pipeline to the Store together
 //	store.go                 the Store interface
-//	conn_write.go            writes replies, which package internal/proto transcodes to the client's protocol version
+//	conn_output.go           writes replies, which package internal/proto transcodes to the client's protocol version
 //
 // A command of this package is a row in a file whose name ends in _commands, with its handler below or in a file of the same subject.
 //
 // A file's name begins with its subject:
 //
-//	conn_         one connection: its input, output and limits
+//	conn_         the parts of one connection: socket, input, output, login and subscriptions
+//	server_       the roster of connections, and leaving
+//	role_         what differs between a node and an agent
 //	client_       CLIENT
 //	acl_          ACL users and logins
 //	transaction_  MULTI, EXEC and WATCH

@@ -66,30 +66,10 @@ func infoCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	sections := slices.DeleteFunc(slices.Clone(infoSections), func(s section) bool {
 		return !(all || standard && !s.extra || named[strings.ToLower(s.name)])
 	})
-	return verbatim(c.infoText(sections)), nil
+	return verbatim(strings.Join(c.server.role.infoSections(c, sections), "\r\n")), nil
 }
 
-func (c *conn) infoText(sections []section) string {
-	var theirs map[string]string
-	upstream, atAgent := c.store.(Upstream)
-	if atAgent {
-		theirs = c.nodeSections(upstream, sections)
-	}
-	status := c.server.store.Status()
-	var texts []string
-	for _, section := range sections {
-		lines, ok := "", true
-		if atAgent {
-			lines, ok = c.agentSection(section, &status, theirs)
-		} else {
-			lines = c.sectionLines(section, &status)
-		}
-		if ok {
-			texts = append(texts, "# "+section.name+"\r\n"+lines)
-		}
-	}
-	return strings.Join(texts, "\r\n")
-}
+func (s section) text(lines string) string { return "# " + s.name + "\r\n" + lines }
 
 func (c *conn) sectionLines(section section, status *Status) string {
 	var b strings.Builder
@@ -118,11 +98,7 @@ func infoServer(c *conn, status *Status, add adder) {
 	add("redis_build_id", "0000000000000000")
 	add("redis_mode", c.mode())
 	add("holdfast_version", s.cfg.Build)
-	if s.node == nil {
-		add("agent_node", status.NodeID) // empty while no node answers
-		add("agent_node_distance_usec", status.Distance.Microseconds())
-		add("agent_moves", status.AgentMoves)
-	}
+	s.role.addServerInfo(status, add)
 	add("os", runtime.GOOS+" "+runtime.GOARCH)
 	add("arch_bits", strconv.IntSize)
 	add("monotonic_clock", "POSIX clock_gettime")
@@ -144,20 +120,19 @@ func infoServer(c *conn, status *Status, add adder) {
 }
 
 func infoClients(s *Server, status *Status, add adder) {
-	clients := s.clients()
+	clients := s.clients.all()
 	var input, output, subscribed, watching, watched int
 	for _, c := range clients {
-		c.mu.Lock()
-		if c.info.kind() == "pubsub" {
+		info := c.profile.currentInfo()
+		if info.kind() == "pubsub" {
 			subscribed++
 		}
-		if c.info.watched > 0 {
+		if info.watched > 0 {
 			watching++
-			watched += c.info.watched
+			watched += info.watched
 		}
-		input = max(input, c.info.buffered+c.info.free)
-		output = max(output, c.info.outCap)
-		c.mu.Unlock()
+		input = max(input, info.buffered+info.free)
+		output = max(output, info.outCap)
 	}
 	add("connected_clients", len(clients))
 	add("cluster_connections", 0)
@@ -258,7 +233,7 @@ func infoStats(s *Server, status *Status, add adder) {
 	add("total_writes_processed", s.stats.writes.Load())
 	add("io_threaded_reads_processed", 0)
 	add("io_threaded_writes_processed", 0)
-	denied := s.aclLog.counts() // the names of Redis 7.2
+	denied := s.accounts.aclLog.counts() // the names of Redis 7.2
 	add("acl_access_denied_auth", denied["auth"])
 	add("acl_access_denied_cmd", denied["command"])
 	add("acl_access_denied_key", denied["key"])

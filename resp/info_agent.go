@@ -12,7 +12,7 @@ var dataStats = []string{"expired_keys", "expired_subkeys", "expired_time_cap_re
 
 // nodeSections asks an agent's node for what it contributes to some sections of INFO, and returns the lines by section. The
 // result is empty if no node answers: the agent's own part is better than an error.
-func (c *conn) nodeSections(upstream Upstream, sections []section) map[string]string {
+func (c *conn) nodeSections(sections []section) map[string]string {
 	args := [][]byte{[]byte("INFO")}
 	for _, section := range sections {
 		if section.node || section.name == "Stats" {
@@ -22,8 +22,8 @@ func (c *conn) nodeSections(upstream Upstream, sections []section) map[string]st
 	if len(args) == 1 {
 		return nil
 	}
-	reply, err := upstream.Call(c.beginWait(forReply), fsm.Call{Args: args})
-	c.endWait(forReply)
+	reply, err := c.login.upstream().Call(c.waits.begin(forReply), fsm.Call{Args: args})
+	c.waits.end(forReply)
 	if err != nil {
 		return nil
 	}

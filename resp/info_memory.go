@@ -45,10 +45,9 @@ func (s *Server) memory(status *Status) *memoryUse {
 		scripts:   uint64(status.Counts.ScriptBytes),
 		functions: uint64(status.Counts.FunctionBytes),
 	}
-	for _, c := range s.clients() {
-		c.mu.Lock()
-		m.clients += uint64(c.info.buffered + c.info.free + c.info.outCap)
-		c.mu.Unlock()
+	for _, c := range s.clients.all() {
+		info := c.profile.currentInfo()
+		m.clients += uint64(info.buffered + info.free + info.outCap)
 	}
 	for _, k := range status.Keys {
 		m.keys += k.Keys

@@ -14,8 +14,8 @@ const masterGrace = 2 * time.Second
 
 // isCutOff reports whether this node has been without a leader for longer than masterGrace, or since its start.
 func (s *Server) isCutOff(status *Status) bool {
-	since := s.userState.leaderless.Load()
-	return status.LeaderID == "" && (!s.userState.known.Load() || since != 0 && time.Since(time.Unix(0, since)) > masterGrace)
+	since := s.accounts.leaderless.Load()
+	return status.LeaderID == "" && (!s.accounts.known.Load() || since != 0 && time.Since(time.Unix(0, since)) > masterGrace)
 }
 
 // replication is what ROLE and INFO tell a client. The section Raft of INFO has the real role.
@@ -32,7 +32,7 @@ func (c *conn) replication(status *Status) replication {
 	if !c.seesRoles() {
 		return replication{isReplica: c.server.isCutOff(status)}
 	}
-	sh := c.shard()
+	sh := c.server.role.shard(c.socket)
 	if sh.primary.id == sh.self {
 		return replication{replicas: sh.replicas}
 	}

@@ -44,7 +44,7 @@ func commandEvent(r *row) string {
 // Took records how long something other than a command took, if that exceeds the threshold.
 func (s *Server) Took(event string, took time.Duration) {
 	if least := s.settings.Load().latencyThreshold; least > 0 && took.Milliseconds() >= least {
-		s.latency.add(event, took, time.Now())
+		s.activity.latency.add(event, took, time.Now())
 	}
 }
 

@@ -29,7 +29,7 @@ var latencyCommands = []localCommand{{
 }}
 
 func latencyLatest(c *conn, _ [][]byte) (fsm.Reply, error) {
-	l := &c.server.latency
+	l := &c.server.activity.latency
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var b fsm.Builder
@@ -47,7 +47,7 @@ func latencyLatest(c *conn, _ [][]byte) (fsm.Reply, error) {
 }
 
 func latencyHistory(c *conn, args [][]byte) (fsm.Reply, error) {
-	l := &c.server.latency
+	l := &c.server.activity.latency
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e := l.events[string(args[2])]
@@ -65,7 +65,7 @@ func latencyHistory(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 func latencyReset(c *conn, args [][]byte) (fsm.Reply, error) {
-	l := &c.server.latency
+	l := &c.server.activity.latency
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	before := len(l.events)
@@ -79,7 +79,7 @@ func latencyReset(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 func latencyGraph(c *conn, args [][]byte) (fsm.Reply, error) {
-	l := &c.server.latency
+	l := &c.server.activity.latency
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	name := string(args[2])
@@ -100,7 +100,7 @@ var advice = map[string]string{
 
 func latencyDoctor(c *conn, _ [][]byte) (fsm.Reply, error) {
 	threshold := c.server.settings.Load().latencyThreshold
-	l := &c.server.latency
+	l := &c.server.activity.latency
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var b strings.Builder

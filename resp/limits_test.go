@@ -220,7 +220,7 @@ func TestClientThatNeverReads(t *testing.T) {
 	if err == nil {
 		t.Fatalf("the server took %d MB from a client that reads nothing", sent)
 	}
-	wait.Until(t, "the connection to be closed", func() bool { return len(s.clients()) == 0 })
+	wait.Until(t, "the connection to be closed", func() bool { return len(s.clients.all()) == 0 })
 	if grown := heapAfter(before); grown > 16<<20 {
 		t.Errorf("the heap grew by %d bytes", grown)
 	}
@@ -258,8 +258,8 @@ func TestMaxClients(t *testing.T) {
 	if got, want := c.rest(), "-ERR max number of clients reached\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	s.clients()[0].nc.Close()
-	wait.Until(t, "a connection to end", func() bool { return len(s.clients()) == 2 })
+	s.clients.all()[0].nc.Close()
+	wait.Until(t, "a connection to end", func() bool { return len(s.clients.all()) == 2 })
 	wantServed(t, address)
 }
 
@@ -303,7 +303,7 @@ func TestRandomBytes(t *testing.T) {
 		c.Write(data) // may fail if the server has closed the connection
 		c.Close()
 	}
-	wait.Until(t, "the connections to end", func() bool { return len(s.clients()) == 0 })
+	wait.Until(t, "the connections to end", func() bool { return len(s.clients.all()) == 0 })
 	if n := s.stats.panics.Load(); n != 0 {
 		t.Errorf("%d connections panicked", n)
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/resp/internal/proto"
 )
 
 // Clients send CLIENT MAINT_NOTIFICATIONS to hear of planned work. When a node stops, it tells them
@@ -67,7 +66,7 @@ func clientMaintNotifications(c *conn, args [][]byte) (fsm.Reply, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case state == waiting && c.version != 3:
+	case state == waiting && c.out.version != 3:
 		return nil, errOnlyRESP3
 	}
 	c.maintenance.endpoint = endpoint
@@ -105,9 +104,9 @@ func (s *Server) awaitMoves(ctx context.Context) {
 	var lastMoving time.Time
 	for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
 		moving := false
-		for _, c := range s.clients() {
+		for _, c := range s.clients.all() {
 			state := c.maintenance.state.Load()
-			moving = moving || state == returns || state != untold && c.mayMove(begun)
+			moving = moving || state == returns || state != untold && c.profile.mayMove(begun)
 			if state == waiting {
 				c.nc.SetReadDeadline(time.Unix(1, 0)) // the connection's own goroutine writes: see tellMove
 			}
@@ -121,9 +120,9 @@ func (s *Server) awaitMoves(ctx context.Context) {
 }
 
 // mayMove reports whether the client is probably about to go. begun is when the node began to tell clients.
-func (c *conn) mayMove(begun time.Time) bool {
-	active := time.UnixMilli(c.lastActive.Load())
-	return c.blocked.Load() == nil && (time.Since(begun) < silentTime || time.Since(active) < silentTime)
+func (p *profile) mayMove(begun time.Time) bool {
+	active := time.UnixMilli(p.lastActive.Load())
+	return p.blocked.Load() == nil && (time.Since(begun) < silentTime || time.Since(active) < silentTime)
 }
 
 // woken reports whether a read has ended only because of awaitMoves.
@@ -137,14 +136,13 @@ func (c *conn) woken(err error) bool {
 
 // tellMove tells the client to move if this node stops. Between commands that belong together, it waits.
 func (c *conn) tellMove() {
-	if c.server.moving.Load() == 0 || c.maintenance.state.Load() != waiting || c.multi != nil || c.watchID != 0 {
+	if c.server.moving.Load() == 0 || c.maintenance.state.Load() != waiting || c.multi != nil || c.watch.id != 0 {
 		return
 	}
 	message, next := c.moveMessage()
 	c.maintenance.state.Store(next)
 	if message != nil {
-		c.out, _ = proto.AppendReply(c.out, message, c.version)
-		c.flush()
+		c.out.push(message)
 	}
 }
 
@@ -156,7 +154,7 @@ func (c *conn) moveMessage() (message fsm.Reply, next int32) {
 	_, ownPort, _ := net.SplitHostPort(s.cfg.Announce)
 	var b fsm.Builder
 	switch {
-	case c.sub != nil || c.version != 3: // clients do not move their subscriptions
+	case c.subs.sub != nil || c.out.version != 3: // clients do not move their subscriptions
 		return nil, untold
 	case c.maintenance.endpoint == "none": // node-redis ends its process if another client gets no address
 		b.Push(4)
@@ -169,7 +167,7 @@ func (c *conn) moveMessage() (message fsm.Reply, next int32) {
 		// The address may be one that the client cannot reach. node-redis would try for ever. Nor can it
 		// read an IPv6 address.
 		return nil, untold
-	case port != ownPort && strings.HasPrefix(c.currentInfo().libName, "redis-py"):
+	case port != ownPort && strings.HasPrefix(c.profile.currentInfo().libName, "redis-py"):
 		// redis-py changes only the host, and would come back here. So it is only asked to be patient.
 		b.Push(4)
 		b.BulkString("FAILING_OVER")

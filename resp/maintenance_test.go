@@ -192,7 +192,7 @@ func TestStopWithIdleClients(t *testing.T) {
 				c.do("HELLO", "3")
 				c.want("+OK\r\n", "CLIENT", "MAINT_NOTIFICATIONS", "ON")
 				c.send(command(args...))
-				wait.Until(t, "the command", func() bool { return s.clients()[0].lastName() == strings.ToLower(args[0]) })
+				wait.Until(t, "the command", func() bool { return s.clients.all()[0].profile.lastName() == strings.ToLower(args[0]) })
 				begun := time.Now()
 				if err := s.Shutdown(t.Context()); err != nil {
 					t.Error(err)

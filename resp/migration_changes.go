@@ -13,7 +13,7 @@ import (
 // connection that has asked last.
 type changedKeys struct {
 	mu     sync.Mutex
-	reader *conn           // nil if nobody asks
+	reader *socket         // nil if nobody asks
 	names  map[string]bool // nil if every key may have changed
 	bytes  int
 }
@@ -41,7 +41,7 @@ func (k *changedKeys) add(keys []string, all bool) {
 }
 
 // take returns the names since the connection's last call, or nil, and begins anew.
-func (k *changedKeys) take(c *conn) map[string]bool {
+func (k *changedKeys) take(c *socket) map[string]bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	names := k.names
@@ -53,7 +53,7 @@ func (k *changedKeys) take(c *conn) map[string]bool {
 	return names
 }
 
-func (k *changedKeys) leave(c *conn) {
+func (k *changedKeys) leave(c *socket) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.reader == c {
@@ -72,7 +72,7 @@ func migrationChanges(c *conn, _ [][]byte) (fsm.Reply, error) {
 	if _, err := migrationGet(c, nil); err != nil {
 		return nil, err
 	}
-	names := c.server.changedKeys.take(c)
+	names := c.server.changedKeys.take(c.socket)
 	c.server.node.TrackChanges(true)
 	if names == nil {
 		return fsm.NilArray, nil

@@ -14,7 +14,7 @@ func noteSource(c *conn, message []byte) {
 	source := string(message)
 	breaksLine := func(r rune) bool { return r <= ' ' || r > '~' } // of answerAgents
 	if source != "" && len(source) <= maxMigrationBytes && !strings.ContainsFunc(source, breaksLine) {
-		c.migratesFrom.Store(&source)
+		c.agent.migratesFrom.Store(&source)
 	}
 }
 
@@ -40,11 +40,11 @@ func (c *conn) gatherLines(question []byte) fsm.Reply {
 
 func answerAgents(s *Server, all bool) []byte {
 	var lines []string
-	for _, c := range s.openClients() {
-		info, last := c.currentInfo(), c.lastRow.Load()
+	for _, c := range s.clients.open() {
+		info, last := c.profile.currentInfo(), c.profile.lastRow.Load()
 		switch {
 		case info.agent:
-			lines = append(lines, fmt.Sprintf("%s %s %.100s\n", c.sourceName(all), c.clientHost(), info.name))
+			lines = append(lines, fmt.Sprintf("%s %s %.100s\n", c.agent.sourceName(all), c.clientHost(), info.name))
 		case all && !info.noTouch && last != nil && (last.Keys != fsm.KeySpec{} || last.full == "exec"):
 			lines = append(lines, fmt.Sprintf("direct %s (%s)\n", c.nc.RemoteAddr(), last.full))
 		}
@@ -53,8 +53,8 @@ func answerAgents(s *Server, all bool) []byte {
 	return []byte(strings.Join(slices.Compact(lines), ""))
 }
 
-func (c *conn) sourceName(withProcess bool) string {
-	from := c.migratesFrom.Load()
+func (a *agentLink) sourceName(withProcess bool) string {
+	from := a.migratesFrom.Load()
 	if from == nil {
 		return "-"
 	}

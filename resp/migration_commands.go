@@ -32,12 +32,7 @@ func migrationCommand(name string, arity int, syntax, summary string, run handle
 	return localCommand{
 		Command: fsm.Command{Name: name, Arity: arity, Flags: fsm.Admin | fsm.NoScript | fsm.NoMulti, Group: "server", Since: "Holdfast",
 			Summary: summary, Syntax: syntax, Cost: "O(1)"},
-		run: func(c *conn, args [][]byte) (fsm.Reply, error) {
-			if c.server.node == nil {
-				return nil, errMigrationAtAgent
-			}
-			return run(c, args)
-		},
+		run: run,
 	}
 }
 
@@ -56,7 +51,7 @@ func migrationGet(c *conn, _ [][]byte) (fsm.Reply, error) { return c.readInterna
 func migrationScripts(c *conn, _ [][]byte) (fsm.Reply, error) { return c.readInternal("GETSCRIPTS") }
 
 func (c *conn) readInternal(name string) (fsm.Reply, error) {
-	replies, err := c.store.Read(c.ctx, []fsm.Call{{Args: [][]byte{[]byte(name)}}}, c.server.cfg.GroupBytes)
+	replies, err := c.login.store.Read(c.ctx, []fsm.Call{{Args: [][]byte{[]byte(name)}}}, c.server.cfg.GroupBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +66,7 @@ func migrationSet(c *conn, args [][]byte) (fsm.Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if record.IsWayBack() && c.store.Status().Version < fsm.Version4 {
+	if record.IsWayBack() && c.login.store.Status().Version < fsm.Version4 {
 		return nil, errNoWayBack
 	}
 	return setMigration(c, string(args[2]), record)
@@ -95,7 +90,7 @@ func agentMigration(c *conn, message *wire.Decoder) ([]byte, error) {
 }
 
 func migrationFence(c *conn, args [][]byte) (fsm.Reply, error) {
-	c.store = &ownedStore{Store: c.server.store, owner: slices.Clone(args[2])}
+	c.login.store = &ownedStore{Store: c.server.store, owner: slices.Clone(args[2])}
 	return fsm.OK, nil
 }
 
@@ -132,14 +127,14 @@ func migrationOf(store Store) status.Migration {
 
 // checkSide refuses the command of an agent that takes no part in a migration, or in one that is over. In the other phases the
 // keyspace decides, because only it knows whether a resent request has run.
-func (c *conn) checkSide(row *row, resent bool) error {
-	known := c.server.settings.Load().migration
+func (a *agentLink) checkSide(row *row, resent bool) error {
+	known := a.env.settings.Load().migration
 	switch {
-	case c.migratesFrom.Load() == nil && known.Truth() == status.Source:
+	case a.migratesFrom.Load() == nil && known.Truth() == status.Source:
 		return errTakesNoPart
-	case c.migratesFrom.Load() == nil || known.Truth() != "" || row.run != nil || row.RunsOnCopy(): // WATCH and UNAWAIT have local rows
+	case a.migratesFrom.Load() == nil || known.Truth() != "" || row.run != nil || row.RunsOnCopy(): // WATCH and UNAWAIT have local rows
 		return nil
-	case migrationOf(c.store).Truth() != "":
+	case migrationOf(a.login.store).Truth() != "":
 		return nil
 	case resent:
 		return errOutOfStep
@@ -149,8 +144,8 @@ func (c *conn) checkSide(row *row, resent bool) error {
 
 // refuseIfStale replaces what was just read for an agent of a migration if the source may have newer values. The record is at least as
 // new as the keys were.
-func (c *conn) refuseIfStale(calls []fsm.Call, replies []fsm.Reply) {
-	if c.migratesFrom.Load() == nil || migrationOf(c.store).Serves() {
+func (a *agentLink) refuseIfStale(calls []fsm.Call, replies []fsm.Reply) {
+	if a.migratesFrom.Load() == nil || migrationOf(a.login.store).Serves() {
 		return
 	}
 	for i := range replies {

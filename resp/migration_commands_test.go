@@ -85,8 +85,8 @@ func TestStalePhases(t *testing.T) {
 
 func TestChangedKeys(t *testing.T) {
 	var k changedKeys
-	first, second := &conn{ctx: t.Context()}, &conn{ctx: t.Context()}
-	want := func(c *conn, want string) {
+	first, second := &socket{ctx: t.Context()}, &socket{ctx: t.Context()}
+	want := func(c *socket, want string) {
 		t.Helper()
 		got := "all"
 		if names := k.take(c); names != nil {

@@ -30,36 +30,33 @@ var errMonitor = fsm.NewError("ERR", "Replica can't interact with the keyspace")
 // monitorCommand puts its reply into the queue, so that it comes before the first command
 // that is shown. As in Redis, a second MONITOR has no reply.
 func monitorCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
-	if c.monitoring {
+	if c.subs.monitoring {
 		return nil, nil
 	}
-	s := c.subscriber()
-	if err := c.flush(); err != nil {
+	c.subscriber()
+	if err := c.out.flush(); err != nil {
 		return nil, nil // the connection is closing
 	}
-	m := &c.server.monitors
+	c.subs.startMonitoring()
+	return nil, nil
+}
+
+// add confirms MONITOR, and shows the later commands.
+func (m *monitors) add(s *subscriber) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	c.monitoring = true
 	if m.members == nil {
 		m.members = map[*subscriber]struct{}{}
 	}
 	m.members[s] = struct{}{}
 	m.any.Store(true)
 	s.push(fsm.OK) // last, so that no command which follows the reply finds any unset
-	return nil, nil
 }
 
-// stopMonitoring ends MONITOR for the connection.
-func (c *conn) stopMonitoring() {
-	if !c.monitoring {
-		return
-	}
-	c.monitoring = false
-	m := &c.server.monitors
+func (m *monitors) remove(s *subscriber) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	delete(m.members, c.sub)
+	delete(m.members, s)
 	m.any.Store(len(m.members) > 0)
 }
 
@@ -67,11 +64,11 @@ func (c *conn) stopMonitoring() {
 // true, the script has to go through the log, even if it only reads: then it runs on this node, too.
 func (c *conn) showScript(row *row, args [][]byte) bool {
 	s := c.server
-	if row.Flags&fsm.SkipMonitor == 0 || !s.monitors.any.Load() {
+	if row.Flags&fsm.SkipMonitor == 0 || !s.activity.monitors.any.Load() {
 		return false
 	}
 	c.runBatch() // what comes before it is shown before it
-	s.monitors.feed(c.address(), c.db, s.table.redacted(row, args))
+	s.activity.monitors.feed(c.address(), c.db, s.table.redacted(row, args))
 	return true
 }
 

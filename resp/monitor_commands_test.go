@@ -37,5 +37,5 @@ func TestMonitor(t *testing.T) {
 		}
 		other.want("$"+strconv.Itoa(len(long))+"\r\n"+long+"\r\n", "ECHO", long)
 	}
-	wait.Until(t, "the monitor to be forgotten", func() bool { return !s.monitors.any.Load() })
+	wait.Until(t, "the monitor to be forgotten", func() bool { return !s.activity.monitors.any.Load() })
 }

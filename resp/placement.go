@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
-	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -272,19 +271,11 @@ func (s *Server) usePlaces(term uint64, list places) {
 	}
 }
 
-// membership returns what the server knows of the nodes without waiting for commands that run.
-func (s *Server) membership() Status {
-	if s.node == nil {
-		return s.store.Status()
-	}
-	return s.node.Membership()
-}
-
 // openPlaces returns the nodes that take clients, without those to which the connection has just broken. The
 // leader takes them off the list soon, but clients ask at once.
 func (s *Server) openPlaces() places {
 	open := s.placement.current()
-	for _, m := range s.membership().Members {
+	for _, m := range s.role.Membership().Members {
 		if !m.Reachable {
 			open = open.without(m.ID)
 		}
@@ -292,35 +283,10 @@ func (s *Server) openPlaces() places {
 	return open
 }
 
-// openPlaces returns where a client may connect. An agent names only itself, since it is what hides failovers.
-func (c *conn) openPlaces() places {
-	if c.server.node == nil {
-		return places{c.agentPlace()}
-	}
-	return c.server.openPlaces()
-}
-
-// selfID returns the id under which this server is among the places.
-func (c *conn) selfID() string {
-	if c.server.node == nil {
-		return c.agentPlace().id
-	}
-	return c.server.membership().NodeID
-}
-
 // choose returns the place that a client belongs to. In a shard that is the primary, since Sentinel clients check its role.
-func (c *conn) choose(open places) place {
-	if c.server.cfg.EmulateCluster {
-		return open.primary(c.server.membership().LeaderID)
+func (s *Server) choose(open places, client *socket) place {
+	if s.cfg.EmulateCluster {
+		return open.primary(s.role.Membership().LeaderID)
 	}
-	return open.find(c.clientHost())
-}
-
-// clientHost is what find needs to know of a client: its IP address, which is the same on every node.
-func (c *conn) clientHost() string {
-	address, err := netip.ParseAddrPort(c.nc.RemoteAddr().String())
-	if err != nil {
-		return "" // a Unix socket
-	}
-	return address.Addr().Unmap().WithZone("").String()
+	return open.find(client.clientHost())
 }

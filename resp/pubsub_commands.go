@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	"holdfast/cluster/status"
 	"holdfast/fsm"
 )
 
@@ -86,10 +84,10 @@ func subscribeCommand(kind subscriptionKind) handler {
 		if len(s.names[kind])+len(args) > maxSubscriptions {
 			return nil, errTooManySubscriptions
 		}
-		if err := c.flush(); err != nil {
+		if err := c.out.flush(); err != nil {
 			return nil, nil // the connection is closing
 		}
-		c.followLogin(s)
+		c.subs.followLogin(c.login.store)
 		added, err := c.server.hub.reserveAll(s, kind, args[1:])
 		if err != nil {
 			return nil, err
@@ -108,7 +106,7 @@ func subscribeCommand(kind subscriptionKind) handler {
 func unsubscribeCommand(kind subscriptionKind) handler {
 	return func(c *conn, args [][]byte) (fsm.Reply, error) {
 		s := c.subscriber()
-		if err := c.flush(); err != nil {
+		if err := c.out.flush(); err != nil {
 			return nil, nil
 		}
 		var names []string
@@ -130,8 +128,8 @@ func unsubscribeCommand(kind subscriptionKind) handler {
 
 // publishCommand answers PUBLISH and SPUBLISH in a transaction. Otherwise they are part of a batch.
 func publishCommand(c *conn, args [][]byte) (fsm.Reply, error) {
-	replies, err := c.publish(c.beginWait(forReply), []fsm.Call{{Args: args}})
-	c.endWait(forReply)
+	replies, err := c.publish(c.waits.begin(forReply), []fsm.Call{{Args: args}})
+	c.waits.end(forReply)
 	if err != nil {
 		return nil, err
 	}
@@ -151,34 +149,13 @@ const (
 func (c *conn) publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error) {
 	calls = calls[:min(len(calls), c.together)]
 	start := time.Now()
-	replies, err := c.broadcast(ctx, calls)
+	replies, err := c.server.role.publish(ctx, c.login.store, calls)
 	if time.Since(start) > quickBroadcast {
 		c.together = 1
 	} else {
 		c.together = min(max(c.together, 2*len(calls)), maxTogether)
 	}
 	return replies, err
-}
-
-// broadcast sends messages to all nodes. They are not written to the log. As in Redis, a message reaches only clients
-// that are subscribed when it is sent.
-func (c *conn) broadcast(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, error) {
-	if upstream, ok := c.store.(Upstream); ok {
-		return upstream.Publish(ctx, calls)
-	}
-	messages := make([][]byte, len(calls))
-	for i, call := range calls {
-		kind := askPublish
-		if strings.EqualFold(string(call.Args[0]), "spublish") {
-			kind = askPublishShard
-		}
-		messages[i] = encodeQuestion(kind, call.Args[1], call.Args[2])
-	}
-	replies := make([]fsm.Reply, len(calls))
-	for i, answers := range c.server.node.BroadcastEach(ctx, status.Position{}, messages) {
-		replies[i] = fsm.Int(receivers(answers))
-	}
-	return replies, nil
 }
 
 // receivers adds up the answers of the nodes to a message.

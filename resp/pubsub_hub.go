@@ -10,8 +10,10 @@ import (
 
 // hub has the subscriptions of all clients of this node.
 type hub struct {
+	trackChanges func(on bool) // see Node.TrackChanges
+
 	mu       sync.RWMutex
-	byConn   map[*conn]*subscriber
+	byConn   map[*socket]*subscriber
 	channels subscribers
 	patterns subscribers
 	shards   subscribers // of SSUBSCRIBE: their names are separate from those of channels
@@ -24,14 +26,15 @@ type hub struct {
 // for one, unless it is an agent.
 type subscribers map[string]map[*subscriber]int
 
-func newHub() *hub {
+func newHub(trackChanges func(on bool)) *hub {
 	return &hub{
-		byConn:   map[*conn]*subscriber{},
-		channels: subscribers{},
-		patterns: subscribers{},
-		shards:   subscribers{},
-		changes:  subscribers{},
-		recent:   newRecent(),
+		trackChanges: trackChanges,
+		byConn:       map[*socket]*subscriber{},
+		channels:     subscribers{},
+		patterns:     subscribers{},
+		shards:       subscribers{},
+		changes:      subscribers{},
+		recent:       newRecent(),
 	}
 }
 
@@ -75,7 +78,7 @@ func (h *hub) reserve(s *subscriber, kind subscriptionKind, name string) error {
 	if _, there := s.names[kind][name]; there {
 		return nil
 	}
-	if !h.taken.take(s.user, subscriptionSize+int64(len(name)), 2*s.c.server.cfg.InflightBytes) {
+	if !h.taken.take(s.user, subscriptionSize+int64(len(name)), 2*s.env.cfg.InflightBytes) {
 		return errTooManySubscriptions
 	}
 	return nil
@@ -107,7 +110,7 @@ func (h *hub) unreserve(s *subscriber, names []string) {
 }
 
 func (h *hub) addLocked(s *subscriber, kind subscriptionKind, name string, clients int) {
-	h.byConn[s.c] = s
+	h.byConn[s.sock] = s
 	s.names[kind][name] = struct{}{}
 	members := h.byName(kind)[name]
 	if members == nil {
@@ -145,12 +148,19 @@ func (h *hub) removeLocked(s *subscriber, kind subscriptionKind, name string) {
 func (h *hub) removeAll(s *subscriber) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	delete(h.byConn, s.c)
+	delete(h.byConn, s.sock)
 	for kind := range s.names {
 		for name := range s.names[kind] {
 			h.removeLocked(s, subscriptionKind(kind), name)
 		}
 	}
+}
+
+// subscriberOf returns nil for a connection that has not subscribed.
+func (h *hub) subscriberOf(sock *socket) *subscriber {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.byConn[sock]
 }
 
 // counts returns how many channels, patterns and shard channels have subscribers.

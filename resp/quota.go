@@ -44,50 +44,11 @@ func (k *userQuota) give(user string, bytes int64) {
 	k.Add(user, -bytes)
 }
 
-// keep takes memory until the client has waited.
-func (c *conn) keep(bytes int64) bool {
-	if !c.server.kept.take(c.user.Name, bytes, c.server.cfg.InflightBytes/2) {
-		return false
-	}
-	c.kept += bytes
-	return true
-}
-
-func (c *conn) endKeeping() {
-	c.server.kept.give(c.user.Name, c.kept)
-	c.kept = 0
-}
-
-// makeRoomWaiting is like makeRoom, for a client that waits. It returns false if there is no room, or if the client has sent too
-// much.
-func (c *conn) makeRoomWaiting() bool {
-	if c.w < len(c.buf) {
-		return true
-	}
-	size := min(2*len(c.buf), int(c.server.settings.Load().queryBuffer))
-	if c.w >= size {
-		return false
-	}
-	if more := int64(size+c.parser.Buffered()) - freeBuffer - c.reserved; more > 0 {
-		if !c.keep(more) {
-			return false
-		}
-		if !c.server.inflight.TryAcquire(more) {
-			return false
-		}
-		c.reserved += more
-	}
-	grown := make([]byte, size) // the command that waits still uses the old one
-	copy(grown, c.buf)
-	c.buf = grown
-	return true
-}
-
 // waitingBytes returns about how much memory a command takes while its client waits.
-func (c *conn) waitingBytes(r *row, args [][]byte) (bytes int64) {
+func waitingBytes(r *row, args [][]byte) (bytes int64) {
 	for _, arg := range args {
 		bytes += int64(len(arg))
 	}
 	r.KeysIn(args, func(key []byte, _ fsm.KeyRange) { bytes += int64(len(key)) + awaitedKeySize })
-	return max(bytes, c.reserved)
+	return bytes
 }

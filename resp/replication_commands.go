@@ -80,12 +80,14 @@ func (c *conn) sendKeys(position bool) error {
 	switch {
 	case c.replconf.replica && !c.replconf.rdbOnly:
 		return errReplica
-	case c.sub != nil:
+	case c.subs.sub != nil:
 		return errDumping
 	}
-	if upstream, ok := c.store.(Upstream); ok {
-		return c.relayDump(upstream, position)
-	}
+	return c.server.role.dump(c, position)
+}
+
+// dump sends a snapshot of this node.
+func (r *nodeRole) dump(c *conn, position bool) error {
 	if err := c.checkFullBackup(); err != nil {
 		return err
 	}
@@ -94,21 +96,21 @@ func (c *conn) sendKeys(position bool) error {
 	if dumps > maxDumps {
 		return errDumps
 	}
-	snapshot, err := c.server.node.Snapshot(c.ctx)
+	snapshot, err := r.Snapshot(c.ctx)
 	if err != nil {
 		return err
 	}
 	defer snapshot.Release()
-	if err := c.flush(); err != nil {
+	if err := c.out.flush(); err != nil {
 		return nil // the connection is closing
 	}
-	c.closing = true
+	c.closeAfterReply()
 	begun := time.Now()
 	n, err := c.sendDump(snapshot, position)
 	if err != nil {
-		c.broken(err)
+		c.out.broken(err)
 	} else {
-		c.server.lastDump.Store(&Dump{At: begun, Bytes: n, User: c.user.Name})
+		c.server.lastDump.Store(&Dump{At: begun, Bytes: n, User: c.login.user.Name})
 	}
 	c.server.log.Info("dump sent", "client", c.nc.RemoteAddr().String(), "full", c.replconf.full, "index", snapshot.Index(),
 		"bytes", n, "duration", time.Since(begun), "error", err)
@@ -128,23 +130,23 @@ func (c *conn) checkFullBackup() error {
 	return nil
 }
 
-// relayDump passes on what a node answers to SYNC or PSYNC.
-func (c *conn) relayDump(upstream Upstream, position bool) error {
+// dump passes on what a node answers to SYNC or PSYNC.
+func (*agentRole) dump(c *conn, position bool) error {
 	if c.replconf.full {
 		return errRelayed
 	}
-	dump, err := upstream.Dump(c.beginWait(forReply), position, c.replconf.eofMark)
-	c.endWait(forReply)
+	dump, err := c.login.upstream().Dump(c.waits.begin(forReply), position, c.replconf.eofMark)
+	c.waits.end(forReply)
 	if err != nil {
 		return err
 	}
 	defer dump.Close()
-	if err := c.flush(); err != nil {
+	if err := c.out.flush(); err != nil {
 		return nil // the connection is closing
 	}
-	c.closing = true
-	if _, err := io.Copy(dumpWriter{c}, dump); err != nil {
-		c.broken(err)
+	c.closeAfterReply()
+	if _, err := io.Copy(dumpWriter{c.socket}, dump); err != nil {
+		c.out.broken(err)
 	}
 	return nil
 }
@@ -175,18 +177,18 @@ func (c *conn) sendDump(snapshot *fsm.Snapshot, position bool) (int64, error) {
 	if c.replconf.full {
 		write = snapshot.WriteBackup
 	}
-	n, err := write(dumpWriter{c})
+	n, err := write(dumpWriter{c.socket})
 	if err != nil {
 		return n, err
 	}
 	return n, c.write(mark)
 }
 
-// dumpWriter writes to a client, with the deadlines of conn.write.
-type dumpWriter struct{ c *conn }
+// dumpWriter writes to a client, with the deadlines of socket.write.
+type dumpWriter struct{ sock *socket }
 
 func (w dumpWriter) Write(p []byte) (int, error) {
-	if err := w.c.write(p); err != nil {
+	if err := w.sock.write(p); err != nil {
 		return 0, err
 	}
 	return len(p), nil

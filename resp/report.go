@@ -23,8 +23,8 @@ type AgentHost struct {
 // Report returns the hosts of a node's agents, and the last dump since the node started or nil.
 func Report(s *Server) (agents []AgentHost, last *Dump) {
 	distances := map[string]time.Duration{} // by host, because an agent reports on the connection of one user only
-	for _, c := range s.clients() {
-		info := c.currentInfo()
+	for _, c := range s.clients.all() {
+		info := c.profile.currentInfo()
 		if !info.agent {
 			continue
 		}

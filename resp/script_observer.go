@@ -50,14 +50,14 @@ func (w *scriptObserver) Called(db int, args [][]byte, ran bool, reply fsm.Reply
 	}
 	w.row.stats.count(reply, took)
 	w.s.stats.commands.Add(1)
-	w.s.observe(fromScript, []*row{w.row}, []fsm.Call{{DB: uint8(db), Args: args}}, took)
+	w.s.activity.observe(fromScript, []*row{w.row}, []fsm.Call{{DB: uint8(db), Args: args}}, took)
 }
 
 // Denied adds an entry to ACL LOG. The keyspace does not know which connection has sent the script.
 func (w *scriptObserver) Denied(user string, denial *fsm.Denial) {
 	nobody := clientLine{addr: fromScript.address, laddr: fromScript.address, fd: -1, command: "NULL"}
 	nobody.clientInfo = clientInfo{user: user, version: 2, queued: -1}
-	w.s.aclLog.add(denial.Reason, "lua", denial.Object, user, nobody.String())
+	w.s.accounts.aclLog.add(denial.Reason, "lua", denial.Object, user, nobody.String())
 }
 
 // Ended takes back one error if the script answers with that of a command: the answer counts like any other. Errors inside

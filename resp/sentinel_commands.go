@@ -50,7 +50,7 @@ var (
 // is no such node while this node does not know the others yet. The client then asks another one.
 func (c *conn) master(name []byte) (place, bool) {
 	c.server.askedNames.remember(string(name))
-	node := c.choose(c.openPlaces())
+	node := c.server.choose(c.server.role.openPlaces(c.socket), c.socket)
 	return node, node.id != ""
 }
 
@@ -87,7 +87,7 @@ func sentinelMasters(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 func (c *conn) describeMaster(name string, node place) fsm.Reply {
-	places := c.openPlaces()
+	places := c.server.role.openPlaces(c.socket)
 	return node.describe(name, "master",
 		"role-reported", "master",
 		"num-slaves", strconv.Itoa(len(places)-1),
@@ -98,16 +98,16 @@ func (c *conn) describeMaster(name string, node place) fsm.Reply {
 func sentinelReplicas(c *conn, args [][]byte) (fsm.Reply, error) {
 	master, _ := c.master(args[2])
 	host, port := master.split()
-	return describeAll(c.openPlaces().without(master.id), "slave",
+	return describeAll(c.server.role.openPlaces(c.socket).without(master.id), "slave",
 		"role-reported", "slave", "master-link-status", "ok", "master-host", host, "master-port", port, "slave-priority", "100"), nil
 }
 
 func sentinelSentinels(c *conn, _ [][]byte) (fsm.Reply, error) {
-	return describeAll(c.openPlaces().without(c.selfID()), "sentinel"), nil
+	return describeAll(c.server.role.openPlaces(c.socket).without(c.server.role.selfID(c.socket)), "sentinel"), nil
 }
 
 func sentinelQuorum(c *conn, _ [][]byte) (fsm.Reply, error) {
-	usable := len(c.openPlaces())
+	usable := len(c.server.role.openPlaces(c.socket))
 	if usable <= c.server.store.Status().Voters/2 {
 		return nil, errNoQuorum
 	}

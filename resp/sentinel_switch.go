@@ -12,8 +12,8 @@ import (
 func (s *Server) tellSwitches(nodes places) {
 	s.hub.mu.RLock()
 	defer s.hub.mu.RUnlock()
-	for c, sub := range s.hub.byConn {
-		if strings.HasPrefix(c.currentInfo().libName, "ioredis") {
+	for _, sub := range s.hub.byConn {
+		if strings.HasPrefix(sub.profile.currentInfo().libName, "ioredis") {
 			time.AfterFunc(ioredisDelay, func() { s.tellSwitchLater(sub) })
 		} else {
 			s.tellSwitch(sub, nodes)
@@ -36,7 +36,7 @@ func (s *Server) tellSwitchLater(sub *subscriber) {
 // tellSwitch needs the locks of placement and hub. After +switch-master, Sentinel sends +slave for the old
 // master. node-redis waits for that one.
 func (s *Server) tellSwitch(sub *subscriber, nodes places) {
-	from, to := sub.node, sub.c.choose(nodes)
+	from, to := sub.node, s.choose(nodes, sub.sock)
 	sub.node = to
 	if from.address == "" || to.address == "" || from.address == to.address {
 		return

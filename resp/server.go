@@ -2,14 +2,12 @@ package resp
 
 import (
 	"cmp"
-	"container/list"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"log/slog"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,101 +22,119 @@ import (
 
 // Server serves clients of one node or agent, on any number of listeners.
 type Server struct {
-	cfg          Config
-	store        Store
-	node         Node // nil at an agent
-	log          *slog.Logger
-	limitedLog   *slog.Logger // for what clients can cause without a password: see package lograte
-	table        *table
-	inflight     *semaphore.Weighted      // bytes of Config.InflightBytes
-	settings     atomic.Pointer[settings] // see loadSettings
-	stats        stats
+	environment
+	store Store
+	role  role
+	node  Node // nil at an agent, whose table has no handler that uses it
+
+	clients  *roster
+	accounts accounts
+	activity activity
+	pause    pause
+	grants   grant.Memory
+
 	hub          *hub
 	publishers   publishers
-	aclLog       aclLog
-	guesses      guesses
-	userState    userState
-	slowLog      slowLog
-	latency      latencyEvents
-	monitors     monitors
 	tracking     tracking
-	grants       grant.Memory
 	entryWaiters entryWaiters
 	changedKeys  changedKeys
-	kept         userQuota
-	largeQueued  userQuota // see reserveLarge
-	placement    placement
-	askedNames   askedNames
-	start        startParameters
-	reports      clientReports // at a node
-	reportSecret string        // at an agent: identifies its reports
-	renamed      chan struct{} // see nameChanged
 
-	defaultUser   *fsm.User                 // used until the cluster has a user "default"
-	enforcedUsers atomic.Pointer[fsm.Users] // see enforceACL
-	pause         pause
-	runID         string // 40 hexadecimal digits, new at each start
-	started       time.Time
-	startupHeap   uint64       // bytes in use before there were keys or clients
-	waiting       atomic.Int64 // clients that are blocked, or in WAIT
-	saving        atomic.Bool  // a client's SAVE or BGSAVE is running
-	dumps         atomic.Int32 // RDB files that are being sent
-	lastDump      atomic.Pointer[Dump]
-	leaving       atomic.Bool  // see leave
-	moving        atomic.Int64 // number of the event in MOVING; 0 while no client has to move
-	stopping      atomic.Bool
-	shutdownAsked chan struct{} // closed when a client sends SHUTDOWN
-	shutdownOnce  sync.Once
-	lastWatchID   atomic.Uint64 // of the numbers for watches, blocked clients and staged transactions
-	stop          chan struct{} // closed when background work has to end
-	wg            sync.WaitGroup
+	placement  placement
+	askedNames askedNames
+	start      startParameters
+	reports    clientReports // at a node
+	renamed    chan struct{} // see nameChanged
 
-	background       context.Context // for work that outlives its connection; Close ends it
+	runID       string // 40 hexadecimal digits, new at each start
+	started     time.Time
+	startupHeap uint64       // bytes in use before there were keys or clients
+	waiting     atomic.Int64 // clients that are blocked, or in WAIT
+	saving      atomic.Bool  // a client's SAVE or BGSAVE is running
+	dumps       atomic.Int32 // RDB files that are being sent
+	lastDump    atomic.Pointer[Dump]
+	lastWatchID atomic.Uint64 // of the numbers for watches, blocked clients and staged transactions
+
+	leaving          atomic.Bool   // see leave
+	moving           atomic.Int64  // number of the event in MOVING; 0 while no client has to move
+	shutdownAsked    chan struct{} // closed when a client sends SHUTDOWN
+	shutdownOnce     sync.Once
 	cancelBackground context.CancelFunc
 
-	mu              sync.Mutex
-	listeners       []net.Listener
-	conns           map[int64]*conn
-	unauthenticated list.List // of those conns that have not authenticated, the oldest first
-	lastID          int64
+	mu        sync.Mutex // also held to set stopping, so that no listener or connection is added after that
+	listeners []net.Listener
+	lastID    int64
+}
+
+// environment is what every part of a server or a connection may use: limits, pools of memory, counters, logs, and the server's
+// lifetime. It leads to no connection and to no keyspace.
+type environment struct {
+	cfg      Config
+	settings atomic.Pointer[settings] // never nil; loadSettings replaces it as a whole
+	table    *table
+
+	inflight    *semaphore.Weighted // bytes of Config.InflightBytes
+	kept        userQuota           // of blocked commands and queued transactions
+	largeQueued userQuota           // of transactions that exceed one log entry
+
+	stats      stats
+	log        *slog.Logger
+	limitedLog *slog.Logger // for what clients can cause without a password: see package lograte
+
+	stopping   atomic.Bool
+	stop       chan struct{}   // closed when stopping is set
+	wg         sync.WaitGroup  // the goroutines that Close waits for
+	background context.Context // for work that outlives its connection; Close ends it
 }
 
 // New returns the server of a node. cfg must be valid.
 func New(cfg Config, node Node, log *slog.Logger) *Server {
-	return newServer(cfg, node, node, newTable(), log)
+	s := newServer(cfg, node, newTable(), log)
+	s.node = node
+	s.assume(&nodeRole{node, s})
+	return s
 }
 
-func newServer(cfg Config, store Store, node Node, table *table, log *slog.Logger) *Server {
+// newServer returns a server that has yet to assume a role.
+func newServer(cfg Config, store Store, table *table, log *slog.Logger) *Server {
 	cfg.CommitTimeout = cmp.Or(cfg.CommitTimeout, DefaultConfig().CommitTimeout)
 	s := &Server{
-		cfg:           cfg,
+		environment: environment{
+			cfg:        cfg,
+			table:      table,
+			inflight:   semaphore.NewWeighted(cfg.InflightBytes),
+			log:        log,
+			limitedLog: lograte.Limit(log),
+			stop:       make(chan struct{}),
+		},
 		store:         store,
-		node:          node,
-		log:           log,
-		limitedLog:    lograte.Limit(log),
-		table:         table,
 		placement:     placement{self: store.Status().NodeID},
-		hub:           newHub(),
-		inflight:      semaphore.NewWeighted(cfg.InflightBytes),
 		runID:         randomHex(20),
-		reportSecret:  randomHex(20),
 		renamed:       make(chan struct{}, 1),
 		started:       time.Now(),
-		stop:          make(chan struct{}),
 		start:         startParameters{known: make(chan struct{})},
 		shutdownAsked: make(chan struct{}),
-		conns:         make(map[int64]*conn),
 	}
-	s.defaultUser = fsm.DefaultUser("")
-	if cfg.RequirePass != "" {
-		s.defaultUser = fsm.DefaultUser(fsm.PasswordHash(cfg.RequirePass))
-	}
-	s.aclLog.max = func() int { return s.settings.Load().aclLogMax }
 	s.background, s.cancelBackground = context.WithCancel(context.Background())
 	s.startupHeap, _, _ = heap()
+	return s
+}
+
+// assume wires the parts of the server for a role, and starts its periodic work.
+func (s *Server) assume(r role) {
+	env := &s.environment
+	s.role = r
+	s.clients = newRoster(env)
+	s.accounts = accounts{env: env, store: s.store, role: r, defaultUser: fsm.DefaultUser("")}
+	if s.cfg.RequirePass != "" {
+		s.accounts.defaultUser = fsm.DefaultUser(fsm.PasswordHash(s.cfg.RequirePass))
+	}
+	s.accounts.aclLog.max = func() int { return s.settings.Load().aclLogMax }
+	s.activity.env = env
+	s.pause.scriptWrites = r.ScriptWrites
+	s.hub = newHub(r.TrackChanges)
+	s.tracking.hub = s.hub
 	s.loadSettings()
 	s.wg.Go(s.tick)
-	return s
 }
 
 // randomHex returns n random bytes as 2n hexadecimal digits.
@@ -136,7 +152,7 @@ func (s *Server) tick() {
 			return
 		case now := <-tick.Next(100 * time.Millisecond):
 			s.loadSettings()
-			s.checkLeader(now)
+			s.accounts.checkLeader(now)
 			s.enforceACL()
 			s.reports.expire(now)
 			s.stats.sample(now)
@@ -157,9 +173,8 @@ func (s *Server) Serve(l net.Listener) error {
 		s.mu.Unlock()
 		return ErrServerClosed
 	}
-	if len(s.listeners) == 0 && s.node != nil {
-		s.wg.Go(s.place)
-		s.wg.Go(s.storeStartParameters)
+	if len(s.listeners) == 0 {
+		s.role.start()
 	}
 	s.listeners = append(s.listeners, l)
 	s.mu.Unlock()
@@ -198,22 +213,14 @@ func (s *Server) accept(nc net.Conn) {
 		return
 	}
 	c := newConn(s, nc, s.lastID+1)
-	if c.authenticated && s.isFull(set) {
+	if err := s.clients.add(c); err != nil {
 		s.mu.Unlock()
-		s.stats.rejected.Add(1)
 		nc.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
-		nc.Write(errorReply(errMaxClients)) // an error is no loss: the connection ends anyway
+		nc.Write(errorReply(err)) // an error is no loss: the connection ends anyway
 		nc.Close()
 		return
 	}
-	if s.cfg.MaxConnections > 0 && len(s.conns) >= s.cfg.MaxConnections {
-		s.closeOldestUnauthenticated() // there is one, because maxclients is lower
-	}
 	s.lastID = c.id
-	s.conns[c.id] = c
-	if !c.authenticated {
-		s.addUnauthenticated(c)
-	}
 	s.wg.Add(1)
 	s.mu.Unlock()
 	c.keepAlive(set.keepAlive)
@@ -222,26 +229,11 @@ func (s *Server) accept(nc net.Conn) {
 
 // removeConn is called once, when a connection has ended.
 func (s *Server) removeConn(c *conn) {
-	s.mu.Lock()
-	delete(s.conns, c.id)
-	s.removeUnauthenticated(c)
-	s.mu.Unlock()
-	if c.currentInfo().name != "" {
+	s.clients.remove(c.socket)
+	if c.profile.currentInfo().name != "" {
 		s.nameChanged()
 	}
 	s.wg.Done()
-}
-
-// clients lists the connections in the order of their ids.
-func (s *Server) clients() []*conn {
-	s.mu.Lock()
-	list := make([]*conn, 0, len(s.conns))
-	for _, c := range s.conns {
-		list = append(list, c)
-	}
-	s.mu.Unlock()
-	slices.SortFunc(list, func(a, b *conn) int { return int(a.id - b.id) })
-	return list
 }
 
 // Shutdown first sends clients to the other nodes: see leave. Then it stops accepting, and closes each
@@ -251,12 +243,8 @@ func (s *Server) clients() []*conn {
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.leave(ctx)
 	s.stopAccepting()
-	s.mu.Lock()
-	for s.unauthenticated.Len() > 0 {
-		s.closeOldestUnauthenticated() // one that guesses passwords may be waiting for its answer
-	}
-	s.mu.Unlock()
-	for _, c := range s.clients() {
+	s.clients.closeUnauthenticated() // one that guesses passwords may be waiting for its answer
+	for _, c := range s.clients.all() {
 		c.nc.SetReadDeadline(time.Now().Add(lastCommandWait)) // ends its wait for the client
 	}
 	done := make(chan struct{})
@@ -278,7 +266,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 func (s *Server) Close() error {
 	s.stopAccepting()
 	s.cancelBackground()
-	for _, c := range s.clients() {
+	for _, c := range s.clients.all() {
 		c.kill()
 	}
 	s.wg.Wait()

@@ -94,8 +94,8 @@ func (c *conn) waitForDisks(here, others int64, milliseconds []byte) (onOwn, onO
 	if c.executing { // a transaction does not wait
 		here, others = 0, 0
 	}
-	ctx := c.beginWait(forEver)
-	defer c.endWait(forEver)
+	ctx := c.waits.begin(forEver)
+	defer c.waits.end(forEver)
 	if timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, timeout)

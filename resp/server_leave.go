@@ -25,8 +25,8 @@ const successorTimeout = 500 * time.Millisecond
 
 // awaitSuccessor reports whether clients are sent to other nodes now.
 func (s *Server) awaitSuccessor(ctx context.Context) bool {
-	if s.node != nil && s.hasPeers() {
-		s.announceLeaving()
+	if s.hasPeers() {
+		s.role.announceLeaving()
 	}
 	ctx, cancel := context.WithTimeout(ctx, successorTimeout)
 	defer cancel()

@@ -127,7 +127,7 @@ func testShutdownTimeout(t *testing.T) {
 func waitForWrite(t *testing.T, s *Server) {
 	t.Helper()
 	wait.Until(t, "the write to begin", func() bool {
-		list := s.clients()
-		return len(list) > 0 && list[0].lastName() == "set"
+		list := s.clients.all()
+		return len(list) > 0 && list[0].profile.lastName() == "set"
 	})
 }

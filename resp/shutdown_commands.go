@@ -56,7 +56,7 @@ func shutdownCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 		return nil, errNoShutdown
 	}
 	if o.save {
-		if err := c.server.node.Save(c.ctx); err != nil {
+		if err := c.server.role.Save(c.ctx); err != nil {
 			c.server.log.Error("snapshot before shutdown failed", "error", err)
 			if !o.force {
 				return nil, errShutdown
@@ -64,7 +64,7 @@ func shutdownCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 		}
 	}
 	c.server.log.Info("shutdown requested", "client", c.address())
-	c.closing = true
+	c.closeAfterReply()
 	c.server.shutdownOnce.Do(func() { close(c.server.shutdownAsked) })
 	return nil, nil
 }

@@ -93,7 +93,7 @@ func slowLogGet(c *conn, args [][]byte) (fsm.Reply, error) {
 			count = math.MaxInt64
 		}
 	}
-	l := &c.server.slowLog
+	l := &c.server.activity.slowLog
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var b fsm.Builder
@@ -113,14 +113,14 @@ func slowLogGet(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 func slowLogLen(c *conn, _ [][]byte) (fsm.Reply, error) {
-	l := &c.server.slowLog
+	l := &c.server.activity.slowLog
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return fsm.Int(int64(l.entries.Len())), nil
 }
 
 func slowLogReset(c *conn, _ [][]byte) (fsm.Reply, error) {
-	l := &c.server.slowLog
+	l := &c.server.activity.slowLog
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.entries.Init()

@@ -43,7 +43,7 @@ type Traffic struct {
 }
 
 func (s *Server) Traffic() Traffic {
-	return Traffic{int64(len(s.clients())), s.stats.connections.Load(), s.stats.rejected.Load(), s.stats.commands.Load()}
+	return Traffic{int64(len(s.clients.all())), s.stats.connections.Load(), s.stats.rejected.Load(), s.stats.commands.Load()}
 }
 
 // LocalTouches returns how many touches were answered from the read before them. CONFIG RESETSTAT sets it to 0.

@@ -18,44 +18,56 @@ var fromScript = caller{address: "?:0", shown: "lua"}
 // monitors. Each of the commands took the same time. The counters in INFO are updated
 // elsewhere: see rowStats.
 func (c *conn) observe(rows []*row, calls []fsm.Call, took time.Duration) {
-	if c.monitoring {
-		c.flush() // a monitor gets the reply to its own command first
+	if c.subs.monitoring {
+		c.out.flush() // a monitor gets the reply to its own command first
 	}
-	if c.server.watches(took) {
-		c.server.observe(c.caller(), rows, calls, took)
+	c.server.activity.observeClient(&c.profile, rows, calls, took)
+}
+
+// activity has the three views that operators have of the commands that run. It is safe for concurrent use.
+type activity struct {
+	env      *environment
+	slowLog  slowLog
+	latency  latencyEvents
+	monitors monitors
+}
+
+func (a *activity) observeClient(client *profile, rows []*row, calls []fsm.Call, took time.Duration) {
+	if a.watches(took) {
+		a.observe(client.caller(), rows, calls, took)
 	}
 }
 
-func (c *conn) caller() caller {
-	address := c.address()
-	return caller{address, c.currentInfo().name, address}
+func (p *profile) caller() caller {
+	address := p.sock.address()
+	return caller{address, p.currentInfo().name, address}
 }
 
 // watches reports whether anybody wants to know about a command that took so long.
-func (s *Server) watches(took time.Duration) bool {
-	set := s.settings.Load()
+func (a *activity) watches(took time.Duration) bool {
+	set := a.env.settings.Load()
 	return set.latencyThreshold > 0 && took.Milliseconds() >= set.latencyThreshold ||
-		set.slowerThan >= 0 && took.Microseconds() >= set.slowerThan || s.monitors.any.Load()
+		set.slowerThan >= 0 && took.Microseconds() >= set.slowerThan || a.monitors.any.Load()
 }
 
-func (s *Server) observe(from caller, rows []*row, calls []fsm.Call, took time.Duration) {
-	set := s.settings.Load()
+func (a *activity) observe(from caller, rows []*row, calls []fsm.Call, took time.Duration) {
+	set := a.env.settings.Load()
 	if set.latencyThreshold > 0 && took.Milliseconds() >= set.latencyThreshold {
 		for _, row := range rows {
-			s.latency.add(commandEvent(row), took, time.Now())
+			a.latency.add(commandEvent(row), took, time.Now())
 		}
 	}
 	if set.slowerThan >= 0 && took.Microseconds() >= set.slowerThan {
 		for i, row := range rows {
 			if row.Flags&fsm.SkipSlowlog == 0 {
-				s.slowLog.add(from, s.table.redacted(row, calls[i].Args), took, set.slowLogMax)
+				a.slowLog.add(from, a.env.table.redacted(row, calls[i].Args), took, set.slowLogMax)
 			}
 		}
 	}
-	if s.monitors.any.Load() {
+	if a.monitors.any.Load() {
 		for i, row := range rows {
 			if row.Flags&(fsm.Admin|fsm.SkipMonitor) == 0 {
-				s.monitors.feed(from.shown, calls[i].DB, s.table.redacted(row, calls[i].Args))
+				a.monitors.feed(from.shown, calls[i].DB, a.env.table.redacted(row, calls[i].Args))
 			}
 		}
 	}

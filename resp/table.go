@@ -37,6 +37,8 @@ type row struct {
 	subs      map[string]*row // subcommands by upper case name; nil if there are none
 	list      []*row          // subs, sorted by name
 	stats     rowStats
+
+	checkedByNode bool // in the table of an agent: the node checks the user's rights to the command
 }
 
 // table has all commands that clients can send.

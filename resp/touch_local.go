@@ -26,8 +26,8 @@ func (c *conn) answerLocalTouches(group []fsm.Request) bool {
 	}
 	c.server.stats.localTouches.Add(int64(len(replies)))
 	c.answerBatch(len(replies), replies, nil, time.Since(start))
-	if c.batch.replied < len(c.batch.rows) && c.batch.readTook > slowRead && !c.closing {
-		c.closing = c.flush() != nil
+	if c.batch.replied < len(c.batch.rows) && c.batch.readTook > slowRead && !c.isClosing() {
+		c.out.flush()
 	}
 	return true
 }
@@ -35,8 +35,8 @@ func (c *conn) answerLocalTouches(group []fsm.Request) bool {
 // grantee is a connection as grant.Client.
 type grantee conn
 
-func (c *grantee) User() *fsm.User  { return c.user }
-func (c *grantee) Rights() []byte   { return c.rights.of(c.user) }
+func (c *grantee) User() *fsm.User  { return c.login.user }
+func (c *grantee) Rights() []byte   { return c.login.rights.of(c.login.user) }
 func (c *grantee) ReadsStale() bool { return c.readOnly }
 
 // rights keeps the digest of a user's permissions, which changes seldom and is needed for every read.
@@ -59,16 +59,16 @@ var errNoGrant = fsm.NewError("NOPERM", "this user gets no grants")
 // checkGrant checks an agent's command line GRANT. The agent checks a local touch against the permissions that it knows, and hears
 // of changes only every few seconds. So it gets grants only while it knows the present ones, and only for keys that its user may
 // touch, since a grant shows the deadline.
-func (c *conn) checkGrant(args [][]byte) error {
-	t := c.server.table
-	if !t.grant.Accepts(len(args)) || !bytes.Equal(args[1], c.rights.of(c.user)) {
+func (a *agentLink) checkGrant(args [][]byte) error {
+	t := a.env.table
+	if !t.grant.Accepts(len(args)) || !bytes.Equal(args[1], a.login.rights.of(a.login.user)) {
 		return errNoGrant
 	}
-	if c.user.Unrestricted() {
+	if a.login.user.Unrestricted() {
 		return nil
 	}
 	for _, key := range args[2:] {
-		allows := func(r *row) bool { return c.user.Check(&r.Command, [][]byte{[]byte(r.Name), key, nil}) == nil }
+		allows := func(r *row) bool { return a.login.user.Check(&r.Command, [][]byte{[]byte(r.Name), key, nil}) == nil }
 		if !slices.ContainsFunc(t.touches, allows) {
 			return errNoGrant
 		}

@@ -14,7 +14,8 @@ import (
 // tracking tells clients that have copies of keys when a key has changed (CLIENT TRACKING). Every node applies every
 // change, so it can tell its own clients, whoever has changed the key.
 type tracking struct {
-	on atomic.Bool // somebody is tracking
+	hub *hub        // knows the targets of REDIRECT
+	on  atomic.Bool // somebody is tracking
 
 	mu      sync.Mutex
 	clients map[*tracker]struct{}
@@ -27,7 +28,9 @@ type tracking struct {
 
 // tracker is a connection that tracks keys. Only that connection changes it, except for keys, and it holds the lock of tracking then.
 type tracker struct {
-	c *conn
+	all *tracking
+	out *output     // used only by the connection's goroutine
+	sub *subscriber // of the connection itself
 	*trackingOptions
 
 	keys map[string]uint64 // it may have copies of these, which are at least as new as the entry with this index
@@ -37,12 +40,12 @@ type tracker struct {
 	usingAny bool            // they may use keys that they do not name, and with BCAST those are tracked too
 	own      map[string]bool // with noLoop: the keys that they write
 
-	caching string // "yes" or "no" after CLIENT CACHING, until endCaching; used by c only
+	caching string // "yes" or "no" after CLIENT CACHING, until endCaching; used by the connection only
 }
 
 // trackingOptions are those of one CLIENT TRACKING ON. The next one replaces them as a whole, so CLIENT LIST needs no lock for them.
 type trackingOptions struct {
-	target   *conn       // who is told: the connection itself, unless REDIRECT names another one
+	target   *socket     // who is told: the connection itself, unless REDIRECT names another one
 	redirect int64       // 0 without REDIRECT
 	broken   atomic.Bool // an invalidation has found the target gone
 	bcast    bool
@@ -82,7 +85,7 @@ func (t *tracking) remove(x *tracker) {
 		t.forget(x, key)
 	}
 	delete(t.clients, x)
-	maps.DeleteFunc(t.told, func(sub *subscriber, _ struct{}) bool { return sub.c == x.target || sub.isClosed() })
+	maps.DeleteFunc(t.told, func(sub *subscriber, _ struct{}) bool { return sub.sock == x.target || sub.isClosed() })
 	t.on.Store(len(t.clients) > 0)
 }
 
@@ -151,10 +154,10 @@ func (t *tracking) begin(x *tracker, using map[string]bool, usingAny bool, chang
 func (t *tracking) end(x *tracker) {
 	t.mu.Lock()
 	x.reading, x.using, x.own = nil, nil, nil
-	last := x.c.queueHeld()
+	last := x.out.queueHeld()
 	t.mu.Unlock()
 	if last {
-		x.c.flush()
+		x.out.flush()
 	}
 }
 
@@ -245,7 +248,7 @@ func (x *tracker) send(keys ...string) {
 	} else {
 		list.Append(bulkStrings(keys))
 	}
-	sub := x.c.tracked.Load()
+	sub := x.sub
 	if x.redirect != 0 && x.target.ctx.Err() != nil {
 		x.broken.Store(true)
 		if sub.protocol() == 3 {
@@ -257,9 +260,7 @@ func (x *tracker) send(keys ...string) {
 		return
 	}
 	if x.redirect != 0 {
-		x.c.server.hub.mu.RLock()
-		sub = x.c.server.hub.byConn[x.target]
-		x.c.server.hub.mu.RUnlock()
+		sub = x.all.hub.subscriberOf(x.target)
 	}
 	switch {
 	case sub == nil:
@@ -276,7 +277,7 @@ func (x *tracker) send(keys ...string) {
 	}
 	m.Append(list.Reply())
 	sub.add(m.Reply(), x.isUsing(keys))
-	x.c.server.tracking.told[sub] = struct{}{}
+	x.all.told[sub] = struct{}{}
 }
 
 // isUsing reports whether the commands that run now may read or write one of the keys, or any if there are none. An invalidation
@@ -288,12 +289,25 @@ func (x *tracker) isUsing(keys []string) bool {
 // track notes what a part of a pipeline reads and changes. It has to come before the commands run, and what it returns after
 // their replies are on their way: until then the client must not hear of changes, or it would keep an old copy.
 func (c *conn) track(rows []*row, calls []fsm.Call) (done func()) {
-	x := c.tracker
+	x := c.subs.tracker
 	if x == nil {
 		return func() {}
 	}
-	c.sub.hold(false)
-	var read, changed [][]byte
+	read := x.begin(rows, calls)
+	if len(read) > 0 {
+		var index uint64
+		if !c.readOnly {
+			index = c.server.role.Committed(c.ctx)
+		}
+		c.server.tracking.reads(x, read, index, c.server.settings.Load().trackedKeys)
+	}
+	return func() { c.server.tracking.end(x) }
+}
+
+// begin holds back the invalidations of the keys that commands use, until tracking.end. It returns the keys that the client may keep.
+func (x *tracker) begin(rows []*row, calls []fsm.Call) (read [][]byte) {
+	x.sub.hold(false)
+	var changed [][]byte
 	using, usingAny := map[string]bool{}, false
 	for i, row := range rows {
 		if row.full == "client|caching" { // in a transaction, its handler runs only after the reads
@@ -315,15 +329,8 @@ func (c *conn) track(rows []*row, calls []fsm.Call) (done func()) {
 		})
 		usingAny = usingAny || x.bcast && (!named || row.hasOtherKeys())
 	}
-	c.server.tracking.begin(x, using, usingAny, changed)
-	if len(read) > 0 {
-		var index uint64
-		if c.server.node != nil && !c.readOnly {
-			index = c.server.node.Committed(c.ctx)
-		}
-		c.server.tracking.reads(x, read, index, c.server.settings.Load().trackedKeys)
-	}
-	return func() { c.server.tracking.end(x) }
+	x.all.begin(x, using, usingAny, changed)
+	return read
 }
 
 func (x *tracker) tracksReads() bool {
@@ -339,21 +346,21 @@ func (x *tracker) tracksReads() bool {
 // endCaching follows each command of a connection that tracks keys. As in Redis, CLIENT CACHING holds for the next command other
 // than CLIENT, or for the next transaction. That command therefore shares no batch with those behind it.
 func (c *conn) endCaching(row *row) {
-	if c.tracker.caching == "" || c.multi != nil || row != nil && row.Container == "CLIENT" {
+	if c.subs.tracker.caching == "" || c.multi != nil || row != nil && row.Container == "CLIENT" {
 		return
 	}
 	c.runBatch()
-	c.tracker.caching = ""
+	c.subs.tracker.caching = ""
 }
 
 // invalidateTransaction is for a transaction that has turned tracking on. Its reads have run before that, and a change may have
 // come in between, so the client is told behind the reply to keep none of their values.
 func (c *conn) invalidateTransaction(t *transaction) {
-	endEarlier := c.replied
-	c.replied = c.track(t.rows, t.calls)
+	endEarlier := c.subs.afterReply
+	c.subs.afterReply = c.track(t.rows, t.calls)
 	endEarlier()
 	tracking := &c.server.tracking
 	tracking.mu.Lock()
 	defer tracking.mu.Unlock()
-	tracking.invalidateLocked(c.tracker)
+	tracking.invalidateLocked(c.subs.tracker)
 }

@@ -31,15 +31,15 @@ func clientTracking(c *conn, args [][]byte) (fsm.Reply, error) {
 	case "ON":
 		return fsm.OK, c.startTracking(options)
 	case "OFF":
-		c.stopTracking()
+		c.subs.stopTracking()
 		return fsm.OK, nil
 	}
 	return nil, fsm.ErrSyntax
 }
 
 func (c *conn) parseTracking(args [][]byte) (*trackingOptions, error) {
-	o := &trackingOptions{target: c}
-	o.upstream, _ = c.store.(Upstream)
+	o := &trackingOptions{target: c.socket}
+	o.upstream, _ = c.login.store.(Upstream)
 	for i := 0; i < len(args); i++ {
 		more := i+1 < len(args)
 		switch option := strings.ToUpper(string(args[i])); {
@@ -74,9 +74,9 @@ func (o *trackingOptions) redirectTo(s *Server, arg []byte) error {
 	if !ok {
 		return fsm.ErrNotInteger
 	}
-	for _, other := range s.clients() {
+	for _, other := range s.clients.all() {
 		if other.id == id {
-			o.redirect, o.target = id, other
+			o.redirect, o.target = id, other.socket
 			return nil
 		}
 	}
@@ -85,7 +85,7 @@ func (o *trackingOptions) redirectTo(s *Server, arg []byte) error {
 
 // startTracking turns tracking on, or changes its options. After an error the connection is as before.
 func (c *conn) startTracking(options *trackingOptions) error {
-	old := c.trackingOptions()
+	old := c.subs.trackingOptions()
 	if err := options.checkModes(old); err != nil {
 		return err
 	}
@@ -95,24 +95,10 @@ func (c *conn) startTracking(options *trackingOptions) error {
 	if err := c.subscribeToChanges(options); err != nil {
 		return err
 	}
-	if c.tracker == nil {
-		c.tracker = &tracker{c: c}
-	}
-	c.tracked.Store(c.subscriber()) // so that messages can come at any time
-	c.server.tracking.set(c.tracker, options)
-	if c.server.node != nil {
-		c.server.node.TrackChanges(true)
-	}
-	c.unsubscribeFromChanges(old) // only now, so that the agent misses no change
+	c.subscriber() // so that messages can come at any time
+	c.subs.setTracking(options)
+	c.server.role.TrackChanges(true)
 	return nil
-}
-
-// trackingOptions returns nil if the connection tracks no keys.
-func (c *conn) trackingOptions() *trackingOptions {
-	if c.tracker == nil {
-		return nil
-	}
-	return c.tracker.trackingOptions
 }
 
 // checkModes compares the options with each other, and with those in effect, which may be nil.
@@ -173,27 +159,12 @@ func (c *conn) subscribeToChanges(options *trackingOptions) error {
 	if options.upstream == nil {
 		return nil
 	}
-	defer c.endWait(forReply)
-	return subscribeAll(c.beginWait(forReply), options.upstream, toChanges, []string{""})
-}
-
-func (c *conn) unsubscribeFromChanges(options *trackingOptions) {
-	if options != nil && options.upstream != nil {
-		options.upstream.Subscribe(c.ctx, uint64(toChanges), "", -1)
-	}
-}
-
-func (c *conn) stopTracking() {
-	if c.tracker == nil {
-		return
-	}
-	c.server.tracking.remove(c.tracker)
-	c.unsubscribeFromChanges(c.tracker.trackingOptions)
-	c.tracker = nil
+	defer c.waits.end(forReply)
+	return subscribeAll(c.waits.begin(forReply), options.upstream, toChanges, []string{""})
 }
 
 func clientCaching(c *conn, args [][]byte) (fsm.Reply, error) {
-	x := c.tracker
+	x := c.subs.tracker
 	if x == nil || !x.optIn && !x.optOut {
 		return nil, errCachingMode
 	}
@@ -211,10 +182,10 @@ func clientCaching(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 func clientGetRedir(c *conn, args [][]byte) (fsm.Reply, error) {
-	if c.tracker == nil {
+	if c.subs.tracker == nil {
 		return fsm.Int(-1), nil
 	}
-	return fsm.Int(c.tracker.redirect), nil
+	return fsm.Int(c.subs.tracker.redirect), nil
 }
 
 // brokenRedirect reports whether the connection that should be told has gone.
@@ -225,7 +196,7 @@ func (o *trackingOptions) brokenRedirect() bool {
 func clientTrackingInfo(c *conn, args [][]byte) (fsm.Reply, error) {
 	flags, redirect := []string{"off"}, int64(-1)
 	var prefixes []string
-	if x := c.tracker; x != nil {
+	if x := c.subs.tracker; x != nil {
 		flags, redirect, prefixes = []string{"on"}, x.redirect, x.prefixes
 		for _, f := range []struct {
 			set  bool

@@ -307,7 +307,8 @@ func TestInvalidationOvertakesScript(t *testing.T) {
 	script := callsOfLines("EVAL return 0")
 	eval, _ := server.table.lookup(script[0].Args)
 	for x := range server.tracking.clients {
-		defer x.c.track([]*row{eval}, script)()
+		x.begin([]*row{eval}, script)
+		defer server.tracking.end(x)
 		if x.isUsing([]string{"k"}) {
 			t.Error("the invalidation of k waits for a script that does not name it")
 		}

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"time"
@@ -34,16 +33,16 @@ func (c *conn) awaitInvalidations(requests ...fsm.Request) {
 		return
 	}
 	upstream, found := s.tracking.findCopy(keys, unknown)
-	if x := c.tracker; x != nil && x.noLoop { // its changes are known for its own only while the command runs
+	if x := c.subs.tracker; x != nil && x.noLoop { // its changes are known for its own only while the command runs
 		upstream, found = x.upstream, true
 	}
 	if found {
-		if err := s.awaitChanges(c.ctx, upstream); err != nil {
+		if err := s.role.awaitChanges(c.ctx, upstream); err != nil {
 			s.tracking.invalidateAll()
 		}
 	}
 	deadline := time.Now().Add(readerPatience)
-	for _, sub := range s.tracking.unsent(c.sub) {
+	for _, sub := range s.tracking.unsent(c.subs.sub) {
 		sub.awaitWritten(deadline)
 	}
 }
@@ -90,19 +89,6 @@ func (x *tracker) hasPrefixOf(key string) bool {
 	return slices.ContainsFunc(x.prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) })
 }
 
-// awaitChanges returns nil when Changed has heard of every write that this server has a reply to. An agent repeats its subscription,
-// which its node confirms behind the changes: see agentListen.
-func (s *Server) awaitChanges(ctx context.Context, upstream Upstream) error {
-	if s.node != nil {
-		ctx, cancel := context.WithTimeout(ctx, changesPatience)
-		defer cancel()
-		return s.node.AwaitChanged(ctx)
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*changesPatience)
-	defer cancel()
-	return upstream.Subscribe(ctx, uint64(toChanges), "", 0)
-}
-
 // unsent returns the queues, other than one, in which invalidations may still wait to be written.
 func (t *tracking) unsent(except *subscriber) (queues []*subscriber) {
 	t.mu.Lock()
@@ -115,30 +101,4 @@ func (t *tracking) unsent(except *subscriber) (queues []*subscriber) {
 		}
 	}
 	return queues
-}
-
-// isIdle reports whether nothing waits to be written, or would be waited for.
-func (s *subscriber) isIdle() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.closed || len(s.queue)+s.writing == 0 || time.Now().Before(s.slowUntil)
-}
-
-// awaitWritten waits until what is in the queue now has been written. A subscriber that misses the deadline is slow.
-func (s *subscriber) awaitWritten(deadline time.Time) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	target := s.written + int64(s.writing+len(s.queue))
-	timer := time.AfterFunc(time.Until(deadline), func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if s.written < target {
-			s.slowUntil = time.Now().Add(readerPenalty)
-			s.changed.Broadcast()
-		}
-	})
-	defer timer.Stop()
-	for s.written < target && !s.closed && !time.Now().Before(s.slowUntil) {
-		s.changed.Wait()
-	}
 }

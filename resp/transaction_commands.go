@@ -1,10 +1,7 @@
 package resp
 
 import (
-	"bytes"
-	"slices"
 	"strconv"
-	"time"
 
 	"holdfast/fsm"
 )
@@ -50,78 +47,47 @@ func multiCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	if c.multi != nil {
 		return nil, errNestedMulti
 	}
-	c.multi = &transaction{user: c.user.Name}
+	c.multi = &transaction{env: c.env, user: c.login.user.Name}
 	return fsm.OK, nil
+}
+
+// queue answers a command between MULTI and EXEC.
+func (c *conn) queue(row *row, args [][]byte) {
+	c.profile.lastRow.Store(row)
+	var err error
+	changesSubscriptions := allowedWhileSubscribed[row.full] && row.Flags&fsm.PubSub != 0
+	switch {
+	case row.Flags&fsm.NoMulti != 0, changesSubscriptions, row.full == "monitor":
+		err = errNoMulti
+	case row.MayWait(args) && row.Writes(args):
+		err = c.server.role.CheckBlocking()
+	}
+	if err == nil {
+		err = c.multi.add(row, args, c.maxStaged)
+	}
+	if err != nil {
+		c.reject(row, err)
+		return
+	}
+	c.answer(queued)
+}
+
+// endTransaction ends the state after MULTI. It returns the queued commands, or nil if there was no MULTI.
+func (c *conn) endTransaction() *transaction {
+	t := c.multi
+	c.multi = nil
+	if t != nil {
+		t.release()
+	}
+	return t
 }
 
 func discardCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	if c.endTransaction() == nil {
 		return nil, errDiscard
 	}
-	c.unwatch()
+	c.watch.end(c.login.store)
 	return fsm.OK, nil
-}
-
-// execCommand sends all commands for the keyspace as one request. The commands of this
-// package run after that. The replies are in the order of the commands.
-func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
-	t := c.endTransaction()
-	switch {
-	case t == nil:
-		return nil, errExecAlone
-	case t.aborted:
-		c.unwatch()
-		return nil, errExecAbort
-	case c.watchLost:
-		c.unwatch()
-		return fsm.NilArray, nil
-	}
-	c.dropForbidden(t)
-	if err := c.learnDatabases(t.selected()...); err != nil {
-		c.unwatch()
-		return nil, err
-	}
-	calls, write := c.keyspaceCalls(t)
-	watch := c.watchID
-	c.watchID, c.watched = 0, nil // the request ends the watch
-	tracker := c.tracker
-	c.replied = c.track(t.rows, t.calls)
-	start := time.Now()
-	request := fsm.Request{Calls: calls, Multi: true, Watch: watch}
-	if slices.ContainsFunc(t.rows, c.needsACLInKeyspace) {
-		request.User = c.user.Name
-		write = true
-	}
-	for i, row := range t.rows {
-		if row.Group == "scripting" {
-			inLog := c.showScript(row, t.calls[i].Args)
-			write = write || inLog
-		}
-	}
-	reply, err := c.callTransaction(t, request, write)
-	switch {
-	case err != nil, bytes.HasPrefix(reply, []byte("-EXECABORT")):
-		c.watchID = watch // the request may not have reached the keyspace
-		c.unwatch()
-		return reply, err
-	case reply.IsError() || string(reply) == string(fsm.NilArray):
-		return reply, nil
-	}
-	c.countTransaction(t, calls, reply, time.Since(start))
-	if len(calls) == len(t.rows) {
-		return reply, nil
-	}
-	reply = c.runLocalQueued(t, reply)
-	if c.tracker != nil && c.tracker != tracker && len(calls) > 0 {
-		c.invalidateTransaction(t)
-	}
-	return reply, nil
-}
-
-// watchedKey is a key that a client watches. CLIENT LIST and INFO count them.
-type watchedKey struct {
-	db  uint8
-	key string
 }
 
 // watchCommand makes the keyspace watch keys for this client. EXEC is checked there, too.
@@ -129,49 +95,19 @@ func watchCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	if c.multi != nil {
 		return nil, errWatchMulti
 	}
-	if c.watchID == 0 {
-		c.watchID = c.server.lastWatchID.Add(1)
+	if c.watch.id == 0 {
+		c.watch.id = c.server.lastWatchID.Add(1)
 	}
-	call := append([][]byte{[]byte("WATCH"), strconv.AppendUint(nil, c.watchID, 10)}, args[1:]...)
+	call := append([][]byte{[]byte("WATCH"), strconv.AppendUint(nil, c.watch.id, 10)}, args[1:]...)
 	reply, err := c.writeRequest(fsm.Request{Calls: []fsm.Call{{DB: c.db, Args: call}}})
 	if err != nil || reply.IsError() { // there may be too many keys: they must not take memory here
 		return reply, err
 	}
-	if c.watched == nil {
-		c.watched = map[watchedKey]struct{}{}
-	}
-	for _, key := range args[1:] {
-		c.watched[watchedKey{c.db, string(key)}] = struct{}{}
-	}
+	c.watch.add(c.db, args[1:])
 	return reply, nil
 }
 
 func unwatchCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
-	c.unwatch()
+	c.watch.end(c.login.store)
 	return fsm.OK, nil
-}
-
-// unwatch makes the keyspace forget the keys that this client watches. This happens in the
-// background, because the next WATCH uses another number and so cannot be affected.
-func (c *conn) unwatch() {
-	c.watchLost = false
-	if c.watchID == 0 {
-		return
-	}
-	number, store := c.watchID, c.store
-	c.watchID, c.watched = 0, nil
-	c.server.wg.Go(func() {
-		call := [][]byte{[]byte("UNWATCH"), strconv.AppendUint(nil, number, 10)}
-		for {
-			_, err := store.Write(c.server.background, []fsm.Request{{Calls: []fsm.Call{{Args: call}}}}, c.server.cfg.GroupBytes)
-			upstream, atAgent := store.(Upstream)
-			if err == nil || c.server.stopping.Load() || atAgent && !upstream.LoggedIn() {
-				return // otherwise the watches are dropped together with the incarnation
-			}
-			select {
-			case <-time.After(time.Second):
-			case <-c.server.stop:
-			}
-		}
-	})
 }

@@ -16,14 +16,9 @@ var errPartLost = fsm.NewError("CLUSTERDOWN", "its commands could not be replica
 // reserveLarge accounts for a transaction that has outgrown the limits of this server, which are those of one log entry. Such
 // transactions have the same share here as the cluster can stage for them.
 // If it can stage none, the error is exceeded.
-func (c *conn) reserveLarge(bytes int64, exceeded error) error {
-	t := c.multi
+func (t *transaction) reserveLarge(bytes int64, exceeded error, maxStaged func() int64) error {
 	if t.most == nil {
-		if upstream, ok := c.store.(Upstream); ok {
-			upstream.LearnRights(c.beginWait(forReply)) // if no node answers, the last bound holds
-			c.endWait(forReply)
-		}
-		t.most = new(c.store.Status().MaxStaged)
+		t.most = new(maxStaged())
 	}
 	switch most := *t.most; {
 	case most == 0 || bytes > most && exceeded == errManyQueued:
@@ -31,36 +26,30 @@ func (c *conn) reserveLarge(bytes int64, exceeded error) error {
 	case bytes > most:
 		return fsm.NewError("ERR", fmt.Sprintf("the transaction's queued commands exceed client-query-buffer-limit and %d bytes of memory (%s)",
 			most, fsm.MaxMemorySetting))
-	case !c.server.largeQueued.takeUpTo(t.user, bytes-t.large, most, fsm.StagedPool(most)):
+	case !t.env.largeQueued.takeUpTo(t.user, bytes-t.large, most, fsm.StagedPool(most)):
 		return errManyQueued
 	}
-	c.releaseQueued(t)
+	t.releaseQueued()
 	t.large = bytes
 	return nil
 }
 
-// stagingUser returns the name under which the keyspace counts the connection's staged parts. It is "" for a default user that
-// only the nodes' settings define, because the keyspace allows nothing to a user that it does not know.
-func (c *conn) stagingUser() string {
-	if c.user == c.server.defaultUser {
-		return ""
-	}
-	return c.user.Name
+// maxStaged returns how many bytes of a transaction the cluster can stage.
+func (c *conn) maxStaged() int64 {
+	c.server.role.learnRights(c, forReply) // if no node answers, the last bound holds
+	return c.login.store.Status().MaxStaged
 }
 
 // writeStaged replicates the commands of a large transaction in parts, and then runs them: see fsm.Stage.
 func (c *conn) writeStaged(t *transaction, request fsm.Request) (reply fsm.Reply, err error) {
 	number := c.server.lastWatchID.Add(1)
-	step := fsm.Request{Multi: true, User: cmp.Or(request.User, c.stagingUser()), Stage: fsm.Stage{Number: number}}
+	step := fsm.Request{Multi: true, User: cmp.Or(request.User, c.login.stagingUser()), Stage: fsm.Stage{Number: number}}
 	defer func() {
 		if err != nil || reply.IsError() || string(reply) == string(fsm.NilArray) {
 			c.discardStaged(number)
 		}
 	}()
-	most := partBytes
-	if c.server.node == nil { // a part has to fit into a message to the node
-		most = min(most, int(c.server.settings.Load().queryBuffer))
-	}
+	most := c.server.role.partBytes()
 	for calls := request.Calls; len(calls) > 0; step.Stage.Parts++ {
 		n := partLength(calls, most)
 		step.Calls, calls = calls[:n], calls[n:]
@@ -75,7 +64,7 @@ func (c *conn) writeStaged(t *transaction, request fsm.Request) (reply fsm.Reply
 			return fsm.Aborted(reply), nil
 		}
 	}
-	if !c.waitForPauseOfAll(t.rows, t.calls) { // one may have begun meanwhile
+	if !c.server.pause.waitForAll(c.ctx, t.rows, t.calls) { // one may have begun meanwhile
 		return nil, errNoReply
 	}
 	step.Calls, step.Watch = nil, request.Watch
@@ -97,6 +86,6 @@ func partLength(calls []fsm.Call, most int) int {
 // discardStaged frees the parts of a transaction in the background. If that fails, they expire.
 func (c *conn) discardStaged(number uint64) {
 	discard := fsm.Request{Multi: true, Stage: fsm.Stage{Number: number}}
-	store := c.store
+	store := c.login.store
 	c.server.wg.Go(func() { store.Write(c.server.background, []fsm.Request{discard}, 1) })
 }

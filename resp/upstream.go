@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"regexp"
-	"slices"
 	"strings"
 
 	"holdfast/fsm"
@@ -14,8 +13,8 @@ import (
 // NewAgent returns the server of an agent. It has no keys, and asks the nodes through upstream. cfg must be
 // valid.
 func NewAgent(cfg Config, upstream Upstream, log *slog.Logger) *Server {
-	s := newServer(cfg, upstream, nil, newAgentTable(cfg.EmulateCluster), log)
-	s.wg.Go(s.reportClients)
+	s := newServer(cfg, upstream, newAgentTable(cfg.EmulateCluster), log)
+	s.assume(&agentRole{upstream: upstream, server: s, reportSecret: randomHex(20)})
 	return s
 }
 
@@ -40,13 +39,20 @@ var takeLong = map[string]bool{"wait": true, "waitaof": true, "save": true, "deb
 var aboutShard = map[string]bool{"cluster|info": true, "cluster|myid": true, "cluster|myshardid": true, "cluster|nodes": true,
 	"cluster|replicas": true, "cluster|shards": true, "cluster|slaves": true, "cluster|slots": true}
 
+// refusedByAgent has the commands whose subcommands need a connection to a node.
+var refusedByAgent = map[string]error{"AGENT": errNotNode, "MIGRATION": errMigrationAtAgent}
+
 // newAgentTable keeps SENTINEL at the agent, or its clients would be sent past it. Nodes still run that for older agents.
 func newAgentTable(emulates bool) *table {
 	t := newTable()
 	t.all(func(r *row) {
 		namesServers := strings.HasPrefix(r.full, "sentinel|") && r.full != "sentinel|ckquorum"
 		own := r.full == "info" || namesServers || emulates && aboutShard[r.full]
-		if r.isRanByNode() && !own {
+		r.checkedByNode = r.run == nil || (r.isRanByNode() && r.full != "info")
+		switch refusal := refusedByAgent[r.Container]; {
+		case refusal != nil && r.Name != "HELP":
+			r.run = func(*conn, [][]byte) (fsm.Reply, error) { return nil, refusal }
+		case r.isRanByNode() && !own:
 			r.run = r.callNode
 		}
 	})
@@ -88,8 +94,8 @@ func resetStatAtAgent(c *conn, args [][]byte) (fsm.Reply, error) {
 
 // callNode has a node run a command.
 func callNode(c *conn, args [][]byte) (fsm.Reply, error) {
-	defer c.endWait(forReply)
-	return c.store.(Upstream).Call(c.beginWait(forReply), fsm.Call{DB: c.db, Args: args})
+	defer c.waits.end(forReply)
+	return c.login.upstream().Call(c.waits.begin(forReply), fsm.Call{DB: c.db, Args: args})
 }
 
 // callNode is the handler of a row that a node runs.
@@ -99,112 +105,14 @@ func (r *row) callNode(c *conn, args [][]byte) (fsm.Reply, error) {
 		defer use.End()
 	}
 	if takeLong[r.full] || takeLong[strings.ToLower(r.Container)] {
-		defer c.endWait(forEver)
-		return c.store.(Upstream).CallLong(c.beginWait(forEver), fsm.Call{DB: c.db, Args: args})
+		defer c.waits.end(forEver)
+		return c.login.upstream().CallLong(c.waits.begin(forEver), fsm.Call{DB: c.db, Args: args})
 	}
 	reply, err := callNode(c, args)
 	if hasCode(err, "UNCERTAIN") && r.Flags&(fsm.Write|fsm.Admin) == 0 {
 		err = errLate // it changes nothing
 	}
 	return reply, err
-}
-
-// awaitNodes is confirm at an agent. It waits until a node has said what the agent's own user may do.
-func (c *conn) awaitNodes(upstream Upstream) error {
-	_, err := upstream.LearnUsers(c.beginWait(forStep))
-	c.endWait(forStep)
-	if err != nil {
-		return err
-	}
-	err = c.restart()
-	c.provisional = false
-	return err
-}
-
-// loginUpstream is authenticate at an agent: the nodes check the password, and the connection goes on with
-// the rights of this user. needed says that a user without a password is an error.
-func (c *conn) loginUpstream(upstream Upstream, name, password string, needed bool) error {
-	store, err := c.server.loginThrough(c.beginWait(forReply), upstream, c.nc.RemoteAddr(), name, password)
-	c.endWait(forReply)
-	if err != nil {
-		return err
-	}
-	if needed && c.server.user(name).NoPass {
-		store.Leave()
-		return errNoPassword
-	}
-	if slices.Contains(c.logins, store) {
-		store.Leave()
-	} else {
-		c.logins = append(c.logins, store)
-	}
-	if err := c.setAuthenticated(true); err != nil {
-		return err
-	}
-	c.useStore(store)
-	c.provisional = false
-	c.setUser(c.server.user(name))
-	return nil
-}
-
-// useStore makes the connection go on as another user of an agent. It lets go of earlier ones, unless what it has begun as them
-// goes on.
-func (c *conn) useStore(store Store) {
-	if store != c.store && c.watchID != 0 { // the watch belongs to the earlier user's requests
-		c.unwatch()
-		c.watchLost = true
-	}
-	c.store = store
-	c.logins = slices.DeleteFunc(c.logins, func(login Upstream) bool {
-		if login == store || c.isSubscribed() && c.sub.store == login || c.tracker != nil && c.tracker.upstream == login {
-			return false
-		}
-		login.Leave()
-		return true
-	})
-}
-
-// followLogin makes a subscriber without subscriptions one of the connection's present user.
-func (c *conn) followLogin(s *subscriber) {
-	if s.store != c.store && !c.isSubscribed() {
-		c.server.hub.mu.Lock()
-		defer c.server.hub.mu.Unlock()
-		s.store = c.store
-	}
-}
-
-// learnRights asks for the present rights of the connection's user at an agent, which hears of changes only every few seconds.
-func (c *conn) learnRights() bool {
-	upstream, ok := c.store.(Upstream)
-	if !ok {
-		return false
-	}
-	defer c.endWait(forStep)
-	if err := upstream.LearnRights(c.beginWait(forStep)); err != nil {
-		return false
-	}
-	return c.refreshUser()
-}
-
-// isRefusedUpstream reports whether the nodes no longer let in the user that the connection has logged in as. The client has
-// to connect again, and may have a new password for it. Otherwise it would get errors as long as the connection lasts.
-func (c *conn) isRefusedUpstream() bool {
-	return len(c.logins) > 0 && c.store != c.server.store && !c.store.(Upstream).LoggedIn()
-}
-
-// leaveUpstream says that the connection ends.
-func (c *conn) leaveUpstream() {
-	for _, store := range c.logins {
-		store.Leave()
-	}
-}
-
-// firstName returns the user of connections that have not sent AUTH.
-func (s *Server) firstName() string {
-	if upstream, ok := s.store.(Upstream); ok {
-		return upstream.UserName()
-	}
-	return "default"
 }
 
 type protocolKey struct{}

@@ -15,8 +15,8 @@ func (c *conn) subscribeUpstream(s *subscriber, kind subscriptionKind, names []s
 	if !ok || len(names) == 0 {
 		return nil
 	}
-	defer c.endWait(forReply)
-	return subscribeAll(c.beginWait(forReply), upstream, kind, names)
+	defer c.waits.end(forReply)
+	return subscribeAll(c.waits.begin(forReply), upstream, kind, names)
 }
 
 // subscribeAll subscribes to many names at a time, so that they share round trips. The first goes alone and opens the
@@ -82,7 +82,7 @@ func (s *Server) CutOffFrom(user Upstream, kind uint64, name string) {
 		for sub := range s.hub.byName(subscriptionKind(kind))[name] {
 			if sub.store == Store(user) {
 				sub.close() // no later message may hide the gap
-				go sub.c.kill()
+				go sub.sock.kill()
 			}
 		}
 	case name != "":
@@ -92,7 +92,7 @@ func (s *Server) CutOffFrom(user Upstream, kind uint64, name string) {
 		defer s.tracking.mu.Unlock()
 		for x := range s.tracking.clients {
 			if x.upstream == user {
-				go x.c.kill()
+				go x.sub.sock.kill()
 			}
 		}
 	}

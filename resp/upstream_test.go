@@ -135,7 +135,7 @@ func testNewClientWaitsForNodes(t *testing.T) {
 	s, l := NewAgent(DefaultConfig(), nodes, slog.New(slog.DiscardHandler)), newMemoryListener()
 	go s.Serve(l)
 	defer s.Close()
-	s.userState.leaderless.Store(time.Now().Add(-time.Hour).UnixNano())
+	s.accounts.leaderless.Store(time.Now().Add(-time.Hour).UnixNano())
 	c := l.dial(t)
 	time.AfterFunc(50*time.Millisecond, func() { close(nodes.there) })
 	c.want("$-1\r\n", "GET", "k")

@@ -4,19 +4,19 @@ package main
 var accessMutations = []mutation{
 	{
 		name: "let clients of other machines in without a password",
-		file: "resp/conn_open.go", old: "return !isLocal(client) && s.isOpen()", new: "return false && !isLocal(client) && s.isOpen()",
+		file: "resp/conn_open.go", old: "return !isLocal(client) && a.role.isOpen()", new: "return false && !isLocal(client) && a.role.isOpen()",
 		pkg: "resp", test: "TestProtectedMode",
 	}, {
 		name: "let a made-up password past protected mode",
-		file: "resp/acl_login.go", old: "if user.NoPass && s.isProtectedFrom(client) {", new: "if false {",
+		file: "resp/acl_login.go", old: "if user.NoPass && s.accounts.isProtectedFrom(client) {", new: "if false {",
 		pkg: "cmd/node/internal/web", test: "TestMetricsWithMadeUpPassword",
 	}, {
 		name: "answer wrong passwords at once",
-		file: "resp/acl_guesses.go", old: "time.Now())-time.Since(begun))", new: "begun)-time.Hour)",
-		pkg: "resp", test: "TestWrongPasswordsAreSlow",
+		file: "resp/internal/guess/guess.go", old: "time.Now())-time.Since(begun))", new: "begun)-time.Hour)",
+		pkg: "resp/internal/guess", test: "TestWrongPasswordsAreSlow",
 	}, {
 		name: "believe old users after a start",
-		file: "resp/conn_open.go", old: "c.provisional = !c.server.userState.current.Load()", new: "c.provisional = false",
+		file: "resp/conn_login.go", old: "l.provisional = !l.accounts.current.Load()", new: "l.provisional = false",
 		pkg: "resp", test: "TestProvisionalLogins",
 	}, {
 		name: "confirm a login before the cluster has its users",
@@ -24,7 +24,7 @@ var accessMutations = []mutation{
 		pkg: "cluster", test: "TestUsersAreUnknownUntilFormed",
 	}, {
 		name: "run what was forbidden since MULTI",
-		file: "resp/transaction_commands.go", old: "c.dropForbidden(t)\n", new: "\n",
+		file: "resp/transaction_exec.go", old: "t.dropForbidden(&c.login)\n", new: "\n",
 		pkg: "resp", test: "TestExecAfterWithdrawal",
 	}, {
 		name: "let tickets outlive CLIENT KILL USER",

@@ -47,7 +47,7 @@ func TestStrangersHoldNoPlaces(t *testing.T) {
 	for _, c := range append(users[1:], strangers[1]) {
 		c.want("+PONG\r\n", "PING")
 	}
-	if n := len(s.clients()); n != 5+maxUnauthenticated {
+	if n := len(s.clients.all()); n != 5+maxUnauthenticated {
 		t.Errorf("%d connections", n)
 	}
 }
@@ -104,7 +104,7 @@ func TestStrangersAreCutOff(t *testing.T) {
 		}
 		work.Wait()
 		user.want("+PONG\r\n", "PING")
-		wait.Until(t, "the strangers to be forgotten", func() bool { return len(s.clients()) == 1 })
+		wait.Until(t, "the strangers to be forgotten", func() bool { return len(s.clients.all()) == 1 })
 	})
 }
 

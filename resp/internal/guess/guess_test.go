@@ -1,7 +1,8 @@
-package resp
+package guess
 
 import (
 	"context"
+	"crypto/rand"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -9,28 +10,30 @@ import (
 )
 
 // guess tries a password that was never tried before.
-func guess(ctx context.Context, g *guesses, address string, right func() bool) bool {
-	return g.check(ctx, address, "default", randomHex(8), func() error {
+func guess(ctx context.Context, g *Throttle, address string, right func() bool) bool {
+	verdict := Wrong
+	g.Check(ctx, address, "default", rand.Text(), func() Verdict {
 		if right() {
-			return nil
+			verdict = Right
 		}
-		return errWrongPass
-	}) == nil
+		return verdict
+	})
+	return verdict == Right
 }
 
 // Workers with an outdated password try it for ever. That delays no other login from their host.
 func TestRepeatedPasswordIsNoGuess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var g guesses
+		var g Throttle
 		for range 1000 {
-			go g.check(t.Context(), localAddress, "shop", "outdated", func() error { return errWrongPass })
+			go g.Check(t.Context(), localAddress, "shop", "outdated", func() Verdict { return Wrong })
 			time.Sleep(10 * time.Millisecond)
 		}
 		begun := time.Now()
 		if !guess(t.Context(), &g, localAddress, func() bool { return true }) || time.Since(begun) > 0 {
 			t.Errorf("the right password took %v", time.Since(begun))
 		}
-		time.Sleep(longestDelay)
+		time.Sleep(LongestDelay)
 	})
 }
 
@@ -38,7 +41,7 @@ func TestRepeatedPasswordIsNoGuess(t *testing.T) {
 // others is answered at once.
 func TestWrongPasswordsAreSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var g guesses
+		var g Throttle
 		login := func(address string, right bool) time.Duration {
 			t.Helper()
 			begun := time.Now()
@@ -58,10 +61,10 @@ func TestWrongPasswordsAreSlow(t *testing.T) {
 				t.Errorf("somebody else after guess %d took %v", i, took)
 			}
 		}
-		if last != longestDelay {
+		if last != LongestDelay {
 			t.Errorf("the last guess took %v", last)
 		}
-		if took := login("192.0.2.3", false); took != longestDelay { // the same user, guessed from elsewhere
+		if took := login("192.0.2.3", false); took != LongestDelay { // the same user, guessed from elsewhere
 			t.Errorf("a guess from another address took %v", took)
 		}
 		time.Sleep(5 * time.Minute)
@@ -85,7 +88,7 @@ func TestParallelGuesses(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var g guesses
+				var g Throttle
 				right := func(address string, most time.Duration) {
 					t.Helper()
 					begun := time.Now()

@@ -1,8 +1,8 @@
-package resp
+// Package guess slows down clients that guess passwords.
+package guess
 
 import (
 	"context"
-	"errors"
 	"hash/maphash"
 	"math"
 	"net"
@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// guesses slows down clients that guess passwords.
+// Throttle delays the checking of passwords. Its zero value is ready, and it is safe for concurrent use.
 //
 //   - The answer to a wrong password comes later each time. Both the recent wrong passwords from the
 //     client's address count, and those for the same user from anywhere.
@@ -25,7 +25,7 @@ import (
 // A right password is answered at once, unless it comes from such an address. Where somebody has
 // logged in before, guessing must not lock out the neighbors: it takes many more guesses until they
 // have to wait, the wait is short, and it only concerns the user whose password is being guessed.
-type guesses struct {
+type Throttle struct {
 	mu            sync.Mutex
 	seed          maphash.Seed
 	recent, older map[string]*guesser // by address and by user; older is dropped when recent is full
@@ -45,43 +45,51 @@ const (
 	maxKnown     = 16               // wrong passwords that are remembered for a user
 	maxWrong     = 13               // so many make the longest delay
 	wrongForgets = 10 * time.Second // one wrong password is forgotten after this time
-	longestDelay = 5 * time.Second
-	mayBeAhead   = 2 * longestDelay // how far an address can be ahead without a wait
+	LongestDelay = 5 * time.Second  // of the answer to one wrong password
+	mayBeAhead   = 2 * LongestDelay // how far an address can be ahead without a wait
 	aheadMost    = time.Minute      // beyond that: so long it has to be quiet at most
 
 	// The same where somebody has logged in before.
-	neighborsMayBeAhead = 100 * longestDelay
+	neighborsMayBeAhead = 100 * LongestDelay
 	fewGuesses          = 10          // new wrong passwords of a user that make nobody wait
 	neighborsWait       = time.Second // the longest wait for one login
 )
 
-// check runs try, which checks a password from an address for a user, when it is time for that. It
-// returns the error of try when the client may have it. If ctx ends first, the password counts as wrong.
-func (g *guesses) check(ctx context.Context, address, user, password string, try func() error) error {
+// Verdict is the result of checking a password.
+type Verdict int
+
+const (
+	Undecided Verdict = iota // the password could not be checked
+	Right
+	Wrong
+)
+
+// Check runs try, which checks a password from an address for a user, when it is time for that. It
+// returns when the client may have the verdict. If ctx ends first, try may not have run.
+func (g *Throttle) Check(ctx context.Context, address, user, password string, try func() Verdict) {
 	for waited := time.Duration(0); ; {
 		wait := g.before(address, user, waited, time.Now())
 		if wait == 0 {
 			break
 		}
 		if !sleep(ctx, wait) {
-			return errWrongPass
+			return
 		}
 		waited += wait
 	}
 	begun := time.Now()
-	err := try()
-	switch {
-	case err == nil:
+	verdict := try()
+	switch verdict {
+	case Right:
 		g.right(address, time.Now())
-	case hasCode(err, "WRONGPASS"), errors.Is(context.Cause(ctx), errGone): // a guesser does not wait for the node's delay
+	case Wrong:
 		sleep(ctx, g.wrong(address, user, password, time.Now())-time.Since(begun))
 	}
-	return err
 }
 
 // before returns how long an address that has waited so far has to wait on before its next password
 // is checked. The caller has to ask again after that time.
-func (g *guesses) before(address, user string, waited time.Duration, now time.Time) time.Duration {
+func (g *Throttle) before(address, user string, waited time.Duration, now time.Time) time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	from := g.find("address "+address, now)
@@ -96,13 +104,13 @@ func (g *guesses) before(address, user string, waited time.Duration, now time.Ti
 }
 
 // wrong counts a wrong password, and returns how long to wait before the answer.
-func (g *guesses) wrong(address, user, password string, now time.Time) time.Duration {
+func (g *Throttle) wrong(address, user, password string, now time.Time) time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	from, to := g.find("address "+address, now), g.findUser(user, now)
 	from.wrong = min(from.wrong+1, maxWrong)
 	to.wrong = min(to.wrong+1, maxWrong)
-	delay := min(time.Millisecond<<int(math.Round(max(from.wrong, to.wrong))), longestDelay)
+	delay := min(time.Millisecond<<int(math.Round(max(from.wrong, to.wrong))), LongestDelay)
 	guess := maphash.Comparable(g.seed, [2]string{user, password})
 	if slices.Contains(to.known, guess) {
 		return delay
@@ -124,18 +132,18 @@ func (g *guesser) mayBeAhead() time.Duration {
 }
 
 // right remembers that somebody has logged in from an address.
-func (g *guesses) right(address string, now time.Time) {
+func (g *Throttle) right(address string, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.find("address "+address, now).neighbors = true
 }
 
-func (g *guesses) findUser(name string, now time.Time) *guesser {
+func (g *Throttle) findUser(name string, now time.Time) *guesser {
 	return g.find("user "+name[:min(len(name), 64)], now)
 }
 
 // find needs g.mu.
-func (g *guesses) find(key string, now time.Time) *guesser {
+func (g *Throttle) find(key string, now time.Time) *guesser {
 	if g.recent == nil {
 		g.seed = maphash.MakeSeed()
 	}
@@ -160,11 +168,11 @@ func (g *guesses) find(key string, now time.Time) *guesser {
 // localAddress stands for all clients of this machine.
 const localAddress = "local"
 
-// guesserAddress returns the part of an address that one client can hardly change. With IPv6 that
+// Address returns the part of an address that one client can hardly change. With IPv6 that
 // is the network.
-func guesserAddress(addr net.Addr) string {
+func Address(addr net.Addr) string {
 	tcp, ok := addr.(*net.TCPAddr)
-	if !ok || isLocal(addr) {
+	if !ok || tcp.IP.IsLoopback() {
 		return localAddress
 	}
 	ip := tcp.AddrPort().Addr().Unmap()

@@ -1,0 +1,157 @@
+package resp
+
+import (
+	"errors"
+	"net"
+	"sync"
+
+	"holdfast/fsm"
+	"holdfast/resp/internal/proto"
+)
+
+const outputChunk = 64 << 10 // replies are written as soon as there are this many bytes
+
+// output collects replies in the client's version of the protocol, and writes them. It shares no state with input, and one goroutine
+// uses it at a time.
+//
+// It also decides who writes to the socket: the queue once there is one, else the pulse while that is on, else flush.
+type output struct {
+	env     *environment
+	sock    *socket
+	profile *profile
+
+	buf     []byte // replies that are neither written nor queued
+	version int    // of the protocol: 2 or 3; the queue has the same
+	mode    replyMode
+	queue   *pushQueue // nil before startQueue, and the same ever after
+	pulse   *pulse     // nil unless an agent has asked for one
+}
+
+// send appends a reply to buf, unless CLIENT REPLY has turned replies off.
+func (o *output) send(reply fsm.Reply) {
+	if reply.IsError() {
+		o.env.stats.countError(reply, 1)
+	}
+	if !o.mode.wanted() {
+		return
+	}
+	if len(reply) > outputChunk {
+		if err := o.flush(); err != nil {
+			return
+		}
+	}
+	out, ok := proto.AppendReply(o.buf, reply, o.version)
+	if !ok {
+		o.env.log.Error("malformed reply", "command", o.profile.lastName(), "bytes", len(reply))
+		out = append(o.buf, "-ERR internal error: malformed reply\r\n"...)
+	}
+	o.buf = out
+	if len(o.buf) >= outputChunk {
+		o.flush()
+	}
+}
+
+// push sends a message that answers no command, whatever CLIENT REPLY says.
+func (o *output) push(message fsm.Reply) {
+	o.buf, _ = proto.AppendReply(o.buf, message, o.version)
+	o.flush()
+}
+
+// flush writes or queues the replies so far. After an error the connection is closed.
+func (o *output) flush() error {
+	o.pulse.stop()
+	if o.queue != nil {
+		o.queue.send(o.buf)
+	} else if err := o.sock.write(o.buf); err != nil {
+		return o.broken(err)
+	}
+	if cap(o.buf) > 2*outputChunk {
+		o.buf = nil
+	}
+	o.buf = o.buf[:0]
+	return nil
+}
+
+// drain waits until what was flushed has been written.
+func (o *output) drain() {
+	if o.queue != nil {
+		o.queue.drain()
+	}
+}
+
+// broken ends a connection that cannot be written to. Commands that have arrived but not
+// begun are not run, because nobody would see their replies.
+func (o *output) broken(err error) error {
+	closedHere := errors.Is(err, net.ErrClosed) || o.sock.killed.Load()
+	if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() && !closedHere {
+		o.env.limitedLog.Warn("client is not reading its replies", "client", o.sock.nc.RemoteAddr().String())
+	}
+	o.buf = nil
+	o.sock.closeAfterReply()
+	o.sock.kill()
+	return err
+}
+
+func (o *output) setVersion(version int) {
+	o.version = version
+	if o.queue != nil {
+		o.queue.setVersion(version)
+	}
+}
+
+// startPulse sends signs of life until the next flush, if they were asked for.
+func (o *output) startPulse() {
+	if o.queue == nil {
+		o.pulse.start()
+	}
+}
+
+// startQueue hands the writing over to a goroutine, which runs until close. It is called at most once.
+func (o *output) startQueue() *pushQueue {
+	o.pulse.stop()
+	o.queue = &pushQueue{env: o.env, sock: o.sock, version: o.version}
+	o.queue.changed = sync.NewCond(&o.queue.mu)
+	o.env.wg.Go(o.queue.run)
+	return o.queue
+}
+
+func (o *output) close() {
+	if o.queue != nil {
+		o.queue.close()
+	}
+}
+
+// endHold ends a hold of the queue. The last one sends the replies so far and what has waited for them in one piece,
+// so that a client that has read the reply to its write has the invalidation too.
+func (o *output) endHold() {
+	if last := o.queueHeld(); last {
+		o.flush()
+	}
+}
+
+// queueHeld is the part of endHold that does not wait. It reports whether the hold was the last.
+func (o *output) queueHeld() bool {
+	last := o.queue.endHold(o.buf)
+	if last {
+		o.buf = o.buf[:0]
+	}
+	return last
+}
+
+// replyMode is the mode that CLIENT REPLY has set.
+type replyMode uint8
+
+const (
+	replyOn replyMode = iota
+	replyOff
+	replySkip // the next command gets no reply
+)
+
+// wanted reports whether to answer the command that has just run. It ends replySkip.
+func (m *replyMode) wanted() bool {
+	if *m == replySkip {
+		*m = replyOn
+		return false
+	}
+	return *m == replyOn
+}

@@ -1,0 +1,197 @@
+package resp
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"io"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// socket is the network connection of a client, and the lowest part of a conn. Whoever has to name a client or to end its
+// connection holds its socket. It is safe for concurrent use, with one reader and one writer at a time.
+type socket struct {
+	env    *environment
+	nc     net.Conn
+	raw    net.Conn // the connection below TLS; nc without TLS
+	id     int64    // unique in this server
+	fd     int      // the file descriptor, for CLIENT LIST; -1 if there is none
+	since  time.Time
+	ctx    context.Context // ends with the connection
+	cancel context.CancelFunc
+
+	readBy  time.Time // the deadline that the reader has last set on nc
+	writeBy time.Time // likewise for the writer
+
+	// Each of these stays set once it is set.
+	closing   atomic.Bool // no further command runs, and the connection ends once the replies so far are written
+	lingering atomic.Bool // the last reply is written
+	killed    atomic.Bool // raw is closed
+}
+
+func newSocket(ctx context.Context, env *environment, nc net.Conn, id int64) *socket {
+	s := &socket{env: env, nc: nc, raw: nc, id: id, since: time.Now()}
+	s.ctx, s.cancel = context.WithCancel(ctx)
+	if secure, ok := nc.(tlsConn); ok {
+		s.raw = secure.NetConn()
+	}
+	s.fd = descriptor(s.raw)
+	return s
+}
+
+// tlsConn is a connection that may use TLS, such as *tls.Conn. Handshake has to work before the
+// first Read. A connection without TLS returns an empty ConnectionState.
+type tlsConn interface {
+	net.Conn
+	Handshake() error
+	ConnectionState() tls.ConnectionState
+	NetConn() net.Conn
+}
+
+// descriptor returns the file descriptor of a connection, or -1.
+func descriptor(nc net.Conn) (number int) {
+	number = -1
+	if sc, ok := nc.(syscall.Conn); ok {
+		if raw, err := sc.SyscallConn(); err == nil {
+			raw.Control(func(fd uintptr) { number = int(fd) })
+		}
+	}
+	return number
+}
+
+func (s *socket) keepAlive(period time.Duration) {
+	type keepsAlive interface {
+		SetKeepAliveConfig(net.KeepAliveConfig) error
+	}
+	if tcp, ok := s.raw.(keepsAlive); ok {
+		tcp.SetKeepAliveConfig(net.KeepAliveConfig{
+			Enable: period > 0, Idle: period, Interval: max(period/3, time.Second), Count: 3})
+	}
+}
+
+// handshake returns the client's certificate if it has a verified one.
+func (s *socket) handshake(secure tlsConn, deadline time.Time) (*x509.Certificate, error) {
+	if err := s.setReadDeadline(deadline); err != nil {
+		return nil, err
+	}
+	if err := secure.Handshake(); err != nil {
+		if !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) { // a port scan, or this node has closed it
+			s.env.limitedLog.Info("TLS handshake", "client", s.nc.RemoteAddr().String(), "error", err)
+		}
+		return nil, err
+	}
+	if chains := secure.ConnectionState().VerifiedChains; len(chains) > 0 {
+		return chains[0][0], nil
+	}
+	return nil, nil
+}
+
+// isSecure reports whether the connection uses TLS.
+func (s *socket) isSecure() bool {
+	secure, ok := s.nc.(tlsConn)
+	return ok && secure.ConnectionState().HandshakeComplete
+}
+
+func (s *socket) closeAfterReply() { s.closing.Store(true) }
+
+func (s *socket) isClosing() bool { return s.closing.Load() }
+
+// kill ends the connection from another goroutine. Running commands get no reply.
+func (s *socket) kill() {
+	s.killed.Store(true)
+	s.cancel()
+	s.raw.Close() // nc.Close could wait for the client, to tell it that the session of TLS ends
+}
+
+var errStopping = errors.New("resp: server is stopping")
+
+// setReadDeadline limits how long the next read waits for the client. The zero time sets no limit.
+func (s *socket) setReadDeadline(deadline time.Time) error {
+	if s.readBy != deadline { // usually there is no deadline
+		if err := s.nc.SetReadDeadline(deadline); err != nil {
+			return err
+		}
+		s.readBy = deadline
+	}
+	// Shutdown sets stopping before it sets its own deadline. So this check has to come
+	// after the deadline above, which would replace that of Shutdown.
+	if s.env.stopping.Load() {
+		return errStopping
+	}
+	return nil
+}
+
+// interruptRead takes the reading over from another goroutine, which signals done when it has stopped.
+func (s *socket) interruptRead(done <-chan struct{}) {
+	s.nc.SetReadDeadline(time.Unix(1, 0))
+	<-done
+	s.nc.SetReadDeadline(time.Time{})
+	s.readBy = time.Time{}
+}
+
+// write writes in pieces, each with its own deadline. A slow client has to read only one
+// piece within Config.OutputTimeout; the connection of one that reads nothing fails.
+func (s *socket) write(out []byte) error {
+	for len(out) > 0 {
+		if err := s.moveWriteDeadline(); err != nil {
+			return err
+		}
+		n, err := s.nc.Write(out[:min(len(out), 4*outputChunk)])
+		s.env.stats.output.Add(int64(n))
+		s.env.stats.writes.Add(1)
+		if err != nil {
+			return err
+		}
+		out = out[n:]
+	}
+	return nil
+}
+
+// moveWriteDeadline gives the client at least Config.OutputTimeout from now. Each change of
+// a deadline resets a timer, so the deadline is set later than needed and changed rarely.
+func (s *socket) moveWriteDeadline() error {
+	timeout := s.env.cfg.OutputTimeout
+	if time.Until(s.writeBy) >= timeout {
+		return nil
+	}
+	s.writeBy = time.Now().Add(timeout + timeout/4)
+	return s.nc.SetWriteDeadline(s.writeBy)
+}
+
+// address returns the client's address for CLIENT LIST and CLIENT KILL. Clients of a Unix
+// socket have no address of their own, so the socket's is used.
+func (s *socket) address() string {
+	if isUnix(s.nc) {
+		return s.localAddress()
+	}
+	return s.nc.RemoteAddr().String()
+}
+
+func (s *socket) localAddress() string {
+	if isUnix(s.nc) {
+		return s.nc.LocalAddr().String() + ":0"
+	}
+	return s.nc.LocalAddr().String()
+}
+
+// clientHost is what places.find needs to know of a client: its IP address, which is the same on every node.
+func (s *socket) clientHost() string {
+	address, err := netip.ParseAddrPort(s.nc.RemoteAddr().String())
+	if err != nil {
+		return "" // a Unix socket
+	}
+	return address.Addr().Unmap().WithZone("").String()
+}
+
+func isUnix(nc net.Conn) bool { return nc.LocalAddr().Network() == "unix" }
+
+// isLocal reports whether a client is on this machine.
+func isLocal(addr net.Addr) bool {
+	tcp, ok := addr.(*net.TCPAddr)
+	return !ok || tcp.IP.IsLoopback()
+}

@@ -1,0 +1,108 @@
+package resp
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"holdfast/cluster/status"
+	"holdfast/fsm"
+)
+
+// keyspaceRole is what commands need of the keyspace beyond a Store.
+type keyspaceRole interface {
+	// boundsWaits reports whether calls of the Store have deadlines of their own.
+	boundsWaits() bool
+
+	// partBytes returns the size of the parts of a large transaction.
+	partBytes() int
+
+	// trySelect returns what the present keyspace answers to a SELECT.
+	trySelect(c *conn, args [][]byte) (fsm.Reply, error)
+
+	// publish sends the first of some messages to all nodes, at least one, as the user of a Store. They are not written to the log.
+	// As in Redis, a message reaches only clients that are subscribed when it is sent.
+	publish(ctx context.Context, as Store, calls []fsm.Call) ([]fsm.Reply, error)
+
+	// awaitChanges returns nil when the server has heard of the changes of every write that it has a reply to. At an agent, they
+	// come from upstream.
+	awaitChanges(ctx context.Context, upstream Upstream) error
+
+	// dump answers SYNC, or PSYNC if position is set: see replication_commands.go.
+	dump(c *conn, position bool) error
+
+	// These are methods of Node.
+	CheckBlocking() error
+	ScriptWrites(args [][]byte) bool
+	TrackChanges(on bool)
+	Committed(ctx context.Context) uint64
+	Save(ctx context.Context) error
+}
+
+func (*nodeRole) boundsWaits() bool { return true }
+
+func (*nodeRole) partBytes() int { return partBytes }
+
+func (*nodeRole) trySelect(c *conn, args [][]byte) (fsm.Reply, error) {
+	replies, err := c.login.store.Read(c.ctx, []fsm.Call{{Args: args}}, fsm.ReadScope{Transaction: true}.Limit())
+	if err != nil {
+		return nil, err
+	}
+	return replies[0], nil
+}
+
+func (r *nodeRole) publish(ctx context.Context, _ Store, calls []fsm.Call) ([]fsm.Reply, error) {
+	messages := make([][]byte, len(calls))
+	for i, call := range calls {
+		kind := askPublish
+		if strings.EqualFold(string(call.Args[0]), "spublish") {
+			kind = askPublishShard
+		}
+		messages[i] = encodeQuestion(kind, call.Args[1], call.Args[2])
+	}
+	replies := make([]fsm.Reply, len(calls))
+	for i, answers := range r.BroadcastEach(ctx, status.Position{}, messages) {
+		replies[i] = fsm.Int(receivers(answers))
+	}
+	return replies, nil
+}
+
+func (r *nodeRole) awaitChanges(ctx context.Context, _ Upstream) error {
+	ctx, cancel := context.WithTimeout(ctx, changesPatience)
+	defer cancel()
+	return r.AwaitChanged(ctx)
+}
+
+func (*agentRole) boundsWaits() bool { return false }
+
+// partBytes lets a part fit into a message to the node.
+func (r *agentRole) partBytes() int { return min(partBytes, int(r.server.settings.Load().queryBuffer)) }
+
+func (r *agentRole) trySelect(c *conn, args [][]byte) (fsm.Reply, error) {
+	return r.server.table.rows["SELECT"].callNode(c, args)
+}
+
+func (*agentRole) publish(ctx context.Context, as Store, calls []fsm.Call) ([]fsm.Reply, error) {
+	return as.(Upstream).Publish(ctx, calls)
+}
+
+// awaitChanges repeats the agent's subscription, which its node confirms behind the changes: see agentListen.
+func (*agentRole) awaitChanges(ctx context.Context, upstream Upstream) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*changesPatience)
+	defer cancel()
+	return upstream.Subscribe(ctx, uint64(toChanges), "", 0)
+}
+
+// CheckBlocking leaves the check to the node.
+func (*agentRole) CheckBlocking() error { return nil }
+
+// ScriptWrites assumes so, because an agent does not know the flags of scripts.
+func (*agentRole) ScriptWrites([][]byte) bool { return true }
+
+// TrackChanges does nothing, because an agent subscribes to the changes with the rights of each user.
+func (*agentRole) TrackChanges(bool) {}
+
+// Committed returns 0, because an agent knows no indexes.
+func (*agentRole) Committed(context.Context) uint64 { return 0 }
+
+func (*agentRole) Save(context.Context) error { return errors.New("an agent has no keys to save") }

@@ -1,0 +1,132 @@
+package resp
+
+import (
+	"cmp"
+	"net"
+	"strconv"
+
+	"holdfast/fsm/wire"
+)
+
+// topologyRole is what a server tells its clients about itself and the other servers. A node names the nodes. An agent names only
+// itself, since it is what hides failovers.
+type topologyRole interface {
+	// Membership returns what the server knows of the nodes, without waiting for commands that run.
+	Membership() Status
+
+	// openPlaces returns where a client may connect, and selfID the id that this server has there.
+	openPlaces(client *socket) places
+	selfID(client *socket) string
+
+	// shard returns the emulated shard of Redis Cluster.
+	shard(client *socket) shard
+
+	// announceLeaving tells the other nodes that this server takes no more clients.
+	announceLeaving()
+
+	// remoteClients returns the lines of CLIENT LIST for the named clients elsewhere, as far as they can be had.
+	remoteClients(c *conn) string
+
+	// infoSections returns the texts of some sections of INFO.
+	infoSections(c *conn, sections []section) []string
+
+	// These add the lines of INFO server and CLUSTER INFO that only one kind of server has.
+	addServerInfo(status *Status, add adder)
+	addClusterInfo(status *Status, add adder)
+}
+
+func (r *nodeRole) openPlaces(*socket) places { return r.server.openPlaces() }
+
+func (r *nodeRole) selfID(*socket) string { return r.Membership().NodeID }
+
+func (r *nodeRole) shard(*socket) shard {
+	s := r.server
+	now := r.Membership()
+	sh := shard{self: now.NodeID, epoch: s.placement.currentTerm(), cutOff: s.isCutOff(&now)}
+	for _, m := range now.Members {
+		node := place{m.ID, m.Client}
+		switch {
+		case m.Client == "":
+		case sh.cutOff || !m.Reachable:
+			sh.absent = append(sh.absent, node)
+		default:
+			sh.replicas = append(sh.replicas, node)
+		}
+	}
+	if !sh.cutOff { // the leader's list is empty until it has sent one
+		sh.primary = cmp.Or(s.openPlaces().primary(now.LeaderID), sh.replicas.primary(now.LeaderID))
+	}
+	sh.replicas = sh.replicas.without(sh.primary.id)
+	return sh
+}
+
+func (r *nodeRole) announceLeaving() { r.server.announceLeaving() }
+
+func (r *nodeRole) remoteClients(c *conn) string {
+	return r.server.gatherClients(c.ctx, r.server.placement.self)
+}
+
+func (r *nodeRole) infoSections(c *conn, sections []section) (texts []string) {
+	status := r.Status()
+	for _, section := range sections {
+		texts = append(texts, section.text(c.sectionLines(section, &status)))
+	}
+	return texts
+}
+
+func (*nodeRole) addServerInfo(*Status, adder) {}
+
+func (*nodeRole) addClusterInfo(status *Status, add adder) {
+	add("cluster_id", status.ClusterID)
+	add("cluster_leader_id", status.LeaderID)
+}
+
+func (r *agentRole) Membership() Status { return r.upstream.Status() }
+
+// place returns an agent as its client reaches it. The id comes from the address, so a restart does not change it.
+func (r *agentRole) place(client *socket) place {
+	cfg := &r.server.cfg
+	address := client.nc.LocalAddr().String()
+	if _, _, err := net.SplitHostPort(address); err != nil { // a Unix socket
+		address = net.JoinHostPort(cmp.Or(cfg.Bind, "127.0.0.1"), strconv.Itoa(cfg.Port))
+	}
+	address = cmp.Or(cfg.Announce, address)
+	return place{"agent " + address, address}
+}
+
+func (r *agentRole) openPlaces(client *socket) places { return places{r.place(client)} }
+
+func (r *agentRole) selfID(client *socket) string { return r.place(client).id }
+
+// shard has a primary even while the agent is cut off: its clients have nowhere else to go, and their commands wait for a node.
+func (r *agentRole) shard(client *socket) shard {
+	now, self := r.Membership(), r.place(client)
+	return shard{self: self.id, primary: self, epoch: r.server.placement.currentTerm(), cutOff: r.server.isCutOff(&now)}
+}
+
+func (*agentRole) announceLeaving() {}
+
+func (r *agentRole) remoteClients(c *conn) string {
+	var e wire.Encoder
+	e.String(r.reportSecret)
+	return callAgentCommand(c.ctx, c.login.upstream(), "CLIENTS", e.Buf)
+}
+
+func (r *agentRole) infoSections(c *conn, sections []section) (texts []string) {
+	theirs := c.nodeSections(sections)
+	status := r.upstream.Status()
+	for _, section := range sections {
+		if lines, ok := c.agentSection(section, &status, theirs); ok {
+			texts = append(texts, section.text(lines))
+		}
+	}
+	return texts
+}
+
+func (*agentRole) addServerInfo(status *Status, add adder) {
+	add("agent_node", status.NodeID) // empty while no node answers
+	add("agent_node_distance_usec", status.Distance.Microseconds())
+	add("agent_moves", status.AgentMoves)
+}
+
+func (*agentRole) addClusterInfo(*Status, adder) {}

@@ -1,0 +1,159 @@
+package resp
+
+import (
+	"bytes"
+	"math"
+	"slices"
+	"time"
+
+	"holdfast/fsm"
+)
+
+// execCommand sends all commands for the keyspace as one request. The commands of this
+// package run after that. The replies are in the order of the commands.
+func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
+	t := c.endTransaction()
+	switch {
+	case t == nil:
+		return nil, errExecAlone
+	case t.aborted:
+		c.watch.end(c.login.store)
+		return nil, errExecAbort
+	case c.watch.lost:
+		c.watch.end(c.login.store)
+		return fsm.NilArray, nil
+	}
+	t.dropForbidden(&c.login)
+	if err := c.learnDatabases(t.selected()...); err != nil {
+		c.watch.end(c.login.store)
+		return nil, err
+	}
+	calls, write := t.keyspaceCalls(c.db, c.databases, c.profile.info.noTouch)
+	watch := c.watch.take() // the request ends the watch
+	tracker := c.subs.tracker
+	c.subs.afterReply = c.track(t.rows, t.calls)
+	start := time.Now()
+	request := fsm.Request{Calls: calls, Multi: true, Watch: watch}
+	if slices.ContainsFunc(t.rows, c.login.needsACLInKeyspace) {
+		request.User = c.login.user.Name
+		write = true
+	}
+	for i, row := range t.rows {
+		if row.Group == "scripting" {
+			inLog := c.showScript(row, t.calls[i].Args)
+			write = write || inLog
+		}
+	}
+	reply, err := c.callTransaction(t, request, write)
+	switch {
+	case err != nil, bytes.HasPrefix(reply, []byte("-EXECABORT")):
+		c.watch.forget(c.login.store, watch) // the request may not have reached the keyspace
+		return reply, err
+	case reply.IsError() || string(reply) == string(fsm.NilArray):
+		return reply, nil
+	}
+	c.countTransaction(t, calls, reply, time.Since(start))
+	if len(calls) == len(t.rows) {
+		return reply, nil
+	}
+	reply = c.runLocalQueued(t, reply)
+	if c.subs.tracker != nil && c.subs.tracker != tracker && len(calls) > 0 {
+		c.invalidateTransaction(t)
+	}
+	return reply, nil
+}
+
+// callTransaction runs the commands for the keyspace, and returns an array of their replies.
+func (c *conn) callTransaction(t *transaction, request fsm.Request, write bool) (fsm.Reply, error) {
+	switch {
+	case t.large > 0:
+		// The commands stay in memory for as long as the parts take.
+		c.server.largeQueued.takeUpTo(t.user, t.large, math.MaxInt64, math.MaxInt64)
+		defer c.server.largeQueued.give(t.user, t.large)
+		return c.writeStaged(t, request)
+	case write || request.Watch != 0:
+		return c.writeRequest(request)
+	case len(request.Calls) == 0:
+		return fsm.EmptyArray, nil
+	}
+	fates := fsm.AskFates(request.Calls)
+	use := c.server.grants.Begin(request)
+	replies, err := c.read(c.waits.begin(forReply), request.Calls, fsm.ReadScope{Transaction: true}.Limit())
+	use.End()
+	c.waits.end(forReply)
+	if err == nil && len(replies) < len(request.Calls) {
+		err = errNoReply // to an agent, from a node of an older version
+	}
+	if err != nil {
+		return nil, err
+	}
+	for i, reply := range replies {
+		if fates[i].Or(reply) == fsm.FateOverLimit {
+			return fsm.Aborted(reply), nil
+		}
+	}
+	var b fsm.Builder
+	b.Array(len(replies))
+	for _, reply := range replies {
+		b.Append(reply)
+	}
+	return b.Reply(), nil
+}
+
+// countTransaction adds the commands for the keyspace to the statistics. Each counts with an
+// equal share of the time.
+func (c *conn) countTransaction(t *transaction, calls []fsm.Call, replies fsm.Reply, took time.Duration) {
+	if len(calls) == 0 {
+		return
+	}
+	took /= time.Duration(len(calls))
+	_, replies, _ = nextHeader(replies)
+	var rows []*row
+	for _, row := range t.rows {
+		if row.run != nil {
+			continue
+		}
+		rows = append(rows, row)
+		var one fsm.Reply
+		one, replies = nextReply(replies)
+		if one.IsError() {
+			c.server.stats.countError(one, 1)
+		}
+		row.stats.count(one, took)
+	}
+	c.server.stats.commands.Add(int64(len(rows)))
+	c.observe(rows, calls, took)
+}
+
+// runLocalQueued runs the queued commands of this package, and puts their replies and those
+// of the keyspace into the order of the commands. All replies are in memory at once, and that to COMMAND DOCS is
+// thousands of times as long as the command, so their sum is limited.
+func (c *conn) runLocalQueued(t *transaction, replies fsm.Reply) fsm.Reply {
+	c.executing = true
+	defer func() { c.executing = false }()
+	_, replies, _ = nextHeader(replies)
+	var b fsm.Builder
+	b.Array(len(t.rows))
+	room := c.server.settings.Load().queryBuffer
+	for i, row := range t.rows {
+		if row.run == nil {
+			var one fsm.Reply
+			one, replies = nextReply(replies)
+			b.Append(one)
+			continue
+		}
+		if room < 0 && row.full != "select" { // the keyspace has followed SELECT already
+			b.Append(errorReply(errLongReplies))
+			continue
+		}
+		t.calls[i].DB = c.db
+		reply, took := c.call(row, t.calls[i].Args)
+		if len(reply) == 0 {
+			reply = fsm.OK // CLIENT REPLY has no reply, but the array needs an element
+		}
+		c.observe(t.rows[i:i+1], t.calls[i:i+1], took)
+		b.Append(reply)
+		room -= int64(len(reply))
+	}
+	return b.Reply()
+}
