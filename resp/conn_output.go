@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 
+	"github.com/tidwall/redcon"
+
 	"holdfast/fsm"
 	"holdfast/resp/internal/proto"
 )
@@ -43,7 +45,7 @@ func (o *output) send(reply fsm.Reply) {
 	out, ok := proto.AppendReply(o.buf, reply, o.version)
 	if !ok {
 		o.env.log.Error("malformed reply", "command", o.profile.lastName(), "bytes", len(reply))
-		out = append(o.buf, "-ERR internal error: malformed reply\r\n"...)
+		out = redcon.AppendError(o.buf, "ERR internal error: malformed reply")
 	}
 	o.buf = out
 	if len(o.buf) >= outputChunk {

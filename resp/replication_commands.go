@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tidwall/redcon"
+
 	"holdfast/fsm"
 )
 
@@ -158,7 +160,7 @@ func (*agentRole) dump(c *conn, position bool) error {
 func (c *conn) sendDump(snapshot *fsm.Snapshot, position bool) (int64, error) {
 	var header, mark []byte
 	if position {
-		header = fmt.Appendf(header, "+FULLRESYNC %s %d\r\n", nodeHash(c.server.store.Status().ClusterID), snapshot.Index())
+		header = redcon.AppendString(header, fmt.Sprintf("FULLRESYNC %s %d", nodeHash(c.server.store.Status().ClusterID), snapshot.Index()))
 	}
 	if c.replconf.eofMark || c.replconf.full {
 		mark = []byte(randomHex(20))
@@ -168,7 +170,7 @@ func (c *conn) sendDump(snapshot *fsm.Snapshot, position bool) (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		header = fmt.Appendf(header, "$%d\r\n", length)
+		header = fmt.Appendf(header, "$%d\r\n", length) // no bulk string, since no line end follows the file
 	}
 	if err := c.write(header); err != nil {
 		return 0, err

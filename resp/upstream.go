@@ -2,9 +2,8 @@ package resp
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
-	"regexp"
+	"slices"
 	"strings"
 
 	"holdfast/fsm"
@@ -62,13 +61,21 @@ func newAgentTable(emulates bool) *table {
 	return t
 }
 
-var clusterEnabled = regexp.MustCompile(`(?i)(\$15\r\ncluster-enabled\r\n)\$\d\r\n(?:yes|no)\r\n`)
-
 // configGetAtAgent returns the node's parameters, but the agent's own cluster-enabled.
 func configGetAtAgent(c *conn, args [][]byte) (fsm.Reply, error) {
 	reply, err := c.server.table.byFullName([]byte("config|get")).callNode(c, args)
-	own := yesOrNo(c.server.cfg.EmulateCluster)
-	return clusterEnabled.ReplaceAll(reply, fmt.Appendf(nil, "${1}$$%d\r\n%s\r\n", len(own), own)), err
+	if err != nil {
+		return nil, err
+	}
+	for _, pairs, _ := nextHeader(reply); len(pairs) > 0; {
+		name, fromValue := nextReply(pairs)
+		_, pairs = nextReply(fromValue)
+		if strings.EqualFold(replyText(name), "cluster-enabled") {
+			own := fsm.BulkString(yesOrNo(c.server.cfg.EmulateCluster))
+			reply = slices.Concat(reply[:len(reply)-len(fromValue)], own, pairs)
+		}
+	}
+	return reply, nil
 }
 
 // configSetAtAgent applies the new settings at this agent before it answers.

@@ -84,10 +84,13 @@ func (t *transcoder) element(depth int) bool {
 }
 
 func (t *transcoder) null(kind byte) {
-	if t.version == 2 {
-		t.out = append(t.out, kind, '-', '1', '\r', '\n')
-	} else {
+	switch {
+	case t.version != 2:
 		t.out = append(t.out, "_\r\n"...)
+	case kind == '*':
+		t.out = redcon.AppendArray(t.out, -1)
+	default:
+		t.out = redcon.AppendNull(t.out)
 	}
 }
 
@@ -99,9 +102,9 @@ func (t *transcoder) bool(line, whole []byte) bool {
 	case t.version != 2:
 		t.out = append(t.out, whole...)
 	case line[0] == 't':
-		t.out = append(t.out, ":1\r\n"...)
+		t.out = redcon.AppendInt(t.out, 1)
 	default:
-		t.out = append(t.out, ":0\r\n"...)
+		t.out = redcon.AppendInt(t.out, 0)
 	}
 	return true
 }

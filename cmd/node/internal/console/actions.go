@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gomodule/redigo/redis"
+	"github.com/tidwall/redcon"
 
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/retry"
@@ -131,7 +132,7 @@ func sendBackup(r *request) (any, error) {
 	}
 	r.pipe.left = math.MaxInt
 	r.pipe.SetReadDeadline(time.Time{})
-	io.WriteString(r.pipe, "SYNC\r\n")
+	r.pipe.Write(redcon.AppendBulkString(redcon.AppendArray(nil, 1), "SYNC"))
 	in := bufio.NewReader(r.pipe)
 	header, err := in.ReadString('\n')
 	if err != nil {
