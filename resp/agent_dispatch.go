@@ -32,7 +32,7 @@ type agentLink struct {
 func (a *agentLink) check(call fsm.Call) (*row, error) {
 	args := call.Args
 	unknownDB := call.DB >= fsm.Databases && int64(call.DB) >= a.env.settings.Load().databases
-	if unknownDB && a.login.store.Status().Version < fsm.Version4 {
+	if unknownDB && a.login.store.Status().Version < fsm.VersionDatabases {
 		return nil, fsm.ErrDBIndex // the leader may be unable to decode it; from version 4 on, the keyspace decides
 	}
 	if row := a.env.table.watchRow(args); row != nil { // it has the number of a client

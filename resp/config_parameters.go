@@ -267,10 +267,10 @@ func (p *parameter) isKnown(status Status) bool {
 		return status.LimitsEncodings
 	}
 	if isLimit(p.name) {
-		return status.Version >= fsm.Version3
+		return status.Version >= fsm.VersionLimitSettings
 	}
 	if p.name == fsm.DatabasesSetting {
-		return status.Version >= fsm.Version4
+		return status.Version >= fsm.VersionDatabases
 	}
 	return status.LimitsMemory
 }
@@ -279,7 +279,7 @@ func (p *parameter) isKnown(status Status) bool {
 func (p *parameter) errUnknown(status Status) error {
 	if p.name == fsm.DatabasesSetting {
 		return fmt.Errorf("more than %d databases need cluster version %d, and the cluster runs version %d: see INFO raft",
-			fsm.Databases, fsm.Version4, status.Version)
+			fsm.Databases, fsm.VersionDatabases, status.Version)
 	}
 	return errors.New("a node of an earlier version does not know this parameter. Upgrade all nodes first")
 }

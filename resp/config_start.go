@@ -118,7 +118,7 @@ func (s *Server) raiseParameter() (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if s.store.Status().Version >= fsm.Version4 {
+	if s.store.Status().Version >= fsm.VersionConfigReplace {
 		checked := call[len(call)-1]
 		call = [][]byte{[]byte("CONFIG"), []byte("REPLACE"), []byte(name), []byte(old), checked}
 	}

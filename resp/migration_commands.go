@@ -66,7 +66,7 @@ func migrationSet(c *conn, args [][]byte) (fsm.Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if record.IsWayBack() && c.login.store.Status().Version < fsm.Version4 {
+	if record.IsWayBack() && c.login.store.Status().Version < fsm.VersionStaleCopies {
 		return nil, errNoWayBack
 	}
 	return setMigration(c, string(args[2]), record)

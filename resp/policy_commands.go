@@ -63,7 +63,7 @@ func policyPreset(c *conn, args [][]byte) (fsm.Reply, error) {
 		}
 	}
 	expand := p.MarkedPolicies
-	if c.server.store.Status().Version == fsm.Version3 {
+	if c.server.store.Status().Version == fsm.VersionSessionMarks-1 { // still earlier ones refuse every preset
 		expand = p.Policies
 		c.server.log.Warn("at cluster version 3 a preset sets no marks, so its fence also drops a new login on the same id: "+
 			"run POLICY PRESET again at version 4", "preset", p.Name)

@@ -55,7 +55,7 @@ func (s Sampled) ProposeTouch(f preset.Finding) (_ preset.Touch, ok bool) {
 	switch {
 	case hidden || chosen || !f.SuitsTouch(s.Samples):
 		return preset.Touch{}, false
-	case s.Policies == nil || s.Version >= fsm.Version4: // the sessions of a Redis server move to a new cluster
+	case s.Policies == nil || s.Version >= fsm.VersionLocalTouches: // the sessions of a Redis server move to a new cluster
 		return preset.LocalTouch, true
 	}
 	return preset.SlackTouch, true

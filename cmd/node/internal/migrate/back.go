@@ -22,7 +22,7 @@ import (
 
 // ErrTooOld says that the cluster does not know the way back.
 var ErrTooOld = refuse("holdfast migrate back needs cluster version %d: "+
-	"finish the upgrade, or stop the application and use holdfast import redis --mirror", fsm.Version4)
+	"finish the upgrade, or stop the application and use holdfast import redis --mirror", fsm.VersionStaleCopies)
 
 // Back makes the source the truth again, or leaves the cluster as the truth.
 func (m *Migrator) Back(ctx context.Context) error {
@@ -53,7 +53,7 @@ func (m *Migrator) Back(ctx context.Context) error {
 
 // checkBack changes nothing.
 func (m *Migrator) checkBack(ctx context.Context) error {
-	if version, err := m.version(ctx); err != nil || version < fsm.Version4 {
+	if version, err := m.version(ctx); err != nil || version < fsm.VersionStaleCopies {
 		return cmp.Or(err, ErrTooOld)
 	}
 	if err := m.probe(ctx); err != nil {

@@ -338,7 +338,7 @@ func (m *Migrator) inspectCluster(ctx context.Context) (f finding, err error) {
 	if err != nil {
 		return f, err
 	}
-	if version < fsm.Version4 {
+	if version < fsm.VersionStaleCopies {
 		f.notes = []string{fmt.Sprintf("The cluster runs version %d, so it has no way back, and accepts writes to its copy. "+
 			"Finish its upgrade first.", version)}
 	}
