@@ -4,7 +4,7 @@ package main
 var accessMutations = []mutation{
 	{
 		name: "let clients of other machines in without a password",
-		file: "resp/conn_open.go", old: "return !isLocal(client) && a.role.isOpen()", new: "return false && !isLocal(client) && a.role.isOpen()",
+		file: "resp/acl.go", old: "return !isLocal(client) && a.role.isOpen()", new: "return false && !isLocal(client) && a.role.isOpen()",
 		pkg: "resp", test: "TestProtectedMode",
 	}, {
 		name: "let a made-up password past protected mode",
