@@ -1,6 +1,9 @@
 package fsm
 
-import "strconv"
+import (
+	"slices"
+	"strconv"
+)
 
 // bitField is an integer inside a string: width bits from offset on, the highest bit first.
 type bitField struct {
@@ -35,6 +38,10 @@ const (
 )
 
 var errFieldType = NewError("ERR", "Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.")
+
+func bitfieldReturnsValue(args [][]byte) bool {
+	return slices.ContainsFunc(args[2:], func(arg []byte) bool { return is(arg, "GET") })
+}
 
 func parseBitfield(args [][]byte, readOnly bool) (ops []bitFieldOp, err error) {
 	mode := overflowWraps

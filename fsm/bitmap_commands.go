@@ -7,7 +7,7 @@ import (
 var bitmapCommands = []Command{
 	{Name: "BITCOUNT", Arity: -2, Flags: ReadOnly | ChecksReply, Keys: firstKey, Group: "bitmap", Since: "2.6.0",
 		Summary: "Counts the set bits in a string.", Syntax: "key [start end [BYTE | BIT]]", Cost: "O(N)", Run: bitcountCommand},
-	{Name: "BITFIELD", Arity: -2, Flags: Write | DenyOOM | Partial | LongValue, Keys: firstKey, KeyFlags: "RW access update variable_flags", Group: "bitmap", Since: "3.2.0",
+	{Name: "BITFIELD", returnsValue: bitfieldReturnsValue, Arity: -2, Flags: Write | DenyOOM | Partial | LongValue, Keys: firstKey, KeyFlags: "RW access update variable_flags", Group: "bitmap", Since: "3.2.0",
 		Summary: "Reads and writes integers of any width at any bit offset of a string.",
 		Syntax:  "key [GET encoding offset | [OVERFLOW <WRAP | SAT | FAIL>] <SET encoding offset value | INCRBY encoding offset increment>]",
 		Cost:    "O(1) for each subcommand specified", Run: bitfieldCommand(false)},

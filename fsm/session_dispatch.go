@@ -21,9 +21,12 @@ func (u keyUse) mayLogIn() bool { return u&(movesKey|copiesKey|loadsKey) == 0 }
 // bypassesSessions reports whether a command is none of an application's, so that session rules do not follow it.
 func (c *Command) bypassesSessions() bool { return c.Flags&Internal != 0 || c.use == managesKey }
 
-// readsAsWell reports whether a command line reads its keys, even if other lines of the command only change them.
-func (c *Command) readsAsWell(args [][]byte) bool {
-	return c.onlyReads(args) || c.returnsValue != nil && c.returnsValue(args)
+// reads reports whether a command line reads its keys, whether it changes them or not.
+func (c *Command) reads(args [][]byte) bool {
+	if c.returnsValue != nil {
+		return c.returnsValue(args)
+	}
+	return c.use&readsKey != 0 || c.onlyReads(args)
 }
 
 // followSessions makes a row's handlers keep the index, the fences and the limits of the keys in its command lines. No
@@ -55,6 +58,9 @@ func (c *Command) followSessions() {
 // checked afterwards, and perhaps taken back, in session_writes.go.
 func (tx *Tx) runOnSessions(c *Command, use keyUse, run Handler, args [][]byte) (Reply, error) {
 	if tx.readOnly {
+		if tx.m.wouldPassForRead(c, tx.db, args) {
+			return nil, nil // the touch needs the log
+		}
 		c.KeysIn(args, func(key []byte, _ KeyRange) { tx.notesSession(key) })
 		return run(tx, args)
 	}
@@ -63,7 +69,7 @@ func (tx *Tx) runOnSessions(c *Command, use keyUse, run Handler, args [][]byte) 
 	}
 	t := &tx.m.sessions
 	defer t.endCommand()
-	if c.readsAsWell(args) && tx.since(readsByOptions) {
+	if c.reads(args) && tx.since(readsByOptions) {
 		use |= readsKey
 	}
 	if use&changesKey != 0 && !tx.since(readingWrites) {

@@ -38,6 +38,25 @@ func (d *database) needsSeen(rule *session.Rule, s *slot, now Millis) bool {
 	return rule.NeedsRead(record, int64(s.deadline), int64(now))
 }
 
+// wouldPassForRead reports whether a command line is a touch that does not read its session, which is on probation. SEEN cannot
+// stand in for it, because that would end the probation.
+func (m *Machine) wouldPassForRead(c *Command, db int, args [][]byte) bool {
+	if c.Touch == nil || !m.CountsReads() {
+		return false
+	}
+	key := args[c.Keys.First]
+	if rule := m.ruleOf(view(key)); rule == nil || rule.Probation == 0 || c.reads(args) {
+		return false
+	}
+	d := m.lookInto(db)
+	s := d.keys.get(hashOf(key), key)
+	if s.missing() {
+		return false
+	}
+	record, _ := d.sessions.Get(idOf(&s))
+	return record.Unread
+}
+
 // notesSession notes a read of a key if it is a session and the read makes a difference.
 func (tx *Tx) notesSession(key []byte) {
 	rule := tx.m.ruleOf(view(key))
@@ -91,6 +110,9 @@ func (m *Machine) Unseen(now Millis, calls []Call, stale bool) (requests []Reque
 		}
 		if cmd.bypassesSessions() || cmd.ignoresUse(call.Args, call.NoTouch) {
 			continue // the call does not count as a use
+		}
+		if !stale && m.wouldPassForRead(cmd, int(call.DB), call.Args) {
+			continue
 		}
 		cmd.KeysIn(call.Args, func(key []byte, _ KeyRange) {
 			rule := m.ruleOf(view(key))

@@ -3,6 +3,7 @@ package fsm
 import (
 	"math"
 	"math/big"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -141,6 +142,9 @@ func parseSet(args [][]byte, at int) (o setOptions, err error) {
 }
 
 func setReturnsValue(args [][]byte) bool {
+	if !slices.ContainsFunc(args[3:], func(arg []byte) bool { return is(arg, "GET") }) {
+		return false // nearly always, and quicker than parsing
+	}
 	o, err := parseSet(args, 3)
 	return err == nil && o.get
 }
