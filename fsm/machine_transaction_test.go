@@ -24,6 +24,12 @@ func (m *versioned) exec(lines string) string {
 // Whichever limit strikes, the transaction leaves the same state as one that has done nothing, and nobody hears of it.
 func TestLimitUndoesTransaction(t *testing.T) {
 	t.Parallel()
+	for _, v := range []Version{atomicTransactions, typedLimits} {
+		t.Run(fmt.Sprint(v), func(t *testing.T) { testLimitUndoesTransaction(t, v) })
+	}
+}
+
+func testLimitUndoesTransaction(t *testing.T, v Version) {
 	const effects = "SET|watched|1;RPUSH|awaited|x;APPEND|big|x;DEL|gone;EVAL|redis.call('publish','news','x')|0;SWAPDB|1|2;SCRIPT|LOAD|return 7;"
 	const repeats = 80_000 // of 264 bytes each
 	body := binary.BigEndian.AppendUint32([]byte("\x00\xc3\x80"), 2+3*repeats)
@@ -45,11 +51,13 @@ func TestLimitUndoesTransaction(t *testing.T) {
 		{"values that are deleted again", strings.Repeat("SETRANGE|new|5000000|x;DEL|new;", 10) + "GET|k", "until it ends (maxmemory)"},
 		{"repeated members", "SADD|s|m;SRANDMEMBER|s|-20000000", "ask for less at a time"},
 		{"a payload that unpacks", "RESTORE|new|0|" + packed.String(), "OOM"},
+		{"a long library", "FUNCTION|LOAD|#!lua name=l\n--" + strings.Repeat("x", 1<<20), "ERR"},
+		{"a sorted copy", "RPUSH|l|g;SORT|l|BY|nosort" + strings.Repeat("|GET|bi*", 9) + "|STORE|new", "OOM"},
 		{"a long script", "EVAL|--" + strings.Repeat("x", 1<<20) + "|0", "longer than"},
 	} {
 		var states [2]string
 		for i, lines := range []string{"GET|k", effects + test.lines} {
-			m := newVersioned(Version3)
+			m := newVersioned(v)
 			m.TrackChanges(true)
 			m.do("CONFIG|SET|maxmemory|8000000|notify-keyspace-events|KEA|script-max-instructions|1000000|script-max-memory|2000000|write-max-instructions|8000000")
 			m.do("SETRANGE|big|999999|x;SET|gone|1;RPUSH|l|x;WATCH|1|watched;AWAIT|2|BLPOP|awaited|0")

@@ -34,6 +34,7 @@ var fixtures = []fixture{
 	{"format2", 2, harness.Format2Release, "wal"},
 	{"format3", 3, harness.Format3Release, "wal"},
 	{"format4", 4, harness.Format4Release, "wal"},
+	{"format5", 5, "", "wal"},
 }
 
 func (f fixture) path(suffix string) string {

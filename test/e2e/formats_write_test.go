@@ -54,9 +54,12 @@ func (f fixture) write(t *testing.T) {
 		run("FCALL", part, "1", part+":function")
 		run("POLICY", "SET", part+":touched:", "TOUCH", "5%")
 		run("POLICY", "SET", part+":local:", "TOUCH", "5%,local")
-		for line := range strings.Lines(strings.ReplaceAll(strings.TrimSpace(markedSessions+highDatabases), "%", part)) {
+		for line := range strings.Lines(strings.ReplaceAll(strings.TrimSpace(markedSessions+highDatabases+usesOfSessions), "%", part)) {
 			run(strings.Fields(line)...)
 		}
+		run("MULTI")
+		run("EVAL", "redis.call('INCR', KEYS[1]) return {err = 'ERR Script exceeded the limit of nothing'}", "1", part+":no-limit")
+		run("EXEC")
 		if part == "snapshot" {
 			suite.Do(t, conn, "SAVE")
 		}
@@ -157,6 +160,18 @@ SESSION REVOKE USER 1 DB 200 BLOCK 10m
 COPY %:s:kept %:s:high DB 200
 COPY %:s:kept %:s:high DB 127
 CONFIG SET databases 16
+`
+
+// usesOfSessions is the same for what ends a probation from version 5 on. It records their TTLs, because reading
+// the sessions back would change them.
+const usesOfSessions = `POLICY SET %:p: USER @json.user PROBATION 3650d
+MSET %:p:swapped {} %:p:inspected {}
+SET %:p:swapped {} GET
+CLIENT NO-TOUCH ON
+EVAL redis.call('GET',KEYS[1]) 1 %:p:inspected
+CLIENT NO-TOUCH OFF
+EVAL redis.call('RPUSH',KEYS[1],redis.call('TTL',KEYS[2]),redis.call('TTL',KEYS[3])) 3 %:probations %:p:swapped %:p:inspected
+DEL %:p:swapped %:p:inspected
 `
 
 // largeValues makes a value of each type that is too large for the compact encodings.

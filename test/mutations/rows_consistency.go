@@ -119,5 +119,13 @@ var consistencyMutations = []mutation{
 		name: "answer from a state that is not the majority's",
 		file: "cluster/read_follower.go", old: "n.machine.Index() >= point.index && !n.quarantine.on()", new: "n.machine.Index() >= point.index",
 		pkg: "cluster", test: "TestDivergedFollower",
+	}, {
+		name: "take the text of a script for a deferral",
+		file: "cluster/outbox/group.go", old: "fate == fsm.FateDeferred", new: "fsm.IsPutOff(reply)",
+		pkg: "test/sim", test: "TestRepliesSteerNothing",
+	}, {
+		name: "lose the fates of saved replies in a snapshot",
+		file: "fsm/dedup.go", old: "= fates.At(next)", new: "= FateUnstated",
+		pkg: "fsm", test: "TestFatesAreSaved",
 	},
 }

@@ -62,5 +62,9 @@ var logoutMutations = []mutation{
 		name: "scan: accept a session with a damaged end",
 		file: "fsm/session/scan/scan.go", old: "if !s.finished() {", new: "if false {",
 		pkg: "fsm/session/scan", test: "TestRealValues",
+	}, {
+		name: "session idle: count a logged read under NO-TOUCH",
+		file: "fsm/entry.go", old: "call.NoTouch = r.NoTouch", new: "call.NoTouch = false",
+		pkg: "test/sim", test: "TestUseOfSessionIgnoresPath",
 	},
 }
