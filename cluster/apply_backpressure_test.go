@@ -14,19 +14,18 @@ func TestPauseWhenMemoryIsShort(t *testing.T) { synctest.Test(t, testPauseWhenMe
 func testPauseWhenMemoryIsShort(t *testing.T) {
 	var short atomic.Bool
 	c := newCluster(t, 1, func(config *Config) { config.MemoryShort = short.Load })
-	n := c.nodes[0]
+	var release func()
 	for _, test := range []struct {
 		name string
 		end  func()
 	}{
 		{"memory is free", func() { short.Store(false) }},
-		{"the snapshot is written", func() { n.holdsSnapshot.Store(false) }},
+		{"the snapshot is written", func() { release() }},
 		{"it takes too long", func() {}},
 	} {
-		n.holdsSnapshot.Store(false)
 		c.write(0, "SET k v")
 		short.Store(true)
-		n.holdsSnapshot.Store(true)
+		release = c.holdSnapshot(0)
 		written := make(chan struct{})
 		go func() { c.write(0, "SET k w"); close(written) }()
 		select {
@@ -40,8 +39,8 @@ func testPauseWhenMemoryIsShort(t *testing.T) {
 		case <-time.After(time.Minute):
 			t.Fatalf("%s, but the node still waits", test.name)
 		}
+		release()
 	}
-	n.holdsSnapshot.Store(false)
 }
 
 // Nothing waits for a snapshot that has not begun: the goroutine that applies entries begins it.
@@ -60,7 +59,7 @@ func testSnapshotBeginsWhenMemoryIsShort(t *testing.T) {
 	}()
 	for range 50 {
 		start := time.Now()
-		if err := c.nodes[0].snapshots.save(); err != nil {
+		if err := c.nodes[0].snapshots.Save(); err != nil {
 			t.Fatal(err)
 		}
 		if took := time.Since(start); took > time.Second {

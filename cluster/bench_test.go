@@ -143,7 +143,7 @@ func BenchmarkDigest(b *testing.B) {
 	var took time.Duration
 	compare := func() {
 		begun := time.Now()
-		if lead := c.nodes[c.leader()]; lead.check(lead.raft()) != nil {
+		if lead := c.nodes[c.leader()]; lead.quarantine.Compare(lead.group.Raft()) != nil {
 			b.Error("divergence check skipped")
 		}
 		took = time.Since(begun)

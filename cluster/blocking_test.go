@@ -9,8 +9,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/rpc"
 	"holdfast/fsm"
 )
+
+// absence is how long the leader keeps the blocked clients of a node that it does not hear.
+const absence = 1500 * time.Millisecond
 
 // A client waits at a node that has just been started, and is not registered yet. It hears of the next element like any
 // other client.
@@ -50,24 +55,17 @@ func testHungNonVoterKeepsNoWaiters(t *testing.T) {
 	n := c.nodes[0]
 	c.lan.SetHeld("10.0.0.5", true)
 	defer c.lan.SetHeld("10.0.0.5", false)
-	if err := n.raft().DemoteVoter("n5", 0, configTimeout).Error(); err != nil {
+	if err := n.group.Raft().DemoteVoter("n5", 0, patience).Error(); err != nil {
 		t.Fatal(err)
 	}
 	go c.nodes[1].Await(t.Context(), 1, call("BLPOP q 0"))
 	for len(n.machine.Waiters()) == 0 {
 		time.Sleep(time.Millisecond)
 	}
-	for range 10 {
-		n.awaited.mu.Lock()
-		n.awaited.asked = time.Time{}
-		n.awaited.mu.Unlock()
-		time.Sleep(waiterInterval + time.Millisecond)
-		n.awaited.mu.Lock()
-		asked := n.awaited.asked
-		n.awaited.mu.Unlock()
-		if asked.IsZero() {
-			t.Fatalf("the leader has not looked at its waiters for %v", waiterInterval)
-		}
+	c.nodes[1].fail(errors.New("crash"))
+	time.Sleep(bus.ProbeTimeout - 100*time.Millisecond) // less than one wait for the non-voter
+	if len(n.machine.Waiters()) > 0 {
+		t.Error("the client of a dead node still waits")
 	}
 }
 
@@ -87,12 +85,9 @@ func testOldAbsenceDoesNotCount(t *testing.T) {
 	})
 	time.Sleep(absence / 2) // until the leader knows that the client's node is there
 	before := n.machine.Index()
-	n.awaited.mu.Lock()
-	n.awaited.asked = time.Now().Add(-time.Hour)
-	for incarnation := range n.awaited.heard {
-		n.awaited.heard[incarnation] = n.awaited.asked
-	}
-	n.awaited.mu.Unlock()
+	c.lead((leader + 2) % 3)
+	time.Sleep(absence + 100*time.Millisecond)
+	c.lead(leader)
 	time.Sleep(absence / 2)
 	if after := n.machine.Index(); after != before {
 		t.Errorf("%d more entries: the client was dropped and asked again", after-before)
@@ -110,11 +105,11 @@ func testOneConnectionHearsAnswers(t *testing.T) {
 	for i := range heard {
 		stops = append(stops, n.AnswersFor(7, func(uint64, fsm.Reply) { heard[i]++ }))
 	}
-	n.passOn(fsm.ServedWaiter{Origin: 7})
+	n.waiters.TellServed([]fsm.ServedWaiter{{Origin: 7}}, false)
 	stops[0]()
-	n.passOn(fsm.ServedWaiter{Origin: 7})
+	n.waiters.TellServed([]fsm.ServedWaiter{{Origin: 7}}, false)
 	stops[2]()
-	n.passOn(fsm.ServedWaiter{Origin: 7})
+	n.waiters.TellServed([]fsm.ServedWaiter{{Origin: 7}}, false)
 	if fmt.Sprint(heard) != "[0 0 2]" {
 		t.Errorf("the connections have heard %v answers", heard)
 	}
@@ -139,13 +134,13 @@ func testLongAnswer(t *testing.T) {
 		}
 		return nil
 	})
-	link := n.peers.link(other.identity.NodeID)
+	link := n.peers.Link(other.env.NodeID)
 	c.write(leader, "RPUSH q "+strings.Repeat("x", 2<<20))
 	if got := <-answer; got < 2<<20 {
 		t.Errorf("the client gets %d bytes", got)
 	}
 	broken := make(chan error, 1)
-	link.send(rpcListening, nil, func(_ []byte, err error) { broken <- err })
+	link.Send(rpc.Listening, nil, func(_ []byte, err error) { broken <- err })
 	if err := <-broken; err != nil {
 		t.Errorf("the link is broken: %v", err)
 	}

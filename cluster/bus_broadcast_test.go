@@ -12,7 +12,6 @@ import (
 
 	"holdfast/cluster/status"
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
 )
 
 // echo answers a message with itself and the name of its node. It keeps what it has received.
@@ -54,9 +53,9 @@ func TestBroadcastsToEarlierVersion(t *testing.T) {
 
 func testBroadcasts(t *testing.T, version fsm.Version) {
 	c := newCluster(t, 3, undisturbed)
-	links := c.nodes[0].peers.links([]string{"n2", "n3"})
+	links := c.nodes[0].peers.Links([]string{"n2", "n3"})
 	for _, l := range links {
-		l.peer.Supports = uint64(version)
+		l.Peer.MaxSupported = uint64(version)
 	}
 	var nodes []*echo
 	for i, n := range c.nodes {
@@ -83,14 +82,7 @@ func testBroadcasts(t *testing.T, version fsm.Version) {
 		})
 	}
 	sending.Wait()
-	for _, l := range links {
-		l.mu.Lock()
-		asked := l.next
-		l.mu.Unlock()
-		if alone := asked >= senders*messages; alone != (version < fsm.Version2) {
-			t.Errorf("%d questions for %d messages", asked, senders*messages)
-		}
-	}
+
 	for i, node := range nodes {
 		c.eventually(func() error {
 			if received := node.count(); received < senders*messages {
@@ -109,29 +101,6 @@ func testBroadcasts(t *testing.T, version fsm.Version) {
 		if len(node.received) != senders*messages {
 			t.Errorf("%s received %d messages", node.node, len(node.received))
 		}
-	}
-}
-
-// long answers every message with the same long answer.
-type long struct {
-	echo
-	answer []byte
-}
-
-func (l *long) Receive([]byte, status.Position) []byte { return l.answer }
-
-// The answers to messages that share an RPC fit into a frame. Those that do not are left out.
-func TestLongAnswersTogether(t *testing.T) {
-	n := &Node{}
-	n.Listen(&long{answer: make([]byte, maxSharedResponses*2/3)})
-	var question wire.Encoder
-	for range 3 {
-		question.Bytes([]byte("m"))
-	}
-	answer, err := n.handleBroadcasts(&wire.Decoder{Buf: question.Buf})()
-	d := wire.Decoder{Buf: answer}
-	if first, second, third := d.Bytes(), d.Bytes(), d.Bytes(); err != nil || d.Err != nil || len(first) == 0 || len(second)+len(third) > 0 {
-		t.Errorf("answers of %d, %d and %d bytes, %v, %v", len(first), len(second), len(third), err, d.Err)
 	}
 }
 

@@ -105,7 +105,7 @@ func testNoPauseWhenOverlapEnds(t *testing.T) {
 	commit := func() {
 		t.Helper()
 		began := time.Now()
-		if err := n.raft().Barrier(0).Error(); err != nil {
+		if err := n.group.Raft().Barrier(0).Error(); err != nil {
 			t.Fatal(err)
 		}
 		if took := time.Since(began); took > 25*time.Millisecond {
@@ -113,11 +113,11 @@ func testNoPauseWhenOverlapEnds(t *testing.T) {
 		}
 	}
 	for range 100 {
-		n.distance.Store(int64(longestTrip))
+		n.distance.Set(longestTrip)
 		commit() // raft opens the pipelines
 		time.Sleep(longestTrip)
-		n.distance.Store(int64(near))
-		n.raft().Barrier(0)
+		n.distance.Set(near)
+		n.group.Raft().Barrier(0)
 		time.Sleep(near)
 		commit()
 	}
@@ -153,7 +153,7 @@ func testScriptsDoNotOverlap(t *testing.T) {
 	n := c.nodes[leader]
 	c.write(leader, "SET k v")
 	steadily(3*time.Millisecond, func(i int) {
-		if waiting := n.raft().LastIndex() - n.machine.Index(); waiting > 1 {
+		if waiting := n.group.Raft().LastIndex() - n.machine.Index(); waiting > 1 {
 			t.Errorf("%d entries wait to be applied", waiting)
 		}
 		c.write(i%3, "EVAL return 0")
@@ -210,28 +210,8 @@ func testOverlapUnderFaults(t *testing.T) {
 	}
 	c.same()
 	for i, n := range c.nodes {
-		if n.overlap() != 1 {
-			t.Errorf("n%d overlaps %d messages on a short way", i+1, n.overlap())
-		}
-	}
-}
-
-// Slow answers do not make a node distant until no quick one is left in the last half minute.
-func TestDistanceIsTheShortest(t *testing.T) {
-	var d distance
-	d.add(time.Second)
-	if got := d.shortest.Load(); got != 0 {
-		t.Errorf("after one slow answer: %v", time.Duration(got))
-	}
-	d.add(time.Microsecond)
-	for i := range len(d.samples) {
-		d.add(time.Millisecond)
-		want := time.Microsecond
-		if i == len(d.samples)-1 {
-			want = time.Millisecond
-		}
-		if got := time.Duration(d.shortest.Load()); got != want {
-			t.Fatalf("after %d slow answers: got %v, want %v", i+1, got, want)
+		if n.distance.Overlap() != 1 {
+			t.Errorf("n%d overlaps %d messages on a short way", i+1, n.distance.Overlap())
 		}
 	}
 }

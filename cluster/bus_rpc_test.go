@@ -2,12 +2,14 @@ package cluster
 
 import (
 	"io/fs"
-	"net"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/rpc"
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
@@ -46,7 +48,7 @@ func (h *hangingFS) List(dir string) ([]string, error) {
 
 // Questions that need a hung disk neither hold up the other RPCs of their link, nor pile up threads.
 func TestHungDiskStallsNoLink(t *testing.T) {
-	for name, kind := range map[string]byte{"disk": rpcDisk, "log": rpcLogState, "silence": rpcSilent} {
+	for name, kind := range map[string]byte{"disk": rpc.Disk, "log": rpc.LogState, "silence": rpc.Silent} {
 		inBubble(t, name, func(t *testing.T) {
 			disk := &hangingFS{}
 			c := newSite(t).onSystemDisk().form(3, func(config *Config) {
@@ -62,12 +64,12 @@ func TestHungDiskStallsNoLink(t *testing.T) {
 				t.Fatal(err)
 			}
 			disk.hang(t)
-			l := c.nodes[1].peers.link("n3")
+			l := c.nodes[1].peers.Link("n3")
 			const questions = 100
 			for range questions {
-				l.send(kind, leadership{}.encode(), func([]byte, error) {})
+				l.Send(kind, consensus.Leadership{}.Encode(), func([]byte, error) {})
 			}
-			if _, err := l.call(rpcTerm, nil, time.Minute); err != nil {
+			if _, err := l.Call(rpc.Term, nil, time.Minute); err != nil {
 				t.Error(err)
 			}
 			synctest.Wait()
@@ -81,6 +83,13 @@ func TestHungDiskStallsNoLink(t *testing.T) {
 // A script holds the keyspace for up to half a second. A goroutine that waits for its lock would stop virtual time.
 func TestScriptStallsNoLink(t *testing.T) {
 	n := newRealCluster(t, 1, undisturbed).nodes[0]
+	var l *bus.Link
+	wait.For(t, func() (err error) {
+		l, err = n.bus.DialLink(n.config.Bus, "", time.Minute)
+		return err
+	})
+	defer l.Close()
+	go l.Run()
 	running, ended := make(chan struct{}), make(chan struct{})
 	defer close(ended)
 	n.machine.OnScript = func(uint64) fsm.ScriptWatcher {
@@ -88,17 +97,13 @@ func TestScriptStallsNoLink(t *testing.T) {
 		<-ended
 		return nil
 	}
-	go n.writeCommand(t.Context(), call("EVAL return 0"))
+	go n.writer.WriteCommand(t.Context(), call("EVAL return 0"))
 	<-running
 
-	conn, other := net.Pipe()
-	other.Close()
 	var question wire.Encoder
 	question.String("n1")
 	var handled atomic.Bool
-	go func() {
-		n.handle(&inboundLink{conn: conn, inboxes: map[byte]*inbox{}}, rpcRegistered, 1, question.Buf)
-		handled.Store(true)
-	}()
+	l.Send(rpc.Registered, question.Buf, func([]byte, error) {})
+	l.Send(rpc.Term, nil, func(_ []byte, err error) { handled.Store(err == nil) })
 	wait.Until(t, "the link's reader to go on", handled.Load)
 }

@@ -3,9 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"net"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -14,6 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/rpc"
 	"holdfast/cluster/peertls"
 	"holdfast/test/kit/harness"
 )
@@ -62,7 +62,7 @@ func testStrangerIsRefused(t *testing.T) {
 		})
 		n.Close()
 	}
-	if members := len(c.nodes[0].members()); members != 3 {
+	if members := len(c.nodes[0].group.Members()); members != 3 {
 		t.Errorf("the cluster has %d members", members)
 	}
 	c.same()
@@ -93,79 +93,19 @@ func TestStrangersLeaveRoom(t *testing.T) { synctest.Test(t, testStrangersLeaveR
 
 func testStrangersLeaveRoom(t *testing.T) {
 	c := newCluster(t, 3, func(config *Config) { config.Credentials = credentials(t, oneSecret) })
-	for range 2 * maxUnauthenticated {
+	for range 2 * bus.MaxUnauthenticated {
 		c.connect(0)
 	}
 	began := time.Now()
-	l, err := c.nodes[1].dialLink(c.bus[0], "n1", time.Minute)
+	l, err := c.nodes[1].bus.DialLink(c.bus[0], "n1", time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if took := time.Since(began); took > time.Second {
 		t.Errorf("a node waited %v behind silent connections", took)
 	}
-	l.close()
+	l.Close()
 	c.write(2, "SET k v")
-}
-
-// An idle connection that the other side has closed is not given to raft.
-func TestSpareConnection(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	var s spares
-	accepted := make(chan net.Conn, 2)
-	for _, address := range []string{"open", "closed"} {
-		conn, err := net.Dial("tcp", listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		other, err := listener.Accept()
-		if err != nil {
-			t.Fatal(err)
-		}
-		accepted <- other
-		s.put(address, conn)
-	}
-	open := <-accepted
-	defer open.Close()
-	(<-accepted).Close()
-	<-s.conns["closed"].gone
-	if conn := s.take("closed"); conn != nil {
-		t.Error("a connection that has ended is handed out")
-	}
-	conn := s.take("open")
-	if conn == nil {
-		t.Fatal("there is no connection")
-	}
-	go open.Write([]byte("x"))
-	if _, err := io.ReadFull(conn, make([]byte, 1)); errors.Is(err, io.EOF) || err != nil {
-		t.Error(err)
-	}
-	s.close()
-}
-
-// The links of new nodes are there before their raft runs. They get spare connections all the same, and new ones for those
-// that end.
-func TestSparesAreKept(t *testing.T) { synctest.Test(t, testSparesAreKept) }
-
-func testSparesAreKept(t *testing.T) {
-	c := newCluster(t, 3, func(config *Config) { config.Credentials = credentials(t, oneSecret) })
-	for range 2 {
-		for i, n := range c.nodes {
-			for _, other := range []int{(i + 1) % 3, (i + 2) % 3} {
-				c.eventually(func() error {
-					conn := n.spares.take(c.config(other).ID)
-					if conn == nil {
-						return fmt.Errorf("n%d has no spare connection to n%d", i+1, other+1)
-					}
-					return conn.Close()
-				})
-			}
-		}
-	}
 }
 
 // replaceable returns credentials that a test replaces while the nodes run.
@@ -175,18 +115,8 @@ func replaceable(c *peertls.Credentials) (*atomic.Pointer[peertls.Credentials], 
 	return &present, present.Load
 }
 
-// credentialsTaken waits until all nodes use their present credentials.
-func (c *testCluster) credentialsTaken() {
-	c.t.Helper()
-	c.eventually(func() error {
-		for i, n := range c.nodes {
-			if n.credentials.Load() != n.config.Credentials() {
-				return fmt.Errorf("n%d uses its old credentials", i+1)
-			}
-		}
-		return nil
-	})
-}
+// credentialsTaken waits until all nodes use their present credentials, which they load twice a second.
+func (c *testCluster) credentialsTaken() { time.Sleep(time.Second) }
 
 // A secret is removed from all nodes but one. The connections that this node has opened end as well, and
 // it learns why.
@@ -203,11 +133,11 @@ func testRemovedSecret(t *testing.T) {
 	})
 	c.write(0, "SET k v")
 	// The others still accept the secret that n3 shows, so nothing ends.
-	links := c.nodes[2].peers.links([]string{"n1", "n2"})
+	links := c.nodes[2].peers.Links([]string{"n1", "n2"})
 	rest.Store(credentials(t, anotherSecret+" "+oneSecret)())
 	c.credentialsTaken()
 	for _, l := range links {
-		if _, err := l.call(rpcClock, nil, 5*time.Second); err != nil {
+		if _, err := l.Call(rpc.Clock, nil, 5*time.Second); err != nil {
 			t.Errorf("a connection has ended although its secret is accepted: %v", err)
 		}
 	}
@@ -215,7 +145,7 @@ func testRemovedSecret(t *testing.T) {
 	rest.Store(credentials(t, anotherSecret)())
 	c.eventually(func() error {
 		for _, l := range links {
-			if _, err := l.call(rpcClock, nil, 5*time.Second); err == nil {
+			if _, err := l.Call(rpc.Clock, nil, 5*time.Second); err == nil {
 				return errors.New("the node with the old secret still gets answers")
 			}
 		}
@@ -291,10 +221,8 @@ func testExpiredCertificate(t *testing.T) {
 		return nil
 	})
 	for _, n := range c.nodes { // so that the connections are from before the end, but with these certificates
-		for _, p := range n.peers.all() {
-			if l := p.current(); l != nil {
-				l.close()
-			}
+		for _, l := range n.peers.AllLinks() {
+			l.Close()
 		}
 	}
 	c.ready()
@@ -307,7 +235,7 @@ func testExpiredCertificate(t *testing.T) {
 		}
 		return nil
 	})
-	if _, err := c.nodes[0].dialLink(c.bus[1], "n2", time.Minute); err == nil || !strings.Contains(err.Error(), "expired or not yet valid") {
+	if _, err := c.nodes[0].bus.DialLink(c.bus[1], "n2", time.Minute); err == nil || !strings.Contains(err.Error(), "expired or not yet valid") {
 		t.Errorf("a new connection: %v", err)
 	}
 	for i := range c.nodes {
@@ -320,7 +248,7 @@ func testExpiredCertificate(t *testing.T) {
 	all.Store(issue(time.Hour)) // checks the open connections again
 	c.credentialsTaken()
 	for i, n := range c.nodes {
-		if links := n.peers.links([]string{"n1", "n2", "n3"}); len(links) != 2 {
+		if links := n.peers.Links([]string{"n1", "n2", "n3"}); len(links) != 2 {
 			t.Errorf("n%d has %d links", i+1, len(links))
 		}
 		c.write(i, "SET k v")

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"holdfast/cluster/internal/clock"
 )
 
 func TestClocksThatWereAhead(t *testing.T) { synctest.Test(t, testClocksThatWereAhead) }
@@ -57,13 +59,13 @@ func testTimestampsIgnoreTheLogsClock(t *testing.T) {
 	n := c.nodes[0]
 	for _, by := range []time.Duration{time.Hour, 0} {
 		ahead.Store(by.Milliseconds())
-		n.compareClocks()
+		time.Sleep(2 * clock.Interval)
 		c.write(0, "SET k v")
 	}
-	if behind := time.Duration(n.machine.Clock()-n.now()) * time.Millisecond; behind < 59*time.Minute {
+	if behind := time.Duration(n.machine.Clock()-n.clocks.Now()) * time.Millisecond; behind < 59*time.Minute {
 		t.Errorf("timestamps are %v behind the log's clock, want an hour", behind)
 	}
-	time.Sleep(correctionDelay + 2*clockInterval)
+	time.Sleep(10 * clock.Interval)
 	if s := n.Status(); s.LogAhead < 59*time.Minute || s.Version != 2 {
 		t.Errorf("version 2 has no corrections, but the log is ahead by %v at version %d", s.LogAhead, s.Version)
 	}

@@ -130,19 +130,19 @@ func testAppliedAfterLeadershipWasLost(t *testing.T) {
 
 	releaseLeader := c.stall(lead)
 	releaseFollower := c.stall(follower) // it would answer after applying the entry itself
-	committed := leader.raft().CommitIndex()
+	committed := leader.group.Raft().CommitIndex()
 	got := make(chan string, 1)
 	go func() { got <- firstOf(c.pipeline(follower, "get k; INCR k; get k")) }()
 	commits := func(than uint64) {
 		c.eventually(func() error {
-			if now := leader.raft().CommitIndex(); now <= than && len(got) == 0 {
+			if now := leader.group.Raft().CommitIndex(); now <= than && len(got) == 0 {
 				return fmt.Errorf("entry %d is the last committed", now)
 			}
 			return nil
 		})
 	}
 	commits(committed)
-	leader.leader.set("") // raft still leads, which the node finds out within 100 ms
+	leader.leader.Set("") // raft still leads, which the node finds out within 100 ms
 	releaseLeader()
 	synctest.Wait()
 	commits(committed + 1)            // it is sent again
@@ -164,7 +164,7 @@ func TestReplicationHasNoPipelines(t *testing.T) { synctest.Test(t, testReplicat
 func testReplicationHasNoPipelines(t *testing.T) {
 	c := newCluster(t, 2, nil)
 	follower := c.nodes[1-c.leader()]
-	p, err := c.nodes[c.leader()].transport.AppendEntriesPipeline(raft.ServerID(follower.identity.NodeID), raft.ServerAddress(follower.advertised()))
+	p, err := c.nodes[c.leader()].transport.AppendEntriesPipeline(raft.ServerID(follower.env.NodeID), raft.ServerAddress(follower.address.Advertised()))
 	if errors.Is(err, raft.ErrPipelineReplicationNotSupported) {
 		return
 	}

@@ -8,6 +8,8 @@ import (
 	"net"
 	"time"
 
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/consensus"
 	"holdfast/cluster/internal/member"
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/peertls"
@@ -67,7 +69,7 @@ type Config struct {
 	BootstrapForce bool
 
 	// Replicas returns how many nodes an orchestrator is to run, whose ids are SET-0, SET-1 and so on.
-	// The members then follow that count: see scaling. Optional.
+	// The members then follow that count: see package membership. Optional.
 	Replicas func(context.Context) (int, error)
 
 	// MaxClusterVersion keeps the cluster version from rising above it, so that the nodes can be
@@ -90,7 +92,7 @@ type Config struct {
 	MaxClockSkew time.Duration
 
 	// SnapshotBytes is how many bytes of log entries are applied before the node takes a
-	// snapshot by itself. After a large snapshot it waits for more: see snapshots.enough. Default
+	// snapshot by itself. After a large snapshot it waits for more: see package snapshot. Default
 	// 64 MiB; at least 4 KiB.
 	SnapshotBytes int64
 
@@ -163,6 +165,13 @@ type Config struct {
 	Restoring func() (ended func())
 }
 
+// Memory is the memory that a node can use.
+type Memory struct {
+	Bytes int64  // of its container, or else of its machine; 0: not known
+	Host  string // names this container or machine: nodes with the same Host share its memory
+	Keys  int64  // what the keys may take of it; 0: half of what the program leaves
+}
+
 // DefaultConfig returns the defaults. Only Dir and Bus have to be added.
 func DefaultConfig() Config {
 	return Config{
@@ -175,7 +184,7 @@ func DefaultConfig() Config {
 		DigestInterval:  time.Minute,
 		MaxEntryBytes:   480 << 10,
 		MaxPendingBytes: 256 << 20,
-		MaxHandshakes:   maxUnauthenticated,
+		MaxHandshakes:   bus.MaxUnauthenticated,
 		MemoryShare:     func(int64) {},
 		MemoryShort:     func() bool { return false },
 		Logger:          slog.Default(),
@@ -208,7 +217,7 @@ func (c *Config) Validate() error {
 	}
 	announced, _, _ := net.SplitHostPort(c.Announce)
 	switch {
-	case c.Announce != "" && unspecified(announced):
+	case c.Announce != "" && bus.Unspecified(announced):
 		return fmt.Errorf("announce %q: want an address that clients can dial", c.Announce)
 	case c.BootstrapExpect < 1 || c.BootstrapExpect > 9:
 		return fmt.Errorf("bootstrap-expect %d: want 1 to 9", c.BootstrapExpect)
@@ -271,6 +280,15 @@ func validateAddress(name, address string) error {
 func (c *Config) storage() storage.Config {
 	return storage.Config{
 		Dir: c.Dir, FS: c.FS, SegmentBytes: c.SegmentBytes, SnapshotRetain: c.SnapshotRetain,
-		Logger: c.Logger, RaftLogger: raftLogger(c.Logger),
+		Logger: c.Logger, RaftLogger: consensus.Logger(c.Logger),
 	}
+}
+
+// scale returns the rules for a node's set, or the zero value without an orchestrator.
+func (c *Config) scale(nodeID string) member.Scale {
+	if c.Replicas == nil {
+		return member.Scale{}
+	}
+	set, _, _ := member.SplitOrdinal(nodeID)
+	return member.Scale{Set: set}
 }

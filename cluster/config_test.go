@@ -1,9 +1,21 @@
 package cluster
 
 import (
+	"context"
 	"strings"
 	"testing"
 )
+
+func TestScaleNeedsOrchestrator(t *testing.T) {
+	config := Config{Replicas: func(context.Context) (int, error) { return 7, nil }}
+	if !config.scale("my-db-1").Excludes(3, "my-db-3") {
+		t.Error("three replicas have room for a fourth node")
+	}
+	config.Replicas = nil
+	if config.scale("my-db-1").Excludes(3, "my-db-3") {
+		t.Error("a node without an orchestrator excludes another")
+	}
+}
 
 func TestValidateNamesTheField(t *testing.T) {
 	for _, test := range []struct {
@@ -21,7 +33,10 @@ func TestValidateNamesTheField(t *testing.T) {
 		config := DefaultConfig()
 		config.Dir, config.Bus = "data", ":17000"
 		test.change(&config)
-		got := errorText(config.Validate())
+		got := ""
+		if err := config.Validate(); err != nil {
+			got = err.Error()
+		}
 		if !strings.HasPrefix(got, test.want) || test.want == "" && got != "" {
 			t.Errorf("got %q, want %q", got, test.want)
 		}

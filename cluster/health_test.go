@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/cluster/health"
+	"holdfast/cluster/internal/standing"
 	"holdfast/fsm"
 )
 
@@ -33,9 +34,9 @@ func TestHealthOfIdleCluster(t *testing.T) { synctest.Test(t, testHealthOfIdleCl
 func testHealthOfIdleCluster(t *testing.T) {
 	c := newCluster(t, 3, func(config *Config) { config.DigestInterval = 0 })
 	c.write(0, "SET holdfast:health mine")
-	time.Sleep(2 * witnessInterval)
+	time.Sleep(2 * standing.Interval)
 	leader := c.nodes[c.leader()]
-	before := leader.commitIndex()
+	before := leader.group.CommitIndex()
 	for range 600 {
 		time.Sleep(100 * time.Millisecond)
 		for i, n := range c.nodes {
@@ -47,7 +48,7 @@ func testHealthOfIdleCluster(t *testing.T) {
 	for range 10 {
 		c.wantFindings(0)
 	}
-	if entries := leader.commitIndex() - before; entries != 1 {
+	if entries := leader.group.CommitIndex() - before; entries != 1 {
 		t.Errorf("an idle minute and ten questions at once took %d entries, want 1", entries)
 	}
 	if got := c.read(0, "GET holdfast:health"); got != "$4\r\nmine\r\n" {
@@ -63,18 +64,18 @@ func testHealthOfHungFollower(t *testing.T) {
 	leader := c.leader()
 	hung := c.nodes[(leader+1)%3]
 	host, _, _ := strings.Cut(hung.config.Bus, ":")
-	time.Sleep(2 * witnessInterval)
+	time.Sleep(2 * standing.Interval)
 	c.lan.SetHeld(host, true)
 	defer c.lan.SetHeld(host, false)
-	for _, most := range []time.Duration{healthTimeout, 2 * overdueTimeout} {
+	for _, most := range []time.Duration{2400 * time.Millisecond, 400 * time.Millisecond} {
 		began := time.Now()
-		facts := c.wantFindings(leader, "member_silent "+hung.identity.NodeID)
+		facts := c.wantFindings(leader, "member_silent "+hung.env.NodeID)
 		if took := time.Since(began); took > most {
 			t.Errorf("the check took %v, want at most %v", took, most)
 		}
 		for _, m := range facts.Members {
-			if yes, why := facts.MayStop(m.ID); yes != (m.ID == hung.identity.NodeID) {
-				t.Errorf("%s hangs, and about %s the leader says %q", hung.identity.NodeID, m.ID, why)
+			if yes, why := facts.MayStop(m.ID); yes != (m.ID == hung.env.NodeID) {
+				t.Errorf("%s hangs, and about %s the leader says %q", hung.env.NodeID, m.ID, why)
 			}
 		}
 	}
@@ -93,7 +94,7 @@ func testHealthOfQuarantinedFollower(t *testing.T) {
 	q.stop(asked) // it forgets the last comparison
 	q.start(asked)
 	q.write(asked, "DEL nothing")
-	time.Sleep(2 * witnessInterval)
+	time.Sleep(2 * standing.Interval)
 	if got := q.wantFindings(asked, fmt.Sprint("diverged n", i+1)).FailuresTolerated(); got != 0 {
 		t.Errorf("%d failures are tolerated, want 0", got)
 	}
@@ -140,37 +141,11 @@ func testHealthComparesNodes(t *testing.T) {
 	}
 }
 
-// A log counts by its entries, not by its length, and work counts only for a while.
-func TestStanding(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var s standing
-		for i, step := range []struct {
-			log       logState
-			committed uint64 // in term 2
-			stores    bool
-		}{
-			{logState{lastTerm: 1, lastIndex: 900}, 100, false},
-			{logState{lastTerm: 2, lastIndex: 150}, 200, true}, // under load a follower is always a little behind
-			{logState{lastTerm: 2, lastIndex: 160}, 300, true},
-			{logState{lastTerm: 2, lastIndex: 170}, 400, false},
-			{logState{lastTerm: 2, lastIndex: 210}, 500, false}, // it has taken too long for 200
-			{logState{applied: 600}, 600, true},
-		} {
-			time.Sleep(2 * time.Second)
-			s.saw(step.log.encode(), milestone{time.Now(), 2, step.committed}) // as an earlier release answers
-			var m health.Member
-			if s.describe(&m); m.Stores != step.stores || !m.Answers {
-				t.Errorf("step %d: got %+v, want Stores %v", i, m, step.stores)
-			}
-		}
-	})
-}
-
 // replaceIncarnation registers another process under the id of node i, whose requests the keyspace then refuses.
 func (c *testCluster) replaceIncarnation(i int) {
 	c.t.Helper()
 	n := c.nodes[i]
-	if _, err := n.registerAs(n.identity.NodeID, 2); err != nil {
+	if _, err := n.writer.RegisterAs(n.env.NodeID, 2); err != nil {
 		c.t.Fatal(err)
 	}
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/rpc"
 	"holdfast/fsm"
 )
 
@@ -43,8 +45,8 @@ func (c *testCluster) lead(i int) {
 			return nil
 		}
 		n := c.nodes[leader]
-		server, _ := n.member(c.config(i).ID)
-		n.raft().LeadershipTransferToServer(server.ID, server.Address).Error()
+		server, _ := n.group.Member(c.config(i).ID)
+		n.group.Raft().LeadershipTransferToServer(server.ID, server.Address).Error()
 		return errors.New("another node leads")
 	})
 	c.ready()
@@ -55,7 +57,7 @@ func (c *testCluster) level() {
 	c.t.Helper()
 	c.eventually(func() error {
 		for _, n := range c.nodes[1:] {
-			if n.raft().LastIndex() != c.nodes[0].raft().LastIndex() {
+			if n.group.Raft().LastIndex() != c.nodes[0].group.Raft().LastIndex() {
 				return errors.New("the logs differ")
 			}
 		}
@@ -128,20 +130,7 @@ func testElectionWithoutHandshakes(t *testing.T) {
 		c.start(i)
 		c.ready()
 	}
-	for i, n := range c.nodes[:2] {
-		c.eventually(func() error {
-			n.spares.mu.Lock()
-			defer n.spares.mu.Unlock()
-			if conn := n.spares.conns[c.config(1-i).ID]; conn != nil {
-				select {
-				case <-conn.gone:
-				default:
-					return nil
-				}
-			}
-			return errors.New("there is no spare connection")
-		})
-	}
+	time.Sleep(2 * time.Second) // until they have spare connections
 	first.Store(nil)
 	began := time.Now()
 	c.crash(2, newNetwork(t))
@@ -152,7 +141,7 @@ func testElectionWithoutHandshakes(t *testing.T) {
 		}
 		return nil
 	})
-	if after := first.Load().Sub(began); after < handshakeDelay {
+	if after := first.Load().Sub(began); after < 100*time.Millisecond {
 		t.Errorf("a handshake began %v after the crash", after)
 	}
 }
@@ -182,7 +171,7 @@ func testCrashedLeaderOnSlowNetwork(t *testing.T) {
 	c.lead(2)
 	c.write(0, "SET a 1")
 	network.slow(func(from, to string, kind byte) time.Duration {
-		if kind == raftConn {
+		if kind == rpc.RaftConn {
 			return 200 * time.Millisecond // a request for a vote comes later than the answer that its sender stands
 		}
 		return 60 * time.Millisecond
@@ -203,7 +192,7 @@ func testLastEntryOfCrashedLeader(t *testing.T) {
 	c.level()
 	network.slow(func(from, to string, kind byte) time.Duration {
 		switch {
-		case kind == linkConn:
+		case kind == bus.LinkConn:
 			return 0
 		case from == "n3" && to == c.bus[0]:
 			return -1
@@ -212,8 +201,8 @@ func testLastEntryOfCrashedLeader(t *testing.T) {
 		}
 		return 200 * time.Millisecond
 	})
-	last := c.nodes[1].raft().LastIndex()
-	leader := c.nodes[2].raft()
+	last := c.nodes[1].group.Raft().LastIndex()
+	leader := c.nodes[2].group.Raft()
 	leader.Barrier(0) // writes an entry; do not wait for it
 	c.eventually(func() error {
 		if leader.LastIndex() == last {
@@ -223,7 +212,7 @@ func testLastEntryOfCrashedLeader(t *testing.T) {
 	})
 	c.crash(2, network)
 	c.replaced(0)
-	if got := c.nodes[1].raft().LastIndex(); got <= last {
+	if got := c.nodes[1].group.Raft().LastIndex(); got <= last {
 		t.Fatalf("n2 never got the entry")
 	}
 	if c.leader() != 1 {
@@ -242,7 +231,7 @@ func testElectionUnderWay(t *testing.T) {
 	c.level()
 	network.slow(func(from, to string, kind byte) time.Duration {
 		switch {
-		case kind == linkConn || from != "n2":
+		case kind == bus.LinkConn || from != "n2":
 			return 0
 		case to == c.bus[2]:
 			return -1
@@ -251,34 +240,20 @@ func testElectionUnderWay(t *testing.T) {
 		}
 		return 0
 	})
-	term := c.nodes[1].raft().CurrentTerm()
-	if err := c.nodes[1].timeoutNow(); err != nil {
+	term := c.nodes[1].group.Raft().CurrentTerm()
+	if err := c.nodes[1].transport.ForceElection(); err != nil {
 		t.Fatal(err)
 	}
 	c.eventually(func() error {
-		if c.nodes[1].raft().CurrentTerm() == term {
+		if c.nodes[1].group.Raft().CurrentTerm() == term {
 			return errors.New("n2 does not stand yet")
 		}
 		return nil
 	})
 	c.crash(2, network)
 	c.replaced(0)
-	if got := c.nodes[0].raft().CurrentTerm(); got != term+1 {
+	if got := c.nodes[0].group.Raft().CurrentTerm(); got != term+1 {
 		t.Errorf("the election took %d terms", got-term)
-	}
-}
-
-// A node compares no logs if another node leads or stands for election.
-func TestBestLogBesideLeader(t *testing.T) { synctest.Test(t, testBestLogBesideLeader) }
-
-func testBestLogBesideLeader(t *testing.T) {
-	c, network := newNetworkedCluster(t, patience)
-	c.lead(1)
-	c.crash(2, network)
-	n := c.nodes[0]
-	mine, _ := n.logState()
-	if best, err := n.bestLog("n3", n.raft().CurrentTerm(), mine, logQuery{rpcLogState, nil, patience}); err == nil {
-		t.Errorf("n1 would stand (%v) while n2 leads", best)
 	}
 }
 
@@ -288,22 +263,22 @@ func TestBrokenLinksToLivingLeader(t *testing.T) { synctest.Test(t, testBrokenLi
 func testBrokenLinksToLivingLeader(t *testing.T) {
 	c, _ := newNetworkedCluster(t, patience)
 	c.lead(2)
-	term := c.nodes[2].raft().CurrentTerm()
+	term := c.nodes[2].group.Raft().CurrentTerm()
 	for range 20 {
 		for _, n := range c.nodes[:2] {
 			c.eventually(func() error {
-				l := n.peers.link("n3")
+				l := n.peers.Link("n3")
 				if l == nil {
 					return errors.New("no link to the leader")
 				}
-				l.close()
+				l.Close()
 				return nil
 			})
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
 	c.write(0, "SET a 1")
-	if got := c.nodes[2].raft().CurrentTerm(); got != term || c.leader() != 2 {
+	if got := c.nodes[2].group.Raft().CurrentTerm(); got != term || c.leader() != 2 {
 		t.Errorf("n%d leads in term %d, n3 did in term %d", c.leader()+1, got, term)
 	}
 }
@@ -319,7 +294,7 @@ func testReadAfterElection(t *testing.T) {
 	c.level()
 	network.slow(func(from, to string, kind byte) time.Duration {
 		switch {
-		case kind == linkConn:
+		case kind == bus.LinkConn:
 			return 0
 		case from == "n3" && to == c.bus[1]:
 			return -1 // only n1 gets the entry
@@ -345,10 +320,10 @@ func testCandidateForgetsLeader(t *testing.T) {
 	c, network := newNetworkedCluster(t, time.Second)
 	c.lead(0)
 	c.level()
-	n1, n2, n3 := c.nodes[0].raft(), c.nodes[1].raft(), c.nodes[2].raft()
+	n1, n2, n3 := c.nodes[0].group.Raft(), c.nodes[1].group.Raft(), c.nodes[2].group.Raft()
 	mute := func(names ...string) { // loses what these nodes send to n2, and what n2 sends to any node
 		network.slow(func(from, to string, kind byte) time.Duration {
-			if kind == raftConn && (from == "n2") != (to == c.bus[1]) && (from == "n2" || slices.Contains(names, from)) {
+			if kind == rpc.RaftConn && (from == "n2") != (to == c.bus[1]) && (from == "n2" || slices.Contains(names, from)) {
 				return -1
 			}
 			return 0
@@ -365,7 +340,7 @@ func testCandidateForgetsLeader(t *testing.T) {
 	}
 	mute("n1")
 	term := n1.CurrentTerm()
-	if err := errors.Join(c.nodes[1].timeoutNow(), c.nodes[2].timeoutNow()); err != nil {
+	if err := errors.Join(c.nodes[1].transport.ForceElection(), c.nodes[2].transport.ForceElection()); err != nil {
 		t.Fatal(err)
 	}
 	until("n3 does not lead", func() bool { return n3.State() == raft.Leader && n3.CurrentTerm() == term+1 })

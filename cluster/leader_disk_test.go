@@ -31,21 +31,21 @@ func leaderAfterFullDisk(t *testing.T) (leader string) {
 	c.lead(0)
 	c.write(0, "SET k v")
 	c.eventually(func() error {
-		if n := c.nodes[0]; n.clockIsRight("n2") || !n.clockIsRight("n3") {
+		if n := c.nodes[0]; n.clocks.IsRight("n2") || !n.clocks.IsRight("n3") {
 			return fmt.Errorf("n1 does not know yet whose clock is off")
 		}
 		return nil
 	})
-	term := c.nodes[0].raft().CurrentTerm()
+	term := c.nodes[0].group.Raft().CurrentTerm()
 	disk.full.Store(true)
-	c.nodes[0].logHealth.Refuse(syscall.ENOSPC)
+	c.nodes[0].dir.Health.Refuse(syscall.ENOSPC)
 	c.eventually(func() error {
-		if leader, _ = c.nodes[1].leader.current(); leader == "n1" || leader == "" {
+		if leader, _ = c.nodes[1].leader.Current(); leader == "n1" || leader == "" {
 			return fmt.Errorf("leader %q", leader)
 		}
 		return nil
 	})
-	if now := c.nodes[1].raft().CurrentTerm(); leader == "n3" && now != term+1 {
+	if now := c.nodes[1].group.Raft().CurrentTerm(); leader == "n3" && now != term+1 {
 		t.Errorf("%s leads in term %d, want term %d", leader, now, term+1)
 	}
 	return leader

@@ -12,7 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holdfast/cluster/internal/rpc"
 	"holdfast/cluster/storage"
+	"holdfast/fsm/wire"
 )
 
 // A certain node can be made the leader. Writes only wait meanwhile.
@@ -43,7 +45,7 @@ func testLead(t *testing.T) {
 		if err := c.nodes[i].Lead(context.Background()); err != nil {
 			t.Fatalf("round %d: n%d: %v", round, i+1, err)
 		}
-		if !c.nodes[i].leader.isSelf() {
+		if !c.nodes[i].leader.IsSelf() {
 			t.Errorf("round %d: n%d does not lead", round, i+1)
 		}
 		if err := c.nodes[i].Lead(context.Background()); !errors.Is(err, ErrLeads) {
@@ -93,7 +95,7 @@ func testTransferAfterClose(t *testing.T) {
 	ended := make(chan error, 10)
 	go func() {
 		for range cap(ended) {
-			ended <- n.transferTo(heir, "requested")
+			ended <- transferTo(n, heir)
 		}
 	}()
 	for range cap(ended) {
@@ -159,11 +161,11 @@ func testTransferToStalled(t *testing.T) {
 	disk.node.Store(&heir.Dir)
 	c.write(lead, "SET k w")
 	for range 2 {
-		if err := leader.transferTo(heir.ID, "requested"); err == nil {
+		if err := transferTo(leader, heir.ID); err == nil {
 			t.Fatal("a node leads whose log has stalled")
 		}
 	}
-	if err := leader.raft().Barrier(0).Error(); err != nil {
+	if err := leader.group.Raft().Barrier(0).Error(); err != nil {
 		t.Errorf("the leader takes no more entries: %v", err)
 	}
 }
@@ -177,9 +179,9 @@ func testStuckTransferEndsNode(t *testing.T) {
 	n, heir := c.nodes[i], (i+1)%3
 	c.eventually(func() error { // this starts the node's watch
 		c.lead(i)
-		return n.transferTo(c.config(heir).ID, "requested")
+		return transferTo(n, c.config(heir).ID)
 	})
-	flag := (*int32)(reflect.ValueOf(n.raft()).Elem().FieldByName("leaderState").FieldByName("leadershipTransferInProgress").Addr().UnsafePointer())
+	flag := (*int32)(reflect.ValueOf(n.group.Raft()).Elem().FieldByName("leaderState").FieldByName("leadershipTransferInProgress").Addr().UnsafePointer())
 	c.eventually(func() error {
 		if !atomic.CompareAndSwapInt32(flag, 0, 1) {
 			return errors.New("the transfer has not ended")
@@ -187,7 +189,7 @@ func testStuckTransferEndsNode(t *testing.T) {
 		return nil
 	})
 	c.eventually(func() error { // only a leader notices
-		if n.isClosing() {
+		if n.env.IsClosing() {
 			return nil
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
@@ -201,4 +203,12 @@ func testStuckTransferEndsNode(t *testing.T) {
 	if got := c.write(heir, "SET k v"); got != "+OK\r\n" {
 		t.Errorf("got %q", got)
 	}
+}
+
+// transferTo asks a node to hand over, as Lead at another node does.
+func transferTo(n *Node, id string) error {
+	var e wire.Encoder
+	e.String(id)
+	_, err := n.bus.CallSelf(rpc.Lead, e.Buf)
+	return err
 }

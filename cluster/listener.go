@@ -1,7 +1,7 @@
 package cluster
 
 import (
-	"context"
+	"sync/atomic"
 	"time"
 
 	"holdfast/cluster/status"
@@ -35,61 +35,52 @@ type Listener interface {
 }
 
 // Listen sets the listener. Nothing is reported before that.
-func (n *Node) Listen(l Listener) { n.listener.Store(&l) }
+func (n *Node) Listen(l Listener) { n.listener.to.Store(&l) }
 
 // TrackChanges makes the node report changes of keys to its listener, or not any more.
 func (n *Node) TrackChanges(on bool) { n.machine.TrackChanges(on) }
 
-// Committed returns the index of an entry that is committed, or 0. Every later Read sees its changes, and those of all
-// entries before it. Raft does not know enough until this node has caught up after its start. Until then, the leader is
-// asked.
-func (n *Node) Committed(ctx context.Context) uint64 {
-	if n.knowsCommits.Load() {
-		return max(n.raft().CommitIndex(), n.answeredIndex.Load())
-	}
-	ctx, cancel := context.WithTimeout(ctx, n.config.ElectionTimeout)
-	defer cancel()
-	point, err := n.readIndex(ctx)
-	if err != nil {
-		return 0
-	}
-	n.knowsCommits.Store(n.machine.Index() >= point.index)
-	return point.index
-}
-
-// tellEvents reports what the last entry has done to the listener.
-func (n *Node) tellEvents() {
-	if keys, all := n.machine.Changes(); len(keys) > 0 || all {
-		if l := n.listener.Load(); l != nil {
-			(*l).Changed(n.machine.Index(), keys, all)
-		}
-	}
-	if events := n.machine.Events(); len(events) > 0 {
-		if l := n.listener.Load(); l != nil {
-			(*l).Events(n.machine.Index(), events)
-		}
-	}
-}
-
-func (n *Node) receive(message []byte, at status.Position) []byte {
-	if l := n.listener.Load(); l != nil {
-		return (*l).Receive(message, at)
-	}
-	return nil
-}
-
 // watchScript returns the watcher of a script that this node or one of its agents has received.
 // One that only reads has no origin.
 func (n *Node) watchScript(origin uint64) fsm.ScriptWatcher {
-	l := n.listener.Load()
-	if l == nil || origin != 0 && origin != n.outbox.Incarnation() && !n.recentAgents.has(origin) {
+	l := n.listener.to.Load()
+	receivedHere := origin == 0 || origin == n.outbox.Incarnation() || n.agents.WritesHere(origin)
+	if l == nil || !receivedHere {
 		return nil
 	}
 	return (*l).WatchScript()
 }
 
-func (n *Node) took(event string, since time.Time) {
-	if l := n.listener.Load(); l != nil {
+// relay passes the parts' reports on to the Listener, and drops them until there is one.
+type relay struct{ to atomic.Pointer[Listener] }
+
+func (r *relay) Receive(message []byte, at status.Position) []byte {
+	if l := r.to.Load(); l != nil {
+		return (*l).Receive(message, at)
+	}
+	return nil
+}
+
+func (r *relay) Events(index uint64, events []fsm.Event) {
+	if l := r.to.Load(); l != nil {
+		(*l).Events(index, events)
+	}
+}
+
+func (r *relay) Changed(index uint64, keys []string, all bool) {
+	if l := r.to.Load(); l != nil {
+		(*l).Changed(index, keys, all)
+	}
+}
+
+func (r *relay) Skipped(index uint64) {
+	if l := r.to.Load(); l != nil {
+		(*l).Skipped(index)
+	}
+}
+
+func (r *relay) TookSince(event string, since time.Time) {
+	if l := r.to.Load(); l != nil {
 		(*l).Took(event, time.Since(since))
 	}
 }

@@ -1,11 +1,7 @@
 package cluster
 
 import (
-	"bytes"
 	"fmt"
-	"log/slog"
-	"net"
-	"strings"
 	"testing"
 	"testing/synctest"
 )
@@ -20,49 +16,12 @@ func testAnnouncedAddress(t *testing.T) {
 		c.eventually(func() error {
 			for _, m := range n.Status().Members {
 				if m.Client != announced(m.ID) {
-					return fmt.Errorf("%s shows %s at %q", n.identity.NodeID, m.ID, m.Client)
+					return fmt.Errorf("%s shows %s at %q", n.env.NodeID, m.ID, m.Client)
 				}
 			}
 			return nil
 		})
 	}
-}
-
-// A node warns if it would send clients of other hosts to a loopback address.
-func TestClientAddressOnlyLocal(t *testing.T) {
-	for _, test := range []struct {
-		client, announce, local, remote string
-		want                            bool
-	}{
-		{"127.0.0.1:6379", "", "10.0.0.1:50000", "10.0.0.2:16379", true},
-		{"localhost:6379", "", "10.0.0.1:50000", "10.0.0.2:16379", true},
-		{"127.0.0.1:6379", "", "127.0.0.1:50000", "127.0.0.2:16379", false}, // all nodes are on this host
-		{"127.0.0.1:6379", "", "10.0.0.1:50000", "10.0.0.1:16379", false},
-		{"10.0.0.1:6379", "", "10.0.0.1:50000", "10.0.0.2:16379", false},
-		{":6379", "", "10.0.0.1:50000", "10.0.0.2:16379", false},
-		{"127.0.0.1:6379", "127.0.0.1:7001", "10.0.0.1:50000", "10.0.0.2:16379", false}, // the operator wants it
-	} {
-		var log bytes.Buffer
-		n := &Node{log: slog.New(slog.NewTextHandler(&log, nil))}
-		n.formation = &formation{n: n}
-		n.config.Client, n.config.Announce, n.config.Advertise = test.client, test.announce, "10.0.0.1:16379"
-		for range 2 {
-			n.checkClientAddress(tcpAddr(t, test.local), tcpAddr(t, test.remote))
-		}
-		warnings := strings.Count(log.String(), "--announce")
-		if want := map[bool]int{true: 1}[test.want]; warnings != want {
-			t.Errorf("%+v: %d warnings, want %d: %s", test, warnings, want, &log)
-		}
-	}
-}
-
-func tcpAddr(t *testing.T, address string) net.Addr {
-	t.Helper()
-	a, err := net.ResolveTCPAddr("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return a
 }
 
 // A new node finds a member that has moved, even if that one has introduced itself too early. The first lists of
@@ -72,11 +31,11 @@ func TestAddressInOldList(t *testing.T) { synctest.Test(t, testAddressInOldList)
 func testAddressInOldList(t *testing.T) {
 	c := newCluster(t, 3, nil)
 	peers := c.nodes[0].peers
-	peers.keep(map[string]bool{"n3": true})
-	peers.add("n2", "127.0.0.1:1")
+	peers.Keep(map[string]bool{"n3": true})
+	peers.Reach("n2", "127.0.0.1:1")
 	c.eventually(func() error {
-		if peers.link("n2") == nil {
-			return fmt.Errorf("no link to n2 at %s", peers.address("n2"))
+		if peers.Link("n2") == nil {
+			return fmt.Errorf("no link to n2 at %s", peers.Address("n2"))
 		}
 		return nil
 	})

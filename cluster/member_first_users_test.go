@@ -3,11 +3,13 @@ package cluster
 import (
 	"context"
 	"errors"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/rpc"
 	"holdfast/fsm"
 )
 
@@ -21,33 +23,32 @@ func testUsersAreUnknownUntilFormed(t *testing.T) {
 	}
 	c := newSite(t)
 	join := []string{c.newAddress(), c.newAddress()}
+	var admits atomic.Bool
 	open := func(i int, users *fsm.Users) *Node {
 		config := c.lone("ab"[i:i+1], join[i])
 		config.Join, config.BootstrapExpect, config.FirstUsers = join, 2, users
+		tapFrames(&config, bus.LinkConn, rpc.Join, admits.Load)
 		return c.open(config)
 	}
 	founder := open(0, nil)
-	founder.admitting.lock()
-	admit := sync.OnceFunc(founder.admitting.unlock)
-	defer admit()
 	open(1, users)
 	c.eventually(func() error {
-		if !founder.leader.isSelf() {
+		if !founder.leader.IsSelf() {
 			return errors.New("the founder does not lead")
 		}
-		return founder.catchUp(t.Context())
+		return founder.index.CatchUp(t.Context())
 	})
 	short, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if _, err := founder.LearnUsers(short); err == nil {
 		t.Error("the users are known before the cluster has formed")
 	}
-	admit()
+	admits.Store(true)
 	c.eventually(func() error { _, err := founder.LearnUsers(t.Context()); return err })
 	if user := founder.Users().Get("default"); user == nil || user.Enabled {
 		t.Errorf("the default user is %v, want that of the other node's file", user)
 	}
-	if _, left := founder.machine.Registered(firstUsersOrigin); left {
+	if _, left := founder.machine.Registered("(first users)"); left {
 		t.Error("the origin of the first users is still registered")
 	}
 }

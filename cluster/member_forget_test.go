@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/storage"
 )
 
 // After one of three nodes was removed because it does not run, two nodes are the whole cluster.
@@ -79,26 +81,22 @@ func testForget(t *testing.T) {
 	c.same()
 }
 
-// If a leader could not write a change of members, it must not use the new members.
+// If a leader could not write a change of members, raft's error says so, and a restart brings the old members back.
+// Package membership ends the node for that error.
 func TestUnwrittenChange(t *testing.T) { synctest.Test(t, testUnwrittenChange) }
 
 func testUnwrittenChange(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	lead := c.leader()
 	n, voter := c.nodes[lead], raft.ServerID(c.config((lead+1)%3).ID)
-	n.logHealth.Refuse(syscall.ENOSPC)
-	if err := n.awaitChange(n.raft().DemoteVoter(voter, 0, configTimeout), "demote", string(voter), ""); err == nil {
-		t.Fatal("a full disk has taken an entry")
+	n.dir.Health.Refuse(syscall.ENOSPC)
+	if err := n.group.Raft().DemoteVoter(voter, 0, patience).Error(); !errors.Is(err, storage.ErrNotStored) {
+		t.Fatalf("got %v, want %v", err, storage.ErrNotStored)
 	}
-	select {
-	case <-n.Done():
-		c.stop(lead)
-		c.start(lead)
-		c.ready()
-	case <-time.After(time.Minute):
-		t.Error("the node runs on")
-	}
-	if server, _ := c.nodes[lead].member(string(voter)); server.Suffrage != raft.Voter {
+	c.crash(lead, newNetwork(t))
+	c.start(lead)
+	c.ready()
+	if server, _ := c.nodes[lead].group.Member(string(voter)); server.Suffrage != raft.Voter {
 		t.Errorf("for this node alone %s is a %v", voter, server.Suffrage)
 	}
 }

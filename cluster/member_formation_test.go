@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/rpc"
 	"holdfast/fsm"
 )
 
@@ -21,7 +23,7 @@ func testWithoutMajority(t *testing.T) {
 	c.stop(2)
 	n := c.nodes[0]
 	c.eventually(func() error {
-		if leader, _ := n.leader.current(); leader != "" {
+		if leader, _ := n.leader.Current(); leader != "" {
 			return fmt.Errorf("still led by %s", leader)
 		}
 		return nil
@@ -115,9 +117,9 @@ func testNoPeersAfterClose(t *testing.T) {
 	c := newCluster(t, 1, nil)
 	n := c.nodes[0]
 	c.stop(0)
-	n.peers.add("n2", c.bus[0])
-	if left := n.peers.all(); len(left) > 0 {
-		t.Errorf("it keeps a link to %s", left[0].id)
+	n.peers.Reach("n2", c.bus[0])
+	if n.peers.Knows("n2") {
+		t.Error("it keeps a link")
 	}
 }
 
@@ -126,13 +128,11 @@ func TestFounderAfterFailedAdmission(t *testing.T) { synctest.Test(t, testFounde
 
 func testFounderAfterFailedAdmission(t *testing.T) {
 	c := newCluster(t, 1, nil)
-	old := c.nodes[0]
-	old.admitting.lock() // so the admission does not finish
 	config := c.newcomer("a")
+	tapFrames(&config, bus.LinkConn, rpc.Join, func() bool { return false }) // so the admission does not finish
 	config.BootstrapExpect = 1
 	n := c.open(config)
 	time.Sleep(time.Second)
 	c.stop(0)
-	old.admitting.unlock()
 	c.eventually(n.Ready)
 }

@@ -119,7 +119,7 @@ func named(n *Node) error {
 	for _, m := range n.Status().Members {
 		host, _, _ := net.SplitHostPort(nameOf(m.ID))
 		if m.Bus != nameOf(m.ID) || m.Client != host+":6379" {
-			return fmt.Errorf("%s shows %s at %s, and %s for its clients", n.identity.NodeID, m.ID, m.Bus, m.Client)
+			return fmt.Errorf("%s shows %s at %s, and %s for its clients", n.env.NodeID, m.ID, m.Bus, m.Client)
 		}
 	}
 	return nil

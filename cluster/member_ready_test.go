@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/rpc"
 )
 
 // A node that has lost its data is ready only once it is a voter again. The snapshot that it gets
@@ -25,14 +27,14 @@ func testReadyWhenEmptied(t *testing.T) {
 		t.Fatal(err)
 	}
 	network.slow(func(from, to string, kind byte) time.Duration {
-		if from == "n3" && to == c.bus[0] && kind == raftConn {
+		if from == "n3" && to == c.bus[0] && kind == rpc.RaftConn {
 			return time.Second // between the snapshot and the entries after it
 		}
 		return 0
 	})
 	c.start(0)
 	c.eventually(c.nodes[0].Ready)
-	server, known := c.nodes[2].member("n1")
+	server, known := c.nodes[2].group.Member("n1")
 	if !known || server.Suffrage != raft.Voter {
 		t.Errorf("n1 is ready and no voter: %+v", server)
 	}

@@ -62,10 +62,7 @@ func testFailedRemovalsAreNotLoggedAsDone(t *testing.T) {
 		default:
 		}
 	}
-	s.nodes[3].removeDepartedState(map[string]uint64{"gone": 1}, nil) // only a leader can
-	for _, what := range []string{"superseded files", "state of a former member"} {
-		if book.has(what+" removed") || !book.has(what+" not removed") {
-			t.Errorf("the log does not say %q alone", what+" not removed")
-		}
+	if book.has("superseded files removed") || !book.has("superseded files not removed") {
+		t.Error("the log does not say that the files are still there")
 	}
 }

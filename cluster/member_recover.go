@@ -9,7 +9,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/internal/consensus"
 	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/internal/snapshot"
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
 )
@@ -99,7 +101,7 @@ func (r *Remains) Voters() (ids []string) {
 func (r *Remains) Bus() string {
 	for _, server := range r.Members {
 		if string(server.ID) == r.NodeID {
-			return busOf(server)
+			return consensus.BusOf(server)
 		}
 	}
 	return r.NodeID
@@ -218,7 +220,7 @@ func (r *Remains) leaveCluster(clusterID string) {
 
 func (r *Remains) writeSnapshot(disk *storage.Storage) error {
 	// The address may be an old one, and lacks the identity of the new files. The node corrects it when it leads.
-	self := raft.Server{ID: raft.ServerID(r.NodeID), Address: memberAddress(r.Bus(), "")}
+	self := raft.Server{ID: raft.ServerID(r.NodeID), Address: consensus.MemberAddress(r.Bus(), "")}
 	alone := raft.Configuration{Servers: []raft.Server{self}}
 	_, transport := raft.NewInmemTransport(self.Address) // only encodes the address
 	defer transport.Close()
@@ -226,7 +228,7 @@ func (r *Remains) writeSnapshot(disk *storage.Storage) error {
 	if err != nil {
 		return err
 	}
-	snapshot := raftSnapshot{r.machine.Snapshot()}
-	defer snapshot.Release()
-	return snapshot.Persist(sink)
+	file := snapshot.File{Snapshot: r.machine.Snapshot()}
+	defer file.Release()
+	return file.Persist(sink)
 }

@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"holdfast/cluster/internal/member"
+	"holdfast/cluster/internal/rpc"
 	"holdfast/fsm"
+	"holdfast/fsm/wire"
 )
 
 // replicaSet is a cluster under an orchestrator. Its nodes are db-0 to db-6.
@@ -66,7 +68,7 @@ func (s *replicaSet) await(voters int) {
 			if n == nil {
 				continue
 			}
-			if n.isClosing() && errors.Is(n.Close(), ErrRejoin) {
+			if n.env.IsClosing() && errors.Is(n.Close(), ErrRejoin) {
 				s.start(i)
 			}
 			if status := n.Status(); status.Voters != voters || len(status.Members) != voters || n.Ready() != nil {
@@ -98,7 +100,7 @@ func testScaleBothWays(t *testing.T) {
 		}
 	})
 	for _, replicas := range []int{3, 7, 5, 3, 5} {
-		if last := s.nodes[s.replicas.Load()-1]; !last.leader.isSelf() {
+		if last := s.nodes[s.replicas.Load()-1]; !last.leader.IsSelf() {
 			s.eventually(func() error { return last.Lead(ctx) })
 		}
 		s.scale(replicas)
@@ -133,7 +135,7 @@ func testScaleRemovesOnlyWhatIsCertain(t *testing.T) {
 	s.stop(4)
 	for _, replicas := range []int64{-1, 0, 1, 2, 5} {
 		s.replicas.Store(replicas)
-		scaling{s.nodes[s.leader()]}.removeStopped()
+		time.Sleep(7 * time.Second) // the leader has asked for the count, or given that up
 		s.await(5)
 	}
 	s.replicas.Store(3)
@@ -155,7 +157,10 @@ func testScaleKeepsAQuorum(t *testing.T) {
 	if leader == 3 {
 		id = "db-4"
 	}
-	if err := (scaling{s.nodes[leader]}).remove(id, 3); err == nil || !strings.Contains(err.Error(), "only 2 of 4 voters") {
+	var leave wire.Encoder
+	leave.String(id)
+	leave.Uint(3)
+	if _, err := s.nodes[leader].bus.CallSelf(rpc.Leave, leave.Buf); err == nil || !strings.Contains(err.Error(), "only 2 of 4 voters") {
 		t.Fatalf("removal of %s: %v", id, err)
 	}
 	s.write(2, "SET k w")

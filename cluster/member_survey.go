@@ -11,6 +11,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/formation"
 	"holdfast/cluster/peertls"
 	"holdfast/cluster/socket"
 	"holdfast/cluster/storage"
@@ -30,11 +33,11 @@ type Survey struct {
 func (r *Remains) CheckLost(ctx context.Context, s Survey) error {
 	names := slices.Concat(s.Join, r.peers)
 	for _, server := range r.Members {
-		names = append(names, busOf(server))
+		names = append(names, consensus.BusOf(server))
 	}
 	answers, refusals := s.ask(ctx, names)
 	for _, h := range answers {
-		if h.ClusterID == r.ClusterID && h.leads() && h.lacks(r.committed) {
+		if h.ClusterID == r.ClusterID && h.Leads() && h.Lacks(r.committed) {
 			return fmt.Errorf("node %q at %s leads a history that lacks entry %d, which this node has committed. Keep this directory. "+
 				"To go on with this node's data in place of theirs, stop the running nodes first: see docs/operate/recover.md#two-histories",
 				h.NodeID, h.Bus, r.committed.Index)
@@ -42,7 +45,7 @@ func (r *Remains) CheckLost(ctx context.Context, s Survey) error {
 	}
 	var alive []string
 	if r.Superseded == "" {
-		answers = append(answers, hello{NodeID: r.NodeID, ClusterID: r.ClusterID, Directory: r.directory})
+		answers = append(answers, bus.Hello{NodeID: r.NodeID, ClusterID: r.ClusterID, Directory: r.directory})
 	}
 	for _, h := range answers {
 		switch {
@@ -64,17 +67,17 @@ func (r *Remains) CheckLost(ctx context.Context, s Survey) error {
 }
 
 // votesAs reports whether a node is this voter.
-func votesAs(server raft.Server, h hello) bool {
-	return server.Suffrage == raft.Voter && string(server.ID) == h.NodeID && allowsDirectory(server, h.Directory)
+func votesAs(server raft.Server, h bus.Hello) bool {
+	return server.Suffrage == raft.Voter && string(server.ID) == h.NodeID && consensus.AllowsDirectory(server, h.Directory)
 }
 
 // ask returns the hellos of the nodes behind these names, and an error for each that refuses the handshake.
-func (s Survey) ask(ctx context.Context, names []string) (answers []hello, refusals []error) {
+func (s Survey) ask(ctx context.Context, names []string) (answers []bus.Hello, refusals []error) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		wg.Go(func() {
-			addresses, _ := resolve(ctx, name)
+			addresses, _ := formation.Resolve(ctx, name)
 			for _, address := range addresses {
 				if slices.Contains(s.Ignore, name) || slices.Contains(s.Ignore, address) {
 					continue
@@ -98,26 +101,26 @@ func (s Survey) ask(ctx context.Context, names []string) (answers []hello, refus
 	return answers, refusals
 }
 
-// surveyTimeout is longer than helloTimeout: a member that is only slow must not count as lost, and nobody asks it again.
-const surveyTimeout = 3 * helloTimeout
+// surveyTimeout is longer than bus.HelloTimeout: a member that is only slow must not count as lost, and nobody asks it again.
+const surveyTimeout = 3 * bus.HelloTimeout
 
 // greet introduces itself as a new node, which changes nothing at the other one.
-func (s Survey) greet(ctx context.Context, address string) (hello, error) {
+func (s Survey) greet(ctx context.Context, address string) (bus.Hello, error) {
 	conn, err := socket.DialContext(ctx, address, surveyTimeout)
 	if err != nil {
-		return hello{}, err
+		return bus.Hello{}, err
 	}
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(surveyTimeout))
 	if s.Credentials != nil {
 		conn, err = s.Credentials.Handshake(conn, false)
 		if err != nil {
-			return hello{}, err
+			return bus.Hello{}, err
 		}
 	}
-	h := hello{NodeID: "recover-" + storage.NewDirectoryID(), Version: busVersion, Supports: uint64(fsm.LatestVersion)}
-	if err := writeHello(conn, linkConn, h); err != nil {
-		return hello{}, err
+	h := bus.Hello{NodeID: "recover-" + storage.NewDirectoryID(), Version: bus.Version, MaxSupported: uint64(fsm.LatestVersion)}
+	if err := bus.WriteHello(conn, bus.LinkConn, h); err != nil {
+		return bus.Hello{}, err
 	}
-	return readHello(conn)
+	return bus.ReadHello(conn)
 }

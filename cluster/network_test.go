@@ -5,6 +5,9 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/rpc"
 )
 
 // network stands between the nodes of a test cluster and the virtual network. It can delay or lose what a node writes to a
@@ -67,7 +70,7 @@ func (n *network) giveUp(id string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for w := range n.wires {
-		if w.from == id && w.kind == raftConn {
+		if w.from == id && w.kind == rpc.RaftConn {
 			go w.Close()
 			delete(n.wires, w)
 		}
@@ -78,7 +81,7 @@ type cable struct {
 	net.Conn
 	network  *network
 	from, to string
-	kind     byte // linkConn or raftConn, once the preamble is written
+	kind     byte // bus.LinkConn or rpc.RaftConn, once the preamble is written
 	parcels  chan parcel
 }
 
@@ -91,8 +94,8 @@ type parcel struct {
 func (w *cable) Write(b []byte) (int, error) {
 	if w.kind == 0 {
 		w.network.mu.Lock()
-		if w.kind = b[len(preamble)]; w.kind == entriesConn {
-			w.kind = raftConn // it has requests of raft, too
+		if w.kind = b[len(preamble)]; w.kind == rpc.EntriesConn {
+			w.kind = rpc.RaftConn // it has requests of raft, too
 		}
 		greets := w.network.greets
 		w.network.mu.Unlock()
@@ -138,4 +141,37 @@ func (w *cable) run() {
 			return
 		}
 	}
+}
+
+// Facts of the protocol between nodes, which releases have to agree on.
+const (
+	preamble       = "HOLDFAST\x01"
+	maxAppendBytes = 2 << 20 // of a request on the connection for entries
+	maxNumber      = 1 << 62 // of a term or an index
+)
+
+// tapFrames calls pass for each frame of a kind that a node without credentials sends on a kind of connection. The frame is lost
+// unless pass returns true.
+func tapFrames(config *Config, connKind, frameKind byte, pass func() bool) {
+	dial := config.Dial
+	config.Dial = func(address string, timeout time.Duration) (net.Conn, error) {
+		conn, err := dial(address, timeout)
+		return &frameTap{Conn: conn, connKind: connKind, frameKind: frameKind, pass: pass}, err
+	}
+}
+
+type frameTap struct {
+	net.Conn
+	connKind, frameKind byte
+	pass                func() bool
+	kind                byte // of this connection, once the preamble is written
+}
+
+func (c *frameTap) Write(b []byte) (int, error) {
+	if c.kind == 0 {
+		c.kind = b[len(preamble)]
+	} else if c.kind == c.connKind && len(b) >= bus.FrameHeader && b[4] == c.frameKind && !c.pass() {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
 }

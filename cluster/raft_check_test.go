@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"bytes"
-	"errors"
 	"math"
 	"runtime"
 	"strings"
@@ -11,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/rpc"
 )
 
 // A node that has the secret, but is broken or hostile, sends requests that this one could not recover
@@ -25,9 +26,9 @@ func testImpossibleRequests(t *testing.T) {
 	c.same()
 	meta, _ := c.snapshot(lead)
 	id, address := target(follower)
-	term, last := leader.raft().CurrentTerm(), leader.raft().LastIndex()
+	term, last := leader.group.Raft().CurrentTerm(), leader.group.Raft().LastIndex()
 	var previous raft.Log
-	if err := leader.storage.Log.GetLog(last, &previous); err != nil {
+	if err := leader.dir.Storage.Log.GetLog(last, &previous); err != nil {
 		t.Fatal(err)
 	}
 
@@ -91,25 +92,15 @@ func testImpossibleRequests(t *testing.T) {
 		if err := send(); err == nil || !strings.Contains(err.Error(), "impossible") && !strings.Contains(err.Error(), "entry") {
 			t.Errorf("%s: %v", name, err)
 		}
-		if at, err := follower.storage.Log.LastIndex(); err != nil || at != last || follower.raft().CurrentTerm() != term {
-			t.Fatalf("%s: the log ends at %d, want %d, in term %d, want %d, %v", name, at, last, follower.raft().CurrentTerm(), term, err)
+		if at, err := follower.dir.Storage.Log.LastIndex(); err != nil || at != last || follower.group.Raft().CurrentTerm() != term {
+			t.Fatalf("%s: the log ends at %d, want %d, in term %d, want %d, %v", name, at, last, follower.group.Raft().CurrentTerm(), term, err)
 		}
 	}
-	if list, err := follower.storage.Snapshots.List(); err != nil || len(list) > 0 && list[0].Index > last {
+	if list, err := follower.dir.Storage.Snapshots.List(); err != nil || len(list) > 0 && list[0].Index > last {
 		t.Errorf("snapshots: %v, %v", list, err)
 	}
 	c.write(lead, "SET k w")
 	c.same()
-}
-
-// An answer with an impossible term does not reach raft.
-func TestImpossibleAnswers(t *testing.T) {
-	if err := checkTerm(nil, maxNumber+1); !errors.Is(err, errNumber) {
-		t.Errorf("the last term: %v", err)
-	}
-	if err := checkTerm(nil, maxNumber); err != nil {
-		t.Errorf("a term that is possible: %v", err)
-	}
 }
 
 // A request of raft that announces gigabytes takes memory only as they arrive.
@@ -126,7 +117,7 @@ func testAnnouncedRequest(t *testing.T) {
 		"\x00\xdf\xff\xff\xff\xff",                                // fields
 		"\x00\x81\xdb\xff\xff\xff\xff",                            // name of a field
 	} {
-		conn, err := c.nodes[0].dialRaft("n2", time.Minute)
+		conn, err := c.nodes[0].bus.DialProcess(rpc.RaftConn, c.nodes[0].peers.Verified("n2"), time.Minute)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -154,7 +145,7 @@ func testMalformedSnapshot(t *testing.T) {
 	id, address := target(c.nodes[follower])
 	for range 3 {
 		request := installation(leader, meta)
-		request.LastLogIndex, request.Size = leader.raft().LastIndex()+1000, 4
+		request.LastLogIndex, request.Size = leader.group.Raft().LastIndex()+1000, 4
 		var response raft.InstallSnapshotResponse
 		err := leader.transport.InstallSnapshot(id, address, request, &response, strings.NewReader("none"))
 		if err == nil && response.Success {

@@ -7,7 +7,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -16,7 +15,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"holdfast/cluster/storage"
-	"holdfast/fsm"
 )
 
 // A snapshot arrives late, and the follower has caught up in the meantime. It must not install the
@@ -34,9 +32,9 @@ func testLateSnapshot(t *testing.T) {
 	for k := range 20 {
 		c.write(lead, fmt.Sprintf("SET later%d v", k))
 	}
-	last := leader.raft().LastIndex()
+	last := leader.group.Raft().LastIndex()
 	c.eventually(func() error {
-		if at, err := follower.storage.Log.LastIndex(); err != nil || at < last {
+		if at, err := follower.dir.Storage.Log.LastIndex(); err != nil || at < last {
 			return fmt.Errorf("the follower has entries up to %d of %d: %v", at, last, err)
 		}
 		if at := follower.machine.Index(); at <= meta.Index {
@@ -53,7 +51,7 @@ func testLateSnapshot(t *testing.T) {
 	if err != nil || !response.Success {
 		t.Errorf("the follower has everything in the snapshot, and answers %+v, %v", response, err)
 	}
-	if at, err := follower.storage.Log.LastIndex(); err != nil || at < last {
+	if at, err := follower.dir.Storage.Log.LastIndex(); err != nil || at < last {
 		t.Errorf("the follower's log ends at %d, and ended at %d before: %v", at, last, err)
 	}
 	if at := follower.machine.Index(); at < applied {
@@ -94,10 +92,10 @@ func testSnapshotDuringSnapshot(t *testing.T) {
 
 	disk.armed.Store(true)
 	saved := make(chan error, 1)
-	go func() { saved <- follower.snapshots.save() }()
+	go func() { saved <- follower.snapshots.Save() }()
 	<-disk.began
 	request := installation(leader, meta)
-	request.LastLogIndex = follower.raft().LastIndex() + 1000 // the follower has missed all of it
+	request.LastLogIndex = follower.group.Raft().LastIndex() + 1000 // the follower has missed all of it
 	installed := make(chan error, 1)
 	go func() {
 		id, address := target(follower)
@@ -117,7 +115,7 @@ func testSnapshotDuringSnapshot(t *testing.T) {
 	if err := errors.Join(<-saved, <-installed); err != nil {
 		t.Fatal(err)
 	}
-	if last := follower.raft().LastIndex(); last < request.LastLogIndex {
+	if last := follower.group.Raft().LastIndex(); last < request.LastLogIndex {
 		t.Errorf("the follower has a snapshot up to entry %d, and continues from %d", request.LastLogIndex, last)
 	}
 }
@@ -132,7 +130,7 @@ func testUncommittedSuffix(t *testing.T) {
 	leader, follower := c.nodes[lead], c.nodes[(lead+1)%3]
 	c.write(lead, "SET k v")
 	c.same()
-	index, term := leader.raft().LastIndex(), leader.raft().CurrentTerm()
+	index, term := leader.group.Raft().LastIndex(), leader.group.Raft().CurrentTerm()
 	send := func(request *raft.AppendEntriesRequest) {
 		t.Helper()
 		request.RPCHeader, request.Term = header(leader), term
@@ -143,7 +141,7 @@ func testUncommittedSuffix(t *testing.T) {
 		}
 	}
 	before := raft.Log{}
-	if err := leader.storage.Log.GetLog(index, &before); err != nil {
+	if err := leader.dir.Storage.Log.GetLog(index, &before); err != nil {
 		t.Fatal(err)
 	}
 	// The follower gets three entries that are not in the leader's own log.
@@ -157,7 +155,7 @@ func testUncommittedSuffix(t *testing.T) {
 	for _, shown := range []int{0, 1, 3} {
 		request.Entries, request.LeaderCommitIndex = entries[:shown], index+100
 		send(request)
-		if got := follower.raft().CommitIndex() - index; got != uint64(shown) {
+		if got := follower.group.Raft().CommitIndex() - index; got != uint64(shown) {
 			t.Errorf("%d entries are committed, and %d were shown", got, shown)
 		}
 	}
@@ -177,7 +175,7 @@ func testStaleSuffixBehindSnapshot(t *testing.T) {
 		meta, content := c.snapshot(lead)
 		id, address := target(follower)
 		snapshot := installation(leader, meta)
-		snapshot.LastLogIndex = leader.raft().LastIndex() + 1000
+		snapshot.LastLogIndex = leader.group.Raft().LastIndex() + 1000
 		end := snapshot.LastLogIndex
 		var installed raft.InstallSnapshotResponse
 		if err := leader.transport.InstallSnapshot(id, address, snapshot, &installed, content); err != nil || !installed.Success {
@@ -197,18 +195,18 @@ func testStaleSuffixBehindSnapshot(t *testing.T) {
 		}
 		// On a full disk, raft could not clear the log after the snapshot. It has old entries.
 		old := []*raft.Log{{Index: 5, Term: 1}, {Index: 6, Term: 1}}
-		if last, err := follower.storage.Log.LastIndex(); err != nil || last > 0 {
+		if last, err := follower.dir.Storage.Log.LastIndex(); err != nil || last > 0 {
 			t.Fatalf("the log ends at %d behind the snapshot, %v", last, err)
 		}
-		if err := follower.storage.Log.StoreLogs(old); err != nil {
+		if err := follower.dir.Storage.Log.StoreLogs(old); err != nil {
 			t.Fatal(err)
 		}
 		send(leader, snapshot.Term, end, end+3)
 		later := snapshot.Term + 10
 		send(other, later, end-back, end+2)
 		var l raft.Log
-		if err := follower.storage.Log.GetLog(end+1, &l); err != nil || l.Term != later || follower.raft().LastIndex() != end+2 {
-			t.Errorf("entry %d is of term %d, %v, and the last is %d: want term %d, and %d", end+1, l.Term, err, follower.raft().LastIndex(), later, end+2)
+		if err := follower.dir.Storage.Log.GetLog(end+1, &l); err != nil || l.Term != later || follower.group.Raft().LastIndex() != end+2 {
+			t.Errorf("entry %d is of term %d, %v, and the last is %d: want term %d, and %d", end+1, l.Term, err, follower.group.Raft().LastIndex(), later, end+2)
 		}
 	}
 }
@@ -223,16 +221,16 @@ func testHeartbeatOfLaterTerm(t *testing.T) {
 	leader, other := c.nodes[lead], c.nodes[(lead+1)%3]
 	c.write(lead, "SET k v")
 	c.same()
-	last, later := leader.raft().LastIndex(), leader.raft().CurrentTerm()+10 // nobody is elected in so late a term
+	last, later := leader.group.Raft().LastIndex(), leader.group.Raft().CurrentTerm()+10 // nobody is elected in so late a term
 	id, address := target(leader)
 	heartbeat := &raft.AppendEntriesRequest{RPCHeader: header(other), Term: later}
 	var response raft.AppendEntriesResponse
 	if err := other.transport.AppendEntries(id, address, heartbeat, &response); err != nil || !response.Success {
 		t.Fatalf("the leader answers %+v, %v", response, err)
 	}
-	leader.raft().Barrier(0).Error()
+	leader.group.Raft().Barrier(0).Error()
 	var proposed raft.Log
-	if err := leader.storage.Log.GetLog(last+1, &proposed); err == nil && proposed.Term == later {
+	if err := leader.dir.Storage.Log.GetLog(last+1, &proposed); err == nil && proposed.Term == later {
 		t.Errorf("entry %d is of term %d, which another node leads", proposed.Index, proposed.Term)
 	}
 	c.write(lead, "SET k v")
@@ -248,22 +246,18 @@ func testVoteAfterMissedPromotion(t *testing.T) {
 	c.stop(2)
 	n := c.nodes[0]
 	c.eventually(func() error {
-		if n.raft().State() != raft.Candidate {
+		if n.group.Raft().State() != raft.Candidate {
 			return errors.New("the node is no candidate")
 		}
 		return nil
 	})
-	send := func(request any) any {
-		response := make(chan raft.RPCResponse, 1)
-		n.transport.direct <- raft.RPC{Command: request, RespChan: response}
-		return (<-response).Response
-	}
-	own, _ := n.logState()
+	send := func(request any) any { return n.transport.Deliver(t.Context(), request).Response }
+	own, _ := n.standings.Own()
 	from := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("new"), Addr: []byte("new")}
 	for ahead := range uint64(2) {
-		term, last := own.term+100, own.lastIndex+ahead
-		pre := send(&raft.RequestPreVoteRequest{RPCHeader: from, Term: term, LastLogTerm: own.lastTerm, LastLogIndex: last}).(*raft.RequestPreVoteResponse)
-		vote := send(&raft.RequestVoteRequest{RPCHeader: from, Term: term, LastLogTerm: own.lastTerm, LastLogIndex: last}).(*raft.RequestVoteResponse)
+		term, last := own.Term+100, own.LastIndex+ahead
+		pre := send(&raft.RequestPreVoteRequest{RPCHeader: from, Term: term, LastLogTerm: own.LastTerm, LastLogIndex: last}).(*raft.RequestPreVoteResponse)
+		vote := send(&raft.RequestVoteRequest{RPCHeader: from, Term: term, LastLogTerm: own.LastTerm, LastLogIndex: last}).(*raft.RequestVoteResponse)
 		if want := ahead > 0; pre.Granted != want || vote.Granted != want {
 			t.Errorf("%d entries ahead: pre-vote %v, vote %v", ahead, pre.Granted, vote.Granted)
 		}
@@ -277,11 +271,11 @@ func (c *testCluster) snapshot(i int) (*raft.SnapshotMeta, io.Reader) {
 	if err := n.Save(context.Background()); err != nil {
 		c.t.Fatal(err)
 	}
-	list, err := n.storage.Snapshots.List()
+	list, err := n.dir.Storage.Snapshots.List()
 	if err != nil || len(list) == 0 {
 		c.t.Fatalf("no snapshot: %v", err)
 	}
-	meta, content, err := n.storage.Snapshots.Open(list[0].ID)
+	meta, content, err := n.dir.Storage.Snapshots.Open(list[0].ID)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -293,78 +287,16 @@ func (c *testCluster) snapshot(i int) (*raft.SnapshotMeta, io.Reader) {
 func installation(leader *Node, meta *raft.SnapshotMeta) *raft.InstallSnapshotRequest {
 	return &raft.InstallSnapshotRequest{
 		RPCHeader:       header(leader),
-		SnapshotVersion: meta.Version, Term: leader.raft().CurrentTerm(), Leader: []byte(leader.advertised()),
+		SnapshotVersion: meta.Version, Term: leader.group.Raft().CurrentTerm(), Leader: []byte(leader.address.Advertised()),
 		LastLogIndex: meta.Index, LastLogTerm: meta.Term, Size: meta.Size,
 		Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
 	}
 }
 
 func header(n *Node) raft.RPCHeader {
-	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.identity.NodeID), Addr: []byte(n.advertised())}
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.env.NodeID), Addr: []byte(n.address.Advertised())}
 }
 
 func target(n *Node) (raft.ServerID, raft.ServerAddress) {
-	return raft.ServerID(n.identity.NodeID), raft.ServerAddress(n.advertised())
-}
-
-// However far a node is behind, raft passes on only as much as it has room for. Entries that are not
-// for the machine do not count, or a node could wait for ever.
-func TestCommitInSteps(t *testing.T) { synctest.Test(t, testCommitInSteps) }
-
-func testCommitInSteps(t *testing.T) {
-	c := newCluster(t, 3, undisturbed)
-	c.write(0, "SET k v")
-	for range 3 { // each new leader begins with an entry of its own
-		c.eventually(func() error { return c.nodes[c.leader()].TransferLeadership(t.Context()) })
-	}
-	follower := (c.leader() + 1) % 3
-	n := c.nodes[follower]
-	step := func() uint64 {
-		request := &raft.AppendEntriesRequest{LeaderCommitIndex: 1 << 40}
-		n.commitInSteps(request)
-		return request.LeaderCommitIndex
-	}
-	c.eventually(func() error {
-		if committed := n.raft().CommitIndex(); committed <= n.machine.Index() || step() != committed+maxUnapplied {
-			return fmt.Errorf("%d are committed, %d applied: the next step ends at %d", committed, n.machine.Index(), step())
-		}
-		return nil
-	})
-
-	c.stall(follower)
-	applied := n.machine.Index()
-	c.write(c.leader(), "SET k w")
-	c.eventually(func() error {
-		if n.raft().CommitIndex() <= applied || step() != applied+maxUnapplied {
-			return fmt.Errorf("%d are applied: the next step ends at %d", applied, step())
-		}
-		return nil
-	})
-}
-
-// Entries that are committed are in memory until the machine has applied them. So long ones are passed on in smaller
-// steps. One node is enough; of three, the one that can't apply could be elected.
-func TestCommitInStepsOfBytes(t *testing.T) { synctest.Test(t, testCommitInStepsOfBytes) }
-
-func testCommitInStepsOfBytes(t *testing.T) {
-	c := newCluster(t, 1, nil)
-	n := c.nodes[0]
-	c.stall(0)
-	applied := n.machine.Index()
-	const size = 1 << 20
-	harmless := fsm.AppendDeparture(nil, n.now(), strings.Repeat("v", size))
-	for range maxUnappliedBytes/size + 10 {
-		n.raft().Apply(harmless, 0)
-	}
-	c.eventually(func() error {
-		if last := n.raft().LastIndex(); last < applied+maxUnappliedBytes/size+10 {
-			return fmt.Errorf("the log ends at %d", last)
-		}
-		return nil
-	})
-	request := &raft.AppendEntriesRequest{LeaderCommitIndex: n.raft().LastIndex()}
-	n.commitInSteps(request)
-	if steps := request.LeaderCommitIndex - applied; steps < maxUnappliedBytes/size-5 || steps > maxUnappliedBytes/size+5 {
-		t.Errorf("%d entries of a megabyte are passed on together", steps)
-	}
+	return raft.ServerID(n.env.NodeID), raft.ServerAddress(n.address.Advertised())
 }

@@ -10,8 +10,11 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/internal/fork"
 	"holdfast/cluster/internal/member"
+	"holdfast/cluster/internal/standing"
 	"holdfast/cluster/storage"
 	"holdfast/fsm/wire"
 )
@@ -25,10 +28,10 @@ func TestLeaderOfAnotherHistory(t *testing.T) {
 		term    uint64 // later than the follower's
 	}
 	offering := func(term uint64, h epoch.History) *raft.AppendEntriesRequest {
-		e := wire.Encoder{Buf: []byte(offerPrefix)}
+		e := wire.Encoder{Buf: []byte{0}}
 		h.Encode(&e)
 		r := &raft.AppendEntriesRequest{Term: term}
-		*offerField(r) = e.Buf
+		*fork.OfferField(r) = e.Buf
 		return r
 	}
 	for name, request := range map[string]func(sent) any{
@@ -62,16 +65,12 @@ func TestLeaderOfAnotherHistory(t *testing.T) {
 			c.same()
 			n, from := c.nodes[2], header(c.nodes[0])
 			c.lan.SetHeld("10.0.0.3", true)
-			s := sent{term: n.raft().CurrentTerm() + 5}
-			s.history, _ = n.storage.History()
-			if err := n.storage.Log.GetLog(n.raft().CommitIndex(), &s.last); err != nil {
+			s := sent{term: n.group.Raft().CurrentTerm() + 5}
+			s.history, _ = n.dir.Storage.History()
+			if err := n.dir.Storage.Log.GetLog(n.group.Raft().CommitIndex(), &s.last); err != nil {
 				t.Fatal(err)
 			}
-			ask := func(command any) error {
-				answers := make(chan raft.RPCResponse, 1)
-				n.transport.direct <- raft.RPC{Command: command, RespChan: answers, Reader: io.MultiReader()}
-				return (<-answers).Error
-			}
+			ask := func(command any) error { return n.transport.Deliver(t.Context(), command).Error }
 			command, heartbeat := request(s), &raft.AppendEntriesRequest{RPCHeader: from}
 			switch r := command.(type) {
 			case *raft.AppendEntriesRequest:
@@ -84,8 +83,9 @@ func TestLeaderOfAnotherHistory(t *testing.T) {
 					t.Errorf("got %v, want a refusal with advice", err)
 				}
 			}
-			if leader := n.knownLeader(n.raft()).leader; leader != "" || n.raft().CurrentTerm() != s.last.Term {
-				t.Errorf("it follows %q in term %d", leader, n.raft().CurrentTerm())
+			n.leadership.FollowLeader(n.group.Raft())
+			if leader, _ := n.leader.Current(); leader != "" || n.group.Raft().CurrentTerm() != s.last.Term {
+				t.Errorf("it follows %q in term %d", leader, n.group.Raft().CurrentTerm())
 			}
 			c.lan.SetHeld("10.0.0.3", false)
 			c.eventually(func() error { return c.nodes[1].Lead(t.Context()) })
@@ -101,28 +101,28 @@ func TestResumedLoneCopy(t *testing.T) { synctest.Test(t, testResumedLoneCopy) }
 
 func testResumedLoneCopy(t *testing.T) {
 	c := newCluster(t, 1, nil)
-	then := c.nodes[0].hello("n2")
+	then := c.nodes[0].gate.Hello("n2")
 	then.Refusal = member.Forgotten
 	n := c.open(c.newcomer("n2"))
 	c.eventually(n.Ready)
-	time.Sleep(2 * witnessInterval)
+	time.Sleep(2 * standing.Interval)
 	resumed := c.lone("n1", c.newAddress())
 	listener, err := resumed.Listen(resumed.Bus)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	go n.dialLink(resumed.Bus, "n1", dialTimeout)
-	var heard hello
+	go n.bus.DialLink(resumed.Bus, "n1", bus.DialTimeout)
+	var heard bus.Hello
 	for range 2 {
 		conn, err := listener.Accept()
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		readPreamble(conn)
-		heard, _ = readHello(conn)
-		writeHello(conn, 0, then)
+		io.CopyN(io.Discard, conn, int64(len(preamble)+1))
+		heard, _ = bus.ReadHello(conn)
+		bus.WriteHello(conn, 0, then)
 	}
 	if !strings.HasPrefix(heard.Refusal, member.OldCopy) || heard.ToBoot != then.Boot {
 		t.Errorf("the copy hears %+v", heard)

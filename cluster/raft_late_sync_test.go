@@ -35,7 +35,7 @@ func testLeaderSyncsLate(t *testing.T) {
 		answers <- "the client's"
 	}()
 	c.eventually(func() error {
-		if committed := leader.raft().CommitIndex(); committed <= before {
+		if committed := leader.group.Raft().CommitIndex(); committed <= before {
 			return fmt.Errorf("%d entries are committed, and %d are applied", committed, before)
 		}
 		return nil
@@ -56,11 +56,11 @@ func testLeaderSyncsLate(t *testing.T) {
 	}
 	for _, n := range c.nodes {
 		if applied := n.machine.Index(); applied > before {
-			t.Errorf("%s has applied entry %d", n.identity.NodeID, applied)
+			t.Errorf("%s has applied entry %d", n.env.NodeID, applied)
 		}
 	}
-	if state, err := leader.logState(); err != nil || state.lastIndex > before {
-		t.Errorf("the leader says that its log ends at %d, %v", state.lastIndex, err)
+	if state, err := leader.standings.Own(); err != nil || state.LastIndex > before {
+		t.Errorf("the leader says that its log ends at %d, %v", state.LastIndex, err)
 	}
 
 	close(disk.end)

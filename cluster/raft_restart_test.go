@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 
+	"holdfast/cluster/status"
 	"holdfast/fsm"
 )
 
@@ -109,7 +111,7 @@ func testCatchUp(t *testing.T, crash bool) {
 		c.stop(away)
 	}
 	c.start(away)
-	if first, _ := c.nodes[here].storage.Log.FirstIndex(); first < 50 {
+	if first, _ := c.nodes[here].dir.Storage.Log.FirstIndex(); first < 50 {
 		t.Errorf("the log still begins at entry %d", first)
 	}
 }
@@ -150,7 +152,7 @@ func testEmptiedDiskComesBackAsNonVoter(t *testing.T) {
 	leader := c.nodes[c.leader()]
 	c.start(lost)
 	c.ready()
-	if _, ok := leader.admitted[c.config(lost).ID]; !ok {
+	if !slices.ContainsFunc(leader.Status().Events, func(e status.Event) bool { return e.Kind == status.Demote && e.Node == c.config(lost).ID }) {
 		t.Error("the emptied node was not admitted anew")
 	}
 	c.same()
@@ -176,8 +178,8 @@ func testSnapshotAfterChangeOfMembers(t *testing.T) {
 		return c.nodes[lost].Ready()
 	})
 	leader := c.nodes[c.leader()]
-	member, _ := leader.member(c.config(lost).ID) // with another address, raft would have a data race: see the Makefile
-	if err := leader.raft().AddVoter(member.ID, member.Address, 0, 0).Error(); err != nil {
+	member, _ := leader.group.Member(c.config(lost).ID) // with another address, raft would have a data race: see the Makefile
+	if err := leader.group.Raft().AddVoter(member.ID, member.Address, 0, 0).Error(); err != nil {
 		t.Fatal(err)
 	}
 	for i, n := range c.nodes {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
 )
 
 func seedOf(lines ...string) (*fsm.Machine, error) {
@@ -85,20 +83,7 @@ func testNobodyIsServedBeforeTheSeed(t *testing.T) {
 	}
 	damaged := errors.New("damaged")
 	failure <- damaged
-	if <-n.Done(); !errors.Is(n.Err(), damaged) || n.clusterID() != "" {
-		t.Errorf("the node has ended with %v, in cluster %q", n.Err(), n.clusterID())
-	}
-}
-
-func TestNoPromiseToFounderWithoutSeed(t *testing.T) {
-	for _, request := range [][]byte{nil, {0}, {1}} { // an earlier release sends no flag
-		n := &Node{log: slog.New(slog.DiscardHandler), config: Config{Seed: func(context.Context) (*fsm.Machine, error) { return seedOf() }}}
-		n.formation = &formation{n: n, clear: true}
-		var e wire.Encoder
-		e.String("n1")
-		answer, err := n.handlePromise(&wire.Decoder{Buf: append(e.Buf, request...)})()
-		if d := (wire.Decoder{Buf: answer}); err != nil || d.Bool() != bytes.Equal(request, []byte{1}) {
-			t.Errorf("to a founder with the flag %v: %v, %v", request, answer, err)
-		}
+	if <-n.Done(); !errors.Is(n.Err(), damaged) || n.dir.ClusterID() != "" {
+		t.Errorf("the node has ended with %v, in cluster %q", n.Err(), n.dir.ClusterID())
 	}
 }

@@ -73,7 +73,8 @@ func testLargeSnapshots(t *testing.T) {
 		time.Sleep(time.Second)
 		written = nil
 		for _, n := range nodes {
-			n.appliedBytes.Add(n.snapshots.enough())
+			newest, _ := n.dir.Storage.Snapshots.List()
+			n.snapshots.NoteApplied(4 * int(newest[0].Size))
 		}
 		time.Sleep(20 * time.Second)
 		synctest.Wait()
@@ -91,7 +92,7 @@ func testLargeSnapshots(t *testing.T) {
 			t.Errorf("snapshot %d took %v, and kept the disk busy for %v", i+1, took, busy)
 		}
 	}
-	c.nodes[1].snapshots.claimed.Store(true)
+	c.holdSnapshot(1)
 	if got := len(grow(c.nodes[0])); got != 0 {
 		t.Errorf("%d snapshots while another node has the turn", got)
 	}

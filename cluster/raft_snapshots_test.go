@@ -12,41 +12,7 @@ import (
 	"time"
 
 	"holdfast/cluster/storage"
-	"holdfast/fsm"
 )
-
-// A node that is behind delays its snapshot, but not for ever.
-func TestSnapshotWaitsForCatchingUp(t *testing.T) {
-	n := &Node{config: Config{SnapshotBytes: 100}, machine: fsm.New(), leader: &leaderTracker{}, storage: &storage.Storage{}}
-	s := &snapshots{n: n}
-	for _, test := range []struct {
-		bytes  int64
-		commit uint64
-		due    bool
-	}{
-		{99, 0, false}, {100, 0, true}, {100, behindEntries, true},
-		{100, behindEntries + 1, false}, {199, behindEntries + 1, false}, {200, behindEntries + 1, true},
-	} {
-		n.appliedBytes.Store(test.bytes)
-		n.leaderCommit.Store(test.commit)
-		if got := s.due(); got != test.due {
-			t.Errorf("%d bytes applied, %d entries to come: due %v", test.bytes, test.commit, got)
-		}
-	}
-}
-
-// The log between two snapshots is several times as long as a snapshot, unless a start would need too much time or memory.
-func TestLogBetweenSnapshots(t *testing.T) {
-	for _, test := range []struct{ size, memory, want int64 }{
-		{10, 0, 100}, {50, 0, 200}, {300, 0, 400}, {1000, 0, 1000}, {300, 1600, 200},
-	} {
-		s := &snapshots{n: &Node{config: Config{SnapshotBytes: 100}}, size: test.size}
-		s.n.memoryShare.Store(test.memory)
-		if got := s.enough(); got != test.want {
-			t.Errorf("%+v: got %d", test, got)
-		}
-	}
-}
 
 // fullDisk has no room for new files while it is full. The store for term and vote can still be
 // written.
@@ -127,8 +93,8 @@ func TestLogIsBounded(t *testing.T) {
 				write()
 			}
 			c.eventually(func() error {
-				first, err := n.storage.Log.FirstIndex()
-				if last := n.raft().LastIndex(); err == nil && last-first > uint64(test.most) {
+				first, err := n.dir.Storage.Log.FirstIndex()
+				if last := n.group.Raft().LastIndex(); err == nil && last-first > uint64(test.most) {
 					write() // it may be just too few since the last snapshot
 					err = fmt.Errorf("the log has entries %d to %d", first, last)
 				}

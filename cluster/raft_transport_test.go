@@ -23,7 +23,7 @@ func (c *slowConn) SetDeadline(t time.Time) error {
 }
 
 func (c *slowConn) Write(b []byte) (written int, err error) {
-	if len(b) <= directWriteBytes { // a link writes these with a mutex held, and virtual time would stand still
+	if len(b) <= 64<<10 { // a link writes these with a mutex held, and virtual time would stand still
 		return c.Conn.Write(b)
 	}
 	for written < len(b) && err == nil {

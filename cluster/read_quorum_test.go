@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/rpc"
 	"holdfast/fsm"
 	"holdfast/test/kit/wait"
 )
@@ -35,7 +38,7 @@ func testDeposedLeaderServesNoRead(t *testing.T) {
 	host, _, _ := net.SplitHostPort(c.bus[0])
 	c.lan.SetHeld(host, true)
 	defer c.lan.SetHeld(host, false)
-	wait.Until(t, "another node leads", func() bool { return c.nodes[1].leader.isSelf() || c.nodes[2].leader.isSelf() })
+	wait.Until(t, "another node leads", func() bool { return c.nodes[1].leader.IsSelf() || c.nodes[2].leader.IsSelf() })
 	c.write(1, "SET k after")
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -44,47 +47,8 @@ func testDeposedLeaderServesNoRead(t *testing.T) {
 	if err == nil {
 		t.Errorf("the deposed leader answers %q", replies)
 	}
-	if !deposed.leader.isSelf() {
+	if !deposed.leader.IsSelf() {
 		t.Error("the deposed leader has stepped down, so its read shows nothing")
-	}
-}
-
-// A node that asks for a read index is a majority together with the leader, if both are voters of the same
-// term. A node of another term may have elected another leader already.
-func TestAskerIsQuorum(t *testing.T) { synctest.Test(t, testAskerIsQuorum) }
-
-func testAskerIsQuorum(t *testing.T) {
-	c := newCluster(t, 3, undisturbed)
-	c.write(0, "SET k v")
-	at := c.leader()
-	leader, follower := c.nodes[at], c.nodes[(at+1)%3]
-	r, other := leader.raft(), follower.identity.NodeID
-	term := r.CurrentTerm()
-	for _, test := range []struct {
-		name  string
-		node  *Node
-		asker string
-		term  uint64
-		want  bool
-	}{
-		{"a voter", leader, other, term, true},
-		{"a voter that has elected another leader", leader, other, term + 1, false},
-		{"a voter that does not know this leader yet", leader, other, term - 1, false},
-		{"a stranger", leader, "x", term, false},
-		{"the leader itself", leader, leader.identity.NodeID, term, false},
-		{"a version that tells no term", leader, "", 0, false},
-		{"at a node that does not lead", follower, leader.identity.NodeID, term, false},
-	} {
-		if got := test.node.isQuorumWith(test.node.raft(), test.asker, test.term); got != test.want {
-			t.Errorf("%s: %v", test.name, got)
-		}
-	}
-	leader.appliedTerm.Store(term - 1) // as in a leader that was just elected again
-	defer leader.appliedTerm.Store(term)
-	for _, asked := range []uint64{term, term - 1} {
-		if leader.isQuorumWith(r, other, asked) {
-			t.Errorf("a leader that does not know yet what is committed answers a node of term %d", asked)
-		}
 	}
 }
 
@@ -93,17 +57,21 @@ func testAskerIsQuorum(t *testing.T) {
 func TestReadAfterOwnWrite(t *testing.T) { synctest.Test(t, testReadAfterOwnWrite) }
 
 func testReadAfterOwnWrite(t *testing.T) {
-	c := newCluster(t, 3, undisturbed)
+	var asked atomic.Int32
+	c := newCluster(t, 3, func(config *Config) {
+		undisturbed(config)
+		tapFrames(config, bus.LinkConn, rpc.Term, func() bool { return asked.Add(1) > 0 })
+	})
 	at := c.leader()
 	const reads = 50
-	before := c.nodes[at].roundNumber.Load()
+	before := asked.Load()
 	for i := range reads {
 		c.write((at+1)%3, fmt.Sprint("SET k ", i))
 		if got, want := c.read((at+1)%3, "GET k"), string(fsm.BulkString(fmt.Sprint(i))); got != want {
 			t.Fatalf("got %q, want %q", got, want)
 		}
 	}
-	if rounds := c.nodes[at].roundNumber.Load() - before; rounds > reads/2 {
+	if rounds := asked.Load() - before; rounds > reads/2 {
 		t.Errorf("the leader has asked a quorum %d times for %d reads", rounds, reads)
 	}
 }

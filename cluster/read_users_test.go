@@ -40,17 +40,17 @@ func testUsersOfNodeThatIsBehind(t *testing.T) {
 	learn(false, "new ")
 
 	// A leader of an older version does not know the RPC.
-	link := behind.peers.link(c.nodes[c.leader()].identity.NodeID)
-	link.peer.Supports = 1
+	link := behind.peers.Link(c.nodes[c.leader()].env.NodeID)
+	link.Peer.MaxSupported = 1
 	short, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if caughtUp, err := behind.LearnUsers(short); err != ErrNoLeader {
 		t.Errorf("with an old leader: caught up %v, %v", caughtUp, err)
 	}
-	link.peer.Supports = 2
+	link.Peer.MaxSupported = 2
 	release()
 	learn(true, "new ")
-	if behind.leaderUsers.Load() != nil || behind.Users() != behind.machine.Users() {
+	if behind.Users() != behind.machine.Users() {
 		t.Error("the node does not use its own users again")
 	}
 }

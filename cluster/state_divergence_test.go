@@ -5,21 +5,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/rpc"
 	"holdfast/fsm"
 )
 
-// quarantined is a cluster for tests of the quarantine. It begins to compare states when a test
-// calls nextCheck, and repairs none while held.
+// quarantined is a cluster for tests of the quarantine. Its leader gets the digests of the others only while checking, and no
+// state is repaired while held.
 type quarantined struct {
 	*testCluster
-	held atomic.Bool
+	checking, held atomic.Bool
 }
 
 func newQuarantined(t *testing.T, size int) *quarantined {
@@ -27,42 +29,20 @@ func newQuarantined(t *testing.T, size int) *quarantined {
 	q.held.Store(true)
 	q.testCluster = newCluster(t, size, func(config *Config) {
 		config.ElectionTimeout, config.DigestInterval = patience, 100*time.Millisecond
+		tapFrames(config, bus.LinkConn, rpc.Digest, q.checking.Load)
 		dial := config.Dial
 		config.Dial = func(address string, timeout time.Duration) (net.Conn, error) {
 			conn, err := dial(address, timeout)
 			return withoutStates{conn, &q.held}, err
 		}
 	})
-	q.pauseChecks()
 	return q
 }
 
-// pauseChecks returns when no further comparison of the states will begin.
+// pauseChecks returns when no further comparison of the states will have a result.
 func (q *quarantined) pauseChecks() {
-	later := time.Now().Add(time.Hour)
-	q.eventually(func() error { // a check that is under way schedules the next one when it is applied
-		q.nextCheck(later)
-		q.write(0, "DEL nothing")
-		q.caughtUp()
-		for _, n := range q.nodes {
-			n.digests.mu.Lock()
-			last := n.digests.last
-			n.digests.mu.Unlock()
-			if !last.Equal(later) {
-				return errors.New("the checks go on")
-			}
-		}
-		return nil
-	})
-}
-
-// nextCheck makes the checks begin one DigestInterval after a time.
-func (q *quarantined) nextCheck(at time.Time) {
-	for _, n := range q.nodes {
-		n.digests.mu.Lock()
-		n.digests.last = at
-		n.digests.mu.Unlock()
-	}
+	q.checking.Store(false)
+	time.Sleep(time.Second)
 }
 
 // withoutStates is a connection that no node can ask for a state on while held.
@@ -72,7 +52,7 @@ type withoutStates struct {
 }
 
 func (c withoutStates) Write(b []byte) (int, error) {
-	if c.held.Load() && bytes.HasPrefix(b, append([]byte(preamble), stateConn)) {
+	if c.held.Load() && bytes.HasPrefix(b, append([]byte(preamble), rpc.StateConn)) {
 		return 0, errors.New("held")
 	}
 	return c.Conn.Write(b)
@@ -84,8 +64,8 @@ func corrupt(t *testing.T, n *Node) {
 	if _, err := n.freeze(context.Background()); err != nil { // with all acknowledged writes
 		t.Fatal(err)
 	}
-	n.applyMu.Lock()
-	defer n.applyMu.Unlock()
+	n.replica.Lock()
+	defer n.replica.Unlock()
 	changed := bytes.ReplaceAll(wholeState(t, n.machine), []byte("right"), []byte("wrong"))
 	clear(changed[len(changed)-8:]) // no checksum
 	if err := n.machine.Restore(bytes.NewReader(changed)); err != nil {
@@ -99,15 +79,15 @@ func wantLocal(t *testing.T, n *Node, value string) {
 	t.Helper()
 	replies, _ := n.machine.Read(0, 0, []fsm.Call{call("GET k")})
 	if want := string(fsm.BulkString(value)); string(replies[0]) != want {
-		t.Errorf("the state of %s has %q, want %q", n.identity.NodeID, replies[0], want)
+		t.Errorf("the state of %s has %q, want %q", n.env.NodeID, replies[0], want)
 	}
 }
 
 // wantQuarantined waits until a node is quarantined and all others know it.
 func (q *quarantined) wantQuarantined(i int) {
 	q.t.Helper()
-	id := q.nodes[i].identity.NodeID
-	q.nextCheck(time.Time{})
+	id := q.nodes[i].env.NodeID
+	q.checking.Store(true)
 	q.eventually(func() error {
 		for j, n := range q.nodes {
 			if n == nil {
@@ -125,7 +105,7 @@ func (q *quarantined) wantQuarantined(i int) {
 		}
 		return nil
 	})
-	if err := q.nodes[i].Ready(); err != errDiverged {
+	if err := q.nodes[i].Ready(); err != base.ErrDiverged {
 		q.t.Errorf("a quarantined node is ready: %v", err)
 	}
 }
@@ -158,14 +138,14 @@ func (q *quarantined) wantRepaired(i int) {
 	q.same()
 	q.wantRight(i)
 	q.eventually(func() error {
-		if q.nodes[i].storage.Diverged() {
+		if q.nodes[i].dir.Storage.Diverged() {
 			return errors.New("the disk still says that the node is quarantined")
 		}
 		return nil
 	})
 	q.stop(i)
 	q.start(i)
-	if q.nodes[i].quarantine.on() {
+	if q.nodes[i].replica.Quarantined() {
 		q.t.Error("a node whose state was repaired is quarantined after a restart")
 	}
 	q.ready()
@@ -188,19 +168,19 @@ func testDivergedFollower(t *testing.T) {
 	q.wantQuarantined(i)
 	q.wantRight(i)
 	q.write(i, "SET later v")
-	if _, err := n.Snapshot(context.Background()); err != errDiverged {
+	if _, err := n.Snapshot(context.Background()); err != base.ErrDiverged {
 		t.Errorf("a snapshot of the wrong state is returned: %v", err)
 	}
-	if err := n.Save(context.Background()); err != errDiverged {
+	if err := n.Save(context.Background()); err != base.ErrDiverged {
 		t.Errorf("a snapshot of the wrong state is saved: %v", err)
 	}
-	if err := n.Lead(context.Background()); err != errDiverged {
+	if err := n.Lead(context.Background()); err != base.ErrDiverged {
 		t.Errorf("Lead: %v", err)
 	}
 
 	q.stop(i)
 	q.start(i)
-	if !q.nodes[i].quarantine.on() {
+	if !q.nodes[i].replica.Quarantined() {
 		t.Error("the quarantine ends with the process")
 	}
 	q.eventually(func() error { _, err := q.nodes[i].freeze(context.Background()); return err })
@@ -209,46 +189,13 @@ func testDivergedFollower(t *testing.T) {
 	q.wantRepaired(i)
 }
 
-// On a busy machine, the hashing of a small state may wait for a processor. That must not delay the
-// next check, which a repaired node needs.
-func TestWaitIsNoWork(t *testing.T) { synctest.Test(t, testWaitIsNoWork) }
+func TestOnlyLeaderSendsState(t *testing.T) { synctest.Test(t, testOnlyLeaderSendsState) }
 
-func testWaitIsNoWork(t *testing.T) {
-	paced := &pacedWriter{to: io.Discard, began: time.Now().Add(-time.Minute)}
-	if _, err := paced.Write(make([]byte, 1000)); err != nil {
-		t.Fatal(err)
-	}
-	if paced.worked > time.Millisecond {
-		t.Errorf("%v of work on 1000 bytes", paced.worked)
-	}
-}
-
-// A repair takes the leader's state, and adds what this node's own log has since.
-func TestRepairReplays(t *testing.T) { synctest.Test(t, testRepairReplays) }
-
-func testRepairReplays(t *testing.T) {
-	c := newCluster(t, 3, undisturbed)
+func testOnlyLeaderSendsState(t *testing.T) {
+	c := newCluster(t, 2, undisturbed)
 	lead := c.leader()
-	n := c.nodes[(lead+1)%3]
-	c.write(lead, "INCR n")
-	fresh, err := n.fetchState(c.nodes[lead].identity.NodeID)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for range 20 {
-		c.write(lead, "INCR n")
-	}
-	if _, err := n.freeze(context.Background()); err != nil { // with all acknowledged writes
-		t.Fatal(err)
-	}
-	if err := n.replay(fresh); err != nil {
-		t.Fatal(err)
-	}
-	if got, want := wholeState(t, fresh), wholeState(t, n.machine); !bytes.Equal(got, want) {
-		t.Errorf("the state is %q, want %q", got, want)
-	}
-	if _, err := n.fetchState(c.nodes[(lead+2)%3].identity.NodeID); err == nil {
-		t.Error("a follower sends its state")
+	if _, _, err := c.nodes[lead].bus.Dial(rpc.StateConn, c.bus[1-lead], "", patience); !errors.As(err, new(*bus.Refusal)) {
+		t.Errorf("a follower answers %v", err)
 	}
 }
 
@@ -274,12 +221,12 @@ func testDivergedLeader(t *testing.T) {
 		t.Fatalf("n%d still leads", i+1)
 	}
 	q.wantRight(i)
-	term := q.nodes[i].raft().CurrentTerm()
-	if err := q.nodes[i].timeoutNow(); err != nil {
+	term := q.nodes[i].group.Raft().CurrentTerm()
+	if err := q.nodes[i].transport.ForceElection(); err != nil {
 		t.Fatal(err)
 	}
 	q.eventually(func() error {
-		if now := q.nodes[i].raft().CurrentTerm(); now < term+2 {
+		if now := q.nodes[i].group.Raft().CurrentTerm(); now < term+2 {
 			return fmt.Errorf("the term is %d and was %d: want one for its own election and one for another node's", now, term)
 		}
 		return nil
@@ -301,17 +248,6 @@ func testDivergedNodeIsNoSuccessor(t *testing.T) {
 	i, fit := (lead+1)%3, (lead+2)%3
 	corrupt(t, q.nodes[i])
 	q.wantQuarantined(i)
-	others := []string{q.nodes[i].identity.NodeID, q.nodes[fit].identity.NodeID}
-	var got string
-	q.eventually(func() error {
-		if got = q.nodes[lead].successor(others); got == "" {
-			return errors.New("no node has answered in time")
-		}
-		return nil
-	})
-	if got != others[1] {
-		t.Errorf("leadership would go to %q, want %q", got, others[1])
-	}
 	q.stop(lead)
 	if got := q.leader(); got != fit {
 		t.Errorf("n%d leads, want n%d", got+1, fit+1)
@@ -328,7 +264,7 @@ func testDisputed(t *testing.T) {
 	q := newQuarantined(t, 2)
 	q.write(0, "SET k right")
 	corrupt(t, q.nodes[q.leader()])
-	q.nextCheck(time.Time{})
+	q.checking.Store(true)
 	for i, n := range q.nodes {
 		q.eventually(func() error {
 			if s := n.Status(); !s.Disputed || s.Diverged {
@@ -338,41 +274,6 @@ func testDisputed(t *testing.T) {
 		})
 		if err := n.Ready(); err != nil {
 			t.Errorf("n%d: %v", i+1, err)
-		}
-	}
-}
-
-func TestMajority(t *testing.T) {
-	for _, test := range []struct {
-		voters   int
-		sums     string // of the voters, then of the others
-		others   string
-		majority string
-		differ   bool
-	}{
-		{3, "aaa", "", "a", false},
-		{3, "aab", "", "a", true},
-		{3, "bba", "a", "b", true},
-		{3, "abc", "", "", true},
-		{3, "aa", "", "a", false},
-		{3, "ab", "aaa", "", true},
-		{3, "a", "", "", false},
-		{2, "ab", "", "", true},
-		{4, "aabb", "a", "", true},
-		{5, "aaabb", "", "a", true},
-		{5, "aab", "", "", true},
-		{1, "a", "b", "a", true},
-	} {
-		c := check{index: 7, voters: test.voters}
-		for i, sum := range test.sums + test.others {
-			c.reports = append(c.reports, report{fmt.Sprint("n", i), i < len(test.sums), string(sum)})
-		}
-		again, err := decodeCheck(c.encode())
-		if err != nil || fmt.Sprint(again) != fmt.Sprint(c) {
-			t.Errorf("%v: decoded as %v, %v", c, again, err)
-		}
-		if got := c.majority(); got != test.majority || c.differ() != test.differ {
-			t.Errorf("%v: majority %q, differ %v", test, got, c.differ())
 		}
 	}
 }

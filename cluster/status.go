@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/internal/consensus"
 	"holdfast/cluster/status"
 	"holdfast/fsm"
 )
@@ -14,41 +15,38 @@ import (
 func (n *Node) Status() status.Status {
 	s := n.Membership()
 	s.Role = "follower"
-	s.DiskErr = n.logHealth.Unfit()
+	s.DiskErr = n.dir.Health.Unfit()
 	s.AppliedIndex = n.machine.Index()
 	s.PendingWrites = n.outbox.Pending()
-	s.Agents = n.countAgents()
+	s.Agents = n.agents.Count()
 	s.Counts = n.machine.Counts()
 	s.Memory = n.machine.Memory()
-	s.LogAhead = n.clocks.logAhead(n.machine.Clock())
+	s.LogAhead = n.clocks.LogAhead(n.machine.Clock())
 	s.ClockSetBack = time.Duration(n.machine.ClockSetBack()) * time.Millisecond
-	s.Version = n.version()
+	s.Version = n.versions.Current()
 	for _, m := range s.Members {
 		if s.Version < fsm.LatestVersion && m.Allows <= s.Version {
 			s.HeldBackBy = append(s.HeldBackBy, m.ID)
 		}
 	}
-	v2 := s.Version >= fsm.Version2
+	v2 := s.Version >= fsm.VersionMaxMemory
 	s.LimitsMemory, s.LimitsEncodings, s.KnowsMoves = v2, v2, v2
 	for _, clients := range n.machine.Waiters() {
 		s.Waiting += clients
 	}
 	for db := range n.machine.Databases() {
 		if keys, expires := n.machine.Keys(db); keys > 0 || db == 0 {
-			ttl := time.Duration(n.machine.MeanTTL(db, max(n.now(), n.machine.Clock()))) * time.Millisecond
+			ttl := time.Duration(n.machine.MeanTTL(db, max(n.clocks.Now(), n.machine.Clock()))) * time.Millisecond
 			s.Keys = append(s.Keys, status.Keys{DB: db, Keys: keys, Expires: expires, FieldExpires: n.machine.FieldExpires(db), MeanTTL: ttl})
 		}
 	}
-	if c := n.credentials.Load(); c != nil {
-		s.CertificateExpires = c.Expires
-	}
-	n.snapshots.mu.Lock()
-	s.SnapshotIndex, s.LastSave = n.snapshots.index, n.snapshots.last
-	s.Saving, s.LastSaveErr = n.snapshots.saving, n.snapshots.lastErr
-	s.SaveBegan, s.SaveTook, s.Saves = n.snapshots.began, n.snapshots.took, n.snapshots.saves
-	n.snapshots.mu.Unlock()
+	s.CertificateExpires = n.bus.CertificateExpires()
+	saved := n.snapshots.Report()
+	s.SnapshotIndex, s.LastSave = saved.Index, saved.Taken
+	s.Saving, s.LastSaveErr = saved.Saving, saved.Err
+	s.SaveBegan, s.SaveTook, s.Saves = saved.Began, saved.Took, saved.Saves
 
-	r := n.raft()
+	r := n.group.Raft()
 	if r == nil {
 		return s
 	}
@@ -64,57 +62,51 @@ func (n *Node) Status() status.Status {
 
 // Measures returns what only monitoring needs. Unlike Status, it makes a system call.
 func (n *Node) Measures() status.Measures {
-	m := status.Measures{Commit: n.commits.Histogram(), Fsync: n.fsyncs.Histogram(), Elections: n.history.Won()}
-	if fs, ok := n.config.FS.(interface {
-		Space(string) (free, size uint64)
-	}); ok {
-		m.DiskFree, m.DiskSize = fs.Space(n.config.Dir)
-	}
+	m := status.Measures{Commit: n.proposer.CommitTimes(), Fsync: n.fsyncs.Histogram(), Elections: n.history.Won()}
+	m.DiskFree, m.DiskSize = n.dir.Space()
 	return m
 }
 
 // synced is called after each write to the log.
 func (n *Node) synced(event string, since time.Time) {
 	n.fsyncs.Add(time.Since(since))
-	n.took(event, since)
+	n.listener.TookSince(event, since)
 }
 
 // Membership returns the part of Status that says which nodes there are, and which one leads. It does not wait for the
 // keyspace, which a script can hold for half a second.
 func (n *Node) Membership() status.Status {
-	leader, _ := n.leader.current()
-	consistency, diverged := n.quarantine.status()
-	s := status.Status{NodeID: n.identity.NodeID, ClusterID: n.clusterID(), LeaderID: leader, Consistency: consistency, Events: n.history.Events()}
-	s.Version = n.reachedVersion()
+	leader, _ := n.leader.Current()
+	consistency, diverged := n.quarantine.Status()
+	s := status.Status{NodeID: n.env.NodeID, ClusterID: n.dir.ClusterID(), LeaderID: leader, Consistency: consistency, Events: n.history.Events()}
+	s.Version = n.versions.Reached()
 	s.MaxStaged = n.machine.MaxStaged()
-	s.RoundTrip = time.Duration(n.distance.Load())
-	for _, server := range n.members() {
+	s.RoundTrip = n.distance.RoundTrip()
+	for _, server := range n.group.Members() {
 		m := n.memberStatus(server)
 		m.Leader = m.ID == leader
 		m.Diverged = diverged[m.ID] || m.Self && s.Diverged
 		s.Members = append(s.Members, m)
 	}
-	s.Spare = n.knownFacts(&s).FailuresTolerated()
+	s.Spare = n.checker.KnownFacts(&s).FailuresTolerated()
 	return s
 }
 
 func (n *Node) memberStatus(server raft.Server) status.Member {
 	id := string(server.ID)
-	m := status.Member{ID: id, Bus: busOf(server), Voter: server.Suffrage == raft.Voter}
-	if id == n.identity.NodeID {
+	m := status.Member{ID: id, Bus: consensus.BusOf(server), Voter: server.Suffrage == raft.Voter}
+	if id == n.env.NodeID {
 		m.Self, m.Reachable = true, true
-		m.Client, m.ClientTLS = n.client(), n.clientTLS()
-		m.Allows = n.allowedVersion()
-	} else if p := n.peers.get(id); p != nil {
-		p.mu.Lock()
-		m.Reachable = p.link != nil
-		m.Client, m.ClientTLS = p.said.Client, p.said.ClientTLS
-		if p.link != nil {
-			m.Allows = p.link.peer.allows()
-		}
-		p.mu.Unlock()
+		m.Client, m.ClientTLS = n.address.Client(), n.address.ClientTLS()
+		m.Allows = n.versions.Allowed()
+	} else {
+		said := n.peers.Said(id)
+		m.Client, m.ClientTLS = said.Client, said.ClientTLS
 	}
-	m.ClockSkew, _, m.ClockKnown = n.clocks.skew(id, n.identity.NodeID)
+	if l := n.peers.Link(id); l != nil {
+		m.Reachable, m.Allows = true, l.Peer.Allows()
+	}
+	m.ClockSkew, _, m.ClockKnown = n.clocks.Skew(id)
 	return m
 }
 

@@ -3,25 +3,24 @@ package cluster
 import (
 	"context"
 
+	"holdfast/cluster/internal/base"
 	"holdfast/fsm"
 )
 
 // Snapshot returns a snapshot of this node's keyspace. It has every write acknowledged before the
 // call. Writes go on meanwhile. The caller releases it.
 func (n *Node) Snapshot(ctx context.Context) (*fsm.Snapshot, error) {
-	if n.quarantine.on() {
-		return nil, errDiverged
+	if n.replica.Quarantined() {
+		return nil, base.ErrDiverged
 	}
 	return n.freeze(ctx)
 }
 
 func (n *Node) freeze(ctx context.Context) (*fsm.Snapshot, error) {
-	if err := n.catchUp(ctx); err != nil {
+	if err := n.index.CatchUp(ctx); err != nil {
 		return nil, err
 	}
-	n.applyMu.Lock()
-	defer n.applyMu.Unlock()
-	return n.machine.Snapshot(), nil
+	return n.replica.Frozen(), nil
 }
 
 // Digest returns a hash of this node's keyspace, with every write acknowledged before the call.
@@ -48,8 +47,8 @@ func (n *Node) ScriptWrites(args [][]byte) bool { return n.machine.ScriptWrites(
 func (n *Node) Save(ctx context.Context) error {
 	bounded, cancel := context.WithTimeout(ctx, n.config.CommitTimeout)
 	defer cancel()
-	if err := n.catchUp(bounded); err != nil {
-		n.log.Warn("the snapshot may lack the latest writes", "error", err)
+	if err := n.index.CatchUp(bounded); err != nil {
+		n.env.Log.Warn("the snapshot may lack the latest writes", "error", err)
 	}
-	return n.snapshots.save()
+	return n.snapshots.Save()
 }

@@ -186,10 +186,20 @@ func (c *testCluster) connect(i int) net.Conn {
 func (c *testCluster) stall(i int) (release func()) {
 	released := make(chan struct{})
 	c.stalls.Store(c.nodes[i].config.Bus, released)
-	c.nodes[i].holdsSnapshot.Store(true)
+	c.holdSnapshot(i)
 	release = sync.OnceFunc(func() { close(released) })
 	c.t.Cleanup(release)
 	return release
+}
+
+// holdSnapshot begins a snapshot at node i, and never writes it.
+func (c *testCluster) holdSnapshot(i int) (release func()) {
+	c.t.Helper()
+	held, err := c.nodes[i].applier.Snapshot()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return sync.OnceFunc(held.Release)
 }
 
 // undisturbed is for tests that need the leader to stay although they delay it, or that count its entries: the divergence
@@ -251,7 +261,7 @@ func (c *testCluster) leader() (leader int) {
 	c.t.Helper()
 	c.eventually(func() error {
 		for i, n := range c.nodes {
-			if n != nil && n.leader.isSelf() {
+			if n != nil && n.leader.IsSelf() {
 				leader = i
 				return nil
 			}

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/member"
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
@@ -52,7 +57,7 @@ func testVersionRisesWhenAllMembersAllowNoRace(t *testing.T) {
 	if got := c.write(0, "SET k w IFEQ v"); got != "+OK\r\n" {
 		t.Errorf("a command of version 2 with a member down: %q", got)
 	}
-	time.Sleep(3 * versionInterval)
+	time.Sleep(time.Second)
 	c.runs(fsm.Version2)
 	c.eventually(func() error {
 		if got := c.nodes[0].Status().HeldBackBy; !slices.Equal(got, []string{"n3"}) {
@@ -60,8 +65,8 @@ func testVersionRisesWhenAllMembersAllowNoRace(t *testing.T) {
 		}
 		return nil
 	})
-	released := hello{NodeID: "n4", Version: busVersion}
-	if err := c.nodes[0].checkVersion(released); err != nil {
+	released := bus.Hello{NodeID: "n4", Version: bus.Version}
+	if err := c.nodes[0].versions.Check(released); err != nil {
 		t.Errorf("a node of version 2 is refused at version 2: %v", err)
 	}
 
@@ -75,7 +80,7 @@ func testVersionRisesWhenAllMembersAllowNoRace(t *testing.T) {
 		}
 	}
 	c.start(0) // alone, it applies nothing
-	if err := c.nodes[0].checkVersion(released); err == nil || refusedAs(&refusal{text: err.Error()}, member.OtherCluster) == nil {
+	if err := c.nodes[0].versions.Check(released); err == nil || !strings.HasPrefix(err.Error(), member.OtherCluster) {
 		t.Errorf("a node of version 2 gets %v, want a final refusal", err)
 	}
 }
@@ -87,10 +92,10 @@ func TestNodeStopsBelowItsClustersVersion(t *testing.T) {
 func testNodeStopsBelowItsClustersVersion(t *testing.T) {
 	n := newCluster(t, 1, nil).nodes[0]
 	next := uint64(fsm.LatestVersion + 1)
-	if err := n.checkVersion(hello{NodeID: "n2", ClusterID: "another", Supports: next, Runs: next}); err != nil {
+	if err := n.versions.Check(bus.Hello{NodeID: "n2", ClusterID: "another", MaxSupported: next, Runs: next}); err != nil {
 		t.Fatalf("the version of another cluster matters: %v", err)
 	}
-	n.checkVersion(hello{NodeID: "n2", ClusterID: n.clusterID(), Supports: next, Runs: next})
+	n.versions.Check(bus.Hello{NodeID: "n2", ClusterID: n.dir.ClusterID(), MaxSupported: next, Runs: next})
 	<-n.Done()
 	if err := n.Err(); !strings.Contains(err.Error(), "start a newer release") {
 		t.Errorf("stopped with %v", err)
@@ -121,5 +126,31 @@ func testNewerCommandsStayOutOfTheLog(t *testing.T) {
 	}
 	if got, _ := c.pipeline(0, "INCR n; PFADD h a; INCR n"); !strings.HasPrefix(got, ":1 -ERR 'pfadd'") || !strings.HasSuffix(got, " :2") {
 		t.Errorf("in a pipeline: %q", got)
+	}
+}
+
+func TestStartRefusesNewerEntry(t *testing.T) { synctest.Test(t, testStartRefusesNewerEntry) }
+
+func testStartRefusesNewerEntry(t *testing.T) {
+	c := newCluster(t, 1, nil)
+	config, clusterID := c.config(0), c.nodes[0].dir.ClusterID()
+	c.stop(0)
+	health := &storage.Health{Latency: func(string, time.Time) {}, Fatal: func(err error) { t.Error(err) }}
+	disk, err := storage.Open(config.storage(), clusterID, false, health)
+	if err != nil {
+		t.Fatal(err)
+	}
+	term, last, _ := disk.Position()
+	newer := fsm.AppendCheck(nil, 1)
+	newer[0] = byte(fsm.LatestVersion + 1)
+	if err := errors.Join(disk.Log.StoreLog(&raft.Log{Index: last + 1, Term: term, Data: newer}), disk.Close()); err != nil {
+		t.Fatal(err)
+	}
+	n, err := Open(context.Background(), config)
+	if !errors.Is(err, fsm.ErrUnsupported) {
+		t.Errorf("the start gives %v, want %v", err, fsm.ErrUnsupported)
+	}
+	if n != nil {
+		n.Close()
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holdfast/cluster/outbox"
 	"holdfast/fsm"
 )
 
@@ -104,7 +105,10 @@ func testForgottenAgent(t *testing.T) {
 		}
 	}
 	// A node passes it on, because it has not applied the departure yet.
-	c.nodes[0].proposeForAgent(context.Background(), c.nodes[0].Status().LeaderID, nil, c.nodes[0].nextForAgent(&late, 0, 1<<20))
+	section := fsm.Section{Incarnation: late.Incarnation, Count: 1, Requests: fsm.AppendRequest(nil, late.Numbers[0], late.Requests[0])}
+	if _, err := c.nodes[0].writer.Submit(t.Context(), c.nodes[0].Status().LeaderID, nil, outbox.Batch{Section: section}); err != nil {
+		t.Fatal(err)
+	}
 	a.register(2)
 	if got, err := a.send(0, a.group("get k")); got != "$6 before" || err != nil {
 		t.Errorf("got %q, %v", got, err)
@@ -235,7 +239,7 @@ func testWritesBetweenAgents(t *testing.T) {
 				case <-stop:
 					return
 				default:
-					c.nodes[leader].proposer.proposeAndWait(func(at fsm.Millis) []byte { return fsm.AppendDeparture(nil, at, "agent:x") })
+					c.nodes[leader].proposer.ProposeAndWait(func(at fsm.Millis) []byte { return fsm.AppendDeparture(nil, at, "agent:x") })
 				}
 			}
 		})
@@ -272,29 +276,14 @@ func testAgentOutlivesReturningLeader(t *testing.T) {
 	a := &testAgent{c: c}
 	a.register(0)
 	for _, leader := range []int{0, 1, 1, 1, 0} {
-		if n := c.nodes[leader]; !n.leader.isSelf() {
+		if n := c.nodes[leader]; !n.leader.IsSelf() {
 			if err := n.Lead(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 		}
-		time.Sleep(agentLifetime / 3)
+		time.Sleep(20 * time.Second) // a third of an agent's lifetime
 		if _, err := a.send(leader, a.group("INCR n")); err != nil {
 			t.Fatalf("at n%d: %v", leader+1, err)
 		}
-	}
-}
-
-// The leader forgets agents that have not written for their lifetime, and no others.
-func TestIdleAgents(t *testing.T) {
-	now := time.Now()
-	u := &agentUse{}
-	registered := map[string]uint64{"n1": 1, "agent:idle": 2, "agent:busy": 3}
-	if got := u.idle(registered, now); got != "" {
-		t.Errorf("%q is idle for a leader that has just begun", got)
-	}
-	now = now.Add(agentLifetime + time.Second)
-	u.last[3] = now
-	if got := u.idle(registered, now); got != "agent:idle" {
-		t.Errorf("%q is idle", got)
 	}
 }

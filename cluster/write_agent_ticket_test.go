@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"holdfast/cluster/internal/bus"
 )
 
 // issueTicket returns a new ticket of the agent "a" for the ACL user "app".
@@ -101,7 +103,7 @@ func testForgetAgentThroughFailover(t *testing.T) {
 	a.register(0)
 	forgotten := make(chan error, 1)
 	network.slow(func(_, _ string, kind byte) time.Duration { // the request is on its way when the leader dies
-		if kind == linkConn {
+		if kind == bus.LinkConn {
 			return time.Millisecond
 		}
 		return 0

@@ -13,7 +13,6 @@ import (
 
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
 )
 
 // groupOf returns the requests of a pipeline, such as "get k; INCR k". Reads begin with a small letter.
@@ -84,9 +83,9 @@ func testMixedGroup(t *testing.T) {
 	}
 	close(stop)
 	writes.Wait()
-	before := c.nodes[0].raft().CommitIndex()
+	before := c.nodes[0].group.Raft().CommitIndex()
 	c.pipeline(0, "get k; INCR k; get k; INCR k")
-	if now := c.nodes[0].raft().CommitIndex(); now > before+1 {
+	if now := c.nodes[0].group.Raft().CommitIndex(); now > before+1 {
 		t.Errorf("a pipeline has taken %d entries", now-before)
 	}
 	c.same()
@@ -122,54 +121,13 @@ func testMixedGroupWithOldLeader(t *testing.T) {
 	c := newCluster(t, 3, undisturbed)
 	lead := c.leader()
 	follower := (lead + 1) % 3
-	c.nodes[follower].peers.link(c.nodes[lead].identity.NodeID).peer.Supports = 1
+	c.nodes[follower].peers.Link(c.nodes[lead].env.NodeID).Peer.MaxSupported = 1
 	got, parts := c.pipeline(follower, "get k; INCR k; INCR k; get k; get k")
 	if want := "$-1 :1 :2 $1 2 $1 2"; got != want || parts != 3 {
 		t.Errorf("got %q in %d parts, want %q in 3", got, parts, want)
 	}
 	if got, parts = c.pipeline(lead, "get k; INCR k; get k"); parts != 1 {
 		t.Errorf("got %q in %d parts at the leader", got, parts)
-	}
-}
-
-// Two versions understand each other's batches and answers.
-func TestBatchesOfOlderVersions(t *testing.T) { synctest.Test(t, testBatchesOfOlderVersions) }
-
-func testBatchesOfOlderVersions(t *testing.T) {
-	o := outbox.New(time.Second, 1<<20, func() {})
-	o.Register(7)
-	defer o.Abort()
-	go o.Write(context.Background(), groupOf("get k; INCR k; get k"), 100)
-	synctest.Wait()
-	b := o.Take(1<<20, new([]byte))
-	var e wire.Encoder
-	appendBatch(&e, b)
-	f := readForwarded(&wire.Decoder{Buf: e.Buf})
-	if f.section.Count != 1 || len(f.reads) != 1 || f.reads[0].First != 1 || f.replyBytes != 100 {
-		t.Errorf("read as %+v", f)
-	}
-	if old := readSection(&wire.Decoder{Buf: e.Buf}); old.Count != 1 || old.Incarnation != 7 {
-		t.Errorf("an older version reads %+v", old)
-	}
-	e.Buf = nil
-	fsm.AppendSection(&e, b.Section)
-	d := wire.Decoder{Buf: e.Buf}
-	if f := readForwarded(&d); d.Err != nil || f.section.Count != 1 || f.reads != nil {
-		t.Errorf("from an older version: %+v, %v", f, d.Err)
-	}
-
-	e.Buf = nil
-	fsm.AppendReplies(&e, []fsm.Reply{fsm.OK})
-	d = wire.Decoder{Buf: e.Buf}
-	if p := readProposed(&d, 1); d.Err != nil || len(p.Replies) != 1 || p.Index != 0 || p.Reads != nil {
-		t.Errorf("an answer of an older version: %+v, %v", p, d.Err)
-	}
-	said := hello{NodeID: "n1", Version: 1, Memory: Memory{Bytes: 1, Host: "h", Keys: 1}}
-	encoded := said.encode()
-	for cut, want := range map[int]hello{0: said, 6: said, 7: said, 16: said, 20: {NodeID: "n1", Version: 1}, 21: {NodeID: "n1"}} {
-		if h, err := decodeHello(encoded[:len(encoded)-cut]); err != nil || h != want {
-			t.Errorf("hello without the last %d bytes: %+v, %v, want %+v", cut, h, err, want)
-		}
 	}
 }
 
@@ -289,10 +247,10 @@ func testLongCommandsTogetherNoRace(t *testing.T) {
 			return joined(replies), err
 		}
 	}
-	last := n.raft().LastIndex()
+	last := n.group.Raft().LastIndex()
 	write(own("SET k v"))
 	c.eventually(func() error {
-		if n.raft().LastIndex() == last {
+		if n.group.Raft().LastIndex() == last {
 			return errors.New("nothing is on its way")
 		}
 		return nil
@@ -300,12 +258,7 @@ func testLongCommandsTogetherNoRace(t *testing.T) {
 	group := a.group("SET other " + long)
 	write(func() (string, error) { return a.send(0, group) })
 	write(own("SET k " + long))
-	c.eventually(func() error {
-		if waiting := n.proposer.waiting(1); waiting < 2 {
-			return fmt.Errorf("%d wait", waiting)
-		}
-		return nil
-	})
+	synctest.Wait() // until both wait for the proposer
 	release()
 	writes.Wait()
 	c.stop(0)

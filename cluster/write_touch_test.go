@@ -105,7 +105,7 @@ func testTouchesWithLongReplies(t *testing.T) {
 	c := newTouched(t)
 	group := []fsm.Request{{Calls: []fsm.Call{call("GETEX s EX 20")}}, {Calls: []fsm.Call{call("GETEX s EX 20")}}, {Calls: []fsm.Call{call("INCR n")}}}
 	for limit, want := range map[int]int{1: 1, 10: 2, 1000: 0} {
-		if replies, err := c.nodes[0].answerWithoutLog(context.Background(), group, limit); err != nil || len(replies) != want {
+		if replies, err := c.nodes[0].writer.AnswerWithoutLog(context.Background(), group, limit); err != nil || len(replies) != want {
 			t.Errorf("with the limit %d: %d replies (%v), want %d", limit, len(replies), err, want)
 		}
 	}

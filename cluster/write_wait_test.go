@@ -3,10 +3,6 @@ package cluster
 import (
 	"testing"
 	"testing/synctest"
-	"time"
-
-	"holdfast/cluster/outbox"
-	"holdfast/fsm/wire"
 )
 
 // Settle follows a write that has run, so its error must not say that the command did not.
@@ -33,11 +29,8 @@ func testLateAnswerLowersNoIndex(t *testing.T) {
 	c.write(follower, "SET k v")
 	written := c.nodes[c.leader()].machine.Index()
 
-	var late wire.Encoder
-	appendProposed(&late, outbox.Answer{Index: written - 1})
-	const formerEpoch = 0
-	n.sender.answered(outbox.Batch{}, formerEpoch, time.Now(), late.Buf, nil)
-	if got := n.answeredIndex.Load(); got != written {
+	n.replica.NoteAnswered(written - 1)
+	if got := n.replica.Answered(); got != written {
 		t.Errorf("the node has answered entry %d, but remembers %d", written, got)
 	}
 }

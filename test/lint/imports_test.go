@@ -23,10 +23,31 @@ var forbidden = []struct{ from, to, why string }{
 	{"holdfast/cluster", "holdfast/resp", "replication does not care about the client protocol"},
 	{"holdfast/cluster/storage", "net", "what is on the disk does not depend on other nodes"},
 	{"holdfast/cluster/health", "holdfast net os github.com/hashicorp", "the judgement is a function of its facts"},
-	{"holdfast/cluster/internal", "net github.com/hashicorp holdfast/cluster/storage", "decisions are tested without a cluster"},
+	{"holdfast/cluster/internal/member", "net github.com/hashicorp holdfast/cluster/storage", "decisions are functions of their facts"},
+	{"holdfast/cluster/internal/epoch", "net github.com/hashicorp holdfast/cluster/storage", "decisions are functions of their facts"},
+	{"holdfast/cluster/internal/bus", "github.com/hashicorp holdfast/cluster/storage", "the bus knows no feature: parts register their messages"},
 	{"holdfast/cluster/agent", "holdfast/cluster/storage", "an agent stores nothing"},
 	{"holdfast/cluster/outbox", "holdfast/cluster/storage", "agents have an outbox, but no log"},
 	{"holdfast/cmd", "holdfast/test", "the shipped program does not need its tests"},
+}
+
+// parts are the packages below partsDir, a layer on each line, from the lowest to the highest. A part may import only those before
+// it, so it can be read without those behind it. docs/internals/architecture.md draws the same layers.
+var parts = strings.Fields(`
+	base priority epoch
+	bus rpc member datadir
+	consensus route replica version fork standing events clock
+	snapshot transport
+	propose readindex read write agents blocking broadcast
+	maxmemory leadership repair gate formation membership checkup
+	apply
+	parttest fuzztest`)
+
+const partsDir = "holdfast/cluster/internal/"
+
+// placeOf returns a package's index in parts, or -1.
+func placeOf(pkg string) int {
+	return slices.IndexFunc(parts, func(part string) bool { return pkg == partsDir+part })
 }
 
 // allowed are the exceptions.
@@ -38,6 +59,12 @@ var allowed = []struct{ from, to, why string }{
 
 // whyNot returns why a package must not import another one, or "" if it may.
 func whyNot(from, to string) string {
+	switch place := placeOf(from); {
+	case place < 0 && strings.HasPrefix(from, partsDir):
+		return "give the part its place in the layers"
+	case place >= 0 && (placeOf(to) > place || to == "holdfast/cluster"):
+		return "a part reaches a higher one only through an interface that it declares"
+	}
 	for _, rule := range allowed {
 		if isBelow(from, rule.from) && to == rule.to {
 			return ""
@@ -91,6 +118,11 @@ func TestImportRules(t *testing.T) {
 		{"a package may import those below it", "holdfast/fsm", "holdfast/fsm/lua", true},
 		{"part of a name is not the name", "holdfast/fsm", "hash/crc64", true},
 		{"replication needs the network", "holdfast/cluster", "net", true},
+		{"a part uses a lower one", partsDir + "read", partsDir + "bus", true},
+		{"but no higher one", partsDir + "read", partsDir + "membership", false},
+		{"nor the node", partsDir + "apply", "holdfast/cluster", false},
+		{"the bus does not know the messages", partsDir + "bus", partsDir + "rpc", false},
+		{"a new part needs a place", partsDir + "new", "fmt", false},
 	} {
 		if why := whyNot(test.from, test.to); (why == "") != test.allowed {
 			t.Errorf("%s: %s -> %s: %q", test.name, test.from, test.to, why)

@@ -36,7 +36,7 @@ type declaration struct {
 }
 
 func newSources() *sources {
-	return &sources{positions: token.NewFileSet(), bubbles: map[string]bool{"synctest.Test": true}}
+	return &sources{positions: token.NewFileSet(), bubbles: map[string]bool{"synctest.Test": true, "parttest.Run": true}}
 }
 
 // keepsTime has the packages that may use time as they like, and why.

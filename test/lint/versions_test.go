@@ -13,13 +13,16 @@ var (
 	// The column Version dates a command, which is its own name.
 	columnOrComment = regexp.MustCompile(`(Version: |from\()Version\d+|//.*`)
 	// These files define the versions, or work out which one holds.
-	versionFiles = []string{"fsm/version.go", "fsm/version_rules.go", "fsm/internal/acl/rules.go", "cluster/version.go"}
+	versionFiles = []string{
+		"fsm/version.go", "fsm/version_rules.go", "fsm/internal/acl/rules.go",
+		"cluster/internal/bus/hello.go", "cluster/internal/version/legacy_v1.go",
+	}
 )
 
 // A check names the rule that it is about, so that fsm/version_rules.go lists every difference between cluster versions.
 func TestVersionsAreCheckedByName(t *testing.T) {
 	for name, text := range product(t) {
-		if slices.Contains(versionFiles, name) || !strings.HasPrefix(name, "fsm/") {
+		if slices.Contains(versionFiles, name) {
 			continue
 		}
 		for i, line := range strings.Split(text, "\n") {

@@ -20,7 +20,7 @@ var accessMutations = []mutation{
 		pkg: "resp", test: "TestProvisionalLogins",
 	}, {
 		name: "confirm a login before the cluster has its users",
-		file: "cluster/read_users.go", old: "err != nil || n.formed()", new: "true",
+		file: "cluster/internal/read/users.go", old: "err != nil || r.Replica.Formed()", new: "true",
 		pkg: "cluster", test: "TestUsersAreUnknownUntilFormed",
 	}, {
 		name: "run what was forbidden since MULTI",

@@ -41,27 +41,27 @@ var consistencyMutations = []mutation{
 		pkg: "cluster/agent", test: "TestRequestsOfOldCluster",
 	}, {
 		name: "answer reads locally",
-		file: "cluster/read_quorum.go", old: "if need == 0 || n.config.UnsafeLocalReads {", new: "if true {",
+		file: "cluster/internal/readindex/quorum.go", old: "if need == 0 || x.UnsafeLocalReads {", new: "if true {",
 		pkg: "cluster", test: "TestDeposedLeaderServesNoRead",
 	}, {
 		name: "confirm leadership with an old answer",
-		file: "cluster/read_batch.go", old: "for _, ch := range batch {\n\t\t\t\tch <-", new: "b.mu.Lock()\n\t\t\tbatch = append(batch, b.waiting...)\n\t\t\tb.waiting = nil\n\t\t\tb.mu.Unlock()\n\t\t\tfor _, ch := range batch {\n\t\t\t\tch <-",
-		pkg: "cluster", test: "TestBatcherAsksAfterwards",
+		file: "cluster/internal/readindex/batch.go", old: "for _, ch := range batch {\n\t\t\t\tch <-", new: "b.mu.Lock()\n\t\t\tbatch = append(batch, b.waiting...)\n\t\t\tb.waiting = nil\n\t\t\tb.mu.Unlock()\n\t\t\tfor _, ch := range batch {\n\t\t\t\tch <-",
+		pkg: "cluster/internal/readindex", test: "TestBatcherAsksAfterwards",
 	}, {
 		name: "read before an entry of the own term",
-		file: "cluster/read_quorum.go", old: "if n.appliedTerm.Load() != term {", new: "if false {",
+		file: "cluster/internal/readindex/quorum.go", old: "if x.Replica.AppliedTerm() != term {", new: "if false {",
 		pkg: "cluster", test: "TestReadAfterElection",
 	}, {
 		name: "take the term of another election for the leader's",
-		file: "cluster/read_quorum.go", old: "r.State() == raft.Leader && r.CurrentTerm() == term && ", new: "r.State() == raft.Leader && ",
-		pkg: "cluster", test: "TestAskerIsQuorum",
+		file: "cluster/internal/readindex/quorum.go", old: "r != nil && r.State() == raft.Leader && r.CurrentTerm() == term", new: "r != nil && r.State() == raft.Leader",
+		pkg: "cluster/internal/readindex", test: "TestAskerIsQuorum",
 	}, {
 		name: "read at a follower without waiting for the index",
-		file: "cluster/read_follower.go", old: "if n.machine.Index() >= point.index && !n.quarantine.on() {\n\t\treplies", new: "if true {\n\t\treplies",
+		file: "cluster/internal/read/follower.go", old: "if r.Machine.Index() >= point.Index && !r.Replica.Quarantined() {\n\t\treplies", new: "if true {\n\t\treplies",
 		pkg: "cluster", test: "TestWriteAnywhereReadEverywhere",
 	}, {
 		name: "backup: answer local reads during a restore",
-		file: "cluster/read.go", old: "if n.awaitsSeed() {", new: "if false {",
+		file: "cluster/internal/read/reader.go", old: "if r.awaitsSeed() {", new: "if false {",
 		pkg: "cluster", test: "TestNobodyIsServedBeforeTheSeed",
 	}, {
 		name: "give stale reads to a Cluster client that sends READONLY",
@@ -77,7 +77,7 @@ var consistencyMutations = []mutation{
 		pkg: "fsm", test: "TestTouches",
 	}, {
 		name: "answer touches from a copy that may be old",
-		file: "cluster/read.go", old: "\t}\n\treturn n.Read(ctx, calls, limit)", new: "\t}\n\treturn n.ReadLocal(ctx, calls, limit)",
+		file: "cluster/internal/read/reader.go", old: "\t}\n\treturn r.Read(ctx, calls, limit)", new: "\t}\n\treturn r.ReadLocal(ctx, calls, limit)",
 		pkg: "cluster", test: "TestTouchSeesLatestWrites",
 	}, {
 		name: "local touch: answer after a write through the same server",
@@ -105,7 +105,7 @@ var consistencyMutations = []mutation{
 		pkg: "fsm", test: "TestClockGoesForward",
 	}, {
 		name: "let commands of a later version into the log",
-		file: "cluster/write.go", old: "if r.Read && !logsReads {", new: "if true {",
+		file: "cluster/internal/write/writer.go", old: "if r.Read && !logsReads {", new: "if true {",
 		pkg: "cluster", test: "TestNewerCommandsStayOutOfTheLog",
 	}, {
 		name: "let a set keep the width of an integer that it has lost",
@@ -113,11 +113,11 @@ var consistencyMutations = []mutation{
 		pkg: "fsm", test: "TestRestoredMachineCountsTheSame",
 	}, {
 		name: "lead with a state that is not the majority's",
-		file: "cluster/leader_tracker.go", old: "if known.leader == n.identity.NodeID && n.quarantine.on() {", new: "if known.leader == n.identity.NodeID && n.quarantine.on() && false {",
+		file: "cluster/internal/leadership/watcher.go", old: "if known.Leader == w.NodeID && w.Replica.Quarantined() {", new: "if known.Leader == w.NodeID && w.Replica.Quarantined() && false {",
 		pkg: "cluster", test: "TestDivergedLeader",
 	}, {
 		name: "answer from a state that is not the majority's",
-		file: "cluster/read_follower.go", old: "n.machine.Index() >= point.index && !n.quarantine.on()", new: "n.machine.Index() >= point.index",
+		file: "cluster/internal/read/follower.go", old: "r.Machine.Index() >= point.Index && !r.Replica.Quarantined()", new: "r.Machine.Index() >= point.Index",
 		pkg: "cluster", test: "TestDivergedFollower",
 	}, {
 		name: "take the text of a script for a deferral",

@@ -37,11 +37,11 @@ var durabilityMutations = []mutation{
 		pkg: "cluster/storage", test: "TestRestartAfterFailedSync",
 	}, {
 		name: "apply an entry before the late sync has ended",
-		file: "cluster/raft_fsm.go", old: " || s.n.storage.WaitDurable(l.Index) != nil {", new: " {",
+		file: "cluster/internal/apply/fsm.go", old: " || a.Dir.Storage.WaitDurable(l.Index) != nil {", new: " {",
 		pkg: "cluster", test: "TestLeaderSyncsLate",
 	}, {
 		name: "tell followers of a commit before the late sync has ended",
-		file: "cluster/raft_transport.go", old: "args.LeaderCommitIndex = min(args.LeaderCommitIndex, t.storage.Durable())", new: "",
+		file: "cluster/internal/transport/send.go", old: "args.LeaderCommitIndex = min(args.LeaderCommitIndex, t.Dir.Storage.Durable())", new: "",
 		pkg: "cluster", test: "TestLeaderSyncsLate",
 	}, {
 		name: "give a snapshot its name before its checksum",
@@ -85,29 +85,29 @@ var durabilityMutations = []mutation{
 		pkg: "fsm", test: "TestSnapshotOfLaterRelease",
 	}, {
 		name: "install a snapshot that arrives late",
-		file: "cluster/raft_filter.go", old: "if n.hasSnapshot(request) {", new: "if false {",
+		file: "cluster/internal/transport/filter.go", old: "if f.hasSnapshot(request) {", new: "if false {",
 		pkg: "cluster", test: "TestLateSnapshot",
 	}, {
 		name: "commit what nobody has shown to be the leader's",
-		file: "cluster/raft_filter.go", old: "boundCommit(request)\n", new: "\n",
+		file: "cluster/internal/transport/filter.go", old: "boundCommit(request)\n", new: "\n",
 		pkg: "cluster", test: "TestUncommittedSuffix",
 	}, {
 		name: "count the vote of a voter whose disk was emptied",
-		file: "cluster/member_admit.go", old: "if known && server.Suffrage == raft.Voter {", new: "if known && server.Suffrage == raft.Voter && false {",
+		file: "cluster/internal/membership/admit.go", old: "if known && server.Suffrage == raft.Voter {", new: "if known && server.Suffrage == raft.Voter && false {",
 		pkg: "test/e2e", test: "TestEmptiedNodeDoesNotVote",
 	}, {
 		name: "let raft talk to whoever has the address",
-		file: "cluster/raft_stream.go", old: "if process := p.verified.Load(); process != nil && n.isRecorded(&process.hello) {", new: "if process := (&process{address: n.peers.address(id), current: context.Background()}); true {",
+		file: "cluster/internal/transport/streams.go", old: "if process := s.Peers.Verified(id); process != nil && s.Group.IsRecorded(&process.Hello) {", new: "if process := (&bus.Process{Hello: bus.Hello{Bus: s.Peers.Address(id)}, Current: context.Background()}); true {",
 		more: []edit{
-			{"cluster/raft_stream.go", "h := n.hello(id)", "h := n.hello(\"\")"},
-			{"cluster/bus.go", "if theirs.Boot == b.n.boot {", "if false {"},
-			{"cluster/raft_start.go", "n.witnessing.Go(n.watchPositions)", ""},
+			{"cluster/internal/bus/dial.go", "b.connect(to.address,", "b.connect(to.Bus,"},
+			{"cluster/internal/transport/streams.go", "if theirs.Boot == s.Boot {", "if false {"},
+			{"cluster/node_parts.go", "n.standings.Start()", ""},
 			blindWitness,
 		},
 		pkg: "test/sim", test: "TestSimWithReusedAddresses",
 	}, {
 		name: "count a superseded directory",
-		file: "cluster/member_identity.go", old: "return allowsDirectory(server, h.Directory)", new: "return allowsDirectory(server, h.Directory) || true",
+		file: "cluster/internal/consensus/members.go", old: "return AllowsDirectory(server, h.Directory)", new: "return AllowsDirectory(server, h.Directory) || true",
 		more: []edit{blindWitness},
 		pkg:  "test/sim", test: "TestVolumeMountedLate",
 	}, {
@@ -116,7 +116,7 @@ var durabilityMutations = []mutation{
 		pkg: "test/sim", test: "TestOldCopy",
 	}, {
 		name: "found a cluster beside one that hangs",
-		file: "cluster/member_discovery.go", old: "if !force && ", new: "if false && ",
+		file: "cluster/internal/formation/discovery.go", old: "if !force && ", new: "if false && ",
 		pkg: "test/sim", test: "TestNoClusterWhileAnAddressHangs",
 	}, {
 		name: "recover beside a living majority",
@@ -128,7 +128,7 @@ var durabilityMutations = []mutation{
 		pkg: "cluster/storage", test: "TestCommittedEntriesStay",
 	}, {
 		name: "follow a leader of another history",
-		file: "cluster/raft_fork.go", old: "case conflict == nil:", new: "case true:",
+		file: "cluster/internal/fork/guard.go", old: "case conflict == nil:", new: "case true:",
 		more: []edit{unguardedLog},
 		pkg:  "test/sim", test: "TestUnrecognisedCopies",
 	}, {
@@ -149,7 +149,7 @@ var durabilityMutations = []mutation{
 		pkg: "cmd/node/backups", test: "TestRestoreToATimeAndToAnIndex",
 	}, {
 		name: "backup: compact the log that is not archived",
-		file: "cluster/raft_snapshots.go", old: "kept > 0 {", new: "false {",
+		file: "cluster/internal/snapshot/trailing.go", old: "kept > 0 {", new: "false {",
 		pkg: "cluster", test: "TestKeepLog",
 	}, {
 		name: "migrate without the second copy",

@@ -1,0 +1,125 @@
+package agents
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"holdfast/cluster/outbox"
+	"holdfast/fsm"
+)
+
+// WriteForAgent is like Write for requests that have the ids of an agent. It sends them to each new leader
+// until one has answered. If that takes too long, the error says whether they may have run.
+//
+// It may answer only the first requests. But if the agent has sent them before, more of them may have run already. Then
+// all of them run, in several entries if they would hold the nodes for long.
+func (a *Service) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit int) (replies []fsm.Reply, err error) {
+	ctx, cancel := context.WithTimeout(ctx, a.CommitTimeout)
+	defer cancel()
+	if err := a.CheckAgent(ctx, group.Agent, group.Incarnation); err != nil {
+		return nil, err
+	}
+	a.recentAgents.add(group.Incarnation, time.Now())
+	if !group.Again {
+		reads := group.Requests[:min(len(group.Requests), maxAgentReads)]
+		replies, err = a.Writer.AnswerWithoutLog(ctx, reads, limit)
+		if err != nil || len(replies) > 0 {
+			return replies, err
+		}
+	}
+	sent := false // a leader may have got some of the requests
+	bytes := 0    // of the replies
+	needed := 1   // replies
+	if group.Again {
+		needed = max(len(group.Requests), 1)
+	}
+	for len(replies) < needed {
+		count, refusal := a.Writer.Screen(ctx, group.Requests[len(replies):], true) // keeps what is too new for the cluster out of the log
+		if count == 0 {
+			group.Requests[len(replies)].Fate.Set(fsm.FateAnswered)
+			replies = append(replies, refusal)
+			continue
+		}
+		allowed := group
+		allowed.Requests = group.Requests[:len(replies)+count]
+		batch := a.nextForAgent(&allowed, len(replies), limit)
+		if err := outbox.CheckSize(len(batch.Requests)); err != nil {
+			group.Requests[len(replies)].Fate.Set(fsm.FateAnswered)
+			replies = append(replies, fsm.ErrorReply(err))
+			continue
+		}
+		next, err := a.writeBatch(ctx, batch, &sent)
+		if err != nil {
+			return nil, err
+		}
+		replies = slices.Grow(replies, batch.Count)
+		for i, reply := range next.Replies {
+			group.Requests[len(replies)].Fate.Set(next.Fate(i))
+			if bytes > maxAgentReplies {
+				reply = fsm.LeftOut(reply)
+			}
+			replies = append(replies, reply)
+			bytes += len(reply)
+		}
+		if next.Fate(batch.Count-1) == fsm.FateDeferred {
+			break // the agent sends the rest again, under new numbers
+		}
+	}
+	return replies, nil
+}
+
+const (
+	maxAgentReads   = 1024     // of an agent's requests, that run together
+	maxAgentReplies = 32 << 20 // bytes of the replies to an agent's requests, after which long ones are left out
+)
+
+// nextForAgent returns the next requests of a group that may share an entry, at least one. A slow read has one of its own:
+// agents do not send any in this way, unless what their user may do has just changed.
+func (a *Service) nextForAgent(group *fsm.AgentGroup, from, limit int) outbox.Batch {
+	usual := min(len(group.Requests)-from, maxAgentReads)
+	s := fsm.Section{Incarnation: group.Incarnation, LowWater: group.LowWater, Requests: make([]byte, 0, 96*usual)}
+	ends := make([]int, 0, usual) // of the encoded requests
+	for i, r := range group.Requests[from:] {
+		slow := r.Read && fsm.IsSlowRead(r.Calls[0].Args)
+		encoded := fsm.AppendRequest(s.Requests, group.Numbers[from+i], r)
+		if i > 0 && (slow || len(encoded) > limit) {
+			break
+		}
+		s.Requests = encoded
+		ends = append(ends, len(encoded))
+		if slow {
+			break
+		}
+	}
+	length, replyBytes := a.Machine.GroupLength(group.Requests[from:][:len(ends)], limit, !a.Replica.Behind(a.Machine.Index()))
+	s.Count, s.Requests = length, s.Requests[:ends[length-1]]
+	return outbox.Batch{Section: s, ReplyBytes: replyBytes}
+}
+
+// writeBatch has the leader run requests of an agent. sent says whether a leader may have got some of the same group.
+func (a *Service) writeBatch(ctx context.Context, batch outbox.Batch, sent *bool) (outbox.Answer, error) {
+	for {
+		leader, changed := a.Leader.Current()
+		answer, err := a.Writer.Submit(ctx, leader, changed, batch)
+		switch {
+		case err == nil && len(answer.Replies) == batch.Count:
+			if answer.Fate(0) == fsm.FateReplaced && !*sent {
+				return outbox.Answer{}, ErrForgotten
+			}
+			*sent = true
+			a.agentsIndex.Raise(answer.Index)
+			return answer, nil
+		case err == outbox.ErrDiskFull && !*sent:
+			return outbox.Answer{}, err
+		case err != outbox.ErrNoLeader:
+			*sent = true // a leader may have got them
+		}
+		if a.Leader.WaitChange(ctx, changed, 2*time.Millisecond) != nil {
+			if *sent {
+				return outbox.Answer{}, outbox.ErrUncertain
+			}
+			return outbox.Answer{}, outbox.ErrNoLeader
+		}
+	}
+}

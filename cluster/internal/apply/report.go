@@ -1,0 +1,29 @@
+package apply
+
+import (
+	"time"
+
+	"holdfast/fsm"
+)
+
+// tellEvents reports what the last entry has done to the listener.
+func (a *FSM) tellEvents() {
+	if keys, all := a.Machine.Changes(); len(keys) > 0 || all {
+		a.Listener.Changed(a.Machine.Index(), keys, all)
+	}
+	if events := a.Machine.Events(); len(events) > 0 {
+		a.Listener.Events(a.Machine.Index(), events)
+	}
+}
+
+// reportPanic is the alarm for a command that had to be undone. INFO raft and /metrics count them.
+func (a *FSM) reportPanic(p fsm.Panic) {
+	a.Log.Error("command panicked and was rolled back; please report this bug",
+		"command", p.Command, "entry", p.Index, "panic", p.Value, "stack", string(p.Stack))
+}
+
+// reportCorrection is the alarm for an entry that has set the clock of the log back.
+func (a *FSM) reportCorrection(index uint64, by fsm.Millis) {
+	a.Log.Error("the log's clock was ahead and has been set back: keys that expired early stay deleted, and TTLs set meanwhile end late by up to this much",
+		"by", time.Duration(by)*time.Millisecond, "to", time.UnixMilli(int64(a.Machine.Clock())).UTC(), "entry", index)
+}

@@ -1,0 +1,129 @@
+package blocking
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"time"
+
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// absence is how long nobody may be there for the clients of an incarnation before the leader ends their waiting. An
+// agent needs part of it to go on at another node.
+const absence = 1500 * time.Millisecond
+
+const waiterInterval = 100 * time.Millisecond
+
+// checkWaiters ends the waiting of clients that nobody would hear, because their node or agent is gone. Otherwise they
+// would take elements with them.
+func (w *Waiters) checkWaiters() {
+	if w.Dir.Health.IsFull() {
+		return
+	}
+	counts := w.Machine.Waiters()
+	own := w.Outbox.Incarnation()
+	now := time.Now()
+	w.mu.Lock()
+	if len(counts) == 0 {
+		w.heard = nil
+		w.mu.Unlock()
+		return
+	}
+	if w.heard == nil || now.Sub(w.asked) > absence { // another node has led meanwhile
+		w.heard = map[uint64]time.Time{}
+	}
+	var gone []uint64
+	for incarnation := range counts {
+		last, known := w.heard[incarnation]
+		id := w.Machine.RegisteredAs(incarnation)
+		unlinked := w.Peers.Knows(id) && w.Peers.Link(id) == nil // its node has probably ended
+		switch {
+		case !known || incarnation == own || w.listeners[incarnation] != nil:
+			w.heard[incarnation] = now
+		case now.Sub(last) > absence, unlinked && now.Sub(last) > absence/10:
+			gone = append(gone, incarnation)
+			w.heard[incarnation] = now // it may fail
+		}
+	}
+	ask := now.Sub(w.asked) > absence/8
+	if ask {
+		w.asked = now
+	}
+	w.mu.Unlock()
+	for _, incarnation := range gone {
+		go w.endWaiters(incarnation)
+	}
+	if ask {
+		for _, l := range w.Peers.AllLinks() {
+			l.Send(rpc.Listening, nil, w.noteListening)
+		}
+	}
+}
+
+// comeback is how long an agent whose connection for answers has closed has to open the next one.
+const comeback = 50 * time.Millisecond
+
+// endOrphans ends the waiting of an agent's clients unless the agent listens at some node. Its process has probably ended, and
+// checkWaiters would let its clients take elements for another second.
+func (w *Waiters) endOrphans(incarnation uint64) {
+	if w.Ctx.Err() != nil || w.Machine.Waiters()[incarnation] == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(w.Ctx, bus.ProbeTimeout)
+	defer cancel()
+	voters, _ := w.Group.OtherVoters()
+	answers := [][]byte{w.listening()}
+	for _, answer := range bus.CallAll(ctx, w.Peers.Links(voters), rpc.Listening, nil) {
+		answers = append(answers, answer)
+	}
+	for _, answer := range answers {
+		if slices.Contains(decodeListening(answer), incarnation) {
+			return
+		}
+	}
+	w.endWaiters(incarnation)
+}
+
+// endWaiters cancels the blocked clients of an incarnation. Those that are still there register again.
+func (w *Waiters) endWaiters(incarnation uint64) {
+	w.Writer.WriteCommand(w.Ctx, fsm.Call{Args: [][]byte{[]byte("UNAWAIT"), []byte("0"), strconv.AppendUint(nil, incarnation, 10)}})
+}
+
+func (w *Waiters) noteListening(answer []byte, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err != nil || w.heard == nil {
+		return
+	}
+	for _, incarnation := range decodeListening(answer) {
+		w.heard[incarnation] = time.Now()
+	}
+}
+
+func (w *Waiters) handleListening(*wire.Decoder) bus.RespondFunc {
+	return func() ([]byte, error) { return w.listening(), nil }
+}
+
+// listening encodes the incarnations whose clients would hear an answer here.
+func (w *Waiters) listening() []byte {
+	var e wire.Encoder
+	e.Uint(w.Outbox.Incarnation())
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for incarnation := range w.listeners {
+		e.Uint(incarnation)
+	}
+	return e.Buf
+}
+
+func decodeListening(answer []byte) (incarnations []uint64) {
+	d := wire.Decoder{Buf: answer}
+	for d.Left() > 0 && d.Err == nil {
+		incarnations = append(incarnations, d.Uint())
+	}
+	return incarnations
+}

@@ -1,0 +1,33 @@
+package broadcast
+
+import (
+	"sync/atomic"
+
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/status"
+	"holdfast/fsm/wire"
+)
+
+// sendSingly is sendMessages for a node of version 1, which takes one message in each RPC.
+func sendSingly(l *bus.Link, all []*broadcast, then func(answers [][]byte)) {
+	answers := make([][]byte, len(all))
+	var left atomic.Int32
+	left.Store(int32(len(all)))
+	for i, b := range all {
+		l.Send(rpc.Broadcast, b.message, func(answer []byte, _ error) {
+			answers[i] = answer
+			if left.Add(-1) == 0 {
+				then(answers)
+			}
+		})
+	}
+}
+
+func (b *Broadcaster) handleBroadcast(fields *wire.Decoder) bus.RespondFunc {
+	return func() ([]byte, error) { return b.Listener.Receive(fields.Buf, status.Position{}), nil }
+}
+
+func (b *Broadcaster) handleBroadcasts(fields *wire.Decoder) bus.RespondFunc {
+	return b.answerEach(fields, func() status.Position { return status.Position{} })
+}

@@ -1,0 +1,89 @@
+package bus
+
+import (
+	"errors"
+	"net"
+	"time"
+
+	"holdfast/cluster/peertls"
+)
+
+// ProbeTimeout is how long a part waits for the answer to a question that it will ask again.
+const ProbeTimeout = 500 * time.Millisecond
+
+// Dial connects to a node and exchanges hellos. If the other node refuses in a way that binds this one, the error is a *Refusal.
+func (b *Bus) Dial(kind byte, address, to string, timeout time.Duration) (*Conn, Hello, error) {
+	var theirs Hello
+	judge := b.gate.Expect(address, to)
+	conn, err := b.connect(address, timeout, func(conn net.Conn) (err error) {
+		if err := WriteHello(conn, kind, b.gate.Hello(to)); err != nil {
+			return err
+		}
+		theirs, err = ReadHello(conn)
+		if err != nil {
+			return err
+		}
+		return judge(theirs)
+	})
+	err = peertls.Explain(err)
+	if errors.As(err, new(*peertls.Error)) {
+		b.LimitedLog.Warn("cluster bus connection refused", "to", address, "error", err)
+	}
+	return conn, theirs, err
+}
+
+// DialProcess connects to one process, and does not wait for its hello. Any other process refuses the connection.
+func (b *Bus) DialProcess(kind byte, to *Process, timeout time.Duration) (*Conn, error) {
+	return b.connect(to.address, timeout, func(conn net.Conn) error {
+		h := b.gate.Hello(to.NodeID)
+		h.ToBoot = to.Boot
+		return WriteHello(conn, kind, h)
+	})
+}
+
+// Refuse ends the links from a process, and dials it to say why. The process may not hear it.
+func (b *Bus) Refuse(address string, other Hello, why error) {
+	b.EndLinks(func(from Hello) bool { return from.Boot == other.Boot })
+	h := b.gate.Hello(other.NodeID)
+	h.ToBoot, h.Refusal = other.Boot, why.Error()
+	conn, err := b.connect(address, DialTimeout, func(conn net.Conn) error {
+		if err := WriteHello(conn, LinkConn, h); err != nil {
+			return err
+		}
+		_, err := ReadHello(conn)
+		return err
+	})
+	if err == nil {
+		conn.Close()
+	}
+}
+
+// DialLink opens a link to a node. to is its id, or "" to accept whichever node answers.
+func (b *Bus) DialLink(address, to string, timeout time.Duration) (*Link, error) {
+	conn, theirs, err := b.Dial(LinkConn, address, to, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return newLink(conn, theirs), nil
+}
+
+// connect opens a connection, with TLS if the node has credentials, and lets greet begin it.
+func (b *Bus) connect(address string, timeout time.Duration, greet func(net.Conn) error) (*Conn, error) {
+	raw, err := b.Connect(address, timeout)
+	if err != nil {
+		return nil, err
+	}
+	setDeliveryTimeout(raw, b.DeliveryTimeout())
+	b.Address.noteLocalAddress(raw) // before the hello, which may contain this address
+	raw.SetDeadline(time.Now().Add(max(timeout, 100*time.Millisecond)))
+	conn, err := b.secure(raw, false)
+	if err == nil {
+		err = greet(conn)
+	}
+	if err != nil {
+		raw.Close()
+		return nil, err
+	}
+	raw.SetDeadline(time.Time{})
+	return conn, nil
+}

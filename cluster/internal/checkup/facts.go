@@ -1,0 +1,127 @@
+package checkup
+
+import (
+	"encoding/json"
+	"errors"
+	"time"
+
+	"holdfast/cluster/health"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/gate"
+	"holdfast/cluster/internal/standing"
+	"holdfast/cluster/status"
+	"holdfast/cluster/storage"
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// KnownFacts returns what this node knows about the members of s without asking them.
+func (c *Checker) KnownFacts(s *status.Status) *health.Facts {
+	f := &health.Facts{Now: time.Now(), Self: s.NodeID, Leader: s.LeaderID, Disputed: s.Disputed}
+	for _, shown := range s.Members {
+		m := health.Member{ID: shown.ID, Voter: shown.Voter, Diverged: shown.Diverged, Skew: shown.ClockSkew}
+		if shown.Self {
+			c.describeSelf(&m, s.LeaderID)
+		} else if l := c.Peers.Link(m.ID); l != nil {
+			standing.Of(l).Describe(&m)
+		} else {
+			describeRefused(&m, c.Peers.Failure(m.ID))
+		}
+		f.Members = append(f.Members, m)
+	}
+	return f
+}
+
+// describeRefused adds what the last dial has shown of a member without a link.
+func describeRefused(m *health.Member, err error) {
+	m.Joining = errors.Is(err, gate.ErrNoMember)
+	if errors.Is(err, gate.ErrOtherHistory) || gate.IsVerdict(err) {
+		m.Stale = err.Error()
+	}
+}
+
+func (c *Checker) describeSelf(m *health.Member, leader string) {
+	m.Linked, m.Answers, m.Stores = true, true, true
+	m.Unfit, m.Unheard = c.Standings.Unfit() != nil, c.Standings.Unheard()
+	if l := c.Peers.Link(leader); l != nil {
+		ahead := standing.Of(l).Applied()
+		m.Lag = ahead - min(c.Machine.Index(), ahead)
+	}
+}
+
+// describeKeyspace adds the facts that come from this node's copy of the state.
+func (c *Checker) describeKeyspace(f *health.Facts, s *status.Status) {
+	f.LogAhead = s.LogAhead
+	f.Memory = health.Memory{
+		Used: s.Memory.Used, Limit: s.Memory.Limit,
+		Evicts: s.Memory.Policy != "noeviction", Refuses: c.testWrites.refuses(s.Memory),
+	}
+	f.Sessions.Unreadable = s.Counts.Sessions.Unreadable
+	if at := s.Memory.SessionEvicted; at != 0 {
+		f.Sessions.LastEvicted = time.UnixMilli(int64(at))
+	}
+	for _, stats := range c.Machine.PrefixStats() {
+		if stats.Warning != "" {
+			f.Sessions.Misfits = append(f.Sessions.Misfits, health.Misfit{Prefix: stats.Prefix, Warning: stats.Warning})
+		}
+	}
+	for _, m := range s.Members {
+		if m.Reachable && s.Version < fsm.LatestVersion && m.Allows <= s.Version {
+			f.HeldBackBy = append(f.HeldBackBy, m.ID)
+		}
+	}
+}
+
+// Describe sets the function that adds to this node's health report what only the program around it knows. It is called for
+// each report, from any goroutine.
+func (c *Checker) Describe(add func(*health.Report)) { c.describe.Store(&add) }
+
+// healthReport returns what only this node knows. It does not wait for the keyspace, which a script can hold.
+func (c *Checker) healthReport() health.Report {
+	free, size := c.Dir.Space()
+	diskErr := c.Dir.Health.Unfit()
+	r := health.Report{
+		Uptime: time.Since(c.Started), Stopping: c.Stopping(), Quarantined: c.Replica.Quarantined(), Forked: errorText(c.Forks.Forked()),
+		DiskError: errorText(diskErr), DiskFault: diskFault(diskErr), DiskFree: free, DiskSize: size,
+		NoRoom: size > 0 && free < uint64(c.SegmentBytes),
+		Settings: map[string]string{ // those that decide what the cluster does while this node leads
+			"election-timeout": c.ElectionTimeout.String(),
+			"max-clock-skew":   c.MaxClockSkew.String(),
+			"digest-interval":  c.DigestInterval.String(),
+		},
+	}
+	r.SnapshotError = errorText(c.Snapshots.Report().Err)
+	if expires := c.Bus.CertificateExpires(); !expires.IsZero() {
+		r.Certificates = append(r.Certificates, health.Certificate{Name: "--peer-cert or its CA", Expires: expires})
+	}
+	if add := c.describe.Load(); add != nil {
+		(*add)(&r)
+	}
+	return r
+}
+
+// diskFault classifies an error of storage.Health.Unfit.
+func diskFault(err error) health.DiskFault {
+	switch {
+	case err == nil:
+		return ""
+	case errors.Is(err, storage.ErrFull):
+		return health.DiskFull
+	case errors.Is(err, storage.ErrStalled):
+		return health.DiskStalled
+	case errors.Is(err, storage.ErrGone):
+		return health.DiskGone
+	}
+	return health.DiskFailing
+}
+
+func (c *Checker) handleHealthReport(*wire.Decoder) bus.RespondFunc {
+	return func() ([]byte, error) { return json.Marshal(c.healthReport()) }
+}
+
+func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}

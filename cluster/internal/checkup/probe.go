@@ -1,0 +1,84 @@
+package checkup
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/outbox"
+	"holdfast/fsm"
+)
+
+// testWrites remembers the outcomes of testWrite.
+type testWrites struct {
+	mu        sync.Mutex
+	committed time.Time  // when the last one that was committed began
+	refused   time.Time  // when the last one got OOM
+	memory    fsm.Memory // at that time
+	oom       bool       // the last one got OOM
+}
+
+const (
+	testWriteLasts = 250 * time.Millisecond // so that many callers do not add many entries
+	refusalLasts   = time.Minute
+)
+
+var errNoAnswer = fmt.Errorf("it was not committed within %v", testWriteTimeout)
+
+// testWrite commits fsm.Probe.
+func (c *Checker) testWrite(ctx context.Context) error {
+	others, need := c.Group.OtherVoters()
+	leader, _ := c.Leader.Current()
+	cutOff := len(c.Peers.Links(others)) < need && c.Peers.Link(leader) == nil
+	if c.Group.Raft() == nil || cutOff {
+		return outbox.ErrNoLeader // without waiting for it
+	}
+	if c.testWrites.recent() {
+		return nil
+	}
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, testWriteTimeout)
+	defer cancel()
+	probe := fsm.Probe()
+	probe.Fate = new(fsm.Fate)
+	reply, err := c.Writer.WriteCommand(ctx, probe)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return errNoAnswer
+	case err != nil:
+		return err
+	case *probe.Fate == fsm.FateReplaced: // a probe that has run gets an error too, so other errors show nothing
+		return base.ReplyError(reply)
+	}
+	c.testWrites.record(began, bytes.HasPrefix(reply, []byte("-OOM ")), c.Machine.Memory())
+	return nil
+}
+
+func (w *testWrites) recent() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return time.Since(w.committed) < testWriteLasts
+}
+
+func (w *testWrites) record(began time.Time, oom bool, m fsm.Memory) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.committed, w.oom = began, oom
+	if oom {
+		w.refused, w.memory = began, m
+	}
+}
+
+// refuses reports whether writes fail with OOM. At the limit each key that expires lets one write through, so a refusal counts
+// for a while, unless something has made room since.
+func (w *testWrites) refuses(now fsm.Memory) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	sameRules := now.Limit == w.memory.Limit && now.Policy == w.memory.Policy && now.Evicted == w.memory.Evicted
+	stillFull := sameRules && now.Used >= now.Limit-now.Limit/50
+	refusalCounts := stillFull && time.Since(w.refused) < refusalLasts
+	return w.oom || refusalCounts
+}

@@ -1,0 +1,38 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/storage"
+	"holdfast/fsm"
+)
+
+// checkStored returns an error if the latest snapshot, or an entry after it, holds something that this program does not
+// know. It only reads, and must be called before raft starts: raft would write its term, and try an older snapshot.
+// Damage is not its concern.
+func checkStored(disk *storage.Storage) error {
+	from, _ := disk.Log.FirstIndex()
+	if all, _ := disk.Snapshots.List(); len(all) > 0 {
+		from = max(from, all[0].Index+1)
+		if _, file, err := disk.AtStart().Open(all[0].ID); err == nil {
+			defer file.Close()
+			if err := fsm.CheckSnapshot(file); err != nil {
+				return fmt.Errorf("snapshot %s: %w", all[0].ID, err)
+			}
+		}
+	}
+	last, _ := disk.Log.LastIndex()
+	var l raft.Log
+	for i := max(from, 1); i <= last && disk.Log.GetLog(i, &l) == nil; i++ {
+		if l.Type != raft.LogCommand {
+			continue
+		}
+		if err := fsm.CheckEntry(l.Data); errors.Is(err, fsm.ErrUnsupported) {
+			return fmt.Errorf("entry %d of the log: %w", i, err)
+		}
+	}
+	return nil
+}

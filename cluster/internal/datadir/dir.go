@@ -1,0 +1,197 @@
+// Package datadir owns a node's data directory: its lock, the identity that it records, and the storage that raft uses.
+package datadir
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"path/filepath"
+	"sync/atomic"
+
+	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/storage"
+	"holdfast/fsm"
+)
+
+// Dir is a locked data directory.
+type Dir struct {
+	// These do not change once Load has returned.
+	ID         string              // of a node that is no member: the one that it will be admitted with
+	Superseded *storage.Superseded // not nil: the node has to be admitted again
+	AtStart    Position            // zero for a node that was no member
+
+	Storage *storage.Storage // is set before raft starts; other goroutines use it only once they have seen raft run
+	Health  storage.Health
+
+	config   storage.Config
+	log      *slog.Logger
+	lock     io.Closer
+	identity storage.Identity       // as it was found
+	cluster  atomic.Pointer[string] // the cluster's id; nil until this node is a member
+	admitted atomic.Uint64          // see AdmittedAt; it does not change once raft runs
+	version  atomic.Uint64          // the highest cluster version that the directory records
+}
+
+// Position says how far a log has come.
+type Position struct {
+	Term, LastIndex uint64
+	History         epoch.History
+	Committed       epoch.Position
+}
+
+// Lock locks a directory and reads its identity. NodeID is the id that it must have, or "" for any.
+func Lock(config storage.Config, nodeID string) (*Dir, error) {
+	lock, err := config.FS.Lock(config.Dir)
+	if err != nil {
+		return nil, err
+	}
+	identity, err := storage.LoadIdentity(config, nodeID)
+	if err != nil {
+		lock.Close()
+		return nil, err
+	}
+	d := &Dir{ID: storage.NewDirectoryID(), config: config, log: config.Logger.With("node", identity.NodeID), lock: lock, identity: identity}
+	d.version.Store(identity.ClusterVersion)
+	return d, nil
+}
+
+// Load opens the files of a member. A node that is none, or whose files are superseded, gets new ones at its admission.
+func (d *Dir) Load() (err error) {
+	if !d.Returned() {
+		return nil
+	}
+	d.Superseded, err = storage.LoadSuperseded(d.config, d.identity.ClusterID)
+	if err != nil {
+		return err
+	}
+	if d.Superseded != nil {
+		d.log.Warn("this data directory must not vote again; rejoining as a new node", "reason", d.Superseded.Reason)
+		return nil
+	}
+	d.cluster.Store(&d.identity.ClusterID)
+	d.Storage, err = storage.Open(d.config, d.ClusterID(), false, &d.Health)
+	if err != nil {
+		return err
+	}
+	if err := checkStored(d.Storage); err != nil {
+		return fmt.Errorf("start from %s: %w", d.config.Dir, err)
+	}
+	d.ID, err = d.Storage.DirectoryID(d.ID)
+	if err != nil {
+		return err
+	}
+	admitted, err := d.Storage.AdmittedAt(0)
+	if err != nil {
+		return err
+	}
+	d.admitted.Store(admitted)
+	d.AtStart.History, d.AtStart.Committed = d.Storage.History()
+	d.AtStart.Term, d.AtStart.LastIndex, err = d.Storage.Position()
+	return err
+}
+
+// Create creates the files of a node that has just become a member of a cluster.
+func (d *Dir) Create(clusterID string) (err error) {
+	d.cluster.Store(&clusterID)
+	if old := d.Superseded; old != nil {
+		if err := old.SetAside(d.config, d.identity); err != nil {
+			return fmt.Errorf("set the superseded files aside: %w", err)
+		}
+		advice := "remove them once this node is ready"
+		if old.ClusterID != clusterID {
+			advice = "keep them, since they may have writes that the recovered cluster lacks"
+		}
+		d.log.Warn("superseded files set aside; "+advice, "dir", filepath.Join(d.config.Dir, old.Aside))
+	}
+	// Files of an earlier try, which ended in a crash, have never been part of a cluster.
+	if err := d.config.FS.RemoveAll(filepath.Join(d.config.Dir, storage.RaftDir)); err != nil {
+		return err
+	}
+	d.Storage, err = storage.Open(d.config, clusterID, true, &d.Health)
+	if err != nil {
+		return err
+	}
+	if _, err := d.Storage.DirectoryID(d.ID); err != nil {
+		return err
+	}
+	_, err = d.Storage.AdmittedAt(d.AdmittedAt())
+	return err
+}
+
+// RecordMembership makes the admission of a node durable. Until then a crash leaves it a new node.
+func (d *Dir) RecordMembership() error {
+	if d.Returned() && d.Superseded == nil {
+		return nil
+	}
+	id := d.identity
+	id.ClusterID = d.ClusterID()
+	if err := id.Save(d.config); err != nil {
+		return err
+	}
+	return storage.ClearSuperseded(d.config)
+}
+
+// NodeID returns the id of the node that the directory belongs to.
+func (d *Dir) NodeID() string { return d.identity.NodeID }
+
+// ClusterID returns "" until the node is a member.
+func (d *Dir) ClusterID() string {
+	if id := d.cluster.Load(); id != nil {
+		return *id
+	}
+	return ""
+}
+
+// Returned reports whether the node was a member before it started.
+func (d *Dir) Returned() bool { return d.identity.ClusterID != "" }
+
+// AdmittedAt returns the leader's last index before this node's admission.
+func (d *Dir) AdmittedAt() uint64 { return d.admitted.Load() }
+
+// NoteAdmission sets AdmittedAt. It comes before Create.
+func (d *Dir) NoteAdmission(index uint64) { d.admitted.Store(index) }
+
+// RecordedVersion returns the cluster version that the directory records, or 0.
+func (d *Dir) RecordedVersion() fsm.Version { return fsm.Version(d.version.Load()) }
+
+// RecordVersion writes a version to the directory, so that programs that cannot run it refuse the directory. It
+// must succeed before anything is applied under that version.
+func (d *Dir) RecordVersion(v fsm.Version) error {
+	if v < fsm.VersionRecorded || v <= d.RecordedVersion() {
+		return nil
+	}
+	if err := storage.RecordVersion(d.config, uint64(v)); err != nil {
+		return err
+	}
+	d.version.Store(uint64(v))
+	return nil
+}
+
+// MarkSuperseded makes the node rejoin at its next start.
+func (d *Dir) MarkSuperseded(mark storage.Superseded) error { return mark.Save(d.config) }
+
+// RemoveSuperseded removes the files that Create has set aside.
+func (d *Dir) RemoveSuperseded() error {
+	return d.config.FS.RemoveAll(filepath.Join(d.config.Dir, d.Superseded.Aside))
+}
+
+// Space returns the free and the total bytes of the file system, or zeros if it does not tell.
+func (d *Dir) Space() (free, size uint64) {
+	fs, tells := d.config.FS.(interface {
+		Space(string) (free, size uint64)
+	})
+	if !tells {
+		return 0, 0
+	}
+	return fs.Space(d.config.Dir)
+}
+
+// Close closes the storage and unlocks the directory.
+func (d *Dir) Close() {
+	if d.Storage != nil {
+		if err := d.Storage.Close(); err != nil {
+			d.log.Warn("close storage", "error", err)
+		}
+	}
+	d.lock.Close()
+}

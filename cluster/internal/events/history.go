@@ -1,0 +1,120 @@
+// Package events shares the timeline of elections and membership changes between the nodes.
+package events
+
+import (
+	"time"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/status"
+	"holdfast/cluster/timeline"
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// History shares a node's timeline with the other nodes. It sends each event when it happens, and all of them over each
+// new link, so the timeline lasts while any node runs. It waits for no answer.
+type History struct {
+	Deps
+
+	*timeline.Timeline
+}
+
+// Deps is what a History is given.
+type Deps struct {
+	*base.Env
+	Bus   *bus.Bus
+	Peers *bus.Peers
+}
+
+// New returns a History, and registers its messages with the bus.
+func New(deps Deps) *History {
+	h := &History{Deps: deps, Timeline: timeline.New(deps.NodeID, 4*deps.ElectionTimeout)}
+	h.Peers.OnLinkUp(h.greet)
+	h.Bus.Register(rpc.Events, bus.Inline, h.handleEvents)
+	h.Bus.Register(rpc.HandingOver, bus.Inline, h.handleHandingOver)
+	return h
+}
+
+// Record adds events to the timelines of all nodes.
+func (h *History) Record(events ...status.Event) {
+	if len(events) > 0 {
+		h.Merge(events)
+		h.tellAll(rpc.Events, encodeEvents(events))
+	}
+}
+
+// HandingOver announces that this leader is about to transfer leadership. It may have exited before the election ends.
+func (h *History) HandingOver(why string, since time.Duration) {
+	var e wire.Encoder
+	e.String(h.NodeID)
+	e.String(why)
+	e.Uint(uint64(since))
+	h.noteTransfer(h.NodeID, why, since)
+	h.tellAll(rpc.HandingOver, e.Buf)
+}
+
+func (h *History) noteTransfer(leader, why string, since time.Duration) {
+	now := time.Now()
+	h.Suspect(timeline.Loss{Leader: leader, Cause: status.Transfer, Detail: why, Since: now.Add(-since)}, now)
+}
+
+func (h *History) handleHandingOver(fields *wire.Decoder) bus.RespondFunc {
+	leader, why, since := fields.String(), fields.String(), time.Duration(fields.Uint())
+	return func() ([]byte, error) {
+		h.noteTransfer(leader, why, since)
+		return nil, nil
+	}
+}
+
+// greet sends the whole timeline over a new link.
+func (h *History) greet(l *bus.Link) {
+	if events := h.Events(); len(events) > 0 {
+		h.tell(l, rpc.Events, encodeEvents(events))
+	}
+}
+
+func (h *History) tellAll(kind byte, payload []byte) {
+	for _, l := range h.Peers.AllLinks() {
+		h.tell(l, kind, payload)
+	}
+}
+
+func (*History) tell(l *bus.Link, kind byte, payload []byte) {
+	if l.Peer.Supports() >= fsm.VersionHistory {
+		l.Send(kind, payload, func([]byte, error) {})
+	}
+}
+
+// encodeEvents encodes
+//
+//	count | { Unix nanoseconds | kind | node | term | index | previous | cause | detail | nanoseconds waited }
+func encodeEvents(events []status.Event) []byte {
+	var e wire.Encoder
+	e.Uint(uint64(len(events)))
+	for _, event := range events {
+		e.Uint(uint64(event.At.UnixNano()))
+		e.String(event.Kind)
+		e.String(event.Node)
+		e.Uint(event.Term)
+		e.Uint(event.Index)
+		e.String(event.Previous)
+		e.String(event.Cause)
+		e.String(event.Detail)
+		e.Uint(uint64(event.Waited))
+	}
+	return e.Buf
+}
+
+func (h *History) handleEvents(d *wire.Decoder) bus.RespondFunc {
+	events := make([]status.Event, min(d.Count(), timeline.MaxEvents))
+	for i := range events {
+		events[i] = status.Event{At: time.Unix(0, int64(d.Uint())), Kind: d.String(), Node: d.String(), Term: d.Uint(), Index: d.Uint(),
+			Previous: d.String(), Cause: d.String(), Detail: d.String(), Waited: time.Duration(d.Uint())}
+	}
+	return func() ([]byte, error) {
+		h.Merge(events)
+		return nil, nil
+	}
+}

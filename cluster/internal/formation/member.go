@@ -1,0 +1,108 @@
+package formation
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/gate"
+)
+
+// Preflight asks the nodes in --join whether this one may be a member, before its raft takes part in
+// elections. A refusal counts unless another member accepts this node; one that says that the cluster
+// was replaced, the directory superseded or the node removed always does: that member may be as stale as this one.
+func (f *Formation) Preflight(ctx context.Context) error {
+	found := f.discover(ctx, f.Join)
+	defer found.close()
+	if len(found.members) == 0 || gate.IsDecisive(found.err) {
+		return found.err
+	}
+	return nil
+}
+
+const (
+	rediscoverInterval = time.Second
+	maxRediscoverWait  = 30 * time.Second
+	noMajorityReminder = 10 // intervals between two warnings
+)
+
+// rediscover dials --join and the recorded addresses while something is amiss: a member has no link,
+// or this node may be in --join under a name that DNS did not have yet. A node that answers learns
+// this one's address and dials back, so members find each other however their addresses were
+// shuffled. With a leader it tries less and less often.
+func (f *Formation) rediscover(ctx context.Context) {
+	known := 0      // members at the last discovery
+	unnamed := true // this node may be behind an address that did not answer then
+	leaderless := 0 // rounds without a majority
+	wait, waited := rediscoverInterval, time.Duration(0)
+	for {
+		select {
+		case <-time.After(rediscoverInterval):
+		case <-ctx.Done():
+			return
+		}
+		why := f.WhyNoMajority()
+		leaderless++
+		if why == "" {
+			leaderless = 0
+		}
+		if leaderless%noMajorityReminder == 3 {
+			f.Log.Warn("cannot elect a leader", "reason", why)
+		}
+		members := f.Group.Members()
+		targets := slices.Clone(f.Join)
+		missing := false
+		for _, server := range members {
+			targets = append(targets, consensus.BusOf(server))
+			if id := string(server.ID); id != f.NodeID && f.Peers.Link(id) == nil {
+				missing = true
+			}
+		}
+		if leader, _ := f.Leader.Current(); leader == "" || len(members) != known { // a new member may share this node's name
+			wait = rediscoverInterval
+		}
+		waited += rediscoverInterval
+		amiss := missing || unnamed || len(members) != known
+		if waited < wait || !amiss {
+			continue
+		}
+		before := f.Address.Advertised()
+		found := f.discover(ctx, targets)
+		found.close()
+		if gate.KindOf(found.err).Ends() {
+			f.Gate.HeedRefusal(found.err)
+		}
+		unnamed = !f.Address.HasName() && len(found.silent) > 0
+		wait, waited = min(2*wait, maxRediscoverWait), 0
+		known = len(members)
+		if f.Address.Advertised() != before {
+			known = 0 // once more, which tells the others
+		}
+	}
+}
+
+const lostDisksAdvice = `Start the other voters with their data directories, not with old copies of them. ` +
+	`If a majority of these is lost for good, stop the nodes that have their data, and compare them with "holdfast recover"`
+
+// WhyNoMajority names the voters that a member without a leader lacks for an election, and what to do.
+// It returns "" if there are enough.
+func (f *Formation) WhyNoMajority() string {
+	others, need := f.Group.OtherVoters()
+	if !f.Group.IsVoter() {
+		need++
+	}
+	reached := len(f.Peers.Links(others))
+	if leader, _ := f.Leader.Current(); leader != "" || len(others) == 0 || reached >= need {
+		return ""
+	}
+	var missing []string
+	for _, id := range others {
+		if err := f.Peers.Failure(id); err != nil {
+			missing = append(missing, fmt.Sprintf("%s: %v", id, err))
+		}
+	}
+	return fmt.Sprintf("no majority: %d of the other voters answer, %d must (%s). %s", reached, need, strings.Join(missing, "; "), lostDisksAdvice)
+}

@@ -1,0 +1,102 @@
+package formation
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// promise answers a new node that wants to found a cluster. This node promises to follow the first
+// one that asks, and keeps the promise for a while. So two nodes cannot found a cluster at once. It
+// promises nothing while its own --join shows that a cluster may exist.
+func (f *Formation) promise(to string) bool {
+	if f.Dir.ClusterID() != "" {
+		return false
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	promisedToAnother := f.promised != "" && f.promised != to && time.Now().Before(f.until)
+	if !f.clear || promisedToAnother {
+		return false
+	}
+	f.promised, f.until = to, time.Now().Add(promiseFor)
+	return true
+}
+
+func (f *Formation) handlePromise(fields *wire.Decoder) bus.RespondFunc {
+	to := fields.String()
+	seeds := fields.Left() > 0 && fields.Bool()
+	return func() ([]byte, error) {
+		var e wire.Encoder
+		promised := f.mayFollow(to, seeds) && f.promise(to)
+		e.Bool(promised)
+		if users := f.ConfiguredUsers; users != nil && len(users.All()) > 0 {
+			rpc.EncodeUsers(&e, users.All())
+		}
+		return e.Buf, nil
+	}
+}
+
+// collectPromises reports whether enough new nodes, including this one, promise to follow this one.
+func (f *Formation) collectPromises(found *discovery) bool {
+	if !f.promise(f.NodeID) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(f.Ctx, bus.ProbeTimeout)
+	defer cancel()
+	var e wire.Encoder
+	e.String(f.NodeID)
+	e.Bool(f.Seed != nil)
+	var founders []bus.Hello
+	for l, answer := range bus.CallAll(ctx, found.newNodes, rpc.Promise, e.Buf) {
+		d := wire.Decoder{Buf: answer}
+		promised := d.Bool()
+		if !promised {
+			continue
+		}
+		founders = append(founders, l.Peer)
+		if users, err := rpc.DecodeUsers(&d); err == nil { // they are optional
+			f.offered.Store(users)
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.founders = founders
+	return 1+len(founders) >= f.BootstrapExpect
+}
+
+// mayFollow reports whether a founder's cluster would begin as this node expects. Without this, a node that was given no
+// backup could found an empty cluster for all.
+func (f *Formation) mayFollow(founder string, seeds bool) bool {
+	if seeds || f.Seed == nil {
+		f.unseeded.Store(nil)
+		return true
+	}
+	const why = "not forming a cluster with a node that would start it empty: set restore-from on every node"
+	before := f.unseeded.Swap(new(why + ", also on " + founder))
+	if before == nil {
+		f.Log.Error(why, "founder", founder)
+	}
+	return false
+}
+
+// Followers returns the nodes that this one has founded its cluster with, if it has.
+func (f *Formation) Followers() []bus.Hello {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.founders)
+}
+
+// FirstUsers returns the users that a cluster formed by this node starts with: Config.FirstUsers, or else those of a node that has
+// promised to follow it. It returns nil if there are none.
+func (f *Formation) FirstUsers() *fsm.Users {
+	if users := f.ConfiguredUsers; users != nil && len(users.All()) > 0 {
+		return users
+	}
+	return f.offered.Load()
+}

@@ -1,0 +1,202 @@
+// Package gate decides which processes count as members, and what a refusal by another node means for this one. It is
+// the bus's Gate. Package member has the rules that need no connection.
+package gate
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/datadir"
+	"holdfast/cluster/internal/member"
+	"holdfast/cluster/internal/route"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/internal/version"
+	"holdfast/cluster/status"
+	"holdfast/fsm/wire"
+)
+
+// Gate checks both ends of every connection.
+//
+// A member is a node id together with a data directory. Each side of a connection has its part in
+// proving that:
+//
+//   - The node that dials counts the answers, so it decides whether it has reached the member that it
+//     meant: see verifyMember. Raft's connections go only to the process that has passed that check.
+//   - The node that accepts refuses what is certainly wrong, and says why: see CheckHello. It cannot
+//     demand the directory that it has on record, because a new leader may know a later one.
+type Gate struct {
+	Deps
+
+	reachedMember atomic.Bool   // another member has answered since the start
+	unwanted      member.Streak // of refusals that say that this node was removed
+}
+
+// Deps is what a Gate is given.
+type Deps struct {
+	*base.Env
+	Dir          *datadir.Dir
+	Address      *bus.Address
+	Bus          *bus.Bus
+	Peers        *bus.Peers
+	Group        *consensus.Group
+	Leader       *route.Leader
+	Versions     *version.Tracker
+	Index        Quorum
+	Witness      *member.Witness
+	Memory       bus.Memory
+	Orchestrated bool // a removed node that returns is told to rejoin
+
+	// Settings, which cluster.Config describes.
+	BootstrapExpect int
+}
+
+// Quorum confirms that this node still leads.
+type Quorum interface {
+	ConfirmLeadership() error
+}
+
+// New returns a Gate.
+func New(deps Deps) *Gate {
+	g := &Gate{Deps: deps}
+	g.Peers.OnLinkUp(func(*bus.Link) { g.reachedMember.Store(true) })
+	return g
+}
+
+// Hello returns what this node says of itself to another node. to is the id of that node, or "" while
+// it is not known.
+func (g *Gate) Hello(to string) bus.Hello {
+	leader, _ := g.Leader.Current()
+	h := bus.Hello{
+		NodeID: g.NodeID, ClusterID: g.Dir.ClusterID(), Boot: g.Boot, Bus: g.Address.Advertised(),
+		Client: g.Address.Client(), ClientTLS: g.Address.ClientTLS(), Leader: g.Peers.Address(leader), To: to, Memory: g.Memory,
+		Directory: g.Dir.ID, Term: g.Dir.AtStart.Term, LastIndex: g.Dir.AtStart.LastIndex,
+		Expect: uint64(g.BootstrapExpect), Rejoins: g.Dir.Superseded != nil,
+	}
+	if r := g.Group.Raft(); r != nil {
+		h.Term = r.CurrentTerm()
+		h.LastIndex = r.LastIndex() // after the term, so that it is not from an earlier one
+	}
+	history, committed := g.Group.LogHistory()
+	var e wire.Encoder
+	history.Encode(&e)
+	h.AdmittedAt, h.History, h.Committed = g.Dir.AdmittedAt(), string(e.Buf), committed
+	g.Versions.Describe(&h)
+	return h
+}
+
+// CheckHello returns the reason to refuse a node that has dialled this one, or nil.
+func (g *Gate) CheckHello(h bus.Hello) error {
+	mine := g.Dir.ClusterID()
+	switch {
+	case h.To != "" && h.To != g.NodeID:
+		return fmt.Errorf("this is node %q, not %q", g.NodeID, h.To)
+	case h.ToBoot != 0 && h.ToBoot != g.Boot:
+		return fmt.Errorf("this is another process of node %q", g.NodeID)
+	case h.Boot == g.Boot:
+		return nil // this node has dialled itself, because its address is in --join
+	case status.IsReplaced(h.ClusterID, mine):
+		return fmt.Errorf("%snode %q belongs to cluster %s, which \"holdfast recover\" has replaced by cluster %s. "+
+			"Keep the node's directory, since it may have writes that the new cluster lacks, and let the node join with another --dir",
+			member.ReplacedCluster, h.NodeID, h.ClusterID, mine)
+	case status.IsReplaced(mine, h.ClusterID): // the other node is right
+		return fmt.Errorf("node %q belongs to cluster %s, which yours has replaced", g.NodeID, mine)
+	case h.ClusterID != "" && mine != "" && h.ClusterID != mine:
+		err := fmt.Errorf("%snode %q belongs to cluster %s, node %q to cluster %s: check --join and --dir of both",
+			member.OtherCluster, h.NodeID, h.ClusterID, g.NodeID, mine)
+		g.LimitedLog.Warn("a member of another cluster expects a peer at this node's address", "error", err)
+		return err
+	}
+	if err := g.Versions.Check(h); err != nil {
+		return err
+	}
+	switch {
+	case g.isForgotten(h):
+		if g.Index.ConfirmLeadership() != nil || !g.isForgotten(h) { // a deposed leader may not know a new member
+			return base.ErrNotLeader
+		}
+		if g.Orchestrated {
+			return ErrReturned
+		}
+		return fmt.Errorf("%snode %q was removed from the cluster: "+
+			"to let it join again, check that a majority of the members is ready, and then give it another --dir",
+			member.Forgotten, h.NodeID)
+	case h.NodeID == g.NodeID:
+		return fmt.Errorf("%stwo running nodes have the id %q, one of them at %s: give each its own --id (and --dir)",
+			member.DuplicateID, h.NodeID, g.Address.Advertised())
+	case g.OtherProcessAnswers(h):
+		return ErrOtherProcess(h)
+	case h.ClusterID != "" && h.ClusterID == mine:
+		return g.checkDirectory(h)
+	}
+	return nil
+}
+
+// ErrOtherProcess is for a process whose node id another one has that answers.
+func ErrOtherProcess(h bus.Hello) error {
+	return fmt.Errorf("%sanother running node has the id %q: give each its own --id (and --dir). "+
+		"If one has replaced the other, keep that one off", member.DuplicateID, h.NodeID)
+}
+
+// checkDirectory refuses a member whose directory must not vote again. Only a leader that a quorum
+// has just confirmed knows that its record is the latest.
+func (g *Gate) checkDirectory(h bus.Hello) error {
+	if err := g.Witness.Accepted(g.claim(h)); err != nil {
+		return err
+	}
+	if !g.Leader.IsSelf() || g.Group.IsRecorded(&h) {
+		return nil
+	}
+	if err := g.Index.ConfirmLeadership(); err != nil {
+		return fmt.Errorf("node %q has another data directory on record: %w", h.NodeID, err)
+	}
+	if g.Group.IsRecorded(&h) {
+		return nil
+	}
+	return fmt.Errorf("%snode %q was admitted with another data directory after it last used this one", member.Superseded, h.NodeID)
+}
+
+// isForgotten reports whether a node calls itself a member but is none. Only the leader can tell,
+// because other nodes learn late of new members.
+func (g *Gate) isForgotten(h bus.Hello) bool {
+	r := g.Group.Raft()
+	if r == nil || r.State() != raft.Leader || h.ClusterID == "" || h.ClusterID != g.Dir.ClusterID() {
+		return false
+	}
+	return !g.Group.IsMember(h.NodeID)
+}
+
+// ErrReturned refuses a removed node in a way that makes it rejoin.
+var ErrReturned = errors.New(member.Superseded + "the node was removed from the cluster")
+
+// claim returns what a hello says of a member's directory.
+func (g *Gate) claim(h bus.Hello) member.Claim {
+	server, _ := g.Group.Member(h.NodeID)
+	return member.Claim{
+		ID: h.NodeID, Boot: h.Boot, Directory: h.Directory, Term: h.Term, LastIndex: h.LastIndex,
+		AdmittedAt: h.AdmittedAt, History: h.LogHistory(), OnRecord: consensus.DirectoryOf(server),
+	}
+}
+
+// OtherProcessAnswers reports whether another process answers under the node id in h.
+func (g *Gate) OtherProcessAnswers(h bus.Hello) bool {
+	l := g.Peers.Link(h.NodeID)
+	if l == nil || l.Peer.Boot == h.Boot {
+		return false
+	}
+	_, err := l.Call(rpc.Term, nil, 300*time.Millisecond)
+	return err == nil || errors.Is(err, base.ErrNotLeader) // its raft has not started yet
+}
+
+// Introduced records what another member has said of itself in its hello.
+func (g *Gate) Introduced(h bus.Hello) {
+	if h.Boot != g.Boot && g.sharesCluster(h) {
+		g.Peers.Replace(h)
+	}
+}

@@ -1,0 +1,104 @@
+package leadership
+
+import (
+	"errors"
+	"io"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/internal/standing"
+	"holdfast/cluster/status"
+	"holdfast/cluster/timeline"
+	"holdfast/fsm/wire"
+)
+
+// A dead leader is noticed in two ways. One is silence: see silenceDetector. The other is
+// certainty, here: when a process ends, the kernel closes its connections and refuses new ones. The
+// other nodes can then start an election at once.
+//
+// Only a refused connection, or a new process at the same address, proves that the leader is dead.
+// A connection that the same process answers, or that times out, proves nothing.
+const (
+	proofAttempts = 20
+	proofDial     = 100 * time.Millisecond
+)
+
+func (el *elector) linkDown(l *bus.Link) {
+	if leader, _ := el.Leader.Current(); leader == l.Peer.NodeID && !el.IsClosing() {
+		go el.replaceCrashedLeader(l)
+	}
+}
+
+// replaceCrashedLeader is called when a link to the leader has broken. It has another node elected
+// if the leader's process has ended.
+func (el *elector) replaceCrashedLeader(broken *bus.Link) {
+	leader, boot := broken.Peer.NodeID, broken.Peer.Boot
+	r := el.Group.Raft()
+	if r == nil || r.State() != raft.Follower {
+		return
+	}
+	term, broke := r.CurrentTerm(), time.Now()
+	if !el.provenDead(broken) {
+		return
+	}
+	el.History.Suspect(timeline.Loss{Leader: leader, Cause: status.Crash, Since: broke}, time.Now())
+	el.Log.Info("leader's process is gone", "leader", leader, "term", term)
+	mine, err := el.finalLog(boot)
+	if err == nil {
+		var e wire.Encoder
+		e.Uint(boot)
+		err = el.replaceLeader(leader, term, mine, logQuery{rpc.FinalLog, e.Buf, el.ElectionTimeout})
+	}
+	if err != nil {
+		el.Log.Info("not standing for election", "reason", err)
+	}
+}
+
+// provenDead reports whether the process at the other end of a broken link has ended. It dials the
+// link's address and not the node's name: a lookup takes time, and the name of a container ends
+// with the container.
+func (el *elector) provenDead(broken *bus.Link) bool {
+	for attempt := range proofAttempts {
+		l, err := el.Bus.DialLink(broken.Address(), broken.Peer.NodeID, proofDial)
+		var refused *bus.Refusal
+		switch {
+		case err == nil:
+			l.Close()
+			return l.Peer.Boot != broken.Peer.Boot
+		case errors.Is(err, syscall.ECONNREFUSED):
+			return true
+		case errors.As(err, &refused):
+			return false
+		case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+			// The process is ending, and its listener will close. Usually it has just done so.
+			if attempt > 0 {
+				time.Sleep(time.Millisecond)
+			}
+		default:
+			return false
+		}
+	}
+	return false
+}
+
+// finalLog returns the state of this node's log once it has everything that a dead process has
+// sent. Some of that may still be on its way from the connection into the log.
+func (el *elector) finalLog(boot uint64) (standing.LogState, error) {
+	timeout := time.NewTimer(el.ElectionTimeout)
+	defer timeout.Stop()
+	select {
+	case <-el.Transport.Drained(boot):
+		return el.Standings.Own()
+	case <-timeout.C:
+		return standing.LogState{}, errors.New("the leader's connection is still open")
+	}
+}
+
+func (el *elector) handleFinalLog(fields *wire.Decoder) bus.RespondFunc {
+	boot := fields.Uint()
+	return standing.Response(func() (standing.LogState, error) { return el.finalLog(boot) })
+}

@@ -1,0 +1,195 @@
+package leadership
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/internal/standing"
+	"holdfast/cluster/status"
+	"holdfast/cluster/tick"
+	"holdfast/cluster/timeline"
+	"holdfast/fsm/wire"
+)
+
+// silenceDetector notices that this node no longer hears its leader: the leader is paused or cut off,
+// or its machine is gone. Raft's own timers take two rounds for this, because followers that still
+// wait for the leader refuse their vote to the first candidate. So here the followers ask each
+// other. When a majority of the voters has heard nothing for too long, the one with the best log
+// stands for election at once. Each node measures what is too long, because the usual delays depend
+// on the network and on how busy the machine is.
+//
+// If only one follower does not hear the leader, the others do not agree. So an unreliable link
+// deposes nobody.
+type silenceDetector struct {
+	timeout time.Duration // the election timeout
+
+	mu         sync.Mutex
+	leader     string
+	contact    time.Time     // when this node last heard the leader
+	checked    time.Time     // when update was last called
+	skipped    time.Duration // checks left out since then: see wait
+	gap        time.Duration // time since contact in which this process ran
+	longestGap time.Duration // recently, between two contacts
+	roundTrip  time.Duration // of an RPC to the leader
+}
+
+const (
+	silenceChecks = 20   // checks per election timeout while a heartbeat is overdue
+	calmChecks    = 5    // otherwise
+	gapDecay      = 1024 // checks until a long gap counts for a third
+)
+
+// limit returns how long the leader may be silent: twice the longest recent gap, but at least three
+// quarters of the election timeout and a round trip, and at most the election timeout. Raft sends a
+// heartbeat up to a fifth of the election timeout after the answer to the last one. With a limit of
+// half the election timeout, followers on a busy machine wrongly agreed once in twenty minutes.
+func (s *silenceDetector) limit() time.Duration {
+	return min(max(2*s.longestGap, 3*s.timeout/4+s.roundTrip), s.timeout)
+}
+
+// update records when the leader was last heard, and reports whether that is too long ago. Time in
+// which this process did not run hardly counts: messages of the leader may be waiting to be read.
+func (s *silenceDetector) update(leader string, contact, now time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	awake := min(now.Sub(s.checked), 2*s.timeout/silenceChecks+s.skipped)
+	s.longestGap -= s.longestGap / gapDecay * (1 + s.skipped*silenceChecks/s.timeout)
+	s.checked, s.skipped = now, 0
+	switch {
+	case leader == "" || leader != s.leader: // this node leads, or follows another leader than before
+		s.leader, s.contact, s.gap = leader, contact, 0
+	case contact.After(s.contact):
+		s.longestGap = max(s.longestGap, s.gap)
+		s.contact, s.gap = contact, min(now.Sub(contact), awake)
+	default:
+		s.gap += awake
+	}
+	return leader != "" && s.gap >= s.limit()
+}
+
+// wait returns the period of the next check. It is long while no heartbeat is overdue, since the limit is then more
+// than two such periods away.
+func (s *silenceDetector) wait() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	short, long := s.timeout/silenceChecks, s.timeout/calmChecks
+	if s.gap > long {
+		return short
+	}
+	s.skipped = long - short
+	return long
+}
+
+// isSilent reports whether this node has not heard the leader for too long.
+func (s *silenceDetector) isSilent(leader string, contact time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return leader == s.leader && !contact.After(s.contact) && s.gap >= s.limit()
+}
+
+// setRoundTrip records how long an RPC to the leader and its answer take.
+func (s *silenceDetector) setRoundTrip(trip time.Duration) {
+	s.mu.Lock()
+	s.roundTrip = trip
+	s.mu.Unlock()
+}
+
+// watchSilence checks the leader for as long as the node runs.
+func (el *elector) watchSilence(r consensus.Raft) {
+	for {
+		leader, changed := el.Leader.Current()
+		el.silence.setRoundTrip(el.Clocks.RoundTrip(leader))
+		if r.State() == raft.Leader {
+			leader = ""
+		}
+		now := time.Now()
+		silent := el.silence.update(leader, r.LastContact(), now)
+		if silent {
+			switch r.State() {
+			case raft.Follower:
+				el.History.Suspect(timeline.Loss{Leader: leader, Cause: status.Silence, Since: r.LastContact()}, now)
+				el.replaceSilentLeader(r, leader)
+			case raft.Candidate:
+				el.forgetLeader(leader)
+			}
+		}
+		select {
+		case <-tick.Next(el.silence.wait()):
+		case <-changed:
+		case <-el.Ctx.Done():
+			return
+		}
+	}
+}
+
+// replaceSilentLeader has another node elected if the other voters do not hear the leader either.
+func (el *elector) replaceSilentLeader(r consensus.Raft, leader string) {
+	term := r.CurrentTerm()
+	mine, err := el.silentLog(leader, term)
+	if err != nil || el.campaigned.Load() == term || !el.Group.IsVoter() {
+		return
+	}
+	question := logQuery{rpc.Silent, consensus.Leadership{Leader: leader, Term: term}.Encode(), el.ElectionTimeout / 4}
+	if err := el.replaceLeader(leader, term, mine, question); err != nil {
+		el.Log.Debug("silent leader not replaced", "leader", leader, "term", term, "reason", err)
+		return
+	}
+	el.Log.Info("leader is silent", "leader", leader, "term", term)
+}
+
+// electAtStart spares a cluster that was stopped as a whole the wait for raft's first timeout. A majority that has heard no
+// leader since its start deposes nobody who could commit.
+func (el *elector) electAtStart(r consensus.Raft) {
+	for r.State() == raft.Follower && r.LastContact().IsZero() && r.ReloadableConfig().HeartbeatTimeout != consensus.Never && el.Group.IsVoter() {
+		term := r.CurrentTerm()
+		if mine, err := el.silentLog("", term); err == nil {
+			question := logQuery{rpc.Silent, consensus.Leadership{Leader: "", Term: term}.Encode(), el.ElectionTimeout / 4}
+			if el.replaceLeader("", term, mine, question) == nil {
+				return
+			}
+		}
+		select {
+		case <-time.After(el.ElectionTimeout / silenceChecks):
+		case <-el.Ctx.Done():
+			return
+		}
+	}
+}
+
+// forgetLeader makes raft forget a silent leader while this node is a candidate. If raft was told
+// to stand for election, it can remember a leader of its own term. When that leader dies, raft
+// would refuse its vote to all others for ever. Only TimeoutNow makes it forget.
+func (el *elector) forgetLeader(leader string) {
+	el.Log.Info("leader is silent; forcing an election timeout", "leader", leader)
+	if err := el.Transport.ForceElection(); err != nil {
+		el.Log.Warn("forcing an election timeout failed", "error", err)
+	}
+}
+
+func (el *elector) handleSilent(fields *wire.Decoder) bus.RespondFunc {
+	leader, term := fields.String(), fields.Uint()
+	return standing.Response(func() (standing.LogState, error) { return el.silentLog(leader, term) })
+}
+
+var errNotSilent = errors.New("the leader of the term is not silent")
+
+// silentLog returns the state of this node's log if this node does not hear the leader of the term
+// either. The leader "" is silent if this node has heard none since its start.
+func (el *elector) silentLog(leader string, term uint64) (standing.LogState, error) {
+	state, err := el.Standings.Own()
+	if err != nil || state.Term > term || state.Campaigning {
+		return state, err // no election is needed: see bestLog
+	}
+	contact := el.Group.Raft().LastContact()
+	heardNone := leader == "" && contact.IsZero()
+	if !heardNone && !el.silence.isSilent(leader, contact) {
+		return state, errNotSilent
+	}
+	return state, nil
+}

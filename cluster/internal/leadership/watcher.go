@@ -1,0 +1,153 @@
+// Package leadership follows raft's changes of leader, and causes one sooner than raft would. The elector replaces a
+// leader that has crashed or fallen silent, Transfer hands leadership over, and the disk monitor does so when the
+// leader's disk is bad. See docs/internals/elections.md.
+package leadership
+
+import (
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/datadir"
+	"holdfast/cluster/internal/events"
+	"holdfast/cluster/internal/fork"
+	"holdfast/cluster/internal/member"
+	"holdfast/cluster/internal/replica"
+	"holdfast/cluster/internal/route"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/internal/standing"
+	"holdfast/cluster/tick"
+)
+
+// Watcher tells route.Leader who leads, and owns the parts that replace a leader.
+type Watcher struct {
+	Deps
+	elector     *elector
+	Transfer    *Transfer
+	diskMonitor *diskMonitor
+}
+
+// Deps is what a Watcher is given.
+type Deps struct {
+	*base.Env
+	Dir       *datadir.Dir
+	Bus       *bus.Bus
+	Peers     *bus.Peers
+	Group     *consensus.Group
+	Leader    *route.Leader
+	Distance  *route.Distance
+	Replica   *replica.Replica
+	Forks     *fork.Guard
+	Standings *standing.Tracker
+	History   *events.History
+	Clocks    Clock
+	Transport Transport
+	Proposer  Proposer
+	Writer    Writer
+	Scale     member.Scale // the zero value without an orchestrator
+}
+
+// Clock knows whose clock is off, and how long an RPC takes.
+type Clock interface {
+	AfterRound(f func())
+	IsRight(id string) bool
+	RoundTrip(id string) time.Duration
+	Skew(id string) (by time.Duration, off, ok bool)
+}
+
+// Transport is what elections need from raft's transport.
+type Transport interface {
+	Drained(boot uint64) <-chan struct{}
+	Hurry(ids ...string)
+	ForceElection() error
+}
+
+// Proposer refuses writes while too many disks are full.
+type Proposer interface {
+	RefuseWaiting()
+	RefusesWrites() bool
+	SetNoMajorityHasRoom(full bool)
+}
+
+// Writer is woken when the disk has recovered.
+type Writer interface {
+	Wake()
+}
+
+// New returns a Watcher, and registers its messages with the bus.
+func New(deps Deps) *Watcher {
+	w := &Watcher{Deps: deps}
+	w.elector = &elector{Deps: &w.Deps, silence: silenceDetector{timeout: deps.ElectionTimeout}}
+	w.Transfer = &Transfer{Deps: &w.Deps, transferring: base.NewMutex(), leaving: base.NewMutex()}
+	w.diskMonitor = &diskMonitor{Deps: &w.Deps, transfer: w.Transfer}
+	w.Peers.OnLinkDown(w.elector.linkDown)
+	w.Clocks.AfterRound(w.Transfer.leaveToBetterClock)
+	w.Bus.Register(rpc.FinalLog, bus.Waits, w.elector.handleFinalLog)
+	w.Bus.Register(rpc.Silent, bus.Queued, w.elector.handleSilent)
+	w.Bus.Register(rpc.Campaign, bus.Waits, w.elector.handleCampaign)
+	w.Bus.Register(rpc.Lead, bus.Waits, w.Transfer.handleLead)
+	w.Bus.Register(rpc.Disk, bus.Queued, w.diskMonitor.handleDisk)
+	w.Bus.Register(rpc.LogAfterProbe, bus.Waits, w.diskMonitor.handleLogAfterProbe)
+	return w
+}
+
+// Start begins to watch the leader. Raft must run.
+func (w *Watcher) Start() {
+	r := w.Group.Raft()
+	observations := make(chan raft.Observation, 64)
+	r.RegisterObserver(raft.NewObserver(observations, false, func(o *raft.Observation) bool {
+		switch o.Data.(type) {
+		case raft.LeaderObservation, raft.RaftState:
+			return true
+		}
+		return false
+	}))
+	go w.watchLeader(r, observations)
+	go w.elector.watchSilence(r)
+	go w.elector.electAtStart(r)
+	go w.diskMonitor.watchDisks(r)
+}
+
+// watchLeader follows the changes of leader for as long as the node runs.
+func (w *Watcher) watchLeader(r consensus.Raft, observations <-chan raft.Observation) {
+	for {
+		select {
+		case <-observations:
+		case <-tick.Next(100 * time.Millisecond): // an observation may have been dropped
+		case <-w.Ctx.Done():
+			return
+		}
+		w.FollowLeader(r)
+	}
+}
+
+// FollowLeader looks who leads. A quarantined node does not count as the leader, and hands over.
+func (w *Watcher) FollowLeader(r consensus.Raft) {
+	known := w.knownLeader(r)
+	if known.Leader == w.NodeID && w.Replica.Quarantined() {
+		known.Leader = ""
+		w.Transfer.leaveQuarantined()
+	}
+	if !w.Leader.Set(known.Leader) {
+		return
+	}
+	elected := w.History.Follow(known.Leader, known.Term, time.Now())
+	w.Log.Info("leader", "leader", known.Leader, "term", known.Term)
+	w.History.Record(elected...)
+}
+
+// knownLeader returns the leader according to raft. While raft waits for a stalled disk, it returns
+// the leader that other nodes have reported.
+func (w *Watcher) knownLeader(r consensus.Raft) consensus.Leadership {
+	if other := w.diskMonitor.otherLeader.Load(); other != nil {
+		return *other
+	}
+	_, leader := r.LeaderWithID()
+	if w.Forks.Refuses(string(leader)) {
+		leader = "" // raft remembers it until its heartbeats are overdue
+	}
+	return consensus.Leadership{Leader: string(leader), Term: r.CurrentTerm()}
+}

@@ -1,0 +1,121 @@
+// Package maxmemory derives the limit for the keys from the memory of the smallest node, and warns when they approach
+// it.
+package maxmemory
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/replica"
+	"holdfast/cluster/internal/route"
+	"holdfast/cluster/internal/version"
+	"holdfast/cluster/tick"
+	"holdfast/fsm"
+)
+
+// Limiter keeps the replicated limit in step with the members.
+type Limiter struct {
+	Deps
+}
+
+// Deps is what a Limiter is given.
+type Deps struct {
+	*base.Env
+	Peers    *bus.Peers
+	Group    *consensus.Group
+	Leader   *route.Leader
+	Replica  *replica.Replica
+	Versions *version.Tracker
+	Writer   Writer
+	Machine  *fsm.Machine
+	Memory   bus.Memory
+	OnShare  func(bytes int64) // is called when this node's part of its host's memory changes
+}
+
+// Writer replicates this node's own commands.
+type Writer interface {
+	WriteCommand(ctx context.Context, call fsm.Call) (fsm.Reply, error)
+}
+
+// New returns a Limiter.
+func New(deps Deps) *Limiter {
+	return &Limiter{Deps: deps}
+}
+
+// Start begins to watch the memory.
+func (l *Limiter) Start() { go l.watchMemory() }
+
+const memoryInterval = time.Second
+
+// watchMemory runs as long as this node does. It warns when the keys need too much memory. At the leader it
+// also sets the limit for the keys.
+func (l *Limiter) watchMemory() {
+	var warnings memoryWarnings
+	var before int64
+	for {
+		members := l.hellos()
+		share := perNode(l.Memory, memoryOf(members))
+		if share != before {
+			l.OnShare(share)
+			before = share
+		}
+		warnings.check(l.Log, l.Machine.Memory())
+		if l.Leader.IsSelf() && l.Replica.Formed() && l.Versions.Current() >= fsm.VersionMaxMemory {
+			if err := l.setMemoryLimit(members); err != nil {
+				l.LimitedLog.Warn("setting maxmemory failed", "error", err)
+			}
+		}
+		select {
+		case <-tick.Next(memoryInterval):
+		case <-l.Ctx.Done():
+			return
+		}
+	}
+}
+
+// hellos returns what each member has said of itself last. It is empty for a member that this node has
+// not heard of since its start.
+func (l *Limiter) hellos() []bus.Hello {
+	var hellos []bus.Hello
+	for _, id := range l.Group.MemberIDs() {
+		said := l.Peers.Said(id)
+		if id == l.NodeID {
+			said = bus.Hello{NodeID: id, Memory: l.Memory}
+		}
+		hellos = append(hellos, said)
+	}
+	return hellos
+}
+
+// setMemoryLimit replicates the limit for the keys if it has changed. All nodes have the same limit, because
+// they must refuse the same commands.
+func (l *Limiter) setMemoryLimit(members []bus.Hello) error {
+	text, _ := l.Machine.Setting(fsm.NodeMemorySetting)
+	present, _ := strconv.ParseInt(text, 10, 64) // 0 if it was never set
+	limit, because := nextMemoryLimit(present, members)
+	_, hasScriptLimits := l.Machine.Setting(fsm.ScriptLimitsSetting)
+	addsScriptLimits := !hasScriptLimits && limit > 0 && l.Versions.Current() >= fsm.VersionLimitSettings
+	if limit == present && !addsScriptLimits {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(l.Ctx, l.CommitTimeout)
+	defer cancel()
+	set := [][]byte{[]byte("CONFIG"), []byte("SET"), []byte(fsm.NodeMemorySetting), strconv.AppendInt(nil, limit, 10)}
+	if addsScriptLimits {
+		set = append(set, []byte(fsm.ScriptLimitsSetting), []byte("1"))
+	}
+	reply, err := l.Writer.WriteCommand(ctx, fsm.Call{Args: set})
+	switch {
+	case err != nil:
+		return err
+	case reply.IsError():
+		return base.ReplyError(reply)
+	case limit != present:
+		l.Log.Info("maxmemory set", "bytes", limit, "before", present, "because-of", because)
+	}
+	return nil
+}

@@ -1,0 +1,86 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/gate"
+	"holdfast/cluster/outbox"
+	"holdfast/cluster/status"
+	"holdfast/fsm/wire"
+)
+
+// admit makes a new node a non-voter. The leader promotes it when it has caught up. The id may be
+// that of a voter whose disk was emptied. Such a node has lost its votes and entries, so counting
+// it before it has them again could lose an acknowledged write. Therefore it is demoted first, and
+// may start its raft only then.
+func (m *Manager) admit(h bus.Hello) error {
+	r := m.Group.Raft()
+	if r == nil || !m.Leader.IsSelf() {
+		return base.ErrNotLeader
+	}
+	if m.Dir.Health.IsFull() {
+		return outbox.ErrDiskFull
+	}
+	m.admitting.Lock() // two processes with the same id must not both get in
+	defer m.admitting.Unlock()
+	if err := m.Gate.CheckHello(h); err != nil {
+		return &bus.Refusal{Text: err.Error()}
+	}
+	if boot, ok := m.admitted[h.NodeID]; ok && boot != h.Boot && m.Gate.OtherProcessAnswers(h) {
+		return &bus.Refusal{Text: gate.ErrOtherProcess(h).Error()}
+	}
+	if !m.Replica.Formed() { // so that a new cluster records the directories from its first admission on
+		if err := m.raiseVersion(append(m.Formation.Followers(), h)...); err != nil {
+			return err
+		}
+	}
+	id, address := raft.ServerID(h.NodeID), m.recordOf(h)
+	server, known := m.Group.Member(h.NodeID)
+	if known && server.Suffrage == raft.Voter {
+		// Without a majority of the others, the demotion would only take the vote from a directory
+		// that may still come back.
+		if err := m.Index.ConfirmLeadership(); err != nil {
+			return base.ErrNotLeader
+		}
+		m.Log.Warn("voter rejoined without its data; demoted until it catches up", "member", h.NodeID)
+		demotion := r.DemoteVoter(id, 0, configTimeout)
+		if err := m.awaitChange(demotion, status.Demote, h.NodeID, "rejoined without its data"); err != nil {
+			return fmt.Errorf("demote %s: %w", id, err)
+		}
+	}
+	admission := r.AddNonvoter(id, address, 0, configTimeout)
+	if err := m.awaitChange(admission, status.Admit, h.NodeID, "asked to join"); err != nil {
+		return fmt.Errorf("admit %s: %w", id, err)
+	}
+	m.admitted[h.NodeID] = h.Boot
+	m.Log.Info("node admitted as a non-voter", "member", h.NodeID, "address", h.Bus)
+	m.Peers.Replace(h)
+	return nil
+}
+
+// recordOf returns the address that the configuration should have for a node.
+func (m *Manager) recordOf(h bus.Hello) raft.ServerAddress {
+	members := m.Group.Members()
+	// A new leader may not have applied the cluster version yet.
+	if m.recordsDirectories() || slices.ContainsFunc(members, func(s raft.Server) bool { return consensus.DirectoryOf(s) != "" }) {
+		return consensus.MemberAddress(h.Bus, h.Directory)
+	}
+	return addressWithoutDirectory(members, h)
+}
+
+func (m *Manager) handleJoin(fields *wire.Decoder) bus.RespondFunc {
+	theirs, err := bus.DecodeHello(fields.Buf)
+	if err != nil {
+		fields.Fail()
+	}
+	return func() ([]byte, error) {
+		err := m.admit(theirs)
+		return []byte(m.Dir.ClusterID()), err
+	}
+}

@@ -1,0 +1,58 @@
+package membership
+
+import (
+	"errors"
+	"math/rand/v2"
+
+	"holdfast/fsm"
+)
+
+// declareFormed lets the cluster accept clients, once its version and its first ACL users are in the log.
+func (m *Manager) declareFormed() error {
+	m.admitting.Lock()
+	defer m.admitting.Unlock()
+	if err := m.raiseVersion(); err != nil {
+		return err
+	}
+	if err := m.commitFirstUsers(); err != nil {
+		return err
+	}
+	err := m.Proposer.ProposeAndWait(func(at fsm.Millis) []byte { return fsm.AppendFormed(nil, at, m.Dir.ClusterID()) })
+	if err != nil {
+		return err
+	}
+	m.Log.Info("cluster formed", "cluster", m.Dir.ClusterID())
+	m.Proposer.Notify()
+	return nil
+}
+
+// firstUsersOrigin is the origin of the request that creates the first users. No node can have this id.
+const firstUsersOrigin = "(first users)"
+
+// commitFirstUsers puts the first users into the log. The leader calls it before it declares the cluster formed, so they precede
+// every request of a client, and nothing can load them again.
+func (m *Manager) commitFirstUsers() error {
+	users := m.Formation.FirstUsers()
+	if users == nil {
+		return nil
+	}
+	earlier, _ := m.Machine.Registered(firstUsersOrigin)
+	nonce := rand.Uint64() | 1
+	err := m.Proposer.ProposeAndWait(func(at fsm.Millis) []byte {
+		return fsm.AppendRegistration(nil, at, firstUsersOrigin, nonce, earlier.Incarnation)
+	})
+	if err != nil {
+		return err
+	}
+	// With that entry, all that an earlier leader has committed is applied.
+	if origin, _ := m.Machine.Registered(firstUsersOrigin); !m.Replica.Formed() && len(m.Machine.Users().All()) == 0 {
+		load := fsm.Request{Calls: []fsm.Call{{Args: users.LoadCommand()}}}
+		section := fsm.Section{Incarnation: origin.Incarnation, Count: 1, Requests: fsm.AppendRequest(nil, 1, load)}
+		_, _, err = m.Proposer.Commit(fsm.AppendEntry(nil, m.Clocks.Now(), 0, append(fsm.Marks(m.Versions.Current()), section)), 1)
+		if err != nil || len(m.Machine.Users().All()) == 0 {
+			return errors.Join(errors.New("the first users were not applied"), err)
+		}
+		m.Log.Info("users of the ACL file loaded", "users", len(users.All()))
+	}
+	return m.Proposer.Depart(firstUsersOrigin)
+}

@@ -1,0 +1,145 @@
+package membership
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/member"
+	"holdfast/cluster/internal/standing"
+	"holdfast/cluster/status"
+	"holdfast/cluster/tick"
+)
+
+const (
+	memberInterval = 50 * time.Millisecond // while the cluster forms; then twice that
+	configTimeout  = 5 * time.Second
+)
+
+// reconcileMembers runs on every node, and keeps links to the members. At the leader it also does
+// the following:
+//
+//   - It promotes non-voters that have caught up, in place of dead voters: see member.Absences.
+//   - It records new addresses of members, and the directories of those that have none on record.
+//   - It removes what the state keeps of former members.
+//   - It declares the cluster formed when it is complete.
+func (m *Manager) reconcileMembers() {
+	r := m.Group.Raft()
+	absent := member.Absences{}
+	begun := false // the storage has recorded that the log has entries
+	for {
+		period := memberInterval
+		if m.Replica.Formed() {
+			period *= 2
+		}
+		select {
+		case <-tick.Next(period):
+		case <-m.Ctx.Done():
+			return
+		}
+		if !begun && r.LastIndex() > 0 {
+			if err := m.Dir.Storage.MarkBegun(); err != nil {
+				m.Log.Error("recording that the log has begun failed", "error", err)
+			} else {
+				begun = true
+			}
+		}
+		m.Group.AllowElections(r)
+		registered := m.Machine.RegisteredNodes() // before the members: a node is a member when it registers
+		servers := m.followConfiguration()
+		if !m.Leader.IsSelf() || m.Dir.Health.IsFull() {
+			clear(absent)
+			continue
+		}
+		// A superseded node may have linked up while there was no leader to tell it so.
+		m.Bus.EndLinks(func(from bus.Hello) bool { return from.ClusterID != "" && !m.Group.IsRecorded(&from) })
+		voters := 0
+		for _, server := range servers {
+			if server.Suffrage == raft.Voter {
+				voters++
+			}
+			m.reconcileMember(r, server, absent)
+		}
+		m.removeAbsent(servers, absent)
+		m.removeDepartedState(registered, servers)
+		if !m.Replica.Formed() && voters >= m.BootstrapExpect {
+			if err := m.declareFormed(); err != nil {
+				m.LimitedLog.Warn("cluster not formed yet", "error", err)
+			}
+		}
+	}
+}
+
+// followConfiguration keeps a link to every member, and to no other node.
+func (m *Manager) followConfiguration() []raft.Server {
+	servers := m.Group.Members()
+	members := map[string]bool{}
+	for _, server := range servers {
+		id := string(server.ID)
+		members[id] = true
+		// A new node reads the old lists of members first. Their addresses may have changed since.
+		m.Peers.Reach(id, consensus.BusOf(server))
+		if l := m.Peers.Link(id); l != nil && !m.Group.IsRecorded(&l.Peer) {
+			l.Close()
+		}
+	}
+	if len(members) > 0 { // a node that has just been admitted does not know the members yet
+		m.Peers.Keep(members)
+	}
+	return servers
+}
+
+func (m *Manager) reconcileMember(r consensus.Raft, server raft.Server, absent member.Absences) {
+	id := string(server.ID)
+	h := bus.Hello{NodeID: id, Directory: m.Dir.ID}
+	l := m.Peers.Link(id)
+	switch {
+	case l != nil:
+		h.Directory = l.Peer.Directory
+	case id != m.NodeID:
+		return
+	}
+	h.Bus = m.Peers.Address(id)
+	address := m.recordOf(h)
+	what, why := "move", ""
+	if server.Suffrage != raft.Voter {
+		what, why = status.Promote, "caught up"
+		if l == nil || !hasCaughtUp(r, l) || !m.makeRoom(r, absent, id) {
+			return
+		}
+	} else if address == server.Address {
+		return
+	}
+	m.admitting.Lock()
+	defer m.admitting.Unlock()
+	// An admission since the list was read has replaced the process that these facts are about.
+	if present, _ := m.Group.Member(id); present == server && m.Group.IsRecorded(&h) && m.Peers.Link(id) == l {
+		m.awaitOwnChange(r.AddVoter(server.ID, address, 0, configTimeout), what, id, why)
+	}
+}
+
+func hasCaughtUp(r consensus.Raft, l *bus.Link) bool {
+	committed := r.CommitIndex()
+	state, err := standing.Ask(l, bus.ProbeTimeout)
+	return err == nil && state.LastIndex+consensus.CaughtUp >= committed && state.LastTerm != 0
+}
+
+// removeDepartedState removes what the state keeps of nodes that are no longer members: the replies
+// to their last requests.
+func (m *Manager) removeDepartedState(registered map[string]uint64, servers []raft.Server) {
+	for id := range registered {
+		if strings.HasPrefix(id, base.AgentPrefix) || slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == id }) {
+			continue
+		}
+		if err := m.Proposer.Depart(id); err != nil {
+			m.LimitedLog.Warn("state of a former member not removed", "member", id, "error", err)
+			return
+		}
+		m.Log.Info("state of a former member removed", "member", id)
+	}
+}

@@ -1,0 +1,57 @@
+package membership
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/member"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/status"
+)
+
+// askVoters returns the voters, and which of them answer. This node does.
+func (m *Manager) askVoters() (voters []member.Presence) {
+	others, _ := m.Group.OtherVoters()
+	ctx, cancel := context.WithTimeout(m.Ctx, bus.ProbeTimeout)
+	defer cancel()
+	answered := map[string]bool{}
+	for l := range bus.CallAll(ctx, m.Peers.Links(others), rpc.Term, nil) {
+		answered[l.Peer.NodeID] = true
+	}
+	for _, id := range others {
+		voters = append(voters, member.Presence{ID: id, Voter: true, Present: answered[id]})
+	}
+	return append(voters, member.Presence{ID: m.NodeID, Voter: true, Present: true})
+}
+
+// makeRoom demotes an absent voter if it is time for that, and reports whether a node may be promoted.
+func (m *Manager) makeRoom(r consensus.Raft, absent member.Absences, replacement string) bool {
+	id, promote := absent.MakeRoom(m.askVoters(), 2*m.ElectionTimeout, time.Now())
+	if id == "" {
+		return promote
+	}
+	if m.Index.ConfirmLeadership() != nil {
+		return false
+	}
+	m.Log.Warn("absent voter replaced; it is a non-voter until it returns", "member", id, "replacement", replacement)
+	demotion := r.DemoteVoter(raft.ServerID(id), 0, configTimeout)
+	return m.awaitOwnChange(demotion, status.Demote, id, "absent; replaced by "+replacement)
+}
+
+// removeAbsent removes the non-voters that have been absent for long.
+func (m *Manager) removeAbsent(servers []raft.Server, absent member.Absences) {
+	var members []member.Presence
+	for _, server := range servers {
+		id := string(server.ID)
+		members = append(members, member.Presence{ID: id, Voter: server.Suffrage == raft.Voter, Present: m.Peers.Link(id) != nil})
+	}
+	for _, id := range absent.Expired(members, m.BootstrapExpect, 4*m.ElectionTimeout+configTimeout, time.Now()) {
+		if err := m.removeMember(id, "absent for too long"); err != nil {
+			m.LimitedLog.Warn("absent non-voter not removed", "member", id, "error", err)
+		}
+	}
+}

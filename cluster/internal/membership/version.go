@@ -1,0 +1,51 @@
+package membership
+
+import (
+	"fmt"
+	"time"
+
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/tick"
+	"holdfast/fsm"
+)
+
+const versionInterval = 250 * time.Millisecond // between two attempts of the leader to raise the version
+
+// raiseVersion commits and applies the highest version that all members and the joining nodes allow. Only the leader
+// can. The caller must keep other nodes from being admitted meanwhile.
+func (m *Manager) raiseVersion(joining ...bus.Hello) error {
+	to := m.Versions.Agreed(joining...)
+	if to <= m.Machine.Version() {
+		return nil
+	}
+	err := m.Proposer.ProposeAndWait(func(at fsm.Millis) []byte {
+		return fsm.Stamp(fsm.AppendEntry(nil, at, 0, fsm.Marks(to)), to)
+	})
+	if err != nil {
+		return fmt.Errorf("raise the cluster version to %d: %w", to, err)
+	}
+	m.Log.Info("cluster version committed", "version", m.Machine.Version())
+	return nil
+}
+
+// watchVersion raises the version at the leader once the cluster has formed. It returns at the latest version.
+func (m *Manager) watchVersion() {
+	for m.Machine.Version() < m.Versions.Allowed() {
+		if m.Leader.IsSelf() && m.Replica.Formed() && m.Versions.Agreed() > m.Machine.Version() {
+			m.admitting.Lock()
+			err := m.raiseVersion()
+			m.admitting.Unlock()
+			if err != nil {
+				m.Log.Debug("cluster version not raised", "error", err)
+			}
+		}
+		select {
+		case <-tick.Next(versionInterval):
+		case <-m.Ctx.Done():
+			return
+		}
+	}
+}
+
+// recordsDirectories reports whether the applied state has room for the identities of data directories.
+func (m *Manager) recordsDirectories() bool { return m.Machine.Version() >= fsm.VersionDirectories }

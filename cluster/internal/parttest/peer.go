@@ -1,0 +1,96 @@
+package parttest
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/peertls"
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// Peer is another node. It has a bus, and answers only what the test has told it to.
+type Peer struct {
+	Bus   *bus.Bus
+	Says  bus.Hello // a test may change it before Rig.Start
+	Crash func()    // ends the process, so that its connections break and new ones are refused
+
+	asked [256]atomic.Int32 // by kind of RPC
+}
+
+func (r *Rig) newVoter(number int) *Peer {
+	id, host := fmt.Sprint("n", number), fmt.Sprint("10.0.0.", number)
+	address := host + ":17000"
+	r.Raft.Change(func(s *RaftState) {
+		s.Servers = append(s.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(address)})
+	})
+	ctx, cancel := context.WithCancel(context.Background())
+	log := slog.New(slog.DiscardHandler)
+	env := &base.Env{
+		NodeID: id, Boot: uint64(number), Started: time.Now(), Log: log, LimitedLog: log, Ctx: ctx, Fail: r.fail,
+		Stopping: func() bool { return false }, ElectionTimeout: 500 * time.Millisecond, CommitTimeout: 10 * time.Second,
+	}
+	alive := func() bool { return true }
+	listener, err := r.lan.Listen(host, address, alive)
+	r.must(err)
+	credentials, err := peertls.FromSecrets("a-secret-for-tests-with-enough-characters")
+	r.must(err)
+	p := &Peer{Says: bus.Hello{NodeID: id, ClusterID: ClusterID, Boot: env.Boot, Bus: address, MaxSupported: uint64(fsm.LatestVersion)}}
+	p.Bus = bus.New(bus.Deps{
+		Env: env, Socket: listener, Address: bus.NewAddress(bus.AddressDeps{Env: env, Advertise: address}),
+		LoadCredentials: func() *peertls.Credentials { return credentials },
+		Connect:         func(to string, timeout time.Duration) (net.Conn, error) { return r.lan.Dial(host, to, timeout, alive) },
+	})
+	p.Crash = sync.OnceFunc(func() {
+		cancel()
+		p.Bus.Close()
+	})
+	r.t.Cleanup(p.Crash)
+	return p
+}
+
+// Handle sets how the node answers a kind of RPC. It must precede Rig.Start. Other kinds get an error.
+func (p *Peer) Handle(kind byte, answer func(request *wire.Decoder) []byte) {
+	p.Bus.Register(kind, bus.Waits, func(fields *wire.Decoder) bus.RespondFunc {
+		p.asked[kind].Add(1)
+		return func() ([]byte, error) { return answer(fields), nil }
+	})
+}
+
+// Answer is Handle for an answer that is always the same.
+func (p *Peer) Answer(kind byte, answer []byte) {
+	p.Handle(kind, func(*wire.Decoder) []byte { return answer })
+}
+
+// Asked returns how many RPCs of a kind of Handle the node has got.
+func (p *Peer) Asked(kind byte) int { return int(p.asked[kind].Load()) }
+
+// Numbers encodes a message that has only numbers.
+func Numbers(numbers ...uint64) []byte {
+	var e wire.Encoder
+	for _, number := range numbers {
+		e.Uint(number)
+	}
+	return e.Buf
+}
+
+// openGate lets everybody in.
+type openGate struct{ own *Peer }
+
+func (g openGate) Hello(string) bus.Hello                    { return g.own.Says }
+func (openGate) CheckHello(bus.Hello) error                  { return nil }
+func (openGate) Introduced(bus.Hello)                        {}
+func (openGate) HeedVerdict(bus.Hello)                       {}
+func (g openGate) Expect(_, _ string) func(bus.Hello) error  { return g.CheckHello }
+func (g openGate) ExpectMember(string) func(bus.Hello) error { return g.CheckHello }
+func (openGate) Rejected(string, bus.Hello, error)           {}
+func (openGate) DialFailed(string, error, *slog.Logger)      {}

@@ -1,0 +1,171 @@
+// Package parttest lets a test run one part without a cluster. The lowest parts are real, on a virtual network and disk. Raft and
+// the other nodes do only what the test tells them, so it decides every term, answer and silence.
+package parttest
+
+import (
+	"log/slog"
+	"math/rand/v2"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/datadir"
+	"holdfast/cluster/internal/events"
+	"holdfast/cluster/internal/fork"
+	"holdfast/cluster/internal/replica"
+	"holdfast/cluster/internal/route"
+	"holdfast/cluster/internal/standing"
+	"holdfast/cluster/internal/version"
+	"holdfast/cluster/storage"
+	"holdfast/fsm"
+	"holdfast/test/kit/need"
+	"holdfast/test/kit/virtual"
+	"holdfast/test/kit/wait"
+)
+
+// Rig has the lowest parts of the node n1.
+type Rig struct {
+	Env       *base.Env
+	Dir       *datadir.Dir
+	Bus       *bus.Bus
+	Peers     *bus.Peers
+	Group     *consensus.Group
+	Leader    *route.Leader
+	Distance  *route.Distance
+	Machine   *fsm.Machine
+	Replica   *replica.Replica
+	Versions  *version.Tracker
+	Forks     *fork.Guard
+	Standings *standing.Tracker
+	History   *events.History
+
+	Raft     *Raft
+	Others   map[string]*Peer // n2, n3 and so on
+	Failures chan error       // has the first argument of Env.Fail
+
+	t    *testing.T
+	lan  *virtual.Network
+	self *Peer
+}
+
+// ClusterID and Term are those of every node of a rig, until the test says otherwise.
+const (
+	ClusterID        = "c"
+	Term      uint64 = 5
+)
+
+// Run runs a test in virtual time, with a rig of so many voters. The test creates its part, and then calls Start.
+func Run(t *testing.T, voters int, test func(*testing.T, *Rig)) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // until the last timers have ended
+		test(t, newRig(t, voters))
+	})
+}
+
+func newRig(t *testing.T, voters int) *Rig {
+	r := &Rig{t: t, Machine: fsm.New(), Others: map[string]*Peer{}, Failures: make(chan error, 1), Raft: &Raft{}}
+	r.lan = virtual.NewNetwork(rand.New(rand.NewPCG(need.Seed(t), 0)))
+	r.lan.Level(100 * time.Microsecond)
+	r.openDir()
+	r.self = r.newVoter(1)
+	for i := 2; i <= voters; i++ {
+		p := r.newVoter(i)
+		r.Others[p.Says.NodeID] = p
+	}
+	r.Env, r.Bus = r.self.Bus.Env, r.self.Bus
+	r.Peers = bus.NewPeers(bus.PeersDeps{Env: r.Env, Bus: r.Bus})
+	t.Cleanup(r.Peers.Close)
+	r.Group = consensus.New(consensus.Deps{Env: r.Env, Dir: r.Dir})
+	r.Group.Publish(r.Raft)
+	r.Leader = route.NewLeader(route.LeaderDeps{Env: r.Env, Bus: r.Bus, Peers: r.Peers})
+	r.Distance = route.NewDistance(route.DistanceDeps{Env: r.Env, Peers: r.Peers, Group: r.Group, Leader: r.Leader})
+	r.Replica = replica.New(replica.Deps{Env: r.Env, Dir: r.Dir, Leader: r.Leader, Machine: r.Machine})
+	r.Versions = version.New(version.Deps{Env: r.Env, Dir: r.Dir, Peers: r.Peers, Group: r.Group, Machine: r.Machine})
+	r.Forks = fork.New(fork.Deps{Env: r.Env, Dir: r.Dir, Group: r.Group, Leader: r.Leader})
+	r.Standings = standing.New(standing.Deps{
+		Env: r.Env, Dir: r.Dir, Bus: r.Bus, Peers: r.Peers, Group: r.Group, Replica: r.Replica, Forks: r.Forks, Machine: r.Machine,
+	})
+	r.History = events.New(events.Deps{Env: r.Env, Bus: r.Bus, Peers: r.Peers})
+	return r
+}
+
+func (r *Rig) must(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *Rig) fail(err error) {
+	select {
+	case r.Failures <- err:
+	default:
+	}
+}
+
+func (r *Rig) openDir() {
+	disk := virtual.NewDisk(rand.New(rand.NewPCG(need.Seed(r.t), 1)))
+	disk.Pace.Store(0)
+	log := slog.New(slog.DiscardHandler)
+	config := storage.Config{Dir: "/data", FS: disk, SegmentBytes: 256 << 10, SnapshotRetain: 1, Logger: log, RaftLogger: consensus.Logger(log)}
+	dir, err := datadir.Lock(config, "n1")
+	r.must(err)
+	r.t.Cleanup(dir.Close)
+	dir.Health.Latency = func(string, time.Time) {}
+	dir.Health.Fatal = r.fail
+	dir.Health.StallAfter = time.Second
+	r.must(dir.Create(ClusterID))
+	r.Dir = dir
+}
+
+// Start makes a node the leader of Term, and returns when n1 has a link to each other node. The cluster has formed with entry 1.
+func (r *Rig) Start(leader string) {
+	r.t.Helper()
+	formed := fsm.Stamp(fsm.AppendFormed(nil, 1, ClusterID), fsm.LatestVersion)
+	r.Machine.Apply(r.Commit(raft.LogCommand, formed), formed)
+	r.Replica.NoteTerm(Term)
+	r.Elect(leader, Term)
+	r.Bus.Start(openGate{r.self})
+	for id, p := range r.Others {
+		p.Bus.Start(openGate{p})
+		r.Peers.Reach(id, p.Says.Bus)
+	}
+	wait.Until(r.t, "all links", func() bool { return len(r.Peers.AllLinks()) == len(r.Others) })
+}
+
+// Elect tells n1 and its raft who leads a term.
+func (r *Rig) Elect(leader string, term uint64) {
+	r.Raft.Change(func(s *RaftState) {
+		s.Role, s.Leader, s.Term = raft.Follower, leader, term
+		if leader == r.Env.NodeID {
+			s.Role = raft.Leader
+		}
+	})
+	r.Leader.Set(leader)
+}
+
+// Commit appends a committed entry to the log without applying it, and returns its index.
+func (r *Rig) Commit(kind raft.LogType, data []byte) uint64 {
+	r.t.Helper()
+	index := r.Raft.LastIndex() + 1
+	r.must(r.Dir.Storage.Log.StoreLog(&raft.Log{Index: index, Term: Term, Type: kind, Data: data}))
+	r.Raft.Change(func(s *RaftState) { s.Last = index })
+	return index
+}
+
+// Clock always tells the same time.
+type Clock fsm.Millis
+
+// Now returns that time.
+func (c Clock) Now() fsm.Millis { return fsm.Millis(c) }
+
+// NoPacing is a transport that delays nobody.
+type NoPacing struct{}
+
+// Hurry does nothing.
+func (NoPacing) Hurry(...string) {}

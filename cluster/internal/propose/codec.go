@@ -1,0 +1,71 @@
+package propose
+
+import (
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/outbox"
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// readSection also checks the requests: no node could apply an entry with malformed ones, and every node would
+// stop at an unknown command.
+func readSection(d *wire.Decoder) fsm.Section {
+	s := fsm.ReadSection(d)
+	if s.Check(fsm.LatestVersion) != nil {
+		d.Fail()
+	}
+	return s
+}
+
+// AppendBatch encodes a batch on its way to the leader:
+//
+//	section | expected bytes of replies | count | { first write | reads }
+//
+// A leader of an older version ignores what follows the section.
+func AppendBatch(e *wire.Encoder, b outbox.Batch) {
+	fsm.AppendSection(e, b.Section)
+	e.Uint(uint64(b.ReplyBytes))
+	e.Uint(uint64(len(b.Reads)))
+	for _, group := range b.Reads {
+		e.Uint(group.First)
+		e.Bytes(group.Encoded)
+	}
+}
+
+func readBatch(d *wire.Decoder) outbox.Batch {
+	b := outbox.Batch{Section: readSection(d)}
+	if d.Left() == 0 {
+		return b // from a node of an older version
+	}
+	b.ReplyBytes = int(min(d.Uint(), bus.MaxFrameBytes))
+	b.Reads = make([]*fsm.GroupReads, d.Count())
+	for i := range b.Reads {
+		b.Reads[i] = &fsm.GroupReads{Incarnation: b.Section.Incarnation, First: d.Uint(), Encoded: d.Bytes()}
+	}
+	return b
+}
+
+// appendAnswer encodes the answer to a batch: replies | index | { replies } | fates. There is a list of replies
+// for each group with reads.
+func appendAnswer(e *wire.Encoder, answer outbox.Answer) {
+	fsm.AppendReplies(e, answer.Replies)
+	e.Uint(answer.Index)
+	for _, replies := range answer.Reads {
+		fsm.AppendReplies(e, replies)
+	}
+	fsm.AppendFates(e, answer.Fates)
+}
+
+// ReadAnswer decodes the answer to a batch in which a number of groups have reads.
+func ReadAnswer(d *wire.Decoder, groups int) outbox.Answer {
+	answer := outbox.Answer{Replies: fsm.ReadReplies(d)}
+	if d.Left() == 0 {
+		return answer // from a leader of an older version
+	}
+	answer.Index = d.Uint()
+	for range groups {
+		answer.Reads = append(answer.Reads, fsm.ReadReplies(d))
+	}
+	answer.Fates = fsm.ReadFates(d)
+	return answer
+}

@@ -1,0 +1,194 @@
+// Package read runs commands that change nothing, on a state that includes every acknowledged write. They run on this
+// node's copy if that has reached the read index, and at the leader otherwise.
+package read
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/clock"
+	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/readindex"
+	"holdfast/cluster/internal/replica"
+	"holdfast/cluster/internal/route"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/internal/standing"
+	"holdfast/cluster/outbox"
+	"holdfast/fsm"
+)
+
+// Reader answers the reads of clients, and at the leader those of followers.
+type Reader struct {
+	Deps
+
+	leaderUsers atomic.Pointer[leaderUsers] // nil once this node has applied them
+}
+
+// Deps is what a Reader is given.
+type Deps struct {
+	*base.Env
+	Bus       *bus.Bus
+	Peers     *bus.Peers
+	Group     *consensus.Group
+	Leader    *route.Leader
+	Distance  *route.Distance
+	Replica   *replica.Replica
+	Standings *standing.Tracker
+	Clocks    Clock
+	Transport Pacer
+	Proposer  Proposer
+	Index     *readindex.Index
+	Machine   *fsm.Machine
+	Outbox    *outbox.Outbox
+	Seeded    bool // a new cluster begins with a backup
+
+	// Settings, which cluster.Config describes.
+	ConfiguredUsers *fsm.Users
+}
+
+// Clock tells the cluster's time.
+type Clock interface {
+	Now() fsm.Millis
+}
+
+// Pacer is the transport, which delays the followers that a majority does not need.
+type Pacer interface {
+	Hurry(ids ...string)
+}
+
+// Proposer removes expired keys, which a read must not judge by itself.
+type Proposer interface {
+	RefusesWrites() bool
+	WantReap()
+}
+
+// New returns a Reader, and registers its messages with the bus.
+func New(deps Deps) *Reader {
+	r := &Reader{Deps: deps}
+	r.Bus.Register(rpc.Read, bus.Waits|bus.Large, r.handleRead)
+	r.Bus.Register(rpc.Users, bus.Waits, r.handleUsers)
+	r.Bus.Register(rpc.ReadOrIndex, bus.Waits|bus.Large, r.handleReadOrIndex)
+	return r
+}
+
+// Read runs commands on a state that includes every write acknowledged before the call. For that
+// the leader has asked a quorum, after the call, whether it still leads (Ongaro, "Consensus:
+// Bridging Theory and Practice", section 6.4). Read returns one reply to each command, all from the
+// same state. When the replies have reached limit bytes, it leaves out the rest. The caller owns
+// the replies.
+func (r *Reader) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
+	if err := r.commitSessionReads(ctx, calls); err != nil {
+		return nil, err
+	}
+	start := time.Now()
+	for {
+		leader, changed := r.Leader.Current()
+		var replies []fsm.Reply
+		err := error(outbox.ErrNoLeader)
+		switch {
+		case !r.Replica.Formed():
+			err = base.ErrNotFormed
+		case leader == r.NodeID:
+			replies, _, err = r.readLeading(ctx, readindex.Asker{}, calls, limit)
+		case leader != "":
+			replies, err = r.readFollowing(ctx, leader, changed, calls, limit)
+		}
+		if err == nil || err == outbox.ErrDiskFull {
+			return replies, err
+		}
+		// Reads have no effect, so it is always right to try again.
+		if time.Since(start) <= r.CommitTimeout {
+			ended := r.Leader.WaitChange(ctx, changed, 5*time.Millisecond)
+			if ended == nil && !r.IsClosing() {
+				continue
+			}
+		}
+		if errors.Is(err, base.ErrNotFormed) && r.Replica.Forming() {
+			return nil, base.ErrNotFormed
+		}
+		return nil, outbox.ErrNoLeader
+	}
+}
+
+// ReadLocal runs commands on this node's copy as it is, at this node's clock. On a quarantined node
+// it does the same as Read.
+func (r *Reader) ReadLocal(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
+	if r.awaitsSeed() { // it must not wait: the caller may have checked its client's rights without the seed's users
+		return nil, base.ErrNotFormed
+	}
+	if r.Replica.Quarantined() {
+		return r.Read(ctx, calls, limit)
+	}
+	replies, _ := r.Machine.ReadSome(r.Clocks.Now(), rand.Uint64(), calls, limit)
+	return replies, nil
+}
+
+// readLeading returns the replies, or only the read index if the asker has applied that.
+func (r *Reader) readLeading(ctx context.Context, from readindex.Asker, calls []fsm.Call, limit int) (replies []fsm.Reply, only readindex.Point, err error) {
+	for {
+		point, err := r.Index.AtLeader(ctx, from)
+		if err != nil {
+			return nil, only, err
+		}
+		if from.Applied > 0 && from.Applied >= point.Index {
+			return nil, point, nil
+		}
+		if err := r.waitApplied(ctx, point.Index, 0); err != nil {
+			return nil, only, err
+		}
+		replies, due := r.Machine.ReadSome(point.Now, rand.Uint64(), calls, limit)
+		if due == 0 {
+			return replies, only, nil
+		}
+		// The key's deadline has passed, but no entry has removed the key yet.
+		if r.Proposer.RefusesWrites() {
+			replies, err = r.readWithFullDisks(point.Now, calls, limit)
+			return replies, only, err
+		}
+		r.Proposer.WantReap()
+		reaped, cancel := context.WithTimeout(ctx, clock.Interval) // if the clocks are set back, it is no longer due
+		err = r.waitApplied(reaped, 0, due)
+		cancel()
+		if err != nil {
+			return nil, only, err
+		}
+	}
+}
+
+// readWithFullDisks answers calls of which some meet an expired key, while no entry can remove it. Those
+// are refused: to answer that the key is gone would be wrong, because the next leader's clock may be
+// behind. The others may come from other clients of an agent, so they get their replies, unless all are one transaction.
+func (r *Reader) readWithFullDisks(now fsm.Millis, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
+	if fsm.ScopeOf(limit).Transaction {
+		return nil, outbox.ErrDiskFull
+	}
+	refusal := fsm.ErrorReply(fsm.NewError(outbox.ErrDiskFull.Code(), outbox.ErrDiskFull.Error()))
+	return r.Machine.ReadOrRefuse(now, rand.Uint64(), calls, limit, refusal), nil
+}
+
+// waitApplied is Replica.Wait with the commit timeout.
+func (r *Reader) waitApplied(ctx context.Context, index uint64, clock fsm.Millis) error {
+	if r.Machine.Index() >= index && r.Machine.Clock() >= clock {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.CommitTimeout)
+	defer cancel()
+	return r.Replica.Wait(ctx, index, clock)
+}
+
+// ReadGroup is Read for requests that have one command each.
+func (r *Reader) ReadGroup(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
+	calls := make([]fsm.Call, len(group))
+	for i, request := range group {
+		calls[i] = request.AsRead()
+	}
+	return r.Read(ctx, calls, limit)
+}
+
+// awaitsSeed reports whether this node's own state may lack the seed.
+func (r *Reader) awaitsSeed() bool { return r.Seeded && !r.Replica.Formed() }

@@ -1,0 +1,117 @@
+package read
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/parttest"
+	"holdfast/cluster/internal/readindex"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/outbox"
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// reaper is a proposer that reaps at once, unless the disks are full.
+type reaper struct {
+	rig  *parttest.Rig
+	full bool
+}
+
+const now = 1000
+
+func (r reaper) RefusesWrites() bool { return r.full }
+func (r reaper) WantReap()           { commit(r.rig, fsm.AppendEntry(nil, now, 0, nil))() }
+
+// commit commits an entry, and returns the function that applies it.
+func commit(rig *parttest.Rig, entry []byte) (apply func()) {
+	index := rig.Commit(raft.LogCommand, entry)
+	return func() {
+		rig.Machine.Apply(index, entry)
+		rig.Replica.Advance()
+	}
+}
+
+// commitWrite is commit for a command, which becomes entry 3.
+func commitWrite(rig *parttest.Rig, line string) (apply func()) {
+	commit(rig, fsm.AppendRegistration(nil, 1, "n1", 1, 0))()
+	section := fsm.Section{Incarnation: 2, Count: 1, Requests: fsm.AppendRequest(nil, 1, fsm.Request{Calls: calls(line)})}
+	return commit(rig, fsm.AppendEntry(nil, 1, 0, []fsm.Section{section}))
+}
+
+func calls(line string) []fsm.Call { return []fsm.Call{{Args: bytes.Fields([]byte(line))}} }
+
+func newReader(rig *parttest.Rig) *Reader {
+	index := readindex.New(readindex.Deps{Env: rig.Env, Bus: rig.Bus, Peers: rig.Peers, Group: rig.Group, Leader: rig.Leader,
+		Distance: rig.Distance, Replica: rig.Replica, Machine: rig.Machine, Clocks: parttest.Clock(now)})
+	return New(Deps{Env: rig.Env, Bus: rig.Bus, Peers: rig.Peers, Group: rig.Group, Leader: rig.Leader, Distance: rig.Distance,
+		Replica: rig.Replica, Machine: rig.Machine, Index: index, Proposer: reaper{rig: rig}})
+}
+
+func wantValue(t *testing.T, r *Reader, want string) {
+	t.Helper()
+	replies, err := r.Read(t.Context(), calls("GET k"), 1)
+	if err != nil || !strings.Contains(string(replies[0]), want) {
+		t.Errorf("got %q, %v; want %q", replies, err, want)
+	}
+}
+
+// A follower answers from its own copy only if that is current and trusted, and has no key that is due.
+func TestWhereFollowerReads(t *testing.T) {
+	for name, test := range map[string]struct {
+		point    readindex.Point
+		diverged bool
+		want     string
+	}{
+		"it has the index":                     {readindex.Point{Index: 3, Now: 5}, false, "own"},
+		"it is behind":                         {readindex.Point{Index: 4, Now: 5}, false, "leader's"},
+		"the key is due by the leader's clock": {readindex.Point{Index: 3, Now: now}, false, "leader's"},
+		"it is quarantined":                    {readindex.Point{Index: 3, Now: 5}, true, "leader's"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			parttest.Run(t, 2, func(t *testing.T, rig *parttest.Rig) {
+				r := newReader(rig)
+				var point, replies wire.Encoder
+				test.point.Encode(&point)
+				fsm.AppendReplies(&replies, []fsm.Reply{fsm.BulkString("leader's")})
+				rig.Others["n2"].Answer(rpc.ReadIndex, point.Buf)
+				rig.Others["n2"].Answer(rpc.Read, replies.Buf)
+				rig.Start("n2")
+				commitWrite(rig, "SET k own PX 100")()
+				if test.diverged {
+					rig.Replica.MarkDiverged()
+				}
+				wantValue(t, r, test.want)
+			})
+		})
+	}
+}
+
+func TestLeaderWaitsForWhatIsCommitted(t *testing.T) {
+	parttest.Run(t, 1, func(t *testing.T, rig *parttest.Rig) {
+		r := newReader(rig)
+		rig.Start("n1")
+		time.AfterFunc(time.Second, commitWrite(rig, "SET k committed"))
+		wantValue(t, r, "committed")
+	})
+}
+
+// Only an entry may end a key, because the next leader's clock can be behind.
+func TestDueKeyNeedsAnEntry(t *testing.T) {
+	parttest.Run(t, 1, func(t *testing.T, rig *parttest.Rig) {
+		r := newReader(rig)
+		rig.Start("n1")
+		commitWrite(rig, "SET k v PX 100")()
+		r.Proposer = reaper{full: true}
+		wantValue(t, r, outbox.ErrDiskFull.Error())
+		r.Proposer = reaper{rig: rig}
+		wantValue(t, r, string(fsm.Nil))
+		if keys, _ := rig.Machine.Keys(0); keys != 0 {
+			t.Error("a client has seen the key gone, and the state still has it")
+		}
+	})
+}

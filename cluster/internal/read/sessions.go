@@ -1,0 +1,44 @@
+package read
+
+import (
+	"context"
+	"errors"
+
+	"holdfast/cluster/outbox"
+	"holdfast/fsm"
+)
+
+// commitSessionReads commits the reads among calls that postpone the end of a session. It comes before their answer, so a crash
+// cannot lose a read that a client has seen. Most reads need none: see fsm.Machine.Unseen.
+func (r *Reader) commitSessionReads(ctx context.Context, calls []fsm.Call) error {
+	if !r.Machine.CountsReads() {
+		return nil
+	}
+	stale := r.Replica.Behind(r.Machine.Index()) || r.Replica.Quarantined()
+	requests := r.Machine.Unseen(r.Clocks.Now(), calls, stale)
+	for len(requests) > 0 {
+		replies, err := r.Outbox.Write(ctx, requests, 0)
+		if errors.Is(err, outbox.ErrDiskFull) {
+			return nil // reads go on while nothing can be written
+		}
+		if err != nil {
+			return outbox.ErrNoLeader // the client's command has not run
+		}
+		requests = requests[len(replies):] // the others were deferred
+	}
+	return nil
+}
+
+// CommitGroupReads is commitSessionReads for the reads of a group that goes into the log without them.
+func (r *Reader) CommitGroupReads(ctx context.Context, group []fsm.Request) error {
+	if !r.Machine.CountsReads() {
+		return nil
+	}
+	var reads []fsm.Call
+	for _, request := range group {
+		if request.Read {
+			reads = append(reads, request.Calls...)
+		}
+	}
+	return r.commitSessionReads(ctx, reads)
+}

@@ -1,0 +1,100 @@
+package read
+
+import (
+	"context"
+	"time"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/readindex"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/outbox"
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// leaderUsers are the users that the leader had at an index that this node has not applied yet.
+type leaderUsers struct {
+	index uint64
+	users *fsm.Users
+}
+
+// Users returns the users that ACL SETUSER has made. The pointer changes with every change to them. Until its
+// cluster has formed, a new node goes by Config.FirstUsers.
+func (r *Reader) Users() *fsm.Users {
+	if ahead := r.leaderUsers.Load(); ahead != nil {
+		if r.Machine.Index() < ahead.index {
+			return ahead.users
+		}
+		r.leaderUsers.CompareAndSwap(ahead, nil)
+	}
+	if r.ConfiguredUsers != nil && r.Replica.Forming() {
+		return r.ConfiguredUsers
+	}
+	return r.Machine.Users()
+}
+
+// LearnUsers asks the leader for the users. From then on Users knows every change that was
+// acknowledged before the call. A node that has just started may need a minute to apply what it has
+// missed, and its clients cannot wait for that. caughtUp is false for such a node: it does not learn
+// of later changes before it has applied them, or before the next call.
+func (r *Reader) LearnUsers(ctx context.Context) (caughtUp bool, err error) {
+	for {
+		if r.Leader.IsSelf() || r.Leader.Supports() < fsm.VersionFullBus {
+			err := r.catchUpFormed(ctx)
+			return err == nil, err
+		}
+		_, changed := r.Leader.Current()
+		answer, err := r.Leader.Call(rpc.Users, nil, readindex.Timeout)
+		if err == nil {
+			return r.takeUsers(answer)
+		}
+		if r.Leader.WaitChange(ctx, changed, 5*time.Millisecond) != nil {
+			return false, outbox.ErrNoLeader
+		}
+	}
+}
+
+// catchUpFormed also waits for the cluster to form, because its users are not decided before: see membership.Manager.commitFirstUsers.
+func (r *Reader) catchUpFormed(ctx context.Context) error {
+	for {
+		_, changed := r.Leader.Current()
+		if err := r.Index.CatchUp(ctx); err != nil || r.Replica.Formed() {
+			return err
+		}
+		if r.Leader.WaitChange(ctx, changed, 5*time.Millisecond) != nil || r.IsClosing() {
+			return base.ErrNotFormed
+		}
+	}
+}
+
+func (r *Reader) takeUsers(answer []byte) (caughtUp bool, err error) {
+	d := wire.Decoder{Buf: answer}
+	index := d.Uint()
+	users, err := rpc.DecodeUsers(&d)
+	if err != nil {
+		return false, err
+	}
+	if r.Machine.Index() >= index {
+		return true, nil
+	}
+	r.leaderUsers.Store(&leaderUsers{index, users})
+	return false, nil
+}
+
+func (r *Reader) handleUsers(*wire.Decoder) bus.RespondFunc {
+	return func() ([]byte, error) {
+		ctx, cancel := context.WithTimeout(context.Background(), r.CommitTimeout)
+		defer cancel()
+		if err := r.catchUpFormed(ctx); err != nil {
+			return nil, err
+		}
+		r.Replica.Lock()
+		index, users := r.Machine.Index(), r.Machine.Users().All()
+		r.Replica.Unlock()
+		var e wire.Encoder
+		e.Uint(index)
+		rpc.EncodeUsers(&e, users)
+		return e.Buf, nil
+	}
+}

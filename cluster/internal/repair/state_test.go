@@ -1,0 +1,49 @@
+package repair
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/parttest"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/fsm"
+)
+
+// A repair takes the leader's state, and adds what this node's own log has since.
+func TestRepairReplays(t *testing.T) {
+	parttest.Run(t, 2, func(t *testing.T, rig *parttest.Rig) {
+		q := New(Deps{Env: rig.Env, Dir: rig.Dir, Bus: rig.Bus, Peers: rig.Peers, Machine: rig.Machine})
+		var older bytes.Buffer
+		leader := rig.Others["n2"].Bus
+		leader.RegisterConn(rpc.StateConn, func(conn *bus.Conn, theirs bus.Hello, _ error) error {
+			defer conn.Close()
+			leader.AnswerHello(conn, theirs, nil)
+			_, err := conn.Write(older.Bytes())
+			return err
+		})
+		rig.Start("n2")
+		rig.Machine.Snapshot().WriteTo(&older)
+		for i := range 20 {
+			entry := fsm.AppendRegistration(nil, 1, fmt.Sprint("node", i), 1, 0)
+			rig.Machine.Apply(rig.Commit(raft.LogCommand, entry), entry)
+			rig.Commit(raft.LogBarrier, nil)
+		}
+		fresh, err := q.fetchState("n2")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := q.replay(fresh); err != nil {
+			t.Fatal(err)
+		}
+		var got, want bytes.Buffer
+		fresh.Snapshot().WriteTo(&got)
+		rig.Machine.Snapshot().WriteTo(&want)
+		if got.String() != want.String() {
+			t.Errorf("the state is %q, want %q", &got, &want)
+		}
+	})
+}

@@ -1,0 +1,96 @@
+package standing
+
+import (
+	"time"
+
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/epoch"
+	"holdfast/cluster/internal/replica"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/fsm/wire"
+)
+
+// LogState says how far a node's log and machine have come, and whether the node can lead.
+type LogState struct {
+	Term, LastTerm, LastIndex, Applied uint64
+
+	Campaigning bool // the node stands for election in this term, or leads
+	Unfit       bool // the node should not lead: see Tracker.Unfit
+
+	committed epoch.Position // zero from a release before cluster version 4
+}
+
+// Before reports whether a voter with the log t would refuse its vote to a node with the log s
+// (Raft, section 5.4.1).
+func (s LogState) Before(t LogState) bool {
+	if s.LastTerm != t.LastTerm {
+		return s.LastTerm < t.LastTerm
+	}
+	return s.LastIndex < t.LastIndex
+}
+
+// BetterThan reports whether a node with the log s should stand for election rather than one with
+// the log t. If they are equal, the node counts that has applied more of it. If both have applied
+// nearly the same, BetterThan returns first.
+func (s LogState) BetterThan(t LogState, first bool) bool {
+	if s.Unfit != t.Unfit {
+		return t.Unfit
+	}
+	if s.Before(t) || t.Before(s) {
+		return t.Before(s)
+	}
+	if a, b := s.backlog(), t.backlog(); a != b {
+		return a < b // a leader that is behind keeps all clients waiting
+	}
+	return first
+}
+
+// backlog returns how much of its log a node has yet to apply. A few entries count as nothing.
+func (s LogState) backlog() uint64 {
+	return (s.LastIndex - min(s.Applied, s.LastIndex)) / (replica.BehindEntries + 1)
+}
+
+// Ask asks the node at the other end of a link for the state of its log.
+func Ask(l *bus.Link, timeout time.Duration) (LogState, error) {
+	answer, err := l.Call(rpc.LogState, nil, timeout)
+	if err != nil {
+		return LogState{}, err
+	}
+	return Decode(answer)
+}
+
+// Response answers an RPC with the result of get.
+func Response(get func() (LogState, error)) bus.RespondFunc {
+	return func() ([]byte, error) {
+		s, err := get()
+		return s.Encode(), err
+	}
+}
+
+// Encode returns the answer to an RPC.
+func (s LogState) Encode() []byte {
+	var e wire.Encoder
+	e.Uint(s.Term)
+	e.Uint(s.LastTerm)
+	e.Uint(s.LastIndex)
+	e.Uint(s.Applied)
+	e.Bool(s.Campaigning)
+	e.Bool(s.Unfit)
+	s.committed.Encode(&e)
+	return e.Buf
+}
+
+// Decode reads the answer of any release.
+func Decode(b []byte) (LogState, error) {
+	d := wire.Decoder{Buf: b}
+	s := readLogState(&d)
+	return s, d.Err
+}
+
+func readLogState(d *wire.Decoder) LogState {
+	s := LogState{Term: d.Uint(), LastTerm: d.Uint(), LastIndex: d.Uint(), Applied: d.Uint(), Campaigning: d.Bool(), Unfit: d.Bool()}
+	if d.Left() > 0 {
+		s.committed = epoch.DecodePosition(d)
+	}
+	return s
+}

@@ -1,0 +1,119 @@
+package transport
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/fsm"
+)
+
+// maxNumber is far from every real term and index. Raft believes any later term. After the last one
+// that a number can hold no election is possible, and after the last index no entry.
+const maxNumber = 1 << 62
+
+var errNumber = errors.New("impossible: a term or an index that no cluster can have reached")
+
+// checkRequest returns why a request must not reach raft: this node would store what it could not
+// recover from, or panic. Requests of healthy nodes always pass.
+func checkRequest(command any) error {
+	switch r := command.(type) {
+	case *raft.AppendEntriesRequest:
+		if err := checkNumbers(r.Term, r.PrevLogEntry, r.PrevLogTerm, r.LeaderCommitIndex); err != nil {
+			return err
+		}
+		for i, entry := range r.Entries {
+			if err := checkEntry(entry, r.PrevLogEntry+1+uint64(i), r.Term); err != nil {
+				return fmt.Errorf("entry %d: %w", r.PrevLogEntry+1+uint64(i), err)
+			}
+		}
+	case *raft.RequestVoteRequest:
+		return checkNumbers(r.Term, r.LastLogIndex, r.LastLogTerm)
+	case *raft.RequestPreVoteRequest:
+		return checkNumbers(r.Term, r.LastLogIndex, r.LastLogTerm)
+	case *raft.InstallSnapshotRequest:
+		if r.SnapshotVersion != raft.SnapshotVersionMax || r.LastLogTerm > r.Term || r.ConfigurationIndex > r.LastLogIndex {
+			return errors.New("impossible: a snapshot that no leader can have")
+		}
+		return errors.Join(checkNumbers(r.Term, r.LastLogIndex), checkMembers(r.Configuration))
+	}
+	return nil
+}
+
+func checkNumbers(numbers ...uint64) error {
+	for _, number := range numbers {
+		if number > maxNumber {
+			return errNumber
+		}
+	}
+	return nil
+}
+
+// checkEntry checks an entry that a leader sends in a term. Its index has to be the next one.
+func checkEntry(entry *raft.Log, index, term uint64) error {
+	if entry == nil || entry.Index != index || entry.Term > term {
+		return errors.New("impossible: index out of sequence, or term later than the leader's")
+	}
+	switch entry.Type {
+	case raft.LogCommand:
+		return fsm.CheckEntry(entry.Data)
+	case raft.LogConfiguration:
+		return checkMembers(entry.Data)
+	case raft.LogNoop, raft.LogBarrier:
+		return nil
+	}
+	return fmt.Errorf("impossible: type %d", entry.Type)
+}
+
+// checkMembers makes the checks that raft makes only at the leader.
+func checkMembers(encoded []byte) (err error) {
+	defer func() {
+		if problem := recover(); problem != nil {
+			err = fmt.Errorf("impossible members: %v", problem)
+		}
+	}()
+	voters, seen := 0, map[string]bool{}
+	for _, server := range raft.DecodeConfiguration(encoded).Servers {
+		id, address := "id "+string(server.ID), "address "+string(server.Address)
+		if server.ID == "" || server.Address == "" || seen[id] || seen[address] {
+			return fmt.Errorf("impossible members: %q at %q", server.ID, server.Address)
+		}
+		seen[id], seen[address] = true, true
+		if server.Suffrage == raft.Voter {
+			voters++
+		}
+	}
+	if voters == 0 {
+		return errors.New("impossible members: no voter")
+	}
+	return nil
+}
+
+// checkTerm returns an error for an answer whose term raft must not believe.
+func checkTerm(err error, term uint64) error {
+	if err != nil {
+		return err
+	}
+	return checkNumbers(term)
+}
+
+// checkedSnapshot passes a snapshot of the leader on to raft. If it is not whole, it ends with the reason
+// in place of io.EOF. Raft would otherwise keep the snapshot, delete the older ones, and never start
+// again.
+type checkedSnapshot struct {
+	io.Reader
+	check fsm.SnapshotCheck
+}
+
+func (c *checkedSnapshot) Read(b []byte) (int, error) {
+	n, err := c.Reader.Read(b)
+	c.check.Write(b[:n])
+	if err == io.EOF {
+		if bad := c.check.Err(); bad != nil {
+			err = bad
+		}
+	}
+	return n, err
+}

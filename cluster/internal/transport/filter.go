@@ -1,0 +1,233 @@
+package transport
+
+import (
+	"io"
+	"math"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/fork"
+	"holdfast/cluster/internal/standing"
+)
+
+// filter stands between other nodes' requests and raft.
+type filter struct {
+	*Deps
+
+	direct   chan raft.RPC // from acceptEntries and Deliver
+	requests chan raft.RPC // to raft
+}
+
+// run passes requests of other nodes on to raft. Some are changed, delayed or answered here,
+// because hashicorp/raft mishandles them:
+//
+//   - a leader that lacks committed entries: raft would overwrite them (fork.Guard.CheckLeader);
+//   - a commit index beyond the entries of the request: raft would apply entries that were never
+//     committed (boundCommit);
+//   - a commit index far ahead of what is applied: raft would answer nothing meanwhile
+//     (commitInSteps);
+//   - entries that directly follow a snapshot: raft would refuse them for ever (skipSnapshotted);
+//   - a delayed snapshot: raft would go back to it (hasSnapshot);
+//   - a snapshot that arrives while this node takes one: raft would keep the wrong one (install);
+//   - a candidate whose promotion this node has missed: raft would never vote for it (missedPromotion).
+func (f *filter) run(from <-chan raft.RPC) {
+	for {
+		var rpc raft.RPC
+		select {
+		case rpc = <-from:
+		case rpc = <-f.direct:
+		case <-f.Ctx.Done():
+			return
+		}
+		if err := checkRequest(rpc.Command); err != nil {
+			f.Versions.StopIfUnsupported(err)
+			f.refuseRPC(rpc, err)
+			continue
+		}
+		// The answer may confirm entries that this node has written as the leader. What it writes
+		// from now on did not exist when the request was sent.
+		if err := f.Dir.Storage.WaitDurable(math.MaxUint64); err != nil {
+			f.refuseRPC(rpc, err)
+			continue
+		}
+		if err := f.Forks.CheckLeader(rpc.Command); err != nil {
+			respondWithError(rpc, err)
+			continue
+		}
+		switch request := rpc.Command.(type) {
+		case *raft.AppendEntriesRequest:
+			if request.LeaderCommitIndex > 0 { // a heartbeat has none
+				f.Replica.NoteLeaderCommit(request.LeaderCommitIndex)
+			}
+			boundCommit(request)
+			f.commitInSteps(request)
+			f.skipSnapshotted(request)
+		case *raft.RequestVoteRequest:
+			if f.missedPromotion(request.ID, request.LastLogTerm, request.LastLogIndex) {
+				request.ID = nil // raft checks no membership then, and remembers the vote by address
+			}
+		case *raft.RequestPreVoteRequest:
+			if voters, _ := f.Group.OtherVoters(); len(voters) > 0 && f.missedPromotion(request.ID, request.LastLogTerm, request.LastLogIndex) {
+				request.ID = []byte(voters[0]) // raft uses the id only to check membership
+			}
+		case *raft.InstallSnapshotRequest:
+			if f.hasSnapshot(request) {
+				io.Copy(io.Discard, rpc.Reader) // the next request follows on the same connection
+				rpc.Respond(&raft.InstallSnapshotResponse{Term: f.Group.Raft().CurrentTerm(), Success: true}, nil)
+				continue
+			}
+			f.Snapshots.Installing(func() { f.install(rpc) })
+			continue
+		}
+		select {
+		case f.requests <- rpc:
+		case <-f.Ctx.Done():
+			return
+		}
+	}
+}
+
+func (f *filter) refuseRPC(rpc raft.RPC, err error) {
+	f.Log.Error("rejected a peer's Raft RPC", "error", err)
+	respondWithError(rpc, err)
+}
+
+func respondWithError(rpc raft.RPC, err error) {
+	if rpc.Reader != nil {
+		io.Copy(io.Discard, rpc.Reader) // the next request follows on the same connection
+	}
+	rpc.Respond(nil, err)
+}
+
+// install passes the leader's snapshot on to raft, and returns when raft has installed it. This node must take no snapshot
+// meanwhile: raft would do both at once, and continue from the one that it finished last.
+func (f *filter) install(rpc raft.RPC) {
+	rpc.Reader = &checkedSnapshot{Reader: rpc.Reader}
+	installed := make(chan raft.RPCResponse, 1)
+	answer := rpc.RespChan
+	rpc.RespChan = installed
+	select {
+	case f.requests <- rpc:
+	case <-f.Ctx.Done():
+		return
+	}
+	select {
+	case response := <-installed:
+		if result, ok := response.Response.(*raft.InstallSnapshotResponse); ok && result.Success {
+			request := rpc.Command.(*raft.InstallSnapshotRequest)
+			history, _ := fork.Offered(request.Leader)
+			f.Dir.Storage.Installed(request.LastLogIndex, request.LastLogTerm, history)
+		}
+		answer <- response
+	case <-f.Ctx.Done():
+	}
+}
+
+// missedPromotion reports whether a candidate that is no voter here has entries that this node lacks, which can have made it
+// one. It may then need this node's vote (Ongaro, "Consensus: Bridging Theory and Practice", section 4.1): if the leader
+// is lost right after a promotion, the new voter and this node are the majority, and only the new voter can win.
+func (f *filter) missedPromotion(candidate []byte, lastTerm, lastIndex uint64) bool {
+	if server, member := f.Group.Member(string(candidate)); member && server.Suffrage == raft.Voter {
+		return false
+	}
+	own, err := f.Standings.Own()
+	return err == nil && own.Before(standing.LogState{LastTerm: lastTerm, LastIndex: lastIndex})
+}
+
+// boundCommit limits a request's commit index to the last entry that the request shows to be the
+// same as the leader's (Ongaro and Ousterhout, "In Search of an Understandable Consensus
+// Algorithm", figure 2). hashicorp/raft instead commits its own log up to the leader's commit
+// index. A node that led before may have entries there that were never committed, and would apply
+// them: after a lost contact, the leader first sends a request without entries, to find out how far
+// the logs agree.
+func boundCommit(request *raft.AppendEntriesRequest) {
+	last := request.PrevLogEntry + uint64(len(request.Entries))
+	request.LeaderCommitIndex = min(request.LeaderCommitIndex, last)
+}
+
+// Raft may have passed on so many entries to the machine that are not applied yet, and so many bytes of them: it has
+// them in memory. Its queue has room for a few more entries. While it is full, raft waits.
+const (
+	maxUnapplied      = 6144
+	maxUnappliedBytes = 32 << 20
+	fewUnapplied      = 16 // need not be measured
+)
+
+// commitInSteps limits a request's commit index, so that raft never waits for the machine. After a
+// start, a node may have to apply a hundred thousand entries. The leader would get no answer before
+// they are applied, count each request as failed, and ask less and less often. The next request
+// brings the next step.
+func (f *filter) commitInSteps(request *raft.AppendEntriesRequest) {
+	applied := f.Machine.Index()
+	if request.LeaderCommitIndex <= applied+fewUnapplied {
+		return
+	}
+	if r := f.Group.Raft(); r != nil && f.Replica.LastCommand(r) == applied {
+		applied = max(applied, r.CommitIndex()) // the entries in between are not for the machine
+	}
+	last := min(request.LeaderCommitIndex, applied+maxUnapplied)
+	request.LeaderCommitIndex = f.Dir.Storage.LastWithin(applied, last, maxUnappliedBytes)
+}
+
+// skipSnapshotted makes raft accept entries that follow a snapshot of this node. All entries in the
+// snapshot are committed, so the leader has the same ones (Raft's leader completeness property),
+// and raft need not compare them.
+//
+// Raft compares the entry before the new ones with its log. It refuses the request if a snapshot
+// has replaced that entry. It does so even if the snapshot ends with that entry, when the log has
+// uncommitted entries of an earlier leader after it. The leader then goes back entry by entry, and
+// at last sends a snapshot. That may be older than this node's own, and all begins again. Without a
+// third node, nothing would ever be committed.
+//
+// Before that, DropApplied clears what raft could not clear when it installed a snapshot.
+func (f *filter) skipSnapshotted(request *raft.AppendEntriesRequest) {
+	r := f.Group.Raft()
+	if r == nil || request.PrevLogEntry == 0 {
+		return
+	}
+	applied := r.AppliedIndex()
+	first, err := f.Dir.Storage.DropApplied(applied)
+	inLog := first > 0 && request.PrevLogEntry >= first
+	if err != nil || request.PrevLogEntry > applied || inLog {
+		return
+	}
+	for len(request.Entries) > 0 && request.Entries[0].Index <= applied {
+		request.Entries = request.Entries[1:]
+	}
+	request.PrevLogEntry, request.PrevLogTerm = 0, 0 // raft compares nothing
+}
+
+// isRoutine reports whether a heartbeat of a term changes neither the term nor the state of this
+// node's raft. Raft handles heartbeats in a goroutine beside its main one
+// (github.com/hashicorp/raft/issues/695). One that changes them would do so while the main
+// goroutine uses them:
+//
+//   - A leader that waits for its next entry would write it with the new term, which belongs to
+//     another leader. Two different entries could then have the same index and term.
+//   - A voter that has just promised its vote in a still later term would go back to an earlier
+//     one.
+func (f *filter) isRoutine(term uint64) bool {
+	r := f.Group.Raft()
+	return r != nil && r.State() == raft.Follower && term <= r.CurrentTerm()
+}
+
+// hasSnapshot reports whether this node already has all entries of a snapshot. Either it has
+// applied them, or its log has the snapshot's last entry and so all before it (Raft's log matching
+// property).
+//
+// The leader sends a snapshot to a follower that is behind. If the network delays it, the follower
+// may have caught up when it arrives, with another snapshot and with entries. Raft would install
+// the delayed snapshot anyway: it would go back, and lose every later entry, acknowledged or not.
+func (f *filter) hasSnapshot(request *raft.InstallSnapshotRequest) bool {
+	r := f.Group.Raft()
+	if r == nil || request.Term < r.CurrentTerm() {
+		return false // raft refuses it
+	}
+	// Raft handles requests one after the other. When it answers this call, the earlier ones are
+	// done.
+	r.VerifyLeader().Error()
+	var last raft.Log
+	err := f.Dir.Storage.Log.GetLog(request.LastLogIndex, &last)
+	inLog := err == nil && last.Term == request.LastLogTerm
+	return inLog || r.AppliedIndex() >= request.LastLogIndex
+}

@@ -1,0 +1,134 @@
+package write
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/propose"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/outbox"
+	"holdfast/fsm/wire"
+)
+
+// forwarder sends what is in the outbox to the leader, if that is another node. To a nearby leader, one batch is on its way at a time,
+// and the next takes everything that has arrived meanwhile: more batches at a time measured slower. To a distant one they overlap.
+type forwarder struct {
+	*Deps
+
+	wake base.Signal
+
+	memory, message []byte // reused for the requests of each batch, and for what is sent
+
+	mu       sync.Mutex
+	epoch    uint64 // raised by reset
+	inFlight int    // batches of this epoch that are not answered
+	room     int    // how many of them there may be when the next is sent: see outbox.Batch.Room
+	delay    outbox.Delay
+}
+
+// reset stops waiting for the batches on their way, because another node leads or their requests have
+// been given up. If their answers come after all, they still count.
+func (f *forwarder) reset() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.epoch++
+	f.inFlight, f.delay = 0, outbox.Delay{}
+}
+
+func (f *forwarder) run() {
+	for {
+		select {
+		case <-f.wake:
+			f.send()
+		case <-f.Ctx.Done():
+			return
+		}
+	}
+}
+
+func (f *forwarder) send() {
+	f.mu.Lock()
+	epoch, full, last := f.epoch, f.inFlight > f.room, f.delay
+	f.mu.Unlock()
+	leader, _ := f.Leader.Current()
+	if leader == "" || leader == f.NodeID || full {
+		return
+	}
+	l := f.Peers.Link(leader)
+	if l == nil {
+		return // a new link wakes it
+	}
+	overlap := f.Distance.Overlap()
+	if overlap == 1 {
+		last.Wait(f.Outbox.WakeAt, f.wake)
+	}
+	b := f.take(epoch, overlap)
+	if b.ID == 0 {
+		return
+	}
+	start := time.Now()
+	e := wire.Encoder{Buf: slices.Grow(f.message[:0], len(b.Requests)+64)}
+	propose.AppendBatch(&e, b)
+	f.message = nil
+	if cap(e.Buf) <= bus.MaxSpareBytes {
+		f.message = e.Buf
+	}
+	l.Send(rpc.Propose, e.Buf, func(answer []byte, err error) { f.answered(b, epoch, start, answer, err) })
+}
+
+// take returns the next batch, and counts it as on its way. It returns none if the forwarder has been reset since the epoch.
+func (f *forwarder) take(epoch uint64, overlap int) outbox.Batch {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.epoch != epoch {
+		f.Outbox.WakeAt(1)
+		f.wake.Send()
+		return outbox.Batch{}
+	}
+	b := f.Outbox.Take(f.MaxEntryBytes, &f.memory)
+	if b.ID != 0 {
+		f.inFlight++
+		f.room = b.Room(overlap)
+	}
+	return b
+}
+
+// noteEnded counts a batch that was sent in an epoch as no longer on its way.
+func (f *forwarder) noteEnded(epoch uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.epoch == epoch {
+		f.inFlight--
+	}
+}
+
+// answered takes the leader's answer to a batch that was sent at start.
+func (f *forwarder) answered(b outbox.Batch, epoch uint64, start time.Time, answer []byte, err error) {
+	fields := wire.Decoder{Buf: answer}
+	replies := propose.ReadAnswer(&fields, len(b.Reads))
+	if err == nil {
+		err = fields.Err
+	}
+	if err == nil {
+		f.Replica.NoteAnswered(replies.Index)
+		waiting := f.Outbox.WakeAt(1)
+		f.Outbox.Answered(b, replies)
+		f.mu.Lock()
+		f.delay.Answered(b.Groups()+waiting, start)
+		f.mu.Unlock()
+		f.noteEnded(epoch)
+		f.wake.Send()
+		return
+	}
+	if err == outbox.ErrDiskFull {
+		f.Outbox.NotRun(b.ID, outbox.ErrDiskFull)
+	}
+	// The batch may have been applied. It is safe to send it again, because its requests keep their
+	// ids. A node that has just lost leadership, or does not know yet that it has won an election,
+	// refuses a batch. So give the news a moment to arrive.
+	time.AfterFunc(2*time.Millisecond, func() { f.Outbox.Resend(b.ID) })
+	f.noteEnded(epoch)
+}

@@ -1,0 +1,84 @@
+package write
+
+import (
+	"math/rand/v2"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/route"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// register enters this process's incarnation in the log, so that requests can carry its number. It
+// returns when that is done, or when the node closes.
+func (w *Writer) register() {
+	nonce := rand.Uint64() | 1
+	for !w.IsClosing() {
+		_, changed := w.Leader.Current()
+		incarnation, err := w.RegisterAs(w.NodeID, nonce)
+		if err == nil {
+			w.Outbox.Register(incarnation)
+			return
+		}
+		w.Leader.WaitChange(w.Ctx, changed, route.Retry)
+	}
+}
+
+// RegisterAs asks the leader which incarnation of a node or an agent is registered, and then to replace
+// exactly that one. So a delayed request has no effect if a later process of this node has
+// registered since.
+func (w *Writer) RegisterAs(id string, nonce uint64) (incarnation uint64, err error) {
+	known, err := w.askRegistered(id)
+	if err != nil || known.Nonce == nonce {
+		return known.Incarnation, err
+	}
+	var e wire.Encoder
+	e.String(id)
+	e.Uint(nonce)
+	e.Uint(known.Incarnation)
+	if _, err := w.Leader.Call(rpc.Register, e.Buf, w.CommitTimeout); err != nil {
+		return 0, err
+	}
+	known, err = w.askRegistered(id)
+	if err == nil && known.Nonce != nonce {
+		err = base.ErrNotLeader // another process of this node was faster: try again
+	}
+	return known.Incarnation, err
+}
+
+func (w *Writer) handleRegister(fields *wire.Decoder) bus.RespondFunc {
+	nodeID, nonce, replaces := fields.String(), fields.Uint(), fields.Uint()
+	return func() ([]byte, error) {
+		return nil, w.Proposer.ProposeAndWait(func(at fsm.Millis) []byte {
+			return fsm.AppendRegistration(nil, at, nodeID, nonce, replaces)
+		})
+	}
+}
+
+func (w *Writer) askRegistered(id string) (known fsm.Registration, err error) {
+	var e wire.Encoder
+	e.String(id)
+	answer, err := w.Leader.Call(rpc.Registered, e.Buf, w.CommitTimeout)
+	if err != nil {
+		return known, err
+	}
+	fields := wire.Decoder{Buf: answer}
+	known = fsm.Registration{Incarnation: fields.Uint(), Nonce: fields.Uint()}
+	return known, fields.Err
+}
+
+func (w *Writer) handleRegistered(fields *wire.Decoder) bus.RespondFunc {
+	nodeID := fields.String()
+	return func() ([]byte, error) {
+		if w.Replica.Quarantined() {
+			return nil, base.ErrNotLeader
+		}
+		known, _ := w.Machine.Registered(nodeID)
+		var e wire.Encoder
+		e.Uint(known.Incarnation)
+		e.Uint(known.Nonce)
+		return e.Buf, nil
+	}
+}

@@ -1,0 +1,225 @@
+// Package write is the half of a write that runs at the client's node. It puts requests into the outbox, which gives
+// them ids and keeps them until they are answered, and forwards them to the leader in batches. Package propose is the
+// leader's half.
+package write
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/clock"
+	"holdfast/cluster/internal/propose"
+	"holdfast/cluster/internal/readindex"
+	"holdfast/cluster/internal/replica"
+	"holdfast/cluster/internal/route"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/internal/version"
+	"holdfast/cluster/outbox"
+	"holdfast/cluster/tick"
+	"holdfast/fsm"
+)
+
+// Writer replicates the requests of this node's clients.
+type Writer struct {
+	Deps
+	forwarder *forwarder
+}
+
+// Deps is what a Writer is given.
+type Deps struct {
+	*base.Env
+	Bus      *bus.Bus
+	Peers    *bus.Peers
+	Leader   *route.Leader
+	Distance *route.Distance
+	Replica  *replica.Replica
+	Versions *version.Tracker
+	Clocks   *clock.Clock
+	Proposer *propose.Proposer
+	Index    *readindex.Index
+	Reader   Reader
+	Machine  *fsm.Machine
+	Outbox   *outbox.Outbox
+
+	// Settings, which cluster.Config describes.
+	MaxEntryBytes int
+}
+
+// Reader answers the requests that need no entry.
+type Reader interface {
+	CommitGroupReads(ctx context.Context, group []fsm.Request) error
+	ReadGroup(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error)
+}
+
+// New returns a Writer, and registers its messages with the bus.
+func New(deps Deps) *Writer {
+	w := &Writer{Deps: deps}
+	w.forwarder = &forwarder{Deps: &w.Deps, wake: base.NewSignal()}
+	w.Peers.OnLinkUp(func(*bus.Link) { w.forwarder.wake.Send() })
+	w.Leader.OnChange(w.resend)
+	go w.expireRequests() // also before this node is a member
+	w.Bus.Register(rpc.Registered, bus.Queued, w.handleRegistered)
+	w.Bus.Register(rpc.Register, bus.Waits, w.handleRegister)
+	return w
+}
+
+// Start registers this process with the leader, and begins to forward its requests.
+func (w *Writer) Start() {
+	go w.forwarder.run()
+	go w.writeAccessTimes()
+	go w.register()
+}
+
+// resend gives a new leader all requests that have no answer. They keep their ids, so each is still applied once.
+func (w *Writer) resend() {
+	w.forwarder.reset()
+	w.Outbox.Resend(0)
+	w.Wake()
+}
+
+// Write replicates a group of requests in one log entry, and returns one reply to each, in order. Reads may
+// stand between the writes. Each sees the writes before it, and none behind it.
+//
+// If the replies would have more than limit bytes, Write runs only the first requests, at least one. It
+// may do so for other reasons as well: see SplitTouches. An error holds for the whole group: after
+// ErrUncertain, each request may or may not have run; after any other error, none has run. Write keeps
+// no reference to the group.
+func (w *Writer) Write(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
+	if len(group) > 1 {
+		together, _ := w.SplitTouches(group, limit)
+		group = group[:together]
+	}
+	replies, err := w.AnswerWithoutLog(ctx, group, limit)
+	if err != nil || len(replies) > 0 {
+		return replies, err
+	}
+	noTouch := slices.ContainsFunc(group, func(r fsm.Request) bool { return fsm.HasNoTouch(r.Calls) })
+	logsNoTouch := noTouch && w.Versions.Current() >= fsm.VersionNoTouch
+	count, refusal := w.Screen(ctx, group, logsNoTouch)
+	if count == 0 {
+		return []fsm.Reply{refusal}, nil
+	}
+	// While this node catches up, a thread of low priority has the lock of the machine most of the time.
+	length, replyBytes := w.Machine.GroupLength(group[:count], limit, !w.Replica.Behind(w.Machine.Index()))
+	group = group[:length]
+	// A leader of version 1 ignores the reads. They would wait until this node applies the entry.
+	same := sameKind(group)
+	losesNoTouch := noTouch && !logsNoTouch
+	if same < len(group) && (w.Leader.Supports() < fsm.VersionFullBus || losesNoTouch) {
+		group = group[:same]
+	}
+	if same == len(group) && group[0].Read {
+		return w.Reader.ReadGroup(ctx, group, limit)
+	}
+	if logsNoTouch {
+		group = withNoTouch(group)
+	}
+	replies, err = w.Outbox.Write(ctx, group, replyBytes)
+	if err == outbox.ErrNoLeader && w.Replica.Forming() {
+		err = base.ErrNotFormed
+	}
+	return replies, err
+}
+
+// withNoTouch returns a copy of a group that carries NO-TOUCH into the log. Such reads go there too, because fsm.GroupReads
+// has no room for it.
+func withNoTouch(group []fsm.Request) []fsm.Request {
+	group = slices.Clone(group)
+	for i := range group {
+		if fsm.HasNoTouch(group[i].Calls) {
+			group[i].NoTouch = true
+			group[i].Read = false
+		}
+	}
+	return group
+}
+
+// sameKind returns how many of the first requests are all reads, or all writes.
+func sameKind(group []fsm.Request) int {
+	for i, r := range group {
+		if r.Read != group[0].Read {
+			return i
+		}
+	}
+	return len(group)
+}
+
+// AnswerWithoutLog answers the first requests of a group as reads: as many as only read, or give a key time that it has already
+// by the policy touch. The order of the requests stays, because the others run after them. If this node's copy says that one
+// of them needs the log, as an ordinary SET does, it answers none, and prepares the reads to run between the writes.
+func (w *Writer) AnswerWithoutLog(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
+	if !w.Machine.AnswersTouches(w.Clocks.Now, group, limit) {
+		return nil, w.Reader.CommitGroupReads(ctx, group)
+	}
+	return w.Reader.ReadGroup(ctx, group, limit)
+}
+
+// SplitTouches returns how many of the first requests of a client's pipeline belong together, at least one, and whether they
+// need the log according to this node's copy. If not, Read answers them.
+func (w *Writer) SplitTouches(group []fsm.Request, limit int) (count int, logged bool) {
+	return w.Machine.SplitTouches(w.Clocks.Now, group, limit)
+}
+
+// Screen keeps commands that are too new for the cluster version out of the log. It returns how many of the first requests may
+// enter it, or else the reply to the first. logsReads says whether those that only read would enter it too.
+func (w *Writer) Screen(ctx context.Context, group []fsm.Request, logsReads bool) (count int, refusal fsm.Reply) {
+	v := w.Versions.Current()
+	for i, r := range group {
+		if r.Read && !logsReads {
+			continue
+		}
+		err := fsm.CheckRequest(r, v)
+		if err != nil && i > 0 {
+			return i, nil
+		}
+		if err != nil && fsm.CheckRequest(r, fsm.LatestVersion) == nil { // this node may not have applied the rise yet
+			if err := w.Index.CatchUp(ctx); err != nil {
+				return 0, fsm.ErrorReply(outbox.ErrNoLeader)
+			}
+			v = w.Versions.Current()
+			err = fsm.CheckRequest(r, v)
+		}
+		if err != nil {
+			return 0, fsm.ErrorReply(err)
+		}
+	}
+	return len(group), nil
+}
+
+// WriteCommand has the keyspace run one command of this node, and states its fate if the call asks for it.
+func (w *Writer) WriteCommand(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
+	replies, err := w.Outbox.Write(ctx, []fsm.Request{{Calls: []fsm.Call{call}, Fate: call.Fate}}, 0)
+	if err != nil {
+		return nil, err
+	}
+	return replies[0], nil
+}
+
+// Wake wakes the goroutine that sends what is in the outbox: at the leader the proposer,
+// elsewhere the sender.
+func (w *Writer) Wake() {
+	if w.Leader.IsSelf() {
+		w.Proposer.Notify()
+	} else {
+		w.forwarder.wake.Send()
+	}
+}
+
+// expireRequests gives up requests that have waited too long.
+func (w *Writer) expireRequests() {
+	for {
+		select {
+		case now := <-tick.Next(max(w.CommitTimeout/100, 10*time.Millisecond)):
+			expired := w.Outbox.Expire(now)
+			if expired {
+				w.forwarder.reset()
+				w.forwarder.wake.Send()
+			}
+		case <-w.Ctx.Done():
+			return
+		}
+	}
+}

@@ -1,0 +1,211 @@
+package cluster
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"time"
+
+	"holdfast/cluster/internal/agents"
+	"holdfast/cluster/internal/apply"
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/blocking"
+	"holdfast/cluster/internal/broadcast"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/checkup"
+	"holdfast/cluster/internal/clock"
+	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/datadir"
+	"holdfast/cluster/internal/events"
+	"holdfast/cluster/internal/fork"
+	"holdfast/cluster/internal/formation"
+	"holdfast/cluster/internal/gate"
+	"holdfast/cluster/internal/leadership"
+	"holdfast/cluster/internal/maxmemory"
+	"holdfast/cluster/internal/membership"
+	"holdfast/cluster/internal/propose"
+	"holdfast/cluster/internal/read"
+	"holdfast/cluster/internal/readindex"
+	"holdfast/cluster/internal/repair"
+	"holdfast/cluster/internal/replica"
+	"holdfast/cluster/internal/route"
+	"holdfast/cluster/internal/snapshot"
+	"holdfast/cluster/internal/standing"
+	"holdfast/cluster/internal/transport"
+	"holdfast/cluster/internal/version"
+	"holdfast/cluster/internal/write"
+	"holdfast/cluster/lograte"
+	"holdfast/cluster/outbox"
+	"holdfast/fsm"
+)
+
+// newNode creates the parts of a node from the lowest to the highest. Each is given only parts that come before it.
+func newNode(config Config, dir *datadir.Dir, socket net.Listener) *Node {
+	ctx, cancel := context.WithCancel(context.Background())
+	n := &Node{
+		config: config, dir: dir, machine: fsm.New(), listener: &relay{},
+		lifecycle: lifecycle{starting: base.NewMutex(), cancel: cancel, done: make(chan struct{})},
+	}
+	log := config.Logger.With("node", dir.NodeID())
+	n.env = &base.Env{
+		NodeID: dir.NodeID(), Boot: rand.Uint64() | 1, Started: time.Now(), Log: log, LimitedLog: lograte.Limit(log),
+		Ctx: ctx, Stopping: n.lifecycle.ending.Load, Fail: n.fail,
+		ElectionTimeout: config.ElectionTimeout, CommitTimeout: config.CommitTimeout,
+	}
+	dir.Health.Latency = n.synced
+	dir.Health.Fatal = n.fail
+	dir.Health.StallAfter = leadership.StallTimeouts * config.ElectionTimeout
+	n.machine.OnScript = n.watchScript
+	n.outbox = outbox.New(config.CommitTimeout, config.MaxPendingBytes, func() { n.writer.Wake() })
+	n.wireReplication(socket)
+	n.wireRequests()
+	n.wireControl()
+	return n
+}
+
+// wireReplication creates the connections, what this node knows of itself and of the others, and raft's transport.
+func (n *Node) wireReplication(socket net.Listener) {
+	n.address = bus.NewAddress(bus.AddressDeps{
+		Env: n.env, Listening: socket.Addr(), Bus: n.config.Bus, Announce: n.config.Announce, Listen: n.config.Client,
+		ListenTLS: n.config.ClientTLS, Advertise: n.config.Advertise, Join: n.config.Join,
+		BootstrapExpect: n.config.BootstrapExpect,
+	})
+	n.bus = bus.New(bus.Deps{
+		Env: n.env, Address: n.address, Socket: socket, LoadCredentials: n.config.Credentials,
+		MaxHandshakes: n.config.MaxHandshakes, Connect: n.config.Dial,
+	})
+	n.peers = bus.NewPeers(bus.PeersDeps{Env: n.env, Bus: n.bus})
+	n.group = consensus.New(consensus.Deps{Env: n.env, Dir: n.dir})
+	n.leader = route.NewLeader(route.LeaderDeps{Env: n.env, Bus: n.bus, Peers: n.peers})
+	n.distance = route.NewDistance(route.DistanceDeps{Env: n.env, Peers: n.peers, Group: n.group, Leader: n.leader})
+	n.replica = replica.New(replica.Deps{Env: n.env, Dir: n.dir, Leader: n.leader, Machine: n.machine})
+	n.versions = version.New(version.Deps{
+		Env: n.env, Dir: n.dir, Peers: n.peers, Group: n.group, Machine: n.machine,
+		MaxClusterVersion: n.config.MaxClusterVersion,
+	})
+	n.forks = fork.New(fork.Deps{Env: n.env, Dir: n.dir, Group: n.group, Leader: n.leader})
+	n.standings = standing.New(standing.Deps{
+		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Replica: n.replica, Forks: n.forks,
+		Machine: n.machine, Witness: &n.witness,
+	})
+	n.history = events.New(events.Deps{Env: n.env, Bus: n.bus, Peers: n.peers})
+	n.clocks = clock.New(clock.Deps{
+		Env: n.env, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Distance: n.distance,
+		Machine: n.machine, Own: n.config.Clock, MaxClockSkew: n.config.MaxClockSkew,
+	})
+	n.snapshots = snapshot.New(snapshot.Deps{
+		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Replica: n.replica, Machine: n.machine,
+		SnapshotBytes: n.config.SnapshotBytes, MemoryShort: n.config.MemoryShort, TrailingLogs: n.config.TrailingLogs,
+	})
+	n.transport = transport.New(transport.Deps{
+		Env: n.env, Dir: n.dir, Address: n.address, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
+		Distance: n.distance, Replica: n.replica, Versions: n.versions, Forks: n.forks, Standings: n.standings,
+		Snapshots: n.snapshots, Machine: n.machine, Witness: &n.witness,
+	})
+}
+
+// wireRequests creates the parts that carry out what clients and agents ask for.
+func (n *Node) wireRequests() {
+	n.proposer = propose.New(propose.Deps{
+		Env: n.env, Dir: n.dir, Bus: n.bus, Group: n.group, Leader: n.leader, Distance: n.distance, Replica: n.replica,
+		Versions: n.versions, Clocks: n.clocks, Machine: n.machine, Outbox: n.outbox,
+		MaxEntryBytes: n.config.MaxEntryBytes,
+	})
+	n.index = readindex.New(readindex.Deps{
+		Env: n.env, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Distance: n.distance,
+		Replica: n.replica, Clocks: n.clocks, Transport: n.transport, Machine: n.machine,
+		UnsafeLocalReads: n.config.UnsafeLocalReads,
+	})
+	n.reader = read.New(read.Deps{
+		Env: n.env, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Distance: n.distance,
+		Replica: n.replica, Standings: n.standings, Clocks: n.clocks, Transport: n.transport, Proposer: n.proposer,
+		Index: n.index, Machine: n.machine, Outbox: n.outbox, Seeded: n.config.Seed != nil,
+		ConfiguredUsers: n.config.FirstUsers,
+	})
+	n.writer = write.New(write.Deps{
+		Env: n.env, Bus: n.bus, Peers: n.peers, Leader: n.leader, Distance: n.distance, Replica: n.replica,
+		Versions: n.versions, Clocks: n.clocks, Proposer: n.proposer, Index: n.index, Reader: n.reader,
+		Machine: n.machine, Outbox: n.outbox, MaxEntryBytes: n.config.MaxEntryBytes,
+	})
+	n.agents = agents.New(agents.Deps{
+		Env: n.env, Dir: n.dir, Bus: n.bus, Leader: n.leader, Replica: n.replica, Proposer: n.proposer, Index: n.index,
+		Reader: n.reader, Writer: n.writer, Machine: n.machine,
+	})
+	n.waiters = blocking.New(blocking.Deps{
+		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Versions: n.versions,
+		Writer: n.writer, Machine: n.machine, Outbox: n.outbox,
+	})
+	n.broadcasts = broadcast.New(broadcast.Deps{Env: n.env, Listener: n.listener, Bus: n.bus, Peers: n.peers})
+	n.clocks.CorrectLogWith(n.proposer.ProposeAndWait)
+}
+
+// wireControl creates the parts that keep the cluster in order, and last the FSM, which reports to most others.
+func (n *Node) wireControl() {
+	n.limiter = maxmemory.New(maxmemory.Deps{
+		Env: n.env, Peers: n.peers, Group: n.group, Leader: n.leader, Replica: n.replica, Versions: n.versions,
+		Writer: n.writer, Machine: n.machine, Memory: bus.Memory(n.config.Memory), OnShare: n.setMemoryShare,
+	})
+	n.leadership = leadership.New(leadership.Deps{
+		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Distance: n.distance,
+		Replica: n.replica, Forks: n.forks, Standings: n.standings, History: n.history, Clocks: n.clocks,
+		Transport: n.transport, Proposer: n.proposer, Writer: n.writer, Scale: n.config.scale(n.env.NodeID),
+	})
+	n.quarantine = repair.New(repair.Deps{
+		Env: n.env, Listener: n.listener, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
+		Replica: n.replica, Clocks: n.clocks, Snapshots: n.snapshots, Leadership: n.leadership, Machine: n.machine,
+		MemoryShort: n.config.MemoryShort, DigestInterval: n.config.DigestInterval,
+	})
+	n.gate = gate.New(gate.Deps{
+		Env: n.env, Dir: n.dir, Address: n.address, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
+		Versions: n.versions, Index: n.index, Witness: &n.witness, Memory: bus.Memory(n.config.Memory),
+		Orchestrated: n.config.Replicas != nil, BootstrapExpect: n.config.BootstrapExpect,
+	})
+	n.formation = formation.New(formation.Deps{
+		Env: n.env, Dir: n.dir, Address: n.address, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
+		Versions: n.versions, Gate: n.gate, Scale: n.config.scale(n.env.NodeID), Join: n.config.Join,
+		BootstrapForce: n.config.BootstrapForce, BootstrapExpect: n.config.BootstrapExpect,
+		ConfiguredUsers: n.config.FirstUsers, Seed: n.config.Seed,
+	})
+	n.membership = membership.New(membership.Deps{
+		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Replica: n.replica,
+		Versions: n.versions, History: n.history, Clocks: n.clocks, Proposer: n.proposer, Index: n.index, Gate: n.gate,
+		Formation: n.formation, Machine: n.machine, Scale: n.config.scale(n.env.NodeID), Ready: n.Ready,
+		HandOver: n.leadership.Transfer.Within, BootstrapExpect: n.config.BootstrapExpect,
+		CountReplicas: n.config.Replicas,
+	})
+	n.checker = checkup.New(checkup.Deps{
+		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Replica: n.replica,
+		Forks: n.forks, Standings: n.standings, Clocks: n.clocks, Snapshots: n.snapshots, Index: n.index,
+		Writer: n.writer, Formation: n.formation, Machine: n.machine, Outbox: n.outbox, Status: n.Status,
+		SegmentBytes: n.config.SegmentBytes, MaxClockSkew: n.config.MaxClockSkew,
+		DigestInterval: n.config.DigestInterval, BootstrapExpect: n.config.BootstrapExpect,
+	})
+	n.applier = apply.New(apply.Deps{
+		Env: n.env, Listener: n.listener, Dir: n.dir, Group: n.group, Leader: n.leader, Replica: n.replica,
+		Versions: n.versions, Snapshots: n.snapshots, Proposer: n.proposer, Waiters: n.waiters, Quarantine: n.quarantine,
+		Machine: n.machine, Outbox: n.outbox, Restoring: n.config.Restoring,
+	})
+}
+
+// startParts starts the goroutines that run as long as this node is a member.
+func (n *Node) startParts() {
+	n.snapshots.Start()
+	n.membership.Start()
+	n.leadership.Start()
+	n.clocks.Start()
+	n.standings.Start()
+	n.proposer.Start()
+	n.index.Start()
+	n.writer.Start()
+	n.agents.Start()
+	n.waiters.Start()
+	n.limiter.Start()
+	n.quarantine.Start()
+	n.formation.Start()
+}
+
+// setMemoryShare is called with this node's part of its host's memory.
+func (n *Node) setMemoryShare(bytes int64) {
+	n.snapshots.SetMemory(bytes)
+	n.config.MemoryShare(bytes)
+}
