@@ -2,7 +2,7 @@ package fsm
 
 // Every difference between cluster versions has a name here, whose value is the first version that follows the rule. Only new
 // commands need none, because they have the column Version. Other packages check the exported ones. What a rule has replaced
-// is in the legacy file of the last version that had it, and TestEntriesKeepTheirRules has a case for each rule.
+// is in the legacy file of the last version that had it, and TestEntriesKeepTheirRules shows what each rule changes here.
 const (
 	ownInterpreter     = Version2 // scripts run in package lua, and not in luav1
 	scriptOverheads    = Version2 // the script cache counts scriptOverhead

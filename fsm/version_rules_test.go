@@ -168,8 +168,8 @@ func casesOfVersion5() []ruleCase {
 	}
 }
 
-// rulesOfNodes decide only what a node proposes or sends, so no Machine can show them. TestRollingUpgradeFromOlderReleases and
-// TestRollingDowngrade run this release beside those that lack them.
+// rulesOfNodes decide only what a node proposes or sends, so no Machine can show them. The tests of package cluster have nodes
+// of version 1, and TestRollingUpgradeFromOlderReleases runs this release beside those of versions 2 and 3.
 var rulesOfNodes = []string{"VersionMaxMemory", "VersionFullBus", "VersionDirectories", "VersionHistory", "VersionReadOrIndex"}
 
 func ruleCases() map[Version][]ruleCase {
