@@ -39,7 +39,8 @@ import (
 	"holdfast/fsm"
 )
 
-// newNode creates the parts of a node from the lowest to the highest. Each is given only parts that come before it.
+// newNode creates the parts of a node from the lowest to the highest. Each is given only parts that come before it. Two
+// callbacks lead upwards: the outbox wakes the writer, and the checker asks for the Status, to which most parts contribute.
 func newNode(config Config, dir *datadir.Dir, socket net.Listener) *Node {
 	ctx, cancel := context.WithCancel(context.Background())
 	n := &Node{
@@ -120,7 +121,7 @@ func (n *Node) wireRequests() {
 		Env: n.env, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Distance: n.distance,
 		Replica: n.replica, Standings: n.standings, Clocks: n.clocks, Transport: n.transport, Proposer: n.proposer,
 		Index: n.index, Machine: n.machine, Outbox: n.outbox, Seeded: n.config.Seed != nil,
-		ConfiguredUsers: n.config.FirstUsers,
+		FirstUsers: n.config.FirstUsers,
 	})
 	n.writer = write.New(write.Deps{
 		Env: n.env, Bus: n.bus, Peers: n.peers, Leader: n.leader, Distance: n.distance, Replica: n.replica,
@@ -164,14 +165,7 @@ func (n *Node) wireControl() {
 		Env: n.env, Dir: n.dir, Address: n.address, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
 		Versions: n.versions, Gate: n.gate, Scale: n.config.scale(n.env.NodeID), Join: n.config.Join,
 		BootstrapForce: n.config.BootstrapForce, BootstrapExpect: n.config.BootstrapExpect,
-		ConfiguredUsers: n.config.FirstUsers, Seed: n.config.Seed,
-	})
-	n.membership = membership.New(membership.Deps{
-		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Replica: n.replica,
-		Versions: n.versions, History: n.history, Clocks: n.clocks, Proposer: n.proposer, Index: n.index, Gate: n.gate,
-		Formation: n.formation, Machine: n.machine, Scale: n.config.scale(n.env.NodeID), Ready: n.Ready,
-		HandOver: n.leadership.Transfer.Within, BootstrapExpect: n.config.BootstrapExpect,
-		CountReplicas: n.config.Replicas,
+		FirstUsers: n.config.FirstUsers, Seed: n.config.Seed,
 	})
 	n.checker = checkup.New(checkup.Deps{
 		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Replica: n.replica,
@@ -179,6 +173,13 @@ func (n *Node) wireControl() {
 		Writer: n.writer, Formation: n.formation, Machine: n.machine, Outbox: n.outbox, Status: n.Status,
 		SegmentBytes: n.config.SegmentBytes, MaxClockSkew: n.config.MaxClockSkew,
 		DigestInterval: n.config.DigestInterval, BootstrapExpect: n.config.BootstrapExpect,
+	})
+	n.membership = membership.New(membership.Deps{
+		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Replica: n.replica,
+		Versions: n.versions, History: n.history, Clocks: n.clocks, Proposer: n.proposer, Index: n.index, Gate: n.gate,
+		Formation: n.formation, Machine: n.machine, Scale: n.config.scale(n.env.NodeID), Ready: n.checker.Ready,
+		HandOver: n.leadership.Transfer.Within, BootstrapExpect: n.config.BootstrapExpect,
+		Replicas: n.config.Replicas,
 	})
 	n.applier = apply.New(apply.Deps{
 		Env: n.env, Listener: n.listener, Dir: n.dir, Group: n.group, Leader: n.leader, Replica: n.replica,

@@ -39,7 +39,7 @@ var parts = strings.Fields(`
 	consensus route replica version fork standing events clock
 	snapshot transport
 	propose readindex read write agents blocking broadcast
-	maxmemory leadership repair gate formation membership checkup
+	maxmemory leadership repair gate formation checkup membership
 	apply
 	parttest fuzztest`)
 

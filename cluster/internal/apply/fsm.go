@@ -32,7 +32,7 @@ type FSM struct {
 	behindSince time.Time       // zero while this node is not behind
 }
 
-// Deps is what a FSM is given.
+// Deps is what an FSM is given.
 type Deps struct {
 	*base.Env
 	Listener   Listener
@@ -84,7 +84,7 @@ type Checker interface {
 	NoteCheck(index uint64)
 }
 
-// New returns a FSM.
+// New returns an FSM, which from then on reports the panics of commands.
 func New(deps Deps) *FSM {
 	a := &FSM{Deps: deps}
 	a.Machine.OnPanic = a.reportPanic

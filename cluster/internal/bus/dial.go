@@ -23,6 +23,9 @@ func (b *Bus) Dial(kind byte, address, to string, timeout time.Duration) (*Conn,
 		if err != nil {
 			return err
 		}
+		if theirs.Refusal != "" {
+			conn.Close() // before the gate dials that node again
+		}
 		return judge(theirs)
 	})
 	err = peertls.Explain(err)

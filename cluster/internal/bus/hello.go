@@ -200,7 +200,7 @@ func readPreamble(conn net.Conn) (kind byte, err error) {
 	return buf[len(preamble)], nil
 }
 
-// Version is what hello.Version has from cluster version 2 on. Releases without hello.Supports go by it.
+// Version is what Hello.Version has from cluster version 2 on. Releases without Hello.MaxSupported go by it.
 const Version = 7
 
 // Supports returns the highest cluster version that a node's program can run. It also selects the dialect of a link.

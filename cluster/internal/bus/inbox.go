@@ -25,7 +25,7 @@ type inboxRPC struct {
 // rpcBytes is what an RPC takes in the inbox beside its payload.
 const rpcBytes = 256
 
-var errInboxFull = errors.New("this node's broadcast queue is full")
+var errInboxFull = errors.New("this node's queue of messages is full")
 
 // add queues an RPC, and does not block. Another goroutine calls answer, in the order of the queue. The limit is
 // the same as that of the sender's queue: see queuedConn.

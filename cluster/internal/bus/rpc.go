@@ -84,33 +84,32 @@ func (b *Bus) serve(from *inboundLink) error {
 func (b *Bus) handle(from *inboundLink, kind byte, id uint64, payload []byte) {
 	h := b.handlers[kind]
 	fields := wire.Decoder{Buf: payload}
-	respond := func(answer []byte, err error) { from.respond(id, answer, err) }
 	if h.async != nil {
-		h.async(&fields, respond)
+		h.async(&fields, func(answer []byte, err error) { from.respond(id, answer, err) })
 		return
 	}
 	if h.read == nil {
-		respond(nil, wire.ErrMalformed)
+		from.respond(id, nil, wire.ErrMalformed)
 		return
 	}
 	run := h.read(&fields)
 	switch {
 	case fields.Err != nil:
-		respond(nil, fields.Err)
+		from.respond(id, nil, fields.Err)
 	case h.mode&Waits != 0:
-		go func() { respond(run()) }()
+		go from.respondWith(id, run)
 	case h.mode&Queued != 0:
 		err := from.inbox(kind).add(len(payload), func() {
 			if !b.IsClosing() {
-				respond(run())
+				from.respondWith(id, run)
 			}
 		})
 		if err != nil {
-			b.LimitedLog.Warn("dropping broadcast messages", "from", from.peer.NodeID, "error", err) // only those can fill an inbox
-			respond(nil, err)
+			b.LimitedLog.Warn("dropping messages of another node", "from", from.peer.NodeID, "kind", kind, "error", err)
+			from.respond(id, nil, err)
 		}
 	default:
-		respond(run())
+		from.respondWith(id, run)
 	}
 }
 
@@ -126,6 +125,11 @@ func (a *inboundLink) inbox(kind byte) *inbox {
 		a.inboxes[kind] = &inbox{}
 	}
 	return a.inboxes[kind]
+}
+
+func (a *inboundLink) respondWith(id uint64, run RespondFunc) {
+	answer, err := run()
+	a.respond(id, answer, err)
 }
 
 func (a *inboundLink) respond(id uint64, payload []byte, err error) {

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// What raft logs is for the operators of a cluster: they see formation.discovery.names and units, and an error only
+// What raft logs is for the operators of a cluster: they see names and units, and an error only
 // where something is wrong with this node.
 func TestRaftLogger(t *testing.T) {
 	var log strings.Builder

@@ -42,7 +42,7 @@ import (
 type Formation struct {
 	Deps
 
-	offered atomic.Pointer[fsm.Users] // Config.FirstUsers of a node that has promised to follow this one
+	offered atomic.Pointer[fsm.Users] // FirstUsers of a node that has promised to follow this one
 
 	unseeded atomic.Pointer[string] // why the last founder was not followed: see mayFollow
 
@@ -71,7 +71,7 @@ type Deps struct {
 	Join            []string
 	BootstrapForce  bool
 	BootstrapExpect int
-	ConfiguredUsers *fsm.Users
+	FirstUsers      *fsm.Users
 	Seed            func(context.Context) (*fsm.Machine, error)
 }
 

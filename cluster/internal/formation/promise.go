@@ -35,7 +35,7 @@ func (f *Formation) handlePromise(fields *wire.Decoder) bus.RespondFunc {
 		var e wire.Encoder
 		promised := f.mayFollow(to, seeds) && f.promise(to)
 		e.Bool(promised)
-		if users := f.ConfiguredUsers; users != nil && len(users.All()) > 0 {
+		if users := f.FirstUsers; users != nil && len(users.All()) > 0 {
 			rpc.EncodeUsers(&e, users.All())
 		}
 		return e.Buf, nil
@@ -92,10 +92,10 @@ func (f *Formation) Followers() []bus.Hello {
 	return slices.Clone(f.founders)
 }
 
-// FirstUsers returns the users that a cluster formed by this node starts with: Config.FirstUsers, or else those of a node that has
+// FoundingUsers returns the users that a cluster formed by this node starts with: FirstUsers, or else those of a node that has
 // promised to follow it. It returns nil if there are none.
-func (f *Formation) FirstUsers() *fsm.Users {
-	if users := f.ConfiguredUsers; users != nil && len(users.All()) > 0 {
+func (f *Formation) FoundingUsers() *fsm.Users {
+	if users := f.FirstUsers; users != nil && len(users.All()) > 0 {
 		return users
 	}
 	return f.offered.Load()

@@ -62,7 +62,7 @@ type Quorum interface {
 	ConfirmLeadership() error
 }
 
-// New returns a Gate.
+// New returns a Gate, which from then on hears of each new link.
 func New(deps Deps) *Gate {
 	g := &Gate{Deps: deps}
 	g.Peers.OnLinkUp(func(*bus.Link) { g.reachedMember.Store(true) })

@@ -107,7 +107,7 @@ func (g *Gate) HeedVerdict(by bus.Hello) {
 	}
 }
 
-// Supersede marks the directory if that is what a node ends for, and then returns an base.ErrRejoin. Raft must have stopped, so
+// Supersede marks the directory if that is what a node ends for, and then returns base.ErrRejoin. Raft must have stopped, so
 // that the mark has the last entry that the directory has committed.
 func (g *Gate) Supersede(failure error) error {
 	r := refusedAs(failure, member.Superseded)

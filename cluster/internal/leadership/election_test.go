@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"holdfast/cluster/internal/parttest"
 	"holdfast/cluster/internal/rpc"
 	"holdfast/cluster/internal/standing"
@@ -131,4 +133,34 @@ func TestSilenceNeedsMajority(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Others must not stand against a node that leads or stands already, so its log state says so.
+func TestLogStateShowsCampaign(t *testing.T) {
+	parttest.Run(t, 1, func(t *testing.T, rig *parttest.Rig) {
+		rig.Start("n1")
+		for role, want := range map[raft.RaftState]bool{raft.Leader: true, raft.Candidate: true, raft.Follower: false} {
+			rig.Raft.Change(func(s *parttest.RaftState) { s.Role = role })
+			if own, err := rig.Standings.Own(); err != nil || own.Campaigning != want {
+				t.Errorf("%v: got %+v, %v", role, own, err)
+			}
+		}
+	})
+}
+
+func TestLaterIDYieldsBetweenEqualLogs(t *testing.T) {
+	parttest.Run(t, 3, func(t *testing.T, rig *parttest.Rig) {
+		rig.Env.NodeID = "n9"
+		rig.Raft.Change(func(s *parttest.RaftState) { s.Servers[0].ID = "n9" })
+		_, s := newWatcher(rig)
+		n2 := rig.Others["n2"]
+		n2.Answer(rpc.FinalLog, logOf(1).Encode())
+		n2.Answer(rpc.Campaign, parttest.Numbers(1))
+		rig.Start("n3")
+		rig.Others["n3"].Crash()
+		time.Sleep(time.Second)
+		if own, asked := s.elections.Load(), n2.Asked(rpc.Campaign); own != 0 || asked != 1 {
+			t.Errorf("n9 stood %d times and n2 %d times, want only n2", own, asked)
+		}
+	})
 }

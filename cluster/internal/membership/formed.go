@@ -14,7 +14,7 @@ func (m *Manager) declareFormed() error {
 	if err := m.raiseVersion(); err != nil {
 		return err
 	}
-	if err := m.commitFirstUsers(); err != nil {
+	if err := m.commitFoundingUsers(); err != nil {
 		return err
 	}
 	err := m.Proposer.ProposeAndWait(func(at fsm.Millis) []byte { return fsm.AppendFormed(nil, at, m.Dir.ClusterID()) })
@@ -31,8 +31,8 @@ const firstUsersOrigin = "(first users)"
 
 // commitFirstUsers puts the first users into the log. The leader calls it before it declares the cluster formed, so they precede
 // every request of a client, and nothing can load them again.
-func (m *Manager) commitFirstUsers() error {
-	users := m.Formation.FirstUsers()
+func (m *Manager) commitFoundingUsers() error {
+	users := m.Formation.FoundingUsers()
 	if users == nil {
 		return nil
 	}

@@ -57,7 +57,7 @@ type Deps struct {
 
 	// Settings, which cluster.Config describes.
 	BootstrapExpect int
-	CountReplicas   func(context.Context) (int, error)
+	Replicas        func(context.Context) (int, error)
 }
 
 // Clock tells the cluster's time.
@@ -86,7 +86,7 @@ type Gate interface {
 
 // Formation knows with whom and with which users this node has founded its cluster.
 type Formation interface {
-	FirstUsers() *fsm.Users
+	FoundingUsers() *fsm.Users
 	Followers() []bus.Hello
 }
 

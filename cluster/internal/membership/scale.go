@@ -15,7 +15,7 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// The members follow Config.Replicas. The nodes are named SET-0, SET-1 and so on, and
+// The members follow Deps.Replicas. The nodes are named SET-0, SET-1 and so on, and
 // the orchestrator stops those whose ordinal is not below the count, possibly all at once.
 //
 //   - A node that is being stopped asks the leader to remove it, and votes until then. So the quorum
@@ -39,7 +39,7 @@ func (m *Manager) replicas() (int, error) {
 	ctx, cancel := context.WithTimeout(m.Ctx, replicasTimeout)
 	defer cancel()
 	for {
-		count, err := m.CountReplicas(ctx)
+		count, err := m.Replicas(ctx)
 		if err == nil {
 			return count, nil
 		}
@@ -53,7 +53,7 @@ func (m *Manager) replicas() (int, error) {
 
 // followReplicas works until the node closes.
 func (m *Manager) followReplicas() {
-	if m.CountReplicas == nil {
+	if m.Replicas == nil {
 		return
 	}
 	old := m.Dir.Superseded

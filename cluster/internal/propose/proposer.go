@@ -82,7 +82,6 @@ func New(deps Deps) *Proposer {
 	p.reaper = &reaper{Deps: &p.Deps, wake: base.NewSignal(), wantReap: p.WantReap}
 	p.Clocks.OnKnown(p.Notify)
 	p.Clocks.AfterRound(p.reaper.schedule) // a clock may have been moved
-	p.Leader.OnChange(p.Notify)
 	p.Leader.OnChange(p.reaper.schedule)
 	p.Bus.RegisterAsync(rpc.Propose, p.handlePropose)
 	return p
@@ -97,7 +96,7 @@ func (p *Proposer) Start() {
 // Done is closed when the node closes and no entry is in flight any more.
 func (p *Proposer) Done() <-chan struct{} { return p.ended }
 
-// Notify makes the proposer look for work.
+// Notify makes the proposer look for work. After a change of leader, package write calls it once the outbox is ready.
 func (p *Proposer) Notify() { p.wake.Send() }
 
 // NoteApplied is called after each entry, which may have set an earlier deadline.
@@ -201,7 +200,7 @@ func (p *Proposer) proposeNext() bool {
 	return true
 }
 
-// waiting returns how many groups and batches wait: see outbox.Delay.wait.
+// waiting returns how many groups and batches wait: see outbox.Delay.Wait.
 func (p *Proposer) waiting(count int) int {
 	p.mu.Lock()
 	batches := len(p.batches)

@@ -48,7 +48,7 @@ type Deps struct {
 	Seeded    bool // a new cluster begins with a backup
 
 	// Settings, which cluster.Config describes.
-	ConfiguredUsers *fsm.Users
+	FirstUsers *fsm.Users
 }
 
 // Clock tells the cluster's time.

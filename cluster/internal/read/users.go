@@ -20,7 +20,7 @@ type leaderUsers struct {
 }
 
 // Users returns the users that ACL SETUSER has made. The pointer changes with every change to them. Until its
-// cluster has formed, a new node goes by Config.FirstUsers.
+// cluster has formed, a new node goes by FirstUsers.
 func (r *Reader) Users() *fsm.Users {
 	if ahead := r.leaderUsers.Load(); ahead != nil {
 		if r.Machine.Index() < ahead.index {
@@ -28,8 +28,8 @@ func (r *Reader) Users() *fsm.Users {
 		}
 		r.leaderUsers.CompareAndSwap(ahead, nil)
 	}
-	if r.ConfiguredUsers != nil && r.Replica.Forming() {
-		return r.ConfiguredUsers
+	if r.FirstUsers != nil && r.Replica.Forming() {
+		return r.FirstUsers
 	}
 	return r.Machine.Users()
 }

@@ -38,7 +38,8 @@ func NewLeader(deps LeaderDeps) *Leader {
 	return &Leader{LeaderDeps: deps, changed: make(chan struct{})}
 }
 
-// OnChange has f called after each change of leader. It must precede the start of raft, and f must not block.
+// OnChange has f called after each change of leader, by the goroutine that has noticed it, in the order of registration.
+// It must precede the start of raft, and f must not block.
 func (r *Leader) OnChange(f func()) { r.watchers = append(r.watchers, f) }
 
 // Set records the leader, and reports whether it is another one.
@@ -75,7 +76,7 @@ func (r *Leader) Current() (leader string, changed <-chan struct{}) {
 	return r.leader, r.changed
 }
 
-// WaitChange returns when changed is closed, which comes from current, or after d. It returns an
+// WaitChange returns when changed is closed, which comes from Current, or after d. It returns an
 // error if ctx ends first.
 func (r *Leader) WaitChange(ctx context.Context, changed <-chan struct{}, d time.Duration) error {
 	timer := time.NewTimer(d)

@@ -89,13 +89,13 @@ func (s *Scheduler) NoteApplied(effort int) { s.effort.Add(int64(effort)) }
 // SetMemory records how many bytes of memory this node may use.
 func (s *Scheduler) SetMemory(bytes int64) { s.memoryShare.Store(bytes) }
 
-// Installing calls install while this node takes no snapshot itself, unless the node closes first.
-func (s *Scheduler) Installing(install func()) {
+// Installing calls install while this node takes no snapshot itself, unless the node closes first. install calls
+// stored once the leader's snapshot is on disk.
+func (s *Scheduler) Installing(install func(stored func())) {
 	select {
 	case s.turn <- struct{}{}:
 		defer s.turn.Unlock()
-		install()
-		s.load()
+		install(s.load)
 	case <-s.Ctx.Done():
 	}
 }

@@ -76,7 +76,7 @@ func (f *filter) run(from <-chan raft.RPC) {
 				rpc.Respond(&raft.InstallSnapshotResponse{Term: f.Group.Raft().CurrentTerm(), Success: true}, nil)
 				continue
 			}
-			f.Snapshots.Installing(func() { f.install(rpc) })
+			f.Snapshots.Installing(func(stored func()) { f.install(rpc, stored) })
 			continue
 		}
 		select {
@@ -101,7 +101,7 @@ func respondWithError(rpc raft.RPC, err error) {
 
 // install passes the leader's snapshot on to raft, and returns when raft has installed it. This node must take no snapshot
 // meanwhile: raft would do both at once, and continue from the one that it finished last.
-func (f *filter) install(rpc raft.RPC) {
+func (f *filter) install(rpc raft.RPC, stored func()) {
 	rpc.Reader = &checkedSnapshot{Reader: rpc.Reader}
 	installed := make(chan raft.RPCResponse, 1)
 	answer := rpc.RespChan
@@ -117,6 +117,7 @@ func (f *filter) install(rpc raft.RPC) {
 			request := rpc.Command.(*raft.InstallSnapshotRequest)
 			history, _ := fork.Offered(request.Leader)
 			f.Dir.Storage.Installed(request.LastLogIndex, request.LastLogTerm, history)
+			stored()
 		}
 		answer <- response
 	case <-f.Ctx.Done():

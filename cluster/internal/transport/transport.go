@@ -71,7 +71,7 @@ type Deps struct {
 
 // Snapshots keeps the leader's snapshot and this node's own apart.
 type Snapshots interface {
-	Installing(install func())
+	Installing(install func(stored func()))
 }
 
 // New returns a Transport, and registers its messages with the bus.

@@ -77,7 +77,8 @@ func (w *Writer) Start() {
 func (w *Writer) resend() {
 	w.forwarder.reset()
 	w.Outbox.Resend(0)
-	w.Wake()
+	w.Proposer.Notify() // also at a former leader, which refuses the batches that wait
+	w.forwarder.wake.Send()
 }
 
 // Write replicates a group of requests in one log entry, and returns one reply to each, in order. Reads may
@@ -199,7 +200,7 @@ func (w *Writer) WriteCommand(ctx context.Context, call fsm.Call) (fsm.Reply, er
 }
 
 // Wake wakes the goroutine that sends what is in the outbox: at the leader the proposer,
-// elsewhere the sender.
+// elsewhere the forwarder.
 func (w *Writer) Wake() {
 	if w.Leader.IsSelf() {
 		w.Proposer.Notify()
