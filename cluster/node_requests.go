@@ -10,14 +10,15 @@ import (
 // Committed returns the index of an entry that is committed, or 0. See [readindex.Index.Committed].
 func (n *Node) Committed(ctx context.Context) uint64 { return n.index.Committed(ctx) }
 
-// Read runs commands on a state that includes every write acknowledged before the call. See [read.Reader.Read].
+// Read runs commands on a state that includes every write acknowledged before the call. See [read.Reader.Read], and
+// [fsm.ScopeOf] for the limit.
 func (n *Node) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
-	return n.reader.Read(ctx, calls, limit)
+	return n.reader.Read(ctx, calls, fsm.ScopeOf(limit))
 }
 
 // ReadLocal runs commands on this node's copy as it is, at this node's clock. See [read.Reader.ReadLocal].
 func (n *Node) ReadLocal(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
-	return n.reader.ReadLocal(ctx, calls, limit)
+	return n.reader.ReadLocal(ctx, calls, fsm.ScopeOf(limit))
 }
 
 // Users returns the users that ACL SETUSER has made. See [read.Reader.Users].

@@ -44,7 +44,7 @@ func (*nodeRole) boundsWaits() bool { return true }
 func (*nodeRole) partBytes() int { return partBytes }
 
 func (*nodeRole) trySelect(c *conn, args [][]byte) (fsm.Reply, error) {
-	replies, err := c.login.store.Read(c.ctx, []fsm.Call{{Args: args}}, fsm.ReadScope{Transaction: true}.Limit())
+	replies, err := c.login.store.Read(c.ctx, []fsm.Call{{Args: args}}, c.server.cfg.GroupBytes)
 	if err != nil {
 		return nil, err
 	}

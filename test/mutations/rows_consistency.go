@@ -77,7 +77,7 @@ var consistencyMutations = []mutation{
 		pkg: "fsm", test: "TestTouches",
 	}, {
 		name: "answer touches from a copy that may be old",
-		file: "cluster/internal/read/reader.go", old: "\t}\n\treturn r.Read(ctx, calls, limit)", new: "\t}\n\treturn r.ReadLocal(ctx, calls, limit)",
+		file: "cluster/internal/read/reader.go", old: "\t}\n\treturn r.Read(ctx, calls, fsm.", new: "\t}\n\treturn r.ReadLocal(ctx, calls, fsm.",
 		pkg: "cluster", test: "TestTouchSeesLatestWrites",
 	}, {
 		name: "local touch: answer after a write through the same server",

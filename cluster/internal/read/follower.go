@@ -15,13 +15,13 @@ import (
 )
 
 // readFollowing runs commands here if this node has applied the leader's read index, and at the leader otherwise.
-func (r *Reader) readFollowing(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
+func (r *Reader) readFollowing(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, scope fsm.ReadScope) ([]fsm.Reply, error) {
 	var point readindex.Point
 	var err error
 	switch {
 	case r.Distance.Overlap() > 1: // a second round trip would cost more than sending the commands with the first
 		var replies []fsm.Reply
-		replies, point, err = r.readAtLeader(ctx, leader, changed, calls, limit, true)
+		replies, point, err = r.readAtLeader(ctx, leader, changed, calls, scope, true)
 		if point == (readindex.Point{}) {
 			return replies, err
 		}
@@ -34,20 +34,20 @@ func (r *Reader) readFollowing(ctx context.Context, leader string, changed <-cha
 		return nil, err
 	}
 	if r.Machine.Index() >= point.Index && !r.Replica.Quarantined() {
-		replies, due := r.Machine.ReadSome(point.Now, rand.Uint64(), calls, limit)
+		replies, due := r.Machine.ReadSome(point.Now, rand.Uint64(), calls, scope.Limit())
 		if due == 0 {
 			return replies, nil
 		}
 	}
 	// Followers learn late what has been committed if no other entry follows. The leader knows it.
 	// It also has the right state if this node is quarantined.
-	replies, _, err := r.readAtLeader(ctx, leader, changed, calls, limit, false)
+	replies, _, err := r.readAtLeader(ctx, leader, changed, calls, scope, false)
 	return replies, err
 }
 
 // readAtLeader has the leader run the commands. With orIndex, the leader answers with a read index instead if this node has applied
 // that. readAtLeader gives up when changed is closed: then another node leads.
-func (r *Reader) readAtLeader(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, limit int,
+func (r *Reader) readAtLeader(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, scope fsm.ReadScope,
 	orIndex bool) (replies []fsm.Reply, point readindex.Point, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.CommitTimeout)
 	defer cancel()
@@ -61,7 +61,7 @@ func (r *Reader) readAtLeader(ctx context.Context, leader string, changed <-chan
 		kind = rpc.ReadOrIndex
 		e.Uint(r.Machine.Index())
 	}
-	e.Uint(uint64(limit))
+	e.Uint(uint64(scope.Limit()))
 	fsm.AppendCalls(&e, calls)
 	appended := r.Index.AppendAsker(&e)
 	if appended {
@@ -102,7 +102,7 @@ func (r *Reader) handleReadOrIndex(fields *wire.Decoder) bus.RespondFunc {
 }
 
 func (r *Reader) respondToRead(fields *wire.Decoder, applied uint64) bus.RespondFunc {
-	limit := int(fields.Uint())
+	scope := fsm.ScopeOf(int(fields.Uint()))
 	calls := fsm.ReadCalls(fields)
 	from := readindex.ReadAsker(fields)
 	from.Applied = applied
@@ -114,7 +114,7 @@ func (r *Reader) respondToRead(fields *wire.Decoder, applied uint64) bus.Respond
 		ctx, cancel := context.WithTimeout(context.Background(), r.CommitTimeout)
 		defer cancel()
 		fates := fsm.AskFates(calls)
-		replies, point, err := r.readLeading(ctx, from, calls, limit)
+		replies, point, err := r.readLeading(ctx, from, calls, scope)
 		var e wire.Encoder
 		fsm.AppendReplies(&e, replies)
 		point.Encode(&e) // zero if there are replies

@@ -79,9 +79,9 @@ func New(deps Deps) *Reader {
 // Read runs commands on a state that includes every write acknowledged before the call. For that
 // the leader has asked a quorum, after the call, whether it still leads (Ongaro, "Consensus:
 // Bridging Theory and Practice", section 6.4). Read returns one reply to each command, all from the
-// same state. When the replies have reached limit bytes, it leaves out the rest. The caller owns
+// same state. When the replies have reached scope.Bytes, it leaves out the rest. The caller owns
 // the replies.
-func (r *Reader) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
+func (r *Reader) Read(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope) ([]fsm.Reply, error) {
 	if err := r.commitSessionReads(ctx, calls); err != nil {
 		return nil, err
 	}
@@ -94,9 +94,9 @@ func (r *Reader) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.R
 		case !r.Replica.Formed():
 			err = base.ErrNotFormed
 		case leader == r.NodeID:
-			replies, _, err = r.readLeading(ctx, readindex.Asker{}, calls, limit)
+			replies, _, err = r.readLeading(ctx, readindex.Asker{}, calls, scope)
 		case leader != "":
-			replies, err = r.readFollowing(ctx, leader, changed, calls, limit)
+			replies, err = r.readFollowing(ctx, leader, changed, calls, scope)
 		}
 		if err == nil || err == outbox.ErrDiskFull {
 			return replies, err
@@ -117,19 +117,19 @@ func (r *Reader) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.R
 
 // ReadLocal runs commands on this node's copy as it is, at this node's clock. On a quarantined node
 // it does the same as Read.
-func (r *Reader) ReadLocal(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
+func (r *Reader) ReadLocal(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope) ([]fsm.Reply, error) {
 	if r.awaitsSeed() { // it must not wait: the caller may have checked its client's rights without the seed's users
 		return nil, base.ErrNotFormed
 	}
 	if r.Replica.Quarantined() {
-		return r.Read(ctx, calls, limit)
+		return r.Read(ctx, calls, scope)
 	}
-	replies, _ := r.Machine.ReadSome(r.Clocks.Now(), rand.Uint64(), calls, limit)
+	replies, _ := r.Machine.ReadSome(r.Clocks.Now(), rand.Uint64(), calls, scope.Limit())
 	return replies, nil
 }
 
 // readLeading returns the replies, or only the read index if the asker has applied that.
-func (r *Reader) readLeading(ctx context.Context, from readindex.Asker, calls []fsm.Call, limit int) (replies []fsm.Reply, only readindex.Point, err error) {
+func (r *Reader) readLeading(ctx context.Context, from readindex.Asker, calls []fsm.Call, scope fsm.ReadScope) (replies []fsm.Reply, only readindex.Point, err error) {
 	for {
 		point, err := r.Index.AtLeader(ctx, from)
 		if err != nil {
@@ -141,13 +141,13 @@ func (r *Reader) readLeading(ctx context.Context, from readindex.Asker, calls []
 		if err := r.waitApplied(ctx, point.Index, 0); err != nil {
 			return nil, only, err
 		}
-		replies, due := r.Machine.ReadSome(point.Now, rand.Uint64(), calls, limit)
+		replies, due := r.Machine.ReadSome(point.Now, rand.Uint64(), calls, scope.Limit())
 		if due == 0 {
 			return replies, only, nil
 		}
 		// The key's deadline has passed, but no entry has removed the key yet.
 		if r.Proposer.RefusesWrites() {
-			replies, err = r.readWithFullDisks(point.Now, calls, limit)
+			replies, err = r.readWithFullDisks(point.Now, calls, scope)
 			return replies, only, err
 		}
 		r.Proposer.WantReap()
@@ -163,12 +163,12 @@ func (r *Reader) readLeading(ctx context.Context, from readindex.Asker, calls []
 // readWithFullDisks answers calls of which some meet an expired key, while no entry can remove it. Those
 // are refused: to answer that the key is gone would be wrong, because the next leader's clock may be
 // behind. The others may come from other clients of an agent, so they get their replies, unless all are one transaction.
-func (r *Reader) readWithFullDisks(now fsm.Millis, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
-	if fsm.ScopeOf(limit).Transaction {
+func (r *Reader) readWithFullDisks(now fsm.Millis, calls []fsm.Call, scope fsm.ReadScope) ([]fsm.Reply, error) {
+	if scope.Transaction {
 		return nil, outbox.ErrDiskFull
 	}
 	refusal := fsm.ErrorReply(fsm.NewError(outbox.ErrDiskFull.Code(), outbox.ErrDiskFull.Error()))
-	return r.Machine.ReadOrRefuse(now, rand.Uint64(), calls, limit, refusal), nil
+	return r.Machine.ReadOrRefuse(now, rand.Uint64(), calls, scope.Limit(), refusal), nil
 }
 
 // waitApplied is Replica.Wait with the commit timeout.
@@ -187,7 +187,7 @@ func (r *Reader) ReadGroup(ctx context.Context, group []fsm.Request, limit int) 
 	for i, request := range group {
 		calls[i] = request.AsRead()
 	}
-	return r.Read(ctx, calls, limit)
+	return r.Read(ctx, calls, fsm.ReadScope{Bytes: limit})
 }
 
 // awaitsSeed reports whether this node's own state may lack the seed.

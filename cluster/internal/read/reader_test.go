@@ -54,7 +54,7 @@ func newReader(rig *parttest.Rig) *Reader {
 
 func wantValue(t *testing.T, r *Reader, want string) {
 	t.Helper()
-	replies, err := r.Read(t.Context(), calls("GET k"), 1)
+	replies, err := r.Read(t.Context(), calls("GET k"), fsm.ReadScope{Bytes: 1})
 	if err != nil || !strings.Contains(string(replies[0]), want) {
 		t.Errorf("got %q, %v; want %q", replies, err, want)
 	}
