@@ -154,3 +154,25 @@ func testStartRefusesNewerEntry(t *testing.T) {
 		n.Close()
 	}
 }
+
+// A node that has not applied the rise cannot judge an agent's request, which may have run through another node. An error makes the
+// agent send it again under its id, whereas a reply would tell the client that it has not run.
+func TestLaggingNodeRefusesNoRequestOfAgent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(config *Config) {
+			undisturbed(config)
+			config.MaxClusterVersion = int(fsm.VersionNoTouch) - 1
+		})
+		a := &testAgent{c: c}
+		a.register(0)
+		c.caughtUp()
+		follower := (c.leader() + 1) % 3
+		c.stall(follower)
+		c.write(c.leader(), "SET k 1") // for all that the follower knows, this is the rise
+		group := a.group("INCR k")
+		group.Again, group.Requests[0].NoTouch = true, true
+		if got, err := a.send(follower, group); err != ErrNoLeader {
+			t.Errorf("got %q, %v; want %v", got, err, ErrNoLeader)
+		}
+	})
+}

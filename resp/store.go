@@ -15,6 +15,7 @@ import (
 //   - UNCERTAIN: it is not known whether they ran.
 //
 // The text of a reply tells nothing of the kind. A caller that needs to know asks with fsm.Request.Fate or fsm.Call.Fate.
+// Reads between the writes of a group get none.
 type Store interface {
 	// Write replicates a group of requests in one log entry. It returns one reply for each
 	// request, in order. Requests that only read may stand between the others. Each sees the writes

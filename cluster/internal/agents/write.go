@@ -35,7 +35,13 @@ func (a *Service) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit
 		needed = max(len(group.Requests), 1)
 	}
 	for len(replies) < needed {
-		count, refusal := a.Writer.Screen(ctx, group.Requests[len(replies):], true) // keeps what is too new for the cluster out of the log
+		count, refusal, err := a.Writer.Screen(ctx, group.Requests[len(replies):], true) // keeps what is too new for the cluster out of the log
+		if err != nil && sent {
+			return nil, outbox.ErrUncertain
+		}
+		if err != nil {
+			return nil, err
+		}
 		if count == 0 {
 			group.Requests[len(replies)].Fate.Set(fsm.FateAnswered)
 			replies = append(replies, refusal)

@@ -97,25 +97,26 @@ func (w *Writer) Write(ctx context.Context, group []fsm.Request, limit int) ([]f
 	if err != nil || len(replies) > 0 {
 		return replies, err
 	}
-	noTouch := slices.ContainsFunc(group, func(r fsm.Request) bool { return fsm.HasNoTouch(r.Calls) })
-	logsNoTouch := noTouch && w.Versions.Current() >= fsm.VersionNoTouch
-	count, refusal := w.Screen(ctx, group, logsNoTouch)
+	count, refusal, err := w.Screen(ctx, group, false)
+	if err != nil {
+		return nil, err
+	}
 	if count == 0 {
 		return []fsm.Reply{refusal}, nil
 	}
 	// While this node catches up, a thread of low priority has the lock of the machine most of the time.
 	length, replyBytes := w.Machine.GroupLength(group[:count], limit, !w.Replica.Behind(w.Machine.Index()))
 	group = group[:length]
-	// A leader of version 1 ignores the reads. They would wait until this node applies the entry.
+	// Reads beside the log have no room for NO-TOUCH, and a leader of version 1 ignores them.
+	noTouch := slices.ContainsFunc(group, func(r fsm.Request) bool { return fsm.HasNoTouch(r.Calls) })
 	same := sameKind(group)
-	losesNoTouch := noTouch && !logsNoTouch
-	if same < len(group) && (w.Leader.Supports() < fsm.VersionFullBus || losesNoTouch) {
+	if same < len(group) && (noTouch || w.Leader.Supports() < fsm.VersionFullBus) {
 		group = group[:same]
 	}
 	if same == len(group) && group[0].Read {
 		return w.Reader.ReadGroup(ctx, group, limit)
 	}
-	if logsNoTouch {
+	if noTouch && w.Versions.Current() >= fsm.VersionNoTouch {
 		group = withNoTouch(group)
 	}
 	replies, err = w.Outbox.Write(ctx, group, replyBytes)
@@ -125,15 +126,11 @@ func (w *Writer) Write(ctx context.Context, group []fsm.Request, limit int) ([]f
 	return replies, err
 }
 
-// withNoTouch returns a copy of a group that carries NO-TOUCH into the log. Such reads go there too, because fsm.GroupReads
-// has no room for it.
+// withNoTouch returns a copy of a group that carries NO-TOUCH into the log.
 func withNoTouch(group []fsm.Request) []fsm.Request {
 	group = slices.Clone(group)
 	for i := range group {
-		if fsm.HasNoTouch(group[i].Calls) {
-			group[i].NoTouch = true
-			group[i].Read = false
-		}
+		group[i].NoTouch = fsm.HasNoTouch(group[i].Calls)
 	}
 	return group
 }
@@ -165,8 +162,9 @@ func (w *Writer) SplitTouches(group []fsm.Request, limit int) (count int, logged
 }
 
 // Screen keeps commands that are too new for the cluster version out of the log. It returns how many of the first requests may
-// enter it, or else the reply to the first. logsReads says whether those that only read would enter it too.
-func (w *Writer) Screen(ctx context.Context, group []fsm.Request, logsReads bool) (count int, refusal fsm.Reply) {
+// enter it, or else the reply to the first. logsReads says whether those that only read would enter it too. The error is
+// ErrNoLeader if this node cannot tell. That must not become a reply, because a request that is sent again may have run.
+func (w *Writer) Screen(ctx context.Context, group []fsm.Request, logsReads bool) (count int, refusal fsm.Reply, err error) {
 	v := w.Versions.Current()
 	for i, r := range group {
 		if r.Read && !logsReads {
@@ -174,20 +172,20 @@ func (w *Writer) Screen(ctx context.Context, group []fsm.Request, logsReads bool
 		}
 		err := fsm.CheckRequest(r, v)
 		if err != nil && i > 0 {
-			return i, nil
+			return i, nil, nil
 		}
 		if err != nil && fsm.CheckRequest(r, fsm.LatestVersion) == nil { // this node may not have applied the rise yet
 			if err := w.Index.CatchUp(ctx); err != nil {
-				return 0, fsm.ErrorReply(outbox.ErrNoLeader)
+				return 0, nil, outbox.ErrNoLeader
 			}
 			v = w.Versions.Current()
 			err = fsm.CheckRequest(r, v)
 		}
 		if err != nil {
-			return 0, fsm.ErrorReply(err)
+			return 0, fsm.ErrorReply(err), nil
 		}
 	}
-	return len(group), nil
+	return len(group), nil, nil
 }
 
 // WriteCommand has the keyspace run one command of this node, and states its fate if the call asks for it.
