@@ -89,11 +89,15 @@ func bulkSet(b *fsm.Builder, words []string) {
 	}
 }
 
-// nextHeader splits a well-formed reply after its first line. line has no line end; n is the
-// number in it, or 0 if it has none.
+// nextHeader splits a reply after its first line. line has no line end; n is the number in it, or 0 if it has none.
+//
+// It and nextReply accept any bytes, because below cluster version 5 a script can put line breaks into the code of an error.
 func nextHeader(reply fsm.Reply) (line, rest fsm.Reply, n int) {
-	end := bytes.IndexByte(reply, '\n')
-	line, rest = reply[:end-1], reply[end+1:]
+	line, rest, _ = bytes.Cut(reply, []byte("\n"))
+	line = bytes.TrimSuffix(line, []byte("\r"))
+	if len(line) == 0 {
+		return line, rest, 0
+	}
 	if number, ok := fsm.ParseInt(line[1:]); ok {
 		n = int(number)
 	}
@@ -113,20 +117,24 @@ func replyText(reply fsm.Reply) string {
 	return text
 }
 
-// nextReply splits a sequence of well-formed replies after the first one.
+// nextReply splits a sequence of replies after the first one.
 func nextReply(replies fsm.Reply) (one, rest fsm.Reply) {
-	line, rest, n := nextHeader(replies)
-	switch line[0] {
-	case '$', '=', '!':
-		if n >= 0 {
-			rest = rest[n+2:]
+	rest = replies
+	for missing := 1; missing > 0 && len(rest) > 0; missing-- {
+		kind := rest[0]
+		var n int
+		_, rest, n = nextHeader(rest)
+		if n < 0 {
+			continue
 		}
-	case '%', '^', '&':
-		n *= 2
-		fallthrough
-	case '*', '~', '>':
-		for range n {
-			_, rest = nextReply(rest)
+		n = min(n, len(rest))
+		switch kind {
+		case '$', '=', '!':
+			rest = rest[min(n+2, len(rest)):]
+		case '%', '^', '&':
+			missing += 2 * n
+		case '*', '~', '>':
+			missing += n
 		}
 	}
 	return replies[:len(replies)-len(rest)], rest

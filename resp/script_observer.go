@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"runtime/debug"
 	"strings"
 	"time"
 
@@ -21,6 +22,7 @@ type scriptObserver struct {
 func (s *Server) WatchScript() fsm.ScriptWatcher { return &scriptObserver{s: s} }
 
 func (w *scriptObserver) Calls(args [][]byte) {
+	defer w.contain()
 	row, err := w.s.table.lookup(args)
 	if err != nil {
 		w.row = nil
@@ -33,6 +35,7 @@ func (w *scriptObserver) Calls(args [][]byte) {
 }
 
 func (w *scriptObserver) Called(db int, args [][]byte, ran bool, reply fsm.Reply) {
+	defer w.contain()
 	if reply.IsError() {
 		w.s.stats.countError(reply, 1)
 		w.failure = bytes.Clone(reply)
@@ -55,6 +58,7 @@ func (w *scriptObserver) Called(db int, args [][]byte, ran bool, reply fsm.Reply
 
 // Denied adds an entry to ACL LOG. The keyspace does not know which connection has sent the script.
 func (w *scriptObserver) Denied(user string, denial *fsm.Denial) {
+	defer w.contain()
 	nobody := clientLine{addr: fromScript.address, laddr: fromScript.address, fd: -1, command: "NULL"}
 	nobody.clientInfo = clientInfo{user: user, version: 2, queued: -1}
 	w.s.accounts.aclLog.add(denial.Reason, "lua", denial.Object, user, nobody.String())
@@ -63,10 +67,11 @@ func (w *scriptObserver) Denied(user string, denial *fsm.Denial) {
 // Ended takes back one error if the script answers with that of a command: the answer counts like any other. Errors inside
 // an answer count here, because nobody else looks there.
 func (w *scriptObserver) Ended(reply fsm.Reply) {
+	defer w.contain()
 	if len(w.failure) > 0 && reply.IsError() && bytes.HasPrefix(reply, bytes.TrimSuffix(w.failure, []byte("\r\n"))) {
 		w.s.stats.countError(reply, -1)
 	}
-	if !bytes.Contains(reply, []byte("\n-")) || reply[0] == '$' || reply[0] == '=' {
+	if reply.IsError() || !bytes.Contains(reply, []byte("\n-")) || reply[0] == '$' || reply[0] == '=' {
 		return
 	}
 	_, rest, _ := nextHeader(reply)
@@ -80,5 +85,12 @@ func (w *scriptObserver) Ended(reply fsm.Reply) {
 		if one.IsError() && !bytes.Equal(one, w.failure) {
 			w.s.stats.countError(one, 1)
 		}
+	}
+}
+
+// contain keeps a panic from the keyspace, which would undo the script at this node alone.
+func (w *scriptObserver) contain() {
+	if problem := recover(); problem != nil {
+		w.s.log.Error("observing a script panicked; please report this bug", "panic", problem, "stack", string(debug.Stack()))
 	}
 }

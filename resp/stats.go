@@ -85,7 +85,7 @@ func (s *stats) rate() (mean rate) {
 // countError adds a number of errors like a reply to those with the same code.
 func (s *stats) countError(reply fsm.Reply, n int64) {
 	code := reply[1:]
-	if end := bytes.IndexAny(code, " \r"); end >= 0 {
+	if end := bytes.IndexAny(code, " \r\n"); end >= 0 {
 		code = code[:end]
 	}
 	s.mu.Lock()
