@@ -25,7 +25,7 @@ type queuedConn struct {
 }
 
 const (
-	directWriteBytes = maxJoinedBytes
+	directWriteBytes = 64 << 10
 	maxQueueBytes    = 256 << 20 // with more, the peer is given up
 	WriteTimeout     = 10 * time.Second
 )
