@@ -21,7 +21,7 @@ func (s *stream) rdbType() byte { return rdbStream2 }
 // Type 15, of Redis 5.0, lacks the first id, the last deleted id, "added" and "read". Later types add:
 //
 //   - 21, of Redis 7.2: "active"
-//   - 26, of Redis 8.6: producers, at the end; see skipProducers
+//   - 26, of Redis 8.6: producers, at the end; see rdbenc.Reader.SkipProducers
 //   - 27, of Redis 8.8: released | { id }, at the end of each group
 func (s *stream) writeRDB(w *rdbenc.Writer) {
 	w.Length(s.blocks.Len())

@@ -168,9 +168,14 @@ func casesOfVersion5() []ruleCase {
 	}
 }
 
-// rulesOfNodes decide only what a node proposes or sends, so no Machine can show them. The tests of package cluster have nodes
-// of version 1, and TestRollingUpgradeFromOlderReleases runs this release beside those of versions 2 and 3.
-var rulesOfNodes = []string{"VersionMaxMemory", "VersionFullBus", "VersionDirectories", "VersionHistory", "VersionReadOrIndex"}
+// rulesOfNodes decide only what a node proposes or sends, so no Machine can show them. Their tests are in and below package cluster.
+var rulesOfNodes = []string{
+	"VersionMaxMemory",   // TestNoMemoryLimitAtVersion1
+	"VersionFullBus",     // TestMessagesShareRPCs, TestMixedGroupWithOldLeader, TestEntriesToEarlierVersion, TestUsersOfNodeThatIsBehind
+	"VersionDirectories", // TestDirectoriesAreRecordedByVersion
+	"VersionHistory",     // TestEventsGoToPeersThatKnowThem
+	"VersionReadOrIndex", // TestDistantFollowerAsksByVersion
+}
 
 func ruleCases() map[Version][]ruleCase {
 	return map[Version][]ruleCase{Version2: casesOfVersion2(), Version3: casesOfVersion3(), Version4: casesOfVersion4(), Version5: casesOfVersion5()}

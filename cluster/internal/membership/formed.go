@@ -14,7 +14,7 @@ func (m *Manager) declareFormed() error {
 	if err := m.raiseVersion(); err != nil {
 		return err
 	}
-	if err := m.commitFoundingUsers(); err != nil {
+	if err := m.commitFirstUsers(); err != nil {
 		return err
 	}
 	err := m.Proposer.ProposeAndWait(func(at fsm.Millis) []byte { return fsm.AppendFormed(nil, at, m.Dir.ClusterID()) })
@@ -31,7 +31,7 @@ const firstUsersOrigin = "(first users)"
 
 // commitFirstUsers puts the first users into the log. The leader calls it before it declares the cluster formed, so they precede
 // every request of a client, and nothing can load them again.
-func (m *Manager) commitFoundingUsers() error {
+func (m *Manager) commitFirstUsers() error {
 	users := m.Formation.FoundingUsers()
 	if users == nil {
 		return nil

@@ -19,6 +19,7 @@ import (
 	"holdfast/cluster/internal/standing"
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/storage"
+	"holdfast/fsm"
 )
 
 // standIn is the gate, the quorum and the proposer of a test.
@@ -166,5 +167,17 @@ func TestFailedDepartureIsNotLoggedAsDone(t *testing.T) {
 	m.removeDepartedState(map[string]uint64{"gone": 1}, nil)
 	if got := book.String(); strings.Contains(got, "member removed") || !strings.Contains(got, "member not removed") {
 		t.Errorf("the log says %q", got)
+	}
+}
+
+// A release before version 3 would take the directory for a part of the port.
+func TestDirectoriesAreRecordedByVersion(t *testing.T) {
+	for version, want := range map[fsm.Version]raft.ServerAddress{2: "host:1", 3: "host:1#directory"} {
+		parttest.Run(t, 1, func(t *testing.T, rig *parttest.Rig) {
+			rig.Machine.Apply(1, fsm.Stamp(fsm.AppendEntry(nil, 1, 0, fsm.Marks(version)), version))
+			if got := newManager(rig, standIn{}).recordOf(bus.Hello{NodeID: "n2", Bus: "host:1", Directory: "directory"}); got != want {
+				t.Errorf("version %d: got %q, want %q", version, got, want)
+			}
+		})
 	}
 }

@@ -115,3 +115,19 @@ func TestDueKeyNeedsAnEntry(t *testing.T) {
 		}
 	})
 }
+
+// A distant follower sends its commands at once. Only a leader of version 4 or later can answer them with an index.
+func TestDistantFollowerAsksByVersion(t *testing.T) {
+	for version, kind := range map[uint64]byte{3: rpc.Read, 4: rpc.ReadOrIndex} {
+		parttest.Run(t, 2, func(t *testing.T, rig *parttest.Rig) {
+			r := newReader(rig)
+			var replies wire.Encoder
+			fsm.AppendReplies(&replies, []fsm.Reply{fsm.BulkString("leader's")})
+			rig.Others["n2"].Says.MaxSupported = version
+			rig.Others["n2"].Answer(kind, replies.Buf)
+			rig.Start("n2")
+			rig.Distance.Set(5 * time.Millisecond)
+			wantValue(t, r, "leader's")
+		})
+	}
+}

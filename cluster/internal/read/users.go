@@ -55,7 +55,7 @@ func (r *Reader) LearnUsers(ctx context.Context) (caughtUp bool, err error) {
 	}
 }
 
-// catchUpFormed also waits for the cluster to form, because its users are not decided before: see membership.Manager.commitFirstUsers.
+// catchUpFormed also waits for the cluster to form, because its users are not decided before: see package membership.
 func (r *Reader) catchUpFormed(ctx context.Context) error {
 	for {
 		_, changed := r.Leader.Current()
