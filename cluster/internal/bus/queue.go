@@ -25,7 +25,7 @@ type queuedConn struct {
 }
 
 const (
-	directWriteBytes = 64 << 10
+	directWriteBytes = maxJoinedBytes
 	maxQueueBytes    = 256 << 20 // with more, the peer is given up
 	WriteTimeout     = 10 * time.Second
 )

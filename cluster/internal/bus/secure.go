@@ -16,7 +16,8 @@ import (
 // no credentials.
 type Conn struct {
 	net.Conn
-	queue *queuedConn
+	joiner recordJoiner // between TLS and the queue
+	queue  *queuedConn
 
 	bus      *Bus
 	began    time.Time
@@ -35,7 +36,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 	if err := c.verify(); err != nil {
 		return 0, err
 	}
-	return c.Conn.Write(b)
+	return c.joiner.writeMessage(c.Conn, b)
 }
 
 // verify ends the connection if this node has new credentials that do not accept the other node: its
@@ -61,12 +62,12 @@ func (c *Conn) Close() error { return c.queue.Conn.Close() }
 // secure does the handshake of TLS on a new connection. Its caller has set a deadline.
 func (b *Bus) secure(raw net.Conn, accepted bool) (*Conn, error) {
 	queue := newQueuedConn(raw)
-	conn := &Conn{Conn: queue, queue: queue, bus: b, began: time.Now()}
+	conn := &Conn{Conn: queue, joiner: recordJoiner{Conn: queue}, queue: queue, bus: b, began: time.Now()}
 	credentials := b.credentials.Load()
 	if credentials == nil {
 		return conn, nil
 	}
-	secure, err := credentials.Handshake(queue, accepted)
+	secure, err := credentials.Handshake(&conn.joiner, accepted)
 	conn.Conn = secure
 	conn.accepted.Store(credentials)
 	return conn, err
