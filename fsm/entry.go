@@ -14,8 +14,8 @@ type Millis int64
 
 // Call is one command line, and the number of the database it is for.
 type Call struct {
-	DB   uint8
 	Args [][]byte
+	DB   uint8
 
 	// NoTouch means that a read does not count as a use of its keys. Messages and the log hold it apart
 	// from the call: see AppendNoTouch and Request.NoTouch.
@@ -32,10 +32,10 @@ type Call struct {
 // however often it is sent.
 type Request struct {
 	Calls []Call
-	Multi bool   // the reply is an array with one element per call
 	User  string // whose permissions limit scripts and SORT; "" if the user may do everything
 	Watch uint64 // if not 0: run only if the keys watched under this number are unchanged
 	Stage Stage  // only with Multi
+	Multi bool   // the reply is an array with one element per call
 	Read  bool   // changes nothing, so it is not part of the log: see GroupReads
 
 	// NeedsLog means that the request is known not to be a touch that changes nothing, so nobody has to ask. It is not encoded.

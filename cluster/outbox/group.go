@@ -1,7 +1,6 @@
 package outbox
 
 import (
-	"slices"
 	"time"
 
 	"holdfast/fsm"
@@ -40,15 +39,17 @@ type group struct {
 
 func newGroup(requests []fsm.Request, replyBytes int, since time.Time) *group {
 	g := &group{replyBytes: replyBytes, since: since}
-	for _, r := range requests {
-		if r.Read {
+	wantsFates := false
+	for i := range requests {
+		if requests[i].Read {
 			g.readCount++
 		}
+		wantsFates = wantsFates || requests[i].Fate != nil
 	}
 	g.missing = len(requests) - g.readCount
 	g.readsOpen = g.readCount > 0
 	g.replies = make([]fsm.Reply, g.missing)
-	if slices.ContainsFunc(requests, func(r fsm.Request) bool { return r.Fate != nil }) {
+	if wantsFates {
 		for _, r := range requests {
 			if !r.Read {
 				g.fates = append(g.fates, r.Fate)
