@@ -34,16 +34,9 @@ func (s *servers) website(store string) (*website, error) {
 	if w := s.websites[store]; w != nil {
 		return w, nil
 	}
-	dir, err := os.MkdirTemp(s.dir, "express-")
+	app := filepath.Join("examples", "express-login", "app.js")
+	w, err := s.startWebsite(store, app, "PORT=0", "REDIS_URL=redis://"+store, "NODE_ENV=") // production would want HTTPS
 	if err != nil {
-		return nil, err
-	}
-	// Without the flag, V8 shrinks the heap of a process that waits for its turn, which then runs slower for many seconds.
-	app := filepath.Join(harness.Root(), "examples", "express-login", "app.js")
-	w := &website{process: harness.NewProcess("express", "", dir, "node", "--no-memory-reducer", app)}
-	w.process.Env = []string{"PORT=0", "REDIS_URL=redis://" + store, "NODE_ENV="} // production would want HTTPS
-	s.websites[store] = w
-	if err := errors.Join(w.process.Start(), w.waitListening()); err != nil {
 		return nil, err
 	}
 	for range expressLoad.clients {
@@ -56,6 +49,23 @@ func (s *servers) website(store string) (*website, error) {
 	return w, nil
 }
 
+// startWebsite runs a script of the repository in Node.js, and keeps it in websites under a name.
+func (s *servers) startWebsite(name, script string, env ...string) (*website, error) {
+	dir, err := os.MkdirTemp(s.dir, "website-")
+	if err != nil {
+		return nil, err
+	}
+	// Without the flag, V8 shrinks the heap of a process that waits for its turn, which then runs slower for many seconds.
+	w := &website{process: harness.NewProcess(script, "", dir, "node", "--no-memory-reducer", filepath.Join(harness.Root(), script))}
+	w.process.Env = env
+	s.websites[name] = w
+	err = w.process.Start()
+	if err != nil {
+		return nil, err
+	}
+	return w, w.waitListening()
+}
+
 func (w *website) waitListening() error {
 	listening := regexp.MustCompile(`http://(\S+) keeps`)
 	for deadline := time.Now().Add(2 * time.Minute); w.process.Running() && time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
@@ -64,7 +74,7 @@ func (w *website) waitListening() error {
 			return nil
 		}
 	}
-	return fmt.Errorf("examples/express-login does not start (run in the repository, after scripts/deps):\n%s", w.process.Log())
+	return fmt.Errorf("%s does not start (run in the repository, after scripts/deps bench):\n%s", w.process, w.process.Log())
 }
 
 // visit shares a number of requests among the browsers.

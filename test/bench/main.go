@@ -79,7 +79,7 @@ func main() {
 	flag.BoolVar(&o.web, "web", false, "measure instead a web application that has one connection for many requests, or ten")
 	flag.BoolVar(&o.agent, "agent", false, "measure instead what the path through an agent costs: the web load, an Express application, and (with --before) one write at a time")
 	flag.BoolVar(&o.console, "console", false, "measure instead the load of --web through the leader, with and without a console polling it")
-	flag.BoolVar(&o.archive, "archive", false, "measure instead the load of --web through the leader, in a cluster with an archive of the log and one without")
+	flag.BoolVar(&o.archive, "archive", false, "measure instead the load of --web through the leader, in a cluster with an archive of the log and one without; with --zones, archive the log of each cluster and report the bytes per second")
 	flag.BoolVar(&o.zones, "zones", false, "measure instead how long the requests of web frameworks wait across three zones, by default in 5 rounds of 0.7 seconds; \"express 5ms local\" is one run, and --report writes only this section")
 	flag.StringVar(&o.report, "report", "", "measure instead the throughput that docs/measurements.md shows, and write it into this `page`; a round has 37 runs")
 	flag.BoolVar(&o.types, "types", false, "measure the main commands of each data type instead, at pipeline 16")
@@ -97,7 +97,7 @@ func main() {
 		o.rounds, *seconds = 5, 0.7
 		flag.Parse() // again, so that the flags override these defaults
 	}
-	if o.plain && o.before != "" || o.archive && (o.plain || o.before != "") {
+	if o.plain && o.before != "" || o.archive && !o.zones && (o.plain || o.before != "") {
 		fmt.Fprintln(os.Stderr, "bench: --plain, --before and --archive cannot be combined")
 		os.Exit(2)
 	}

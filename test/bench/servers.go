@@ -89,7 +89,7 @@ type servers struct {
 	dir      string
 	binaries map[*harness.Cluster]string
 	agents   map[*harness.Node]*harness.Node // by the node that they use
-	websites map[string]*website             // by the address of their store
+	websites map[string]*website             // by the address of their store; with --zones, by their script
 }
 
 func (s *servers) startCluster(binary, dir string, o options) (err error) {

@@ -1,32 +1,35 @@
 package main
 
 import (
+	"crypto/rand"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
 )
 
-// zoneLoad is what the applications of all zones send at the same time.
+// zoneLoad is what the applications of all zones send.
 type zoneLoad struct {
 	title       string
-	rate        float64 // requests per second in each zone
+	rate        float64 // requests per second in each zone; see zoneTrial.rate
+	lone        bool    // one request at a time in the whole cluster, in place of a rate
+	nodeRedis   bool    // the real client sends the requests
 	multiplexed bool    // all requests of a zone share one connection
 	hash        bool    // sessions are hashes
 	request     func(webSession) []exchange
 }
 
-var (
-	zoneLoadNames = []string{"django", "express", "multiplexed", "laravel", "spring", "write"}
-	zoneLoads     = map[string]zoneLoad{
-		"django":      {title: "Django: a read", rate: 100, request: django},
-		"express":     {title: "Express", rate: 100, request: express},
-		"multiplexed": {title: "Express on one connection", rate: 400, multiplexed: true, request: express},
-		"laravel":     {title: "Laravel", rate: 100, request: laravel},
-		"spring":      {title: "Spring", rate: 50, hash: true, request: spring},
-		"write":       {title: "A write among writes", rate: 200, request: saveOnly},
-	}
-)
+var zoneLoads = map[string]zoneLoad{
+	"django":      {title: "Django: a read", rate: 100, request: django},
+	"express":     {title: "Express", rate: 100, request: express},
+	"multiplexed": {title: "Express on one connection", rate: 400, multiplexed: true, request: express},
+	"laravel":     {title: "Laravel", rate: 100, request: laravel},
+	"spring":      {title: "Spring", rate: 50, hash: true, request: spring},
+	"write":       {title: "A write among writes", rate: 200, request: saveOnly},
+	"lone":        {title: "A lone write", lone: true, request: saveOnly},
+	"reads":       {title: "Reads on one connection", rate: 400, multiplexed: true, request: django},
+	"node-redis":  {title: "node-redis with connect-redis", rate: 400, multiplexed: true, nodeRedis: true, request: express},
+}
 
 // sessionTTL is so long that the slack of TOUCH 5% outlasts a run.
 const sessionTTL = 24 * time.Hour
@@ -35,19 +38,23 @@ var ttlSeconds = strconv.Itoa(int(sessionTTL.Seconds()))
 
 // webSession is the session of a request.
 type webSession struct {
-	key string
-	now time.Time
+	key     string
+	now     time.Time
+	changed bool // Express saves it in place of the touch
 }
 
-// value returns valueBytes that begin with the key, and differ from request to request.
+// value returns valueBytes of JSON that begin with the key, and differ from request to request.
 func (s webSession) value() string {
-	head := fmt.Sprintf("%s %d ", s.key, s.now.UnixNano())
-	return head + keyValue[len(head):]
+	const end = `"}`
+	fields := fmt.Sprintf(`%s"at":%d,"token":%q,"padding":"`, s.head(), s.now.UnixMilli(), rand.Text())
+	return fields + keyValue[len(fields)+len(end):] + end
 }
+
+func (s webSession) head() string { return `{"id":"` + s.key + `",` }
 
 func (s webSession) isValue(reply any) bool {
 	text, _ := reply.(string)
-	return len(text) == valueBytes && strings.HasPrefix(text, s.key+" ")
+	return len(text) == valueBytes && strings.HasPrefix(text, s.head())
 }
 
 // exchange is a command of a request, which waits for the reply before it sends the next.
@@ -69,9 +76,16 @@ func (s webSession) expire() exchange {
 }
 
 func django(s webSession) []exchange   { return []exchange{s.get()} }
-func express(s webSession) []exchange  { return []exchange{s.get(), s.expire()} }
 func laravel(s webSession) []exchange  { return []exchange{s.get(), s.set()} }
 func saveOnly(s webSession) []exchange { return []exchange{s.set()} }
+
+func express(s webSession) []exchange {
+	if s.changed {
+		save := exchange{[]string{"SET", s.key, s.value(), "EX", ttlSeconds}, true, isOK}
+		return []exchange{s.get(), save}
+	}
+	return []exchange{s.get(), s.expire()}
+}
 
 // spring is the least that Spring Session sends. It stores the time of every access.
 func spring(s webSession) []exchange {

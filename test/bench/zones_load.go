@@ -3,20 +3,14 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-
-	"holdfast/test/internal/delay"
-	"holdfast/test/kit/harness"
-	"holdfast/test/kit/wait"
 )
 
-// runAcrossZones runs a trial in all zones at once. In one round, every store gets the same requests at the same moments.
+// runAcrossZones runs a trial in all zones. In one round, every store gets the same requests at the same moments.
 func (w *world) runAcrossZones(t zoneTrial, round int) (got outcome, err error) {
 	writes := slices.ContainsFunc(zoneLoads[t.load].request(t.session(0)), func(e exchange) bool { return e.writes })
 	if writes && t.store == durableRedis {
@@ -28,154 +22,101 @@ func (w *world) runAcrossZones(t zoneTrial, round int) (got outcome, err error) 
 			err = cmp.Or(err, prompts.Wait())
 		}()
 	}
-	var pools [zoneCount]pool
-	for zone := range pools {
-		pools[zone], err = w.pool(t, zone)
+	var clients [zoneCount]zoneClient
+	for zone := range clients {
+		clients[zone], err = w.client(t, zone)
 		if err != nil {
 			return got, err
 		}
 	}
 	var zones errgroup.Group
-	for zone, p := range pools {
-		zones.Go(func() (err error) {
-			got.waits[zone], err = p.offer(t, w.o.duration, rand.New(rand.NewPCG(uint64(round), uint64(zone))))
-			return err
-		})
+	send := t.sendAtRate
+	if zoneLoads[t.load].lone {
+		zones.SetLimit(1)
+		send = t.sendOneByOne
 	}
-	err = zones.Wait()
+	got.log, err = w.logWorkDuring(t.store, func() error {
+		for zone, c := range clients {
+			dice := rand.New(rand.NewPCG(uint64(round), uint64(zone)))
+			zones.Go(func() (err error) {
+				got.waits[zone], err = send(c, w.o.duration, dice)
+				return err
+			})
+		}
+		return zones.Wait()
+	})
 	return got, err
 }
 
-// poolSize is far above the requests that a zone has under way, so that none waits for a connection.
-const poolSize = 32
-
-// pool has the idle connections of an application. A multiplexed connection is in it poolSize times.
-type pool chan *connection
-
-// route identifies a pool.
-type route struct {
-	addr        string
-	zone        int
-	multiplexed bool
+func (t zoneTrial) sendAtRate(c zoneClient, duration time.Duration, dice *rand.Rand) ([]float64, error) {
+	requests := max(1, int(t.rate()*duration.Seconds()))
+	return c.offer(t, t.arrivals(requests, duration, dice))
 }
 
-// pool returns the connections of a zone to a trial's store. It opens and warms them on first use.
-func (w *world) pool(t zoneTrial, zone int) (pool, error) {
-	r := route{w.addr(t.store, zone), zone, zoneLoads[t.load].multiplexed}
-	if w.pools[r] != nil {
-		return w.pools[r], nil
-	}
-	p := make(pool, poolSize)
-	w.pools[r] = p
-	var c *connection
-	for i := range poolSize {
-		if c == nil || !r.multiplexed {
-			conn, err := harness.Dial(r.addr)
-			if err != nil {
-				return nil, err
-			}
-			c = &connection{conn: conn}
-		}
-		p <- c
-		err := c.request(t, t.session(i))
+func (t zoneTrial) sendOneByOne(c zoneClient, duration time.Duration, dice *rand.Rand) (waits []float64, err error) {
+	end := time.Now().Add(duration)
+	for len(waits) == 0 || time.Now().Before(end) {
+		one, err := c.offer(t, t.arrivals(1, 0, dice))
 		if err != nil {
 			return nil, err
 		}
+		waits = append(waits, one...)
 	}
-	return p, nil
+	return waits, nil
 }
 
-func (p pool) close() {
-	for len(p) > 0 {
-		c := <-p
-		c.conn.Close()
-	}
+// arrival is a scheduled request.
+type arrival struct {
+	After time.Duration `json:"afterNanos"` // the start of the run
+	Key   string        `json:"key"`
+	Saves bool          `json:"saves"` // if the framework is Express
 }
 
-// offer starts requests at random moments at the load's rate, whether or not earlier ones have ended. It returns their waits
-// in ms, counted from those moments, so that a stall counts for every request that it holds up.
-func (p pool) offer(t zoneTrial, duration time.Duration, dice *rand.Rand) ([]float64, error) {
-	timer, err := delay.NewTimer()
+// arrivals returns requests at random moments within a duration, in their order. One in ten saves.
+func (t zoneTrial) arrivals(requests int, duration time.Duration, dice *rand.Rand) []arrival {
+	all := make([]arrival, requests)
+	for i := range all {
+		after := time.Duration(dice.Float64() * float64(duration))
+		session := t.session(dice.IntN(activeUsers))
+		all[i] = arrival{After: after, Key: session.key, Saves: i%10 == 9}
+	}
+	slices.SortFunc(all, func(a, b arrival) int { return cmp.Compare(a.After, b.After) })
+	return all
+}
+
+// zoneClient connects the application of a zone to a store.
+type zoneClient interface {
+	// offer starts each request at its moment, whether or not earlier ones have ended, and returns their waits in ms.
+	offer(zoneTrial, []arrival) ([]float64, error)
+	close()
+}
+
+// route identifies a client.
+type route struct {
+	addr  string
+	zone  int
+	owner string // the trial of a multiplexed connection, which must not inherit another's history; "" for a pool
+}
+
+// client returns the client of a zone for a trial. It opens and warms it on first use.
+func (w *world) client(t zoneTrial, zone int) (zoneClient, error) {
+	r := route{addr: w.addr(t.store, zone), zone: zone}
+	if zoneLoads[t.load].multiplexed {
+		r.owner = t.String()
+	}
+	if w.clients[r] != nil {
+		return w.clients[r], nil
+	}
+	open, requests := openPool, poolSize
+	if zoneLoads[t.load].nodeRedis {
+		open, requests = w.openNodeClient, 100*w.o.warmUp // Node.js keeps getting faster for some thousands of requests
+	}
+	c, err := open(r)
 	if err != nil {
 		return nil, err
 	}
-	defer timer.Close()
-	rate := zoneLoads[t.load].rate
-	waits := make([]float64, max(1, int(rate*duration.Seconds())))
-	requests, failed := errgroup.WithContext(context.Background())
-	due := time.Now()
-	for i := 0; i < len(waits) && err == nil && failed.Err() == nil; i++ {
-		due = due.Add(time.Duration(dice.ExpFloat64() / rate * float64(time.Second)))
-		scheduled, number := due, dice.IntN(activeUsers)
-		err = timer.SleepUntil(scheduled)
-		requests.Go(func() error {
-			c := <-p
-			err := c.request(t, t.session(number))
-			waits[i] = time.Since(scheduled).Seconds() * 1000
-			p <- c
-			return err
-		})
-	}
-	return waits, cmp.Or(requests.Wait(), err)
-}
-
-// connection is safe for concurrent use: as in node-redis, commands are written at once and replies are read in their order.
-type connection struct {
-	conn *harness.Conn
-
-	mu   sync.Mutex
-	last chan struct{} // closed when the replies to all that was written have been read; nil at first
-}
-
-// waitAOF waits for the disks of the primary and of one replica: a majority, as a cluster does.
-var waitAOF = exchange{args: []string{"WAITAOF", "1", "1", "0"}, valid: func(reply any) bool {
-	synced := fmt.Sprint(reply)
-	return synced == "[1 1]" || synced == "[1 2]"
-}}
-
-// request runs the commands of one request. WAITAOF travels with its write, which spares Redis a round trip.
-func (c *connection) request(t zoneTrial, s webSession) error {
-	for _, e := range zoneLoads[t.load].request(s) {
-		pipeline := []exchange{e}
-		if e.writes && t.store == durableRedis {
-			pipeline = append(pipeline, waitAOF)
-		}
-		err := c.do(pipeline)
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// do sends commands in one write, and checks their replies.
-func (c *connection) do(pipeline []exchange) error {
-	var out []byte
-	for _, e := range pipeline {
-		out = harness.AppendCommand(out, e.args...)
-	}
-	read := make(chan struct{})
-	defer close(read)
-	c.mu.Lock()
-	earlier := c.last
-	c.last = read
-	c.conn.SetDeadline(time.Now().Add(wait.Patience))
-	_, err := c.conn.Write(out)
-	c.mu.Unlock()
-	if earlier != nil {
-		<-earlier
-	}
-	if err != nil {
-		return err
-	}
-	for _, e := range pipeline {
-		reply, err := c.conn.Receive()
-		if err != nil {
-			return fmt.Errorf("%s: %w", e.args[:2], err)
-		}
-		if !e.valid(reply) {
-			return fmt.Errorf("%s: answered %v", e.args[:2], reply)
-		}
-	}
-	return nil
+	w.clients[r] = c
+	dice := rand.New(rand.NewPCG(uint64(requests), uint64(zone)))
+	_, err = c.offer(t, t.arrivals(requests, time.Duration(requests)*time.Millisecond, dice))
+	return c, err
 }

@@ -16,16 +16,17 @@ import (
 	"holdfast/test/kit/wait"
 )
 
-// world has the servers of --zones at one distance. Every connection between two hosts passes a proxy, also within a zone,
+// world has the servers of --zones in one setting. Every connection between two hosts passes a proxy, also within a zone,
 // so that all stores pay for the proxies alike. An application and its agent share a host. On loopback there are no proxies.
 type world struct {
-	servers   // agents are by the node in whose zone they are
-	roundTrip time.Duration
-	o         options
+	servers // agents are by the node in whose zone they are
+	setting
+	o options
 
 	proxies    []*delay.Proxy
+	disks      []*delay.Disk
 	redisAddrs map[target][zoneCount]string // as seen from each zone
-	pools      map[route]pool
+	clients    map[route]zoneClient
 	placed     []placement           // of each cluster, as settle has found it
 	rates      map[zoneTrial]float64 // on loopback, of the last run
 }
@@ -33,12 +34,13 @@ type world struct {
 // start starts the clusters with their agents, and each Redis that a trial needs.
 func (w *world) start(binary, dir string) (err error) {
 	w.dir, w.redis, w.agents = dir, map[target]*harness.Node{}, map[*harness.Node]*harness.Node{}
-	w.redisAddrs, w.pools, w.rates = map[target][zoneCount]string{}, map[route]pool{}, map[zoneTrial]float64{}
+	w.redisAddrs, w.clients, w.rates = map[target][zoneCount]string{}, map[route]zoneClient{}, map[zoneTrial]float64{}
+	w.websites = map[string]*website{}
 	err = w.startZonedCluster(&w.cluster, binary, "present")
 	if err == nil && w.o.before != "" {
 		err = w.startZonedCluster(&w.second, w.o.before, "before")
 	}
-	for _, t := range w.o.trials(w.roundTrip) {
+	for _, t := range w.o.trials(w.setting) {
 		if err == nil && t.store.redis != "" && w.redis[t.store.redis] == nil {
 			err = w.startRedis(t.store)
 		}
@@ -47,10 +49,13 @@ func (w *world) start(binary, dir string) (err error) {
 }
 
 func (w *world) close() {
-	for _, p := range w.pools {
-		p.close()
+	for _, c := range w.clients {
+		c.close()
 	}
 	w.servers.close()
+	for _, d := range w.disks {
+		d.Close()
+	}
 	for _, p := range w.proxies {
 		p.Close()
 	}
@@ -89,7 +94,11 @@ func (w *world) wires(to string) ([zoneCount]string, error) {
 // the agent of its own zone by the process.
 func (w *world) startZonedCluster(into **harness.Cluster, binary, name string) error {
 	dir := filepath.Join(w.dir, name)
-	c, err := harness.New(harness.Config{Binary: binary, Dir: dir, Flags: w.o.flags})
+	flags, err := w.nodeFlags(dir)
+	if err != nil {
+		return err
+	}
+	c, err := harness.New(harness.Config{Binary: binary, Dir: dir, Flags: flags})
 	if err != nil {
 		return err
 	}
@@ -115,13 +124,39 @@ func (w *world) startZonedCluster(into **harness.Cluster, binary, name string) e
 	if err != nil {
 		return err
 	}
-	err = c.Start()
+	err = w.startNodes(c)
 	for _, n := range c.Nodes {
 		if err == nil {
 			err = errors.Join(w.agents[n].Start(), w.agents[n].WaitServing(wait.Patience))
 		}
 	}
 	return err
+}
+
+// nodeFlags returns the flags for the cluster in a directory.
+func (w *world) nodeFlags(dir string) ([]string, error) {
+	if !w.o.archive {
+		return w.o.flags, nil
+	}
+	err := os.MkdirAll(dir, 0o700)
+	if err != nil {
+		return nil, err
+	}
+	flags, err := archiveFlags(dir)
+	return slices.Concat(w.o.flags, flags), err
+}
+
+// startNodes starts a cluster on the disks of the setting.
+func (w *world) startNodes(c *harness.Cluster) error {
+	if w.fsync == 0 {
+		return c.Start()
+	}
+	disk, err := delay.OpenDisk(w.fsync, c.Start)
+	if err != nil {
+		return err
+	}
+	w.disks = append(w.disks, disk)
+	return nil
 }
 
 // clusters returns the cluster of the present build, and that of --before if there is one.

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"strings"
@@ -13,8 +15,14 @@ import (
 // keyPrefix begins the keys of a trial. Each load has its own, so that none finds sessions that another has just written.
 func (t zoneTrial) keyPrefix() string { return t.store.prefix() + t.load + ":" }
 
+// session returns one of activeUsers. Across zones its id looks like one of express-session, which an archive cannot compress.
 func (t zoneTrial) session(number int) webSession {
-	return webSession{fmt.Sprintf("%s%012d", t.keyPrefix(), number), time.Now()}
+	id := fmt.Sprintf("%012d", number)
+	if t.setting != loopback {
+		hash := sha256.Sum256([]byte(id))
+		id = base64.RawURLEncoding.EncodeToString(hash[:24])
+	}
+	return webSession{key: t.keyPrefix() + id, now: time.Now()}
 }
 
 // prepare sets a trial's policy and stores its sessions. It returns errors.ErrUnsupported if the server refuses the policy.
@@ -26,11 +34,14 @@ func (w *world) prepare(t zoneTrial) (err error) {
 	if err == nil && t.store.touch != "" {
 		err = setTouch(server, t.store)
 	}
+	if err == nil && t.load == "php" {
+		_, err = server.Do(createPHPUser...)
+	}
 	if err != nil {
 		return err
 	}
 	ttl := ttlSeconds
-	if t.roundTrip == 0 {
+	if t.setting == loopback {
 		ttl = webTTL
 	}
 	create := func(i int) []string { return []string{"SET", t.session(i).key, t.session(i).value()} }

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"holdfast/test/kit/harness"
 )
@@ -29,7 +28,7 @@ func (r *zoneResults) ratio(t zoneTrial, mine figure, other zoneStore, theirs fi
 	if r.unsupported[t.store] {
 		return "unsupported"
 	}
-	dividends, divisors := r.outcomes[t], r.outcomes[zoneTrial{t.load, t.roundTrip, other}]
+	dividends, divisors := r.outcomes[t], r.outcomes[zoneTrial{t.load, t.setting, other}]
 	if len(dividends) == 0 || len(divisors) == 0 {
 		return ""
 	}
@@ -40,17 +39,17 @@ func (r *zoneResults) ratio(t zoneTrial, mine figure, other zoneStore, theirs fi
 	return withRange(ratios)
 }
 
-// markdown returns the results: the main ratios, then a table for each distance, which is acrossZones or waits.
-func (r *zoneResults) markdown(o options, table func(options, time.Duration) [][]string) string {
+// markdown returns the results: the main ratios, then a table for each setting, which is acrossZones or waits.
+func (r *zoneResults) markdown(o options, table func(options, setting) [][]string) string {
 	var text strings.Builder
-	text.WriteString(markdown(r.headlines(o)))
-	for _, roundTrip := range roundTrips {
-		if r.conditions[roundTrip] != "" {
-			fmt.Fprintf(&text, "\n**%s between zones.** %s\n\n%s", inMillis(roundTrip), r.conditions[roundTrip], markdown(table(o, roundTrip)))
+	text.WriteString(compact(r.headlines(o)))
+	for _, at := range zonedSettings {
+		if r.conditions[at] != "" {
+			fmt.Fprintf(&text, "\n**Round trips of %s.** %s\n\n%s", at.title(), r.conditions[at], compact(table(o, at)))
 		}
 	}
-	if r.conditions[0] != "" {
-		fmt.Fprintf(&text, "\n**On loopback.** %s\n\n%s", r.conditions[0], markdown(r.onLoopback(o)))
+	if r.conditions[loopback] != "" {
+		fmt.Fprintf(&text, "\n**On loopback.** %s\n\n%s", r.conditions[loopback], compact(r.onLoopback(o)))
 	}
 	text.WriteString(method(o))
 	all := slices.Concat(slices.Collect(maps.Values(r.outcomes))...)
@@ -61,65 +60,59 @@ func (r *zoneResults) markdown(o options, table func(options, time.Duration) [][
 	return text.String()
 }
 
-func inMillis(d time.Duration) string { return fmt.Sprintf("%d ms", d.Milliseconds()) }
-
-// headlines returns the main ratios, with a column for each policy and build.
-func (r *zoneResults) headlines(o options) [][]string {
-	rows := [][]string{{"Through an agent"}}
-	for _, s := range o.clusterStores() {
-		rows[0] = append(rows[0], s.title)
+// compact returns a table without its empty columns, and nothing for one without rows.
+func compact(rows [][]string) string {
+	if len(rows) == 1 {
+		return ""
 	}
-	add := func(title, load string, roundTrip time.Duration, mine figure, other zoneStore, theirs figure) {
-		if len(r.outcomes[zoneTrial{load, roundTrip, other}]) == 0 {
-			return
+	kept := make([][]string, len(rows))
+	for column := range rows[0] {
+		filled := slices.ContainsFunc(rows[1:], func(row []string) bool { return row[column] != "" })
+		if !filled {
+			continue
 		}
-		row := []string{title}
-		for _, s := range o.clusterStores() {
-			row = append(row, r.ratio(zoneTrial{load, roundTrip, s}, mine, other, theirs))
+		for i, row := range rows {
+			kept[i] = append(kept[i], row[column])
 		}
-		rows = append(rows, row)
 	}
-	for _, d := range roundTrips {
-		add("Wait at "+inMillis(d)+": a read from the worst zone ÷ Redis in another zone", "django", d, outcome.worstZone, defaultRedis, outcome.inOtherZones)
-	}
-	for _, d := range roundTrips {
-		add("Wait at "+inMillis(d)+": an Express request, mean of the zones ÷ Redis in another zone", "express", d, outcome.meanOfZones, defaultRedis, outcome.inOtherZones)
-	}
-	for _, load := range loopbackLoadNames {
-		add("Rate on loopback: "+loopbackLoads[load].title+" ÷ Redis with fsync", load, 0, outcome.getRate, syncingRedis, outcome.getRate)
-	}
-	return rows
+	return markdown(kept)
 }
 
-// acrossZones returns the waits of each trial at a distance.
-func (r *zoneResults) acrossZones(o options, roundTrip time.Duration) [][]string {
-	rows := [][]string{{"Load", "Store", "p50 in A / B / C, ms", "p99, ms", "A ÷ Redis in another zone", "B ÷ the same", "C ÷ the same", "Mean ÷ the same", "Mean ÷ mean with `WAITAOF`"}}
-	for _, t := range o.trials(roundTrip) {
+// acrossZones returns the waits of each trial in a setting.
+func (r *zoneResults) acrossZones(o options, at setting) [][]string {
+	rows := [][]string{{"Load", "Store", "p50 in A / B / C, ms", "p99, ms", "A ÷ Redis in another zone", "B ÷ the same", "C ÷ the same", "Mean ÷ the same", "Mean ÷ mean with `WAITAOF`", "Mean ÷ previous build"}}
+	rows[0] = append(rows[0], logHeadings...)
+	for _, t := range o.trials(at) {
 		row := []string{zoneLoads[t.load].title, t.store.title}
 		if r.unsupported[t.store] {
-			rows = append(rows, append(row, "unsupported", "", "", "", "", "", ""))
+			row = append(row, "unsupported")
+			blanks := make([]string, len(rows[0])-len(row))
+			rows = append(rows, append(row, blanks...))
 			continue
 		}
 		row = append(row, figures(r.outcomes[t]), fmt.Sprintf("%.2f", p99(r.outcomes[t])))
 		for _, mine := range []figure{inZone(0), inZone(1), inZone(2), outcome.meanOfZones} {
 			row = append(row, r.ratio(t, mine, defaultRedis, outcome.inOtherZones))
 		}
-		rows = append(rows, append(row, r.ratio(t, outcome.meanOfZones, durableRedis, outcome.meanOfZones)))
+		row = append(row, r.ratio(t, outcome.meanOfZones, durableRedis, outcome.meanOfZones))
+		row = append(row, r.ratio(t, outcome.meanOfZones, t.store.previous(), outcome.meanOfZones))
+		row = append(row, logCells(o, t.store, r.outcomes[t])...)
+		rows = append(rows, row)
 	}
 	return rows
 }
 
-// waits returns only the median waits at a distance, with a column for each store. That is as much as a page can show.
-func (r *zoneResults) waits(o options, roundTrip time.Duration) [][]string {
-	stores := slices.Concat([]zoneStore{defaultRedis, durableRedis}, o.clusterStores())
+// waits returns only the median waits in a setting, with a column for each store. That is as much as a page can show.
+func (r *zoneResults) waits(o options, at setting) [][]string {
+	stores := slices.Concat([]zoneStore{defaultRedis, durableRedis}, o.onEachBuild(policyStores))
 	rows := [][]string{{"Median wait in A / B / C, ms"}}
 	for _, s := range stores {
 		rows[0] = append(rows[0], s.title)
 	}
-	for _, load := range zoneLoadNames {
+	for _, load := range at.loads() {
 		row := []string{zoneLoads[load].title}
 		for _, s := range stores {
-			row = append(row, figures(r.outcomes[zoneTrial{load, roundTrip, s}]))
+			row = append(row, figures(r.outcomes[zoneTrial{load, at, s}]))
 		}
 		rows = append(rows, row)
 	}
@@ -128,9 +121,14 @@ func (r *zoneResults) waits(o options, roundTrip time.Duration) [][]string {
 
 // onLoopback returns the rate of each trial without zones.
 func (r *zoneResults) onLoopback(o options) [][]string {
-	rows := [][]string{{"Load", "Store", "Requests per second", "÷ Redis with fsync"}}
-	for _, t := range o.trials(0) {
-		rows = append(rows, []string{loopbackLoads[t.load].title, t.store.title, figures(r.outcomes[t]), r.ratio(t, outcome.getRate, syncingRedis, outcome.getRate)})
+	rows := [][]string{{"Load", "Store", "Requests per second", "÷ Redis with fsync", "÷ previous build"}}
+	rows[0] = append(rows[0], logHeadings...)
+	for _, t := range o.trials(loopback) {
+		row := []string{loopbackLoads[t.load].title, t.store.title, figures(r.outcomes[t])}
+		row = append(row, r.ratio(t, outcome.getRate, syncingRedis, outcome.getRate))
+		row = append(row, r.ratio(t, outcome.getRate, t.store.previous(), outcome.getRate))
+		row = append(row, logCells(o, t.store, r.outcomes[t])...)
+		rows = append(rows, row)
 	}
 	return rows
 }

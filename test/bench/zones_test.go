@@ -3,10 +3,12 @@
 package main
 
 import (
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,7 +20,7 @@ import (
 // Every trial has a row with figures, and the page gets them in the section of --zones alone. The test does not judge them.
 func TestZones(t *testing.T) {
 	t.Parallel()
-	need.Programs(t, "redis-server", newerRedis())
+	need.Programs(t, "redis-server", "node", newerRedis())
 	dir := t.TempDir()
 	binary, err := harness.Build(dir)
 	if err != nil {
@@ -27,7 +29,7 @@ func TestZones(t *testing.T) {
 	page, rest := filepath.Join(dir, "page.md"), endMark+beginMark+"other results\n"+endMark
 	writeFile(t, page, "before\n"+zonesMark+"old\n"+rest)
 	o := options{zones: true, before: binary, report: page, rounds: 1, duration: 20 * time.Millisecond, warmUp: 1, others: 1e9, dir: dir}
-	o.only = regexp.MustCompile(`(1ms|loopback) (default|waitaof|always|none|local)$|express 1ms before-touch`)
+	o.only = regexp.MustCompile(`(1ms|20ms|loopback) (default|waitaof|always|none|local)$|express 1ms before-touch|1ms-slow`)
 	var out strings.Builder
 	err = run(o, &out)
 	if err != nil {
@@ -39,13 +41,20 @@ func TestZones(t *testing.T) {
 	}
 	const ratio = ` \| \d+\.\d\d \(\S+ to \S+\)`
 	rows := []string{"`PING` takes [1-9]\\d*\\.\\d\\d ms between zones", `previous build in A, B, C use the nodes in [ABC], [ABC], [ABC]\.`}
-	for _, trial := range o.trials(time.Millisecond) {
+	for _, trial := range slices.Concat(o.trials(at1ms), o.trials(at20ms)) {
 		figures := `(\d+\.\d\d[ /|]+){3}\d+\.\d\d(` + ratio + `){4}`
 		rows = append(rows, zoneRow(zoneLoads[trial.load].title, trial.store, figures))
 	}
-	for _, trial := range o.trials(0) {
-		rows = append(rows, zoneRow(loopbackLoads[trial.load].title, trial.store, `\d+`+ratio))
+	for _, trial := range o.trials(loopback) {
+		figures := `\d+`
+		if trial.load != "php" {
+			figures += ratio
+		}
+		rows = append(rows, zoneRow(loopbackLoads[trial.load].title, trial.store, figures))
 	}
+	rows = append(rows, "login per page ÷ a default Redis"+ratio, "fsyncs of 2 ms: .* ÷ the previous build"+ratio)
+	const slowLog = `( \| [1-9]\d*){2} \| ([2-9]|\d\d+)\.\d\d \|` // entries, fsyncs, and at least 2 ms for each
+	rows = append(rows, `with fsyncs of 2 ms\.\*\*.*\n\n(\|.*\n){2}.*`+slowLog)
 	for _, row := range rows {
 		if !regexp.MustCompile(row).MatchString(out.String()) {
 			t.Errorf("nothing like %s in\n%s", row, out.String())
@@ -65,10 +74,10 @@ func zoneRow(load string, s zoneStore, figures string) string {
 func TestZoneRatios(t *testing.T) {
 	none, touch, local := policyStores[0], policyStores[1], policyStores[2]
 	r := &zoneResults{outcomes: map[zoneTrial][]outcome{}, unsupported: map[zoneStore]bool{local: true}}
-	r.conditions = map[time.Duration]string{time.Millisecond: "Calm."}
+	r.conditions = map[setting]string{at1ms: "Calm."}
 	for round, speed := range []float64{1, 3, 2} { // of the machine
 		add := func(load string, s zoneStore, a, b, c float64) {
-			trial := zoneTrial{load, time.Millisecond, s}
+			trial := zoneTrial{load, at1ms, s}
 			r.outcomes[trial] = append(r.outcomes[trial], outcome{waits: [zoneCount][]float64{{a * speed}, {b * speed}, {0, c * speed, 99}}})
 		}
 		for _, load := range []string{"django", "express"} {
@@ -78,7 +87,7 @@ func TestZoneRatios(t *testing.T) {
 			add(load, touch, 3, 3, 3+float64(round)*0.8)
 		}
 		for s, rate := range map[zoneStore]float64{syncingRedis: 100, none: 50, touch: 120} {
-			trial := zoneTrial{"web", 0, s}
+			trial := zoneTrial{"web", loopback, s}
 			r.outcomes[trial] = append(r.outcomes[trial], outcome{rate: rate * speed})
 		}
 	}
@@ -89,7 +98,7 @@ func TestZoneRatios(t *testing.T) {
 		"mean of the zones ÷ Redis in another zone | 1.50 (1.50 to 1.50) | 0.82 (0.75 to 0.88) |",
 		"one in ten saves ÷ Redis with fsync | 0.50 (0.50 to 0.50) | 1.20 (1.20 to 1.20) | unsupported |",
 		"| Express | No policy | 8.00 / 16.00 / 12.00 | 99.00 | 1.00 (1.00 to 1.00) | 2.00 (2.00 to 2.00) | 1.50 (1.50 to 1.50) | 1.50 (1.50 to 1.50) | 0.50 (0.50 to 0.50) |",
-		"| Express | 2.00 / 6.00 / 10.00 | 20.00 / 24.00 / 28.00 | 8.00 / 16.00 / 12.00 | 6.00 / 6.00 / 9.20 |  |",
+		"| Express | 2.00 / 6.00 / 10.00 | 20.00 / 24.00 / 28.00 | 8.00 / 16.00 / 12.00 | 6.00 / 6.00 / 9.20 |\n",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("want %s in\n%s", want, text)
@@ -97,30 +106,76 @@ func TestZoneRatios(t *testing.T) {
 	}
 }
 
+// Each headline is among the trials of a full run, and divides the right zones.
+func TestHeadlines(t *testing.T) {
+	o := options{before: "old"}
+	waits := map[zoneStore][zoneCount][]float64{
+		defaultRedis:        {{1}, {3}, {5}},
+		durableRedis:        {{2}, {9}, {11}},
+		noPolicy:            {{4}, {8}, {6}},
+		noPolicy.previous(): {{10}, {30}, {20}},
+	}
+	r := &zoneResults{outcomes: map[zoneTrial][]outcome{}}
+	for _, trial := range slices.Concat(o.trials(at5ms), o.trials(at20ms), o.trials(slowDisks)) {
+		if trial.store.touch == "" {
+			r.outcomes[trial] = []outcome{{waits: waits[trial.store], log: logWork{entries: 500, fsyncs: 200, fsyncSeconds: 0.5}}}
+		}
+	}
+	text := compact(r.headlines(o)) + compact(r.acrossZones(o, slowDisks))
+	for _, want := range []string{
+		"20 ms: Express on one connection, mean of the zones ÷ Redis in another zone | 1.50 (1.50 to 1.50) | 5.00",
+		"5 ms: Express on one connection, mean of the zones ÷ Redis in another zone | 1.50",
+		"20 ms: node-redis with connect-redis, mean of the zones ÷ Redis in another zone | 1.50",
+		"20 ms: a lone write from the worst zone ÷ Redis in another zone | 2.00",
+		"20 ms: overlapping reads from the worst zone ÷ Redis in another zone | 2.00",
+		"5 ms: Laravel from B and C ÷ Redis with `WAITAOF` from there | 0.70",
+		"1 ms with fsyncs of 2 ms: Express on one connection, mean of the zones ÷ the previous build | 0.30",
+		"| 0.30 (0.30 to 0.30) | 500 | 200 | 2.50 |\n",
+	} {
+		if !strings.Contains(text, want) {
+			t.Errorf("want %s in\n%s", want, text)
+		}
+	}
+}
+
+func TestOneExpressRequestInTenSaves(t *testing.T) {
+	trial := zoneTrial{"multiplexed", at20ms, noPolicy}
+	sent := map[string]int{}
+	for _, a := range trial.arrivals(int(trial.rate()), time.Second, rand.New(rand.NewPCG(1, 1))) {
+		for _, e := range express(webSession{key: a.Key, changed: a.Saves}) {
+			sent[e.args[0]]++
+		}
+	}
+	want := map[string]int{"GET": 200, "EXPIRE": 180, "SET": 20}
+	if !maps.Equal(sent, want) {
+		t.Errorf("got %v, want %v", sent, want)
+	}
+}
+
 // A store that has lost its sessions would be fast, so it fails the run.
 func TestLostSessionsFail(t *testing.T) {
 	t.Parallel()
-	need.Programs(t, "redis-server")
+	need.Programs(t, "redis-server", "node")
 	redis, err := harness.StartRedis(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer redis.Kill()
-	for _, load := range []string{"django", "express", "laravel", "spring"} {
-		conn, err := redis.Dial()
-		if err != nil {
-			t.Fatal(err)
+	w := &world{o: options{warmUp: 1}, clients: map[route]zoneClient{}}
+	w.servers = servers{dir: t.TempDir(), websites: map[string]*website{}}
+	w.redisAddrs = map[target][zoneCount]string{always: {redis.Addr}}
+	defer w.close()
+	for _, load := range []string{"django", "express", "laravel", "spring", "reads", "node-redis"} {
+		trial := zoneTrial{load, at1ms, syncingRedis}
+		c, err := w.client(trial, 0)
+		if err == nil { // the pool is warm already
+			_, err = trial.sendAtRate(c, 0, rand.New(rand.NewPCG(1, 1)))
 		}
-		p := make(pool, 1)
-		p <- &connection{conn: conn}
-		_, err = p.offer(zoneTrial{load, time.Millisecond, defaultRedis}, 0, rand.New(rand.NewPCG(1, 1)))
-		p.close()
 		if err == nil || !strings.Contains(err.Error(), "answered") {
 			t.Errorf("%s: got %v, want a wrong answer", load, err)
 		}
 	}
-	w := &world{redisAddrs: map[target][zoneCount]string{always: {redis.Addr}}}
-	_, err = w.saturate(zoneTrial{"extend", 0, syncingRedis}, 1, 0)
+	_, err = w.saturate(zoneTrial{"extend", loopback, syncingRedis}, 1, 0)
 	if err == nil || !strings.Contains(err.Error(), "answered") {
 		t.Errorf("on loopback: got %v, want a wrong answer", err)
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-var errNeedsLinux = fmt.Errorf("delayed connections need Linux: %w", errors.ErrUnsupported)
+var errNeedsLinux = fmt.Errorf("delays need Linux: %w", errors.ErrUnsupported)
 
 // Timer exists only on Linux.
 type Timer struct{}
@@ -18,3 +18,9 @@ func NewTimer() (*Timer, error)            { return nil, errNeedsLinux }
 func (*Timer) SleepUntil(time.Time) error  { return errNeedsLinux }
 func (*Timer) Close()                      {}
 func OpenedBy(net.Conn, int) (bool, error) { return false, errNeedsLinux }
+
+// Disk exists only on Linux.
+type Disk struct{}
+
+func OpenDisk(time.Duration, func() error) (*Disk, error) { return nil, errNeedsLinux }
+func (*Disk) Close()                                      {}

@@ -2,6 +2,7 @@
 // a TCP connection, not packets: opening a connection takes no round trip. It needs Linux.
 //
 //   - proxy.go: a Proxy, which delays connections to one address
+//   - disk_linux.go, seccomp_linux.go: a Disk, which delays the fsyncs of processes
 //   - timer_linux.go: a Timer that is exact enough for fractions of a millisecond
 //   - owner_linux.go: which process has opened a connection
 package delay

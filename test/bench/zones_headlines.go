@@ -1,0 +1,68 @@
+package main
+
+// headline is a main ratio: a figure of a load on the cluster, divided by a figure of the same load on another store.
+type headline struct {
+	title    string
+	load     string
+	settings []setting
+	mine     figure
+	divisor  divisor
+}
+
+type divisor struct {
+	title  string
+	store  zoneStore
+	figure figure
+}
+
+var (
+	byDistantRedis = divisor{"Redis in another zone", defaultRedis, outcome.inOtherZones}
+	byDurableRedis = divisor{"Redis with `WAITAOF` from there", durableRedis, outcome.inOtherZones}
+	byPrevious     = divisor{"the previous build", noPolicy.previous(), outcome.meanOfZones}
+	bySyncingRate  = divisor{"Redis with fsync", syncingRedis, outcome.getRate}
+	byDefaultRate  = divisor{"a default Redis", defaultRedis, outcome.getRate}
+)
+
+var headlines = []headline{
+	{"Express on one connection, mean of the zones", "multiplexed", []setting{at20ms, at5ms}, outcome.meanOfZones, byDistantRedis},
+	{"node-redis with connect-redis, mean of the zones", "node-redis", []setting{at20ms}, outcome.meanOfZones, byDistantRedis},
+	{"a lone write from the worst zone", "lone", []setting{at20ms}, outcome.worstZone, byDistantRedis},
+	{"overlapping reads from the worst zone", "reads", []setting{at20ms}, outcome.worstZone, byDistantRedis},
+	{"Laravel from B and C", "laravel", []setting{at5ms}, outcome.inOtherZones, byDurableRedis},
+	{"Express on one connection, mean of the zones", "multiplexed", []setting{slowDisks}, outcome.meanOfZones, byPrevious},
+	{"a read from the worst zone", "django", []setting{at1ms, at5ms}, outcome.worstZone, byDistantRedis},
+	{"Express with a pool, mean of the zones", "express", []setting{at1ms, at5ms}, outcome.meanOfZones, byDistantRedis},
+	{loopbackLoads["extend"].title, "extend", []setting{loopback}, outcome.getRate, bySyncingRate},
+	{loopbackLoads["web"].title, "web", []setting{loopback}, outcome.getRate, bySyncingRate},
+	{loopbackLoads["php"].title, "php", []setting{loopback}, outcome.getRate, byDefaultRate},
+}
+
+func (h headline) titleAt(at setting) string {
+	ratio := h.title + " ÷ " + h.divisor.title
+	if at == loopback {
+		return "Rate on loopback: " + ratio
+	}
+	return "Wait at " + at.title() + ": " + ratio
+}
+
+// headlines returns the main ratios, with a column for each policy and build.
+func (r *zoneResults) headlines(o options) [][]string {
+	stores := o.onEachBuild(policyStores)
+	rows := [][]string{{"Through an agent"}}
+	for _, s := range stores {
+		rows[0] = append(rows[0], s.title)
+	}
+	for _, h := range headlines {
+		for _, at := range h.settings {
+			if len(r.outcomes[zoneTrial{h.load, at, h.divisor.store}]) == 0 {
+				continue
+			}
+			row := []string{h.titleAt(at)}
+			for _, s := range stores {
+				row = append(row, r.ratio(zoneTrial{h.load, at, s}, h.mine, h.divisor.store, h.divisor.figure))
+			}
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}

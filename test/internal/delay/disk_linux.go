@@ -1,0 +1,86 @@
+package delay
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"sync"
+	"time"
+)
+
+// Disk delays every fsync and fdatasync of some processes, which may be any program. It needs Linux 5.19.
+type Disk struct {
+	listener *os.File
+	timer    *Timer
+	closed   chan struct{}
+	running  sync.WaitGroup
+}
+
+// heldSync is a system call that waits to be resumed.
+type heldSync struct {
+	id  uint64
+	due time.Time
+}
+
+// OpenDisk calls start, and adds a delay to each sync of the processes that start creates from its own goroutine.
+func OpenDisk(delay time.Duration, start func() error) (*Disk, error) {
+	timer, err := NewTimer()
+	if err != nil {
+		return nil, err
+	}
+	d := &Disk{timer: timer, closed: make(chan struct{})}
+	started := make(chan error)
+	d.running.Go(func() {
+		runtime.LockOSThread() // never unlocked, because a thread cannot shed its filter
+		started <- d.run(delay, start)
+		<-d.closed // the end of this thread would send its children their Pdeathsig
+	})
+	err = <-started
+	if err != nil {
+		d.Close()
+		return nil, err
+	}
+	return d, nil
+}
+
+// Close makes further syncs fail, so end the processes first.
+func (d *Disk) Close() {
+	close(d.closed)
+	d.listener.Close()
+	d.running.Wait()
+	d.timer.Close()
+}
+
+func (d *Disk) run(delay time.Duration, start func() error) (err error) {
+	d.listener, err = interceptSyncs()
+	if err != nil {
+		return fmt.Errorf("intercept fsync with seccomp: %w", err)
+	}
+	held := make(chan heldSync, maxUnderway)
+	d.running.Go(func() { d.hold(delay, held) })
+	d.running.Go(func() { d.release(held) })
+	return start()
+}
+
+// hold accepts syncs while earlier ones wait, so that their delays overlap as on separate disks.
+func (d *Disk) hold(delay time.Duration, held chan<- heldSync) {
+	defer close(held)
+	for {
+		id, err := nextCall(d.listener)
+		if err != nil {
+			return
+		}
+		held <- heldSync{id, time.Now().Add(delay)}
+	}
+}
+
+// release resumes each sync when it is due.
+func (d *Disk) release(held <-chan heldSync) {
+	for s := range held {
+		err := d.timer.SleepUntil(s.due)
+		if err != nil {
+			d.listener.Close() // failing syncs are better than measuring a wrong delay
+		}
+		resumeCall(d.listener, s.id)
+	}
+}
