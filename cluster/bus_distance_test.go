@@ -50,27 +50,23 @@ func steadily(interval time.Duration, f func(i int)) (longest time.Duration) {
 	return longest
 }
 
-// While all nodes read and write, a read takes one round trip everywhere, and a write one at the leader and two elsewhere.
+// While all nodes read and write, each read and each write takes one round trip everywhere.
 func TestRoundTripsAcrossZones(t *testing.T) { synctest.Test(t, testRoundTripsAcrossZones) }
 
 func testRoundTripsAcrossZones(t *testing.T) {
 	c := newZones(t, undisturbed)
 	leader := c.leader()
 	var running sync.WaitGroup
-	measure := func(what string, at, trips int, interval time.Duration, f func(int)) {
+	measure := func(what string, at int, interval time.Duration, f func(int)) {
 		running.Go(func() {
-			if got := steadily(interval, f); got > time.Duration(trips)*longestTrip {
-				t.Errorf("%s at n%d took %v, more than %d round trips; n%d leads", what, at+1, got, trips, leader+1)
+			if got := steadily(interval, f); got > longestTrip {
+				t.Errorf("%s at n%d took %v, more than a round trip; n%d leads", what, at+1, got, leader+1)
 			}
 		})
 	}
 	for at := range c.nodes {
-		trips := 2
-		if at == leader {
-			trips = 1
-		}
-		measure("a write", at, trips, 17*time.Millisecond, func(i int) { c.write(at, fmt.Sprint("SET k ", i)) })
-		measure("a read", at, 1, 3*time.Millisecond, func(int) { c.read(at, "GET k") })
+		measure("a write", at, 17*time.Millisecond, func(i int) { c.write(at, fmt.Sprint("SET k ", i)) })
+		measure("a read", at, 3*time.Millisecond, func(int) { c.read(at, "GET k") })
 	}
 	running.Wait()
 	c.same()
@@ -88,6 +84,20 @@ func testSlowDisksAcrossZones(t *testing.T) {
 	steadily(2*time.Millisecond, write) // the leader learns how slow the disks are
 	if got := steadily(2*time.Millisecond, write); got > 3*(fsync+longestTrip) {
 		t.Errorf("a write took %v", got)
+	}
+}
+
+// However many commands come, entries are evenly spaced, so none waits long and the disks have a bounded number of fsyncs.
+func TestEntriesAreSpaced(t *testing.T) { synctest.Test(t, testEntriesAreSpaced) }
+
+func testEntriesAreSpaced(t *testing.T) {
+	const spacing = 2 * time.Millisecond
+	c := newZones(t, undisturbed)
+	leader := c.leader()
+	before := c.nodes[leader].machine.Index()
+	longest := steadily(spacing/5, func(int) { c.write(leader, "INCR n") })
+	if entries := c.nodes[leader].machine.Index() - before; entries > 1010 || longest > longestTrip+spacing {
+		t.Errorf("%d entries in two seconds, and a write took %v", entries, longest)
 	}
 }
 

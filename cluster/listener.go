@@ -44,11 +44,15 @@ func (n *Node) TrackChanges(on bool) { n.machine.TrackChanges(on) }
 // One that only reads has no origin.
 func (n *Node) watchScript(origin uint64) fsm.ScriptWatcher {
 	l := n.listener.to.Load()
-	receivedHere := origin == 0 || origin == n.outbox.Incarnation() || n.agents.WritesHere(origin)
-	if l == nil || !receivedHere {
+	if l == nil || origin != 0 && !n.receivedHere(origin) {
 		return nil
 	}
 	return (*l).WatchScript()
+}
+
+// receivedHere reports whether the requests of an incarnation come from this node or one of its agents.
+func (n *Node) receivedHere(incarnation uint64) bool {
+	return incarnation == n.outbox.Incarnation() || n.agents.WritesHere(incarnation)
 }
 
 // relay passes the parts' reports on to the Listener, and drops them until there is one.

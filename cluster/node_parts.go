@@ -23,6 +23,7 @@ import (
 	"holdfast/cluster/internal/leadership"
 	"holdfast/cluster/internal/maxmemory"
 	"holdfast/cluster/internal/membership"
+	"holdfast/cluster/internal/offer"
 	"holdfast/cluster/internal/propose"
 	"holdfast/cluster/internal/read"
 	"holdfast/cluster/internal/readindex"
@@ -57,6 +58,7 @@ func newNode(config Config, dir *datadir.Dir, socket net.Listener) *Node {
 	dir.Health.Fatal = n.fail
 	dir.Health.StallAfter = leadership.StallTimeouts * config.ElectionTimeout
 	n.machine.OnScript = n.watchScript
+	n.machine.ReceivedHere = n.receivedHere
 	n.outbox = outbox.New(config.CommitTimeout, config.MaxPendingBytes, func() { n.writer.Wake() })
 	n.wireReplication(socket)
 	n.wireRequests()
@@ -98,10 +100,14 @@ func (n *Node) wireReplication(socket net.Listener) {
 		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Replica: n.replica, Machine: n.machine,
 		SnapshotBytes: n.config.SnapshotBytes, MemoryShort: n.config.MemoryShort, TrailingLogs: n.config.TrailingLogs,
 	})
+	n.offers = offer.New(offer.Deps{
+		Peers: n.peers, Group: n.group, Distance: n.distance, Replica: n.replica, Machine: n.machine,
+		WaitDurable: func(index uint64) error { return n.dir.Storage.WaitDurable(index) },
+	})
 	n.transport = transport.New(transport.Deps{
 		Env: n.env, Dir: n.dir, Address: n.address, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
 		Distance: n.distance, Replica: n.replica, Versions: n.versions, Forks: n.forks, Standings: n.standings,
-		Snapshots: n.snapshots, Machine: n.machine, Witness: &n.witness,
+		Snapshots: n.snapshots, Offers: n.offers, Machine: n.machine, Witness: &n.witness,
 	})
 }
 
@@ -114,7 +120,7 @@ func (n *Node) wireRequests() {
 	})
 	n.index = readindex.New(readindex.Deps{
 		Env: n.env, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Distance: n.distance,
-		Replica: n.replica, Clocks: n.clocks, Transport: n.transport, Machine: n.machine,
+		Replica: n.replica, Clocks: n.clocks, Offers: n.offers, Transport: n.transport, Machine: n.machine,
 		UnsafeLocalReads: n.config.UnsafeLocalReads,
 	})
 	n.reader = read.New(read.Deps{
@@ -184,7 +190,7 @@ func (n *Node) wireControl() {
 	n.applier = apply.New(apply.Deps{
 		Env: n.env, Listener: n.listener, Dir: n.dir, Group: n.group, Leader: n.leader, Replica: n.replica,
 		Versions: n.versions, Snapshots: n.snapshots, Proposer: n.proposer, Waiters: n.waiters, Quarantine: n.quarantine,
-		Machine: n.machine, Outbox: n.outbox, Restoring: n.config.Restoring,
+		Writer: n.writer, Machine: n.machine, Restoring: n.config.Restoring,
 	})
 }
 

@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"context"
+	"time"
 
+	"holdfast/cluster/outbox"
 	"holdfast/cluster/status"
 	"holdfast/fsm"
 )
@@ -14,6 +16,22 @@ func (n *Node) Committed(ctx context.Context) uint64 { return n.index.Committed(
 // [fsm.ScopeOf] for the limit.
 func (n *Node) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
 	return n.reader.Read(ctx, calls, fsm.ScopeOf(limit))
+}
+
+// ReadIndexed is Read with the index of the state. See [read.Reader.ReadIndexed].
+func (n *Node) ReadIndexed(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, uint64, error) {
+	return n.reader.ReadIndexed(ctx, calls, fsm.ScopeOf(limit))
+}
+
+// Overlaps returns the round trip that commands depend on, and whether a connection should have several batches on their way.
+func (n *Node) Overlaps() (time.Duration, bool) {
+	trip := n.distance.RoundTrip()
+	return trip, outbox.Overlap(trip) > 1 && n.machine.Version() >= fsm.VersionChains
+}
+
+// Chain returns [outbox.Chain.Send] of a new chain. Overlaps must have returned true.
+func (n *Node) Chain(ctx context.Context) func([]fsm.Request, func([]fsm.Reply, error)) bool {
+	return n.outbox.NewChain(ctx).Send
 }
 
 // ReadLocal runs commands on this node's copy as it is, at this node's clock. See [read.Reader.ReadLocal].

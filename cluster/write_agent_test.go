@@ -106,7 +106,9 @@ func testForgottenAgent(t *testing.T) {
 	}
 	// A node passes it on, because it has not applied the departure yet.
 	section := fsm.Section{Incarnation: late.Incarnation, Count: 1, Requests: fsm.AppendRequest(nil, late.Numbers[0], late.Requests[0])}
-	if _, err := c.nodes[0].writer.Submit(t.Context(), c.nodes[0].Status().LeaderID, nil, outbox.Batch{Section: section}); err != nil {
+	done := make(chan error, 1)
+	c.nodes[0].writer.Submit(c.nodes[0].Status().LeaderID, outbox.Batch{Section: section}, late.Numbers, func(_ outbox.Answer, err error) { done <- err })
+	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
 	a.register(2)
@@ -285,5 +287,22 @@ func testAgentOutlivesReturningLeader(t *testing.T) {
 		if _, err := a.send(leader, a.group("INCR n")); err != nil {
 			t.Fatalf("at n%d: %v", leader+1, err)
 		}
+	}
+}
+
+// A touch policy does not let a read of a chain run ahead of its predecessor.
+func TestChainedReadNeedsLog(t *testing.T) { synctest.Test(t, testChainedReadNeedsLog) }
+
+func testChainedReadNeedsLog(t *testing.T) {
+	c := newCluster(t, 1, nil)
+	a := &testAgent{c: c}
+	a.register(0)
+	c.write(0, "POLICY SET k touch 10%")
+	lost, read := a.group("SET k v"), a.group("get k")
+	var fate fsm.Fate
+	read.LowWater = lost.LowWater
+	read.Requests[0].Behind, read.Requests[0].Fate = 1, &fate
+	if got, err := a.send(0, read); err != nil || fate != fsm.FateDeferred {
+		t.Errorf("got %q, %v", got, err)
 	}
 }

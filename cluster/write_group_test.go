@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -111,97 +110,6 @@ func testMixedGroupsThroughLeaderChanges(t *testing.T) {
 		}
 		return got == want
 	})
-}
-
-// While the leader has an older version, each change between reads and writes takes a request of its
-// own.
-func TestMixedGroupWithOldLeader(t *testing.T) { synctest.Test(t, testMixedGroupWithOldLeader) }
-
-func testMixedGroupWithOldLeader(t *testing.T) {
-	c := newCluster(t, 3, undisturbed)
-	lead := c.leader()
-	follower := (lead + 1) % 3
-	c.nodes[follower].peers.Link(c.nodes[lead].env.NodeID).Peer.MaxSupported = 1
-	got, parts := c.pipeline(follower, "get k; INCR k; INCR k; get k; get k")
-	if want := "$-1 :1 :2 $1 2 $1 2"; got != want || parts != 3 {
-		t.Errorf("got %q in %d parts, want %q in 3", got, parts, want)
-	}
-	if got, parts = c.pipeline(lead, "get k; INCR k; get k"); parts != 1 {
-		t.Errorf("got %q in %d parts at the leader", got, parts)
-	}
-}
-
-var stateGone = regexp.MustCompile(`-CLUSTERDOWN this read did not run[^:]*did run`)
-
-// The replies to the reads of a group can come from the leader and from this node. A group waits as long
-// as one of them may still have the rest.
-func TestRepliesToGroupReads(t *testing.T) { synctest.Test(t, testRepliesToGroupReads) }
-
-func testRepliesToGroupReads(t *testing.T) {
-	const pipeline = "get a; INCR n; get b; INCR n; get c; get d"
-	one, two := []fsm.Reply{fsm.Int(11), fsm.Int(12)}, []fsm.Reply{fsm.Int(21), fsm.Int(22), fsm.Int(23), fsm.Int(24)}
-	leader := func(index uint64, reads []fsm.Reply) func(*outbox.Outbox, outbox.Batch) {
-		return func(o *outbox.Outbox, b outbox.Batch) {
-			o.Answered(b, outbox.Answer{Replies: one, Index: index, Reads: [][]fsm.Reply{reads}})
-		}
-	}
-	here := func(index uint64, reads []fsm.Reply) func(*outbox.Outbox, outbox.Batch) {
-		return func(o *outbox.Outbox, b outbox.Batch) {
-			var results []fsm.Result
-			for i, reply := range one {
-				results = append(results, fsm.Result{Incarnation: 7, Seq: uint64(i + 1), Reply: reply})
-			}
-			own := o.Reads()
-			for _, group := range own {
-				group.Applied, group.Replies = true, reads
-			}
-			o.Applied(index, results, own)
-		}
-	}
-	snapshot := func(index uint64) func(*outbox.Outbox, outbox.Batch) {
-		return func(o *outbox.Outbox, b outbox.Batch) { o.Applied(index, nil, nil) }
-	}
-	old := func(o *outbox.Outbox, b outbox.Batch) { o.Answered(b, outbox.Answer{Replies: one}) }
-	for _, test := range []struct {
-		name  string
-		steps []func(*outbox.Outbox, outbox.Batch) // the last one ends the group
-		want  string
-	}{
-		{"the leader has all", []func(*outbox.Outbox, outbox.Batch){leader(5, two)}, ":21 :11 :22 :12 :23 :24"},
-		{"this node has all", []func(*outbox.Outbox, outbox.Batch){here(5, two)}, ":21 :11 :22 :12 :23 :24"},
-		{"a new leader has none, this node is behind", []func(*outbox.Outbox, outbox.Batch){leader(9, nil), here(5, two)}, ":21 :11 :22 :12 :23 :24"},
-		{"an old leader has none", []func(*outbox.Outbox, outbox.Batch){old, here(5, two)}, ":21 :11 :22 :12 :23 :24"},
-		{"the leader has some", []func(*outbox.Outbox, outbox.Batch){leader(5, two[:1]), snapshot(4), here(5, two)}, ":21 :11 :22 :12 :23 :24"},
-		{"this node restores a snapshot", []func(*outbox.Outbox, outbox.Batch){leader(9, nil), snapshot(8), snapshot(9)}, "gone :11 gone :12"},
-		{"this node restores a snapshot first", []func(*outbox.Outbox, outbox.Batch){snapshot(8), here(9, nil)}, "gone :11 gone :12"},
-		{"some are there", []func(*outbox.Outbox, outbox.Batch){leader(9, two[:3]), snapshot(20)}, ":21 :11 :22 :12 :23"},
-		{"too late", []func(*outbox.Outbox, outbox.Batch){leader(9, two[:1]), func(o *outbox.Outbox, _ outbox.Batch) { o.Expire(time.Now().Add(time.Hour)) }}, ":21 :11 gone :12"},
-	} {
-		o := outbox.New(time.Minute, 1<<20, func() {})
-		o.Register(7)
-		done := make(chan string, 1)
-		go func() {
-			replies, err := o.Write(context.Background(), groupOf(pipeline), 0)
-			if err != nil {
-				t.Errorf("%s: %v", test.name, err)
-			}
-			done <- joined(replies)
-		}()
-		synctest.Wait()
-		b := o.Take(1<<20, new([]byte))
-		for i, step := range test.steps {
-			if o.Pending() == 0 || len(done) != 0 {
-				t.Errorf("%s: the group has ended before step %d", test.name, i+1)
-			}
-			step(o, b)
-		}
-		if got := stateGone.ReplaceAllString(<-done, "gone"); got != test.want {
-			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
-		}
-		if o.Pending() != 0 {
-			t.Errorf("%s: the group is still there", test.name)
-		}
-	}
 }
 
 // Groups whose replies are long go in different entries: every node has all replies of an entry in

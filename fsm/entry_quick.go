@@ -12,15 +12,20 @@ func (s Section) IsQuick() bool {
 		if d.Err != nil || request.Stage.Number != 0 {
 			return false
 		}
+		if request.Behind != 0 {
+			continue // it runs only if it is quick
+		}
 		for _, call := range request.Calls {
 			cmd, err := Lookup(call.Args)
-			if err != nil || cmd.Flags&Fast == 0 && !quickCommands[cmd.Name] {
+			if err != nil || !cmd.isQuick() {
 				return false
 			}
 		}
 	}
 	return true
 }
+
+func (c *Command) isQuick() bool { return c.Flags&Fast != 0 || quickCommands[c.Name] }
 
 // quickCommands are those of sessions that are quick although they lack the flag Fast.
 var quickCommands = map[string]bool{"SET": true, "SETEX": true, "PSETEX": true, "MSET": true, "DEL": true, "RENAME": true, "SEEN": true, "USED": true}

@@ -53,3 +53,6 @@ var limitErrors = []string{
 func ExceedsLimit(reply Reply) bool {
 	return reply.IsError() && slices.ContainsFunc(limitErrors, func(text string) bool { return bytes.HasPrefix(reply[1:], []byte(text)) })
 }
+
+// WorthCutting reports whether a part is at least two thirds of a pipeline. It remains for programs built on 0.2.0.
+func WorthCutting(part, all int) bool { return 3*part >= 2*all }

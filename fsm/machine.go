@@ -19,6 +19,10 @@ type Machine struct {
 	// script, or 0 for a script that only reads. OnScript must not call the machine.
 	OnScript func(origin uint64) ScriptWatcher
 
+	// ReceivedHere, if not nil, reports whether the requests of an incarnation have come in at this node. Every node runs the reads
+	// among them, and only that one counts their hits and misses.
+	ReceivedHere func(incarnation uint64) bool
+
 	// OnChange is called for each key that is written, deleted or reaped, but not for those of a flush. A key that a command
 	// wants deleted counts even if it is missing. OnChange must not call the machine.
 	OnChange func(db int, key []byte)

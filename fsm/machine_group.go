@@ -25,6 +25,9 @@ func (m *Machine) GroupLength(requests []Request, limit int, look bool) (n, repl
 		fetched int  // requests whose keys are in the processor's cache
 	)
 	for i, r := range requests {
+		if r.Behind != 0 {
+			continue // it runs only if its reply is short
+		}
 		for _, call := range r.Calls {
 			cmd, err := Lookup(call.Args)
 			if err != nil {

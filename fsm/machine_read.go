@@ -13,7 +13,8 @@ import (
 // returns its deadline as due. Then the replies must not be used: the caller has to wait until
 // Clock() has reached due and read again.
 func (m *Machine) Read(now Millis, seed uint64, calls []Call) (replies []Reply, due Millis) {
-	return m.read(now, seed, calls, ReadScope{Transaction: true}, nil)
+	replies, _, due = m.read(now, seed, calls, ReadScope{Transaction: true}, nil)
+	return replies, due
 }
 
 // maxReadWork is the work after which a read lets others have the machine: about 30 ms.
@@ -23,17 +24,23 @@ const maxReadWork = 3_000_000
 // together, or after much work. Among the calls there may be touches: see
 // AnswersTouches. ReadSome stops before one that needs the log. limit is a ReadScope.Limit.
 func (m *Machine) ReadSome(now Millis, seed uint64, calls []Call, limit int) (replies []Reply, due Millis) {
-	return m.read(now, seed, calls, ScopeOf(limit), nil)
+	replies, _, due = m.read(now, seed, calls, ScopeOf(limit), nil)
+	return replies, due
+}
+
+// ReadIndexed is ReadSome, and also returns the index of the state that the calls have seen.
+func (m *Machine) ReadIndexed(now Millis, seed uint64, calls []Call, scope ReadScope) (replies []Reply, index uint64, due Millis) {
+	return m.read(now, seed, calls, scope, nil)
 }
 
 // ReadOrRefuse is ReadSome for a caller that cannot wait for the clock of the log. Each call that
 // would have to wait gets the refusal as its reply, and the other replies may be used.
 func (m *Machine) ReadOrRefuse(now Millis, seed uint64, calls []Call, limit int, refusal Reply) []Reply {
-	replies, _ := m.read(now, seed, calls, ScopeOf(limit), refusal)
+	replies, _, _ := m.read(now, seed, calls, ScopeOf(limit), refusal)
 	return replies
 }
 
-func (m *Machine) read(now Millis, seed uint64, calls []Call, scope ReadScope, refusal Reply) (replies []Reply, due Millis) {
+func (m *Machine) read(now Millis, seed uint64, calls []Call, scope ReadScope, refusal Reply) (replies []Reply, index uint64, due Millis) {
 	replies = make([]Reply, 0, len(calls))
 	if slices.ContainsFunc(calls, isScript) {
 		// A node has memory for one script at its limit.
@@ -74,7 +81,7 @@ func (m *Machine) read(now Millis, seed uint64, calls []Call, scope ReadScope, r
 	m.hits.Add(tx.hits)
 	m.misses.Add(tx.misses)
 	m.touched.Add(tx.touched)
-	return replies, tx.due
+	return replies, m.index, tx.due
 }
 
 // isScript reports whether a call is an EVAL_RO, EVALSHA_RO or FCALL_RO.

@@ -130,6 +130,9 @@ func CheckRequest(r Request, v Version) error {
 	if r.Stage.Number != 0 && v < stagedTransactions {
 		return NewError("ERR", fmt.Sprintf("a transaction of this size needs cluster version %d, and the cluster runs version %d", stagedTransactions, v))
 	}
+	if r.Behind != 0 && v < VersionChains {
+		return NewError("ERR", fmt.Sprintf("overlapping commands need cluster version %d, and the cluster runs version %d", VersionChains, v))
+	}
 	if r.NoTouch && v < VersionNoTouch {
 		return NewError("ERR", fmt.Sprintf("NO-TOUCH in the log needs cluster version %d, and the cluster runs version %d", VersionNoTouch, v))
 	}

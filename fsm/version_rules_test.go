@@ -164,17 +164,24 @@ func casesOfVersion5() []ruleCase {
 		{"typedLimits", replyToExec("DBSIZE", "EVAL|return {err=ARGV[1]}|0|"+errOOM.Error()), "-EXECABORT", "*1 -OOM"},
 		{"readsByOptions", replyTo("POLICY|SET|s|user|@json.u|probation|1h;SET|s|{};SET|s|{}|GET;TTL|s"), ":3600", ":-1"},
 		{"oneLineCodes", replyTo(`EVAL|error({err="A\r\n+OK"})|0`), "-A +OK", "-A  +OK"},
+		{"roomForReads", func(m *versioned) string {
+			m.do("CONFIG|SET|maxmemory|8000000;SETRANGE|big|600000|x")
+			get := requestOf("GET|big")
+			return string(m.together(get, get, get)[2].Reply)
+		}, "-UNCERTAIN", "-TRYAGAIN"},
+		{"VersionChains", admits(Request{Calls: requestOf("GET|k").Calls, Behind: 1}), "false", "true"},
 		{"VersionNoTouch", admits(Request{Calls: requestOf("GET|k").Calls, NoTouch: true}), "false", "true"},
 	}
 }
 
 // rulesOfNodes decide only what a node proposes or sends, so no Machine can show them. Their tests are in and below package cluster.
 var rulesOfNodes = []string{
-	"VersionMaxMemory",   // TestNoMemoryLimitAtVersion1
-	"VersionFullBus",     // TestMessagesShareRPCs, TestMixedGroupWithOldLeader, TestEntriesToEarlierVersion, TestUsersOfNodeThatIsBehind
-	"VersionDirectories", // TestDirectoriesAreRecordedByVersion
-	"VersionHistory",     // TestEventsGoToPeersThatKnowThem
-	"VersionReadOrIndex", // TestDistantFollowerAsksByVersion
+	"VersionMaxMemory",    // TestNoMemoryLimitAtVersion1
+	"VersionFullBus",      // TestMessagesShareRPCs, TestEntriesToEarlierVersion, TestUsersOfNodeThatIsBehind
+	"VersionDirectories",  // TestDirectoriesAreRecordedByVersion
+	"VersionHistory",      // TestEventsGoToPeersThatKnowThem
+	"VersionCommitOffers", // TestConditions
+	"VersionReadOrIndex",  // TestDistantFollowerAsksByVersion
 }
 
 func ruleCases() map[Version][]ruleCase {

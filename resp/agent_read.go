@@ -37,9 +37,12 @@ func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
 	}
 	refusals := make([]fsm.Reply, len(sent))
 	fates := fsm.AskFates(sent)
-	var rows []*row
-	var calls []fsm.Call
+	memory := replyMemories.Get().(*fsm.ReplyMemory)
+	defer replyMemories.Put(memory)
+	memory.Reset()
+	rows, calls := make([]*row, 0, len(sent)), make([]fsm.Call, 0, len(sent))
 	for i, call := range sent {
+		call.Memory = memory
 		row, err := c.agent.check(call)
 		if err == nil {
 			err = c.agent.checkSide(row, false)
@@ -57,19 +60,30 @@ func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
 	if len(calls) == 0 {
 		return encodeOutcomes(refusals, fates), nil
 	}
-	read := c.login.store.Read
-	if local {
-		read = c.login.store.ReadLocal
-	}
 	if !c.server.pause.wait(c.ctx, false) {
 		return nil, errNoReply
 	}
 	start := time.Now()
-	replies, err := read(c.ctx, calls, scope.Limit())
+	replies, index, err := c.agent.read(calls, scope, local)
 	if err != nil {
 		return nil, err
 	}
 	c.agent.refuseIfStale(calls, replies)
 	c.agent.count(rows[:len(replies)], calls[:len(replies)], replies, time.Since(start))
-	return encodeOutcomes(withRefusals(refusals, replies), fates), nil
+	e := wire.Encoder{Buf: encodeOutcomes(withRefusals(refusals, replies), fates)}
+	e.Uint(index)
+	return e.Buf, nil
+}
+
+// read runs commands that have been checked. index is that of the state that they have seen, or 0.
+func (a *agentLink) read(calls []fsm.Call, scope fsm.ReadScope, local bool) (replies []fsm.Reply, index uint64, err error) {
+	switch store, tellsIndex := a.login.store.(overlapper); {
+	case local:
+		replies, err = a.login.store.ReadLocal(a.sock.ctx, calls, scope.Limit())
+	case tellsIndex:
+		return store.ReadIndexed(a.sock.ctx, calls, scope.Limit())
+	default:
+		replies, err = a.login.store.Read(a.sock.ctx, calls, scope.Limit())
+	}
+	return replies, 0, err
 }

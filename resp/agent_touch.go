@@ -60,7 +60,10 @@ func (a *agentLink) judgeTouches(calls []fsm.Call) touchPipeline {
 	rows, group := make([]*row, len(calls)), make([]fsm.Request, len(calls))
 	for i, call := range calls {
 		rows[i] = a.allowedRow(call)
-		group[i] = fsm.Request{Calls: calls[i : i+1], NeedsLog: rows[i] == nil}
+		if rows[i] == nil {
+			return touchPipeline{logged: len(calls)}
+		}
+		group[i] = fsm.Request{Calls: calls[i : i+1]}
 	}
 	count, logged := a.node.SplitTouches(group, a.env.cfg.GroupBytes)
 	if logged {

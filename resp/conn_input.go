@@ -49,7 +49,10 @@ func (in *input) fill(authenticated bool, silence time.Duration) error {
 	if err := in.sock.setReadDeadline(in.deadline(silence)); err != nil {
 		return err
 	}
-	n, err := in.waits.read(in.buf[in.w:])
+	n, err := in.sock.readUntilWoken(in.waits.read, in.buf[in.w:])
+	if err == errWoken {
+		return err
+	}
 	in.w += n
 	in.full = in.w == len(in.buf)
 	in.env.stats.input.Add(int64(n))

@@ -28,6 +28,8 @@ type socket struct {
 	readBy  time.Time // the deadline that the reader has last set on nc
 	writeBy time.Time // likewise for the writer
 
+	alarm alarm
+
 	// Each of these stays set once it is set.
 	closing   atomic.Bool // no further command runs, and the connection ends once the replies so far are written
 	lingering atomic.Bool // the last reply is written

@@ -10,7 +10,9 @@
 //	dispatch.go              checks a command, and then runs, queues or batches it
 //	table.go                 the command table, in which it is looked up
 //	acl.go                   the ACL users, and the check of their rights
-//	batch.go                 sends consecutive commands of a pipeline to the Store together
+//	batch.go                 collects consecutive commands of a pipeline
+//	overlap.go               sends them without waiting, if the client and the distance call for that
+//	batch_run.go             otherwise sends them to the Store, and waits
 //	store.go                 the Store interface
 //	conn_output.go           writes replies, which package internal/proto transcodes to the client's protocol version
 //
@@ -19,6 +21,7 @@
 // A file's name begins with its subject:
 //
 //	conn_         the parts of one connection: socket, input, output, login and subscriptions
+//	overlap_      the batches of a connection that are on their way together
 //	server_       the roster of connections, and leaving
 //	role_         what differs between a node and an agent
 //	client_       CLIENT

@@ -2,9 +2,7 @@ package resp
 
 import (
 	"context"
-	"errors"
 	"net"
-	"os"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -108,7 +106,7 @@ func (s *Server) awaitMoves(ctx context.Context) {
 			state := c.maintenance.state.Load()
 			moving = moving || state == returns || state != untold && c.profile.mayMove(begun)
 			if state == waiting {
-				c.nc.SetReadDeadline(time.Unix(1, 0)) // the connection's own goroutine writes: see tellMove
+				c.wake() // the connection's own goroutine writes: see tellMove
 			}
 		}
 		if moving {
@@ -123,15 +121,6 @@ func (s *Server) awaitMoves(ctx context.Context) {
 func (p *profile) mayMove(begun time.Time) bool {
 	active := time.UnixMilli(p.lastActive.Load())
 	return p.blocked.Load() == nil && (time.Since(begun) < silentTime || time.Since(active) < silentTime)
-}
-
-// woken reports whether a read has ended only because of awaitMoves.
-func (c *conn) woken(err error) bool {
-	if c.server.moving.Load() == 0 || c.server.stopping.Load() || !errors.Is(err, os.ErrDeadlineExceeded) {
-		return false
-	}
-	c.readBy = time.Unix(1, 0) // so that the next read has its own deadline again
-	return true
 }
 
 // tellMove tells the client to move if this node stops. Between commands that belong together, it waits.

@@ -3,6 +3,7 @@ package resp
 import (
 	"context"
 	"io"
+	"time"
 
 	"holdfast/cluster/status"
 	"holdfast/fsm"
@@ -57,6 +58,22 @@ type Store interface {
 	// Status describes the cluster as this node sees it.
 	Status() Status
 }
+
+// overlapper is a Store at which a connection can have several batches on their way: see flights.
+type overlapper interface {
+	// Overlaps reports whether that is possible at present, and the way so long that it pays.
+	Overlaps() (roundTrip time.Duration, ok bool)
+
+	// ReadIndexed is Read, and also returns the index of the state that the commands have seen, or 0 if that is unknown.
+	ReadIndexed(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, uint64, error)
+
+	// Chain begins a chain, whose requests all enter the log, and take effect in their order.
+	Chain(ctx context.Context) sendChained
+}
+
+// sendChained adds requests to a chain without waiting, or returns false. done gets an error as from Store.Write, or replies. If
+// those are fewer than the requests, the others have not run and never will, nor will any later ones of the chain.
+type sendChained = func(group []fsm.Request, done func([]fsm.Reply, error)) bool
 
 // Status is what INFO, ROLE and CLUSTER show.
 type Status = status.Status

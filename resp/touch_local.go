@@ -9,13 +9,13 @@ import (
 	"holdfast/fsm"
 )
 
-// slowRead is longer than a read within a zone. Below it, early replies measured slower: the client's next commands then arrive in
-// two parts, and each takes a round trip.
-const slowRead = time.Millisecond
+// distantTrip is longer than a round trip within a zone. Below it, early replies measured slower: the client's next commands then
+// arrive in two parts, and each takes a round trip.
+const distantTrip = 750 * time.Microsecond
 
 // answerLocalTouches answers the touches at the beginning of the rest of the batch from the reads before them, and reports
-// whether there were any. If reads are slow, the replies leave without waiting for the commands behind them.
-func (c *conn) answerLocalTouches(group []fsm.Request) bool {
+// whether there were any. On a long way, the replies leave without waiting for the commands behind them.
+func (c *conn) answerLocalTouches(b *batch, group []fsm.Request) bool {
 	if !c.server.grants.On() {
 		return false
 	}
@@ -25,8 +25,8 @@ func (c *conn) answerLocalTouches(group []fsm.Request) bool {
 		return false
 	}
 	c.server.stats.localTouches.Add(int64(len(replies)))
-	c.answerBatch(len(replies), replies, nil, time.Since(start))
-	if c.batch.replied < len(c.batch.rows) && c.batch.readTook > slowRead && !c.isClosing() {
+	c.answerBatch(b, len(replies), replies, nil, time.Since(start))
+	if b.replied < len(b.rows) && c.habits.trip > distantTrip && !c.isClosing() {
 		c.out.flush()
 	}
 	return true

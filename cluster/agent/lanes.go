@@ -20,11 +20,17 @@ type lanes struct {
 	most func() int // messages on their way at a time
 
 	// send returns the replies to the first commands of a message, at least to one.
-	send func(ctx context.Context, count int, encoded []byte) ([]fsm.Reply, error)
+	send func(ctx context.Context, count int, encoded []byte) (outcome, error)
 
 	mu      sync.Mutex
 	waiting list.List // of *job
 	running int
+}
+
+// outcome is a node's answer to some commands.
+type outcome struct {
+	replies []fsm.Reply
+	index   uint64 // of the state that reads have seen; 0 if unknown
 }
 
 // job has the commands of one client. They are encoded, because the client's buffer is reused once it has left.
@@ -35,16 +41,16 @@ type job struct {
 	place    *list.Element // in waiting; nil once it is sent or its client has left. Guarded by lanes.mu, like gone
 	gone     bool
 
-	replies []fsm.Reply
-	err     error
-	done    chan struct{}
+	got  outcome
+	err  error
+	done chan struct{}
 }
 
 // do returns the replies to the first of count commands, at least to one. sent is as for retry.
-func (l *lanes) do(ctx context.Context, count int, encoded []byte) (replies []fsm.Reply, sent bool, err error) {
+func (l *lanes) do(ctx context.Context, count int, encoded []byte) (got outcome, sent bool, err error) {
 	a := l.user.agent
 	if ctx.Err() != nil {
-		return nil, false, a.nodes.whyLate()
+		return got, false, a.nodes.whyLate()
 	}
 	timer := time.NewTimer(a.config.Timeout)
 	defer timer.Stop()
@@ -59,7 +65,7 @@ func (l *lanes) do(ctx context.Context, count int, encoded []byte) (replies []fs
 	l.mu.Unlock()
 	select {
 	case <-j.done:
-		return j.replies, false, j.err
+		return j.got, false, j.err
 	case <-timer.C:
 		err = a.nodes.whyLate()
 	case <-ctx.Done():
@@ -71,10 +77,10 @@ func (l *lanes) do(ctx context.Context, count int, encoded []byte) (replies []fs
 	defer l.mu.Unlock()
 	j.gone = true
 	if j.place == nil {
-		return nil, true, err
+		return got, true, err
 	}
 	l.waiting.Remove(j.place)
-	return nil, false, err
+	return got, false, err
 }
 
 // run sends batches until none is left. It forms none while there is no node, so that their clients know that they did not run.
@@ -94,9 +100,9 @@ func (l *lanes) run() {
 			}
 		}
 		ctx, cancel := context.WithDeadline(l.user.ctx, deadline)
-		replies, err := l.send(ctx, count, encoded)
+		got, err := l.send(ctx, count, encoded)
 		cancel()
-		l.answer(batch, replies, err)
+		l.answer(batch, got, err)
 	}
 }
 
@@ -123,14 +129,15 @@ func (l *lanes) next() (batch []*job) {
 }
 
 // answer hands out the replies. A job that gets none, because those before it were long, waits again.
-func (l *lanes) answer(batch []*job, replies []fsm.Reply, err error) {
+func (l *lanes) answer(batch []*job, got outcome, err error) {
+	replies := got.replies
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, j := range batch {
 		n := min(j.count, len(replies))
 		switch {
 		case n > 0 || err != nil:
-			j.replies, j.err = replies[:n:n], err
+			j.got, j.err = outcome{replies[:n:n], got.index}, err
 			close(j.done)
 		case !j.gone:
 			j.place = l.waiting.PushFront(j)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"holdfast/cluster/outbox"
+	"holdfast/fsm"
 	"holdfast/fsm/wire"
 )
 
@@ -25,7 +26,7 @@ func (u *User) Login(ctx context.Context, name, password string) (*User, error) 
 	}
 	a, who := u.agent, credentials{name: name, password: password}
 	if known := a.join(who, false); known != nil {
-		if err := known.verify(ctx); err != nil {
+		if err := known.verifyShared(ctx); err != nil {
 			known.leave(false)
 			return nil, err
 		}
@@ -45,6 +46,19 @@ func (a *Agent) connectWithPassword(ctx context.Context, who credentials) (*conn
 	ctx, cancel := context.WithTimeout(ctx, a.config.Timeout)
 	defer cancel()
 	return a.connect(ctx, login{credentials: who})
+}
+
+// verifyShared is verify, with one check for the logins that wait together. That is sent after they have all arrived.
+func (u *User) verifyShared(ctx context.Context) error {
+	if u.rotated.Load() || u.refused.Load() {
+		return u.verify(ctx) // a refusal takes seconds, which must not add up
+	}
+	_, _, err := u.logins.do(ctx, 1, nil)
+	return err
+}
+
+func (u *User) sendLogins(ctx context.Context, count int, _ []byte) (outcome, error) {
+	return outcome{replies: make([]fsm.Reply, count)}, u.verify(ctx)
 }
 
 // verify has a node check the user's password. It borrows a connection for that, so a login per request opens none. A password

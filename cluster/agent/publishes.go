@@ -25,11 +25,11 @@ func (u *User) Publish(ctx context.Context, calls []fsm.Call) ([]fsm.Reply, erro
 		e.Bytes(call.Args[1])
 		e.Bytes(call.Args[2])
 	}
-	replies, sent, err := u.publishes.do(ctx, len(calls), e.Buf)
-	return replies, uncertain(sent, err)
+	got, sent, err := u.publishes.do(ctx, len(calls), e.Buf)
+	return got.replies, uncertain(sent, err)
 }
 
-func (u *User) sendPublishes(ctx context.Context, count int, encoded []byte) ([]fsm.Reply, error) {
+func (u *User) sendPublishes(ctx context.Context, count int, encoded []byte) (outcome, error) {
 	p := &u.publishes
 	var e wire.Encoder
 	e.Bytes(p.secret)
@@ -39,7 +39,8 @@ func (u *User) sendPublishes(ctx context.Context, count int, encoded []byte) ([]
 	var answer []byte
 	sent, err := u.retry(ctx, u.take, question("PUBLISH", append(e.Buf, encoded...), &answer))
 	if err != nil {
-		return nil, uncertain(sent, err)
+		return outcome{}, uncertain(sent, err)
 	}
-	return decodeReplies(&wire.Decoder{Buf: answer}, count)
+	replies, err := decodeReplies(&wire.Decoder{Buf: answer}, count)
+	return outcome{replies: replies}, err
 }

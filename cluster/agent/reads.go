@@ -17,18 +17,26 @@ const (
 
 // Read runs commands at a node. They all see the same state. It states no fates for quick reads, which include no script.
 func (u *User) Read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
+	replies, _, err := u.ReadIndexed(ctx, calls, limit)
+	return replies, err
+}
+
+// ReadIndexed is Read, and also returns the index of the state that the commands have seen, or 0 if that is unknown.
+func (u *User) ReadIndexed(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, uint64, error) {
 	scope := fsm.ScopeOf(limit)
 	if scope.Transaction || scope.Bytes > maxReadBytes || isSlow(calls) || fsm.HasNoTouch(calls) {
-		return u.readAlone(ctx, calls, scope, false)
+		got, err := u.readAlone(ctx, calls, scope, false)
+		return got.replies, got.index, err
 	}
 	calls = u.agent.fittingCalls(calls)
-	replies, _, err := u.reads.do(ctx, len(calls), encodeCalls(calls))
-	return replies, err
+	got, _, err := u.reads.do(ctx, len(calls), encodeCalls(calls))
+	return got.replies, got.index, err
 }
 
 // ReadLocal runs commands on the node's own copy, which may be out of date.
 func (u *User) ReadLocal(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
-	return u.readAlone(ctx, calls, fsm.ScopeOf(limit), true)
+	got, err := u.readAlone(ctx, calls, fsm.ScopeOf(limit), true)
+	return got.replies, err
 }
 
 // isSlow reports whether other reads should not have to wait for these.
@@ -50,7 +58,7 @@ func encodeCalls(calls []fsm.Call) []byte {
 }
 
 // readAlone sends reads in a message of their own.
-func (u *User) readAlone(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope, local bool) ([]fsm.Reply, error) {
+func (u *User) readAlone(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope, local bool) (outcome, error) {
 	if !scope.Transaction {
 		calls = u.agent.fittingCalls(calls)
 	}
@@ -58,14 +66,14 @@ func (u *User) readAlone(ctx context.Context, calls []fsm.Call, scope fsm.ReadSc
 	defer cancel()
 	e := wire.Encoder{Buf: encodeCalls(calls)}
 	fsm.AppendNoTouch(&e, calls)
-	replies, rest, err := u.askForReplies(ctx, "READ", readMessage(local, scope, len(calls), e.Buf))
-	fsm.ReadFates(&rest).Tell(calls)
-	return replies, err
+	got, fates, err := u.askForReplies(ctx, "READ", readMessage(local, scope, len(calls), e.Buf))
+	fates.Tell(calls)
+	return got, err
 }
 
-func (u *User) sendReads(ctx context.Context, count int, encoded []byte) ([]fsm.Reply, error) {
-	replies, _, err := u.askForReplies(ctx, "READ", readMessage(false, fsm.ReadScope{Bytes: maxReadBytes}, count, encoded))
-	return replies, err
+func (u *User) sendReads(ctx context.Context, count int, encoded []byte) (outcome, error) {
+	got, _, err := u.askForReplies(ctx, "READ", readMessage(false, fsm.ReadScope{Bytes: maxReadBytes}, count, encoded))
+	return got, err
 }
 
 func readMessage(local bool, scope fsm.ReadScope, count int, encoded []byte) []byte {
@@ -77,8 +85,8 @@ func readMessage(local bool, scope fsm.ReadScope, count int, encoded []byte) []b
 }
 
 // askForReplies sends a message that changes nothing. It asks until ctx ends, because a node that sees no majority may give up
-// sooner than this agent, or than another node. Full disks are the same at every node. rest is what follows the replies.
-func (u *User) askForReplies(ctx context.Context, kind string, message []byte) (replies []fsm.Reply, rest wire.Decoder, err error) {
+// sooner than this agent, or than another node. Full disks are the same at every node. The answer is replies | [fates | index].
+func (u *User) askForReplies(ctx context.Context, kind string, message []byte) (got outcome, fates fsm.Fates, err error) {
 	var answer []byte
 	exchange := question(kind, message, &answer)
 	_, err = u.retry(ctx, u.take, exchange)
@@ -90,11 +98,15 @@ func (u *User) askForReplies(ctx context.Context, kind string, message []byte) (
 		_, err = u.retry(ctx, u.take, exchange)
 	}
 	if err != nil {
-		return nil, rest, err
+		return got, nil, err
 	}
-	rest.Buf = answer
-	replies, err = decodeReplies(&rest, 1)
-	return replies, rest, err
+	d := wire.Decoder{Buf: answer}
+	got.replies, err = decodeReplies(&d, 1)
+	fates = fsm.ReadFates(&d)
+	if d.Left() > 0 {
+		got.index = d.Uint()
+	}
+	return got, fates, err
 }
 
 // decodeReplies fails if there are fewer replies than least.

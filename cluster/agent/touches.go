@@ -9,36 +9,19 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// tryTouches asks a node to answer the touches at the beginning of a group without the log. They do not go through the outbox,
-// where they would wait for the writes of other clients. If there are no replies, the first together requests have to be written,
-// at least one: see fsm.Machine.SplitTouches.
-func (u *User) tryTouches(ctx context.Context, group []fsm.Request, touched fsm.Prefixes) (replies []fsm.Reply, together int, err error) {
+// tryTouches asks a node to answer a group without the log, if it may have only touches and reads. They do not go through the outbox,
+// where they would wait for the writes of other clients. If there are no replies, the group has to be written.
+func (u *User) tryTouches(ctx context.Context, group []fsm.Request, touched fsm.Prefixes) ([]fsm.Reply, error) {
 	// An application that touches by EXPIRE sends SET for real changes only, so asking about those would only cost an exchange.
 	expires := slices.ContainsFunc(group, func(r fsm.Request) bool { return isExpire(r) && r.MayBeTouch(touched) })
 	mayBeTouch := func(r fsm.Request) bool { return !r.Read && (!expires || isExpire(r)) && r.MayBeTouch(touched) }
 	needsOutbox := func(r fsm.Request) bool {
-		quickRead := r.Read && !isSlow(r.Calls)
-		return !(mayBeTouch(r) || quickRead) || fsm.HasNoTouch(r.Calls) // the message has no room for NO-TOUCH
+		return !(mayBeTouch(r) || r.Read) || fsm.HasNoTouch(r.Calls) // the message has no room for NO-TOUCH
 	}
-	lead := group
-	if i := slices.IndexFunc(group, needsOutbox); i >= 0 {
-		lead = group[:i]
+	if slices.ContainsFunc(group, needsOutbox) || !slices.ContainsFunc(group, mayBeTouch) {
+		return nil, nil
 	}
-	if slices.ContainsFunc(lead, mayBeTouch) && fsm.WorthCutting(len(lead), len(group)) {
-		replies, together, err = u.askTouches(ctx, lead)
-		if err != nil || len(replies) > 0 || len(lead) == len(group) {
-			return replies, together, err
-		}
-	}
-	last := len(group) - 1
-	for last > 0 && !needsOutbox(group[last]) {
-		last--
-	}
-	i := slices.IndexFunc(group[last+1:], mayBeTouch)
-	if head := last + 1 + i; i >= 0 && fsm.WorthCutting(len(group)-head, len(group)) {
-		return nil, head, nil
-	}
-	return nil, len(group), nil
+	return u.askTouches(ctx, group)
 }
 
 // isExpire reports whether a request is EXPIRE or one of its variants.
@@ -50,8 +33,8 @@ func isExpire(r fsm.Request) bool {
 	return err == nil && strings.Contains(command.Name, "EXPIRE")
 }
 
-// askTouches returns the replies to the first requests, or else how many of them have to be written.
-func (u *User) askTouches(ctx context.Context, group []fsm.Request) (replies []fsm.Reply, logged int, err error) {
+// askTouches returns the replies to the first requests, or none.
+func (u *User) askTouches(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
 	calls := make([]fsm.Call, len(group))
 	for i, r := range group {
 		calls[i] = r.Calls[0]
@@ -60,20 +43,20 @@ func (u *User) askTouches(ctx context.Context, group []fsm.Request) (replies []f
 	fsm.AppendCalls(&e, calls)
 	answers, _, err := u.touches.do(ctx, 1, e.Buf)
 	if hasCode(err, "ERR") { // the agent has just moved to a node that does not know the message
-		return nil, len(group), nil
+		return nil, nil
 	}
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
-	logged, replies, err = fsm.ReadTouchAnswer(answers[0])
+	_, replies, err := fsm.ReadTouchAnswer(answers.replies[0])
 	if err != nil || len(replies) > len(group) {
-		return nil, 0, wire.ErrMalformed
+		return nil, wire.ErrMalformed
 	}
-	return replies, min(max(logged, 1), len(group)), nil
+	return replies, nil
 }
 
 // sendTouches returns an answer to each of the first pipelines of a message: see fsm.TouchAnswer.
-func (u *User) sendTouches(ctx context.Context, _ int, encoded []byte) ([]fsm.Reply, error) {
+func (u *User) sendTouches(ctx context.Context, _ int, encoded []byte) (outcome, error) {
 	answers, _, err := u.askForReplies(ctx, "TOUCH", encoded)
 	return answers, err
 }

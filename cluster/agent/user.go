@@ -34,6 +34,7 @@ type User struct {
 	writes    writes
 	reads     lanes
 	touches   lanes
+	logins    lanes
 	publishes publishes
 	events    events
 	blocking  blocking
@@ -43,11 +44,12 @@ func newUser(a *Agent, who credentials) *User {
 	u := &User{agent: a, credentials: who, secret: newSecret(), wakeKeeper: make(chan struct{}, 1)}
 	u.ctx, u.cancel = context.WithCancel(a.ctx)
 	u.writes.wake = make(chan struct{}, 1)
-	u.writes.landed = make(chan struct{}, outbox.MaxOverlap)
+	u.writes.landed = make(chan struct{}, outbox.MaxWindow)
 	u.outbox = outbox.New(a.config.Timeout, a.config.MaxBytes, func() { notify(u.writes.wake) })
 	readers := func() int { return max(readLanes, a.overlap()) }
 	u.reads = lanes{user: u, most: readers, send: u.sendReads}
 	u.touches = lanes{user: u, most: readers, send: u.sendTouches}
+	u.logins = lanes{user: u, most: a.overlap, send: u.sendLogins}
 	u.publishes = publishes{lanes: lanes{user: u, most: func() int { return 1 }, send: u.sendPublishes}, secret: newSecret()}
 	u.events = events{wake: make(chan struct{}, 1), wanted: map[Subscription]int{}, ended: map[Subscription]error{}}
 	u.blocking = blocking{wake: make(chan struct{}, 1), clients: map[uint64]context.CancelCauseFunc{}}

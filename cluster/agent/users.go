@@ -167,3 +167,8 @@ func (a *Agent) fitting(n int, calls func(i int) []fsm.Call) int {
 func (a *Agent) fittingCalls(calls []fsm.Call) []fsm.Call {
 	return calls[:a.fitting(len(calls), func(i int) []fsm.Call { return calls[i : i+1] })]
 }
+
+// fittingRequests is fittingCalls for requests.
+func (a *Agent) fittingRequests(group []fsm.Request) []fsm.Request {
+	return group[:a.fitting(len(group), func(i int) []fsm.Call { return group[i].Calls })]
+}

@@ -29,11 +29,14 @@ type writes struct {
 }
 
 // overlap returns how many messages of one kind a user may have on their way.
-func (a *Agent) overlap() int {
+func (a *Agent) overlap() int { return outbox.Overlap(a.roundTrip()) }
+
+// roundTrip returns the longer of the ways to the node and from there onwards.
+func (a *Agent) roundTrip() time.Duration {
 	toNode := a.nodes.distance()
 	a.nodes.mu.Lock()
 	defer a.nodes.mu.Unlock()
-	return outbox.Overlap(max(toNode, a.nodes.said.onward)) // their sum would make two short ways a long one
+	return max(toNode, a.nodes.said.onward) // their sum would make two short ways a long one
 }
 
 // sendWrites sends what is in the outbox. As at a node, batches overlap only if their way is long.
@@ -74,7 +77,7 @@ func (u *User) sendWrites() {
 			}
 			e := wire.Encoder{Buf: u.identity()}
 			fsm.AppendAgentGroup(&e, b.Again, b.Section)
-			if room := b.Room(overlap); room > 0 {
+			if room := b.Room(outbox.Window(overlap)); room > 0 {
 				w.flying++
 				u.agent.wg.Go(func() {
 					u.send(c, b, e.Buf)

@@ -27,9 +27,6 @@ var (
 
 	// ErrClosed: the program is shutting down, and the request did not run.
 	ErrClosed = NewError("CLUSTERDOWN", "this node is shutting down; the command did not run")
-
-	// errStateGone: a read did not run, but the writes behind it in the pipeline did. See withoutState.
-	errStateGone = NewError("CLUSTERDOWN", "this read did not run, because the leader was lost or the replies became too long; the writes after it in the pipeline did run")
 )
 
 // MaxRequestBytes is the size of the largest group of requests. A log entry can have 64 MiB, so there is room for the

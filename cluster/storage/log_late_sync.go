@@ -19,7 +19,7 @@ import (
 //     committed, without asking the state machine. So a new leader's first entry is synced at once,
 //     and with it all of its log before.
 //  2. The leader applies an entry after its own fsync of it. Then a majority has it, and only then
-//     anybody gets a reply or sees the result.
+//     anybody gets a reply or sees the result. A follower may be first, if it is offered the commit after that fsync.
 //  3. The leader tells nobody of a commit beyond what is on its disk. A follower would apply it.
 //  4. A node answers no request of another node during a late fsync. It may lead no longer, and
 //     would confirm to the new leader an entry that a power cut can still take away.

@@ -65,6 +65,7 @@ func main() {
 		proc.SetTimerSlack() // before anything is printed or read: it may start the program again
 	case "agent":
 		ignoreSignals()
+		proc.SetTimerSlack()
 		fallthrough
 	default:
 		runtime.UnlockOSThread()

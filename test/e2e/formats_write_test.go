@@ -60,6 +60,9 @@ func (f fixture) write(t *testing.T) {
 		run("MULTI")
 		run("EVAL", "redis.call('INCR', KEYS[1]) return {err = 'ERR Script exceeded the limit of nothing'}", "1", part+":no-limit")
 		run("EXEC")
+		if f.format >= 5 {
+			writeChain(t, conn, part)
+		}
 		if part == "snapshot" {
 			suite.Do(t, conn, "SAVE")
 		}

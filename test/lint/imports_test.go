@@ -37,7 +37,7 @@ var parts = strings.Fields(`
 	base priority epoch
 	bus rpc member datadir
 	consensus route replica version fork standing events clock
-	snapshot transport
+	snapshot offer transport
 	propose readindex read write agents blocking broadcast
 	maxmemory leadership repair gate formation checkup membership
 	apply

@@ -29,7 +29,8 @@ var consistencyMutations = []mutation{
 		pkg: "test/sim", test: "TestPipelinesOfAgent",
 	}, {
 		name: "let an agent run slow reads of a pipeline behind its writes",
-		file: "cluster/agent/writes.go", old: "logsNoTouch) {\n\t\t\tbreak", new: "logsNoTouch) {\n\t\t\tcontinue",
+		file: "fsm/machine_logged_reads.go", old: "logged = group[:loggable]",
+		new: "logged = slices.DeleteFunc(slices.Clone(group), func(r Request) bool { return !r.mayLog(v) })",
 		pkg: "test/sim", test: "TestPipelinesOfAgent",
 	}, {
 		name: "let an agent use nodes of another cluster",

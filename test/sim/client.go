@@ -162,7 +162,7 @@ func parse(s string) (value any, rest string) {
 	case line[0] == '$':
 		return rest[:n], rest[n+2:]
 	}
-	if line[0] == '&' || line[0] == '^' { // pairs
+	if line[0] == '%' || line[0] == '&' || line[0] == '^' { // pairs
 		n *= 2
 	}
 	list := make([]any, n)

@@ -66,11 +66,11 @@ func TestStalledDisk(t *testing.T) {
 
 // A follower with a slow disk slows nobody down, not even its own clients: writes are as fast as
 // the majority. All wires have the same delay here, so that it does not matter which nodes are the
-// majority.
+// majority. It is short, because a distant follower with a sound disk is faster than that.
 func TestSlowFollower(t *testing.T) {
 	withLoad(t, 3, func(w *loadedWorld) {
 		leader, term := w.leader(), w.term()
-		w.network.Level(300 * time.Microsecond)
+		w.network.Level(150 * time.Microsecond)
 		w.hurry()
 		for _, follower := range w.others(leader) {
 			const spell = 2 * time.Second

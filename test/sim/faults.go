@@ -23,6 +23,7 @@ var actions = map[string]action{
 	"failover":    transferLeadership,
 	"failovers":   transferLeadership,
 	"full":        each(func(h *host) { h.setFull(true) }),
+	"slow-disk":   slowDisks,
 	"cut":         cut("cut"),
 	"deaf":        cut("deaf"),
 	"mute":        cut("mute"),
@@ -98,6 +99,17 @@ func crashVoter(w *world, victims []*host, dice *rand.Rand) {
 	cut("bridge")(w, victims, dice)
 	victims[0].crashAgain(12)
 	time.Sleep(time.Millisecond + upTo(dice, 20*time.Millisecond))
+}
+
+// slowDisks lets fsyncs take several round trips. A victim then confirms and serves reads while it lacks the latest entries.
+func slowDisks(w *world, victims []*host, dice *rand.Rand) {
+	pace := upTo(dice, 100*time.Millisecond)
+	for _, h := range victims {
+		if p := h.alive(); p != nil {
+			before := p.disk.Pace.Swap(int64(pace))
+			w.atMend(func() { p.disk.Pace.Store(before) })
+		}
+	}
 }
 
 // cut cuts the wires that a fault is about until the next Mend.

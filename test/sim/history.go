@@ -28,7 +28,7 @@ func (q question) String() string {
 	line := fmt.Sprintf("%12.6f %12.6f client %s at %s: %s", float64(q.call)/1e6, float64(q.end)/1e6, q.client, q.node, strings.Join(words, "; "))
 	switch q.outcome {
 	case consistency.Done:
-		return fmt.Sprintf("%s -> %q", line, q.replies)
+		return fmt.Sprintf("%s -> %.200q", line, q.replies)
 	case consistency.Refused:
 		return line + " -> did not run"
 	}

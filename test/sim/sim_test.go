@@ -23,12 +23,13 @@ const life = 2 * time.Minute
 // totals are sums over all clusters.
 type totals struct {
 	sync.Mutex
-	clusters, failovers int
-	refusals            int // of nodes to start from a damaged disk
-	commands, open      int64
-	moves               int64 // of agents
-	simulated           time.Duration
-	faults              faults.Counts
+	clusters, failovers  int
+	distant, distantFive int // clusters that had distant nodes and the latest version; those with five voters
+	refusals             int // of nodes to start from a damaged disk
+	commands, open       int64
+	moves                int64 // of agents
+	simulated            time.Duration
+	faults               faults.Counts
 }
 
 // run simulates one cluster, and returns what was found. If there is anything, the history and the
@@ -50,6 +51,8 @@ func runFor(t *testing.T, life time.Duration, seed uint64, nodes int, names []st
 	}
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(seed, nodes, b)
+		trip, distant := w.spread()
+		target := &bursting{world: w, trip: trip, cue: make(chan struct{})}
 		for i, h := range w.hosts {
 			h.setup.held = slices.Contains(names, "release") && seed%3 == 0 && i%2 == 0
 			h.run()
@@ -67,10 +70,12 @@ func runFor(t *testing.T, life time.Duration, seed uint64, nodes int, names []st
 			if b == (bugs{}) {
 				touches := consistency.Touches()
 				workloads = append(workloads, touches)
-				w.startAtPorts(touches, running, stop)
+				w.startAtPorts(touches, life/2, running, stop) // under their policy, only busy connections overlap
+				bursts := target.startBursts(running, stop)
+				workloads = append(workloads, bursts)
 			}
 			running.Go(func() { w.shuffleZones(stop) })
-			counts = faults.Run(w, plan)
+			counts = faults.Run(target, plan)
 			w.Ready()
 			close(stop)
 			running.Wait()
@@ -89,6 +94,12 @@ func runFor(t *testing.T, life time.Duration, seed uint64, nodes int, names []st
 		sum.Lock()
 		defer sum.Unlock()
 		sum.clusters++
+		if distant && w.log.latestVersion.Load() {
+			sum.distant++
+			if nodes == 5 {
+				sum.distantFive++
+			}
+		}
 		sum.failovers += w.log.failovers()
 		sum.moves += w.moves()
 		sum.refusals += w.refusals
@@ -100,6 +111,14 @@ func runFor(t *testing.T, life time.Duration, seed uint64, nodes int, names []st
 		}
 	})
 	return found
+}
+
+// voters returns the size of a seed's cluster.
+func voters(seed uint64) int {
+	if seed%4 == 3 {
+		return 5
+	}
+	return 3
 }
 
 // TestSim breaks clusters in every way, in virtual time. They keep their promises.
@@ -120,6 +139,9 @@ func TestSim(t *testing.T) {
 	for i := range seeds {
 		seeds[i] = dice.Uint64()>>3*3 + uint64(i+1)%3 // exactly every third starts at an earlier cluster version
 	}
+	if voters(seeds[0]) == 5 { // a single cluster has three, because five commit nothing early
+		seeds[0] += 3
+	}
 	if os.Getenv("HOLDFAST_SEED") != "" {
 		seeds = []uint64{harness.Seed(t)}
 	}
@@ -129,11 +151,7 @@ func TestSim(t *testing.T) {
 		for _, seed := range seeds {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
-				nodes := 3 // in one cluster of four: 5
-				if seed%4 == 3 {
-					nodes = 5
-				}
-				for _, text := range run(t, seed, nodes, names, bugs{}, sum, "") {
+				for _, text := range run(t, seed, voters(seed), names, bugs{}, sum, "") {
 					t.Errorf("HOLDFAST_SEED=%d: %s", seed, text)
 				}
 			})
@@ -143,6 +161,12 @@ func TestSim(t *testing.T) {
 	t.Logf("%d clusters lived %v together, in %v: %d failovers (%.0f a real minute), %d commands, %d of them without an outcome",
 		sum.clusters, sum.simulated.Round(time.Second), took.Round(time.Second), sum.failovers, float64(sum.failovers)/took.Minutes(), sum.commands, sum.open)
 	t.Logf("faults: %v; %d nodes refused to start from a damaged disk", sum.faults, sum.refusals)
+	t.Logf("%d clusters had distant nodes and the latest cluster version, %d of them with five voters", sum.distant, sum.distantFive)
+	powerCuts := sum.faults["power"] + sum.faults["crash"]
+	changes := sum.faults["leave"] + sum.faults["resize"] + sum.faults["new-id"] + sum.faults["empty"]
+	if !t.Failed() && len(names) == len(actions) && min(powerCuts, changes) == 0 {
+		t.Errorf("%d power cuts and %d changes of membership, want both", powerCuts, changes)
+	}
 	t.Logf("agents moved %d times", sum.moves)
 	if sum.moves == 0 && len(seeds) >= 3 && len(names) == len(actions) { // a single fault or cluster may leave them no calm moment
 		t.Error("no agent has moved")

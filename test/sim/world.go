@@ -7,7 +7,8 @@
 //   - setback_test.go: any nodes return to any earlier state, up to a majority
 //   - world.go: the simulated cluster: hosts, processes, clocks, findings
 //   - agents.go: agents, and how they reach the nodes
-//   - touches*_test.go: clients at the client ports of nodes and agents, where local touches are answered
+//   - ports_test.go: clients at the ports of nodes and agents. bursts_test.go, streams_test.go: those that do not wait
+//   - touches*_test.go: local touches, which those ports answer
 //   - zones.go, zones_test.go: distances, and agents that move to their nearest node
 //   - neighbours*_test.go: whole agents with badly behaved clients, which must not disturb the others
 //   - client.go, history.go, journal.go: clients, what they saw, and what the nodes logged

@@ -26,6 +26,24 @@ func (w *world) place(ip string, far time.Duration, near ...*host) {
 	set(withinZone, near)
 }
 
+// spread sets the distance between all present and future nodes, and returns about their round trip. Two seeds in
+// three give distant nodes, whose shortest round trips are 1 to 20 ms. Leaders then offer commits, and a connection's
+// commands overlap.
+func (w *world) spread() (trip time.Duration, distant bool) {
+	dice := w.dice(4)
+	distant = w.seed%3 == 1 || dice.IntN(2) == 0 // always for the first cluster of TestSim
+	switch {
+	case distant:
+		trip = []time.Duration{2, 5, 10, 20}[dice.IntN(4)] * time.Millisecond
+	case dice.IntN(2) == 0:
+		trip = 4 * withinZone
+	default:
+		return acrossZones, false // the network's own mix of short and long wires
+	}
+	w.network.SetLatencyRange(trip/4, trip/2)
+	return trip, distant
+}
+
 // shuffleZones puts each agent beside a random node every few seconds, until stop is closed. So agents move during all faults.
 func (w *world) shuffleZones(stop <-chan struct{}) {
 	dice := w.dice(3)

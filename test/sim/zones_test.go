@@ -222,19 +222,10 @@ func (s *street) beginLongCalls() (finish func()) {
 	}
 }
 
-// An agent's commands do not wait for those of its other clients: beside a follower, a read takes one round trip and a write two.
+// An agent's commands do not wait for those of its other clients: beside a follower, a read or a write takes one round trip.
 func TestAgentOverlaps(t *testing.T) {
-	const oneWay, longestTrip = 5 * time.Millisecond, 22 * time.Millisecond // with the way to the node
-	inZones(t, func(s *street) {
-		for _, h := range s.hosts {
-			s.place(h.setupNow().ip, oneWay)
-			h.alive().disk.Pace.Store(0)
-		}
-		near := s.others(s.leader())[0]
-		s.place(s.agent.ip, oneWay, near)
-		s.awaitAgentAt(near)
-		time.Sleep(35 * time.Second) // until the nodes have forgotten the short way
-		for trips, command := range map[int][]string{1: {"GET", "k"}, 2: {"SET", "k", "v"}} {
+	farApart(t, func(s *street) {
+		for _, command := range [][]string{{"GET", "k"}, {"SET", "k", "v"}} {
 			var clients crowd
 			var all, slow atomic.Int64
 			for i := range 5 {
@@ -244,7 +235,7 @@ func TestAgentOverlaps(t *testing.T) {
 					begun := time.Now()
 					s.want(c, "", command...)
 					all.Add(1)
-					if time.Since(begun) > time.Duration(trips)*longestTrip {
+					if time.Since(begun) > farTrip {
 						slow.Add(1)
 					}
 				})
@@ -252,7 +243,7 @@ func TestAgentOverlaps(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			clients.stop()
 			if 20*slow.Load() > all.Load() { // a few wait for a connection, or for an entry without requests
-				s.find("%d of %d %s took more than %d round trips", slow.Load(), all.Load(), command[0], trips)
+				s.find("%d of %d %s took more than a round trip", slow.Load(), all.Load(), command[0])
 			}
 		}
 		// A node ends a batch before a read whose reply a write may have made long. The agent sends the rest, though nothing follows.

@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"maps"
 	"sync"
 	"time"
 )
@@ -9,33 +10,40 @@ import (
 // watches. A follower may apply a write after the agent has had its reply, so the writes in flight would not do.
 type recentAgents struct {
 	mu      sync.Mutex
-	written map[uint64]time.Time
+	written map[uint64]*recentAgent
 	swept   time.Time
+}
+
+type recentAgent struct {
+	at    time.Time // of its last batch
+	order order
 }
 
 const recentAgentTime = 10 * time.Second
 
-func (r *recentAgents) add(incarnation uint64, now time.Time) {
+// add notes a batch of an agent, and returns the order of its batches.
+func (r *recentAgents) add(incarnation uint64, now time.Time) *order {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.written == nil {
-		r.written = map[uint64]time.Time{}
+		r.written = map[uint64]*recentAgent{}
 	}
-	r.written[incarnation] = now
-	if now.Sub(r.swept) < recentAgentTime {
-		return
+	if now.Sub(r.swept) >= recentAgentTime {
+		r.swept = now
+		maps.DeleteFunc(r.written, func(_ uint64, other *recentAgent) bool { return now.Sub(other.at) >= recentAgentTime })
 	}
-	r.swept = now
-	for other, at := range r.written {
-		if now.Sub(at) >= recentAgentTime {
-			delete(r.written, other)
-		}
+	agent := r.written[incarnation]
+	if agent == nil {
+		agent = &recentAgent{}
+		r.written[incarnation] = agent
 	}
+	agent.at = now
+	return &agent.order
 }
 
 func (r *recentAgents) has(incarnation uint64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	at, ok := r.written[incarnation]
-	return ok && time.Since(at) < recentAgentTime
+	agent, ok := r.written[incarnation]
+	return ok && time.Since(agent.at) < recentAgentTime
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/cluster/internal/base"
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
 )
@@ -20,8 +21,10 @@ func (a *Service) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit
 	if err := a.CheckAgent(ctx, group.Agent, group.Incarnation); err != nil {
 		return nil, err
 	}
-	a.recentAgents.add(group.Incarnation, time.Now())
-	if !group.Again {
+	order := a.recentAgents.add(group.Incarnation, time.Now())
+	order.awaitPredecessors(&group)
+	chained := slices.ContainsFunc(group.Requests, func(r fsm.Request) bool { return r.Behind != 0 })
+	if !group.Again && !chained {
 		reads := group.Requests[:min(len(group.Requests), maxAgentReads)]
 		replies, err = a.Writer.AnswerWithoutLog(ctx, reads, limit)
 		if err != nil || len(replies) > 0 {
@@ -55,7 +58,7 @@ func (a *Service) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit
 			replies = append(replies, fsm.ErrorReply(err))
 			continue
 		}
-		next, err := a.writeBatch(ctx, batch, &sent)
+		next, err := a.writeBatch(ctx, numberedBatch{batch, group.Numbers[len(replies):][:batch.Count], order}, &sent)
 		if err != nil {
 			return nil, err
 		}
@@ -87,7 +90,7 @@ func (a *Service) nextForAgent(group *fsm.AgentGroup, from, limit int) outbox.Ba
 	s := fsm.Section{Incarnation: group.Incarnation, LowWater: group.LowWater, Requests: make([]byte, 0, 96*usual)}
 	ends := make([]int, 0, usual) // of the encoded requests
 	for i, r := range group.Requests[from:] {
-		slow := r.Read && fsm.IsSlowRead(r.Calls[0].Args)
+		slow := r.Read && r.Behind == 0 && fsm.IsSlowRead(r.Calls[0].Args)
 		encoded := fsm.AppendRequest(s.Requests, group.Numbers[from+i], r)
 		if i > 0 && (slow || len(encoded) > limit) {
 			break
@@ -103,11 +106,36 @@ func (a *Service) nextForAgent(group *fsm.AgentGroup, from, limit int) outbox.Ba
 	return outbox.Batch{Section: s, ReplyBytes: replyBytes}
 }
 
+// numberedBatch is a batch of an agent, ready for the leader.
+type numberedBatch struct {
+	outbox.Batch
+	numbers []uint64 // of its requests
+	order   *order   // of its agent
+}
+
+// submit has a leader propose a batch. It gives up when changed is closed: then another node leads.
+func (a *Service) submit(ctx context.Context, leader string, changed <-chan struct{}, batch numberedBatch) (outbox.Answer, error) {
+	type outcome struct {
+		answer outbox.Answer
+		err    error
+	}
+	done := make(chan outcome, 1)
+	a.Writer.Submit(leader, batch.Batch, batch.numbers, func(answer outbox.Answer, err error) { done <- outcome{answer, err} })
+	batch.order.notePassed(batch.numbers)
+	select {
+	case o := <-done:
+		return o.answer, o.err
+	case <-changed:
+	case <-ctx.Done():
+	}
+	return outbox.Answer{}, base.ErrNotLeader
+}
+
 // writeBatch has the leader run requests of an agent. sent says whether a leader may have got some of the same group.
-func (a *Service) writeBatch(ctx context.Context, batch outbox.Batch, sent *bool) (outbox.Answer, error) {
+func (a *Service) writeBatch(ctx context.Context, batch numberedBatch, sent *bool) (outbox.Answer, error) {
 	for {
 		leader, changed := a.Leader.Current()
-		answer, err := a.Writer.Submit(ctx, leader, changed, batch)
+		answer, err := a.submit(ctx, leader, changed, batch)
 		switch {
 		case err == nil && len(answer.Replies) == batch.Count:
 			if answer.Fate(0) == fsm.FateReplaced && !*sent {

@@ -43,10 +43,10 @@ type Deps struct {
 	Versions   *version.Tracker
 	Snapshots  Snapshots
 	Proposer   Proposer
+	Writer     Writer
 	Waiters    Waiters
 	Quarantine Checker
 	Machine    *fsm.Machine
-	Outbox     *outbox.Outbox
 
 	// Settings, which cluster.Config describes.
 	Restoring func() (ended func())
@@ -71,6 +71,11 @@ type Snapshots interface {
 type Proposer interface {
 	NoteApplied()
 	ReadsInFlight() []*fsm.GroupReads
+}
+
+// Writer has the requests that wait at this node.
+type Writer interface {
+	Applied(index uint64, results []fsm.Result)
 }
 
 // Waiters are the blocked clients.
@@ -173,7 +178,6 @@ func (a *FSM) Restore(r io.ReadCloser) (err error) {
 	if err := a.Dir.RecordVersion(a.Machine.Version()); err != nil {
 		a.Fail(err)
 	}
-	a.Outbox.Applied(a.Machine.Index(), nil, nil)
 	a.Waiters.Restored()
 	a.Listener.Skipped(a.Machine.Index())
 	a.Listener.Changed(a.Machine.Index(), nil, true)
@@ -187,24 +191,16 @@ const entryEffort = 512
 // apply applies an entry. Raft calls it for each entry, in the order of the log.
 func (a *FSM) apply(l *raft.Log) any {
 	a.Replica.Lock()
-	var own, all []*fsm.GroupReads
-	if !a.Replica.Quarantined() {
-		own = a.Outbox.Reads()
-		all = own
-		if a.Leader.IsSelf() {
-			all = slices.Concat(own, a.Proposer.ReadsInFlight())
-		}
-	}
 	setBack := a.Machine.ClockSetBack()
-	results := a.Machine.ApplyWithReads(l.Index, l.Data, all)
+	results := a.Machine.ApplyWithReads(l.Index, l.Data, a.Proposer.ReadsInFlight())
 	if by := a.Machine.ClockSetBack() - setBack; by > 0 {
 		a.reportCorrection(l.Index, by)
 	}
 	effort := entryEffort + max(len(l.Data), a.Machine.Effort())
 	if a.Replica.Quarantined() {
-		results, own = nil, nil // the replies come from the leader
+		results = nil // the replies come from the leader
 	}
-	a.Outbox.Applied(l.Index, results, own)
+	a.Writer.Applied(l.Index, results)
 	served := slices.Clone(a.Machine.Served())
 	var forward []fsm.Result
 	if a.Leader.IsSelf() {

@@ -17,6 +17,7 @@ import (
 	"holdfast/cluster/internal/datadir"
 	"holdfast/cluster/internal/events"
 	"holdfast/cluster/internal/fork"
+	"holdfast/cluster/internal/offer"
 	"holdfast/cluster/internal/replica"
 	"holdfast/cluster/internal/route"
 	"holdfast/cluster/internal/standing"
@@ -43,6 +44,7 @@ type Rig struct {
 	Forks     *fork.Guard
 	Standings *standing.Tracker
 	History   *events.History
+	Offers    *offer.Ledger
 
 	Raft     *Raft
 	Others   map[string]*Peer // n2, n3 and so on
@@ -91,6 +93,9 @@ func newRig(t *testing.T, voters int) *Rig {
 		Env: r.Env, Dir: r.Dir, Bus: r.Bus, Peers: r.Peers, Group: r.Group, Replica: r.Replica, Forks: r.Forks, Machine: r.Machine,
 	})
 	r.History = events.New(events.Deps{Env: r.Env, Bus: r.Bus, Peers: r.Peers})
+	r.Offers = offer.New(offer.Deps{
+		Peers: r.Peers, Group: r.Group, Distance: r.Distance, Replica: r.Replica, Machine: r.Machine, WaitDurable: r.Dir.Storage.WaitDurable,
+	})
 	return r
 }
 
@@ -156,6 +161,13 @@ func (r *Rig) Commit(kind raft.LogType, data []byte) uint64 {
 	r.must(r.Dir.Storage.Log.StoreLog(&raft.Log{Index: index, Term: Term, Type: kind, Data: data}))
 	r.Raft.Change(func(s *RaftState) { s.Last = index })
 	return index
+}
+
+// Distant moves the other nodes away, and returns a request for them with a command of the present term.
+func (r *Rig) Distant(index uint64) *raft.AppendEntriesRequest {
+	r.Distance.Set(5 * time.Millisecond)
+	term := r.Raft.CurrentTerm()
+	return &raft.AppendEntriesRequest{Term: term, PrevLogEntry: index - 1, Entries: []*raft.Log{{Index: index, Term: term}}}
 }
 
 // Clock always tells the same time.

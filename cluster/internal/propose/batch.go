@@ -14,8 +14,8 @@ type batch struct {
 	answer func(outbox.Answer, error) // is called exactly once
 }
 
-// maxBatches bounds the batches of other nodes and of agents that wait at the leader. Each has at most outbox.MaxOverlap in flight.
-const maxBatches = 256 * outbox.MaxOverlap
+// maxBatches bounds the batches of other nodes and of agents that wait at the leader. Each has at most outbox.MaxWindow in flight.
+const maxBatches = 256 * outbox.MaxWindow
 
 // Submit takes a batch of another node or of an agent. answer is called once, and must not block.
 func (p *Proposer) Submit(b outbox.Batch, answer func(outbox.Answer, error)) {
@@ -44,14 +44,14 @@ func (p *Proposer) handlePropose(fields *wire.Decoder, respond func([]byte, erro
 	})
 }
 
-// ownBatch leaves out the reads and ignores the replies, because the outbox gets both when this node applies the entry.
+// ownBatch ignores the replies, because the outbox gets them when this node applies the entry.
 func (p *Proposer) ownBatch(own outbox.Batch) batch {
 	resendIfLost := func(_ outbox.Answer, err error) {
 		if err != nil {
 			p.Outbox.Resend(own.ID)
 		}
 	}
-	return batch{outbox.Batch{Section: own.Section, ReplyBytes: own.ReplyBytes}, resendIfLost}
+	return batch{own, resendIfLost}
 }
 
 // turnOf returns 0 for a batch that has to be before others in the next entry, and 1 for others.
@@ -63,7 +63,7 @@ func (p *Proposer) turnOf(b batch) int {
 }
 
 func (p *Proposer) noteTurn(b batch, fates fsm.Fates) {
-	if fates.At(0) != fsm.FateDeferred {
+	if fates.At(0) != fsm.FateDeferred || b.BeginsInChain() { // a broken chain is no sign of a full entry
 		return
 	}
 	if p.deferred == nil {

@@ -19,17 +19,13 @@ func readSection(d *wire.Decoder) fsm.Section {
 
 // AppendBatch encodes a batch on its way to the leader:
 //
-//	section | expected bytes of replies | count | { first write | reads }
+//	section | expected bytes of replies | 0
 //
 // A leader of an older version ignores what follows the section.
 func AppendBatch(e *wire.Encoder, b outbox.Batch) {
 	fsm.AppendSection(e, b.Section)
 	e.Uint(uint64(b.ReplyBytes))
-	e.Uint(uint64(len(b.Reads)))
-	for _, group := range b.Reads {
-		e.Uint(group.First)
-		e.Bytes(group.Encoded)
-	}
+	e.Uint(0) // groups with reads beside the log
 }
 
 func readBatch(d *wire.Decoder) outbox.Batch {
@@ -38,10 +34,7 @@ func readBatch(d *wire.Decoder) outbox.Batch {
 		return b // from a node of an older version
 	}
 	b.ReplyBytes = int(min(d.Uint(), bus.MaxFrameBytes))
-	b.Reads = make([]*fsm.GroupReads, d.Count())
-	for i := range b.Reads {
-		b.Reads[i] = &fsm.GroupReads{Incarnation: b.Section.Incarnation, First: d.Uint(), Encoded: d.Bytes()}
-	}
+	b.Reads = readGroupReads(d, b.Incarnation)
 	return b
 }
 
@@ -56,16 +49,13 @@ func appendAnswer(e *wire.Encoder, answer outbox.Answer) {
 	fsm.AppendFates(e, answer.Fates)
 }
 
-// ReadAnswer decodes the answer to a batch in which a number of groups have reads.
-func ReadAnswer(d *wire.Decoder, groups int) outbox.Answer {
+// ReadAnswer decodes the answer to a batch from AppendBatch.
+func ReadAnswer(d *wire.Decoder) outbox.Answer {
 	answer := outbox.Answer{Replies: fsm.ReadReplies(d)}
 	if d.Left() == 0 {
 		return answer // from a leader of an older version
 	}
 	answer.Index = d.Uint()
-	for range groups {
-		answer.Reads = append(answer.Reads, fsm.ReadReplies(d))
-	}
 	answer.Fates = fsm.ReadFates(d)
 	return answer
 }

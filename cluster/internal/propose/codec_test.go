@@ -18,12 +18,11 @@ import (
 func FuzzBatch(f *testing.F) {
 	requests := fsm.AppendRequest(nil, 1, fsm.Request{Calls: []fsm.Call{fuzztest.Call(0, "SET k v")}})
 	requests = fsm.AppendRequest(requests, 2, fsm.Request{Multi: true, Watch: 3, Calls: []fsm.Call{fuzztest.Call(3, "GET k"), fuzztest.Call(15, "DEL k")}})
-	for _, count := range []int{0, 1, 2, 3, 1 << 40, -1} {
-		var e wire.Encoder
+	requests = fsm.AppendRequest(requests, 3, fsm.Request{Behind: 1, Calls: []fsm.Call{fuzztest.Call(255, "HGETALL k")}})
+	for _, count := range []int{0, 1, 2, 3, 4, 1 << 40, -1} {
 		section := fsm.Section{Incarnation: 1, LowWater: 2, Count: count, Requests: requests}
 		reads := fsm.AppendRead(fsm.AppendRead(nil, 0, fuzztest.Call(0, "GET k")), 1, fuzztest.Call(0, "SET k w"))
-		AppendBatch(&e, outbox.Batch{Section: section, Reads: []*fsm.GroupReads{{First: 1, Encoded: reads}}})
-		f.Add(e.Buf)
+		f.Add(batchOfVersion4(section, reads))
 	}
 	var e wire.Encoder
 	fsm.AppendSection(&e, fsm.Section{Incarnation: 1})
@@ -47,6 +46,17 @@ func FuzzBatch(f *testing.F) {
 	})
 }
 
+// batchOfVersion4 encodes a batch with reads beside the log.
+func batchOfVersion4(section fsm.Section, reads []byte) []byte {
+	var e wire.Encoder
+	fsm.AppendSection(&e, section)
+	e.Uint(100) // bytes of replies
+	e.Uint(1)   // groups
+	e.Uint(1)   // its first write
+	e.Bytes(reads)
+	return e.Buf
+}
+
 // Two versions understand each other's batches and answers.
 func TestBatchesOfOlderVersions(t *testing.T) { synctest.Test(t, testBatchesOfOlderVersions) }
 
@@ -54,13 +64,12 @@ func testBatchesOfOlderVersions(t *testing.T) {
 	o := outbox.New(time.Second, 1<<20, func() {})
 	o.Register(7)
 	defer o.Abort()
-	get := fsm.Request{Calls: []fsm.Call{fuzztest.Call(0, "GET k")}, Read: true}
-	go o.Write(context.Background(), []fsm.Request{get, {Calls: []fsm.Call{fuzztest.Call(0, "INCR k")}}, get}, 100)
+	go o.Write(context.Background(), []fsm.Request{{Calls: []fsm.Call{fuzztest.Call(0, "INCR k")}}}, 100)
 	synctest.Wait()
 	b := o.Take(1<<20, new([]byte))
 	var e wire.Encoder
 	AppendBatch(&e, b)
-	f := readBatch(&wire.Decoder{Buf: e.Buf})
+	f := readBatch(&wire.Decoder{Buf: batchOfVersion4(b.Section, fsm.AppendRead(nil, 0, fuzztest.Call(0, "GET k")))})
 	if f.Section.Count != 1 || len(f.Reads) != 1 || f.Reads[0].First != 1 || f.ReplyBytes != 100 {
 		t.Errorf("read as %+v", f)
 	}
@@ -77,7 +86,7 @@ func testBatchesOfOlderVersions(t *testing.T) {
 	e.Buf = nil
 	fsm.AppendReplies(&e, []fsm.Reply{fsm.OK})
 	d = wire.Decoder{Buf: e.Buf}
-	if p := ReadAnswer(&d, 1); d.Err != nil || len(p.Replies) != 1 || p.Index != 0 || p.Reads != nil {
+	if p := ReadAnswer(&d); d.Err != nil || len(p.Replies) != 1 || p.Index != 0 || p.Reads != nil {
 		t.Errorf("an answer of an older version: %+v, %v", p, d.Err)
 	}
 	said := bus.Hello{NodeID: "n1", Version: 1, Memory: bus.Memory{Bytes: 1, Host: "h", Keys: 1}}

@@ -30,7 +30,9 @@ func (p *Proposer) proposeEntry(batches []batch, senders int) {
 	p.inFlight = append(p.inFlight, e)
 	p.publishReads()
 	p.giveToRaft(e, data)
-	room := roomBehind(batches, p.Distance.EntryOverlap())
+	overlap := p.Distance.EntryOverlap()
+	p.spacing.note(p.Distance.RoundTrip() / time.Duration(overlap))
+	room := roomBehind(batches, overlap)
 	if room > 0 && e.future != nil {
 		e.applied = make(chan struct{})
 		go func() {
@@ -86,38 +88,22 @@ func (p *Proposer) awaitEntries(left int) {
 // answer gives each batch its part of an entry's results.
 func (p *Proposer) answer(batches []batch, index uint64, results []fsm.Result) {
 	for _, b := range batches {
-		answer := outbox.Answer{Replies: make([]fsm.Reply, b.Section.Count), Fates: make(fsm.Fates, b.Section.Count), Index: index}
-		for i := range answer.Replies {
-			answer.Replies[i] = results[i].Reply
-			answer.Fates[i] = results[i].Fate
-		}
+		answer := AnswerOf(index, results[:b.Section.Count])
 		p.noteTurn(b, answer.Fates)
 		results = results[b.Section.Count:]
-		// If this answer is lost, the other node runs the reads itself when it applies the entry.
-		for _, group := range b.Reads {
-			answer.Reads = append(answer.Reads, group.Replies)
-		}
+		answer.Reads = repliesToReads(b.Reads)
 		b.answer(answer, nil)
 	}
 }
 
-// publishReads keeps the reads of all entries in flight for the time when these are applied.
-func (p *Proposer) publishReads() {
-	var all []*fsm.GroupReads
-	for _, e := range p.inFlight {
-		for _, b := range e.batches {
-			all = append(all, b.Reads...)
-		}
+// AnswerOf returns the answer to a batch whose requests have these results in the entry at index.
+func AnswerOf(index uint64, results []fsm.Result) outbox.Answer {
+	answer := outbox.Answer{Replies: make([]fsm.Reply, len(results)), Fates: make(fsm.Fates, len(results)), Index: index}
+	for i, result := range results {
+		answer.Replies[i] = result.Reply
+		answer.Fates[i] = result.Fate
 	}
-	p.reads.Store(&all)
-}
-
-// ReadsInFlight returns the reads of other nodes that belong to the entries in flight.
-func (p *Proposer) ReadsInFlight() []*fsm.GroupReads {
-	if reads := p.reads.Load(); reads != nil {
-		return *reads
-	}
-	return nil
+	return answer
 }
 
 // Commit replicates an encoded entry with so many requests, and returns its outcome.

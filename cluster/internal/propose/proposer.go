@@ -47,6 +47,8 @@ type Proposer struct {
 
 	// Used only by run.
 	inFlight []*entry // given to raft and not answered, in the order of the log
+	spacing  spacing
+	spaced   *time.Timer // ends the wait for spacing
 	delay    outbox.Delay
 	memory   []byte // reused for this node's requests in each entry
 
@@ -119,9 +121,12 @@ func (p *Proposer) WantReap() {
 // run proposes until the node closes.
 func (p *Proposer) run() {
 	defer close(p.ended)
+	p.spaced = time.NewTimer(0)
+	defer p.spaced.Stop()
 	for {
 		select {
 		case <-p.wake:
+		case <-p.spaced.C:
 		case <-p.oldestApplied():
 			p.awaitEntries(len(p.inFlight) - 1)
 		case <-p.Ctx.Done():
@@ -151,7 +156,7 @@ func (p *Proposer) refuse(why error) {
 	}
 }
 
-// proposeNext proposes one entry and waits until another may follow. It returns false if there is nothing to propose.
+// proposeNext proposes one entry and waits until another may follow. It returns false if there is nothing to propose yet.
 func (p *Proposer) proposeNext() bool {
 	if p.Dir.Health.IsFull() || p.RefusesWrites() {
 		return false // another node is to lead, or writes are refused: see package leadership
@@ -179,6 +184,10 @@ func (p *Proposer) proposeNext() bool {
 	}
 	if p.Distance.Overlap() == 1 {
 		p.delay.Wait(p.waiting, p.wake)
+	}
+	if wait := p.spacing.wait(); wait > 0 && len(p.inFlight) > 0 {
+		p.spaced.Reset(wait)
+		return false
 	}
 	if len(p.deferred) > 0 {
 		time.Sleep(2 * time.Millisecond) // what was deferred comes again

@@ -15,45 +15,55 @@ import (
 )
 
 // readFollowing runs commands here if this node has applied the leader's read index, and at the leader otherwise.
-func (r *Reader) readFollowing(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, scope fsm.ReadScope) ([]fsm.Reply, error) {
+func (r *Reader) readFollowing(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, scope fsm.ReadScope) (outcome, error) {
 	var point readindex.Point
-	var err error
 	switch {
 	case r.Distance.Overlap() > 1: // a second round trip would cost more than sending the commands with the first
-		var replies []fsm.Reply
-		replies, point, err = r.readAtLeader(ctx, leader, changed, calls, scope, true)
-		if point == (readindex.Point{}) {
-			return replies, err
+		got, err := r.readAtLeader(ctx, leader, changed, calls, scope, true)
+		point = got.runAt
+		if err != nil || point == (readindex.Point{}) {
+			return got, err
 		}
+		r.awaitOffered(ctx, point.Index)
 	case r.Machine.Index() < r.Replica.Answered():
 		point.Index = math.MaxUint64 // a read index would only show that this node is behind
 	default:
+		var err error
 		point, err = r.Index.FromLeader(ctx)
-	}
-	if err != nil {
-		return nil, err
+		if err != nil {
+			return outcome{}, err
+		}
 	}
 	if r.Machine.Index() >= point.Index && !r.Replica.Quarantined() {
-		replies, due := r.Machine.ReadSome(point.Now, rand.Uint64(), calls, scope.Limit())
+		replies, index, due := r.Machine.ReadIndexed(point.Now, rand.Uint64(), calls, scope)
 		if due == 0 {
-			return replies, nil
+			return outcome{replies: replies, index: index}, nil
 		}
 	}
 	// Followers learn late what has been committed if no other entry follows. The leader knows it.
 	// It also has the right state if this node is quarantined.
-	replies, _, err := r.readAtLeader(ctx, leader, changed, calls, scope, false)
-	return replies, err
+	return r.readAtLeader(ctx, leader, changed, calls, scope, false)
 }
 
-// readAtLeader has the leader run the commands. With orIndex, the leader answers with a read index instead if this node has applied
+// awaitOffered waits for an entry whose commit the leader has offered, but no longer than it would take to ask the leader again.
+func (r *Reader) awaitOffered(ctx context.Context, index uint64) {
+	if r.Machine.Index() >= index {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.Distance.RoundTrip())
+	defer cancel()
+	r.Replica.Wait(ctx, index, 0)
+}
+
+// readAtLeader has the leader run the commands. With orIndex, the leader answers with a read index instead if this node reaches
 // that. readAtLeader gives up when changed is closed: then another node leads.
 func (r *Reader) readAtLeader(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, scope fsm.ReadScope,
-	orIndex bool) (replies []fsm.Reply, point readindex.Point, err error) {
+	orIndex bool) (outcome, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.CommitTimeout)
 	defer cancel()
 	l := r.Peers.Link(leader)
 	if l == nil {
-		return nil, point, bus.ErrLinkDown
+		return outcome{}, bus.ErrLinkDown
 	}
 	var e wire.Encoder
 	kind := rpc.Read
@@ -67,31 +77,34 @@ func (r *Reader) readAtLeader(ctx context.Context, leader string, changed <-chan
 	if appended {
 		fsm.AppendNoTouch(&e, calls)
 	}
-	type outcome struct {
-		replies []fsm.Reply
-		fates   fsm.Fates
-		point   readindex.Point
-		err     error
+	type result struct {
+		outcome
+		fates fsm.Fates
+		err   error
 	}
-	done := make(chan outcome, 1)
+	done := make(chan result, 1)
 	l.Send(kind, e.Buf, func(answer []byte, err error) {
 		d := wire.Decoder{Buf: answer}
-		o := outcome{replies: fsm.ReadReplies(&d)}
+		var o result
+		o.replies = fsm.ReadReplies(&d)
 		if d.Left() > 0 {
-			o.point = readindex.DecodePoint(&d)
+			o.runAt = readindex.DecodePoint(&d)
 		}
 		o.fates = fsm.ReadFates(&d)
+		if d.Left() > 0 {
+			o.index = d.Uint()
+		}
 		o.err = cmp.Or(err, d.Err)
 		done <- o
 	})
 	select {
 	case o := <-done:
 		o.fates.Tell(calls)
-		return o.replies, o.point, o.err
+		return o.outcome, o.err
 	case <-changed:
-		return nil, point, base.ErrNotLeader
+		return outcome{}, base.ErrNotLeader
 	case <-ctx.Done():
-		return nil, point, ctx.Err()
+		return outcome{}, ctx.Err()
 	}
 }
 
@@ -114,11 +127,12 @@ func (r *Reader) respondToRead(fields *wire.Decoder, applied uint64) bus.Respond
 		ctx, cancel := context.WithTimeout(context.Background(), r.CommitTimeout)
 		defer cancel()
 		fates := fsm.AskFates(calls)
-		replies, point, err := r.readLeading(ctx, from, calls, scope)
+		got, err := r.readLeading(ctx, from, calls, scope)
 		var e wire.Encoder
-		fsm.AppendReplies(&e, replies)
-		point.Encode(&e) // zero if there are replies
-		fsm.AppendFates(&e, fates[:len(replies)])
+		fsm.AppendReplies(&e, got.replies)
+		got.runAt.Encode(&e)
+		fsm.AppendFates(&e, fates[:len(got.replies)])
+		e.Uint(got.index)
 		return e.Buf, err
 	}
 }

@@ -82,24 +82,37 @@ func New(deps Deps) *Reader {
 // same state. When the replies have reached scope.Bytes, it leaves out the rest. The caller owns
 // the replies.
 func (r *Reader) Read(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope) ([]fsm.Reply, error) {
+	replies, _, err := r.ReadIndexed(ctx, calls, scope)
+	return replies, err
+}
+
+// outcome is what a read has seen, or else the read index at which a follower can run it.
+type outcome struct {
+	replies []fsm.Reply
+	index   uint64          // of the state that the replies come from; 0 if unknown
+	runAt   readindex.Point // zero if the read has run
+}
+
+// ReadIndexed is Read, and also returns the index of the state that the commands have seen, or 0 if that is unknown.
+func (r *Reader) ReadIndexed(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope) ([]fsm.Reply, uint64, error) {
 	if err := r.commitSessionReads(ctx, calls); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	start := time.Now()
 	for {
 		leader, changed := r.Leader.Current()
-		var replies []fsm.Reply
+		var got outcome
 		err := error(outbox.ErrNoLeader)
 		switch {
 		case !r.Replica.Formed():
 			err = base.ErrNotFormed
 		case leader == r.NodeID:
-			replies, _, err = r.readLeading(ctx, readindex.Asker{}, calls, scope)
+			got, err = r.readLeading(ctx, readindex.Asker{}, calls, scope)
 		case leader != "":
-			replies, err = r.readFollowing(ctx, leader, changed, calls, scope)
+			got, err = r.readFollowing(ctx, leader, changed, calls, scope)
 		}
 		if err == nil || err == outbox.ErrDiskFull {
-			return replies, err
+			return got.replies, got.index, err
 		}
 		// Reads have no effect, so it is always right to try again.
 		if time.Since(start) <= r.CommitTimeout {
@@ -109,9 +122,9 @@ func (r *Reader) Read(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope
 			}
 		}
 		if errors.Is(err, base.ErrNotFormed) && r.Replica.Forming() {
-			return nil, base.ErrNotFormed
+			return nil, 0, base.ErrNotFormed
 		}
-		return nil, outbox.ErrNoLeader
+		return nil, 0, outbox.ErrNoLeader
 	}
 }
 
@@ -128,34 +141,34 @@ func (r *Reader) ReadLocal(ctx context.Context, calls []fsm.Call, scope fsm.Read
 	return replies, nil
 }
 
-// readLeading returns the replies, or only the read index if the asker has applied that.
-func (r *Reader) readLeading(ctx context.Context, from readindex.Asker, calls []fsm.Call, scope fsm.ReadScope) (replies []fsm.Reply, only readindex.Point, err error) {
+// readLeading returns the replies, or only the read index if the asker reaches that.
+func (r *Reader) readLeading(ctx context.Context, from readindex.Asker, calls []fsm.Call, scope fsm.ReadScope) (outcome, error) {
 	for {
-		point, err := r.Index.AtLeader(ctx, from)
+		point, reaches, err := r.Index.ForAsker(ctx, from)
 		if err != nil {
-			return nil, only, err
+			return outcome{}, err
 		}
-		if from.Applied > 0 && from.Applied >= point.Index {
-			return nil, point, nil
+		if reaches {
+			return outcome{runAt: point}, nil
 		}
 		if err := r.waitApplied(ctx, point.Index, 0); err != nil {
-			return nil, only, err
+			return outcome{}, err
 		}
-		replies, due := r.Machine.ReadSome(point.Now, rand.Uint64(), calls, scope.Limit())
+		replies, index, due := r.Machine.ReadIndexed(point.Now, rand.Uint64(), calls, scope)
 		if due == 0 {
-			return replies, only, nil
+			return outcome{replies: replies, index: index}, nil
 		}
 		// The key's deadline has passed, but no entry has removed the key yet.
 		if r.Proposer.RefusesWrites() {
 			replies, err = r.readWithFullDisks(point.Now, calls, scope)
-			return replies, only, err
+			return outcome{replies: replies}, err
 		}
 		r.Proposer.WantReap()
 		reaped, cancel := context.WithTimeout(ctx, clock.Interval) // if the clocks are set back, it is no longer due
 		err = r.waitApplied(reaped, 0, due)
 		cancel()
 		if err != nil {
-			return nil, only, err
+			return outcome{}, err
 		}
 	}
 }

@@ -47,7 +47,7 @@ func calls(line string) []fsm.Call { return []fsm.Call{{Args: bytes.Fields([]byt
 
 func newReader(rig *parttest.Rig) *Reader {
 	index := readindex.New(readindex.Deps{Env: rig.Env, Bus: rig.Bus, Peers: rig.Peers, Group: rig.Group, Leader: rig.Leader,
-		Distance: rig.Distance, Replica: rig.Replica, Machine: rig.Machine, Clocks: parttest.Clock(now)})
+		Distance: rig.Distance, Replica: rig.Replica, Offers: rig.Offers, Machine: rig.Machine, Clocks: parttest.Clock(now)})
 	return New(Deps{Env: rig.Env, Bus: rig.Bus, Peers: rig.Peers, Group: rig.Group, Leader: rig.Leader, Distance: rig.Distance,
 		Replica: rig.Replica, Machine: rig.Machine, Index: index, Proposer: reaper{rig: rig}})
 }

@@ -28,17 +28,3 @@ func (r *Reader) commitSessionReads(ctx context.Context, calls []fsm.Call) error
 	}
 	return nil
 }
-
-// CommitGroupReads is commitSessionReads for the reads of a group that goes into the log without them.
-func (r *Reader) CommitGroupReads(ctx context.Context, group []fsm.Request) error {
-	if !r.Machine.CountsReads() {
-		return nil
-	}
-	var reads []fsm.Call
-	for _, request := range group {
-		if request.Read {
-			reads = append(reads, request.Calls...)
-		}
-	}
-	return r.commitSessionReads(ctx, reads)
-}

@@ -66,8 +66,44 @@ func ReadAsker(fields *wire.Decoder) Asker {
 	return Asker{id: fields.String(), term: fields.Uint()}
 }
 
-// AtLeader returns a read index at the leader.
+// AtLeader returns a read index at the leader. It is committed, unless the asker would rather run the reads itself.
 func (x *Index) AtLeader(ctx context.Context, from Asker) (Point, error) {
+	point, _, err := x.ForAsker(ctx, from)
+	return point, err
+}
+
+// ForAsker is AtLeader, and reports whether the asker has the index or is about to, so that it can run the reads itself. Only then
+// may the index be one that is merely offered, and that never commits.
+func (x *Index) ForAsker(ctx context.Context, from Asker) (point Point, reaches bool, err error) {
+	offers := x.Offers.Made()
+	point, err = x.confirmed(ctx, from)
+	if err != nil {
+		return Point{}, false, err
+	}
+	committed := point.Index
+	point.Index = max(committed, offers.Last())
+	keepsUp := offers.Reach(from.id, committed) && from.Applied+usualLag >= committed
+	commitsFirst := point.Index > committed && keepsUp
+	if from.Applied > 0 && (from.Applied >= point.Index || commitsFirst) {
+		return point, true, nil
+	}
+	if point.Index == committed {
+		return point, false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, x.CommitTimeout)
+	defer cancel()
+	if err := x.Offers.Settle(ctx, offers); err != nil {
+		return Point{}, false, err
+	}
+	point.Index = x.Replica.LastCommand(x.Group.Raft())
+	return point, false, nil
+}
+
+// usualLag is how many committed entries a follower with a sound disk may not have applied when it asks.
+const usualLag = 3
+
+// confirmed returns the last command that this node knows to be committed, once it is sure that it still leads.
+func (x *Index) confirmed(ctx context.Context, from Asker) (Point, error) {
 	if r := x.Group.Raft(); from.id != "" && x.isQuorumWith(r, from.id, from.term) {
 		return Point{x.Replica.LastCommand(r), x.Clocks.Now()}, nil
 	}

@@ -11,6 +11,7 @@ import (
 	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/offer"
 	"holdfast/cluster/internal/replica"
 	"holdfast/cluster/internal/route"
 	"holdfast/cluster/internal/rpc"
@@ -40,6 +41,7 @@ type Deps struct {
 	Distance  *route.Distance
 	Replica   *replica.Replica
 	Clocks    Clock
+	Offers    *offer.Ledger
 	Transport Pacer
 	Machine   *fsm.Machine
 
@@ -108,7 +110,7 @@ func (x *Index) Current(ctx context.Context) (Point, error) {
 		err := error(outbox.ErrNoLeader)
 		switch leader {
 		case x.NodeID:
-			point, err = x.quorumReads.confirm(ctx)
+			point, err = x.AtLeader(ctx, Asker{})
 		case "":
 		default:
 			point, err = x.readIndexes.confirm(ctx)

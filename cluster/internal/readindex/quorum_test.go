@@ -19,7 +19,7 @@ const term = parttest.Term
 
 func newIndex(rig *parttest.Rig) *Index {
 	return New(Deps{Env: rig.Env, Bus: rig.Bus, Peers: rig.Peers, Group: rig.Group, Leader: rig.Leader, Distance: rig.Distance,
-		Replica: rig.Replica, Machine: rig.Machine, Clocks: parttest.Clock(77), Transport: parttest.NoPacing{}})
+		Replica: rig.Replica, Offers: rig.Offers, Machine: rig.Machine, Clocks: parttest.Clock(77), Transport: parttest.NoPacing{}})
 }
 
 // A leader issues a read index only if a majority is still in its term.
@@ -142,4 +142,53 @@ func TestAskerIsQuorum(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A follower may have answered an entry that it was offered. Only one that is about to apply it gets its index before it commits.
+func TestIndexIncludesOffers(t *testing.T) {
+	for name, test := range map[string]struct {
+		asker  Asker
+		atOnce bool
+	}{
+		"the leader":                {Asker{}, false},
+		"the recipient":             {Asker{"n2", term, 1}, true},
+		"the recipient, for a WAIT": {Asker{"n2", term, 0}, false},
+		"another follower":          {Asker{"n3", term, 1}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			parttest.Run(t, 3, func(t *testing.T, rig *parttest.Rig) {
+				x := newIndex(rig)
+				rig.Others["n3"].Answer(rpc.Term, parttest.Numbers(term, 1))
+				rig.Start("n1")
+				rig.Offers.Behind(rig.Distant(2), &rig.Others["n2"].Says)
+				commit := time.AfterFunc(time.Second, func() { rig.Commit(raft.LogCommand, nil) })
+				point, reaches, err := x.ForAsker(t.Context(), test.asker)
+				atOnce := commit.Stop()
+				if err != nil || point.Index != 2 || atOnce != test.atOnce || reaches != atOnce {
+					t.Errorf("got %v, %v, %v; before the commit: %v", point, reaches, err, atOnce)
+				}
+			})
+		})
+	}
+}
+
+// deposingClock lets a test act at the last moment of a confirmation.
+type deposingClock struct{ rig *parttest.Rig }
+
+func (c deposingClock) Now() fsm.Millis {
+	c.rig.Elect("n2", term+1)
+	return 1
+}
+
+// The end of a term does not make a read forget the offers of the term that was confirmed for it.
+func TestTermEndsAfterConfirmation(t *testing.T) {
+	parttest.Run(t, 3, func(t *testing.T, rig *parttest.Rig) {
+		x := newIndex(rig)
+		x.Clocks = deposingClock{rig}
+		rig.Start("n1")
+		rig.Offers.Behind(rig.Distant(2), &rig.Others["n2"].Says)
+		if point, err := x.AtLeader(t.Context(), Asker{id: "n3", term: term}); err != base.ErrNotLeader {
+			t.Errorf("got %v, %v", point, err)
+		}
+	})
 }

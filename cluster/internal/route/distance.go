@@ -51,14 +51,14 @@ func (d *Distance) Update() {
 	}
 }
 
-// Overlap returns how many entries, batches or read indexes this node may have in flight.
+// Overlap returns how many read indexes this node may ask for at a time. It is 1 unless the other nodes are distant.
 func (d *Distance) Overlap() int { return outbox.Overlap(d.RoundTrip()) }
 
-// EntryOverlap is overlap for the leader's entries. A disk syncs one after the other, so more of them than fit into a round trip
+// EntryOverlap returns how many entries the leader may have in flight. A disk syncs one after the other, so more of them than fit into a round trip
 // would only queue there, where one larger entry needs one fsync.
 func (d *Distance) EntryOverlap() int {
 	fsync := max(d.quorumWrite.Load(), 1)
-	return int(min(int64(d.Overlap()), 1+d.trip.Load()/fsync))
+	return int(min(int64(outbox.Window(d.Overlap())), 1+d.trip.Load()/fsync))
 }
 
 // RoundTrip returns the distance.

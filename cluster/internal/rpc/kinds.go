@@ -8,7 +8,7 @@ const (
 	Propose            byte = iota + 1 // batch -> replies: see propose.AppendBatch, propose.appendAnswer
 	Read                               // limit, calls -> replies
 	ReadIndex                          // -> index, now
-	Term                               // -> term
+	Term                               // -> term, last index
 	LogState                           // -> log state: term, last term, last index, applied, campaigning, unfit | unheard members
 	FinalLog                           // boot of a dead process -> log state, with all that the process has sent
 	Silent                             // leader, term -> log state, if the leader is silent

@@ -6,6 +6,7 @@ import (
 
 	"holdfast/cluster/health"
 	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/replica"
 	"holdfast/fsm/wire"
 )
 
@@ -119,6 +120,13 @@ func (s *Member) Applied() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.answer.Applied
+}
+
+// Impaired reports whether the member was unfit or far behind at its last answer.
+func (s *Member) Impaired() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.answer.Unfit || s.lag > replica.BehindEntries
 }
 
 // Describe fills in what the member has shown.

@@ -57,6 +57,7 @@ func (t *Tracker) handleTerm(*wire.Decoder) bus.RespondFunc {
 		}
 		var e wire.Encoder
 		e.Uint(r.CurrentTerm())
+		e.Uint(r.LastIndex())
 		return e.Buf, nil
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -36,26 +37,46 @@ func entrySenderOf(l *bus.Link) *entrySender {
 
 const (
 	askAppend byte = 1 // the only RPC on such a connection
+	tellOffer byte = 2 // has the same payload, and gets no answer: see package offer
 
 	maxAppendBytes = 2 << 20 // of its payload
 )
 
 // appendEntries sends a request with the entrySender of a node. sent is false if raft's transport has to do it.
-func (t *Transport) appendEntries(id string, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) (sent bool, err error) {
+func (t *Transport) appendEntries(to *bus.Process, request *raft.AppendEntriesRequest, response *raft.AppendEntriesResponse) (sent bool, err error) {
 	if !fitsEntryConn(request) {
 		return false, nil
 	}
-	l, conn := t.takeEntryConn(id)
+	l, conn := t.takeEntryConn(to.NodeID)
 	if conn == nil {
 		return false, nil
 	}
-	*response, err = conn.call(request, t.DeliveryTimeout())
+	err = conn.ask(request, t.DeliveryTimeout())
+	if err == nil {
+		t.offerCommit(conn, to, request)
+		*response, err = conn.response()
+	}
 	if err != nil {
 		conn.Close()
 		conn = nil
 	}
 	entrySenderOf(l).put(conn)
 	return true, err
+}
+
+// offerCommit sends a commit offer behind a request, if one may be made. It goes only to the member's verified process, and only
+// once that has accepted this term's history.
+func (t *Transport) offerCommit(conn *entryConn, to *bus.Process, sent *raft.AppendEntriesRequest) {
+	if conn.boot != to.Boot || followedTerm(to).Load() != sent.Term {
+		return
+	}
+	offer := t.Offers.Behind(sent, &to.Hello)
+	if offer == nil {
+		return
+	}
+	if err := conn.write(tellOffer, offer, t.DeliveryTimeout()); err != nil {
+		conn.Close() // the next read or write reports it
+	}
 }
 
 // takeEntryConn returns the connection to a node, which has to go back to the link's entrySender. If there is none, it returns nil
@@ -102,7 +123,9 @@ func (t *Transport) dialEntries(l *bus.Link) *entryConn {
 		wait(bus.MaxRedialWait) // until then, nobody else dials
 		return nil
 	}
-	return newEntryConn(&requestConn{Conn: conn})
+	entries := newEntryConn(&requestConn{Conn: conn})
+	entries.boot = theirs.Boot
+	return entries
 }
 
 // take returns the connection if it is idle, or whether the caller has to open one. In both cases put must follow.
@@ -154,6 +177,7 @@ type entryConn struct {
 	net.Conn
 	reader  *bufio.Reader
 	in, out []byte // memory for a payload that is read, and for a frame that is written
+	boot    uint64 // of the process that was dialled
 	broken  bool   // see pipeline
 }
 
@@ -161,22 +185,19 @@ func newEntryConn(conn net.Conn) *entryConn {
 	return &entryConn{Conn: conn, reader: bufio.NewReader(conn)}
 }
 
-func (c *entryConn) call(request *raft.AppendEntriesRequest, timeout time.Duration) (none raft.AppendEntriesResponse, err error) {
-	if err := c.ask(request, timeout); err != nil {
-		return none, err
-	}
-	return c.response()
-}
-
 // ask sends a request. It and all earlier ones have to be answered within the timeout.
 func (c *entryConn) ask(request *raft.AppendEntriesRequest, timeout time.Duration) error {
+	return c.write(askAppend, request, timeout)
+}
+
+func (c *entryConn) write(kind byte, request *raft.AppendEntriesRequest, timeout time.Duration) error {
 	c.SetDeadline(time.Now().Add(timeout))
-	return c.send(appendEntriesRequest(c.header(askAppend), request))
+	return c.send(appendEntriesRequest(c.header(kind), request))
 }
 
 // response reads the answer to the oldest request. It may run beside ask.
 func (c *entryConn) response() (none raft.AppendEntriesResponse, err error) {
-	if err := c.receive(bus.ResponseOK); err != nil {
+	if _, err := c.receive(bus.ResponseOK); err != nil {
 		return none, err
 	}
 	return decodeEntriesResponse(c.in)
@@ -185,7 +206,8 @@ func (c *entryConn) response() (none raft.AppendEntriesResponse, err error) {
 func (c *entryConn) serve(ctx context.Context, to chan<- raft.RPC) error {
 	responses := make(chan raft.RPCResponse, 1)
 	for {
-		if err := c.receive(askAppend); err != nil {
+		kind, err := c.receive(askAppend, tellOffer)
+		if err != nil {
 			return err
 		}
 		request, err := decodeEntriesRequest(c.in)
@@ -199,6 +221,9 @@ func (c *entryConn) serve(ctx context.Context, to chan<- raft.RPC) error {
 		}
 		select {
 		case response := <-responses:
+			if kind == tellOffer {
+				continue
+			}
 			if err := c.answer(response); err != nil {
 				return err
 			}
@@ -225,15 +250,14 @@ func (c *entryConn) send(frame []byte) error {
 	return err
 }
 
-// receive reads the payload of a frame of one kind into c.in.
-func (c *entryConn) receive(want byte) (err error) {
-	var kind byte
+// receive reads the payload of a frame of a wanted kind into c.in.
+func (c *entryConn) receive(wanted ...byte) (kind byte, err error) {
 	kind, _, c.in, err = bus.ReadFrame(c.reader, c.in, func(byte) uint32 { return maxAppendBytes })
 	switch {
-	case err != nil || kind == want:
-		return err
+	case err != nil || slices.Contains(wanted, kind):
+		return kind, err
 	case kind == bus.ResponseError:
-		return &bus.Refusal{Text: string(c.in)}
+		return kind, &bus.Refusal{Text: string(c.in)}
 	}
-	return errors.New("unexpected kind of frame")
+	return kind, errors.New("unexpected kind of frame")
 }

@@ -105,11 +105,12 @@ func testWrongEntries(t *testing.T, rig *parttest.Rig) {
 		}
 		defer raw.Close()
 		conn := newEntryConn(raw)
-		if _, err := conn.call(request, 5*time.Second); err == nil || err.Error() != errNumber.Error() {
+		conn.ask(request, 5*time.Second)
+		if _, err := conn.response(); err == nil || err.Error() != errNumber.Error() {
 			t.Errorf("an impossible term: %v", err)
 		}
 		conn.Write(frame)
-		if err := conn.receive(bus.ResponseOK); err != io.EOF {
+		if _, err := conn.receive(bus.ResponseOK); err != io.EOF {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

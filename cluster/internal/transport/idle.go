@@ -123,7 +123,7 @@ func (i *idling) wake() {
 	}
 }
 
-// wakingLog is raft's log, which tells idling when it grows.
+// wakingLog is raft's log, which tells idling and the ledger of offers when it grows.
 type wakingLog struct {
 	raft.LogStore
 	idling *idling
@@ -132,6 +132,7 @@ type wakingLog struct {
 func (w wakingLog) StoreLog(entry *raft.Log) error { return w.StoreLogs([]*raft.Log{entry}) }
 
 func (w wakingLog) StoreLogs(entries []*raft.Log) error {
+	w.idling.Offers.NoteAppending(entries)
 	if len(entries) > 0 {
 		w.idling.last.Store(entries[len(entries)-1].Index)
 		w.idling.wake()

@@ -53,7 +53,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 		return nil, raft.ErrPipelineReplicationNotSupported
 	}
 	p := &pipeline{transport: t, id: id, target: target,
-		sent: make(chan *appendCall, 2*outbox.MaxOverlap), answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
+		sent: make(chan *appendCall, 2*outbox.MaxWindow), answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
 	go p.receive()
 	return p, nil
 }
@@ -112,6 +112,7 @@ func (p *pipeline) send(call *appendCall) bool {
 	}
 	p.unanswered.Add(1)
 	p.sent <- call
+	p.transport.offerCommit(p.conn, call.to, request)
 	return true
 }
 

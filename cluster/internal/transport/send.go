@@ -105,7 +105,7 @@ func (t *Transport) sendEntries(id raft.ServerID, target raft.ServerAddress, to 
 	if followedTerm(to).Load() != args.Term {
 		*fork.OfferField(&args), complete = fork.Offer(t.Dir.Storage, args.Term)
 	}
-	sent, err := t.appendEntries(string(id), &args, resp)
+	sent, err := t.appendEntries(to, &args, resp)
 	if !sent {
 		err = t.NetworkTransport.AppendEntries(id, target, &args, resp)
 	}

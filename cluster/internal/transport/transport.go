@@ -14,6 +14,7 @@ import (
 	"holdfast/cluster/internal/datadir"
 	"holdfast/cluster/internal/fork"
 	"holdfast/cluster/internal/member"
+	"holdfast/cluster/internal/offer"
 	"holdfast/cluster/internal/replica"
 	"holdfast/cluster/internal/route"
 	"holdfast/cluster/internal/rpc"
@@ -40,6 +41,7 @@ import (
 //   - Followers that have applied everything get only heartbeats: see idling.
 //   - Most entries go on a connection of their own: see entrySender.
 //   - Entries for distant followers overlap: see pipeline.
+//   - Distant followers may commit an entry before the leader: see package offer.
 type Transport struct {
 	Deps
 	streams *streams
@@ -65,6 +67,7 @@ type Deps struct {
 	Forks     *fork.Guard
 	Standings *standing.Tracker
 	Snapshots Snapshots
+	Offers    *offer.Ledger
 	Machine   *fsm.Machine
 	Witness   *member.Witness
 }

@@ -1,16 +1,11 @@
 package write
 
 import (
-	"slices"
 	"sync"
 	"time"
 
 	"holdfast/cluster/internal/base"
-	"holdfast/cluster/internal/bus"
-	"holdfast/cluster/internal/propose"
-	"holdfast/cluster/internal/rpc"
 	"holdfast/cluster/outbox"
-	"holdfast/fsm/wire"
 )
 
 // forwarder sends what is in the outbox to the leader, if that is another node. To a nearby leader, one batch is on its way at a time,
@@ -18,9 +13,10 @@ import (
 type forwarder struct {
 	*Deps
 
-	wake base.Signal
+	relay *relay
+	wake  base.Signal
 
-	memory, message []byte // reused for the requests of each batch, and for what is sent
+	memory []byte // reused for the requests of each batch
 
 	mu       sync.Mutex
 	epoch    uint64 // raised by reset
@@ -70,13 +66,7 @@ func (f *forwarder) send() {
 		return
 	}
 	start := time.Now()
-	e := wire.Encoder{Buf: slices.Grow(f.message[:0], len(b.Requests)+64)}
-	propose.AppendBatch(&e, b)
-	f.message = nil
-	if cap(e.Buf) <= bus.MaxSpareBytes {
-		f.message = e.Buf
-	}
-	l.Send(rpc.Propose, e.Buf, func(answer []byte, err error) { f.answered(b, epoch, start, answer, err) })
+	f.relay.send(l, b, b.Numbers(), func(answer outbox.Answer, err error) { f.answered(b, epoch, start, answer, err) })
 }
 
 // take returns the next batch, and counts it as on its way. It returns none if the forwarder has been reset since the epoch.
@@ -91,7 +81,7 @@ func (f *forwarder) take(epoch uint64, overlap int) outbox.Batch {
 	b := f.Outbox.Take(f.MaxEntryBytes, &f.memory)
 	if b.ID != 0 {
 		f.inFlight++
-		f.room = b.Room(overlap)
+		f.room = b.Room(outbox.Window(overlap))
 	}
 	return b
 }
@@ -105,17 +95,12 @@ func (f *forwarder) noteEnded(epoch uint64) {
 	}
 }
 
-// answered takes the leader's answer to a batch that was sent at start.
-func (f *forwarder) answered(b outbox.Batch, epoch uint64, start time.Time, answer []byte, err error) {
-	fields := wire.Decoder{Buf: answer}
-	replies := propose.ReadAnswer(&fields, len(b.Reads))
+// answered takes the answer to a batch that was sent at start.
+func (f *forwarder) answered(b outbox.Batch, epoch uint64, start time.Time, answer outbox.Answer, err error) {
 	if err == nil {
-		err = fields.Err
-	}
-	if err == nil {
-		f.Replica.NoteAnswered(replies.Index)
+		f.Replica.NoteAnswered(answer.Index)
 		waiting := f.Outbox.WakeAt(1)
-		f.Outbox.Answered(b, replies)
+		f.Outbox.Answered(b, answer)
 		f.mu.Lock()
 		f.delay.Answered(b.Groups()+waiting, start)
 		f.mu.Unlock()

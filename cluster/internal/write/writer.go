@@ -5,7 +5,6 @@ package write
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"holdfast/cluster/internal/base"
@@ -25,6 +24,7 @@ import (
 // Writer replicates the requests of this node's clients.
 type Writer struct {
 	Deps
+	relay     *relay
 	forwarder *forwarder
 }
 
@@ -50,14 +50,14 @@ type Deps struct {
 
 // Reader answers the requests that need no entry.
 type Reader interface {
-	CommitGroupReads(ctx context.Context, group []fsm.Request) error
+	Read(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope) ([]fsm.Reply, error)
 	ReadGroup(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error)
 }
 
 // New returns a Writer, and registers its messages with the bus.
 func New(deps Deps) *Writer {
-	w := &Writer{Deps: deps}
-	w.forwarder = &forwarder{Deps: &w.Deps, wake: base.NewSignal()}
+	w := &Writer{Deps: deps, relay: &relay{waiting: map[requestID]*relayed{}}}
+	w.forwarder = &forwarder{Deps: &w.Deps, relay: w.relay, wake: base.NewSignal()}
 	w.Peers.OnLinkUp(func(*bus.Link) { w.forwarder.wake.Send() })
 	w.Leader.OnChange(w.resend)
 	go w.expireRequests() // also before this node is a member
@@ -85,14 +85,10 @@ func (w *Writer) resend() {
 // stand between the writes. Each sees the writes before it, and none behind it.
 //
 // If the replies would have more than limit bytes, Write runs only the first requests, at least one. It
-// may do so for other reasons as well: see SplitTouches. An error holds for the whole group: after
+// may do so for other reasons as well: see fsm.SplitReads. An error holds for the whole group: after
 // ErrUncertain, each request may or may not have run; after any other error, none has run. Write keeps
 // no reference to the group.
 func (w *Writer) Write(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
-	if len(group) > 1 {
-		together, _ := w.SplitTouches(group, limit)
-		group = group[:together]
-	}
 	replies, err := w.AnswerWithoutLog(ctx, group, limit)
 	if err != nil || len(replies) > 0 {
 		return replies, err
@@ -106,51 +102,44 @@ func (w *Writer) Write(ctx context.Context, group []fsm.Request, limit int) ([]f
 	}
 	// While this node catches up, a thread of low priority has the lock of the machine most of the time.
 	length, replyBytes := w.Machine.GroupLength(group[:count], limit, !w.Replica.Behind(w.Machine.Index()))
-	group = group[:length]
-	// Reads beside the log have no room for NO-TOUCH, and a leader of version 1 ignores them.
-	noTouch := slices.ContainsFunc(group, func(r fsm.Request) bool { return fsm.HasNoTouch(r.Calls) })
-	same := sameKind(group)
-	if same < len(group) && (noTouch || w.Leader.Supports() < fsm.VersionFullBus) {
-		group = group[:same]
+	if length > 1 && replyBytes > 2*limit && group[length-1].Read {
+		length-- // every node would hold its long reply
 	}
-	if same == len(group) && group[0].Read {
-		return w.Reader.ReadGroup(ctx, group, limit)
+	reads, logged := fsm.SplitReads(group[:length], w.Versions.Current())
+	if len(reads) > 0 {
+		return w.Reader.Read(ctx, reads, fsm.ReadScope{Bytes: limit})
 	}
-	if noTouch && w.Versions.Current() >= fsm.VersionNoTouch {
-		group = withNoTouch(group)
-	}
-	replies, err = w.Outbox.Write(ctx, group, replyBytes)
+	replies, err = w.Outbox.Write(ctx, logged, replyBytes)
 	if err == outbox.ErrNoLeader && w.Replica.Forming() {
 		err = base.ErrNotFormed
 	}
 	return replies, err
 }
 
-// withNoTouch returns a copy of a group that carries NO-TOUCH into the log.
-func withNoTouch(group []fsm.Request) []fsm.Request {
-	group = slices.Clone(group)
-	for i := range group {
-		group[i].NoTouch = fsm.HasNoTouch(group[i].Calls)
+// Submit passes a batch of an agent to a leader, behind all that it has passed before. numbers are those of its requests. done is
+// called once, and must not block.
+func (w *Writer) Submit(leader string, batch outbox.Batch, numbers []uint64, done func(outbox.Answer, error)) {
+	if leader == w.NodeID {
+		w.Proposer.Submit(batch, done)
+	} else if l := w.Peers.Link(leader); l != nil {
+		w.relay.send(l, batch, numbers, done)
+	} else {
+		done(outbox.Answer{}, outbox.ErrNoLeader)
 	}
-	return group
 }
 
-// sameKind returns how many of the first requests are all reads, or all writes.
-func sameKind(group []fsm.Request) int {
-	for i, r := range group {
-		if r.Read != group[0].Read {
-			return i
-		}
-	}
-	return len(group)
+// Applied answers the requests that wait at this node from the results of an entry.
+func (w *Writer) Applied(index uint64, results []fsm.Result) {
+	w.Outbox.Applied(index, results, nil)
+	w.relay.applied(index, results)
 }
 
 // AnswerWithoutLog answers the first requests of a group as reads: as many as only read, or give a key time that it has already
 // by the policy touch. The order of the requests stays, because the others run after them. If this node's copy says that one
-// of them needs the log, as an ordinary SET does, it answers none, and prepares the reads to run between the writes.
+// of them needs the log, as an ordinary SET does, it answers none.
 func (w *Writer) AnswerWithoutLog(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
 	if !w.Machine.AnswersTouches(w.Clocks.Now, group, limit) {
-		return nil, w.Reader.CommitGroupReads(ctx, group)
+		return nil, nil
 	}
 	return w.Reader.ReadGroup(ctx, group, limit)
 }

@@ -4,8 +4,9 @@
 //
 //   - workload.go: the list of workloads. Begin there.
 //   - registers.go, counters.go, sets.go, lists.go, sessions.go, queues.go, pipelines.go, waiting.go,
-//     logins.go, touches.go: one workload each
+//     logins.go, touches.go, bursts*.go: one workload each
 //   - serial.go: the check for strict serializability of lists
+//   - order.go: the check that bursts take effect once and in the order of their connections
 //   - client.go: a client, and its connection to a node
 //   - agents.go: which errors clients of agents may see
 //

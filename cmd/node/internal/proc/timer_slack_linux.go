@@ -25,7 +25,8 @@ func init() { runtime.LockOSThread() }
 //
 // While a thread waits for the disk, another one of the Go runtime looks every 20 µs whether it is
 // back. A node waits for the disk with every log entry, so that was a third of what an entry cost.
-// With more slack the thread sleeps nearly until the disk is done, and a SET takes a quarter less time.
+// With more slack the thread sleeps nearly until the disk is done, and a SET takes a quarter less time. An agent
+// wakes that thread whenever it accepts or closes a connection, which PHP makes it do for every page.
 //
 // The kernel has this setting for each thread, and a new thread inherits it. The runtime has started
 // that thread before main. So the program has to start once more, as the same process. If that

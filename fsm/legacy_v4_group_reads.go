@@ -7,8 +7,8 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// GroupReads are the reads that a client has sent between the writes of a group. Only the writes are
-// in the log. Each read has to see the writes before it, and none behind it. So the reads run
+// GroupReads are the reads between the writes of a group, as a follower of 0.2.0 sends them to its leader. Only the
+// writes are in the log. Each read has to see the writes before it, and none behind it. So the reads run
 // while the writes are applied: see Machine.ApplyWithReads.
 //
 // A group can be in the log twice, because it is sent again when the leader changes. The reads run

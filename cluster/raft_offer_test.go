@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/fsm"
+	"holdfast/test/kit/virtual"
+)
+
+// A follower answers a write long before the leader hears that it is stored, and every node's next read sees it.
+func TestReadsSeeEarlyAnswers(t *testing.T) { synctest.Test(t, testReadsSeeEarlyAnswers) }
+
+func testReadsSeeEarlyAnswers(t *testing.T) {
+	c := newZones(t, undisturbed)
+	leader := c.leader()
+	follower := (leader + 1) % 3
+	host := func(i int) string { return strings.Split(c.bus[i%3], ":")[0] }
+	c.lan.SetLatency(10*oneWay, virtual.Wire{From: host(follower), To: host(leader)}, virtual.Wire{From: host(leader), To: host(leader + 2)})
+	for i := range 20 {
+		c.write(follower, fmt.Sprint("SET k ", i))
+		var reads sync.WaitGroup
+		for at := range c.nodes {
+			reads.Go(func() {
+				if got, want := c.read(at, "GET k"), string(fsm.BulkString(fmt.Sprint(i))); got != want {
+					t.Errorf("n%d: got %q, want %q", at+1, got, want)
+				}
+			})
+		}
+		reads.Wait()
+	}
+}
+
+// Slow disks switch raft's pipeline off. A follower still has applied its write when it answers, so it did not wait for the leader.
+func TestOffersWithSlowDisks(t *testing.T) { synctest.Test(t, testOffersWithSlowDisks) }
+
+func testOffersWithSlowDisks(t *testing.T) {
+	c := newZones(t, undisturbed)
+	leader := c.leader()
+	follower := (leader + 1) % 3
+	for i := range 10 {
+		c.nodes[leader].distance.SetQuorumWrite(time.Second)
+		c.write(follower, fmt.Sprint("SET k", i, " v"))
+		if keys, _ := c.nodes[follower].machine.Keys(0); keys != i+1 {
+			t.Fatalf("the follower has %d keys after %d writes", keys, i+1)
+		}
+		time.Sleep(2 * longestTrip)
+	}
+}

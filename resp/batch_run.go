@@ -1,0 +1,231 @@
+package resp
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"holdfast/fsm"
+)
+
+// All connections share the memory for replies, so that an idle one has none.
+var replyMemories = sync.Pool{New: func() any { return new(fsm.ReplyMemory) }}
+
+// runBatch returns when all commands so far are answered, in their order.
+func (c *conn) runBatch() {
+	c.startBatch()
+	c.finishFlights()
+}
+
+// runInParts runs and answers the rest of a batch. Each part waits for the one before it.
+func (c *conn) runInParts(b *batch) {
+	endTracking := c.track(b.rows, b.calls)
+	defer endTracking()
+	memory := replyMemories.Get().(*fsm.ReplyMemory)
+	defer replyMemories.Put(memory)
+	memory.Reset()
+	for i := range b.calls {
+		b.calls[i].Memory = memory
+	}
+	group := b.requests()
+	for b.replied < len(b.rows) && !c.isClosing() { // nobody would see replies after that
+		part, ok := c.waitForPause(b.rows[b.replied:], group[b.replied:])
+		if !ok {
+			c.closeAfterReply()
+			break
+		}
+		if c.answerLocalTouches(b, part) {
+			continue
+		}
+		release := c.subs.holdMessages()
+		start := time.Now()
+		replies, err := c.callStore(c.waits.begin(forReply), b, part)
+		c.waits.end(forReply)
+		c.awaitInvalidations(part...)
+		c.answerBatch(b, len(part), replies, err, time.Since(start))
+		release()
+	}
+}
+
+// waitForPause returns the first requests that may run now: all, unless CLIENT PAUSE is in effect. Then
+// reads and writes do not run together, because a pause can be for writes only. ok is false if the
+// connection is closed meanwhile.
+func (c *conn) waitForPause(rows []*row, group []fsm.Request) (part []fsm.Request, ok bool) {
+	if !c.server.pause.on.Load() {
+		return group, true
+	}
+	write := c.server.pause.countsAsWrite(rows[0], group[0].Calls[0].Args)
+	n := 1
+	for n < len(group) && c.server.pause.countsAsWrite(rows[n], group[n].Calls[0].Args) == write {
+		n++
+	}
+	if c.out.flush() != nil { // the wait may be long
+		return nil, false
+	}
+	return group[:n], c.server.pause.wait(c.ctx, write)
+}
+
+// answerBatch answers as many of the next commands as there are replies. If there is an error, it is
+// the answer to n commands.
+func (c *conn) answerBatch(b *batch, n int, replies []fsm.Reply, err error, took time.Duration) {
+	if err == nil && len(replies) == 0 {
+		err = errNoReply
+	}
+	if err != nil {
+		replies = slices.Repeat([]fsm.Reply{errorReply(err)}, n)
+	}
+	first := b.replied
+	rows, calls := b.rows[first:first+len(replies)], b.calls[first:first+len(replies)]
+	took /= time.Duration(len(replies)) // the time of each single command is not known
+	for i := 0; i < len(replies); {
+		row := rows[i]
+		var ran, rejected, failed int64
+		for ; i < len(replies) && rows[i] == row; i++ {
+			reply := replies[i]
+			if len(reply) == 0 {
+				reply = errorReply(errNoReply)
+			}
+			switch {
+			case row.isRefused(reply):
+				rejected++
+			case reply.IsError():
+				failed++
+				fallthrough
+			default:
+				ran++
+			}
+			c.out.send(reply)
+			b.replied++
+			c.answerEarly(b)
+		}
+		row.stats.rejected.Add(rejected)
+		if ran > 0 {
+			row.stats.add(ran, failed, took)
+		}
+	}
+	c.server.stats.commands.Add(int64(len(replies)))
+	c.observe(rows, calls, took)
+}
+
+// isRefused reports whether the command did not run because memory was full.
+func (r *row) isRefused(reply fsm.Reply) bool {
+	return r.Flags&fsm.DenyOOM != 0 && bytes.HasPrefix(reply, []byte("-OOM "))
+}
+
+// answerEarly sends the replies to other commands that came before the next one of the batch.
+func (c *conn) answerEarly(b *batch) {
+	for len(b.early) > 0 && b.early[0].after == b.replied {
+		c.out.send(b.early[0].reply)
+		b.early[0] = earlyReply{} // reset does not see it any more
+		b.early = b.early[1:]
+	}
+}
+
+var errNoReply = errors.New("internal error: a command got no reply")
+
+// callStore runs the first requests of the rest of the batch, at least one. Replies stay in memory until
+// they are written, and a thousand GETs of a megabyte each would take a gigabyte. So there are fewer
+// replies if they are long.
+func (c *conn) callStore(ctx context.Context, b *batch, group []fsm.Request) ([]fsm.Reply, error) {
+	calls := b.calls[b.replied:][:len(group)]
+	if b.publishes() {
+		return c.publish(ctx, calls)
+	}
+	use, sent := c.server.grants.BeginPipeline((*grantee)(c), group)
+	if use.Rewrites() {
+		calls = callsOf(sent)
+	}
+	replies, err := c.readOrWrite(ctx, sent, calls)
+	replies, local := use.EndPipeline(replies)
+	if local > 0 {
+		c.server.stats.localTouches.Add(int64(local))
+	}
+	return replies, err
+}
+
+func callsOf(group []fsm.Request) []fsm.Call {
+	calls := make([]fsm.Call, len(group))
+	for i, r := range group {
+		calls[i] = r.Calls[0]
+	}
+	return calls
+}
+
+// readOrWrite passes a group to the Store. calls has the command of each request.
+func (c *conn) readOrWrite(ctx context.Context, group []fsm.Request, calls []fsm.Call) ([]fsm.Reply, error) {
+	if !hasWrite(group) {
+		return c.read(ctx, calls, c.server.cfg.GroupBytes)
+	}
+	replies, err := c.login.store.Write(ctx, group, c.server.cfg.GroupBytes)
+	if hasCode(err, "CLUSTERDOWN") {
+		return c.readRefused(ctx, group, errorReply(err)), nil
+	}
+	return replies, err
+}
+
+// read is Store.Read, or Store.ReadLocal after READONLY.
+func (c *conn) read(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error) {
+	if c.readOnly {
+		return c.login.store.ReadLocal(ctx, calls, limit)
+	}
+	return c.login.store.Read(ctx, calls, limit)
+}
+
+// readRefused answers a group of which nothing has run, for example because the disks are full. The writes
+// get the refusal, but reads may still be possible. They do not wait long, because the writes may have
+// waited for a leader already.
+func (c *conn) readRefused(ctx context.Context, group []fsm.Request, refusal fsm.Reply) (replies []fsm.Reply) {
+	var calls []fsm.Call
+	for _, r := range group {
+		if r.Read {
+			calls = append(calls, r.Calls[0])
+		}
+	}
+	var read []fsm.Reply
+	if len(calls) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		var err error
+		read, err = c.read(ctx, calls, c.server.cfg.GroupBytes)
+		if err != nil {
+			read = slices.Repeat([]fsm.Reply{errorReply(err)}, len(calls))
+		}
+	}
+	for _, r := range group {
+		reply := refusal
+		if r.Read {
+			if len(read) == 0 {
+				break // the other replies were too long
+			}
+			reply, read = read[0], read[1:]
+		}
+		replies = append(replies, reply)
+	}
+	return replies
+}
+
+// writeRequest writes a single request, without a batch.
+func (c *conn) writeRequest(request fsm.Request) (fsm.Reply, error) {
+	use := c.server.grants.Begin(request)
+	replies, err := c.login.store.Write(c.waits.begin(forReply), []fsm.Request{request}, c.server.cfg.GroupBytes)
+	use.End()
+	c.waits.end(forReply)
+	c.awaitInvalidations(request)
+	if err != nil {
+		return nil, err
+	}
+	return replies[0], nil
+}
+
+// writeEverywhere writes one command. It returns when every node that can be reached has
+// applied the command.
+func (c *conn) writeEverywhere(args [][]byte) (fsm.Reply, error) {
+	reply, err := c.writeRequest(fsm.Request{Calls: []fsm.Call{{Args: args}}})
+	if err != nil || reply.IsError() {
+		return reply, err
+	}
+	return reply, afterEffect(c.server.node.Settle(c.ctx))
+}

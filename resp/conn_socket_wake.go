@@ -1,0 +1,74 @@
+package resp
+
+import (
+	"errors"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// alarm lets other goroutines end a connection's wait for input, so that its own goroutine can write.
+type alarm struct {
+	mu      sync.Mutex
+	reading bool // readUntilWoken waits
+	rung    bool // and has not returned since
+}
+
+var errWoken = errors.New("resp: the wait for input was ended")
+
+// wake makes the present readUntilWoken return, or else the next one. It does not block.
+func (s *socket) wake() {
+	a := &s.alarm
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.reading && !a.rung {
+		s.nc.SetReadDeadline(time.Unix(1, 0))
+	}
+	a.rung = true
+}
+
+// readUntilWoken calls read, and returns errWoken if wake comes before any input.
+func (s *socket) readUntilWoken(read func([]byte) (int, error), buf []byte) (int, error) {
+	if rung := s.alarm.set(true); rung {
+		return 0, errWoken
+	}
+	n, err := read(buf)
+	if rung := s.alarm.set(false); !rung {
+		return n, err
+	}
+	s.nc.SetReadDeadline(s.readBy)
+	if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) {
+		return 0, errWoken
+	}
+	return n, err
+}
+
+// set begins or ends a read, and reports whether the alarm has rung since the last call. Then no read begins.
+func (a *alarm) set(reading bool) (rung bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	rung = a.rung
+	a.rung = false
+	a.reading = reading && !rung
+	return rung
+}
+
+// hasInput reports whether the client has sent something that is not read yet. It does not wait.
+func (s *socket) hasInput() (has bool) {
+	switch nc := s.raw.(type) {
+	case interface{ Readable() bool }:
+		return nc.Readable()
+	case syscall.Conn:
+		raw, err := nc.SyscallConn()
+		if err != nil {
+			return false
+		}
+		raw.Control(func(fd uintptr) {
+			var first [1]byte
+			n, _, _ := syscall.Recvfrom(int(fd), first[:], syscall.MSG_PEEK) // Go's sockets do not block
+			has = n > 0
+		})
+	}
+	return has
+}
