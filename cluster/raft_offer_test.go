@@ -21,6 +21,7 @@ func testReadsSeeEarlyAnswers(t *testing.T) {
 	follower := (leader + 1) % 3
 	host := func(i int) string { return strings.Split(c.bus[i%3], ":")[0] }
 	c.lan.SetLatency(10*oneWay, virtual.Wire{From: host(follower), To: host(leader)}, virtual.Wire{From: host(leader), To: host(leader + 2)})
+	c.stall((leader + 2) % 3) // or it would have the entry by the time that its read index comes
 	for i := range 20 {
 		c.write(follower, fmt.Sprint("SET k ", i))
 		var reads sync.WaitGroup

@@ -56,7 +56,7 @@ var chainMutations = []mutation{
 		pkg: "resp", test: "TestReadThatOvertakesIsRepeated",
 	}, {
 		name: "chain: have any number of flights",
-		file: "resp/overlap_flights.go", old: "len(fs.list) < most && ", new: "",
+		file: "resp/overlap_flights.go", old: "len(fs.list) < most", new: "most > 0",
 		pkg: "resp", test: "TestFlightsAreBounded",
 	}, {
 		name: "chain: answer ahead of the flights",

@@ -26,6 +26,7 @@ func TestRecipientOfOffer(t *testing.T) {
 				transport := &Transport{Deps: Deps{Env: rig.Env, Offers: rig.Offers, Witness: &member.Witness{}}}
 				to := &bus.Process{Hello: rig.Others["n2"].Says}
 				to.Directory = "d"
+				transport.Witness.Load(map[string]member.Mark{"n2": {Directory: "d"}})
 				followedTerm(to).Store(test.followed)
 				near, far := net.Pipe()
 				conn := newEntryConn(near)
