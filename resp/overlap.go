@@ -70,6 +70,7 @@ func (c *conn) mayOverlap() bool {
 func (c *conn) finishFlights() {
 	for !c.flights.empty() {
 		c.awaitFlight()
+		c.out.flush() // what comes next may take long
 	}
 }
 
@@ -136,5 +137,6 @@ func (c *conn) turnBack(f *flight) {
 	for _, later := range c.flights.drop() {
 		f.join(&later.batch)
 	}
+	c.out.flush()
 	c.runInParts(&f.batch)
 }

@@ -93,7 +93,7 @@ func TestWhichTouchesAreLocal(t *testing.T) {
 			{"Spring", "HGETALL s:h|EXISTS s:h|HMSET s:h at 1|PEXPIREAT s:h SOON", "1", 1},
 			{"Spring after a logout", "HGETALL s:h|far:DEL s:h|HMSET s:h at 1|PEXPIREAT s:h SOON|TTL s:h", "1000", 0},
 			{"a pool", "GET s:1|other:EXPIRE s:1 1000", "1", 1},
-			{"many requests on one connection", forSessions("GET s:#;") + "|" + forSessions("EXPIRE s:# 1000;"), forSessions("1 "), 0},
+			{"many requests on one connection", forSessions("GET s:#;") + "|" + forSessions("EXPIRE s:# 1000;"), forSessions("1 "), 20},
 			{"among real saves", "GET s:1; SET s:2 w EX 1000; GET s:3; SET s:4 w EX 1000; GET s:5|" +
 				"EXPIRE s:1 1000; SET s:3 w EX 1000; GET s:3; EXPIRE s:5 1000; GET s:6", "1 OK w 1 v", 2},
 			{"the relaxation", "GET s:1|far:DEL s:1|SET s:1 v EX 1000; EXISTS s:1", "OK 0", 1},
@@ -187,7 +187,7 @@ func TestTouchesShareEntryOfWrite(t *testing.T) {
 			{touches + "SET s:1 w EX 1000", ones + "OK", 0},
 			{touches + "SET other w", ones + "OK", 0},
 			{"SET s:0 w EX 1000;" + touches, "OK " + ones, 0},
-			{"SET other w;" + touches, "OK " + ones, 20},
+			{"SET other w;" + touches, "OK " + ones, 0},
 			{forSessions("EXPIRE s:# 1000; SET s:new# w EX 1000;"), forSessions("1 OK "), 0},
 			{forSessions("SET other# w; SET s:# v EX 1000;"), forSessions("OK OK "), 0},
 			{"EXPIRE s:1 1000; DEL s:1; GET s:1; EXPIRE s:1 1000", "1 1 <nil> 0", 0},
