@@ -9,10 +9,11 @@ package grant
 
 import (
 	"crypto/sha256"
-	"hash/maphash"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/cespare/xxhash/v2"
 
 	"holdfast/fsm"
 )
@@ -45,7 +46,6 @@ type Memory struct{ table atomic.Pointer[table] }
 // table has the grants under one set of policies. Its ticks order the beginnings and ends of uses.
 type table struct {
 	prefixes fsm.Prefixes
-	seed     maphash.Seed
 
 	mu    sync.Mutex
 	tick  uint64
@@ -85,7 +85,7 @@ func (m *Memory) Follow(prefixes fsm.Prefixes) {
 	case prefixes == "":
 		m.table.Store(nil)
 	case t == nil || t.prefixes != prefixes:
-		m.table.Store(&table{prefixes: prefixes, seed: maphash.MakeSeed()})
+		m.table.Store(&table{prefixes: prefixes})
 	}
 }
 
@@ -114,7 +114,9 @@ func (m *Memory) Answer(c Client, group []fsm.Request) (replies []fsm.Reply) {
 	return replies
 }
 
-func (t *table) slotOf(key []byte) *slot { return &t.slots[maphash.Bytes(t.seed, key)%slotCount] }
+// slotOf has no random seed, so that runs can be repeated. A key that is chosen to collide only sends another
+// key's touch to the cluster.
+func (t *table) slotOf(key []byte) *slot { return &t.slots[xxhash.Sum64(key)%slotCount] }
 
 // answer returns the reply to a request that is a local touch, or nil. changesValue means that it saves another value than was
 // read. The caller holds mu.

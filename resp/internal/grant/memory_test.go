@@ -275,3 +275,37 @@ func testWriteFromBeforeThePolicy(t *testing.T) {
 		t.Errorf("%d local touches during the write and %d after it, want 1 and 0", during, after)
 	}
 }
+
+// Keys that share a slot lose their grants. They are the same keys in every table, so that a run of the simulation can be repeated.
+func TestSharedSlotsAreRepeatable(t *testing.T) { synctest.Test(t, testSharedSlotsAreRepeatable) }
+
+func testSharedSlotsAreRepeatable(t *testing.T) {
+	const keys = 2000
+	machine, c := conversation.NewMachine(), &client{user: fsm.DefaultUser("")}
+	machine.Run(0, strings.Fields("POLICY SET k touch 20%,local"))
+	withoutGrant := func() (lost []int) {
+		var m Memory
+		m.Follow("\x01k")
+		for i := range keys {
+			key := fmt.Sprint("k", i)
+			machine.Run(0, []string{"SET", key, "v", "EX", "1"})
+			machine.Run(0, []string{"EXPIRE", key, "100"})
+			read, sent := m.BeginPipeline(c, []fsm.Request{requestOf(0, "GET "+key)})
+			read.EndPipeline([]fsm.Reply{machine.Run(0, wordsOf(sent[0])), machine.Run(0, wordsOf(sent[1]))})
+		}
+		for i := range keys {
+			touch := requestOf(0, fmt.Sprintf("EXPIRE k%d 100", i))
+			if m.Answer(c, []fsm.Request{touch}) == nil {
+				lost = append(lost, i)
+			}
+		}
+		return lost
+	}
+	first, second := withoutGrant(), withoutGrant()
+	if len(first) == 0 || len(first) > keys/20 {
+		t.Errorf("%d of %d keys have lost their grants, want about 3 %%", len(first), keys)
+	}
+	if !slices.Equal(first, second) {
+		t.Errorf("one table has lost the grants of %v, and another those of %v", first, second)
+	}
+}
