@@ -41,6 +41,7 @@ type Disk struct {
 	Lies    bool       // Sync of the log does nothing, which is a bug for tests to find
 
 	Pace atomic.Int64 // how long an fsync of the log or of the stable store takes, a time.Duration
+	Hung atomic.Bool  // no such fsync ends
 	Full atomic.Bool  // there is no room for new files of the log
 }
 
@@ -70,6 +71,14 @@ func NewDisk(dice *rand.Rand) *Disk {
 	d := &Disk{names: map[string]*inode{}, durable: map[string]*inode{}, locked: map[string]bool{}, dice: dice}
 	d.Pace.Store(dice.Int64N(int64(2 * time.Millisecond)))
 	return d
+}
+
+// takeTime waits as long as an fsync takes.
+func (d *Disk) takeTime() {
+	time.Sleep(time.Duration(d.Pace.Load()))
+	for d.Hung.Load() {
+		time.Sleep(20 * time.Millisecond)
+	}
 }
 
 // Space returns the free bytes of the disk and its size.
@@ -253,7 +262,7 @@ func (d *Disk) Open(path string, flag int) (storage.File, error) {
 
 func (d *Disk) Reserve(path string, size int64) error {
 	if strings.HasSuffix(path, "/probe") { // files of the log are reserved while the log's mutex is held, and virtual time would stand still
-		time.Sleep(time.Duration(d.Pace.Load()))
+		d.takeTime()
 	}
 	if d.Full.Load() {
 		return &os.PathError{Op: "reserve", Path: path, Err: syscall.ENOSPC}
@@ -465,7 +474,7 @@ func (f *file) Sync() error {
 	before := len(f.inode.writes) // what is written meanwhile is not synced
 	if f.log {
 		f.disk.mu.Unlock()
-		time.Sleep(time.Duration(f.disk.Pace.Load()))
+		f.disk.takeTime()
 		f.disk.mu.Lock()
 	}
 	f.disk.point(func() {

@@ -85,7 +85,7 @@ func (s *stable) Get(key []byte) ([]byte, error) {
 
 func (s *stable) Set(key, value []byte) error {
 	if filepath.Base(s.path) != "segments.db" { // there raft-wal holds a mutex, and virtual time would stand still
-		time.Sleep(time.Duration(s.disk.Pace.Load())) // before the mutex is locked, for the same reason
+		s.disk.takeTime() // before the mutex is locked, for the same reason
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

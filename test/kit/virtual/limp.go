@@ -1,0 +1,150 @@
+package virtual
+
+import (
+	"slices"
+	"time"
+)
+
+// Limp is how a wire fails by halves. The zero value is a sound wire.
+type Limp struct {
+	Delay    time.Duration // added to each packet
+	Rate     int           // bytes a second, shared by the connections that have data on their way
+	Loss     float64       // the probability that a packet has to be sent again
+	MTU      int           // a longer write never arrives, and holds up its connection
+	Firewall bool          // nothing arrives on connections that the sender has dialled
+}
+
+// Throttle lets a host run only at the beginning of each period, as a CPU quota does. Packets wait for that, but timers do not.
+type Throttle struct{ Runs, Period time.Duration }
+
+const (
+	segmentBytes   = 8 << 10                // in which a thin or lossy wire carries a long write
+	retransmission = 200 * time.Millisecond // TCP's shortest timeout on Linux
+	routerQueue    = 50 * time.Millisecond  // at a thin wire that another connection fills
+)
+
+// SetLimp makes wires limp until Mend.
+func (n *Network) SetLimp(limp Limp, wires ...Wire) {
+	n.change(func() {
+		for _, w := range wires {
+			n.limps[w] = limp
+		}
+	})
+}
+
+// SetThrottle throttles a host until Mend.
+func (n *Network) SetThrottle(host string, t Throttle) { n.change(func() { n.throttles[host] = t }) }
+
+// Carried returns the bytes that were written to a wire.
+func (n *Network) Carried(w Wire) int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.carried[w]
+}
+
+// next returns the first moment from at on in which the host runs.
+func (t Throttle) next(at time.Time) time.Time {
+	began := at.Truncate(t.Period)
+	if t.Period == 0 || at.Sub(began) < t.Runs {
+		return at
+	}
+	return began.Add(t.Period)
+}
+
+// endLimps also delivers what the limps have held up.
+func (n *Network) endLimps() {
+	now := time.Now()
+	for e := range n.ends {
+		if n.limps[e.in] == (Limp{}) {
+			continue
+		}
+		e.last, e.peer.sending = now, now
+		for i := range e.packets {
+			e.packets[i].at, e.packets[i].dropped = now, false
+		}
+	}
+	clear(n.limps)
+	clear(n.throttles)
+}
+
+// transmit sends a write as its wire allows.
+func (e *end) transmit(data []byte) {
+	wire := e.peer.in
+	limp := e.network.limps[wire]
+	e.network.carried[wire] += len(data)
+	switch {
+	case limp.MTU > 0 && len(data) > limp.MTU, limp.Firewall && e.dialled:
+		e.drop(data)
+	case limp.Rate > 0 || limp.Loss > 0:
+		for segment := range slices.Chunk(data, segmentBytes) {
+			resent := e.network.retransmissions(limp)
+			if e.deliveryTimeout > 0 && resent > e.deliveryTimeout {
+				e.drop(segment)
+			} else {
+				e.send(segment, resent+e.queue(limp, len(segment)))
+			}
+		}
+	default:
+		e.send(data, 0)
+	}
+}
+
+// retransmissions returns how long a segment is held up by a lossy wire.
+func (n *Network) retransmissions(limp Limp) (wait time.Duration) {
+	for timeout := retransmission; n.dice.Float64() < limp.Loss; timeout *= 2 {
+		wait += timeout
+	}
+	return wait
+}
+
+// queue returns how long a segment waits for a thin wire.
+func (e *end) queue(limp Limp, bytes int) (wait time.Duration) {
+	if limp.Rate == 0 {
+		return 0
+	}
+	now, senders := time.Now(), 1
+	for other := range e.network.ends {
+		if other != e && other.in == e.in && other.sending.After(now) && other.sending.After(e.sending) {
+			senders++
+			wait = max(wait, min(other.sending.Sub(now), routerQueue))
+		}
+	}
+	queued := max(e.sending.Sub(now), 0) + time.Duration(senders*bytes)*time.Second/time.Duration(limp.Rate)
+	e.sending = now.Add(queued)
+	return wait + queued
+}
+
+// drop sends a packet that arrives only once its wire is mended, unless the delivery timeout has ended the connection by then.
+func (e *end) drop(data []byte) {
+	e.peer.packets = append(e.peer.packets, packet{data: data, dropped: true})
+	if e.deliveryTimeout == 0 {
+		return
+	}
+	time.AfterFunc(e.deliveryTimeout, func() {
+		e.network.change(func() {
+			if i := slices.IndexFunc(e.peer.packets, func(p packet) bool { return p.dropped }); i >= 0 {
+				e.reset = true
+				e.peer.packets = e.peer.packets[:i]
+			}
+		})
+	})
+}
+
+// SetDeliveryTimeout is TCP_USER_TIMEOUT, for the packets that a Limp drops.
+func (e *end) SetDeliveryTimeout(within time.Duration) {
+	e.network.mu.Lock()
+	defer e.network.mu.Unlock()
+	e.deliveryTimeout = within
+}
+
+// Undelivered is SIOCOUTQ: the written bytes that have not reached the other host.
+func (e *end) Undelivered() (bytes int) {
+	e.network.mu.Lock()
+	defer e.network.mu.Unlock()
+	for _, p := range e.peer.packets {
+		if bytes > 0 || p.dropped || e.network.stops(e.peer.in) || p.at.After(time.Now()) {
+			bytes += len(p.data)
+		}
+	}
+	return bytes
+}
