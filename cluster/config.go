@@ -160,6 +160,10 @@ type Config struct {
 	// MemoryShort reports whether this process needs nearly all memory that it may take. Default: it never does.
 	MemoryShort func() bool
 
+	// ProcessorUse returns the part of its processors, from 0 to 1, that this process has used since the last call. It keeps a
+	// leader that is merely busy from counting as slow. Calls do not overlap. Default: nil, which stands for 0.
+	ProcessorUse func() float64
+
 	// Restoring is called before the node restores a snapshot. The function that it returns is
 	// called afterwards. Default: both do nothing.
 	Restoring func() (ended func())

@@ -53,3 +53,8 @@ func (n *Node) RevokeAppliedTickets(ctx context.Context, name, user string) erro
 func (n *Node) AnswersFor(incarnation uint64, hear func(number uint64, reply fsm.Reply)) (stop func()) {
 	return n.waiters.AnswersFor(incarnation, hear)
 }
+
+// TryPath sends a message to the leader and back, for an agent that compares its nodes. See [trial.Runner.TryPath].
+func (n *Node) TryPath(ctx context.Context, ballast, onlyNode bool) error {
+	return n.trials.TryPath(ctx, ballast, onlyNode)
+}

@@ -33,6 +33,7 @@ import (
 	"holdfast/cluster/internal/snapshot"
 	"holdfast/cluster/internal/standing"
 	"holdfast/cluster/internal/transport"
+	"holdfast/cluster/internal/trial"
 	"holdfast/cluster/internal/version"
 	"holdfast/cluster/internal/write"
 	"holdfast/cluster/lograte"
@@ -92,6 +93,7 @@ func (n *Node) wireReplication(socket net.Listener) {
 		Machine: n.machine, Witness: &n.witness,
 	})
 	n.history = events.New(events.Deps{Env: n.env, Bus: n.bus, Peers: n.peers})
+	n.trials = trial.New(trial.Deps{Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader})
 	n.clocks = clock.New(clock.Deps{
 		Env: n.env, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Distance: n.distance,
 		Machine: n.machine, Own: n.config.Clock, MaxClockSkew: n.config.MaxClockSkew,
@@ -101,7 +103,7 @@ func (n *Node) wireReplication(socket net.Listener) {
 		SnapshotBytes: n.config.SnapshotBytes, MemoryShort: n.config.MemoryShort, TrailingLogs: n.config.TrailingLogs,
 	})
 	n.offers = offer.New(offer.Deps{
-		Peers: n.peers, Group: n.group, Distance: n.distance, Replica: n.replica, Machine: n.machine,
+		Env: n.env, Peers: n.peers, Group: n.group, Distance: n.distance, Replica: n.replica, Machine: n.machine,
 		WaitDurable: func(index uint64) error { return n.dir.Storage.WaitDurable(index) },
 	})
 	n.transport = transport.New(transport.Deps{
@@ -154,8 +156,9 @@ func (n *Node) wireControl() {
 	})
 	n.leadership = leadership.New(leadership.Deps{
 		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Distance: n.distance,
-		Replica: n.replica, Forks: n.forks, Standings: n.standings, History: n.history, Clocks: n.clocks,
+		Replica: n.replica, Forks: n.forks, Standings: n.standings, History: n.history, Trials: n.trials, Clocks: n.clocks,
 		Transport: n.transport, Proposer: n.proposer, Writer: n.writer, Scale: n.config.scale(n.env.NodeID),
+		ProcessorUse: n.config.ProcessorUse,
 	})
 	n.quarantine = repair.New(repair.Deps{
 		Env: n.env, Listener: n.listener, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
@@ -175,8 +178,8 @@ func (n *Node) wireControl() {
 	})
 	n.checker = checkup.New(checkup.Deps{
 		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Replica: n.replica,
-		Forks: n.forks, Standings: n.standings, Clocks: n.clocks, Snapshots: n.snapshots, Index: n.index,
-		Writer: n.writer, Formation: n.formation, Machine: n.machine, Outbox: n.outbox, Status: n.Status,
+		Forks: n.forks, Standings: n.standings, Clocks: n.clocks, Snapshots: n.snapshots, Index: n.index, Trials: n.trials,
+		Writer: n.writer, Formation: n.formation, Machine: n.machine, Outbox: n.outbox, Status: n.Status, Distance: n.distance,
 		SegmentBytes: n.config.SegmentBytes, MaxClockSkew: n.config.MaxClockSkew,
 		DigestInterval: n.config.DigestInterval, BootstrapExpect: n.config.BootstrapExpect,
 	})

@@ -96,6 +96,6 @@ func (n *Node) raftConfig() *raft.Config {
 	c.SnapshotInterval = math.MaxInt64 / 2
 	c.ShutdownOnRemove = false
 	c.NoLegacyTelemetry = true
-	c.Logger = consensus.Logger(n.env.Log)
+	c.Logger = consensus.Logger(n.env.LimitedLog)
 	return c
 }

@@ -81,6 +81,7 @@ func (n *Node) Membership() status.Status {
 	s := status.Status{NodeID: n.env.NodeID, ClusterID: n.dir.ClusterID(), LeaderID: leader, Consistency: consistency, Events: n.history.Events()}
 	s.Version = n.versions.Reached()
 	s.MaxStaged = n.machine.MaxStaged()
+	s.LeftBehind = n.standings.LeftBehind()
 	s.RoundTrip = n.distance.RoundTrip()
 	for _, server := range n.group.Members() {
 		m := n.memberStatus(server)

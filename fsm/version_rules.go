@@ -66,4 +66,5 @@ const (
 	roomForReads        = Version5 // a read in the log is deferred, and does not lose its reply, if the entry has many long ones
 	VersionChains       = Version5 // the log holds Request.Behind
 	VersionCommitOffers = Version5 // a follower takes offers to commit an entry before the leader does
+	VersionTrials       = Version5 // nodes accept side links, and time trials for each other and for agents
 )

@@ -180,6 +180,7 @@ var rulesOfNodes = []string{
 	"VersionFullBus",      // TestMessagesShareRPCs, TestEntriesToEarlierVersion, TestUsersOfNodeThatIsBehind
 	"VersionDirectories",  // TestDirectoriesAreRecordedByVersion
 	"VersionHistory",      // TestEventsGoToPeersThatKnowThem
+	"VersionTrials",       // TestRoundsBesideEarlierRelease
 	"VersionCommitOffers", // TestConditions
 	"VersionReadOrIndex",  // TestDistantFollowerAsksByVersion
 }

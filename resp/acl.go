@@ -23,8 +23,8 @@ type accounts struct {
 	guesses       guess.Throttle
 	aclLog        aclLog
 
-	// After a start, or without a leader, the server may have missed a new password or a deleted user. A login at such a time is
-	// provisional.
+	// After a start, without a leader, or while it is left behind, the server may have missed a new password or a deleted user.
+	// A login at such a time is provisional.
 	current    atomic.Bool  // the Store has the present users
 	known      atomic.Bool  // the users have come from a leader at least once since the start
 	leaderless atomic.Int64 // Unix nanoseconds since when there is no leader; 0 if there is one

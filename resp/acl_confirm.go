@@ -11,16 +11,19 @@ import (
 )
 
 // checkLeader has to be called ten times a second.
-func (a *accounts) checkLeader(now time.Time) {
-	if a.store.Status().LeaderID != "" {
+func (a *accounts) checkLeader(now time.Time, cluster *Status) {
+	hasLeader := cluster.LeaderID != ""
+	if hasLeader {
 		a.leaderless.Store(0)
-		if !a.current.Load() {
-			a.askUsers() // until this node has caught up, it does not learn of changes by itself
-		}
-		return
+	} else {
+		a.leaderless.CompareAndSwap(0, now.UnixNano())
 	}
-	a.current.Store(false)
-	a.leaderless.CompareAndSwap(0, now.UnixNano())
+	if !hasLeader || cluster.LeftBehind {
+		a.current.Store(false)
+	}
+	if cluster.LeftBehind || hasLeader && !a.current.Load() {
+		a.askUsers() // until this node has caught up, it does not learn of changes by itself
+	}
 }
 
 // learnTimeout is shorter than the default of Config.AuthTimeout. So a client that sends a wrong

@@ -38,6 +38,8 @@ func (s *lateStore) LearnUsers(ctx context.Context) (bool, error) {
 	}
 }
 
+func (s *lateStore) Membership() Status { return s.Status() }
+
 func (s *lateStore) Status() Status {
 	status := s.memoryStore.Status()
 	if s.old.Load() != nil {

@@ -22,6 +22,7 @@ var agentCommands = []localCommand{{
 		agentGreeting("RESUME", "Logs an agent in with a ticket.", agentResume),
 		agentGreeting("PING", "Lets an agent measure its distance from a node.", agentPing),
 		agentCommand("READY", fsm.Stale, "Tells an agent whether it may move to a node.", agentReady),
+		agentCommand("TRIAL", fsm.Stale, "Lets an agent time its way through a node to the leader.", agentTrial),
 		agentCommand("TICKET", 0, "Gives an agent a ticket, which outlives a change of the password.", agentTicket),
 		agentCommand("OPEN", fsm.Stale, "Tells an agent about its user and the nodes.", agentOpen),
 		agentCommand("REGISTER", 0, "Gives an agent the number that the ids of its requests begin with.", agentRegister),
@@ -96,7 +97,7 @@ func agentOpen(c *conn, message *wire.Decoder) ([]byte, error) {
 	e.String(c.server.cfg.Build)
 	e.String(user.String())
 	e.String(now.NodeID)
-	e.Bool(now.LeaderID != "")
+	e.Bool(followsLeader(&now))
 	e.Uint(uint64(len(now.Members)))
 	for _, m := range now.Members {
 		if m.ClientTLS != "" && c.isSecure() {

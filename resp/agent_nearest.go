@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"context"
 	"time"
 
 	"holdfast/fsm"
@@ -35,4 +36,21 @@ func agentReady(c *conn, _ *wire.Decoder) ([]byte, error) {
 		return nil, fsm.NewError("CLUSTERDOWN", "this node is not ready")
 	}
 	return nil, nil
+}
+
+// pathTrier is a Node that can try its way to the leader.
+type pathTrier interface {
+	TryPath(ctx context.Context, ballast, onlyNode bool) error
+}
+
+// agentTrial answers with the ballast once a like message has been to the leader and back. The message is
+//
+//	whether the agent has no other node | ballast
+func agentTrial(c *conn, message *wire.Decoder) ([]byte, error) {
+	onlyNode, ballast := message.Bool(), message.Bytes()
+	node, ok := c.server.node.(pathTrier)
+	if message.Err != nil || !ok {
+		return nil, errAgentMessage
+	}
+	return ballast, node.TryPath(c.ctx, len(ballast) > 0, onlyNode)
 }

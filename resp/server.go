@@ -146,18 +146,24 @@ func randomHex(n int) string {
 
 // tick does ten times a second what would cost too much for each command.
 func (s *Server) tick() {
-	for {
+	leftBehind := false
+	for ticks := 0; ; ticks++ {
 		select {
 		case <-s.stop:
 			return
 		case now := <-tick.Next(100 * time.Millisecond):
 			s.loadSettings()
-			s.accounts.checkLeader(now)
+			cluster := s.role.Membership()
+			s.accounts.checkLeader(now, &cluster)
+			s.checkLeftBehind(cluster.LeftBehind, leftBehind)
+			leftBehind = cluster.LeftBehind
 			s.enforceACL()
 			s.reports.expire(now)
 			s.stats.sample(now)
-			used, _, _ := heap()
-			s.stats.peak(used)
+			if ticks%10 == 0 { // reading the runtime's metrics is a noticeable part of an idle node's work
+				used, _, _ := heap()
+				s.stats.peak(used)
+			}
 		}
 	}
 }

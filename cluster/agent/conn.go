@@ -3,11 +3,11 @@ package agent
 import (
 	"context"
 	"errors"
-	"net"
 	"os"
 	"sync/atomic"
 	"time"
 
+	"holdfast/cluster/internal/flow"
 	"holdfast/cluster/respconn"
 )
 
@@ -15,7 +15,7 @@ const (
 	pulseInterval = 250 * time.Millisecond // at which a node sends a sign of life while it works on a request
 	silence       = time.Second            // after which a connection that owes one is replaced
 
-	// A node sends no sign of life before it has the whole request, which may still be in the buffers of a slow link.
+	// A node sends no sign of life before it has the whole request, which may still be in the buffers of a proxy before a slow link.
 	slowLink     = 256 << 10 // bytes per second
 	longestDrain = 3 * time.Second
 )
@@ -24,7 +24,7 @@ const (
 // goroutine may close it.
 type conn struct {
 	resp   *respconn.Conn
-	socket *watchedSocket
+	socket *flow.Conn
 	node   *node
 
 	process  string        // run id of the node; "" if it is older than protocol 2
@@ -80,7 +80,7 @@ func (c *conn) within(ctx context.Context, exchange func(*conn) error) error {
 
 // ask sends a message of the agent protocol, and returns the answer, which belongs to the caller.
 func (c *conn) ask(kind string, message []byte) ([]byte, error) {
-	c.socket.expect(c.patience + min(time.Duration(len(message))*time.Second/slowLink, longestDrain))
+	c.socket.Expect(c.patience + min(time.Duration(len(message))*time.Second/slowLink, longestDrain))
 	err := c.tell(kind, message)
 	if err == nil {
 		return c.receive()
@@ -89,7 +89,7 @@ func (c *conn) ask(kind string, message []byte) ([]byte, error) {
 		return nil, err
 	}
 	// A node that rejects a message says why before it closes the connection.
-	c.socket.expect(0)
+	c.socket.Expect(0)
 	if _, refusal := c.receive(); hasCode(refusal, "ERR") {
 		return nil, refusal
 	}
@@ -107,7 +107,7 @@ func (c *conn) tell(kind string, message []byte) error {
 
 // do runs a plain command.
 func (c *conn) do(words ...string) ([]byte, error) {
-	c.socket.expect(c.patience)
+	c.socket.Expect(c.patience)
 	c.resp.AddWords(words...)
 	if err := c.flush(); err != nil {
 		return nil, err
@@ -139,35 +139,4 @@ func broken(err error) error {
 		err = errSilent
 	}
 	return linkError{err}
-}
-
-// watchedSocket fails a read or write that makes no progress for a while. So no use of a connection can wait for ever.
-type watchedSocket struct {
-	net.Conn
-	patience atomic.Int64 // a time.Duration
-}
-
-func (s *watchedSocket) expect(within time.Duration) { s.patience.Store(int64(within)) }
-
-// lastLook is for a second read after a timeout. If this process was paused, the answer may have been there for long.
-const lastLook = 2 * time.Millisecond
-
-func (s *watchedSocket) Read(p []byte) (int, error) {
-	s.SetReadDeadline(time.Now().Add(time.Duration(s.patience.Load())))
-	n, err := s.Conn.Read(p)
-	if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) {
-		s.SetReadDeadline(time.Now().Add(lastLook))
-		return s.Conn.Read(p)
-	}
-	return n, err
-}
-
-func (s *watchedSocket) Write(p []byte) (written int, err error) {
-	for written < len(p) && err == nil {
-		s.SetWriteDeadline(time.Now().Add(time.Duration(s.patience.Load())))
-		var n int
-		n, err = s.Conn.Write(p[written:min(len(p), written+slowLink)])
-		written += n
-	}
-	return written, err
 }

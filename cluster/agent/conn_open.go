@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/cluster/internal/flow"
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/respconn"
 	"holdfast/fsm"
@@ -68,7 +69,7 @@ func (a *Agent) reach(ctx context.Context, n *node, pulses bool, begin func(*con
 	if remote, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
 		n.endpoint.CompareAndSwap(nil, new(remote.String()))
 	}
-	c := &conn{socket: &watchedSocket{Conn: nc}, node: n, patience: a.nodes.timeout(dialTimeout)}
+	c := &conn{socket: &flow.Conn{Conn: nc}, node: n, patience: a.nodes.timeout(dialTimeout)}
 	nc = c.socket
 	if a.config.TLS != nil {
 		nc = tls.Client(nc, a.config.TLS(n.address))

@@ -32,7 +32,7 @@ func (u *User) Dump(ctx context.Context, position, eofMark bool) (io.ReadCloser,
 		u.drop(c, err)
 		return nil, err
 	}
-	c.socket.expect(dumpSilence)
+	c.socket.Expect(dumpSilence)
 	return &dump{c: c}, nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"syscall"
 
+	"holdfast/cluster/internal/base"
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/respconn"
 	"holdfast/fsm"
@@ -64,7 +65,7 @@ func decodeError(reply fsm.Reply) error {
 	if code == "ERR" && strings.HasPrefix(text, "unknown command") {
 		return errNotHoldfast
 	}
-	for _, known := range []*outbox.Error{outbox.ErrNoLeader, outbox.ErrDiskFull, errMaxClients} {
+	for _, known := range []*outbox.Error{outbox.ErrNoLeader, outbox.ErrDiskFull, base.ErrDirectoryGone, errMaxClients} {
 		if known.Code() == code && known.Error() == text {
 			return known
 		}

@@ -80,7 +80,7 @@ func (s *nodes) survey(current *node) (best *reading) {
 		if fit := s.visit(current.used, r.node); !fit {
 			continue
 		}
-		if !nearer && !r.node.leads() || !isReady(r.node.monitor) {
+		if !nearer && !r.node.leads() || !isReady(r.node.monitor) || s.wouldLimp(r.node, current) {
 			r.node.close()
 			continue
 		}

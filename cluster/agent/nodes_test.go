@@ -97,7 +97,7 @@ func testForgottenUsers(t *testing.T) {
 	a.forgetUsers(later)
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 		n.mu.Lock()
-		left := len(n.conns)
+		left := len(n.conns) - int(a.pool.open.Load())
 		n.mu.Unlock()
 		if left == 0 && ended.Load() == 1 {
 			break

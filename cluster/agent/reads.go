@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"time"
 
-	"holdfast/cluster/outbox"
+	"holdfast/cluster/internal/base"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
 )
@@ -90,7 +90,7 @@ func (u *User) askForReplies(ctx context.Context, kind string, message []byte) (
 	var answer []byte
 	exchange := question(kind, message, &answer)
 	_, err = u.retry(ctx, u.take, exchange)
-	for hasCode(err, "CLUSTERDOWN") && err != outbox.ErrDiskFull && u.ctx.Err() == nil {
+	for hasCode(err, "CLUSTERDOWN") && !base.IsUnstorable(err) && u.ctx.Err() == nil {
 		sleep(ctx, 2*time.Millisecond)
 		if ctx.Err() != nil {
 			break

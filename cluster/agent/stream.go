@@ -31,7 +31,7 @@ func (u *User) stream(c *conn, wake <-chan struct{}, tell func(ping bool) error,
 	defer cancel()
 	moved := c.node.moved
 	var successor <-chan *conn
-	c.socket.expect(pingInterval + u.agent.patience(c))
+	c.socket.Expect(pingInterval + u.agent.patience(c))
 	failed := make(chan error, 1)
 	go func() {
 		for {

@@ -4,16 +4,20 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"holdfast/cluster/internal/pace"
 )
 
 // watch alone decides that the agent leaves its node, and returns then. Others can only report what they have seen. It leaves
 //   - a node that answers neither its monitor nor a new connection in time,
 //   - one that has shown itself unfit,
+//   - one through which nothing reaches the leader: see umpire,
 //   - and one that has known no leader for a while, refuses the agent or gives it no connections, for a better one, which it returns.
 //
-// It also returns a move that scout has prepared, unless the node has given a reason to fail over.
+// It also returns a move that scout or umpire has prepared, unless the node has given a reason to fail over.
 func (s *nodes) watch(n *node) (next *node, m *move, why error) {
-	moves := make(chan *move)
+	moves, departures := make(chan *move), make(chan departure)
+	s.agent.wg.Go(func() { s.umpire(n, moves, departures) })
 	if !s.agent.config.Stay {
 		s.agent.wg.Go(func() { s.scout(n, moves) })
 	}
@@ -32,10 +36,15 @@ func (s *nodes) watch(n *node) (next *node, m *move, why error) {
 		select {
 		case m := <-offered:
 			return nil, m, nil
+		case d := <-departures:
+			return d.to, nil, d.why
 		case <-ticker.C:
 		case err := <-n.reports:
 			if isUnfit(err) {
 				return nil, nil, err
+			}
+			if errors.Is(err, errSilent) {
+				n.doubt(silence)
 			}
 			interval = 0
 		case a := <-logins:
@@ -45,6 +54,11 @@ func (s *nodes) watch(n *node) (next *node, m *move, why error) {
 			}
 			s.loggedIn(n, a)
 		case other := <-better.found:
+			if !other.leads() && !n.starves() && s.check(n) == nil && n.hasLeader() { // both have just learned of an election
+				other.close()
+				better.stop()
+				continue
+			}
 			return other, nil, errors.New("it knows no leader, or refuses this agent's user or connections")
 		case <-n.used.Done():
 			return nil, nil, n.used.Err()
@@ -56,7 +70,11 @@ func (s *nodes) watch(n *node) (next *node, m *move, why error) {
 			tried = now
 			logins = s.startLogin(n.used, n, loginTimeout)
 		}
-		if n.waits() > slowAnswer || n.monitor != nil && !n.hasLeader() {
+		waits := n.waits()
+		if waits >= pace.Noticeable {
+			n.doubt(waits)
+		}
+		if waits > slowAnswer || n.monitor != nil && !n.hasLeader() {
 			interval = min(interval, slowAnswer)
 		}
 		if now.Sub(asked) < interval {
@@ -100,7 +118,7 @@ func (s *nodes) check(n *node) error {
 	ctx, cancel := context.WithCancel(n.used)
 	defer cancel()
 	second := make(chan (<-chan attempt), 1)
-	monitor.patience = s.timeout(answerTimeout)
+	monitor.patience = s.timeout(answerTimeout) + 2*n.distance()
 	hedge := time.AfterFunc(monitor.patience/2, func() { second <- s.startLogin(ctx, n, quickLogin) })
 	_, err := s.agent.open(monitor, n.distanceReport()...)
 	var opinion <-chan attempt
@@ -168,7 +186,7 @@ func (s *nodes) knock(n *node) error {
 // take long requests from one to the next, and none would end.
 func (s *nodes) awaitLate(monitor *conn) {
 	defer monitor.Close()
-	monitor.socket.expect(lateAnswer)
+	monitor.socket.Expect(lateAnswer)
 	if _, err := monitor.receive(); err == nil {
 		s.busy.Store(time.Now().Add(busyTime).UnixNano())
 	}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/cluster/internal/base"
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/respconn"
 	"holdfast/fsm"
@@ -44,6 +45,9 @@ func (u *User) sendWrites() {
 	w := &u.writes
 	var memory []byte
 	var delay outbox.Delay
+	if u.own {
+		u.registerEarly()
+	}
 	for {
 		select {
 		case <-w.wake:
@@ -95,6 +99,13 @@ func (u *User) sendWrites() {
 	}
 }
 
+// registerEarly spares the first write of a new agent the round trips of the registration. If it fails, that write tries again.
+func (u *User) registerEarly() {
+	if _, err := u.agent.nodes.wait(u.ctx); err == nil && u.LoggedIn() {
+		u.register()
+	}
+}
+
 // land waits until at most so many batches are left in the background.
 func (w *writes) land(left int) {
 	for ; w.flying > left; w.flying-- {
@@ -134,7 +145,7 @@ func (u *User) send(c *conn, b outbox.Batch, message []byte) bool {
 		u.outbox.Answered(b, outbox.Answer{Replies: fsm.ReadReplies(&d), Fates: fsm.ReadFates(&d)})
 		return true
 	case isBroken(err), hasCode(err, "UNCERTAIN"):
-	case err == outbox.ErrDiskFull:
+	case base.IsUnstorable(err):
 		u.outbox.NotRun(b.ID, err)
 	case hasCode(err, "CLUSTERDOWN"): // another node may still run them, or the same one later
 		u.outbox.NotRun(b.ID, nil)
@@ -200,7 +211,7 @@ func (u *User) keepWriting() {
 	w.recheck.Store(doubted)
 	nothing := fsm.Call{Args: respconn.Args("UNAWAIT", "0")} // no client has this number
 	_, err := u.Write(u.ctx, []fsm.Request{{Calls: []fsm.Call{nothing}}}, 0)
-	if err == nil || err == outbox.ErrDiskFull { // reads go on with full disks, and no other agent could do better
+	if err == nil || base.IsUnstorable(err) { // reads go on with full disks, and no other agent could do better
 		w.stuck.Store(nil)
 	} else {
 		w.stuck.Store(&err)

@@ -4,7 +4,7 @@
 //	facts.go     what is known
 //	quorum.go    which members count, how many may fail, and whether one may stop
 //	verdict.go   the level, and the order of the findings
-//	findings.go  every cause, with its threshold and its words; findings_backups.go has those of backups
+//	findings.go  every cause, with its threshold and its words; findings_*.go have those of backups and of the network
 //
 // A new finding needs a fact here, and a Cause and a check in findings.go.
 package health
@@ -19,6 +19,7 @@ type Facts struct {
 	Members []Member // none until Self has joined
 
 	Waiting string // what Self waits for while it is no member
+	OldCopy string // why Self is none, if it was recognised as an old copy
 
 	WriteError string        // why a test write at Self was not committed; "" if it was
 	Disputed   bool          // the nodes' states differ, and no majority has the same
@@ -30,19 +31,21 @@ type Facts struct {
 
 // Member is what Self has observed of a node, which may be itself.
 type Member struct {
-	ID       string
-	Voter    bool
-	Linked   bool          // there is a connection to it, which a hung process keeps too
-	Joining  bool          // there is none because it runs as no member, and waits to be admitted
-	Stale    string        // there is none because it runs from an old copy of its directory, as this text shows
-	Answers  bool          // it has just answered on that connection
-	Stores   bool          // its log has what was committed a moment ago
-	Unfit    bool          // it says that it must not lead: because of its disk, unless it has Diverged
-	Diverged bool          // it is quarantined
-	Unheard  []string      // the members that do not answer it; an earlier release names none
-	Lag      uint64        // entries that Self has applied, or the leader, and it has not
-	Skew     time.Duration // its clock minus the median of the voters' clocks; 0 if unknown
-	Report                 // zero if it has sent none, as an earlier release does not
+	ID         string
+	Voter      bool
+	Linked     bool          // there is a connection to it, which a hung process keeps too
+	Joining    bool          // there is none because it runs as no member, and waits to be admitted
+	Rejoins    bool          // it is Joining with a directory that was superseded
+	OutOfReach bool          // there is none, and its host has not refused one either, so it may be running
+	Stale      string        // there is none because it runs from an old copy of its directory, as this text shows
+	Answers    bool          // it has just answered on that connection
+	Stores     bool          // its log has what was committed a moment ago
+	Unfit      bool          // it says that it must not lead: because of its disk, unless it has Diverged
+	Diverged   bool          // it is quarantined
+	Unheard    []string      // the members that do not answer it; an earlier release names none
+	Lag        uint64        // entries that Self has applied, or the leader, and it has not
+	Skew       time.Duration // its clock minus the median of the voters' clocks; 0 if unknown
+	Report                   // zero if it has sent none, as an earlier release does not
 }
 
 // Report is what only a node itself knows. Nodes exchange it as JSON, so fields can be added but not renamed.
@@ -61,9 +64,21 @@ type Report struct {
 	Ignored            []string // sentences about settings that have no effect
 	Backups            *Backups // nil without a schedule
 
+	Leader  string   // whom it follows
+	Reaches []string // the members that have just answered it, of those that do not answer the node that asks
+	Limps   []Limp   // according to its leader
+
 	// Settings has the flags that should be equal on all nodes, by name. Every user who may run INFO sees the values.
 	Settings map[string]string
 	Secrets  map[string]string // the same with fingerprints for values, which no finding shows; "" if a flag is not set
+}
+
+// Limp is a node that has for some seconds been several times as slow as the others, or with a Peer such a link.
+type Limp struct {
+	Node, Peer   string
+	Takes, Could time.Duration // a commit with it, and one without it
+	Disk         bool          // the node's disk explains it
+	Stalled      bool          // it completes nothing, and Takes says since when
 }
 
 // DiskFault is a kind of trouble with a node's disk. Each has a remedy of its own.

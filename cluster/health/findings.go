@@ -25,8 +25,10 @@ const (
 	MemberStopping      Cause = "member_stopping"
 	MemberCutOff        Cause = "member_cut_off"
 	MemberBehind        Cause = "member_behind"
+	MemberSlow          Cause = "member_slow"
 	Diverged            Cause = "diverged"
 	LinkDown            Cause = "link_down"
+	LinkSlow            Cause = "link_slow"
 	DiskUnfit           Cause = "disk_unfit"
 	DiskNearlyFull      Cause = "disk_nearly_full"
 	SnapshotFailed      Cause = "snapshot_failed"
@@ -76,7 +78,9 @@ func (f *Facts) findings() []Finding {
 	for _, m := range f.Members {
 		e.checkHistory(m)
 	}
+	e.checkOldCopies()
 	e.checkWrites()
+	e.checkLimps()
 	for _, check := range []func(Member){e.checkState, e.checkLinks, e.checkDisk, e.checkCertificates, e.checkClock} {
 		for _, m := range f.Members {
 			check(m)
@@ -99,13 +103,27 @@ func (e *examination) warn(cause Cause, node, remedy, format string, args ...any
 	e.warnings = append(e.warnings, Finding{Warning, cause, node, fmt.Sprintf(format, args...), remedy})
 }
 
+const keepDirectories = "Keep every data directory, and see docs/operate/recover.md#two-histories."
+
+// checkOldCopies finds the second history after its nodes have stepped down. Beside a leader they would just be admitted again.
+func (e *examination) checkOldCopies() {
+	if e.OldCopy != "" && len(e.Members) == 0 {
+		e.critical(TwoHistories, e.Self, keepDirectories,
+			"%s ran from an old copy of its data, and no leader has admitted it again (%s).", e.Self, e.OldCopy)
+	}
+	for _, m := range e.Members {
+		if m.Rejoins && len(e.voters(answers)) < e.quorum() {
+			e.critical(TwoHistories, m.ID, keepDirectories, "%s ran from an old copy of its data, and no majority is left to admit it again.", m.ID)
+		}
+	}
+}
+
 func (e *examination) checkHistory(m Member) {
-	const remedy = "Keep every data directory, and see docs/operate/recover.md#two-histories."
 	switch {
 	case m.Forked != "":
-		e.critical(TwoHistories, m.ID, remedy, "%s has committed entries that a leader lacks, and does not follow it.", m.ID)
+		e.critical(TwoHistories, m.ID, keepDirectories, "%s has committed entries that a leader lacks, and does not follow it.", m.ID)
 	case m.Stale != "":
-		e.critical(TwoHistories, m.ID, remedy, "%s may serve old data (%s).", m.ID, m.Stale)
+		e.critical(TwoHistories, m.ID, keepDirectories, "%s may serve old data (%s).", m.ID, m.Stale)
 	}
 }
 
@@ -114,6 +132,7 @@ func (e *examination) checkWrites() {
 	reached := e.voters(answers)
 	storing := len(e.voters(canStore))
 	_, led := e.leader()
+	follower, ledElsewhere := e.followerOfUnreached()
 	switch {
 	case voters == 0:
 		e.critical(NotJoined, "", "Its state: "+e.Waiting, "This node has not joined a cluster yet, or waits to be admitted again.")
@@ -125,6 +144,9 @@ func (e *examination) checkWrites() {
 		unfit := slices.DeleteFunc(reached, canStore)[0]
 		e.critical(NoQuorum, "", diskRemedy(unfit),
 			"No quorum: %d of %d voters can store entries, so writes fail. %s", storing, voters, diskTrouble(unfit))
+	case !led && ledElsewhere:
+		e.critical(MemberCutOff, e.Self, checkNetwork+" Ask "+follower.ID+" about the rest of the cluster.",
+			"%s has no contact with the leader, which according to %s is %s.", e.Self, follower.ID, follower.Leader)
 	case !led:
 		e.critical(NoLeader, "", "Commands wait meanwhile. If it lasts, check the nodes' logs, disks and network.",
 			"The nodes are electing a leader.")
@@ -135,6 +157,9 @@ func (e *examination) checkWrites() {
 }
 
 func diskTrouble(m Member) string {
+	if m.DiskFault == DiskGone {
+		return fmt.Sprintf("The data directory of %s was deleted, moved or replaced.", m.ID)
+	}
 	if m.NoRoom && m.DiskError == "" {
 		return fmt.Sprintf("The disk of %s is full.", m.ID)
 	}
@@ -159,41 +184,18 @@ func diskRemedy(m Member) string {
 
 func (e *examination) checkState(m Member) {
 	switch e.State(m) {
-	case Down:
-		if m.Joining {
-			e.warn(MemberDown, m.ID, "If that lasts, holdfast status at that node says why.",
-				"%s runs without its data, and waits to be admitted.", m.ID)
-			return
-		}
-		others := "; the others keep serving"
-		if e.WriteError != "" {
-			others = ""
-		}
-		e.warn(MemberDown, m.ID, "Restart it with its data directory. If it is gone for good, remove it and add a new node.",
-			"%s is down%s.", m.ID, others)
-	case Silent:
-		e.warn(MemberSilent, m.ID, "Check the network, and whether its process is paused or swapping. Restart it if holdfast may-stop allows that.",
-			"%s is connected but does not answer.", m.ID)
+	case Down, Silent, Unreachable:
+		e.checkAbsent(m)
 	case Quarantined:
 		e.critical(Diverged, m.ID, "It repairs itself. Keep its log and the snapshots for a bug report.",
 			"%s is quarantined: its state differs from the majority's.", m.ID)
 	case Stopping:
 		e.warn(MemberStopping, m.ID, "Stop no other node until it is back.", "%s is stopping.", m.ID)
 	case CutOff:
-		e.warn(MemberCutOff, m.ID, "Check the network between the two, in both directions.",
-			"%s has no contact with the leader %s.", m.ID, e.Leader)
+		e.warn(MemberCutOff, m.ID, checkNetwork, "%s has no contact with the leader %s.", m.ID, e.Leader)
 	case Behind:
 		e.warn(MemberBehind, m.ID, "If it does not catch up, check its disk and network.",
 			"%s does not keep up with the log, and is %d entries behind.", m.ID, m.Lag)
-	}
-}
-
-// checkLinks finds members that both follow the leader, but could not elect each other.
-func (e *examination) checkLinks(m Member) {
-	for _, other := range e.Members {
-		if m.ID < other.ID && e.Acknowledges(m) && e.Acknowledges(other) && !inContact(m, other) {
-			e.warn(LinkDown, m.ID, "Check the network between the two, in both directions.", "%s has no contact with %s.", m.ID, other.ID)
-		}
 	}
 }
 

@@ -50,6 +50,21 @@ func TestJudge(t *testing.T) {
 		{func(f *Facts, a, b, c *Member) { b.kill(); b.Stale = "old copy" }, "critical:two_histories:b", 0, "b may serve old data (old copy)"},
 		{func(f *Facts, a, b, c *Member) { b.Unfit, b.Forked = true, "no" }, "critical:two_histories:b", 0, "b has committed entries that a leader lacks"},
 
+		{func(f *Facts, a, b, c *Member) { f.Members, f.OldCopy = nil, "old" }, "critical:two_histories:a critical:not_joined:", -1, "a ran from an old copy"},
+		{func(f *Facts, a, b, c *Member) { b.kill(); b.Joining, b.Rejoins = true, true }, "warning:member_down:b", 0, "waits to be admitted"},
+		{func(f *Facts, a, b, c *Member) { b.kill(); c.kill(); b.Rejoins, f.WriteError = true, "no" },
+			"critical:two_histories:b critical:no_quorum: warning:member_down:b warning:member_down:c", -1, "b ran from an old copy"},
+		{func(f *Facts, a, b, c *Member) { b.Unfit, b.DiskFault = true, DiskGone }, "critical:disk_unfit:b", 0, "The data directory of b was deleted"},
+
+		{func(f *Facts, a, b, c *Member) { b.kill(); b.OutOfReach = true }, "warning:member_down:b", 0, "b is down or out of reach"},
+		{func(f *Facts, a, b, c *Member) { b.kill(); c.Reaches = []string{"b"} }, "warning:link_down:b", 0, "a has no contact with b, which answers c"},
+		{func(f *Facts, a, b, c *Member) { b.kill(); f.Leader, c.Leader, c.Reaches = "", "b", []string{"b"} },
+			"critical:member_cut_off:a warning:link_down:b", 0, "according to c is b"},
+		{func(f *Facts, a, b, c *Member) { a.Limps = []Limp{{Node: "b", Disk: true}} }, "warning:member_slow:b", 1, "b limps: a write to its disk"},
+		{func(f *Facts, a, b, c *Member) { c.Limps = []Limp{{Node: "b", Peer: "c"}} }, "warning:link_slow:b", 1, "between b and c"},
+		{func(f *Facts, a, b, c *Member) { a.Leader, c.Limps = "a", []Limp{{Node: "b"}} }, "", 1, "Healthy"},
+		{func(f *Facts, a, b, c *Member) { b.kill(); a.Limps = []Limp{{Node: "b"}} }, "warning:member_down:b", 0, "b is down"},
+
 		{func(f *Facts, a, b, c *Member) { f.WriteError = "late" }, "critical:write_failed:", 0, "A test write at a failed: late."},
 		{func(f *Facts, a, b, c *Member) { f.Leader, f.WriteError = "", "no" }, "critical:no_leader:", 0, "electing"},
 		{func(f *Facts, a, b, c *Member) { b.kill(); c.Answers, f.WriteError = false, "no" },

@@ -9,17 +9,19 @@ import (
 // State says whether a member does its work, and if not, why.
 type State string
 
-// The states. Only a member that is Up counts.
+// The states. Only a member that is Up or Slow counts.
 const (
 	Up          State = "up"
 	Down        State = "down"        // there is no connection
 	Silent      State = "silent"      // there is one, but no answer
+	Unreachable State = "unreachable" // it does not answer this node, but another
 	Quarantined State = "quarantined" // its state differs from the majority's
 	Forked      State = "forked"      // its log and that of the leader have different histories
 	BadDisk     State = "bad-disk"    // full, stalled or gone
 	Stopping    State = "stopping"
 	CutOff      State = "cut-off" // it answers this node, but has no contact with the leader
 	Behind      State = "behind"  // it does not store or apply entries as they come
+	Slow        State = "slow"    // it does, but it limps
 )
 
 const maxLag = 10_000 // entries
@@ -30,6 +32,8 @@ func (f *Facts) State(m Member) State {
 	switch {
 	case m.Forked != "" || m.Stale != "":
 		return Forked
+	case !m.Answers && f.reachedBy(m.ID) != "":
+		return Unreachable
 	case !m.Linked:
 		return Down
 	case !m.Answers:
@@ -44,6 +48,8 @@ func (f *Facts) State(m Member) State {
 		return CutOff
 	case led && (!m.Stores || m.Lag > maxLag):
 		return Behind
+	case slices.ContainsFunc(f.limps(), func(l Limp) bool { return l.Node == m.ID && l.Peer == "" }):
+		return Slow
 	}
 	return Up
 }
@@ -51,7 +57,8 @@ func (f *Facts) State(m Member) State {
 // Acknowledges reports whether a member is known to take the entries of a leader.
 func (f *Facts) Acknowledges(m Member) bool {
 	_, led := f.leader()
-	return led && f.State(m) == Up
+	state := f.State(m)
+	return led && (state == Up || state == Slow)
 }
 
 // Member returns a member, or the zero value and false.
@@ -67,6 +74,16 @@ func (f *Facts) Member(id string) (Member, bool) {
 func (f *Facts) leader() (Member, bool) {
 	m, _ := f.Member(f.Leader)
 	return m, m.Answers
+}
+
+// reachedBy returns a member that reaches one which this node does not, or "".
+func (f *Facts) reachedBy(id string) string {
+	for _, m := range f.Members {
+		if slices.Contains(m.Reaches, id) {
+			return m.ID
+		}
+	}
+	return ""
 }
 
 func inContact(a, b Member) bool {

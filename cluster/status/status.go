@@ -34,6 +34,7 @@ type Status struct {
 	KnowsMoves      bool          // the cluster version has CLIENT MAINT_NOTIFICATIONS
 	PendingWrites   int           // requests of this node's clients that wait for an answer
 	DiskErr         error         // why this node's disk does not let it lead, or nil
+	LeftBehind      bool          // the cluster moves on without this node, whose copy thus vouches for nothing
 	RoundTrip       time.Duration // the round trip to the leader, or from there to the nearest quorum; 0 if unknown
 	LastSave        time.Time     // when the newest snapshot was written; zero without one
 	Saving          bool          // a snapshot is being written

@@ -166,3 +166,25 @@ func (h *Health) TypicalWrite() time.Duration {
 	slices.Sort(took)
 	return took[recentWrites/2]
 }
+
+// LatestWrites is like TypicalWrite, but a single write of the last moments will do, as on a very slow disk it must. If the write in
+// progress has taken longer so far, that counts.
+func (h *Health) LatestWrites() (takes time.Duration) {
+	const latestFor = 2 * time.Second
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var took []time.Duration
+	for _, w := range h.recent {
+		if time.Since(w.ended) <= latestFor {
+			took = append(took, w.took)
+		}
+	}
+	if len(took) > 0 {
+		slices.Sort(took)
+		takes = took[len(took)/2]
+	}
+	if h.writeBegan.IsZero() {
+		return takes
+	}
+	return max(takes, time.Since(h.writeBegan))
+}

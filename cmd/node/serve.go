@@ -121,6 +121,7 @@ func tuneMemory(c *cluster.Config, log *slog.Logger) {
 	c.Restoring = gc.Pause
 	c.MemoryShare = proc.LimitHeap
 	c.MemoryShort = gc.MemoryShort
+	c.ProcessorUse = proc.ProcessorUse()
 	gc.Watch()
 	go proc.Trim()
 	go proc.DeferTeardown(log)

@@ -63,6 +63,14 @@ groups:
           summary: "Node {{ $labels.member }} does not keep up with the log."
           runbook: docs/operate/storage.md#slow-and-failing-disks
 
+      - alert: HoldfastNodeLimping
+        expr: max by (job, namespace, member) (holdfast_health{cause=~"member_slow|link_slow"})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.member }}, or a link of it, is several times as slow as the others."
+          runbook: docs/operate/failures.md#a-node-or-a-link-limps
+
       - alert: HoldfastMemoryNearlyFull
         expr: max by (job, namespace) (holdfast_health{cause="memory_nearly_full"})
         for: 5m

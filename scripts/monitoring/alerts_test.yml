@@ -102,6 +102,18 @@ tests:
           - exp_labels: {job: holdfast, namespace: ns, member: c, severity: warning}
             exp_annotations: {summary: "Node c does not keep up with the log.", runbook: "docs/operate/storage.md#slow-and-failing-disks"}
 
+  - name: NodeLimping
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="warning", cause="member_slow", member="c"}', values: '_x11 1x20'}
+    alert_rule_test:
+      - {alertname: HoldfastNodeLimping, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastNodeLimping
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, member: c, severity: warning}
+            exp_annotations: {summary: "Node c, or a link of it, is several times as slow as the others.", runbook: "docs/operate/failures.md#a-node-or-a-link-limps"}
+
   - name: MemoryNearlyFull
     interval: 1m
     input_series:

@@ -102,7 +102,7 @@ func (a *Service) handleForgetAgent(fields *wire.Decoder) bus.RespondFunc {
 			return nil, wire.ErrMalformed
 		}
 		err := a.removeAgent(name)
-		if err != nil && err != outbox.ErrDiskFull {
+		if err != nil && !base.IsUnstorable(err) {
 			err = base.ErrNotLeader // route.Leader.Tell asks again
 		}
 		return nil, err

@@ -144,7 +144,7 @@ func (a *Service) writeBatch(ctx context.Context, batch numberedBatch, sent *boo
 			*sent = true
 			a.agentsIndex.Raise(answer.Index)
 			return answer, nil
-		case err == outbox.ErrDiskFull && !*sent:
+		case base.IsUnstorable(err) && !*sent:
 			return outbox.Answer{}, err
 		case err != outbox.ErrNoLeader:
 			*sent = true // a leader may have got them

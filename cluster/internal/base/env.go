@@ -30,7 +30,14 @@ type Env struct {
 func (e *Env) IsClosing() bool { return e.Ctx.Err() != nil }
 
 // DeliveryTimeout is how long a connection may deliver nothing before another one is opened.
-func (e *Env) DeliveryTimeout() time.Duration { return max(2*time.Second, 4*e.ElectionTimeout) }
+func (e *Env) DeliveryTimeout() time.Duration { return e.Scaled(2 * time.Second) }
+
+// Scaled returns a timeout that suits the default election timeout, stretched in proportion to a longer one. Every wait for
+// another node goes through it, so that one setting adapts a cluster to a slow network.
+func (e *Env) Scaled(timeout time.Duration) time.Duration {
+	const usual = 500 * time.Millisecond
+	return time.Duration(float64(timeout) * max(1, float64(e.ElectionTimeout)/float64(usual)))
+}
 
 // AgentPrefix stands before the name of an agent in the keyspace's registrations, where nodes have their ids.
 const AgentPrefix = "agent:"

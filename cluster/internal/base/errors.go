@@ -16,7 +16,16 @@ var (
 
 	// ErrDiverged: the request did not run. It needs this node's own state, which is wrong.
 	ErrDiverged = outbox.NewError("CLUSTERDOWN", "this node is quarantined: its keyspace has diverged; use another node")
+
+	// ErrDirectoryGone takes the place of outbox.ErrDiskFull if room is not what is missing.
+	ErrDirectoryGone = outbox.NewError("CLUSTERDOWN",
+		"a data directory was deleted or moved, and no majority of the nodes can store writes; the command did not run")
 )
+
+// IsUnstorable reports whether a request did not run because no majority can store it. Every node would say the same.
+func IsUnstorable(err error) bool {
+	return errors.Is(err, outbox.ErrDiskFull) || errors.Is(err, ErrDirectoryGone)
+}
 
 // ErrNotLeader is the answer to another node that takes this one for the leader. It never reaches a
 // client: the other node sends the request again, with the same id, to the real leader.
@@ -32,7 +41,7 @@ var ErrRejoin = errors.New("the node must restart to rejoin its cluster")
 // PeerError returns the error that another node has answered an RPC with, if the asker has to recognize it, and otherwise nil.
 // No reply to a client's command travels in this way.
 func PeerError(text string) error {
-	for _, err := range []error{ErrNotLeader, outbox.ErrDiskFull} {
+	for _, err := range []error{ErrNotLeader, outbox.ErrDiskFull, ErrDirectoryGone} {
 		if text == err.Error() {
 			return err
 		}

@@ -73,7 +73,7 @@ func (w *Waiters) endOrphans(incarnation uint64) {
 	if w.Ctx.Err() != nil || w.Machine.Waiters()[incarnation] == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(w.Ctx, bus.ProbeTimeout)
+	ctx, cancel := context.WithTimeout(w.Ctx, w.Scaled(bus.ProbeTimeout))
 	defer cancel()
 	voters, _ := w.Group.OtherVoters()
 	answers := [][]byte{w.listening()}

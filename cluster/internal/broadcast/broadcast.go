@@ -192,7 +192,7 @@ func (b *Broadcaster) broadcastTogether(all []*broadcast) {
 		m.answers = append(room[:0:1+expected], b.Listener.Receive(m.message, m.at))
 		room = room[1+expected:]
 	}
-	timer := time.NewTimer(broadcastTimeout)
+	timer := time.NewTimer(b.Scaled(broadcastTimeout))
 	defer timer.Stop()
 	for range expected {
 		select {

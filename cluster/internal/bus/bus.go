@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/flow"
 	"holdfast/cluster/peertls"
 )
 
@@ -29,6 +30,7 @@ type Bus struct {
 
 	credentials     atomic.Pointer[peertls.Credentials] // nil: connections are not encrypted
 	unauthenticated unauthenticated                     // connections that have not proven yet that they are from a node
+	longest         base.HighWater                      // see TakeLongest
 
 	mu     sync.Mutex
 	conns  map[net.Conn]struct{}     // accepted, and not handed on; empty once closed
@@ -51,7 +53,7 @@ type Deps struct {
 // New returns a Bus.
 func New(deps Deps) *Bus {
 	b := &Bus{Deps: deps, conns: map[net.Conn]struct{}{}, links: map[*inboundLink]struct{}{}}
-	b.acceptors = map[byte]AcceptFunc{LinkConn: b.acceptLink}
+	b.acceptors = map[byte]AcceptFunc{LinkConn: b.acceptLink, sideConn: b.acceptSide}
 	if b.LoadCredentials != nil {
 		b.credentials.Store(b.LoadCredentials())
 	}
@@ -153,8 +155,8 @@ func (b *Bus) accept(raw net.Conn, greeted func()) error {
 
 // greet does the handshakes of a new connection, and returns who has connected.
 func (b *Bus) greet(raw net.Conn) (conn *Conn, kind byte, theirs Hello, err error) {
-	setDeliveryTimeout(raw, b.DeliveryTimeout())
-	raw.SetDeadline(time.Now().Add(HelloTimeout))
+	flow.SetDeliveryTimeout(raw, b.DeliveryTimeout())
+	raw.SetDeadline(time.Now().Add(b.Scaled(HelloTimeout)))
 	conn, err = b.secure(raw, true)
 	insecure := err != nil
 	if err == nil {
@@ -184,7 +186,9 @@ func (b *Bus) acceptLink(conn *Conn, theirs Hello, refused error) error {
 	if err := b.AnswerHello(conn, theirs, refused); err != nil {
 		return err
 	}
-	b.gate.Introduced(theirs)
+	if !conn.side {
+		b.gate.Introduced(theirs)
+	}
 	conn.queue.start()
 	in := &inboundLink{conn: conn, peer: theirs, inboxes: map[byte]*inbox{}}
 	b.mu.Lock()
@@ -216,6 +220,6 @@ func (b *Bus) AnswerHello(conn net.Conn, theirs Hello, refused error) error {
 	if refused != nil {
 		mine.Refusal = refused.Error()
 	}
-	conn.SetWriteDeadline(time.Now().Add(HelloTimeout))
+	conn.SetWriteDeadline(time.Now().Add(b.Scaled(HelloTimeout)))
 	return errors.Join(WriteHello(conn, 0, mine), refused)
 }

@@ -5,6 +5,7 @@ import (
 	"net"
 	"time"
 
+	"holdfast/cluster/internal/flow"
 	"holdfast/cluster/peertls"
 )
 
@@ -49,7 +50,7 @@ func (b *Bus) Refuse(address string, other Hello, why error) {
 	b.EndLinks(func(from Hello) bool { return from.Boot == other.Boot })
 	h := b.gate.Hello(other.NodeID)
 	h.ToBoot, h.Refusal = other.Boot, why.Error()
-	conn, err := b.connect(address, DialTimeout, func(conn net.Conn) error {
+	conn, err := b.connect(address, b.Scaled(DialTimeout), func(conn net.Conn) error {
 		if err := WriteHello(conn, LinkConn, h); err != nil {
 			return err
 		}
@@ -76,7 +77,7 @@ func (b *Bus) connect(address string, timeout time.Duration, greet func(net.Conn
 	if err != nil {
 		return nil, err
 	}
-	setDeliveryTimeout(raw, b.DeliveryTimeout())
+	flow.SetDeliveryTimeout(raw, b.DeliveryTimeout())
 	b.Address.noteLocalAddress(raw) // before the hello, which may contain this address
 	raw.SetDeadline(time.Now().Add(max(timeout, 100*time.Millisecond)))
 	conn, err := b.secure(raw, false)

@@ -9,6 +9,7 @@ import (
 // distance is the round trip of a link: the shortest of the last half minute, so that a busy node does not seem far away.
 type distance struct {
 	shortest atomic.Int64 // a time.Duration; 0 until there are enough samples
+	noted    atomic.Int64 // the age of the link at the last sample
 
 	// Only the goroutine that reads the link uses these.
 	samples [30 * time.Second / RoundTripInterval]time.Duration
@@ -30,7 +31,15 @@ func (d *distance) add(roundTrip time.Duration) {
 const RoundTripInterval = 500 * time.Millisecond
 
 // NoteRoundTrip records how long an RPC has taken. Only the function that receives its answer may call it.
-func (l *Link) NoteRoundTrip(took time.Duration) { l.distance.add(took) }
+func (l *Link) NoteRoundTrip(took time.Duration) {
+	l.distance.add(took)
+	l.distance.noted.Store(int64(time.Since(l.Opened)))
+}
+
+// IsLate reports whether the next NoteRoundTrip is overdue by some time.
+func (l *Link) IsLate(by time.Duration) bool {
+	return time.Since(l.Opened)-time.Duration(l.distance.noted.Load()) > RoundTripInterval+by
+}
 
 // ShortestRoundTrip returns that of the last half minute, or 0 while it is not known.
 func (l *Link) ShortestRoundTrip() time.Duration { return time.Duration(l.distance.shortest.Load()) }

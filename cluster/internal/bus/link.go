@@ -17,6 +17,8 @@ import (
 // ErrLinkDown ends an RPC that the other node may or may not have got.
 var ErrLinkDown = errors.New("the link broke before the response arrived")
 
+var errNoResponse = errors.New("no response")
+
 // Link is the side that asks.
 type Link struct {
 	conn net.Conn
@@ -70,7 +72,7 @@ func (l *Link) Call(kind byte, payload []byte, timeout time.Duration) ([]byte, e
 	case r := <-done:
 		return r.answer, r.err
 	case <-timer.C:
-		return nil, fmt.Errorf("no response from %s within %v", l.Peer.NodeID, timeout)
+		return nil, fmt.Errorf("%w from %s within %v", errNoResponse, l.Peer.NodeID, timeout)
 	}
 }
 
@@ -118,6 +120,12 @@ func (l *Link) Close() { l.conn.Close() }
 
 // Done is closed when the link has broken.
 func (l *Link) Done() <-chan struct{} { return l.down }
+
+func (l *Link) isDown() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.pending == nil
+}
 
 // Address returns where the link leads: the address behind the node's name when it was dialled.
 func (l *Link) Address() string { return l.conn.RemoteAddr().String() }

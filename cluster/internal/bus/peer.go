@@ -19,6 +19,8 @@ type peer struct {
 
 	verified atomic.Pointer[Process] // nil until a link has reached the member
 
+	faded atomic.Bool // the last link was silent before it broke, which the end of a process is not
+
 	redial base.Signal // dial now: the node may be back, or at another address
 	stop   chan struct{}
 
@@ -109,7 +111,7 @@ func (p *peer) dial() (*Link, error) {
 	p.mu.Unlock()
 	b := p.peers.Bus
 	verify := b.gate.ExpectMember(p.id)
-	l, err := b.DialLink(address, p.id, DialTimeout)
+	l, err := b.DialLink(address, p.id, b.Scaled(DialTimeout))
 	if err != nil {
 		return nil, err
 	}
@@ -125,8 +127,12 @@ func (p *peer) dial() (*Link, error) {
 // noteFailure keeps the reason for Failure, and tells the gate.
 func (p *peer) noteFailure(err error) {
 	p.mu.Lock()
+	isNews := p.refused == nil && p.verified.Load() != nil
 	p.refused = err
 	p.mu.Unlock()
+	if isNews && !p.peers.IsClosing() {
+		p.log.Warn("lost the connection to a member", "peer", p.id, "error", err)
+	}
 	p.peers.Bus.gate.DialFailed(p.id, err, p.log)
 }
 
@@ -141,6 +147,7 @@ func (p *peer) useLink(l *Link) {
 	go func() { broken <- l.Run() }()
 	select {
 	case err := <-broken:
+		p.faded.Store(l.IsLate(p.peers.DeliveryTimeout() / 2))
 		p.set(nil)
 		p.peers.Log.Debug("link down", "peer", p.id, "error", err)
 		for _, tell := range p.peers.down {

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"sync"
+	"syscall"
 
 	"holdfast/cluster/internal/base"
 	"holdfast/cluster/lograte"
@@ -201,6 +203,18 @@ func (ps *Peers) Failure(id string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.refused
+}
+
+// IsOutOfReach reports whether the network keeps this node from a member without a link. If so, the member may well be running.
+func (ps *Peers) IsOutOfReach(id string) bool {
+	err := ps.Failure(id)
+	if name, ok := errors.AsType[*net.DNSError](err); ok && name.IsNotFound { // the name of a container ends with it
+		return false
+	}
+	if p := ps.get(id); p != nil && errors.Is(err, syscall.ECONNREFUSED) {
+		return p.faded.Load() // a firewall can refuse too
+	}
+	return err == nil || errors.As(err, new(net.Error))
 }
 
 // Refusal returns why TLS to a node came to nothing, or nil.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/cluster/internal/flow"
 	"holdfast/cluster/socket"
 )
 
@@ -16,6 +17,8 @@ import (
 // TLS is on top of it, not below: a TLS connection cannot go on after a write that took too long.
 type queuedConn struct {
 	net.Conn
+	watched flow.Conn // the same connection, for reads and direct writes: see Conn.Expect
+
 	mu      sync.Mutex
 	direct  bool // before start: Write waits
 	queue   []byte
@@ -26,11 +29,15 @@ type queuedConn struct {
 
 const (
 	directWriteBytes = maxJoinedBytes
-	maxQueueBytes    = 256 << 20 // with more, the peer is given up
-	WriteTimeout     = 10 * time.Second
+	maxQueueBytes    = 256 << 20        // with more, the peer is given up
+	WriteTimeout     = 10 * time.Second // without any progress
 )
 
-func newQueuedConn(conn net.Conn) *queuedConn { return &queuedConn{Conn: conn, direct: true} }
+func newQueuedConn(conn net.Conn) *queuedConn {
+	return &queuedConn{Conn: conn, watched: flow.Conn{Conn: conn}, direct: true}
+}
+
+func (c *queuedConn) Read(b []byte) (int, error) { return c.watched.Read(b) }
 
 // start ends the time in which Write waits as usual. It is for links; raft has its own timeouts.
 func (c *queuedConn) start() {
@@ -44,7 +51,7 @@ func (c *queuedConn) Write(b []byte) (int, error) {
 	c.mu.Lock()
 	if c.direct {
 		c.mu.Unlock()
-		return c.Conn.Write(b)
+		return c.watched.Write(b)
 	}
 	defer c.mu.Unlock()
 	if c.failure == nil {
@@ -79,14 +86,15 @@ func (c *queuedConn) send(b []byte) {
 }
 
 func (c *queuedConn) flush() {
+	out := flow.Conn{Conn: c.Conn}
+	out.Expect(WriteTimeout)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(c.queue) > 0 && c.failure == nil {
 		pieces := c.queue
 		c.queue, c.spare = c.spare, nil
 		c.mu.Unlock()
-		c.Conn.SetWriteDeadline(time.Now().Add(WriteTimeout))
-		_, err := c.Conn.Write(pieces)
+		_, err := out.Write(pieces)
 		c.mu.Lock()
 		if err != nil {
 			c.fail(err)

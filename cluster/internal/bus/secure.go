@@ -20,6 +20,7 @@ type Conn struct {
 	queue  *queuedConn
 
 	bus      *Bus
+	side     bool // it belongs to SideLinks; set before the first frame
 	began    time.Time
 	accepted atomic.Pointer[peertls.Credentials] // the last ones that accepted the other node
 }
@@ -36,8 +37,14 @@ func (c *Conn) Write(b []byte) (int, error) {
 	if err := c.verify(); err != nil {
 		return 0, err
 	}
+	if !c.side {
+		c.bus.longest.Raise(uint64(len(b)))
+	}
 	return c.joiner.writeMessage(c.Conn, b)
 }
+
+// Expect replaces deadlines by a limit on how long the connection may stand still. It is not for links.
+func (c *Conn) Expect(within time.Duration) { c.queue.watched.Expect(within) }
 
 // verify ends the connection if this node has new credentials that do not accept the other node: its
 // secret or its CA was removed. A certificate that has expired since the connection began does not

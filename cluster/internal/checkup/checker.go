@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,12 +18,14 @@ import (
 	"holdfast/cluster/internal/consensus"
 	"holdfast/cluster/internal/datadir"
 	"holdfast/cluster/internal/fork"
+	"holdfast/cluster/internal/member"
 	"holdfast/cluster/internal/readindex"
 	"holdfast/cluster/internal/replica"
 	"holdfast/cluster/internal/route"
 	"holdfast/cluster/internal/rpc"
 	"holdfast/cluster/internal/snapshot"
 	"holdfast/cluster/internal/standing"
+	"holdfast/cluster/internal/trial"
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/status"
 	"holdfast/fsm"
@@ -45,9 +48,11 @@ type Deps struct {
 	Peers     *bus.Peers
 	Group     *consensus.Group
 	Leader    *route.Leader
+	Distance  *route.Distance
 	Replica   *replica.Replica
 	Forks     *fork.Guard
 	Standings *standing.Tracker
+	Trials    *trial.Runner
 	Clocks    *clock.Clock
 	Snapshots *snapshot.Scheduler
 	Index     Index
@@ -95,10 +100,10 @@ const (
 )
 
 // Health tries the cluster out, and returns the facts for package health: it commits a write as a client of this node would,
-// waits until each member has stored it, and collects the members' reports. It takes at most 2.4 s, unless a script holds the
-// keyspace. Nothing is written while nobody asks.
+// waits until each member has stored it, and collects the members' reports. It takes at most 2.4 s or eight round trips, unless
+// a script holds the keyspace. Nothing is written while nobody asks.
 func (c *Checker) Health(ctx context.Context) *health.Facts {
-	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
+	ctx, cancel := context.WithTimeout(ctx, max(healthTimeout, 8*c.Distance.RoundTrip()))
 	defer cancel()
 	writeErr := c.testWrite(ctx)
 	written := c.Standings.Milestone()
@@ -110,6 +115,9 @@ func (c *Checker) Health(ctx context.Context) *health.Facts {
 	c.describeKeyspace(f, &s)
 	f.WriteError = errorText(writeErr)
 	f.Waiting = c.Formation.String()
+	if old := c.Dir.Superseded; old != nil && strings.Contains(old.Reason, member.OldCopy) {
+		f.OldCopy = old.Reason
+	}
 	for i := range f.Members {
 		m := &f.Members[i]
 		m.Report = reports[m.ID]
@@ -140,13 +148,13 @@ func (c *Checker) examineMembers(ctx context.Context, written standing.Milestone
 
 // examine renews the standing of a member, and returns its report. An earlier release has none.
 func (c *Checker) examine(ctx context.Context, l *bus.Link, written standing.Milestone) (report health.Report) {
-	patience := healthTimeout
+	patience := c.Scaled(healthTimeout)
 	if standing.Of(l).Overdue() {
 		patience = overdueTimeout + 2*c.Clocks.RoundTrip(l.Peer.NodeID)
 	}
 	own, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	for _, answer := range bus.CallAll(own, []*bus.Link{l}, rpc.HealthReport, nil) {
+	for _, answer := range bus.CallAll(own, []*bus.Link{l}, rpc.HealthReport, c.askForReport()) {
 		json.Unmarshal(answer, &report) // what cannot be read stays unknown
 	}
 	reached := retryUntil(own, func() bool {

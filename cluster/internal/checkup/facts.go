@@ -8,6 +8,7 @@ import (
 	"holdfast/cluster/health"
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/gate"
+	"holdfast/cluster/internal/rpc"
 	"holdfast/cluster/internal/standing"
 	"holdfast/cluster/status"
 	"holdfast/cluster/storage"
@@ -26,6 +27,7 @@ func (c *Checker) KnownFacts(s *status.Status) *health.Facts {
 			standing.Of(l).Describe(&m)
 		} else {
 			describeRefused(&m, c.Peers.Failure(m.ID))
+			m.OutOfReach = c.Peers.IsOutOfReach(m.ID)
 		}
 		f.Members = append(f.Members, m)
 	}
@@ -35,6 +37,7 @@ func (c *Checker) KnownFacts(s *status.Status) *health.Facts {
 // describeRefused adds what the last dial has shown of a member without a link.
 func describeRefused(m *health.Member, err error) {
 	m.Joining = errors.Is(err, gate.ErrNoMember)
+	m.Rejoins = errors.Is(err, gate.ErrRejoins)
 	if errors.Is(err, gate.ErrOtherHistory) || gate.IsVerdict(err) {
 		m.Stale = err.Error()
 	}
@@ -90,6 +93,12 @@ func (c *Checker) healthReport() health.Report {
 			"digest-interval":  c.DigestInterval.String(),
 		},
 	}
+	r.Leader, _ = c.Leader.Current()
+	for _, limp := range c.Trials.Limps() {
+		r.Limps = append(r.Limps, health.Limp{
+			Node: limp.Node, Peer: limp.Peer, Takes: limp.Takes, Could: limp.Could, Disk: limp.Disk, Stalled: limp.Takes > c.DeliveryTimeout(),
+		})
+	}
 	r.SnapshotError = errorText(c.Snapshots.Report().Err)
 	if expires := c.Bus.CertificateExpires(); !expires.IsZero() {
 		r.Certificates = append(r.Certificates, health.Certificate{Name: "--peer-cert or its CA", Expires: expires})
@@ -115,8 +124,40 @@ func diskFault(err error) health.DiskFault {
 	return health.DiskFailing
 }
 
-func (c *Checker) handleHealthReport(*wire.Decoder) bus.RespondFunc {
-	return func() ([]byte, error) { return json.Marshal(c.healthReport()) }
+// askForReport returns the request for a report, which names the members that this node has no fresh answer from.
+func (c *Checker) askForReport() []byte {
+	var e wire.Encoder
+	for _, id := range c.Group.MemberIDs() {
+		if l := c.Peers.Link(id); id != c.NodeID && (l == nil || l.IsLate(c.ElectionTimeout)) {
+			e.String(id)
+		}
+	}
+	return e.Buf
+}
+
+func (c *Checker) handleHealthReport(fields *wire.Decoder) bus.RespondFunc {
+	var missed []string
+	for fields.Left() > 0 && fields.Err == nil {
+		missed = append(missed, fields.String())
+	}
+	return func() ([]byte, error) {
+		report := c.healthReport()
+		for _, l := range c.Peers.Links(missed) {
+			if c.answersNow(l) {
+				report.Reaches = append(report.Reaches, l.Peer.NodeID)
+			}
+		}
+		return json.Marshal(report)
+	}
+}
+
+// answersNow does not wait for a member that has been late for a while.
+func (c *Checker) answersNow(l *bus.Link) bool {
+	if l.IsLate(c.ElectionTimeout / 2) {
+		return false
+	}
+	_, err := l.Call(rpc.Term, nil, overdueTimeout+2*c.Clocks.RoundTrip(l.Peer.NodeID))
+	return err == nil
 }
 
 func errorText(err error) string {

@@ -40,7 +40,7 @@ func (c *Checker) testWrite(ctx context.Context) error {
 		return nil
 	}
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, testWriteTimeout)
+	ctx, cancel := context.WithTimeout(ctx, max(testWriteTimeout, 4*c.Distance.RoundTrip()))
 	defer cancel()
 	probe := fsm.Probe()
 	probe.Fate = new(fsm.Fate)

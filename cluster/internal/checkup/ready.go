@@ -54,7 +54,7 @@ func (c *Checker) checkReady() error {
 	if err != nil {
 		return err
 	}
-	if c.wasReady.Load() { // after a partition the leader answers before this node has all entries
+	if c.wasReady.Load() && !c.Standings.LeftBehind() { // after a partition the leader answers before this node has all entries
 		point.Index -= min(point.Index, consensus.CaughtUp)
 	}
 	if err := c.Replica.Wait(ctx, point.Index, 0); err != nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -25,18 +24,26 @@ func Logger(to *slog.Logger) hclog.Logger {
 	})
 }
 
-// raftLevels has messages that raft takes more seriously than an operator has to. The first four
-// come whenever a node joins or returns, or another one takes over. The others are about a node that
-// does not answer, and not about this one.
-var raftLevels = map[string]slog.Level{
-	"appendEntries rejected, sending older logs": slog.LevelInfo,
-	"failed to get previous log":                 slog.LevelInfo,
-	"failed to get log":                          slog.LevelInfo, // the node gets a snapshot in its place
-	"peer has newer term, stopping replication":  slog.LevelInfo,
-	"failed to appendEntries to":                 slog.LevelWarn,
-	"failed to pipeline appendEntries":           slog.LevelWarn,
-	"failed to heartbeat to":                     slog.LevelWarn,
-	"failed to make requestVote RPC":             slog.LevelWarn,
+// fragments are the beginnings of the messages that come with every election, and whenever a node leaves, joins or returns. They
+// are for debugging, because the node logs each such event in one line.
+var fragments = []string{
+	"appendEntries rejected", "clearing log suffix", "duplicate requestVote", "Election timeout reached",
+	"failed to appendEntries to", "failed to contact", "failed to decode incoming command", "failed to flush response",
+	"failed to get previous log", "failed to heartbeat to", "failed to make requestVote RPC", "failed to pipeline appendEntries",
+	"heartbeat timeout reached", "new leader elected", "peer has newer term", "previous log term mis-match",
+	"rejecting pre-vote request", "rejecting vote request",
+}
+
+func levelOf(message string, isError bool) slog.Level {
+	switch {
+	case slices.ContainsFunc(fragments, func(begin string) bool { return strings.HasPrefix(message, begin) }):
+		return slog.LevelDebug
+	case message == "failed to get log": // the node gets a snapshot in its place
+		return slog.LevelInfo
+	case isError:
+		return slog.LevelError
+	}
+	return slog.LevelWarn
 }
 
 // raftLog turns hclog's JSON lines into slog records.
@@ -55,16 +62,7 @@ func (w *raftLog) Write(line []byte) (int, error) {
 		return len(line), nil // raft goes on without it, and reports what fails then
 	}
 	message, _ := fields["@message"].(string)
-	if text, _ := fields["error"].(string); message == "failed to decode incoming command" && strings.HasSuffix(text, net.ErrClosed.Error()) {
-		return len(line), nil // this node has closed the connection itself
-	}
-	level, known := raftLevels[message]
-	if !known {
-		level = slog.LevelWarn
-		if fields["@level"] == "error" {
-			level = slog.LevelError
-		}
-	}
+	level := levelOf(message, fields["@level"] == "error")
 	var attrs []slog.Attr
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		if name != "" && name[0] != '@' {

@@ -14,7 +14,7 @@ import (
 // where something is wrong with this node.
 func TestRaftLogger(t *testing.T) {
 	var log strings.Builder
-	plain := slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+	plain := slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey && a.Value.Kind() == slog.KindTime {
 			return slog.Attr{}
 		}
@@ -26,9 +26,9 @@ func TestRaftLogger(t *testing.T) {
 	raftLog.Warn("failed to contact", "server-id", "n3", "time", 500*time.Millisecond)
 	raftLog.Error("failed to persist vote", "error", io.ErrShortWrite)
 	raftLog.Info("entering follower state")
-	want := `level=WARN msg="raft: failed to appendEntries to" error=EOF peer=n3
-level=INFO msg="raft: appendEntries rejected, sending older logs" next=7 peer=n3
-level=WARN msg="raft: failed to contact" server-id=n3 time=500ms
+	want := `level=DEBUG msg="raft: failed to appendEntries to" error=EOF peer=n3
+level=DEBUG msg="raft: appendEntries rejected, sending older logs" next=7 peer=n3
+level=DEBUG msg="raft: failed to contact" server-id=n3 time=500ms
 level=ERROR msg="raft: failed to persist vote" error="short write"
 `
 	if log.String() != want {

@@ -46,13 +46,16 @@ func (h *History) Record(events ...status.Event) {
 }
 
 // HandingOver announces that this leader is about to transfer leadership. It may have exited before the election ends.
-func (h *History) HandingOver(why string, since time.Duration) {
+// The news also takes any side links, ahead of what is sent there next.
+func (h *History) HandingOver(why string, since time.Duration, sides ...*bus.Link) {
 	var e wire.Encoder
 	e.String(h.NodeID)
 	e.String(why)
 	e.Uint(uint64(since))
 	h.noteTransfer(h.NodeID, why, since)
-	h.tellAll(rpc.HandingOver, e.Buf)
+	for _, l := range append(h.Peers.AllLinks(), sides...) {
+		h.tell(l, rpc.HandingOver, e.Buf)
+	}
 }
 
 func (h *History) noteTransfer(leader, why string, since time.Duration) {

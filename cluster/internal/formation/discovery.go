@@ -40,7 +40,7 @@ func (f *Formation) discover(ctx context.Context, names []string) *discovery {
 			}
 			for _, address := range addresses {
 				wg.Go(func() {
-					l, err := f.Bus.DialLink(address, "", bus.ProbeTimeout)
+					l, err := f.Bus.DialLink(address, "", f.Scaled(bus.ProbeTimeout))
 					mu.Lock()
 					defer mu.Unlock()
 					if err == nil {

@@ -26,7 +26,7 @@ func (f *Formation) join(members []*bus.Link) (clusterID string, err error) {
 		}
 		asked[l.Peer.Leader] = true
 		var leader *bus.Link
-		leader, err = f.Bus.DialLink(l.Peer.Leader, "", bus.DialTimeout)
+		leader, err = f.Bus.DialLink(l.Peer.Leader, "", f.Scaled(bus.DialTimeout))
 		if err != nil {
 			continue
 		}
@@ -48,7 +48,7 @@ func (f *Formation) askAdmission(leader *bus.Link) (clusterID string, err error)
 	if err := f.checkReplacement(leader.Peer); err != nil {
 		return "", err
 	}
-	before, err := standing.Ask(leader, bus.ProbeTimeout) // the hello of cluster version 2 has no index
+	before, err := standing.Ask(leader, f.Scaled(bus.ProbeTimeout)) // the hello of cluster version 2 has no index
 	if err != nil {
 		return "", err
 	}

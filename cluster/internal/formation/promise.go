@@ -47,7 +47,7 @@ func (f *Formation) collectPromises(found *discovery) bool {
 	if !f.promise(f.NodeID) {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(f.Ctx, bus.ProbeTimeout)
+	ctx, cancel := context.WithTimeout(f.Ctx, f.Scaled(bus.ProbeTimeout))
 	defer cancel()
 	var e wire.Encoder
 	e.String(f.NodeID)

@@ -70,10 +70,16 @@ func (g *Gate) DialFailed(id string, err error, log *slog.Logger) {
 // ErrNoMember is why there is no link to a process that has the id of a member.
 var ErrNoMember = errors.New("it is running, but has no data of this cluster and waits to be admitted")
 
+// ErrRejoins is ErrNoMember for a process whose data directory was superseded.
+var ErrRejoins = fmt.Errorf("%w again", ErrNoMember)
+
 // verifyMember returns why a node that has answered under a member's id is not that member, or nil.
 // before is the member's mark from before the dial.
 func (g *Gate) verifyMember(h bus.Hello, before member.Mark) error {
 	if h.ClusterID != g.Dir.ClusterID() {
+		if h.Rejoins {
+			return ErrRejoins
+		}
 		return ErrNoMember
 	}
 	err := g.Witness.Dialled(before, g.claim(h))

@@ -190,7 +190,7 @@ func (g *Gate) OtherProcessAnswers(h bus.Hello) bool {
 	if l == nil || l.Peer.Boot == h.Boot {
 		return false
 	}
-	_, err := l.Call(rpc.Term, nil, 300*time.Millisecond)
+	_, err := l.Call(rpc.Term, nil, g.Scaled(300*time.Millisecond))
 	return err == nil || errors.Is(err, base.ErrNotLeader) // its raft has not started yet
 }
 

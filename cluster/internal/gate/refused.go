@@ -89,7 +89,7 @@ func (g *Gate) HeedRefusal(err error) {
 	case r.Removes():
 		// An old leader, which does not know yet that it was replaced, may not know a new member.
 		// That is soon over. So refusals count only if they go on for a while.
-		if g.unwanted.Note(time.Now(), refusalGap) > 4*g.ElectionTimeout {
+		if g.unwanted.Note(time.Now(), g.Scaled(refusalGap)) > 4*g.ElectionTimeout {
 			g.Fail(err)
 		}
 	case !g.reachedMember.Load() && time.Since(g.Started) > time.Second:

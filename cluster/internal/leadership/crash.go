@@ -46,7 +46,7 @@ func (el *elector) replaceCrashedLeader(broken *bus.Link) {
 		return
 	}
 	el.History.Suspect(timeline.Loss{Leader: leader, Cause: status.Crash, Since: broke}, time.Now())
-	el.Log.Info("leader's process is gone", "leader", leader, "term", term)
+	el.Log.Debug("leader's process is gone", "leader", leader, "term", term)
 	mine, err := el.finalLog(boot)
 	if err == nil {
 		var e wire.Encoder
@@ -54,7 +54,7 @@ func (el *elector) replaceCrashedLeader(broken *bus.Link) {
 		err = el.replaceLeader(leader, term, mine, logQuery{rpc.FinalLog, e.Buf, el.ElectionTimeout})
 	}
 	if err != nil {
-		el.Log.Info("not standing for election", "reason", err)
+		el.Log.Debug("not standing for election", "reason", err)
 	}
 }
 

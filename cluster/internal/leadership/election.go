@@ -117,12 +117,32 @@ func (el *elector) campaign(dead string, term uint64) bool {
 		return true // only once a term
 	}
 	if r.State() == raft.Follower {
-		el.Log.Info("standing for election", "term", term+1)
+		el.Log.Debug("standing for election", "term", term+1)
 		if err := el.Transport.ForceElection(); err != nil {
 			el.Log.Warn("standing for election", "error", err)
 		}
+		go el.passOn(r, consensus.Leadership{Leader: dead, Term: term + 1})
 	}
 	return true
+}
+
+// passOn has another voter stand if this candidate's log turns out to be behind. A leader that limps can deliver an entry after the
+// logs were compared. Raft would then wait an election timeout, and might elect that leader again.
+func (el *elector) passOn(r consensus.Raft, failed consensus.Leadership) {
+	ctx, cancel := context.WithTimeout(el.Ctx, el.ElectionTimeout/2)
+	defer cancel()
+	others, _ := el.Group.OtherVoters()
+	others = slices.DeleteFunc(others, func(id string) bool { return id == failed.Leader })
+	for el.Leader.WaitChange(ctx, nil, lateLogsTimeout) == nil && r.State() == raft.Candidate && r.CurrentTerm() <= failed.Term {
+		mine, _ := el.Standings.Own()
+		for l, answer := range bus.CallAll(ctx, el.Peers.Links(others), rpc.LogState, nil) {
+			state, err := standing.Decode(answer)
+			if err == nil && state.Term == failed.Term && !state.Unfit && mine.Before(state) && r.State() == raft.Candidate {
+				l.Send(rpc.Campaign, failed.Encode(), func([]byte, error) {})
+				return
+			}
+		}
+	}
 }
 
 func (el *elector) handleCampaign(fields *wire.Decoder) bus.RespondFunc {
@@ -131,5 +151,16 @@ func (el *elector) handleCampaign(fields *wire.Decoder) bus.RespondFunc {
 		var e wire.Encoder
 		e.Bool(el.campaign(dead, term))
 		return e.Buf, nil
+	}
+}
+
+func (el *elector) handleResign(fields *wire.Decoder) bus.RespondFunc {
+	leader, term := fields.String(), fields.Uint()
+	return func() ([]byte, error) {
+		mine, err := el.Standings.Own()
+		if err != nil || mine.Term != term || mine.Campaigning || mine.Unfit || !el.Group.IsVoter() {
+			return nil, err
+		}
+		return nil, el.replaceLeader(leader, term, mine, logQuery{rpc.LogState, nil, el.ElectionTimeout})
 	}
 }

@@ -42,7 +42,7 @@ func (s *standIn) Skew(id string) (time.Duration, bool, bool) { return 0, id == 
 func newWatcher(rig *parttest.Rig) (*Watcher, *standIn) {
 	s := &standIn{}
 	return New(Deps{Env: rig.Env, Dir: rig.Dir, Bus: rig.Bus, Peers: rig.Peers, Group: rig.Group, Leader: rig.Leader, Replica: rig.Replica,
-		Forks: rig.Forks, Standings: rig.Standings, History: rig.History, Transport: s, Clocks: s}), s
+		Forks: rig.Forks, Standings: rig.Standings, History: rig.History, Trials: rig.Trials, Transport: s, Clocks: s}), s
 }
 
 // logOf returns the state of a follower's log. That of n1 has one entry.

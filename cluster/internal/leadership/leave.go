@@ -16,7 +16,7 @@ func (t *Transfer) leaveToBetterClock() {
 	}
 	others, _ := t.Group.OtherVoters()
 	id := t.successor(others)
-	if !t.Clocks.IsRight(id) {
+	if !t.wouldStay(id) {
 		return // that node would be no better
 	}
 	t.leftForClock = time.Now()

@@ -140,7 +140,7 @@ func (el *elector) replaceSilentLeader(r consensus.Raft, leader string) {
 		el.Log.Debug("silent leader not replaced", "leader", leader, "term", term, "reason", err)
 		return
 	}
-	el.Log.Info("leader is silent", "leader", leader, "term", term)
+	el.Log.Debug("leader is silent", "leader", leader, "term", term)
 }
 
 // electAtStart spares a cluster that was stopped as a whole the wait for raft's first timeout. A majority that has heard no
@@ -166,7 +166,7 @@ func (el *elector) electAtStart(r consensus.Raft) {
 // to stand for election, it can remember a leader of its own term. When that leader dies, raft
 // would refuse its vote to all others for ever. Only TimeoutNow makes it forget.
 func (el *elector) forgetLeader(leader string) {
-	el.Log.Info("leader is silent; forcing an election timeout", "leader", leader)
+	el.Log.Debug("leader is silent; forcing an election timeout", "leader", leader)
 	if err := el.Transport.ForceElection(); err != nil {
 		el.Log.Warn("forcing an election timeout failed", "error", err)
 	}

@@ -71,6 +71,8 @@ var (
 
 	// ErrUnfit is the answer of Lead at a node whose disk is full or has stalled.
 	ErrUnfit = outbox.NewError("ERR", "this node's disk is full or has stalled, and it cannot lead")
+
+	errGone = outbox.NewError("ERR", "this node's data directory was deleted or moved, and it cannot lead")
 )
 
 // Lead makes the leader hand over to this node. It returns when this node leads, or after the
@@ -83,6 +85,8 @@ func (t *Transfer) Lead(ctx context.Context) error {
 		switch {
 		case !t.Group.IsVoter():
 			return ErrNotVoter
+		case t.Dir.Health.Gone() != nil:
+			return errGone
 		case t.Dir.Health.Unfit() != nil:
 			return ErrUnfit
 		case leader == t.NodeID:

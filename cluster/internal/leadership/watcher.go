@@ -1,9 +1,10 @@
 // Package leadership follows raft's changes of leader, and causes one sooner than raft would. The elector replaces a
-// leader that has crashed or fallen silent, Transfer hands leadership over, and the disk monitor does so when the
-// leader's disk is bad. See docs/internals/elections.md.
+// leader that has crashed or fallen silent, Transfer hands leadership over, and the monitor does so when the
+// leader limps or its disk is full. See docs/internals/elections.md.
 package leadership
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -19,15 +20,17 @@ import (
 	"holdfast/cluster/internal/route"
 	"holdfast/cluster/internal/rpc"
 	"holdfast/cluster/internal/standing"
+	"holdfast/cluster/internal/trial"
+	"holdfast/cluster/status"
 	"holdfast/cluster/tick"
 )
 
 // Watcher tells route.Leader who leads, and owns the parts that replace a leader.
 type Watcher struct {
 	Deps
-	elector     *elector
-	Transfer    *Transfer
-	diskMonitor *diskMonitor
+	elector  *elector
+	Transfer *Transfer
+	monitor  *monitor
 }
 
 // Deps is what a Watcher is given.
@@ -43,11 +46,14 @@ type Deps struct {
 	Forks     *fork.Guard
 	Standings *standing.Tracker
 	History   *events.History
+	Trials    *trial.Runner
 	Clocks    Clock
 	Transport Transport
 	Proposer  Proposer
 	Writer    Writer
 	Scale     member.Scale // the zero value without an orchestrator
+
+	ProcessorUse func() float64 // see cluster.Config
 }
 
 // Clock knows whose clock is off, and how long an RPC takes.
@@ -65,11 +71,11 @@ type Transport interface {
 	ForceElection() error
 }
 
-// Proposer refuses writes while too many disks are full.
+// Proposer refuses writes while too many disks are full, and knows the load.
 type Proposer interface {
 	RefuseWaiting()
-	RefusesWrites() bool
-	SetNoMajorityHasRoom(full bool)
+	SetRefusal(why error)
+	TakeProposedBytes() int64
 }
 
 // Writer is woken when the disk has recovered.
@@ -82,15 +88,16 @@ func New(deps Deps) *Watcher {
 	w := &Watcher{Deps: deps}
 	w.elector = &elector{Deps: &w.Deps, silence: silenceDetector{timeout: deps.ElectionTimeout}}
 	w.Transfer = &Transfer{Deps: &w.Deps, transferring: base.NewMutex(), leaving: base.NewMutex()}
-	w.diskMonitor = &diskMonitor{Deps: &w.Deps, transfer: w.Transfer}
+	w.monitor = &monitor{Deps: &w.Deps, transfer: w.Transfer}
 	w.Peers.OnLinkDown(w.elector.linkDown)
 	w.Clocks.AfterRound(w.Transfer.leaveToBetterClock)
 	w.Bus.Register(rpc.FinalLog, bus.Waits, w.elector.handleFinalLog)
 	w.Bus.Register(rpc.Silent, bus.Queued, w.elector.handleSilent)
 	w.Bus.Register(rpc.Campaign, bus.Waits, w.elector.handleCampaign)
+	w.Bus.Register(rpc.Resign, bus.Queued, w.elector.handleResign)
 	w.Bus.Register(rpc.Lead, bus.Waits, w.Transfer.handleLead)
-	w.Bus.Register(rpc.Disk, bus.Queued, w.diskMonitor.handleDisk)
-	w.Bus.Register(rpc.LogAfterProbe, bus.Waits, w.diskMonitor.handleLogAfterProbe)
+	w.Bus.Register(rpc.Yield, bus.Waits, w.monitor.handleYield)
+	w.Bus.Register(rpc.LogAfterProbe, bus.Waits, w.monitor.handleLogAfterProbe)
 	return w
 }
 
@@ -108,7 +115,7 @@ func (w *Watcher) Start() {
 	go w.watchLeader(r, observations)
 	go w.elector.watchSilence(r)
 	go w.elector.electAtStart(r)
-	go w.diskMonitor.watchDisks(r)
+	go w.monitor.watch(r)
 }
 
 // watchLeader follows the changes of leader for as long as the node runs.
@@ -135,14 +142,37 @@ func (w *Watcher) FollowLeader(r consensus.Raft) {
 		return
 	}
 	elected := w.History.Follow(known.Leader, known.Term, time.Now())
-	w.Log.Info("leader", "leader", known.Leader, "term", known.Term)
 	w.History.Record(elected...)
+	w.logLeader(known, elected)
+}
+
+// logLeader writes the one line of a failover. The loss of a leader gets a line only if no other follows soon.
+func (w *Watcher) logLeader(known consensus.Leadership, elected []status.Event) {
+	if known.Leader == "" {
+		_, changed := w.Leader.Current()
+		go func() {
+			select {
+			case <-time.After(w.DeliveryTimeout()):
+				w.Log.Warn("no leader", "for", w.DeliveryTimeout(), "term", known.Term)
+			case <-changed:
+			case <-w.Ctx.Done():
+			}
+		}()
+		return
+	}
+	attrs := []any{"leader", known.Leader, "term", known.Term}
+	for _, e := range elected {
+		if e.Previous != "" {
+			attrs = append(attrs, "previous", e.Previous, "cause", cmp.Or(e.Detail, e.Cause), "waited", e.Waited.Round(time.Millisecond))
+		}
+	}
+	w.Log.Info("leader", attrs...)
 }
 
 // knownLeader returns the leader according to raft. While raft waits for a stalled disk, it returns
 // the leader that other nodes have reported.
 func (w *Watcher) knownLeader(r consensus.Raft) consensus.Leadership {
-	if other := w.diskMonitor.otherLeader.Load(); other != nil {
+	if other := w.monitor.otherLeader.Load(); other != nil {
 		return *other
 	}
 	_, leader := r.LeaderWithID()

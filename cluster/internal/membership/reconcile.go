@@ -109,7 +109,7 @@ func (m *Manager) reconcileMember(r consensus.Raft, server raft.Server, absent m
 	what, why := "move", ""
 	if server.Suffrage != raft.Voter {
 		what, why = status.Promote, "caught up"
-		if l == nil || !hasCaughtUp(r, l) || !m.makeRoom(r, absent, id) {
+		if l == nil || !m.hasCaughtUp(r, l) || !m.makeRoom(r, absent, id) {
 			return
 		}
 	} else if address == server.Address {
@@ -123,9 +123,9 @@ func (m *Manager) reconcileMember(r consensus.Raft, server raft.Server, absent m
 	}
 }
 
-func hasCaughtUp(r consensus.Raft, l *bus.Link) bool {
+func (m *Manager) hasCaughtUp(r consensus.Raft, l *bus.Link) bool {
 	committed := r.CommitIndex()
-	state, err := standing.Ask(l, bus.ProbeTimeout)
+	state, err := standing.Ask(l, m.Scaled(bus.ProbeTimeout))
 	return err == nil && state.LastIndex+consensus.CaughtUp >= committed && state.LastTerm != 0
 }
 

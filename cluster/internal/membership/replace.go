@@ -16,7 +16,7 @@ import (
 // askVoters returns the voters, and which of them answer. This node does.
 func (m *Manager) askVoters() (voters []member.Presence) {
 	others, _ := m.Group.OtherVoters()
-	ctx, cancel := context.WithTimeout(m.Ctx, bus.ProbeTimeout)
+	ctx, cancel := context.WithTimeout(m.Ctx, m.Scaled(bus.ProbeTimeout))
 	defer cancel()
 	answered := map[string]bool{}
 	for l := range bus.CallAll(ctx, m.Peers.Links(others), rpc.Term, nil) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/consensus"
 	"holdfast/cluster/internal/replica"
@@ -32,6 +33,7 @@ type Ledger struct {
 
 // Deps is what a Ledger is given.
 type Deps struct {
+	*base.Env
 	Peers    *bus.Peers
 	Group    *consensus.Group
 	Distance *route.Distance

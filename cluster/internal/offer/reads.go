@@ -85,7 +85,7 @@ func (l *Ledger) Settle(ctx context.Context, open Offers) error {
 // lowerToStored lowers the index of each recipient that answers to the end of its log. Its commit index would not do, because a
 // restart forgets that, and another directory cannot speak for the one that got the offer.
 func (l *Ledger) lowerToStored(ctx context.Context, recipients []recipient) {
-	ctx, cancel := context.WithTimeout(ctx, bus.ProbeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, l.Scaled(bus.ProbeTimeout))
 	defer cancel()
 	go func(last uint64) { // a dead recipient must not hold up a read whose entry commits meanwhile
 		l.Replica.Wait(ctx, last, 0)

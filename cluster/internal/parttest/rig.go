@@ -21,6 +21,7 @@ import (
 	"holdfast/cluster/internal/replica"
 	"holdfast/cluster/internal/route"
 	"holdfast/cluster/internal/standing"
+	"holdfast/cluster/internal/trial"
 	"holdfast/cluster/internal/version"
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
@@ -44,6 +45,7 @@ type Rig struct {
 	Forks     *fork.Guard
 	Standings *standing.Tracker
 	History   *events.History
+	Trials    *trial.Runner
 	Offers    *offer.Ledger
 
 	Raft     *Raft
@@ -93,7 +95,9 @@ func newRig(t *testing.T, voters int) *Rig {
 		Env: r.Env, Dir: r.Dir, Bus: r.Bus, Peers: r.Peers, Group: r.Group, Replica: r.Replica, Forks: r.Forks, Machine: r.Machine,
 	})
 	r.History = events.New(events.Deps{Env: r.Env, Bus: r.Bus, Peers: r.Peers})
+	r.Trials = trial.New(trial.Deps{Env: r.Env, Dir: r.Dir, Bus: r.Bus, Peers: r.Peers, Group: r.Group, Leader: r.Leader})
 	r.Offers = offer.New(offer.Deps{
+		Env:   r.Env,
 		Peers: r.Peers, Group: r.Group, Distance: r.Distance, Replica: r.Replica, Machine: r.Machine, WaitDurable: r.Dir.Storage.WaitDurable,
 	})
 	return r

@@ -115,6 +115,7 @@ func (p *Proposer) Commit(data []byte, requests int) (index uint64, results []fs
 
 func (p *Proposer) giveToRaft(e *entry, data []byte) {
 	e.began = time.Now()
+	p.proposedBytes.Add(int64(len(data)))
 	if r := p.Group.Raft(); r != nil {
 		e.future = r.Apply(fsm.Stamp(data, max(fsm.StampOf(data), p.Machine.Version())), 0)
 	}

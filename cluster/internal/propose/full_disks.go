@@ -2,28 +2,34 @@ package propose
 
 import (
 	"cmp"
-
-	"holdfast/cluster/outbox"
 )
 
-// SetNoMajorityHasRoom stops or resumes the proposals. Reads go on meanwhile.
-func (p *Proposer) SetNoMajorityHasRoom(full bool) {
-	if p.noMajorityHasRoom.Swap(full) == full {
+// SetRefusal stops the proposals because no majority can store them, or with nil resumes them. Reads go on meanwhile.
+func (p *Proposer) SetRefusal(why error) {
+	if p.Refusal() == why {
 		return
 	}
-	if full {
-		p.Log.Error("rejecting writes", "error", cmp.Or(p.Dir.Health.Gone(), error(outbox.ErrDiskFull)))
+	p.refusal.Store(&why)
+	if why != nil {
+		p.Log.Error("rejecting writes", "error", cmp.Or(p.Dir.Health.Gone(), why))
 	} else {
 		p.Log.Info("accepting writes again")
 		p.Notify()
 	}
 }
 
-// RefusesWrites reports whether this node leads, and too many disks are full for an entry.
-func (p *Proposer) RefusesWrites() bool { return p.noMajorityHasRoom.Load() }
+// Refusal returns an error if this node leads, and too few nodes can store an entry: see base.IsUnstorable.
+func (p *Proposer) Refusal() error {
+	if why := p.refusal.Load(); why != nil {
+		return *why
+	}
+	return nil
+}
 
-// RefuseWaiting ends all writes that wait at this node with ErrDiskFull.
+// RefuseWaiting ends all writes that wait at this node with the refusal, if there is one.
 func (p *Proposer) RefuseWaiting() {
-	p.refuse(outbox.ErrDiskFull)
-	p.Outbox.NotRun(0, outbox.ErrDiskFull)
+	if why := p.Refusal(); why != nil {
+		p.refuse(why)
+		p.Outbox.NotRun(0, why)
+	}
 }

@@ -34,11 +34,12 @@ type Proposer struct {
 	Deps
 	reaper *reaper
 
-	wake              base.Signal
-	ended             chan struct{}            // closed when run has returned
-	onBatch           func(incarnation uint64) // never nil; does not change after Start
-	noMajorityHasRoom atomic.Bool              // this node leads, and too many disks are full
-	commits           status.Recorder
+	wake          base.Signal
+	ended         chan struct{}            // closed when run has returned
+	onBatch       func(incarnation uint64) // never nil; does not change after Start
+	refusal       atomic.Pointer[error]    // see Refusal
+	proposedBytes atomic.Int64
+	commits       status.Recorder
 
 	mu      sync.Mutex
 	batches []batch   // submitted, and in no entry yet; at most maxBatches
@@ -110,6 +111,9 @@ func (p *Proposer) WatchBatches(f func(incarnation uint64)) { p.onBatch = f }
 // CommitTimes returns how long entries have taken from their proposal until they were applied.
 func (p *Proposer) CommitTimes() status.Histogram { return p.commits.Histogram() }
 
+// TakeProposedBytes returns the length of the entries since the last call.
+func (p *Proposer) TakeProposedBytes() int64 { return p.proposedBytes.Swap(0) }
+
 // WantReap asks for an entry even if no request waits. Applying its timestamp removes expired keys.
 func (p *Proposer) WantReap() {
 	p.mu.Lock()
@@ -158,7 +162,7 @@ func (p *Proposer) refuse(why error) {
 
 // proposeNext proposes one entry and waits until another may follow. It returns false if there is nothing to propose yet.
 func (p *Proposer) proposeNext() bool {
-	if p.Dir.Health.IsFull() || p.RefusesWrites() {
+	if p.Dir.Health.IsFull() || p.Refusal() != nil {
 		return false // another node is to lead, or writes are refused: see package leadership
 	}
 	if !p.Clocks.Known() {
@@ -166,11 +170,10 @@ func (p *Proposer) proposeNext() bool {
 	}
 	requestsFirst := p.lastWasControl && p.Replica.Formed() && p.waiting(1) > 0
 	if !requestsFirst {
-		if c, ok := p.takeControl(); ok {
+		if controls := p.takeControls(); len(controls) > 0 {
 			p.lastWasControl = true
 			p.awaitEntries(0)
-			_, _, err := p.Commit(c.encode(p.Clocks.Now()), 0)
-			c.done <- err
+			p.commitControls(controls)
 			return true
 		}
 	}

@@ -63,7 +63,7 @@ type Pacer interface {
 
 // Proposer removes expired keys, which a read must not judge by itself.
 type Proposer interface {
-	RefusesWrites() bool
+	Refusal() error
 	WantReap()
 }
 
@@ -111,7 +111,7 @@ func (r *Reader) ReadIndexed(ctx context.Context, calls []fsm.Call, scope fsm.Re
 		case leader != "":
 			got, err = r.readFollowing(ctx, leader, changed, calls, scope)
 		}
-		if err == nil || err == outbox.ErrDiskFull {
+		if err == nil || base.IsUnstorable(err) {
 			return got.replies, got.index, err
 		}
 		// Reads have no effect, so it is always right to try again.
@@ -159,8 +159,8 @@ func (r *Reader) readLeading(ctx context.Context, from readindex.Asker, calls []
 			return outcome{replies: replies, index: index}, nil
 		}
 		// The key's deadline has passed, but no entry has removed the key yet.
-		if r.Proposer.RefusesWrites() {
-			replies, err = r.readWithFullDisks(point.Now, calls, scope)
+		if refusal := r.Proposer.Refusal(); refusal != nil {
+			replies, err = r.readWithFullDisks(point.Now, calls, scope, refusal)
 			return outcome{replies: replies}, err
 		}
 		r.Proposer.WantReap()
@@ -176,20 +176,20 @@ func (r *Reader) readLeading(ctx context.Context, from readindex.Asker, calls []
 // readWithFullDisks answers calls of which some meet an expired key, while no entry can remove it. Those
 // are refused: to answer that the key is gone would be wrong, because the next leader's clock may be
 // behind. The others may come from other clients of an agent, so they get their replies, unless all are one transaction.
-func (r *Reader) readWithFullDisks(now fsm.Millis, calls []fsm.Call, scope fsm.ReadScope) ([]fsm.Reply, error) {
+func (r *Reader) readWithFullDisks(now fsm.Millis, calls []fsm.Call, scope fsm.ReadScope, why error) ([]fsm.Reply, error) {
 	if scope.Transaction {
-		return nil, outbox.ErrDiskFull
+		return nil, why
 	}
-	refusal := fsm.ErrorReply(fsm.NewError(outbox.ErrDiskFull.Code(), outbox.ErrDiskFull.Error()))
+	refusal := fsm.ErrorReply(fsm.NewError(outbox.ErrDiskFull.Code(), why.Error()))
 	return r.Machine.ReadOrRefuse(now, rand.Uint64(), calls, scope.Limit(), refusal), nil
 }
 
-// waitApplied is Replica.Wait with the commit timeout.
+// waitApplied is Replica.Wait for the leader.
 func (r *Reader) waitApplied(ctx context.Context, index uint64, clock fsm.Millis) error {
 	if r.Machine.Index() >= index && r.Machine.Clock() >= clock {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.CommitTimeout)
+	ctx, cancel := r.Leader.UntilChange(ctx)
 	defer cancel()
 	return r.Replica.Wait(ctx, index, clock)
 }

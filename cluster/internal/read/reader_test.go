@@ -24,8 +24,14 @@ type reaper struct {
 
 const now = 1000
 
-func (r reaper) RefusesWrites() bool { return r.full }
-func (r reaper) WantReap()           { commit(r.rig, fsm.AppendEntry(nil, now, 0, nil))() }
+func (r reaper) Refusal() error {
+	if r.full {
+		return outbox.ErrDiskFull
+	}
+	return nil
+}
+
+func (r reaper) WantReap() { commit(r.rig, fsm.AppendEntry(nil, now, 0, nil))() }
 
 // commit commits an entry, and returns the function that applies it.
 func commit(rig *parttest.Rig, entry []byte) (apply func()) {

@@ -2,8 +2,8 @@ package read
 
 import (
 	"context"
-	"errors"
 
+	"holdfast/cluster/internal/base"
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
 )
@@ -18,7 +18,7 @@ func (r *Reader) commitSessionReads(ctx context.Context, calls []fsm.Call) error
 	requests := r.Machine.Unseen(r.Clocks.Now(), calls, stale)
 	for len(requests) > 0 {
 		replies, err := r.Outbox.Write(ctx, requests, 0)
-		if errors.Is(err, outbox.ErrDiskFull) {
+		if base.IsUnstorable(err) {
 			return nil // reads go on while nothing can be written
 		}
 		if err != nil {

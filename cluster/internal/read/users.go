@@ -2,6 +2,7 @@ package read
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"holdfast/cluster/internal/base"
@@ -45,7 +46,7 @@ func (r *Reader) LearnUsers(ctx context.Context) (caughtUp bool, err error) {
 			return err == nil, err
 		}
 		_, changed := r.Leader.Current()
-		answer, err := r.Leader.Call(rpc.Users, nil, readindex.Timeout)
+		answer, err := r.askUsers()
 		if err == nil {
 			return r.takeUsers(answer)
 		}
@@ -53,6 +54,21 @@ func (r *Reader) LearnUsers(ctx context.Context) (caughtUp bool, err error) {
 			return false, outbox.ErrNoLeader
 		}
 	}
+}
+
+// askUsers asks the leader. A node that is left behind asks all others, since its way to the leader may be the reason.
+func (r *Reader) askUsers() ([]byte, error) {
+	timeout := r.Scaled(readindex.Timeout)
+	if !r.Standings.LeftBehind() {
+		return r.Leader.Call(rpc.Users, nil, timeout)
+	}
+	ctx, cancel := context.WithTimeout(r.Ctx, timeout)
+	defer cancel()
+	links := slices.DeleteFunc(r.Peers.AllLinks(), func(l *bus.Link) bool { return l.IsLate(timeout) })
+	for _, answer := range bus.CallAll(ctx, links, rpc.Users, nil) {
+		return answer, nil
+	}
+	return nil, outbox.ErrNoLeader
 }
 
 // catchUpFormed also waits for the cluster to form, because its users are not decided before: see package membership.

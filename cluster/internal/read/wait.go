@@ -34,7 +34,7 @@ func (r *Reader) Wait(ctx context.Context, wantHere, wantOthers int) (here, othe
 		if wantOthers > majority {
 			r.Transport.Hurry(voters...)
 		}
-		round, cancel := context.WithTimeout(r.Ctx, bus.ProbeTimeout)
+		round, cancel := context.WithTimeout(r.Ctx, r.Scaled(bus.ProbeTimeout))
 		for _, answer := range bus.CallAll(round, r.Peers.Links(voters), rpc.LogState, nil) {
 			if state, err := standing.Decode(answer); err == nil && has(state) {
 				others++
@@ -76,13 +76,13 @@ func (r *Reader) Settle(ctx context.Context) error {
 
 // awaitApplied returns when a node has applied an index, has no link, or has taken settleTimeout.
 func (r *Reader) awaitApplied(ctx context.Context, id string, index uint64) {
-	deadline := time.Now().Add(settleTimeout)
+	deadline := time.Now().Add(r.Scaled(settleTimeout))
 	for ctx.Err() == nil && time.Now().Before(deadline) {
 		l := r.Peers.Link(id)
 		if l == nil {
 			return
 		}
-		state, err := standing.Ask(l, settleTimeout)
+		state, err := standing.Ask(l, r.Scaled(settleTimeout))
 		if err != nil || state.Applied >= index {
 			return
 		}

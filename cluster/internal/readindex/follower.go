@@ -90,7 +90,7 @@ func (x *Index) ForAsker(ctx context.Context, from Asker) (point Point, reaches 
 	if point.Index == committed {
 		return point, false, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, x.CommitTimeout)
+	ctx, cancel := x.Leader.UntilChange(ctx)
 	defer cancel()
 	if err := x.Offers.Settle(ctx, offers); err != nil {
 		return Point{}, false, err

@@ -64,7 +64,10 @@ func New(deps Deps) *Index {
 	x := &Index{Deps: deps}
 	x.quorumReads = newLanes(x.Distance.Overlap, x.startQuorumRound)
 	x.readIndexes = newLanes(x.Distance.Overlap, x.requestReadIndex)
-	x.Leader.OnChange(func() { x.readIndexes.abort(time.Now(), base.ErrNotLeader) })
+	x.Leader.OnChange(func() {
+		x.quorumReads.abort(time.Now(), base.ErrNotLeader)
+		x.readIndexes.abort(time.Now(), base.ErrNotLeader)
+	})
 	x.Bus.Register(rpc.ReadIndex, bus.Waits, x.handleReadIndex)
 	return x
 }
@@ -77,7 +80,7 @@ func (x *Index) expire() {
 		select {
 		case now := <-tick.Next(max(x.CommitTimeout/100, 10*time.Millisecond)):
 			x.quorumReads.abort(now.Add(-x.CommitTimeout), outbox.ErrNoLeader)
-			x.readIndexes.abort(now.Add(-Timeout), outbox.ErrNoLeader)
+			x.readIndexes.abort(now.Add(-x.Scaled(Timeout)), outbox.ErrNoLeader)
 		case <-x.Ctx.Done():
 			return
 		}

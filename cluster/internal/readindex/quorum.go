@@ -15,14 +15,9 @@ import (
 	"holdfast/fsm/wire"
 )
 
-const (
-	// secondPeerAfter is how long a round waits for the nodes that it asked first. Then it asks the
-	// others too.
-	secondPeerAfter = 2 * time.Millisecond
-
-	// roundTimeout ends a round without a quorum. The reads then start another one.
-	roundTimeout = 200 * time.Millisecond
-)
+// secondPeerAfter is how long a round waits for the nodes that it asked first. Then it asks the
+// others too.
+const secondPeerAfter = 2 * time.Millisecond
 
 // startQuorumRound asks a quorum whether a later term has begun. The answer
 // is valid only for reads that arrived before the RPC.
@@ -74,7 +69,7 @@ func (x *Index) askQuorum(r consensus.Raft, term uint64, done func(Point, error)
 	// Ask only as many as are needed, and other nodes each time.
 	first := int(x.roundNumber.Add(1)) % len(links)
 	links = slices.Concat(links[first:], links[:first])
-	round := quorumRound{term: term, finish: finish, missing: need}
+	round := quorumRound{term: term, timeout: x.Scaled(bus.ProbeTimeout), finish: finish, missing: need}
 	if x.Distance.Overlap() > 1 {
 		need = len(links) // on long paths it pays to take the fastest answer
 	}
@@ -93,8 +88,9 @@ func (x *Index) isQuorumWith(r consensus.Raft, asker string, term uint64) bool {
 
 // quorumRound is one RPC to a quorum.
 type quorumRound struct {
-	term   uint64
-	finish func(error) // called once
+	term    uint64
+	timeout time.Duration // ends a round without a quorum; the reads then start another one
+	finish  func(error)   // called once
 
 	mu      sync.Mutex
 	missing int // answers that are still needed
@@ -110,7 +106,7 @@ func (q *quorumRound) start(links []*bus.Link, few int) {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		if !q.over {
-			q.timer = time.AfterFunc(roundTimeout, func() { q.end(outbox.ErrNoLeader) })
+			q.timer = time.AfterFunc(q.timeout, func() { q.end(outbox.ErrNoLeader) })
 		}
 	})
 	q.mu.Unlock()

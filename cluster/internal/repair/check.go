@@ -124,7 +124,7 @@ func (q *Quarantine) Compare(r consensus.Raft) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(q.Ctx, digestPatience*time.Since(began)+digestTimeout)
+	ctx, cancel := context.WithTimeout(q.Ctx, digestPatience*time.Since(began)+q.Scaled(digestTimeout))
 	defer cancel()
 	sums := q.askDigests(ctx, c.index)
 	sums[q.NodeID] = own

@@ -93,22 +93,23 @@ func (q *Quarantine) replay(fresh *fsm.Machine) error {
 
 // fetchState returns a machine with the leader's present state.
 func (q *Quarantine) fetchState(leader string) (*fsm.Machine, error) {
-	conn, _, err := q.Bus.Dial(rpc.StateConn, q.Peers.Address(leader), leader, bus.DialTimeout)
+	conn, _, err := q.Bus.Dial(rpc.StateConn, q.Peers.Address(leader), leader, q.Scaled(bus.DialTimeout))
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
 	stop := context.AfterFunc(q.Ctx, func() { conn.Close() })
 	defer stop()
+	conn.Expect(q.Scaled(bus.WriteTimeout))
 	fresh := fsm.New()
-	return fresh, fresh.Restore(idleTimeoutConn{conn})
+	return fresh, fresh.Restore(conn)
 }
 
 // sendState sends the state to a node that calls fetchState.
 func (q *Quarantine) sendState(conn net.Conn) error {
 	snapshot := q.Replica.Frozen()
 	defer snapshot.Release()
-	_, err := snapshot.WriteTo(&pacedWriter{to: idleTimeoutConn{conn}, rest: 1, closing: q.Ctx.Done(), began: time.Now()})
+	_, err := snapshot.WriteTo(&pacedWriter{to: conn, rest: 1, closing: q.Ctx.Done(), began: time.Now()})
 	if err != nil {
 		q.Log.Warn("sending the state failed", "to", conn.RemoteAddr(), "error", err)
 		return err
@@ -128,19 +129,6 @@ func (q *Quarantine) refuseState(theirs bus.Hello) error {
 	return nil
 }
 
-// idleTimeoutConn is a connection that fails when nothing is received or sent for a while.
-type idleTimeoutConn struct{ net.Conn }
-
-func (c idleTimeoutConn) Read(b []byte) (int, error) {
-	c.SetReadDeadline(time.Now().Add(bus.WriteTimeout))
-	return c.Conn.Read(b)
-}
-
-func (c idleTimeoutConn) Write(b []byte) (int, error) {
-	c.SetWriteDeadline(time.Now().Add(bus.WriteTimeout))
-	return c.Conn.Write(b)
-}
-
 func (q *Quarantine) acceptState(conn *bus.Conn, theirs bus.Hello, refused error) error {
 	defer conn.Close()
 	if refused == nil {
@@ -149,5 +137,6 @@ func (q *Quarantine) acceptState(conn *bus.Conn, theirs bus.Hello, refused error
 	if err := q.Bus.AnswerHello(conn, theirs, refused); err != nil {
 		return err
 	}
+	conn.Expect(q.Scaled(bus.WriteTimeout))
 	return q.sendState(conn)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/outbox"
 )
@@ -35,7 +36,7 @@ func (r *Leader) Tell(ctx context.Context, kind byte, payload []byte) error {
 		_, err := r.Call(kind, payload, r.CommitTimeout)
 		var refused *bus.Refusal
 		switch {
-		case err == nil || err == outbox.ErrDiskFull:
+		case err == nil || base.IsUnstorable(err):
 			return err
 		case errors.As(err, &refused):
 			return outbox.NewError("ERR", refused.Text)

@@ -20,10 +20,11 @@ type Leader struct {
 
 	watchers []func() // do not change once raft runs
 
-	mu      sync.Mutex
-	leader  string        // "" while there is none
-	changed chan struct{} // closed at the next change
-	leads   atomic.Bool   // leader == NodeID
+	mu     sync.Mutex
+	leader string          // "" while there is none
+	tenure context.Context // ends at the next change
+	end    context.CancelFunc
+	leads  atomic.Bool // leader == NodeID
 }
 
 // LeaderDeps is what a Leader is given.
@@ -35,7 +36,8 @@ type LeaderDeps struct {
 
 // NewLeader returns a Leader.
 func NewLeader(deps LeaderDeps) *Leader {
-	return &Leader{LeaderDeps: deps, changed: make(chan struct{})}
+	tenure, end := context.WithCancel(context.Background())
+	return &Leader{LeaderDeps: deps, tenure: tenure, end: end}
 }
 
 // OnChange has f called after each change of leader, by the goroutine that has noticed it, in the order of registration.
@@ -61,8 +63,8 @@ func (r *Leader) replace(leader string) bool {
 	}
 	r.leader = leader
 	r.leads.Store(leader == r.NodeID)
-	close(r.changed)
-	r.changed = make(chan struct{})
+	r.end()
+	r.tenure, r.end = context.WithCancel(context.Background())
 	return true
 }
 
@@ -73,7 +75,20 @@ func (r *Leader) IsSelf() bool { return r.leads.Load() }
 func (r *Leader) Current() (leader string, changed <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.leader, r.changed
+	return r.leader, r.tenure.Done()
+}
+
+// UntilChange bounds a wait for the present leader's work by the commit timeout and by the next change. A leader whose disk hangs
+// never finishes that work, and its raft does not even learn that it was replaced.
+func (r *Leader) UntilChange(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(ctx, r.CommitTimeout)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	stop := context.AfterFunc(r.tenure, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
 }
 
 // WaitChange returns when changed is closed, which comes from Current, or after d. It returns an

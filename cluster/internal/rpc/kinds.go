@@ -34,9 +34,14 @@ const (
 	Events                             // events for the timeline -> nothing
 	HandingOver                        // leader, why, nanoseconds since it has taken no writes -> nothing
 	Leave                              // node id, replicas -> nothing, once that node is no member
-	HealthReport                       // -> health.Report as JSON
+	HealthReport                       // [members that the asker does not reach] -> health.Report as JSON
 	ReadOrIndex                        // applied index, and as Read -> as Read, or no replies and as ReadIndex
 	Snapshotting                       // -> whether the node takes a snapshot, or is about to
+	Round                              // trial.Order -> trial.Report
+	Trial                              // bytes wanted, ballast -> so many bytes
+	Appeal                             // ballast -> nothing, once the node has asked to lead for the sake of the sender's agents
+	Yield                              // node id -> nothing: Lead on such an appeal, which the leader may turn down
+	Resign                             // leader, term -> nothing, once another voter stands for election
 )
 
 // These are the kinds of connections beside links.

@@ -30,7 +30,7 @@ func (s *Scheduler) needsTurn() bool {
 func (s *Scheduler) claimTurn() bool {
 	time.Sleep(rand.N(snapshotInterval)) // two that have seen each other must not meet again
 	s.claimed.Store(true)
-	ctx, cancel := context.WithTimeout(s.Ctx, bus.ProbeTimeout)
+	ctx, cancel := context.WithTimeout(s.Ctx, s.Scaled(bus.ProbeTimeout))
 	defer cancel()
 	others, _ := s.Group.OtherVoters()
 	for _, answer := range bus.CallAll(ctx, s.Peers.Links(others), rpc.Snapshotting, nil) {

@@ -23,7 +23,8 @@ import (
 type Tracker struct {
 	Deps
 
-	watching sync.WaitGroup // for watchPositions, which writes to the storage
+	chase    chase
+	watching sync.WaitGroup // for the goroutines, which use the storage
 }
 
 // Deps is what a Tracker is given.
@@ -56,8 +57,11 @@ func (t *Tracker) Load() {
 	t.Witness.Load(marks)
 }
 
-// Start begins to ask the other members.
-func (t *Tracker) Start() { t.watching.Go(t.watchPositions) }
+// Start begins to ask the other members. Saving has a goroutine of its own, because a node whose disk hangs must go on asking.
+func (t *Tracker) Start() {
+	t.watching.Go(func() { t.repeat(Interval, t.askPositions) })
+	t.watching.Go(func() { t.repeat(witnessSaves*Interval, t.savePositions) })
+}
 
 // Close stores the last positions. The node must be closing, and its storage still open.
 func (t *Tracker) Close() {
@@ -72,22 +76,18 @@ const (
 	witnessSaves = 5           // intervals between two writes of the marks
 )
 
-// watchPositions keeps the witness's marks current until the node closes, and on disk together with this node's own
-// committed position. The leader also raises the marks with each acknowledgement: see transport.Transport.AppendEntries.
-func (t *Tracker) watchPositions() {
-	for round := 1; ; round++ {
+func (t *Tracker) repeat(period time.Duration, do func()) {
+	for {
 		select {
-		case <-tick.Next(Interval):
-			t.askPositions()
+		case <-tick.Next(period):
+			do()
 		case <-t.Ctx.Done():
 			return
-		}
-		if round%witnessSaves == 0 {
-			t.savePositions()
 		}
 	}
 }
 
+// savePositions stores the witness's marks, and this node's own committed position.
 func (t *Tracker) savePositions() {
 	if t.Dir.Health.Unfit() != nil {
 		return
@@ -104,15 +104,19 @@ func (t *Tracker) savePositions() {
 	}
 }
 
+// askPositions keeps the witness's marks current. The leader also raises them with each acknowledgement: see
+// transport.Transport.AppendEntries.
 func (t *Tracker) askPositions() {
-	ctx, cancel := context.WithTimeout(t.Ctx, bus.ProbeTimeout)
+	ctx, cancel := context.WithTimeout(t.Ctx, t.Scaled(bus.ProbeTimeout))
 	defer cancel()
+	t.chase.saw(t.furthest(), t.Machine.Index()) // in case nobody answers
 	for l, answer := range bus.CallAll(ctx, t.Peers.AllLinks(), rpc.LogState, nil) {
 		state, err := Decode(answer)
 		if err != nil {
 			continue
 		}
 		Of(l).Saw(answer, t.Milestone())
+		t.chase.saw(t.furthest(), t.Machine.Index())
 		// What a copy commits in another history must not count against the right directory, should that return.
 		if own, _ := t.Dir.Storage.History(); !own.Contradicts(state.committed) {
 			t.Witness.Saw(l.Peer.NodeID, l.Peer.Directory, member.Progress{Term: state.Term, Applied: state.Applied, Committed: state.committed})

@@ -3,26 +3,30 @@ package transport
 import (
 	"net"
 	"time"
+
+	"holdfast/cluster/internal/bus"
 )
 
-// requestConn is a connection on which raft sends requests. Raft allows the same time for each of them. A long one needs
-// more, or it would fail again and again, and nothing could be written any more.
+// requestConn is a connection on which raft sends requests. Raft's deadline counts only while no bytes move. A long request gets
+// more time after its last byte, because the other node has to store it.
 type requestConn struct {
-	net.Conn
-	until time.Time // the deadline
+	*bus.Conn
+	patience time.Duration
 }
 
-// slowestDelivery is for how many bytes a second there is time: for the way to the disk of the other node.
-const slowestDelivery = 4 << 20
+// slowestDisk is for how many bytes a second there is time.
+const slowestDisk = 4 << 20
 
 func (c *requestConn) SetDeadline(t time.Time) error {
-	c.until = t
-	return c.Conn.SetDeadline(t)
+	c.patience = time.Until(t)
+	c.Expect(c.patience)
+	return nil
 }
 
 func (c *requestConn) Write(b []byte) (int, error) {
-	if len(b) > 64<<10 && !c.until.IsZero() {
-		c.SetDeadline(c.until.Add(time.Duration(len(b)) * time.Second / slowestDelivery))
+	if len(b) > 64<<10 {
+		c.patience += time.Duration(len(b)) * time.Second / slowestDisk
+		c.Expect(c.patience)
 	}
 	return c.Conn.Write(b)
 }

@@ -114,7 +114,7 @@ func (t *Transport) dialEntries(l *bus.Link) *entryConn {
 	if t.IsClosing() {
 		return nil
 	}
-	conn, theirs, err := t.Bus.Dial(rpc.EntriesConn, l.Address(), l.Peer.NodeID, bus.DialTimeout)
+	conn, theirs, err := t.Bus.Dial(rpc.EntriesConn, l.Address(), l.Peer.NodeID, t.Scaled(bus.DialTimeout))
 	if err == nil && theirs.Boot != l.Peer.Boot { // only the link's process is known to be the member
 		conn.Close()
 		return nil

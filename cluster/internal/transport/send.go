@@ -12,7 +12,7 @@ import (
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/fork"
 	"holdfast/cluster/internal/member"
-	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/internal/pace"
 )
 
 // call makes a request to a member, and returns the process that has answered it. The answer does not
@@ -71,10 +71,11 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 			process, err = t.call(id, send)
 		}
 	}
-	if err != nil {
-		t.pacing.endDelays()
-		t.awaitNode(string(id))
-	} else if resp.Success {
+	for again := t.retries(string(id), args.Term); !isHeartbeat && backsOff(args, resp, err) && again.await(canAppend, 0); {
+		args.Entries = args.Entries[:min(1, len(args.Entries))]
+		process, err = t.call(id, send)
+	}
+	if err == nil && resp.Success {
 		t.acknowledged(process, args)
 		t.pacing.delay(string(id), args.Entries, t.Group.CommitIndex())
 	}
@@ -122,31 +123,17 @@ const MaxAppendEntries = 64
 // 48 MB. Raft sends those that are left out in its next request.
 const maxRequestBytes = 32 << 20
 
-// pingTimeout is how long awaitNode waits for one answer.
-const pingTimeout = 200 * time.Millisecond
-
-// awaitNode returns when a node answers, or when this one leads no longer. After each failed request
-// raft waits twice as long as before, up to ten seconds. So it would leave a node that is back
-// without entries for as long.
-func (t *Transport) awaitNode(id string) {
-	for t.Leader.IsSelf() && t.Peers.Knows(id) {
-		if l := t.Peers.Link(id); l != nil {
-			if _, err := l.Call(rpc.Term, nil, pingTimeout); err == nil {
-				return
-			}
-		}
-		_, changed := t.Leader.Current()
-		if t.Leader.WaitChange(t.Ctx, changed, bus.MinRedialWait) != nil {
-			return
-		}
-	}
-}
-
 // InstallSnapshot implements raft.Transport.
 func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	args.Leader, _ = fork.Offer(t.Dir.Storage, args.Term)
 	_, err := t.call(id, func(*bus.Process) error { return t.NetworkTransport.InstallSnapshot(id, target, args, resp, data) })
+	if err != nil {
+		if file, ok := data.(io.Closer); ok {
+			file.Close() // the wait may outlast the snapshot, and must not keep its disk space
+		}
+		t.retries(string(id), args.Term).await(canInstall, min(int(args.Size), pace.JumboBytes))
+	}
 	return checkTerm(err, resp.Term)
 }
 

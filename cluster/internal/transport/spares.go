@@ -106,7 +106,7 @@ func (s *streams) keepSpare(l *bus.Link) {
 		if s.Group.Raft() == nil {
 			continue
 		}
-		if conn, err := s.dialRaft(l.Peer.NodeID, bus.DialTimeout); err == nil {
+		if conn, err := s.dialRaft(l.Peer.NodeID, s.Scaled(bus.DialTimeout)); err == nil {
 			<-s.spares.put(l.Peer.NodeID, conn)
 		}
 	}

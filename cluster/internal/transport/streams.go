@@ -66,7 +66,7 @@ func (s *streams) Dial(id raft.ServerAddress, timeout time.Duration) (net.Conn, 
 	// Raft passes the timeout of a whole request. While it waits for a connection, it does not ask
 	// again, although the node may be back, and it cannot stop. So it gets less time for a
 	// connection.
-	return s.dialRaft(string(id), min(timeout, bus.DialTimeout))
+	return s.dialRaft(string(id), min(timeout, s.Scaled(bus.DialTimeout)))
 }
 
 // memberProcess returns the process whose answers count as those of a member.
@@ -94,7 +94,7 @@ func (s *streams) dialRaft(id string, timeout time.Duration) (net.Conn, error) {
 		release()
 		return conn.Close()
 	}
-	return &requestConn{Conn: &hookedConn{conn, closeAndRelease}}, nil
+	return &hookedConn{&requestConn{Conn: conn}, closeAndRelease}, nil
 }
 
 // refuseRaft returns an error unless both nodes are members. A node that has lost its votes must not vote.

@@ -33,10 +33,9 @@ import (
 //     voter once, so an election right after a restart of the voter would be lost.
 //   - A node that is unfit to lead does not stand for election.
 //   - Answers with an impossible term are errors: see maxNumber.
-//   - After a failed AppendEntries, raft gets the error only once the node answers again: see
-//     awaitNode.
+//   - A failed AppendEntries is repeated here, because raft would wait ever longer: see retries.
 //   - The leader tells the others of a commit only when the entry is on its own disk, too.
-//   - A request has a limited length, and more time if it is long: see requestConn.
+//   - A request has a limited length, and fails only when it stands still: see requestConn.
 //   - Followers that a majority does not need get several entries at a time: see pacing.
 //   - Followers that have applied everything get only heartbeats: see idling.
 //   - Most entries go on a connection of their own: see entrySender.
@@ -47,6 +46,7 @@ type Transport struct {
 	streams *streams
 	filter  *filter
 	idling  *idling
+	probes  *bus.SideLinks // for retries
 
 	pacing *pacing
 	*raft.NetworkTransport
@@ -79,7 +79,7 @@ type Snapshots interface {
 
 // New returns a Transport, and registers its messages with the bus.
 func New(deps Deps) *Transport {
-	t := &Transport{Deps: deps, pacing: newPacing()}
+	t := &Transport{Deps: deps, pacing: newPacing(), probes: deps.Peers.Side()}
 	t.streams = &streams{Deps: &t.Deps, accepted: make(chan net.Conn), raftOf: map[uint64]*raftConns{}}
 	t.filter = &filter{Deps: &t.Deps, direct: make(chan raft.RPC), requests: make(chan raft.RPC)}
 	t.idling = &idling{Deps: &t.Deps}

@@ -108,8 +108,8 @@ func (f *forwarder) answered(b outbox.Batch, epoch uint64, start time.Time, answ
 		f.wake.Send()
 		return
 	}
-	if err == outbox.ErrDiskFull {
-		f.Outbox.NotRun(b.ID, outbox.ErrDiskFull)
+	if base.IsUnstorable(err) {
+		f.Outbox.NotRun(b.ID, err)
 	}
 	// The batch may have been applied. It is safe to send it again, because its requests keep their
 	// ids. A node that has just lost leadership, or does not know yet that it has won an election,

@@ -50,11 +50,7 @@ func (w *Writer) RegisterAs(id string, nonce uint64) (incarnation uint64, err er
 
 func (w *Writer) handleRegister(fields *wire.Decoder) bus.RespondFunc {
 	nodeID, nonce, replaces := fields.String(), fields.Uint(), fields.Uint()
-	return func() ([]byte, error) {
-		return nil, w.Proposer.ProposeAndWait(func(at fsm.Millis) []byte {
-			return fsm.AppendRegistration(nil, at, nodeID, nonce, replaces)
-		})
-	}
+	return func() ([]byte, error) { return nil, w.Proposer.Register(nodeID, nonce, replaces) }
 }
 
 func (w *Writer) askRegistered(id string) (known fsm.Registration, err error) {

@@ -45,7 +45,7 @@ func (c *preStopCommand) ask() (answer statefulset.Answer, err error) {
 		if m.Self && m.MayStop != nil {
 			answer.MayStop = m.MayStop.Yes
 		}
-		if m.Voter && m.State == string(health.Up) {
+		if m.Voter && (m.State == string(health.Up) || m.State == string(health.Slow)) {
 			answer.Working = append(answer.Working, m.ID)
 		}
 	}

@@ -54,6 +54,7 @@ const offer = (command, label, action) =>
 const absences = {
   down: ['No connection', 'It catches up by itself when it returns.'],
   silent: ['No answer', 'Its connection is open, so its process or its machine may hang.'],
+  unreachable: ['Broken link', 'It answers other nodes, but not the one that serves this page.'],
   forked: ['Another history', 'It runs from an old copy of its data directory.'],
 }
 
@@ -77,7 +78,7 @@ function node(m, now) {
     facts ? h('dl', {}, facts.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value)))) : empty(absence, meaning),
     h('div.foot', {}, h('span.muted', {}, m.self && 'Serves this page'),
       badge === 'follower' && offer('cluster|failover', 'Make leader', () => lead(m.id)),
-      !m.up && offer('cluster|forget', 'Remove', () => forget(m.id))))
+      !m.up && m.state !== 'unreachable' && offer('cluster|forget', 'Remove', () => forget(m.id))))
 }
 
 /**

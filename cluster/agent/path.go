@@ -1,0 +1,118 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"holdfast/cluster/internal/pace"
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// path is the way through one node to the leader, while the agent times it. It has a connection of its own, so that the trials on
+// all paths are alike. One goroutine uses it, and others may read its atomic fields and its gauge.
+type path struct {
+	nodes    *nodes
+	node     *node
+	gauge    pace.Gauge
+	serves   atomic.Bool // the last trial has succeeded at a node that follows a leader
+	declined atomic.Bool // the node has turned the last login or trial down, which says nothing about its pace
+	onlyNode atomic.Bool // no other path serves: see agentTrial in package resp
+}
+
+// hasTrials reports whether the nodes would run trials for this agent.
+func (s *nodes) hasTrials() bool {
+	return s.accepted.Load() && s.agent.limits.Load().version >= fsm.VersionTrials
+}
+
+func (s *nodes) pathThrough(n *node) *path {
+	p := &path{nodes: s, node: newNode(n.address)}
+	p.node.endpoint.Store(n.endpoint.Load())
+	return p
+}
+
+// timePath returns the result of a single trial, or the limit if it fails. It is 0 if the node declines.
+func (s *nodes) timePath(ctx context.Context, n *node, limit time.Duration) time.Duration {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	p := s.pathThrough(n)
+	defer p.node.close()
+	p.try(ctx)
+	switch takes := p.gauge.Read(); {
+	case p.declined.Load():
+		return 0
+	case p.serves.Load():
+		return takes
+	}
+	return limit
+}
+
+// keepTrying runs one trial after the other until ctx ends. It hurries after a setback, which may only have been an election.
+func (p *path) keepTrying(ctx context.Context) {
+	defer p.node.close()
+	var before time.Duration
+	for ctx.Err() == nil {
+		p.try(ctx)
+		takes := p.gauge.Read()
+		if !p.serves.Load() {
+			takes = 0
+		}
+		switch {
+		case p.declined.Load():
+			sleep(ctx, declinedPause)
+		case takes == 0 || pace.Slow(takes, before):
+			sleep(ctx, slowAnswer)
+		default:
+			sleep(ctx, stuckRequest)
+		}
+		before = takes
+	}
+}
+
+func (p *path) try(ctx context.Context) {
+	err := p.open(ctx)
+	if err == nil {
+		monitor := p.node.monitor
+		defer context.AfterFunc(ctx, monitor.Close)()
+		err = p.gauge.Try(ctx, pace.Exchanges, pace.JumboBytes, p.exchange)
+	}
+	if err == nil && !p.node.hasLeader() {
+		_, err = p.nodes.agent.open(p.node.monitor)
+	}
+	p.serves.Store(err == nil && p.node.hasLeader())
+	isUsable := err == nil || hasCode(err, "CLUSTERDOWN")
+	p.declined.Store(!isUsable && !isGone(err) && ctx.Err() == nil)
+	if !isUsable {
+		p.node.close()
+		p.node.monitor = nil
+	}
+}
+
+var errStranger = errors.New("it is not known to be a member of the agent's cluster")
+
+func (p *path) open(ctx context.Context) error {
+	if p.node.monitor != nil {
+		return nil
+	}
+	p.gauge.Owe()
+	login := p.nodes.openMonitor(ctx, p.node, silence/2)
+	if login.err != nil {
+		return login.err
+	}
+	p.node.monitor = login.monitor
+	p.node.monitor.patience = busyTimeout
+	if !p.nodes.isMember(p.node) {
+		return errStranger
+	}
+	return nil
+}
+
+func (p *path) exchange(ballast int) error {
+	var e wire.Encoder
+	e.Bool(p.onlyNode.Load())
+	e.Bytes(make([]byte, ballast))
+	_, err := p.node.monitor.ask("TRIAL", e.Buf)
+	return err
+}

@@ -1,0 +1,88 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+const checkNetwork = "Check the network between the two, in both directions."
+
+// followerOfUnreached returns a member that has a leader, although this node has none that answers.
+func (e *examination) followerOfUnreached() (Member, bool) {
+	for _, m := range e.Members {
+		if m.ID != e.Self && m.Leader != "" && m.Leader != e.Self && !slices.Contains(m.Unheard, m.Leader) {
+			return m, true
+		}
+	}
+	return Member{}, false
+}
+
+// checkAbsent advises a restart only if the fault is known to be in the member, and not in the way to it.
+func (e *examination) checkAbsent(m Member) {
+	const askThere = "Run holdfast status on its host. If it answers there, check the network. "
+	others := "; the others keep serving"
+	if e.WriteError != "" {
+		others = ""
+	}
+	switch {
+	case e.State(m) == Unreachable:
+		e.warn(LinkDown, m.ID, checkNetwork, "%s has no contact with %s, which answers %s.", e.Self, m.ID, e.reachedBy(m.ID))
+	case m.Linked:
+		e.warn(MemberSilent, m.ID, askThere+"If not, check whether its process is paused or swapping.",
+			"%s is connected but does not answer.", m.ID)
+	case m.Joining:
+		e.warn(MemberDown, m.ID, "If that lasts, holdfast status at that node says why.",
+			"%s runs without its data, and waits to be admitted.", m.ID)
+	case m.OutOfReach:
+		e.warn(MemberDown, m.ID, askThere+"If the host is gone for good, remove the node and add a new one.",
+			"%s is down or out of reach%s.", m.ID, others)
+	default:
+		e.warn(MemberDown, m.ID, "Restart it with its data directory. If it is gone for good, remove it and add a new node.",
+			"%s is down%s.", m.ID, others)
+	}
+}
+
+// checkLinks finds members that both follow the leader, but could not elect each other.
+func (e *examination) checkLinks(m Member) {
+	for _, other := range e.Members {
+		if m.ID < other.ID && e.Acknowledges(m) && e.Acknowledges(other) && !inContact(m, other) {
+			e.warn(LinkDown, m.ID, checkNetwork, "%s has no contact with %s.", m.ID, other.ID)
+		}
+	}
+}
+
+// limps returns the leader's verdict, from the leader itself if that has reported.
+func (f *Facts) limps() []Limp {
+	if leader, _ := f.leader(); leader.Leader != "" {
+		return leader.Limps
+	}
+	for _, m := range f.Members {
+		if len(m.Limps) > 0 {
+			return m.Limps
+		}
+	}
+	return nil
+}
+
+func (e *examination) checkLimps() {
+	const network = "for delay, loss, bandwidth, firewall rules and the MTU"
+	for _, limp := range e.limps() {
+		figures := fmt.Sprintf("takes %v, and a commit without it %v", limp.Takes.Round(time.Millisecond), limp.Could.Round(100*time.Microsecond))
+		if limp.Stalled {
+			figures = fmt.Sprintf("has not been completed in %v", limp.Takes.Round(time.Second))
+		}
+		switch m, _ := e.Member(limp.Node); {
+		case m.Unfit, e.State(m) == Down && !m.OutOfReach: // another finding says more
+		case limp.Peer != "":
+			e.warn(LinkSlow, limp.Node, "Check the network between the two "+network+".",
+				"The link between %s and %s limps: a test message %s.", limp.Node, limp.Peer, figures)
+		case limp.Disk:
+			e.warn(MemberSlow, limp.Node, "Check what else uses the disk, and whether the volume is throttled.",
+				"%s limps: a write to its disk %s.", limp.Node, figures)
+		default:
+			e.warn(MemberSlow, limp.Node, "Check its host's processor load and CPU quota, and its network "+network+".",
+				"%s limps: an exchange with the others %s.", limp.Node, figures)
+		}
+	}
+}

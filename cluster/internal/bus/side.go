@@ -1,0 +1,104 @@
+package bus
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/fsm"
+)
+
+// sideConn is a link beside the one that Peers keeps.
+const sideConn byte = 'T'
+
+// SideLinks has one more link to each member, opened at its first use. It is for RPCs that must neither wait behind clients'
+// messages nor hold those up, since one packet that a path drops stops its whole connection.
+type SideLinks struct {
+	peers *Peers
+	byID  sync.Map // of *sideLink
+}
+
+type sideLink struct {
+	mu     base.Mutex // held during a dial
+	link   *Link
+	failed time.Time // when the last dial did
+}
+
+// Side returns a new set of side links.
+func (ps *Peers) Side() *SideLinks { return &SideLinks{peers: ps} }
+
+// Call is Link.Call. A link that misses the timeout is replaced. An earlier release is asked on the ordinary link.
+func (s *SideLinks) Call(id string, kind byte, payload []byte, timeout time.Duration) ([]byte, error) {
+	l, err := s.Open(id)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := l.Call(kind, payload, timeout)
+	if errors.Is(err, errNoResponse) && l.Peer.Supports() >= fsm.VersionTrials {
+		l.Close()
+		<-l.Done()
+	}
+	return answer, err
+}
+
+// Open returns the link to the verified process of a member. It waits for at most two dials.
+func (s *SideLinks) Open(id string) (*Link, error) {
+	process := s.peers.Verified(id)
+	if process == nil {
+		return nil, ErrLinkDown
+	}
+	if process.Supports() < fsm.VersionTrials {
+		if l := s.peers.Link(id); l != nil {
+			return l, nil
+		}
+		return nil, ErrLinkDown
+	}
+	known, _ := s.byID.LoadOrStore(id, &sideLink{mu: base.NewMutex()})
+	side := known.(*sideLink)
+	select {
+	case side.mu <- struct{}{}:
+		defer side.mu.Unlock()
+	case <-time.After(s.peers.Scaled(DialTimeout)):
+		return nil, ErrLinkDown
+	}
+	if side.link != nil && !side.link.isDown() {
+		return side.link, nil
+	}
+	if s.peers.Link(id) == nil || time.Since(side.failed) < MaxRedialWait/2 { // Peers dials a member that is down often enough
+		return nil, ErrLinkDown
+	}
+	var err error
+	side.link, err = s.dial(process)
+	if err != nil {
+		side.failed = time.Now()
+	}
+	return side.link, err
+}
+
+func (s *SideLinks) dial(to *Process) (*Link, error) {
+	conn, theirs, err := s.peers.Bus.Dial(sideConn, to.address, to.NodeID, s.peers.Scaled(DialTimeout))
+	if err != nil {
+		return nil, err
+	}
+	if theirs.Boot != to.Boot {
+		conn.Close()
+		return nil, ErrLinkDown
+	}
+	conn.side = true
+	l := newLink(conn, theirs)
+	go func() {
+		defer context.AfterFunc(to.Current, l.Close)()
+		l.Run()
+	}()
+	return l, nil
+}
+
+func (b *Bus) acceptSide(conn *Conn, theirs Hello, refused error) error {
+	conn.side = true
+	return b.acceptLink(conn, theirs, refused)
+}
+
+// TakeLongest returns the length of the longest message that this node has sent since the last call, except on side links.
+func (b *Bus) TakeLongest() int { return int(b.longest.Swap(0)) }

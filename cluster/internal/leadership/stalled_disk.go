@@ -1,0 +1,64 @@
+package leadership
+
+import (
+	"context"
+
+	"github.com/hashicorp/raft"
+
+	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
+	"holdfast/cluster/internal/consensus"
+	"holdfast/cluster/internal/rpc"
+	"holdfast/cluster/internal/standing"
+	"holdfast/fsm/wire"
+)
+
+// leaveStalledDisk has another node elected while a write to this node's log is stalled. The others may then have nothing to
+// write, so only a probe shows whether their disks are better.
+func (m *monitor) leaveStalledDisk(r consensus.Raft, voters []*bus.Link, need int) error {
+	write, _ := m.Dir.Health.Stalled()
+	successor := m.bestCandidate(voters, need)
+	still, stalledFor := m.Dir.Health.Stalled()
+	isOver := write == 0 || still != write
+	if successor == nil || isOver || r.State() != raft.Leader || r.CurrentTerm() != m.rounds.term {
+		return nil
+	}
+	m.History.HandingOver(diskStalled, stalledFor, successor)
+	_, err := successor.Call(rpc.Campaign, consensus.Leadership{Leader: m.NodeID, Term: m.rounds.term}.Encode(), m.ElectionTimeout)
+	return err
+}
+
+// bestCandidate returns the link to the node with the best log among those whose disks have just completed a write. It returns nil
+// unless these are a majority, because raft on this node may be unable to vote.
+func (m *monitor) bestCandidate(links []*bus.Link, need int) (best *bus.Link) {
+	ctx, cancel := context.WithTimeout(m.Ctx, m.ElectionTimeout)
+	defer cancel()
+	var bestState standing.LogState
+	fit := 0
+	for l, answer := range bus.CallAll(ctx, links, rpc.LogAfterProbe, nil) {
+		state, err := standing.Decode(answer)
+		if err != nil || state.Unfit || state.Term != m.rounds.term {
+			continue
+		}
+		fit++
+		if best == nil || state.BetterThan(bestState, false) {
+			best, bestState = l, state
+		}
+	}
+	if fit <= need {
+		return nil
+	}
+	return best
+}
+
+func (m *monitor) handleLogAfterProbe(*wire.Decoder) bus.RespondFunc {
+	return standing.Response(func() (standing.LogState, error) {
+		if m.Group.Raft() == nil {
+			return standing.LogState{}, base.ErrNotLeader
+		}
+		if err := m.Dir.Storage.Probe(); err != nil {
+			return standing.LogState{}, err
+		}
+		return m.Standings.Own()
+	})
+}

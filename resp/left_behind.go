@@ -1,0 +1,46 @@
+package resp
+
+import (
+	"slices"
+
+	"holdfast/cluster/status"
+)
+
+// checkLeftBehind disconnects the clients that take silence to mean that nothing has changed, while this node does not learn of
+// changes. A caching client then drops its copies, and an agent checks its node at once.
+func (s *Server) checkLeftBehind(is, was bool) {
+	switch {
+	case is && !was:
+		s.log.Warn("this node is left behind; disconnecting its tracking, subscribed and blocked clients")
+	case was && !is:
+		s.log.Info("this node is no longer left behind")
+	}
+	if !is {
+		return
+	}
+	s.placement.setOpen(false)
+	for _, c := range s.clients.all() {
+		if c.profile.blocked.Load() != nil || c.profile.currentInfo().tracking != nil || s.hub.awaitsNews(c.socket) {
+			c.kill()
+		}
+	}
+}
+
+// awaitsNews reports whether a connection has subscriptions. A Sentinel client does not count, because it is about to be sent to
+// another node on that connection.
+func (h *hub) awaitsNews(sock *socket) bool {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	s := h.byConn[sock]
+	if s == nil {
+		return false
+	}
+	_, followsSentinel := s.names[toChannel]["+switch-master"]
+	return s.agent || !followsSentinel && slices.ContainsFunc(s.names[:], func(names map[string]struct{}) bool { return len(names) > 0 })
+}
+
+// followsLeader reports whether a node can serve an agent. To hear a leader's heartbeats is not enough for that.
+func followsLeader(node *Status) bool {
+	isUnreachable := func(m status.Member) bool { return m.ID == node.LeaderID && !m.Reachable }
+	return node.LeaderID != "" && !node.LeftBehind && !slices.ContainsFunc(node.Members, isUnreachable)
+}
