@@ -24,6 +24,11 @@ var actions = map[string]action{
 	"failovers":   transferLeadership,
 	"full":        each(func(h *host) { h.setFull(true) }),
 	"slow-disk":   slowDisks,
+	"hung-disk":   hangDisks,
+	"throttle":    throttle,
+	"firewall":    limpWires("firewall"),
+	"mtu":         limpWires("mtu"),
+	"thin":        limpWires("thin"),
 	"cut":         cut("cut"),
 	"deaf":        cut("deaf"),
 	"mute":        cut("mute"),
@@ -103,7 +108,10 @@ func crashVoter(w *world, victims []*host, dice *rand.Rand) {
 
 // slowDisks lets fsyncs take several round trips. A victim then confirms and serves reads while it lacks the latest entries.
 func slowDisks(w *world, victims []*host, dice *rand.Rand) {
-	pace := upTo(dice, 100*time.Millisecond)
+	w.slowDisks(victims, upTo(dice, 100*time.Millisecond))
+}
+
+func (w *world) slowDisks(victims []*host, pace time.Duration) {
 	for _, h := range victims {
 		if p := h.alive(); p != nil {
 			before := p.disk.Pace.Swap(int64(pace))

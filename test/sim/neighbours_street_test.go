@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -34,6 +35,7 @@ const (
 type street struct {
 	*world
 	agent    *wholeAgent
+	timeout  time.Duration          // of the agents, in place of deadline
 	password atomic.Pointer[string] // of the user "shop"
 	now      atomic.Pointer[episode]
 	failed   sync.Map // the kinds of finding so far
@@ -66,9 +68,14 @@ func inStreet(t *testing.T, seed uint64, test func(*street)) {
 		test(s)
 		s.agent.close()
 	}
+	s.finish(t)
+}
+
+// finish closes the world, and reports what was found.
+func (s *street) finish(t *testing.T) {
 	s.close()
 	for _, text := range s.found() {
-		t.Errorf("HOLDFAST_SEED=%d: %s", seed, text)
+		t.Errorf("HOLDFAST_SEED=%d: %s", s.seed, text)
 	}
 	if s.Failed() {
 		kept, err := s.keep("")
@@ -97,7 +104,7 @@ func (s *street) startAgent(ip string) *wholeAgent {
 	a, link := &wholeAgent{street: s, ip: ip}, &sidecar.Link{}
 	alive := func() bool { return !a.dead.Load() }
 	config := agent.Config{
-		User: "agent", Name: ip, Timeout: deadline, MaxBytes: 64 << 20, Logger: s.log.logger(), Listener: link,
+		User: "agent", Name: ip, Timeout: cmp.Or(s.timeout, deadline), MaxBytes: 64 << 20, Logger: s.log.logger(), Listener: link,
 		Password: func() (string, error) { return agentPassword, nil },
 		Dial: func(to string, timeout time.Duration) (net.Conn, error) {
 			return s.network.Dial(ip, to, timeout, alive)
@@ -111,7 +118,7 @@ func (s *street) startAgent(ip string) *wholeAgent {
 		panic(err)
 	}
 	limits := resp.DefaultConfig()
-	limits.CommitTimeout = deadline
+	limits.CommitTimeout = config.Timeout
 	a.server = link.NewServer(limits, a.nodes, s.log.logger())
 	l, err := s.network.Listen(ip, ip+clientPort, alive)
 	if err != nil {

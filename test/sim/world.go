@@ -14,6 +14,7 @@
 //   - client.go, history.go, journal.go: clients, what they saw, and what the nodes logged
 //   - load_test.go: a cluster under load, for tests that measure pauses (failover_test.go,
 //     disks_test.go)
+//   - limping*_test.go: nodes, disks and links that fail by halves
 //   - status_test.go: whether what the nodes say about the cluster's health is true
 //   - archive_test.go, bucket_test.go: backups and the archive of the log, in a store that fails
 //   - clocks_test.go: wrong clocks. bugs_test.go: planted bugs that must be found.

@@ -42,6 +42,7 @@ var kinds = []kind{
 
 	{name: "full", breaks: "disk", weight: 1},
 	{name: "slow-disk", breaks: "disk", weight: 2},
+	{name: "hung-disk", breaks: "disk", weight: 1},
 
 	{name: "cut", breaks: "wires", weight: 2}, // see CutWires
 	{name: "deaf", breaks: "wires", weight: 1},
@@ -58,6 +59,11 @@ var kinds = []kind{
 	{name: "reorder", breaks: "packets", weight: 1},
 	{name: "storm", breaks: "packets", weight: 1},  // all of these
 	{name: "resets", breaks: "packets", weight: 1}, // of open connections
+
+	{name: "firewall", breaks: "packets", weight: 1}, // a node cannot connect to the others, but they can connect to it
+	{name: "mtu", breaks: "packets", weight: 1},      // its large packets are dropped
+	{name: "thin", breaks: "packets", weight: 1},     // its links carry little
+	{name: "throttle", breaks: "packets", weight: 1}, // it runs only now and then
 
 	{name: "snapshots", breaks: "snapshots", weight: 2, repeated: true}, // of all nodes
 

@@ -1,0 +1,27 @@
+package main
+
+// limpingMutations let a node that fails by halves keep its work.
+var limpingMutations = []mutation{
+	{
+		name: "limping: an agent stays at a stranded follower",
+		file: "cluster/agent/path.go", old: "return s.accepted.Load() &&", new: "return false &&",
+		more: []edit{{"resp/agent_commands.go", "followsLeader(&now)", `now.LeaderID != ""`}},
+		pkg:  "test/sim", test: "TestLimping/firewall-link",
+	}, {
+		name: "limping: a frozen follower vouches",
+		file: "cluster/status.go", old: "n.standings.LeftBehind()", new: "false",
+		pkg: "test/sim", test: "TestLimping/hung-disk-follower",
+	}, {
+		name: "limping: a frozen follower keeps its old users",
+		file: "resp/acl_confirm.go", old: "\thasLeader := ", new: "\tcluster = &Status{LeaderID: cluster.LeaderID}\n\thasLeader := ",
+		pkg: "test/sim", test: "TestLimping/hung-disk-follower",
+	}, {
+		name: "limping: a leader that cannot replicate stays",
+		file: "cluster/internal/leadership/limping.go", old: "write == 0 && !stalled && !slow", new: "write == 0 && !limp.Disk",
+		pkg: "test/sim", test: "TestLimping/mtu-leader",
+	}, {
+		name: "limping: a slow leader stays",
+		file: "cluster/internal/leadership/limping.go", old: "case !slow ||", new: "case !slow || !limp.Disk ||",
+		pkg: "test/sim", test: "TestLimping/far-leader",
+	},
+}
