@@ -46,6 +46,8 @@ func (r *comparisonReport) comparedKinds() (titles []titledKind) {
 		{"cut-leader", "The leader is cut off", "Every packet between it and the other nodes is lost, without an error. Not compared."},
 		{"stop-leader", "Planned stop of the leader", "Holdfast and etcd get SIGTERM; Redis gets it after SENTINEL FAILOVER has made another primary."},
 		{"failover-leader", "Planned change of leader", "CLUSTER FAILOVER at a follower; no process ends. All clients are counted. Not compared."},
+		{"throttle-leader", "A slow leader: the time to recover", "It runs for 10 ms in 150. The time ends with the last wait of 100 ms, or after 30 s."},
+		{"hung-disk-leader", "The leader's disk hangs: the time to recover", "No fsync returns. The time is measured as for a slow leader."},
 	} {
 		for _, crowd := range crowdNames {
 			if r.results[result{k.name, crowd}] != nil {

@@ -58,6 +58,8 @@ func (*etcdStore) deadlines() bool      { return false } // a deadline needs a l
 func (*etcdStore) heals() time.Duration { return 4 * time.Second }
 func (*etcdStore) equal() error         { return nil } // etcd has no digest to compare; its clients would notice
 
+func (e *etcdStore) nodes() []*harness.Node { return e.members }
+
 func (e *etcdStore) close() {
 	for _, n := range e.members {
 		n.Kill()

@@ -40,6 +40,7 @@ func startHoldfast(binary, dir string, base int, seed uint64, plain bool) (h hol
 }
 
 func (holdfast) name() string               { return "Holdfast" }
+func (h holdfast) nodes() []*harness.Node   { return h.Nodes }
 func (holdfast) deadlines() bool            { return true }
 func (holdfast) heals() time.Duration       { return time.Second }
 func (h holdfast) equal() error             { return h.Agree() }

@@ -21,6 +21,8 @@ type kind struct {
 	loaded  bool // clients do not rest meanwhile
 	planned bool // nothing is left to mend: leadership moves, or nodes restart
 	agents  bool // only for clients of agents
+
+	limps func(*limps, *harness.Node) (end func() error) // in place of breaks and mends
 }
 
 // calm is no fault at all: it shows how long clients wait anyway.
@@ -39,6 +41,8 @@ var kinds = []kind{
 	{name: "stop-follower", breaks: store.stop, mends: start},
 	{name: "failover-leader", leader: true, breaks: failover, planned: true},
 	{name: "restarts-all", leader: true, breaks: restartAll, planned: true, agents: true},
+	{name: "throttle-leader", leader: true, limps: (*limps).throttle},
+	{name: "hung-disk-leader", leader: true, limps: (*limps).hangDisk},
 }
 
 func kill(_ store, n *harness.Node) error   { return n.Kill() }
@@ -61,9 +65,14 @@ func failover(s store, leader *harness.Node) error {
 
 // verb is the name of the fault in package faults.
 func (k kind) verb() string {
+	if k.isLimp() {
+		return strings.TrimSuffix(k.name, "-leader")
+	}
 	verb, _, _ := strings.Cut(k.name, "-")
 	return verb
 }
+
+func (k kind) isLimp() bool { return k.limps != nil }
 
 // back names the pause at the return of the node.
 func (k kind) back() string {
@@ -84,6 +93,8 @@ func (k kind) lasts() time.Duration {
 	switch {
 	case k.name == calm:
 		return watch
+	case k.isLimp():
+		return limpsApart + 10*time.Second
 	case k.agents:
 		return 10*time.Second + watch + settle
 	case k.planned:

@@ -8,6 +8,7 @@
 //   - peers.go, comparison.go: the comparison with other stores (--peers) and its report
 //   - agents.go: clients of agents (--agents), and a restart of all nodes
 //   - holdfast.go, sentinel.go, etcd.go: the stores. goredis.go, etcdconn.go: their clients.
+//   - limps.go: a slow leader and a hung disk
 //   - lan.go: a network that can be cut
 //   - page.go, draw.go, page.html, settings.go: the report as a page
 package main
@@ -61,7 +62,7 @@ func main() {
 	var o options
 	flag.IntVar(&o.rounds, "rounds", 5, "how often each `kind` of fault comes")
 	flag.IntVar(&o.clients, "clients", 10, "clients at each node")
-	flag.StringVar(&o.kinds, "kinds", "all", "kinds of fault, separated by commas; `kill` stands for kill-leader and kill-follower, and so on. All: "+kindNames())
+	flag.StringVar(&o.kinds, "kinds", "all", "kinds of fault, separated by commas; `kill` stands for kill-leader and kill-follower, and so on; all leaves out throttle and hung-disk. There are: "+kindNames())
 	flag.Uint64Var(&o.seed, "seed", rand.Uint64N(1e6), "of the order of faults and their victims; random if not given")
 	flag.BoolVar(&o.load, "load", false, "full load: clients do not rest between their commands")
 	flag.BoolVar(&o.agents, "agents", false, "clients use three agents instead of the nodes, and no client is excused; not with --peers")
@@ -123,6 +124,12 @@ func (o *options) check() ([]kind, error) {
 		f.Close()
 	}
 	chosen, err := parseKinds(o.kinds)
+	if o.kinds == "all" {
+		chosen = slices.DeleteFunc(slices.Clone(chosen), kind.isLimp)
+	}
+	if slices.ContainsFunc(chosen, kind.isLimp) && !chosen[0].isLimp() { // they are the last rows
+		return nil, errors.New("want throttle and hung-disk in a run of their own, because it intercepts every fsync")
+	}
 	if !o.agents {
 		chosen = slices.DeleteFunc(slices.Clone(chosen), func(k kind) bool { return k.agents })
 	}

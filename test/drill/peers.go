@@ -19,6 +19,7 @@ import (
 // store is a replicated store with three nodes: Holdfast, or one that it is compared with.
 type store interface {
 	name() string
+	nodes() []*harness.Node
 	// leader waits until all nodes serve and agree, and returns the leader.
 	leader() (*harness.Node, error)
 	// crowds returns the groups of clients when this node will be broken.
@@ -59,6 +60,7 @@ const (
 type comparison struct {
 	peers    []store // Holdfast is the first
 	holdfast holdfast
+	limps    *limps
 	clients  int
 	interval time.Duration
 	rounds   int
@@ -92,6 +94,8 @@ func (o *options) compare(ctx context.Context, dir string, chosen []kind) (good 
 		clients: o.clients, interval: o.interval(), rounds: o.rounds, shared: o.others, rand: rand.New(rand.NewPCG(o.seed, 0)),
 		results: map[result]*outcome{}, states: map[string]state{}, faults: map[string]int{},
 	}
+	c.limps = newLimps()
+	defer c.limps.close()
 	redis.SetLogger(noLog{})
 	binary, err := harness.Build(dir)
 	if err != nil {
@@ -112,6 +116,9 @@ func (o *options) compare(ctx context.Context, dir string, chosen []kind) (good 
 		p, how, err := start(filepath.Join(dir, fmt.Sprintf("store%d", len(c.peers)+1)))
 		if p != nil {
 			c.peers = append(c.peers, p)
+		}
+		if err == nil && chosen[0].isLimp() {
+			err = c.limps.prepare(p)
 		}
 		if err != nil {
 			return false, err
@@ -161,6 +168,9 @@ func (c *comparison) estimate(chosen []kind) (total time.Duration) {
 			each := warmUp + watchPeers + 500*time.Millisecond
 			if k.name != calm {
 				each += p.heals()
+			}
+			if k.isLimp() {
+				each += limpsApart / 3
 			}
 			total += each * time.Duration(rounds)
 		}
@@ -212,7 +222,7 @@ func (c *comparison) run(ctx context.Context, chosen []kind) error {
 
 // crowds returns the groups of clients for a fault. Clients of a silent node wait for their own
 // time limit, which is some seconds. To save time they are there only in rounds with all stores.
-// Clients of a node that is cut off are left out: they could go nowhere.
+// Clients of a node that is cut off are left out: they could go nowhere. Nor would those of one that limps.
 func (c *comparison) crowds(p store, k kind, victim *harness.Node, round int) []crowd {
 	crowds := p.crowds(victim)
 	switch {
@@ -220,7 +230,7 @@ func (c *comparison) crowds(p store, k kind, victim *harness.Node, round int) []
 		all := crowds[0]
 		all.addrs = append(all.addrs, victim.Addr)
 		return []crowd{all}
-	case k.cut, k.silent && !c.together(round):
+	case k.cut, k.isLimp(), k.silent && !c.together(round):
 		return crowds[:1]
 	}
 	return crowds
@@ -230,6 +240,7 @@ func (c *comparison) crowds(p store, k kind, victim *harness.Node, round int) []
 // node and checks the promises. At the end it removes the clients' keys, so that every fault finds
 // the same store.
 func (c *comparison) fault(p store, k kind, round int) error {
+	c.limps.rest(p)
 	victim, err := p.leader()
 	if err != nil {
 		return err
@@ -264,20 +275,11 @@ func (c *comparison) fault(p store, k kind, round int) error {
 		return err
 	}
 
-	for _, load := range loads {
-		load.Watch()
+	pauses, err := c.measure(p, k, victim, loads)
+	if err != nil {
+		return err
 	}
-	if k.breaks != nil {
-		if err := k.breaks(p, victim); err != nil {
-			return err
-		}
-	}
-	time.Sleep(watchPeers)
-	for i, load := range loads {
-		pause, err := load.Pause(serveTimeout)
-		if err != nil { // it counts as a minute
-			pause = serveTimeout
-		}
+	for i, pause := range pauses {
 		o := c.outcome(p, k, crowds[i].name)
 		o.pauses = append(o.pauses, pause)
 		fmt.Printf("%6.1fs  round %d  %-18s %-42s %9s ms\n", time.Since(c.began).Seconds(), round+1, k.name, crowds[i].name, ms(pause))
@@ -310,6 +312,31 @@ func (c *comparison) fault(p store, k kind, round int) error {
 		}
 	}
 	return nil
+}
+
+// measure breaks a node, and returns the pause of each load.
+func (c *comparison) measure(p store, k kind, victim *harness.Node, loads []*loadgen.Load) (pauses []time.Duration, err error) {
+	if k.isLimp() {
+		recovery, err := c.limps.measure(p, k, victim, loads[0])
+		return []time.Duration{recovery}, err
+	}
+	for _, load := range loads {
+		load.Watch()
+	}
+	if k.breaks != nil {
+		if err := k.breaks(p, victim); err != nil {
+			return nil, err
+		}
+	}
+	time.Sleep(watchPeers)
+	for _, load := range loads {
+		pause, err := load.Pause(serveTimeout)
+		if err != nil { // it counts as a minute
+			pause = serveTimeout
+		}
+		pauses = append(pauses, pause)
+	}
+	return pauses, nil
 }
 
 func (c *comparison) outcome(p store, k kind, crowd string) *outcome {

@@ -25,6 +25,7 @@ const (
 type drill struct {
 	holdfast
 	agents   []*harness.Node // see agents.go
+	limps    *limps
 	load     *loadgen.Load
 	timeline *loadgen.Timeline
 	total    int // number of rounds
@@ -55,9 +56,14 @@ func (o *options) drill(ctx context.Context, dir string, chosen []kind) (good bo
 		total: o.rounds, rest: o.interval(), states: map[string]state{},
 		pauses: map[string]loadgen.Pauses{}, screen: isatty.IsTerminal(os.Stdout.Fd()),
 	}
+	d.limps = newLimps()
+	defer d.limps.close()
 	base, _ := strconv.Atoi(os.Getenv("HOLDFAST_BASE"))
 	d.holdfast, err = startHoldfast(binary, dir, base, o.seed, o.plain)
 	defer d.close()
+	if err == nil && chosen[0].isLimp() {
+		err = d.limps.prepare(d.holdfast)
+	}
 	if err == nil && o.agents {
 		err = d.startAgents()
 	}
@@ -149,6 +155,9 @@ func (d *drill) fault(round int, k kind) error {
 		pause, err := d.load.Measure(watch, func() error { return nil })
 		d.note(round, calm, "", pause)
 		return err
+	}
+	if k.isLimp() {
+		return d.limp(round, k)
 	}
 	victim, err := d.victim(k.leader)
 	if err != nil {

@@ -99,6 +99,8 @@ func (*sentinelStore) deadlines() bool      { return true }
 func (*sentinelStore) heals() time.Duration { return 9 * time.Second }
 func (*sentinelStore) equal() error         { return nil } // Redis has no digest to compare; its clients would notice
 
+func (s *sentinelStore) nodes() []*harness.Node { return s.servers }
+
 func (s *sentinelStore) close() {
 	for _, n := range append(s.servers, s.sentinels...) {
 		n.Kill()

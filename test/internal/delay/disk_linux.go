@@ -5,6 +5,7 @@ import (
 	"os"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -13,6 +14,7 @@ type Disk struct {
 	listener *os.File
 	timer    *Timer
 	closed   chan struct{}
+	hung     atomic.Bool
 	running  sync.WaitGroup
 }
 
@@ -43,8 +45,12 @@ func OpenDisk(delay time.Duration, start func() error) (*Disk, error) {
 	return d, nil
 }
 
+// SetHung holds all syncs, or lets them go on.
+func (d *Disk) SetHung(hung bool) { d.hung.Store(hung) }
+
 // Close makes further syncs fail, so end the processes first.
 func (d *Disk) Close() {
+	d.SetHung(false)
 	close(d.closed)
 	d.listener.Close()
 	d.running.Wait()
@@ -80,6 +86,9 @@ func (d *Disk) release(held <-chan heldSync) {
 		err := d.timer.SleepUntil(s.due)
 		if err != nil {
 			d.listener.Close() // failing syncs are better than measuring a wrong delay
+		}
+		for d.hung.Load() {
+			time.Sleep(time.Millisecond) // wall time: only the pace of polling
 		}
 		resumeCall(d.listener, s.id)
 	}

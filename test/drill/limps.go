@@ -1,0 +1,123 @@
+package main
+
+import (
+	"errors"
+	"time"
+
+	"holdfast/test/internal/delay"
+	"holdfast/test/internal/loadgen"
+	"holdfast/test/kit/harness"
+)
+
+// limps makes the faults that leave a node alive. Clients may then never be without a reply for long, and still be served badly, so
+// the figure of such a fault is not the pause but the time to recover.
+type limps struct {
+	disks map[*harness.Node]*delay.Disk
+	ended map[string]time.Time // the last fault, by store
+}
+
+const (
+	throttledFor = 140 * time.Millisecond // and then the process runs for runsFor
+	runsFor      = 10 * time.Millisecond
+
+	badWait     = 100 * time.Millisecond
+	recoveredIn = 3 * time.Second  // without such a wait
+	longestLimp = 30 * time.Second // the figure of a store that does not recover
+
+	// limpsApart lets each fault count as a first one. Holdfast delays a handover that closely follows another.
+	limpsApart = 70 * time.Second
+)
+
+func newLimps() *limps {
+	return &limps{disks: map[*harness.Node]*delay.Disk{}, ended: map[string]time.Time{}}
+}
+
+// prepare restarts the nodes of a store, so that their fsyncs can be held.
+func (l *limps) prepare(s store) error {
+	for _, n := range s.nodes() {
+		if _, err := s.leader(); err != nil {
+			return err
+		}
+		if err := n.Kill(); err != nil {
+			return err
+		}
+		disk, err := delay.OpenDisk(0, n.Start)
+		if err != nil {
+			return err
+		}
+		l.disks[n] = disk
+	}
+	_, err := s.leader()
+	return err
+}
+
+func (l *limps) close() {
+	for _, disk := range l.disks {
+		disk.Close()
+	}
+}
+
+// rest waits until a store may get its next limp.
+func (l *limps) rest(s store) { time.Sleep(time.Until(l.ended[s.name()].Add(limpsApart))) }
+
+// measure makes a node limp until the clients have recovered, and returns how long that took.
+func (l *limps) measure(s store, k kind, victim *harness.Node, load *loadgen.Load) (recovery time.Duration, err error) {
+	began := time.Now()
+	end := k.limps(l, victim)
+	for time.Since(began) < recovery+recoveredIn && recovery < longestLimp {
+		load.Watch()
+		time.Sleep(badWait)
+		if wait, err := load.Pause(longestLimp); err != nil || wait >= badWait {
+			recovery = min(time.Since(began), longestLimp)
+		}
+	}
+	l.ended[s.name()] = time.Now()
+	return recovery, s.mend(victim, end)
+}
+
+func (l *limps) hangDisk(n *harness.Node) (end func() error) {
+	l.disks[n].SetHung(true)
+	return func() error {
+		l.disks[n].SetHung(false)
+		return nil
+	}
+}
+
+// throttle stops and continues a process, as a CPU quota does.
+func (*limps) throttle(n *harness.Node) (end func() error) {
+	ended := make(chan error)
+	go func() {
+		var err error
+		for {
+			err = errors.Join(err, n.Pause())
+			time.Sleep(throttledFor)
+			err = errors.Join(err, n.Resume())
+			select {
+			case ended <- err:
+				return
+			case <-time.After(runsFor):
+			}
+		}
+	}()
+	return func() error { return <-ended }
+}
+
+// limp is drill.fault for a limp. Clients that are connected directly to that node stay slow, so they do not count.
+func (d *drill) limp(round int, k kind) error {
+	d.limps.rest(d.holdfast)
+	victim, err := d.victim(true)
+	if err != nil {
+		return err
+	}
+	made := fault{kind: k.name, victim: victim.Name, at: time.Since(d.timeline.Began)}
+	d.load.Down(victim.Addr)
+	defer d.load.Up(victim.Addr)
+	made.pause, err = d.limps.measure(d.holdfast, k, victim, d.load)
+	if err != nil {
+		return err
+	}
+	made.back = time.Since(d.timeline.Began)
+	d.note(round, k.name, victim.Name, made.pause)
+	d.faults = append(d.faults, made)
+	return victim.WaitReady(readyTimeout)
+}
