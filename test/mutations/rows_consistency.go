@@ -16,7 +16,7 @@ var consistencyMutations = []mutation{
 		pkg: "fsm", test: "TestDedup",
 	}, {
 		name: "take a request of a replaced incarnation",
-		file: "fsm/machine_apply.go", old: "return ErrorReply(errReplaced)", new: "from = &origin{total: new(int)}",
+		file: "fsm/machine_apply.go", old: "return ErrorReply(errReplaced), FateReplaced", new: "from = &origin{total: new(int)}",
 		pkg: "fsm", test: "TestRequestCountsOnce",
 	}, {
 		name: "forget the low-water mark",
