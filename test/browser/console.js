@@ -160,6 +160,17 @@ const steps = {
     await sees('Healthy')
   },
 
+  async 'a node that limps'() {
+    const deadline = Date.now() + 120_000
+    while (Date.now() < deadline && !(await page.getByText('n3 limps').count())) {
+      await cluster('pause', 'n3')
+      await page.waitForTimeout(200)
+      await cluster('resume', 'n3')
+    }
+    await sees(/^slow$/, region('Node n3'))
+    await sees('Healthy')
+  },
+
   async 'loss of the own node'() {
     await cluster('kill', 'n1')
     await sees('n1, which serves this page, does not answer')

@@ -60,6 +60,11 @@ func TestDeletedDirectories(t *testing.T) {
 	if reply, err := others[0].Do("SET", "k", "without one"); err == nil {
 		t.Errorf("a write was acknowledged: %v", reply)
 	}
+	wait.For(t, func() error {
+		_, err := others[0].Do("SET", "k", "without one")
+		return lacks(fmt.Sprint(err), []string{"CLUSTERDOWN a data directory was deleted"})
+	})
+	awaitAnswer(t, others[0], "status", 1, "The data directory of "+first.Name+" was deleted")
 	backup := filepath.Join(t.TempDir(), "backup.rdb")
 	if out, err := exec.Command(suite.Binary, "backup", backup, "--from", "redis://"+others[0].Addr).CombinedOutput(); err != nil {
 		t.Fatalf("backup: %v\n%s", err, out)

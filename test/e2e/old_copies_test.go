@@ -64,6 +64,7 @@ func testTwoHistories(t *testing.T, old release) {
 			}
 			return nil
 		})
+		awaitAnswer(t, n, "status", 1, "ran from an old copy", "#two-histories")
 	}
 	for _, n := range c.Nodes {
 		must(t, n.Stop())

@@ -115,7 +115,7 @@ func (c *Checker) Health(ctx context.Context) *health.Facts {
 	c.describeKeyspace(f, &s)
 	f.WriteError = errorText(writeErr)
 	f.Waiting = c.Formation.String()
-	if old := c.Dir.Superseded; old != nil && strings.Contains(old.Reason, member.OldCopy) {
+	if old := c.Dir.Superseded; old != nil && (strings.HasPrefix(old.Reason, member.OldCopy) || strings.HasPrefix(old.Reason, member.Outdated)) {
 		f.OldCopy = old.Reason
 	}
 	for i := range f.Members {
