@@ -41,16 +41,26 @@ func (r *retries) await(ready func(rpc.DiskReport) bool, bytes int) bool {
 		if !r.replicates() || r.Leader.WaitChange(r.Ctx, changed, r.pause) != nil {
 			return false
 		}
-		if r.Peers.Link(r.id) == nil {
+		l := r.Peers.Link(r.id)
+		if l == nil {
 			r.pause = bus.MinRedialWait
 			continue
 		}
 		r.pause = min(2*r.pause+bus.MinRedialWait, bus.MaxRedialWait)
-		answer, err := r.probes.Call(r.id, rpc.Disk, make([]byte, bytes), r.Scaled(bus.DialTimeout))
+		answer, err := r.probe(l, bytes)
 		if err == nil && ready(rpc.ReadDiskReport(&wire.Decoder{Buf: answer})) {
 			return r.replicates()
 		}
 	}
+}
+
+// probe takes a side link only for ballast, because dialling one can add a second to a member's return.
+func (r *retries) probe(l *bus.Link, bytes int) ([]byte, error) {
+	timeout := r.Scaled(bus.DialTimeout)
+	if bytes == 0 {
+		return l.Call(rpc.Disk, nil, timeout)
+	}
+	return r.probes.Call(r.id, rpc.Disk, make([]byte, bytes), timeout)
 }
 
 func (r *retries) replicates() bool {
