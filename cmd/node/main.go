@@ -18,6 +18,8 @@ var version = "0.2.0"
 
 // commands is the command line.
 type commands struct {
+	tryCommands
+	setupCommands
 	Serve serveCommand `cmd:"" default:"withargs" help:"Run a node. This is the default command."`
 	Agent agentCommand `cmd:"" help:"Run a sidecar proxy that fails over between nodes without the application noticing."`
 	tools.Commands

@@ -1,0 +1,4 @@
+package main
+
+// setupCommands prepare a deployment.
+type setupCommands struct{}

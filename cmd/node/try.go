@@ -1,0 +1,4 @@
+package main
+
+// tryCommands run and test a cluster.
+type tryCommands struct{}
