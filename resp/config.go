@@ -104,6 +104,11 @@ type Config struct {
 	Bind string
 	Dir  string
 
+	// HTTP is the address at which the node listens for HTTP, and ConsoleURL the one under which that is reached, if an operator
+	// has given it. INFO shows them, so that a tool needs only the client address. Default "".
+	HTTP       string
+	ConsoleURL string
+
 	// Announce is the address that clients dial, if an operator has given it. Only then are clients sent to
 	// other nodes when this one stops. An agent names it to Sentinel and Cluster clients. Default "".
 	Announce string

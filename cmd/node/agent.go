@@ -25,20 +25,16 @@ import (
 
 // agentCommand runs an agent: see package agent.
 type agentCommand struct {
-	Nodes      []string `help:"Connect to the nodes at these client addresses. One is enough, because the agent discovers the other members. The flag is required." sep:"none" placeholder:"HOST[:PORT]"`
-	Listen     string   `help:"Listen for the application at this address. Default: ${default}." default:"127.0.0.1:6379" placeholder:"HOST:PORT"`
-	UnixSocket string   `help:"Also listen at this Unix socket, which is open to every local user who can enter its directory." placeholder:"FILE"`
+	// Not HOLDFAST_CONFIG, which in a shared environment names the file of a node.
+	cli.Reach `set:"configVariable=HOLDFAST_AGENT_CONFIG" set:"configKinds=, which has one NAME VALUE per line. Its paths are relative to the file"`
+
+	Listen     string `help:"Listen for the application at this address. Default: ${default}." default:"127.0.0.1:6379" placeholder:"HOST:PORT"`
+	UnixSocket string `help:"Also listen at this Unix socket, which is open to every local user who can enter its directory." placeholder:"FILE"`
 	// Not HOLDFAST_ANNOUNCE: an agent that shares its environment with a node would send its clients there.
 	Announce    string `env:"HOLDFAST_AGENT_ANNOUNCE" help:"Announce this address to Sentinel and Cluster clients, as is needed behind NAT. Default: the address at which each client's connection arrives." placeholder:"HOST:PORT"`
 	ClusterMode string `help:"With emulated, the agent looks like a Redis Cluster of one node, for clients in Cluster mode. The nodes need no setting. Default: ${default}." enum:"no,emulated" default:"no" placeholder:"no|emulated"`
 	// Not HOLDFAST_HTTP: the image sets that for nodes, and an agent shares its ports with the application.
 	HTTP string `name:"http" env:"HOLDFAST_AGENT_HTTP" help:"Serve /healthz, /readyz and /metrics at this address. Default: none." placeholder:"HOST:PORT"`
-
-	User         string `help:"Log in to the nodes as this ACL user. Default: ${default}." default:"default" placeholder:"NAME"`
-	Password     string `help:"Log in with this password. Prefer the variable or a file, because flags are visible in the process list." placeholder:"PASSWORD"`
-	PasswordFile string `help:"Read the password from this file, anew for every connection to a node." placeholder:"FILE"`
-	TLS          bool   `name:"tls" help:"Connect to the nodes with TLS."`
-	cli.ClientTLS
 
 	MigrateFrom string `aliases:"move-from" help:"Send all commands to this Redis until holdfast migrate switch. Name it as for holdfast migrate --from. Prefer the variable if it has a password." placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
 	cli.SourceTLS
@@ -61,8 +57,9 @@ func (agentCommand) Help() string {
 The agent stores no data. It proxies to the nearest node and fails over when that node
 dies: the application's connections stay open, no command fails, and none runs twice.
 
-It waits for nodes that are not up yet. If they require a password, set HOLDFAST_PASSWORD or
---password-file.`
+--nodes is required. One node is enough, because the agent discovers the other members, and it waits
+for nodes that are not up yet. If they require a password, set HOLDFAST_PASSWORD or --password-file,
+which is read anew for every connection.`
 }
 
 // agentHTTPConns is small enough for the descriptors that proc.AgentDescriptors keeps back.

@@ -12,7 +12,6 @@ import (
 	"holdfast/cluster/agent"
 	"holdfast/cmd/node/internal/certs"
 	"holdfast/cmd/node/internal/cli"
-	"holdfast/cmd/node/internal/typed"
 	"holdfast/resp"
 	"holdfast/resp/text"
 )
@@ -62,7 +61,7 @@ func (a *agentCommand) upstreamConfig(log *slog.Logger) (c agent.Config, err err
 		MaxBytes: 64 << 20,
 		Logger:   log,
 	}
-	c.Nodes, err = typed.Addresses(a.Nodes, 6379)
+	c.Nodes, err = a.Addresses()
 	if err != nil {
 		return c, err
 	}
@@ -79,7 +78,7 @@ func (a *agentCommand) upstreamConfig(log *slog.Logger) (c agent.Config, err err
 		}
 		return c, nil
 	}
-	config, err := certs.Reloaded(log, a.TLSFiles(), func() (*tls.Config, error) { return a.TLSConfig("rediss://") })
+	config, err := certs.Reloaded(log, a.TLSFiles(), a.TLSConfig)
 	if err != nil {
 		return c, err
 	}
@@ -93,10 +92,7 @@ func (a *agentCommand) upstreamConfig(log *slog.Logger) (c agent.Config, err err
 
 // checkPassword reads the password once at the start, and warns of what was probably not meant.
 func (a *agentCommand) checkPassword(log *slog.Logger) error {
-	if a.Password != "" && a.PasswordFile != "" {
-		return errors.New("give --password or --password-file, not both")
-	}
-	password, err := a.readPassword()
+	password, err := a.ReadPassword()
 	switch {
 	case errors.As(err, new(*text.Error)):
 		log.Warn("the password file is not text, so its bytes are the password", "error", err)
@@ -111,23 +107,9 @@ func (a *agentCommand) checkPassword(log *slog.Logger) error {
 
 // password reads the file each time, because the password can be replaced while the agent runs.
 func (a *agentCommand) password() (string, error) {
-	password, err := a.readPassword()
+	password, err := a.ReadPassword()
 	if errors.As(err, new(*text.Error)) { // checkPassword has warned
 		return password, nil
-	}
-	return password, err
-}
-
-func (a *agentCommand) readPassword() (password string, err error) {
-	if a.PasswordFile == "" {
-		return a.Password, nil
-	}
-	data, err := text.ReadFile(a.PasswordFile)
-	if err == nil {
-		password, err = parsePassword(data)
-	}
-	if err != nil {
-		err = fmt.Errorf("password-file: %w", cli.WithoutPath(err))
 	}
 	return password, err
 }

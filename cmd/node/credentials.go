@@ -3,13 +3,9 @@ package main
 import (
 	"fmt"
 	"log/slog"
-	"net"
-	"slices"
-	"strings"
 
 	"holdfast/cluster/peertls"
 	"holdfast/cmd/node/internal/cli"
-	"holdfast/resp/text"
 )
 
 // credentials is Load for a node: it creates a missing secret file, and insists on credentials unless the bus is on loopback.
@@ -23,7 +19,7 @@ func (s *settings) credentials(log *slog.Logger, bus string) (func() *peertls.Cr
 	if err != nil || credentials != nil {
 		return credentials, err
 	}
-	if isLoopback(bus) {
+	if cli.IsLoopback(bus) {
 		if len(s.Join) > 0 {
 			log.Warn("connections between nodes are not encrypted: give --secret-file to all of them", "bus", bus)
 		}
@@ -35,24 +31,4 @@ Give all nodes the same secret. The first node makes it:
     holdfast --secret-file FILE ...
 
 Copy FILE to the other nodes, and start them with --secret-file as well`, bus)
-}
-
-func isLoopback(address string) bool {
-	host, _, _ := net.SplitHostPort(address)
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
-}
-
-// parsePassword returns the password in a password file, without the white space around it. If the file is not text, it
-// returns a *text.Error, and the bytes that the password then consists of.
-func parsePassword(data []byte) (string, error) {
-	decoded, err := text.Decode(data)
-	if err != nil {
-		return strings.TrimSpace(string(data)), err
-	}
-	lines, _ := text.Lines(data)
-	if at := slices.IndexFunc(lines, text.Line.IsComment); at >= 0 && len(lines) > 1 {
-		return "", fmt.Errorf("line %d looks like a comment: the file must hold only the password", lines[at].Number)
-	}
-	return strings.TrimFunc(decoded, text.IsBlank), nil
 }

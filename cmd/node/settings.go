@@ -211,6 +211,8 @@ func (s *settings) respConfig(memory int64) (r resp.Config, err error) {
 	}
 	r.Build = version
 	r.Dir = s.Dir
+	r.HTTP = s.HTTP
+	r.ConsoleURL = s.ConsoleURL
 	r.Announce = s.Announce
 	r.EmulateCluster = s.ClusterMode == "emulated"
 	r.Databases = s.Databases

@@ -14,9 +14,9 @@ func TestUsageErrors(t *testing.T) {
 		"--requirepass two words": "argument 3 is no command of holdfast; a value with spaces needs quotes (see holdfast --help)",
 		"--help nonsense":         "argument 2 is no command of holdfast (see holdfast --help)",
 		"member add":              "argument 2 is no command of holdfast member (see holdfast member --help)",
-		"status db1:8080":         "holdfast status takes only flags; an address goes into --http (see holdfast status --help)",
+		"status db1:8080":         "holdfast status takes only flags; an address goes into --nodes or --http (see holdfast status --help)",
 		"backup my file":          "unexpected argument 3: holdfast backup takes only <file> and flags; a value with spaces needs quotes",
-		"migrate check redis://a": "an address goes into --from or --to",
+		"migrate check redis://a": "an address goes into --from or --nodes or --to",
 		"agent a,b,c":             "an address goes into --nodes",
 		"status --from a":         "unknown flag --from (see", // the flag of another command is no advice
 		"status --port 1":         "unknown flag --port (see", // nor is the setting of a node

@@ -4,6 +4,7 @@
 // values. No message repeats a value, which may be a misplaced password.
 //
 //	sources, file, values  where a value comes from, and how its flag's type and placeholder decide its syntax
+//	reach*                 the flags with which the tools and the agent reach a cluster
 //	upgrade                the readings of earlier releases, which stay in force on their data
 //	usage, advice          what to say about a wrong command line or a redis.conf
 //	completion, template   the commands that are derived from the flags

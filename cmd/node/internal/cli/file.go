@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -15,6 +16,8 @@ import (
 
 // settingsFile is the file of --config, in the syntax of package conf.
 type settingsFile struct {
+	role    Role                    // "" without a file
+	dir     string                  // what relative paths begin at; "" for the working directory, as in a node's file
 	lines   map[string]settingsLine // by the name of the flag
 	former  map[string]string       // see conf.Former
 	unknown error                   // about all lines that name no setting
@@ -25,8 +28,8 @@ type settingsLine struct {
 	err           error
 }
 
-// readSettingsFile reads the file of a node with these flags. It fails only if the file cannot be read as text.
-func readSettingsFile(path string, flags []*kong.Flag) (settingsFile, error) {
+// readSettingsFile reads the file for the command that kong has parsed. It fails only if the file cannot be read as text.
+func readSettingsFile(ctx *kong.Context, path string) (settingsFile, error) {
 	data, err := text.ReadFile(path)
 	if err != nil {
 		return settingsFile{}, err
@@ -34,15 +37,22 @@ func readSettingsFile(path string, flags []*kong.Flag) (settingsFile, error) {
 	if info, err := os.Stat(path); err == nil && len(data) == 0 && info.Mode()&os.ModeNamedPipe != 0 {
 		return settingsFile{}, errors.New("the pipe is empty; a node that restarts in place reads it again, so give a regular file")
 	}
-	return parseSettings(path, data, flags)
+	return parseSettings(ctx, path, data)
 }
 
-func parseSettings(path string, data []byte, flags []*kong.Flag) (settingsFile, error) {
+func parseSettings(ctx *kong.Context, path string, data []byte) (settingsFile, error) {
 	lines, err := conf.Parse(data)
 	if err != nil {
 		return settingsFile{}, fmt.Errorf("%s: %w", path, err)
 	}
-	f := settingsFile{lines: map[string]settingsLine{}, former: conf.Former(data)}
+	f := settingsFile{role: Role(ctx.Command()), lines: map[string]settingsLine{}, former: conf.Former(data)}
+	if f.role != NodeRole && f.role != AgentRole {
+		f.role = RoleOf(ctx.Model, lines)
+	}
+	if f.role == AgentRole {
+		f.dir = filepath.Dir(path)
+	}
+	flags := flagsOfRole(ctx.Model, f.role)
 	var unknown []error
 	isRedis := false
 	for _, line := range lines {
@@ -51,7 +61,11 @@ func parseSettings(path string, data []byte, flags []*kong.Flag) (settingsFile, 
 			f.add(flag, where+": "+line.Name, line)
 			continue
 		}
-		if advice := redisCounterpart(line.Name); advice != "" {
+		if f.role == AgentRole && settingNamed(line.Name, flagsOfRole(ctx.Model, NodeRole)) != nil {
+			unknown = append(unknown, fmt.Errorf("%s: %s: only a node has this setting, not an agent or a client", where, line.Name))
+			continue
+		}
+		if advice := redisCounterpart(line.Name); advice != "" && f.role == NodeRole {
 			isRedis = true
 			unknown = append(unknown, fmt.Errorf("%s: %s: %s", where, line.Name, advice))
 			continue
@@ -96,4 +110,13 @@ func (f settingsFile) add(flag *kong.Flag, origin string, line conf.Line) {
 		l.err = errors.New("want one value: put a value with spaces in quotes")
 	}
 	f.lines[flag.Name] = l
+}
+
+// value normalizes the value of a line.
+func (f settingsFile) value(flag *kong.Flag, line settingsLine) (string, error) {
+	value, err := normalize(flag, line.value)
+	if f.dir != "" && IsPath(flag) && value != "" && !filepath.IsAbs(value) {
+		value = filepath.Join(f.dir, value)
+	}
+	return value, err
 }

@@ -4,10 +4,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"slices"
-	"strings"
 
 	"holdfast/cmd/node/internal/pemfile"
-	"holdfast/cmd/node/internal/typed"
 )
 
 // ClientTLS are the flags of subcommands that connect to a node.
@@ -22,12 +20,8 @@ func (c ClientTLS) TLSFiles() []string {
 	return slices.DeleteFunc([]string{c.TLSCA, c.TLSCert, c.TLSKey}, func(file string) bool { return file == "" })
 }
 
-// TLSConfig returns nil if no URL needs TLS. Then it reads no files: the environment of a node has
-// these settings for the node itself.
-func (c ClientTLS) TLSConfig(urls ...string) (*tls.Config, error) {
-	if !slices.ContainsFunc(urls, needsTLS) {
-		return nil, nil
-	}
+// TLSConfig reads the files. Call it only if TLS is used, because a node's environment has these settings for the node itself.
+func (c ClientTLS) TLSConfig() (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if (c.TLSCert == "") != (c.TLSKey == "") {
 		return nil, errors.New("--tls-cert and --tls-key belong together")
@@ -44,9 +38,4 @@ func (c ClientTLS) TLSConfig(urls ...string) (*tls.Config, error) {
 		config.RootCAs, err = pemfile.Pool(c.TLSCA)
 	}
 	return config, err
-}
-
-func needsTLS(url string) bool {
-	u, _ := typed.ParseURL(url)
-	return u.TLS || strings.HasPrefix(url, "rediss://") || strings.HasPrefix(url, "https://")
 }

@@ -43,7 +43,7 @@ func (s SourceTLS) SourceConfig(secure bool) (*tls.Config, error) {
 	case !secure:
 		return nil, nil
 	}
-	config, err := ClientTLS{s.SourceTLSCA, s.SourceTLSCert, s.SourceTLSKey}.TLSConfig("rediss://")
+	config, err := ClientTLS{s.SourceTLSCA, s.SourceTLSCert, s.SourceTLSKey}.TLSConfig()
 	if err != nil || s.SourceTLSFingerprint == "" {
 		return config, err
 	}

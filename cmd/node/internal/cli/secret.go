@@ -98,3 +98,17 @@ func MakeSecret(log *slog.Logger, file string) error {
 	}
 	return err
 }
+
+// ParsePassword returns the password in a password file, without the white space around it. If the file is not text, it
+// returns a *text.Error, and the bytes that the password then consists of.
+func ParsePassword(data []byte) (string, error) {
+	decoded, err := text.Decode(data)
+	if err != nil {
+		return strings.TrimSpace(string(data)), err
+	}
+	lines, _ := text.Lines(data)
+	if at := slices.IndexFunc(lines, text.Line.IsComment); at >= 0 && len(lines) > 1 {
+		return "", fmt.Errorf("line %d looks like a comment: the file must hold only the password", lines[at].Number)
+	}
+	return strings.TrimFunc(decoded, text.IsBlank), nil
+}

@@ -23,10 +23,7 @@ func NewParser(grammar any, options ...kong.Option) *kong.Kong {
 // takeOverValues leaves only the command line to kong, and variables to Read. Kong would take an empty variable for a value,
 // and quote a wrong one in its error.
 func takeOverValues(k *kong.Kong) *kong.Kong {
-	for _, flag := range flagsOf(k.Model.Node) {
-		flag.Tag.Envs = nil
-		flag.Mapper = normalizing{flag.Mapper, flag}
-	}
+	takeOverFlags(k.Model.Node)
 	kong.Visit(k.Model, func(node kong.Visitable, next kong.Next) error {
 		if v, ok := node.(*kong.Value); ok && v.Flag == nil && !slices.Contains(urlArguments, v.Name) {
 			v.Mapper = pathArgument{v.Mapper}
@@ -34,6 +31,20 @@ func takeOverValues(k *kong.Kong) *kong.Kong {
 		return next(nil)
 	})
 	return k
+}
+
+func takeOverFlags(command *kong.Node) {
+	for _, flag := range command.Flags {
+		flag.Tag.Envs = nil
+		flag.Mapper = normalizing{flag.Mapper, flag, takesArguments(command)}
+	}
+	for _, sub := range command.Children {
+		takeOverFlags(sub)
+	}
+}
+
+func takesArguments(command *kong.Node) bool {
+	return len(command.Positional) > 0 || slices.ContainsFunc(command.Children, takesArguments)
 }
 
 // urlArguments names the arguments that may be URLs. The id of a user is one under some providers of OpenID.
@@ -56,9 +67,20 @@ func flagsOf(command *kong.Node) []*kong.Flag {
 	return flags
 }
 
+// source is a place that values come from. A later one overrides an earlier one.
+type source int
+
+const (
+	nowhere source = iota
+	fileLine
+	variable
+	commandLine
+)
+
 // reading is the value of a flag from the source that counts.
 type reading struct {
 	flag   *kong.Flag
+	source source
 	origin string // the flag, variable or line, for messages; "" if the default counts
 	value  string // normalized
 	err    error
@@ -69,36 +91,62 @@ type reading struct {
 
 // Readings has the values that the sources give to the flags of one command.
 type Readings struct {
-	all     []*reading // one for each flag
-	unknown error      // about the lines of the settings file that name no setting
+	all  []*reading // one for each flag
+	ctx  *kong.Context
+	file settingsFile
 }
 
 // Read consults the environment and the settings file for the command that kong has parsed. It fails only if the file cannot be
 // read, and leaves the other faults to Apply. warn gets whole lines.
 func Read(ctx *kong.Context, warn func(string)) (*Readings, error) {
-	var file settingsFile
-	var all []*reading
-	for _, flag := range ctx.Flags() {
-		r := read(ctx, flag, file)
-		if flag.Name == "config" && r.err == nil && r.value != "" { // it precedes the other settings
-			file, r.err = readSettingsFile(r.value, ctx.Model.DefaultCmd.Flags)
-			if r.err != nil {
-				return nil, fmt.Errorf("%s: %w", r.origin, r.err)
-			}
-			if len(file.lines) == 0 && file.unknown == nil { // a failed template would silently leave no password
-				warn("holdfast: the settings file " + r.value + " has no settings\n")
-			}
+	rs := &Readings{ctx: ctx}
+	flags := ctx.Flags()
+	if i := slices.IndexFunc(flags, func(flag *kong.Flag) bool { return flag.Name == "config" }); i >= 0 {
+		if err := rs.readFile(flags[i], warn); err != nil {
+			return nil, err
 		}
-		all = append(all, r)
+		flags = slices.Delete(flags, i, i+1)
 	}
-	return &Readings{all, file.unknown}, nil
+	for _, flag := range flags {
+		var file settingsFile
+		if rs.file.serves(ctx.Command(), flag.Name) {
+			file = rs.file
+		}
+		rs.all = append(rs.all, read(ctx, flag, file))
+	}
+	return rs, nil
+}
+
+// containerProbe runs in a node's environment, and must not fail because somebody is editing that node's file.
+const containerProbe = "health <address>"
+
+func (rs *Readings) readFile(config *kong.Flag, warn func(string)) (err error) {
+	r := read(rs.ctx, config, settingsFile{})
+	rs.all = append(rs.all, r)
+	if r.err != nil || r.value == "" || r.source == variable && rs.ctx.Command() == containerProbe {
+		return nil
+	}
+	rs.file, err = readSettingsFile(rs.ctx, r.value)
+	if err != nil {
+		return fmt.Errorf("%s: %w", r.origin, err)
+	}
+	if len(rs.file.lines) == 0 && rs.file.unknown == nil { // a failed template would silently leave no password
+		warn("holdfast: the settings file " + r.value + " has no settings\n")
+	}
+	return nil
 }
 
 // Origin returns the flag, variable or line that sets one of the command's flags, or "" if what kong has decoded stays.
 func (rs *Readings) Origin(name string) string { return rs.of(name).origin }
 
+// of returns nil if the command has no such flag.
 func (rs *Readings) of(name string) *reading {
-	return rs.all[slices.IndexFunc(rs.all, func(r *reading) bool { return r.flag.Name == name })]
+	for _, r := range rs.all {
+		if r.flag.Name == name {
+			return r
+		}
+	}
+	return nil
 }
 
 // Apply stores the values in the command's fields, and reports all faults at once.
@@ -113,33 +161,42 @@ func (rs *Readings) Apply() error {
 			faults = append(faults, fmt.Errorf("%s: %w", r.origin, r.err))
 		}
 	}
-	return errors.Join(append(faults, rs.unknown)...)
+	if err := errors.Join(append(faults, rs.file.unknown)...); err != nil {
+		return err
+	}
+	for command := rs.ctx.Selected(); command != nil; command = command.Parent {
+		if r, ok := command.Target.Addr().Interface().(reacher); ok {
+			return r.complete(rs)
+		}
+	}
+	return nil
 }
 
 // read looks for a flag's value on the command line, then in the environment, then in the file. An empty variable counts as
 // unset, and so does an empty credential on the command line, which is what a shell makes of one.
 func read(ctx *kong.Context, flag *kong.Flag, file settingsFile) *reading {
 	r := &reading{flag: flag}
-	offer := func(origin, value string, counts bool) {
+	offer := func(from source, origin, value string, counts bool) {
 		if !r.hasFormer {
 			r.former, r.hasFormer = value, true
 		}
 		if r.origin == "" && counts {
-			r.origin = origin
+			r.source, r.origin = from, origin
 			r.value, r.err = normalize(flag, value)
 		}
 	}
 	if slices.ContainsFunc(ctx.Path, func(p *kong.Path) bool { return p.Flag == flag }) {
 		if !IsText(flag) {
+			r.source = commandLine
 			return r // kong has decoded it
 		}
 		value := flag.Target.String()
-		offer("--"+flag.Name, value, !IsCredential(flag) || !isEmpty(value))
+		offer(commandLine, "--"+flag.Name, value, !IsCredential(flag) || !isEmpty(value))
 		flag.Target.SetString("")
 	}
 	for _, name := range variablesOf(flag) {
 		if value, set := os.LookupEnv(name); set {
-			offer(name, value, !isEmpty(value))
+			offer(variable, name, value, !isEmpty(value))
 		}
 	}
 	if line, ok := file.lines[flag.Name]; ok {
@@ -149,8 +206,8 @@ func read(ctx *kong.Context, flag *kong.Flag, file settingsFile) *reading {
 		if line.err != nil && r.err == nil { // also if the line is overridden
 			r.origin, r.err = line.origin, line.err
 		} else if r.origin == "" {
-			r.origin = line.origin
-			r.value, r.err = normalize(flag, line.value)
+			r.source, r.origin = fileLine, line.origin
+			r.value, r.err = file.value(flag, line)
 		}
 	}
 	return r

@@ -118,12 +118,28 @@ func oneOf(choices []string, value string) (string, error) {
 // normalizing is a kong.Mapper that normalizes a flag's value before the flag's own mapper decodes it.
 type normalizing struct {
 	kong.Mapper
-	flag *kong.Flag
+	flag            *kong.Flag
+	besideArguments bool // its command takes arguments
+}
+
+// IsSwitch reports whether a flag takes yes or no. Alone, it means yes.
+func IsSwitch(flag *kong.Flag) bool {
+	return flag.IsBool() || strings.TrimPrefix(flag.Enum, ",") == "yes,no"
+}
+
+// hasValue reports whether the token after a switch belongs to it. 0 and 1 are left to an argument, since they are common ids.
+func (m normalizing) hasValue(next kong.Token) bool {
+	if next.Type == kong.FlagValueToken || !m.flag.IsBool() {
+		return next.IsValue()
+	}
+	word := next.String()
+	_, err := oneOf([]string{"yes", "no"}, word)
+	return err == nil && !(m.besideArguments && (word == "0" || word == "1"))
 }
 
 func (m normalizing) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
-	if m.flag.IsBool() && ctx.Scan.Peek().Type != kong.FlagValueToken {
-		return m.Mapper.Decode(ctx, target)
+	if IsSwitch(m.flag) && !m.hasValue(ctx.Scan.Peek()) {
+		return m.Mapper.Decode(ctx.WithScanner(scanValue("yes")), target)
 	}
 	token, err := ctx.Scan.PopValue("")
 	if err != nil {

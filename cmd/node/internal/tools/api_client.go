@@ -7,10 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
-	"path"
 	"strings"
 	"syscall"
 	"time"
@@ -21,22 +19,22 @@ import (
 // nodeAPI is a client of the console's API (docs/reference/api.md). Its flags have the names of a node's, so that a node's
 // environment and settings file serve it too.
 type nodeAPI struct {
-	Config      string `help:"Take the http, requirepass and TLS settings from a node's settings file." placeholder:"FILE"`
-	HTTP        string `name:"http" help:"Ask the node that has this --http address. Any node will do. Default: ${default}." default:"127.0.0.1:8080" placeholder:"[https://]HOST:PORT"`
-	User        string `help:"Log in as this ACL user. Default: ${default}." default:"default" placeholder:"NAME"`
-	Password    string `help:"Log in with this password. Prefer the variable, because flags are visible in the process list. Default: for the default user, the node's requirepass setting." placeholder:"PASSWORD"`
-	Requirepass string `hidden:"" placeholder:"PASSWORD"`
-	cli.ClientTLS
-	Timeout time.Duration `env:"-" help:"Give up when the node has not answered for this long." default:"40s"`
+	cli.Reach
+	HTTP        string        `name:"http" help:"Ask the node that has this --http address, instead of finding one through --nodes. Default: ${default}." default:"127.0.0.1:8080" placeholder:"[https://]HOST:PORT"`
+	Requirepass string        `hidden:"" placeholder:"PASSWORD"` // see cli.Reach.Login
+	Timeout     time.Duration `env:"-" help:"Give up when the node has not answered for this long." default:"40s"`
+
+	nodes *cli.Cluster // once resolved, which reads files that may be pipes; nil with --http
+	at    *endpoint    // the node that is asked
 }
 
 const maxAnswerBytes = 16 << 20
 
 var errForeign = errors.New("the answer is not a Holdfast node's: check --http")
 
-func (a *nodeAPI) cluster() (*clusterView, error) {
+func (a *nodeAPI) cluster(ctx context.Context) (*clusterView, error) {
 	view := new(clusterView)
-	if err := a.get("cluster", &view.raw); err != nil {
+	if err := a.get(ctx, "cluster", &view.raw); err != nil {
 		return nil, err
 	}
 	if err := json.Unmarshal(view.raw, view); err != nil || view.Health.Level == "" {
@@ -45,45 +43,84 @@ func (a *nodeAPI) cluster() (*clusterView, error) {
 	return view, nil
 }
 
-func (a *nodeAPI) get(route string, answer any) error {
-	return a.call(http.MethodGet, route, nil, answer)
+// get turns to another of the nodes if the one that has answered before is gone.
+func (a *nodeAPI) get(ctx context.Context, route string, answer any) (err error) {
+	if a.at != nil {
+		err = a.call(ctx, http.MethodGet, route, nil, answer)
+		if err == nil || a.nodes == nil {
+			return err
+		}
+	}
+	a.at, err = a.find(ctx)
+	if err != nil {
+		return err
+	}
+	return a.call(ctx, http.MethodGet, route, nil, answer)
+}
+
+// usesNodes reports whether the HTTP port has to be found through client addresses.
+func (a *nodeAPI) usesNodes() (bool, error) {
+	prefersHTTP, err := a.Prefers("http")
+	return err == nil && !prefersHTTP && (len(a.Nodes) > 0 || a.nodes != nil), err
+}
+
+// namesSeveral reports whether chance decides which node is asked.
+func (a *nodeAPI) namesSeveral() bool {
+	uses, _ := a.usesNodes() // find reports both errors
+	addresses, _ := a.Addresses()
+	return uses && len(addresses) > 1
+}
+
+func (a *nodeAPI) find(ctx context.Context) (*endpoint, error) {
+	uses, err := a.usesNodes()
+	if err != nil {
+		return nil, err
+	}
+	if !uses {
+		return namedEndpoint(&a.Reach, a.HTTP)
+	}
+	if a.nodes == nil {
+		nodes, err := a.Resolve()
+		if err != nil {
+			return nil, err
+		}
+		a.nodes = &nodes
+	}
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	return firstAnswer(ctx, a.nodes.Server(), findEndpoint)
 }
 
 // post asks a node for an action. It first makes sure that a node is there: the answer to most actions is an empty object,
-// which any web application might send, and the default port is a common one.
-func (a *nodeAPI) post(route string, form url.Values, answer any) error {
+// which any web application might send, and the default port is a common one. The action is sent only once.
+func (a *nodeAPI) post(ctx context.Context, route string, form url.Values, answer any) error {
 	var me struct {
 		User string
 		May  []string
 	}
-	if err := a.get("me", &me); err != nil { // it needs no right
+	if err := a.get(ctx, "me", &me); err != nil { // it needs no right
 		return err
 	}
 	if me.User == "" || me.May == nil {
 		return errForeign
 	}
-	return a.call(http.MethodPost, route, form, answer)
+	return a.call(ctx, http.MethodPost, route, form, answer)
 }
 
 // call decodes the JSON of a successful response into answer.
-func (a *nodeAPI) call(method, route string, form url.Values, answer any) error {
-	target, err := a.url(route)
-	if err != nil {
-		return fmt.Errorf("--http: %w", err)
-	}
-	secure, err := a.TLSConfig(target.Scheme + "://")
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), a.Timeout)
+func (a *nodeAPI) call(ctx context.Context, method, route string, form url.Values, answer any) error {
+	target := a.at.url("api/v1/" + route)
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, method, target.String(), strings.NewReader(form.Encode()))
 	if err != nil {
 		return err
 	}
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	a.authenticate(request)
-	transport := http.Transport{TLSClientConfig: secure, DisableKeepAlives: true} // an http.Client would follow a redirect
+	if a.at.user != "" || a.at.password != "" {
+		request.SetBasicAuth(cmp.Or(a.at.user, "default"), a.at.password)
+	}
+	transport := http.Transport{TLSClientConfig: a.at.tls, DisableKeepAlives: true} // an http.Client would follow a redirect
 	response, err := transport.RoundTrip(request)
 	if err != nil {
 		return unanswered(target.Host, err)
@@ -102,38 +139,12 @@ func (a *nodeAPI) call(method, route string, form url.Values, answer any) error 
 	return nil
 }
 
-func (a *nodeAPI) authenticate(request *http.Request) {
-	password := a.Password
-	if a.User == "default" {
-		password = cmp.Or(password, a.Requirepass)
-	}
-	if password != "" || a.User != "default" {
-		request.SetBasicAuth(a.User, password)
-	}
-}
-
 // unanswered adds the usual cause to the error of a request that got no response.
 func unanswered(host string, err error) error {
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return fmt.Errorf("%w: is a node running with --http at that address?", err)
 	}
 	return fmt.Errorf("ask %s, which must be a node's HTTP port: %w", host, err)
-}
-
-// url turns the address of a node, which may be one to listen on, into that of a route.
-func (a *nodeAPI) url(route string) (url.URL, error) {
-	u, err := readyURL(a.HTTP)
-	if err != nil {
-		return u, err
-	}
-	if u.User != nil {
-		return u, errors.New("an address takes no user or password: set --user and HOLDFAST_PASSWORD")
-	}
-	if host := u.Hostname(); host == "" || net.ParseIP(host).IsUnspecified() {
-		u.Host = net.JoinHostPort("127.0.0.1", u.Port())
-	}
-	u.Path = path.Join(path.Dir(u.Path), "api/v1", route)
-	return u, nil
 }
 
 // refusal returns the error for a response other than 200.
@@ -147,9 +158,9 @@ func refusal(status int, body []byte) error {
 	}
 	switch {
 	case status == http.StatusUnauthorized:
-		text += " (set HOLDFAST_PASSWORD, or give the node's --config)"
+		text += " (" + loginAdvice + ")"
 	case status == http.StatusForbidden && !isConsole:
-		text += " (write --http https://HOST:PORT, and give --tls-cert and --tls-key if the node has tls-ca)"
+		text += " (give --tls or write --http https://HOST:PORT, and give --tls-cert and --tls-key if the node has tls-ca)"
 	case status == http.StatusNotFound && isConsole:
 		text += " (the node runs an earlier release, which lacks this command; ask an upgraded one with --http)"
 	case status == http.StatusNotFound:

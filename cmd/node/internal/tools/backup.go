@@ -9,9 +9,11 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
+	"github.com/alecthomas/kong"
 	"github.com/mattn/go-isatty"
 
 	"holdfast/cluster/storage"
@@ -23,10 +25,10 @@ import (
 
 // backupCommand writes a backup to a file or to standard output.
 type backupCommand struct {
-	File string `arg:"" type:"path" help:"Write to this file, or with - to standard output. An existing file is replaced only once the backup is complete."`
-	From string `help:"Read from this node, which may be any of the cluster. Write rediss:// for TLS. Default: ${default}." default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT"`
-	Full bool   `env:"-" help:"Include the ACL users, settings, policies and scripts."`
-	cli.ClientTLS
+	File string `arg:"" help:"Write to this file, or with - to standard output. An existing file is replaced only once the backup is complete."`
+	cli.Reach
+	From    string        `help:"Read from this server, instead of one of --nodes. Write rediss:// for TLS. Default: ${default}." default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT"`
+	Full    bool          `env:"-" help:"Include the ACL users, settings, policies and scripts."`
 	Timeout time.Duration `env:"-" aliases:"patience" help:"Give up when the node sends nothing for this long." default:"1m"`
 }
 
@@ -36,12 +38,15 @@ every write acknowledged before the command began, and does not block clients. W
 succeeds, it has verified the backup and fsynced the file. "holdfast import rdb" restores its keys,
 and --restore-from starts a new cluster from a backup that was made with --full.
 
-    holdfast backup /backup/$(date +%F).rdb --from redis://admin:password@db1:6379
+    holdfast backup /backup/$(date +%F).rdb --nodes db1,db2,db3
 
-To keep a password out of the command line, use the variable HOLDFAST_FROM for --from.`
+For the scheduled backups, see holdfast backups.`
 }
 
-func (b *backupCommand) Run() error {
+func (b *backupCommand) Run(command *kong.Context) error {
+	if err := b.checkFile(command.Model); err != nil {
+		return err
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	begun := time.Now()
@@ -54,6 +59,19 @@ func (b *backupCommand) Run() error {
 		return err
 	}
 	fmt.Fprintf(report, "%8d %s\n%8d bytes, in %v\n", keys, plural.Noun(keys, "key"), size, time.Since(begun).Round(time.Millisecond))
+	return nil
+}
+
+// checkFile refuses a verb of the command backups, which would leave an unencrypted dump where a check was meant.
+func (b *backupCommand) checkFile(app *kong.Application) error {
+	for _, verb := range app.Leaves(false) {
+		if verb.Parent.Name == "backups" && strings.EqualFold(verb.Name, b.File) {
+			return fmt.Errorf("did you mean holdfast backups %s? To write a dump of that name, give ./%s", verb.Name, b.File)
+		}
+	}
+	if b.File != "-" {
+		b.File = kong.ExpandPath(b.File)
+	}
 	return nil
 }
 
@@ -116,7 +134,7 @@ func (b *backupCommand) fetch(ctx context.Context, out io.Writer) error {
 		defer bar.Finish()
 		out = io.MultiWriter(out, bar.ProgressBar) // it counts what is written to it
 	}
-	secure, err := b.TLSConfig(b.From)
+	from, err := oneServer(ctx, &b.Reach, "", b.From, b.Timeout)
 	if err != nil {
 		return err
 	}
@@ -124,7 +142,7 @@ func (b *backupCommand) fetch(ctx context.Context, out io.Writer) error {
 	if b.Full {
 		options = []string{"full-backup", "1"}
 	}
-	return transfer.Fetch(ctx, b.From, secure, b.Timeout, out, options...)
+	return explainLogin(transfer.Fetch(ctx, from.URLs[0].Whole(), from.TLS, b.Timeout, out, options...))
 }
 
 // check reads a whole dump, as a restore would, and counts its keys and bytes.

@@ -39,9 +39,13 @@ Both exit with status 1 if there is no backup, or if a piece is missing.`
 // serve it too.
 type backupSource struct {
 	Location string `arg:"" optional:"" name:"url" help:"Read this directory, this s3://BUCKET/PREFIX, or one backup in either. Default: the backup-to setting."`
-	Config   string `help:"Take the backup settings from a node's settings file." placeholder:"FILE"`
 	BackupTo string `group:"Backups" help:"Read this destination, if no argument names one." placeholder:"DIR|s3://BUCKET/PREFIX"`
 	cli.BackupAccess
+}
+
+// backupConfig is --config for the commands that reach no cluster.
+type backupConfig struct {
+	Config string `help:"Take the backup settings from a node's settings file." placeholder:"FILE"`
 }
 
 func (s *backupSource) location() (string, error) {
@@ -93,6 +97,7 @@ func faultsOf(o *backups.Overview) error {
 }
 
 type backupsList struct {
+	backupConfig
 	backupSource
 	JSON bool `name:"json" env:"-" help:"Print JSON."`
 }
@@ -145,6 +150,7 @@ func printOverview(out io.Writer, o *backups.Overview) error {
 }
 
 type backupsVerify struct {
+	backupConfig
 	backupSource
 	Until string `env:"-" help:"Stop at this time (RFC 3339) or after this index. Default: the end." placeholder:"TIME|INDEX"`
 }
@@ -184,7 +190,7 @@ func (n *backupsNow) Run() error {
 		form.Set("takeOver", "1")
 	}
 	var asked struct{ Request uint64 }
-	if err := n.post("backups", form, &asked); err != nil {
+	if err := n.post(context.Background(), "backups", form, &asked); err != nil {
 		return err
 	}
 	return n.await(asked.Request)
@@ -201,7 +207,7 @@ func (n *backupsNow) await(request uint64) error {
 			Answered     uint64
 			Busy, Claims bool
 		}
-		err := n.get("backups", &last)
+		err := n.get(context.Background(), "backups", &last)
 		switch {
 		case err != nil:
 			return fmt.Errorf("the backup was asked for, but its outcome is unknown: %w", err)

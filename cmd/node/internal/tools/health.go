@@ -19,8 +19,8 @@ import (
 
 // healthCommand is the health check of containers that have no shell and no curl.
 type healthCommand struct {
-	Address string `arg:"" help:"Ask the node or agent that has this --http address. Write https://HOST:PORT for TLS." placeholder:"HOST:PORT"`
-	cli.ClientTLS
+	Address string `arg:"" optional:"" help:"Ask the node or agent that has this --http address. Write https://HOST:PORT for TLS." placeholder:"HOST:PORT"`
+	cli.Reach
 	Timeout time.Duration `help:"Wait this long for the connection, and as long again for the response." default:"2s"`
 }
 
@@ -28,19 +28,54 @@ func (healthCommand) Help() string {
 	return `The command asks /readyz, for containers that have neither a shell nor curl. It prints nothing if the
 node is ready, and otherwise the reason.
 
-    holdfast health 127.0.0.1:8080`
+    holdfast health 127.0.0.1:8080
+
+With --config it asks the node or agent whose file that is. With --nodes, or a file without the setting
+http, every one of the nodes must be ready.`
 }
 
 func (h *healthCommand) Run() error {
-	target, err := readyURL(h.Address)
-	if err != nil {
-		return fmt.Errorf("<address>: %w", err)
+	switch {
+	case h.Address != "":
+		if err := h.CheckArgument(); err != nil {
+			return err
+		}
+		at, err := endpointAt(&h.Reach, h.Address)
+		if err != nil {
+			return fmt.Errorf("<address>: %w", err)
+		}
+		return h.ask(at)
+	case h.LocalHTTP() != "": // the probe needs no TLS, and an agent has none
+		return h.ask(&endpoint{base: url.URL{Scheme: "http", Host: cli.Dialable(h.LocalHTTP())}})
+	case !h.NamesCluster():
+		return errors.New("name the --http address of a node or an agent, or give --nodes or --config")
 	}
-	secure, err := h.TLSConfig(target.Scheme + "://")
+	return h.askNodes()
+}
+
+// askNodes lets no node stand in for another, since readiness is a fact about one process.
+func (h *healthCommand) askNodes() error {
+	nodes, err := h.Resolve()
 	if err != nil {
 		return err
 	}
-	client := http.Client{Transport: &http.Transport{TLSClientConfig: secure, DialContext: h.dial}}
+	server := nodes.Server()
+	server.Timeout = h.Timeout
+	var faults []error
+	for _, node := range each(server) {
+		at, err := findEndpoint(context.Background(), node)
+		if err != nil {
+			faults = append(faults, err)
+		} else if err := h.ask(at); err != nil {
+			faults = append(faults, fmt.Errorf("%s: %w", node.URLs[0].Address, err))
+		}
+	}
+	return errors.Join(faults...)
+}
+
+func (h *healthCommand) ask(at *endpoint) error {
+	target := at.url("readyz")
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: at.tls, DialContext: h.dial}}
 	response, err := client.Get(target.String())
 	if err != nil {
 		return unanswered(target.Host, errors.Unwrap(err)) // the wrapper quotes the URL, which may hold a credential

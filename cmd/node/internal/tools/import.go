@@ -28,7 +28,7 @@ func (importCommand) Help() string {
 	return `Keys keep their TTL, and expired ones are skipped. Existing keys are left unchanged, so an import
 can be repeated after a failure or to pick up newer keys. --dry-run shows what would happen.
 
-    holdfast import file-store ./sessions --to redis://user:password@db1:6379 --dry-run
+    holdfast import file-store ./sessions --nodes db1,db2,db3 --dry-run
     holdfast import mongo-dump dump/app/sessions.bson
     mongodump --db app --archive | holdfast import mongo-dump -
     holdfast import rdb /var/lib/redis/dump.rdb --prefix old:
@@ -36,14 +36,15 @@ can be repeated after a failure or to pick up newer keys. --dry-run shows what w
     holdfast import backup s3://bucket/shop --until 2030-01-02T15:04:05Z
     holdfast import redis rediss://default:password@old:6380 --match 'sess:*' --mirror --verify
 
-To keep passwords out of the command line, use the variables HOLDFAST_TO and HOLDFAST_FROM.
+To keep passwords out of the command line, use the variable HOLDFAST_PASSWORD for the cluster, and
+HOLDFAST_FROM for the URL of a source.
 The exit status is 0 if only expired keys, existing keys and ended sessions were skipped.`
 }
 
 // importFlags are the flags that all sources have.
 type importFlags struct {
-	To []string `help:"Connect to this node, which may be any of the cluster. Write rediss:// for TLS. Repeat the flag to add nodes to fail over to. Default: ${default}." sep:"none" default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
-	cli.ClientTLS
+	cli.Reach
+	To         []string      `help:"Connect to this URL, instead of --nodes. Write rediss:// for TLS. Repeat the flag to add nodes to fail over to. Default: ${default}." sep:"none" default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
 	Prefix     string        `env:"-" help:"Put this prefix before every key." default:"${prefix}"`
 	DB         int           `env:"-" name:"db" help:"Write into this database. Default: the one in --to, otherwise the one in the source." default:"-1" placeholder:"N"`
 	Replace    bool          `env:"-" help:"Overwrite existing keys."`
@@ -59,12 +60,12 @@ func (f *importFlags) run(source transfer.Source) error {
 	if f.Batch < 1 {
 		return fmt.Errorf("batch %d: want at least 1", f.Batch)
 	}
-	secure, err := f.TLSConfig(f.To...)
+	to, err := servers(&f.Reach, "to", f.To)
 	if err != nil {
 		return err
 	}
 	options := transfer.Options{
-		To: f.To, TLS: secure, Prefix: f.Prefix, DB: f.DB, Replace: f.Replace, DryRun: f.DryRun, AllowStale: f.AllowStale,
+		To: wholeURLs(to), TLS: to.TLS, Prefix: f.Prefix, DB: f.DB, Replace: f.Replace, DryRun: f.DryRun, AllowStale: f.AllowStale,
 		BatchKeys: f.Batch, BatchBytes: 1 << 20, Patience: f.Timeout, Messages: os.Stderr,
 	}
 	finish := func() error { return nil }
@@ -79,7 +80,7 @@ func (f *importFlags) run(source transfer.Source) error {
 	summary, err := transfer.Run(source, options)
 	finish()
 	if err != nil && summary.Read() == 0 {
-		return err
+		return explainLogin(err)
 	}
 	f.report(os.Stdout, summary, time.Since(begun))
 	for _, note := range summary.Notes {

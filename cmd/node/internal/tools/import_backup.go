@@ -19,7 +19,7 @@ type importBackup struct {
 func (importBackup) Help() string {
 	return `To undo a flush, take the index before it from "holdfast backups list":
 
-    holdfast import backup --config /etc/holdfast/holdfast.conf --until 107 --to redis://:password@db1:6379
+    holdfast import backup --config /etc/holdfast/holdfast.conf --until 107
 
 The import keeps the keys that exist, and respects later deletions: it leaves out a key that the
 archive shows to have been written or deleted after the flush. With --replace it does neither.`

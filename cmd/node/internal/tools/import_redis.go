@@ -41,7 +41,7 @@ func (i *importRedis) Run() error {
 		return err
 	}
 	r := liveImport{importRedis: i, out: os.Stdout, messages: os.Stderr, terminal: isatty.IsTerminal(os.Stderr.Fd())}
-	return cli.ExplainCertificate(r.run(context.Background(), options, db))
+	return explainLogin(cli.ExplainCertificate(r.run(context.Background(), options, db)))
 }
 
 // copies reports whether the command writes. With --verify alone, it only compares.
@@ -66,11 +66,11 @@ func (i *importRedis) options() (o keycopy.Options, db keycopy.DB, err error) {
 		Batch: i.Batch, Rate: i.Rate, Patience: i.Timeout, Skip: migrate.IsOwnKey}
 	o.Source.URLs = []typed.URL{source}
 	db.From = source.DB
-	o.Target.URLs, db.To, err = transfer.ParseTargets(i.To, i.DB)
+	o.Target, err = servers(&i.Reach, "to", i.To)
 	if err != nil {
 		return o, db, err
 	}
-	o.Target.TLS, err = i.TLSConfig(i.To...)
+	_, db.To, err = transfer.ParseTargets(wholeURLs(o.Target), i.DB)
 	if err != nil {
 		return o, db, err
 	}

@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -26,9 +27,12 @@ The answer reserves nothing, so stop one node at a time, and ask again before th
 const mayStopInterval = 500 * time.Millisecond
 
 func (c *mayStopCommand) Run() error {
+	if c.ID == "" && c.namesSeveral() {
+		return errors.New("with several nodes to ask, name the one that is to stop: holdfast may-stop ID")
+	}
 	deadline := time.Now().Add(c.Wait)
 	for {
-		why, err := c.ask()
+		why, err := c.mayStop(context.Background(), c.ID)
 		if err == nil {
 			fmt.Println(why)
 			return nil
@@ -40,14 +44,14 @@ func (c *mayStopCommand) Run() error {
 	}
 }
 
-// ask returns why the node may stop, or as an error why it may not.
-func (c *mayStopCommand) ask() (string, error) {
-	view, err := c.cluster()
+// mayStop returns why a node may stop, or as an error why it may not.
+func (a *nodeAPI) mayStop(ctx context.Context, id string) (string, error) {
+	view, err := a.cluster(ctx)
 	if err != nil {
 		return "", fmt.Errorf("cannot tell: %w", err)
 	}
 	for _, m := range view.Members {
-		isMeant := m.ID == c.ID || c.ID == "" && m.Self
+		isMeant := m.ID == id || id == "" && m.Self
 		switch {
 		case !isMeant:
 			continue
@@ -59,8 +63,8 @@ func (c *mayStopCommand) ask() (string, error) {
 			return "", fmt.Errorf("%s must not stop. %s", inert(m.ID), inert(m.MayStop.Reason))
 		}
 	}
-	if c.ID == "" {
+	if id == "" {
 		return "", errors.New("cannot tell: the node that was asked is not a member yet")
 	}
-	return "", fmt.Errorf("cannot tell: the node that was asked knows no member %s", inert(c.ID))
+	return "", fmt.Errorf("cannot tell: the node that was asked knows no member %s", inert(id))
 }

@@ -2,6 +2,7 @@ package tools
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ type memberList struct {
 }
 
 func (l *memberList) Run(m *memberCommand) error {
-	view, err := m.cluster()
+	view, err := m.cluster(context.Background())
 	if err != nil {
 		return err
 	}
@@ -42,7 +43,7 @@ type memberRemove struct {
 }
 
 func (r *memberRemove) Run(m *memberCommand) error {
-	if err := m.post("cluster/forget", url.Values{"id": {r.ID}}, &struct{}{}); err != nil {
+	if err := m.post(context.Background(), "cluster/forget", url.Values{"id": {r.ID}}, &struct{}{}); err != nil {
 		return err
 	}
 	fmt.Println(inert(r.ID), "is removed; drop it from --join of the other nodes")
@@ -54,22 +55,26 @@ type memberHandover struct {
 }
 
 func (h *memberHandover) Run(m *memberCommand) error {
-	id := h.ID
+	leader, err := m.handover(context.Background(), h.ID)
+	if err != nil {
+		return err
+	}
+	fmt.Println(inert(leader), "leads")
+	return nil
+}
+
+func (a *nodeAPI) handover(ctx context.Context, id string) (leader string, err error) {
 	if id == "" {
-		view, err := m.cluster()
+		view, err := a.cluster(ctx)
 		if err != nil {
-			return err
+			return "", err
 		}
 		id, err = successor(view.Members)
 		if err != nil {
-			return err
+			return "", err
 		}
 	}
-	if err := m.post("cluster/leader", url.Values{"id": {id}}, &struct{}{}); err != nil {
-		return err
-	}
-	fmt.Println(inert(id), "leads")
-	return nil
+	return id, a.post(ctx, "cluster/leader", url.Values{"id": {id}}, &struct{}{})
 }
 
 // successor returns the follower that is up, votes and has the least lag.

@@ -11,7 +11,6 @@ import (
 
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/migrate"
-	"holdfast/cmd/node/internal/typed"
 )
 
 // migrateCommand drives a migration from Redis without downtime: see package migrate.
@@ -27,7 +26,7 @@ type migrateCommand struct {
 func (migrateCommand) Help() string {
 	return `First see whether anything stands in the way:
 
-    holdfast migrate check --from redis://old:6379 --to redis://a:6379
+    holdfast migrate check --from redis://old:6379 --nodes a,b,c
 
 Then redeploy each instance of the application with an agent that relays to the old Redis:
 
@@ -35,20 +34,20 @@ Then redeploy each instance of the application with an agent that relays to the 
 
 Then copy and switch:
 
-    holdfast migrate start  --from redis://old:6379 --to redis://a:6379
-    holdfast migrate switch --from redis://old:6379 --to redis://a:6379
+    holdfast migrate start  --from redis://old:6379 --nodes a,b,c
+    holdfast migrate switch --from redis://old:6379 --nodes a,b,c
 
---from always names the old Redis and --to the cluster, also for the way back. Each subcommand may be
+--from always names the old Redis and --nodes the cluster, also for the way back. Each subcommand may be
 interrupted and repeated. To keep passwords out of the command line, use the variables HOLDFAST_FROM
-and HOLDFAST_TO.`
+and HOLDFAST_PASSWORD. The source gets only the password in its URL.`
 }
 
 // migrateFlags name both ends of a migration.
 type migrateFlags struct {
 	From string `help:"Name the old Redis as the agents' --migrate-from does. Write rediss:// for TLS, and redis+sentinel://HOST,HOST/NAME under Sentinel. With DB, only that database moves." placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
 	cli.SourceTLS
-	To []string `help:"Connect to this node, which may be any of the cluster. Write rediss:// for TLS. Repeat the flag to add nodes to fail over to. Default: ${default}." sep:"none" default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT"`
-	cli.ClientTLS
+	cli.Reach
+	To []string `help:"Connect to this URL, instead of --nodes. Write rediss:// for TLS. Repeat the flag to add nodes to fail over to. Default: ${default}." sep:"none" default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT"`
 }
 
 // subcommand is a method of migrate.Migrator.
@@ -78,7 +77,7 @@ func (f *migrateFlags) driveCluster(name string, method subcommand, o migrate.Op
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("interrupted, and nothing is lost: run holdfast migrate %s again", name)
 	}
-	return cli.ExplainCertificate(err)
+	return explainLogin(cli.ExplainCertificate(err))
 }
 
 func (f *migrateFlags) migrator(o migrate.Options) (m *migrate.Migrator, err error) {
@@ -89,18 +88,16 @@ func (f *migrateFlags) migrator(o migrate.Options) (m *migrate.Migrator, err err
 			return nil, err
 		}
 	}
-	for _, url := range f.To {
-		node, err := typed.ParseURL(url)
-		if err != nil {
-			return nil, fmt.Errorf("--to: %w", err)
-		}
+	m.Cluster, err = servers(&f.Reach, "to", f.To)
+	if err != nil {
+		return nil, err
+	}
+	for _, node := range m.Cluster.URLs {
 		if node.DB > 0 && f.From != "" && node.DB != m.Source.URL.DB {
 			return nil, fmt.Errorf("--to names database %d, but keys keep the number of their database: only --from chooses one", node.DB)
 		}
-		m.Cluster.URLs = append(m.Cluster.URLs, node)
 	}
-	m.Cluster.TLS, err = f.TLSConfig(f.To...)
-	return m, err
+	return m, nil
 }
 
 type migrateCheck struct{ migrateFlags }

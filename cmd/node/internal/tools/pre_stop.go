@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -34,7 +35,7 @@ func (c *preStopCommand) Run() error {
 }
 
 func (c *preStopCommand) ask() (answer statefulset.Answer, err error) {
-	view, err := c.cluster()
+	view, err := c.cluster(context.Background())
 	if err != nil {
 		return answer, err
 	}
@@ -42,7 +43,7 @@ func (c *preStopCommand) ask() (answer statefulset.Answer, err error) {
 		return answer, errors.New("the node has no majority")
 	}
 	for _, m := range view.Members {
-		if m.Self && m.MayStop != nil {
+		if m.ID == c.ID && m.MayStop != nil {
 			answer.MayStop = m.MayStop.Yes
 		}
 		if m.Voter && (m.State == string(health.Up) || m.State == string(health.Slow)) {

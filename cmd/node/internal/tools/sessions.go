@@ -2,6 +2,7 @@ package tools
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -25,9 +26,9 @@ type sessionsCommand struct {
 
 // detectCommand proposes a preset.
 type detectCommand struct {
-	URL  string `arg:"" optional:"" name:"url" help:"Sample this store, instead of the one in --from."`
-	From string `help:"Sample this node, agent or Redis server. Write rediss:// for TLS. Without DB, all databases are sampled. Default: ${default}." default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
-	cli.ClientTLS
+	URL string `arg:"" optional:"" name:"url" help:"Sample this store, instead of the one in --from."`
+	cli.Reach
+	From    string        `help:"Sample this node, agent or Redis server, instead of one of --nodes. Write rediss:// for TLS. Without DB, all databases are sampled. Default: ${default}." default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
 	Prefix  string        `env:"-" help:"Look for sessions under this prefix. Give it if the application has changed its framework's default."`
 	Samples int           `env:"-" help:"Read at most this many keys." default:"2000"`
 	Timeout time.Duration `env:"-" help:"Give up when the store sends nothing for this long." default:"1m"`
@@ -38,9 +39,9 @@ func (detectCommand) Help() string {
 and prints neither session ids nor values. At a cluster, it compares its advice with the policies in force.
 For a framework that extends its session on every request, it also proposes the policy TOUCH.
 
-    holdfast sessions detect redis://admin:password@db1:6379
+    holdfast sessions detect --nodes db1,db2,db3
 
-To keep a password out of the command line, give the URL in the variable HOLDFAST_FROM.
+To sample a Redis server, give its URL, with its password, in the variable HOLDFAST_FROM.
 The exit status is 1 if no sessions were found.`
 }
 
@@ -48,14 +49,14 @@ func (d *detectCommand) Run() error {
 	if d.Samples < 1 {
 		return fmt.Errorf("samples %d: want at least 1", d.Samples)
 	}
-	from := cmp.Or(d.URL, d.From)
-	secure, err := d.TLSConfig(from)
+	from, err := oneServer(context.Background(), &d.Reach, d.URL, d.From, d.Timeout)
 	if err != nil {
 		return err
 	}
-	sampled, err := transfer.Sample(transfer.SampleOptions{From: from, TLS: secure, Patience: d.Timeout, Prefix: d.Prefix, Keys: d.Samples})
+	options := transfer.SampleOptions{From: from.URLs[0].Whole(), TLS: from.TLS, Patience: d.Timeout, Prefix: d.Prefix, Keys: d.Samples}
+	sampled, err := transfer.Sample(options)
 	if err != nil {
-		return err
+		return explainLogin(err)
 	}
 	return d.report(os.Stdout, sampled)
 }

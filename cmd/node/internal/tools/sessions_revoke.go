@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/url"
@@ -22,19 +23,19 @@ func (revokeCommand) Help() string {
 
 func (r *revokeCommand) Run() error {
 	if strings.HasPrefix(r.ID, "redis://") || strings.HasPrefix(r.ID, "rediss://") { // the node would log it with its password
-		return errors.New("<user-id>: want the id of a user; the address of the node goes into --http")
+		return errors.New("<user-id>: want the id of a user; the address of the node goes into --nodes")
 	}
 	var answer struct {
 		Revoked    int
 		Unreadable *int
 	}
-	if err := r.post("sessions/revoke", url.Values{"user": {r.ID}, "all": {"1"}, "block": {r.Block}}, &answer); err != nil {
+	if err := r.post(context.Background(), "sessions/revoke", url.Values{"user": {r.ID}, "all": {"1"}, "block": {r.Block}}, &answer); err != nil {
 		return err
 	}
 	fmt.Println("Sessions revoked:", answer.Revoked)
 	switch {
 	case answer.Unreadable == nil:
-		return fmt.Errorf("the node at %s is of an earlier release: it ignores --block, and does not say whether sessions are unreadable", r.HTTP)
+		return fmt.Errorf("the node at %s is of an earlier release: it ignores --block, and does not say whether sessions are unreadable", r.at.base.Host)
 	case *answer.Unreadable > 0:
 		return fmt.Errorf("unreadable sessions may have been missed: the cluster has %d, and SESSION STATS shows under which prefix", *answer.Unreadable)
 	}

@@ -2,6 +2,7 @@ package tools
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -29,7 +30,7 @@ a test write fails. A warning leaves it 0. Before you stop a node, ask holdfast 
 }
 
 func (s *statusCommand) Run() error {
-	view, err := s.cluster()
+	view, err := s.cluster(context.Background())
 	if err != nil {
 		return err
 	}

@@ -81,7 +81,7 @@ func TestStatusAddressesAndRefusals(t *testing.T) {
 	} {
 		c, _, err := parse(t, append([]string{"status", "--config", file}, strings.Fields(args)...)...)
 		if err == nil {
-			_, err = c.Status.cluster()
+			_, err = c.Status.cluster(t.Context())
 		}
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: got %v, want %q", args, err, want)

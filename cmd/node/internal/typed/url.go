@@ -30,6 +30,14 @@ func (u URL) String() string {
 	return s
 }
 
+// Whole includes the credentials, so that ParseURL reads the same.
+func (u URL) Whole() string {
+	scheme, rest, _ := strings.Cut(u.String(), "://")
+	return scheme + "://" + escape(u.User) + ":" + escape(u.Password) + "@" + strings.Replace(rest, "%", "%25", 1)
+}
+
+func escape(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
+
 var (
 	schemePattern = regexp.MustCompile(`^([a-zA-Z][\w+-]*)(://|:/|//)`)
 	queryPassword = regexp.MustCompile(`(?i)[?&,;]password=`)

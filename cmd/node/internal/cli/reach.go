@@ -1,0 +1,156 @@
+package cli
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"strings"
+
+	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/cmd/node/internal/typed"
+	"holdfast/resp/text"
+)
+
+// Reach are the flags with which every tool, and the agent, reaches a cluster. A command embeds it without a field name, so that
+// Readings.Apply finds it, and calls Resolve.
+type Reach struct {
+	Config       string   `env:"${configVariable=HOLDFAST_CONFIG}" help:"Read settings from this file${configKinds=, which may be a client's, an agent's, or on its host a node's}." placeholder:"FILE"`
+	Nodes        []string `help:"Connect to the nodes at these client addresses. The port defaults to 6379." sep:"none" placeholder:"HOST[:PORT]"`
+	User         string   `help:"Log in as this ACL user. Default: ${default}." default:"default" placeholder:"NAME"`
+	Password     string   `help:"Log in with this password. Prefer the variable or a file, because flags are visible in the process list." placeholder:"PASSWORD"`
+	PasswordFile string   `help:"Read the password from this file." placeholder:"FILE"`
+	TLS          bool     `name:"tls" help:"Connect to the nodes with TLS."`
+	ClientTLS
+
+	sources map[string]source // of the command's flags, by name
+	local   localProcess
+}
+
+const (
+	defaultUser = "default"
+	defaultPort = 6379
+	defaultNode = "127.0.0.1:6379"
+)
+
+// Cluster is what the flags of Reach amount to.
+type Cluster struct {
+	Nodes    []string    // client addresses as HOST:PORT; at least one
+	User     string      // "" for the default user
+	Password string      // "" without one
+	TLS      *tls.Config // nil without TLS. Unless it has a ServerName, the dialer sets the node's host, as tls.Dial does.
+}
+
+// Server returns the nodes in the form that connects and logs in.
+func (c Cluster) Server() keycopy.Server {
+	server := keycopy.Server{TLS: c.TLS}
+	for _, address := range c.Nodes {
+		server.URLs = append(server.URLs, typed.URL{Address: address, TLS: c.TLS != nil, User: c.User, Password: c.Password, DB: -1})
+	}
+	return server
+}
+
+// NamesCluster reports whether there are nodes or a settings file. Without either, Resolve returns 127.0.0.1:6379.
+func (r *Reach) NamesCluster() bool { return len(r.Nodes) > 0 || r.Config != "" }
+
+// Resolve reads the files that the flags name. A node's settings file stands for that node, unless the command line has --nodes.
+func (r *Reach) Resolve() (c Cluster, err error) {
+	c.User, c.Password, err = r.Login()
+	if err != nil {
+		return c, err
+	}
+	if r.local.isNode && r.sources["nodes"] != commandLine {
+		return r.atLocalNode(c)
+	}
+	c.Nodes, err = r.Addresses()
+	switch {
+	case err != nil:
+		return c, err
+	case len(c.Nodes) == 0 && r.sources["nodes"] != nowhere: // as from an unset variable of the shell
+		return c, errors.New("nodes: want at least one address")
+	case len(c.Nodes) == 0:
+		c.Nodes = []string{defaultNode}
+	}
+	switch {
+	case r.TLS, r.local.certificate != "" && r.sources["tls"] == nowhere:
+		c.TLS, err = r.Secure()
+	case r.sources["tls-ca"] == commandLine && r.sources["tls"] == nowhere && len(r.Nodes) > 0:
+		err = errors.New("--tls-ca needs --tls: without it, the password would be sent in the clear")
+	}
+	return c, err
+}
+
+// Addresses returns --nodes as HOST:PORT.
+func (r *Reach) Addresses() ([]string, error) { return typed.Addresses(r.Nodes, defaultPort) }
+
+// Login returns a tool's credentials. The default user is "", and its password defaults to a node's setting requirepass.
+func (r *Reach) Login() (user, password string, err error) {
+	password, err = r.ReadPassword()
+	if err != nil && !errors.As(err, new(*text.Error)) {
+		return "", "", err
+	}
+	if r.User != defaultUser && r.User != "" {
+		return r.User, password, nil
+	}
+	if password == "" {
+		password = r.local.requirepass
+	}
+	return "", password, nil
+}
+
+// ReadPassword returns --password or the contents of --password-file, whichever has the stronger source. If the file is not text,
+// it returns a *text.Error, and the bytes that the password then consists of.
+func (r *Reach) ReadPassword() (password string, err error) {
+	lead := r.sources["password"] - r.sources["password-file"]
+	switch {
+	case r.PasswordFile == "", r.Password != "" && lead > 0:
+		return r.Password, nil
+	case r.Password != "" && lead == 0:
+		return "", errors.New("give --password or --password-file, not both")
+	}
+	data, err := text.ReadFile(r.PasswordFile)
+	if err == nil {
+		password, err = ParsePassword(data)
+	}
+	if err != nil {
+		err = fmt.Errorf("password-file: %w", WithoutPath(err))
+	}
+	return password, err
+}
+
+// Prefers reports whether a tool's own flag for an address, such as --to, counts in place of --nodes. It does if it is set, unless
+// the command line names nodes, itself or through a file.
+func (r *Reach) Prefers(flag string) (bool, error) {
+	own, nodes := r.sources[flag], r.sources["nodes"]
+	if own == commandLine && nodes == commandLine {
+		return false, fmt.Errorf("give --nodes or --%s, not both", flag)
+	}
+	namesNodes := nodes == commandLine || nodes != nowhere && !r.local.isNode && r.sources["config"] == commandLine
+	return own == commandLine || own != nowhere && !namesNodes, nil
+}
+
+// CheckArgument refuses --nodes beside an argument that names a server.
+func (r *Reach) CheckArgument() error {
+	if r.sources["nodes"] == commandLine {
+		return errors.New("give --nodes or an address as the argument, not both")
+	}
+	return nil
+}
+
+// AddsTLS reports whether --tls applies to an address in a tool's own flag or argument. A scheme there overrides a file's line.
+// The variable never applies, because it may be meant for an agent in the same environment.
+func (r *Reach) AddsTLS(address string) bool {
+	hasScheme := strings.Contains(address, "://")
+	return r.TLS && (r.sources["tls"] == commandLine || r.sources["tls"] == fileLine && !hasScheme)
+}
+
+// reacher is a command that embeds Reach.
+type reacher interface{ complete(*Readings) error }
+
+func (r *Reach) complete(rs *Readings) (err error) {
+	r.sources = map[string]source{}
+	for _, reading := range rs.all {
+		r.sources[reading.flag.Name] = reading.source
+	}
+	r.local, err = rs.localProcess()
+	return err
+}

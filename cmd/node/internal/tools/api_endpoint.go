@@ -1,0 +1,150 @@
+package tools
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"path"
+	"strings"
+
+	"github.com/gomodule/redigo/redis"
+
+	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/keycopy"
+)
+
+// endpoint is an HTTP port.
+type endpoint struct {
+	base           url.URL     // its path is what a proxy puts before the routes
+	tls            *tls.Config // nil leaves TLS to the scheme of base
+	user, password string
+}
+
+func (e *endpoint) url(route string) url.URL {
+	u := e.base
+	if e.tls != nil {
+		u.Scheme = "https"
+	}
+	u.Path = path.Join("/", u.Path, route)
+	return u
+}
+
+// baseURL returns the root of the routes at an address, which may be one to listen at.
+func baseURL(address string) (url.URL, error) {
+	u, err := readyURL(address)
+	u.Host = cli.Dialable(u.Host)
+	u.Path = path.Dir(u.Path)
+	return u, err
+}
+
+// endpointAt returns the endpoint at an HTTP address, without credentials.
+func endpointAt(reach *cli.Reach, address string) (at *endpoint, err error) {
+	at = new(endpoint)
+	at.base, err = baseURL(address)
+	if err != nil {
+		return nil, err
+	}
+	at.tls, err = reach.LocalHTTPS(address)
+	if err == nil && at.tls == nil && (at.base.Scheme == "https" || reach.AddsTLS(address)) {
+		at.tls, err = reach.Secure()
+	}
+	return at, err
+}
+
+// namedEndpoint returns the endpoint of --http.
+func namedEndpoint(reach *cli.Reach, address string) (*endpoint, error) {
+	at, err := endpointAt(reach, address)
+	if err != nil {
+		return nil, fmt.Errorf("--http: %w", err)
+	}
+	if at.base.User != nil {
+		return nil, errors.New("--http: an address takes no user or password: set --user and HOLDFAST_PASSWORD")
+	}
+	at.user, at.password, err = reach.Login()
+	if err != nil {
+		return nil, err
+	}
+	return at, nil
+}
+
+// findEndpoint asks one node, at its client address, where it serves HTTP.
+func findEndpoint(ctx context.Context, node keycopy.Server) (*endpoint, error) {
+	client := node.URLs[0]
+	info, err := askServerInfo(ctx, node)
+	if err != nil {
+		return nil, explainLogin(err)
+	}
+	at := &endpoint{tls: node.TLS.Clone(), user: client.User, password: client.Password}
+	address, err := info.httpAddress(client.Address)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", client.Address, err)
+	}
+	if at.tls != nil && address == info.fields["http_address"] { // the certificate need not name that interface
+		host, _, _ := net.SplitHostPort(client.Address)
+		at.tls.ServerName = cmp.Or(at.tls.ServerName, host)
+	}
+	at.base, err = baseURL(address)
+	return at, err
+}
+
+// serverInfo is the reply to INFO server.
+type serverInfo struct {
+	fields   map[string]string
+	sameHost bool // the server runs where this process does
+}
+
+func askServerInfo(ctx context.Context, node keycopy.Server) (serverInfo, error) {
+	info := serverInfo{fields: map[string]string{}}
+	node.Dial = func(ctx context.Context, _ string) (net.Conn, error) {
+		c, err := keycopy.Dial(ctx, node.URLs[0], node.TLS)
+		if err == nil {
+			remote := c.RemoteAddr().(*net.TCPAddr).IP
+			info.sameHost = remote.IsLoopback() || remote.Equal(c.LocalAddr().(*net.TCPAddr).IP)
+		}
+		return c, err
+	}
+	conn, err := node.Connect(ctx)
+	if err != nil {
+		return info, err
+	}
+	defer conn.Close()
+	text, err := redis.String(redis.DoContext(conn, ctx, "INFO", "server"))
+	if err != nil {
+		return info, fmt.Errorf("ask %s for its HTTP port: %s", node.URLs[0].Address, inert(err.Error()))
+	}
+	for line := range strings.Lines(text) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
+		info.fields[name] = value
+	}
+	return info, nil
+}
+
+// httpAddress never guesses, because whatever listens at a guessed port would get the password.
+func (i serverInfo) httpAddress(client string) (string, error) {
+	host, port, _ := net.SplitHostPort(client)
+	listen, tells := i.fields["http_address"]
+	isMapped := port != i.fields["tcp_port"] && port != i.fields["tls_port"]
+	isHidden := cli.IsLoopback(listen) && !i.sameHost
+	switch {
+	case i.fields["holdfast_version"] == "":
+		return "", errors.New("is no Holdfast node: check --nodes")
+	case !tells:
+		return "", errors.New("runs an earlier release, which does not tell its HTTP port: give --http")
+	case listen == "":
+		return "", errors.New("is an agent, or a node without the setting http: this command needs a node's HTTP port")
+	case (isMapped || isHidden) && i.fields["console_url"] != "":
+		return i.fields["console_url"], nil
+	case isMapped:
+		return "", errors.New("is a forwarded port, so the node's HTTP port is unknown: give --http, or set console-url at the node")
+	case isHidden:
+		return "", errors.New("serves HTTP only to its own host: run the command there, or change the node's setting http")
+	case cli.Dialable(listen) == listen:
+		return listen, nil
+	}
+	_, port, _ = net.SplitHostPort(listen)
+	return net.JoinHostPort(host, port), nil
+}

@@ -1,0 +1,176 @@
+package tools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+
+	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/cmd/node/internal/typed"
+)
+
+// servers returns what a tool connects to: the URLs in its own flag, or else the nodes.
+func servers(reach *cli.Reach, flag string, urls []string) (keycopy.Server, error) {
+	prefersURLs, err := reach.Prefers(flag)
+	if err != nil {
+		return keycopy.Server{}, err
+	}
+	if prefersURLs || !reach.NamesCluster() {
+		return serversAt(reach, flag, urls)
+	}
+	nodes, err := reach.Resolve()
+	return nodes.Server(), err
+}
+
+// oneServer is servers for a tool that reads from a single one, which its argument or --from may name.
+func oneServer(ctx context.Context, reach *cli.Reach, argument, from string, timeout time.Duration) (keycopy.Server, error) {
+	if argument != "" {
+		if err := reach.CheckArgument(); err != nil {
+			return keycopy.Server{}, err
+		}
+		return serversAt(reach, "from", []string{argument})
+	}
+	all, err := servers(reach, "from", []string{from})
+	if err != nil || len(all.URLs) == 1 {
+		return all, err
+	}
+	all.Timeout = timeout
+	return firstAnswer(ctx, all, ifReads)
+}
+
+// ifReads returns its node unless that is dead or has no majority.
+func ifReads(ctx context.Context, node keycopy.Server) (keycopy.Server, error) {
+	conn, err := node.Connect(ctx)
+	if err != nil {
+		return node, err
+	}
+	defer conn.Close()
+	_, err = redis.DoContext(conn, ctx, "DBSIZE")
+	if err != nil && keycopy.Code(err) != "NOPERM" {
+		return node, explainLogin(fmt.Errorf("ask %s: %w", node.URLs[0], err))
+	}
+	return node, nil
+}
+
+func serversAt(reach *cli.Reach, flag string, urls []string) (server keycopy.Server, err error) {
+	for _, text := range urls {
+		u, err := typed.ParseURL(text)
+		if err != nil {
+			return server, fmt.Errorf("--%s is no URL: %w", flag, err)
+		}
+		u.TLS = u.TLS || reach.AddsTLS(text)
+		server.URLs = append(server.URLs, u)
+	}
+	if slices.ContainsFunc(server.URLs, func(u typed.URL) bool { return u.TLS }) {
+		server.TLS, err = reach.Secure()
+		if err != nil {
+			return server, err
+		}
+	}
+	return server, lendLogin(reach, server)
+}
+
+// lendLogin gives the cluster's credentials to URLs that have none. A URL may name any Redis, so the server first has to show that
+// it is Holdfast. Credentials that are meant for TLS are not sent without it.
+func lendLogin(reach *cli.Reach, server keycopy.Server) error {
+	isUnfit := func(u typed.URL) bool { return u.User != "" || u.Password != "" || reach.TLS && !u.TLS }
+	if slices.ContainsFunc(server.URLs, isUnfit) {
+		return nil
+	}
+	user, password, err := reach.Login()
+	if err != nil || user+password == "" {
+		return err
+	}
+	greeting, _ := firstAnswer(context.Background(), server, greet) // the tool itself reports a server that is down
+	if greeting.isHoldfast && (greeting.needsLogin || user != "") {
+		for i := range server.URLs {
+			server.URLs[i].User, server.URLs[i].Password = user, password
+		}
+	}
+	return nil
+}
+
+// greeting is what a server tells before a login.
+type greeting struct{ isHoldfast, needsLogin bool }
+
+// greet relies on the order in which Redis and Holdfast check a command: its name, its arity, and only then the login.
+func greet(ctx context.Context, server keycopy.Server) (g greeting, err error) {
+	conn, err := server.Connect(ctx)
+	if err != nil {
+		return g, err
+	}
+	defer conn.Close()
+	_, err = redis.DoContext(conn, ctx, "POLICY")
+	g.isHoldfast = err != nil && strings.Contains(err.Error(), "wrong number of arguments for 'policy'")
+	_, err = redis.DoContext(conn, ctx, "PING")
+	g.needsLogin = keycopy.Code(err) == "NOAUTH"
+	return g, nil
+}
+
+const loginAdvice = "set HOLDFAST_PASSWORD, or give --password-file or --config"
+
+// explainLogin says where a missing password goes.
+func explainLogin(err error) error {
+	if err == nil || !strings.Contains(err.Error(), "NOAUTH") {
+		return err
+	}
+	return fmt.Errorf("%w (for the cluster, %s; any other server gets only the password in its URL)", err, loginAdvice)
+}
+
+func wholeURLs(server keycopy.Server) (urls []string) {
+	for _, u := range server.URLs {
+		urls = append(urls, u.Whole())
+	}
+	return urls
+}
+
+// each splits a list of servers into lists of one.
+func each(all keycopy.Server) (single []keycopy.Server) {
+	for _, u := range all.URLs {
+		one := all
+		one.URLs = []typed.URL{u}
+		single = append(single, one)
+	}
+	return single
+}
+
+// headStart is how long a node is asked alone. One that has lost power or hangs would otherwise cost a whole timeout.
+const headStart = 500 * time.Millisecond
+
+// firstAnswer asks the servers in turn, and returns the first success, or all errors. ask must change nothing, and end with ctx.
+func firstAnswer[T any](ctx context.Context, all keycopy.Server, ask func(context.Context, keycopy.Server) (T, error)) (none T, _ error) {
+	type answer struct {
+		value T
+		err   error
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	unasked := each(all)
+	answers := make(chan answer, len(unasked))
+	var faults []error
+	for len(faults) < len(all.URLs) {
+		if len(unasked) > 0 {
+			next := unasked[0]
+			unasked = unasked[1:]
+			go func() {
+				value, err := ask(ctx, next)
+				answers <- answer{value, err}
+			}()
+		}
+		select {
+		case a := <-answers:
+			if a.err == nil {
+				return a.value, nil
+			}
+			faults = append(faults, a.err)
+		case <-time.After(headStart):
+		}
+	}
+	return none, errors.Join(faults...)
+}
