@@ -1,4 +1,8 @@
 package main
 
+import "holdfast/cmd/node/internal/local"
+
 // tryCommands run and test a cluster.
-type tryCommands struct{}
+type tryCommands struct {
+	Local local.Command `cmd:"" help:"Run three nodes on this machine, and kill, freeze or restart them."`
+}

@@ -1,0 +1,90 @@
+package local
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+)
+
+const nilReply = "(nil)"
+
+// demonstrate writes a key at one node, reads it at the others and deletes it. Sound nodes may refuse that because of their
+// settings, such as TLS, ACL users or maxmemory.
+func (c *cluster) demonstrate() error {
+	key := fmt.Sprint("holdfast:up:", os.Getpid())
+	reply := c.show(1, "SET "+key+" hello EX 600")
+	if reply == "OK" {
+		defer send(c.address(1), c.password, c.patience, "DEL "+key)
+		reply = c.show(2, "GET "+key)
+	}
+	if reply == "hello" {
+		reply = c.show(3, "GET "+key)
+	}
+	switch word, _, _ := strings.Cut(reply, " "); word {
+	case "hello":
+		fmt.Println("the cluster works: a write at one node was read at the others")
+	case "-CLUSTERDOWN", "-UNCERTAIN", nilReply:
+		return fmt.Errorf("the cluster does not work; the logs are in %s", c.dir)
+	default:
+		fmt.Println("the nodes are ready, but did not accept this test; they may require TLS or a login")
+	}
+	return nil
+}
+
+// show prints a command with the reply of node i, and returns that reply.
+func (c *cluster) show(i int, command string) string {
+	reply, err := redis.String(send(c.address(i), c.password, c.patience, command))
+	switch {
+	case errors.Is(err, redis.ErrNil):
+		reply = nilReply
+	case errors.As(err, new(redis.Error)):
+		reply = "-" + err.Error()
+	case err != nil:
+		reply = errNoAnswer.Error()
+	}
+	fmt.Printf("  %d> %-36s %s\n", c.base+i, command, reply)
+	return reply
+}
+
+func send(address, password string, timeout time.Duration, command string) (any, error) {
+	conn, err := redis.Dial("tcp", address, redis.DialPassword(password), redis.DialReadTimeout(timeout))
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	words := strings.Fields(command)
+	return conn.Do(words[0], redis.Args{}.AddFlat(words[1:])...)
+}
+
+// script is the name under which scripts/cluster calls the program.
+const script = "scripts/cluster"
+
+// suggest prints the next commands as the user has to type them, since the program may not be in the PATH.
+func (c *cluster) suggest() {
+	local, drill := os.Args[0]+" local", os.Args[0]+" drill"
+	if os.Args[0] == script {
+		local, drill = script, "make drill"
+	}
+	fmt.Printf("the console is at http://%s\n", c.address(httpOffset+1))
+	fmt.Printf("data and logs are in %s\n", c.dir)
+	fmt.Println("try next:")
+	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(w, "  redis-cli -p %d SET a 1\t# send commands; any node will do\n", c.base+1)
+	fmt.Fprintf(w, "  %s kill 1\t# kill that node\n", local)
+	fmt.Fprintf(w, "  redis-cli -p %d GET a\t# the others have the key\n", c.base+2)
+	fmt.Fprintf(w, "  %s status\t# see that one of them leads\n", local)
+	fmt.Fprintf(w, "  %s up\t# bring the node back\n", local)
+	fmt.Fprintf(w, "  %s\t# measure each kind of failover, on a cluster of its own\n", drill)
+	fmt.Fprintf(w, "  %s down\t# stop all nodes\n", local)
+	w.Flush()
+	if _, err := exec.LookPath("redis-cli"); err != nil {
+		fmt.Println("redis-cli is missing; install it (apt-get install redis-tools, or brew install redis),")
+		fmt.Println("or point any Redis client at", c.address(1))
+	}
+}
