@@ -30,6 +30,7 @@ type conn struct {
 	process  string        // run id of the node; "" if it is older than protocol 2
 	pulses   bool          // the node sends signs of life
 	patience time.Duration // how long it may be silent while an answer is due
+	greeted  time.Duration // how long its first answer took
 	welcome  welcome
 	cluster  string // of the node; "" if unknown
 

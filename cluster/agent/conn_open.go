@@ -62,14 +62,15 @@ func (a *Agent) dial(ctx context.Context, n *node, who login, monitor bool, pati
 // connection looks the name up: the others do not wait for a slow name server, and reach the same node if the name stands for
 // several. After an error it returns the closed connection, if there was one, for what the node has said so far.
 func (a *Agent) reach(ctx context.Context, n *node, pulses bool, begin func(*conn) error) (*conn, error) {
-	nc, err := a.config.Dial(*cmp.Or(n.endpoint.Load(), &n.address), dialTimeout)
+	timeout := a.reachTimeout(n)
+	nc, err := a.config.Dial(*cmp.Or(n.endpoint.Load(), &n.address), timeout)
 	if err != nil {
 		return nil, dialError(err)
 	}
 	if remote, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
 		n.endpoint.CompareAndSwap(nil, new(remote.String()))
 	}
-	c := &conn{socket: &flow.Conn{Conn: nc}, node: n, patience: a.nodes.timeout(dialTimeout)}
+	c := &conn{socket: &flow.Conn{Conn: nc}, node: n, patience: a.nodes.timeout(timeout)}
 	nc = c.socket
 	if a.config.TLS != nil {
 		nc = tls.Client(nc, a.config.TLS(n.address))
@@ -102,7 +103,9 @@ func (c *conn) greet(pulses bool) error {
 	} else {
 		e.Uint(0)
 	}
+	begun := time.Now()
 	process, err := c.ask("PULSE", e.Buf)
+	c.greeted = time.Since(begun)
 	if err != errMaxClients && hasCode(err, "ERR", "NOAUTH") {
 		return nil
 	}
@@ -137,7 +140,7 @@ func (a *Agent) logIn(c *conn, who login, patience time.Duration) error {
 	if !c.pulses {
 		usual := c.patience
 		defer func() { c.patience = usual }()
-		c.patience = patience
+		c.patience = patience + 2*c.greeted
 	}
 	_, err = c.do(auth...)
 	switch {

@@ -73,7 +73,7 @@ func (a *Agent) takeSlot(ctx context.Context) bool {
 // none, so it gets all the time that its command has.
 func (a *Agent) patience(c *conn) time.Duration {
 	if c.pulses {
-		return a.nodes.timeout(silence)
+		return a.nodes.timeout(silence) + c.node.leeway()
 	}
 	return a.config.Timeout
 }

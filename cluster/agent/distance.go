@@ -28,16 +28,33 @@ func (n *node) distance() time.Duration {
 	return time.Duration(n.trips.least.Load())
 }
 
+// leeway is what the agent adds to its timeouts at a node, so that it takes neither a far nor an erratic one for dead.
+func (n *node) leeway() time.Duration {
+	slowest := time.Duration(n.trips.most.Load())
+	return 2 * min(slowest, n.distance()+answerTimeout)
+}
+
+// reachTimeout returns the time for each step of opening a connection. At a node of unknown distance, that is a share of
+// Config.Timeout, which therefore decides how far away nodes may be.
+func (a *Agent) reachTimeout(n *node) time.Duration {
+	const share = 20
+	if n.distance() == 0 {
+		return max(dialTimeout, a.config.Timeout/share)
+	}
+	return dialTimeout + n.leeway()
+}
+
 // roundTrips has the monitor's latest exchanges with the node in use. Only the goroutine that watches the node adds any.
 type roundTrips struct {
-	latest []time.Duration
-	least  atomic.Int64 // a time.Duration
+	latest      []time.Duration
+	least, most atomic.Int64 // each a time.Duration
 }
 
 func (r *roundTrips) add(trip time.Duration) {
 	r.latest = append(r.latest, trip)
 	r.latest = r.latest[max(0, len(r.latest)-samples):]
 	r.least.Store(int64(slices.Min(r.latest)))
+	r.most.Store(int64(slices.Max(r.latest)))
 }
 
 // reading is the outcome of measuring one node.

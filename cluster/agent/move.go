@@ -83,10 +83,10 @@ func (s *nodes) drain(n *node, cluster string) {
 	led := time.Now()
 	for {
 		sleep(s.agent.ctx, slowAnswer)
-		if !n.hasConns() || s.agent.ctx.Err() != nil || s.clusterID() != cluster || time.Since(led) > s.timeout(silence) {
+		if !n.hasConns() || s.agent.ctx.Err() != nil || s.clusterID() != cluster || time.Since(led) > s.timeout(silence)+n.leeway() {
 			return
 		}
-		n.monitor.patience = s.timeout(silence)
+		n.monitor.patience = s.timeout(silence) + n.leeway()
 		_, err := s.agent.open(n.monitor)
 		if err != nil {
 			return

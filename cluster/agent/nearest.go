@@ -71,6 +71,7 @@ func (s *nodes) survey(current *node) (best *reading) {
 		return nil
 	}
 	atLeast := min(here.distance-here.doubt, current.distance()) // a busy node must not look far
+	here.distance = min(here.distance, current.distance())
 	for _, r := range others {
 		nearer := best == nil && isClearlyNearer(r.distance, atLeast)
 		tied := !leads && ties(r.distance, cmp.Or(best, here).distance)

@@ -18,10 +18,11 @@ type node struct {
 	moved    chan struct{} // closed before used ends if the agent moves to a better node
 	deposed  chan struct{} // tells scout that the node has stopped leading
 	trips    roundTrips
-	reports  chan error         // see report
-	doubts   chan time.Duration // see doubt
-	fullAt   atomic.Int64       // Unix nanoseconds: when it last refused a connection because of maxclients
-	monitor  *conn              // only for the question whether the node is alive; nil if no user can log in
+	reports  chan error               // see report
+	doubts   chan time.Duration       // see doubt
+	errands  chan func(monitor *conn) // that watch runs: see askMonitor
+	fullAt   atomic.Int64             // Unix nanoseconds: when it last refused a connection because of maxclients
+	monitor  *conn                    // only for the question whether the node is alive; nil if no user can log in
 
 	mu    sync.Mutex
 	conns map[*conn]struct{} // nil after closeConns
@@ -32,7 +33,7 @@ type node struct {
 func newNode(address string) *node {
 	used, leave := context.WithCancel(context.Background())
 	return &node{address: address, reports: make(chan error, 1), used: used, leave: leave, conns: map[*conn]struct{}{},
-		moved: make(chan struct{}), deposed: make(chan struct{}, 1), doubts: make(chan time.Duration)}
+		moved: make(chan struct{}), deposed: make(chan struct{}, 1), doubts: make(chan time.Duration), errands: make(chan func(*conn))}
 }
 
 func (n *node) hasLeader() bool { return n != nil && n.monitor != nil && n.monitor.welcome.hasLeader }

@@ -242,7 +242,7 @@ func isLocal(address string) bool {
 // timeout returns how long a node may take to answer, if it is usual when the nodes are not busy.
 func (s *nodes) timeout(usual time.Duration) time.Duration {
 	if time.Now().UnixNano() < s.busy.Load() {
-		return busyTimeout
+		return max(usual, busyTimeout)
 	}
 	return usual
 }

@@ -15,7 +15,8 @@ import (
 // all paths are alike. One goroutine uses it, and others may read its atomic fields and its gauge.
 type path struct {
 	nodes    *nodes
-	node     *node
+	node     *node // with the path's connection as its monitor
+	inUse    *node // the same node, if the agent uses it
 	gauge    pace.Gauge
 	serves   atomic.Bool // the last trial has succeeded at a node that follows a leader
 	declined atomic.Bool // the node has turned the last login or trial down, which says nothing about its pace
@@ -30,6 +31,9 @@ func (s *nodes) hasTrials() bool {
 func (s *nodes) pathThrough(n *node) *path {
 	p := &path{nodes: s, node: newNode(n.address)}
 	p.node.endpoint.Store(n.endpoint.Load())
+	if current, _ := s.state(); n == current {
+		p.inUse = n
+	}
 	return p
 }
 
@@ -73,6 +77,10 @@ func (p *path) keepTrying(ctx context.Context) {
 
 func (p *path) try(ctx context.Context) {
 	err := p.open(ctx)
+	if err == errMaxClients && p.inUse != nil {
+		p.tryOnMonitor(ctx)
+		return
+	}
 	if err == nil {
 		monitor := p.node.monitor
 		defer context.AfterFunc(ctx, monitor.Close)()
@@ -88,6 +96,15 @@ func (p *path) try(ctx context.Context) {
 		p.node.close()
 		p.node.monitor = nil
 	}
+}
+
+// tryOnMonitor times the path through a node that admits no further connection, as happens when clients pile up at one that limps.
+func (p *path) tryOnMonitor(ctx context.Context) {
+	err := p.gauge.Try(ctx, pace.Exchanges, pace.JumboBytes, func(ballast int) error {
+		return p.inUse.askMonitor(ctx, "TRIAL", p.message(ballast))
+	})
+	p.serves.Store(err == nil)
+	p.declined.Store(false)
 }
 
 var errStranger = errors.New("it is not known to be a member of the agent's cluster")
@@ -110,9 +127,13 @@ func (p *path) open(ctx context.Context) error {
 }
 
 func (p *path) exchange(ballast int) error {
+	_, err := p.node.monitor.ask("TRIAL", p.message(ballast))
+	return err
+}
+
+func (p *path) message(ballast int) []byte {
 	var e wire.Encoder
 	e.Bool(p.onlyNode.Load())
 	e.Bytes(make([]byte, ballast))
-	_, err := p.node.monitor.ask("TRIAL", e.Buf)
-	return err
+	return e.Buf
 }

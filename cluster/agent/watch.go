@@ -38,6 +38,8 @@ func (s *nodes) watch(n *node) (next *node, m *move, why error) {
 			return nil, m, nil
 		case d := <-departures:
 			return d.to, nil, d.why
+		case errand := <-n.errands:
+			errand(n.monitor)
 		case <-ticker.C:
 		case err := <-n.reports:
 			if isUnfit(err) {
@@ -108,6 +110,34 @@ func (n *node) report(err error) {
 	}
 }
 
+// askMonitor has watch send a message on the monitor, which gives an agent a connection even at a full node.
+func (n *node) askMonitor(ctx context.Context, kind string, message []byte) error {
+	outcome := make(chan error, 1)
+	errand := func(monitor *conn) {
+		if monitor == nil {
+			outcome <- linkError{errMaxClients}
+			return
+		}
+		monitor.patience = silence + n.leeway()
+		_, err := monitor.ask(kind, message)
+		if isBroken(err) {
+			monitor.Close()
+		}
+		outcome <- err
+	}
+	select {
+	case n.errands <- errand:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case err := <-outcome:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 // check asks a node whether it is alive, and what it knows. It returns the evidence if the node is gone. One connection is no
 // evidence, so a new one gives a second opinion as soon as the monitor is broken or half of its time is over.
 func (s *nodes) check(n *node) error {
@@ -118,7 +148,7 @@ func (s *nodes) check(n *node) error {
 	ctx, cancel := context.WithCancel(n.used)
 	defer cancel()
 	second := make(chan (<-chan attempt), 1)
-	monitor.patience = s.timeout(answerTimeout) + 2*n.distance()
+	monitor.patience = s.timeout(answerTimeout) + n.leeway()
 	hedge := time.AfterFunc(monitor.patience/2, func() { second <- s.startLogin(ctx, n, quickLogin) })
 	_, err := s.agent.open(monitor, n.distanceReport()...)
 	var opinion <-chan attempt

@@ -112,7 +112,7 @@ func (s *Status) Numbers() []Number {
 		{"voters", "Members of the cluster that vote.", float64(s.Voters)},
 		{"failures_tolerated", "Voters that can fail without ending writes. Only those count that acknowledge entries.",
 			float64(s.FailuresTolerated())},
-		{"agents", "Agents that have written in the last minute.", float64(s.Agents)},
+		{"agents", "Agents that have started or written in the last minute.", float64(s.Agents)},
 		{"waiting_clients", "Clients of all nodes that wait for an element, as with BLPOP.", float64(s.Waiting)},
 		{"touches_without_log", "Commands that were answered without a log entry, because of the policy touch.", float64(s.Counts.Touches)},
 		{"session_keys", "Keys under a session policy.", float64(sessions.Keys)},

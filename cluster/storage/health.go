@@ -156,33 +156,35 @@ func (h *Health) Unfit() error {
 func (h *Health) TypicalWrite() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	median, count := h.medianWrite(recentFor)
+	if count < recentWrites {
+		return 0
+	}
+	return median
+}
+
+// medianWrite considers the writes that have ended within some time. It needs h.mu.
+func (h *Health) medianWrite(within time.Duration) (median time.Duration, count int) {
 	var took []time.Duration
 	for _, w := range h.recent {
-		if w.took == 0 || time.Since(w.ended) > recentFor {
-			return 0
+		if time.Since(w.ended) <= within {
+			took = append(took, w.took)
 		}
-		took = append(took, w.took)
+	}
+	if len(took) == 0 {
+		return 0, 0
 	}
 	slices.Sort(took)
-	return took[recentWrites/2]
+	return took[len(took)/2], len(took)
 }
 
 // LatestWrites is like TypicalWrite, but a single write of the last moments will do, as on a very slow disk it must. If the write in
 // progress has taken longer so far, that counts.
-func (h *Health) LatestWrites() (takes time.Duration) {
+func (h *Health) LatestWrites() time.Duration {
 	const latestFor = 2 * time.Second
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var took []time.Duration
-	for _, w := range h.recent {
-		if time.Since(w.ended) <= latestFor {
-			took = append(took, w.took)
-		}
-	}
-	if len(took) > 0 {
-		slices.Sort(took)
-		takes = took[len(took)/2]
-	}
+	takes, _ := h.medianWrite(latestFor)
 	if h.writeBegan.IsZero() {
 		return takes
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,7 +24,7 @@ const (
 	calmWrites  = 4 // of five commands
 )
 
-// No node is elected while 500 clients without a rest keep both processors of a small machine
+// No node is elected, and no agent fails over, while 500 clients without a rest keep both processors of a small machine
 // busy.
 //
 // HOLDFAST_CALM=30m is the long form, for a machine with nothing else to do. In the short form
@@ -68,6 +69,7 @@ func leaderOf(c *harness.Cluster) (first leadership, err error) {
 
 // calmLoad has clients that run until the test ends.
 type calmLoad struct {
+	agents   []*harness.Node // that half of the clients use
 	commands atomic.Int64
 	longest  atomic.Int64 // longest wait since it was last reset, in ns
 	failed   atomic.Pointer[error]
@@ -76,6 +78,12 @@ type calmLoad struct {
 func newCalmLoad(t *testing.T, c *harness.Cluster) *calmLoad {
 	t.Helper()
 	l := &calmLoad{}
+	for i := range c.Nodes {
+		http := fmt.Sprint("127.0.0.1:", c.Base+1010-i)
+		agent := suite.StartAgent(t, c, i, "--http", http)
+		agent.HTTP = http
+		l.agents = append(l.agents, agent)
+	}
 	stop := make(chan struct{})
 	var clients sync.WaitGroup
 	t.Cleanup(func() { // the clients end before the cluster
@@ -83,8 +91,9 @@ func newCalmLoad(t *testing.T, c *harness.Cluster) *calmLoad {
 		clients.Wait()
 	})
 	value := strings.Repeat("v", 300)
+	servers := slices.Concat(c.Nodes, l.agents)
 	for i := range calmClients {
-		conn, err := c.Nodes[i%len(c.Nodes)].Dial()
+		conn, err := servers[i%len(servers)].Dial()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -132,6 +141,7 @@ func (l *calmLoad) calm(t *testing.T, c *harness.Cluster, stretch time.Duration)
 		t.Fatal(err)
 	}
 	commands, used, began := l.commands.Load(), cpu(t, c), time.Now()
+	failovers, moves := l.agentCount(t, "agent_failovers"), l.agentCount(t, "agent_moves")
 	l.longest.Store(0)
 	for over := false; !over; {
 		over = time.Since(began) > stretch
@@ -153,7 +163,29 @@ func (l *calmLoad) calm(t *testing.T, c *harness.Cluster, stretch time.Duration)
 	}
 	t.Logf("no election in %.0f s: %d commands, %.0f a second, longest wait %v; nodes and clients took %.2f CPUs", seconds, count,
 		float64(count)/seconds, time.Duration(l.longest.Load()).Round(time.Millisecond), (cpu(t, c)-used).Seconds()/seconds)
+	t.Logf("the agents have moved %d times", l.agentCount(t, "agent_moves")-moves)
+	if more := l.agentCount(t, "agent_failovers") - failovers; more > 0 {
+		return fmt.Errorf("the agents have failed over %d times", more)
+	}
 	return nil
+}
+
+// agentCount adds up a counter of the agents' metrics.
+func (l *calmLoad) agentCount(t *testing.T, name string) (sum int) {
+	t.Helper()
+	for _, agent := range l.agents {
+		metrics, err := suite.Fetch("http://"+agent.HTTP+"/metrics", 200)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, rest, _ := strings.Cut(metrics, "\nholdfast_"+name+"_total ")
+		var count int
+		if _, err := fmt.Sscan(rest, &count); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		sum += count
+	}
+	return sum
 }
 
 // cpu returns the processor time that the cluster and this process have used.

@@ -14,7 +14,7 @@ import (
 	"holdfast/test/kit/virtual"
 )
 
-// Where no alternative is better, the leader stays and no node is blamed. Agents stay too, except that they may take a throttled node for dead.
+// Where no alternative is better, the leader and the agents stay, and no node is blamed.
 func TestAllSlowAlike(t *testing.T) {
 	for _, kind := range []string{"far", "thin", "throttle", "slow-disk", "hung-disk"} {
 		t.Run(kind, func(t *testing.T) {
@@ -33,12 +33,21 @@ func TestAllSlowAlike(t *testing.T) {
 						r.find("status says %v", f)
 					}
 				}
-				if e, m := r.movements(); e != elections || m != moves && kind != "throttle" {
+				if e, m := r.movements(); e != elections || m != moves {
 					r.find("%d elections and %d changes of agents", e-elections, m-moves)
 				}
 			})
 		})
 	}
+}
+
+// ousted slows a leader's disk down until another node leads, and returns how long that took.
+func (r *region) ousted(leader *host) time.Duration {
+	defer r.Mend()
+	began := time.Now()
+	r.slowDisks([]*host{leader}, 60*time.Millisecond)
+	within(2*time.Minute, func() bool { return r.leading() != leader && r.leading() != nil })
+	return time.Since(began)
 }
 
 // A cause that follows the leadership moves it less and less often.
@@ -47,11 +56,7 @@ func TestHandoversBackOff(t *testing.T) {
 		r.startLoad()
 		var took []time.Duration
 		for range 4 {
-			leader, began := r.leader(), time.Now()
-			r.slowDisks([]*host{leader}, 60*time.Millisecond)
-			within(2*time.Minute, func() bool { return r.leading() != leader && r.leading() != nil })
-			took = append(took, time.Since(began))
-			r.Mend()
+			took = append(took, r.ousted(r.leader()))
 		}
 		if took[0] > leftIfSlow || took[1] <= took[0] || took[2] < 3*took[1]/2 || took[3] < 3*took[2]/2 || took[3] > time.Minute {
 			r.find("the handovers took %v", took)
@@ -79,6 +84,71 @@ func TestAgentWithOneNode(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The wait between handovers for a slow leader would outlast the commands of an agent that has no other way.
+func TestAppealAfterHandover(t *testing.T) {
+	inRegion(t, need.Seed(t), 3, nil, func(r *region) {
+		r.startLoad()
+		for range 2 {
+			r.ousted(r.leader())
+		}
+		z := r.zoneOf(r.follower())
+		r.network.SetCut(true, bothWays([]string{z.agent.ip}, addresses(r.others(z.node)))...)
+		time.Sleep(5 * time.Second)
+		began := time.Now()
+		r.cripple(limp{"mtu", "link"}, z.node)
+		time.Sleep(leftIfSlow)
+		if _, longest := z.waited(began, time.Now()); longest > leftIfStalled {
+			r.find("the longest wait was %v", longest)
+		}
+	})
+}
+
+// Clients pile up at a node that limps, so it may have no place left for the connection of a trial.
+func TestLimpAtMaxClients(t *testing.T) {
+	for _, l := range []limp{{"mtu", "link"}, {"far", "link"}, {"mtu", "agent"}, {"thin", "agent"}} {
+		t.Run(l.kind+"-"+l.at, func(t *testing.T) {
+			t.Parallel()
+			inRegion(t, need.Seed(t), 3, nil, func(r *region) {
+				const maxClients = 40
+				z := r.zoneOf(r.follower())
+				r.startLoad()
+				for range maxClients {
+					r.dialNode(z.node)
+				}
+				r.admin("CONFIG", "SET", "maxclients", fmt.Sprint(maxClients))
+				began := time.Now()
+				r.cripple(l, z.node)
+				time.Sleep(leftIfSlow + 5*time.Second)
+				before, _ := z.waited(r.start, began)
+				after, _ := z.waited(began.Add(leftIfSlow), time.Now())
+				if _, longest := z.waited(began, time.Now()); longest > leftIfStalled || after > 3*before {
+					r.find("the longest wait was %v, and the mean went from %v to %v", longest, before, after)
+				}
+			})
+		})
+	}
+}
+
+// An agent's commit timeout says how far away its nodes may be.
+func TestFarAgent(t *testing.T) {
+	inRegion(t, need.Seed(t), 3, nil, func(r *region) {
+		const ip = "10.0.1.9"
+		r.timeout = time.Minute
+		r.network.SetLimp(virtual.Limp{Delay: 600 * time.Millisecond}, bothWays([]string{ip}, addresses(r.hosts))...)
+		far := r.startAgent(ip)
+		defer far.close()
+		c := r.dial(ip)
+		defer c.close()
+		for range 10 {
+			r.must(c, "INCR", "k")
+			r.must(c, "GET", "k")
+		}
+		if h := far.nodes.Health(); h.Failovers > 0 {
+			r.find("%d failovers", h.Failovers)
+		}
+	})
 }
 
 // A transfer that takes many timeouts is sent once, whether it is a backlog, a snapshot or a client's value.

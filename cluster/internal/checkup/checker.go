@@ -149,8 +149,8 @@ func (c *Checker) examineMembers(ctx context.Context, written standing.Milestone
 // examine renews the standing of a member, and returns its report. An earlier release has none.
 func (c *Checker) examine(ctx context.Context, l *bus.Link, written standing.Milestone) (report health.Report) {
 	patience := c.Scaled(healthTimeout)
-	if standing.Of(l).Overdue() {
-		patience = overdueTimeout + 2*c.Clocks.RoundTrip(l.Peer.NodeID)
+	if standing.Of(l).Overdue(c.Env) {
+		patience = c.Scaled(overdueTimeout) + 2*c.Clocks.RoundTrip(l.Peer.NodeID)
 	}
 	own, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

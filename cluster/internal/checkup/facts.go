@@ -24,7 +24,7 @@ func (c *Checker) KnownFacts(s *status.Status) *health.Facts {
 		if shown.Self {
 			c.describeSelf(&m, s.LeaderID)
 		} else if l := c.Peers.Link(m.ID); l != nil {
-			standing.Of(l).Describe(&m)
+			standing.Of(l).Describe(c.Env, &m)
 		} else {
 			describeRefused(&m, c.Peers.Failure(m.ID))
 			m.OutOfReach = c.Peers.IsOutOfReach(m.ID)
@@ -156,7 +156,7 @@ func (c *Checker) answersNow(l *bus.Link) bool {
 	if l.IsLate(c.ElectionTimeout / 2) {
 		return false
 	}
-	_, err := l.Call(rpc.Term, nil, overdueTimeout+2*c.Clocks.RoundTrip(l.Peer.NodeID))
+	_, err := l.Call(rpc.Term, nil, c.Scaled(overdueTimeout)+2*c.Clocks.RoundTrip(l.Peer.NodeID))
 	return err == nil
 }
 

@@ -122,7 +122,10 @@ var errTurnedDown = errors.New("leadership has moved too recently, or that node 
 
 // handleYield hands over to a voter that reaches a node which this leader does not: see trial.Runner.TryPath.
 func (m *monitor) handleYield(fields *wire.Decoder) bus.RespondFunc {
-	id := fields.String()
+	id, rest := fields.String(), restIfSlow
+	if isUrgent := fields.Bool(); isUrgent {
+		rest = restIfStalled
+	}
 	return func() ([]byte, error) {
 		// Right after an election, the node behind the appeal may just not have heard of it.
 		isFresh := func(e status.Event) bool {
@@ -131,7 +134,7 @@ func (m *monitor) handleYield(fields *wire.Decoder) bus.RespondFunc {
 		if slices.ContainsFunc(m.History.Events(), isFresh) {
 			return nil, errTurnedDown
 		}
-		if !m.hasRested(restIfSlow) || !m.transfer.wouldStay(id) || m.transfer.successor([]string{id}) == "" {
+		if !m.hasRested(rest) || !m.transfer.wouldStay(id) || m.transfer.successor([]string{id}) == "" {
 			return nil, errTurnedDown
 		}
 		return nil, m.transfer.transferTo(id, appealed)

@@ -24,8 +24,8 @@ func (m *Manager) admit(h bus.Hello) error {
 	if r == nil || !m.Leader.IsSelf() {
 		return base.ErrNotLeader
 	}
-	if m.Dir.Health.IsFull() {
-		return outbox.ErrDiskFull
+	if err := m.lackOfRoom(); err != nil {
+		return err
 	}
 	m.admitting.Lock() // two processes with the same id must not both get in
 	defer m.admitting.Unlock()
@@ -83,4 +83,15 @@ func (m *Manager) handleJoin(fields *wire.Decoder) bus.RespondFunc {
 		err := m.admit(theirs)
 		return []byte(m.Dir.ClusterID()), err
 	}
+}
+
+// lackOfRoom returns why this node cannot store a change of the members, or nil.
+func (m *Manager) lackOfRoom() error {
+	switch {
+	case m.Dir.Health.Gone() != nil:
+		return base.ErrDirectoryGone
+	case m.Dir.Health.IsFull():
+		return outbox.ErrDiskFull
+	}
+	return nil
 }

@@ -57,8 +57,8 @@ func (m *Manager) removeMemberIf(id, why string, check func(raft.Server) error) 
 	if r == nil || r.State() != raft.Leader {
 		return base.ErrNotLeader
 	}
-	if m.Dir.Health.IsFull() {
-		return outbox.ErrDiskFull
+	if err := m.lackOfRoom(); err != nil {
+		return err
 	}
 	m.admitting.Lock()
 	defer m.admitting.Unlock()

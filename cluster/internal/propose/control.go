@@ -3,6 +3,7 @@ package propose
 import (
 	"sync"
 
+	"holdfast/cluster/internal/transport"
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
 )
@@ -50,15 +51,12 @@ func (p *Proposer) hasControl() bool {
 	return len(p.control) > 0
 }
 
-// maxControls is as many entries as raft stores and sends at once.
-const maxControls = 64
-
 // takeControls returns the next control entry, with those behind it that may share its round trip.
 func (p *Proposer) takeControls() []control {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	count := min(len(p.control), 1)
-	for count < min(len(p.control), maxControls) && p.control[0].shares && p.control[count].shares {
+	for count < min(len(p.control), transport.MaxAppendEntries) && p.control[0].shares && p.control[count].shares {
 		count++
 	}
 	taken := p.control[:count]

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"holdfast/cluster/health"
+	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/replica"
 	"holdfast/fsm/wire"
@@ -99,19 +100,19 @@ func (s *Member) Missed(m Milestone) {
 	}
 }
 
-func (s *Member) answers() bool {
+func (s *Member) answers(env *base.Env) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return time.Since(s.answered) < answerLasts
+	return time.Since(s.answered) < env.Scaled(answerLasts)
 }
 
 // Overdue reports whether the member is known not to do its work, rather than just new.
-func (s *Member) Overdue() bool {
+func (s *Member) Overdue(env *base.Env) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	owesLong := !s.owes.at.IsZero() && time.Since(s.owes.at) > Interval
-	silent := time.Since(s.answered) >= answerLasts
-	stuck := owesLong && time.Since(s.reached) >= milestoneLasts
+	owesLong := !s.owes.at.IsZero() && time.Since(s.owes.at) > env.Scaled(Interval)
+	silent := time.Since(s.answered) >= env.Scaled(answerLasts)
+	stuck := owesLong && time.Since(s.reached) >= env.Scaled(milestoneLasts)
 	return silent || stuck
 }
 
@@ -130,10 +131,10 @@ func (s *Member) Impaired() bool {
 }
 
 // Describe fills in what the member has shown.
-func (s *Member) Describe(m *health.Member) {
+func (s *Member) Describe(env *base.Env, m *health.Member) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	m.Linked, m.Answers = true, time.Since(s.answered) < answerLasts
-	m.Stores = time.Since(s.reached) < milestoneLasts
+	m.Linked, m.Answers = true, time.Since(s.answered) < env.Scaled(answerLasts)
+	m.Stores = time.Since(s.reached) < env.Scaled(milestoneLasts)
 	m.Unfit, m.Unheard, m.Lag = s.answer.Unfit, s.answer.unheard, s.lag
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/cluster/health"
+	"holdfast/cluster/internal/base"
 )
 
 // A log counts by its entries, not by its length, and work counts only for a while.
@@ -27,7 +28,7 @@ func TestStanding(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			s.Saw(step.log.Encode(), Milestone{time.Now(), 2, step.committed}) // as an earlier release answers
 			var m health.Member
-			if s.Describe(&m); m.Stores != step.stores || !m.Answers {
+			if s.Describe(&base.Env{}, &m); m.Stores != step.stores || !m.Answers {
 				t.Errorf("step %d: got %+v, want Stores %v", i, m, step.stores)
 			}
 		}

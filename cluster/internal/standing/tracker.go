@@ -137,7 +137,7 @@ func (t *Tracker) Milestone() Milestone {
 func (t *Tracker) Unheard() (ids []string) {
 	for _, server := range t.Group.Members() {
 		id := string(server.ID)
-		if l := t.Peers.Link(id); id != t.NodeID && (l == nil || !Of(l).answers()) {
+		if l := t.Peers.Link(id); id != t.NodeID && (l == nil || !Of(l).answers(t.Env)) {
 			ids = append(ids, id)
 		}
 	}

@@ -79,7 +79,6 @@ func (r Report) encode() []byte {
 func readReport(d *wire.Decoder) Report {
 	r := Report{DiskReport: rpc.ReadDiskReport(d)}
 	if d.Left() == 0 {
-		r.Disk = r.TypicalWrite
 		return r
 	}
 	r.Gone, r.Longest = d.Bool(), readBytes(d)

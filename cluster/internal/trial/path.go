@@ -2,7 +2,6 @@ package trial
 
 import (
 	"context"
-
 	"errors"
 	"time"
 
@@ -23,11 +22,11 @@ func (r *Runner) TryPath(ctx context.Context, ballast, onlyNode bool) error {
 	defer cancel()
 	leader, changed := r.Leader.Current()
 	if onlyNode {
-		patience, unusable := r.Scaled(pace.Standstill)/3, leader
+		unusable := leader
 		if r.IsLimping(pace.Between(r.NodeID, leader)) {
-			patience = 0
+			go r.appeal(unusable, false)
 		}
-		defer time.AfterFunc(patience, func() { r.appeal(unusable) }).Stop()
+		defer time.AfterFunc(r.Scaled(pace.Standstill)/3, func() { r.appeal(unusable, true) }).Stop()
 	}
 	for !r.reaches(ctx, leader, changed, ballast) {
 		if r.Leader.WaitChange(ctx, changed, route.Retry) != nil {
@@ -81,18 +80,21 @@ func (r *Runner) echo(ctx context.Context, id string, ballast bool) error {
 }
 
 // appeal asks the other voters in turn to take over from a leader that this node cannot use. The ballast keeps out a voter whose
-// link is no better.
-func (r *Runner) appeal(leader string) {
+// link is no better. An appeal is urgent if the leader has not answered at all.
+func (r *Runner) appeal(leader string, urgent bool) {
 	if leader == r.NodeID || r.appealing.Swap(true) {
 		return
 	}
 	defer r.appealing.Store(false)
+	var e wire.Encoder
+	e.Bool(urgent)
+	e.Bytes(make([]byte, pace.JumboBytes))
 	others, _ := r.Group.OtherVoters()
 	for _, id := range others {
 		if l := r.Peers.Link(id); id == leader || l == nil || l.IsLate(r.ElectionTimeout) {
 			continue
 		}
-		if _, err := r.forAgents.Call(id, rpc.Appeal, make([]byte, pace.JumboBytes), r.DeliveryTimeout()); err == nil {
+		if _, err := r.forAgents.Call(id, rpc.Appeal, e.Buf, r.DeliveryTimeout()); err == nil {
 			return
 		}
 	}
@@ -100,7 +102,8 @@ func (r *Runner) appeal(leader string) {
 
 var errNoBetter = errors.New("this node leads, or its way to the leader is not clearly better")
 
-func (r *Runner) handleAppeal(*wire.Decoder) bus.RespondFunc {
+func (r *Runner) handleAppeal(fields *wire.Decoder) bus.RespondFunc {
+	urgent := fields.Bool()
 	return func() ([]byte, error) {
 		leader, _ := r.Leader.Current()
 		began, standstill := time.Now(), r.Scaled(pace.Standstill)
@@ -110,6 +113,7 @@ func (r *Runner) handleAppeal(*wire.Decoder) bus.RespondFunc {
 		}
 		var e wire.Encoder
 		e.String(r.NodeID)
+		e.Bool(urgent)
 		return r.Leader.Call(rpc.Yield, e.Buf, r.DeliveryTimeout())
 	}
 }
