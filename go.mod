@@ -93,4 +93,9 @@ require (
 
 tool honnef.co/go/tools/cmd/staticcheck
 
-ignore node_modules
+ignore (
+	// These are links to packages of the program: see "Layout" in test/README.md.
+	./test/internal/drill
+	./test/internal/lan
+	node_modules
+)

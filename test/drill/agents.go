@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"holdfast/test/internal/drill"
 	"holdfast/test/kit/harness"
 )
 
@@ -14,10 +15,10 @@ import (
 const agentCount = 3
 
 // startAgents starts agents. In a network that can be cut, they have a place of their own.
-func (d *drill) startAgents() error {
+func (d *trial) startAgents() error {
 	var host harness.Host
 	if d.lan != nil {
-		host = d.lan.hosts()[len(d.Nodes)]
+		host = d.hosts()[len(d.Nodes)]
 	}
 	for i := range agentCount {
 		agent, err := d.StartAgentOn(host, i+1)
@@ -29,7 +30,7 @@ func (d *drill) startAgents() error {
 	return nil
 }
 
-func (d *drill) close() {
+func (d *trial) close() {
 	for _, agent := range d.agents {
 		agent.Kill()
 	}
@@ -37,7 +38,7 @@ func (d *drill) close() {
 }
 
 // targets returns where clients connect to.
-func (d *drill) targets() (addrs []string) {
+func (d *trial) targets() (addrs []string) {
 	for _, agent := range d.agents {
 		addrs = append(addrs, agent.Addr)
 	}
@@ -48,7 +49,7 @@ func (d *drill) targets() (addrs []string) {
 }
 
 // victim returns the leader or a follower. If there are agents, one of them uses it: leadership moves if it has to.
-func (d *drill) victim(leads bool) (*harness.Node, error) {
+func (d *trial) victim(leads bool) (*harness.Node, error) {
 	leader, err := d.Leader()
 	if err != nil || len(d.agents) == 0 {
 		if others := d.Others(leader); err == nil && !leads {
@@ -64,7 +65,7 @@ func (d *drill) victim(leads bool) (*harness.Node, error) {
 	if !leads {
 		next = d.Others(used)[0]
 	}
-	for deadline := time.Now().Add(10 * time.Second); (leader == used) != leads; time.Sleep(settle) {
+	for deadline := time.Now().Add(10 * time.Second); (leader == used) != leads; time.Sleep(drill.Settle) {
 		if time.Now().After(deadline) {
 			return nil, errors.New("leadership does not move")
 		}

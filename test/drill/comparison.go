@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/internal/loadgen"
+	"holdfast/test/internal/drill"
 )
 
 // comparisonReport has the results of a comparison.
@@ -20,7 +20,7 @@ type comparisonReport struct {
 	load      bool
 	differ    []error
 	lasted    time.Duration
-	settings  settings
+	settings  drill.Settings
 	shortened string
 }
 
@@ -39,7 +39,7 @@ func own(crowd string) bool { return strings.HasPrefix(crowd, "Holdfast") }
 // comparedKinds returns the kinds of fault that were made, each with a title.
 func (r *comparisonReport) comparedKinds() (titles []titledKind) {
 	for _, k := range []titledKind{
-		{calm, "No fault", "A second in which nothing happens: what clients wait anyway."},
+		{drill.Calm, "No fault", "A second in which nothing happens: what clients wait anyway."},
 		{"kill-leader", "kill -9 of the leader", "The process of the leader, or of the primary, ends and tells nobody."},
 		{"kill-loaded-leader", "kill -9 of the leader under full load", "As before, and no client rests between its commands."},
 		{"pause-leader", "The leader is paused", "The process is stopped by SIGSTOP: connections stay open and nobody answers. It wakes when all clients are served again."},
@@ -80,8 +80,8 @@ func (r *comparisonReport) broken() (list []string) {
 	for _, err := range r.differ {
 		differ = err
 	}
-	all := report{findings: loadgen.Findings{Errors: errors, Lost: lost, Duplicated: duplicated, Stale: stale}, differ: differ}
-	return all.broken()
+	all := drill.Report{Findings: drill.Findings{Errors: errors, Lost: lost, Duplicated: duplicated, Stale: stale}, Differ: differ}
+	return all.Broken()
 }
 
 func (r *comparisonReport) verdict() string {
@@ -98,9 +98,9 @@ func (r *comparisonReport) summary() string {
 	}
 	var faults []string
 	for _, name := range slices.Sorted(maps.Keys(r.faults)) {
-		faults = append(faults, fmt.Sprintf("%s of %s", thousands(r.faults[name]), name))
+		faults = append(faults, fmt.Sprintf("%s of %s", drill.Thousands(r.faults[name]), name))
 	}
-	text := fmt.Sprintf("Faults in %s: %s; %s commands answered", length(r.lasted), strings.Join(faults, ", "), thousands(commands))
+	text := fmt.Sprintf("Faults in %s: %s; %s commands answered", drill.Length(r.lasted), strings.Join(faults, ", "), drill.Thousands(commands))
 	if r.shortened != "" {
 		text += "; " + r.shortened
 	}
@@ -108,10 +108,10 @@ func (r *comparisonReport) summary() string {
 }
 
 // rowsOf returns the groups of clients that saw a kind of fault, and what each saw.
-func (r *comparisonReport) rowsOf(kind string) (rows []row, outcomes []*outcome) {
+func (r *comparisonReport) rowsOf(kind string) (rows []drill.Row, outcomes []*outcome) {
 	for _, crowd := range crowdNames {
 		if o := r.results[result{kind, crowd}]; o != nil {
-			rows, outcomes = append(rows, row{crowd, o.pauses}), append(outcomes, o)
+			rows, outcomes = append(rows, drill.Row{Name: crowd, Pauses: o.pauses}), append(outcomes, o)
 		}
 	}
 	return rows, outcomes
@@ -124,8 +124,8 @@ func (r *comparisonReport) print(w io.Writer) {
 		rows, outcomes := r.rowsOf(k.name)
 		for i, row := range rows {
 			f := outcomes[i].findings
-			fmt.Fprintf(w, "%-40s %4d %8s %8s %8s %8d %8d %10d %8d\n", row.name, len(row.Pauses),
-				ms(row.Percentile(50)), ms(row.Percentile(99)), ms(row.Percentile(100)), f.Errors, f.Lost, f.Duplicated, f.Stale)
+			fmt.Fprintf(w, "%-40s %4d %8s %8s %8s %8d %8d %10d %8d\n", row.Name, len(row.Pauses),
+				drill.Millis(row.Percentile(50)), drill.Millis(row.Percentile(99)), drill.Millis(row.Percentile(100)), f.Errors, f.Lost, f.Duplicated, f.Stale)
 			for _, line := range r.goals(k.name, row) {
 				fmt.Fprintln(w, "  "+line)
 			}
@@ -144,8 +144,8 @@ func (r *comparisonReport) print(w io.Writer) {
 
 // goals returns the goals for clients of Holdfast's surviving nodes, and the state of the leader
 // before the fault.
-func (r *comparisonReport) goals(kind string, at row) (lines []string) {
-	if !own(at.name) || !survivors(at.name) {
+func (r *comparisonReport) goals(kind string, at drill.Row) (lines []string) {
+	if !own(at.Name) || !survivors(at.Name) {
 		return nil
 	}
 	if text := judged(kind, r.load, at.Pauses); text != "" {
@@ -163,7 +163,7 @@ func (r *comparisonReport) details() (list []string) {
 		rows, outcomes := r.rowsOf(k.name)
 		for i, o := range outcomes {
 			for _, detail := range o.findings.Details[:min(3, len(o.findings.Details))] {
-				list = append(list, fmt.Sprintf("%s, %s: %s", rows[i].name, k.name, strings.TrimSpace(detail)))
+				list = append(list, fmt.Sprintf("%s, %s: %s", rows[i].Name, k.name, strings.TrimSpace(detail)))
 			}
 		}
 	}
@@ -171,8 +171,8 @@ func (r *comparisonReport) details() (list []string) {
 }
 
 // page returns the comparison as a page for a browser.
-func (r *comparisonReport) page() page {
-	p := page{
+func (r *comparisonReport) page() drill.Page {
+	p := drill.Page{
 		Title: "Failover: Holdfast, Redis with Sentinel, and etcd", Good: r.good(), Verdict: r.verdict(), Summary: r.summary(),
 		Settings: r.settings, Details: r.details(),
 		Notes: []string{
@@ -185,44 +185,24 @@ func (r *comparisonReport) page() page {
 		},
 	}
 	for _, k := range r.comparedKinds() {
-		table := peerTable{Title: k.title, Text: k.text, Columns: []string{"n", "p50 ms", "p99 ms", "max ms", "errors", "lost", "duplicated", "stale"}}
-		g := group{Title: k.title}
+		table := drill.PeerTable{Title: k.title, Text: k.text, Columns: []string{"n", "p50 ms", "p99 ms", "max ms", "errors", "lost", "duplicated", "stale"}}
+		g := drill.Group{Title: k.title}
 		rows, outcomes := r.rowsOf(k.name)
 		for i, row := range rows {
 			f := outcomes[i].findings
-			cells := []cell{{Text: fmt.Sprint(len(row.Pauses))}}
+			cells := []drill.Cell{{Text: fmt.Sprint(len(row.Pauses))}}
 			for _, percent := range []int{50, 99, 100} {
-				cells = append(cells, cell{Text: ms(row.Percentile(percent))})
+				cells = append(cells, drill.Cell{Text: drill.Millis(row.Percentile(percent))})
 			}
 			for _, n := range []int{f.Errors, f.Lost, f.Duplicated, f.Stale} {
-				cells = append(cells, cell{thousands(n), n > 0})
+				cells = append(cells, drill.Cell{Text: drill.Thousands(n), Bad: n > 0})
 			}
 			table.Goals = append(table.Goals, r.goals(k.name, row)...)
-			table.Rows = append(table.Rows, peerRow{row.name, own(row.name), cells})
-			g.Rows = append(g.Rows, newPauseRow(row))
+			table.Rows = append(table.Rows, drill.PeerRow{Name: row.Name, Own: own(row.Name), Cells: cells})
+			g.Add(row)
 		}
 		table.Pauses = g
 		p.Peers = append(p.Peers, table)
 	}
 	return p
-}
-
-// peerTable compares groups of clients.
-type peerTable struct {
-	Title, Text string
-	Columns     []string
-	Rows        []peerRow
-	Goals       []string
-	Pauses      group
-}
-
-type peerRow struct {
-	Name  string
-	Own   bool
-	Cells []cell
-}
-
-type cell struct {
-	Text string
-	Bad  bool
 }

@@ -13,8 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holdfast/test/internal/drill"
 	"holdfast/test/internal/faults"
-	"holdfast/test/internal/loadgen"
 	"holdfast/test/kit/harness"
 )
 
@@ -41,28 +41,8 @@ func TestParseKinds(t *testing.T) {
 // Faults have the same names here as in all tests.
 func TestKinds(t *testing.T) {
 	for _, k := range kinds {
-		if k.name != calm && !faults.Known(k.verb()) {
+		if k.name != drill.Calm && !faults.Known(k.verb()) {
 			t.Errorf("%s is not in package faults", k.name)
-		}
-	}
-}
-
-func TestVerdict(t *testing.T) {
-	tests := []struct {
-		name   string
-		report report
-		good   bool
-	}{
-		{"promises kept, errors at nodes that were down", report{findings: loadgen.Findings{Excused: 1, Unknown: 1}}, true},
-		{"an error at a surviving node", report{findings: loadgen.Findings{Errors: 1}}, false},
-		{"a lost write", report{findings: loadgen.Findings{Lost: 1}}, false},
-		{"a duplicated increment", report{findings: loadgen.Findings{Duplicated: 1}}, false},
-		{"a stale read", report{findings: loadgen.Findings{Stale: 1}}, false},
-		{"states that differ", report{differ: errors.New("the digests differ")}, false},
-	}
-	for _, test := range tests {
-		if got := test.report.good(); got != test.good {
-			t.Errorf("%s: good is %v", test.name, got)
 		}
 	}
 }
@@ -85,7 +65,7 @@ func TestJudged(t *testing.T) {
 		{"kill-follower", false, 1, ""},
 	}
 	for _, test := range tests {
-		if got := judged(test.kind, test.load, loadgen.Pauses{time.Duration(test.ms) * time.Millisecond}); got != test.want {
+		if got := judged(test.kind, test.load, drill.Pauses{time.Duration(test.ms) * time.Millisecond}); got != test.want {
 			t.Errorf("%s of %d ms, load %v: %q, want %q", test.kind, test.ms, test.load, got, test.want)
 		}
 	}
@@ -150,7 +130,7 @@ func TestShortened(t *testing.T) {
 		over, cancel := context.WithCancel(t.Context())
 		cancel()
 		for want, chosen := range map[string][]kind{"interrupted": kinds[:1], "": nil} {
-			d := drill{total: 1, holdfast: holdfast{rand: rand.New(rand.NewPCG(1, 0))}}
+			d := trial{total: 1, holdfast: holdfast{rand: rand.New(rand.NewPCG(1, 0))}}
 			c := comparison{rounds: 1, shared: 1, rand: d.rand, peers: []store{nil}}
 			if err := errors.Join(d.rounds(over, chosen), c.run(over, chosen)); err != nil || d.early != want || c.early != want {
 				t.Errorf("%d kinds left: %q and %q, %v, want %q", len(chosen), d.early, c.early, err, want)

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/test/internal/loadgen"
+	"holdfast/test/internal/drill"
 	"holdfast/test/kit/harness"
 )
 
@@ -23,7 +23,7 @@ type etcdStore struct {
 
 const etcdName = "etcd"
 
-func startEtcd(dir string) (store, []setting, error) {
+func startEtcd(dir string) (store, drill.Settings, error) {
 	binary, err := exec.LookPath("etcd")
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: scripts/deps installs it", err)
@@ -50,7 +50,7 @@ func startEtcd(dir string) (store, []setting, error) {
 		}
 		e.members = append(e.members, n)
 	}
-	return e, []setting{{etcdName, output(binary, "--version") + "; three members with their defaults (heartbeat 100 ms, election 1 s); clients speak HTTP and JSON, and know three addresses, of which each begins at its own"}}, nil
+	return e, drill.Settings{{Name: etcdName, Value: output(binary, "--version") + "; three members with their defaults (heartbeat 100 ms, election 1 s); clients speak HTTP and JSON, and know three addresses, of which each begins at its own"}}, nil
 }
 
 func (*etcdStore) name() string         { return etcdName }
@@ -115,7 +115,7 @@ func (e *etcdStore) whole() (lead *harness.Node, err error) {
 	return lead, nil
 }
 
-func (e *etcdStore) dial(addr string) (loadgen.Conn, error) {
+func (e *etcdStore) dial(addr string) (drill.Conn, error) {
 	var addrs []string
 	for _, n := range e.members {
 		addrs = append(addrs, n.Addr)

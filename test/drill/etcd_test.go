@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/internal/loadgen"
+	"holdfast/test/internal/drill"
 	"holdfast/test/kit/need"
 )
 
@@ -31,7 +31,7 @@ func TestEtcdConn(t *testing.T) {
 	}
 	defer conn.Close()
 	many := []string{"DEL"}
-	for i := range loadgen.ClearAtOnce {
+	for i := range drill.ClearAtOnce {
 		many = append(many, "k"+strconv.Itoa(i))
 	}
 	for _, step := range []struct {

@@ -123,7 +123,7 @@ const (
 	etcdRetry = 25 * time.Millisecond // the value of etcd's own client
 )
 
-// call sends a request and decodes the answer. Its errors are those of a loadgen.Conn.
+// call sends a request and decodes the answer. Its errors are those of a drill.Conn.
 func (c *etcdConn) call(what string, question, answer any) error {
 	body, err := json.Marshal(question)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/internal/loadgen"
+	"holdfast/test/internal/drill"
 	"holdfast/test/kit/harness"
 )
 
@@ -30,7 +30,7 @@ const goalHeap = 300 << 20
 
 // judged says which goals the pauses of a kind of fault reach; "" if there are none. Under full
 // load there are goals only for kills.
-func judged(kind string, load bool, pauses loadgen.Pauses) string {
+func judged(kind string, load bool, pauses drill.Pauses) string {
 	if load {
 		if kind != "kill-leader" && kind != "kill-loaded-leader" {
 			return ""
@@ -53,6 +53,24 @@ func judged(kind string, load bool, pauses loadgen.Pauses) string {
 		parts = append(parts, fmt.Sprintf("p%d <= %d ms %s", limit.percent, limit.most.Milliseconds(), verdict))
 	}
 	return strings.Join(parts, ", ")
+}
+
+// goals returns the goals for each kind of fault, and the state of the leader before. With stored
+// sessions or agents there are no goals.
+func (o *options) goals(r *drill.Report, states map[string]state) (lines []string) {
+	for _, k := range kinds {
+		pauses := r.Pauses(k.name)
+		if len(pauses) == 0 {
+			continue
+		}
+		if text := judged(k.name, o.load, pauses); text != "" && o.stored == 0 && !o.agents {
+			lines = append(lines, fmt.Sprintf("%-18s goal: %s", k.name, text))
+		}
+		if m, ok := states[k.name]; ok {
+			lines = append(lines, fmt.Sprintf("%-18s %s", k.name, m))
+		}
+	}
+	return lines
 }
 
 // state describes the leaders and the machine before the faults of one kind.

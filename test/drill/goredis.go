@@ -8,7 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"holdfast/test/internal/loadgen"
+	"holdfast/test/internal/drill"
 	"holdfast/test/kit/harness"
 )
 
@@ -71,7 +71,7 @@ func (noLog) Printf(context.Context, string, ...any) {}
 
 // dialNext returns a client that knows several addresses. It begins at one of them. When it loses
 // its connection, it goes on to the next address that accepts one.
-func dialNext(addrs []string, first int, dial func(ctx context.Context, network, addr string) (net.Conn, error)) loadgen.Conn {
+func dialNext(addrs []string, first int, dial func(ctx context.Context, network, addr string) (net.Conn, error)) drill.Conn {
 	var next atomic.Int64
 	next.Store(int64(first))
 	return goRedis{redis.NewClient(&redis.Options{

@@ -8,14 +8,15 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/internal/loadgen"
+	"holdfast/test/internal/drill"
+	"holdfast/test/internal/lan"
 	"holdfast/test/kit/harness"
 )
 
 // holdfast is a cluster with the defaults of Holdfast. Its clients are spread over all nodes.
 type holdfast struct {
 	*harness.Cluster
-	lan  *lan // nil if the nodes share this machine's loopback
+	lan  *lan.LAN // nil if the nodes share this machine's loopback
 	rand *rand.Rand
 }
 
@@ -27,11 +28,11 @@ func startHoldfast(binary, dir string, base int, seed uint64, plain bool) (h hol
 		return h, err
 	}
 	config := harness.Config{Binary: binary, Dir: dir, Base: base, Plain: plain, Flags: strings.Fields(os.Getenv("HOLDFAST_FLAGS"))}
-	if inside() {
-		if h.lan, err = newLAN(4); err != nil {
+	if lan.Inside() {
+		if h.lan, err = lan.New(4); err != nil {
 			return h, err
 		}
-		config.Hosts = h.lan.hosts()
+		config.Hosts = h.hosts()
 	}
 	if h.Cluster, err = harness.New(config); err != nil {
 		return h, err
@@ -48,12 +49,19 @@ func (holdfast) stop(n *harness.Node) error { return n.Stop() }
 
 func (holdfast) mend(_ *harness.Node, start func() error) error { return start() }
 
+func (h holdfast) hosts() (hosts []harness.Host) {
+	for _, p := range h.lan.Places {
+		hosts = append(hosts, harness.Host{IP: p.IP, Enter: p.Enter})
+	}
+	return hosts
+}
+
 func (h holdfast) close() {
 	if h.Cluster != nil {
 		h.Close()
 	}
 	if h.lan != nil {
-		h.lan.close()
+		h.lan.Close()
 	}
 }
 
@@ -79,10 +87,10 @@ func homes(name, nodes, node string, all []*harness.Node, victim *harness.Node) 
 	return []crowd{survivors, {name: name + ", clients of the broken " + node, addrs: []string{victim.Addr}, share: 1}}
 }
 
-func (h holdfast) dial(addr string) (loadgen.Conn, error) {
+func (h holdfast) dial(addr string) (drill.Conn, error) {
 	from := new(net.Dialer).DialContext
 	if h.lan != nil {
-		from = h.lan.at(addr).dialContext
+		from = h.lan.At(addr).DialContext
 	}
 	return dialNext(h.Addrs(), slices.Index(h.Addrs(), addr), from), nil
 }

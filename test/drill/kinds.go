@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/test/internal/drill"
 	"holdfast/test/kit/harness"
 )
 
@@ -25,11 +26,8 @@ type kind struct {
 	limps func(*limps, *harness.Node) (end func() error) // in place of breaks and mends
 }
 
-// calm is no fault at all: it shows how long clients wait anyway.
-const calm = "nothing"
-
 var kinds = []kind{
-	{name: calm},
+	{name: drill.Calm},
 	{name: "kill-leader", leader: true, breaks: kill, mends: start},
 	{name: "kill-loaded-leader", leader: true, breaks: kill, mends: start, loaded: true},
 	{name: "kill-follower", breaks: kill, mends: start},
@@ -52,8 +50,8 @@ func resume(s store, n *harness.Node) error { return s.mend(n, n.Resume) }
 
 // cut loses all packets between a node and the others. Clients of the node still reach it. Only
 // Holdfast has a network that can be cut.
-func cut(s store, n *harness.Node) error  { return s.(holdfast).lan.at(n.Addr).cut(true) }
-func join(s store, n *harness.Node) error { return s.(holdfast).lan.at(n.Addr).cut(false) }
+func cut(s store, n *harness.Node) error  { return s.(holdfast).lan.At(n.Addr).Cut(true) }
+func join(s store, n *harness.Node) error { return s.(holdfast).lan.At(n.Addr).Cut(false) }
 
 // failover makes another node of Holdfast the leader.
 func failover(s store, leader *harness.Node) error {
@@ -78,31 +76,28 @@ func (k kind) isLimp() bool { return k.limps != nil }
 func (k kind) back() string {
 	switch {
 	case k.cut:
-		return "rejoin"
+		return drill.Rejoin
 	case k.silent:
-		return "resume"
+		return drill.Resume
 	}
-	return "restart"
+	return drill.Restart
 }
-
-// returns are all names that back gives.
-var returns = []string{"restart", "resume", "rejoin"}
 
 // lasts estimates the time from one fault to the next.
 func (k kind) lasts() time.Duration {
 	switch {
-	case k.name == calm:
-		return watch
+	case k.name == drill.Calm:
+		return drill.Watch
 	case k.isLimp():
 		return limpsApart + 10*time.Second
 	case k.agents:
-		return 10*time.Second + watch + settle
+		return 10*time.Second + drill.Watch + drill.Settle
 	case k.planned:
-		return watch + settle
+		return drill.Watch + drill.Settle
 	case k.silent:
-		return 2*watch + watch/4 + settle + 600*time.Millisecond
+		return 2*drill.Watch + drill.Watch/4 + drill.Settle + 600*time.Millisecond
 	}
-	return 2*watch + settle + 300*time.Millisecond
+	return 2*drill.Watch + drill.Settle + 300*time.Millisecond
 }
 
 func needCut(chosen []kind) bool {

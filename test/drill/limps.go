@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"holdfast/test/internal/delay"
-	"holdfast/test/internal/loadgen"
+	"holdfast/test/internal/drill"
 	"holdfast/test/kit/harness"
 )
 
@@ -61,7 +61,7 @@ func (l *limps) close() {
 func (l *limps) rest(s store) { time.Sleep(time.Until(l.ended[s.name()].Add(limpsApart))) }
 
 // measure makes a node limp until the clients have recovered, and returns how long that took.
-func (l *limps) measure(s store, k kind, victim *harness.Node, load *loadgen.Load) (recovery time.Duration, err error) {
+func (l *limps) measure(s store, k kind, victim *harness.Node, load *drill.Load) (recovery time.Duration, err error) {
 	began := time.Now()
 	end := k.limps(l, victim)
 	for time.Since(began) < recovery+recoveredIn && recovery < longestLimp {
@@ -102,22 +102,20 @@ func (*limps) throttle(n *harness.Node) (end func() error) {
 	return func() error { return <-ended }
 }
 
-// limp is drill.fault for a limp. Clients that are connected directly to that node stay slow, so they do not count.
-func (d *drill) limp(round int, k kind) error {
+// limp is trial.fault for a limp. Clients that are connected directly to that node stay slow, so they do not count.
+func (d *trial) limp(k kind) error {
 	d.limps.rest(d.holdfast)
 	victim, err := d.victim(true)
 	if err != nil {
 		return err
 	}
-	made := fault{kind: k.name, victim: victim.Name, at: time.Since(d.timeline.Began)}
-	d.load.Down(victim.Addr)
-	defer d.load.Up(victim.Addr)
-	made.pause, err = d.limps.measure(d.holdfast, k, victim, d.load)
+	began := time.Now()
+	d.run.Load.Down(victim.Addr)
+	defer d.run.Load.Up(victim.Addr)
+	recovery, err := d.limps.measure(d.holdfast, k, victim, d.run.Load)
 	if err != nil {
 		return err
 	}
-	made.back = time.Since(d.timeline.Began)
-	d.note(round, k.name, victim.Name, made.pause)
-	d.faults = append(d.faults, made)
+	d.run.Record(k.name, victim.Name, began, recovery)
 	return victim.WaitReady(readyTimeout)
 }

@@ -1,16 +1,17 @@
-// Drill is the failover test for people (scripts/drill). Clients write and read through every node
+// Drill produces the failover figures (scripts/drill). Clients write and read through every node
 // of a cluster. Meanwhile the drill kills, pauses, cuts off, stops and restarts the nodes in turn.
 // Then it reports what the clients saw. If a promise was broken, the exit status is 1.
 //
 //   - main.go: flags
 //   - kinds.go, goals.go: the table of faults, and how long clients may wait at each
-//   - rounds.go, report.go: the drill and its report
+//   - rounds.go: the drill
 //   - peers.go, comparison.go: the comparison with other stores (--peers) and its report
 //   - agents.go: clients of agents (--agents), and a restart of all nodes
 //   - holdfast.go, sentinel.go, etcd.go: the stores. goredis.go, etcdconn.go: their clients.
 //   - limps.go: a slow leader and a hung disk
-//   - lan.go: a network that can be cut
-//   - page.go, draw.go, page.html, settings.go: the report as a page
+//   - settings.go: what the report says about the run
+//
+// The load, the measurement and the report are those of "holdfast drill": see package drill.
 package main
 
 import (
@@ -24,6 +25,9 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"holdfast/test/internal/drill"
+	"holdfast/test/internal/lan"
 )
 
 const usage = `usage: scripts/drill [FLAGS]
@@ -116,12 +120,8 @@ func (o *options) check() ([]kind, error) {
 	if o.others < 1 || o.others > o.rounds {
 		return nil, fmt.Errorf("want 1 to %d rounds of the peers", o.rounds)
 	}
-	if o.report != "" { // better an error now than after an hour
-		f, err := os.OpenFile(o.report, os.O_CREATE|os.O_WRONLY, 0o644)
-		if err != nil {
-			return nil, err
-		}
-		f.Close()
+	if err := drill.CheckWritable(o.report); err != nil {
+		return nil, err
 	}
 	chosen, err := parseKinds(o.kinds)
 	if o.kinds == "all" {
@@ -136,10 +136,10 @@ func (o *options) check() ([]kind, error) {
 	if err == nil && len(chosen) == 0 {
 		return nil, fmt.Errorf("%s needs --agents", o.kinds)
 	}
-	if err != nil || !needCut(chosen) || inside() {
+	if err != nil || !needCut(chosen) || lan.Inside() {
 		return chosen, err
 	}
-	err = enterNamespace()
+	err = lan.Isolate()
 	if o.kinds != "all" {
 		return nil, err
 	}
@@ -188,7 +188,7 @@ func (o *options) limited(ctx context.Context, estimate time.Duration) (context.
 	if limit == 0 {
 		limit = 2*estimate + time.Minute
 	}
-	fmt.Printf("drill: about %s, at most %s\n", length(estimate), length(limit))
+	fmt.Printf("drill: about %s, at most %s\n", drill.Length(estimate), drill.Length(limit))
 	return context.WithTimeout(ctx, limit)
 }
 

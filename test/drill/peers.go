@@ -12,7 +12,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"holdfast/test/internal/loadgen"
+	"holdfast/test/internal/drill"
+	"holdfast/test/internal/lan"
 	"holdfast/test/kit/harness"
 )
 
@@ -25,7 +26,7 @@ type store interface {
 	// crowds returns the groups of clients when this node will be broken.
 	crowds(victim *harness.Node) []crowd
 	// dial returns a client with its usual behaviour after errors.
-	dial(addr string) (loadgen.Conn, error)
+	dial(addr string) (drill.Conn, error)
 	// stop ends a node in the recommended way. mend brings a broken node back; start is the
 	// function that starts or resumes it.
 	stop(n *harness.Node) error
@@ -80,13 +81,13 @@ type result struct {
 
 type outcome struct {
 	peer     string
-	pauses   loadgen.Pauses
-	findings loadgen.Findings
+	pauses   drill.Pauses
+	findings drill.Findings
 }
 
 // compare runs the comparison and reports whether Holdfast kept its promises.
 func (o *options) compare(ctx context.Context, dir string, chosen []kind) (good bool, err error) {
-	chosen = slices.DeleteFunc(slices.Clone(chosen), func(k kind) bool { return !k.leader && k.name != calm })
+	chosen = slices.DeleteFunc(slices.Clone(chosen), func(k kind) bool { return !k.leader && k.name != drill.Calm })
 	if len(chosen) == 0 {
 		return false, errors.New("of these kinds of fault none breaks a leader")
 	}
@@ -107,10 +108,10 @@ func (o *options) compare(ctx context.Context, dir string, chosen []kind) (good 
 			p.close()
 		}
 	}()
-	for _, start := range []func(dir string) (store, []setting, error){
-		func(dir string) (store, []setting, error) {
+	for _, start := range []func(dir string) (store, drill.Settings, error){
+		func(dir string) (store, drill.Settings, error) {
 			h, err := startHoldfast(binary, dir, 0, o.seed, o.plain)
-			return h, []setting{{"Holdfast in the comparison", "three nodes; clients are go-redis with its defaults and three addresses, of which each begins at its own"}}, err
+			return h, drill.Settings{{Name: "Holdfast in the comparison", Value: "three nodes; clients are go-redis with its defaults and three addresses, of which each begins at its own"}}, err
 		}, startSentinel, startEtcd,
 	} {
 		p, how, err := start(filepath.Join(dir, fmt.Sprintf("store%d", len(c.peers)+1)))
@@ -126,7 +127,7 @@ func (o *options) compare(ctx context.Context, dir string, chosen []kind) (good 
 		s = append(s, how...)
 	}
 	c.holdfast = c.peers[0].(holdfast)
-	s.network(inside())
+	addNetwork(&s, lan.Inside())
 	fmt.Printf("drill: three stores of three nodes, %d clients of each, %s, seed %d\n", 3*o.clients, o.pace(), o.seed)
 	ctx, cancel := o.limited(ctx, c.estimate(chosen))
 	defer cancel()
@@ -146,7 +147,7 @@ func (o *options) compare(ctx context.Context, dir string, chosen []kind) (good 
 	}
 	r.print(os.Stdout)
 	if o.report != "" {
-		if err := writePage(o.report, r.page()); err != nil {
+		if err := drill.WritePage(o.report, r.page()); err != nil {
 			return false, err
 		}
 		fmt.Println("report:", o.report)
@@ -162,11 +163,11 @@ func (c *comparison) estimate(chosen []kind) (total time.Duration) {
 			switch {
 			case !c.takes(p, k):
 				continue
-			case p == c.holdfast && k.name != calm:
+			case p == c.holdfast && k.name != drill.Calm:
 				rounds = c.rounds
 			}
 			each := warmUp + watchPeers + 500*time.Millisecond
-			if k.name != calm {
+			if k.name != drill.Calm {
 				each += p.heals()
 			}
 			if k.isLimp() {
@@ -197,7 +198,7 @@ func (c *comparison) run(ctx context.Context, chosen []kind) error {
 		}
 		for _, i := range c.rand.Perm(len(chosen)) {
 			k := chosen[i]
-			if k.name == calm && !c.together(round) {
+			if k.name == drill.Calm && !c.together(round) {
 				continue
 			}
 			for j := range turns { // the order changes, so that no store always follows the same one
@@ -211,7 +212,7 @@ func (c *comparison) run(ctx context.Context, chosen []kind) error {
 				if err := c.fault(p, k, round); err != nil {
 					return fmt.Errorf("%s, %s in round %d: %w", p.name(), k.name, round+1, err)
 				}
-				if k.name != calm {
+				if k.name != drill.Calm {
 					c.faults[p.name()]++
 				}
 			}
@@ -250,9 +251,9 @@ func (c *comparison) fault(p store, k kind, round int) error {
 		interval = 0
 	}
 	crowds := c.crowds(p, k, victim, round)
-	var loads []*loadgen.Load
+	var loads []*drill.Load
 	for i, crowd := range crowds {
-		loads = append(loads, loadgen.Start(crowd.addrs, loadgen.Options{
+		loads = append(loads, drill.Start(crowd.addrs, drill.Options{
 			Clients: crowd.share * c.clients, Interval: interval, Dial: p.dial,
 			Prefix:      fmt.Sprintf("%d.%s.%d.", round, k.name, i),
 			NoDeadlines: !p.deadlines(),
@@ -282,7 +283,7 @@ func (c *comparison) fault(p store, k kind, round int) error {
 	for i, pause := range pauses {
 		o := c.outcome(p, k, crowds[i].name)
 		o.pauses = append(o.pauses, pause)
-		fmt.Printf("%6.1fs  round %d  %-18s %-42s %9s ms\n", time.Since(c.began).Seconds(), round+1, k.name, crowds[i].name, ms(pause))
+		fmt.Printf("%6.1fs  round %d  %-18s %-42s %9s ms\n", time.Since(c.began).Seconds(), round+1, k.name, crowds[i].name, drill.Millis(pause))
 	}
 	if k.mends != nil {
 		if err := k.mends(p, victim); err != nil {
@@ -315,7 +316,7 @@ func (c *comparison) fault(p store, k kind, round int) error {
 }
 
 // measure breaks a node, and returns the pause of each load.
-func (c *comparison) measure(p store, k kind, victim *harness.Node, loads []*loadgen.Load) (pauses []time.Duration, err error) {
+func (c *comparison) measure(p store, k kind, victim *harness.Node, loads []*drill.Load) (pauses []time.Duration, err error) {
 	if k.isLimp() {
 		recovery, err := c.limps.measure(p, k, victim, loads[0])
 		return []time.Duration{recovery}, err
@@ -347,7 +348,7 @@ func (c *comparison) outcome(p store, k kind, crowd string) *outcome {
 	return c.results[at]
 }
 
-func (o *outcome) add(f loadgen.Findings) {
+func (o *outcome) add(f drill.Findings) {
 	sum := &o.findings
 	sum.Writes, sum.Reads = sum.Writes+f.Writes, sum.Reads+f.Reads
 	sum.Errors, sum.Unknown = sum.Errors+f.Errors, sum.Unknown+f.Unknown

@@ -2,48 +2,29 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/mattn/go-isatty"
-
-	"holdfast/test/internal/loadgen"
+	"holdfast/test/internal/drill"
 	"holdfast/test/kit/harness"
 )
 
-const (
-	watch        = time.Second      // least time to watch clients after a fault
-	settle       = time.Second      // further time after a node's return, until the next fault
-	readyTimeout = 90 * time.Second // enough for a node with millions of keys on a busy machine
-	questions    = 30               // to a paused node
-)
+const readyTimeout = 90 * time.Second // enough for a node with millions of keys on a busy machine
 
-// drill is a cluster with its clients, and the measurements.
-type drill struct {
+// trial is a cluster with its clients, and the measurements.
+type trial struct {
 	holdfast
-	agents   []*harness.Node // see agents.go
-	limps    *limps
-	load     *loadgen.Load
-	timeline *loadgen.Timeline
-	total    int // number of rounds
-	rest     time.Duration
-	states   map[string]state // before a fault, by kind
-	pauses   map[string]loadgen.Pauses
-	returns  loadgen.Pauses // how long nodes took until they were ready again
-	faults   []fault
-	early    string // why it ended before the last fault; "": it did not
-	screen   bool
-}
-
-// fault is a fault that was made. Times count from the beginning of the drill.
-type fault struct {
-	kind         string
-	victim       string
-	at, back     time.Duration // when the node was broken, and when its return began
-	pause, after time.Duration // of clients of the other nodes
+	agents []*harness.Node // see agents.go
+	limps  *limps
+	run    *drill.Run
+	total  int // number of rounds
+	rest   time.Duration
+	states map[string]state // before a fault, by kind
+	early  string           // why it ended before the last fault; "": it did not
 }
 
 // drill runs the drill and reports whether all promises were kept.
@@ -52,10 +33,7 @@ func (o *options) drill(ctx context.Context, dir string, chosen []kind) (good bo
 	if err != nil {
 		return false, err
 	}
-	d := &drill{
-		total: o.rounds, rest: o.interval(), states: map[string]state{},
-		pauses: map[string]loadgen.Pauses{}, screen: isatty.IsTerminal(os.Stdout.Fd()),
-	}
+	d := &trial{total: o.rounds, rest: o.interval(), states: map[string]state{}}
 	d.limps = newLimps()
 	defer d.limps.close()
 	base, _ := strconv.Atoi(os.Getenv("HOLDFAST_BASE"))
@@ -71,13 +49,13 @@ func (o *options) drill(ctx context.Context, dir string, chosen []kind) (good bo
 		return false, err
 	}
 	s := newSettings(o, binary)
-	s.add("Sessions stored beforehand", "%s", thousands(o.stored))
-	s.network(d.lan != nil)
-	fmt.Printf("drill: three nodes, %s, %s, %s sessions, seed %d\n", o.crowd(), o.pace(), thousands(o.stored), o.seed)
+	s.Add("Sessions stored beforehand", "%s", drill.Thousands(o.stored))
+	addNetwork(&s, d.lan != nil)
+	fmt.Printf("drill: three nodes, %s, %s, %s sessions, seed %d\n", o.crowd(), o.pace(), drill.Thousands(o.stored), o.seed)
 	var estimate time.Duration
 	for _, k := range chosen {
 		estimate += k.lasts() * time.Duration(o.rounds)
-		if k.name != calm && !k.silent && !k.planned { // the process reads its snapshot when it starts again
+		if k.name != drill.Calm && !k.silent && !k.planned { // the process reads its snapshot when it starts again
 			estimate += time.Duration(o.stored*o.rounds) * 3 * time.Microsecond
 		}
 	}
@@ -87,37 +65,34 @@ func (o *options) drill(ctx context.Context, dir string, chosen []kind) (good bo
 	ctx, cancel := o.limited(ctx, estimate)
 	defer cancel()
 
-	d.timeline = loadgen.NewTimeline()
-	d.load = loadgen.Start(d.targets(), loadgen.Options{Clients: o.clients, Interval: o.interval(), Timeline: d.timeline, Dial: d.dial})
+	d.run = drill.Begin(os.Stdout, d.targets(), drill.Options{Clients: o.clients, Interval: o.interval(), Dial: d.dial})
 	if err := d.rounds(ctx, chosen); err != nil {
-		d.load.Stop()
-		fmt.Println(d.load.Findings())
+		d.run.Load.Stop()
+		fmt.Println(d.run.Load.Findings())
 		return false, err
 	}
-	r, err := d.finish()
-	if err != nil {
-		return false, err
+	r := d.run.Finish(d.Nodes[d.rand.IntN(len(d.Nodes))].Addr)
+	r.Compared, r.Differ = true, d.Agree()
+	r.Settings, r.Shortened = s, d.early
+	r.Order = strings.Split(kindNames(), ",")
+	r.Goals = o.goals(r, d.states)
+	if o.agents {
+		r.Served = "the agents"
 	}
-	r.settings, r.shortened, r.load, r.stored, r.agents = s, d.early, o.load, o.stored, o.agents
-	r.print(os.Stdout)
-	if o.report != "" {
-		if err := writePage(o.report, r.page()); err != nil {
-			return false, err
-		}
-		fmt.Println("report:", o.report)
-	}
-	return r.good(), nil
+	return r.Good(), errors.Join(r.Unfinished, r.Publish(os.Stdout, o.report))
 }
 
-func (d *drill) dial(addr string) (loadgen.Conn, error) {
+// dial connects a client to a node, from the node's own place. So a cut does not separate the two.
+func (d *trial) dial(addr string) (drill.Conn, error) {
+	var dialer drill.Dialer
 	if d.lan != nil {
-		return d.lan.dial(addr)
+		dialer.From = d.lan.At(addr).DialContext
 	}
-	return harness.Dial(addr)
+	return dialer.Dial(addr)
 }
 
 // fill stores sessions.
-func (d *drill) fill(sessions int) error {
+func (d *trial) fill(sessions int) error {
 	value := strings.Repeat("session+", 300/8)
 	fill := func() error {
 		return harness.Fill(d.Nodes[0].Addr, sessions, func(i int) []string {
@@ -125,14 +100,14 @@ func (d *drill) fill(sessions int) error {
 		})
 	}
 	if d.lan != nil {
-		return d.lan.places[0].enter(fill)
+		return d.lan.Places[0].Enter(fill)
 	}
 	return fill()
 }
 
 // rounds makes each kind of fault once in each round, in random order.
-func (d *drill) rounds(ctx context.Context, chosen []kind) error {
-	time.Sleep(settle)
+func (d *trial) rounds(ctx context.Context, chosen []kind) error {
+	time.Sleep(drill.Settle)
 	for round := range d.total {
 		for _, i := range d.rand.Perm(len(chosen)) {
 			if d.early = shortened(ctx); d.early != "" {
@@ -143,21 +118,17 @@ func (d *drill) rounds(ctx context.Context, chosen []kind) error {
 			}
 		}
 	}
-	if d.screen {
-		fmt.Print("\r\x1b[K")
-	}
 	return nil
 }
 
 // fault breaks one node and mends it.
-func (d *drill) fault(round int, k kind) error {
-	if k.name == calm {
-		pause, err := d.load.Measure(watch, func() error { return nil })
-		d.note(round, calm, "", pause)
-		return err
+func (d *trial) fault(round int, k kind) error {
+	d.run.Label = fmt.Sprintf("round %d of %d  ", round+1, d.total)
+	if k.name == drill.Calm {
+		return d.run.Rest()
 	}
 	if k.isLimp() {
-		return d.limp(round, k)
+		return d.limp(k)
 	}
 	victim, err := d.victim(k.leader)
 	if err != nil {
@@ -165,97 +136,18 @@ func (d *drill) fault(round int, k kind) error {
 	}
 	wait := 100*time.Millisecond + time.Duration(d.rand.IntN(100))*time.Millisecond
 	if k.loaded {
-		d.load.Rest(0)
-		defer d.load.Rest(d.rest)
-		wait += settle
+		d.run.Load.Rest(0)
+		defer d.run.Load.Rest(d.rest)
+		wait += drill.Settle
 	}
 	if err := noteState(d.states, k, victim, wait); err != nil {
 		return err
 	}
-	made := fault{kind: k.name, victim: victim.Name}
-	if k.planned {
-		return d.handOver(round, k, victim, made)
+	step := drill.Step{Kind: k.name, Victim: victim.Name, Addr: victim.Addr, Break: func() error { return k.breaks(d.holdfast, victim) }}
+	if !k.planned {
+		step.Return = k.back()
+		step.Mend = func() error { return k.mends(d.holdfast, victim) }
+		step.AwaitReady = func() error { return victim.WaitReady(readyTimeout) }
 	}
-
-	ask, broken := 0, watch
-	if k.silent { // other nodes go on meanwhile, so that the node's state becomes outdated
-		ask, broken = questions, watch+watch/4
-	}
-	asked, err := d.load.Prepare(victim.Addr, ask)
-	if err != nil {
-		return err
-	}
-	defer asked.Close()
-	d.load.Down(victim.Addr)
-	made.pause, err = d.load.Measure(broken, func() error {
-		made.at = time.Since(d.timeline.Began)
-		return k.breaks(d.holdfast, victim)
-	})
-	if err != nil {
-		return err
-	}
-	d.note(round, k.name, victim.Name, made.pause)
-
-	if err := asked.Ask(); err != nil {
-		return err
-	}
-	made.after, err = d.load.Measure(watch+settle, func() error {
-		made.back = time.Since(d.timeline.Began)
-		if err := k.mends(d.holdfast, victim); err != nil {
-			return err
-		}
-		err := victim.WaitReady(readyTimeout)
-		d.returns = append(d.returns, time.Since(d.timeline.Began)-made.back)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	d.note(round, k.back(), victim.Name, made.after)
-	if err := asked.Answers(); err != nil {
-		return err
-	}
-	d.faults = append(d.faults, made)
-	d.load.Up(victim.Addr)
-	return nil
-}
-
-// handOver makes a fault that leaves nothing to mend, and excuses no client.
-func (d *drill) handOver(round int, k kind, leader *harness.Node, made fault) (err error) {
-	made.pause, err = d.load.Measure(watch+settle, func() error {
-		made.at = time.Since(d.timeline.Began)
-		err := k.breaks(d.holdfast, leader)
-		made.back = time.Since(d.timeline.Began)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	d.note(round, k.name, leader.Name, made.pause)
-	d.faults = append(d.faults, made)
-	return nil
-}
-
-// note keeps a pause and prints it.
-func (d *drill) note(round int, row, victim string, pause time.Duration) {
-	d.pauses[row] = append(d.pauses[row], pause)
-	line := fmt.Sprintf("%6.1fs  round %d of %d  %-18s %-2s  %8s ms", time.Since(d.timeline.Began).Seconds(), round+1, d.total, row, victim, ms(pause))
-	if d.screen {
-		fmt.Printf("\r\x1b[K%s", line)
-	} else {
-		fmt.Println(line)
-	}
-}
-
-// finish stops the clients and checks the promises.
-func (d *drill) finish() (*report, error) {
-	lasted := time.Since(d.timeline.Began)
-	d.load.Stop()
-	moments := d.timeline.Moments()
-	moments = moments[:min(len(moments), int(lasted/loadgen.Tick))] // without the last one, which is not over
-	findings, err := d.load.Verify(d.Nodes[d.rand.IntN(len(d.Nodes))].Addr)
-	if err != nil {
-		return nil, err
-	}
-	return &report{pauses: d.pauses, returns: d.returns, faults: d.faults, moments: moments, findings: findings, differ: d.Agree(), lasted: lasted, states: d.states}, nil
+	return d.run.Inflict(step)
 }

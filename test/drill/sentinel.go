@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"holdfast/test/internal/loadgen"
+	"holdfast/test/internal/drill"
 	"holdfast/test/kit/harness"
 )
 
@@ -44,7 +44,7 @@ sentinel failover-timeout ` + masterName + ` 10000
 `
 )
 
-func startSentinel(dir string) (store, []setting, error) {
+func startSentinel(dir string) (store, drill.Settings, error) {
 	binary, err := exec.LookPath("redis-server")
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: scripts/deps installs it", err)
@@ -91,7 +91,7 @@ func startSentinel(dir string) (store, []setting, error) {
 		}
 		s.sentinels = append(s.sentinels, n)
 	}
-	return s, []setting{{sentinelName, output(binary, "--version") + "; a primary, two replicas, three sentinels; appendonly yes, down-after-milliseconds 1000, failover-timeout 10000; clients are the failover client of go-redis with its defaults"}}, nil
+	return s, drill.Settings{{Name: sentinelName, Value: output(binary, "--version") + "; a primary, two replicas, three sentinels; appendonly yes, down-after-milliseconds 1000, failover-timeout 10000; clients are the failover client of go-redis with its defaults"}}, nil
 }
 
 func (*sentinelStore) name() string         { return sentinelName }
@@ -112,7 +112,7 @@ func (s *sentinelStore) crowds(*harness.Node) []crowd {
 	return []crowd{{name: sentinelName + ", all clients", addrs: []string{masterName}, share: 3}}
 }
 
-func (s *sentinelStore) dial(string) (loadgen.Conn, error) {
+func (s *sentinelStore) dial(string) (drill.Conn, error) {
 	options := &redis.FailoverOptions{MasterName: masterName}
 	for _, n := range s.sentinels {
 		options.SentinelAddrs = append(options.SentinelAddrs, n.Addr)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
@@ -11,52 +10,44 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"holdfast/test/internal/drill"
 	"holdfast/test/kit/harness"
 )
 
-// settings describe the run and the machine, each with a name and a value.
-type settings []setting
-
-type setting struct{ Name, Value string }
-
-func (s *settings) add(name, format string, args ...any) {
-	*s = append(*s, setting{name, fmt.Sprintf(format, args...)})
-}
-
-func newSettings(o *options, binary string) settings {
-	var s settings
-	s.add("Command", "scripts/drill %s", strings.Join(os.Args[1:], " "))
-	s.add("Began", "%s", time.Now().Format("2006-01-02 15:04 MST"))
-	s.add("Holdfast", "%s, %s/%s", output(binary, "version"), runtime.GOOS, runtime.GOARCH)
+func newSettings(o *options, binary string) drill.Settings {
+	var s drill.Settings
+	s.Add("Command", "scripts/drill %s", strings.Join(os.Args[1:], " "))
+	s.Add("Began", "%s", time.Now().Format("2006-01-02 15:04 MST"))
+	s.Add("Holdfast", "%s, %s/%s", output(binary, "version"), runtime.GOOS, runtime.GOARCH)
 	flags := os.Getenv("HOLDFAST_FLAGS")
 	if flags == "" {
 		flags = "none; all settings have their defaults"
 	}
-	s.add("Further flags of nodes", "%s", flags)
+	s.Add("Further flags of nodes", "%s", flags)
 	help := output(binary, "serve", "--help")
 	for _, flag := range []struct{ name, what string }{
 		{"election-timeout", "Election timeout"}, {"commit-timeout", "Commit timeout"},
 	} {
 		if value := defaultOf(flag.name, help); value != "" && !strings.Contains(flags, "--"+flag.name) {
-			s.add(flag.what, "%s", value)
+			s.Add(flag.what, "%s", value)
 		}
 	}
-	s.add("Clients", "%s, %s", o.crowd(), o.pace())
-	s.add("Seed", "%d", o.seed)
-	s.add("Machine", "%s; nodes and clients share it", harness.Machine())
+	s.Add("Clients", "%s, %s", o.crowd(), o.pace())
+	s.Add("Seed", "%d; the same command with this seed makes the same faults in the same order", o.seed)
+	s.Add("Machine", "%s; nodes and clients share it", harness.Machine())
 	var system unix.Utsname
 	if unix.Uname(&system) == nil {
-		s.add("Kernel", "Linux %s", unix.ByteSliceToString(system.Release[:]))
+		s.Add("Kernel", "Linux %s", unix.ByteSliceToString(system.Release[:]))
 	}
 	return s
 }
 
-// network adds how the nodes were connected.
-func (s *settings) network(own bool) {
+// addNetwork adds how the nodes were connected.
+func addNetwork(s *drill.Settings, own bool) {
 	if own {
-		s.add("Network", "a network namespace for each node, cables to a bridge")
+		s.Add("Network", "a network namespace for each node, cables to a bridge")
 	} else {
-		s.add("Network", "loopback")
+		s.Add("Network", "loopback")
 	}
 }
 

@@ -22,6 +22,9 @@ type Error string
 
 func (e Error) Error() string { return string(e) }
 
+// ErrorReply makes it a drill.ErrorReply.
+func (Error) ErrorReply() {}
+
 // Dial opens a connection.
 func Dial(addr string) (*Conn, error) {
 	return dial(Host{}, addr)

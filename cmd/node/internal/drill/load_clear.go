@@ -1,4 +1,4 @@
-package loadgen
+package drill
 
 // Clear removes all keys of the clients, so that the next load finds the same store. Stop the
 // clients first. If a key cannot be removed, it stays: no client will read it again.
@@ -9,8 +9,8 @@ func (l *Load) Clear(addr string) error {
 	}
 	defer conn.Close()
 	for _, c := range l.clients {
-		keys := []string{"DEL", "count:" + c.name, "register:" + c.name}
-		for round := int64(every); round <= c.round; round += every {
+		keys := []string{"DEL", c.counter(), c.key("register")}
+		for round := int64(every); round <= c.round && c.mayLeave(round); round += every {
 			keys = append(keys, c.left(round))
 			if len(keys) == 1+ClearAtOnce {
 				conn.Do(keys...)

@@ -1,6 +1,6 @@
 //go:build long
 
-package main
+package lan
 
 import (
 	"errors"
@@ -16,22 +16,26 @@ import (
 // A cut loses all packets between two places without an error. Connections stay open, and the data
 // arrives after the cut. The test needs root, or a kernel that allows user namespaces.
 func TestCut(t *testing.T) {
-	if !inside() {
+	const childVariable = "LAN_TEST_CHILD"
+	if os.Getenv(childVariable) == "" {
 		need.Success(t, "unshare", "-rn", ipProgram(), "link", "add", "type", "bridge")
-		command := exec.Command("unshare", "-rn", "--", os.Args[0], "-test.run=^TestCut$", "-test.v")
-		command.Env = append(os.Environ(), insideVariable+"=1")
+		command := exec.Command(os.Args[0], "-test.run=^TestCut$", "-test.v")
+		command.Env = append(os.Environ(), childVariable+"=1")
 		if out, err := command.CombinedOutput(); err != nil {
 			t.Errorf("%v: %s", err, out)
 		}
 		return
 	}
-	l, err := newLAN(3)
+	if err := Isolate(); err != nil {
+		t.Fatal(err)
+	}
+	l, err := New(3)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.close()
+	defer l.Close()
 	var listener net.Listener
-	if err := l.places[0].enter(func() (err error) {
+	if err := l.Places[0].Enter(func() (err error) {
 		listener, err = net.Listen("tcp", "10.0.0.1:99")
 		return err
 	}); err != nil {
@@ -39,7 +43,7 @@ func TestCut(t *testing.T) {
 	}
 	defer listener.Close()
 	dial := func(place int, patience time.Duration) (c net.Conn, err error) {
-		err = l.places[place].enter(func() (err error) {
+		err = l.Places[place].Enter(func() (err error) {
 			c, err = net.DialTimeout("tcp", "10.0.0.1:99", patience)
 			return err
 		})
@@ -63,7 +67,7 @@ func TestCut(t *testing.T) {
 	if _, err := client.Write([]byte("a")); err != nil || read(10*time.Second) != nil {
 		t.Fatal("the network does not carry anything")
 	}
-	if err := l.places[0].cut(true); err != nil {
+	if err := l.Places[0].Cut(true); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := client.Write([]byte("b")); err != nil {
@@ -80,7 +84,7 @@ func TestCut(t *testing.T) {
 	} else {
 		c.Close()
 	}
-	if err := l.places[0].cut(false); err != nil {
+	if err := l.Places[0].Cut(false); err != nil {
 		t.Fatal(err)
 	}
 	if err := read(10 * time.Second); err != nil {

@@ -1,4 +1,4 @@
-package loadgen
+package drill
 
 import (
 	"bufio"
@@ -123,7 +123,7 @@ func TestFindings(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			s := &server{data: map[string]string{}, broken: test.broken}
 			addr := s.listen(t)
-			load := Start([]string{addr}, Options{Clients: 4})
+			load := Start([]string{addr}, Options{Clients: 4, Dial: Dialer{}.Dial})
 			// The fault is in one of fifty keys that are left behind. This is enough to meet it.
 			wait.Until(t, "enough writes", func() bool { return load.Findings().Writes >= 1500 })
 			load.Stop()
@@ -147,8 +147,7 @@ func TestQuestions(t *testing.T) {
 	for _, stale := range []bool{false, true} {
 		s := &server{data: map[string]string{}}
 		addrs := []string{s.listen(t), s.listen(t)}
-		s.broken = func(s *server, args []string) (string, bool) { return "+PONG", args[0] == "PING" }
-		load := Start(addrs, Options{Clients: 2})
+		load := Start(addrs, Options{Clients: 2, Dial: Dialer{}.Dial})
 		questions, err := load.Prepare(addrs[0], 10)
 		if err != nil {
 			t.Fatal(err)

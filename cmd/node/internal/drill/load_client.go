@@ -1,15 +1,12 @@
-package loadgen
+package drill
 
 import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
-
-	"holdfast/test/kit/harness"
 )
 
 // client runs one command at a time on one connection.
@@ -17,7 +14,6 @@ type client struct {
 	load     *Load
 	target   *target
 	name     string
-	number   int
 	conn     Conn
 	troubled time.Time // when the first of the commands was sent that have failed since the last success; zero if none has
 
@@ -39,7 +35,8 @@ type client struct {
 
 const (
 	every   = 10                    // rounds between two keys that stay behind
-	leftFor = 86400                 // TTL of these keys in seconds: longer than any run
+	leftFor = 24 * time.Hour        // their TTL, unless the options have one: longer than any run
+	maxLeft = 100                   // of these keys for each client, if the options have a TTL
 	rest    = 10 * time.Millisecond // after an error
 )
 
@@ -53,22 +50,23 @@ func (c *client) run() {
 		c.round++
 		c.count()
 		c.set(c.round)
-		if c.round%every == 0 {
+		if c.round%every == 0 && c.mayLeave(c.round) {
 			c.leave(c.round)
 		}
 		c.look()
-		time.Sleep(time.Duration(c.load.interval.Load())) // wall time: the pace of a client
+		time.Sleep(time.Duration(c.load.interval.Load()))
 	}
 }
 
 func (c *client) count() {
 	c.asked.Add(1)
-	reply, fate := c.do("INCR", "count:"+c.name)
+	reply, fate := c.do("INCR", c.counter())
 	switch fate {
 	case unknown:
 		c.unknown++
 	case done:
-		got, last := reply.(int64), c.counted.Load()
+		got, _ := reply.(int64)
+		last := c.counted.Load()
 		switch {
 		case got <= last:
 			c.load.note(func(f *Findings) { f.Lost += int(last + 1 - got) }, "INCR count:%s: %d after %d", c.name, got, last)
@@ -83,7 +81,7 @@ func (c *client) count() {
 }
 
 func (c *client) set(round int64) {
-	switch _, fate := c.do("SET", "register:"+c.name, strconv.FormatInt(round, 10)); fate {
+	switch _, fate := c.do(setCommand(c.key("register"), round, c.load.options.TTL)...); fate {
 	case done:
 		c.register = round
 	case unknown:
@@ -92,29 +90,20 @@ func (c *client) set(round int64) {
 }
 
 func (c *client) leave(round int64) {
-	args := []string{"SET", c.left(round), strconv.FormatInt(round, 10)}
-	if !c.load.options.NoDeadlines {
-		args = append(args, "EX", strconv.Itoa(leftFor))
-	}
-	if _, fate := c.do(args...); fate == done {
+	if _, fate := c.do(setCommand(c.left(round), round, c.load.options.leftTTL())...); fate == done {
 		c.leftBehind = append(c.leftBehind, round)
 	}
 }
-
-func (c *client) left(round int64) string { return fmt.Sprintf("left:%s:%d", c.name, round) }
 
 // look reads the counter of another client.
 func (c *client) look() {
 	other := c.load.clients[rand.IntN(len(c.load.clients))]
 	least := other.counted.Load()
-	reply, fate := c.do("GET", "count:"+other.name)
+	reply, fate := c.do("GET", other.counter())
 	if fate != done {
 		return
 	}
-	var got int64
-	if reply != nil {
-		got, _ = strconv.ParseInt(reply.(string), 10, 64)
-	}
+	got := integer(reply)
 	if got < least {
 		c.load.note(func(f *Findings) { f.Stale++ }, "GET count:%s at %s: %d, but %d had been acknowledged", other.name, c.target.addr, got, least)
 	}
@@ -146,6 +135,9 @@ const (
 
 // do runs a command, and notes the outcome in the findings.
 func (c *client) do(args ...string) (any, fate) {
+	if c.load.stopped() && !c.troubled.IsZero() { // each further command might wait for a timeout
+		return nil, not
+	}
 	start := time.Now()
 	read := args[0] == "GET"
 	reply, err := c.try(args)
@@ -162,11 +154,19 @@ func (c *client) do(args ...string) (any, fate) {
 		}, "")
 		return reply, done
 	}
-	var answer harness.Error
-	isAnswer := errors.As(err, &answer)
+	return nil, c.failed(args, start, err)
+}
+
+// failed notes the error of a command.
+func (c *client) failed(args []string, start time.Time, err error) fate {
+	end := time.Now()
+	answer, isAnswer := errors.AsType[ErrorReply](err)
 	outcome := unknown
-	if read || errors.Is(err, errNotSent) || isAnswer && !strings.HasPrefix(string(answer), "UNCERTAIN") {
+	if args[0] == "GET" || errors.Is(err, errNotSent) || isAnswer && !strings.HasPrefix(answer.Error(), "UNCERTAIN") {
 		outcome = not
+	}
+	if !isAnswer {
+		c.load.suspect(c.target)
 	}
 	if !isAnswer && c.conn != nil {
 		c.conn.Close()
@@ -186,8 +186,8 @@ func (c *client) do(args ...string) (any, fate) {
 	if c.troubled.IsZero() {
 		c.troubled = start
 	}
-	time.Sleep(rest) // wall time: the pace of a client
-	return nil, outcome
+	time.Sleep(rest)
+	return outcome
 }
 
 var errNotSent = errors.New("no connection")
@@ -200,7 +200,16 @@ func (c *client) try(args []string) (any, error) {
 		}
 		c.conn = conn
 	}
-	return c.conn.Do(args...)
+	ttl := c.load.options.TTL
+	if args[0] != "INCR" || ttl == 0 {
+		return c.conn.Do(args...)
+	}
+	// Any increment may create the counter, since the store may have lost it.
+	replies, err := pipeline(c.conn, args, []string{"EXPIRE", args[1], seconds(ttl)})
+	if err != nil {
+		return nil, err
+	}
+	return replies[0], firstError(replies[:1])
 }
 
 // waited notes a reply for the running measurement. Failed commands before it are part of the
@@ -217,4 +226,5 @@ func (c *client) waited(start, end time.Time) {
 		}
 	}
 	c.answered.Store(asked.UnixNano())
+	c.target.hasReplied.Store(true)
 }

@@ -1,4 +1,4 @@
-package loadgen
+package drill
 
 import (
 	"testing"

@@ -1,27 +1,11 @@
-// Package loadgen makes load on a cluster that is being broken, measures how long clients wait,
-// and finds broken promises.
-//
-//   - load.go: start and stop clients, measure a fault (Measure), the Findings
-//   - client.go: what a client does
-//   - verify.go, clear.go: check what is in the store at the end, and remove it
-//   - ask.go: questions to a node that is paused
-//   - pauses.go, timeline.go: statistics
-//
-// Each client increments a counter of its own, sets a register, and sometimes leaves a key behind.
-// It also reads the counters of other clients: a value must not be behind what the other client
-// was told before.
-//
-// Package consistency checks more, but measures nothing.
-package loadgen
+package drill
 
 import (
 	"fmt"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"holdfast/test/kit/harness"
-	"holdfast/test/kit/wait"
 )
 
 // Load is a set of running clients.
@@ -74,33 +58,30 @@ type Options struct {
 	Prefix   string        // of all keys: choose a new one for each load
 	Timeline *Timeline     // records what clients see; may be nil
 
-	// Dial connects a client to its address. The default is harness.Dial.
+	// Dial connects a client to its address.
 	Dial func(addr string) (Conn, error)
 	// NoDeadlines is for stores that cannot set a deadline together with a value.
 	NoDeadlines bool
+	// TTL is for stores that have other users: every key expires, and their number is bounded. It has to outlast the load.
+	TTL time.Duration
+	// Mortal lists the addresses that may go down without a call of Down. See Run.Observe.
+	Mortal []string
 }
 
-// Conn connects a client to a store, for one command at a time. A harness.Error is an answer: the
-// command did not run, unless the error begins with UNCERTAIN. After any other error the outcome
-// is unknown, and the client connects again.
-type Conn interface {
-	Do(args ...string) (reply any, err error)
-	Close() error
-}
+// Patience only turns a hang into a failure with a message, so it lies far above what a slow and busy machine needs.
+const Patience = 2 * time.Minute
 
 // Start starts clients at some addresses.
 func Start(addrs []string, options Options) *Load {
-	if options.Dial == nil {
-		options.Dial = func(addr string) (Conn, error) { return harness.Dial(addr) }
-	}
 	l := &Load{options: options, timeline: options.Timeline, stop: make(chan struct{}), epoch: time.Now()}
 	l.Rest(options.Interval)
 	for _, addr := range addrs {
 		t := &target{addr: addr}
 		l.targets = append(l.targets, t)
 		for range options.Clients {
-			name := fmt.Sprintf("%s%d", options.Prefix, len(l.clients))
-			l.clients = append(l.clients, &client{load: l, target: t, name: name, number: len(l.clients)})
+			c := &client{load: l, target: t, name: strconv.Itoa(len(l.clients))}
+			l.clients = append(l.clients, c)
+			t.clients = append(t.clients, c)
 		}
 	}
 	for _, c := range l.clients {
@@ -141,38 +122,7 @@ func (l *Load) note(change func(*Findings), format string, args ...any) {
 	change(&l.findings)
 	if format != "" && len(l.findings.Details) < 20 {
 		text := fmt.Sprintf("%8.3fs  ", time.Since(l.epoch).Seconds()) + fmt.Sprintf(format, args...)
-		l.findings.Details = append(l.findings.Details, text)
-	}
-}
-
-// target is a node. Call Down before you break it, so that errors of its clients are excused.
-type target struct {
-	addr string
-	mu   sync.Mutex
-	down bool
-	upAt time.Time
-}
-
-// excused reports whether the node was down at any time since start.
-func (t *target) excused(start time.Time) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.down || t.upAt.After(start)
-}
-
-// Down says that the node at an address will be broken now.
-func (l *Load) Down(addr string) { l.set(addr, true) }
-
-// Up says that the node works again.
-func (l *Load) Up(addr string) { l.set(addr, false) }
-
-func (l *Load) set(addr string, down bool) {
-	for _, t := range l.targets {
-		if t.addr == addr {
-			t.mu.Lock()
-			t.down, t.upAt = down, time.Now()
-			t.mu.Unlock()
-		}
+		l.findings.Details = append(l.findings.Details, printable(text))
 	}
 }
 
@@ -187,8 +137,8 @@ func (l *Load) Measure(atLeast time.Duration, fault func() error) (pause time.Du
 	if err := fault(); err != nil {
 		return 0, err
 	}
-	time.Sleep(atLeast) // wall time: the least length of the measurement
-	return l.Pause(wait.Patience)
+	time.Sleep(atLeast)
+	return l.Pause(Patience)
 }
 
 // Watch begins a measurement. Pause ends it. Use both instead of Measure to measure several loads
@@ -220,12 +170,13 @@ func (l *Load) Pause(limit time.Duration) (pause time.Duration, err error) {
 // leaves out nodes that are down.
 func (l *Load) Served(timeout time.Duration) error {
 	after := time.Now()
-	return wait.Within(timeout, func() error {
-		for _, c := range l.clients {
-			if c.answered.Load() < after.UnixNano() && !c.target.excused(after) {
+	for _, c := range l.clients {
+		for c.answered.Load() < after.UnixNano() && !c.target.excused(after) {
+			if time.Since(after) > timeout {
 				return fmt.Errorf("client %s of %s has waited %v for a reply", c.name, c.target.addr, timeout)
 			}
+			time.Sleep(rest)
 		}
-		return nil
-	})
+	}
+	return nil
 }

@@ -1,4 +1,4 @@
-package loadgen
+package drill
 
 import (
 	"fmt"
@@ -21,8 +21,7 @@ func (p Pauses) Percentile(percent int) time.Duration {
 }
 
 func (p Pauses) String() string {
-	ms := func(d time.Duration) string { return fmt.Sprintf("%.1f", float64(d.Microseconds())/1000) }
-	return fmt.Sprintf("n=%d p50=%s p99=%s max=%s ms", len(p), ms(p.Percentile(50)), ms(p.Percentile(99)), ms(p.Percentile(100)))
+	return fmt.Sprintf("n=%d p50=%s p99=%s max=%s ms", len(p), Millis(p.Percentile(50)), Millis(p.Percentile(99)), Millis(p.Percentile(100)))
 }
 
 // Steps are the limits between the bars of Bars.

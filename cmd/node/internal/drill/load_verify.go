@@ -1,11 +1,9 @@
-package loadgen
+package drill
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
-
-	"holdfast/test/kit/harness"
 )
 
 // Verify compares the keys in the store with what the clients were told, and returns all findings.
@@ -25,11 +23,11 @@ func (l *Load) Verify(addr string) (Findings, error) {
 }
 
 func (c *client) verify(conn Conn) error {
-	replies, err := pipeline(conn, []string{"GET", "count:" + c.name}, []string{"GET", "register:" + c.name})
+	replies, err := readAll(conn, []string{"GET", c.counter()}, []string{"GET", c.key("register")})
 	if err != nil {
 		return err
 	}
-	count, register := number(replies[0]), number(replies[1])
+	count, register := integer(replies[0]), integer(replies[1])
 	least := c.counted.Load()
 	if count < least {
 		c.load.note(func(f *Findings) { f.Lost += int(least - count) }, "at the end count:%s is %d, but %d had been acknowledged", c.name, count, least)
@@ -59,15 +57,15 @@ func (c *client) verifyLeft(conn Conn, rounds []int64) error {
 			commands = append(commands, []string{"TTL", c.left(round)})
 		}
 	}
-	replies, err := pipeline(conn, commands...)
+	replies, err := readAll(conn, commands...)
 	if err != nil {
 		return err
 	}
 	for i, round := range rounds {
-		kept := number(replies[i]) == round
+		kept := integer(replies[i]) == round
 		if len(replies) > len(rounds) {
 			ttl, _ := replies[len(rounds)+i].(int64)
-			kept = kept && ttl > 0 && ttl <= leftFor
+			kept = kept && ttl > 0 && (ttl <= int64(leftFor.Seconds()) || c.load.options.TTL > 0) // a touch policy may add slack
 		}
 		if !kept {
 			c.load.note(func(f *Findings) { f.Lost++ }, "at the end %s is %v", c.left(round), replies[i])
@@ -76,29 +74,8 @@ func (c *client) verifyLeft(conn Conn, rounds []int64) error {
 	return nil
 }
 
-// pipeline runs several commands, in one write if the connection can do that. Error replies are
-// among the replies.
-func pipeline(conn Conn, commands ...[]string) ([]any, error) {
-	if c, ok := conn.(interface {
-		Pipeline(commands ...[]string) ([]any, error)
-	}); ok {
-		return c.Pipeline(commands...)
-	}
-	var replies []any
-	for _, args := range commands {
-		reply, err := conn.Do(args...)
-		if e, ok := err.(harness.Error); ok {
-			reply = e
-		} else if err != nil {
-			return nil, err
-		}
-		replies = append(replies, reply)
-	}
-	return replies, nil
-}
-
-func number(reply any) int64 {
-	s, _ := reply.(string)
-	n, _ := strconv.ParseInt(s, 10, 64)
-	return n
+// readAll is pipeline for the final check, where an error reply must not pass for a missing key.
+func readAll(conn Conn, commands ...[]string) ([]any, error) {
+	replies, err := pipeline(conn, commands...)
+	return replies, cmp.Or(err, firstError(replies))
 }

@@ -1,17 +1,12 @@
-package loadgen
+package drill
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strconv"
 	"time"
-
-	"holdfast/test/kit/harness"
 )
-
-// answerTimeout is how long a node may take to answer after it has been resumed.
-const answerTimeout = 30 * time.Second
 
 // Questions are sent to a paused node. Its kernel accepts them. They are the first thing that the
 // node reads when it is resumed, before it can notice that time has passed. If it still believes
@@ -22,8 +17,15 @@ type Questions struct {
 	asked []question
 }
 
+// splitConn is a Conn that can send first and receive later.
+type splitConn interface {
+	Conn
+	Send(args ...string) error
+	Receive() (any, error)
+}
+
 type question struct {
-	conn   *harness.Conn
+	conn   splitConn
 	client *client
 	least  int64 // the acknowledged value of the counter when the question was sent
 }
@@ -41,9 +43,9 @@ func (l *Load) Prepare(addr string, questions int) (*Questions, error) {
 	for range questions {
 		dialled, err := l.options.Dial(addr)
 		if err == nil {
-			conn := dialled.(*harness.Conn) // only this kind can send first and receive later
+			conn := dialled.(splitConn)
 			q.asked = append(q.asked, question{conn: conn, client: elsewhere[rand.IntN(len(elsewhere))]})
-			_, err = conn.Do("PING")
+			_, err = conn.Do("GET", elsewhere[0].counter()) // then the node has accepted the connection
 		}
 		if err != nil {
 			q.Close()
@@ -58,7 +60,7 @@ func (q *Questions) Ask() error {
 	for i := range q.asked {
 		a := &q.asked[i]
 		a.least = a.client.counted.Load()
-		if err := a.conn.Send("GET", "count:"+a.client.name); err != nil {
+		if err := a.conn.Send("GET", a.client.counter()); err != nil {
 			return fmt.Errorf("ask %s: %w", q.addr, err)
 		}
 	}
@@ -68,19 +70,17 @@ func (q *Questions) Ask() error {
 // Answers reads the replies. A reply that is behind the value acknowledged before Ask is stale.
 // Error replies are allowed.
 func (q *Questions) Answers() error {
+	defer time.AfterFunc(Patience, q.Close).Stop()
 	for _, a := range q.asked {
-		a.conn.SetReadDeadline(time.Now().Add(answerTimeout))
 		reply, err := a.conn.Receive()
-		var refused harness.Error
 		switch {
-		case errors.As(err, &refused):
+		case errors.As(err, new(ErrorReply)):
 			q.load.note(func(f *Findings) { f.Excused++ }, "")
 			continue
 		case err != nil:
 			return fmt.Errorf("question to %s from before it woke: %w", q.addr, err)
 		}
-		text, _ := reply.(string)
-		got, _ := strconv.ParseInt(text, 10, 64)
+		got := integer(reply)
 		q.load.note(func(f *Findings) { f.Reads++ }, "")
 		if got < a.least {
 			q.load.note(func(f *Findings) { f.Stale++ }, "GET count:%s at %s, which stood still: %d, but %d had been acknowledged", a.client.name, q.addr, got, a.least)
@@ -93,5 +93,32 @@ func (q *Questions) Answers() error {
 func (q *Questions) Close() {
 	for _, a := range q.asked {
 		a.conn.Close()
+	}
+}
+
+// standingQuestions is the number of idle connections that askWhenDown keeps.
+const standingQuestions = 8
+
+// askWhenDown keeps questions ready for a node, and asks them whenever it goes down, until ctx ends. The node's own clients
+// would miss its stale reads, because they are waiting for a write. Errors mean nothing here, since the node may be dead.
+func (l *Load) askWhenDown(ctx context.Context, t *target) {
+	await := func(down bool) bool {
+		for ctx.Err() == nil && t.isDown() != down {
+			time.Sleep(Tick)
+		}
+		return ctx.Err() == nil
+	}
+	for await(false) {
+		q, err := l.Prepare(t.addr, standingQuestions)
+		if err != nil {
+			time.Sleep(Settle)
+			continue
+		}
+		release := context.AfterFunc(ctx, q.Close)
+		if await(true) && q.Ask() == nil {
+			q.Answers()
+		}
+		release()
+		q.Close()
 	}
 }

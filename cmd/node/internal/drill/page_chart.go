@@ -1,4 +1,4 @@
-package main
+package drill
 
 import (
 	"fmt"
@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"holdfast/test/internal/loadgen"
 )
 
 // A drawing has its own coordinates, and the browser stretches it to the width of the page. x
@@ -47,7 +45,7 @@ type tick struct {
 
 // newChart draws the moments in a range, and the faults among them. Times of faults count from the
 // first moment.
-func newChart(moments []loadgen.Moment, from, to int, faults []fault, topRate float64) chart {
+func newChart(moments []Moment, from, to int, faults []fault, topRate float64) chart {
 	from, to = max(0, from), min(to, len(moments))
 	each := max(1, (to-from+maxColumns-1)/maxColumns) // moments in a column
 	var rates, p50, p99 []float64
@@ -68,7 +66,7 @@ func newChart(moments []loadgen.Moment, from, to int, faults []fault, topRate fl
 			slices.Sort(medians)
 			halves = medians[len(medians)/2]
 		}
-		rates = append(rates, float64(replies)/(float64(len(group))*loadgen.Tick.Seconds()))
+		rates = append(rates, float64(replies)/(float64(len(group))*Tick.Seconds()))
 		p50 = append(p50, waitHeight(halves))
 		p99 = append(p99, waitHeight(worst))
 		if errors > 0 {
@@ -79,7 +77,7 @@ func newChart(moments []loadgen.Moment, from, to int, faults []fault, topRate fl
 	c.Replies = area(rates, topRate)
 	c.P50, c.P99 = steps(p50), steps(p99)
 	column := func(at time.Duration) float64 {
-		return (float64(at)/float64(loadgen.Tick) - float64(from)) / float64(each)
+		return (float64(at)/float64(Tick) - float64(from)) / float64(each)
 	}
 	for _, f := range faults {
 		begin, end := max(0, column(f.at)), min(float64(c.Columns), column(f.back))
@@ -89,11 +87,11 @@ func newChart(moments []loadgen.Moment, from, to int, faults []fault, topRate fl
 		verb, _, _ := strings.Cut(f.kind, "-")
 		class := f.kind[strings.LastIndexByte(f.kind, '-')+1:]
 		c.Faults = append(c.Faults, mark{begin, end - begin, class, verb,
-			fmt.Sprintf("%s, %s, at %.1f s: pause %s ms", f.kind, f.victim, f.at.Seconds(), ms(f.pause))})
+			fmt.Sprintf("%s, %s, at %.1f s: pause %s ms", f.kind, f.victim, f.at.Seconds(), Millis(f.pause))})
 	}
 	for i := range 3 {
 		rate := topRate * float64(2-i) / 2
-		c.Rates = append(c.Rates, tick{float64(i) * 50, thousands(int(rate))})
+		c.Rates = append(c.Rates, tick{float64(i) * 50, Thousands(int(rate))})
 	}
 	for _, wait := range []time.Duration{100 * time.Microsecond, time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond, time.Second, 10 * time.Second} {
 		c.Waits = append(c.Waits, tick{waitHeight(wait), shortDuration(wait)})
@@ -188,10 +186,10 @@ func number(x float64) string {
 }
 
 // topRate returns a round number that is at least as high as every rate.
-func topRate(moments []loadgen.Moment) float64 {
+func topRate(moments []Moment) float64 {
 	most := 1.0
 	for _, m := range moments {
-		most = max(most, float64(m.Replies)/loadgen.Tick.Seconds())
+		most = max(most, float64(m.Replies)/Tick.Seconds())
 	}
 	decade := math.Pow(10, math.Floor(math.Log10(most)))
 	for _, factor := range []float64{1, 1.2, 1.6, 2, 3, 4, 5, 6, 8} {

@@ -1,7 +1,8 @@
-package loadgen
+package drill
 
 import (
 	"math/bits"
+	"slices"
 	"sync"
 	"time"
 )
@@ -15,8 +16,12 @@ type Timeline struct {
 	Began time.Time
 
 	mu      sync.Mutex
-	moments []*moment
+	past    []Moment
+	moments []*moment // those that follow, to which a client may still add
 }
+
+// openMoments bounds the moments that keep all their waits, which would take 30 MB for each hour.
+const openMoments = 100
 
 type moment struct {
 	replies, errors int
@@ -37,11 +42,15 @@ type Moment struct {
 func (t *Timeline) Moments() []Moment {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	list := make([]Moment, len(t.moments))
-	for i, m := range t.moments {
-		list[i] = Moment{m.replies, m.errors, m.waits.percentile(50), m.waits.percentile(99)}
+	list := slices.Clone(t.past)
+	for _, m := range t.moments {
+		list = append(list, m.summary())
 	}
 	return list
+}
+
+func (m *moment) summary() Moment {
+	return Moment{m.replies, m.errors, m.waits.percentile(50), m.waits.percentile(99)}
 }
 
 // reply notes a reply. Waits at nodes that were down do not count.
@@ -64,11 +73,15 @@ func (t *Timeline) at(at time.Time, change func(*moment)) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	i := int(at.Sub(t.Began) / Tick)
+	i := max(0, int(at.Sub(t.Began)/Tick)-len(t.past))
 	for len(t.moments) <= i {
 		t.moments = append(t.moments, &moment{})
 	}
 	change(t.moments[i])
+	for len(t.moments) > openMoments {
+		t.past = append(t.past, t.moments[0].summary())
+		t.moments = t.moments[1:]
+	}
 }
 
 // waits counts waits by their length in µs. A bucket is an eighth of a power of two wide, so a
@@ -93,7 +106,7 @@ func (w *waits) percentile(percent int) time.Duration {
 			return time.Duration(bucketEnd(i)) * time.Microsecond
 		}
 	}
-	panic("loadgen: waits are not in their buckets")
+	panic("drill: waits are not in their buckets")
 }
 
 // bucketOf returns the number of the bucket for a length. Lengths below 16 have a bucket each.

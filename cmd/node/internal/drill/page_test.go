@@ -1,6 +1,4 @@
-//go:build long
-
-package main
+package drill
 
 import (
 	"encoding/xml"
@@ -14,46 +12,35 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"holdfast/test/internal/loadgen"
 )
 
 // sample returns the report of ten seconds. At 2.5 s a leader is killed, and no client gets a
 // reply for 0.6 s. At 7 s a follower is cut off.
-func sample() *report {
-	r := &report{
-		pauses: map[string]loadgen.Pauses{"kill-leader": {600 * time.Millisecond}, "cut-follower": {20 * time.Millisecond}, "restart": {5 * time.Millisecond}},
+func sample() *Report {
+	r := &Report{
+		pauses: map[string]Pauses{"kill-leader": {600 * time.Millisecond}, "cut-follower": {20 * time.Millisecond}, "restart": {5 * time.Millisecond}},
 		faults: []fault{
-			{"kill-leader", "n2", 2500 * time.Millisecond, 3500 * time.Millisecond, 600 * time.Millisecond, 5 * time.Millisecond},
-			{"cut-follower", "n1", 7 * time.Second, 8250 * time.Millisecond, 20 * time.Millisecond, 0},
+			{"kill-leader", "n2", 2500 * time.Millisecond, 3500 * time.Millisecond, 600 * time.Millisecond},
+			{"cut-follower", "n1", 7 * time.Second, 8250 * time.Millisecond, 20 * time.Millisecond},
 		},
-		findings: loadgen.Findings{Writes: 9000, Reads: 1234, Excused: 3},
+		Findings: Findings{Writes: 9000, Reads: 1234, Excused: 3},
 		lasted:   10 * time.Second,
 	}
-	r.settings.add("Further flags of nodes", "--snapshot-bytes 1 <b>")
+	r.Settings.Add("Further flags of nodes", "--snapshot-bytes 1 <b>")
 	for i := range 100 {
-		m := loadgen.Moment{Replies: 150, P50: time.Millisecond, P99: 10 * time.Millisecond}
+		m := Moment{Replies: 150, P50: time.Millisecond, P99: 10 * time.Millisecond}
 		if i >= 25 && i < 31 {
-			m = loadgen.Moment{}
+			m = Moment{}
 		}
 		r.moments = append(r.moments, m)
 	}
 	return r
 }
 
-// sampleComparison returns a report with one fault of each store.
-func sampleComparison() *comparisonReport {
-	r := &comparisonReport{results: map[result]*outcome{}, faults: map[string]int{"Holdfast": 1}, lasted: 20 * time.Second}
-	for i, crowd := range crowdNames {
-		r.results[result{"kill-leader", crowd}] = &outcome{pauses: loadgen.Pauses{time.Duration(i+1) * 100 * time.Millisecond}, findings: loadgen.Findings{Writes: 10}}
-	}
-	return r
-}
-
-func write(t *testing.T, p page) string {
+func write(t *testing.T, p Page) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "report.html")
-	if err := writePage(file, p); err != nil {
+	if err := WritePage(file, p); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(file)
@@ -66,10 +53,11 @@ func write(t *testing.T, p page) string {
 // The report is well-formed, and loads nothing else.
 func TestPage(t *testing.T) {
 	bad := sample()
-	bad.findings.Lost, bad.differ = 3, errors.New("the digests differ")
-	bad.findings.Details = []string{"GET <count> was 3"}
-	for name, p := range map[string]page{
-		"good": sample().page(), "bad": bad.page(), "empty": (&report{}).page(), "peers": sampleComparison().page(),
+	bad.Findings.Lost, bad.Differ = 3, errors.New("the digests differ")
+	bad.Findings.Details = []string{"GET <count> was 3"}
+	for name, p := range map[string]Page{
+		"good": sample().page(), "bad": bad.page(), "empty": (&Report{}).page(),
+		"peers": {Peers: []PeerTable{{Columns: []string{"n"}, Rows: []PeerRow{{"etcd", false, []Cell{{"1", true}}}}}}},
 	} {
 		text := write(t, p)
 		if reference := regexp.MustCompile(`(?i)https?:|//\w|\b(src|href|action|data)\s*=|url\(|@import|<script|<link|<iframe`).FindString(text); reference != "" {
@@ -192,9 +180,9 @@ func TestCloseup(t *testing.T) {
 // An hour fits into the columns of a page. In a column with several moments, the longest wait and
 // the errors are still visible.
 func TestLongChart(t *testing.T) {
-	moments := make([]loadgen.Moment, 36_000)
+	moments := make([]Moment, 36_000)
 	for i := range moments {
-		moments[i] = loadgen.Moment{Replies: 100, P50: time.Millisecond, P99: time.Millisecond}
+		moments[i] = Moment{Replies: 100, P50: time.Millisecond, P99: time.Millisecond}
 	}
 	moments[18_000].P99, moments[18_000].Errors = 10*time.Second, 1
 	c := newChart(moments, 0, len(moments), []fault{{kind: "kill-leader", at: 30 * time.Minute, back: 30*time.Minute + time.Second}}, 1000)
@@ -208,7 +196,7 @@ func TestLongChart(t *testing.T) {
 
 func TestWords(t *testing.T) {
 	for n, want := range map[int]string{0: "0", 999: "999", 1000: "1,000", 1234567: "1,234,567"} {
-		if got := thousands(n); got != want {
+		if got := Thousands(n); got != want {
 			t.Errorf("%d is %s", n, got)
 		}
 	}
@@ -218,49 +206,8 @@ func TestWords(t *testing.T) {
 			t.Errorf("%v is %s", d, got)
 		}
 	}
-	if got := topRate([]loadgen.Moment{{Replies: 131}, {Replies: 3}}); got != 1600 {
+	if got := topRate([]Moment{{Replies: 131}, {Replies: 3}}); got != 1600 {
 		t.Errorf("1310 a second fit below %v", got)
 	}
-	help := "  --election-timeout=500ms  How long ($HOLDFAST_ELECTION_TIMEOUT)."
-	if got := defaultOf("election-timeout", help) + defaultOf("max-entry-bytes", help); got != "500ms" {
-		t.Errorf("the default is %q", got)
-	}
-}
 
-// The comparison judges only Holdfast. Increments that go-redis sends again at the broken node do
-// not count against it.
-func TestComparison(t *testing.T) {
-	tests := []struct {
-		name  string
-		crowd int
-		f     loadgen.Findings
-		good  bool
-	}{
-		{"nothing", 0, loadgen.Findings{}, true},
-		{"an error at a surviving node", 0, loadgen.Findings{Errors: 1}, false},
-		{"a duplicate at a surviving node", 0, loadgen.Findings{Duplicated: 1}, false},
-		{"an error and a duplicate at the broken node", 1, loadgen.Findings{Errors: 1, Duplicated: 1}, true},
-		{"a lost write at the broken node", 1, loadgen.Findings{Lost: 1}, false},
-		{"a stale read at the broken node", 1, loadgen.Findings{Stale: 1}, false},
-		{"everything in Redis", 2, loadgen.Findings{Errors: 1, Lost: 1, Duplicated: 1, Stale: 1}, true},
-	}
-	for _, test := range tests {
-		r := sampleComparison()
-		r.results[result{"kill-leader", crowdNames[test.crowd]}].findings = test.f
-		if r.good() != test.good {
-			t.Errorf("%s: good is %v", test.name, r.good())
-		}
-	}
-	r := sampleComparison()
-	r.differ = []error{errors.New("Holdfast: the digests differ")}
-	if r.good() {
-		t.Error("states that differ are good")
-	}
-	var out strings.Builder
-	r.print(&out)
-	for i, crowd := range crowdNames {
-		if want := fmt.Sprintf("%-40s    1 %4d00.0", crowd, i+1); !strings.Contains(out.String(), want) {
-			t.Errorf("no row %q in:\n%s", want, out.String())
-		}
-	}
 }

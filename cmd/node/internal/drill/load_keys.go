@@ -1,0 +1,35 @@
+package drill
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"time"
+)
+
+func (c *client) key(kind string) string { return c.load.options.Prefix + kind + ":" + c.name }
+
+func (c *client) counter() string { return c.key("count") }
+
+// left names the key that stays behind from a round.
+func (c *client) left(round int64) string { return fmt.Sprintf("%s:%d", c.key("left"), round) }
+
+func (c *client) mayLeave(round int64) bool { return c.load.options.TTL == 0 || round <= maxLeft*every }
+
+func (o Options) leftTTL() time.Duration {
+	if o.NoDeadlines {
+		return 0
+	}
+	return cmp.Or(o.TTL, leftFor)
+}
+
+// setCommand sets no deadline if ttl is 0.
+func setCommand(key string, value int64, ttl time.Duration) []string {
+	args := []string{"SET", key, strconv.FormatInt(value, 10)}
+	if ttl > 0 {
+		args = append(args, "EX", seconds(ttl))
+	}
+	return args
+}
+
+func seconds(d time.Duration) string { return strconv.Itoa(int(d.Seconds())) }

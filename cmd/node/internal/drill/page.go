@@ -1,0 +1,249 @@
+package drill
+
+import (
+	_ "embed"
+	"fmt"
+	"html/template"
+	"os"
+	"slices"
+	"strings"
+	"time"
+)
+
+//go:embed page.html
+var pageHTML string
+
+// Page is the content of an HTML report. The report loads nothing from the network.
+type Page struct {
+	Title    string
+	Good     bool
+	Verdict  string
+	Summary  string
+	Remarks  []string
+	Tiles    []tile
+	Timeline *chart
+	Closeups []chart
+	Groups   []Group // pauses
+	Goals    []string
+	Peers    []PeerTable
+	Settings Settings
+	Details  []string
+	Notes    []string // explanations
+}
+
+// PeerTable compares groups of clients.
+type PeerTable struct {
+	Title, Text string
+	Columns     []string
+	Rows        []PeerRow
+	Goals       []string
+	Pauses      Group
+}
+
+// PeerRow is one group of clients.
+type PeerRow struct {
+	Name  string
+	Own   bool
+	Cells []Cell
+}
+
+// Cell is a figure in a PeerRow.
+type Cell struct {
+	Text string
+	Bad  bool
+}
+
+// tile is an important figure at the top.
+type tile struct {
+	Name, Value string
+	Bad         bool
+}
+
+// Group is a table of pauses with a title.
+type Group struct {
+	Title string
+	Rows  []pauseRow
+}
+
+// pauseRow has the pauses of one kind: as text, and as marks on a logarithmic scale.
+type pauseRow struct {
+	Name                    string
+	N                       int
+	Min, P50, P90, P99, Max string
+	Marks                   []float64 // per cent from the left
+	Middle                  float64
+}
+
+// Add appends a row.
+func (g *Group) Add(r Row) {
+	p := pauseRow{Name: r.Name, N: len(r.Pauses), Middle: 100 * scale(r.Percentile(50))}
+	for _, at := range []struct {
+		percent int
+		text    *string
+	}{{0, &p.Min}, {50, &p.P50}, {90, &p.P90}, {99, &p.P99}, {100, &p.Max}} {
+		*at.text = Millis(r.Percentile(at.percent))
+	}
+	for _, pause := range r.Pauses {
+		p.Marks = append(p.Marks, min(100, 100*scale(pause)))
+	}
+	g.Rows = append(g.Rows, p)
+}
+
+// Scale returns the labels below the marks.
+func (Group) Scale() (ticks []tick) {
+	for _, wait := range []time.Duration{100 * time.Microsecond, time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond, time.Second, 10 * time.Second} {
+		ticks = append(ticks, tick{100 * scale(wait), shortDuration(wait)})
+	}
+	return ticks
+}
+
+// CheckWritable finds out before a drill what WritePage would find out after it. It leaves no empty file behind.
+func CheckWritable(file string) error {
+	if file == "" {
+		return nil
+	}
+	_, missing := os.Lstat(file)
+	f, err := os.OpenFile(file, os.O_CREATE|os.O_WRONLY, 0o666)
+	if err != nil {
+		return fmt.Errorf("--report: %w", err)
+	}
+	if missing != nil {
+		os.Remove(file)
+	}
+	return f.Close()
+}
+
+// WritePage writes a page to a file.
+func WritePage(file string, p Page) error {
+	f, err := os.Create(file)
+	if err != nil {
+		return err
+	}
+	if err := template.Must(template.New("page").Parse(pageHTML)).Execute(f, p); err != nil {
+		f.Close()
+		return fmt.Errorf("write %s: %w", file, err)
+	}
+	return f.Close()
+}
+
+// page returns the report as a page for a browser.
+func (r *Report) page() Page {
+	f := r.Findings
+	p := Page{
+		Title: "Holdfast failover drill", Good: r.Good(), Verdict: r.verdict(), Summary: r.summary(),
+		Tiles: []tile{
+			{"errors at " + r.served(), Thousands(f.Errors), f.Errors > 0},
+			{"acknowledged writes lost", Thousands(f.Lost), f.Lost > 0},
+			{"duplicated increments", Thousands(f.Duplicated), f.Duplicated > 0},
+			{"stale reads", Thousands(f.Stale), f.Stale > 0},
+		},
+		Settings: r.Settings, Details: f.Details, Goals: r.Goals, Remarks: r.Remarks,
+		Notes: r.notes(),
+	}
+	equal := tile{"final states of the nodes", "equal", false}
+	if r.Differ != nil {
+		equal.Value, equal.Bad = "DIFFER", true
+		p.Details = append(p.Details, r.Differ.Error())
+	}
+	if r.Compared {
+		p.Tiles = append(p.Tiles, equal)
+	}
+	if r.Unfinished != nil {
+		p.Details = append(p.Details, r.Unfinished.Error())
+	}
+	if _, pause := r.worst(); pause > 0 {
+		p.Tiles = append(p.Tiles, tile{"longest pause", Millis(pause) + " ms", false})
+	}
+
+	rates := topRate(r.moments)
+	if len(r.moments) > 0 {
+		c := newChart(r.moments, 0, len(r.moments), r.faults, rates)
+		c.timeAxis(0, time.Duration(len(r.moments))*Tick, 0)
+		p.Timeline = &c
+	}
+	for _, row := range r.rows() {
+		if f, ok := r.typical(row.Name); ok {
+			p.Closeups = append(p.Closeups, r.closeup(f, rates))
+		}
+	}
+	groups := []Group{{Title: "While a node breaks"}, {Title: "While it comes back"}}
+	for _, row := range r.rows() {
+		i := 0
+		if slices.Contains(returns, row.Name) {
+			i = 1
+		}
+		groups[i].Add(row)
+	}
+	for _, g := range groups {
+		if len(g.Rows) > 0 {
+			p.Groups = append(p.Groups, g)
+		}
+	}
+	return p
+}
+
+// notes explain the page.
+func (r *Report) notes() []string {
+	kinds := "kill is SIGKILL, pause is SIGSTOP, stop is SIGTERM; cut separates a node from the others: every packet is lost, without an error. failover is CLUSTER FAILOVER at a follower: the old leader keeps running, so the clients of all nodes are counted. kill-loaded-leader comes while clients do not rest between their commands. The leader is the node that all writes go through, a follower one of the other two. \"nothing\" is a second without any fault: what clients wait anyway. restart, resume and rejoin are the pauses while the broken node comes back."
+	if r.observed {
+		kinds = "failover is a change of the leader or of the server's process. down is a node that stopped serving without one, and return is its coming back. stall is a long wait without a known cause. \"nothing\" is the longest wait apart from these."
+	}
+	return []string{
+		"A pause is the longest that any client of " + r.served() + " waited for a reply after a fault. A command that was on its way counts from the fault on.",
+		kinds,
+		"Each client increments a counter, sets a register, leaves keys with a deadline behind, and reads the counter of another client, which must not be behind what that client had been told. At the end every counter, register and key is compared with what was acknowledged.",
+		"Errors and missing answers at the broken node itself are expected and not counted: its clients have to connect elsewhere.",
+	}
+}
+
+// typical returns the fault of a kind whose pause is closest to the median.
+func (r *Report) typical(kind string) (middle fault, ok bool) {
+	median := r.pauses[kind].Percentile(50)
+	for _, f := range r.faults {
+		if f.kind == kind && (!ok || (f.pause-median).Abs() < (middle.pause-median).Abs()) {
+			middle, ok = f, true
+		}
+	}
+	return middle, ok
+}
+
+const (
+	closeupBefore = 500 * time.Millisecond
+	closeupAfter  = 2500 * time.Millisecond
+)
+
+// closeup returns a chart of a fault, from shortly before it until after it.
+func (r *Report) closeup(f fault, rates float64) chart {
+	from, to := int((f.at-closeupBefore)/Tick), int((f.at+closeupAfter)/Tick)
+	c := newChart(r.moments, from, to, []fault{f}, rates)
+	c.Title = f.kind
+	c.Subtitle = fmt.Sprintf("pause %s ms", Millis(f.pause))
+	begin := time.Duration(max(0, from)) * Tick
+	c.timeAxis(begin, begin+time.Duration(c.Columns)*Tick, f.at)
+	return c
+}
+
+// Verbs returns the kinds of fault in a chart, for its legend.
+func (c chart) Verbs() (list []string) {
+	for _, f := range c.Faults {
+		if !slices.Contains(list, f.Verb) {
+			list = append(list, f.Verb)
+		}
+	}
+	slices.Sort(list)
+	return list
+}
+
+// Few reports whether there is room for a label at each fault.
+func (c chart) Few() bool { return len(c.Faults) <= 8 }
+
+// Percent returns the position of a column.
+func (c chart) Percent(x float64) string {
+	return number(100*x/float64(max(1, c.Columns))) + "%"
+}
+
+// Label returns a short name of the fault.
+func (m mark) Label() string {
+	kind, _, _ := strings.Cut(m.Title, ",")
+	return strings.ReplaceAll(kind, "-", " ")
+}

@@ -1,0 +1,173 @@
+package drill
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"log"
+	"slices"
+	"time"
+)
+
+const (
+	Watch  = time.Second // least time to watch clients after a fault
+	Settle = time.Second // further time after a node's return, until the next fault
+
+	questions = 30 // to a silent node
+)
+
+// Calm is no fault at all: it shows how long clients wait anyway.
+const Calm = "nothing"
+
+// The ways in which a node comes back.
+const (
+	Restart  = "restart"
+	Resume   = "resume"
+	Rejoin   = "rejoin"
+	returned = "return" // in a way that is not known
+)
+
+var returns = []string{Restart, Resume, Rejoin, returned}
+
+// Run is a load and the record of its faults. It prints each pause once it is known. Only Say is safe for concurrent use.
+type Run struct {
+	Load  *Load
+	Label string // precedes each pause that is printed
+
+	out    *log.Logger
+	report Report
+}
+
+// fault is a fault that has happened. Times count from the beginning of the run.
+type fault struct {
+	kind     string
+	victim   string
+	at, back time.Duration // when the node was broken, and when its return began
+	pause    time.Duration // of clients of the other nodes
+}
+
+// Begin starts a load.
+func Begin(out io.Writer, addrs []string, options Options) *Run {
+	options.Timeline = NewTimeline()
+	return &Run{Load: Start(addrs, options), out: log.New(out, "", 0), report: Report{pauses: map[string]Pauses{}}}
+}
+
+func (r *Run) elapsed() time.Duration { return time.Since(r.Load.timeline.Began) }
+
+// Say prints a line with the time.
+func (r *Run) Say(format string, args ...any) {
+	r.out.Printf("%6.1fs  %s", r.elapsed().Seconds(), printable(fmt.Sprintf(format, args...)))
+}
+
+// note keeps a pause and prints it.
+func (r *Run) note(row, victim string, pause time.Duration) {
+	r.report.pauses[row] = append(r.report.pauses[row], pause)
+	r.Say("%s%-18s %-2s  %8s ms", r.Label, row, victim, Millis(pause))
+}
+
+// Record notes a fault that the caller has measured, and that ends now.
+func (r *Run) Record(kind, victim string, began time.Time, pause time.Duration) {
+	r.report.faults = append(r.report.faults, fault{kind, victim, began.Sub(r.Load.timeline.Began), r.elapsed(), pause})
+	r.note(kind, victim, pause)
+}
+
+// Rest measures a time without a fault.
+func (r *Run) Rest() error {
+	pause, err := r.Load.Measure(Watch, func() error { return nil })
+	if err == nil {
+		r.note(Calm, "", pause)
+	}
+	return err
+}
+
+// Step is a fault to make.
+type Step struct {
+	Kind         string // such as kill-leader
+	Victim, Addr string
+	Break        func() error
+
+	// Return is Restart, Resume or Rejoin. Without one the fault is planned: it leaves nothing to mend, and excuses no client.
+	Return           string
+	Mend, AwaitReady func() error
+}
+
+// Inflict breaks a node and mends it, and measures the pause of each.
+func (r *Run) Inflict(s Step) error {
+	if s.Return == "" {
+		return r.inflictPlanned(s)
+	}
+	ask, broken := 0, Watch
+	if s.Return != Restart { // the node is only silent, and its state becomes outdated meanwhile
+		ask, broken = questions, Watch+Watch/4
+	}
+	asked, err := r.Load.Prepare(s.Addr, ask)
+	if err != nil {
+		return err
+	}
+	defer asked.Close()
+	r.Load.Down(s.Addr)
+	began := time.Now()
+	pause, err := r.Load.Measure(broken, s.Break)
+	if err != nil {
+		return err
+	}
+	r.Record(s.Kind, s.Victim, began, pause)
+	if err := asked.Ask(); err != nil {
+		return err
+	}
+	if err := r.mend(s); err != nil {
+		return err
+	}
+	defer r.Load.Up(s.Addr)
+	return asked.Answers()
+}
+
+func (r *Run) inflictPlanned(s Step) (err error) {
+	made := fault{kind: s.Kind, victim: s.Victim, at: r.elapsed()}
+	made.pause, err = r.Load.Measure(Watch+Settle, func() error {
+		err := s.Break()
+		made.back = r.elapsed()
+		return err
+	})
+	if err == nil {
+		r.report.faults = append(r.report.faults, made)
+		r.note(s.Kind, s.Victim, made.pause)
+	}
+	return err
+}
+
+func (r *Run) mend(s Step) error {
+	pause, err := r.Load.Measure(Watch+Settle, func() error {
+		began := time.Now()
+		if err := s.Mend(); err != nil {
+			return err
+		}
+		err := s.AwaitReady()
+		r.report.returns = append(r.report.returns, time.Since(began))
+		return err
+	})
+	if err == nil {
+		r.note(s.Return, s.Victim, pause)
+	}
+	return err
+}
+
+// Serving returns the address that has last answered a client.
+func (r *Run) Serving() string {
+	latest := slices.MaxFunc(r.Load.clients, func(a, b *client) int { return cmp.Compare(a.answered.Load(), b.answered.Load()) })
+	return latest.target.addr
+}
+
+// Finish stops the clients, and checks their keys at an address.
+func (r *Run) Finish(addr string) *Report {
+	report := &r.report
+	report.lasted = r.elapsed()
+	r.Load.Stop()
+	moments := r.Load.timeline.Moments()
+	report.moments = moments[:min(len(moments), int(report.lasted/Tick))] // without the last one, which is not over
+	if _, err := r.Load.Verify(addr); err != nil {
+		report.Unfinished = fmt.Errorf("look for lost writes at %s: %w", addr, err)
+	}
+	report.Findings = r.Load.Findings()
+	return report
+}
