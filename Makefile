@@ -98,7 +98,7 @@ deps: # what `make test` needs beside Go: installed, or named
 	scripts/deps
 
 drill: build # the failover test that a person runs
-	scripts/drill
+	bin/holdfast drill
 
 bench: build
 	scripts/bench

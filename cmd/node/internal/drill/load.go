@@ -122,7 +122,7 @@ func (l *Load) note(change func(*Findings), format string, args ...any) {
 	change(&l.findings)
 	if format != "" && len(l.findings.Details) < 20 {
 		text := fmt.Sprintf("%8.3fs  ", time.Since(l.epoch).Seconds()) + fmt.Sprintf(format, args...)
-		l.findings.Details = append(l.findings.Details, printable(text))
+		l.findings.Details = append(l.findings.Details, Printable(text))
 	}
 }
 

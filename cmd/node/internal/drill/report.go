@@ -216,8 +216,8 @@ func Thousands(n int) string {
 	return text
 }
 
-// printable keeps what a server has sent from steering the terminal.
-func printable(text string) string {
+// Printable keeps what a server has sent from steering the terminal.
+func Printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r

@@ -56,7 +56,7 @@ func (r *Run) elapsed() time.Duration { return time.Since(r.Load.timeline.Began)
 
 // Say prints a line with the time.
 func (r *Run) Say(format string, args ...any) {
-	r.out.Printf("%6.1fs  %s", r.elapsed().Seconds(), printable(fmt.Sprintf(format, args...)))
+	r.out.Printf("%6.1fs  %s", r.elapsed().Seconds(), Printable(fmt.Sprintf(format, args...)))
 }
 
 // note keeps a pause and prints it.

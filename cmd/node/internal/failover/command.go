@@ -1,0 +1,148 @@
+// Package failover is "holdfast drill". It finds or starts the store and makes the faults; package drill measures and judges.
+//
+//	own*       the drill of a cluster that it starts itself
+//	deployed*  the drill of a store that has other users
+package failover
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/signal"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/drill"
+)
+
+// Command is "holdfast drill". Nothing that breaks a node has a variable, so only the command line can ask for it.
+type Command struct {
+	cli.Reach
+	For      time.Duration `env:"-" default:"1m" help:"Test a deployed cluster for this long, at most a day."`
+	Prefix   string        `env:"-" default:"holdfast:drill:" help:"Begin the drill's keys with this, for a user who may use only some keys."`
+	Handover bool          `env:"-" help:"Transfer leadership of the deployed cluster, about every 20 s."`
+	Break    string        `env:"-" help:"Break the deployed leader with this shell command, about every 30 s. The variables DRILL_NODE and DRILL_HOST have its id and host."`
+	Mend     string        `env:"-" help:"Undo --break with this shell command, 5 s later or when the drill is interrupted."`
+	Report   string        `env:"-" help:"Draw the run in this HTML file." placeholder:"FILE"`
+
+	isDeployed bool
+	nodeFlags  []string // of its own cluster
+}
+
+// Help explains the two kinds of drill.
+func (Command) Help() string {
+	return `Without --nodes or --config on the command line, the drill starts three nodes of its own, and kills,
+freezes, cuts off and stops them in turn, which takes less than a minute. It then ignores all
+variables but HOLDFAST_FLAGS, which has further flags for those nodes.
+
+With either flag, it puts a light load on deployed nodes, agents or a Redis server, and reports what
+clients see while you pull a plug. It uses only keys of its own, which expire. It breaks nothing
+unless you give --handover or --break, and then asks may-stop before each fault.
+
+    holdfast drill --nodes a,b,c --for 5m
+    holdfast drill --nodes a,b,c --break 'ssh $DRILL_HOST systemctl stop holdfast' \
+        --mend 'ssh $DRILL_HOST systemctl start holdfast'
+
+The exit status is 1 if a write was lost or doubled, a read was stale, or a client of an agent or a
+surviving node got an error, and also if the drill could not finish.`
+}
+
+// isGiven reports whether the command line has a flag that matches.
+func isGiven(ctx *kong.Context, matches func(flag string) bool) bool {
+	return slices.ContainsFunc(ctx.Path, func(p *kong.Path) bool { return p.Flag != nil && matches(p.Flag.Name) })
+}
+
+// AfterApply is kong's hook between the command line and the variables. Those of a host may describe its production cluster, so a
+// drill of its own cluster drops them unread.
+func (c *Command) AfterApply(ctx *kong.Context) error {
+	c.isDeployed = isGiven(ctx, func(flag string) bool { return flag == "nodes" || flag == "config" })
+	if c.isDeployed {
+		return nil
+	}
+	const flagsVariable = "HOLDFAST_FLAGS"
+	c.nodeFlags = strings.Fields(os.Getenv(flagsVariable))
+	for _, entry := range os.Environ() {
+		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "HOLDFAST_") && name != flagsVariable {
+			os.Unsetenv(name)
+		}
+	}
+	return nil
+}
+
+const longestRun = 24 * time.Hour
+
+func (c *Command) check(ctx *kong.Context) error {
+	wantsCommands := isGiven(ctx, func(flag string) bool { return flag == "break" || flag == "mend" })
+	switch {
+	case !c.isDeployed && isGiven(ctx, func(flag string) bool { return flag != "report" }):
+		return errors.New("every flag but --report is for a deployed cluster: name one with --nodes or --config on the command line")
+	case c.isDeployed && !c.NamesCluster():
+		return errors.New("--nodes or --config is empty")
+	case c.For < time.Second || c.For > longestRun:
+		return errors.New("--for: want 1s to 24h")
+	case wantsCommands && (strings.TrimSpace(c.Break) == "" || strings.TrimSpace(c.Mend) == ""):
+		return errors.New("give both --break and --mend, so that the drill can undo what it does")
+	case wantsCommands && c.Handover:
+		return errors.New("give --handover or --break, not both")
+	}
+	return drill.CheckWritable(c.Report)
+}
+
+// Run runs the drill, and fails unless it passes.
+func (c *Command) Run(parsed *kong.Context) error {
+	if err := c.check(parsed); err != nil {
+		return err
+	}
+	run := c.drillOwn
+	if c.isDeployed {
+		run = c.drillDeployed
+	}
+	began := time.Now()
+	report, err := run()
+	if err != nil {
+		return err
+	}
+	report.Settings.Add("Began", "%s", began.UTC().Format(time.RFC3339))
+	report.Settings.Add("Drill", "%s on %s/%s with %d processors", parsed.Model.Vars()["version"], runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
+	err = errors.Join(report.Unfinished, report.Publish(os.Stdout, c.Report))
+	if err == nil && !report.Good() {
+		return errors.New("the drill has found a broken promise")
+	}
+	return err
+}
+
+const (
+	rest = 50 * time.Millisecond // between two rounds of a client's commands
+
+	// replyTimeout exceeds the 10 s after which nodes and agents answer with an error themselves.
+	replyTimeout = 15 * time.Second
+)
+
+// interruptible returns a context that ends with Ctrl-C, SIGTERM or the terminal. Until stop is called, neither these nor a closed
+// output, such as that of an interrupted tee, end the process, because it may have a node to mend.
+func interruptible() (ctx context.Context, stop func()) {
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
+		signals = append(signals, syscall.SIGHUP)
+	}
+	return signal.NotifyContext(context.Background(), signals...)
+}
+
+// announceInterrupt tells the user that the drill is ending, which takes a moment. The result ends that, and returns the text for
+// Report.Shortened.
+func announceInterrupt(ctx context.Context, run *drill.Run) (shortened func() string) {
+	cancel := context.AfterFunc(ctx, func() { run.Say("interrupted: cleaning up") })
+	return func() string {
+		if cancel() {
+			return ""
+		}
+		return "interrupted"
+	}
+}

@@ -1,0 +1,104 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"holdfast/cmd/node/internal/drill"
+	"holdfast/cmd/node/internal/retry"
+)
+
+const (
+	deployedClients = 2 // at each address
+
+	// ttlMargin is how long keys outlive --for, so that none expires before the final check, however slowly a node is mended.
+	ttlMargin = time.Hour
+)
+
+func (c *Command) drillDeployed() (*drill.Report, error) {
+	cluster, err := c.Resolve()
+	if err != nil {
+		return nil, err
+	}
+	const idLength = 8
+	prefix := c.Prefix + strings.ToLower(rand.Text()[:idLength]) + ":" // two drills share no key
+	s, err := openStore(cluster, prefix)
+	if err != nil {
+		return nil, err
+	}
+	faults, err := c.newBreaker(s, cluster)
+	if err != nil {
+		return nil, err
+	}
+	fmt.Printf("drill: %d clients at each of %s for %v, with keys under %s\n", deployedClients, strings.Join(s.addrs(), ", "), c.For, prefix)
+	if faults == nil {
+		fmt.Println("drill: it breaks nothing, so break the leader yourself; Ctrl-C ends the drill early")
+	}
+	report := c.observe(s, faults, prefix)
+	report.Served = s.served()
+	report.Settings.Add("Addresses", "%s, with %d clients at each", strings.Join(s.addrs(), ", "), deployedClients)
+	report.Settings.Add("Keys", "%s*", prefix)
+	c.qualify(report, s)
+	return report, nil
+}
+
+// observe runs the load until the time is up and everything is mended. faults may be nil.
+func (c *Command) observe(s *store, faults *breaker, prefix string) *drill.Report {
+	ctx, stop := interruptible()
+	watching, endWatch := context.WithCancel(context.Background())
+	failovers := s.watchLeader(watching)
+	run := drill.Begin(os.Stdout, s.addrs(), drill.Options{
+		Clients: deployedClients, Interval: rest, Prefix: prefix, TTL: c.For + ttlMargin, Dial: s.dialer.Dial, Mortal: s.nodes,
+	})
+	run.Label = "pause at the "
+	shortened := announceInterrupt(ctx, run)
+	var observer sync.WaitGroup
+	observer.Go(func() { run.Observe(watching, failovers) })
+
+	end := time.Now().Add(c.For)
+	var err error
+	if faults != nil {
+		err = faults.repeat(ctx, run, end)
+	}
+	if err == nil {
+		retry.Sleep(ctx, time.Until(end))
+	}
+	why := shortened()
+	stop() // nothing is left to mend, so another interrupt may end the process
+	endWatch()
+	observer.Wait()
+
+	report := run.Finish(run.Serving())
+	if report.Unfinished == nil {
+		run.Load.Clear(run.Serving()) // they expire otherwise
+	}
+	report.Unfinished, report.Shortened = errors.Join(err, report.Unfinished), why
+	return report
+}
+
+// qualify adds what the counts alone would hide.
+func (c *Command) qualify(r *drill.Report, s *store) {
+	remark := func(text string) { r.Remarks = append(r.Remarks, text) }
+	switch {
+	case s.kind == unknownKind:
+		remark("The drill cannot tell whether there was a failover, nor an agent from a node, because INFO is not available to its user.")
+	case len(r.Pauses(drill.Failover)) == 0:
+		remark("The drill saw no failover, so this run does not show that the store survives one.")
+		if c.Break != "" && s.kind == holdfastKind && r.Shortened == "" {
+			r.Unfinished = cmp.Or(r.Unfinished, errors.New("--break has not made another node the leader"))
+		}
+	}
+	if r.Findings.Errors > 0 && s.kind == holdfastKind && len(s.servers) == 1 && len(s.nodes) == 1 {
+		remark("Clients of a single node have nowhere to go when it fails: name all nodes, or an agent.")
+	}
+	if r.Findings.Lost+r.Findings.Stale > 0 && s.hasEvicted() {
+		remark("The store has evicted keys during the drill, which may explain the losses: it is short of memory.")
+	}
+}

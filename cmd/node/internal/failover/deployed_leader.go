@@ -1,0 +1,79 @@
+package failover
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"sync"
+	"time"
+
+	"holdfast/cmd/node/internal/drill"
+	"holdfast/cmd/node/internal/retry"
+)
+
+const infoInterval = 250 * time.Millisecond
+
+// leadership finds failovers in the INFO of several servers: a later term of Holdfast, or another process of Redis at an address.
+type leadership struct {
+	mu     sync.Mutex
+	term   int
+	runIDs map[string]string // by address
+}
+
+// update returns a sentence about a failover, or "".
+func (l *leadership) update(addr string, info map[string]string) (news string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	term, _ := strconv.Atoi(info["raft_term"])
+	if leader := info["raft_leader_id"]; leader != "" && term > l.term {
+		l.term = term
+		return fmt.Sprintf("%s leads in term %d", leader, term)
+	}
+	if id := info["run_id"]; id != "" && id != l.runIDs[addr] {
+		l.runIDs[addr] = id
+		return "another process serves at " + addr
+	}
+	return ""
+}
+
+// watchLeader prints who leads, and sends a sentence for each failover until ctx ends.
+func (s *store) watchLeader(ctx context.Context) <-chan string {
+	section := map[storeKind]string{holdfastKind: "raft", redisKind: "server"}[s.kind]
+	if section == "" {
+		return nil
+	}
+	known := &leadership{runIDs: map[string]string{}}
+	for _, at := range s.servers {
+		if news := known.update(at.addr, at.info(section)); news != "" && s.kind == holdfastKind {
+			fmt.Println("drill:", drill.Printable(news))
+		}
+	}
+	failovers := make(chan string)
+	for _, at := range s.servers {
+		go at.pollInfo(ctx, section, func(info map[string]string) {
+			if news := known.update(at.addr, info); news != "" {
+				select {
+				case failovers <- news:
+				case <-ctx.Done():
+				}
+			}
+		})
+	}
+	return failovers
+}
+
+// pollInfo keeps its connection, to spare the server a handshake and a login each time.
+func (s server) pollInfo(ctx context.Context, section string, use func(map[string]string)) {
+	for ; ctx.Err() == nil; retry.Sleep(ctx, infoInterval) {
+		conn, err := s.dialer.Dial(s.addr)
+		if err != nil {
+			continue
+		}
+		for err == nil && retry.Sleep(ctx, infoInterval) {
+			var reply any
+			reply, err = conn.Do("INFO", section)
+			use(infoFields(reply))
+		}
+		conn.Close()
+	}
+}

@@ -1,0 +1,40 @@
+package failover
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"syscall"
+
+	"holdfast/cmd/node/internal/tools"
+)
+
+// shell runs the command of a flag for a node. The node's names go into variables, so that they are never parsed as code.
+//
+// The command has a session of its own, because Ctrl-C must neither stop a mend nor leave a break to race with it. Its output goes
+// to a file, because a server that it starts would hold a pipe open.
+func shell(flag, command string, node tools.Member) error {
+	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
+	defer cancel()
+	host, _, _ := net.SplitHostPort(node.Address)
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", command)
+	cmd.Env = append(os.Environ(), "DRILL_NODE="+node.ID, "DRILL_HOST="+host)
+	var outputFile string
+	if output, err := os.CreateTemp("", "holdfast-drill-"); err == nil { // a full disk must not prevent a mend
+		outputFile = output.Name()
+		defer os.Remove(outputFile)
+		defer output.Close()
+		cmd.Stdout, cmd.Stderr = output, output
+	}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	if err := cmd.Run(); err != nil {
+		said, _ := os.ReadFile(outputFile)
+		return fmt.Errorf("%s: %w\n%.2000s", flag, cmp.Or(ctx.Err(), err), bytes.TrimSpace(said))
+	}
+	return nil
+}

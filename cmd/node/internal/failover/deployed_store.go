@@ -1,0 +1,156 @@
+package failover
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/gomodule/redigo/redis"
+
+	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/drill"
+	"holdfast/cmd/node/internal/plural"
+)
+
+// store is what the addresses of a deployed drill lead to.
+type store struct {
+	dialer  drill.Dialer
+	servers []server
+	nodes   []string // the addresses that are no agents
+	kind    storeKind
+	evicted map[string]int // keys at the beginning, by address
+}
+
+type storeKind int
+
+const (
+	unknownKind storeKind = iota // INFO is refused
+	redisKind
+	holdfastKind
+)
+
+// openStore refuses what would later pass for a broken promise: a missing permission, a replica, separate stores or a session limit.
+func openStore(cluster cli.Cluster, prefix string) (*store, error) {
+	s := &store{
+		dialer:  drill.Dialer{User: cluster.User, Password: cluster.Password, TLS: cluster.TLS, Timeout: replyTimeout},
+		evicted: map[string]int{},
+	}
+	probe := prefix + "probe"
+	for _, addr := range slices.Compact(slices.Sorted(slices.Values(cluster.Nodes))) {
+		at := server{addr, s.dialer}
+		count, err := at.tryCommands(probe)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w%s", addr, err, advice(err, cluster))
+		}
+		defer at.do("DEL", probe)
+		s.add(at)
+		if count != int64(len(s.servers)) {
+			return nil, fmt.Errorf("%s lacks a key that was written at %s: the addresses must belong to one cluster", addr, s.servers[0].addr)
+		}
+	}
+	if s.kind == redisKind {
+		return s, nil
+	}
+	return s, s.servers[0].checkPolicies(probe)
+}
+
+func (s *store) add(at server) {
+	s.servers = append(s.servers, at)
+	info := at.info("server")
+	if _, isAgent := info["agent_node"]; !isAgent {
+		s.nodes = append(s.nodes, at.addr)
+	}
+	switch {
+	case info["holdfast_version"] != "":
+		s.kind = holdfastKind
+	case info["run_id"] != "":
+		s.kind = max(s.kind, redisKind)
+	}
+	s.evicted[at.addr] = at.evictedKeys()
+}
+
+// tryCommands sends each command of the load, and returns how often the key has been incremented.
+func (s server) tryCommands(key string) (count int64, err error) {
+	const ttl = "600"
+	conn, err := s.dialer.Dial(s.addr)
+	if err != nil {
+		return 0, err
+	}
+	defer conn.Close()
+	for _, args := range [][]string{{"SET", key, "0", "NX", "EX", ttl}, {"EXPIRE", key, ttl}, {"TTL", key}, {"GET", key}, {"INCR", key}} {
+		reply, err := conn.Do(args...)
+		if err != nil {
+			return 0, fmt.Errorf("%s: %w", args[0], err)
+		}
+		count, _ = reply.(int64)
+	}
+	return count, nil
+}
+
+func advice(err error, cluster cli.Cluster) string {
+	text := err.Error()
+	switch {
+	case strings.Contains(text, "NOAUTH"), strings.Contains(text, "WRONGPASS"):
+		return " (set --user, and HOLDFAST_PASSWORD or --password-file)"
+	case strings.Contains(text, "NOPERM"):
+		return " (the user needs GET, SET, INCR, EXPIRE and TTL on the keys under --prefix)"
+	case strings.Contains(text, "READONLY"):
+		return " (name only addresses that accept writes)"
+	case cluster.TLS == nil && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
+		return " (the server may need --tls)"
+	}
+	return ""
+}
+
+// checkPolicies fails if a policy may end a key before its TTL. Under a prefix with USER none does, because a bare number is
+// no session there.
+func (s server) checkPolicies(key string) error {
+	reply, _ := s.do("POLICY", "TEST", key)
+	rows, _ := reply.([]any)
+	prefixes := map[string]string{} // by option
+	for _, row := range rows {
+		if fields, _ := redis.Strings(row, nil); len(fields) > 1 {
+			prefixes[strings.ToUpper(fields[1])] = fields[0]
+		}
+	}
+	_, sparesNumbers := prefixes["USER"]
+	for _, option := range []string{"LIFETIME", "IDLE"} {
+		if prefix, applies := prefixes[option]; applies && !sparesNumbers {
+			return fmt.Errorf("the policy %s of %q may end the drill's keys, which would look like a loss: choose another --prefix", option, prefix)
+		}
+	}
+	return nil
+}
+
+func (s server) evictedKeys() int {
+	n, _ := strconv.Atoi(s.info("stats")["evicted_keys"])
+	return n
+}
+
+func (s *store) hasEvicted() bool {
+	return slices.ContainsFunc(s.servers, func(at server) bool { return at.evictedKeys() > s.evicted[at.addr] })
+}
+
+func (s *store) addrs() (addrs []string) {
+	for _, at := range s.servers {
+		addrs = append(addrs, at.addr)
+	}
+	return addrs
+}
+
+// served names what may never fail a client.
+func (s *store) served() string {
+	switch {
+	case len(s.nodes) == 0:
+		return "the " + plural.Noun(len(s.servers), "agent")
+	case len(s.servers) == 1:
+		return "the server"
+	case len(s.nodes) < len(s.servers):
+		return "agents and survivors"
+	}
+	return "surviving nodes"
+}

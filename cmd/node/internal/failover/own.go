@@ -1,0 +1,129 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"holdfast/cmd/node/internal/drill"
+	"holdfast/cmd/node/internal/lan"
+)
+
+const ownClients = 10 // at each node
+
+// ownFault is a way to break a node of the drill's own cluster, and to mend it.
+type ownFault struct {
+	verb          string
+	breaks, mends func(*ownNode) error
+	back          string
+}
+
+var ownFaults = []ownFault{
+	{"kill", (*ownNode).kill, (*ownNode).start, drill.Restart},
+	{"pause", (*ownNode).pause, (*ownNode).resume, drill.Resume},
+	{"cut", (*ownNode).cut, (*ownNode).rejoin, drill.Rejoin},
+	{"stop", (*ownNode).stop, (*ownNode).start, drill.Restart},
+}
+
+// drillOwn keeps the nodes' directory only if something has gone wrong.
+func (c *Command) drillOwn() (*drill.Report, error) {
+	if err := lan.Isolate(); err != nil {
+		fmt.Println("drill: no node is cut off, because", err)
+	}
+	ctx, stop := interruptible()
+	defer stop()
+	dir, err := os.MkdirTemp("", "holdfast-drill-")
+	if err != nil {
+		return nil, err
+	}
+	fmt.Printf("drill: three nodes of its own, %d clients at each, for about 40 s\n", ownClients)
+	flags := cmp.Or(strings.Join(c.nodeFlags, " "), "none")
+	if len(c.nodeFlags) > 0 {
+		fmt.Println("drill: the nodes also get the flags in HOLDFAST_FLAGS")
+	}
+	report, err := runOwn(ctx, dir, c.nodeFlags)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return nil, errors.Join(errors.New("interrupted before the first fault"), os.RemoveAll(dir))
+	case err != nil:
+		return nil, fmt.Errorf("%w; the logs are in %s", err, dir)
+	}
+	report.Settings.Add("Cluster", "three nodes on this machine, with %d clients at each", ownClients)
+	report.Settings.Add("Further flags of nodes", "%s", flags)
+	if !report.Good() {
+		report.Remarks = append(report.Remarks, "The nodes' data and logs are in "+dir+".")
+		return report, nil
+	}
+	return report, os.RemoveAll(dir)
+}
+
+func runOwn(ctx context.Context, dir string, flags []string) (*drill.Report, error) {
+	cluster, err := newOwnCluster(dir, flags)
+	if err != nil {
+		return nil, err
+	}
+	defer cluster.close()
+	if err := cluster.start(ctx); err != nil {
+		return nil, err
+	}
+	fmt.Println("drill: each line has a fault, its node, and the longest wait of a client of the other nodes")
+	run := drill.Begin(os.Stdout, cluster.addrs(), drill.Options{Clients: ownClients, Interval: rest, Dial: cluster.dial})
+	shortened := announceInterrupt(ctx, run)
+	order, err := cluster.inflictAll(ctx, run)
+	report := run.Finish(run.Serving())
+	report.Unfinished = errors.Join(err, report.Unfinished)
+	report.Order, report.Shortened = order, shortened()
+	return report, nil
+}
+
+// inflictAll makes each fault that the machine allows, and returns their names. When ctx ends, it finishes the one under way.
+func (c *ownCluster) inflictAll(ctx context.Context, run *drill.Run) (made []string, err error) {
+	if err := run.Rest(); err != nil {
+		return nil, err
+	}
+	made = []string{drill.Calm}
+	for _, plan := range plans() {
+		leader, follower, err := c.roles(ctx)
+		if ctx.Err() != nil {
+			break
+		}
+		if err != nil {
+			return made, err
+		}
+		step := plan(leader, follower)
+		made = append(made, step.Kind)
+		if err := run.Inflict(step); err != nil {
+			return made, fmt.Errorf("%s: %w", step.Kind, err)
+		}
+	}
+	return made, nil
+}
+
+// plan makes a step once the roles are known.
+type plan func(leader, follower *ownNode) drill.Step
+
+func plans() (all []plan) {
+	for _, f := range ownFaults {
+		if f.back == drill.Rejoin && !lan.Inside() {
+			continue
+		}
+		all = append(all,
+			func(leader, _ *ownNode) drill.Step { return f.step("leader", leader) },
+			func(_, follower *ownNode) drill.Step { return f.step("follower", follower) })
+	}
+	return append(all, func(leader, follower *ownNode) drill.Step {
+		return drill.Step{Kind: "failover-leader", Victim: leader.id, Break: follower.takeOver}
+	})
+}
+
+func (f ownFault) step(role string, n *ownNode) drill.Step {
+	return drill.Step{
+		Kind: f.verb + "-" + role, Victim: n.id, Addr: n.addr, Return: f.back,
+		Break:      func() error { return f.breaks(n) },
+		Mend:       func() error { return f.mends(n) },
+		AwaitReady: func() error { return n.awaitReady(context.Background()) },
+	}
+}

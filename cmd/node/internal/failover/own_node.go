@@ -1,0 +1,108 @@
+package failover
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"holdfast/cmd/node/internal/drill"
+	"holdfast/cmd/node/internal/lan"
+	"holdfast/cmd/node/internal/retry"
+)
+
+// ownNode is a child process that can end, and start again with its data.
+type ownNode struct {
+	server
+	id    string
+	dir   string // of the cluster
+	args  []string
+	place *lan.Place // nil on loopback
+
+	process *os.Process
+	ended   chan struct{}
+}
+
+func (n *ownNode) logFile() string { return filepath.Join(n.dir, n.id+".log") }
+
+func (n *ownNode) start() error {
+	program, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	log, err := os.OpenFile(n.logFile(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd := exec.Command(program, n.args...)
+	cmd.Env = []string{} // those of systemd or Kubernetes would make it act as the host's real node
+	cmd.Stdout, cmd.Stderr = log, log
+	cmd.SysProcAttr = childAttributes()
+	if n.place != nil {
+		err = n.place.Enter(cmd.Start)
+	} else {
+		err = cmd.Start()
+	}
+	if err != nil {
+		return fmt.Errorf("start %s: %w", n.id, err)
+	}
+	ended := make(chan struct{})
+	go func() {
+		cmd.Wait()
+		close(ended)
+	}()
+	n.process, n.ended = cmd.Process, ended
+	return nil
+}
+
+// awaitReady waits for a read, which a node answers only once it has caught up with a leader.
+func (n *ownNode) awaitReady(ctx context.Context) error {
+	return retry.Poll(ctx, drill.Patience, func() error {
+		select {
+		case <-n.ended:
+			log, _ := os.ReadFile(n.logFile())
+			log = bytes.TrimSpace(log)
+			return retry.Final(fmt.Errorf("%s has ended: %s", n.id, log[bytes.LastIndexByte(log, '\n')+1:]))
+		default:
+		}
+		_, err := n.do("GET", "ready")
+		switch {
+		case err == nil:
+			return nil
+		case strings.HasPrefix(err.Error(), "NOAUTH"):
+			return retry.Final(errors.New("the drill's own nodes must not require a login: unset HOLDFAST_FLAGS"))
+		}
+		return fmt.Errorf("%s is not ready: %w", n.id, err)
+	})
+}
+
+func (n *ownNode) kill() error   { return n.end(syscall.SIGKILL) }
+func (n *ownNode) stop() error   { return n.end(syscall.SIGTERM) }
+func (n *ownNode) pause() error  { return n.process.Signal(syscall.SIGSTOP) }
+func (n *ownNode) resume() error { return n.process.Signal(syscall.SIGCONT) }
+func (n *ownNode) cut() error    { return n.place.Cut(true) }
+func (n *ownNode) rejoin() error { return n.place.Cut(false) }
+
+func (n *ownNode) takeOver() error {
+	_, err := n.do("CLUSTER", "FAILOVER")
+	return err
+}
+
+func (n *ownNode) end(signal syscall.Signal) error {
+	if err := n.process.Signal(signal); err != nil {
+		return fmt.Errorf("end %s: %w", n.id, err)
+	}
+	select {
+	case <-n.ended:
+		return nil
+	case <-time.After(drill.Patience):
+		return fmt.Errorf("%s does not end", n.id)
+	}
+}
