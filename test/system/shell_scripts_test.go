@@ -296,6 +296,25 @@ func TestScriptsClusterAgent(t *testing.T) {
 	}
 }
 
+// The nodes may be of a release that lacks "holdfast local", and the directory may be spelled in any way.
+func TestScriptsClusterOfEarlierRelease(t *testing.T) {
+	t.Parallel()
+	release := suite.Release(t, harness.Format4Release)
+	need.Success(t, "make", "-C", harness.Root(), "-s", "build") // which would count towards the script's deadline
+	s := newLocalCluster(t)
+	s.env = []string{"HOLDFAST_BIN=" + release, "HOLDFAST_DIR=" + s.dir + "/./"}
+	s.up("the cluster works")
+	s.env = nil
+	if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", s.pid("1"))); !strings.HasPrefix(string(line), release) {
+		t.Errorf("node 1 runs %q, %v", line, err)
+	}
+	s.must("pause", "1")
+	s.must("stop", "1")
+	if out, status := s.run("nonsense"); status != 2 {
+		t.Errorf("an unknown command: status %d: %s", status, out)
+	}
+}
+
 // The nodes outlive Ctrl-C and the end of the terminal that they were started from.
 func TestScriptsClusterOutlivesTerminal(t *testing.T) {
 	t.Parallel()

@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// Questions are sent to a paused node. Its kernel accepts them. They are the first thing that the
-// node reads when it is resumed, before it can notice that time has passed. If it still believes
-// that it leads, its answers are stale.
+// Questions are reads for a node that is paused or cut off. Its own clients would miss its stale reads, because they are waiting
+// for a write. If it still believes that it leads when it reads the questions, its answers are stale.
 type Questions struct {
 	load  *Load
 	addr  string
@@ -83,7 +82,7 @@ func (q *Questions) Answers() error {
 		got := integer(reply)
 		q.load.note(func(f *Findings) { f.Reads++ }, "")
 		if got < a.least {
-			q.load.note(func(f *Findings) { f.Stale++ }, "GET count:%s at %s, which stood still: %d, but %d had been acknowledged", a.client.name, q.addr, got, a.least)
+			q.load.note(func(f *Findings) { f.Stale++ }, "GET count:%s at %s, which was silent: %d, but %d had been acknowledged", a.client.name, q.addr, got, a.least)
 		}
 	}
 	return nil
@@ -96,26 +95,44 @@ func (q *Questions) Close() {
 	}
 }
 
-// standingQuestions is the number of idle connections that askWhenDown keeps.
-const standingQuestions = 8
+const (
+	outdatedAfter     = 250 * time.Millisecond
+	standingQuestions = 16 // idle connections that keepAsking holds
+)
 
-// askWhenDown keeps questions ready for a node, and asks them whenever it goes down, until ctx ends. The node's own clients
-// would miss its stale reads, because they are waiting for a write. Errors mean nothing here, since the node may be dead.
-func (l *Load) askWhenDown(ctx context.Context, t *target) {
-	await := func(down bool) bool {
-		for ctx.Err() == nil && t.isDown() != down {
-			time.Sleep(Tick)
+// awaitOutdated waits until other nodes have gone on without this one, and reports whether that came before the end of ctx. It is
+// the moment to ask, because a deposed leader steps down by itself soon after.
+func (q *Questions) awaitOutdated(ctx context.Context) bool {
+	since := time.Now().UnixNano()
+	for ctx.Err() == nil {
+		here, anywhere := since, since
+		for _, c := range q.load.clients {
+			anywhere = max(anywhere, c.answered.Load())
+			if c.target.addr == q.addr {
+				here = max(here, c.answered.Load())
+			}
 		}
-		return ctx.Err() == nil
+		time.Sleep(rest) // also lets the other waiting clients get their replies
+		if time.Duration(anywhere-here) > outdatedAfter {
+			return true
+		}
 	}
-	for await(false) {
+	return false
+}
+
+// keepAsking has questions ready for a node, and asks them whenever it falls behind, until ctx ends. Errors mean nothing here,
+// since the node may be dead.
+func (l *Load) keepAsking(ctx context.Context, t *target) {
+	for ; ctx.Err() == nil; time.Sleep(Settle) {
+		if t.isDown() {
+			continue
+		}
 		q, err := l.Prepare(t.addr, standingQuestions)
 		if err != nil {
-			time.Sleep(Settle)
 			continue
 		}
 		release := context.AfterFunc(ctx, q.Close)
-		if await(true) && q.Ask() == nil {
+		if q.awaitOutdated(ctx) && q.Ask() == nil {
 			q.Answers()
 		}
 		release()

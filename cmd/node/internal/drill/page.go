@@ -184,7 +184,7 @@ func (r *Report) page() Page {
 
 // notes explain the page.
 func (r *Report) notes() []string {
-	kinds := "kill is SIGKILL, pause is SIGSTOP, stop is SIGTERM; cut separates a node from the others: every packet is lost, without an error. failover is CLUSTER FAILOVER at a follower: the old leader keeps running, so the clients of all nodes are counted. kill-loaded-leader comes while clients do not rest between their commands. The leader is the node that all writes go through, a follower one of the other two. \"nothing\" is a second without any fault: what clients wait anyway. restart, resume and rejoin are the pauses while the broken node comes back."
+	kinds := "kill is SIGKILL, pause is SIGSTOP, stop is SIGTERM; cut separates a node from the others: every packet is lost, without an error. failover is CLUSTER FAILOVER at a follower: the old leader keeps running, so the clients of all nodes are counted. pause-brief-leader ends as soon as the others serve again. kill-loaded-leader comes while clients do not rest between their commands. The leader is the node that all writes go through, a follower one of the other two. \"nothing\" is a second without any fault: what clients wait anyway. restart, resume and rejoin are the pauses while the broken node comes back."
 	if r.observed {
 		kinds = "failover is a change of the leader or of the server's process. down is a node that stopped serving without one, and return is its coming back. stall is a long wait without a known cause. \"nothing\" is the longest wait apart from these."
 	}

@@ -2,6 +2,7 @@ package drill
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"log"
@@ -89,6 +90,9 @@ type Step struct {
 	// Return is Restart, Resume or Rejoin. Without one the fault is planned: it leaves nothing to mend, and excuses no client.
 	Return           string
 	Mend, AwaitReady func() error
+
+	// IsBrief mends a silent node as soon as the others serve again, before its own timers tell it that it is deposed.
+	IsBrief bool
 }
 
 // Inflict breaks a node and mends it, and measures the pause of each.
@@ -96,9 +100,12 @@ func (r *Run) Inflict(s Step) error {
 	if s.Return == "" {
 		return r.inflictPlanned(s)
 	}
-	ask, broken := 0, Watch
-	if s.Return != Restart { // the node is only silent, and its state becomes outdated meanwhile
-		ask, broken = questions, Watch+Watch/4
+	ask, broken, mended := questions, Watch, Watch+Settle
+	if s.Return == Restart {
+		ask = 0
+	}
+	if s.IsBrief {
+		broken, mended = 0, Watch/2
 	}
 	asked, err := r.Load.Prepare(s.Addr, ask)
 	if err != nil {
@@ -107,15 +114,20 @@ func (r *Run) Inflict(s Step) error {
 	defer asked.Close()
 	r.Load.Down(s.Addr)
 	began := time.Now()
-	pause, err := r.Load.Measure(broken, s.Break)
+	pause, err := r.Load.Measure(broken, func() error {
+		if err := s.Break(); err != nil || ask == 0 {
+			return err
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), Patience)
+		defer cancel()
+		asked.awaitOutdated(ctx) // the measurement fails if the others do not go on
+		return asked.Ask()
+	})
 	if err != nil {
 		return err
 	}
 	r.Record(s.Kind, s.Victim, began, pause)
-	if err := asked.Ask(); err != nil {
-		return err
-	}
-	if err := r.mend(s); err != nil {
+	if err := r.mend(s, mended); err != nil {
 		return err
 	}
 	defer r.Load.Up(s.Addr)
@@ -136,8 +148,8 @@ func (r *Run) inflictPlanned(s Step) (err error) {
 	return err
 }
 
-func (r *Run) mend(s Step) error {
-	pause, err := r.Load.Measure(Watch+Settle, func() error {
+func (r *Run) mend(s Step, watch time.Duration) error {
+	pause, err := r.Load.Measure(watch, func() error {
 		began := time.Now()
 		if err := s.Mend(); err != nil {
 			return err

@@ -64,7 +64,7 @@ func (r *Run) Observe(ctx context.Context, failovers <-chan string) {
 	for _, t := range r.Load.targets {
 		o.posts = append(o.posts, &post{target: t})
 		if len(r.Load.targets) > 1 && slices.Contains(r.Load.options.Mortal, t.addr) {
-			askers.Go(func() { r.Load.askWhenDown(ctx, t) })
+			askers.Go(func() { r.Load.keepAsking(ctx, t) })
 		}
 	}
 	r.Load.Watch()

@@ -102,7 +102,8 @@ func (w *waits) percentile(percent int) time.Duration {
 	}
 	left := (w.total*percent + 99) / 100
 	for i, n := range w.buckets {
-		if left -= int(n); left <= 0 {
+		left -= int(n)
+		if left <= 0 {
 			return time.Duration(bucketEnd(i)) * time.Microsecond
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"holdfast/cmd/node/internal/drill"
@@ -21,9 +22,11 @@ type ownFault struct {
 	back          string
 }
 
+var pause = ownFault{"pause", (*ownNode).pause, (*ownNode).resume, drill.Resume}
+
 var ownFaults = []ownFault{
 	{"kill", (*ownNode).kill, (*ownNode).start, drill.Restart},
-	{"pause", (*ownNode).pause, (*ownNode).resume, drill.Resume},
+	pause,
 	{"cut", (*ownNode).cut, (*ownNode).rejoin, drill.Rejoin},
 	{"stop", (*ownNode).stop, (*ownNode).start, drill.Restart},
 }
@@ -114,9 +117,27 @@ func plans() (all []plan) {
 			func(leader, _ *ownNode) drill.Step { return f.step("leader", leader) },
 			func(_, follower *ownNode) drill.Step { return f.step("follower", follower) })
 	}
-	return append(all, func(leader, follower *ownNode) drill.Step {
-		return drill.Step{Kind: "failover-leader", Victim: leader.id, Break: follower.takeOver}
-	})
+	all = append(all, handOver)
+	return append(all, slices.Repeat([]plan{pauseBriefly}, briefPauses())...)
+}
+
+func handOver(leader, follower *ownNode) drill.Step {
+	return drill.Step{Kind: "failover-leader", Victim: leader.id, Break: follower.takeOver}
+}
+
+// briefPauses returns how often to look for stale reads at a waking leader. Those race with the news of its successor, and win
+// about one time in three. A cut has no such race.
+func briefPauses() int {
+	if lan.Inside() {
+		return 4
+	}
+	return 12
+}
+
+func pauseBriefly(leader, _ *ownNode) drill.Step {
+	step := pause.step("brief-leader", leader)
+	step.IsBrief = true
+	return step
 }
 
 func (f ownFault) step(role string, n *ownNode) drill.Step {
