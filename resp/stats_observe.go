@@ -59,19 +59,22 @@ func (a *activity) observe(from caller, rows []*row, calls []fsm.Call, took time
 	}
 	if set.slowerThan >= 0 && took.Microseconds() >= set.slowerThan {
 		for i, row := range rows {
-			if row.Flags&fsm.SkipSlowlog == 0 {
+			if row.Flags&fsm.SkipSlowlog == 0 && !isUnawait(calls[i]) {
 				a.slowLog.add(from, a.env.table.redacted(row, calls[i].Args), took, set.slowLogMax)
 			}
 		}
 	}
 	if a.monitors.any.Load() {
 		for i, row := range rows {
-			if row.Flags&(fsm.Admin|fsm.SkipMonitor) == 0 {
+			if row.Flags&(fsm.Admin|fsm.SkipMonitor) == 0 && !isUnawait(calls[i]) {
 				a.monitors.feed(from.shown, calls[i].DB, a.env.table.redacted(row, calls[i].Args))
 			}
 		}
 	}
 }
+
+// isUnawait recognises the write with which an agent ends a wait or keeps its registration. No client has sent it.
+func isUnawait(call fsm.Call) bool { return len(call.Args) == 2 && fsm.Waits(call.Args) }
 
 // secretParameters are the parameters of CONFIG SET whose values must not be shown.
 var secretParameters = []string{"requirepass", "masterauth", "masteruser", "tls-key-file-pass", "tls-client-key-file-pass"}

@@ -4,7 +4,7 @@
 //	facts.go     what is known
 //	quorum.go    which members count, how many may fail, and whether one may stop
 //	verdict.go   the level, and the order of the findings
-//	findings.go  every cause, with its threshold and its words; findings_*.go have those of backups and of the network
+//	findings.go  every cause, with its threshold and its words; findings_*.go have those of backups, the network and the set-up
 //
 // A new finding needs a fact here, and a Cause and a check in findings.go.
 package health
@@ -63,6 +63,10 @@ type Report struct {
 	RefusedFiles       []string // why changed certificates or secrets are not in use
 	Ignored            []string // sentences about settings that have no effect
 	Backups            *Backups // nil without a schedule
+
+	Announce         string   // the setting
+	CertificateUnfit string   // for which host clients refuse its certificate, and why
+	Strangers        []string // the addresses of peers at which a node of another cluster answers
 
 	Leader  string   // whom it follows
 	Reaches []string // the members that have just answered it, of those that do not answer the node that asks

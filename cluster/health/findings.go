@@ -51,6 +51,9 @@ const (
 	SessionsUnreadable  Cause = "sessions_unreadable"
 	SettingsDiffer      Cause = "settings_differ"
 	SettingIgnored      Cause = "setting_ignored"
+	SeparateClusters    Cause = "separate_clusters"
+	CertificateUnfit    Cause = "certificate_unfit"
+	AddressShared       Cause = "address_shared"
 	HeldBack            Cause = "version_held_back"
 )
 
@@ -81,11 +84,12 @@ func (f *Facts) findings() []Finding {
 	e.checkOldCopies()
 	e.checkWrites()
 	e.checkLimps()
-	for _, check := range []func(Member){e.checkState, e.checkLinks, e.checkDisk, e.checkCertificates, e.checkClock} {
+	for _, check := range []func(Member){e.checkState, e.checkStrangers, e.checkLinks, e.checkDisk, e.checkCertificates, e.checkClock} {
 		for _, m := range f.Members {
 			check(m)
 		}
 	}
+	e.checkClientAddresses()
 	e.checkMemory()
 	e.checkKeyspace()
 	e.checkBackups()

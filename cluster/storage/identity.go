@@ -42,27 +42,47 @@ var nodeIDs = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 func ValidNodeID(id string) bool { return nodeIDs.MatchString(id) }
 
 // LoadIdentity reads the identity from the data directory. An empty directory gets the id nodeID,
-// or a random one if nodeID is "". The directory of another node is refused. A Bolt log is
+// or a random one if nodeID is "". The directory of another member is refused. A Bolt log is
 // migrated, so the caller must hold the directory's lock.
 func LoadIdentity(c Config, nodeID string) (id Identity, err error) {
 	defer func() { err = explainPermission(c.Dir, err) }()
-	id, err = readIdentity(c)
-	if errors.Is(err, fs.ErrNotExist) {
-		return newIdentity(c, nodeID)
-	}
-	if err != nil {
-		return Identity{}, err
-	}
+	id, isNew, err := identityFor(c, nodeID)
 	switch {
-	case id.Replaces != "":
-		return Identity{}, fmt.Errorf("\"holdfast recover\" was interrupted in %s: run it again with --confirm %s", c.Dir, id.Replaces)
-	case nodeID != "" && nodeID != id.NodeID:
-		return Identity{}, fmt.Errorf("the data directory %s belongs to node %q, not to %q: start it with --id %s, or give --dir a directory of its own",
-			c.Dir, id.NodeID, nodeID, id.NodeID)
+	case err != nil:
+		return Identity{}, err
+	case isNew:
+		return id, id.Save(c)
 	case id.LogStore == boltFormat:
 		return migrateBoltLog(c, id)
 	}
 	return id, nil
+}
+
+// CheckIdentity returns why LoadIdentity would refuse a directory. It only reads, and needs neither the lock nor more of c than
+// Dir and FS.
+func CheckIdentity(c Config, nodeID string) error {
+	_, _, err := identityFor(c, nodeID)
+	return explainPermission(c.Dir, err)
+}
+
+// identityFor returns the identity that a node starts with, and whether it has yet to be saved.
+func identityFor(c Config, nodeID string) (id Identity, isNew bool, err error) {
+	id, err = readIdentity(c)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		id, err = newIdentity(c, nodeID)
+		return id, true, err
+	case err != nil:
+		return id, false, err
+	case id.Replaces != "":
+		return id, false, fmt.Errorf("\"holdfast recover\" was interrupted in %s: run it again with --confirm %s", c.Dir, id.Replaces)
+	case nodeID == "" || nodeID == id.NodeID:
+		return id, false, nil
+	case id.ClusterID == "": // it has never voted, so an id from a copied settings file can still be corrected
+		return Identity{NodeID: nodeID, LogStore: logFormat}, true, nil
+	}
+	return id, false, fmt.Errorf("the data directory %s belongs to node %q, not to %q: start it with --id %s, or give --dir a directory of its own",
+		c.Dir, id.NodeID, nodeID, id.NodeID)
 }
 
 func newIdentity(c Config, nodeID string) (Identity, error) {
@@ -79,7 +99,7 @@ func newIdentity(c Config, nodeID string) (Identity, error) {
 	if id.NodeID == "" {
 		id.NodeID = fmt.Sprintf("node-%08x", rand.Uint32())
 	}
-	return id, id.Save(c)
+	return id, nil
 }
 
 // Save writes the identity to the data directory. It keeps a higher version that has been recorded

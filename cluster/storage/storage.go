@@ -30,6 +30,9 @@ type Config struct {
 // RaftDir is the subdirectory of the data directory that has everything raft stores.
 const RaftDir = "raft"
 
+// LockFile is the file in the data directory that a running node holds.
+const LockFile = "LOCK"
+
 // Names in RaftDir.
 const (
 	stableFile = "stable.db"

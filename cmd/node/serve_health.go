@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strconv"
 
@@ -22,8 +24,10 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 		r.Stopping = r.Stopping || server.Leaving()
 		maps.Copy(r.Settings, shared)
 		r.Secrets = map[string]string{"requirepass": fingerprint(node.Membership().ClusterID, s.Requirepass)}
+		r.Announce = s.Announce
 		if secure != nil {
 			r.Certificates = append(r.Certificates, secure().Certificates...)
+			r.CertificateUnfit = certificateUnfit(node, secure())
 		}
 		r.RefusedFiles = s.Refusals.All() // after secure, which looks at the files
 		r.Ignored = slices.Concat(s.ignoredSettings(), s.ignoredRestore(node), server.IgnoredSettings())
@@ -35,6 +39,20 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 			r.Secrets["backup-key-file"] = key
 		}
 	})
+}
+
+// certificateUnfit judges the certificate by the address that agents are told for this node.
+func certificateUnfit(node *cluster.Node, configs certs.Configs) string {
+	for _, m := range node.Membership().Members {
+		if !m.Self {
+			continue
+		}
+		host, _, _ := net.SplitHostPort(cmp.Or(m.ClientTLS, m.Client))
+		if err := configs.CheckServer(host); err != nil {
+			return fmt.Sprintf("for %s (%v)", host, err)
+		}
+	}
+	return ""
 }
 
 // sharedSettings returns the flags whose difference shows only after a failover: the new leader writes other backups, or the

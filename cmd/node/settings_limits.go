@@ -23,11 +23,19 @@ func fitMemory(c *resp.Config, memory int64) {
 	lower(&c.PubSubHardBytes, usual.PubSubHardBytes, c.PubSubSoftBytes, 256)
 }
 
-// fitDescriptors caps the clients at what the limit of open files leaves for them, and warns if that is below --max-clients.
+// ampleClients is enough for an operator who has not asked for a number.
+const ampleClients = 1000
+
+// fitDescriptors caps the clients at what the limit of open files leaves for them, and says so if that is below --max-clients.
 func fitDescriptors(c *resp.Config, files proc.Descriptors, log *slog.Logger) {
 	c.MaxConnections = files.Clients
-	if c.MaxClients > c.ClientCeiling() {
-		log.Warn("maxclients reduced to fit the limit of open files; raise ulimit -n",
-			"requested", c.MaxClients, "maxclients", c.ClientCeiling(), "limit", files.Limit)
+	if c.MaxClients <= c.ClientCeiling() {
+		return
 	}
+	say := log.Warn
+	if c.MaxClients == resp.DefaultConfig().MaxClients && c.ClientCeiling() >= ampleClients {
+		say = log.Info
+	}
+	say("maxclients reduced to fit the limit of open files; raise ulimit -n",
+		"requested", c.MaxClients, "maxclients", c.ClientCeiling(), "limit", files.Limit)
 }

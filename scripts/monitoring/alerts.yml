@@ -173,6 +173,22 @@ groups:
           summary: "Node {{ $labels.member }} cannot use its changed certificate or secret, and would not start with it."
           runbook: docs/operate/security.md#certificate-rotation
 
+      - alert: HoldfastSeparateClusters
+        expr: max by (job, namespace) (holdfast_health{cause="separate_clusters"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "A node of {{ $labels.job }} finds another cluster where it expects a peer."
+          runbook: docs/operate/membership.md#separate-clusters
+
+      - alert: HoldfastAgentsCannotFailOver
+        expr: max by (job, namespace) (holdfast_health{cause=~"certificate_unfit|address_shared"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Agents cannot reach every node of {{ $labels.job }}; holdfast status says why."
+          runbook: docs/operate/membership.md#nodes-that-agents-cannot-reach
+
       - alert: HoldfastSettingsDiffer
         expr: max by (job, namespace) (holdfast_health{cause="settings_differ"})
         for: 15m

@@ -270,6 +270,30 @@ tests:
           - exp_labels: {job: holdfast, namespace: ns, member: c, severity: warning}
             exp_annotations: {summary: "Node c cannot use its changed certificate or secret, and would not start with it.", runbook: "docs/operate/security.md#certificate-rotation"}
 
+  - name: SeparateClusters
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="critical", cause="separate_clusters", member="a"}', values: '_x11 1x20'}
+    alert_rule_test:
+      - {alertname: HoldfastSeparateClusters, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastSeparateClusters
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, severity: critical}
+            exp_annotations: {summary: "A node of holdfast finds another cluster where it expects a peer.", runbook: "docs/operate/membership.md#separate-clusters"}
+
+  - name: AgentsCannotFailOver
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="warning", cause="certificate_unfit", member="a"}', values: '_x11 1x20'}
+    alert_rule_test:
+      - {alertname: HoldfastAgentsCannotFailOver, eval_time: 10m, exp_alerts: []}
+      - alertname: HoldfastAgentsCannotFailOver
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, severity: warning}
+            exp_annotations: {summary: "Agents cannot reach every node of holdfast; holdfast status says why.", runbook: "docs/operate/membership.md#nodes-that-agents-cannot-reach"}
+
   - name: SettingsDiffer
     interval: 1m
     input_series:

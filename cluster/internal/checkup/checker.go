@@ -79,10 +79,11 @@ type Writer interface {
 	WriteCommand(ctx context.Context, call fsm.Call) (fsm.Reply, error)
 }
 
-// Formation says what a node without a cluster or a leader waits for.
+// Formation says what a node without a cluster or a leader waits for, and where it finds another cluster.
 type Formation interface {
 	String() string
 	WhyNoMajority() string
+	Strangers() []string
 }
 
 // New returns a Checker, and registers its messages with the bus.

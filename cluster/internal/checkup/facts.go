@@ -99,6 +99,7 @@ func (c *Checker) healthReport() health.Report {
 			Node: limp.Node, Peer: limp.Peer, Takes: limp.Takes, Could: limp.Could, Disk: limp.Disk, Stalled: limp.Takes > c.DeliveryTimeout(),
 		})
 	}
+	r.Strangers = c.Formation.Strangers()
 	r.SnapshotError = errorText(c.Snapshots.Report().Err)
 	if expires := c.Bus.CertificateExpires(); !expires.IsZero() {
 		r.Certificates = append(r.Certificates, health.Certificate{Name: "--peer-cert or its CA", Expires: expires})

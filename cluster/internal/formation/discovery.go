@@ -13,6 +13,8 @@ import (
 
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/gate"
+	"holdfast/cluster/internal/member"
+	"holdfast/cluster/peertls"
 	"holdfast/cluster/socket"
 )
 
@@ -21,13 +23,14 @@ type discovery struct {
 	self     string
 	newNodes []*bus.Link // that belong to no cluster
 	members  []*bus.Link
-	err      error            // a final refusal: see gate.Gate.IsFinal
-	silent   map[string]error // why there is no link to an address
+	err      error                // a final refusal: see gate.Gate.IsFinal
+	answered map[string]bus.Hello // by address
+	silent   map[string]error     // why there is no link to an address
 }
 
 // discover dials every address behind these names, all at the same time.
 func (f *Formation) discover(ctx context.Context, names []string) *discovery {
-	found := &discovery{self: f.NodeID, silent: map[string]error{}}
+	found := &discovery{self: f.NodeID, answered: map[string]bus.Hello{}, silent: map[string]error{}}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
@@ -45,6 +48,7 @@ func (f *Formation) discover(ctx context.Context, names []string) *discovery {
 					defer mu.Unlock()
 					if err == nil {
 						f.Address.NoteName(name, l.Peer.Boot == f.Boot, len(addresses) == 1)
+						found.answered[address] = l.Peer
 						found.add(l, f.Boot)
 						return
 					}
@@ -112,6 +116,17 @@ func (s *discovery) doubts(force bool) (addresses []string) {
 		var lookup *net.DNSError
 		noSuchName := errors.As(err, &lookup) && lookup.IsNotFound
 		if !force && !noSuchName && !errors.Is(err, syscall.ECONNREFUSED) {
+			addresses = append(addresses, address)
+		}
+	}
+	slices.Sort(addresses)
+	return addresses
+}
+
+// strangers returns the addresses at which another cluster answers. For a node that is alone, so does whoever has another secret.
+func (s *discovery) strangers(alone bool) (addresses []string) {
+	for address, err := range s.silent {
+		if strings.HasPrefix(gate.KindOf(err).Text, member.OtherCluster) || alone && errors.As(err, new(*peertls.Error)) {
 			addresses = append(addresses, address)
 		}
 	}

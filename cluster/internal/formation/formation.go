@@ -46,6 +46,10 @@ type Formation struct {
 
 	unseeded atomic.Pointer[string] // why the last founder was not followed: see mayFollow
 
+	strangers atomic.Pointer[[]string]
+
+	leaderless member.Streak // of attempts to be admitted
+
 	mu       sync.Mutex
 	promised string      // the node that this one has promised to follow
 	until    time.Time   // when the promise ends
@@ -78,6 +82,7 @@ type Deps struct {
 // New returns a Formation, and registers its messages with the bus.
 func New(deps Deps) *Formation {
 	f := &Formation{Deps: deps, state: "starting"}
+	f.strangers.Store(new([]string))
 	f.Bus.Register(rpc.Promise, bus.Inline, f.handlePromise)
 	return f
 }
@@ -86,8 +91,9 @@ func New(deps Deps) *Formation {
 func (f *Formation) Start() { go f.rediscover(f.Ctx) }
 
 const (
-	probeInterval = 100 * time.Millisecond
-	promiseFor    = 5 * time.Second
+	probeInterval    = 100 * time.Millisecond
+	electionPatience = 4 * time.Second // after which a cluster without a leader is not merely electing one
+	promiseFor       = 5 * time.Second
 )
 
 // run returns the id of the cluster that this node is now a member of, and whether this node has
@@ -103,6 +109,10 @@ func (f *Formation) run(ctx context.Context) (clusterID string, founder bool, er
 	var report stateReport
 	for {
 		found := f.discover(ctx, targets)
+		if err := f.checkAdvertise(found); err != nil {
+			found.close()
+			return "", false, err
+		}
 		clusterID, founder, err = f.try(found)
 		found.close()
 		if err == nil || f.Gate.IsFinal(err) {
@@ -143,11 +153,7 @@ func (f *Formation) try(found *discovery) (clusterID string, founder bool, err e
 	case member.Join:
 		clusterID, err = f.join(members)
 		if errors.Is(err, outbox.ErrNoLeader) {
-			asking := "asking to be admitted"
-			if old != nil {
-				asking += " again (" + old.Reason + ")"
-			}
-			err = found.waiting("%s: %s has data of a cluster, which has no leader. %s", asking, members[0].Peer.NodeID, lostDisksAdvice)
+			err = f.awaitLeader(found, members[0].Peer.NodeID)
 		} else if err != nil && !f.Gate.IsFinal(err) {
 			err = fmt.Errorf("asking to be admitted: %w", err)
 		}
@@ -172,6 +178,26 @@ func (f *Formation) try(found *discovery) (clusterID string, founder bool, err e
 	}
 	return "", false, found.waiting("waiting for new nodes to form a cluster: see %d of %d (%s)%s",
 		len(found.newNodes)+1, f.BootstrapExpect, strings.Join(found.names(), ", "), found.expectations(f.BootstrapExpect))
+}
+
+// checkAdvertise refuses an address that is another node's, as in a copied settings file. The leader could not reach this one.
+func (f *Formation) checkAdvertise(found *discovery) error {
+	address := f.Address.Advertise
+	if other, ok := found.answered[address]; ok && other.NodeID != f.NodeID {
+		return fmt.Errorf("advertise %s leads to node %q: give this node's own address, or remove the setting", address, other.NodeID)
+	}
+	return nil
+}
+
+// awaitLeader returns the state of a node that has found a member without a leader. Every new cluster begins like that.
+func (f *Formation) awaitLeader(found *discovery, peer string) error {
+	asking := "asking to be admitted"
+	if old := f.Dir.Superseded; old != nil {
+		asking += " again (" + old.Reason + ")"
+	} else if patience := f.Scaled(electionPatience); f.leaderless.Note(time.Now(), patience) < patience {
+		return found.waiting("%s: waiting for the cluster of %s to elect a leader", asking, peer)
+	}
+	return found.waiting("%s: %s has data of a cluster, which has no leader. %s", asking, peer, lostDisksAdvice)
 }
 
 // stateReport decides when to log the state of a formation: at once when it is another one, and at

@@ -17,6 +17,7 @@ import (
 func (f *Formation) Preflight(ctx context.Context) error {
 	found := f.discover(ctx, f.Join)
 	defer found.close()
+	f.strangers.Store(new(found.strangers(false)))
 	if len(found.members) == 0 || gate.IsDecisive(found.err) {
 		return found.err
 	}
@@ -29,10 +30,10 @@ const (
 	noMajorityReminder = 10 // intervals between two warnings
 )
 
-// rediscover dials --join and the recorded addresses while something is amiss: a member has no link,
-// or this node may be in --join under a name that DNS did not have yet. A node that answers learns
-// this one's address and dials back, so members find each other however their addresses were
-// shuffled. With a leader it tries less and less often.
+// rediscover dials --join and the recorded addresses while something is amiss: a member has no link, the cluster is smaller than
+// expected, another one answers, or this node may be in --join under a name that DNS did not have yet. A node that answers learns
+// this one's address and dials back, so members find each other however their addresses were shuffled. With a leader and a peer
+// it tries less and less often.
 func (f *Formation) rediscover(ctx context.Context) {
 	known := 0      // members at the last discovery
 	unnamed := true // this node may be behind an address that did not answer then
@@ -61,17 +62,19 @@ func (f *Formation) rediscover(ctx context.Context) {
 				missing = true
 			}
 		}
-		if leader, _ := f.Leader.Current(); leader == "" || len(members) != known { // a new member may share this node's name
+		alone := len(members) == 1 && f.BootstrapExpect > 1
+		if leader, _ := f.Leader.Current(); leader == "" || alone || len(members) != known { // a new member may share this node's name
 			wait = rediscoverInterval
 		}
 		waited += rediscoverInterval
-		amiss := missing || unnamed || len(members) != known
+		amiss := missing || unnamed || len(members) != known || len(members) < f.BootstrapExpect || len(f.Strangers()) > 0
 		if waited < wait || !amiss {
 			continue
 		}
 		before := f.Address.Advertised()
 		found := f.discover(ctx, targets)
 		found.close()
+		f.strangers.Store(new(found.strangers(alone)))
 		if gate.KindOf(found.err).Ends() {
 			f.Gate.HeedRefusal(found.err)
 		}
@@ -83,6 +86,9 @@ func (f *Formation) rediscover(ctx context.Context) {
 		}
 	}
 }
+
+// Strangers returns the addresses at which this member has last found another cluster in place of a peer.
+func (f *Formation) Strangers() []string { return *f.strangers.Load() }
 
 const lostDisksAdvice = `Start the other voters with their data directories, not with old copies of them. ` +
 	`If a majority of these is lost for good, stop the nodes that have their data, and compare them with "holdfast recover"`

@@ -38,6 +38,17 @@ func (c Configs) ForClients() *tls.Config { return c.clients }
 // ForHTTP completes the handshake with any certificate or none, because health checks have none. See CheckHTTPClient.
 func (c Configs) ForHTTP() *tls.Config { return c.http }
 
+// CheckServer returns why a client that dials a host refuses the certificate even if it trusts the CA. It leaves out Expiry.
+func (c Configs) CheckServer(host string) error {
+	leaf := c.clients.Certificates[0].Leaf
+	options := x509.VerifyOptions{DNSName: host, Roots: pemfile.PoolOf([]*x509.Certificate{leaf})}
+	if time.Now().After(leaf.NotAfter) {
+		options.CurrentTime = leaf.NotAfter
+	}
+	_, err := leaf.Verify(options)
+	return err
+}
+
 // CheckHTTPClient applies the Redis port's demand for a certificate, if there is one, to a connection of ForHTTP.
 func (c Configs) CheckHTTPClient(state tls.ConnectionState) error {
 	if c.clients.ClientAuth != tls.RequireAndVerifyClientCert {

@@ -1,0 +1,44 @@
+package health
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// checkStrangers is critical at a node that is alone, because clients then take separate stores for one.
+func (e *examination) checkStrangers(m Member) {
+	const remedy = "If an address in join is wrong, correct it. If nodes were first started without join, each has founded a cluster: " +
+		"keep the one whose keys you need, stop all nodes outside it, move their data directories aside, " +
+		"and start them with join and its secret. See docs/operate/membership.md#separate-clusters."
+	if len(m.Strangers) == 0 {
+		return
+	}
+	report := e.warn
+	if len(e.Members) == 1 {
+		report = e.critical
+	}
+	report(SeparateClusters, m.ID, remedy, "%s expects its peers at %s, but finds another cluster or secret there, so they share no keys.",
+		m.ID, strings.Join(m.Strangers, ", "))
+}
+
+// checkClientAddresses finds the nodes that agents cannot fail over to. With one node, they need only the address that they are given.
+func (e *examination) checkClientAddresses() {
+	announcers := map[string][]string{}
+	for _, m := range e.Members {
+		if m.CertificateUnfit != "" && len(e.Members) > 1 {
+			e.warn(CertificateUnfit, m.ID, "Give it a server certificate that names that host; the node reloads the files. "+
+				"Or set announce to a name that the certificate has, and restart the node.",
+				"Agents with TLS cannot fail over to %s, because its certificate is refused %s.", m.ID, m.CertificateUnfit)
+		}
+		if m.Announce != "" {
+			announcers[m.Announce] = append(announcers[m.Announce], m.ID)
+		}
+	}
+	for _, address := range slices.Sorted(maps.Keys(announcers)) {
+		if ids := announcers[address]; len(ids) > 1 {
+			e.warn(AddressShared, "", "Set announce to each node's own address, and restart them one at a time.",
+				"The nodes %s announce the same address, %s, so agents cannot find each of them.", strings.Join(ids, ", "), address)
+		}
+	}
+}
