@@ -2,12 +2,12 @@ package backups
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
-	"strings"
 	"time"
 
+	"holdfast/cmd/node/internal/typed"
 	"holdfast/fsm"
 )
 
@@ -42,22 +42,23 @@ type Point struct {
 	time  time.Time
 }
 
-var errPoint = errors.New("want a time with its zone, such as 2030-01-02T15:04:05Z or 2030-01-02T16:04:05+01:00, " +
-	"or an index that holdfast backups list shows")
+// printedPosition matches Position.String. Its index counts, because several entries can have one time.
+var printedPosition = regexp.MustCompile(`^\S+ \(index (\d+)\)$`)
 
-// ParsePoint reads a time in RFC 3339, an index, or "" for the end.
+// ParsePoint reads a time or a Position as the program prints them, an index, or "" for the end.
 func ParsePoint(text string) (Point, error) {
 	if text == "" {
 		return Point{}, nil
 	}
+	text = printedPosition.ReplaceAllString(text, "$1")
 	if index, err := strconv.ParseUint(text, 10, 64); err == nil && index > 0 {
 		return Point{index: index}, nil
 	}
-	at, err := time.Parse(time.RFC3339, strings.ToUpper(strings.Replace(text, " ", "T", 1)))
-	if err != nil || at.IsZero() {
-		return Point{}, errPoint
+	at, err := typed.Time(text)
+	if err != nil {
+		return Point{}, fmt.Errorf("%w, or an index that holdfast backups list shows", err)
 	}
-	return Point{time: at.UTC().Truncate(time.Millisecond)}, nil
+	return Point{time: at.Truncate(time.Millisecond)}, nil
 }
 
 // IsEnd reports whether a restore goes as far as it can.

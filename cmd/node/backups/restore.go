@@ -124,6 +124,7 @@ func (r *Restore) Read(ctx context.Context) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
+	r = r.byNameTime(c)
 	name := r.name
 	if name == "" {
 		name, err = r.choose(c)
@@ -165,6 +166,21 @@ func (r *Restore) catalog(ctx context.Context) (*catalog, error) {
 		return nil, retry.Final(err)
 	}
 	return c, err
+}
+
+// byNameTime returns the restore of a backup alone, if the point is the time in its name and no archive reaches that. A name has
+// only whole seconds, so its time lies just before the backup's.
+func (r *Restore) byNameTime(c *catalog) *Restore {
+	i := slices.IndexFunc(c.backups, func(e entry) bool { return e.at.Equal(r.until.time) && (r.name == "" || r.name == e.name) })
+	if i < 0 || slices.ContainsFunc(c.windows(), func(w Window) bool { return w.has(r.until) }) {
+		return r
+	}
+	if _, mixed := foreign(c.backups, c.backups[i].series); mixed && r.name == "" {
+		return r // choose refuses that
+	}
+	alone := *r
+	alone.name, alone.until = c.backups[i].name, Point{}
+	return &alone
 }
 
 // choose returns the newest backup from which the point can be reached. Without one, it returns the one that gets closest.

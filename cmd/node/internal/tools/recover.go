@@ -164,7 +164,7 @@ func (r *recoverCommand) explain(node *cluster.Remains) {
   keys          %d
 
 `, node.NodeID, node.ClusterID, strings.Join(voters, ", "), len(voters)/2+1, node.Term, node.Index,
-		node.LastWrite.UTC().Format(time.DateTime+" UTC"), node.Keys)
+		node.LastWrite.UTC().Format(time.DateTime+".000 UTC"), node.Keys)
 	fmt.Print(r.compareBackups(node))
 	if node.Superseded != "" {
 		fmt.Printf("WARNING: %s. Take another node if you can.\n\n", node.Superseded)

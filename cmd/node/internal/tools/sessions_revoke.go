@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+
+	"holdfast/cmd/node/internal/typed"
 )
 
 // revokeCommand is SESSION REVOKE USER, with the warning for which that reply has no room.
@@ -25,11 +27,19 @@ func (r *revokeCommand) Run() error {
 	if strings.HasPrefix(r.ID, "redis://") || strings.HasPrefix(r.ID, "rediss://") { // the node would log it with its password
 		return errors.New("<user-id>: want the id of a user; the address of the node goes into --nodes")
 	}
+	form := url.Values{"user": {r.ID}, "all": {"1"}}
+	if r.Block != "" {
+		block, err := typed.Duration(r.Block)
+		if err != nil {
+			return fmt.Errorf("--block: %w", err)
+		}
+		form.Set("block", fmt.Sprintf("%dms", block.Milliseconds()))
+	}
 	var answer struct {
 		Revoked    int
 		Unreadable *int
 	}
-	if err := r.post(context.Background(), "sessions/revoke", url.Values{"user": {r.ID}, "all": {"1"}, "block": {r.Block}}, &answer); err != nil {
+	if err := r.post(context.Background(), "sessions/revoke", form, &answer); err != nil {
 		return err
 	}
 	fmt.Println("Sessions revoked:", answer.Revoked)

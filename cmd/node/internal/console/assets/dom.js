@@ -110,5 +110,5 @@ export function time(at) {
   const date = new Date(at)
   if (Number.isNaN(date.getTime())) return h('span', {}, 'in the far future') // a deadline can lie beyond JavaScript's dates
   const day = date.toDateString() === new Date().toDateString() ? '' : `${date.toLocaleDateString('en', { month: 'short', day: 'numeric' })}, `
-  return h('time', { datetime: date.toISOString() }, day + date.toLocaleTimeString('en', { hourCycle: 'h23' }))
+  return h('time', { datetime: date.toISOString(), title: date.toISOString() }, day + date.toLocaleTimeString('en', { hourCycle: 'h23' }))
 }
