@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"log/slog"
 	"net"
@@ -69,24 +68,16 @@ func (a *agentCommand) Run() error {
 	d := newDaemon(a.LogFormat, a.LogLevel)
 	defer d.flush()
 	log := d.log
-	upstreamConfig, respConfig, err := a.configs(log)
+	setup, err := a.setUp(log)
 	if err != nil {
 		return wrongSetting{err}
-	}
-	relayConfig := migrate.RelayConfig{Process: rand.Text(), Timeout: a.CommitTimeout, Log: log}
-	if a.MigrateFrom != "" {
-		relayConfig.Source, err = a.ParseSource("--migrate-from", a.MigrateFrom)
-		if err != nil {
-			return wrongSetting{err}
-		}
-		upstreamConfig.Source = relayConfig.AgentName()
 	}
 	files, err := proc.AgentDescriptors()
 	if err != nil {
 		return err
 	}
-	fitDescriptors(&respConfig, files, log)
-	upstreamConfig.MaxConns = files.Upstream
+	fitDescriptors(&setup.resp, files, log)
+	setup.upstream.MaxConns = files.Upstream
 	debug.SetGCPercent(400) // almost nothing lives long here
 	if os.Getenv("GOMAXPROCS") == "" {
 		// A request passes through several goroutines, and waking a thread for each costs more than their work.
@@ -107,16 +98,16 @@ func (a *agentCommand) Run() error {
 		defer probes.Close()
 	}
 	listener := &sidecar.Link{}
-	upstreamConfig.Listener = listener
-	nodes, err := agent.Open(upstreamConfig)
+	setup.upstream.Listener = listener
+	nodes, err := agent.Open(setup.upstream)
 	if err != nil {
 		return err
 	}
 	health := nodes.Health
 	if a.MigrateFrom != "" {
-		relayConfig.Cluster = sidecar.Upstream(nodes.User)
-		relayConfig.Server = listener.Server
-		relay := migrate.NewRelay(relayConfig)
+		setup.relay.Cluster = sidecar.Upstream(nodes.User)
+		setup.relay.Server = listener.Server
+		relay := migrate.NewRelay(setup.relay)
 		defer relay.Close()
 		listener.Relay = relay
 		health = func() agent.Health {
@@ -125,7 +116,7 @@ func (a *agentCommand) Run() error {
 			return h
 		}
 	}
-	server := listener.NewServer(respConfig, nodes, log)
+	server := listener.NewServer(setup.resp, nodes, log)
 	failed := make(chan error, len(clients)+1)
 	for _, l := range clients {
 		go func() { failed <- server.Serve(l) }()
@@ -135,7 +126,7 @@ func (a *agentCommand) Run() error {
 		defer httpServer.Close()
 		go func() { failed <- fmt.Errorf("serve HTTP: %w", httpServer.Serve(probes)) }()
 	}
-	log.Info("serving", "version", version, "clients", clients.String(), "nodes", strings.Join(upstreamConfig.Nodes, ","))
+	log.Info("serving", "version", version, "clients", clients.String(), "nodes", strings.Join(setup.upstream.Nodes, ","))
 	err = d.wait(server.ShutdownAsked(), nil, failed)
 	a.stop(server, log)
 	nodes.Close()

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -12,9 +13,32 @@ import (
 	"holdfast/cluster/agent"
 	"holdfast/cmd/node/internal/certs"
 	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/migrate"
 	"holdfast/resp"
 	"holdfast/resp/text"
 )
+
+// agentSetup is what an agent's settings, and the files that they name, amount to.
+type agentSetup struct {
+	upstream agent.Config
+	resp     resp.Config
+	relay    migrate.RelayConfig // zero without --migrate-from
+}
+
+// setUp checks the settings and reads their files. It opens no port, and its errors are those that no restart mends.
+func (a *agentCommand) setUp(log *slog.Logger) (setup agentSetup, err error) {
+	setup.upstream, setup.resp, err = a.configs(log)
+	if err != nil || a.MigrateFrom == "" {
+		return setup, err
+	}
+	source, err := a.ParseSource("--migrate-from", a.MigrateFrom)
+	if err != nil {
+		return setup, err
+	}
+	setup.relay = migrate.RelayConfig{Source: source, Process: rand.Text(), Timeout: a.CommitTimeout, Log: log}
+	setup.upstream.Source = setup.relay.AgentName()
+	return setup, nil
+}
 
 // configs returns valid configurations for the two halves of an agent.
 func (a *agentCommand) configs(log *slog.Logger) (agent.Config, resp.Config, error) {

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"os"
 
 	"holdfast/cluster/peertls"
 	"holdfast/cmd/node/internal/cli"
@@ -10,7 +13,7 @@ import (
 
 // credentials is Load for a node: it creates a missing secret file, and insists on credentials unless the bus is on loopback.
 func (s *settings) credentials(log *slog.Logger, bus string) (func() *peertls.Credentials, error) {
-	if s.SecretFile != "" && s.Secret+s.PeerCert+s.PeerKey+s.PeerCA+s.PeerName == "" { // Load refuses a mix
+	if s.generatesSecret() {
 		if err := cli.MakeSecret(log, s.SecretFile); err != nil {
 			return nil, fmt.Errorf("secret-file: make a secret: %w", cli.WithoutPath(err))
 		}
@@ -31,4 +34,10 @@ Give all nodes the same secret. The first node makes it:
     holdfast --secret-file FILE ...
 
 Copy FILE to the other nodes, and start them with --secret-file as well`, bus)
+}
+
+// generatesSecret reports whether the secret file is missing, and is the only credential: Load refuses a mix.
+func (s *settings) generatesSecret() bool {
+	_, err := os.Stat(s.SecretFile)
+	return s.SecretFile != "" && s.Secret+s.PeerCert+s.PeerKey+s.PeerCA+s.PeerName == "" && errors.Is(err, fs.ErrNotExist)
 }

@@ -67,10 +67,10 @@ func (a *agentCommand) listenForClients() (listeners, error) {
 
 // listenUnix replaces the socket of a process that was killed, and nothing else.
 func listenUnix(path string) (net.Listener, error) {
-	if info, err := os.Lstat(path); err == nil {
-		if info.Mode().Type() != fs.ModeSocket {
-			return nil, fmt.Errorf("%s exists and is not a socket", path)
-		}
+	if err := checkSocketPath(path); err != nil {
+		return nil, err
+	}
+	if _, err := os.Lstat(path); err == nil {
 		c, err := net.Dial("unix", path)
 		if err == nil {
 			c.Close()
@@ -89,4 +89,14 @@ func listenUnix(path string) (net.Listener, error) {
 		return nil, err
 	}
 	return l, nil
+}
+
+func checkSocketPath(path string) error {
+	if limit := len(syscall.RawSockaddrUnix{}.Path); len(path) >= limit {
+		return fmt.Errorf("the path of a socket must be shorter than %d bytes", limit)
+	}
+	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket {
+		return fmt.Errorf("%s exists and is not a socket", path)
+	}
+	return nil
 }

@@ -22,6 +22,7 @@ type commands struct {
 	setupCommands
 	Serve serveCommand `cmd:"" default:"withargs" help:"Run a node. This is the default command."`
 	Agent agentCommand `cmd:"" help:"Run a sidecar proxy that fails over between nodes without the application noticing."`
+	Check checkCommand `cmd:"" help:"Check whether a node or an agent can start with a settings file; exit with status 1 if not."`
 	tools.Commands
 	Version versionCommand `cmd:"" help:"Print the version."`
 

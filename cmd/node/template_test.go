@@ -40,3 +40,11 @@ func TestAgentTemplate(t *testing.T) {
 		}
 	}
 }
+
+func TestTemplateBeginsWithWhatMustChange(t *testing.T) {
+	text := cli.SettingsTemplate(newParser(new(commands)).Model, "node")
+	first := strings.Join(regexp.MustCompile(`(?m)^#?[a-z-]+ `).FindAllString(text, 6), "")
+	if want := "#id #listen http #join #secret #requirepass "; first != want {
+		t.Errorf("got %q, want %q", first, want)
+	}
+}

@@ -120,10 +120,12 @@ func Read(ctx *kong.Context, warn func(string)) (*Readings, error) {
 // containerProbe runs in a node's environment, and must not fail because somebody is editing that node's file.
 const containerProbe = "health <address>"
 
+// readFile leaves a file to its command if the flag has the tag unread.
 func (rs *Readings) readFile(config *kong.Flag, warn func(string)) (err error) {
 	r := read(rs.ctx, config, settingsFile{})
 	rs.all = append(rs.all, r)
-	if r.err != nil || r.value == "" || r.source == variable && rs.ctx.Command() == containerProbe {
+	staysUnread := config.Tag.Has("unread") || r.source == variable && rs.ctx.Command() == containerProbe
+	if r.err != nil || r.value == "" || staysUnread {
 		return nil
 	}
 	rs.file, err = readSettingsFile(rs.ctx, r.value)

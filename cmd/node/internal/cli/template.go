@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
@@ -23,6 +24,7 @@ const nodePreface = `## The settings of a Holdfast node: NAME VALUE, quoted as i
 ## Unchanged, this file runs a single node for this host alone. For a cluster, set id, listen, join,
 ## secret and requirepass BEFORE the first start: a node without join founds a cluster of its own.
 ## Only the id differs between the hosts. "openssl rand -base64 24" makes a secret.
+## "holdfast check --config FILE" tells whether the node can start with this file.
 `
 
 const agentPreface = `## The environment of a Holdfast agent: NAME=VALUE. A change needs a restart.
@@ -31,40 +33,62 @@ const agentPreface = `## The environment of a Holdfast agent: NAME=VALUE. A chan
 ## socket in /run/holdfast-agent.
 `
 
+// The settings that a deployment has to change, which come first.
+var (
+	nodeEssentials  = []string{"id", "listen", "http", "join", "secret", "requirepass"}
+	agentEssentials = []string{"nodes", "user", "password", "tls", "tls-ca"}
+)
+
+// packaged has the settings of a node whose defaults do not suit a service.
+var packaged = map[string]string{"dir": "/var/lib/holdfast", "http": "127.0.0.1:8080"}
+
 // SettingsTemplate has every setting under its help, commented out with its default or placeholder.
 func SettingsTemplate(app *kong.Application, role string) string {
-	var b strings.Builder
-	command, preface := app.DefaultCmd, nodePreface
-	active := map[string]string{"dir": "/var/lib/holdfast", "http": "127.0.0.1:8080"}
 	if role == "agent" {
-		command = childOf(app.Node, role)
-		preface, active = agentPreface, nil
+		return agentPreface + listSettings(flagsOfRole(app, AgentRole), agentEssentials, agentLine)
 	}
-	b.WriteString(preface)
-	group := ""
-	for _, flag := range command.Flags {
-		if flag.Hidden || flag.Name == "config" || len(flag.Envs) == 0 {
-			continue
+	return nodePreface + listSettings(flagsOfRole(app, NodeRole), nodeEssentials, nodeLine)
+}
+
+func listSettings(flags []*kong.Flag, essentials []string, line func(*kong.Flag) string) string {
+	var b strings.Builder
+	heading := ""
+	write := func(under string, flag *kong.Flag) {
+		if under != heading {
+			heading = under
+			fmt.Fprintf(&b, "\n######## %s\n", heading)
 		}
-		if flag.Group != nil && flag.Group.Title != group {
-			group = flag.Group.Title
-			fmt.Fprintf(&b, "\n######## %s\n", group)
-		}
-		line := flag.Name + " "
-		if role == "agent" {
-			line = flag.Envs[0] + "="
-		}
+		fmt.Fprintf(&b, "\n%s%s\n", comment(flag.Help), line(flag))
+	}
+	for _, name := range essentials {
+		write("Set these for a cluster; all below them are optional", settingNamed(name, flags))
+	}
+	for _, flag := range flags {
 		switch {
-		case active[flag.Name] != "":
-			line += active[flag.Name]
-		case flag.IsBool():
-			line = "#" + line + cmp.Or(flag.Default, "no")
+		case flag.Hidden, flag.Name == "config", len(flag.Envs) == 0, slices.Contains(essentials, flag.Name):
+		case flag.Group != nil:
+			write(flag.Group.Title, flag)
 		default:
-			line = "#" + line + cmp.Or(flag.Default, flag.FormatPlaceHolder())
+			write("Other settings", flag)
 		}
-		fmt.Fprintf(&b, "\n%s%s\n", comment(flag.Help), line)
 	}
 	return b.String()
+}
+
+func nodeLine(flag *kong.Flag) string {
+	if value, ok := packaged[flag.Name]; ok {
+		return flag.Name + " " + value
+	}
+	return "#" + flag.Name + " " + sampleValue(flag)
+}
+
+func agentLine(flag *kong.Flag) string { return "#" + flag.Envs[0] + "=" + sampleValue(flag) }
+
+func sampleValue(flag *kong.Flag) string {
+	if flag.IsBool() {
+		return cmp.Or(flag.Default, "no")
+	}
+	return cmp.Or(flag.Default, flag.FormatPlaceHolder())
 }
 
 // comment wraps a text into lines of at most 100 columns.

@@ -1,0 +1,132 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/alecthomas/kong"
+
+	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/conf"
+	"holdfast/cmd/node/internal/precheck"
+	"holdfast/resp/text"
+)
+
+// checkCommand goes through the start of a node or an agent as far as that changes nothing.
+type checkCommand struct {
+	Config string `unread:"" help:"Check this file: a node's settings, an agent's settings, or an agent's variables." placeholder:"FILE"`
+}
+
+func (checkCommand) Help() string {
+	return `The command reads the settings and the files that they name as the start does, and looks at the data
+directory and the ports. It changes nothing and asks no other node, so run it before a restart:
+
+    sudo holdfast check --config /etc/holdfast/holdfast.conf
+
+Run by root, it checks as the service's user: holdfast for a file in /etc/holdfast, and otherwise the
+owner of the node's data. The exit status is 1 if the start would fail. Warnings leave it 0.`
+}
+
+func (c *checkCommand) Run(ctx *kong.Context) error {
+	if c.Config == "" {
+		return errors.New("name the file to check with --config")
+	}
+	file, err := filepath.Abs(c.Config)
+	if err != nil {
+		return err
+	}
+	log, queue := newLogger(os.Stderr, "text", "warn")
+	defer queue.Flush(exitWait)
+	r := rehearsal{file: file, service: precheck.ServiceOf(file), log: log}
+	args, err := r.commandLine(ctx.Model)
+	if err != nil {
+		return fmt.Errorf("--config: %w", err)
+	}
+	what, err := r.run(args)
+	if err != nil {
+		return fmt.Errorf("the start would fail (checked as the user %s): %w", precheck.UserName(), err)
+	}
+	queue.Flush(exitWait)
+	fmt.Printf("%s can start with %s (checked as the user %s).\n", what, c.Config, precheck.UserName())
+	return nil
+}
+
+// rehearsal is one run of checkCommand.
+type rehearsal struct {
+	file    string // absolute
+	service precheck.Service
+	log     *slog.Logger
+}
+
+// commandLine returns the arguments that start a process with the file. A file of variables becomes the environment.
+func (r rehearsal) commandLine(app *kong.Application) ([]string, error) {
+	if info, err := os.Stat(r.file); err == nil && !info.Mode().IsRegular() {
+		return nil, errors.New("want a regular file")
+	}
+	data, err := text.ReadFile(r.file)
+	if err != nil {
+		return nil, err
+	}
+	if precheck.IsEnvFile(r.file, data) {
+		return []string{string(cli.AgentRole)}, r.replaceEnvironment(app, data)
+	}
+	lines, err := conf.Parse(data)
+	return []string{string(cli.RoleOf(app, lines)), "--config", r.file}, err
+}
+
+// replaceEnvironment drops the operator's variables, which the service does not get.
+func (r rehearsal) replaceEnvironment(app *kong.Application, data []byte) error {
+	variables, ignored, err := precheck.ParseEnvFile(data)
+	if err != nil {
+		return err
+	}
+	for _, line := range ignored {
+		r.log.Warn("systemd ignores a line: write NAME=VALUE, without export or a BOM", "line", line)
+	}
+	os.Clearenv()
+	for name, value := range variables {
+		os.Setenv(name, value) // ParseEnvFile lets through only what is valid
+	}
+	for _, name := range cli.UnknownEnvironment(app, os.Environ()) {
+		r.log.Warn("ignoring an unknown variable", "name", name)
+	}
+	return nil
+}
+
+// run returns what would start. It reads the settings twice, because they tell as which user they have to be read.
+func (r rehearsal) run(args []string) (what string, err error) {
+	c, err := readCommandLine(args)
+	if err != nil {
+		return "", err
+	}
+	isAgent := args[0] == string(cli.AgentRole)
+	dataDir := c.Serve.Dir
+	if isAgent {
+		dataDir = ""
+	}
+	if err := r.service.Enter(dataDir); err != nil {
+		return "", err
+	}
+	c, err = readCommandLine(args)
+	switch {
+	case err != nil:
+		return "", err
+	case isAgent:
+		return "The agent", r.agent(&c.Agent)
+	case cli.HoldsNode(c.Serve.Dir):
+		return "The node", r.node(&c.Serve.settings)
+	}
+	return "A new node, without data,", r.node(&c.Serve.settings)
+}
+
+func readCommandLine(args []string) (*commands, error) {
+	c := new(commands)
+	ctx, err := newParser(c).Parse(args)
+	if err != nil {
+		return nil, err
+	}
+	return c, resolve(ctx, c)
+}

@@ -1,0 +1,85 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"holdfast/cluster"
+	"holdfast/cluster/peertls"
+	"holdfast/cluster/storage"
+	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/precheck"
+	"holdfast/cmd/node/internal/retry"
+)
+
+// node follows serveCommand.Run.
+func (r rehearsal) node(s *settings) error {
+	if err := r.supposeSecret(s); err != nil {
+		return err
+	}
+	setup, err := s.setUp(r.log)
+	if err != nil {
+		return err
+	}
+	lock := filepath.Join(s.Dir, storage.LockFile)
+	err = cmp.Or(r.service.CanMake(s.Dir), precheck.CanChange(lock), precheck.CanChange(filepath.Join(s.Dir, storage.RaftDir)),
+		storage.CheckIdentity(storage.Config{Dir: s.Dir, FS: setup.cluster.FS}, s.ID))
+	if err != nil {
+		return fmt.Errorf("dir: %w", err)
+	}
+	addresses := map[string]string{"listen": s.Listen, "http": s.HTTP, "bus": setup.cluster.Bus}
+	if s.TLSListen != s.Listen {
+		addresses["tls-listen"] = s.TLSListen
+	}
+	isOld := func(p precheck.Process) bool { return p.HasOpen(lock) || p.HasArgument(r.file) }
+	if err := precheck.Ports(addresses, isOld, r.log); err != nil {
+		return err
+	}
+	return tryRestore(setup.cluster)
+}
+
+// supposeSecret keeps setUp from generating a missing secret file.
+func (r rehearsal) supposeSecret(s *settings) error {
+	if !s.generatesSecret() {
+		return nil
+	}
+	if err := r.service.CanCreateIn(filepath.Dir(s.SecretFile)); err != nil {
+		return fmt.Errorf("secret-file: it is missing, and cannot be generated: %w", cli.WithoutPath(err))
+	}
+	r.log.Warn("secret-file is missing, so the start generates a new secret, with which the node reaches no node that has another")
+	s.SecretFile, s.Secret = "", peertls.NewSecret()
+	return nil
+}
+
+// restorePatience bounds the wait for a store that is down, which does not end a start either.
+const restorePatience = time.Minute
+
+// tryRestore reads the backup of a node that is sure to found a cluster. With join, that depends on the other nodes.
+func tryRestore(c cluster.Config) error {
+	if c.Seed == nil || len(c.Join) > 0 || cli.HoldsNode(c.Dir) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), restorePatience)
+	defer cancel()
+	if _, err := c.Seed(ctx); retry.IsFinal(err) {
+		return err
+	}
+	return nil
+}
+
+// agent follows agentCommand.Run.
+func (r rehearsal) agent(a *agentCommand) error {
+	if _, err := a.setUp(r.log); err != nil {
+		return err
+	}
+	if a.UnixSocket != "" {
+		if err := cmp.Or(checkSocketPath(a.UnixSocket), r.service.CanCreateIn(filepath.Dir(a.UnixSocket))); err != nil {
+			return fmt.Errorf("unix-socket: %w", err)
+		}
+	}
+	isOld := func(p precheck.Process) bool { return p.HasArgument(string(cli.AgentRole)) }
+	return precheck.Ports(map[string]string{"listen": a.Listen, "http": a.HTTP}, isOld, r.log)
+}

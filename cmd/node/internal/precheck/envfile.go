@@ -1,0 +1,63 @@
+package precheck
+
+import (
+	"errors"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+)
+
+var (
+	ownVariable  = regexp.MustCompile(`(?m)^[ \t\x{feff}]*(export )?HOLDFAST_\w+\s*=`)
+	variableName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
+
+	// Quotes count only at the start of a value, and right behind other quotes.
+	quotedPart   = regexp.MustCompile(`(?s)^(?:'([^']*)'?|"((?:[^"\\]|\\.)*)"?)[ \t]*`)
+	quotedEscape = regexp.MustCompile("\\\\(?:\n|([\"\\\\`$]))")
+	barePart     = regexp.MustCompile(`(?s)^(?:[ \t]*(?:[^ \t\n\\]|\\.))*`)
+	bareEscape   = regexp.MustCompile(`\\(?:\n|(.))`)
+)
+
+// IsEnvFile tells a file of variables from a settings file.
+func IsEnvFile(path string, data []byte) bool {
+	return filepath.Ext(path) == ".env" || ownVariable.Match(data)
+}
+
+// ParseEnvFile reads variables as systemd's EnvironmentFile does. It is no more lenient, because systemd is what will read the
+// file. ignored has the numbers of the lines that set nothing, such as those that begin with export or a BOM.
+func ParseEnvFile(data []byte) (variables map[string]string, ignored []int, err error) {
+	whole := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
+	if strings.Contains(whole, "\x00") {
+		return nil, nil, errEncoding
+	}
+	variables = map[string]string{}
+	for rest := strings.TrimLeft(whole, " \t\n"); rest != ""; rest = strings.TrimLeft(rest, " \t\n") {
+		line, next, _ := strings.Cut(rest, "\n")
+		before, _, isAssignment := strings.Cut(line, "=")
+		name := strings.TrimRight(before, " \t")
+		switch {
+		case line[0] == '#' || line[0] == ';':
+		case !utf8.ValidString(line):
+			return nil, nil, errEncoding
+		case isAssignment && variableName.MatchString(name):
+			variables[name], next = cutValue(rest[len(before)+1:])
+		default:
+			ignored = append(ignored, 1+strings.Count(whole[:len(whole)-len(rest)], "\n"))
+		}
+		rest = next
+	}
+	return variables, ignored, nil
+}
+
+var errEncoding = errors.New("systemd reads only UTF-8: save the file so, without a BOM")
+
+func cutValue(text string) (value, rest string) {
+	rest = strings.TrimLeft(text, " \t")
+	for m := quotedPart.FindStringSubmatch(rest); m != nil; m = quotedPart.FindStringSubmatch(rest) {
+		value += m[1] + quotedEscape.ReplaceAllString(m[2], "$1")
+		rest = rest[len(m[0]):]
+	}
+	bare := barePart.FindString(rest)
+	return value + bareEscape.ReplaceAllString(bare, "$1"), rest[len(bare):]
+}

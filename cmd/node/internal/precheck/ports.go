@@ -1,0 +1,118 @@
+package precheck
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"holdfast/cluster/socket"
+)
+
+// Ports returns why a process could not listen at addresses, which are keyed by their settings and may be "". A port may be held
+// by the old process, which isOld recognises.
+func Ports(addresses map[string]string, isOld func(Process) bool, log *slog.Logger) error {
+	taken := map[string]*net.TCPAddr{}
+	for _, name := range slices.Sorted(maps.Keys(addresses)) {
+		if addresses[name] == "" {
+			continue
+		}
+		address, err := net.ResolveTCPAddr("tcp", addresses[name])
+		if err == nil {
+			err = tryPort(address, isOld, log)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		for otherName, other := range taken {
+			if overlap(address, other) {
+				return fmt.Errorf("%s and %s have the same port", otherName, name)
+			}
+		}
+		taken[name] = address
+	}
+	return nil
+}
+
+func overlap(a, b *net.TCPAddr) bool {
+	isAny := func(ip net.IP) bool { return ip == nil || ip.IsUnspecified() }
+	return a.Port == b.Port && a.Port != 0 && (a.IP.Equal(b.IP) || isAny(a.IP) || isAny(b.IP))
+}
+
+func tryPort(address *net.TCPAddr, isOld func(Process) bool, log *slog.Logger) error {
+	l, err := socket.Listen(address.String())
+	if err == nil {
+		return l.Close()
+	}
+	if !errors.Is(err, syscall.EADDRINUSE) {
+		return err
+	}
+	sockets, users := listenersAt(address.Port)
+	holders := holdersOf(sockets)
+	switch {
+	case slices.ContainsFunc(holders, isOld):
+		return nil
+	case len(holders) > 0:
+		return fmt.Errorf("%w, by process %s", err, filepath.Base(string(holders[0])))
+	case len(users) > 0 && os.Geteuid() != 0 && !slices.Contains(users, strconv.Itoa(os.Geteuid())):
+		return fmt.Errorf("%w, by a process of the user %s", err, users[0])
+	}
+	log.Warn("a port is in use, and this system does not tell whether by the process that is to restart", "address", address)
+	return nil
+}
+
+// listenersAt returns the sockets that listen at a port, and the ids of their users. Only Linux tells them: see proc_net(5).
+func listenersAt(port int) (sockets, users []string) {
+	const (
+		local, state, uid, inode = 1, 3, 7, 9 // columns
+		listening                = "0A"
+	)
+	for _, file := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
+		table, _ := os.ReadFile(file)
+		for line := range strings.Lines(string(table)) {
+			row := strings.Fields(line)
+			if len(row) > inode && row[state] == listening && strings.HasSuffix(row[local], fmt.Sprintf(":%04X", port)) {
+				sockets = append(sockets, "socket:["+row[inode]+"]")
+				users = append(users, row[uid])
+			}
+		}
+	}
+	return sockets, users
+}
+
+// holdersOf finds only the processes that this one may look into.
+func holdersOf(sockets []string) (holders []Process) {
+	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/*")
+	for _, descriptor := range descriptors {
+		if target, _ := os.Readlink(descriptor); slices.Contains(sockets, target) {
+			holders = append(holders, Process(filepath.Dir(filepath.Dir(descriptor))))
+		}
+	}
+	return holders
+}
+
+// Process is a directory of /proc.
+type Process string
+
+// HasArgument reports whether a word is on the command line, alone or as the value of a flag.
+func (p Process) HasArgument(word string) bool {
+	line, _ := os.ReadFile(string(p) + "/cmdline")
+	return strings.Contains(string(line), "\x00"+word+"\x00") || strings.Contains(string(line), "="+word+"\x00")
+}
+
+// HasOpen reports whether the process has a file open.
+func (p Process) HasOpen(file string) bool {
+	want, _ := os.Stat(file) // SameFile is false for nil
+	descriptors, _ := filepath.Glob(string(p) + "/fd/*")
+	return slices.ContainsFunc(descriptors, func(descriptor string) bool {
+		open, _ := os.Stat(descriptor)
+		return os.SameFile(open, want)
+	})
+}
