@@ -94,6 +94,9 @@ func TestEveryToolReachesAlike(t *testing.T) {
 			variable = "HOLDFAST_CONFIG"
 			want("[127.0.0.1:7]  pw false <nil>", "--config", tempFile(t, "id a\nlisten :7\nrequirepass pw"))
 		}
+		if command.Name == "drill" { // variables alone must not aim it at a deployed cluster
+			return
+		}
 		t.Setenv(variable, file)
 		want(all)
 		t.Setenv(variable, "")

@@ -20,8 +20,8 @@ type statusCommand struct {
 }
 
 func (statusCommand) Help() string {
-	return `The view is that of one node, which must run with --http. In a node's container no flag is needed,
-and on its host the settings file supplies the address and the password:
+	return `The view is that of the first of --nodes that answers, which must run with --http. In a node's
+container no flag is needed, and on its host the settings file supplies the address and the password:
 
     sudo holdfast status --config /etc/holdfast/holdfast.conf
 
