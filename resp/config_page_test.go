@@ -12,10 +12,12 @@ const parametersIntro = "What `CONFIG SET` does with each parameter of redis.con
 
 func TestParametersPage(t *testing.T) {
 	const (
-		supported = "## Supported\n\nThese work as in Redis.\n"
-		ignored   = "## Ignored\n\nThe value is stored and shown, but has no effect.\n"
-		constant  = "## Fixed\n\nAny value but the current one is refused.\n"
-		refused   = "## Immutable\n\nRedis refuses to change these too.\n"
+		supported = "## Supported\n\nThese work as in Redis, except that `CONFIG GET maxmemory` shows only what `CONFIG SET` has set, and\n" +
+			"otherwise 0. `INFO memory` shows the [limit in force](../operate/sizing.md#how-the-cluster-sets-maxmemory), which also\n" +
+			"follows `--maxmemory` and the nodes' memory.\n"
+		ignored  = "## Ignored\n\nThe value is stored and shown, but has no effect.\n"
+		constant = "## Fixed\n\nAny value but the current one is refused.\n"
+		refused  = "## Immutable\n\nRedis refuses to change these too.\n"
 	)
 	sections := map[parameterKind]string{replicated: supported, agreed: supported, unused: ignored, fixed: constant,
 		immutable: refused, protected: refused}

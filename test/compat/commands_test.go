@@ -30,6 +30,7 @@ var different = map[string]string{
 	"cluster|shards":                   oneShard,
 	"cluster|slaves":                   oneShard,
 	"cluster|slots":                    oneShard,
+	"config|get":                       "maxmemory is 0 unless CONFIG SET has set it; INFO memory shows the limit in force",
 	"config|rewrite":                   "a no-op: CONFIG SET is durable on every node",
 	"config|set":                       "applies to the whole cluster: see [parameters](parameters.md)",
 	"debug":                            "only DIGEST and SLEEP",
