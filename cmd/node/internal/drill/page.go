@@ -22,6 +22,7 @@ type Page struct {
 	Remarks  []string
 	Tiles    []tile
 	Timeline *chart
+	Observed bool // only the pauses of the faults are known
 	Closeups []chart
 	Groups   []Group // pauses
 	Goals    []string
@@ -137,7 +138,7 @@ func (r *Report) page() Page {
 			{"duplicated increments", Thousands(f.Duplicated), f.Duplicated > 0},
 			{"stale reads", Thousands(f.Stale), f.Stale > 0},
 		},
-		Settings: r.Settings, Details: f.Details, Goals: r.Goals, Remarks: r.Remarks,
+		Settings: r.Settings, Details: f.Details, Goals: r.Goals, Remarks: r.Remarks, Observed: r.observed,
 		Notes: r.notes(),
 	}
 	equal := tile{"final states of the nodes", "equal", false}
@@ -186,7 +187,7 @@ func (r *Report) page() Page {
 func (r *Report) notes() []string {
 	kinds := "kill is SIGKILL, pause is SIGSTOP, stop is SIGTERM; cut separates a node from the others: every packet is lost, without an error. failover is CLUSTER FAILOVER at a follower: the old leader keeps running, so the clients of all nodes are counted. pause-brief-leader ends as soon as the others serve again. kill-loaded-leader comes while clients do not rest between their commands. The leader is the node that all writes go through, a follower one of the other two. \"nothing\" is a second without any fault: what clients wait anyway. restart, resume and rejoin are the pauses while the broken node comes back."
 	if r.observed {
-		kinds = "failover is a change of the leader or of the server's process. down is a node that stopped serving without one, and return is its coming back. stall is a long wait without a known cause. \"nothing\" is the longest wait apart from these."
+		kinds = "failover is a change of the leader or of the server's process. outage is a node that stopped serving without one, and return is its coming back. stall is a long wait without a known cause. \"nothing\" is the longest wait apart from these."
 	}
 	return []string{
 		"A pause is the longest that any client of " + r.served() + " waited for a reply after a fault. A command that was on its way counts from the fault on.",

@@ -12,7 +12,7 @@ import (
 // The kinds of fault that can be told apart from outside.
 const (
 	Failover = "failover"
-	wentDown = "down"
+	wentDown = "outage"
 	stalled  = "stall"
 )
 
@@ -179,9 +179,19 @@ func (o *observer) closeIncident() {
 	o.note(kind, "", wait.length)
 }
 
-// finish stops the clients first, so that the waits that are under way count too.
+// finish gives a node that has just fallen silent the time to count as down. Waits that never end count until the clients stop.
 func (o *observer) finish() {
+	isUndecided := func(p *post) bool { return p.silence > 0 && !p.isDown() }
+	for i := 0; i < silentTicks && slices.ContainsFunc(o.posts, isUndecided); i++ {
+		time.Sleep(Tick)
+		o.tick()
+	}
 	o.Load.Stop()
+	for _, c := range o.Load.clients {
+		if !c.troubled.IsZero() {
+			c.worst.Store(int64(time.Since(c.troubled)))
+		}
+	}
 	o.collectWaits()
 	o.assignWaits(0)
 	if o.incident != nil {

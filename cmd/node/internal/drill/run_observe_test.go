@@ -152,7 +152,7 @@ func TestObserveExcusesOnlyBrokenNodes(t *testing.T) {
 	}
 }
 
-// An error reply in the final check is neither a pass nor a loss.
+// An error reply in the final check is neither a pass nor a loss, and a wait without an end is a pause.
 func TestFinishWithoutStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w world
@@ -163,6 +163,9 @@ func TestFinishWithoutStore(t *testing.T) {
 		})
 		if report.Unfinished == nil || report.Findings.Lost > 0 {
 			t.Errorf("%v: %v", report.Unfinished, report.Findings)
+		}
+		if _, pause := report.worst(); pause < longWait {
+			t.Errorf("the longest pause is %v", pause)
 		}
 	})
 }
