@@ -4,6 +4,7 @@
 //
 //	serve*          starting and stopping a node
 //	agent*          starting and stopping an agent, whose halves package sidecar joins
+//	check*          their starts, as far as those change nothing
 //	settings*       a node's flags, and the configurations that they make
 //	internal/cli    how flags are read from the command line, variables and the settings file
 //	internal/tools  the other commands, such as status, import, backup and recover

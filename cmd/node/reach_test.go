@@ -141,7 +141,7 @@ func TestSwitchLeavesWhatFollows(t *testing.T) {
 
 // The image sets HOLDFAST_HTTP, and an agent's HOLDFAST_NODES must not turn may-stop to another node than it has asked so far.
 func TestOwnAddressAgainstNodes(t *testing.T) {
-	t.Setenv("HOLDFAST_HTTP", ":1")
+	t.Setenv("HOLDFAST_HTTP", "https://d:1")
 	t.Setenv("HOLDFAST_NODES", "a")
 	client, node := " --config "+tempFile(t, "nodes b"), " --config "+tempFile(t, "id a")
 	for flags, want := range map[string]string{

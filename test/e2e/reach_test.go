@@ -150,3 +150,17 @@ func TestBackupsTakeWhatTheyPrint(t *testing.T) {
 	}
 	wantPrinted(t, true, "backup ./verify"+config, "0 keys")
 }
+
+// The manual's restart asks the old process with the new file.
+func TestNodeIsReachedWhileItsFileGetsTLS(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, 1)
+	file := s.fileOf(s.Nodes[0])
+	secure := editFile(t, file, "tls-listen", "tls-cert", "tls-key")
+	must(t, s.Start())
+	writeText(t, file, edited(secure, "tls-ca "+s.ca.File))
+	awaitPrinted(t, "status --config "+file, "n1")
+	must(t, s.Nodes[0].Stop())
+	must(t, s.Start())
+	awaitPrinted(t, "status --config "+file, "n1")
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -57,8 +58,9 @@ func TestCertificateLacksANode(t *testing.T) {
 	awaitPrinted(t, "backup dump --config "+s.fileOf(n), "0 keys")
 
 	need.Programs(t, "openssl")
-	need.Success(t, "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "365", "-subj", "/CN=db",
+	renew := exec.Command("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "365", "-subj", "/CN=db",
 		"-addext", "subjectAltName=IP:127.0.0.1,IP:127.0.0.3", "-keyout", s.path("node.key"), "-out", s.path("node.crt"))
+	must(t, renew.Run())
 	editFile(t, s.client, "tls-ca node.crt", "nodes "+unnamed)
 	s.awaitHealthy(t)
 }

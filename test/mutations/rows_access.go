@@ -68,7 +68,7 @@ var accessMutations = []mutation{
 		pkg: "cmd/node/internal/web", test: "TestConsoleNeedsMandatoryClientCertificate",
 	}, {
 		name: "do without TLS where others can reach the node",
-		file: "cmd/node/credentials.go", old: "if isLoopback(bus) {", new: "if true {",
+		file: "cmd/node/credentials.go", old: "if cli.IsLoopback(bus) {", new: "if true {",
 		pkg: "cmd/node", test: "TestPlainOnlyOnLoopback",
 	}, {
 		name: "take a node with another secret",
@@ -80,7 +80,7 @@ var accessMutations = []mutation{
 		pkg: "cluster/peertls", test: "TestCertificates",
 	}, {
 		name: "let an empty variable remove a password",
-		file: "cmd/node/internal/cli/sources.go", old: "offer(name, value, !isEmpty(value))", new: "offer(name, value, true)",
+		file: "cmd/node/internal/cli/sources.go", old: "offer(variable, name, value, !isEmpty(value))", new: "offer(variable, name, value, true)",
 		pkg: "cmd/node", test: "TestEverySourceMeansTheSame",
 	}, {
 		name: "print an argument that may be a password",

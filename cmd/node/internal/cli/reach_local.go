@@ -29,7 +29,7 @@ func (rs *Readings) localProcess() (p localProcess, err error) {
 			return ""
 		}
 		r := read(rs.ctx, flag, rs.file)
-		if r.err != nil {
+		if r.err != nil && name != "http" { // for a tool, that variable may be a URL
 			err = fmt.Errorf("%s: %w", r.origin, r.err)
 		}
 		return cmp.Or(r.value, flag.Default)
@@ -73,7 +73,7 @@ func (r *Reach) LocalHTTP() string {
 	return r.local.http
 }
 
-// LocalHTTPS returns the configuration for an address, if that is the local node's and its API needs TLS. Otherwise it returns nil.
+// LocalHTTPS returns the configuration for an address, if that is the local node's and its file asks for TLS. Otherwise it returns nil.
 func (r *Reach) LocalHTTPS(address string) (*tls.Config, error) {
 	allowsPlain := IsLoopback(Dialable(address)) && r.TLSCA == "" && !r.TLS
 	if address != r.local.http || r.local.certificate == "" || allowsPlain {

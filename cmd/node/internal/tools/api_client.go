@@ -76,8 +76,10 @@ func (a *nodeAPI) find(ctx context.Context) (*endpoint, error) {
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
 	if !uses {
-		return namedEndpoint(&a.Reach, a.HTTP)
+		return namedEndpoint(ctx, &a.Reach, a.HTTP)
 	}
 	if a.nodes == nil {
 		nodes, err := a.Resolve()
@@ -86,8 +88,6 @@ func (a *nodeAPI) find(ctx context.Context) (*endpoint, error) {
 		}
 		a.nodes = &nodes
 	}
-	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
-	defer cancel()
 	return firstAnswer(ctx, a.nodes.Server(), findEndpoint)
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/url"
 	"path"
 	"strings"
@@ -56,7 +57,7 @@ func endpointAt(reach *cli.Reach, address string) (at *endpoint, err error) {
 }
 
 // namedEndpoint returns the endpoint of --http.
-func namedEndpoint(reach *cli.Reach, address string) (*endpoint, error) {
+func namedEndpoint(ctx context.Context, reach *cli.Reach, address string) (*endpoint, error) {
 	at, err := endpointAt(reach, address)
 	if err != nil {
 		return nil, fmt.Errorf("--http: %w", err)
@@ -64,11 +65,30 @@ func namedEndpoint(reach *cli.Reach, address string) (*endpoint, error) {
 	if at.base.User != nil {
 		return nil, errors.New("--http: an address takes no user or password: set --user and HOLDFAST_PASSWORD")
 	}
+	isOnlyByFile := at.tls != nil && at.base.Scheme == "http" && !reach.AddsTLS(address)
+	if isOnlyByFile && servesPlain(ctx, at.base) {
+		at.tls = nil
+	}
 	at.user, at.password, err = reach.Login()
 	if err != nil {
 		return nil, err
 	}
 	return at, nil
+}
+
+// servesPlain asks without a password. Before a restart, a node's file may have TLS settings that its process lacks.
+func servesPlain(ctx context.Context, base url.URL) bool {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base.JoinPath("api/v1/me").String(), nil)
+	if err != nil {
+		return false
+	}
+	transport := http.Transport{DisableKeepAlives: true}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return false
+	}
+	response.Body.Close()
+	return response.StatusCode != http.StatusForbidden
 }
 
 // findEndpoint asks one node, at its client address, where it serves HTTP.
