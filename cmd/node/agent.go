@@ -25,7 +25,7 @@ import (
 // agentCommand runs an agent: see package agent.
 type agentCommand struct {
 	// Not HOLDFAST_CONFIG, which in a shared environment names the file of a node.
-	cli.Reach `set:"configVariable=HOLDFAST_AGENT_CONFIG" set:"configKinds=, which has one NAME VALUE per line. Its paths are relative to the file"`
+	cli.Reach `set:"configVariable=HOLDFAST_AGENT_CONFIG"`
 
 	Listen     string `help:"Listen for the application at this address. Default: ${default}." default:"127.0.0.1:6379" placeholder:"HOST:PORT"`
 	UnixSocket string `help:"Also listen at this Unix socket, which is open to every local user who can enter its directory." placeholder:"FILE"`

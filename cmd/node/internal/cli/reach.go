@@ -14,7 +14,7 @@ import (
 // Reach are the flags with which every tool, and the agent, reaches a cluster. A command embeds it without a field name, so that
 // Readings.Apply finds it, and calls Resolve.
 type Reach struct {
-	Config       string   `env:"${configVariable=HOLDFAST_CONFIG}" help:"Read settings from this file${configKinds=, which may be a client's, an agent's, or on its host a node's}." placeholder:"FILE"`
+	Config       string   `env:"${configVariable=HOLDFAST_CONFIG}" help:"Read settings from this file, which has one NAME VALUE per line. A tool also takes an agent's file, or on its host a node's." placeholder:"FILE"`
 	Nodes        []string `help:"Connect to the nodes at these client addresses. The port defaults to 6379." sep:"none" placeholder:"HOST[:PORT]"`
 	User         string   `help:"Log in as this ACL user. Default: ${default}." default:"default" placeholder:"NAME"`
 	Password     string   `help:"Log in with this password. Prefer the variable or a file, because flags are visible in the process list." placeholder:"PASSWORD"`
