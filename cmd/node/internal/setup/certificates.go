@@ -1,0 +1,216 @@
+package setup
+
+import (
+	"bytes"
+	"cmp"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"holdfast/cmd/node/internal/pemfile"
+)
+
+const (
+	day          = 24 * time.Hour
+	caLifetime   = 3650 * day
+	nodeLifetime = 730 * day // Apple's systems refuse more than 825 days
+	renewWithin  = 30 * day  // from then on, nodes warn
+	backdated    = day       // for hosts whose clocks are behind
+)
+
+// issuer keeps a valid certificate for each node in the vault.
+type issuer struct {
+	vault             *vault
+	certFile, keyFile string // of the user's own CA
+	now               time.Time
+
+	trusted []*x509.Certificate // by clients; the first one signs
+	key     crypto.Signer       // nil until it is needed, so that it may be kept offline
+}
+
+func certFileOf(h host) string { return "node-" + h.ID() + ".crt" }
+func keyFileOf(h host) string  { return "node-" + h.ID() + ".key" }
+
+// certify issues the certificates that are missing, lack a name or expire soon, or with renew all. It returns the first expiry.
+func (i *issuer) certify(hosts []host, renew bool) (expiry time.Time, err error) {
+	if err := i.findCA(); err != nil {
+		return expiry, err
+	}
+	var expiries []time.Time
+	for _, h := range hosts {
+		leaf, key, err := i.present(h)
+		if err == nil && (renew || leaf == nil || i.verify(leaf, hosts) != nil) {
+			leaf, err = i.issue(h, key, hosts)
+		}
+		if err != nil {
+			return expiry, err
+		}
+		expiries = append(expiries, leaf.NotAfter)
+	}
+	return slices.MinFunc(expiries, time.Time.Compare), nil
+}
+
+// findCA takes the CA of an earlier run, else the user's, else a new one.
+func (i *issuer) findCA() (err error) {
+	var given []*x509.Certificate
+	if i.certFile != "" {
+		if given, err = pemfile.Bundle(i.certFile); err != nil {
+			return fmt.Errorf("--ca-cert: %w", err)
+		}
+	}
+	switch {
+	case !i.vault.isNew():
+		i.trusted, err = pemfile.Bundle(i.vault.path(caCertFile))
+		if err == nil && given != nil && !given[0].Equal(i.trusted[0]) {
+			return fmt.Errorf("--ca-cert: the cluster's clients trust another CA; to replace it, first put yours at the top of %s",
+				i.vault.path(caCertFile))
+		}
+		return err
+	case (i.certFile == "") != (i.keyFile == ""):
+		return errors.New("--ca-cert and --ca-key belong together")
+	case given == nil:
+		return i.makeCA()
+	}
+	i.trust(given...)
+	return nil
+}
+
+func (i *issuer) trust(bundle ...*x509.Certificate) {
+	i.trusted = bundle
+	i.vault.put(caCertFile, encode(bundle))
+}
+
+func (i *issuer) makeCA() (err error) {
+	if i.key, err = i.makeKey(caKeyFile); err != nil {
+		return err
+	}
+	template := &x509.Certificate{
+		Subject:               pkix.Name{CommonName: "Holdfast CA " + rand.Text()[:8]}, // a client may trust several
+		NotAfter:              i.now.Add(caLifetime),
+		KeyUsage:              x509.KeyUsageCertSign,
+		BasicConstraintsValid: true,
+		IsCA:                  true,
+		MaxPathLenZero:        true,
+	}
+	ca, err := i.sign(template, template, i.key.Public())
+	if err == nil {
+		i.trust(ca)
+	}
+	return err
+}
+
+func (i *issuer) makeKey(name string) (crypto.Signer, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	i.vault.put(name, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
+	return key, err
+}
+
+// present returns a node's certificate and key, or only a new key. A renewal keeps the key, so that a node which reloads the two
+// files never finds that they do not match.
+func (i *issuer) present(h host) (*x509.Certificate, crypto.Signer, error) {
+	if !i.vault.has(keyFileOf(h)) {
+		key, err := i.makeKey(keyFileOf(h))
+		return nil, key, err
+	}
+	return readPair(i.vault.path(certFileOf(h)), i.vault.path(keyFileOf(h)))
+}
+
+func readPair(certFile, keyFile string) (*x509.Certificate, crypto.Signer, error) {
+	pair, err := pemfile.KeyPair(certFile, keyFile)
+	if err != nil {
+		return nil, nil, err
+	}
+	return pair.Leaf, pair.PrivateKey.(crypto.Signer), nil
+}
+
+func (i *issuer) loadKey() (err error) {
+	switch {
+	case i.key != nil:
+		return nil
+	case i.keyFile == "" && !i.vault.has(caKeyFile):
+		return errors.New("new certificates need the CA's private key: give --ca-key")
+	}
+	_, i.key, err = readPair(cmp.Or(i.certFile, i.vault.path(caCertFile)), cmp.Or(i.keyFile, i.vault.path(caKeyFile)))
+	return err
+}
+
+// issue names all hosts, because some clients check each node that they discover against the name that they were given.
+func (i *issuer) issue(h host, key crypto.Signer, hosts []host) (*x509.Certificate, error) {
+	if err := i.loadKey(); err != nil {
+		return nil, err
+	}
+	ca := i.trusted[0]
+	switch {
+	case !ca.IsCA:
+		return nil, errors.New("--ca-cert: the first certificate is not that of a CA")
+	case ca.NotAfter.Before(i.now.Add(renewWithin)):
+		return nil, fmt.Errorf("the CA is valid only until %s, and no certificate outlasts it; replace the CA", ca.NotAfter.Format(time.RFC3339))
+	}
+	template := &x509.Certificate{
+		Subject:               pkix.Name{CommonName: h.ID()},
+		NotAfter:              slices.MinFunc([]time.Time{i.now.Add(nodeLifetime), ca.NotAfter}, time.Time.Compare),
+		KeyUsage:              x509.KeyUsageDigitalSignature,
+		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}, // tools present it under tls-ca
+		BasicConstraintsValid: true,
+	}
+	for _, named := range hosts {
+		if ip := net.ParseIP(named.Name); ip != nil {
+			template.IPAddresses = append(template.IPAddresses, ip)
+		} else {
+			template.DNSNames = append(template.DNSNames, named.Name)
+		}
+	}
+	leaf, err := i.sign(template, ca, key.Public())
+	if err != nil {
+		return nil, err
+	}
+	if err := i.verify(leaf, hosts); err != nil {
+		return nil, fmt.Errorf("clients would refuse a certificate from this CA: %w", err)
+	}
+	intermediates := slices.DeleteFunc(slices.Clone(i.trusted), isRoot)
+	i.vault.put(certFileOf(h), encode(slices.Insert(intermediates, 0, leaf)))
+	return leaf, nil
+}
+
+func isRoot(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, c.RawIssuer) }
+
+func (i *issuer) sign(template, ca *x509.Certificate, public crypto.PublicKey) (*x509.Certificate, error) {
+	template.NotBefore = i.now.Add(-backdated)
+	der, err := x509.CreateCertificate(rand.Reader, template, ca, public, i.key)
+	if err != nil {
+		return nil, fmt.Errorf("sign a certificate: %w", err)
+	}
+	return x509.ParseCertificate(der)
+}
+
+// verify checks a certificate as an agent would, today and when the next renewal is due.
+func (i *issuer) verify(leaf *x509.Certificate, hosts []host) error {
+	for _, h := range hosts {
+		for _, at := range []time.Time{i.now, i.now.Add(renewWithin)} {
+			if _, err := leaf.Verify(x509.VerifyOptions{DNSName: h.Name, Roots: pemfile.PoolOf(i.trusted), CurrentTime: at}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func encode(chain []*x509.Certificate) (data []byte) {
+	for _, c := range chain {
+		data = append(data, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})...)
+	}
+	return data
+}

@@ -1,0 +1,165 @@
+package setup
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"holdfast/cmd/node/internal/cli"
+	"holdfast/resp/text"
+)
+
+// The files of the vault. Those that a host gets keep their names there.
+const (
+	planFile      = "plan.json"
+	secretFile    = "cluster.secret"
+	usersFile     = "users.acl"
+	backupKeyFile = "backup.key"
+	s3KeysFile    = "s3.env"
+	caCertFile    = "ca.crt"
+	caKeyFile     = "ca.key"
+)
+
+// vault is the folder with the original of every secret. Changes stay in memory until save.
+type vault struct {
+	dir     string
+	lock    *os.File
+	plan    *plan
+	hadPlan bool
+	unsaved map[string][]byte // by name
+}
+
+// openVault locks the vault below --out, and creates it if that directory holds nothing else.
+func openVault(out string) (*vault, error) {
+	if out == "" {
+		return nil, errors.New("--out: want a directory")
+	}
+	v := &vault{dir: filepath.Join(out, vaultFolder), plan: &plan{Checksums: map[string]string{}}, unsaved: map[string][]byte{}}
+	entries, _ := os.ReadDir(out) // MkdirAll says what is wrong
+	isOther := func(entry fs.DirEntry) bool { return entry.Name() != vaultFolder }
+	if !v.has(planFile) && slices.ContainsFunc(entries, isOther) {
+		return nil, fmt.Errorf("--out: %s is not empty, and lacks the %s/%s of an earlier run; put that folder back, "+
+			"or name a new directory for a new cluster", out, vaultFolder, planFile)
+	}
+	err := os.MkdirAll(v.dir, folderMode)
+	if err != nil {
+		return nil, fmt.Errorf("--out: %w", err)
+	}
+	if v.lock, err = os.Open(v.dir); err != nil {
+		return nil, err
+	}
+	syscall.Flock(int(v.lock.Fd()), syscall.LOCK_EX) // waits for another run; some file systems have no locks
+	if err := v.readPlan(); err != nil {
+		v.close()
+		return nil, fmt.Errorf("read %s: %w", v.path(planFile), err)
+	}
+	return v, nil
+}
+
+func (v *vault) readPlan() error {
+	v.hadPlan = v.has(planFile)
+	if !v.hadPlan {
+		return nil
+	}
+	data, err := readText(v.path(planFile))
+	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal(data, v.plan); err != nil {
+		return err
+	}
+	v.plan.Hosts, err = parseHosts([]string{v.plan.Nodes()}) // they become paths and commands
+	return err
+}
+
+func (v *vault) close() { v.lock.Close() }
+
+// isNew reports whether no run has handed out the vault's secrets yet.
+func (v *vault) isNew() bool { return !v.hadPlan }
+
+func (v *vault) path(name string) string { return filepath.Join(v.dir, name) }
+
+func (v *vault) has(name string) bool {
+	_, err := os.Stat(v.path(name))
+	return v.unsaved[name] != nil || !errors.Is(err, fs.ErrNotExist)
+}
+
+func (v *vault) put(name string, data []byte) { v.unsaved[name] = data }
+
+func (v *vault) get(name string) ([]byte, error) {
+	if data := v.unsaved[name]; data != nil {
+		return data, nil
+	}
+	data, err := text.ReadFile(v.path(name))
+	if errors.Is(err, fs.ErrNotExist) || err == nil && len(bytes.TrimSpace(data)) == 0 {
+		return nil, fmt.Errorf("%s is missing or empty, and a new one would not fit the cluster; put it back", v.path(name))
+	}
+	return data, err
+}
+
+// lacks reports whether a secret is still to be made. One that an earlier run has handed out never is.
+func (v *vault) lacks(name string) bool { return v.isNew() && !v.has(name) }
+
+// copyIn takes a user's file, unless its path is empty.
+func (v *vault) copyIn(name, path string) error {
+	if path == "" {
+		return nil
+	}
+	data, err := readText(path)
+	v.put(name, data)
+	return cli.WithoutPath(err)
+}
+
+// adopt is copyIn for a secret that must not be replaced.
+func (v *vault) adopt(name, path string) error {
+	if path == "" || !v.has(name) {
+		return v.copyIn(name, path)
+	}
+	given, err := readText(path)
+	if err != nil {
+		return cli.WithoutPath(err)
+	}
+	present, err := readText(v.path(name))
+	if err == nil && !bytes.Contains(present, given) {
+		return fmt.Errorf("the cluster has another one; to use both, add yours at the top of %s", v.path(name))
+	}
+	return err
+}
+
+// readText returns a file as UTF-8 with Unix line ends, however it was saved.
+func readText(path string) (plain []byte, err error) {
+	data, err := text.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	lines, err := text.Lines(data)
+	for _, line := range lines {
+		plain = fmt.Appendln(plain, line.Text)
+	}
+	return plain, err
+}
+
+// save writes the plan last, so that the next run completes one that was interrupted.
+func (v *vault) save() error {
+	for _, name := range slices.Sorted(maps.Keys(v.unsaved)) {
+		if err := writeFile(v.path(name), v.unsaved[name]); err != nil {
+			return err
+		}
+	}
+	return v.savePlan()
+}
+
+func (v *vault) savePlan() error {
+	data, err := json.MarshalIndent(v.plan, "", "  ")
+	if err != nil {
+		return err
+	}
+	return writeFile(v.path(planFile), append(data, '\n'))
+}
