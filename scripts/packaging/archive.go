@@ -18,14 +18,21 @@ func (r *release) archive(p platform) error {
 	if err != nil {
 		return err
 	}
-	files = append(files, file{name: "holdfast", mode: 0o755, data: program}, file{name: noticesName, mode: 0o644, data: r.notices})
+	man, err := r.ask("template", "man")
+	if err != nil {
+		return err
+	}
+	files = append(files,
+		file{name: "holdfast", mode: 0o755, data: program},
+		file{name: "holdfast.1", mode: 0o644, data: man},
+		file{name: noticesName, mode: 0o644, data: r.notices})
 	return r.write(r.name(p)+".tar.gz", compress(r.tar(below(r.name(p), files))))
 }
 
-// readManual reads the manual of a checkout, and the files that it tells an operator to use.
+// readManual reads the manual of a checkout, and the files that it links.
 func readManual(checkout string) ([]file, error) {
-	return readFiles(checkout, "README.md", "docs", "scripts/monitoring", "scripts/chart",
-		"scripts/packaging/holdfast.service", "scripts/packaging/holdfast-agent.service")
+	return readFiles(checkout, "README.md", "docs", "examples", "docker-compose.yml", "test/README.md", ".github/CONTRIBUTING.md",
+		"scripts/monitoring", "scripts/chart", "scripts/packaging/holdfast.service", "scripts/packaging/holdfast-agent.service")
 }
 
 var chartVersion = regexp.MustCompile(`(?m)^(version|appVersion): *"?([^"\s]*)`)
@@ -48,13 +55,21 @@ func (r *release) chart() error {
 	return r.write("holdfast-"+r.version+".tgz", compress(r.tar(below("holdfast", files))))
 }
 
-// readFiles reads files and whole trees, and names them relative to dir. It follows symbolic links to files.
+// readFiles reads files and whole trees, and names them relative to dir. It follows symbolic links to files. It leaves out what
+// running an example leaves behind, such as an .env with secrets.
 func readFiles(dir string, roots ...string) (files []file, err error) {
 	tree := os.DirFS(dir)
 	for _, root := range roots {
 		err := fs.WalkDir(tree, root, func(name string, entry fs.DirEntry, err error) error {
-			if err != nil || entry.IsDir() {
+			if err != nil {
 				return err
+			}
+			isLeftOver := name != root && (entry.Name() == "node_modules" || entry.Name()[0] == '.')
+			if isLeftOver && entry.IsDir() {
+				return fs.SkipDir
+			}
+			if isLeftOver || entry.IsDir() {
+				return nil
 			}
 			data, err := fs.ReadFile(tree, name)
 			files = append(files, file{name: name, mode: 0o644, data: data})

@@ -1,21 +1,30 @@
 package main
 
 import (
+	"path"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 )
 
-func TestManualHasTheScriptsItLinks(t *testing.T) {
+func TestManualHasWhatItLinks(t *testing.T) {
 	files, err := readManual("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	links := regexp.MustCompile(`\]\([./]*(scripts/[^)#]+)`)
+	links := regexp.MustCompile(`\]\(([^)#: ]+)[)#]`)
 	for _, page := range files {
-		for _, link := range links.FindAllSubmatch(page.data, -1) {
-			if !slices.ContainsFunc(files, func(f file) bool { return f.name == string(link[1]) }) {
-				t.Errorf("%s links %s, which the archive lacks", page.name, link[1])
+		if strings.Contains(page.name, "node_modules") {
+			t.Fatalf("the packages have %s", page.name)
+		}
+		if path.Ext(page.name) != ".md" {
+			continue
+		}
+		for _, link := range links.FindAllStringSubmatch(string(page.data), -1) {
+			target := path.Join(path.Dir(page.name), link[1])
+			if !slices.ContainsFunc(files, func(f file) bool { return strings.HasPrefix(f.name+"/", target+"/") }) {
+				t.Errorf("%s links %s, which the packages lack", page.name, target)
 			}
 		}
 	}

@@ -20,7 +20,11 @@ contents:
   - {src: "${GENERATED}/completion.fish", dst: /usr/share/fish/vendor_completions.d/holdfast.fish, expand: true, file_info: *public}
   - {src: "${GENERATED}/completion.zsh", dst: /usr/share/zsh/vendor-completions/_holdfast, expand: true, file_info: *public, packager: deb}
   - {src: "${GENERATED}/completion.zsh", dst: /usr/share/zsh/site-functions/_holdfast, expand: true, file_info: *public, packager: rpm}
-  - {src: "${GENERATED}/THIRD-PARTY-NOTICES.txt", dst: /usr/share/doc/holdfast/THIRD-PARTY-NOTICES.txt, expand: true, file_info: *public}
+  - {src: "${GENERATED}/doc", dst: /usr/share/doc/holdfast, expand: true, type: tree}
+  - {src: "${GENERATED}/holdfast.1.gz", dst: /usr/share/man/man1/holdfast.1.gz, expand: true, file_info: *public}
+  # Minimal systems leave /usr/share/doc out.
+  - {src: scripts/monitoring/alerts.yml, dst: /usr/share/holdfast/alerts.yml, file_info: *public}
+  - {src: scripts/monitoring/dashboard.json, dst: /usr/share/holdfast/dashboard.json, file_info: *public}
 scripts:
   preinstall: scripts/packaging/preinstall.sh
   postinstall: scripts/packaging/postinstall.sh

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 )
 
 const nfpm = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0"
@@ -33,19 +35,32 @@ func (r *release) linuxPackage(p platform, format string) error {
 	return r.write(name, data)
 }
 
-// generate writes the packaged files that the program derives from its flags, and the notices.
+// generate writes the packaged files that are not in the checkout as they are.
 func (r *release) generate() error {
+	files, err := readManual(".")
+	if err != nil {
+		return err
+	}
+	files = below("doc", append(files, file{name: noticesName, data: r.notices}))
 	for name, command := range map[string]string{
-		"holdfast.conf": "template node", "agent.env": "template agent",
+		"holdfast.conf": "template node", "agent.env": "template agent", "holdfast.1.gz": "template man",
 		"completion.bash": "completion bash", "completion.zsh": "completion zsh", "completion.fish": "completion fish",
 	} {
 		data, err := r.ask(strings.Fields(command)...)
-		if err == nil {
-			err = os.WriteFile(filepath.Join(r.work, name), data, 0o644)
-		}
 		if err != nil {
 			return err
 		}
+		if filepath.Ext(name) == ".gz" {
+			data = compress(data)
+		}
+		files = append(files, file{name: name, data: data})
 	}
-	return os.WriteFile(filepath.Join(r.work, noticesName), r.notices, 0o644)
+	defer syscall.Umask(syscall.Umask(0o022)) // nfpm copies the modes of a tree
+	for _, f := range files {
+		path := filepath.Join(r.work, f.name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, f.data, 0o644)); err != nil {
+			return err
+		}
+	}
+	return nil
 }

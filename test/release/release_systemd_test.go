@@ -133,6 +133,7 @@ func testPackages(t *testing.T, shared string) {
 		m.run("dpkg --install /shared/old/*.deb")
 		m.run("systemctl show holdfast -p ActiveState -p UnitFileState", "ActiveState=inactive", "UnitFileState=disabled")
 		m.run("stat -c '%U:%G %a' /etc/holdfast/holdfast.conf", "root:holdfast 640")
+		m.run("gzip --test /usr/share/man/man1/holdfast.1.gz; stat -c %a /usr/share/doc/holdfast/docs /usr/share/doc/holdfast/README.md", "755\n644")
 		m.run("stat -c '%U:%G %a' /etc/holdfast/s3.env", "root:holdfast 640")
 		m.run(`sed -i -e 's/^#id .*/id ` + m.Name + `/' -e 's/^#listen .*/listen :6379/' -e 's/^#join .*/join 10.0.0.1,10.0.0.2,10.0.0.3/' \
 			-e 's/^#secret .*/secret 0123456789abcdefghijklmnopqrstuv/' -e 's/^#requirepass .*/requirepass hush/' /etc/holdfast/holdfast.conf`)

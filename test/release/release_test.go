@@ -52,6 +52,8 @@ func TestRelease(t *testing.T) {
 		notices, err := os.ReadFile(filepath.Join(dir, "THIRD-PARTY-NOTICES.txt"))
 		noError(t, containsAll(string(notices), err, "github.com/hashicorp/raft@", "Mozilla Public License, version 2.0", "uplot", "Leon Sorokin", "The Go Authors"))
 		testInstalled(t, filepath.Join(dir, "holdfast"))
+		testManPage(t, filepath.Join(dir, "holdfast.1"))
+		testFirstSteps(t, dir)
 	})
 	t.Run("chart", func(t *testing.T) {
 		cache, err := os.UserCacheDir()
@@ -62,11 +64,42 @@ func TestRelease(t *testing.T) {
 		noError(t, containsAll(out, err, "kind: StatefulSet", "holdfast:"+releaseVersion))
 	})
 	t.Run("image", func(t *testing.T) { testImage(t, clone, filepath.Join(old, releaseName+".oci.tar")) })
+	t.Run("deployment", func(t *testing.T) { testDeployment(t, shared) })
+	t.Run("backup directory", func(t *testing.T) { testBackupDirectory(t, shared) })
 	t.Run("packages", func(t *testing.T) {
 		mustRun(t, clone, "sed", "-i", "s/"+releaseVersion+"/"+nextVersion+"/", "cmd/node/main.go", "scripts/chart/Chart.yaml")
 		dist(filepath.Join(shared, "new"))
 		testPackages(t, shared)
 	})
+}
+
+func testManPage(t *testing.T, path string) {
+	need.Programs(t, "groff")
+	if warnings, err := runIn("", nil, "groff", "-man", "-Tascii", "-ww", "-z", path); warnings != "" || err != nil {
+		t.Errorf("groff: %v\n%s", err, warnings)
+	}
+	page, err := runIn("", nil, "groff", "-man", "-Tascii", "-P-cbou", path)
+	noError(t, containsAll(page, err, "holdfast local up", "holdfast init --hosts db1,db2,db3 --out shop", "--election-timeout"))
+}
+
+// testFirstSteps follows the README of an unpacked archive, with no other program than redis-cli. A network of its own has the
+// README's ports free.
+func testFirstSteps(t *testing.T, dir string) {
+	need.Root(t)
+	steps := readGuide(t, filepath.Join(dir, "README.md")).take(t, "")
+	if len(steps) > 5 {
+		t.Errorf("the README takes %d commands", len(steps))
+	}
+	client, err := exec.LookPath("redis-cli")
+	noError(t, err)
+	noError(t, os.Symlink(client, filepath.Join(dir, "redis-cli")))
+	script := "PATH=$PATH:/usr/sbin ip link set lo up; PATH=$PWD"
+	for _, s := range steps {
+		script += "\n" + s.command
+	}
+	out, err := runIn(dir, nil, "unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-ec", script+"\ntrue")
+	t.Log(out)
+	noError(t, containsAll(out, err, "OK\nada\n", "0 lost"))
 }
 
 // testInstalled forms three nodes, and operates them with the program alone.

@@ -1,0 +1,210 @@
+//go:build long && linux
+
+package release
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
+)
+
+const (
+	asOperator = " --config /root/shop/operator/cluster.conf"
+	browser    = "curl --silent --fail --cookie /tmp/jar --cookie-jar /tmp/jar http://127.0.0.1:3000"
+	s3Port     = ":9000"
+)
+
+var nodeHosts = []string{"db1", "db2", "db3"}
+
+// site has the machines of the deployment guide. Their user is root, and no ssh server runs, so it stands in for sudo and scp.
+type site struct {
+	t  *testing.T
+	on map[string]machine
+}
+
+func bootSite(t *testing.T, shared string) site {
+	need.Programs(t, "curl", "node", "promtool")
+	names := []string{"db1", "db2", "db3", "db4", "app1", "admin"}
+	s := site{t, map[string]machine{}}
+	var hosts string
+	for i, m := range bootMachines(t, len(names), shared) {
+		s.on[names[i]] = m
+		hosts += m.IP + " " + names[i] + "\n"
+	}
+	for name, m := range s.on { // Debian resolves a host's own name to a loopback address
+		m.run("echo '" + strings.Replace(hosts, m.IP+" "+name, "127.0.1.1 "+name, 1) + "' > /etc/hosts; echo 'hosts: files' > /etc/nsswitch.conf")
+	}
+	buckets := t.TempDir()
+	noError(t, os.Mkdir(filepath.Join(buckets, "backups"), 0o700))
+	rclone := filepath.Join(suite.Installed(t, "rclone"), "bin", "rclone")
+	s.serve("admin", exec.Command(rclone, "serve", "s3", buckets, "--addr", s3Port, "--auth-key", "shop,hush-hush", "--config", ""))
+	s.on["admin"].await("curl --silent http://127.0.0.1" + s3Port)
+	s.on["admin"].run(`cd /root; cp /shared/old/*.deb .; dpkg --install *.deb
+		printf 'AWS_ACCESS_KEY_ID=shop\nAWS_SECRET_ACCESS_KEY=hush-hush\n' > s3.env`)
+	return s
+}
+
+// serve runs a program of this machine in a host's network.
+func (s site) serve(host string, cmd *exec.Cmd) {
+	cmd.SysProcAttr = harness.EndWith(syscall.SIGKILL)
+	noError(s.t, s.on[host].Enter(cmd.Start))
+	s.t.Cleanup(func() {
+		cmd.Process.Kill()
+		cmd.Wait()
+	})
+}
+
+var scp = regexp.MustCompile(`^scp (.*) (\w+):$`)
+
+func (s site) try(st step) (string, error) {
+	home := func(host string) string { return fmt.Sprintf("/proc/%d/root/root", s.on[host].init) }
+	if m := scp.FindStringSubmatch(st.command); m != nil {
+		return runIn(home(st.host), nil, "cp", append(strings.Fields(m[1]), home(m[2]))...)
+	}
+	return s.on[st.host].try(`cd /root; sudo() { "$@"; }; ` + st.command)
+}
+
+// follow runs steps, which must succeed at the first attempt, and together print some texts.
+func (s site) follow(steps []step, want ...string) {
+	s.t.Helper()
+	var all string
+	for _, st := range steps {
+		out, err := s.try(st)
+		noError(s.t, err)
+		s.t.Logf("%s$ %s\n%s", st.host, st.command, out)
+		all += out
+	}
+	noError(s.t, containsAll(all, nil, want...))
+}
+
+// testDeployment runs every command of docs/operate/deploy.md, as the package has that page.
+func testDeployment(t *testing.T, shared string) {
+	s := bootSite(t, shared)
+	admin, app := s.on["admin"], s.on["app1"]
+	g := readGuide(t, fmt.Sprintf("/proc/%d/root/usr/share/doc/holdfast/docs/operate/deploy.md", admin.init))
+	files, node, agent := g.take(t, "The files"), g.take(t, "Three nodes"), g.take(t, "Agents")
+	if len(files) != 1 || len(node) > 3 || len(agent) > 3 {
+		t.Errorf("the guide promises one init, and three commands for each host: %v %v %v", files, node, agent)
+	}
+	files[0].command += " --backup-s3-endpoint http://admin" + s3Port
+	s.follow(files, "redis://127.0.0.1:6379")
+	for _, name := range nodeHosts {
+		s.follow(forHost(name, node...), "holdfast has started")
+	}
+	s.follow(agent, "holdfast-agent has started")
+	admin.await("holdfast status"+asOperator, healthyThree)
+	s.follow(g.take(t, "Status"), healthyThree, "application")
+
+	express := exec.Command("node", filepath.Join(harness.Root(), "test/internal/frameworks/express/app.js"))
+	express.Env = []string{"PORT=3000", "REDIS_URL=redis://127.0.0.1:6379"}
+	s.serve("app1", express)
+	app.await(browser + "/login?user=ada")
+	s.follow(g.take(t, "The application"), "sess:")
+	s.follow(g.take(t, "The session preset"), "POLICY PRESET express", "OK")
+	s.follow(g.take(t, "Backups"), ".rdb.age", "verified", "1 key")
+	s.follow(g.take(t, "Monitoring"), `level="ok"`)
+	admin.run("cp -r /root/shop/monitoring /tmp; cd /tmp/monitoring; cp /usr/share/holdfast/alerts.yml .; promtool check config prometheus.yml")
+	s.wantFaultlessStarts()
+	s.wantClosedDoors()
+	s.testLaterChanges(g.take(t, "Later changes"), node)
+	s.testDrill(g.take(t, "A failover test"))
+	app.run(browser+"/me", "ada")
+	if len(g) > 0 {
+		t.Errorf("no test runs %v", g)
+	}
+}
+
+// wantFaultlessStarts allows only the warnings about what these machines lack: a disk, and a high limit of open files.
+func (s site) wantFaultlessStarts() {
+	isWarning, isOfMachine := regexp.MustCompile(`"level":"(WARN|ERROR)"`), regexp.MustCompile(`unsupported file system|maxclients reduced`)
+	for _, name := range append(nodeHosts, "app1") {
+		log := s.on[name].run("journalctl --output cat --unit 'holdfast*'")
+		if starts := strings.Count(log, `"msg":"serving"`); starts != 1 {
+			s.t.Errorf("%s has started %d times", name, starts)
+		}
+		for line := range strings.Lines(log) {
+			if isWarning.MatchString(line) && !isOfMachine.MatchString(line) {
+				s.t.Errorf("%s: %s", name, line)
+			}
+		}
+	}
+}
+
+func (s site) wantClosedDoors() {
+	app := s.on["app1"]
+	app.run("! redis-cli -e -h db1 PING")
+	app.run("redis-cli -h db1 --tls --cacert /etc/holdfast/ca.crt GET k", "NOAUTH")
+	app.run("redis-cli FLUSHALL", "NOPERM")
+	for _, m := range []machine{app, s.on["db1"]} {
+		if open := m.run("find /etc/holdfast -maxdepth 1 -type f -perm /027 ! -name '*.crt'"); open != "" {
+			s.t.Errorf("others have access to %s", open)
+		}
+	}
+}
+
+// testLaterChanges renews the certificates and adds a host, and makes the mistakes that lie near.
+func (s site) testLaterChanges(steps, newNode []step) {
+	admin, db1 := s.on["admin"], s.on["db1"]
+	renew, install, grow := steps[:1], steps[1:3], steps[3:]
+	db1.run("echo maxmemory 1gb >> /etc/holdfast/holdfast.conf")
+	s.follow(renew)
+	for _, name := range nodeHosts {
+		s.follow(forHost(name, install...), "keeps running. Changed files: node.crt.")
+		s.on[name].await("journalctl --unit holdfast", "files read again")
+	}
+	s.follow(install, "Changed files: none")
+	s.follow(grow, "db4/install.sh")
+	s.follow(forHost("db4", newNode...), "has started")
+	admin.await("holdfast status"+asOperator, "of the 4 voters can fail")
+	s.follow(install, "was edited on this host")
+	db1.run("cat /etc/holdfast/holdfast.conf; grep join /etc/holdfast/holdfast.conf.new", "maxmemory 1gb", "db4")
+
+	s.follow([]step{{"admin", "scp -r shop/db2 db1:"}, {"db1", "! sh db2/install.sh"}}, "another id")
+	s.follow([]step{
+		{"admin", "holdfast init --hosts db1,db2,db3 --out other"}, {"admin", "scp -r other db1:"}, {"db1", "! sh other/db1/install.sh"},
+	}, "another secret")
+	s.follow([]step{{"admin", "scp -r shop/application db1:"}, {"db1", "! sh application/install.sh"}}, "in use")
+	db1.run("sed -i 's/^listen .*/listen 127.0.0.1:6380/' /etc/holdfast/agent.conf; sh /root/application/install.sh; redis-cli -p 6380 DBSIZE", "\n1\n")
+}
+
+// testDrill kills the leader as soon as the drill has written its keys.
+func (s site) testDrill(steps []step) {
+	status := s.on["admin"].run("holdfast status"+asOperator, " leads")
+	leader := regexp.MustCompile(`(db\d) leads`).FindStringSubmatch(status)[1]
+	verdict := make(chan error, 1)
+	var out string
+	go func() {
+		var err error
+		out, err = s.try(steps[0])
+		verdict <- err
+	}()
+	s.on["app1"].await("redis-cli --scan", "holdfast:drill:")
+	s.follow(forHost(leader, steps[1]))
+	noError(s.t, <-verdict)
+	s.t.Log(out)
+	if strings.Contains(strings.ToLower(out), "no failover") {
+		s.t.Error("the drill has missed the failover")
+	}
+}
+
+// testBackupDirectory sets up a node whose backups go to a directory, to which its unit must let it write.
+func testBackupDirectory(t *testing.T, shared string) {
+	m := bootMachines(t, 1, shared)[0]
+	m.run(`cd /root; dpkg --install /shared/old/*.deb
+		holdfast init --hosts 10.0.0.1:6380,10.0.0.2,10.0.0.3 --out shop --backup-to /mnt/nfs/shop
+		sed -i -e /^join/d -e /^bootstrap-expect/d shop/10.0.0.1/holdfast.conf`)
+	const install = "sh /root/shop/10.0.0.1/install.sh"
+	m.run("! "+install, "mount its file system first")
+	m.run("mkdir -p /mnt/nfs/shop; ! "+install, "cannot write")
+	m.run("rmdir /mnt/nfs/shop; " + install)
+	m.await("holdfast backups now --config /etc/holdfast/holdfast.conf", "verified")
+}
