@@ -105,9 +105,9 @@ func testDeployment(t *testing.T, shared string) {
 	s.follow(g.take(t, "Status"), healthyThree, "application")
 
 	express := exec.Command("node", filepath.Join(harness.Root(), "test/internal/frameworks/express/app.js"))
-	express.Env = []string{"PORT=3000", "REDIS_URL=redis://127.0.0.1:6379"}
+	express.Env = []string{"PORT=3000"}
 	s.serve("app1", express)
-	app.await(browser + "/login?user=ada")
+	app.await(browser + " --data user=ada", "welcome")
 	s.follow(g.take(t, "The application"), "sess:")
 	s.follow(g.take(t, "The session preset"), "POLICY PRESET express", "OK")
 	s.follow(g.take(t, "Backups"), ".rdb.age", "verified", "1 key")
@@ -117,7 +117,7 @@ func testDeployment(t *testing.T, shared string) {
 	s.wantClosedDoors()
 	s.testLaterChanges(g.take(t, "Later changes"), node)
 	s.testDrill(g.take(t, "A failover test"))
-	app.run(browser+"/me", "ada")
+	app.run(browser, "ada")
 	if len(g) > 0 {
 		t.Errorf("no test runs %v", g)
 	}

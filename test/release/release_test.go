@@ -99,7 +99,7 @@ func testFirstSteps(t *testing.T, dir string) {
 	}
 	out, err := runIn(dir, nil, "unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-ec", script+"\ntrue")
 	t.Log(out)
-	noError(t, containsAll(out, err, "OK\nada\n", "0 lost"))
+	noError(t, containsAll(out, err, "OK\nada\n", "kill-leader", "PASS"))
 }
 
 // testInstalled forms three nodes, and operates them with the program alone.
