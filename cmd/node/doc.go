@@ -2,10 +2,13 @@
 //
 // main.go lists the commands. Begin reading at serve.go. A node's new flag goes into settings.go.
 //
-//	serve*          starting and stopping a node
-//	agent*          starting and stopping an agent, whose halves package sidecar joins
-//	check*          their starts, as far as those change nothing
-//	settings*       a node's flags, and the configurations that they make
-//	internal/cli    how flags are read from the command line, variables and the settings file
-//	internal/tools  the other commands, such as status, import, backup and recover
+//	serve*             starting and stopping a node
+//	agent*             starting and stopping an agent, whose halves package sidecar joins
+//	check*             their starts, as far as those change nothing
+//	settings*          a node's flags, and the configurations that they make
+//	internal/cli       how flags are read from the command line, variables and the settings file
+//	internal/local     holdfast local
+//	internal/failover  holdfast drill, for which internal/drill measures and judges
+//	internal/setup     holdfast init
+//	internal/tools     the other commands, such as status, import, backup and recover
 package main

@@ -9,7 +9,10 @@ import (
 	"github.com/alecthomas/kong"
 
 	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/failover"
+	"holdfast/cmd/node/internal/local"
 	"holdfast/cmd/node/internal/proc"
+	"holdfast/cmd/node/internal/setup"
 	"holdfast/cmd/node/internal/tools"
 )
 
@@ -18,33 +21,37 @@ var version = "0.2.0"
 
 // commands is the command line.
 type commands struct {
-	tryCommands
-	setupCommands
-	Serve serveCommand `cmd:"" default:"withargs" help:"Run a node. This is the default command."`
-	Agent agentCommand `cmd:"" help:"Run a sidecar proxy that fails over between nodes without the application noticing."`
-	Check checkCommand `cmd:"" help:"Check whether a node or an agent can start with a settings file; exit with status 1 if not."`
-	tools.Commands
-	Version versionCommand `cmd:"" help:"Print the version."`
+	Local local.Command    `cmd:"" group:"start" help:"Run three nodes on this machine, and kill, freeze or restart them."`
+	Drill failover.Command `cmd:"" group:"start" help:"Test failover, on a cluster of its own or on a deployed one."`
+	Init  setup.Command    `cmd:"" group:"start" help:"Write the settings, certificates and secrets for each host of a production cluster."`
+	Check checkCommand     `cmd:"" group:"start" help:"Check whether a node or an agent can start with a settings file; exit with status 1 if not."`
 
-	Template   cli.TemplateCommand   `cmd:"" help:"Print a commented settings file."`
-	Completion cli.CompletionCommand `cmd:"" help:"Print a shell completion script."`
+	Serve serveCommand `cmd:"" group:"run" default:"withargs" help:"Run a node. This is the default command."`
+	Agent agentCommand `cmd:"" group:"run" help:"Run a sidecar proxy that fails over between nodes without the application noticing."`
+	tools.Commands
+
+	Version    versionCommand        `cmd:"" group:"program" help:"Print the version."`
+	Template   cli.TemplateCommand   `cmd:"" group:"program" help:"Print a commented settings file, or the man page."`
+	Completion cli.CompletionCommand `cmd:"" group:"program" help:"Print a shell completion script."`
 
 	VersionFlag kong.VersionFlag `name:"version" hidden:"" env:"-"` // many people try it first
 }
 
+// tasks are the headings of the commands in the help.
+var tasks = kong.Groups{
+	"start":   "Try and set up a cluster:",
+	"run":     "Run a process:",
+	"operate": "Operate a cluster:",
+	"data":    "Move, back up and recover data:",
+	"program": "Install the program:",
+}
+
 const description = `A highly available, Redis-compatible store, replicated with Raft.
 
-One durable node on 127.0.0.1:6379, with its data in ./holdfast-data:
-
-    holdfast
-
-Three nodes on the hosts a, b and c; only the id differs between them:
-
-    holdfast --id a --dir /var/lib/holdfast --listen :6379 --join a,b,c --secret-file /etc/holdfast.secret
-
-The first node generates the secret; copy the file to the others before you start them.
-
-Remote clients need a password (HOLDFAST_REQUIREPASS), which must be the same on every node.
+    holdfast local up                        three nodes on this machine
+    holdfast drill                           a test of the failover
+    holdfast init --hosts a,b,c --out DIR    the files for production
+    holdfast                                 one node on 127.0.0.1:6379
 
 A setting can also be an environment variable (HOLDFAST_ID=a) or a line of the --config file
 (id a). A flag overrides the variable, which overrides the file. Sizes are written as in Redis or
@@ -90,7 +97,7 @@ func main() {
 
 // newParser returns the parser of the command line. Its result is complete only after resolve.
 func newParser(c *commands, options ...kong.Option) *kong.Kong {
-	options = append(options, kong.Description(description), kong.Vars{"version": "holdfast " + version}, defaults())
+	options = append(options, kong.Description(description), tasks, kong.Vars{"version": "holdfast " + version}, defaults())
 	return cli.NewParser(c, options...)
 }
 

@@ -44,6 +44,17 @@ func (s *serveCommand) Run() error {
 	return err
 }
 
+// Help has the examples for a node that is set up by hand.
+func (*serveCommand) Help() string {
+	return `Without flags, this runs one durable node on 127.0.0.1:6379, with its data in ./holdfast-data. For three nodes on the hosts
+a, b and c, only the id differs:
+
+    holdfast --id a --dir /var/lib/holdfast --listen :6379 --http :8080 --join a,b,c --secret-file /etc/holdfast.secret
+
+The first node generates the secret; copy the file to the others before you start them. Remote clients need a password
+(HOLDFAST_REQUIREPASS), which must be the same on every node.`
+}
+
 // serve runs a node until a signal, SHUTDOWN or a failure ends it, and closes everything in the reverse order of opening.
 func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 	log := d.log
@@ -53,6 +64,7 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 	}
 	fitDescriptors(&setup.resp, files, log)
 	setup.cluster.MaxHandshakes = files.Handshakes
+	setup.cluster.ProcessorUse = proc.ProcessorUse()
 
 	// The ports come first, so that a node which cannot have them neither joins a cluster nor reports a start.
 	clients, err := s.listenForClients(setup.certificates)
@@ -121,7 +133,6 @@ func tuneMemory(c *cluster.Config, log *slog.Logger) {
 	c.Restoring = gc.Pause
 	c.MemoryShare = proc.LimitHeap
 	c.MemoryShort = gc.MemoryShort
-	c.ProcessorUse = proc.ProcessorUse()
 	gc.Watch()
 	go proc.Trim()
 	go proc.DeferTeardown(log)

@@ -41,3 +41,16 @@ func TestHelpIsOnlyACommand(t *testing.T) {
 		}
 	}
 }
+
+func TestCommandsAreGroupedByTask(t *testing.T) {
+	var names []string
+	for _, command := range newParser(new(commands)).Model.Children {
+		names = append(names, command.Name)
+		if command.Group == nil || tasks[command.Group.Key] == "" {
+			t.Errorf("%s belongs to no task", command.Name)
+		}
+	}
+	if first := strings.Join(names[:4], " "); first != "local drill init check" {
+		t.Errorf("the help begins with %s", first)
+	}
+}

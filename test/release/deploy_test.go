@@ -107,7 +107,7 @@ func testDeployment(t *testing.T, shared string) {
 	express := exec.Command("node", filepath.Join(harness.Root(), "test/internal/frameworks/express/app.js"))
 	express.Env = []string{"PORT=3000"}
 	s.serve("app1", express)
-	app.await(browser + " --data user=ada", "welcome")
+	app.await(browser+" --data user=ada", "welcome")
 	s.follow(g.take(t, "The application"), "sess:")
 	s.follow(g.take(t, "The session preset"), "POLICY PRESET express", "OK")
 	s.follow(g.take(t, "Backups"), ".rdb.age", "verified", "1 key")
@@ -116,6 +116,7 @@ func testDeployment(t *testing.T, shared string) {
 	s.wantFaultlessStarts()
 	s.wantClosedDoors()
 	s.testLaterChanges(g.take(t, "Later changes"), node)
+	admin.run("holdfast drill --for 10s --handover"+asOperator, "PASS.")
 	s.testDrill(g.take(t, "A failover test"))
 	app.run(browser, "ada")
 	if len(g) > 0 {
@@ -123,9 +124,9 @@ func testDeployment(t *testing.T, shared string) {
 	}
 }
 
-// wantFaultlessStarts allows only the warnings about what these machines lack: a disk, and a high limit of open files.
+// wantFaultlessStarts allows only the warning that these machines keep their files in memory.
 func (s site) wantFaultlessStarts() {
-	isWarning, isOfMachine := regexp.MustCompile(`"level":"(WARN|ERROR)"`), regexp.MustCompile(`unsupported file system|maxclients reduced`)
+	isWarning, isOfMachine := regexp.MustCompile(`"level":"(WARN|ERROR)"`), regexp.MustCompile(`unsupported file system`)
 	for _, name := range append(nodeHosts, "app1") {
 		log := s.on[name].run("journalctl --output cat --unit 'holdfast*'")
 		if starts := strings.Count(log, `"msg":"serving"`); starts != 1 {
@@ -191,9 +192,7 @@ func (s site) testDrill(steps []step) {
 	s.follow(forHost(leader, steps[1]))
 	noError(s.t, <-verdict)
 	s.t.Log(out)
-	if strings.Contains(strings.ToLower(out), "no failover") {
-		s.t.Error("the drill has missed the failover")
-	}
+	noError(s.t, containsAll(out, nil, "pause at the failover", "PASS."))
 }
 
 // testBackupDirectory sets up a node whose backups go to a directory, to which its unit must let it write.

@@ -7,7 +7,7 @@
 //	reach*                 the flags with which the tools and the agent reach a cluster
 //	upgrade                the readings of earlier releases, which stay in force on their data
 //	usage, advice          what to say about a wrong command line or a redis.conf
-//	completion, template   the commands that are derived from the flags
+//	completion, template   the commands that are derived from the flags, as man is
 //	flags*, secret         the groups of flags that the tools share with a node or an agent
 //
 // The tests that need the program's whole command line are in package main.

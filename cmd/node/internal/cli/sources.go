@@ -238,7 +238,7 @@ func variablesOf(flag *kong.Flag) []string {
 var variableName = regexp.MustCompile(`^(?i)holdfast_\w*`)
 
 // UnknownEnvironment lists variables that look like settings but are not. It ignores the
-// variables of scripts/cluster, which have the same prefix.
+// variables of holdfast local, which have the same prefix.
 func UnknownEnvironment(app *kong.Application, environment []string) (unknown []string) {
 	known := []string{"HOLDFAST_BASE", "HOLDFAST_BIN", "HOLDFAST_FLAGS", "HOLDFAST_PATIENCE"}
 	for _, flag := range flagsOf(app.Node) {

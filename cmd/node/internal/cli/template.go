@@ -9,20 +9,25 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// TemplateCommand prints the settings files of the packages.
+// TemplateCommand prints the settings files and the man page of the packages.
 type TemplateCommand struct {
-	Role string `arg:"" enum:"node,agent" help:"With node, print a file for --config. With agent, print a file of environment variables."`
+	Role string `arg:"" enum:"node,agent,man" help:"With node, print a file for --config. With agent, print a file of environment variables. With man, print the man page."`
 }
 
 func (t *TemplateCommand) Run(ctx *kong.Context) error {
+	if t.Role == "man" {
+		_, err := fmt.Print(ManPage(ctx.Model))
+		return err
+	}
 	_, err := fmt.Print(SettingsTemplate(ctx.Model, t.Role))
 	return err
 }
 
 const nodePreface = `## The settings of a Holdfast node: NAME VALUE, quoted as in redis.conf. A change needs a restart.
 ##
-## Unchanged, this file runs a single node for this host alone. For a cluster, set id, listen, join,
-## secret and requirepass BEFORE the first start: a node without join founds a cluster of its own.
+## Unchanged, this file runs a single node for this host alone. "holdfast init" writes the files
+## for a cluster. To do that by hand, set id, listen, join, secret and requirepass BEFORE the first
+## start: a node without join founds a cluster of its own.
 ## Only the id differs between the hosts. "openssl rand -base64 24" makes a secret.
 ## "holdfast check --config FILE" tells whether the node can start with this file.
 `

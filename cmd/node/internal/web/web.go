@@ -23,7 +23,7 @@ var (
 // Handler serves:
 //   - /healthz: the process runs
 //   - /readyz: the node has a leader and has caught up; if not, the answer says why
-//   - /status: lines "name:value" for scripts/cluster
+//   - /status: lines "name:value" for holdfast local
 //   - /metrics: the status for Prometheus
 //   - /debug/pprof/, if profiling is on
 //
