@@ -58,6 +58,7 @@ func (c *checkCommand) Run(ctx *kong.Context) error {
 type rehearsal struct {
 	file    string // absolute
 	service precheck.Service
+	sandbox precheck.Sandbox
 	log     *slog.Logger
 }
 
@@ -98,7 +99,7 @@ func (r rehearsal) replaceEnvironment(app *kong.Application, data []byte) error 
 
 // run returns what would start. It reads the settings twice, because they tell as which user they have to be read.
 func (r rehearsal) run(args []string) (what string, err error) {
-	c, err := readCommandLine(args)
+	c, _, err := readCommandLine(args)
 	if err != nil {
 		return "", err
 	}
@@ -107,10 +108,14 @@ func (r rehearsal) run(args []string) (what string, err error) {
 	if isAgent {
 		dataDir = ""
 	}
+	r.sandbox = r.service.Sandbox(isAgent)
 	if err := r.service.Enter(dataDir); err != nil {
 		return "", err
 	}
-	c, err = readCommandLine(args)
+	c, flags, err := readCommandLine(args)
+	if err == nil {
+		err = r.findHidden(flags)
+	}
 	switch {
 	case err != nil:
 		return "", err
@@ -122,11 +127,25 @@ func (r rehearsal) run(args []string) (what string, err error) {
 	return "A new node, without data,", r.node(&c.Serve.settings)
 }
 
-func readCommandLine(args []string) (*commands, error) {
+// findHidden fails on a file that the start needs, and that only the service cannot see.
+func (r rehearsal) findHidden(flags []*kong.Flag) error {
+	for _, flag := range flags {
+		mayBeMissing := flag.Name == "acl-file" || flag.Name == "unix-socket"
+		if flag.PlaceHolder != "FILE" || flag.Target.IsZero() || mayBeMissing {
+			continue
+		}
+		if err := r.sandbox.CanSee(flag.Target.String()); err != nil {
+			return fmt.Errorf("%s: %w", flag.Name, err)
+		}
+	}
+	return nil
+}
+
+func readCommandLine(args []string) (*commands, []*kong.Flag, error) {
 	c := new(commands)
 	ctx, err := newParser(c).Parse(args)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return c, resolve(ctx, c)
+	return c, ctx.Flags(), resolve(ctx, c)
 }

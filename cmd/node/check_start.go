@@ -26,7 +26,7 @@ func (r rehearsal) node(s *settings) error {
 	}
 	lock := filepath.Join(s.Dir, storage.LockFile)
 	err = cmp.Or(r.service.CanMake(s.Dir), precheck.CanChange(lock), precheck.CanChange(filepath.Join(s.Dir, storage.RaftDir)),
-		storage.CheckIdentity(storage.Config{Dir: s.Dir, FS: setup.cluster.FS}, s.ID))
+		r.sandbox.CanWrite(s.Dir), storage.CheckIdentity(storage.Config{Dir: s.Dir, FS: setup.cluster.FS}, s.ID))
 	if err != nil {
 		return fmt.Errorf("dir: %w", err)
 	}

@@ -206,4 +206,22 @@ func testBackupDirectory(t *testing.T, shared string) {
 	m.run("mkdir -p /mnt/nfs/shop; ! "+install, "cannot write")
 	m.run("rmdir /mnt/nfs/shop; " + install)
 	m.await("holdfast backups now --config /etc/holdfast/holdfast.conf", "verified")
+	m.run("! HOLDFAST_NODES=10.0.0.2 HOLDFAST_PASSWORD=$(cat /root/shop/private/default.password) holdfast may-stop", "10.0.0.1")
+	testCheckInSandbox(m)
+}
+
+// testCheckInSandbox has settings that are wrong only for the service: the check and the start must agree on them.
+func testCheckInSandbox(m machine) {
+	const check = "holdfast check --config /etc/holdfast/holdfast.conf"
+	m.run(`cd /etc/holdfast; cp holdfast.conf /root/good; cp node.crt /home; cp node.crt /tmp; install -m 600 node.key root.key
+		ln -s /home/node.crt link.crt; install -d -o holdfast /var/data`)
+	for line, want := range map[string]string{
+		"tls-cert /home/node.crt": "hides", "tls-cert /tmp/node.crt": "hides", "tls-cert /etc/holdfast/link.crt": "hides",
+		"tls-key /etc/holdfast/root.key": "permission denied", "dir /var/data": "ReadWritePaths",
+	} {
+		m.run(fmt.Sprintf("sed 's#^%s .*#%s#' /root/good > /etc/holdfast/holdfast.conf", strings.Fields(line)[0], line))
+		m.run("! "+check, want)
+		m.run("! systemctl restart holdfast")
+	}
+	m.run("sed 's#^dir .*#dir /mnt/nfs/shop/data#' /root/good > /etc/holdfast/holdfast.conf; " + check + "; systemctl restart holdfast")
 }

@@ -27,7 +27,7 @@ for link in bin sbin lib lib64; do ln -s usr/$link $root/$link; done
 mkdir -p $root/{etc,home,root,var/log,var/tmp}
 echo 'root:x:0:0::/root:/bin/sh' > $root/etc/passwd
 echo 'root:x:0:' > $root/etc/group
-rm -f $root/var/lib/dpkg/statoverride # it names other users
+rm -f $root/var/lib/dpkg/{statoverride,triggers/File} # they need other users, such as man
 tr -d - < /proc/sys/kernel/random/uuid > $root/etc/machine-id # without one, systemd would enable every unit
 
 # Only the journal runs, and whatever the test starts.

@@ -128,6 +128,13 @@ func (r *Reach) Prefers(flag string) (bool, error) {
 	return own == commandLine || own != nowhere && !namesNodes, nil
 }
 
+// IgnoreNodesVariable is for a command about the node of this host, whose environment may list other nodes for an agent.
+func (r *Reach) IgnoreNodesVariable() {
+	if r.sources["nodes"] == variable {
+		r.Nodes, r.sources["nodes"] = nil, nowhere
+	}
+}
+
 // CheckArgument refuses --nodes beside an argument that names a server.
 func (r *Reach) CheckArgument() error {
 	if r.sources["nodes"] == commandLine {

@@ -1,6 +1,7 @@
 // Package precheck looks at a host as a node or an agent would at its start, but changes nothing and lets the old process run.
 //
 //	service  the user and the directories that the process gets
+//	sandbox  what its systemd unit keeps from it
 //	envfile  its environment
 //	ports    whether it can listen once the old process has stopped
 package precheck

@@ -27,6 +27,9 @@ The answer reserves nothing, so stop one node at a time, and ask again before th
 const mayStopInterval = 500 * time.Millisecond
 
 func (c *mayStopCommand) Run() error {
+	if c.ID == "" {
+		c.IgnoreNodesVariable()
+	}
 	if c.ID == "" && c.namesSeveral() {
 		return errors.New("with several nodes to ask, name the one that is to stop: holdfast may-stop ID")
 	}
