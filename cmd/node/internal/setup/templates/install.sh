@@ -23,6 +23,14 @@ refuse_other_node() {
         fail "this host has a node with another id than this folder's. $cure"
 }
 
+# A node would tell the others to reach it at the wrong host. Only a host that has a node's name can know that.
+refuse_other_host() {
+    name=$(uname -n | cut -d . -f 1)
+    if grep -qiE "^join (.*,)?${name}[.:]" holdfast.conf && ! grep -qiE "^(id|advertise) $name([.:]|$)" holdfast.conf; then
+        fail "this host is $name, but this folder is another node's. Nothing was changed."
+    fi
+}
+
 # copy FILE TARGET replaces the target at once, because a running service reads some files again when they change.
 copy() {
     case $1 in
@@ -81,14 +89,17 @@ else
 fi
 test "$(id -u)" = 0 || fail "run this with sudo"
 systemctl cat $service > /dev/null 2>&1 || fail "systemd has no service $service; install the package holdfast first"
-test $service != holdfast || refuse_other_node
+if test $service = holdfast; then
+    refuse_other_node
+    refuse_other_host
+fi
 test ! -e backups.unit || allow_backups
 
 install -d -m 700 $checksums
 for file in *.conf *.env *.acl *.secret *.password *.key *.crt; do
     test ! -e "$file" || update "$file"
 done
-holdfast check --config $settings
+holdfast check --config $settings || fail "remove that cause, or correct $settings, and run this again"
 systemctl enable --quiet $service
 if systemctl is-active --quiet $service; then
     say_what_remains
