@@ -44,7 +44,7 @@ func unstarted(t *testing.T, nodes int, flags ...string) *harness.Cluster {
 
 func TestHelpIsACommand(t *testing.T) {
 	t.Parallel()
-	wantPrinted(t, true, "help", "Commands:")
+	wantPrinted(t, true, "help", "Operate a cluster:")
 	wantPrinted(t, true, "help import rdb", "Usage: holdfast import rdb")
 	wantPrinted(t, true, "member help", "Usage: holdfast member")
 	wantPrinted(t, false, "help nonsense", "no command of holdfast")

@@ -63,7 +63,8 @@ func (i *issuer) certify(hosts []host, renew bool) (expiry time.Time, err error)
 func (i *issuer) findCA() (err error) {
 	var given []*x509.Certificate
 	if i.certFile != "" {
-		if given, err = pemfile.Bundle(i.certFile); err != nil {
+		given, err = pemfile.Bundle(i.certFile)
+		if err != nil {
 			return fmt.Errorf("--ca-cert: %w", err)
 		}
 	}
@@ -90,7 +91,8 @@ func (i *issuer) trust(bundle ...*x509.Certificate) {
 }
 
 func (i *issuer) makeCA() (err error) {
-	if i.key, err = i.makeKey(caKeyFile); err != nil {
+	i.key, err = i.makeKey(caKeyFile)
+	if err != nil {
 		return err
 	}
 	template := &x509.Certificate{

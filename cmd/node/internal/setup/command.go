@@ -40,7 +40,8 @@ func (c *Command) run(out io.Writer, now time.Time) error {
 	}
 	defer v.close()
 	d := &deployment{plan: v.plan, Out: c.Out, IsNew: v.isNew(), vault: v}
-	if d.Added, d.Dropped, err = d.setHosts(c.Hosts); err != nil {
+	d.Added, d.Dropped, err = d.setHosts(c.Hosts)
+	if err != nil {
 		return err
 	}
 	if err := d.setBackups(c.BackupTo, c.BackupAccess, v); err != nil {
@@ -50,7 +51,8 @@ func (c *Command) run(out io.Writer, now time.Time) error {
 		return err
 	}
 	issuer := issuer{vault: v, certFile: c.CACert, keyFile: c.CAKey, now: now}
-	if d.Expiry, err = issuer.certify(d.Hosts, c.Renew); err != nil {
+	d.Expiry, err = issuer.certify(d.Hosts, c.Renew)
+	if err != nil {
 		return err
 	}
 	files, err := d.files()

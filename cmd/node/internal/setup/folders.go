@@ -74,7 +74,8 @@ func (d *deployment) files() (map[string][]byte, error) {
 	files := map[string][]byte{".gitignore": []byte("# This directory holds secrets.\n*\n")}
 	for _, f := range d.folders() {
 		for name, original := range f.copied {
-			if files[filepath.Join(f.name, name)], err = d.vault.get(original); err != nil {
+			files[filepath.Join(f.name, name)], err = d.vault.get(original)
+			if err != nil {
 				return nil, err
 			}
 		}

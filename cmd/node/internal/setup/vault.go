@@ -52,7 +52,8 @@ func openVault(out string) (*vault, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--out: %w", err)
 	}
-	if v.lock, err = os.Open(v.dir); err != nil {
+	v.lock, err = os.Open(v.dir)
+	if err != nil {
 		return nil, err
 	}
 	syscall.Flock(int(v.lock.Fd()), syscall.LOCK_EX) // waits for another run; some file systems have no locks
