@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -231,6 +232,33 @@ func TestResumptionAfterLongFault(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Raft answers nothing while it waits for its disk. Neither a caller nor the next leader's heartbeats may wait with it for good.
+func TestNothingPilesUpAtHungDisk(t *testing.T) {
+	inRegion(t, need.Seed(t), 3, nil, func(r *region) {
+		victim := r.leader()
+		writers := []*respClient{r.dialNode(victim), r.dialNode(victim), r.dialNode(victim)}
+		r.cripple(limp{"hung-disk", "leader"}, victim)
+		for _, c := range writers {
+			c.send("SET", "k", "v")
+			time.Sleep(50 * time.Millisecond)
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
+		defer cancel()
+		returned := make(chan error, 1)
+		go func() { returned <- victim.node().TransferLeadership(ctx) }()
+		time.Sleep(200 * time.Millisecond)
+		if len(returned) == 0 {
+			r.find("a transfer outlasts its context")
+		}
+		time.Sleep(30 * time.Second)
+		before := runtime.NumGoroutine() // the test is not parallel
+		time.Sleep(4 * time.Minute)
+		if more := runtime.NumGoroutine() - before; more > 40 {
+			r.find("%d goroutines have piled up", more)
+		}
+	})
 }
 
 // Without a majority nothing can change, so a node keeps its subscribers. It cannot know that if it is cut off.

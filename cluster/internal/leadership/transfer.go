@@ -28,8 +28,20 @@ type Transfer struct {
 }
 
 // ToBest hands leadership to the voter that is the best successor, if this node leads.
-// Requests wait meanwhile.
+// Requests wait meanwhile. It returns when ctx ends even if raft has not answered, which it does not while its disk hangs.
 func (t *Transfer) ToBest(ctx context.Context) error {
+	outcome := make(chan error, 1)
+	go func() { outcome <- t.toBest(ctx) }()
+	select {
+	case err := <-outcome:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("transfer leadership: %w", ctx.Err())
+	}
+}
+
+// toBest begins no attempt after ctx has ended.
+func (t *Transfer) toBest(ctx context.Context) error {
 	why := "shutdown"
 	if t.Replica.Quarantined() {
 		why = "quarantine"
@@ -55,11 +67,11 @@ func (t *Transfer) ToBest(ctx context.Context) error {
 	}
 }
 
-// Within is TransferLeadership with a time limit.
+// Within is like ToBest with a time limit, but waits for the end of its last attempt.
 func (t *Transfer) Within(d time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	defer cancel()
-	return t.ToBest(ctx)
+	return t.toBest(ctx)
 }
 
 var (

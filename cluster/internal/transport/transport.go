@@ -5,6 +5,8 @@ package transport
 import (
 	"context"
 	"net"
+	"os"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -146,6 +148,8 @@ func (t *Transport) SetHeartbeatHandler(handle func(raft.RPC)) {
 		}
 		select {
 		case t.filter.requests <- rpc:
+		case <-time.After(2 * t.DeliveryTimeout()): // the leader has given up, and a hung disk must not collect its connections
+			rpc.Respond(nil, os.ErrDeadlineExceeded)
 		case <-t.Ctx.Done():
 		}
 	})
