@@ -48,6 +48,9 @@ type Command struct {
 	// returnsValue reports whether the options of a write make it read its key too. Only rows with such options have it.
 	returnsValue func(args [][]byte) bool
 
+	// isDryRun reports whether the options of a write make it a read. Only rows with such options have it.
+	isDryRun func(args [][]byte) bool
+
 	ranges     []KeyRange // set by Complete
 	categories []string
 }
@@ -75,6 +78,9 @@ func (c *Command) Accepts(n int) bool {
 func (c *Command) Writes(args [][]byte) bool {
 	if c.Flags&Write == 0 {
 		return c.Flags&(ReadOnly|MayReplicate) == ReadOnly|MayReplicate && len(args) == 2
+	}
+	if c.isDryRun != nil {
+		return !c.isDryRun(args)
 	}
 	return !(c.Keys.Store && storedAt(args) == 0)
 }

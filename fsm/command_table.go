@@ -38,9 +38,11 @@ func newCommandTable(rows ...[]Command) map[string]*Command {
 			cmd.Subcommands[i].Container = cmd.Name
 			cmd.Subcommands[i].Complete(false)
 			cmd.Subcommands[i].followSessions()
+			cmd.Subcommands[i].reportToUndo()
 		}
 		cmd.Complete(cmd.Subcommands != nil)
 		cmd.followSessions()
+		cmd.reportToUndo()
 		table[cmd.Name] = &cmd
 	}
 	return table

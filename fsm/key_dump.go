@@ -147,12 +147,10 @@ func restoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if ttl < 0 {
 		return nil, NewError("ERR", "Invalid TTL value, must be >= 0")
 	}
-	tx.supplement(4 * len(args[3])) // also for one that is damaged at its end
-	v, err := readDump(args[3], max(tx.m.room(), 1<<20), tx.since(currentPayloads))
+	v, err := tx.loadPayload(args[3])
 	if err != nil {
 		return nil, err
 	}
-	tx.supplement(elementWork * elements(v))
 	if !tx.since(payloadVersion(args)) {
 		return nil, errData
 	}
@@ -172,6 +170,17 @@ func restoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 	tx.restoreUse(args[1], o)
 	tx.changed(genericEvent, "restore", args[1])
 	return OK, nil
+}
+
+// loadPayload is readDump for a command, which pays for it.
+func (tx *Tx) loadPayload(payload []byte) (value, error) {
+	tx.supplement(4 * len(payload)) // also for one that is damaged at its end
+	v, err := readDump(payload, max(tx.m.room(), 1<<20), tx.since(currentPayloads))
+	if err != nil {
+		return nil, err
+	}
+	tx.supplement(elementWork * elements(v))
+	return v, nil
 }
 
 // reapRestored deletes the expired fields of a hash. It returns false if nothing is left of

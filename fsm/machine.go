@@ -47,6 +47,7 @@ type Machine struct {
 	changes       []string // names of keys that the last entry has changed
 	allChanged    bool     // a database was flushed, or exchanged with another one
 	flushes       []Flush
+	undo          *Undo  // nil in a node
 	epoch         uint32 // incremented by every snapshot
 	results       []Result
 	scratch       scratch

@@ -15,6 +15,9 @@ func (m *Machine) noteFlush(db int) {
 	if keys > 0 {
 		m.flushes = append(old[max(0, len(old)+1-maxFlushes):], Flush{m.index, db, keys})
 		m.rollback.add(func() { m.flushes = old })
+		if m.undo != nil {
+			m.undo.noteFlush()
+		}
 	}
 }
 

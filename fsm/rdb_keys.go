@@ -16,6 +16,9 @@ type DumpedKey struct {
 	Empty    bool   // a collection without elements: some versions of Redis have written them
 	Library  []byte // the source for FUNCTION LOAD, if this is a library. Then Key is its name, and nothing else is set
 
+	// Record is what the session index knows of the key, for SESSION RESTORE. Only an Undo sets it.
+	Record []byte
+
 	// Recounted says that the stored length of a stream differs from the number of its entries, which counts. Redis loads such files.
 	Recounted bool
 
@@ -73,15 +76,26 @@ func ReadDump(r io.Reader) iter.Seq2[DumpedKey, error] {
 // All returns the libraries and the keys, expired ones too.
 func (s *Snapshot) All() iter.Seq[DumpedKey] {
 	return func(yield func(DumpedKey) bool) {
-		more := true
-		for _, l := range s.functions.libraries {
-			more = more && yield(DumpedKey{Key: []byte(l.name), Library: []byte(l.source)})
-		}
+		more := s.libraries(yield)
 		for db, keys := range s.dbs {
 			keys.walk(0, func(k *slot) bool {
-				more = more && yield(rdbKey{db: uint64(db), key: k.keyBytes(), deadline: k.deadline, value: k.value()}.dumped())
+				more = more && yield(dumpSlot(db, k))
 				return more
 			})
 		}
 	}
+}
+
+// libraries yields the libraries, and reports whether yield wants more.
+func (s *Snapshot) libraries(yield func(DumpedKey) bool) bool {
+	for _, l := range s.functions.libraries {
+		if !yield(DumpedKey{Key: []byte(l.name), Library: []byte(l.source)}) {
+			return false
+		}
+	}
+	return true
+}
+
+func dumpSlot(db int, s *slot) DumpedKey {
+	return rdbKey{db: uint64(db), key: s.keyBytes(), deadline: s.deadline, value: s.value()}.dumped()
 }

@@ -111,7 +111,7 @@ func sessionExplainCommand(tx *Tx, args [][]byte) (Reply, error) {
 	case s.slot.missing():
 		state, reason = "missing", "the key does not exist"
 	default:
-		found := findUser(new(scan.Scanner), s.rule, &s.slot) // reads run concurrently, so they share no scanner
+		found := findUser(tx.scanner(), s.rule, &s.slot)
 		tx.charge(found.Work / scanShare)
 		var indexed bool
 		s.Record, indexed = m.dbs[tx.db].sessions.Get(id)

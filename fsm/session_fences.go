@@ -123,14 +123,10 @@ func (m *Machine) mayDrop(k *sessionKey) bool {
 // drops reports whether the change from k.old to k.next has to be taken back, and records why.
 func (tx *Tx) drops(k *sessionKey, use keyUse) bool {
 	m, user := tx.m, string(k.found.User)
-	k.cause = session.Blocked
-	if !m.isBlocked(k) {
-		k.cause = tx.fenced(k, use)
-	}
+	observed := !tx.wouldDrop(k, use)
 	if k.cause == session.Passes {
 		return false
 	}
-	observed := k.rule.Observes && k.cause != session.Blocked
 	if !observed {
 		m.tally(&m.sessions.totals.Dropped)
 	}
@@ -139,6 +135,16 @@ func (tx *Tx) drops(k *sessionKey, use keyUse) bool {
 			Command: tx.command.FullName(), User: user, Cause: k.cause, Observed: observed}, m.rollback.add)
 	}
 	return !observed
+}
+
+// wouldDrop is drops for a read: it sets k.cause, and records nothing.
+func (tx *Tx) wouldDrop(k *sessionKey, use keyUse) bool {
+	if tx.m.isBlocked(k) {
+		k.cause = session.Blocked
+		return true
+	}
+	k.cause = tx.fenced(k, use)
+	return k.cause != session.Passes && !k.rule.Observes
 }
 
 // fenced returns why the fences of a key object to its change.

@@ -17,12 +17,12 @@ func (m *Machine) nextMark() uint64 {
 }
 
 // readMark returns the mark of a key's value. One that this cluster cannot have given counts as the oldest.
-func (m *Machine) readMark(rule *session.Rule, s *slot) scan.Mark {
+func (m *Machine) readMark(scanner *scan.Scanner, rule *session.Rule, s *slot) scan.Mark {
 	value, isString := bytesOf(s.value())
 	if rule.Marks == session.NoMarks || !isString {
 		return scan.Mark{}
 	}
-	mark := m.sessions.scanner.Mark(rule.Path, value)
+	mark := scanner.Mark(rule.Path, value)
 	if mark.Number > m.sessions.lastMark {
 		mark.Number = foreignMark
 	}
@@ -35,7 +35,7 @@ const (
 )
 
 func (tx *Tx) markOf(rule *session.Rule, s *slot) scan.Mark {
-	mark := tx.m.readMark(rule, s)
+	mark := tx.m.readMark(tx.scanner(), rule, s)
 	tx.charge(mark.Work / scanShare)
 	return mark
 }
@@ -102,7 +102,7 @@ func (m *Machine) markAdopted(db int, rule *session.Rule, s slot) (work int) {
 	if r.User == session.Nobody || r.Named || r.Has(session.Marked) {
 		return sessionWork
 	}
-	mark := m.readMark(rule, &s)
+	mark := m.readMark(&m.sessions.scanner, rule, &s)
 	marked := mark.Number > foreignMark
 	if !marked && mark.Readable {
 		marked, work = m.writeMark(db, rule, s)

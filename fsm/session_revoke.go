@@ -83,7 +83,8 @@ func (tx *Tx) revoke(sessions []liveSession, args [][]byte) error {
 	return nil
 }
 
-// revokeStep is how many records of each database a step of REVOKEALL visits.
+// revokeStep is how many records of each database a step of REVOKEALL visits. Where work has no limit, it visits all: the shadow of
+// an Undo gets only the one step that an empty database needed.
 const revokeStep = 1024
 
 // sessionRevokeAllCommand also ends unreadable sessions, since somebody may be logged in. Connections send it in steps,
@@ -109,7 +110,7 @@ func sessionRevokeAllCommand(tx *Tx, args [][]byte) (Reply, error) {
 				break
 			}
 			visited++
-			if f.step != nil && visited > revokeStep && r.Handle > *f.step {
+			if f.step != nil && tx.limited && visited > revokeStep && r.Handle > *f.step {
 				next = new(r.Handle)
 				break
 			}

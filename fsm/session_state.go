@@ -194,6 +194,14 @@ func (d *database) slotOf(id session.ID) slot {
 	return slot{}
 }
 
+// scanner returns the machine's scanner, or a new one for a read, since reads run concurrently.
+func (tx *Tx) scanner() *scan.Scanner {
+	if tx.readOnly {
+		return new(scan.Scanner)
+	}
+	return &tx.m.sessions.scanner
+}
+
 // findUser scans a key's value. It ignores the deadlines of fields: the index follows when they are reaped.
 func findUser(scanner *scan.Scanner, rule *session.Rule, s *slot) scan.Result {
 	value, isString := bytesOf(s.value())

@@ -115,22 +115,13 @@ func (m *Machine) adoptSession(db int, s slot) (work int) {
 		if !indexed {
 			record = session.Record{ID: id, Began: now, Adopted: true}
 		}
-		m.see(&record, rule, found, now)
-		if record.User != old.User {
-			record.Adopted = true
-		}
-		record.Set(session.Marked, record.Has(session.Marked) && rule.Marks == session.MarkLogin)
+		m.adoptRecord(&record, rule, found, now)
 		if m.since(sessionEvidence) && (found.Outcome == scan.User || record.Named) {
 			m.sessions.history.SawUser(rule.Prefix, m.rollback.add)
 		}
-		idleEnd := rule.IdleEnd(now)
-		if old.Limit == session.Idle {
-			idleEnd = min(idleEnd, int64(s.deadline))
-		}
-		if s.deadline != 0 && s.deadline <= m.clock {
-			deadline = int64(s.deadline)
-		} else {
-			deadline = rule.Deadline(&record, deadline, idleEnd)
+		deadline = int64(s.deadline)
+		if s.deadline == 0 || s.deadline > m.clock {
+			deadline = rule.AdoptedDeadline(&record, deadline, now)
 		}
 		d.sessions.Put(record, m.rollback.add)
 		if s.used == 0 {
@@ -146,6 +137,16 @@ func (m *Machine) adoptSession(db int, s slot) (work int) {
 		d.setDeadline(s.hash, s.keyBytes(), Millis(deadline), m.epoch)
 	}
 	return work + sessionWork
+}
+
+// adoptRecord is see for a record of other rules. A user that only these rules find has logged in at an unknown time.
+func (m *Machine) adoptRecord(r *session.Record, rule *session.Rule, found scan.Result, now int64) {
+	user := r.User
+	m.see(r, rule, found, now)
+	if r.User != user {
+		r.Adopted = true
+	}
+	r.Set(session.Marked, r.Has(session.Marked) && rule.Marks == session.MarkLogin)
 }
 
 // scheduleCap makes an appointment to count a user's sessions. Rounding allows a user one a second, however many logins

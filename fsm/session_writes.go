@@ -204,17 +204,7 @@ func (tx *Tx) sessionDeleted(k *sessionKey) {
 func (tx *Tx) sessionUsed(k *sessionKey, use keyUse) {
 	m, d := tx.m, tx.m.dbs[k.db]
 	m.markSeen(d, k.now)
-	if k.id == (session.ID{}) {
-		return
-	}
-	exists := true
-	if k.next.User != k.old.User {
-		exists = tx.userChanged(k)
-	}
-	if exists && use&changesKey != 0 && k.rule.Marks != session.NoMarks {
-		exists = tx.keepMark(k)
-	}
-	if !exists {
+	if k.id == (session.ID{}) || !tx.followValue(k, use) {
 		return
 	}
 	deadline := Millis(k.rule.Deadline(&k.next, k.next.Asked, k.rule.IdleEnd(int64(tx.now))))
@@ -225,6 +215,14 @@ func (tx *Tx) sessionUsed(k *sessionKey, use keyUse) {
 	if !k.indexed || k.next != k.old {
 		d.sessions.Put(k.next, m.rollback.add)
 	}
+}
+
+// followValue does what a new user and the rule's marks call for, and reports whether the key still exists.
+func (tx *Tx) followValue(k *sessionKey, use keyUse) bool {
+	if k.next.User != k.old.User && !tx.userChanged(k) {
+		return false
+	}
+	return use&changesKey == 0 || k.rule.Marks == session.NoMarks || tx.keepMark(k)
 }
 
 // userChanged follows a login, a logout or a switch of users, and reports whether the key still exists.

@@ -16,7 +16,7 @@ const (
 	Version2                    // streams, functions, blocking commands, policies, maxmemory, limits of work
 	Version3                    // the version is recorded in the state; directory identities; clock corrections; sessions; Stage
 	Version4                    // marks and evidence for sessions; local touches; more databases; the way back of a migration
-	Version5                    // fates beside replies; NO-TOUCH in the log
+	Version5                    // fates beside replies; NO-TOUCH in the log; sessions return with their records
 
 	// LatestVersion is the highest version that this program can run.
 	LatestVersion = Version5
@@ -160,12 +160,16 @@ func checkCall(call Call, v Version) error {
 	case err != nil:
 		return err
 	case v < LatestVersion && cmd.needs(args) > v:
-		return NewError("ERR", fmt.Sprintf("'%s' in this form needs cluster version %d, and the cluster runs version %d: see INFO raft",
-			cmd.FullName(), cmd.needs(args), v))
+		return errNeedsVersion(cmd.FullName(), cmd.needs(args), v)
 	case v < VersionDatabases && call.DB >= Databases: // earlier releases cannot decode it
 		return ErrDBIndex
 	}
 	return nil
+}
+
+func errNeedsVersion(command string, needed, present Version) error {
+	return NewError("ERR", fmt.Sprintf("'%s' in this form needs cluster version %d, and the cluster runs version %d: see INFO raft",
+		command, needed, present))
 }
 
 // wraps reports whether a command runs another one, which follows its first argument.

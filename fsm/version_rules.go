@@ -62,6 +62,7 @@ const (
 	typedLimits         = Version5 // no text of a script fails its transaction
 	readsByOptions      = Version5 // a write whose options make it a read ends a probation, as SET with GET does
 	oneLineCodes        = Version5 // line breaks in the first word of an error that a script raises become spaces
+	restoredSessions    = Version5 // there is SESSION RESTORE, also as a read
 	VersionNoTouch      = Version5 // the log holds Request.NoTouch
 	roomForReads        = Version5 // a read in the log is deferred, and does not lose its reply, if the entry has many long ones
 	VersionChains       = Version5 // the log holds Request.Behind

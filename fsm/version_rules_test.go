@@ -169,6 +169,7 @@ func casesOfVersion5() []ruleCase {
 			get := requestOf("GET|big")
 			return string(m.together(get, get, get)[2].Reply)
 		}, "-UNCERTAIN", "-TRYAGAIN"},
+		{"restoredSessions", replyTo("SESSION|RESTORE|s|0|ann||DRYRUN"), "-ERR 'session|restore' in this form needs cluster version 5", "+OK"},
 		{"VersionChains", admits(Request{Calls: requestOf("GET|k").Calls, Behind: 1}), "false", "true"},
 		{"VersionNoTouch", admits(Request{Calls: requestOf("GET|k").Calls, NoTouch: true}), "false", "true"},
 	}

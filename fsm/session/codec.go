@@ -182,6 +182,18 @@ func (x *Index) Decode(piece []byte) error {
 	return d.Err
 }
 
+// Clone returns an index with the same content.
+func (x *Index) Clone() (clone Index) {
+	x.Freeze()(func(piece []byte) { _ = clone.Decode(piece) })
+	return clone
+}
+
+// Clone returns the same fences.
+func (f *Fences) Clone() (clone Fences) {
+	f.Freeze()(func(piece []byte) { _ = clone.Decode(piece) })
+	return clone
+}
+
 // Freeze is like Index.Freeze.
 func (f *Fences) Freeze() func(write func(piece []byte)) {
 	fences := f.byKey.frozen()

@@ -250,6 +250,15 @@ func (r *Rule) Deadline(record *Record, asked, idleEnd int64) int64 {
 	return deadline
 }
 
+// AdoptedDeadline is Deadline for a key whose record and deadline are from other rules. That is no use, so an idle time runs on.
+func (r *Rule) AdoptedDeadline(record *Record, deadline, now int64) int64 {
+	idleEnd := r.IdleEnd(now)
+	if record.Limit == Idle {
+		idleEnd = min(idleEnd, deadline)
+	}
+	return r.Deadline(record, record.Wanted(deadline), idleEnd)
+}
+
 // NeedsRead reports whether a key with a deadline would end too early unless the log learns of a read at now.
 func (r *Rule) NeedsRead(record Record, deadline, now int64) bool {
 	return now >= r.NeedsReadFrom(record, deadline)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/fsm/session"
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
 )
@@ -62,6 +63,10 @@ func (f fixture) write(t *testing.T) {
 		run("EXEC")
 		if f.format >= 5 {
 			writeChain(t, conn, part)
+			named := session.Past{Record: session.Record{User: session.UserOf([]byte("8")), Began: 1 << 40, Named: true}, Seen: 1 << 40}
+			run("SESSION", "RESTORE", part+":s:returned", "0", "sealed", string(named.Encode()))
+			run("SESSION", "RESTORE", part+":s:revoked", "0", `{"user":3}`, "")
+			run("EVAL", "return redis.call('SET', KEYS[1], redis.call('SESSION', 'LIST', '8')[1][8])", "1", part+":began")
 		}
 		if part == "snapshot" {
 			suite.Do(t, conn, "SAVE")

@@ -1,0 +1,157 @@
+package fsm
+
+import (
+	"fmt"
+
+	"holdfast/fsm/internal/pieces"
+	"holdfast/fsm/session"
+)
+
+// returning is a key as SESSION RESTORE gets it.
+type returning struct {
+	key, content []byte
+	deadline     Millis
+	past         session.Past
+
+	dump, replace, dryRun bool
+}
+
+// firstRestoreOption is the index of the first argument of SESSION RESTORE that may be an option.
+const firstRestoreOption = 6
+
+var errSessionRecord = NewError("ERR", "the record is not one that holdfast import backup has made")
+
+func isRestoreDryRun(args [][]byte) bool {
+	return len(args) > firstRestoreOption && is(args[len(args)-1], "DRYRUN")
+}
+
+func (tx *Tx) parseSessionRestore(args [][]byte) (r returning, err error) {
+	r = returning{key: args[2], content: args[4], dryRun: isRestoreDryRun(args)}
+	options := args[firstRestoreOption:]
+	if r.dryRun {
+		options = options[:len(options)-1]
+	}
+	for _, option := range options {
+		switch {
+		case is(option, "DUMP"):
+			r.dump = true
+		case is(option, "REPLACE"):
+			r.replace = true
+		default:
+			return r, ErrSyntax
+		}
+	}
+	deadline, err := intArg(args[3])
+	if err != nil || deadline < 0 {
+		return r, NewError("ERR", "the deadline is neither a Unix time in milliseconds nor 0")
+	}
+	r.deadline = Millis(deadline)
+	r.past = session.Past{Record: session.Record{Began: int64(tx.now), Adopted: true}, Seen: int64(tx.now)}
+	if len(args[5]) > 0 && (!r.past.Decode(args[5]) || r.past.Limit != session.NoLimit && deadline == 0) {
+		return r, errSessionRecord
+	}
+	return r, nil
+}
+
+// sessionRestoreCommand stores a key of an earlier state. It is neither a login nor a use, so the session keeps its past. A dry
+// run is a read, and gives the same reply: OK, EXISTS, EXPIRED, or FENCED or BLOCKED with the time by which that has ended.
+func sessionRestoreCommand(tx *Tx, args [][]byte) (Reply, error) {
+	if !tx.since(restoredSessions) { // only a write is refused before it runs
+		return nil, errNeedsVersion("session|restore", restoredSessions, tx.m.version)
+	}
+	r, err := tx.parseSessionRestore(args)
+	if err != nil {
+		return nil, err
+	}
+	if tx.existsIn(tx.db, r.key) && !r.replace {
+		return Status("EXISTS"), nil
+	}
+	var v value = &str{b: pieces.Append(nil, r.content)}
+	if r.dump {
+		v, err = tx.loadPayload(r.content)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if r.deadline != 0 && r.deadline <= tx.now || !tx.reapRestored(v) {
+		return Status("EXPIRED"), nil
+	}
+	if !r.dryRun && tx.m.sessions.on {
+		defer tx.m.sessions.endCommand()
+		tx.watchSession(tx.db, r.key, 0)
+	}
+	k := tx.returningKey(&r, v)
+	if refusal := tx.refuseReturn(k, r.dryRun); refusal != nil {
+		return refusal, nil
+	}
+	if !r.dryRun {
+		tx.storeReturning(k, Millis(r.past.Seen))
+	}
+	return OK, nil
+}
+
+// returningKey returns the change that would bring a key back, with the record and the deadline of the present rules.
+func (tx *Tx) returningKey(r *returning, v value) *sessionKey {
+	m, now := tx.m, int64(tx.now)
+	k := &sessionKey{db: tx.db, key: r.key, hash: hashOf(r.key), rule: m.ruleOf(view(r.key)), was: tx.peek(tx.db, r.key)}
+	k.now = slot{hash: k.hash, object: newObject(r.key, v), deadline: r.deadline}
+	if k.rule == nil {
+		return k
+	}
+	k.identify()
+	if !k.was.missing() {
+		k.old, k.indexed = m.dbs[k.db].sessions.Get(k.id)
+	}
+	k.found = findUser(tx.scanner(), k.rule, &k.now)
+	tx.charge(sessionWork + k.found.Work/scanShare)
+	k.next = r.past.Record
+	k.next.ID = k.id
+	k.next.Began = min(k.next.Began, now)
+	m.adoptRecord(&k.next, k.rule, k.found, now)
+	k.now.deadline = Millis(k.rule.AdoptedDeadline(&k.next, int64(r.deadline), now))
+	return k
+}
+
+// refuseReturn returns the reply for a session that a limit, a fence or a block keeps from coming back, or nil.
+func (tx *Tx) refuseReturn(k *sessionKey, dryRun bool) Reply {
+	if k.rule == nil {
+		return nil
+	}
+	if k.now.deadline != 0 && k.now.deadline <= tx.now {
+		return Status("EXPIRED")
+	}
+	drops := tx.drops
+	if dryRun {
+		drops = tx.wouldDrop
+	}
+	if !drops(k, changesKey|loadsKey) {
+		return nil
+	}
+	if k.cause == session.Blocked {
+		return Status(fmt.Sprint("BLOCKED ", tx.now+maxBlock))
+	}
+	var until int64
+	for _, f := range tx.m.fencesOf(k.db, k.id) {
+		until = max(until, f.Until)
+	}
+	return Status(fmt.Sprint("FENCED ", Millis(until)-tx.m.setBack))
+}
+
+// storeReturning makes the change of returningKey. seen is the session's last use.
+func (tx *Tx) storeReturning(k *sessionKey, seen Millis) {
+	m, d := tx.m, tx.m.dbs[k.db]
+	tx.del(k.key)
+	tx.putObject(k.db, k.now.object, k.now.deadline)
+	tx.changed(genericEvent, "restore", k.key)
+	if k.rule == nil {
+		return
+	}
+	k.now = d.keys.get(k.hash, k.key)
+	k.now.used = max(1, m.steady(min(seen, tx.now)).seconds())
+	k.now.uses = firstUses
+	d.setUse(&k.now, m.epoch)
+	k.carried = true // so it counts as no login
+	if tx.followValue(k, changesKey) {
+		d.sessions.Put(k.next, m.rollback.add)
+	}
+}
