@@ -66,5 +66,21 @@ var logoutMutations = []mutation{
 		name: "session idle: count a logged read under NO-TOUCH",
 		file: "fsm/entry.go", old: "call.NoTouch = r.NoTouch", new: "call.NoTouch = false",
 		pkg: "test/sim", test: "TestUseOfSessionIgnoresPath",
+	}, {
+		name: "undo: bring sessions back without their records",
+		file: "fsm/undo.go", old: "key.Record = session.Past{Record: record, Seen: seen}.Encode()", new: "_, _ = record, seen",
+		pkg: "test/sim", test: "TestUndo",
+	}, {
+		name: "undo: succeed although fences keep sessions out",
+		file: "cmd/node/transfer/undo.go", old: "case u.Clean:", new: "case true:",
+		pkg: "test/sim", test: "TestUndo",
+	}, {
+		name: "undo: forget the logouts at a second flush",
+		file: "fsm/undo.go", old: "if u.shadow != nil {\n\t\treturn\n\t}\n\tu.shadow, u.changed =", new: "u.shadow, u.changed =",
+		pkg: "test/sim", test: "TestUndo",
+	}, {
+		name: "undo: overlook the revokes after a flush",
+		file: "fsm/undo.go", old: `(c.Container == "SESSION" || c.Container == "POLICY")`, new: `c.Container == "POLICY"`,
+		pkg: "test/sim", test: "TestUndo",
 	},
 }

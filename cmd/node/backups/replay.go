@@ -29,7 +29,7 @@ type State struct {
 	mark        uint32    // of the last entry applied; 0 for that of the backup
 	damage      error     // of the last segment that could not be read
 	lastFlush   Flush
-	outlived    bool                        // a later backup is of another chain
+	unlisted    bool                        // it may have an archive, for which nobody has looked
 	onApply     func(archived, []fsm.Flush) // may be nil
 }
 
@@ -37,8 +37,6 @@ type State struct {
 func (s *State) follow(c *catalog, base label) {
 	s.segments = slices.Clone(c.segments[base.chain])
 	s.end = c.end(base.chain)
-	newest, _ := c.label(c.backups[0])
-	s.outlived = newest.chain != base.chain
 }
 
 // replay applies entries up to a point, and reports whether it has met one beyond it. Otherwise it has gone as far as it

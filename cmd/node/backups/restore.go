@@ -144,6 +144,8 @@ func (r *Restore) Read(ctx context.Context) (*State, error) {
 			"The last time that can be reached is %v: name that file to restore it alone", r.destination.Address(name), state.Position)
 	case isBase && labelled:
 		state.follow(c, base)
+	case isBase:
+		state.unlisted = r.name != "" && r.until.IsEnd()
 	}
 	if r.name == "" || !r.until.IsEnd() {
 		if err := r.replay(ctx, state, c, base); err != nil {

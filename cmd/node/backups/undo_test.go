@@ -15,12 +15,12 @@ import (
 // A line is a database and a command; "POINT" marks what is imported, a semicolon stands for a comma, and "GAP" loses the entries that are not archived.
 func TestWhatAnImportLeavesOut(t *testing.T) {
 	for script, want := range map[string]struct{ left, warning string }{
-		"POINT,1 FLUSHDB,0 DEL a,1 SET b again,1 DEL b,2 SET a touched,2 FLUSHDB":   {"0b 1a 2a 2b", ""},
-		"POINT,0 FLUSHALL,0 DEL a,1 UNLINK a b,2 GETDEL a,2 EXPIRE b 10":            {"0b 2b", ""},
-		"POINT,0 FLUSHALL,0 EVAL redis.call('del';'a') 0,1 DEL a,1 DEL b,2 DEL a b": {"0b", ""},
-		"POINT,0 DEL a":           {"0a 0b 1a 1b 2a 2b", "no flush follows"},
+		"POINT,1 FLUSHDB,0 DEL a,1 SET b again,1 DEL b,2 SET a touched,2 FLUSHDB":   {"0b 1a 2b", "1 flush after that one"},
+		"POINT,0 FLUSHALL,0 DEL a,1 UNLINK a b,2 GETDEL a,2 EXPIRE b 10":            {"0b 2b", "known from the flush"},
+		"POINT,0 FLUSHALL,0 EVAL redis.call('del';'a') 0,1 DEL a,1 DEL b,2 DEL a b": {"0b", "known from the flush"},
+		"POINT,0 DEL a":           {"0a 0b 1a 1b 2a 2b", "known up to"},
 		"POINT,0 DEL a,1 FLUSHDB": {"0a 0b 1a 1b 2a 2b", "logged out between"},
-		"POINT,0 FLUSHALL,GAP":    {"0a 0b 1a 1b 2a 2b", "has a gap"},
+		"POINT,0 FLUSHALL,GAP":    {"0a 0b 1a 1b 2a 2b", "known from the flush"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c, _, dir, stop := archiving(t, Access{})
@@ -55,7 +55,7 @@ func TestWhatAnImportLeavesOut(t *testing.T) {
 			}
 			slices.Sort(left)
 			warning := strings.Join(state.Warnings, "; ")
-			if err != nil || strings.Join(left, " ") != want.left || !strings.Contains(warning, want.warning) || (warning == "") != (want.warning == "") {
+			if err != nil || strings.Join(left, " ") != want.left || !strings.Contains(warning, want.warning) {
 				t.Errorf("%s: %v, %q, %v", script, left, warning, err)
 			}
 		})

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"holdfast/cmd/node/backups"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/migrate"
 )
@@ -16,8 +17,9 @@ type plan struct {
 	bytes      int64 // of keys and values, which is less than they take in memory
 	longest    int   // value
 	longestKey string
-	skipsLong  bool   // values that are too long may be left out
-	gate       string // see migrate.Import
+	skipsLong  bool          // values that are too long may be left out
+	gate       string        // see migrate.Import
+	undo       *backups.Undo // nil unless the source is one
 }
 
 func planOf(source Source) plan {

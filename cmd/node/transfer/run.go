@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"strings"
 	"time"
 
@@ -27,6 +28,9 @@ type Options struct {
 	AllowStale bool          // import a file of the old Redis although a migration has left it behind
 	Messages   io.Writer     // gets a line for each item that was left out unexpectedly; may be nil
 	Progress   func(done, total int64)
+
+	// Dial, if set, replaces TCP and TLS.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
 // Summary counts the items of a source.
@@ -65,6 +69,28 @@ func Run(source Source, options Options) (Summary, error) {
 		return r.summary, err
 	}
 	defer r.target.Close()
+	err := r.copy(ctx, source)
+	r.addNotes(source, err == nil)
+	if err != nil {
+		return r.summary, err
+	}
+	return r.summary, r.shortfall.err(r.target.RecordsRefused())
+}
+
+type run struct {
+	Options
+	plan      plan
+	target    *keycopy.Copier
+	longest   int // the longest value that the target accepts, in bytes
+	batch     []keycopy.Value
+	batchDB   int // at the source
+	bytes     int // size of batch
+	summary   Summary
+	merger    *merger
+	shortfall shortfall
+}
+
+func (r *run) copy(ctx context.Context, source Source) error {
 	for {
 		item, err := source.Next()
 		if r.Progress != nil {
@@ -76,48 +102,42 @@ func Run(source Source, options Options) (Summary, error) {
 			r.skip(*skip)
 			continue
 		case errors.Is(err, io.EOF):
-			if n, ok := source.(noter); ok {
-				r.summary.Notes = n.notes()
-			}
-			err = r.flush(ctx)
-			if r.target.MissesFences() {
-				r.summary.Notes = append(r.summary.Notes,
-					"the user may not use temporary keys, so sessions that a fence has dropped count as taken")
-			}
-			return r.summary, err
+			return r.flush(ctx)
 		case err != nil:
-			err = errors.Join(err, r.flush(ctx))
-			return r.summary, err
+			return errors.Join(err, r.flush(ctx))
 		}
 		if err := r.add(ctx, item); err != nil {
-			return r.summary, err
+			return err
 		}
 	}
 }
 
-type run struct {
-	Options
-	target  *keycopy.Copier
-	longest int // the longest value that the target accepts, in bytes
-	batch   []keycopy.Value
-	batchDB int
-	bytes   int // size of batch
-	summary Summary
+// addNotes completes the summary. An undo has its notes from the start, and they also hold for a part of its keys.
+func (r *run) addNotes(source Source, whole bool) {
+	if n, ok := source.(noter); ok && (whole || r.plan.undo != nil) {
+		r.summary.Notes = n.notes()
+	}
+	if r.target.MissesFences() {
+		r.summary.Notes = append(r.summary.Notes, "the user may not use temporary keys, so sessions that a fence has dropped count as taken")
+	}
+	r.summary.Notes = append(r.summary.Notes, r.merger.notes()...)
 }
 
 // open connects to the target, and checks that it can take the source.
 func (r *run) open(ctx context.Context, source Source) (err error) {
-	server := keycopy.Server{TLS: r.TLS}
+	server := keycopy.Server{TLS: r.TLS, Dial: r.Dial}
 	server.URLs, r.DB, err = ParseTargets(r.To, r.DB)
 	if err != nil {
 		return err
 	}
+	r.plan = planOf(source)
+	r.merger = newMerger(r.Options, r.plan)
 	r.target, err = keycopy.Open(ctx, keycopy.Options{Target: server, Prefix: r.Prefix, Replace: r.Replace, DryRun: r.DryRun,
-		Batch: r.BatchKeys, Patience: r.Patience, Report: r.count})
+		Records: r.plan.undo != nil, Batch: r.BatchKeys, Patience: r.Patience, Report: r.count})
 	if err != nil {
 		return err
 	}
-	err = r.check(ctx, server, planOf(source))
+	err = r.check(ctx, server, r.plan)
 	if err != nil {
 		r.target.Close()
 	}
@@ -159,16 +179,20 @@ func (r *run) add(ctx context.Context, item Item) error {
 	case item.Library:
 		return r.target.StoreLibrary(ctx, string(item.Key), item.Value)
 	}
-	if r.DB >= 0 {
-		item.DB = r.DB
-	}
 	size := len(item.Key) + len(item.Value)
 	if len(r.batch) == r.BatchKeys || r.bytes+size > r.BatchBytes || r.batchDB != item.DB {
 		if err := r.flush(ctx); err != nil {
 			return err
 		}
 	}
-	value := keycopy.Value{Key: string(item.Key), Content: item.Value, Dump: item.Dump}
+	if r.merger.hasTaken(item.Key) {
+		r.skip(Skip{Reason: present})
+		return nil
+	}
+	if item.Record != nil {
+		r.shortfall.records++
+	}
+	value := keycopy.Value{Key: string(item.Key), Content: item.Value, Dump: item.Dump, Record: item.Record}
 	if item.Deadline != 0 {
 		value.Deadline = time.UnixMilli(item.Deadline)
 	}
@@ -181,7 +205,11 @@ func (r *run) add(ctx context.Context, item Item) error {
 func (i Item) isExpired() bool { return i.Deadline != 0 && i.Deadline <= time.Now().UnixMilli() }
 
 func (r *run) flush(ctx context.Context) error {
-	err := r.target.Store(ctx, r.batchDB, r.batch)
+	db := r.batchDB
+	if r.DB >= 0 {
+		db = r.DB
+	}
+	err := r.target.Store(ctx, db, r.batch)
 	r.batch, r.bytes = r.batch[:0], 0
 	return err
 }
@@ -190,12 +218,19 @@ func (r *run) count(e keycopy.Event) {
 	switch e.Outcome {
 	case keycopy.Copied:
 		r.summary.Taken++
+		if e.DB >= 0 {
+			r.merger.noteTaken(r.batchDB, e.Key)
+		}
 	case keycopy.Present:
 		r.skip(Skip{Reason: present})
 	case keycopy.Gone:
 		r.skip(Skip{Reason: Expired})
 	case keycopy.Fenced:
 		r.skip(Skip{Reason: Fenced})
+		r.shortfall.note(e, r.plan.undo)
+	case keycopy.Blocked:
+		r.skip(Skip{Reason: blocked})
+		r.shortfall.note(e, r.plan.undo)
 	default:
 		if e.DB >= 0 {
 			e.Key = r.Prefix + e.Key

@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -10,9 +11,10 @@ type Item struct {
 	DB       int
 	Key      []byte
 	Value    []byte
-	Dump     bool  // Value is a payload for RESTORE; if false, it is a string
-	Library  bool  // Value is the source of a library, and Key its name
-	Deadline int64 // Unix milliseconds; 0 means never
+	Dump     bool   // Value is a payload for RESTORE; if false, it is a string
+	Library  bool   // Value is the source of a library, and Key its name
+	Deadline int64  // Unix milliseconds; 0 means never
+	Record   []byte // see fsm.DumpedKey
 }
 
 // Source reads keys from another store.
@@ -67,6 +69,7 @@ const (
 const (
 	present = "there already"
 	Fenced  = "dropped by a fence, since the session has ended"
+	blocked = "dropped by a block of the user"
 	refused = "refused by the cluster"
 	tooLong = "too long for a command"
 )
@@ -74,5 +77,5 @@ const (
 // expected reports whether an import leaves such items out by design. Others need the user's
 // attention.
 func expected(reason string) bool {
-	return reason == Expired || reason == present || reason == Fenced || reason == Foreign || reason == Superseded
+	return slices.Contains([]string{Expired, present, Fenced, blocked, Foreign, Superseded}, reason)
 }

@@ -187,18 +187,24 @@ const Superseded = "written or deleted since the flush"
 
 // OpenSnapshot returns the keys of a state that was restored into memory, less the superseded ones.
 func OpenSnapshot(snapshot *fsm.Snapshot, superseded func(db int, key []byte) bool, notes []string) Source {
+	return openState(snapshot.All(), superseded, notes)
+}
+
+func openState(keys iter.Seq[fsm.DumpedKey], superseded func(db int, key []byte) bool, notes []string) *redisKeys {
 	r := &redisKeys{remarks: notes, superseded: superseded}
-	if snapshot.Keys() == 0 {
-		r.remarks = append(r.remarks, "the cluster had no keys at that time: see holdfast backups list")
-	}
-	for key := range snapshot.All() {
+	empty := true
+	for key := range keys {
 		if item, err := itemOf(key); err == nil {
 			r.plan.add(item)
 		}
 		r.total++
+		empty = empty && key.Library != nil
+	}
+	if empty {
+		r.remarks = append(r.remarks, "the cluster had no keys at that time: see holdfast backups list")
 	}
 	r.next, r.stop = iter.Pull2(func(yield func(fsm.DumpedKey, error) bool) {
-		snapshot.All()(func(key fsm.DumpedKey) bool { return yield(key, nil) })
+		keys(func(key fsm.DumpedKey) bool { return yield(key, nil) })
 	})
 	return r
 }
@@ -261,7 +267,7 @@ func itemOf(key fsm.DumpedKey) (Item, error) {
 	case key.Empty:
 		return Item{}, &Skip{fmt.Sprintf("%q", key.Key), Unreadable, errors.New("a collection without elements")}
 	}
-	item := Item{DB: int(min(key.DB, 1<<30)), Key: key.Key, Deadline: int64(key.Deadline)}
+	item := Item{DB: int(min(key.DB, 1<<30)), Key: key.Key, Deadline: int64(key.Deadline), Record: key.Record}
 	if text, ok := key.Text(); ok {
 		item.Value = text
 	} else {

@@ -30,6 +30,9 @@ type Options struct {
 	// one that has restarted without its data.
 	DistrustEmpty bool
 
+	// Records says that Store gets the keys of a cluster's earlier state, which are no new logins: see Value.Record.
+	Records bool
+
 	// Tracked says that the caller copies again whatever changes meanwhile. A value and its deadline are then read without a
 	// transaction, each of which costs a cluster a round to its quorum.
 	Tracked bool
@@ -54,7 +57,8 @@ type Event struct {
 	DB      int    // at the source; -1 for a function library
 	Key     string // at the source; or the library's name
 	Outcome Outcome
-	Detail  string // for Failed and Differs
+	Detail  string    // for Failed and Differs
+	Until   time.Time // for Fenced and Blocked: by when that has ended, if the target tells
 }
 
 // Outcome is the result for one key.
@@ -66,6 +70,7 @@ const (
 	Gone    Outcome = "gone"    // from the source, and nothing was removed
 	Removed Outcome = "removed" // from the target
 	Fenced  Outcome = "fenced"  // the session has ended at the target, whose fence has dropped the write
+	Blocked Outcome = "blocked" // the target drops the sessions of its user; only with Records, and otherwise Fenced
 	Failed  Outcome = "failed"  // a server refused this key; others may succeed
 	Equal   Outcome = "equal"
 	Missing Outcome = "missing" // at the target
@@ -81,6 +86,7 @@ type Copier struct {
 	options        Options
 	source, target *side
 	refusedDumps   map[string]bool // the types that go element by element, because DUMP or RESTORE was refused
+	recordsRefused error
 	writer         writer
 	due            time.Time // when Rate admits more work
 }
@@ -130,6 +136,7 @@ type item struct {
 	key     string
 	outcome Outcome // "" while undecided
 	detail  string
+	until   time.Time
 	sent    bool // a write of its value may have run
 	value
 }
@@ -179,7 +186,7 @@ func (c *Copier) eachItem(ctx context.Context, db DB, all []*item, run step) err
 		})
 		c.writer.sweep(ctx, db.To)
 		for _, it := range items {
-			c.report(Event{db.From, it.key, it.outcome, it.detail})
+			c.report(Event{db.From, it.key, it.outcome, it.detail, it.until})
 		}
 		if err != nil {
 			return err

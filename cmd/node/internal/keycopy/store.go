@@ -11,6 +11,7 @@ type Value struct {
 	Content  []byte
 	Dump     bool      // Content is a payload for RESTORE, and else a string
 	Deadline time.Time // zero means never
+	Record   []byte    // see fsm.DumpedKey; only with Options.Records
 }
 
 // Store writes values to a database of the target, and reports each outcome.
@@ -21,6 +22,12 @@ func (c *Copier) Store(ctx context.Context, db int, values []Value) error {
 		given[items[i]] = v
 	}
 	return c.eachItem(ctx, DB{db, db}, items, func(ctx context.Context, db DB, items []*item) error {
+		if c.restoresSessions() {
+			if err := c.restoreSessions(ctx, db.To, items, given); err != nil {
+				return err
+			}
+			items = undecided(items) // all, if the target is too old
+		}
 		if c.options.DryRun {
 			return c.pretend(ctx, db, items)
 		}
@@ -51,7 +58,7 @@ func (c *Copier) StoreLibrary(ctx context.Context, name string, code []byte) err
 	if err := c.persist(ctx, func() error { return c.loadLibrary(ctx, it, code) }); err != nil {
 		return err
 	}
-	c.report(Event{-1, it.key, it.outcome, it.detail})
+	c.report(Event{DB: -1, Key: it.key, Outcome: it.outcome, Detail: it.detail})
 	return nil
 }
 

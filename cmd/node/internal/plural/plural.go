@@ -18,6 +18,8 @@ func Noun[N int | int64 | uint64](count N, singular string) string {
 		return singular
 	case strings.HasSuffix(singular, "ry"):
 		return strings.TrimSuffix(singular, "y") + "ies"
+	case strings.HasSuffix(singular, "sh"):
+		return singular + "es"
 	}
 	return singular + "s"
 }

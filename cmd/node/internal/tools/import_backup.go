@@ -21,8 +21,9 @@ func (importBackup) Help() string {
 
     holdfast import backup --config /etc/holdfast/holdfast.conf --until 107
 
-The import keeps the keys that exist, and respects later deletions: it leaves out a key that the
-archive shows to have been written or deleted after the flush. With --replace it does neither.`
+The import keeps the keys that exist, and respects later logouts: it leaves out a key that the
+archive shows to have been written, deleted or revoked after the flush. With --replace it does
+neither. It lifts no fence, and exits with status 1 if fences keep out what a mistake may have ended.`
 }
 
 func (i *importBackup) Run() error {
@@ -35,15 +36,12 @@ func (i *importBackup) Run() error {
 			"To import it all the same, pass --allow-stale")
 	}
 	fmt.Fprintf(os.Stderr, "Importing the keys as of %v.\n", state.Position)
-	snapshot := state.Machine.Snapshot() // first, because ChangedSinceFlush moves the state on
 	if i.Replace {
-		revived := fmt.Sprintf("with --replace, sessions that were logged out since %v come back unless a fence stops them", state.Position)
-		never := func(int, []byte) bool { return false }
-		return i.run(transfer.OpenSnapshot(snapshot, never, append(state.Warnings, revived)))
+		return i.run(transfer.OpenUndo(state.UndoAll()))
 	}
-	superseded, err := state.ChangedSinceFlush(context.Background())
+	undo, err := state.Undo(context.Background())
 	if err != nil {
 		return err
 	}
-	return i.run(transfer.OpenSnapshot(snapshot, superseded, state.Warnings))
+	return i.run(transfer.OpenUndo(undo))
 }

@@ -1,0 +1,79 @@
+package keycopy
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// restoresSessions reports whether Store uses SESSION RESTORE. A target without policies has no use for records, and no fences.
+func (c *Copier) restoresSessions() bool {
+	return c.options.Records && c.target.policies && c.recordsRefused == nil
+}
+
+// RecordsRefused returns why Store has written values without their records, and why its dry run has not met fences: the target is
+// too old for that. Otherwise it returns nil.
+func (c *Copier) RecordsRefused() error { return c.recordsRefused }
+
+// restoreSessions writes values with their records. The target decides each outcome, and does so in a dry run too.
+func (c *Copier) restoreSessions(ctx context.Context, db int, items []*item, given map[*item]Value) error {
+	var denial error
+	build := func(it *item) *call { return c.restoreCall(given[it]) }
+	err := c.target.try(ctx, db, items, build, func(it *item, restore *call) {
+		switch refusal := restore.refusal; {
+		case refusal == nil:
+			it.noteRestore(text(restore.replies[0]))
+		case refusedWith(refusal, "ERR unknown "), strings.Contains(refusal.Error(), "needs cluster version"):
+			c.recordsRefused = refusal
+		case refusedWith(refusal, "NOPERM") && strings.HasSuffix(refusal.Error(), " command"):
+			denial = refusal
+		default:
+			it.fail(c.target.blame(refusal))
+		}
+	})
+	if err == nil && denial != nil {
+		return c.target.final("sessions would lose their history; import as a user with +session|restore", denial)
+	}
+	return err
+}
+
+func (c *Copier) restoreCall(v Value) *call {
+	key := c.options.Prefix + v.Key
+	restore := command{"SESSION", "RESTORE", key, 0, v.Content, v.Record}
+	if !v.Deadline.IsZero() {
+		restore[3] = v.Deadline.UnixMilli()
+	}
+	if v.Dump {
+		restore = append(restore, "DUMP")
+	}
+	if c.options.Replace {
+		restore = append(restore, "REPLACE")
+	}
+	if c.options.DryRun {
+		return newCall(key, append(restore, "DRYRUN"))
+	}
+	return newWrite(key, restore)
+}
+
+// noteRestore takes the outcome from a reply to SESSION RESTORE.
+func (it *item) noteRestore(reply string) {
+	verdict, until, _ := strings.Cut(reply, " ")
+	switch verdict {
+	case "OK":
+		it.outcome = Copied
+	case "EXISTS":
+		it.outcome = Present
+	case "EXPIRED":
+		it.outcome = Gone
+	case "FENCED":
+		it.outcome = Fenced
+	case "BLOCKED":
+		it.outcome = Blocked
+	default:
+		it.outcome, it.detail = Failed, "target: unknown reply "+strconv.Quote(reply)
+	}
+	if ms, err := strconv.ParseInt(until, 10, 64); err == nil {
+		it.until = time.UnixMilli(ms)
+	}
+}

@@ -1,0 +1,67 @@
+package transfer
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"holdfast/cmd/node/backups"
+	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/cmd/node/internal/plural"
+)
+
+// OpenUndo returns the keys of an earlier state, less the superseded ones. Sessions return with their records, and Run fails if one
+// that a mistake may have ended cannot return.
+func OpenUndo(u *backups.Undo) Source {
+	r := openState(u.Keys.All(), u.Keys.Superseded, u.Notes)
+	r.plan.undo = u
+	return r
+}
+
+// shortfall is what an undo has not achieved.
+type shortfall struct {
+	fenced, blocked int       // sessions
+	until           time.Time // when the last of those fences and blocks has ended; zero if the target does not tell
+	records         int       // values that were sent with one
+}
+
+// note counts a session that a fence or a block has dropped. After a clean flush, only a real logout can have set a fence.
+func (s *shortfall) note(e keycopy.Event, u *backups.Undo) {
+	switch {
+	case u == nil:
+		return
+	case e.Outcome == keycopy.Blocked:
+		s.blocked++
+	case u.Clean:
+		return
+	default:
+		s.fenced++
+	}
+	if e.Until.After(s.until) {
+		s.until = e.Until
+	}
+}
+
+// err names the way on. refusal is that of keycopy.Copier.RecordsRefused.
+func (s *shortfall) err(refusal error) error {
+	var all []error
+	when := "when they have ended"
+	if !s.until.IsZero() {
+		when = "after " + backups.FormatTime(s.until)
+	}
+	if s.fenced > 0 {
+		all = append(all, fmt.Errorf("undo incomplete: fences keep out %s, because a mistaken deletion or revoke looks like a logout. "+
+			"If it was a mistake, repeat the import %s, or at once while the policy's FENCE has the mode observe. "+
+			"Either also brings back those that were really logged out", plural.Of(s.fenced, "session"), when))
+	}
+	if s.blocked > 0 {
+		all = append(all, fmt.Errorf("undo incomplete: blocks of users keep out %s. Repeat the import %s, or after SESSION UNFENCE USER",
+			plural.Of(s.blocked, "session"), when))
+	}
+	if refusal != nil && s.records > 0 {
+		all = append(all, fmt.Errorf("undo incomplete: the target takes sessions only as new logins (%w). So LIFETIME, CAP and BEFORE "+
+			"count from the import, reads do not extend a session under IDLE, SESSION SETUSER is forgotten, and a dry run meets no fence. "+
+			"To avoid that, raise the cluster to version 5 before the import; afterwards, SESSION REVOKEALL ends such sessions", refusal))
+	}
+	return errors.Join(all...)
+}

@@ -1,0 +1,303 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holdfast/cluster"
+	"holdfast/cmd/node/backups"
+	"holdfast/cmd/node/transfer"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
+)
+
+var (
+	markDigits = regexp.MustCompile(`[0-9a-f]{16}`)
+	knownUpTo  = regexp.MustCompile(`logouts and revokes are known .*up to (\S+)`)
+	repeatFrom = regexp.MustCompile(`(?i)repeat the import after (\S+),`)
+)
+
+// TestUndo gives two clusters the same logins, reads, logouts and revokes under random policies. One also gets flushes and mass
+// deletions, faults of its bucket, and the undo of docs/operate/restore.md. Afterwards both treat every session alike, except where
+// the import or that page says why not. HOLDFAST_SEED repeats a run.
+func TestUndo(t *testing.T) {
+	first := harness.Seed(t)
+	for i := range uint64(need.Count(4, 60)) {
+		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				o := newUndoer(t, first+i)
+				for _, mistake := range o.dice.Perm(3) {
+					o.liveAndCompare(30)
+					[]func(){o.flushOnce, o.flushTwice, o.deleteAll}[mistake]()
+				}
+				o.liveAndCompare(40)
+			})
+		})
+	}
+}
+
+// undoer is the operator of the real twin.
+type undoer struct {
+	*twins
+	bucket  *bucket
+	known   time.Time // the earliest moment up to which an import for the present mistake has known the logouts
+	flushes int
+}
+
+func newUndoer(t *testing.T, seed uint64) *undoer {
+	o := &undoer{twins: &twins{t: t, dice: rand.New(rand.NewPCG(seed, 0)), real: newTwin(seed), ideal: newTwin(seed)}}
+	o.bucket = &bucket{files: map[string][]byte{}, dice: o.real.dice(50)}
+	t.Cleanup(o.bucket.late.Wait)
+	o.real.beside = func(p *process, node *cluster.Node) func() {
+		config := backups.Config{To: "bucket", Every: 40 * time.Second, Keep: 100, LogEvery: 5 * time.Second}
+		config.Store = bucketClient{o.bucket, p}
+		s, err := backups.NewSchedule(config, o.real.log.logger())
+		if err != nil {
+			panic(err)
+		}
+		return s.Start(node)
+	}
+	o.real.start(t)
+	o.ideal.start(t)
+	o.nextTurn()
+	o.setPolicies()
+	return o
+}
+
+func (o *undoer) access() backups.Access { return backups.Access{Store: bucketClient{o.bucket, nil}} }
+
+func (o *undoer) liveAndCompare(turns int) {
+	for turn := range turns {
+		if turn > 6 && o.dice.IntN(30) == 0 { // an import has the caps checked 5 to 6 s later, which may be before a new cap's own check
+			o.nextTurn()
+			o.setLimits(pick(o.dice, "web:", "hash:", "vault:"))
+		}
+		o.live()
+		o.compare()
+	}
+}
+
+// compare checks every session that is not lost, and forgets those that have ended.
+func (o *undoer) compare() {
+	for _, b := range o.browsers {
+		if got, want := o.real.view(b), o.ideal.view(b); !got.equals(want) {
+			o.fatal("%s in database %d:\n  got %+v\n want %+v", b.key, b.db, got, want)
+		}
+	}
+	o.real.do(0, "SESSION CHECK")
+	o.browsers = slices.DeleteFunc(o.browsers, func(b *browser) bool { return !b.ended.IsZero() })
+}
+
+// mistake runs a command in the real cluster alone, and lets life go on without the sessions that it has taken.
+func (o *undoer) mistake(db int, command string) {
+	o.nextTurn()
+	o.tell("MISTAKE %d %s", db, command)
+	o.real.do(db, "%s", command)
+	o.noteEndings(time.Now())
+	for _, b := range o.browsers {
+		b.lost = b.lost || b.ended.IsZero() && !o.real.view(b).exists()
+	}
+	o.bucket.setFault(pick(o.dice, "", "", pick(o.dice, bucketFaults...)))
+	for range o.dice.IntN(15) {
+		o.live()
+	}
+}
+
+func (o *undoer) flush() {
+	o.both(0, "SET so-that-the-flush-is-listed 1")
+	o.mistake(0, pick(o.dice, "FLUSHALL", "FLUSHDB", "EVAL redis.call('flushall') 0"))
+	o.flushes++
+}
+
+func (o *undoer) flushOnce() {
+	o.flush()
+	o.undoFlushes(1)
+}
+
+func (o *undoer) flushTwice() {
+	o.flush()
+	o.flush()
+	o.undoFlushes(2)
+}
+
+// undoFlushes imports the state before each of the last flushes, the latest first.
+func (o *undoer) undoFlushes(count int) {
+	var listed []backups.Flush
+	o.persist("the list of flushes", func() bool {
+		overview, err := backups.List(context.Background(), "bucket", o.access(), true)
+		if err == nil {
+			listed = overview.Flushes
+		}
+		return len(listed) == o.flushes
+	})
+	o.known = time.Time{}
+	if o.dice.IntN(5) == 0 {
+		defer o.hideSegmentAfter(listed[len(listed)-1].Index)()
+	}
+	for _, flush := range slices.Backward(listed[len(listed)-count:]) {
+		o.undo(flush.Index - 1)
+	}
+	o.settle()
+}
+
+func (o *undoer) deleteAll() {
+	command := "DEL none"
+	for _, b := range o.browsers {
+		command += " " + b.key
+	}
+	o.both(0, "SET so-that-the-point-is-archived 1")
+	point, _ := o.real.hosts[0].node().Applied()
+	o.mistake(0, pick(o.dice, command, command, "SESSION REVOKEALL"))
+	o.known = time.Time{}
+	o.undo(point)
+	o.settle()
+}
+
+// persist lets life go on until an attempt succeeds. The bucket recovers at some time.
+func (o *undoer) persist(what string, attempt func() bool) {
+	for turn := 0; !attempt(); turn++ {
+		if turn > 200 {
+			o.fatal("%s never succeeds", what)
+		}
+		if o.dice.IntN(4) == 0 {
+			o.bucket.setFault("")
+		}
+		o.live()
+	}
+}
+
+// hideSegmentAfter takes the newest segment from the bucket, unless it has an index. It returns how to put that back.
+func (o *undoer) hideSegmentAfter(index uint64) (mend func()) {
+	o.bucket.mu.Lock()
+	defer o.bucket.mu.Unlock()
+	var name string
+	for _, file := range slices.Sorted(maps.Keys(o.bucket.files)) {
+		if _, after, _ := strings.Cut(file, "-after"); strings.HasPrefix(file, "log/") && integer(strings.Split(after, "-")[0]) >= int64(index) {
+			name = file
+		}
+	}
+	if name == "" {
+		return func() {}
+	}
+	o.tell("%s is missing", name)
+	content := o.bucket.files[name]
+	delete(o.bucket.files, name)
+	return func() {
+		o.bucket.mu.Lock()
+		defer o.bucket.mu.Unlock()
+		o.bucket.files[name] = content
+	}
+}
+
+// undo imports the state at an index, and follows the advice of each failure.
+func (o *undoer) undo(index uint64) {
+	for attempt := 0; ; attempt++ {
+		var u *backups.Undo
+		o.persist("reading the archive", func() bool { u = o.read(index); return u != nil })
+		o.nextTurn()
+		observes := attempt > 0 && o.dice.IntN(2) == 0
+		err := o.importKeys(u, observes)
+		if err == nil {
+			return
+		}
+		advice := repeatFrom.FindAllStringSubmatch(err.Error(), -1)
+		if advice == nil || attempt > 10 {
+			o.fatal("the import names no way on: %v", err)
+		}
+		for after := o.parseTime(advice[0][1]); time.Now().Before(after) && o.dice.IntN(20) > 0; {
+			o.live()
+		}
+	}
+}
+
+func (o *undoer) parseTime(text string) time.Time {
+	at, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		o.fatal("%v", err)
+	}
+	return at
+}
+
+// read returns nil if the bucket fails, or the archive lags.
+func (o *undoer) read(index uint64) *backups.Undo {
+	point, _ := backups.ParsePoint(fmt.Sprint(index))
+	r, _ := backups.NewRestore("bucket", point, o.access(), slog.New(slog.DiscardHandler))
+	state, err := r.Read(context.Background())
+	if err != nil {
+		return nil
+	}
+	u, _ := state.Undo(context.Background())
+	return u
+}
+
+// importKeys makes a dry run and a real one, and then ends the sessions again whose end the import says that it does not know.
+func (o *undoer) importKeys(u *backups.Undo, observes bool) error {
+	o.noteEndings(time.Now())
+	if observes {
+		defer o.observe()()
+	}
+	run := func(dry bool) (transfer.Summary, error) {
+		source := transfer.OpenUndo(u)
+		defer source.Close()
+		return transfer.Run(source, transfer.Options{To: []string{"redis://real"}, Dial: o.real.dial, DB: -1, DryRun: dry,
+			BatchKeys: 8, BatchBytes: 1 << 20})
+	}
+	foreseen, dryErr := run(true)
+	summary, err := run(false)
+	o.tell("IMPORT %+v %v", summary, err)
+	if !reflect.DeepEqual(foreseen, summary) || (dryErr == nil) != (err == nil) || summary.Failed() > 0 {
+		o.fatal("the dry run has said %+v %v", foreseen, dryErr)
+	}
+	said := knownUpTo.FindStringSubmatch(strings.Join(summary.Notes, "\n"))
+	if said == nil {
+		o.fatal("the import does not say which logouts it knows")
+	}
+	if known := o.parseTime(said[1]); o.known.IsZero() || known.Before(o.known) {
+		o.known = known
+	}
+	for _, b := range o.browsers {
+		unknown := b.ended.After(o.known)
+		if unknown || b.rewrote { // the import keeps a key that exists
+			o.both(b.db, "DEL %s", b.key)
+		}
+		b.lost = b.lost && !o.real.view(b).exists()
+	}
+	return err
+}
+
+// observe turns the fences of the real cluster into a trial, and returns how to end that.
+func (o *undoer) observe() (end func()) {
+	fences := map[any]any{}
+	for _, policy := range o.real.do(0, "POLICY LIST").([]any) {
+		if p := policy.([]any); p[1] == "fence" {
+			fences[p[0]] = p[2]
+			o.real.do(0, "POLICY SET %s FENCE %s,observe", p[0], p[2])
+		}
+	}
+	o.tell("the fences observe")
+	return func() {
+		for prefix, fence := range fences {
+			o.real.do(0, "POLICY SET %s FENCE %s", prefix, fence)
+		}
+	}
+}
+
+// settle checks that the imports, which have succeeded, have made the clusters alike.
+func (o *undoer) settle() {
+	o.bucket.setFault("")
+	for _, b := range o.browsers {
+		b.lost = false
+	}
+	o.compare()
+}
