@@ -175,7 +175,11 @@ func restoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 // loadPayload is readDump for a command, which pays for it.
 func (tx *Tx) loadPayload(payload []byte) (value, error) {
 	tx.supplement(4 * len(payload)) // also for one that is damaged at its end
-	v, err := readDump(payload, max(tx.m.room(), 1<<20), tx.since(currentPayloads))
+	most := 1 << 20                 // for a read, of which many run at once
+	if !tx.readOnly {
+		most = max(tx.m.room(), most)
+	}
+	v, err := readDump(payload, most, tx.since(currentPayloads))
 	if err != nil {
 		return nil, err
 	}

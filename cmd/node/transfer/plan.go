@@ -17,6 +17,7 @@ type plan struct {
 	bytes      int64 // of keys and values, which is less than they take in memory
 	longest    int   // value
 	longestKey string
+	hasRecords bool          // of sessions
 	skipsLong  bool          // values that are too long may be left out
 	gate       string        // see migrate.Import
 	undo       *backups.Undo // nil unless the source is one
@@ -40,6 +41,7 @@ func (p *plan) add(item Item) {
 		p.databases = map[int]bool{}
 	}
 	p.databases[item.DB] = true
+	p.hasRecords = p.hasRecords || item.Record != nil
 	p.bytes += int64(len(item.Key) + len(item.Value))
 	if len(item.Value) > p.longest {
 		p.longest, p.longestKey = len(item.Value), string(item.Key)

@@ -74,7 +74,10 @@ func Run(source Source, options Options) (Summary, error) {
 	if err != nil {
 		return r.summary, err
 	}
-	return r.summary, r.shortfall.err(r.target.RecordsRefused())
+	if r.plan.hasRecords {
+		r.shortfall.refusal = r.target.RecordsRefused()
+	}
+	return r.summary, r.shortfall.err()
 }
 
 type run struct {
@@ -133,7 +136,7 @@ func (r *run) open(ctx context.Context, source Source) (err error) {
 	r.plan = planOf(source)
 	r.merger = newMerger(r.Options, r.plan)
 	r.target, err = keycopy.Open(ctx, keycopy.Options{Target: server, Prefix: r.Prefix, Replace: r.Replace, DryRun: r.DryRun,
-		Records: r.plan.undo != nil, Batch: r.BatchKeys, Patience: r.Patience, Report: r.count})
+		Records: r.plan.undo != nil, NeedsRecords: r.plan.hasRecords, Batch: r.BatchKeys, Patience: r.Patience, Report: r.count})
 	if err != nil {
 		return err
 	}
@@ -188,9 +191,6 @@ func (r *run) add(ctx context.Context, item Item) error {
 	if r.merger.hasTaken(item.Key) {
 		r.skip(Skip{Reason: present})
 		return nil
-	}
-	if item.Record != nil {
-		r.shortfall.records++
 	}
 	value := keycopy.Value{Key: string(item.Key), Content: item.Value, Dump: item.Dump, Record: item.Record}
 	if item.Deadline != 0 {

@@ -22,7 +22,7 @@ func OpenUndo(u *backups.Undo) Source {
 type shortfall struct {
 	fenced, blocked int       // sessions
 	until           time.Time // when the last of those fences and blocks has ended; zero if the target does not tell
-	records         int       // values that were sent with one
+	refusal         error     // of the sessions' records
 }
 
 // note counts a session that a fence or a block has dropped. After a clean flush, only a real logout can have set a fence.
@@ -42,8 +42,8 @@ func (s *shortfall) note(e keycopy.Event, u *backups.Undo) {
 	}
 }
 
-// err names the way on. refusal is that of keycopy.Copier.RecordsRefused.
-func (s *shortfall) err(refusal error) error {
+// err names the way on.
+func (s *shortfall) err() error {
 	var all []error
 	when := "when they have ended"
 	if !s.until.IsZero() {
@@ -58,10 +58,10 @@ func (s *shortfall) err(refusal error) error {
 		all = append(all, fmt.Errorf("undo incomplete: blocks of users keep out %s. Repeat the import %s, or after SESSION UNFENCE USER",
 			plural.Of(s.blocked, "session"), when))
 	}
-	if refusal != nil && s.records > 0 {
+	if s.refusal != nil {
 		all = append(all, fmt.Errorf("undo incomplete: the target takes sessions only as new logins (%w). So LIFETIME, CAP and BEFORE "+
 			"count from the import, reads do not extend a session under IDLE, SESSION SETUSER is forgotten, and a dry run meets no fence. "+
-			"To avoid that, raise the cluster to version 5 before the import; afterwards, SESSION REVOKEALL ends such sessions", refusal))
+			"To avoid that, raise the cluster to version 5 before the import; afterwards, SESSION REVOKEALL ends such sessions", s.refusal))
 	}
 	return errors.Join(all...)
 }

@@ -30,8 +30,9 @@ type Options struct {
 	// one that has restarted without its data.
 	DistrustEmpty bool
 
-	// Records says that Store gets the keys of a cluster's earlier state, which are no new logins: see Value.Record.
-	Records bool
+	// Records says that Store gets the keys of a cluster's earlier state, which are no new logins: see Value.Record. With
+	// NeedsRecords, it fails for a user who may not write them so.
+	Records, NeedsRecords bool
 
 	// Tracked says that the caller copies again whatever changes meanwhile. A value and its deadline are then read without a
 	// transaction, each of which costs a cluster a round to its quorum.

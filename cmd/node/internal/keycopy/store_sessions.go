@@ -13,27 +13,24 @@ func (c *Copier) restoresSessions() bool {
 }
 
 // RecordsRefused returns why Store has written values without their records, and why its dry run has not met fences: the target is
-// too old for that. Otherwise it returns nil.
+// too old for that, or the user lacks the right. Otherwise it returns nil.
 func (c *Copier) RecordsRefused() error { return c.recordsRefused }
 
 // restoreSessions writes values with their records. The target decides each outcome, and does so in a dry run too.
 func (c *Copier) restoreSessions(ctx context.Context, db int, items []*item, given map[*item]Value) error {
-	var denial error
 	build := func(it *item) *call { return c.restoreCall(given[it]) }
 	err := c.target.try(ctx, db, items, build, func(it *item, restore *call) {
 		switch refusal := restore.refusal; {
 		case refusal == nil:
 			it.noteRestore(text(restore.replies[0]))
-		case refusedWith(refusal, "ERR unknown "), strings.Contains(refusal.Error(), "needs cluster version"):
+		case refusedWith(refusal, "ERR unknown "), strings.Contains(refusal.Error(), "needs cluster version"), deniesCommand(refusal):
 			c.recordsRefused = refusal
-		case refusedWith(refusal, "NOPERM") && strings.HasSuffix(refusal.Error(), " command"):
-			denial = refusal
 		default:
 			it.fail(c.target.blame(refusal))
 		}
 	})
-	if err == nil && denial != nil {
-		return c.target.final("sessions would lose their history; import as a user with +session|restore", denial)
+	if c.options.NeedsRecords && deniesCommand(c.recordsRefused) {
+		return c.target.final("sessions would lose their history; import as a user with +session|restore", c.recordsRefused)
 	}
 	return err
 }

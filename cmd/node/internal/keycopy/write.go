@@ -172,9 +172,14 @@ func (w *writer) renames(it *item, refusal error) bool {
 
 // unstages reports whether a value of a file deserves another attempt without a temporary key.
 func (w *writer) unstages(it *item, refusal error) bool {
-	denied := it.exact && refusedWith(refusal, "NOPERM") && strings.HasSuffix(refusal.Error(), " command")
+	denied := it.exact && deniesCommand(refusal)
 	w.unstaged = w.unstaged || denied
 	return denied
+}
+
+// deniesCommand reports whether the ACL has refused a command as such, and not one of its keys.
+func deniesCommand(refusal error) bool {
+	return refusedWith(refusal, "NOPERM") && strings.HasSuffix(refusal.Error(), " command")
 }
 
 // commands returns the commands that add elements to a key.
