@@ -62,7 +62,7 @@ func newOperator(t *testing.T, seed uint64) *operator {
 }
 
 func (o *operator) phase() string {
-	words := strings.Fields(fmt.Sprint(suite.MustDo(o.T, o.cluster.Nodes[0], "MIGRATION", "GET")) + " none none")
+	words := strings.Fields(o.record() + " none none")
 	return words[1]
 }
 

@@ -33,7 +33,7 @@ func TestFollowSaysWhyItEnds(t *testing.T) {
 	s := newPlainStage(t)
 	follow := s.migrate("start", "--follow")
 	wait.For(t, func() error {
-		if record := fmt.Sprint(suite.MustDo(t, s.cluster.Nodes[0], "MIGRATION", "GET")); !strings.Contains(record, " copied ") {
+		if record := s.record(); !strings.Contains(record, " copied ") {
 			return fmt.Errorf("the record is %q", record)
 		}
 		return nil

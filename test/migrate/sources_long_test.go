@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"holdfast/test/internal/suite"
-	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
 )
@@ -89,16 +88,7 @@ func TestSentinelSource(t *testing.T) {
 		}
 		return nil
 	})
-	dir, address := t.TempDir(), "127.0.0.1:"+suite.UnusedPort(t)
-	config := filepath.Join(dir, "sentinel.conf")
-	os.WriteFile(config, fmt.Appendf(nil, "port %s\nbind 127.0.0.1\nrequirepass of-sentinel\nsentinel monitor app %s %s 1\nsentinel down-after-milliseconds app 2000\n",
-		strings.TrimPrefix(address, "127.0.0.1:"), host, port), 0o600)
-	sentinel := harness.NewProcess("sentinel", address, dir, "redis-server", config, "--sentinel")
-	sentinel.Password = "of-sentinel"
-	if err := sentinel.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { sentinel.Kill() })
+	sentinel := startSentinel(t, s.redis, "of-sentinel")
 	wait.For(t, func() error {
 		if replicas, _ := sentinel.Do("SENTINEL", "REPLICAS", "app"); !strings.Contains(fmt.Sprint(replicas), "master-link-status ok") {
 			return fmt.Errorf("the Sentinel knows %v", replicas)
@@ -107,7 +97,7 @@ func TestSentinelSource(t *testing.T) {
 	})
 	s.migrate("check").succeeds("Sentinels watch the source")
 
-	sentinels := fmt.Sprintf("redis+sentinel://127.0.0.1:1,%s/", address)
+	sentinels := fmt.Sprintf("redis+sentinel://127.0.0.1:1,%s/", sentinel.Addr)
 	s.from = []string{sentinels + "other?sentinel_password=of-sentinel"}
 	s.migrate("check").fails("no master called other")
 	s.from = []string{sentinels + "app?sentinel_password=of-sentinel"}

@@ -48,10 +48,30 @@ var (
 )
 
 func newStage(t *testing.T, redisFlags ...string) *stage {
+	return newProxiedStage(t, suite.Start, redisFlags...)
+}
+
+// starter starts a cluster with some flags.
+type starter func(*testing.T, ...string) *harness.Cluster
+
+// startNode is the starter of a cluster of one, which is enough where no node fails.
+func startNode(t *testing.T, flags ...string) *harness.Cluster {
+	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir(), Nodes: 1, Flags: flags})
+	if err != nil {
+		t.Fatal(err)
+	}
+	suite.EndsWith(t, c)
+	if err := c.Start(); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func newProxiedStage(t *testing.T, start starter, redisFlags ...string) *stage {
 	for _, denied := range []string{"SYNC", "PSYNC", "CONFIG"} {
 		redisFlags = append(redisFlags, "--rename-command", denied, "")
 	}
-	s := &stage{T: t, redis: suite.StartRedis(t, append(redisFlags, "--requirepass", sourcePassword)...), cluster: suite.Start(t)}
+	s := &stage{T: t, redis: suite.StartRedis(t, append(redisFlags, "--requirepass", sourcePassword)...), cluster: start(t)}
 	s.redis.Password = sourcePassword
 	l, err := harness.Listen(s.proxy)
 	if err != nil {
@@ -65,7 +85,16 @@ func newStage(t *testing.T, redisFlags ...string) *stage {
 
 // newPlainStage has a source that takes every command, and no proxy.
 func newPlainStage(t *testing.T, redisFlags ...string) *stage {
-	s := &stage{T: t, redis: suite.StartRedis(t, redisFlags...), cluster: suite.Start(t)}
+	return newDirectStage(t, suite.Start, redisFlags...)
+}
+
+// newSmallStage is newPlainStage with one node.
+func newSmallStage(t *testing.T, redisFlags ...string) *stage {
+	return newDirectStage(t, startNode, redisFlags...)
+}
+
+func newDirectStage(t *testing.T, start starter, redisFlags ...string) *stage {
+	s := &stage{T: t, redis: suite.StartRedis(t, redisFlags...), cluster: start(t)}
 	s.from = []string{"redis://" + s.redis.Addr}
 	s.awaitVersion()
 	return s
@@ -82,6 +111,19 @@ func (s *stage) awaitVersion() {
 			return err
 		})
 	}
+}
+
+// replaceCluster ends the cluster, and starts another of one node.
+func (s *stage) replaceCluster(flags ...string) {
+	for _, n := range s.cluster.Nodes {
+		n.Kill()
+	}
+	s.cluster = startNode(s.T, flags...)
+	s.awaitVersion()
+}
+
+func (s *stage) record() string {
+	return fmt.Sprint(suite.MustDo(s.T, s.cluster.Nodes[0], "MIGRATION", "GET"))
 }
 
 func (s *stage) clusterURL() string { return "redis://" + s.cluster.Nodes[0].Addr }

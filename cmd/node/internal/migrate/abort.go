@@ -9,9 +9,12 @@ import (
 )
 
 // Abort empties the cluster, and removes the migration's keys from the source if there is one. While the cluster is the truth, it
-// only lets an unused one forget the migration.
+// only lets one without agents forget the migration, and only with Discard.
 func (m *Migrator) Abort(ctx context.Context) error {
 	return m.run(ctx, func() error {
+		if err := m.checkAll(ctx, m.checkUnused, m.checkLoss, m.probeGate); err != nil {
+			return err
+		}
 		if m.record.Truth() != "" {
 			if err := m.deleteCopy(ctx); err != nil {
 				return err
@@ -30,12 +33,9 @@ func (m *Migrator) Abort(ctx context.Context) error {
 }
 
 func (m *Migrator) deleteCopy(ctx context.Context) error {
-	check, what := m.checkLoss, "the cluster's copy"
+	what := "the cluster's copy"
 	if m.record.Truth() == status.Cluster {
-		check, what = m.checkUnused, "the cluster's data, which was newer than the source's"
-	}
-	if err := check(ctx); err != nil {
-		return err
+		what = "the cluster's data, which was newer than the source's"
 	}
 	keys, libraries, err := m.contents(ctx)
 	if err != nil {
@@ -58,9 +58,22 @@ func describeContents(keys, libraries int64) string {
 	return plural.Of(keys, "key") + " and " + plural.Of(libraries, "function library")
 }
 
-// checkUnused refuses to forget a switch on which somebody may still depend.
+// probeGate refuses a source from which the gate could not be removed once the copy is gone.
+func (m *Migrator) probeGate(ctx context.Context) error {
+	if !m.hasGate() {
+		return nil
+	}
+	_, err := m.guarded(ctx)
+	return err
+}
+
+// checkUnused refuses to forget a switch on which somebody may still depend. That holds for an empty cluster too: it may have been
+// flushed by mistake, and the source has sessions that have ended.
 func (m *Migrator) checkUnused(ctx context.Context) error {
 	const switched = "the cluster has switched, so the source is out of date: go back with holdfast migrate back"
+	if m.record.Truth() != status.Cluster {
+		return nil
+	}
 	agents, _, err := m.clients(ctx)
 	if err != nil {
 		return err
@@ -69,9 +82,9 @@ func (m *Migrator) checkUnused(ctx context.Context) error {
 		return refuse("%s. A cluster cannot forget the migration while it has agents", switched)
 	}
 	keys, libraries, err := m.contents(ctx)
-	if err == nil && keys+libraries > 0 && !m.Discard {
-		return refuse("%s. An abort would delete the cluster's %s; if that is meant, pass --discard",
-			switched, describeContents(keys, libraries))
+	if err != nil || m.Discard {
+		return err
 	}
-	return err
+	return refuse("%s. An abort would delete the cluster's %s, and revive the sessions that have ended since the switch; "+
+		"if that is meant, pass --discard", switched, describeContents(keys, libraries))
 }

@@ -22,10 +22,11 @@ import (
 
 // ErrTooOld says that the cluster does not know the way back.
 var ErrTooOld = refuse("holdfast migrate back needs cluster version %d: "+
-	"finish the upgrade, or stop the application and use holdfast import redis --mirror", fsm.VersionStaleCopies)
+	"finish the upgrade, or stop the application and run holdfast import redis --mirror from the cluster to the source", fsm.VersionStaleCopies)
 
 // Back makes the source the truth again, or leaves the cluster as the truth.
 func (m *Migrator) Back(ctx context.Context) error {
+	m.back = true
 	err := m.run(ctx, func() error {
 		switch {
 		case m.record.Phase == status.Returned && !m.gate.isBehind(m.record):
@@ -56,11 +57,8 @@ func (m *Migrator) checkBack(ctx context.Context) error {
 	if version, err := m.version(ctx); err != nil || version < fsm.VersionStaleCopies {
 		return cmp.Or(err, ErrTooOld)
 	}
-	if err := m.probe(ctx); err != nil {
-		return err
-	}
-	return m.checkAll(ctx,
-		m.checkSameSource, m.checkLimits, m.checkAgents, m.checkSources, m.checkDirectClients, m.checkClients, m.checkOverwriting)
+	return m.checkAll(ctx, m.checkSameSource, m.checkLimits, m.checkDirectClients, m.checkDatabasesBack, m.inspectOnce,
+		m.checkAgents, m.checkSources, m.checkClients, m.checkOverwriting)
 }
 
 func (m *Migrator) checkSameSource(context.Context) error {
@@ -167,10 +165,16 @@ func (m *Migrator) drainCluster(ctx context.Context) error {
 }
 
 func (m *Migrator) copyChanges(ctx context.Context, names []string, all bool) error {
-	if all {
-		return m.copying.all(ctx)
+	if !all {
+		return m.copying.eachDatabase(ctx, func(ctx context.Context, db keycopy.DB) error { return m.copying.CopyKeys(ctx, db, names) })
 	}
-	return m.copying.eachDatabase(ctx, func(ctx context.Context, db keycopy.DB) error { return m.copying.CopyKeys(ctx, db, names) })
+	sizes, err := m.sourceDatabases(ctx)
+	if err != nil {
+		return err
+	}
+	m.copying.pruned = sizes
+	defer func() { m.copying.pruned = nil }()
+	return m.copying.all(ctx)
 }
 
 // checkArrived compares both sides. A difference in a key that the cluster has not changed arose at the source.

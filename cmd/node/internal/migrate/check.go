@@ -14,7 +14,6 @@ import (
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/plural"
-	"holdfast/cmd/node/internal/retry"
 	"holdfast/fsm"
 )
 
@@ -32,36 +31,49 @@ func (m *Migrator) Check(ctx context.Context) error {
 	})
 }
 
+// inspectOnce is inspect for a command that copies. An attempt that follows one which has begun to copy does without it.
+func (m *Migrator) inspectOnce(ctx context.Context) error {
+	if m.owned {
+		return nil
+	}
+	return m.inspect(ctx, false)
+}
+
 // finding is the result of looking at one subject. A refusal in its place is an obstacle.
 type finding struct {
 	fine  string
 	notes []string
 }
 
-// inspect prints a line for each obstacle and note, and with verbose also for each subject that is fine.
+// inspect prints a line for each obstacle and note, and with verbose also for each subject that is fine. It comes before the copy in
+// either direction.
 func (m *Migrator) inspect(ctx context.Context, verbose bool) error {
 	obstacles := 0
 	for _, subject := range []struct {
 		name string
 		look func(context.Context) (finding, error)
+		back bool // the way back has it too; checkBack has the counterparts of the others
 	}{
-		{"connection", m.inspectConnection},
-		{"role", m.inspectRole},
-		{"permissions", m.inspectPermissions},
-		{"transactions", m.inspectTransactions},
-		{"memory", m.inspectMemory},
-		{"databases", m.inspectDatabases},
-		{"types", m.inspectTypes},
-		{"settings", m.inspectSettings},
-		{"cluster", m.inspectCluster},
-		{"agents", m.inspectAgents},
+		{"connection", m.inspectConnection, true},
+		{"role", m.inspectRole, true},
+		{"permissions", m.inspectPermissions, true},
+		{"transactions", m.inspectTransactions, true},
+		{"memory", m.inspectMemory, true},
+		{"databases", m.inspectDatabases, false},
+		{"types", m.inspectTypes, true},
+		{"settings", m.inspectSettings, false},
+		{"cluster", m.inspectCluster, false},
+		{"agents", m.inspectAgents, false},
 	} {
+		if m.back && !subject.back {
+			continue
+		}
 		line := func(verdict, text string) { m.say("%-9s %-13s %s", verdict, subject.name, text) }
 		found, err := subject.look(ctx)
 		switch {
 		case errors.As(err, new(outsiders)) && m.Force:
 			line("ignored", err.Error())
-		case retry.IsFinal(err):
+		case m.isRefusal(err):
 			obstacles++
 			line("OBSTACLE", err.Error())
 		case err != nil:
@@ -79,7 +91,14 @@ func (m *Migrator) inspect(ctx context.Context, verbose bool) error {
 	return nil
 }
 
-func (m *Migrator) inspectConnection(context.Context) (finding, error) {
+func (m *Migrator) inspectConnection(ctx context.Context) (finding, error) {
+	ours, err := redis.String(m.atCluster(ctx, "INFO", "replication"))
+	if err != nil {
+		return finding{}, err
+	}
+	if err := m.server.checkOutside(ours); err != nil {
+		return finding{}, err
+	}
 	version := cmp.Or(infoField(m.server.info, "valkey_version"), infoField(m.server.info, "redis_version"), "unknown")
 	security := "without TLS"
 	if m.Source.URL.TLS {
@@ -90,12 +109,15 @@ func (m *Migrator) inspectConnection(context.Context) (finding, error) {
 
 func (m *Migrator) inspectRole(ctx context.Context) (f finding, err error) {
 	f.fine = "a master"
-	if m.Source.sentinels != nil {
+	followed := m.record.UnderWay() || m.back && m.hasGate() // otherwise the master may be a stranger's
+	switch {
+	case m.Source.sentinels == nil && m.server.address != m.Source.URL.Address && !followed:
+		return f, refuse("%s is a replica of %s: %s", m.Source.URL.Address, m.server.address, nameMaster)
+	case m.back:
+		return f, nil
+	case m.Source.sentinels != nil:
 		f.notes, err = m.adviseOnName(ctx, m.Source.master)
 		return f, err
-	}
-	if m.server.address != m.Source.URL.Address && !m.record.UnderWay() {
-		return f, refuse("%s is a replica of %s: name the master, or its Sentinels", m.Source.URL.Address, m.server.address)
 	}
 	channels, err := redis.Strings(m.atSource(ctx, "PUBSUB", "CHANNELS", "__sentinel__:*"))
 	if err != nil && !keycopy.IsDenied(err) {
@@ -104,10 +126,10 @@ func (m *Migrator) inspectRole(ctx context.Context) (f finding, err error) {
 	if len(channels) == 0 {
 		return f, nil
 	}
-	name := cmp.Or(m.overhearName(ctx), "MASTER-NAME")
+	name := cmp.Or(m.overhearName(ctx), anyMaster)
 	f.notes, err = m.adviseOnName(ctx, name)
 	f.notes = slices.Insert(f.notes, 0, "Sentinels watch the source. So that agents follow its failover even if it stays down, name them: "+
-		"redis+sentinel://HOST:PORT,HOST:PORT/"+name)
+		sentinelsForm+name)
 	return f, err
 }
 
@@ -136,27 +158,33 @@ func (m *Migrator) inspectPermissions(ctx context.Context) (f finding, err error
 	for _, words := range [][]string{{"WATCH", gateKey}, {"UNWATCH"}, {"MULTI"}, {"EXEC"}, {"MULTI"}} {
 		switch reply, err := c.do(ctx, words...); {
 		case err == nil, hasCode(reply, "OOM"):
-		case keycopy.IsDenied(err):
-			return f, refuse("the source's user needs transactions (+@transaction) and the keys %s*: %s: %w", gateKey, words[0], err)
+		case keycopy.Code(err) == "NOPERM":
+			return f, refuse("the source refuses %s: grant its user +@transaction ~%s*", words[0], gateKey)
 		default:
 			return f, err
 		}
 	}
-	lacks := func(line string) bool {
+	lack := func(line string) error {
 		reply, problem := c.do(ctx, strings.Fields(line)...)
 		if reply == nil {
 			err = problem
 		}
-		return hasCode(reply, "NOPERM") || hasCode(reply, "ERR unknown")
+		if hasCode(reply, "NOPERM") || hasCode(reply, "ERR unknown") {
+			return problem
+		}
+		return nil
 	}
 	var denied []string
 	for _, line := range neededCommands {
-		if lacks(line) {
+		switch problem := lack(line); {
+		case keycopy.Code(problem) == "NOPERM":
 			denied = append(denied, "+"+strings.ToLower(strings.Fields(line)[0]))
+		case problem != nil:
+			return f, problem
 		}
 	}
 	for _, useful := range usefulCommands {
-		if lacks(useful[0]) {
+		if lack(useful[0]) != nil {
 			f.notes = append(f.notes, fmt.Sprintf("The source refuses %s, so %s.", strings.TrimSuffix(useful[0], " return 0"), useful[1]))
 		}
 	}
@@ -184,53 +212,13 @@ func (m *Migrator) probe(ctx context.Context) error {
 	if err == nil {
 		err = c.probe(ctx, c.gate.isOpen() && m.record.Truth() != status.Cluster) // a write would count for signsOfUse
 	}
-	switch {
-	case keycopy.Code(err) == "READONLY":
-		return refuse("the source is a replica: name the master, or its Sentinels")
-	case err != nil:
+	if err == nil {
+		err = c.rehearseWrite(ctx)
+	}
+	if err != nil {
 		return fmt.Errorf("agents cannot serve from the source: %w", err)
 	}
 	return nil
-}
-
-const (
-	markBytes = 100 // of a mark at the source, roughly
-	mebibyte  = 1 << 20
-)
-
-func (m *Migrator) inspectMemory(ctx context.Context) (f finding, err error) {
-	info := m.server.info
-	sizes, err := m.sourceDatabases(ctx)
-	if err != nil {
-		return f, err
-	}
-	var keys, all int64
-	for _, n := range sizes {
-		keys += n
-	}
-	for _, n := range databaseSizes(info) {
-		all += n
-	}
-	limit := infoNumber(info, "maxmemory")
-	if free := limit - infoNumber(info, "used_memory"); limit > 0 && free < keys*markBytes {
-		f.notes = append(f.notes, fmt.Sprintf("The source has %s left below maxmemory, and the set of changed keys takes about %d for each key "+
-			"that is written. Raise maxmemory, or run start with --follow, which keeps them few.", plural.Of(max(free, 0), "byte"), markBytes))
-	}
-	need := float64(infoNumber(info, "used_memory_dataset")) * float64(keys) / float64(max(all, keys, 1))
-	ours, err := redis.String(m.atCluster(ctx, "INFO", "memory"))
-	if err != nil {
-		return f, err
-	}
-	room := float64(infoNumber(ours, "maxmemory"))
-	if room > 0 && need > room {
-		return f, outsiders{refuse("the keys take about %.0f MiB at the source, and the cluster's maxmemory is %.0f MiB: raise it, "+
-			"or pass --force to try", need/mebibyte, room/mebibyte)}
-	}
-	f.fine = fmt.Sprintf("the keys take about %.0f MiB at the source, and the cluster's maxmemory is %.0f MiB", need/mebibyte, room/mebibyte)
-	if info == "" {
-		f.notes = append(f.notes, "The source does not tell how much memory its keys take.")
-	}
-	return f, nil
 }
 
 func (m *Migrator) inspectDatabases(ctx context.Context) (f finding, err error) {
@@ -248,6 +236,9 @@ func (m *Migrator) inspectDatabases(ctx context.Context) (f finding, err error) 
 			return f, fmt.Errorf("%w. If it is another application's, name this one's database in the URL", err)
 		}
 	}
+	if err := m.checkOtherGates(ctx, numbers); err != nil {
+		return f, err
+	}
 	f.fine = cmp.Or(some(counts), "no keys")
 	switch {
 	case len(numbers) > 1:
@@ -260,6 +251,15 @@ func (m *Migrator) inspectDatabases(ctx context.Context) (f finding, err error) 
 	return f, nil
 }
 
+// checkOtherGates refuses databases that another migration has left behind. If its URL named other databases, its gate is elsewhere.
+func (m *Migrator) checkOtherGates(ctx context.Context, dbs []int) error {
+	source, err := readStanding(ctx, m.sourceServer(), dbs)
+	if slices.ContainsFunc(source.gates, func(g gate) bool { return !g.isOpen() && g.id != m.record.ID }) {
+		return refuse("some of the keys are out of date since a switch to another cluster: end the URL with a database that is still in use")
+	}
+	return err
+}
+
 // tryDatabase returns a refusal if a server that keys are to be copied to lacks a database.
 func tryDatabase(ctx context.Context, target keycopy.Server, db int) error {
 	copier, err := keycopy.Open(ctx, keycopy.Options{Target: target})
@@ -270,34 +270,44 @@ func tryDatabase(ctx context.Context, target keycopy.Server, db int) error {
 	return copier.TryDatabase(ctx, db)
 }
 
-// inspectTypes asks for the type of every key, unless a copy has already met them all.
+// inspectTypes asks the source about every key, unless a copy has already met them all. On the way back, that shows which keys its
+// user is denied.
 func (m *Migrator) inspectTypes(ctx context.Context) (f finding, err error) {
 	f.fine = "every key can be read, and is of a type that Holdfast has"
 	if m.record.Phase == status.Copied {
 		return f, nil
 	}
 	var failed []string
-	copier, err := keycopy.Open(ctx, keycopy.Options{
-		Source: m.sourceServer(), Target: m.Cluster, DryRun: true, Skip: IsOwnKey,
-		Rate:   10 * m.Rate, // a type costs the source much less than a value
-		Report: func(e keycopy.Event) { failed = append(failed, fmt.Sprintf("%s (%s)", shorten(e.Key), e.Detail)) },
-	})
+	o := keycopy.Options{
+		Source: m.sourceServer(), Target: m.Cluster, DryRun: true, Tracked: true, Skip: IsOwnKey,
+		Rate: 10 * m.Rate, // a type costs the source much less than a value
+		Report: func(e keycopy.Event) {
+			if e.Outcome == keycopy.Failed {
+				failed = append(failed, fmt.Sprintf("%s (%s)", shorten(e.Key), e.Detail))
+			}
+		},
+	}
+	databases, survey, cure := m.sourceDatabases, (*keycopy.Copier).Survey, "Delete the values of modules, and let the user read all keys"
+	if m.back {
+		o.Source, o.Target = o.Target, o.Source
+		databases, survey, cure = m.databases, (*keycopy.Copier).Copy, "Let the source's user write all keys"
+	}
+	copier, err := keycopy.Open(ctx, o)
 	if err != nil {
 		return f, err
 	}
 	defer copier.Close()
-	sizes, err := m.sourceDatabases(ctx)
+	sizes, err := databases(ctx)
 	if err != nil {
 		return f, err
 	}
 	for db := range sizes {
-		if err := copier.Survey(ctx, keycopy.DB{From: db, To: db}); err != nil {
+		if err := survey(copier, ctx, keycopy.DB{From: db, To: db}); err != nil {
 			return f, err
 		}
 	}
 	if failed != nil {
-		return f, refuse("%s cannot be copied: %s. Delete the values of modules, and let the user read all keys",
-			plural.Of(len(failed), "key"), some(failed))
+		return f, refuse("%s cannot be copied: %s. %s", plural.Of(len(failed), "key"), some(failed), cure)
 	}
 	return f, nil
 }
@@ -332,7 +342,8 @@ func (m *Migrator) inspectCluster(ctx context.Context) (f finding, err error) {
 	case m.record.Truth() == status.Source:
 		f.fine = "a copy, which start brings up to date"
 	case keys+libraries > 0:
-		return f, refuse("the cluster has keys or functions: a migration needs an empty one, because it removes what the source lacks")
+		return f, refuse("the cluster has keys or functions: a migration needs an empty one, because it removes what the source lacks. " +
+			"Keep them if the application has used this cluster, or one from whose backup it was restored: they may be newer")
 	}
 	version, err := m.version(ctx)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
@@ -42,6 +43,14 @@ func (c *conn) process() string { return infoField(c.info, "run_id") }
 // isHoldfast reports whether the server has all keys and takes writes, whatever mode and role it shows to cluster clients.
 func (c *conn) isHoldfast() bool { return infoField(c.info, "holdfast_version") != "" }
 
+// checkOutside refuses a server that belongs to the cluster whose reply to INFO replication is given.
+func (c *conn) checkOutside(cluster string) error {
+	if c.isHoldfast() && infoField(c.info, "master_replid") == infoField(cluster, "master_replid") {
+		return refuse("%s is a node or an agent of the cluster itself: name the old Redis", c.address)
+	}
+	return nil
+}
+
 // server is equal for two connections unless a restart or a failover lies between them.
 func (c *conn) server() string { return c.address + " " + c.process() }
 
@@ -53,27 +62,49 @@ func (c *conn) login(ctx context.Context, u typed.URL) error {
 	if !reply.IsError() {
 		return err
 	}
-	err = keycopy.LoginError(u, err.Error())
-	if retry.IsFinal(err) {
-		return refuse("it refuses the user or password") // its own words may quote the user
+	switch {
+	case hasCode(reply, "DENIED"):
+		return err
+	case bytes.Contains(reply, []byte("without any password configured")):
+		return refuse("it has no password: remove that from the URL")
+	case keycopy.IsDenied(err):
+		return refuse("it refuses the user or password: correct them in the URL") // its own words may quote the user
 	}
-	return err
+	return explain(keycopy.LoginError(u, string(bytes.TrimSpace(reply[1:]))))
 }
 
-func (c *conn) greet(ctx context.Context, s Source) error {
-	if err := c.login(ctx, s.URL); err != nil {
+// identify logs in, and asks the server what it is.
+func (c *conn) identify(ctx context.Context, u typed.URL) error {
+	if err := c.login(ctx, u); err != nil {
 		return err
 	}
 	info, err := c.do(ctx, "INFO")
 	switch {
-	case hasCode(info, "NOAUTH"):
-		return refuse("it wants a password")
 	case err == nil:
 		c.info = respconn.Text(info)
-	case hasCode(info, "DENIED"), !keycopy.IsDenied(err): // not every user may ask, but protected mode denies everything
+	case hasCode(info, "NOAUTH"), hasCode(info, "DENIED"), !keycopy.IsDenied(err): // any other denial concerns only INFO
 		return err
 	}
-	if infoField(c.info, "cluster_enabled") == "1" && !c.isHoldfast() {
+	return nil
+}
+
+// isSentinel tells that even without a login: only a server that has GET gets as far as asking for one.
+func (c *conn) isSentinel(ctx context.Context) bool {
+	reply, _ := c.do(ctx, "GET", gateKey)
+	if !hasCode(reply, "ERR unknown command") {
+		return false
+	}
+	reply, _ = c.do(ctx, "SENTINEL", "MASTERS")
+	return reply != nil && !hasCode(reply, "ERR unknown command")
+}
+
+func (c *conn) greet(ctx context.Context, s Source) error {
+	switch err := c.identify(ctx, s.URL); {
+	case strings.Contains(c.info, "\nsentinel_masters:"), retry.IsFinal(err) && c.isSentinel(ctx):
+		return sentinelError(c.info)
+	case err != nil:
+		return err
+	case infoField(c.info, "cluster_enabled") == "1" && !c.isHoldfast():
 		return errSharded
 	}
 	if c.protocol == 3 {
@@ -120,21 +151,17 @@ func (c *conn) do(ctx context.Context, words ...string) (fsm.Reply, error) {
 func (c *conn) result() (fsm.Reply, error) {
 	reply, err := c.Receive()
 	if err != nil {
-		return nil, err
+		return nil, explain(err)
 	}
 	return reply, errorOf(reply)
 }
 
-// errorOf returns nil unless a reply is an error. That is a refusal, except from a server that is not ready yet.
+// errorOf returns nil unless a reply is an error: see explain.
 func errorOf(reply fsm.Reply) error {
 	if !reply.IsError() {
 		return nil
 	}
-	err := redis.Error(bytes.TrimSpace(reply[1:]))
-	if keycopy.IsDenied(err) {
-		return retry.Final(err)
-	}
-	return err
+	return explain(redis.Error(bytes.TrimSpace(reply[1:])))
 }
 
 // arm watches the gate anew, and reads it.
@@ -233,6 +260,9 @@ func (c *conn) probe(ctx context.Context, writes bool) error {
 	}
 	reply, err := c.transact(ctx, commands)
 	if err == nil && hasCode(reply, "OOM") {
+		if !writes { // the script would
+			return nil
+		}
 		reply, err = c.evaluate(ctx, 0, commands)
 		if err == nil && reply.IsError() {
 			return refuse("it has reached maxmemory, where an agent needs EVAL: %w", errorOf(reply))
@@ -244,6 +274,19 @@ func (c *conn) probe(ctx context.Context, writes bool) error {
 				"stop the application and use holdfast import redis")
 		}
 		err = cmp.Or(err, errorOf(one))
+	}
+	return err
+}
+
+// rehearseWrite finds out whether the source takes writes, without running one: Redis refuses a write when it is queued. It leaves the
+// transaction open, so the connection is of no further use.
+func (c *conn) rehearseWrite(ctx context.Context) error {
+	_, err := c.do(ctx, "MULTI")
+	if err == nil {
+		_, err = c.do(ctx, "DEL", probeKey)
+	}
+	if keycopy.Code(err) == "OOM" {
+		return nil
 	}
 	return err
 }

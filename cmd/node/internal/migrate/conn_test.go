@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -33,6 +34,46 @@ func scripted(t *testing.T, replies map[string]string) Source {
 	}
 	t.Cleanup(func() { l.Close() })
 	return Source{URL: typed.URL{Address: l.Addr().String(), DB: -1}}
+}
+
+// A command outwaits a source that is not ready, also at its first connection, and a fault once it has begun to work.
+func TestWhatIsTriedAgain(t *testing.T) {
+	for _, c := range []struct {
+		reply        string
+		owned, again bool
+	}{
+		{"BUSY Redis is busy running a script", false, true},
+		{"LOADING Redis is loading the dataset in memory", false, true},
+		{"NOREPLICAS Not enough good replicas to write.", true, true},
+		{"NOREPLICAS Not enough good replicas to write.", false, false},
+		{"MISCONF Errors writing to the AOF file: No space left on device", true, false},
+		{"CLUSTERDOWN Hash slot not served", true, false},
+	} {
+		for _, line := range []string{"INFO", "GET " + gateKey} {
+			if line == "INFO" && !c.again { // Redis answers INFO despite these
+				continue
+			}
+			cluster := scripted(t, map[string]string{"MIGRATION GET": "$0\r\n"})
+			ctx, cancel := context.WithCancel(t.Context())
+			m := &Migrator{
+				Source: scripted(t, map[string]string{line: "-" + c.reply}), Cluster: keycopy.Server{URLs: []typed.URL{cluster.URL}},
+				Out: canceller(cancel), owned: c.owned,
+			}
+			err := m.run(ctx, func() error { return nil })
+			if again := ctx.Err() != nil; err == nil || again != c.again {
+				t.Errorf("%s to %s, owned %v: got %v and another attempt %v, want %v", c.reply, line, c.owned, err, again, c.again)
+			}
+			cancel()
+		}
+	}
+}
+
+// canceller ends a command when it announces another attempt.
+type canceller context.CancelFunc
+
+func (c canceller) Write(p []byte) (int, error) {
+	c()
+	return len(p), nil
 }
 
 // A server that cannot answer yet has not said no. So nothing that asks it may go on as if it had, or give up for good.

@@ -3,6 +3,7 @@ package migrate
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -54,6 +55,11 @@ type notes struct {
 func parseNotes(text string) (n notes) {
 	json.Unmarshal([]byte(text), &n)
 	return n
+}
+
+// cover reports whether a migration includes a database other than the one that has its notes.
+func (n notes) cover(db int) bool {
+	return !n.OneDatabase && (n.Databases == nil || slices.Contains(n.Databases, db))
 }
 
 func (n notes) String() string {
@@ -112,14 +118,20 @@ func parseGate(text string) (g gate, err error) {
 	return g, nil
 }
 
+// No advice here may open a gate that a switch has left, because that gate is all that keeps agents from the stale source.
 var (
-	errOtherCluster = refuse("the source belongs to a migration into another cluster; if that is over, delete its key %s", gateKey)
-	errOutOfDate    = refuse("the source is out of date since a switch that this cluster has no record of, as after a restore: " +
-		"remove --migrate-from")
-	errBehind  = refuse("the source has lost what holdfast migrate back has copied, as in a restart: run that again")
-	errSharded = refuse("the source is in Cluster mode: stop the application and use holdfast import redis. " +
-		"For its cluster clients, start the nodes with --cluster-mode emulated")
+	errOtherCluster = refuse("the source is being copied into another cluster: name that one. If it is gone for good and had not "+
+		"switched, delete the source's key %s", gateKey)
+	errOutOfDate      = refuse("the source is out of date since a switch that this cluster has no record of. %s", afterRestore)
+	errMayBeOutOfDate = refuse("the source may be out of date, because it is held by a switch that this cluster has no record of. %s",
+		afterRestore)
+	errBehind = refuse("the source has lost what holdfast migrate back has copied, as in a restart: run that again")
+	errLeft   = refuse("the source is as an earlier switch has left it, and so lacks every later write: bring its newest data back. " +
+		"To go on with it as it is, which revives sessions that have ended since, pass --discard to holdfast migrate start or abort")
 )
+
+const afterRestore = "If this cluster was restored from a backup made after that switch, it is the truth: remove --migrate-from " +
+	"from the agents. Otherwise name the cluster that took over, or see docs/guide/migrate.md#when-the-cluster-has-lost-its-data"
 
 // reopened returns the gate that follows a hold which has left the source as the truth.
 func reopened(held gate, record status.Migration) gate {
@@ -130,8 +142,23 @@ func reopened(held gate, record status.Migration) gate {
 	return next
 }
 
-// isBehind reports whether the cluster has handed over to a source that shows a gate from before it had every key. That
-// holds only if the gate is still the same after the record was read.
+// staleness returns why a source with this gate must neither serve nor be copied, although the record does not say so. That holds only if
+// the gate is still the same after the record was read.
+func (g gate) staleness(record status.Migration) error {
+	switch foreign := g.id != record.ID; {
+	case g.isBehind(record):
+		return errBehind
+	case g.state == gateHeld && foreign:
+		return errMayBeOutOfDate
+	case g.state == gateClosed && foreign:
+		return errOutOfDate
+	case g.state == gateClosed && record.Truth() != status.Cluster:
+		return errLeft
+	}
+	return nil
+}
+
+// isBehind reports whether the cluster has handed over to a source that shows a gate from before it had every key.
 func (g gate) isBehind(record status.Migration) bool {
 	lastHold := g.state == gateHeld && g.owner+"+" == record.Owner
 	returned := g.state == gateReturned && g.owner == record.Owner

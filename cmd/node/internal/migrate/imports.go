@@ -55,17 +55,20 @@ func (i Import) Check(ctx context.Context) (wayBack *Source, err error) {
 			return nil, fmt.Errorf("source: %w", err)
 		}
 	}
-	isClosed := func(g gate) bool { return g.state == gateClosed }
+	relayed, err := i.isRelayedTo(ctx, from)
+	if err != nil {
+		return nil, fmt.Errorf("target: %w", err)
+	}
 	switch {
 	case from.record.Truth() == status.Source && !i.AllowStale:
 		return nil, fmt.Errorf("the source is a stale copy of %s, which is the truth (phase %s). The import would bring back sessions "+
 			"that have ended since the last copy, and with --replace or --mirror undo all newer writes. To give the migration up, run "+
 			"holdfast migrate abort, which leaves that Redis as it is. To import the copy all the same, pass --allow-stale",
 			from.record.Source, from.record.Phase)
-	case from.record.Truth() == "" && slices.ContainsFunc(from.relaysTo, i.isTarget) && !i.AllowStale:
+	case relayed && !i.AllowStale:
 		return nil, errors.New("the agents of the source relay to the target, so the target is the truth. The import would bring back " +
 			"sessions that have ended there, and with --replace or --mirror undo its writes. To import all the same, pass --allow-stale")
-	case (slices.ContainsFunc(from.gates, isClosed) || to.hasLeft(i.Source, from, i.Databases)) && !i.AllowStale:
+	case (from.isShut() || to.hasLeft(i.Source, from, i.Databases)) && !i.AllowStale:
 		return nil, errors.New("the source has been out of date since holdfast migrate switch. The import would bring back sessions " +
 			"that have ended since, and with --replace or --mirror undo all newer writes. To import it all the same, pass --allow-stale")
 	case from.record.Truth() != status.Cluster:
@@ -84,7 +87,20 @@ func (i Import) Check(ctx context.Context) (wayBack *Source, err error) {
 	return wayBack, nil
 }
 
-func (i Import) isTarget(s Source) bool { return s.URL.Address == i.Target.URLs[0].Address }
+// isRelayedTo reports whether the agents of a cluster that is in no migration serve from the target. After a restore they do not.
+func (i Import) isRelayedTo(ctx context.Context, cluster standing) (bool, error) {
+	at := slices.IndexFunc(cluster.relaysTo, func(s Source) bool { return s.URL.Address == i.Target.URLs[0].Address })
+	if at < 0 {
+		return false, nil
+	}
+	to, err := i.standingOf(ctx, i.Target, []int{cluster.relaysTo[at].home()})
+	return !to.isShut(), err
+}
+
+// isShut reports whether a switch has left a Redis behind, or may have.
+func (s standing) isShut() bool {
+	return slices.ContainsFunc(s.gates, func(g gate) bool { return !g.isOpen() })
+}
 
 // hasLeft reports whether a cluster has switched from some databases of a Redis. That is known by its gate, or else by its address.
 func (s standing) hasLeft(server keycopy.Server, old standing, dbs []int) bool {
@@ -143,7 +159,7 @@ func readStanding(ctx context.Context, server keycopy.Server, dbs []int) (s stan
 		text, _ := ask("GET", gateKey)
 		g, _ := parseGate(text)
 		text, _ = ask("GET", notesKey)
-		if g.state != "" && (slices.Contains(dbs, db) || !parseNotes(text).OneDatabase) {
+		if g.state != "" && (slices.Contains(dbs, db) || slices.ContainsFunc(dbs, parseNotes(text).cover)) {
 			s.gates = append(s.gates, g)
 		}
 	}

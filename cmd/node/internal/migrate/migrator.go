@@ -24,6 +24,7 @@ type Migrator struct {
 	Options
 	Out io.Writer // for the operator
 
+	back     bool   // it takes the way back
 	name     string // begins each of its owners
 	attempts int
 	owned    bool // it has been the owner
@@ -43,6 +44,7 @@ type Options struct {
 	Follow       bool          // Start goes on until it is superseded or its context ends
 	Hold         time.Duration // for how long commands may be held
 	Force        bool          // go on despite clients of either store that take no part
+	Overfill     bool          // with Force, also go on although a side may run out of memory
 	Discard      bool          // delete or overwrite keys that only the stale side has
 	DeclaredKeys bool          // scripts write only to keys that they declare
 }
@@ -64,7 +66,9 @@ func (m *Migrator) run(ctx context.Context, attempt func() error) error {
 	m.name = cmp.Or(m.name, rand.Text())
 	m.failures = 0
 	defer m.hangUp()
-	if err := m.connect(ctx); err != nil { // a wrong address is reported at once
+	err := m.connect(ctx)
+	notReady := keycopy.Code(err) != "" && !m.isRefusal(err)
+	if err != nil && !notReady { // a wrong address is reported at once
 		return err
 	}
 	for {
@@ -73,13 +77,18 @@ func (m *Migrator) run(ctx context.Context, attempt func() error) error {
 			err = attempt()
 		}
 		m.failures++
-		if err == nil || retry.IsFinal(err) || ctx.Err() != nil || m.failures == maxFailures {
+		if err == nil || m.isRefusal(err) || ctx.Err() != nil || m.failures == maxFailures {
 			return err
 		}
 		m.hangUp()
 		m.say("%v; retrying", err)
 		retry.Sleep(ctx, 50*time.Millisecond<<min(m.failures, 7))
 	}
+}
+
+// isRefusal reports whether an error ends the command. Once that has begun to work, it outwaits a fault that may come from a failover.
+func (m *Migrator) isRefusal(err error) bool {
+	return retry.IsFinal(err) || !m.owned && errors.As(err, new(fault))
 }
 
 // runAtCluster is run without the source.
@@ -125,6 +134,7 @@ func (m *Migrator) look(ctx context.Context) error {
 		return err
 	}
 	recorded, _ := ParseSource(m.record.Source)
+	stale := m.gate.staleness(m.record)
 	switch {
 	case m.owned && !strings.HasPrefix(m.record.Owner, m.name):
 		return errSuperseded
@@ -133,9 +143,11 @@ func (m *Migrator) look(ctx context.Context) error {
 		return refuse("the migration under way is from %s", m.record.Source)
 	case m.hasGate() && m.record.Truth() != "" && m.record.Phase != status.Returned && recorded.URL.DB != m.Source.URL.DB:
 		return refuse("the migration is from %s: name the same database, or none, as that URL does", m.record.Source)
-	case m.gate.state != "" && m.gate.state != gateReturned && !m.hasGate():
+	case m.gate.state == gateMarking && !m.hasGate():
 		return errOtherCluster
-	case m.gate.isBehind(m.record):
+	case stale != nil && !m.hasGate():
+		return stale
+	case stale != nil: // some subcommands mend that, and checkLoss refuses the others
 		return m.checkGate(ctx)
 	}
 	return nil

@@ -22,7 +22,7 @@ import (
 type copying struct {
 	*keycopy.Copier
 	migrator    *Migrator
-	back        bool               // it copies from the cluster to the source
+	pruned      map[int]int64      // on the way back while all is running, the sizes of the source's databases before
 	counting    bool               // all is running; the keys of marks would count twice
 	copied      int64              // keys, by all
 	shown       time.Time          // when the record last got the count
@@ -56,7 +56,7 @@ func (m *Migrator) openCopier(ctx context.Context, patience time.Duration) error
 		_, err := conn.Do("MIGRATION", "FENCE", owner)
 		return err
 	}
-	return m.open(ctx, false, keycopy.Options{
+	return m.open(ctx, keycopy.Options{
 		Source: m.sourceServer(), Target: m.Cluster, Patience: patience,
 		OnTarget: onlyOnce(asOwner), MayRemove: m.checkGate,
 	})
@@ -64,8 +64,16 @@ func (m *Migrator) openCopier(ctx context.Context, patience time.Duration) error
 
 // openBackCopier leaves the libraries of a shared source as they are, since they may be a neighbour's.
 func (m *Migrator) openBackCopier(ctx context.Context) error {
-	return m.open(ctx, true, keycopy.Options{
-		Source: m.Cluster, Target: m.sourceServer(), Patience: patience, Guard: m.guardWrites,
+	checkMemory := m.watchMemory()
+	guard := func(c redis.Conn, db int) error {
+		if err := checkMemory(c); err != nil {
+			return err
+		}
+		return m.guardWrites(c, db)
+	}
+	return m.open(ctx, keycopy.Options{
+		Source: m.Cluster, Target: m.sourceServer(), Patience: patience, Guard: guard,
+		MayRemove:     func(ctx context.Context) error { return m.checkFlush(ctx, m.copying.pruned) },
 		OnTarget:      onlyOnce(func(redis.Conn) error { return nil }),
 		KeepFunctions: m.Source.URL.DB >= 0,
 	})
@@ -84,8 +92,8 @@ func onlyOnce(greet func(redis.Conn) error) func(redis.Conn) error {
 	}
 }
 
-func (m *Migrator) open(ctx context.Context, back bool, o keycopy.Options) (err error) {
-	c := &copying{migrator: m, back: back, shown: time.Now(), seenScripts: map[string]bool{}}
+func (m *Migrator) open(ctx context.Context, o keycopy.Options) (err error) {
+	c := &copying{migrator: m, shown: time.Now(), seenScripts: map[string]bool{}}
 	o.Replace, o.Tracked = true, true
 	o.Rate = m.Rate
 	o.Skip = IsOwnKey
@@ -150,7 +158,7 @@ func (c *copying) do(ctx context.Context, method func(context.Context) error) er
 // databases returns those that the copy has to cover.
 func (c *copying) databases(ctx context.Context) ([]int, error) {
 	m := c.migrator
-	if c.back {
+	if m.back {
 		return m.backDatabases(ctx)
 	}
 	sizes, err := c.Databases(ctx)

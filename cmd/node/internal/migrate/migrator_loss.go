@@ -10,7 +10,6 @@ import (
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/plural"
-	"holdfast/fsm"
 )
 
 const lostGate = "the source has lost its data or a part of it, as in a restart, a failover or a flush: its key " + gateKey + " is gone"
@@ -30,21 +29,37 @@ func (m *Migrator) doubt(ctx context.Context) (string, error) {
 		return "", err
 	}
 	atCluster, err := m.databases(ctx)
-	for _, db := range slices.Sorted(maps.Keys(atCluster)) {
-		if 2*atSource[db] < atCluster[db] {
-			return fmt.Sprintf("the source has lost more than half of the keys in database %d, as in a flush", db), nil
-		}
+	if dbs := halved(atSource, atCluster); dbs != nil {
+		return describeHalved(status.Source, dbs[0]), nil
 	}
 	return "", err
 }
 
-// checkLoss comes before whatever deletes keys from the copy. It refuses if the source may have lost keys that the copy still has.
+// halved returns the databases in which the truth has less than half as many keys as the stale side. Emptiness would be no sign of a
+// flush, because a running application fills a database again at once.
+func halved(truth, stale map[int]int64) (dbs []int) {
+	for _, db := range slices.Sorted(maps.Keys(stale)) {
+		if 2*truth[db] < stale[db] {
+			dbs = append(dbs, db)
+		}
+	}
+	return dbs
+}
+
+func describeHalved(truth status.Side, db int) string {
+	return fmt.Sprintf("the %s has lost more than half of the keys in database %d, as in a flush", truth, db)
+}
+
+// checkLoss comes before whatever deletes keys from the copy or opens the gate. It refuses if the source is stale, or may have lost keys
+// that the copy still has.
 func (m *Migrator) checkLoss(ctx context.Context) error {
-	switch {
-	case m.record.Truth() != status.Source || m.Discard:
+	switch stale := m.gate.staleness(m.record); {
+	case m.Discard:
 		return nil
-	case m.gate.isBehind(m.record):
-		return errBehind
+	case stale != nil:
+		return stale
+	case m.record.Truth() != status.Source:
+		return nil
 	case !m.Source.isGiven():
 		keys, _, err := m.contents(ctx)
 		if err != nil || keys == 0 {
@@ -61,9 +76,13 @@ func (m *Migrator) checkLoss(ctx context.Context) error {
 	if err != nil || len(survivors) == 0 {
 		return err
 	}
-	return refuse("%s. Only the cluster has %s, which this would delete: %s. To put such keys back into the source, run "+
-		"holdfast import redis --allow-stale from the cluster to it; that also revives sessions which have ended since the last copy. "+
-		"To delete them, pass --discard", doubt, plural.Of(len(survivors), "key"), someKeys(survivors))
+	cure := "To put such keys back into the source, run holdfast import redis --allow-stale from the cluster to it; " +
+		"that also revives sessions which have ended since the last copy"
+	if !m.isRecordedSource() { // this one may be a stranger's
+		cure = "To keep them, name that Redis"
+	}
+	return refuse("%s. Only the cluster has %s, which this would delete: %s. %s. To delete them, pass --discard",
+		doubt, plural.Of(len(survivors), "key"), someKeys(survivors), cure)
 }
 
 // survivors returns as marks the keys that only the cluster has, and that no agent is known to have deleted.
@@ -93,8 +112,8 @@ func (m *Migrator) survivors(ctx context.Context) (marks []string, err error) {
 	return m.unmarked(ctx, slices.Compact(marks))
 }
 
-// checkOverwriting comes before the way back. It refuses if the source has data that the cluster has never had, or the cluster has none.
-func (m *Migrator) checkOverwriting(ctx context.Context) error {
+// checkDatabasesBack learns which databases the way back fills.
+func (m *Migrator) checkDatabasesBack(ctx context.Context) error {
 	atSource, err := m.sourceDatabases(ctx)
 	if err != nil {
 		return err
@@ -106,20 +125,43 @@ func (m *Migrator) checkOverwriting(ctx context.Context) error {
 		m.notes.Databases = slices.Sorted(maps.Keys(atSource))
 		m.notes.At = m.record.At / 1000
 	}
-	if _, err := m.backDatabases(ctx); err != nil || m.Discard {
-		return err
+	_, err = m.backDatabases(ctx)
+	return err
+}
+
+// checkFlush refuses to empty the source's databases, whose sizes are given, after the cluster has lost their keys.
+func (m *Migrator) checkFlush(ctx context.Context, atSource map[int]int64) error {
+	if m.Discard || len(atSource) == 0 {
+		return nil
 	}
-	keys, _, err := m.contents(ctx)
+	atCluster, err := m.databases(ctx)
 	if err != nil {
 		return err
 	}
-	var left int64
-	for _, db := range m.notes.Databases {
-		left += atSource[db]
+	for _, db := range halved(atCluster, atSource) {
+		loss := describeHalved(status.Cluster, db)
+		switch {
+		case !m.moves(db):
+			continue
+		case len(atCluster) == 0:
+			loss = "the cluster has no keys"
+		case atSource[db] == 1: // a lock, say; no marks tell whether it was deleted on purpose
+			continue
+		}
+		return refuse("%s. The way back would delete most or all of the %s in the source's database %d, which may be the only copy. "+
+			"To undo a flush, first run holdfast import backup. To delete them, pass --discard", loss, plural.Of(atSource[db], "key"), db)
 	}
-	if keys == 0 && left > 0 {
-		return refuse("the cluster has no keys, so the way back would only delete the source's %s. If that is meant, pass --discard",
-			plural.Of(left, "key"))
+	return nil
+}
+
+// checkOverwriting comes before the way back. It refuses if the source has data that the cluster has lost, or has never had.
+func (m *Migrator) checkOverwriting(ctx context.Context) error {
+	atSource, err := m.sourceDatabases(ctx)
+	if err != nil || m.Discard {
+		return err
+	}
+	if err := m.checkFlush(ctx, atSource); err != nil {
+		return err
 	}
 	signs, err := m.signsOfUse(ctx)
 	if err != nil || signs == nil {
@@ -152,7 +194,7 @@ func (m *Migrator) backDatabases(ctx context.Context) ([]int, error) {
 			return nil, refuse("the source has %s in database %d, which is not known to have been moved and which the way back would "+
 				"overwrite. If that database is out of date, pass --discard", plural.Of(atSource[db], "key"), db)
 		}
-		if db >= fsm.Databases {
+		if db != m.Source.home() {
 			if err := tryDatabase(ctx, m.sourceServer(), db); err != nil {
 				return nil, fmt.Errorf("the cluster has %s that cannot go back: %w", plural.Of(atCluster[db], "key"), err)
 			}

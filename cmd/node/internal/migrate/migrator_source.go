@@ -52,11 +52,14 @@ func (m *Migrator) connectSource(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.source = c
 	if m.Source.home() != 0 {
-		_, err = c.Do("SELECT", m.Source.home())
+		if _, err := c.Do("SELECT", m.Source.home()); err != nil {
+			c.Close()
+			return err
+		}
 	}
-	return err
+	m.source = c
+	return nil
 }
 
 // atSource runs a command once, and also reads the replies to those that were sent before it.
@@ -67,17 +70,10 @@ func (m *Migrator) atSource(ctx context.Context, name string, args ...any) (repl
 		}
 	}
 	reply, err = redis.DoContext(m.source, ctx, name, args...)
-	switch code := keycopy.Code(err); {
-	case err == nil:
-		return reply, nil
-	case code == "MOVED":
-		return nil, errSharded
-	case code == "NOPERM" && (name == "GET" || name == "WATCH" || name == "EXEC"):
-		return nil, refuse("source: %w; its user needs the keys %s*, and holdfast migrate check names the commands", err, gateKey)
-	case slices.Contains([]string{"NOPERM", "NOAUTH", "WRONGTYPE", "CROSSSLOT", "OOM"}, code):
-		return nil, refuse("source: %w", err)
+	if err != nil {
+		return nil, fmt.Errorf("source: %w", explain(err))
 	}
-	return nil, fmt.Errorf("source: %w", err)
+	return reply, nil
 }
 
 func (m *Migrator) readSource(ctx context.Context) (err error) {

@@ -44,6 +44,7 @@ type Relay struct {
 	running    sync.WaitGroup
 
 	known   atomic.Pointer[status.Migration] // what the cluster has last said; nil before that
+	forgot  atomic.Bool                      // the cluster has no record, although the agent has seen it switch
 	problem atomic.Pointer[error]            // of the last probe
 	holds   singleflight.Group
 	pubsub  pubsub
@@ -138,11 +139,14 @@ func (r *Relay) ask(ctx context.Context, endHoldOf string) (status.Migration, er
 	if err != nil {
 		return record, err
 	}
+	if record.Phase != "" || r.isSwitched() { // before the swap, which sends commands to the source
+		r.forgot.Store(record.Phase == "")
+	}
 	before := r.known.Swap(&record)
 	switch was := before != nil && before.Truth() == status.Cluster; {
 	case !was && record.Truth() == status.Cluster:
 		r.config.Log.Info("the cluster is the truth; --migrate-from is needed only for the way back", "source", r.config.Source.String())
-	case was && record.Truth() != status.Cluster:
+	case was && record.Truth() == status.Source:
 		r.config.Log.Info("the source is the truth again", "source", r.config.Source.String())
 	}
 	return record, nil
@@ -187,8 +191,14 @@ func (r *Relay) tryAdmit(ctx context.Context, protocol int) (*conn, error) {
 		return nil, err
 	}
 	c, err := r.take(ctx, protocol)
-	if err != nil || c.gate.isOpen() {
-		return c, err
+	switch {
+	case err != nil:
+		return nil, err
+	case r.forgot.Load() && c.gate.state != gateReturned: // the source may have lost the gate that would say so
+		r.put(c)
+		return nil, errOutOfDate
+	case c.gate.isOpen():
+		return c, nil
 	}
 	g := c.gate
 	r.put(c)
@@ -203,15 +213,11 @@ func (r *Relay) tryAdmit(ctx context.Context, protocol int) (*conn, error) {
 // outwait returns when the cluster has switched or the gate is open again.
 func (r *Relay) outwait(g gate) error {
 	record, err := r.outwaitHold(g.owner, g.limit)
-	switch {
-	case err != nil || record.Truth() == status.Cluster:
+	if err != nil || record.Truth() == status.Cluster {
 		return err
-	case g.isBehind(record):
-		return r.ifStill(g, errBehind)
-	case g.state == gateClosed:
-		return r.ifStill(g, errOutOfDate)
-	case record.ID != g.id:
-		return errOtherCluster
+	}
+	if stale := g.staleness(record); stale != nil {
+		return r.ifStill(g, stale)
 	}
 	return r.reopen(g, record)
 }

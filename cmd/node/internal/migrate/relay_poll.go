@@ -3,6 +3,7 @@ package migrate
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"time"
@@ -57,6 +58,9 @@ func (r *Relay) poll() {
 func (r *Relay) report(err error) {
 	if errors.Is(err, errHeld) {
 		return
+	}
+	if errors.As(err, new(*tls.CertificateVerificationError)) {
+		err = fmt.Errorf("%w (give --source-tls-ca, or the --source-tls-fingerprint that holdfast migrate check prints)", err)
 	}
 	if err != nil {
 		r.limitedLog.Warn("cannot relay to the source", "source", r.config.Source.String(), "error", err)

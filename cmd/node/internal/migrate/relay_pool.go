@@ -7,7 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/cluster/respconn"
 	"holdfast/cluster/status"
+	"holdfast/fsm"
 )
 
 // take returns an armed connection.
@@ -67,6 +69,12 @@ func (r *Relay) adopt(ctx context.Context, c *conn) error {
 	record, err := r.ask(ctx, "")
 	if err != nil {
 		return err
+	}
+	if c.isHoldfast() {
+		info, _ := r.config.Cluster.Call(ctx, fsm.Call{Args: respconn.Args("INFO", "replication")}) // its user may be denied that
+		if err := c.checkOutside(string(info)); err != nil {
+			return err
+		}
 	}
 	if record.Phase == status.Holding && c.gate.isOpen() {
 		r.ask(ctx, record.Owner) // if it fails, the next attempt does it

@@ -15,6 +15,7 @@ import (
 
 	"holdfast/cluster/respconn"
 	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/cmd/node/internal/retry"
 	"holdfast/cmd/node/internal/typed"
 	"holdfast/fsm"
 )
@@ -109,7 +110,7 @@ func (s Source) dial(ctx context.Context, protocol int) (*conn, error) {
 		c, err := s.open(ctx, address, protocol)
 		switch {
 		case err != nil && replica != "":
-			return nil, fmt.Errorf("%s is a replica, and its master %s does not answer: %w", replica, address, err)
+			return nil, fmt.Errorf("%s is a replica, and its master %s does not answer (%w): %s", replica, address, err, nameMaster)
 		case err != nil:
 			return nil, err
 		case infoField(c.info, "role") != "slave" || c.isHoldfast():
@@ -119,7 +120,7 @@ func (s Source) dial(ctx context.Context, protocol int) (*conn, error) {
 		replica = address
 		address = net.JoinHostPort(infoField(c.info, "master_host"), infoField(c.info, "master_port"))
 	}
-	return nil, fmt.Errorf("%s is a replica, and so are its masters", replica)
+	return nil, fmt.Errorf("%s is a replica, and so are its masters: %s", replica, nameMaster)
 }
 
 // locate returns the address in the URL, or the one that the first Sentinel to answer names.
@@ -155,6 +156,9 @@ func (s Source) askSentinel(ctx context.Context, address string) (string, error)
 		err = c.login(ctx, login)
 		if err == nil {
 			reply, err = ask()
+		}
+		if hasCode(reply, "NOAUTH") && retry.IsFinal(err) {
+			return "", refuse("it wants a password of its own: end the URL with ?%sPASSWORD", sentinelPassword)
 		}
 	}
 	parts := elementsOf(reply)

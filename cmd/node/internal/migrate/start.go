@@ -14,7 +14,7 @@ import (
 func (m *Migrator) Start(ctx context.Context) error {
 	copied := false
 	err := m.run(ctx, func() error {
-		if err := m.checkStart(ctx); err != nil {
+		if err := m.checkAll(ctx, m.inspectOnce, m.checkLoss); err != nil {
 			return err
 		}
 		if copied && m.hasGate() { // an earlier attempt has failed while it followed
@@ -49,15 +49,6 @@ func (m *Migrator) follow(ctx context.Context) error {
 		m.failures = 0
 	}
 	return nil
-}
-
-func (m *Migrator) checkStart(ctx context.Context) error {
-	if !m.owned {
-		if err := m.inspect(ctx, false); err != nil {
-			return err
-		}
-	}
-	return m.checkLoss(ctx)
 }
 
 func (m *Migrator) firstCopy(ctx context.Context) error {

@@ -13,21 +13,25 @@ import (
 	"holdfast/cluster/status"
 )
 
-// Status prints the phase and the agents. With a source, it fails if that has lost data or is used although it is out of date.
+// Status prints the phase and the agents. With a source, it fails if agents cannot rely on that during a migration, if it is out of
+// date although the cluster does not know, or if it is used although it is out of date.
 func (m *Migrator) Status(ctx context.Context) error {
-	if err := m.runAtCluster(ctx, func() error { return m.describeCluster(ctx) }); err != nil || m.record.Truth() == "" {
+	if err := m.runAtCluster(ctx, func() error { return m.describeCluster(ctx) }); err != nil {
 		return err
 	}
 	if !m.Source.isGiven() {
-		m.say("The source was not examined: give --from.")
+		if m.record.Truth() != "" {
+			m.say("The source was not examined: give --from.")
+		}
 		return nil
 	}
 	err := m.run(ctx, func() error { return m.describeSource(ctx) })
-	if err != nil && m.record.Truth() == status.Cluster && !errors.As(err, new(outsiders)) { // it may have been shut down
-		m.say("The source was not examined: %v", err)
-		return nil
+	forgotten := m.record.Truth() == "" && m.gate.staleness(m.record) != nil
+	if err == nil || forgotten || m.record.Truth() == status.Source || errors.As(err, new(outsiders)) {
+		return err
 	}
-	return err
+	m.say("The source was not examined: %v", err) // it may have been shut down
+	return nil
 }
 
 func (m *Migrator) describeCluster(ctx context.Context) error {
@@ -58,12 +62,12 @@ func (m *Migrator) describeCluster(ctx context.Context) error {
 
 func (m *Migrator) describeSource(ctx context.Context) error {
 	switch {
-	case !m.isRecordedSource():
+	case m.record.Truth() != "" && !m.isRecordedSource():
 		return refuse("the migration is from %s, not from --from", m.record.Source)
 	case m.record.Truth() == status.Cluster:
 		return m.describeWriters(ctx)
 	}
-	if err := m.checkLoss(ctx); err != nil {
+	if err := m.checkAll(ctx, m.checkLoss, m.probe); err != nil || m.record.Truth() == "" {
 		return err
 	}
 	if m.record.Phase != status.Copying && m.record.UnderWay() && !m.hasGate() {
@@ -77,6 +81,10 @@ func (m *Migrator) describeWriters(ctx context.Context) error {
 	if m.record.Phase != status.Switched {
 		m.say("The way back is writing to the source. If it has died, run holdfast migrate back again, or holdfast migrate switch to stay.")
 		return nil
+	}
+	if m.gate.isOpen() {
+		m.say("The source has lost the mark of the switch in its key %s. If the cluster is restored from a backup, agents that "+
+			"start with --migrate-from will serve the source's stale keys.", gateKey)
 	}
 	if m.notes.At == 0 { // as far as is known
 		m.notes.Databases = []int{m.Source.home()}

@@ -66,7 +66,7 @@ func (m *Migrator) staySwitched(ctx context.Context) error {
 
 // prepare does all that need not wait for the hold.
 func (m *Migrator) prepare(ctx context.Context) error {
-	if err := m.checkPolicies(ctx); err != nil {
+	if err := m.checkAll(ctx, m.probe, m.checkPolicies); err != nil {
 		return err
 	}
 	if err := m.begin(ctx, status.Copied, 0); err != nil {

@@ -130,18 +130,19 @@ type migrateStart struct {
 	migrateFlags
 	Rate   int  `env:"-" help:"Copy at most this many keys per second. Default: no limit." placeholder:"N"`
 	Follow bool `env:"-" help:"Go on copying what agents write until the switch, so that the set of changed keys at the source stays small."`
-	Force  bool `env:"-" help:"Start although the keys may not fit into the cluster, or an agent takes no part."`
+	Force  bool `env:"-" help:"Start although the cluster or a shared source may run out of memory, or an agent takes no part."`
 	discardFlag
 }
 
 func (s *migrateStart) Run() error {
-	return s.drive("start", (*migrate.Migrator).Start, migrate.Options{Rate: s.Rate, Follow: s.Follow, Force: s.Force, Discard: s.Discard})
+	o := migrate.Options{Rate: s.Rate, Follow: s.Follow, Force: s.Force, Overfill: s.Force, Discard: s.Discard}
+	return s.drive("start", (*migrate.Migrator).Start, o)
 }
 
 // holdFlags belong to the subcommands that change sides.
 type holdFlags struct {
 	Hold  time.Duration `env:"-" help:"Give up if commands would be held for longer." default:"750ms"`
-	Force bool          `env:"-" help:"Change sides although a client or an agent takes no part."`
+	Force bool          `env:"-" help:"Change sides although a client or an agent takes no part, or, on the way back, the keys may not fit into the source."`
 	discardFlag
 }
 
@@ -149,7 +150,7 @@ func (h holdFlags) options() (migrate.Options, error) {
 	if h.Hold <= 0 || h.Hold > time.Minute {
 		return migrate.Options{}, fmt.Errorf("hold %v: want more than 0, and at most 1m", h.Hold)
 	}
-	return migrate.Options{Hold: h.Hold, Force: h.Force, Discard: h.Discard}, nil
+	return migrate.Options{Hold: h.Hold, Force: h.Force, Overfill: h.Force, Discard: h.Discard}, nil
 }
 
 type migrateSwitch struct {

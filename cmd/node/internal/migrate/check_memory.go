@@ -1,0 +1,135 @@
+package migrate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/gomodule/redigo/redis"
+
+	"holdfast/cluster/status"
+	"holdfast/cmd/node/internal/plural"
+)
+
+const (
+	markBytes = 100 // of a mark at the source, roughly
+	mebibyte  = 1 << 20
+)
+
+// footprint is what a side tells of its memory. Without INFO, all of it is 0.
+type footprint struct {
+	side        status.Side
+	limit, free float64 // its maxmemory, which is 0 if it has none, and what is left of that
+	keys, bytes float64 // in the databases of the migration; the bytes are their share of all, by the number of keys
+	shared      bool    // other databases have keys too
+}
+
+func footprintOf(side status.Side, info string, moves func(db int) bool) footprint {
+	f := footprint{side: side, limit: float64(infoNumber(info, "maxmemory")), free: freeMemory(info)}
+	var all float64
+	for db, keys := range databaseSizes(info) {
+		all += float64(keys)
+		if moves(db) {
+			f.keys += float64(keys)
+		}
+	}
+	f.shared = all > f.keys
+	f.bytes = float64(infoNumber(info, "used_memory_dataset")) * f.keys / max(all, 1)
+	return f
+}
+
+// freeMemory returns how many bytes of keys still fit below a server's maxmemory.
+func freeMemory(info string) float64 {
+	limit := infoNumber(info, "maxmemory")
+	if infoField(info, "holdfast_version") != "" { // only its keys count
+		return float64(limit - infoNumber(info, "used_memory_dataset"))
+	}
+	const rounding = 1.25 // the allocator of Redis rounds a value up by a quarter at most
+	return float64(limit-infoNumber(info, "used_memory")+infoNumber(info, "mem_not_counted_for_evict")) / rounding
+}
+
+// roomFor returns how much a copy may take that replaces this side's keys.
+func (f footprint) roomFor(truth footprint) float64 {
+	if f.shared { // the neighbours' keys may be the large ones
+		return f.free + min(f.bytes, truth.bytes*f.keys/max(truth.keys, 1))
+	}
+	return f.free + f.bytes
+}
+
+// inspectMemory refuses a copy that may not fit. A side that is full evicts keys or refuses writes, those of other applications too.
+func (m *Migrator) inspectMemory(ctx context.Context) (f finding, err error) {
+	info, err := redis.String(m.atCluster(ctx, "INFO"))
+	if err != nil {
+		return f, err
+	}
+	truth := footprintOf(status.Source, m.server.info, m.moves)
+	target := footprintOf(status.Cluster, info, func(int) bool { return true })
+	if m.back {
+		truth, target = target, truth
+	}
+	f.fine = fmt.Sprintf("the keys take about %.0f MiB at the %s, and the %s's maxmemory is %.0f MiB",
+		truth.bytes/mebibyte, truth.side, target.side, target.limit/mebibyte)
+	if room := target.roomFor(truth); target.limit > 0 && truth.bytes > room {
+		return f, m.overfilling("%s, which leaves them about %.0f MiB. Once full, it evicts any of its keys or refuses writes: "+
+			"raise its maxmemory, or pass --force to try", f.fine, max(room, 0)/mebibyte)
+	}
+	switch {
+	case m.server.info == "":
+		f.notes = []string{"The source does not tell how much memory it has, or how much its keys take."}
+	case !m.back:
+		f.notes, err = m.checkRoomForMarks(truth)
+	}
+	return f, err
+}
+
+// moves reports whether a database of the source is copied, or overwritten on the way back.
+func (m *Migrator) moves(db int) bool {
+	if m.back {
+		return slices.Contains(m.notes.Databases, db)
+	}
+	return m.Source.covers(db)
+}
+
+// overfilling returns a refusal that Options.Overfill overrides.
+func (m *Migrator) overfilling(format string, args ...any) error {
+	if m.Overfill {
+		return outsiders{refuse(format, args...)}
+	}
+	return refuse(format, args...)
+}
+
+// checkRoomForMarks refuses to begin if the marks could crowd other applications out. Once they grow, only a copy makes them fewer.
+func (m *Migrator) checkRoomForMarks(source footprint) (notes []string, err error) {
+	if source.limit == 0 || source.free >= source.keys*markBytes {
+		return nil, nil
+	}
+	lack := fmt.Sprintf("has about %s left below maxmemory, and the set of changed keys takes about %d for each key that is written",
+		plural.Of(int64(max(source.free, 0)), "byte"), markBytes)
+	if source.shared && !m.record.UnderWay() {
+		return nil, m.overfilling("the source %s, at the cost of the applications in its other databases: raise its maxmemory, "+
+			"or run start with --force and --follow, which keeps the set small", lack)
+	}
+	return []string{fmt.Sprintf("The source %s. Raise maxmemory, or run start with --follow, which keeps them few.", lack)}, nil
+}
+
+// watchMemory returns a check for the way back to make before each pipeline of writes. It stops the copy before the source is full,
+// because inspectMemory only estimates, and both sides go on growing.
+func (m *Migrator) watchMemory() func(redis.Conn) error {
+	if m.Overfill || infoNumber(m.server.info, "maxmemory") == 0 {
+		return func(redis.Conn) error { return nil }
+	}
+	free := freeMemory(m.server.info)
+	return func(c redis.Conn) error {
+		info, err := redis.String(c.Do("INFO"))
+		if err != nil {
+			return err
+		}
+		before := free
+		free = freeMemory(info)
+		if growth := before - free; infoNumber(info, "maxmemory") > 0 && growth > 0 && free < 2*growth {
+			return refuse("the source is nearly full, and would evict any of its keys or refuse writes: " +
+				"raise its maxmemory, or pass --force to try")
+		}
+		return nil
+	}
+}
