@@ -154,3 +154,15 @@ func TestMigrateClients(t *testing.T) {
 	shop.says("GET shop:k", "1")
 	suite.Agree(t, s.cluster)
 }
+
+// What an agent refuses until the switch works right after it, although the agent has not heard of the switch yet.
+func TestRefusalsEndWithSwitch(t *testing.T) {
+	s := newProxiedStage(t, startNode)
+	c := s.dial(s.agent(1))
+	s.migrate("start").succeeds()
+	switching, release := s.stall(beforeHold, "switch", "--hold", "1m")
+	c.says("SET k x", "OK") // the agent keeps this connection, and what it has seen of the gate
+	release()
+	switching.succeeds("Switched")
+	c.says("FLUSHALL", "OK")
+}

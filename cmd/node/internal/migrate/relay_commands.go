@@ -133,7 +133,11 @@ func (r *Relay) runOn(ctx context.Context, c *conn, group []fsm.Request) ([]fsm.
 		rejection = fsm.ErrorReply(t.unmarked)
 	}
 	if rejection != nil {
-		c.Close() // it may have a client's WATCH
+		defer c.Close() // it may have a client's WATCH
+		seen := c.gate
+		if err := c.arm(ctx); err != nil || c.gate != seen { // the switch may have lifted the reason
+			return nil, errAgain
+		}
 		return rejected(group, rejection), nil
 	}
 	reply, err := t.run(ctx, c, group)
