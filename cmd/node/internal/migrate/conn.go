@@ -88,7 +88,7 @@ func (c *conn) identify(ctx context.Context, u typed.URL) error {
 	return nil
 }
 
-// isSentinel tells that even without a login: only a server that has GET gets as far as asking for one.
+// isSentinel needs no login at Redis, which looks a command up before it asks for one. Valkey 9 asks first.
 func (c *conn) isSentinel(ctx context.Context) bool {
 	reply, _ := c.do(ctx, "GET", gateKey)
 	if !hasCode(reply, "ERR unknown command") {
