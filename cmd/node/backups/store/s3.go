@@ -25,7 +25,7 @@ type bucket struct {
 	name   string
 	prefix string // "", or ends with a slash
 
-	host        string
+	endpoint    *url.URL
 	options     minio.Options // Creds is nil without credentials
 	fixedRegion bool
 	client      atomic.Pointer[regional]
@@ -60,7 +60,7 @@ func openBucket(location string, s3 S3, transport http.RoundTripper) (*bucket, e
 	if err != nil {
 		return nil, err
 	}
-	b.host = u.Host
+	b.endpoint = u
 	b.options = minio.Options{
 		Creds:        creds,
 		Secure:       u.Scheme == "https",
@@ -68,7 +68,12 @@ func openBucket(location string, s3 S3, transport http.RoundTripper) (*bucket, e
 		BucketLookup: lookups[s3.Addressing],
 		Transport:    transport,
 	}
-	if err := b.signFor(cmp.Or(s3.Region, variable("AWS_REGION"))); err != nil {
+	if s3.Endpoint != "" && s3utils.IsAmazonEndpoint(*u) {
+		if err := b.pin(); err != nil {
+			return nil, err
+		}
+	}
+	if err := b.signFor(cmp.Or(s3.Region, s3utils.GetRegionFromURL(*u), variable("AWS_REGION"))); err != nil {
 		return nil, errEndpoint
 	}
 	return b, nil
@@ -82,11 +87,15 @@ func isEndpoint(u *url.URL) bool {
 func (b *bucket) signFor(region string) error {
 	options := b.options
 	options.Region = region
-	client, err := minio.New(b.host, &options)
-	if err == nil {
-		b.client.Store(&regional{client, region})
+	client, err := minio.New(b.endpoint.Host, &options)
+	if err != nil {
+		return err
 	}
-	return err
+	if _, isPinned := options.Transport.(pinned); isPinned { // so that the usual names need no move, and errors quote them
+		client.SetS3EnableDualstack(strings.Contains(b.endpoint.Host, "dualstack"))
+	}
+	b.client.Store(&regional{client, region})
+	return nil
 }
 
 var regionName = regexp.MustCompile(`^[\w-]{1,64}$`)
@@ -173,6 +182,8 @@ func explain(err error) error {
 		return err
 	case refusal.Code == minio.NoSuchKey:
 		return fs.ErrNotExist
+	case refusal.StatusCode == http.StatusMovedPermanently:
+		return errors.New("S3 answers 301, so the bucket is at another endpoint")
 	}
 	return fmt.Errorf("S3 answers %d %.64q", refusal.StatusCode, refusal.Code)
 }
