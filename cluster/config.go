@@ -64,6 +64,14 @@ type Config struct {
 	// node that has data or finds a cluster. Its error ends the node. Optional.
 	Seed func(context.Context) (*fsm.Machine, error)
 
+	// SeedSettings has the flags that decide what Seed returns, by name. No cluster forms while a flag differs among the
+	// nodes that have it here. Their logs and Ready show the values, so none may be a secret. Optional.
+	SeedSettings map[string]string
+
+	// SeedSettingsOf returns the SeedSettings of the founder that has begun a state. No cluster forms while its nodes have
+	// others, as after a restart in the middle of a restore. Optional.
+	SeedSettingsOf func(*fsm.Machine) map[string]string
+
 	// BootstrapForce lets new nodes form a cluster although an address of Join hangs or fails the
 	// handshake. Default false: a member of an existing cluster may be behind that address.
 	BootstrapForce bool

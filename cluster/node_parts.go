@@ -168,13 +168,13 @@ func (n *Node) wireControl() {
 	n.gate = gate.New(gate.Deps{
 		Env: n.env, Dir: n.dir, Address: n.address, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
 		Versions: n.versions, Index: n.index, Witness: &n.witness, Memory: bus.Memory(n.config.Memory),
-		Orchestrated: n.config.Replicas != nil, BootstrapExpect: n.config.BootstrapExpect,
+		Orchestrated: n.config.Replicas != nil, BootstrapExpect: n.config.BootstrapExpect, SeedSettings: n.config.SeedSettings,
 	})
 	n.formation = formation.New(formation.Deps{
 		Env: n.env, Dir: n.dir, Address: n.address, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader,
-		Versions: n.versions, Gate: n.gate, Scale: n.config.scale(n.env.NodeID), Join: n.config.Join,
+		Versions: n.versions, Gate: n.gate, Machine: n.machine, Scale: n.config.scale(n.env.NodeID), Join: n.config.Join,
 		BootstrapForce: n.config.BootstrapForce, BootstrapExpect: n.config.BootstrapExpect,
-		FirstUsers: n.config.FirstUsers, Seed: n.config.Seed,
+		FirstUsers: n.config.FirstUsers, Seed: n.config.Seed, SeedSettings: n.config.SeedSettings, SeedSettingsOf: n.config.SeedSettingsOf,
 	})
 	n.checker = checkup.New(checkup.Deps{
 		Env: n.env, Dir: n.dir, Bus: n.bus, Peers: n.peers, Group: n.group, Leader: n.leader, Replica: n.replica,

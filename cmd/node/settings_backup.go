@@ -45,12 +45,16 @@ func (s *backupSettings) backups(c *cluster.Config, log *slog.Logger) (*backups.
 		return nil, errors.New("backup-log-every needs backup-to")
 	}
 	s.RestoreUntil = until.String() // so that nodes compare it whatever its spelling
+	c.SeedSettings = backups.NoRestore()
+	c.SeedSettingsOf = func(m *fsm.Machine) map[string]string { return backups.SettingsOf(m) }
 	if s.RestoreFrom != "" {
 		restore, err := backups.NewRestore(s.RestoreFrom, until, s.Access(), log)
 		if err != nil {
 			return nil, fmt.Errorf("restore-from: %w", err)
 		}
-		c.Seed = func(ctx context.Context) (*fsm.Machine, error) { return restore.Seed(ctx, s.RestoreSessions == "yes") }
+		sessions := s.RestoreSessions == "yes"
+		c.Seed = func(ctx context.Context) (*fsm.Machine, error) { return restore.Seed(ctx, sessions) }
+		c.SeedSettings = restore.Settings(sessions)
 	}
 	for _, ignored := range s.ignoredSettings() {
 		log.Warn(ignored)
@@ -106,18 +110,21 @@ func (s *backupSettings) ignoredSettings() (sentences []string) {
 // ignoredRestore returns a sentence if a cluster has another origin than restore-from names, or has long outlived the point that it
 // names. A restore-from that is simply backup-to stands ready for the loss of all disks.
 func (s *backupSettings) ignoredRestore(node *cluster.Node) []string {
-	standsReady := s.RestoreFrom == s.BackupTo && s.RestoreUntil == ""
+	from := store.Canonical(s.RestoreFrom)
+	standsReady := s.BackupTo != "" && from == store.Canonical(s.BackupTo) && s.RestoreUntil == ""
 	if s.RestoreFrom == "" || standsReady || node.Ready() != nil {
 		return nil
 	}
-	note := backups.NoteOf(node)
-	_, restored := node.Setting(fsm.RestoredFromSetting)
+	began := backups.SettingsOf(node)
 	namesPoint := s.RestoreUntil != "" || backups.NamesOne(s.RestoreFrom)
 	switch {
-	case restored && note.From == "" && s.RestoreUntil == "": // by release 0.1.0, which notes nothing
-	case note.From != s.RestoreFrom || note.Until != s.RestoreUntil:
+	case began == nil && s.RestoreUntil == "": // by release 0.1.0, which notes nothing
+	case began["restore-from"] != from || began["restore-until"] != s.RestoreUntil:
 		return []string{"restore-from is ignored, since the cluster did not begin with that restore: one needs empty directories on all nodes"}
-	case namesPoint && s.BackupTo != "" && time.Since(note.At) > 24*time.Hour:
+	case began["restore-sessions"] != s.RestoreSessions:
+		return []string{"restore-sessions is ignored, since the cluster began with a restore that had " + began["restore-sessions"] +
+			": another one needs empty directories on all nodes"}
+	case namesPoint && s.BackupTo != "" && time.Since(backups.NoteOf(node).At) > 24*time.Hour:
 		return []string{"restore-from is ignored until all disks are lost, and would then restore the old point that it names, not the latest backup"}
 	}
 	return nil

@@ -188,7 +188,7 @@ func TestNodesThatDisagree(t *testing.T) {
 	for _, n := range c.Nodes {
 		check(t, n.Start())
 	}
-	awaitFinding(t, odd, "set restore-from on every node, also on n1")
+	awaitFinding(t, odd, "differ in --restore-from (n1 has none, n2 has none, n3 has s3://bucket/other)")
 }
 
 func TestRecoverComparesTheBackups(t *testing.T) {

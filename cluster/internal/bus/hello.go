@@ -58,6 +58,8 @@ type Hello struct {
 	AdmittedAt uint64 // see member.Claim
 	History    string // of the node's log: an encoded epoch.History
 	Committed  epoch.Position
+
+	Seed string // see SeedSettings; "" in the hello of release 0.2.0 and earlier
 }
 
 // Memory is the memory that a node can use, as in cluster.Memory.
@@ -75,6 +77,31 @@ func (h Hello) LogHistory() *epoch.History {
 		return nil
 	}
 	return &history
+}
+
+// EncodeSeed returns a Hello.Seed, which is not empty even without settings.
+func EncodeSeed(settings map[string]string) string {
+	var e wire.Encoder
+	e.Uint(uint64(len(settings)))
+	for name, value := range settings {
+		e.String(name)
+		e.String(value)
+	}
+	return string(e.Buf)
+}
+
+// SeedSettings returns the node's Config.SeedSettings, or nil if its release does not send them.
+func (h Hello) SeedSettings() map[string]string {
+	d := wire.Decoder{Buf: []byte(h.Seed)}
+	settings := map[string]string{}
+	for range d.Count() {
+		name := d.String()
+		settings[name] = d.String()
+	}
+	if d.Err != nil {
+		return nil
+	}
+	return settings
 }
 
 // Lacks reports whether the node's log is known not to contain a position.
@@ -116,6 +143,7 @@ func (h Hello) Encode() []byte {
 	e.Uint(h.AdmittedAt)
 	e.String(h.History)
 	h.Committed.Encode(&e)
+	e.String(h.Seed)
 	return e.Buf
 }
 
@@ -142,6 +170,9 @@ func DecodeHello(b []byte) (Hello, error) {
 	}
 	if d.Left() > 0 {
 		h.AdmittedAt, h.History, h.Committed = d.Uint(), d.String(), epoch.DecodePosition(&d)
+	}
+	if d.Left() > 0 {
+		h.Seed = d.String()
 	}
 	return h, d.Err
 }

@@ -84,6 +84,7 @@ type Formation interface {
 	String() string
 	WhyNoMajority() string
 	Strangers() []string
+	Disagreement(joining ...bus.Hello) error
 }
 
 // New returns a Checker, and registers its messages with the bus.

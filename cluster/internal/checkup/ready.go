@@ -1,6 +1,7 @@
 package checkup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,10 @@ func (c *Checker) Ready() error {
 	err := c.checkReady()
 	if err == nil {
 		return nil
+	}
+	// Another node may only be catching up with a cluster that has formed long ago.
+	if errors.Is(err, errForming) && (c.Leader.IsSelf() || c.Dir.Returned()) {
+		err = cmp.Or(c.Formation.Disagreement(), err)
 	}
 	if why := c.Formation.WhyNoMajority(); why != "" {
 		err = fmt.Errorf("%w; %s", err, why)

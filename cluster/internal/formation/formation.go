@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -33,7 +34,7 @@ import (
 //   - If as many new nodes as expected see each other, the one with the lowest id founds a cluster
 //     of only itself. The others are then admitted like any later node. So there is one way in.
 //   - Nobody founds a cluster while a member of an existing one may be behind an address: see
-//     discovery.doubts.
+//     discovery.doubts. Nor while the new nodes disagree about its first state: see agreement.go.
 //
 // Requests of clients are refused until the cluster is complete.
 //
@@ -44,7 +45,7 @@ type Formation struct {
 
 	offered atomic.Pointer[fsm.Users] // FirstUsers of a node that has promised to follow this one
 
-	unseeded atomic.Pointer[string] // why the last founder was not followed: see mayFollow
+	unfollowed atomic.Pointer[string] // why the last founder was not followed: see mayFollow
 
 	strangers atomic.Pointer[[]string]
 
@@ -54,7 +55,7 @@ type Formation struct {
 	promised string      // the node that this one has promised to follow
 	until    time.Time   // when the promise ends
 	state    string      // what Ready reports
-	clear    bool        // the last discovery has shown no sign of an existing cluster
+	clear    bool        // the last discovery has shown no sign of an existing cluster, and no disagreement
 	founders []bus.Hello // the nodes that have promised to follow this one
 }
 
@@ -69,6 +70,7 @@ type Deps struct {
 	Leader   *route.Leader
 	Versions *version.Tracker
 	Gate     *gate.Gate
+	Machine  *fsm.Machine
 	Scale    member.Scale // the zero value without an orchestrator
 
 	// Settings, which cluster.Config describes.
@@ -77,6 +79,8 @@ type Deps struct {
 	BootstrapExpect int
 	FirstUsers      *fsm.Users
 	Seed            func(context.Context) (*fsm.Machine, error)
+	SeedSettings    map[string]string
+	SeedSettingsOf  func(*fsm.Machine) map[string]string
 }
 
 // New returns a Formation, and registers its messages with the bus.
@@ -120,7 +124,7 @@ func (f *Formation) run(ctx context.Context) (clusterID string, founder bool, er
 		}
 		f.setState(err.Error())
 		if report.wanted(err.Error(), time.Now()) {
-			f.Log.Info(err.Error())
+			f.Log.Log(ctx, levelOf(err), err.Error())
 		}
 		select {
 		case <-time.After(probeInterval):
@@ -143,8 +147,9 @@ func (f *Formation) try(found *discovery) (clusterID string, founder bool, err e
 		Self: f.NodeID, Expect: f.BootstrapExpect, Extra: f.Scale.IsExtra(f.NodeID), Superseded: old != nil,
 		NewNodes: found.newIDs(), Rejoining: found.rejoining() != "", Members: len(members), Doubts: len(doubts),
 	}
+	disagreement := f.compareNewNodes(found)
 	f.mu.Lock()
-	f.clear = sighting.MayFollow()
+	f.clear = sighting.MayFollow() && disagreement == nil
 	f.mu.Unlock()
 	if found.err != nil {
 		return "", false, found.err
@@ -173,11 +178,22 @@ func (f *Formation) try(found *discovery) (clusterID string, founder bool, err e
 			return NewClusterID(), true, nil
 		}
 	}
-	if why := f.unseeded.Load(); why != nil && len(found.newNodes)+1 >= f.BootstrapExpect {
+	if disagreement != nil {
+		return "", false, disagreement
+	}
+	if why := f.unfollowed.Load(); why != nil && len(found.newNodes)+1 >= f.BootstrapExpect {
 		return "", false, found.waiting("%s", *why)
 	}
 	return "", false, found.waiting("waiting for new nodes to form a cluster: see %d of %d (%s)%s",
 		len(found.newNodes)+1, f.BootstrapExpect, strings.Join(found.names(), ", "), found.expectations(f.BootstrapExpect))
+}
+
+// levelOf tells a state that only the operator can end from one that may pass.
+func levelOf(state error) slog.Level {
+	if errors.Is(state, errDisagreement) {
+		return slog.LevelError
+	}
+	return slog.LevelInfo
 }
 
 // checkAdvertise refuses an address that is another node's, as in a copied settings file. The leader could not reach this one.

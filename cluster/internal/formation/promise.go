@@ -2,6 +2,7 @@ package formation
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 
 // promise answers a new node that wants to found a cluster. This node promises to follow the first
 // one that asks, and keeps the promise for a while. So two nodes cannot found a cluster at once. It
-// promises nothing while its own --join shows that a cluster may exist.
+// promises nothing while its own --join shows that a cluster may exist, or that the new nodes disagree.
 func (f *Formation) promise(to string) bool {
 	if f.Dir.ClusterID() != "" {
 		return false
@@ -70,17 +71,16 @@ func (f *Formation) collectPromises(found *discovery) bool {
 	return 1+len(founders) >= f.BootstrapExpect
 }
 
-// mayFollow reports whether a founder's cluster would begin as this node expects. Without this, a node that was given no
-// backup could found an empty cluster for all.
+// mayFollow reports whether a founder has a seed if and only if this node has one. A founder of release 0.2.0 compares no
+// settings, and tells no more than that.
 func (f *Formation) mayFollow(founder string, seeds bool) bool {
-	if seeds || f.Seed == nil {
-		f.unseeded.Store(nil)
+	if seeds == (f.Seed != nil) {
+		f.unfollowed.Store(nil)
 		return true
 	}
-	const why = "not forming a cluster with a node that would start it empty: set restore-from on every node"
-	before := f.unseeded.Swap(new(why + ", also on " + founder))
-	if before == nil {
-		f.Log.Error(why, "founder", founder)
+	why := fmt.Sprintf("%v, since only one of %s and %s has --restore-from: give all nodes the same", errDisagreement, founder, f.NodeID)
+	if before := f.unfollowed.Swap(&why); before == nil {
+		f.Log.Error(why)
 	}
 	return false
 }

@@ -3,11 +3,13 @@ package formation
 import (
 	"bytes"
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
 	"testing"
 
 	"holdfast/cluster/internal/base"
+	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/datadir"
 	"holdfast/cluster/internal/member"
 	"holdfast/fsm"
@@ -25,15 +27,39 @@ func TestOnlyFirstReplicasFound(t *testing.T) {
 	}
 }
 
-func TestNoPromiseToFounderWithoutSeed(t *testing.T) {
+func emptySeed(context.Context) (*fsm.Machine, error) { return fsm.New(), nil }
+
+func TestPromiseOnlyToFounderThatSeedsAlike(t *testing.T) {
 	for _, request := range [][]byte{nil, {0}, {1}} { // an earlier release sends no flag
-		seed := func(context.Context) (*fsm.Machine, error) { return fsm.New(), nil }
-		f := &Formation{Deps: Deps{Env: &base.Env{Log: slog.New(slog.DiscardHandler)}, Dir: &datadir.Dir{}, Seed: seed}, clear: true}
-		var e wire.Encoder
-		e.String("n1")
-		answer, err := f.handlePromise(&wire.Decoder{Buf: append(e.Buf, request...)})()
-		if d := (wire.Decoder{Buf: answer}); err != nil || d.Bool() != bytes.Equal(request, []byte{1}) {
-			t.Errorf("to a founder with the flag %v: %v, %v", request, answer, err)
+		for _, seed := range []func(context.Context) (*fsm.Machine, error){nil, emptySeed} {
+			f := &Formation{Deps: Deps{Env: &base.Env{Log: slog.New(slog.DiscardHandler)}, Dir: &datadir.Dir{}, Seed: seed}, clear: true}
+			var e wire.Encoder
+			e.String("n1")
+			answer, err := f.handlePromise(&wire.Decoder{Buf: append(e.Buf, request...)})()
+			want := bytes.Equal(request, []byte{1}) == (seed != nil)
+			if d := (wire.Decoder{Buf: answer}); err != nil || d.Bool() != want {
+				t.Errorf("with a seed: %v; to a founder with the flag %v: %v, %v", seed != nil, request, answer, err)
+			}
+		}
+	}
+}
+
+func TestNoRestoreWithNodeThatTellsNoSettings(t *testing.T) {
+	present := bus.Hello{NodeID: "n1", Seed: bus.EncodeSeed(nil)}.Encode()
+	earlier := present[:len(present)-2] // without the last field
+	for _, c := range []struct {
+		hello []byte
+		seed  func(context.Context) (*fsm.Machine, error)
+		want  string
+	}{{earlier, emptySeed, "n1 runs an earlier release"}, {earlier, nil, "see 2 of 2"}, {present, emptySeed, "see 2 of 2"}} {
+		peer, err := bus.DecodeHello(c.hello)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f := &Formation{Deps: Deps{Env: &base.Env{NodeID: "n2"}, Dir: &datadir.Dir{}, BootstrapExpect: 2, Seed: c.seed}}
+		_, _, err = f.try(&discovery{self: "n2", newNodes: []*bus.Link{{Peer: peer}}})
+		if promised := f.promise("n1"); !strings.Contains(err.Error(), c.want) || promised == errors.Is(err, errDisagreement) {
+			t.Errorf("got %q, want %q; it promises: %v", err, c.want, promised)
 		}
 	}
 }

@@ -55,6 +55,7 @@ type Deps struct {
 
 	// Settings, which cluster.Config describes.
 	BootstrapExpect int
+	SeedSettings    map[string]string
 }
 
 // Quorum confirms that this node still leads.
@@ -77,7 +78,7 @@ func (g *Gate) Hello(to string) bus.Hello {
 		NodeID: g.NodeID, ClusterID: g.Dir.ClusterID(), Boot: g.Boot, Bus: g.Address.Advertised(),
 		Client: g.Address.Client(), ClientTLS: g.Address.ClientTLS(), Leader: g.Peers.Address(leader), To: to, Memory: g.Memory,
 		Directory: g.Dir.ID, Term: g.Dir.AtStart.Term, LastIndex: g.Dir.AtStart.LastIndex,
-		Expect: uint64(g.BootstrapExpect), Rejoins: g.Dir.Superseded != nil,
+		Expect: uint64(g.BootstrapExpect), Rejoins: g.Dir.Superseded != nil, Seed: bus.EncodeSeed(g.SeedSettings),
 	}
 	if r := g.Group.Raft(); r != nil {
 		h.Term = r.CurrentTerm()

@@ -35,6 +35,9 @@ func (m *Manager) admit(h bus.Hello) error {
 	if boot, ok := m.admitted[h.NodeID]; ok && boot != h.Boot && m.Gate.OtherProcessAnswers(h) {
 		return &bus.Refusal{Text: gate.ErrOtherProcess(h).Error()}
 	}
+	if err := m.checkAgreement(h); err != nil {
+		return err
+	}
 	if !m.Replica.Formed() { // so that a new cluster records the directories from its first admission on
 		if err := m.raiseVersion(append(m.Formation.Followers(), h)...); err != nil {
 			return err

@@ -1,9 +1,11 @@
 package membership
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
 
+	"holdfast/cluster/internal/bus"
 	"holdfast/fsm"
 )
 
@@ -11,6 +13,9 @@ import (
 func (m *Manager) declareFormed() error {
 	m.admitting.Lock()
 	defer m.admitting.Unlock()
+	if err := m.checkAgreement(); err != nil {
+		return err
+	}
 	if err := m.raiseVersion(); err != nil {
 		return err
 	}
@@ -24,6 +29,24 @@ func (m *Manager) declareFormed() error {
 	m.Log.Info("cluster formed", "cluster", m.Dir.ClusterID())
 	m.Proposer.Notify()
 	return nil
+}
+
+// checkAgreement returns an error if the cluster has yet to form, and its nodes disagree about its first state. A new leader
+// knows that it has not formed only once it has caught up.
+func (m *Manager) checkAgreement(joining ...bus.Hello) error {
+	if m.Replica.Formed() {
+		return nil
+	}
+	disagreement := m.Formation.Disagreement(joining...)
+	if disagreement == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(m.Ctx, configTimeout)
+	defer cancel()
+	if err := m.Index.CatchUp(ctx); err != nil || m.Replica.Formed() {
+		return err
+	}
+	return disagreement
 }
 
 // firstUsersOrigin is the origin of the request that creates the first users. No node can have this id.

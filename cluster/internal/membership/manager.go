@@ -73,8 +73,9 @@ type Proposer interface {
 	ProposeAndWait(encode func(at fsm.Millis) []byte) error
 }
 
-// Quorum confirms that this node still leads.
+// Quorum confirms that this node still leads, and has applied what is committed.
 type Quorum interface {
+	CatchUp(context.Context) error
 	ConfirmLeadership() error
 }
 
@@ -84,8 +85,9 @@ type Gate interface {
 	OtherProcessAnswers(h bus.Hello) bool
 }
 
-// Formation knows with whom and with which users this node has founded its cluster.
+// Formation knows with whom and with which users this node has founded its cluster, and whether that may be completed.
 type Formation interface {
+	Disagreement(joining ...bus.Hello) error
 	FoundingUsers() *fsm.Users
 	Followers() []bus.Hello
 }

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -22,21 +23,25 @@ import (
 	"holdfast/fsm"
 )
 
-// standIn is the gate, the quorum and the proposer of a test.
+// standIn is the gate, the quorum, the proposer and the formation of a test.
 type standIn struct {
 	Proposer
+	Formation
 	refusal, noQuorum error
+	disagreement      error
 	otherProcess      bool
 }
 
 func (s standIn) CheckHello(bus.Hello) error         { return s.refusal }
 func (s standIn) OtherProcessAnswers(bus.Hello) bool { return s.otherProcess }
 func (s standIn) ConfirmLeadership() error           { return s.noQuorum }
+func (s standIn) CatchUp(context.Context) error      { return s.noQuorum }
+func (s standIn) Disagreement(...bus.Hello) error    { return s.disagreement }
 func (s standIn) Depart(string) error                { return s.noQuorum }
 
 func newManager(rig *parttest.Rig, s standIn) *Manager {
 	return New(Deps{Env: rig.Env, Dir: rig.Dir, Bus: rig.Bus, Peers: rig.Peers, Group: rig.Group, Leader: rig.Leader, Replica: rig.Replica,
-		Versions: rig.Versions, History: rig.History, Machine: rig.Machine, Gate: s, Index: s, Proposer: s, BootstrapExpect: 1})
+		Versions: rig.Versions, History: rig.History, Machine: rig.Machine, Gate: s, Index: s, Proposer: s, Formation: s, BootstrapExpect: 1})
 }
 
 func wantRequests(t *testing.T, rig *parttest.Rig, want string) {
@@ -56,6 +61,7 @@ func TestAdmission(t *testing.T) {
 		"an emptied voter first loses its vote": {"n1", "n3", standIn{}, "demote n3, add n3"},
 		"but not without a quorum":              {"n1", "n3", standIn{noQuorum: outbox.ErrNoLeader}, ""},
 		"the gate refuses":                      {"n1", "n4", standIn{refusal: errors.New("no")}, ""},
+		"a formed cluster ignores how it began": {"n1", "n4", standIn{disagreement: errors.New("differ")}, "add n4"},
 		"a follower admits nobody":              {"n2", "n4", standIn{}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -63,6 +63,8 @@ type Note struct {
 	Until string    `json:"until,omitempty"`
 	At    time.Time `json:"at"`
 
+	Server string `json:"server,omitempty"` // see store.Server; release 0.2.0 notes none
+
 	// The cluster began with everything of this backup and its archive up to this index. Both are unset without the sessions.
 	Backup string `json:"backup,omitempty"`
 	Index  uint64 `json:"index,omitempty"`
@@ -94,7 +96,7 @@ func (r *Restore) seed(state *State, sessions bool) (*fsm.Machine, error) {
 	for _, warning := range state.Warnings {
 		r.log.Warn(warning)
 	}
-	note := Note{From: r.from, Until: r.until.String(), At: time.Now().UTC()}
+	note := Note{From: r.from, Until: r.until.String(), At: time.Now().UTC(), Server: store.Server(r.destination.Store)}
 	m := state.Machine
 	if sessions {
 		note.Backup, note.Index = state.Backup, state.Index

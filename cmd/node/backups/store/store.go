@@ -30,7 +30,7 @@ type Store interface {
 // S3 is what a bucket needs beside its address.
 type S3 struct {
 	Endpoint   string // as http[s]://HOST[:PORT]. Default: AWS
-	Region     string // Default: AWS_REGION, until the server names the bucket's
+	Region     string // Default: that in the endpoint's name or AWS_REGION, until the server names the bucket's
 	Addressing string // "path" or "virtual"; anything else lets the endpoint decide
 	KeysFile   string // has AWS_ACCESS_KEY_ID and its kin, and precedes the environment
 	IAM        bool   // without keys, get credentials from STS or a metadata service
@@ -38,6 +38,16 @@ type S3 struct {
 
 // IsS3 reports whether a location is a bucket.
 func IsS3(location string) bool { return strings.HasPrefix(location, "s3://") }
+
+// Canonical returns the same text for all spellings of a location that Open accepts.
+func Canonical(location string) string {
+	rest, isS3 := strings.CutPrefix(location, "s3://")
+	if !isS3 {
+		return filepath.Clean(location)
+	}
+	name, prefix, _ := strings.Cut(rest, "/")
+	return "s3://" + strings.TrimSuffix(name+"/"+strings.Trim(prefix, "/"), "/")
+}
 
 // Open checks a location without touching it. Its errors do not repeat the location, which may hold a misplaced secret.
 func Open(location string, s3 S3) (Store, error) {
