@@ -82,6 +82,19 @@ func (o *Overview) noteNewest(c *catalog, newest label) {
 	if _, err := c.checkNewest(newest, c.reach(newest).Index); err != nil {
 		o.Faults = append(o.Faults, err.Error())
 	}
+	if c.awaitsArchive(newest) {
+		o.Notes = append(o.Notes, "the archive has not reached the newest backup yet, so the last windows are apart. "+
+			"If the cluster is idle, no write lies between them, and its next write joins them")
+	}
+}
+
+// awaitsArchive reports whether the newest backup has joined a chain whose entries up to it are still to be archived.
+func (c *catalog) awaitsArchive(newest label) bool {
+	if newest.chain == noChain || len(c.backups) < 2 {
+		return false
+	}
+	before, _ := c.label(c.backups[1])
+	return before.chain == newest.chain && c.end(newest.chain).Index < newest.Index
 }
 
 func (o *Overview) readFlushes(ctx context.Context, d destination, c *catalog) error {

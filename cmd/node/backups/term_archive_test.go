@@ -81,9 +81,15 @@ func TestIdleClusterArchivesNothing(t *testing.T) {
 		if got := glob(dir, "log/*"); len(segments) != 1 || !slices.Equal(got, segments) || s.Health().Archive.Lag > time.Second {
 			t.Errorf("had %v, has %v; %+v", segments, got, s.Health().Archive)
 		}
+		if o, err := List(t.Context(), dir, Access{}, false); err != nil || len(o.Windows) != 3 || len(o.Notes) != 1 || len(o.Faults) != 0 {
+			t.Errorf("while it is idle: %+v, %v", o, err)
+		}
 		idle, at := c.digest(), FormatTime(time.Now().Add(-every))
 		c.do("DEL k")
 		time.Sleep(time.Second)
+		if o, err := List(t.Context(), dir, Access{}, false); err != nil || len(o.Windows) != 1 || len(o.Notes) != 0 {
+			t.Errorf("after a write: %+v, %v", o, err)
+		}
 		wantState(t, dir, at, Access{}, idle)
 	})
 }
