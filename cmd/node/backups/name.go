@@ -183,6 +183,14 @@ func parseEnd(name string) (segment, bool) {
 
 var claimName = regexp.MustCompile(`^claim-(\d{8}T\d{6}Z)-[0-9a-f]{16}(\.refused)?$`)
 
+// claimTime returns the zero time for a name that is neither a claim nor its answer.
+func claimTime(name string) (at time.Time) {
+	if m := claimName.FindStringSubmatch(name); m != nil {
+		at, _ = time.Parse(timeLayout, m[1])
+	}
+	return at
+}
+
 func newClaim() string { return "claim-" + time.Now().UTC().Format(timeLayout) + "-" + randomID() }
 
 func randomID() string { return fmt.Sprintf("%016x", rand.Uint64()) }

@@ -4,10 +4,14 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"holdfast/cmd/node/backups/store"
+	"holdfast/fsm"
 )
 
 func TestRetentionKeepsTheLastBackupBeforeAFlush(t *testing.T) {
@@ -60,6 +64,85 @@ func TestLogIsPrunedWithItsBase(t *testing.T) {
 		if err != nil || len(o.Windows) != 1 || len(o.Faults) != 0 || !o.Windows[0].From.Time.Equal(s.Health().Archive.Since) {
 			t.Errorf("%+v, %v; the record has %+v", o, err, s.Record().Log)
 		}
+	})
+}
+
+func TestFirstBackupWithoutKeysGoesWithItsLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dir := newFakeCluster(t, "c1", fsm.New()), t.TempDir()
+		c.config.LogEvery = logEvery
+		c.start("a", dir, Access{})
+		time.Sleep(time.Second)
+		c.do("SET k v")
+		time.Sleep(2 * every)
+		wantFiles(t, dir, "1:0 2:1 3:1")
+		time.Sleep(every)
+		wantFiles(t, dir, "2:1 3:1 4:1")
+		if left := glob(dir, "log/*"); left != nil {
+			t.Errorf("its log is left: %v", left)
+		}
+	})
+}
+
+// leftOver returns a destination with one backup and some other files, and a function that applies retention to it.
+func leftOver(t *testing.T, names []string) (s *memoryStore, prune func(store.Store) error) {
+	s = newMemoryStore(0, 0)
+	newest := nameOf(seriesOf("c1"), 1, time.Now(), 1, false)
+	for _, name := range append(names, newest) {
+		s.add(name, nil)
+	}
+	return s, func(through store.Store) error {
+		_, err := destination{Store: through}.prune(t.Context(), newest, Config{Every: every, Keep: 3})
+		return err
+	}
+}
+
+func segmentAt(at time.Time) segment {
+	return segment{chain: "0123456789abcdef", Position: Position{1, at}}
+}
+
+func TestLeftoversOfEveryKindAreRemoved(t *testing.T) {
+	for _, offset := range []time.Duration{-2 * time.Hour, 24 * time.Hour} { // the latter was dated by a wrong clock
+		synctest.Test(t, func(t *testing.T) {
+			at := time.Now().Add(offset)
+			backup, _ := parseName(nameOf(seriesOf("c1"), 1, at, 1, false))
+			claim := "claim-" + at.UTC().Format(timeLayout) + "-0123456789abcdef"
+			names := []string{label{backup: backup, chain: noChain}.name(), segmentAt(at).name(), segmentAt(at).endName(), claim, claim + refusedSuffix}
+			for _, name := range append(names, backup.name) {
+				names = append(names, name+".12"+store.PartialSuffix)
+			}
+			s, prune := leftOver(t, names)
+			if err := prune(s); err != nil || len(s.names) != 2 || s.names[0] != claim+refusedSuffix {
+				t.Errorf("%v; left are %v", err, s.names)
+			}
+			if err := prune(s); err != nil || len(s.names) != 1 {
+				t.Errorf("%v; left are %v", err, s.names)
+			}
+		})
+	}
+}
+
+func TestManyHeldFilesDoNotHoldUpTheOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const held = 3 * maxRefusals
+		var names []string
+		for i := range 3 * held {
+			names = append(names, segmentAt(time.Now().Add(time.Duration(i)*time.Second-24*time.Hour)).name())
+		}
+		s, prune := leftOver(t, names)
+		c := withKey(t, "c1")
+		c.refuse("remove")
+		wantError(t, prune(faultyStore{s, c}), "900 files could not be removed")
+		if got := c.requests["remove"]; got > 2*maxRefusals {
+			t.Errorf("%d requests to a store that refuses all", got)
+		}
+		c.onAny = func(request string) error {
+			if slices.Contains(names[:held], strings.TrimPrefix(request, "remove ")) {
+				return errLocked
+			}
+			return nil
+		}
+		wantError(t, prune(faultyStore{s, c}), "300 files could not be removed")
 	})
 }
 

@@ -142,7 +142,7 @@ func TestEmptyClusterDisplacesNothing(t *testing.T) {
 		c.do("SET k v")
 		c.start("a", dir, Access{})
 		time.Sleep(every)
-		wantFiles(t, dir, "2:1 4:0 5:0 6:0 7:1 8:1")
+		wantFiles(t, dir, "2:1 6:0 7:1 8:1")
 	})
 }
 
