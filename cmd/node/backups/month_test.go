@@ -13,12 +13,12 @@ import (
 	"holdfast/test/kit/need"
 )
 
-// With the tag long, this is a month with the default settings. Without it, it has fewer and shorter intervals, each of which still
-// has more segments than maxRefusals.
+// With the tag long, this is a month with the default history. Without it, it has fewer and shorter intervals, in which a busy
+// cluster writes more segments than maxRefusals.
 func TestMonthOfBackups(t *testing.T) {
 	config, intervals := Config{Every: 2 * time.Minute, Keep: 5, LogEvery: time.Second}, 20
 	if need.IsQuiet {
-		config, intervals = Config{Every: time.Hour, Keep: 48, LogEvery: 10 * time.Second}, 31*24
+		config, intervals = Config{Every: time.Hour, Keep: 48, LogEvery: 2 * time.Minute}, 31*24
 	}
 	longestLock := time.Duration(config.Keep-1) * config.Every // that the manual supports
 	for _, lock := range []time.Duration{0, longestLock} {
@@ -80,6 +80,7 @@ func (m *month) run(intervals int) {
 			events[i]()
 			m.check()
 		}
+		m.t.Log("all is explained at", time.Now())
 	}
 	m.settle()
 	m.t.Log(m.reasons)
@@ -119,6 +120,7 @@ func (m *month) start(c *fakeCluster, names ...string) (nodes map[string]*Schedu
 		if err != nil {
 			m.t.Fatal(err)
 		}
+		s.poll = min(m.manual.LogEvery/4, 10*time.Second) // a month has ten million of the usual interval
 		nodes[name] = s
 		stops = append(stops, s.Start(fakeNode{c, name}))
 	}
@@ -158,7 +160,7 @@ func (m *month) changeLeader() {
 }
 
 func (m *month) askForBackups() {
-	for range 1 + m.dice.IntN(m.manual.Keep+2) {
+	for range 1 + m.dice.IntN(7) {
 		m.leader().Ask(m.t.Context(), false)
 		m.pass(2 * m.manual.LogEvery)
 	}

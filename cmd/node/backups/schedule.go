@@ -59,6 +59,7 @@ type Schedule struct {
 	destination destination
 	node        Node
 	log         *slog.Logger
+	poll        time.Duration // pollInterval, except in the test of a month
 
 	term   atomic.Pointer[term]   // nil unless this node leads
 	unseen atomic.Pointer[string] // see look
@@ -81,7 +82,7 @@ func NewSchedule(c Config, log *slog.Logger) (*Schedule, error) {
 	if _, _, err := d.identities(); err != nil {
 		return nil, err
 	}
-	s := &Schedule{Config: c, destination: d, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
+	s := &Schedule{Config: c, destination: d, log: cmp.Or(log, slog.New(slog.DiscardHandler)), poll: pollInterval}
 	s.unseen.Store(new(""))
 	return s, nil
 }
@@ -102,7 +103,7 @@ func (s *Schedule) Start(node Node) (stop func()) {
 		defer close(done)
 		var looking sync.WaitGroup
 		looking.Go(func() { s.keepLooking(ctx) })
-		for retry.Sleep(ctx, pollInterval) {
+		for retry.Sleep(ctx, s.poll) {
 			if number := node.LeaderTerm(); number != 0 {
 				s.lead(ctx, number)
 			}

@@ -38,7 +38,7 @@ func (s *Schedule) lead(ctx context.Context, number uint64) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
-		for retry.Sleep(ctx, pollInterval) && t.leads() {
+		for retry.Sleep(ctx, t.poll) && t.leads() {
 		}
 		cancel()
 	}()
@@ -55,7 +55,7 @@ func (s *Schedule) lead(ctx context.Context, number uint64) {
 	if s.LogEvery > 0 {
 		running.Go(func() { t.archive(ctx) })
 	}
-	for retry.Sleep(ctx, pollInterval) {
+	for retry.Sleep(ctx, t.poll) {
 		if err := t.save(ctx); err != nil {
 			retry.Sleep(ctx, saveTimeout)
 		}

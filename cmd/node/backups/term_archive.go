@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -37,10 +38,10 @@ type archiver struct {
 // archive runs until the term ends. Then it stores the entries that are left, for the cluster may be ending too.
 func (t *term) archive(ctx context.Context) {
 	a := archiver{term: t, encoder: newEncoder()}
-	wait := pollInterval
+	wait := t.poll
 	for retry.Sleep(ctx, wait) {
 		err := a.advance(ctx)
-		wait = pollInterval
+		wait = t.poll
 		if err != nil {
 			wait = min(t.LogEvery, maxArchiveRetry)
 		}
@@ -193,7 +194,7 @@ func (a *archiver) isDue() bool {
 	_, snapshot := a.node.Applied()
 	inSnapshot := d.Index > d.after && snapshot > d.after
 	since := time.Since(a.cut)
-	writesDue := d.writes && since >= a.LogEvery-pollInterval/2
+	writesDue := d.writes && since >= a.LogEvery-a.poll/2
 	flushDue := d.flushes && since >= flushDelay
 	return d.sealed || d.full() || inSnapshot || writesDue || flushDue
 }
@@ -281,6 +282,8 @@ func (t *term) audit(ctx context.Context) error {
 	if err := t.catchUp(ctx); err != nil {
 		return err
 	}
+	// The listing runs on into the chains that sort later, which may have days of segments.
+	segments = slices.DeleteFunc(segments, func(name string) bool { return !strings.HasPrefix(name, logFolder+chain.ID) })
 	c := catalogOf(slices.Concat(labels, segments))
 	fault := cmp.Or(t.checkHistory(c.segments[chain.ID]), c.checkChain(chain))
 	t.endChain(chain.ID, func(now Chain) error {

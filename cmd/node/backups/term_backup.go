@@ -55,7 +55,7 @@ func (t *term) backUp(ctx context.Context) {
 				t.prune(ctx)
 			}
 		}
-		if !retry.Sleep(ctx, pollInterval) {
+		if !retry.Sleep(ctx, t.poll) {
 			return
 		}
 	}
