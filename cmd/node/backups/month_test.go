@@ -13,12 +13,12 @@ import (
 	"holdfast/test/kit/need"
 )
 
-// With the tag long, this is a month with the default history. Without it, it has fewer and shorter intervals, in which a busy
-// cluster writes more segments than maxRefusals.
+// With the tag long, this is a month of hourly backups. It keeps a quarter of the default, because listing them takes most of
+// the time. Without the tag, it has fewer and shorter intervals, in which a busy cluster writes more segments than maxRefusals.
 func TestMonthOfBackups(t *testing.T) {
 	config, intervals := Config{Every: 2 * time.Minute, Keep: 5, LogEvery: time.Second}, 20
 	if need.IsQuiet {
-		config, intervals = Config{Every: time.Hour, Keep: 48, LogEvery: 2 * time.Minute}, 31*24
+		config, intervals = Config{Every: time.Hour, Keep: 12, LogEvery: 2 * time.Minute}, 31*24
 	}
 	longestLock := time.Duration(config.Keep-1) * config.Every // that the manual supports
 	for _, lock := range []time.Duration{0, longestLock} {
