@@ -109,9 +109,12 @@ func (o *undoer) mistake(db int, command string) {
 		b.lost = b.lost || b.ended.IsZero() && !o.real.view(b).exists()
 	}
 	o.bucket.setFault(pick(o.dice, "", "", pick(o.dice, bucketFaults...)))
+	capsChecked := time.Now().Add(6 * time.Second)
 	for range o.dice.IntN(15) {
 		o.live()
 	}
+	// The check of a cap that a login has scheduled is lost with the keys. The manual says that the import's comes later.
+	time.Sleep(time.Until(capsChecked))
 }
 
 func (o *undoer) flush() {
