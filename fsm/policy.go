@@ -20,6 +20,7 @@ type prefixPolicy struct {
 	kind, prefix, value string
 	number              int64 // what value means to the commands that follow the rule
 	local               bool  // of a touch policy: see Grant
+	ofPreset            bool  // a preset has set it; what is older than VersionLastingTrials counts as set by hand
 }
 
 // policies returns the present policies.
@@ -31,7 +32,7 @@ var policyKinds = map[string]func(value string) (number int64, err error){
 	touchPolicy: parsePercent,
 }
 
-const fencePolicy, markPolicy = "fence", "mark"
+const fencePolicy, markPolicy, guestPolicy = "fence", "mark", "guest"
 
 // KnowsPolicy reports whether this program follows a kind of policy. A new kind needs a new cluster version.
 func KnowsPolicy(kind string) bool { return policyVersion(kind) != 0 }
@@ -44,6 +45,8 @@ func policyVersion(kind string) Version {
 		return keyPolicies
 	case kind == markPolicy:
 		return VersionSessionMarks
+	case kind == guestPolicy:
+		return guestUsers
 	case session.IsKind(kind):
 		return sessionPolicies
 	}
@@ -80,7 +83,7 @@ func newPolicy(prefix, kind, value string) (prefixPolicy, error) {
 		rest, local = cutLocal(value)
 	}
 	number, err := policyKinds[kind](rest)
-	return prefixPolicy{kind, prefix, value, number, local}, err
+	return prefixPolicy{kind: kind, prefix: prefix, value: value, number: number, local: local}, err
 }
 
 // search returns how many policies are not after the one of this kind and prefix.
@@ -111,6 +114,14 @@ func (p policies) find(kind string, key []byte) *prefixPolicy {
 	}
 }
 
+// at returns the policy of a kind on exactly a prefix, or nil.
+func (p policies) at(kind, prefix string) *prefixPolicy {
+	if found := p.find(kind, []byte(prefix)); found != nil && found.prefix == prefix {
+		return found
+	}
+	return nil
+}
+
 // has reports whether there are policies of a kind.
 func (p policies) has(kind string) bool {
 	return slices.ContainsFunc(p, func(one prefixPolicy) bool { return one.kind == kind })
@@ -129,7 +140,7 @@ func (p policies) with(added prefixPolicy) policies {
 
 // encode writes the policies for an AUX field of the snapshot:
 //
-//	count | { kind | prefix | value }
+//	count | { kind | prefix | value } | { the position of a policy that a preset has set }
 func (p policies) encode() []byte {
 	var e wire.Encoder
 	e.Uint(uint64(len(p)))
@@ -137,6 +148,11 @@ func (p policies) encode() []byte {
 		e.String(one.kind)
 		e.String(one.prefix)
 		e.String(one.value)
+	}
+	for i, one := range p {
+		if one.ofPreset {
+			e.Uint(uint64(i))
+		}
 	}
 	return e.Buf
 }
@@ -158,8 +174,12 @@ func decodePolicies(data []byte) (policies, error) {
 		}
 		all = all.with(one)
 	}
-	if d.Left() > 0 {
-		d.Fail()
+	for d.Left() > 0 && d.Err == nil {
+		if i := d.Uint(); i < uint64(len(all)) {
+			all[i].ofPreset = true
+		} else {
+			d.Fail()
+		}
 	}
 	return all, d.Err
 }

@@ -19,7 +19,7 @@ var policyCommands = []Command{
 				Cost:    "O(N) where N is the number of policies", Run: policyListCommand},
 			{Name: "SET", Arity: -5, Flags: Write | Admin | NoScript | NoMulti, Group: "server", Since: notInRedis,
 				Summary: "Sets policies for all keys that begin with a prefix. If several prefixes match, the longest one applies. TOUCH: a key may expire later than asked, by at most this percentage, so that fewer commands have to write; with ,local behind it, an agent or node answers a touch from the read before it. EVICT: at maxmemory, a key is evicted before all others (first), or never. The other kinds concern sessions; an empty value deletes such a policy.",
-				Syntax:  "prefix <TOUCH percentage | EVICT class | USER path | FIELD field | ENDED field | SHAPE shape | FENCE duration | MARK when | LIFETIME duration | IDLE duration | CAP count | PROBATION duration> [kind value ...]",
+				Syntax:  "prefix <TOUCH percentage | EVICT class | USER path | GUEST user | FIELD field | ENDED field | SHAPE shape | FENCE duration | MARK when | LIFETIME duration | IDLE duration | CAP count | PROBATION duration> [kind value ...]",
 				Cost:    "O(N) where N is the number of policies", Run: policySetCommand, OptionsVersion: policySetVersion},
 			{Name: "TEST", use: managesKey, Arity: 3, Flags: ReadOnly | Fast, Keys: KeySpec{First: 2, Last: 2, Step: 1}, Group: "server", Since: notInRedis,
 				Summary: "Returns the policies that apply to a key, in the form of POLICY LIST.", Syntax: "key",
@@ -40,6 +40,9 @@ func policySetVersion(args [][]byte) (v Version) {
 		_, local := cutLocal(string(args[i+1]))
 		if is(args[i], "FENCE") && observes {
 			v = max(v, fenceTrials)
+		}
+		if is(args[i], PresetOption) {
+			v = max(v, VersionLastingTrials)
 		}
 		if is(args[i], "TOUCH") && local {
 			v = max(v, VersionLocalTouches)
@@ -82,6 +85,7 @@ func (tx *Tx) checkPolicy(prefix, kind, value string) error {
 
 // withPolicy returns the policies after one kind and value of POLICY SET.
 func (tx *Tx) withPolicy(all policies, prefix, kind, value string) (policies, error) {
+	kind = strings.ToLower(kind)
 	switch {
 	case len(prefix) > maxPolicyPrefix:
 		return nil, errLongPrefix
@@ -105,15 +109,24 @@ func policySetCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return nil, ErrArity("policy|set")
 	}
 	prefix, changed := string(args[2]), tx.m.policies()
-	for i := 3; i < len(args); i += 2 {
-		if i > 3 { // version 2 has one pair, and charges nothing
+	byHand, preset := tx.cutPreset(args[3:])
+	var err error
+	for i := 0; i < len(byHand); i += 2 {
+		if i > 0 { // version 2 has one pair, and charges nothing
 			tx.visits(len(changed))
 		}
-		var err error
-		changed, err = tx.withPolicy(changed, prefix, strings.ToLower(string(args[i])), string(args[i+1]))
+		changed, err = tx.withPolicy(changed, prefix, string(byHand[i]), string(byHand[i+1]))
 		if err != nil {
 			return nil, err
 		}
+	}
+	if len(preset) > 0 {
+		changed, err = tx.withPreset(changed, prefix, preset)
+	} else {
+		err = tx.checkTrial(tx.m.policies(), changed, prefix)
+	}
+	if err != nil {
+		return nil, err
 	}
 	if len(changed) > maxPolicies {
 		return nil, NewError("ERR", "too many policies: POLICY DEL deletes those that are not needed")
@@ -140,6 +153,9 @@ func policyDelCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return p.prefix == prefix &&
 			(len(kinds) == 0 || slices.ContainsFunc(kinds, func(kind []byte) bool { return strings.EqualFold(p.kind, string(kind)) }))
 	})
+	if err := tx.checkTrial(before, left, prefix); err != nil {
+		return nil, err
+	}
 	tx.setPolicies(left)
 	return Int(int64(len(before) - len(left))), nil
 }

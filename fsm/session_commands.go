@@ -119,7 +119,7 @@ func (tx *Tx) parseSessionFilter(args [][]byte, allowed ...string) (f sessionFil
 			f.db, err = tx.databaseArg(value)
 		case "BLOCK":
 			f.block, _ = session.ParseDuration(string(value))
-			if f.block == 0 || f.block > maxBlock {
+			if f.block == 0 || f.block > maxBlock || tx.since(plainUnits) && session.CheckUnit(string(value)) != nil {
 				err = errSessionBlock
 			}
 		case "BEFORE":
@@ -281,6 +281,9 @@ func sessionSetUserCommand(tx *Tx, args [][]byte) (Reply, error) {
 	defer tx.m.sessions.endCommand()
 	tx.watchSession(tx.db, args[2], 0)
 	k, user := &tx.m.sessions.keys[0], session.UserOf(args[3])
+	if k.rule.IsGuest(args[3]) {
+		user = session.Nobody
+	}
 	k.now = k.was
 	if k.now.missing() {
 		return Int(0), nil

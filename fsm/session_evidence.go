@@ -60,7 +60,8 @@ func sessionStatsCommand(tx *Tx, _ [][]byte) (Reply, error) {
 	var b Builder
 	b.Array(len(all))
 	for _, s := range all {
-		b.Map(11)
+		caveat := tx.m.withholdsMarks(tx.m.sessionRules().Of(s.Prefix))
+		b.mapWithCaveat(11, caveat)
 		b.namedText("prefix", true, s.Prefix)
 		b.namedInt("keys", true, int64(s.Keys))
 		b.namedInt("sessions", true, int64(s.Sessions))
@@ -73,8 +74,24 @@ func sessionStatsCommand(tx *Tx, _ [][]byte) (Reply, error) {
 		b.BulkString("indexing")
 		b.Bool(s.Indexing)
 		b.namedText("warning", s.Warning != "", "the policy "+s.Warning)
+		b.trialCaveat(caveat)
 	}
 	return b.Reply(), nil
+}
+
+// mapWithCaveat begins a map that has some pairs, and ends with trialCaveat.
+func (b *Builder) mapWithCaveat(pairs int, applies bool) {
+	if applies {
+		pairs++
+	}
+	b.Map(pairs)
+}
+
+// trialCaveat adds to a map what a trial cannot tell, if that applies.
+func (b *Builder) trialCaveat(applies bool) {
+	if applies {
+		b.namedText("note", true, "a trial writes no marks, so it cannot tell a late write from a new login of the same user on the same id")
+	}
 }
 
 func sessionDroppedCommand(tx *Tx, _ [][]byte) (Reply, error) {
@@ -86,7 +103,8 @@ func sessionDroppedCommand(tx *Tx, _ [][]byte) (Reply, error) {
 	var b Builder
 	b.Array(len(drops))
 	for _, d := range slices.Backward(drops) {
-		b.Map(8)
+		caveat := d.Observed && d.Cause == session.Late && tx.m.since(unmarkedTrials)
+		b.mapWithCaveat(8, caveat)
 		b.namedInt("at", true, d.At)
 		b.namedText("handle", true, d.Handle.String())
 		b.namedText("prefix", true, d.Prefix)
@@ -96,6 +114,7 @@ func sessionDroppedCommand(tx *Tx, _ [][]byte) (Reply, error) {
 		b.namedText("cause", true, d.Cause.String())
 		b.BulkString("observed")
 		b.Bool(d.Observed)
+		b.trialCaveat(caveat)
 	}
 	return b.Reply(), nil
 }
@@ -150,6 +169,8 @@ func explainUser(s liveSession, found scan.Result) (state, reason string) {
 		return "other", "sessions are not stored as this type or this kind of value"
 	case s.Has(session.Foreign):
 		return "other", "the policy has no prefix, so only a value that names a user is a session"
+	case found.Outcome == scan.None && s.rule.IsGuest([]byte(s.rule.Guest)):
+		return "anonymous", "the value has nothing or the id of GUEST at " + s.rule.User
 	case found.Outcome == scan.None:
 		return "anonymous", "the value has nothing at " + s.rule.User
 	case found.Reason == scan.Unfit:
@@ -168,13 +189,13 @@ func explainUser(s liveSession, found scan.Result) (state, reason string) {
 func (b *Builder) fences(tx *Tx, rule *session.Rule, id session.ID) {
 	all := tx.m.sessions.fences.Of(tx.db, id, int64(tx.m.steady(tx.now)))
 	tx.charge(sessionWork * len(all))
-	all = slices.DeleteFunc(all, func(f session.Fence) bool { return f.Dormant })
+	all = slices.DeleteFunc(all, func(f session.Fence) bool { return !isInForce(rule, f) })
 	b.Array(len(all))
 	for _, f := range all {
 		drops := "writes that name the user who left"
 		if f.User == session.Nobody {
 			drops = "writes that create the key"
-		} else if rule.Marks != session.NoMarks {
+		} else if rule.Marks != session.NoMarks && !f.Blind {
 			drops = "writes that name the user who left and were read before that"
 		}
 		b.Map(3)

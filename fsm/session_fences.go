@@ -30,10 +30,13 @@ func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration i
 	if duration == 0 || r.Has(session.Foreign) || r.User == session.Nobody && !all {
 		return
 	}
-	if gone && !all && rule.Marks == session.MarkLogin && !r.Has(session.Marked) && !r.Named {
+	lacksMark := gone && !all && rule.Marks == session.MarkLogin && !r.Has(session.Marked) && !r.Named
+	blind := m.withholdsMarks(rule) && (lacksMark || !gone)
+	if lacksMark && !blind {
 		duration = min(duration, leastFence) // a login on the id would be dropped too, with no key to delete
 	}
 	f := m.newFence(db, r, duration)
+	f.Blind = blind
 	if all {
 		f.User = session.Nobody
 	}
@@ -44,6 +47,7 @@ func (m *Machine) fence(db int, rule *session.Rule, r session.Record, duration i
 	for _, earlier := range m.fencesOf(db, r.ID) {
 		if earlier.Dormant {
 			earlier.Dormant, earlier.Since, earlier.Until = false, f.Since, f.Until
+			earlier.Blind = earlier.Blind || blind
 			m.sessions.fences.Add(earlier, m.rollback.add)
 		}
 	}
@@ -65,6 +69,7 @@ func (m *Machine) fenceLater(db int, rule *session.Rule, r session.Record) {
 	}
 	f := m.newFence(db, r, rule.Fence)
 	f.Dormant = true
+	f.Blind = m.withholdsMarks(rule) && rule.Marks == session.MarkLogin && !f.Marked
 	m.sessions.fences.Add(f, m.rollback.add)
 }
 
@@ -164,11 +169,16 @@ func (tx *Tx) fenced(k *sessionKey, use keyUse) session.Cause {
 		k.mark = w.Mark.Number
 	}
 	for _, f := range fences {
-		if cause := f.Stops(w); cause != session.Passes {
+		if cause := f.Stops(w); cause != session.Passes && isInForce(k.rule, f) {
 			return cause
 		}
 	}
 	return session.Passes
+}
+
+// isInForce reports whether a fence drops or observes writes. A blind one ends with its trial.
+func isInForce(rule *session.Rule, f session.Fence) bool {
+	return !f.Dormant && (!f.Blind || rule.Observes)
 }
 
 // mayBeSession reports whether a key has one of the types in which frameworks store sessions. No fence drops a write to

@@ -16,6 +16,11 @@ func (m *Machine) nextMark() uint64 {
 	return m.sessions.lastMark
 }
 
+// withholdsMarks reports whether a rule would write marks, were it not in a trial.
+func (m *Machine) withholdsMarks(rule *session.Rule) bool {
+	return rule.Observes && rule.Marks != session.NoMarks && m.since(unmarkedTrials)
+}
+
 // readMark returns the mark of a key's value. One that this cluster cannot have given counts as the oldest.
 func (m *Machine) readMark(scanner *scan.Scanner, rule *session.Rule, s *slot) scan.Mark {
 	value, isString := bytesOf(s.value())
@@ -54,6 +59,10 @@ func (m *Machine) writeMark(db int, rule *session.Rule, s slot) (written bool, w
 // keepMark gives a value that was just written the mark with which the next login on its key passes the fences, and a
 // late write does not. It reports whether the key still exists.
 func (tx *Tx) keepMark(k *sessionKey) bool {
+	if tx.m.withholdsMarks(k.rule) {
+		k.next.Set(session.Marked, false) // the pass at the end of the trial looks again
+		return true
+	}
 	value, isString := bytesOf(k.now.value())
 	anonymous := k.next.User == session.Nobody
 	marksUser := k.rule.Marks == session.MarkLogin && !anonymous && !k.next.Named
@@ -99,7 +108,7 @@ func (tx *Tx) keepMark(k *sessionKey) bool {
 func (m *Machine) markAdopted(db int, rule *session.Rule, s slot) (work int) {
 	index := &m.dbs[db].sessions
 	r, _ := index.Get(idOf(&s))
-	if r.User == session.Nobody || r.Named || r.Has(session.Marked) {
+	if r.User == session.Nobody || r.Named || r.Has(session.Marked) || m.withholdsMarks(rule) {
 		return sessionWork
 	}
 	mark := m.readMark(&m.sessions.scanner, rule, &s)

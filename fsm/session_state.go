@@ -208,7 +208,7 @@ func findUser(scanner *scan.Scanner, rule *session.Rule, s *slot) scan.Result {
 	h, isHash := s.value().(*hash)
 	switch {
 	case rule.User != "" && rule.Field == "" && isString:
-		return scanner.Find(rule.Path, value)
+		return rule.WithoutGuest(scanner.Find(rule.Path, value))
 	case rule.User == "":
 		return scan.Result{Outcome: scan.Unreadable}
 	case rule.Field == "" || !isHash:
@@ -224,7 +224,7 @@ func findUser(scanner *scan.Scanner, rule *session.Rule, s *slot) scan.Result {
 	}
 	found := scanner.Find(rule.Path, field.value)
 	found.Work += work
-	return found
+	return rule.WithoutGuest(found)
 }
 
 // see updates a record with what its key's value says.

@@ -58,14 +58,18 @@ const (
 	VersionConfigReplace = Version4 // CONFIG REPLACE stores a setting only if it has not changed since it was read
 	VersionReadOrIndex   = Version4 // a peer answers a follower's reads with a read index if that suffices
 
-	savedFates          = Version5 // a saved reply has its Fate, so no text of a script defers a request
-	typedLimits         = Version5 // no text of a script fails its transaction
-	readsByOptions      = Version5 // a write whose options make it a read ends a probation, as SET with GET does
-	oneLineCodes        = Version5 // line breaks in the first word of an error that a script raises become spaces
-	restoredSessions    = Version5 // there is SESSION RESTORE, also as a read
-	VersionNoTouch      = Version5 // the log holds Request.NoTouch
-	roomForReads        = Version5 // a read in the log is deferred, and does not lose its reply, if the entry has many long ones
-	VersionChains       = Version5 // the log holds Request.Behind
-	VersionCommitOffers = Version5 // a follower takes offers to commit an entry before the leader does
-	VersionTrials       = Version5 // nodes accept side links, and time trials for each other and for agents
+	savedFates           = Version5 // a saved reply has its Fate, so no text of a script defers a request
+	typedLimits          = Version5 // no text of a script fails its transaction
+	readsByOptions       = Version5 // a write whose options make it a read ends a probation, as SET with GET does
+	oneLineCodes         = Version5 // line breaks in the first word of an error that a script raises become spaces
+	restoredSessions     = Version5 // there is SESSION RESTORE, also as a read
+	guestUsers           = Version5 // there is the policy GUEST
+	plainUnits           = Version5 // BLOCK refuses the unit M
+	unmarkedTrials       = Version5 // a trial of a fence writes no marks, and says what it cannot tell without them
+	VersionLastingTrials = Version5 // a trial ends only on purpose, and a preset keeps what was set by hand for it: see PresetOption
+	VersionNoTouch       = Version5 // the log holds Request.NoTouch
+	roomForReads         = Version5 // a read in the log is deferred, and does not lose its reply, if the entry has many long ones
+	VersionChains        = Version5 // the log holds Request.Behind
+	VersionCommitOffers  = Version5 // a follower takes offers to commit an entry before the leader does
+	VersionTrials        = Version5 // nodes accept side links, and time trials for each other and for agents
 )

@@ -2,9 +2,11 @@ package resp
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"holdfast/fsm"
+	"holdfast/fsm/session"
 	"holdfast/fsm/session/preset"
 )
 
@@ -17,7 +19,7 @@ var policyCommands = []localCommand{{
 		{Command: fsm.Command{Name: "PRESET", Arity: -3, Flags: fsm.Write | fsm.Admin | fsm.NoScript | fsm.NoMulti,
 			Group: "server", Since: "Holdfast",
 			Summary: "Sets the policies that index and fence the sessions of a web framework. With OBSERVE, the fence only counts and lists what it would drop.",
-			Syntax:  "framework [PREFIX prefix] [PATH path] [OBSERVE]",
+			Syntax:  "framework [PREFIX prefix] [PATH path] [GUEST user] [OBSERVE]",
 			Cost:    "O(N) where N is the number of keys, in the background"}, run: policyPreset},
 		{Command: keyspaceCommand("POLICY", "SET"), run: policySet},
 	},
@@ -35,7 +37,15 @@ func keyspaceCommand(container, name string) fsm.Command {
 	return *command
 }
 
+// policySet checks units before the log, so that it does so at every cluster version, and older entries keep their meaning.
 func policySet(c *conn, args [][]byte) (fsm.Reply, error) {
+	for i := 3; i+1 < len(args); i += 2 {
+		kind := strings.ToUpper(string(args[i]))
+		err := session.CheckUnit(string(args[i+1]))
+		if err != nil && slices.Contains([]string{"FENCE", "LIFETIME", "IDLE", "PROBATION"}, kind) {
+			return nil, fsm.NewError("ERR", kind+": "+err.Error())
+		}
+	}
 	return c.writeRequest(fsm.Request{Calls: []fsm.Call{{Args: args}}})
 }
 
@@ -49,39 +59,76 @@ func policyPreset(c *conn, args [][]byte) (fsm.Reply, error) {
 		}
 		return nil, fsm.NewError("ERR", fmt.Sprintf("unknown preset '%.64s': the presets are %s", args[2], strings.Join(names, ", ")))
 	}
-	prefix, path, observe := p.Prefix, "", false
-	for options := args[3:]; len(options) > 0; options = options[1:] {
-		switch option := strings.ToUpper(string(options[0])); {
-		case option == "OBSERVE":
-			observe = true
-		case option == "PREFIX" && len(options) > 1:
-			prefix, options = string(options[1]), options[1:]
-		case option == "PATH" && len(options) > 1:
-			path, options = string(options[1]), options[1:]
-		default:
-			return nil, fsm.ErrSyntax
-		}
+	o, err := parsePresetOptions(p, args[3:])
+	if err != nil {
+		return nil, err
 	}
-	expand := p.MarkedPolicies
-	if c.server.store.Status().Version == fsm.VersionSessionMarks-1 { // still earlier ones refuse every preset
-		expand = p.Policies
+	version := c.server.store.Status().Version
+	if version == fsm.VersionSessionMarks-1 {
 		c.server.log.Warn("at cluster version 3 a preset sets no marks, so its fence also drops a new login on the same id: "+
 			"run POLICY PRESET again at version 4", "preset", p.Name)
 	}
-	policies, err := expand(path)
+	words, err := o.expand(p, version)
 	if err != nil {
 		return nil, fsm.NewError("ERR", err.Error())
 	}
-	if observe {
-		for i := 0; i < len(policies); i += 2 { // names and values
-			if policies[i] == "fence" {
-				policies[i+1] += ",observe"
-			}
-		}
-	}
 	var line [][]byte
-	for _, word := range append([]string{"POLICY", "SET", prefix}, policies...) {
+	for _, word := range words {
 		line = append(line, []byte(word))
 	}
 	return policySet(c, line)
+}
+
+// presetOptions are those of POLICY PRESET.
+type presetOptions struct {
+	prefix, path string
+	guest        *string
+	observe      bool
+}
+
+func parsePresetOptions(p preset.Preset, args [][]byte) (presetOptions, error) {
+	o := presetOptions{prefix: p.Prefix}
+	for ; len(args) > 0; args = args[1:] {
+		switch option := strings.ToUpper(string(args[0])); {
+		case option == "OBSERVE":
+			o.observe = true
+		case option == "PREFIX" && len(args) > 1:
+			o.prefix, args = string(args[1]), args[1:]
+		case option == "PATH" && len(args) > 1:
+			o.path, args = string(args[1]), args[1:]
+		case option == "GUEST" && len(args) > 1:
+			o.guest, args = new(string(args[1])), args[1:]
+		default:
+			return o, fsm.ErrSyntax
+		}
+	}
+	return o, nil
+}
+
+// expand returns the POLICY SET that a preset stands for.
+func (o presetOptions) expand(p preset.Preset, version fsm.Version) ([]string, error) {
+	policiesOf := p.MarkedPolicies
+	if version == fsm.VersionSessionMarks-1 { // still earlier ones refuse every preset
+		policiesOf = p.Policies
+	}
+	policies, err := policiesOf(o.path)
+	if err != nil {
+		return nil, err
+	}
+	for pair := range slices.Chunk(policies, 2) {
+		if pair[0] == "fence" {
+			pair[1] = session.WithObserve(pair[1], o.observe)
+		}
+	}
+	words := []string{"POLICY", "SET", o.prefix}
+	if o.guest != nil {
+		words = append(words, "guest", *o.guest)
+	}
+	if version >= fsm.VersionLastingTrials {
+		if o.path != "" {
+			words = append(words, "user", "") // so that PATH also replaces a USER that was set by hand
+		}
+		words = append(words, fsm.PresetOption, p.Name)
+	}
+	return append(words, policies...), nil
 }

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,4 +39,40 @@ func TestPolicyPermissions(t *testing.T) {
 	if got := c.do("POLICY", "HELP"); !strings.Contains(got, "SET prefix <TOUCH percentage | EVICT class |") {
 		t.Errorf("got %q", got)
 	}
+}
+
+func TestPresetAroundTrial(t *testing.T) {
+	_, address := serve(t, DefaultConfig(), newMemoryStore())
+	c := dial(t, address)
+	const own, trial = "PRESET express PATH id", "PRESET express PATH id OBSERVE"
+	for lines, want := range map[string]string{
+		trial + ";SET sess: MARK login FENCE 1h,observe;" + own:     "fence 1h mark login user @json.id",
+		own + ";SET sess: SHAPE uuid FENCE 1h,all;" + trial:         "fence 1h,all,observe mark logout shape uuid user @json.id",
+		trial + ";SET sess: MARK off;" + trial + ";" + own:          "fence 10m mark off user @json.id",
+		trial + " GUEST 0;SET sess: USER @json.uid;PRESET express":  "fence 10m guest 0 mark logout user @json.uid",
+		trial + ";SET sess: USER @json.uid;" + own:                  "fence 10m mark logout user @json.id",
+		"PRESET spring PREFIX sess: OBSERVE;PRESET fastify PATH id": "fence 10m mark login user @json.id",
+		own + ";SET sess: MARK off FENCE 1h GUEST 0;" + own:         "fence 10m guest 0 mark logout user @json.id",
+	} {
+		c.do("POLICY", "DEL", "sess:")
+		for line := range strings.SplitSeq(lines, ";") {
+			c.want("+OK\r\n", strings.Fields("POLICY "+line)...)
+		}
+		words := slices.DeleteFunc(strings.Fields(c.do("POLICY", "LIST")), func(w string) bool { return w[0] == '*' || w[0] == '$' || w == "sess:" })
+		if got := strings.Join(words, " "); got != want {
+			t.Errorf("%s: got %q, want %q", lines, got, want)
+		}
+	}
+}
+
+func TestPolicyRefusesUnitM(t *testing.T) {
+	_, address := serve(t, DefaultConfig(), newMemoryStore())
+	c := dial(t, address)
+	for _, options := range []string{"LIFETIME 3M", "cap 1 idle 3M", "Probation 1M", "FENCE 3M,all"} {
+		if got := c.do(strings.Fields("POLICY SET s: " + options)...); !strings.Contains(got, "minutes or months") {
+			t.Errorf("%s: got %q", options, got)
+		}
+	}
+	c.want("*0\r\n", "POLICY", "LIST")
+	c.want("+OK\r\n", "POLICY", "SET", "3M", "LIFETIME", "3H", "IDLE", "3m", "FENCE", "3MS", "GUEST", "3M")
 }

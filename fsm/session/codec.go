@@ -15,7 +15,7 @@ import (
 //	        'R' | the same | traits | group
 //	check   'c' | at | user
 //	fence   id | user | until | database
-//	        id | user | until | database + extended | dormant | readable | marked | since
+//	        id | user | until | database + extended | dormant + blind | readable | marked | since
 //
 // A fence's database is one byte: its number, or anyDatabase. From wideDatabase on it is that byte, followed by the number.
 const (
@@ -23,6 +23,9 @@ const (
 	extended     = 0x80
 	anyDatabase  = 0x7f
 	wideDatabase = 0x7e
+
+	dormantBit = 1
+	blindBit   = 2
 )
 
 type encoder struct {
@@ -67,7 +70,15 @@ func (e *encoder) fence(f Fence) {
 		return
 	}
 	e.database(f.DB, extended)
-	e.flags(f.Dormant, f.Readable, f.Marked)
+	var bits byte
+	if f.Dormant {
+		bits |= dormantBit
+	}
+	if f.Blind {
+		bits |= blindBit
+	}
+	e.Byte(bits)
+	e.flags(f.Readable, f.Marked)
 	e.Uint(f.Since)
 }
 
@@ -134,7 +145,12 @@ func (d *decoder) fence() Fence {
 		f.DB = uint16(d.Byte())
 	}
 	if db&extended != 0 {
-		f.Dormant, f.Readable, f.Marked, f.Since = d.Bool(), d.Bool(), d.Bool(), d.Uint()
+		bits := d.Byte()
+		if bits > dormantBit|blindBit {
+			d.Fail()
+		}
+		f.Dormant, f.Blind = bits&dormantBit != 0, bits&blindBit != 0
+		f.Readable, f.Marked, f.Since = d.Bool(), d.Bool(), d.Uint()
 	}
 	return f
 }

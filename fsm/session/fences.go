@@ -19,6 +19,7 @@ type Fence struct {
 	Dormant  bool   // User was replaced by another user, so it drops nothing until that one's session ends
 	Readable bool   // the session's value named User, so a value that cannot be read may do so too
 	Marked   bool   // the session's value had a mark, which a late write has too
+	Blind    bool   // a trial has withheld the marks that tell a login from a late write, so it never drops one
 	Since    uint64 // marks from this one on were given after the session had ended
 }
 

@@ -102,6 +102,18 @@ func (x *Index) Of(user User) iter.Seq[Record] {
 	}
 }
 
+// Count returns how many sessions a user has in a group, going by 54 bits of the user's hash.
+func (x *Index) Count(user User, g Group) (n int) {
+	first := Record{User: user, Group: g}.member()
+	for m := range x.members.from(first) {
+		if m.user != first.user {
+			break
+		}
+		n++
+	}
+	return n
+}
+
 // behind visits the records that a member stands for: one, unless hashes collide.
 func (x *Index) behind(m member) iter.Seq[Record] {
 	return func(yield func(Record) bool) {

@@ -139,6 +139,9 @@ func (r *Record) Classify(rule *Rule, found scan.Result, now int64) {
 		found = scan.Result{Outcome: scan.None}
 	}
 	r.See(found, now)
+	if guest := []byte(rule.Guest); (r.Named || r.Unreadable) && rule.IsGuest(guest) && r.User == UserOf(guest) {
+		r.Name(Nobody, now) // the record is older than GUEST
+	}
 	if rule.User == "" {
 		r.Unread = false // somebody may be logged in
 	} else if rule.Prefix == "" && found.Reason != scan.Unfit {

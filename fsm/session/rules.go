@@ -49,6 +49,20 @@ type Source struct {
 	User  string // the text of Rule.Path; "" if there is none, and every value is unreadable
 	Field string // if not "", sessions are hashes, and the path applies to this field
 	Ended string // a session has no user while this field holds Java's zero
+	Guest string // the id that the application stores while nobody is logged in; "" or off if there is none
+}
+
+// IsGuest reports whether an id stands for nobody.
+func (s *Source) IsGuest(id []byte) bool {
+	return s.Guest != "" && string(id) == s.Guest && !strings.EqualFold(s.Guest, "off")
+}
+
+// WithoutGuest returns the result of a scan, in which a guest is no user.
+func (s *Source) WithoutGuest(found scan.Result) scan.Result {
+	if s.IsGuest(found.User) {
+		return scan.Result{Outcome: scan.None, Work: found.Work}
+	}
+	return found
 }
 
 // kinds apply the value of a policy to a rule. What they accept belongs to the cluster version.
@@ -61,6 +75,7 @@ var kinds = map[string]func(r *Rule, value string) error{
 	},
 	"field":     func(r *Rule, value string) error { r.Field = value; return nil },
 	"ended":     func(r *Rule, value string) error { r.Ended = value; return nil },
+	"guest":     setGuest,
 	"fence":     setFence,
 	"mark":      setMarks,
 	"lifetime":  func(r *Rule, value string) (err error) { r.Lifetime, err = ParseDuration(value); return err },
@@ -88,6 +103,23 @@ var ErrFenceMode = errors.New("only ,all or ,delete and then ,observe may follow
 // CutObserve returns the value of a fence in lower case and without ,observe, and reports whether it had that.
 func CutObserve(value string) (rest string, observes bool) {
 	return strings.CutSuffix(strings.ToLower(value), ",observe")
+}
+
+// WithObserve returns the value of a fence with or without ,observe.
+func WithObserve(value string, observes bool) string {
+	value, _ = CutObserve(value)
+	if observes {
+		return value + ",observe"
+	}
+	return value
+}
+
+func setGuest(r *Rule, value string) error {
+	if len(value) > scan.MaxUserBytes {
+		return fmt.Errorf("a user has at most %d bytes", scan.MaxUserBytes)
+	}
+	r.Guest = value
+	return nil
 }
 
 func setFence(r *Rule, value string) (err error) {
@@ -133,6 +165,16 @@ func ParseDuration(text string) (int64, error) {
 		return duration, nil
 	}
 	return 0, errors.New("the value is neither a duration from 1ms to 3650d, such as 90s, 30m, 12h or 14d, nor off")
+}
+
+// CheckUnit refuses a new duration with the unit M, which ParseDuration takes for minutes because stored ones mean that.
+// The modes of a fence may follow it.
+func CheckUnit(value string) error {
+	duration, _, _ := strings.Cut(value, ",")
+	if strings.HasSuffix(duration, "M") {
+		return errors.New("the unit M could mean minutes or months: write m, or days as in 30d")
+	}
+	return nil
 }
 
 // Rules are the compiled policies. They never change.

@@ -42,7 +42,7 @@ func (r *Rules) objection(p Policy) string {
 		return ""
 	}
 	const cure = "it belongs on that prefix"
-	limits := slices.Contains([]string{"fence", "lifetime", "idle", "cap", "probation"}, p.Kind) && !strings.EqualFold(p.Value, "off")
+	limits := slices.Contains([]string{"guest", "fence", "lifetime", "idle", "cap", "probation"}, p.Kind) && !strings.EqualFold(p.Value, "off")
 	for _, app := range r.all {
 		rest, inside := strings.CutPrefix(p.Prefix, app.Prefix)
 		switch {

@@ -63,6 +63,9 @@ func (f fixture) write(t *testing.T) {
 		run("EXEC")
 		if f.format >= 5 {
 			writeChain(t, conn, part)
+			for line := range strings.Lines(strings.ReplaceAll(trialWithGuests, "%", part)) {
+				run(strings.Fields(line)...)
+			}
 			named := session.Past{Record: session.Record{User: session.UserOf([]byte("8")), Began: 1 << 40, Named: true}, Seen: 1 << 40}
 			run("SESSION", "RESTORE", part+":s:returned", "0", "sealed", string(named.Encode()))
 			run("SESSION", "RESTORE", part+":s:revoked", "0", `{"user":3}`, "")
@@ -180,6 +183,17 @@ EVAL redis.call('GET',KEYS[1]) 1 %:p:inspected
 CLIENT NO-TOUCH OFF
 EVAL redis.call('RPUSH',KEYS[1],redis.call('TTL',KEYS[2]),redis.call('TTL',KEYS[3])) 3 %:probations %:p:swapped %:p:inspected
 DEL %:p:swapped %:p:inspected
+`
+
+// trialWithGuests is the same for trials and GUEST. The tail ends the trial of the snapshot, which therefore has to know
+// what was set by hand, and that its fence cannot tell a login.
+const trialWithGuests = `POLICY PRESET express PREFIX snapshot:t: PATH user
+SET snapshot:t:left {"user":6}
+POLICY PRESET fastify PREFIX %:t: PATH user GUEST 0 OBSERVE
+POLICY SET %:t: FENCE 3650d,observe
+POLICY SET %:t: FENCE 1h
+MSET %:t:left {"user":6} %:t:kept {"user":7}
+SET %:t:left {"user":0}
 `
 
 // largeValues makes a value of each type that is too large for the compact encodings.

@@ -35,6 +35,10 @@ var logoutMutations = []mutation{
 		file: "fsm/session_writes.go", old: "tx.freeForLogin(k)", new: "",
 		pkg: "fsm", test: "TestFlowsWithRaces",
 	}, {
+		name: "session trial: let its fences drop a login afterwards",
+		file: "fsm/session_fences.go", old: "f.Blind = blind", new: "",
+		pkg: "fsm", test: "TestFlowsAcrossTrials",
+	}, {
 		name: "session index: keep a change that was undone",
 		file: "fsm/session/index.go", old: "undo(func() { x.delete(r.ID) })", new: "",
 		pkg: "fsm", test: "TestSessionModel",

@@ -25,6 +25,7 @@ type Preset struct {
 	Prefix      string
 	OtherPrefix string // of a second common store, which Detect also tries
 	Shape       string // of the id, for scan.ParseShape; "" where the prefix suffices
+	idLengths   []int  // of the ids that the framework makes, unless they are UUIDs
 
 	Root    string   // the path to the application's data, beginning with the format
 	User    string   // the path from Root to the user; "" if it must be given
@@ -60,27 +61,34 @@ func All() []Preset {
 	objects := []string{"passport.user", "user", "currentUser", "current_user", "account", "auth"}
 	const passport = "passport.user|passport.user.id|passport.user._id"
 	return []Preset{
-		{Name: "express", Prefix: "sess:", Root: "@json", User: passport, Guesses: common, Objects: objects, Touches: true},
-		{Name: "fastify", Prefix: "sess:", Root: "@json", User: "passport|passport.id|passport._id", Touches: true},
+		{Name: "express", idLengths: []int{32}, Prefix: "sess:", Root: "@json", User: passport, Guesses: common, Objects: objects,
+			Touches: true},
+		// From @fastify/session 11.2 on, regenerate empties the session and keeps its key.
+		{Name: "fastify", idLengths: []int{32}, Prefix: "sess:", Root: "@json", User: "passport|passport.id|passport._id", Guesses: common,
+			Objects: append([]string{"passport"}, objects[1:]...), MarksLogins: true, Touches: true},
 		{Name: "koa", Shape: "uuid", Root: "@json", User: passport, Guesses: common, Objects: objects, MarksLogins: true},
-		{Name: "better-auth", Prefix: "better-auth:", Shape: "[A-Za-z0-9]{32}", Root: "@json", User: "session.userId"},
+		{Name: "better-auth", idLengths: []int{32}, Prefix: "better-auth:", Shape: "[A-Za-z0-9]{32}",
+			Root: "@json", User: "session.userId"},
 		{Name: "authjs", Prefix: "user:session:", Shape: "uuid", Root: "@json", User: "userId"},
-		{Name: "php", Prefix: "PHPREDIS_SESSION:", Shape: phpID, Root: "@phpsession", Guesses: common, Objects: objects,
-			MarksLogins: true, ShortFence: true, Touches: true, LockSuffix: "_LOCK"},
-		{Name: "laravel", Prefix: "laravel-database-laravel-cache-", Shape: "[A-Za-z0-9]{40}",
+		{Name: "php", idLengths: []int{26, 32}, Prefix: "PHPREDIS_SESSION:", Shape: phpID, Root: "@phpsession",
+			Guesses: common, Objects: objects, MarksLogins: true, ShortFence: true, Touches: true, LockSuffix: "_LOCK"},
+		{Name: "laravel", idLengths: []int{40}, Prefix: "laravel-database-laravel-cache-", Shape: "[A-Za-z0-9]{40}",
 			Root: "@php.(@php|@json)", User: "login_web_*", MarksLogins: true},
 		// A token nests its parent class's data, which begins with the user: at 2 for passwords and
 		// remember-me, at 1 for other authenticators, and once more for an impersonation.
-		{Name: "symfony", Prefix: "sf_s", Root: "@phpsession._sf2_attributes._security_main.@php.(2.0|1.0|2.2.0)",
+		{Name: "symfony", idLengths: []int{26, 32}, Prefix: "sf_s",
+			Root:    "@phpsession._sf2_attributes._security_main.@php.(2.0|1.0|2.2.0)",
 			Guesses: []string{"id", "email", "username"}},
 		// The shape leaves out cached_db, whose keys have the same prefix.
-		{Name: "django", Prefix: ":1:" + djangoCache, Shape: "[a-z0-9]{32}", Root: "(@pickle|@json)", User: "_auth_user_id"},
-		{Name: "flask", Prefix: "session:", Root: "(@msgpack|@json|@pickle)", User: "_user_id", Guesses: common, Objects: objects,
-			MarksLogins: true, Deletes: true, Touches: true},
-		{Name: "rails", Prefix: "_session_id:2::", OtherPrefix: "2::", Shape: "[0-9a-f]{64}",
+		{Name: "django", idLengths: []int{32}, Prefix: ":1:" + djangoCache, Shape: "[a-z0-9]{32}",
+			Root: "(@pickle|@json)", User: "_auth_user_id"},
+		{Name: "flask", idLengths: []int{43}, Prefix: "session:", Root: "(@msgpack|@json|@pickle)", User: "_user_id",
+			Guesses: common, Objects: objects, MarksLogins: true, Deletes: true, Touches: true},
+		{Name: "rails", idLengths: []int{64}, Prefix: "_session_id:2::", OtherPrefix: "2::", Shape: "[0-9a-f]{64}",
 			Root: "@rails", User: "[warden.user.user.key][0][0]", Guesses: common},
-		{Name: "scs", Prefix: "scs:session:", Root: "@gob.Values", Guesses: common, Objects: objects},
-		{Name: "gorilla", Prefix: "session_", Root: "@gob", Guesses: common, Objects: objects, MarksLogins: true, ShortFence: true},
+		{Name: "scs", idLengths: []int{43}, Prefix: "scs:session:", Root: "@gob.Values", Guesses: common, Objects: objects},
+		{Name: "gorilla", idLengths: []int{52}, Prefix: "session_", Root: "@gob", Guesses: common, Objects: objects,
+			MarksLogins: true, ShortFence: true},
 		// A UserDetails of the application's own has the name in a field, or in an entity that it wraps.
 		{Name: "spring", Prefix: "spring:session:sessions:", Shape: "uuid", Root: "@java.authentication",
 			User:    "principal.(username|userName|email|login|(user|account|member).(username|userName|email))|principal",

@@ -13,7 +13,11 @@ var plainPolicies = map[string]string{"policy|set": "prefix <TOUCH percentage | 
 // does so in the field a.
 func (s *Source) SessionPolicy() []string {
 	prefix := s.pick("s", "s", "h", "h", "s1", "l", "")
-	args := []string{"POLICY", "SET", prefix, "FENCE", s.pick("300ms", "2s", "2s", "2s,all", "2s,delete", "2s,observe", "off")}
+	args := []string{"POLICY", "SET", prefix}
+	if s.IntN(4) == 0 {
+		args = append(args, "GUEST", s.pick("c", ""), "PRESET", "random")
+	}
+	args = append(args, "FENCE", s.pick("300ms", "2s", "2s", "2s,all", "2s,delete", "2s,observe", "off"))
 	if prefix == "h" {
 		args = append(args, "FIELD", "a")
 	} else if prefix != "s1" {
