@@ -113,3 +113,6 @@ func (n *Node) memberStatus(server raft.Server) status.Member {
 
 // PrefixStats returns what SESSION STATS shows, from this node's copy.
 func (n *Node) PrefixStats() []fsm.PrefixStats { return n.machine.PrefixStats() }
+
+// AuditPolicies examines the session policies in this node's copy.
+func (n *Node) AuditPolicies() []fsm.PolicyAudit { return n.machine.AuditPolicies() }

@@ -142,6 +142,13 @@ type Sessions struct {
 	LastEvicted time.Time // zero if none was
 	Unreadable  int
 	Misfits     []Misfit
+	Guests      []Guest
+}
+
+// Guest is an id that commonly stands for guests, and which a session policy takes for the user of most of its sessions.
+type Guest struct {
+	Prefix, ID string
+	Own, All   int // sessions
 }
 
 // Misfit is a session policy that does not fit its keys.

@@ -268,13 +268,18 @@ func (e *examination) checkKeyspace() {
 }
 
 func (e *examination) checkSessions() {
-	const detect = "A revoke by user can miss them. holdfast sessions detect proposes a policy that fits."
+	const detect = "A revoke by user can miss them. holdfast sessions detect --apply sets a policy that fits."
 	if e.Sessions.LastEvicted.After(e.Now.Add(-evictionTime)) {
 		e.warn(SessionsEvicted, "", "Add memory, or protect the sessions with the policy evict.",
 			"Sessions were evicted in the last 10 minutes, which logs their users out.")
 	}
 	for _, m := range e.Sessions.Misfits {
 		e.warn(PolicyMisfit, "", detect, "The session policy of the prefix %q %s.", m.Prefix, m.Warning)
+	}
+	for _, g := range e.Sessions.Guests {
+		remedy := fmt.Sprintf("If that id stands for guests, logouts get no fence and all guests share one CAP: run POLICY SET %q GUEST %s. "+
+			"If it is a real user, set GUEST off.", g.Prefix, g.ID)
+		e.warn(PolicyMisfit, "", remedy, "The user %s has %d of the %d sessions under the prefix %q.", g.ID, g.Own, g.All, g.Prefix)
 	}
 	if e.Sessions.Unreadable > 0 {
 		e.warn(SessionsUnreadable, "", "SESSION STATS shows under which prefix they are, and SESSION EXPLAIN why.",

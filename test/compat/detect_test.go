@@ -30,15 +30,16 @@ func TestDetectInRedis(t *testing.T) {
 	conn := suite.DialNode(t, redis)
 	suite.Do(t, conn, "RPUSH", "sess:"+id+"list", "x")
 	suite.Do(t, conn, "HSET", "sess:"+id+"hash", "x", "y")
-	suite.Do(t, conn, "SET", prefix+id, session)
 	detect(false, "no sessions of a known framework", "", "")
+	suite.Do(t, conn, "SET", prefix+id, session)
+	detect(false, "--apply needs a Holdfast cluster", "", "", "--apply")
 	suite.Do(t, conn, "SELECT", "3")
 	for i := range 100 {
 		suite.Do(t, conn, "SET", fmt.Sprint("sess:", id, i), session)
 	}
 	detect(true, `express (prefix sess:): 100 with a user`, "", "")
 	detect(true, " 10 with a user", "", "/3", "--samples", "10")
-	detect(false, "Keys sampled: 3\n", "", "/0")
+	detect(true, "Keys sampled: 3\n", "", "/0")
 
 	suite.Do(t, conn, "ACL", "SETUSER", "narrow", "on", ">hush", "~sess:"+id+"1*", "+@read", "+select")
 	detect(true, "HMGET): 89\n", "narrow:hush@", "/3")

@@ -129,6 +129,7 @@ func TestPasswordGoesOnlyToTheCluster(t *testing.T) {
 	wantPrinted(t, false, "backup dump --from "+n.Addr, "HOLDFAST_PASSWORD")
 	n.Password = "hunter2"
 	suite.MustDo(t, n, "POLICY", "PRESET", "express")
+	suite.MustDo(t, n, "SET", "sess:1", `{"passport":{"user":8}}`)
 	awaitPrinted(t, "sessions revoke 7 --block 1m30s --password hunter2 --nodes "+n.Addr, "revoked: 0")
 }
 

@@ -10,42 +10,72 @@ import (
 	"holdfast/test/kit/wait"
 )
 
+// says runs the program until it prints a text.
+func says(t *testing.T, line string, succeeds bool, want string) {
+	t.Helper()
+	wait.For(t, func() error { // the node may not have applied the last command yet
+		out, err := exec.Command(suite.Binary, strings.Fields(line)...).CombinedOutput()
+		if (err == nil) != succeeds || !strings.Contains(string(out), want) {
+			return fmt.Errorf("holdfast %s: want %q: %v\n%s", line, want, err, out)
+		}
+		return nil
+	})
+}
+
 // An operator who has chosen the wrong preset learns it from each command that they would run, and is led to the right one.
 func TestWrongPreset(t *testing.T) {
 	t.Parallel()
 	c := suite.Start(t)
 	node, agent := c.Nodes[0], suite.StartAgent(t, c, 1)
-	says := func(line string, succeeds bool, want string) {
-		t.Helper()
-		wait.For(t, func() error { // the node may not have applied the last command yet
-			out, err := exec.Command(suite.Binary, strings.Fields(line)...).CombinedOutput()
-			if (err == nil) != succeeds || !strings.Contains(string(out), want) {
-				return fmt.Errorf("holdfast %s: want %q: %v\n%s", line, want, err, out)
-			}
-			return nil
-		})
-	}
 	suite.MustDo(t, agent, "POLICY", "PRESET", "fastify")
 	for i := range 5 {
 		suite.MustDo(t, agent, "SET", fmt.Sprint("sess:", i), `{"passport":{"user":7}}`)
 	}
 	status, revoke, detect := "status --http "+node.HTTP, "sessions revoke 7 --block 10m --http "+node.HTTP, "sessions detect --from redis://"
-	says(status, true, `The session policy of the prefix "sess:" cannot read 5 of its 5 sessions.`)
-	says(revoke, false, "unreadable sessions may have been missed: the cluster has 5")
-	says(detect+agent.Addr, true, "The policy in force finds 0 of these 5 users")
+	says(t, status, true, `The session policy of the prefix "sess:" cannot read 5 of its 5 sessions.`)
+	says(t, revoke, false, "unreadable sessions may have been missed: the cluster has 5")
+	says(t, detect+agent.Addr, true, "The policy in force finds 0 of these 5 users")
 
 	suite.MustDo(t, agent, "POLICY", "PRESET", "express")
-	says(status, true, "Healthy")
-	says(revoke, true, "Sessions revoked: 5")
+	says(t, status, true, "Healthy")
+	says(t, revoke, true, "Sessions revoked: 5")
 	suite.MustDo(t, agent, "SET", "sess:new", `{"passport":{"user":7}}`)
 
 	// A read would end the probation.
 	suite.MustDo(t, agent, "POLICY", "SET", "sess:", "PROBATION", "1h")
 	suite.MustDo(t, agent, "MSET", "sess:unread", `{}`, "sess:other", `{"passport":{"user":8}}`)
 	for _, store := range append(c.Nodes[:len(c.Nodes):len(c.Nodes)], agent) {
-		says(detect+store.Addr, true, "1 with a user, 1 without, 0 unreadable\nThe policy in force fits.")
+		says(t, detect+store.Addr, true, "1 with a user, 1 without, 0 unreadable\nThe policy in force fits.")
 	}
 	if ttl := suite.MustDo(t, agent, "TTL", "sess:unread"); ttl == int64(-1) {
 		t.Error("holdfast sessions detect has counted as a use of a session")
+	}
+}
+
+func TestProtectionIsNeverSilentlyOff(t *testing.T) {
+	t.Parallel()
+	node := suite.Start(t).Nodes[0]
+	status, revoke, apply := "status --http "+node.HTTP, "sessions revoke 7 --http "+node.HTTP, "sessions detect --apply --nodes "+node.Addr
+	suite.MustDo(t, node, "POLICY", "PRESET", "express")
+	suite.MustDo(t, node, "SET", "order:1", `{"userId":7}`)
+	says(t, status, true, "Healthy")
+	storeSessions(t, node, "myapp:", `"userId":7`)
+	says(t, status, true, `prefix "sess:" matches no session, while sessions without a policy lie under "myapp:"`)
+	says(t, revoke, false, "no session policy has ever found a user")
+	says(t, apply, true, "knows 1 session of 1 user")
+	says(t, status, true, "Healthy")
+	says(t, revoke, true, "Sessions revoked: 1")
+	says(t, revoke, true, "Sessions revoked: 0")
+
+	storeSessions(t, node, "moved:", `"userId":7`)
+	says(t, revoke, false, "a session policy misses its sessions")
+
+	suite.MustDo(t, node, "FLUSHALL")
+	storeSessions(t, node, "myapp:", `"userId":8`, `"userId":0`, `"userId":0`, `"userId":0`)
+	for _, guest := range []string{"off", "0"} {
+		suite.MustDo(t, node, "POLICY", "DEL", "myapp:", "GUEST")
+		says(t, status, true, `The user 0 has 3 of the 4 sessions under the prefix "myapp:"`)
+		suite.MustDo(t, node, "POLICY", "SET", "myapp:", "GUEST", guest)
+		says(t, status, true, "Healthy")
 	}
 }

@@ -3,6 +3,7 @@ package checkup
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"time"
 
 	"holdfast/cluster/health"
@@ -63,15 +64,25 @@ func (c *Checker) describeKeyspace(f *health.Facts, s *status.Status) {
 	if at := s.Memory.SessionEvicted; at != 0 {
 		f.Sessions.LastEvicted = time.UnixMilli(int64(at))
 	}
-	for _, stats := range c.Machine.PrefixStats() {
-		if stats.Warning != "" {
-			f.Sessions.Misfits = append(f.Sessions.Misfits, health.Misfit{Prefix: stats.Prefix, Warning: stats.Warning})
-		}
+	for _, audit := range c.Machine.AuditPolicies() {
+		describePolicy(&f.Sessions, audit)
 	}
 	for _, m := range s.Members {
 		if m.Reachable && s.Version < fsm.LatestVersion && m.Allows <= s.Version {
 			f.HeldBackBy = append(f.HeldBackBy, m.ID)
 		}
+	}
+}
+
+func describePolicy(s *health.Sessions, audit fsm.PolicyAudit) {
+	if len(audit.Missed) > 0 {
+		audit.Warning = fmt.Sprintf("matches no session, while sessions without a policy lie under %q", audit.Missed[0])
+	}
+	if audit.Warning != "" {
+		s.Misfits = append(s.Misfits, health.Misfit{Prefix: audit.Prefix, Warning: audit.Warning})
+	}
+	if audit.Guest != "" {
+		s.Guests = append(s.Guests, health.Guest{Prefix: audit.Prefix, ID: audit.Guest, Own: audit.Guests, All: audit.Sessions})
 	}
 }
 

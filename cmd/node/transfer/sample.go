@@ -42,6 +42,7 @@ type SampleOptions struct {
 // Sampled is what Sample has read.
 type Sampled struct {
 	Samples []preset.Sample // the strings and hashes
+	others  []string        // the keys of other types
 	Keys    int             // of all types
 	Denied  int             // by the ACL
 
@@ -78,12 +79,7 @@ func SampleConn(conn redis.Conn, keys int) (Sampled, error) { return sampleOn(co
 
 // sampleOn samples one database, or all if db is negative.
 func sampleOn(conn redis.Conn, db int, prefix string, keys int) (Sampled, error) {
-	s := sampler{conn: conn}
-	for _, p := range preset.All() {
-		if p.Field != "" {
-			s.fields = append(s.fields, p.Field, p.EndedField)
-		}
-	}
+	s := sampler{conn: conn, fields: preset.Fields()}
 	if err := s.readPolicies(); err != nil {
 		return Sampled{}, err
 	}
@@ -186,6 +182,9 @@ func (s *sampler) read(keys []string) error {
 			s.conn.Send("GETRANGE", key, 0, scan.MaxValueBytes) // one byte too many marks a value as unreadable
 		case "hash":
 			s.conn.Send("HMGET", redis.Args{key}.AddFlat(s.fields)...)
+		case "list", "set", "zset", "stream":
+			s.others = append(s.others, key)
+			continue
 		default:
 			continue
 		}

@@ -52,8 +52,9 @@ func (s *sampler) readPolicies() error {
 func (s Sampled) ProposeTouch(f preset.Finding) (_ preset.Touch, ok bool) {
 	hidden := s.Policies == nil && s.Version != 0
 	chosen := slices.ContainsFunc(s.Touched, func(prefix string) bool { return strings.HasPrefix(f.Prefix, prefix) })
+	shared := slices.ContainsFunc(s.others, func(key string) bool { return strings.HasPrefix(key, f.Prefix) })
 	switch {
-	case hidden || chosen || !f.SuitsTouch(s.Samples):
+	case hidden || chosen || shared || !f.SuitsTouch(s.Samples):
 		return preset.Touch{}, false
 	case s.Policies == nil || s.Version >= fsm.VersionLocalTouches: // the sessions of a Redis server move to a new cluster
 		return preset.LocalTouch, true

@@ -1,9 +1,7 @@
 package preset
 
 import (
-	"bytes"
 	"cmp"
-	"maps"
 	"slices"
 	"strings"
 
@@ -18,62 +16,118 @@ type Sample struct {
 	Fields map[string][]byte // of a hash; nil for a string
 }
 
+// Fields returns the fields that the Sample of a hash needs.
+func Fields() (names []string) {
+	for _, p := range All() {
+		if p.Field != "" {
+			names = append(names, p.Field, p.EndedField)
+		}
+	}
+	return names
+}
+
 // Finding is a framework whose sessions are among the samples.
 type Finding struct {
 	Preset Preset
 	Prefix string // as found, which need not be the preset's
 	Guess  string // the guess that gave most users; "" if the default path gave some, or no guess did
+	Shape  string // the SHAPE that keeps other keys under the prefix out; "" if the preset's will do
 
 	Users, None, Unreadable int // samples by outcome
 	Unfit                   int // of Unreadable: the format is right, but the path leads to no id
+	Recognized              int // samples whose values show the framework
+
+	Guest  string // the most frequent of GuestIDs; "" if no sample has one
+	Guests int    // of Users: those with that id
+
+	// Doubt says why a person should look at the finding before its policies are set, as the end of a sentence. It is "" if
+	// the samples leave none.
+	Doubt string
+
+	samples []Sample // those that belong to the prefix
+	ids     []string // the user of each, or ""
 }
 
-// Detect returns a finding for each prefix that holds sessions, those with most users first. Of
-// presets that share a prefix it picks the one that reads the samples best: without a logged-in
-// sample, Fastify passes for Express.
-func Detect(samples []Sample) []Finding {
-	var scanner scan.Scanner
-	var all []Finding
+// Detect is DetectWith without hints.
+func Detect(samples []Sample) []Finding { return DetectWith(samples, Hints{}) }
+
+// DetectWith returns a finding for each prefix that holds sessions, those with most users first. It recognizes sessions by their
+// values under any prefix, and tries other values under the default prefixes and the hints. Without a login by Passport, a
+// release of Fastify before 11.2 passes for Express.
+func DetectWith(samples []Sample, hints Hints) (all []Finding) {
+	var readers []*reader
+	scanner := new(scan.Scanner)
 	for _, p := range All() {
-		guesses := p.Guesses
-		if p.User != "" {
-			guesses = []string{""}
-		}
-		for _, prefix := range p.prefixes(samples) {
-			for _, guess := range guesses {
-				f := Finding{Preset: p, Prefix: prefix, Guess: guess}
-				f.count(&scanner, samples)
-				if f.Users == 0 {
-					f.Guess = ""
-				}
-				// Without a prefix, only a readable value suggests a session.
-				if f.Users+f.None > 0 || f.Unreadable > 0 && prefix != "" {
-					all = append(all, f)
-				}
+		readers = append(readers, p.reader(scanner, ""))
+	}
+	places := sortByPrefix(samples, readers, hints)
+	prefixes := map[string]int{} // of each framework
+	for prefix, place := range places {
+		var candidates []Finding
+		for _, r := range readers {
+			if f, ok := r.examine(prefix, place); ok {
+				candidates = append(candidates, f)
 			}
 		}
-	}
-	slices.SortStableFunc(all, func(a, b Finding) int { return cmp.Or(b.Users-a.Users, b.None+b.Unfit-a.None-a.Unfit) })
-	var best []Finding
-	for _, f := range all {
-		if !slices.ContainsFunc(best, func(b Finding) bool { return b.Prefix == f.Prefix }) {
-			best = append(best, f)
+		if len(candidates) > 0 {
+			best := slices.MaxFunc(candidates, func(a, b Finding) int { return slices.Compare(a.rank(), b.rank()) })
+			prefixes[best.Preset.Name]++
+			all = append(all, best)
 		}
 	}
-	for i, f := range best {
+	for i, f := range all {
+		all[i].Doubt = cmp.Or(f.doubtAboutPrefix(places[f.Prefix], prefixes[f.Preset.Name]), f.Doubt)
+	}
+	slices.SortFunc(all, func(a, b Finding) int { return cmp.Or(b.Users-a.Users, cmp.Compare(a.Prefix, b.Prefix)) })
+	return all
+}
+
+// rank orders the findings for one prefix, the best last.
+func (f Finding) rank() []int {
+	guessed := min(len(f.Guess), 1)
+	return []int{min(f.Users, 1), min(f.Recognized, 1), -guessed, f.Users, f.Recognized, f.None + f.Unfit}
+}
+
+// examine returns what a preset finds at a place, and whether anything suggests it.
+func (r *reader) examine(prefix string, place *place) (_ Finding, ok bool) {
+	recognized := slices.DeleteFunc(slices.Clone(place.samples), func(s Sample) bool { return !r.recognizes(s) })
+	usual := r.isDefault(prefix)
+	if len(recognized) == 0 && !usual && !place.hinted {
+		return Finding{}, false
+	}
+	shape, shapeDoubt := r.narrow(prefix, place.samples, recognized)
+	narrowed := r.Preset
+	narrowed.Shape = cmp.Or(shape, r.Shape)
+	f, rivals := narrowed.findUsers(r.scanner, prefix, place.samples)
+	f.Preset, f.Shape, f.Recognized = r.Preset, shape, len(recognized)
+	f.findGuest()
+	f.Doubt = cmp.Or(shapeDoubt, f.doubtAboutValues(), f.doubtAboutPath(rivals), f.doubtAboutGuest())
+	// Only under a framework's own prefix does an unreadable value suggest a session.
+	return f, f.Recognized+f.Users+f.None > 0 || f.Unreadable > 0 && usual && prefix != ""
+}
+
+func (p *Preset) isDefault(prefix string) bool {
+	return prefix == p.Prefix || prefix == cmp.Or(p.OtherPrefix, p.Prefix)
+}
+
+// findUsers returns the finding of the default path, or if that has no user, of the best guess. It also returns those of all
+// guesses that have users.
+func (p Preset) findUsers(scanner *scan.Scanner, prefix string, samples []Sample) (best Finding, guessed []Finding) {
+	best = p.reader(scanner, "").count(prefix, samples)
+	if best.Users+best.None+best.Unfit == 0 {
+		return best, nil // no path leads into another format
+	}
+	for _, guess := range p.allGuesses() {
+		f := p.reader(scanner, guess).count(prefix, samples)
+		f.Guess = guess
 		if f.Users > 0 {
-			continue
-		}
-		for _, guess := range f.Preset.allGuesses() { // the application may have a login of its own
-			guessed := Finding{Preset: f.Preset, Prefix: f.Prefix, Guess: guess}
-			guessed.count(&scanner, samples)
-			if guessed.Users > best[i].Users {
-				best[i] = guessed
-			}
+			guessed = append(guessed, f)
 		}
 	}
-	slices.SortStableFunc(best, func(a, b Finding) int { return b.Users - a.Users })
-	return best
+	if len(guessed) > 0 && (best.Users == 0 || p.User == "") {
+		best = slices.MaxFunc(guessed, func(a, b Finding) int { return a.Users - b.Users })
+	}
+	return best, guessed
 }
 
 // allGuesses returns Guesses, and then the paths into Objects.
@@ -87,33 +141,6 @@ func (p Preset) allGuesses() []string {
 	return all
 }
 
-// prefixes returns the default ones, and those that the samples show.
-func (p Preset) prefixes(samples []Sample) []string {
-	prefixes := map[string]bool{p.Prefix: true, cmp.Or(p.OtherPrefix, p.Prefix): true}
-	for _, s := range samples {
-		if id := p.idLength(s); id > 0 && len(s.Key) >= id {
-			prefixes[s.Key[:len(s.Key)-id]] = true
-		}
-	}
-	return slices.Sorted(maps.Keys(prefixes))
-}
-
-// idLength returns how long the id in a sample's key is, if the sample is recognisably a session of a framework whose
-// prefix follows its settings. Otherwise it returns 0.
-func (p Preset) idLength(s Sample) int {
-	has := func(text string) bool { return bytes.Contains(s.Value, []byte(text)) }
-	switch {
-	// A serialized string that holds a CSRF token or, encrypted, the base64 of {"iv":.
-	case p.Name == "laravel" && bytes.HasPrefix(s.Value, []byte("s:")) && (has(`"_token"`) || has(`:"eyJpdiI6`)):
-		return 40
-	case p.Name == "django" && strings.HasSuffix(s.Key[:max(0, len(s.Key)-32)], djangoCache):
-		return 32
-	case p.Name == "better-auth" && bytes.HasPrefix(s.Value, []byte(`{"session":{`)) && has(`"userId":`):
-		return 32
-	}
-	return 0
-}
-
 // CachedDB counts the sessions of Django's cached_db engine, which no policy can end: Django reads them from its database again.
 func CachedDB(samples []Sample) (n int) {
 	for _, s := range samples {
@@ -124,49 +151,25 @@ func CachedDB(samples []Sample) (n int) {
 	return n
 }
 
-// Try counts the samples as a rule in force would. Its Preset has no name.
+// Try counts the samples as a rule in force would, but with guests among the users. Its Preset has no name.
 func Try(rule *session.Rule, samples []Sample) Finding {
-	f := Finding{Preset: Preset{Shape: rule.Shape.String(), Field: rule.Field, EndedField: rule.Ended}, Prefix: rule.Prefix}
-	f.countAt(new(scan.Scanner), rule.Path, rule.Shape, samples)
+	p := Preset{Shape: rule.Shape.String(), Field: rule.Field, EndedField: rule.Ended}
+	r := reader{p, rule.Path, rule.Shape, new(scan.Scanner)}
+	f := r.count(rule.Prefix, samples)
+	f.findGuest()
 	return f
 }
 
-func (f *Finding) count(scanner *scan.Scanner, samples []Sample) {
-	path, pathErr := f.Preset.Path(f.Guess)
-	shape, shapeErr := scan.ParseShape(f.Preset.Shape)
-	if err := cmp.Or(pathErr, shapeErr); err != nil {
-		panic("preset: the table is invalid: " + err.Error())
-	}
-	f.countAt(scanner, path, shape, samples)
-}
-
-func (f *Finding) countAt(scanner *scan.Scanner, path scan.Path, shape scan.Shape, samples []Sample) {
-	for _, sample := range samples {
-		id, ok := strings.CutPrefix(sample.Key, f.Prefix)
-		if !ok || !shape.Match(id) || (sample.Fields != nil) != (f.Preset.Field != "") {
+// InForce returns the rule that is meant for the sessions of a finding, or nil, and what Try says about them. That is the rule
+// of its prefix, or that of a shorter one which finds users in them.
+func (f Finding) InForce(rules *session.Rules) (*session.Rule, Finding) {
+	for _, rule := range slices.Backward(rules.All()) {
+		if !strings.HasPrefix(f.Prefix, rule.Prefix) {
 			continue
 		}
-		switch found := f.Preset.find(scanner, path, sample); {
-		case found.Outcome == scan.User:
-			f.Users++
-		case found.Outcome == scan.None:
-			f.None++
-		case found.Reason == scan.Unfit:
-			f.Unreadable++
-			f.Unfit++
-		case found.Reason != scan.Stray:
-			f.Unreadable++
+		if tried := Try(rule, f.samples); rule.Prefix == f.Prefix || tried.Users > 0 {
+			return rule, tried
 		}
 	}
-}
-
-func (p Preset) find(scanner *scan.Scanner, path scan.Path, sample Sample) scan.Result {
-	if p.Field == "" {
-		return scanner.Find(path, sample.Value)
-	}
-	value, ok := sample.Fields[p.Field]
-	if ended, _ := scanner.JavaZero(sample.Fields[p.EndedField]); ended || !ok {
-		return scan.Result{Outcome: scan.None}
-	}
-	return scanner.Find(path, value)
+	return nil, Finding{}
 }

@@ -1,6 +1,7 @@
 package preset
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -22,12 +23,25 @@ var (
 // SuitsTouch reports whether the framework gains by the policy TOUCH, and its prefix holds nothing but sessions. The policy
 // knows no shape, so it would also delay the expiry of other keys, such as the expires: keys of Spring's indexed repository.
 func (f Finding) SuitsTouch(samples []Sample) bool {
-	shape, err := scan.ParseShape(f.Preset.Shape)
+	shape, err := scan.ParseShape(cmp.Or(f.Shape, f.Preset.Shape))
 	if err != nil || !f.Preset.Touches || f.Prefix == "" {
 		return false
 	}
+	r := reader{Preset: f.Preset, scanner: new(scan.Scanner)} // it needs no path to tell a counter
 	return !slices.ContainsFunc(samples, func(s Sample) bool {
 		id, covered := strings.CutPrefix(s.Key, f.Prefix)
-		return covered && !shape.Match(strings.TrimSuffix(id, f.Preset.LockSuffix))
+		if !covered {
+			return false
+		}
+		isCounter := s.Value != nil && r.find(s).Reason == scan.Stray
+		isHash := s.Fields != nil && r.Field == ""
+		return isCounter || isHash || !shape.Match(strings.TrimSuffix(id, f.Preset.LockSuffix)) || r.alwaysWrites(s)
 	})
+}
+
+// alwaysWrites reports whether a session shows that its application sends no touches. Fastify saves through a script from 11.2 on,
+// and with a maxAge it changes the value each time.
+func (p *Preset) alwaysWrites(s Sample) bool {
+	hasMaxAge := s.has(`"originalMaxAge":`) && !s.has(`"originalMaxAge":null`)
+	return p.Name == "fastify" && (hasMaxAge || s.has(fastifyMetadata))
 }

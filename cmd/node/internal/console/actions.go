@@ -83,7 +83,7 @@ func setPolicy(r *request) (any, error) {
 
 func setPreset(r *request) (any, error) {
 	args := redis.Args{"PRESET", r.Form.Get("name")}
-	for _, option := range []string{"prefix", "path"} {
+	for _, option := range []string{"prefix", "path", "guest"} {
 		if value := r.Form.Get(option); value != "" {
 			args = args.Add(option, value)
 		}
@@ -108,6 +108,9 @@ func revokeSessions(r *request) (any, error) {
 	answer := object{"revoked": revoked, "unreadable": 0}
 	if all {
 		answer["unreadable"] = r.console.Node.Status().Counts.Sessions.Unreadable
+	}
+	if all && revoked == 0 && err == nil {
+		r.console.addDoubt(answer)
 	}
 	return answer, err
 }

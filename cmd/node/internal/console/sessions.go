@@ -10,6 +10,7 @@ import (
 
 	"holdfast/cmd/node/internal/retry"
 	"holdfast/cmd/node/transfer"
+	"holdfast/fsm"
 	"holdfast/fsm/session/preset"
 )
 
@@ -86,8 +87,24 @@ func listSessions(r *request) (any, error) {
 		return nil, err
 	}
 	all, err := redis.Values(r.do("SESSION", "LIST", r.Form.Get("user")))
-	return object{"total": len(all), "sessions": objectsOf(all[max(0, len(all)-maxListedSessions):]),
-		"unreadable": r.console.Node.Status().Counts.Sessions.Unreadable}, err
+	answer := object{"total": len(all), "sessions": objectsOf(all[max(0, len(all)-maxListedSessions):]),
+		"unreadable": r.console.Node.Status().Counts.Sessions.Unreadable}
+	if len(all) == 0 && err == nil {
+		r.console.addDoubt(answer)
+	}
+	return answer, err
+}
+
+// addDoubt says in an answer why a user without sessions in the index may be logged in all the same, if there is a reason.
+func (c *Console) addDoubt(answer object) {
+	audits := c.Node.AuditPolicies()
+	switch {
+	case len(audits) == 0:
+	case !slices.ContainsFunc(audits, func(a fsm.PolicyAudit) bool { return a.HadUser }):
+		answer["doubt"] = "no session policy has ever found a user"
+	case slices.ContainsFunc(audits, func(a fsm.PolicyAudit) bool { return a.Warning != "" || a.Missed != nil }):
+		answer["doubt"] = "a session policy misses its sessions"
+	}
 }
 
 // objectOf converts a reply that is a map.
@@ -159,7 +176,7 @@ func detectFrameworks(r *request) (any, error) {
 	found := []object{}
 	for _, f := range preset.Detect(sampled.Samples) {
 		framework := object{"name": f.Preset.Name, "prefix": strings.ToValidUTF8(f.Prefix, "?"), "path": f.Guess,
-			"users": f.Users, "anonymous": f.None, "unreadable": f.Unreadable}
+			"users": f.Users, "anonymous": f.None, "unreadable": f.Unreadable, "guest": f.Guest, "shape": f.Shape, "doubt": f.Doubt}
 		touch, ok := sampled.ProposeTouch(f)
 		if ok {
 			framework["touch"] = object{"value": touch.Value, "caveat": touch.Caveat}

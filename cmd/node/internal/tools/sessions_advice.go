@@ -11,24 +11,77 @@ import (
 	"holdfast/fsm/session/preset"
 )
 
+// report prints the findings with the commands that would protect their sessions.
+func (d *detectCommand) report(w io.Writer, sampled transfer.Sampled) error {
+	findings, err := d.detect(w, sampled)
+	for _, f := range findings {
+		printFinding(w, f)
+		if f.Users == 0 {
+			adviseByHand(w, f)
+			continue
+		}
+		advise(w, f, sampled)
+		adviseTouch(w, f, sampled)
+	}
+	d.reportPolicies(w, sampled, findings)
+	return err
+}
+
 // advise prints the command for a finding with users, unless the policies in force do as well.
 func advise(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
-	inForce := session.Compile(sampled.Policies).Of(f.Prefix)
-	if inForce != nil && inForce.User != "" {
-		faults := shortcomings(inForce, f, sampled.Samples)
-		if len(faults) == 0 && f.Unreadable > 0 {
+	rule, tried := f.InForce(session.Compile(sampled.Policies))
+	if rule != nil && rule.User != "" {
+		faults := shortcomings(rule, f, tried)
+		switch {
+		case len(faults) > 0:
+			fmt.Fprintf(w, "The policy in force %s.\n", strings.Join(faults, ", and "))
+		case tried.Guest != "" && rule.Guest == "":
+			fmt.Fprintf(w, "The policy in force takes %s for a user. If it stands for guests, paste into redis-cli:\n\n    %s\n",
+				tried.Guest, cliLine([]string{"POLICY", "SET", rule.Prefix, "GUEST", tried.Guest}))
+			return
+		case f.Unreadable > 0:
 			fmt.Fprintln(w, "The policy in force fits the readable sessions, and no preset does better. SESSION EXPLAIN says why a key is unreadable.")
 			return
-		}
-		if len(faults) == 0 {
+		default:
 			fmt.Fprintln(w, "The policy in force fits.")
 			return
 		}
-		fmt.Fprintf(w, "The policy in force %s.\n", strings.Join(faults, ", and "))
 	} else if sampled.Policies != nil {
 		fmt.Fprintln(w, "No policy finds the users under this prefix.")
 	}
-	fmt.Fprintf(w, "Paste into redis-cli:\n\n    %s\n", presetCommand(f))
+	if f.Doubt != "" {
+		fmt.Fprintf(w, "Check the command first, because %s.\n", f.Doubt)
+	}
+	fmt.Fprintf(w, "Paste into redis-cli:\n\n%s", presetLines(f))
+}
+
+// adviseByHand says what an operator can do about a finding that is not ready to be applied.
+func adviseByHand(w io.Writer, f preset.Finding) {
+	switch {
+	case f.Users > 0:
+		fmt.Fprintln(w, "If this is right, paste it into redis-cli:")
+	case f.Unfit > 0:
+		f.Guess = "NAME.PROPERTY"
+		fmt.Fprintln(w, "The session holds its user as an object. Name the property with the id:")
+	case f.None > 0:
+		f.Guess = "NAME"
+		fmt.Fprintln(w, "Log in and run this again. If somebody is logged in, replace NAME by the session's entry for the user:")
+	case f.Unreadable > 0:
+		fmt.Fprintln(w, "The values may be encrypted, compressed or in another format. The application can name the user with SESSION SETUSER.")
+		return
+	default:
+		fmt.Fprintln(w, "The ids are not those that the framework makes by default. Follow the preset with a POLICY SET of their SHAPE:")
+	}
+	fmt.Fprintf(w, "\n%s", presetLines(f))
+}
+
+// presetLines returns the commands that set the session policies of a finding.
+func presetLines(f preset.Finding) string {
+	lines := "    " + cliLine(presetWords(f)) + "\n"
+	if f.Shape != "" {
+		lines += "    " + cliLine([]string{"POLICY", "SET", f.Prefix, "SHAPE", f.Shape}) + "\n"
+	}
+	return lines
 }
 
 // adviseTouch prints the policy TOUCH as a choice, with what it gives up.
@@ -41,9 +94,9 @@ func adviseTouch(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 }
 
 // shortcomings says in what a rule is worse than the preset of a finding.
-func shortcomings(rule *session.Rule, f preset.Finding, samples []preset.Sample) (faults []string) {
-	if users := preset.Try(rule, samples).Users; users < f.Users {
-		faults = append(faults, fmt.Sprintf("finds %d of these %d users, with USER %s", users, f.Users, cliWord(rule.User)))
+func shortcomings(rule *session.Rule, f, tried preset.Finding) (faults []string) {
+	if tried.Users < f.Users {
+		faults = append(faults, fmt.Sprintf("finds %d of these %d users, with USER %s", tried.Users, f.Users, cliWord(rule.User)))
 	}
 	switch {
 	case rule.Fence == 0:

@@ -18,7 +18,8 @@ type revokeCommand struct {
 }
 
 func (revokeCommand) Help() string {
-	return `The node must run with --http. The exit status is 1 if some sessions cannot be read, since they may be this user's.
+	return `The node must run with --http. The exit status is 1 if the user may still be logged in: some sessions cannot be read,
+no policy has ever found a user, or none was revoked while a policy misses its sessions.
 
     holdfast sessions revoke 4711 --block 30s`
 }
@@ -38,6 +39,7 @@ func (r *revokeCommand) Run() error {
 	var answer struct {
 		Revoked    int
 		Unreadable *int
+		Doubt      string
 	}
 	if err := r.post(context.Background(), "sessions/revoke", form, &answer); err != nil {
 		return err
@@ -48,6 +50,8 @@ func (r *revokeCommand) Run() error {
 		return fmt.Errorf("the node at %s is of an earlier release: it ignores --block, and does not say whether sessions are unreadable", r.at.base.Host)
 	case *answer.Unreadable > 0:
 		return fmt.Errorf("unreadable sessions may have been missed: the cluster has %d, and SESSION STATS shows under which prefix", *answer.Unreadable)
+	case answer.Doubt != "":
+		return fmt.Errorf("the user may still be logged in, because %s: run holdfast sessions detect --apply, and revoke again", answer.Doubt)
 	}
 	return nil
 }

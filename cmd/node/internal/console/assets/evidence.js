@@ -5,7 +5,8 @@ import { button, card, code, empty, field, form, h, loading, number, table, time
 
 /**
  * @typedef {{prefix: string, warning: string | null} & Record<string, number>} Stats
- * @typedef {{at: number, handle: string, prefix: string, command: string, user: string | null, cause: string, observed: number}} Drop
+ * @typedef {{at: number, handle: string, prefix: string, command: string, user: string | null, cause: string, observed: number,
+ *   note?: string}} Drop
  * @typedef {{until: number, drops: string, observed: number}} Fence
  * @typedef {{handle: string, state: string, user: string | null, reason: string | null, expires: number | null, 'limited-by': string | null,
  *   policies: {prefix: string, kind: string, value: string}[], fences: Fence[]}} Explanation
@@ -69,7 +70,7 @@ function dropped({ dropped }) {
   const action = (d) => d.cause === 'blocked' && d.user ? lift({ user: d.user }) : lift({ handle: d.handle })
   return table('The latest dropped writes', ['Time', 'Handle', 'Prefix', 'Command', 'User', 'Cause', ...liftable ? ['Action'] : []],
     dropped.map((d) => [time(d.at), code(d.handle), code(d.prefix || '""'), d.command, d.user ?? '–',
-      causes[d.cause] + (d.observed ? ' (only observed)' : ''), ...liftable ? [action(d)] : []]))
+      causes[d.cause] + (d.observed ? ` (only observed${d.note ? `: ${d.note}` : ''})` : ''), ...liftable ? [action(d)] : []]))
 }
 
 /** @param {Record<string, string>} what a handle or a user */

@@ -8,11 +8,12 @@ import { button, card, choice, code, count, empty, field, form, h, loading, numb
  * @typedef {{handle: string, prefix: string, db: number, began: number, seen: number, expires: number | null}} Session
  * @typedef {{prefix: string, kind: string, value: string}} Policy
  * @typedef {{value: string, caveat: string}} Touch
- * @typedef {{name: string, prefix: string, path: string, users: number, anonymous: number, unreadable: number, touch?: Touch}} Framework
+ * @typedef {{name: string, prefix: string, path: string, users: number, anonymous: number, unreadable: number,
+ *   guest: string, shape: string, doubt: string, touch?: Touch}} Framework
  * @typedef {{at: number, logins: number, endings: number, dropped: number}} Minute
  */
 
-const sessionKinds = ['user', 'fence', 'mark', 'lifetime', 'idle', 'cap', 'probation', 'shape', 'field', 'ended']
+const sessionKinds = ['user', 'guest', 'fence', 'mark', 'lifetime', 'idle', 'cap', 'probation', 'shape', 'field', 'ended']
 
 /** @param {AbortSignal} signal */
 export function sessionsView(signal) {
@@ -66,9 +67,10 @@ function finder() {
 
   /** @param {string} user */
   const find = (user) => fill(found, async () => {
-    /** @type {{total: number, sessions: Session[], unreadable: number}} */
-    const { total, sessions, unreadable } = await get('sessions/list', { user })
+    /** @type {{total: number, sessions: Session[], unreadable: number, doubt?: string}} */
+    const { total, sessions, unreadable, doubt } = await get('sessions/list', { user })
     if (!total && unreadable) return empty(`No session of ${user} was found`, missed(unreadable))
+    if (doubt) return empty(`No session of ${user} was found`, `The user may be logged in all the same, because ${doubt}.`)
     if (!total) return empty(`${user} has no sessions`, 'The id must be exactly what the application stores in the session.')
     const revocable = may('session|revoke')
     return [
@@ -81,8 +83,16 @@ function finder() {
   return [form('row', ({ user }) => find(user), field('User id', 'user', { required: true }), h('button.primary', {}, 'Find sessions')), found]
 }
 
+/**
+ * The route takes an empty prefix for the preset's own, which is right only for Koa.
+ * @param {Framework} f
+ */
+const hasPresetRoute = (f) => f.prefix !== '' || f.name === 'koa'
+
 /** @param {Framework} f */
 function nextStep(f) {
+  if (f.users && f.doubt) return `Check them with holdfast sessions detect, because ${f.doubt}.`
+  if (f.users && !hasPresetRoute(f)) return 'holdfast sessions detect --apply sets their preset.'
   if (f.users) return 'The preset lets you find and revoke them.'
   if (!f.anonymous) return 'Their values cannot be read: they may be encrypted, compressed or in another format.'
   return 'Log in to the application and reload, so that the user can be located.'
@@ -107,9 +117,11 @@ function policies(offer) {
   const usePreset = (f, touch) => ask({
     title: `Use the ${f.name} preset${touch ? ' and the touch policy' : ''}?`, verb: 'Set the policies',
     effect: `Keys under ${f.prefix} are indexed by user, and a late write can no longer undo a logout. No session ends.`
+      + (f.guest ? ` The user ${f.guest} counts as a guest.` : '')
       + (touch ? ` With TOUCH ${touch.value}, extending a session rarely needs a write. ${touch.caveat}` : ''),
     async run() {
-      const outcome = await change('policies/preset', { name: f.name, prefix: f.prefix, path: f.path })
+      const outcome = await change('policies/preset', { name: f.name, prefix: f.prefix, path: f.path, guest: f.guest })
+      if (f.shape) await change('policies', { prefix: f.prefix, kind: 'shape', value: f.shape })
       return touch ? change('policies', { prefix: f.prefix, kind: 'touch', value: touch.value }) : outcome
     },
   })
@@ -123,7 +135,7 @@ function policies(offer) {
     h('div', {}, h('strong', {}, `These look like ${f.name} sessions.`),
       h('p', {}, `${count(f.users + f.anonymous + f.unreadable, 'sampled key')} under `, code(f.prefix), `, ${number(f.users)} with a user. `,
         nextStep(f))),
-    f.users > 0 && may('policy|preset') && choices(f)))
+    f.users > 0 && hasPresetRoute(f) && may('policy|preset') && choices(f)))
     : h('div.health.info', {}, h('div', {}, h('strong', {}, 'No session policy is set, and no known framework was found.'),
       h('p', {}, 'Log in to your application and reload, or set the policy "user" below.')))
 

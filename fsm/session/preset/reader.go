@@ -1,0 +1,72 @@
+package preset
+
+import (
+	"cmp"
+	"strings"
+
+	"holdfast/fsm/session/scan"
+)
+
+// reader reads samples as a policy would.
+type reader struct {
+	Preset
+	path    scan.Path
+	shape   scan.Shape
+	scanner *scan.Scanner
+}
+
+// reader takes a guess, or "" for the default path. Without such a path, the first guess tells as much about the format as any.
+func (p Preset) reader(scanner *scan.Scanner, guess string) *reader {
+	if guess == "" && p.User == "" {
+		guess = p.Guesses[0]
+	}
+	path, pathErr := p.Path(guess)
+	shape, shapeErr := scan.ParseShape(p.Shape)
+	if err := cmp.Or(pathErr, shapeErr); err != nil {
+		panic("preset: the table is invalid: " + err.Error())
+	}
+	return &reader{p, path, shape, scanner}
+}
+
+// covers reports whether a policy on a prefix would apply to a key.
+func (r *reader) covers(prefix, key string) bool {
+	id, ok := strings.CutPrefix(key, prefix)
+	return ok && r.shape.Match(id)
+}
+
+func (r *reader) find(s Sample) scan.Result {
+	if (s.Fields != nil) != (r.Field != "") {
+		return scan.Result{Outcome: scan.Unreadable, Reason: scan.Stray}
+	}
+	if r.Field == "" {
+		return r.scanner.Find(r.path, s.Value)
+	}
+	value, ok := s.Fields[r.Field]
+	if ended, _ := r.scanner.JavaZero(s.Fields[r.EndedField]); ended || !ok {
+		return scan.Result{Outcome: scan.None}
+	}
+	return r.scanner.Find(r.path, value)
+}
+
+// count returns what a policy on a prefix would find in the samples.
+func (r *reader) count(prefix string, samples []Sample) Finding {
+	f := Finding{Preset: r.Preset, Prefix: prefix, samples: samples, ids: make([]string, len(samples))}
+	for i, s := range samples {
+		if !r.covers(prefix, s.Key) {
+			continue
+		}
+		switch found := r.find(s); {
+		case found.Outcome == scan.User:
+			f.Users++
+			f.ids[i] = string(found.User)
+		case found.Outcome == scan.None:
+			f.None++
+		case found.Reason == scan.Unfit:
+			f.Unreadable++
+			f.Unfit++
+		case found.Reason != scan.Stray:
+			f.Unreadable++
+		}
+	}
+	return f
+}

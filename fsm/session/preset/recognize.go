@@ -1,0 +1,92 @@
+package preset
+
+import (
+	"bytes"
+	"regexp"
+	"strings"
+
+	"holdfast/fsm/session/scan"
+)
+
+// fastifyMetadata is in every session of @fastify/session from 11.2 on.
+const fastifyMetadata = `"__fastifySessionMetadata"`
+
+// The ends of keys that tell sessions from cached data, where a framework adds nothing of its own to the value.
+var (
+	railsKey   = regexp.MustCompile(`2::[0-9a-f]{64}$`)
+	gorillaKey = regexp.MustCompile(`[A-Z2-7]{52}$`)
+)
+
+var phpEntry = regexp.MustCompile(`^[^|:;"]+\|[A-Za-z][:;]`) // of PHP's default serializer, which only sessions use
+
+func (s Sample) has(text string) bool    { return bytes.Contains(s.Value, []byte(text)) }
+func (s Sample) begins(text string) bool { return bytes.HasPrefix(s.Value, []byte(text)) }
+
+// recognizes reports whether a sample is a session of the framework, whatever its prefix is.
+func (r *reader) recognizes(s Sample) bool {
+	const encrypted = `:"eyJpdiI6` // a string that begins with the base64 of {"iv":
+	if r.Name == "laravel" && s.begins("s:") && s.has(encrypted) {
+		return true
+	}
+	if !r.hasSigns(s) {
+		return false
+	}
+	found := r.find(s)
+	return found.Outcome != scan.Unreadable || found.Reason == scan.Unfit || r.Name == "django" || r.Name == "spring"
+}
+
+// hasSigns reports whether a sample has what the framework adds to every session, or to every login.
+func (p *Preset) hasSigns(s Sample) bool {
+	switch p.Name {
+	case "express":
+		passport := s.begins(`{"passport":{`) && strings.Contains(s.Key, ":") && !s.isKoas()
+		return (s.hasCookie() || passport) && !s.has(fastifyMetadata)
+	case "fastify":
+		return s.hasCookie() || s.has(fastifyMetadata)
+	case "koa":
+		return s.isKoas()
+	case "better-auth":
+		return s.begins(`{"session":{`) && s.has(`"userId":`)
+	case "authjs":
+		return s.has(`"sessionToken":`) && s.has(`"userId":`) && s.has(`"expires":`)
+	case "php":
+		return (phpEntry.Match(s.Value) || s.begins("a:") && hasPHPID(s.Key)) && !s.has("_sf2_")
+	case "laravel":
+		return s.begins("s:") && s.has(`"_token"`)
+	case "symfony":
+		return s.has("_sf2_")
+	case "django":
+		return strings.HasSuffix(s.Key[:max(0, len(s.Key)-32)], djangoCache)
+	case "flask":
+		return s.hasEntry("_permanent") || s.hasEntry("_fresh")
+	case "rails":
+		return strings.Contains(s.Key, "2::") && railsKey.MatchString(s.Key)
+	case "scs":
+		return s.has("Deadline") && s.has("Values")
+	case "gorilla":
+		return gorillaKey.MatchString(s.Key[max(0, len(s.Key)-52):])
+	case "spring":
+		return s.Fields[p.EndedField] != nil
+	}
+	return false
+}
+
+func (s Sample) hasCookie() bool { return s.has(`"originalMaxAge"`) || s.begins(`{"cookie":{`) }
+func (s Sample) isKoas() bool {
+	return s.has(`"_expire":`) && s.has(`"_maxAge":`) || s.has(`"_session":true`)
+}
+
+// hasEntry reports whether the value has a whole short string as JSON, pickle or MessagePack write it.
+func (s Sample) hasEntry(name string) bool {
+	length := byte(len(name))
+	return s.has(`"`+name+`"`) || s.has(string([]byte{length})+name) || s.has(string([]byte{0xa0 | length})+name)
+}
+
+// hasPHPID reports whether a key ends with an id of PHP that cannot be the hexadecimal hash of a cache.
+func hasPHPID(key string) bool {
+	id := key[max(0, len(key)-26):]
+	if len(id) < 26 || strings.Trim(id, "0123456789abcdefghijklmnopqrstuv") != "" {
+		return false
+	}
+	return strings.Trim(id, "0123456789abcdef") != "" || strings.Contains(strings.ToLower(key), "sess")
+}
