@@ -40,3 +40,17 @@ jobs:
       # Root installs packages and creates namespaces and cgroups.
       - run: sudo git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: sudo env "PATH=$PATH" REQUIRE_REFERENCE_REDIS=1 make test-long PART=${{ matrix.part }}
+
+  latest-frameworks:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 75
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 22
+      - run: sudo git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: sudo env "PATH=$PATH" scripts/test-latest

@@ -17,8 +17,8 @@
 //	unset       a logout removes only the user
 //	destroy     it deletes the session; cookie deletes the cookie too, and revoke is Better Auth's word
 //
-// They listen on $PORT and use the store at $REDIS_PORT. The other directories hold the applications of
-// docs/guide/frameworks.md.
+// They listen on $PORT and use the store at $REDIS_PORT. $KEY_PREFIX, if set, goes into the framework's setting for the
+// prefix or namespace of its keys. The other directories hold the applications of docs/guide/frameworks.md.
 package frameworks
 
 import (
@@ -46,13 +46,16 @@ type application struct {
 
 	logins, logouts string // its other ways; one that begins with / is a route
 	noSwitch        bool
+	noTouch         bool // it does not gain by the touch policy, although others with its preset do
 }
 
 const phpServer = "PHP_CLI_SERVER_WORKERS=4 php -d variables_order=EGPCS -S 127.0.0.1:$PORT "
 
 // applications are all but expressApplications.
 var applications = []application{
-	{name: "Fastify", options: "fastify", dir: "node", command: node("fastify.js"), logins: "keep", logouts: "unset destroy"},
+	{name: "Fastify", options: "fastify", dir: "node", command: node("fastify.js"), logins: "keep", logouts: "unset destroy", noTouch: true},
+	{name: "Fastify, session 11.1", options: "fastify", dir: "node", command: node("fastify.js"), logins: "keep", logouts: "unset destroy",
+		env: []string{"FASTIFY_SESSION=fastify-session-11.1"}},
 	{name: "Koa", options: "koa", dir: "node", command: node("koa.js"), logins: "keep clear", logouts: "unset destroy"},
 	{name: "Better Auth", options: "better-auth", dir: "node", command: node("better-auth.js"), logouts: "revoke", noSwitch: true},
 	{name: "Auth.js", options: "authjs", dir: "node", command: node("authjs.js"), noSwitch: true},
@@ -72,7 +75,7 @@ var applications = []application{
 	{name: "scs", options: "scs PATH userID", dir: "go", command: goRun("scs"), logins: "keep", logouts: "unset regenerate"},
 	{name: "gorilla", options: "gorilla PATH user_id", dir: "go", command: goRun("gorilla"), logins: "clear", logouts: "unset"},
 	{name: "Spring", options: "spring", dir: "../spring", command: spring, logouts: "/unset"},
-	{name: "Spring, indexed, own principal", options: "spring", dir: "../spring", command: spring, logouts: "/unset",
+	{name: "Spring, indexed, own principal", options: "spring", dir: "../spring", command: spring, logouts: "/unset", noTouch: true,
 		env:   []string{"CUSTOMERS=1", "SPRING_SESSION_DATA_REDIS_REPOSITORYTYPE=indexed"},
 		index: "spring:session:index:org.springframework.session.FindByIndexNameSessionRepository.PRINCIPAL_NAME_INDEX_NAME:"},
 }
@@ -132,7 +135,8 @@ func goRun(library string) func(*testing.T) string {
 }
 
 func spring(t *testing.T) string {
-	return strings.Join(suite.Java(t, "spring", filepath.Join(root(), "spring")), " ") + " --spring.data.redis.port=$REDIS_PORT"
+	return strings.Join(suite.Java(t, "spring", filepath.Join(root(), "spring")), " ") +
+		" --spring.data.redis.port=$REDIS_PORT ${KEY_PREFIX:+--spring.session.data.redis.namespace=$KEY_PREFIX}"
 }
 
 // start returns when the application listens. It ends with the test.

@@ -15,30 +15,60 @@ import (
 // CheckExpressFlows is CheckOtherFlows for Express, which needs only Node.js.
 func CheckExpressFlows(t *testing.T, steps int) { checkFlows(t, steps, expressApplications) }
 
-// CheckOtherFlows sends the same random requests to each application on redis-server and on a cluster with its preset, and
-// the responses must be equal. Then it adds slow requests at the cluster, and no session that has ended may return.
+// CheckOtherFlows sends the same random requests to each application on redis-server and on a cluster, and the responses must be
+// equal. Then it adds slow requests at the cluster, and no session that has ended may return. `holdfast sessions detect --apply`
+// sets the cluster up, for the application's default prefix and for a random one, which get half of the steps each.
 func CheckOtherFlows(t *testing.T, steps int) { checkFlows(t, steps, applications) }
 
 func checkFlows(t *testing.T, steps int, applications []application) {
 	seed, c := harness.Seed(t), suite.Start(t)
 	t.Logf("HOLDFAST_SEED=%d", seed)
 	agent, redis := suite.StartAgent(t, c, 1), suite.StartRedis(t)
+	started := 0
+	nextPort := func() int { // between those of the nodes and of the agent; PHP's workers are slow to free theirs
+		started++
+		return c.Base + 4 + started%5
+	}
 	for i, a := range applications {
 		t.Run(a.name, func(t *testing.T) {
-			deletePolicies(t, agent)
-			suite.MustDo(t, agent, "FLUSHALL")
-			suite.MustDo(t, agent, append([]string{"POLICY", "PRESET"}, strings.Fields(a.options)...)...)
-			ours, theirs := a.start(t, c.Base+4+2*i%5, agent), a.start(t, c.Base+4+(2*i+1)%5, redis)
-			f := &flow{application: a, t: t, dice: rand.New(rand.NewPCG(seed, uint64(i))), store: agent}
-			f.compare(ours.newBrowser(), theirs.newBrowser(), steps)
-			f.logInAfterEachEnding(ours)
-			for i := 0; i < steps/10 && !a.locks; i++ {
-				f.race(ours.newBrowser())
+			dice := rand.New(rand.NewPCG(seed, uint64(i)))
+			theirs := a.start(t, nextPort(), redis)
+			for _, prefix := range []string{"", randomPrefix(dice)} {
+				t.Run("prefix="+prefix, func(t *testing.T) {
+					deletePolicies(t, agent)
+					suite.MustDo(t, agent, "FLUSHALL")
+					f := &flow{application: a, t: t, dice: dice, store: agent}
+					if prefix != "" {
+						f.env = append([]string{"KEY_PREFIX=" + prefix}, a.env...)
+					}
+					ours := f.start(t, nextPort(), agent)
+					run{a, ours, agent}.setUp(prefix)
+					f.play(ours, theirs, steps/2)
+				})
 			}
-			suite.MustDo(t, agent, "SESSION", "CHECK")
 		})
 	}
 	suite.Agree(t, c)
+}
+
+// randomPrefix returns one or two words, each followed by a separator or by none.
+func randomPrefix(dice *rand.Rand) (prefix string) {
+	for range 1 + dice.IntN(2) {
+		for range 2 + dice.IntN(7) {
+			prefix += string(rune('a' + dice.IntN(26)))
+		}
+		prefix += []string{":", "_", "-", ".", ""}[dice.IntN(5)]
+	}
+	return prefix
+}
+
+func (f *flow) play(ours, theirs *site, steps int) {
+	f.compare(ours.newBrowser(), theirs.newBrowser(), steps)
+	f.logInAfterEachEnding(ours)
+	for i := 0; i < steps/10 && !f.locks; i++ {
+		f.race(ours.newBrowser())
+	}
+	suite.MustDo(f.t, f.store, "SESSION", "CHECK")
 }
 
 // CheckLoginThatClears runs an Express application whose login empties the session, and so discards its mark. The preset

@@ -140,14 +140,49 @@ func (r run) detect() []string {
 		strings.Count(text, "POLICY PRESET") != 1 || !strings.Contains(text, command) {
 		r.t.Fatalf("want three users and %sholdfast sessions detect: %v\n%s", command, err, out)
 	}
-	name, _, _ := strings.Cut(r.options, " ")
-	p, _ := preset.Lookup(name)
 	touch := touchCommand.FindAllString(string(out), -1)
-	want := p.Touches && r.index == "" // Spring's indexed repository has other keys under the prefix
-	if (len(touch) == 1) != want {
-		r.t.Fatalf("want a touch policy: %v\n%s", want, out)
+	if (len(touch) == 1) != r.gainsByTouch() {
+		r.t.Fatalf("want a touch policy: %v\n%s", r.gainsByTouch(), out)
 	}
 	return append([]string{command}, touch...)
+}
+
+func (a application) gainsByTouch() bool {
+	p, _ := preset.Lookup(strings.Fields(a.options)[0])
+	return p.Touches && !a.noTouch
+}
+
+var (
+	appliedPreset = regexp.MustCompile(`(?m)^Set: POLICY PRESET (.*)$`)
+	prefixOption  = regexp.MustCompile(` PREFIX \S+`)
+)
+
+// setUp logs two users in, and leaves the rest to `holdfast sessions detect --apply`. prefix is the application's $KEY_PREFIX.
+func (r run) setUp(prefix string) {
+	laptop, other := r.newBrowser().logIn(user), r.newBrowser().logIn(otherUser)
+	apply := func() string {
+		out, err := exec.Command(suite.Binary, "sessions", "detect", "--apply", "--from", "redis://"+r.store.Addr).CombinedOutput()
+		if err != nil || !strings.Contains(string(out), "knows 2 sessions of 2 users") {
+			r.t.Fatalf("holdfast sessions detect --apply: %v\n%s", err, out)
+		}
+		return string(out)
+	}
+	out := apply()
+	set := appliedPreset.FindAllStringSubmatch(out, -1)
+	fits := len(set) == 1 && set[0][1] == r.options
+	if len(set) == 1 && prefix != "" {
+		fits = strings.Contains(set[0][1], " PREFIX "+prefix) &&
+			prefixOption.ReplaceAllString(set[0][1], "") == prefixOption.ReplaceAllString(r.options, "")
+	}
+	if !fits || touchCommand.MatchString(out) != r.gainsByTouch() {
+		r.t.Fatalf("want the preset %s for the prefix %q, and a touch policy: %v\n%s", r.options, prefix, r.gainsByTouch(), out)
+	}
+	if again := apply(); strings.Contains(again, "Set:") {
+		r.t.Fatalf("a second run has changed the policies:\n%s", again)
+	}
+	r.replies(1, "SESSION", "REVOKE", "USER", user)
+	laptop.sees(loggedOut)
+	other.sees(otherUser + " 1")
 }
 
 func (r run) paste(command string) {

@@ -64,6 +64,8 @@ cache = {'BACKEND': 'django.core.cache.backends.redis.RedisCache', 'LOCATION': '
 if 'JSON' in os.environ:
     cache.update(BACKEND='django_redis.cache.RedisCache', KEY_PREFIX='shop',
                  OPTIONS={'SERIALIZER': 'django_redis.serializers.json.JSONSerializer'})
+if 'KEY_PREFIX' in os.environ:
+    cache.update(KEY_PREFIX=os.environ['KEY_PREFIX'])
 
 settings.configure(
     SECRET_KEY='of the tests',

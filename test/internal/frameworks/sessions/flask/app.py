@@ -9,6 +9,8 @@ from redis import Redis
 
 app = Flask(__name__)
 app.config.update(SECRET_KEY='of the tests', SESSION_TYPE='redis', SESSION_REDIS=Redis('127.0.0.1', int(os.environ['REDIS_PORT'])))
+if 'KEY_PREFIX' in os.environ:
+    app.config.update(SESSION_KEY_PREFIX=os.environ['KEY_PREFIX'])
 Session(app)
 
 

@@ -21,7 +21,11 @@ func main() {
 
 func withSCS(address string) http.Handler {
 	manager := scs.New()
-	manager.Store = goredisstore.New(redis.NewClient(&redis.Options{Addr: address, ReadTimeout: -1}))
+	client := redis.NewClient(&redis.Options{Addr: address, ReadTimeout: -1})
+	manager.Store = goredisstore.New(client)
+	if prefix := os.Getenv("KEY_PREFIX"); prefix != "" {
+		manager.Store = goredisstore.NewWithPrefix(client, prefix)
+	}
 	return manager.LoadAndSave(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch ctx, way := r.Context(), r.FormValue("way"); {
 		case r.URL.Path == "/logout":
@@ -62,6 +66,9 @@ func withSCS(address string) http.Handler {
 func withGorilla(address string) http.Handler {
 	store, err := redistore.NewRediStore(4, "tcp", address, "", "", []byte("of the tests"))
 	check(err)
+	if prefix := os.Getenv("KEY_PREFIX"); prefix != "" {
+		store.SetKeyPrefix(prefix)
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		session, err := store.Get(r, "session")
 		check(err)

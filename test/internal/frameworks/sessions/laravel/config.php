@@ -26,7 +26,7 @@ return [
     'cache' => ['prefix' => 'laravel_cache', 'stores' => ['redis' => ['driver' => 'redis']]],
     'database' => ['redis' => [
         'client' => 'phpredis',
-        'options' => ['prefix' => 'laravel_database_'],
+        'options' => ['prefix' => getenv('KEY_PREFIX') ?: 'laravel_database_'],
         'default' => ['host' => '127.0.0.1', 'port' => getenv('REDIS_PORT')],
     ]],
     'logging' => ['default' => 'errorlog', 'channels' => ['errorlog' => ['driver' => 'errorlog']]],

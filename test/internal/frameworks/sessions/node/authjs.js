@@ -4,9 +4,9 @@ import { UnstorageAdapter } from '@auth/unstorage-adapter'
 import express from 'express'
 import { createStorage } from 'unstorage'
 import redis from 'unstorage/drivers/redis'
-import { page, pause, secret, url, visit } from './users.js'
+import { page, pause, prefix, secret, url, visit } from './users.js'
 
-const storage = createStorage({ driver: redis({ url }) })
+const storage = createStorage({ driver: redis({ url, base: prefix }) })
 const adapter = UnstorageAdapter(storage)
 let link
 

@@ -5,7 +5,7 @@ import { memoryAdapter } from 'better-auth/adapters/memory'
 import { fromNodeHeaders } from 'better-auth/node'
 import express from 'express'
 import Redis from 'ioredis'
-import { note, page, pause, secret, url } from './users.js'
+import { note, page, pause, prefix, secret, url } from './users.js'
 
 const users = ['4711', '815']
 const email = (id) => `${id}@example.com`
@@ -20,7 +20,7 @@ const auth = betterAuth({
     user: users.map((id) => ({ id, name: id, email: email(id), createdAt: new Date(), updatedAt: new Date() })),
     account: users.map((id) => ({ id, userId: id, accountId: id, providerId: 'credential', password: 'secret' })),
   }),
-  secondaryStorage: redisStorage({ client: new Redis(url) }),
+  secondaryStorage: redisStorage({ client: new Redis(url), keyPrefix: prefix }),
   session: { additionalFields: { visits: { type: 'number', defaultValue: 0 }, cart: text, message: text } },
   emailAndPassword: { enabled: true, password: { verify: async ({ hash, password }) => hash === password } },
 })

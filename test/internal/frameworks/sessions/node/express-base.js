@@ -4,12 +4,12 @@ import { RedisStore } from 'connect-redis'
 import express from 'express'
 import session from 'express-session'
 import { createClient } from 'redis'
-import { note, secret, url } from './users.js'
+import { note, prefix, secret, url } from './users.js'
 
 const client = await createClient({ url }).on('error', console.error).connect()
 
 export const app = express()
-app.use(express.urlencoded(), session({ store: new RedisStore({ client }), secret, resave: false, saveUninitialized: false }))
+app.use(express.urlencoded(), session({ store: new RedisStore({ client, prefix }), secret, resave: false, saveUninitialized: false }))
 app.post('/note', async (req, res) => res.send(await note(req.session, req.body)))
 
 export const call = (req, method) => promisify(req.session[method]).call(req.session)

@@ -2,11 +2,12 @@
 import cookie from '@fastify/cookie'
 import formbody from '@fastify/formbody'
 import { Authenticator } from '@fastify/passport'
-import session from '@fastify/session'
-import { RedisStore } from 'connect-redis'
 import fastify from 'fastify'
 import { createClient } from 'redis'
-import { goodbye, note, page, passwords, secret, url, visit } from './users.js'
+import { FastifyStore } from './fastify-store.js'
+import { goodbye, note, page, passwords, prefix, secret, url, visit } from './users.js'
+
+const { default: session } = await import(process.env.FASTIFY_SESSION ?? '@fastify/session')
 
 const passport = new Authenticator()
 passport.use(passwords)
@@ -16,7 +17,7 @@ passport.registerUserDeserializer(async (id) => ({ id }))
 const client = await createClient({ url }).on('error', console.error).connect()
 const app = fastify()
 app.register(formbody).register(cookie)
-app.register(session, { store: new RedisStore({ client }), secret, cookie: { secure: false } })
+app.register(session, { store: new FastifyStore({ client, prefix }), secret, cookie: { secure: false } })
 app.register(passport.initialize()).register(passport.secureSession())
 
 const authenticate = passport.authenticate('local', { authInfo: false })

@@ -4,14 +4,14 @@ import Koa from 'koa'
 import passport from 'koa-passport'
 import redisStore from 'koa-redis'
 import session from 'koa-session'
-import { goodbye, note, page, passwords, secret, url, visit } from './users.js'
+import { goodbye, note, page, passwords, prefix, secret, url, visit } from './users.js'
 
 passport.use(passwords)
 passport.serializeUser((user, done) => done(null, user.id))
 passport.deserializeUser((id, done) => done(null, { id }))
 
 const app = new Koa({ keys: [secret] })
-app.use(bodyParser()).use(session({ store: redisStore({ url }) }, app))
+app.use(bodyParser()).use(session({ store: redisStore({ url }), prefix }, app))
 app.use(passport.initialize()).use(passport.session())
 
 const routes = {

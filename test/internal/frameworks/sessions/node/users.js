@@ -3,6 +3,7 @@ import { Strategy } from 'passport-local'
 
 export const secret = 'of the tests, and of at least 32 characters'
 export const url = `redis://127.0.0.1:${process.env.REDIS_PORT}`
+export const prefix = process.env.KEY_PREFIX
 
 export const passwords = new Strategy({ usernameField: 'user' }, (id, password, done) => done(null, password === 'secret' && { id }))
 

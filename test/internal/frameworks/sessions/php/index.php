@@ -2,8 +2,9 @@
 
 // PHP's own sessions, with phpredis.
 
+$options = getenv('KEY_PREFIX') ? '?prefix=' . getenv('KEY_PREFIX') : '';
 ini_set('session.save_handler', 'redis');
-ini_set('session.save_path', 'tcp://127.0.0.1:' . getenv('REDIS_PORT'));
+ini_set('session.save_path', 'tcp://127.0.0.1:' . getenv('REDIS_PORT') . $options);
 session_start();
 
 if (isset($_REQUEST['slow'])) {

@@ -18,8 +18,9 @@ class App < Rails::Application
   config.middleware.delete ActionDispatch::ShowExceptions
 
   url = "redis://127.0.0.1:#{ENV.fetch('REDIS_PORT')}"
-  config.cache_store = :redis_cache_store, { url: url, read_timeout: 12 }
-  config.session_store ENV.fetch('STORE').to_sym, expire_after: 1.day, servers: [url]
+  namespace = ENV.fetch('KEY_PREFIX', nil)
+  config.cache_store = :redis_cache_store, { url: url, read_timeout: 12, namespace: namespace }
+  config.session_store ENV.fetch('STORE').to_sym, expire_after: 1.day, servers: [{ url: url, namespace: namespace }.compact]
 end
 
 Devise.setup do |config|

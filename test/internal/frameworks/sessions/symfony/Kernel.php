@@ -36,7 +36,8 @@ class Kernel extends HttpKernel\Kernel
             'secret' => 'of the tests',
             'router' => ['utf8' => true],
             'session' => [
-                'handler_id' => 'redis://127.0.0.1:' . getenv('REDIS_PORT'),
+                'handler_id' => 'redis://127.0.0.1:' . getenv('REDIS_PORT')
+                    . (getenv('KEY_PREFIX') ? '?prefix=' . getenv('KEY_PREFIX') : ''),
                 'storage_factory_id' => 'session.storage.factory.native',
             ],
         ]);
