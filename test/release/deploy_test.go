@@ -109,7 +109,7 @@ func testDeployment(t *testing.T, shared string) {
 	s.serve("app1", express)
 	app.await(browser+" --data user=ada", "welcome")
 	s.follow(g.take(t, "The application"), "sess:")
-	s.follow(g.take(t, "The session preset"), "POLICY PRESET express PATH user", "OK\n1\n")
+	s.follow(g.take(t, "The session preset"), "Set: POLICY PRESET express PATH user", "knows 1 session of 1 user")
 	s.follow(g.take(t, "Backups"), ".rdb.age", "verified", "1 key")
 	s.follow(g.take(t, "Monitoring"), `level="ok"`)
 	admin.run("cp -r /root/shop/monitoring /tmp; cd /tmp/monitoring; cp /usr/share/holdfast/alerts.yml .; promtool check config prometheus.yml")
