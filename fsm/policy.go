@@ -46,7 +46,7 @@ func policyVersion(kind string) Version {
 	case kind == markPolicy:
 		return VersionSessionMarks
 	case kind == guestPolicy:
-		return guestUsers
+		return VersionGuests
 	case session.IsKind(kind):
 		return sessionPolicies
 	}

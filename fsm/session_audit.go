@@ -49,7 +49,7 @@ func (m *Machine) gatherAudits() (audits []PolicyAudit, idle []int, samples []pr
 		rule := rules.Of(stats.Prefix)
 		matched[rule.App] += stats.Keys - stats.Foreign
 		audit := PolicyAudit{PrefixStats: stats}
-		if rule.Guest == "" && !stats.Indexing {
+		if rule.Guest == "" && !stats.Indexing && m.since(VersionGuests) {
 			audit.Guest, audit.Guests = m.likelyGuest(rule, stats.Sessions)
 		}
 		audits = append(audits, audit)

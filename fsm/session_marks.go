@@ -60,7 +60,7 @@ func (m *Machine) writeMark(db int, rule *session.Rule, s slot) (written bool, w
 // late write does not. It reports whether the key still exists.
 func (tx *Tx) keepMark(k *sessionKey) bool {
 	if tx.m.withholdsMarks(k.rule) {
-		k.next.Set(session.Marked, false) // the pass at the end of the trial looks again
+		tx.m.withholdMark(k)
 		return true
 	}
 	value, isString := bytesOf(k.now.value())
@@ -101,6 +101,18 @@ func (tx *Tx) keepMark(k *sessionKey) bool {
 	}
 	k.next.Set(session.Marked, marksUser && marked)
 	return true
+}
+
+// withholdMark is keepMark during a trial.
+func (m *Machine) withholdMark(k *sessionKey) {
+	k.next.Set(session.Marked, false) // the pass at the end of the trial looks again
+	if k.rule.Marks != session.MarkLogout || !k.was.missing() || k.next.User != session.Nobody {
+		return
+	}
+	for _, f := range m.fencesOf(k.db, k.id) { // the id is in use again, without the mark that the next login needs
+		f.Blind = f.User != session.Nobody && f.Since != 0
+		m.sessions.fences.Add(f, m.rollback.add)
+	}
 }
 
 // markAdopted gives a session that is older than MARK login its mark, and returns its work. PHP saves a session only when

@@ -96,3 +96,12 @@ func TestSnapshotKnowsWhatWasSetByHand(t *testing.T) {
 	m.want("POLICY SET s: PRESET b user @json.b fence 2m mark login", "+OK")
 	m.want("POLICY LIST", "*3 *3 $2 s: $5 fence $2 2m *3 $2 s: $4 mark $3 off *3 $2 s: $4 user $7 @json.b")
 }
+
+// After a trial, the fence of a deleted key holds, unless the application has used its id again meanwhile.
+func TestFenceOfDeletionAfterTrial(t *testing.T) {
+	const login = `MSET s:gone {"u":1} s:reused {"u":1}`
+	m := newSessionMachine(t, "POLICY SET s: USER @json.u FENCE 1m,observe MARK logout", login, "DEL s:gone s:reused",
+		`SET s:reused {"cart":1}`, "POLICY SET s: FENCE 1m", login)
+	m.want("EXISTS s:gone", ":0")
+	m.want("SESSION COUNT 1", ":1")
+}

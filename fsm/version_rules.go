@@ -63,7 +63,7 @@ const (
 	readsByOptions       = Version5 // a write whose options make it a read ends a probation, as SET with GET does
 	oneLineCodes         = Version5 // line breaks in the first word of an error that a script raises become spaces
 	restoredSessions     = Version5 // there is SESSION RESTORE, also as a read
-	guestUsers           = Version5 // there is the policy GUEST
+	VersionGuests        = Version5 // there is the policy GUEST
 	plainUnits           = Version5 // BLOCK refuses the unit M
 	unmarkedTrials       = Version5 // a trial of a fence writes no marks, and says what it cannot tell without them
 	VersionLastingTrials = Version5 // a trial ends only on purpose, and a preset keeps what was set by hand for it: see PresetOption

@@ -170,8 +170,8 @@ func casesOfVersion5() []ruleCase {
 			return string(m.together(get, get, get)[2].Reply)
 		}, "-UNCERTAIN", "-TRYAGAIN"},
 		{"restoredSessions", replyTo("SESSION|RESTORE|s|0|ann||DRYRUN"), "-ERR 'session|restore' in this form needs cluster version 5", "+OK"},
-		{"guestUsers", replyTo("POLICY|SET|s|guest|0"), "-ERR unknown policy", "+OK"},
-		{"guestUsers", admits(requestOf("POLICY|SET|s|guest|0")), "false", "true"},
+		{"VersionGuests", replyTo("POLICY|SET|s|guest|0"), "-ERR unknown policy", "+OK"},
+		{"VersionGuests", admits(requestOf("POLICY|SET|s|guest|0")), "false", "true"},
 		{"plainUnits", replyTo("POLICY|SET|s|fence|3M;SESSION|REVOKE|USER|1|BLOCK|3M"), ":0", "-ERR BLOCK takes"},
 		{"unmarkedTrials", replyTo(`SET|s|{"u":1};POLICY|SET|s|user|@json.u|fence|1m,observe|mark|login;STRLEN|s`), ":42", ":7"},
 		{"VersionLastingTrials", replyTo("POLICY|SET|s|fence|1m,observe;POLICY|SET|s|fence|1h"), "+OK", "-ERR this change of FENCE"},

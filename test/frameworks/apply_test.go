@@ -23,29 +23,31 @@ func TestApply(t *testing.T) {
 	agent := suite.StartAgent(t, suite.Start(t), 1)
 	const users, guests = `"uid":7 "uid":7 "uid":8 "cart":1`, `"uid":7 "uid":0 "uid":0 "uid":0`
 	const preset, touch, path = "POLICY PRESET express PREFIX a: PATH ", " touch 5%,local", " user @json.uid"
-	const usual = "fence 10m mark logout"
+	const usual, shape = "fence 10m mark logout", " shape [A-Za-z0-9_,-]{32}"
 	for _, test := range []struct {
 		name, data, before string
 		succeeds           bool
 		says, policies     string
 	}{
-		{"no policy", users, "PING", true, "knows 3 sessions of 2 users here, and 1 without", usual + touch + path},
-		{"a cache", users, `MSET a:page <p> a:cart:7 {"uid":7}`, true, "knows 3 sessions", usual + " shape [A-Za-z0-9_,-]{32}" + path},
-		{"a counter", users, "INCR a:rate", true, "knows 3 sessions", usual + path},
-		{"a queue", users, "RPUSH a:jobs 1", true, "knows 3 sessions", usual + path},
-		{"guests", guests, "PING", true, "knows 1 session of 1 user", "fence 10m guest 0 mark logout" + touch + path},
+		{"no policy", users, "PING", true, "knows 3 sessions of 2 users here, and 1 without", usual + shape + touch + path},
+		{"a cache", users, `MSET a:page <p> a:cart:7 {"uid":7}`, true, "knows 3 sessions", usual + shape + path},
+		{"records under a policy", users, preset + `uid;SET a:order:1 {"uid":7}`, true, "knows 3 sessions", usual + shape + path},
+		{"other data under default prefixes", users, "MSET session:count abc session_config x", true, "knows 3", usual + shape + touch + path},
+		{"a counter", users, "INCR a:rate", true, "knows 3 sessions", usual + shape + path},
+		{"a queue", users, "RPUSH a:jobs 1", true, "knows 3 sessions", usual + shape + path},
+		{"guests", guests, "PING", true, "knows 1 session of 1 user", "fence 10m guest 0 mark logout" + shape + touch + path},
 		{"guests under a policy", guests, preset + "uid", true, "GUEST 0", "fence 10m guest 0 mark logout" + touch + path},
 		{"a real user 0", guests, preset + "uid GUEST off", true, "knows 4 sessions", "fence 10m guest off mark logout" + touch + path},
 		{"perhaps a guest", `"uid":7 "uid":0`, "PING", false, "PATH uid GUEST 0", ""},
 		{"two paths", `"uid":7 "userId":8`, "PING", false, "at userId or at uid", ""},
 		{"nobody", `"cart":1`, "PING", false, "Log in", ""},
-		{"a wrong path", users, preset + "x;POLICY SET a: FENCE 1h MARK off TOUCH 0%", true, "knows 3", "fence 1h mark off touch 0%" + path},
-		{"a wrong framework", users, "POLICY PRESET spring PREFIX a:", true, "knows 3", usual + touch + path},
+		{"a wrong path", users, preset + "x;POLICY SET a: FENCE 1h MARK off TOUCH 0%", true, "knows 3", "fence 1h mark off" + shape + " touch 0%" + path},
+		{"a wrong framework", users, "POLICY PRESET spring PREFIX a:", true, "knows 3", usual + shape + touch + path},
 		{"a path of one's own", `"who":7`, preset + "who", true, "knows 1", usual + touch + " user @json.who"},
 		{"a path that finds others", users, preset + "cart", false, "another place", usual + " user @json.cart"},
 		{"a trial", users, preset + "uid OBSERVE", false, "a trial is running", "fence 10m,observe mark logout" + path},
 		{"no fence", users, preset + "uid;POLICY SET a: FENCE off", false, "FENCE off", "fence off mark logout" + path},
-		{"a damaged session", users, "SET a:" + strings.Repeat("f", 32) + " {", false, "cannot read 1 key", usual + touch + path},
+		{"a damaged session", users, "SET a:" + strings.Repeat("f", 32) + " {", false, "cannot read 1 key", usual + shape + touch + path},
 		{"Fastify under the mark of 0.2.0", `"__fastifySessionMetadata":{},"uid":7`, preset + "uid", true, "MARK login", "fence 10m mark login" + path},
 	} {
 		suite.MustDo(t, agent, "FLUSHALL")

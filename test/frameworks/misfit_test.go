@@ -70,6 +70,11 @@ func TestProtectionIsNeverSilentlyOff(t *testing.T) {
 	storeSessions(t, node, "moved:", `"userId":7`)
 	says(t, revoke, false, "a session policy misses its sessions")
 
+	storeSessions(t, node, "sess:", `"passport":{"user":8}`)
+	storeSessions(t, node, "sess:admin:", `"uid":7`)
+	suite.MustDo(t, node, "POLICY", "SET", "sess:", "IDLE", "1h")
+	says(t, apply, false, "would exempt these sessions from the limits of the prefix sess:")
+
 	suite.MustDo(t, node, "FLUSHALL")
 	storeSessions(t, node, "myapp:", `"userId":8`, `"userId":0`, `"userId":0`, `"userId":0`)
 	for _, guest := range []string{"off", "0"} {

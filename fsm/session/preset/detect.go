@@ -99,9 +99,10 @@ func (r *reader) examine(prefix string, place *place) (_ Finding, ok bool) {
 	narrowed := r.Preset
 	narrowed.Shape = cmp.Or(shape, r.Shape)
 	f, rivals := narrowed.findUsers(r.scanner, prefix, place.samples)
-	f.Preset, f.Shape, f.Recognized = r.Preset, shape, len(recognized)
+	f.Preset, f.Recognized = r.Preset, len(recognized)
+	f.Shape = cmp.Or(shape, f.precaution(recognized))
 	f.findGuest()
-	f.Doubt = cmp.Or(shapeDoubt, f.doubtAboutValues(), f.doubtAboutPath(rivals), f.doubtAboutGuest())
+	f.Doubt = cmp.Or(shapeDoubt, f.doubtAboutValues(), f.doubtAboutRecords(r), f.doubtAboutPath(rivals), f.doubtAboutGuest())
 	// Only under a framework's own prefix does an unreadable value suggest a session.
 	return f, f.Recognized+f.Users+f.None > 0 || f.Unreadable > 0 && usual && prefix != ""
 }

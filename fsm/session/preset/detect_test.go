@@ -71,11 +71,19 @@ func TestDetectUnderAnyPrefix(t *testing.T) {
 	for round := range 500 {
 		var samples []Sample
 		var want []string
+		chosen := map[string]store{} // keys of one length and framework cannot be split at two places, so its ids are alike
 		for i := range 1 + d.IntN(3) {
 			s, sessions := all[d.IntN(len(all))], 2+d.IntN(5)
+			if earlier, ok := chosen[s.preset]; ok {
+				s = earlier
+			}
+			chosen[s.preset] = s
 			prefix := string(rune('x'+i)) + d.word(lower[8:]+upper+":_-. {}/\xff", d.IntN(12)) + d.word(":_-x", 1) + s.infix
 			if i == 0 && d.IntN(4) == 0 && s.infix == "" {
 				prefix = []string{"sess:", "session:", "session_", "PHPREDIS_SESSION:"}[d.IntN(4)]
+			}
+			if i == 1 && d.IntN(4) == 0 {
+				prefix = "sess:admin:" + s.infix
 			}
 			for range sessions {
 				samples = append(samples, Sample{Key: prefix + s.id(), Value: []byte(s.value)})
@@ -109,9 +117,10 @@ func TestPrefixHasNoPartOfAnID(t *testing.T) {
 		prefix := []string{"myapp:", "myapp_", "myapp", "a:b-", ""}[d.IntN(5)]
 		alphabet := []string{hexDigits, base64URL, lower + upper + "+/"}[d.IntN(3)]
 		length := []int{21, 24, 32, 36, 40, 43, 48, 64}[d.IntN(8)]
+		suffix := []string{"", "", ":data"}[d.IntN(3)]
 		var samples []Sample
 		for range []int{1, 2, 12}[d.IntN(3)] {
-			samples = append(samples, Sample{Key: prefix + d.word(alphabet, length), Value: []byte(express(`"userId":7`))})
+			samples = append(samples, Sample{Key: prefix + d.word(alphabet, length) + suffix, Value: []byte(express(`"userId":7`))})
 		}
 		for _, f := range Detect(samples) {
 			if !strings.HasPrefix(prefix, f.Prefix) {
@@ -147,6 +156,9 @@ func TestDoubts(t *testing.T) {
 		{under("a:", ann, "uid|i:7;"), "two frameworks"},
 		{under("a:", ann, "x", "y"), "cannot be read"},
 		{under("app:ann:", ann), "seems to vary"},
+		{under("a:", ann, `{"userId":7,"total":3}`), "a revoke would delete"},
+		{under("a:", express(`"user":"bob"`), express(`"passport":{"user":7}`)), "or at user."},
+		{append(under("a:12345678", written(t, "php", "laravel")), Sample{Key: "a:secret", Value: []byte(`s:8:"eyJpdiI6";`)}), ""},
 		{under("app", ann), "second browser"},
 		{under("session:", `{"user_id":7}`), "other data"},
 		{under("a:", `{"userId":7,"_session":true}`), "lack the preset's SHAPE"},

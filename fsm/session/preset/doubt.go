@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"holdfast/fsm/session/scan"
 )
 
 // Each doubt here is a value for Finding.Doubt.
@@ -29,34 +27,20 @@ func (f Finding) doubtAboutPrefix(place *place, prefixes int) string {
 	return ""
 }
 
-// leastID is the length below which an id is not random enough for a session.
-const leastID = 16
+// doubtAboutRecords looks for values in which a guess finds a user although they are no sessions of the framework.
+func (f Finding) doubtAboutRecords(r *reader) string {
+	for i, s := range f.samples {
+		if f.Guess != "" && f.ids[i] != "" && !r.recognizes(s) {
+			return "some values with a user look like other data, which a revoke would delete. Give the sessions a prefix of their own"
+		}
+	}
+	return ""
+}
 
-// narrow returns a SHAPE for the recognized sessions, if other strings under their prefix would pass for sessions too.
-func (r *reader) narrow(prefix string, samples, recognized []Sample) (shape, doubt string) {
-	if len(recognized) == 0 {
-		return "", ""
-	}
-	if slices.ContainsFunc(recognized, func(s Sample) bool { return !r.covers(prefix, s.Key) }) {
-		return "", "some ids lack the preset's SHAPE " + r.Shape
-	}
-	lengths := map[int]bool{}
-	for _, s := range recognized {
-		lengths[len(s.Key)] = true
-	}
-	isStranger := func(s Sample) bool {
-		return !lengths[len(s.Key)] && r.covers(prefix, s.Key) && r.find(s).Reason != scan.Stray
-	}
-	if !slices.ContainsFunc(samples, isStranger) && (prefix != "" || r.Shape != "") {
-		return "", ""
-	}
-	length := len(recognized[0].Key) - len(prefix)
-	shape = fmt.Sprintf("[A-Za-z0-9_,-]{%d}", length)
-	parsed, err := scan.ParseShape(shape)
-	if err != nil || length < leastID || slices.ContainsFunc(recognized, func(s Sample) bool { return !parsed.Match(s.Key[len(prefix):]) }) {
-		return "", "other keys share the prefix, and the ids of the sessions have no common shape that would keep them apart"
-	}
-	return shape, ""
+// IsFaint reports whether nothing but a default prefix suggests sessions: neither the values nor the ids do.
+func (f Finding) IsFaint() bool {
+	hasID := func(s Sample) bool { return len(s.Key) >= len(f.Prefix)+leastID }
+	return f.Recognized == 0 && f.Doubt != "" && (f.Prefix == "" || !slices.ContainsFunc(f.samples, hasID))
 }
 
 func (f Finding) doubtAboutValues() string {
@@ -77,11 +61,11 @@ func (f Finding) doubtAboutValues() string {
 // neither is anything beside the framework's own entry.
 func (f Finding) doubtAboutPath(rivals []Finding) string {
 	for _, rival := range rivals {
-		isID := !slices.ContainsFunc([]string{"name", "email", "user"}, func(end string) bool { return strings.HasSuffix(rival.Guess, end) })
+		isName := strings.HasSuffix(rival.Guess, "name") || strings.HasSuffix(rival.Guess, "email")
 		guessed := f.Guess != ""
 		for i, id := range rival.ids {
-			missed := f.ids[i] == "" && (guessed || isID)
-			differs := f.ids[i] != id && guessed && isID
+			missed := f.ids[i] == "" && (guessed || !isName)
+			differs := f.ids[i] != id && guessed && !isName && rival.Guess != "user" // which may be either
 			if id != "" && (missed || differs) {
 				return fmt.Sprintf("the user may be at %s or at %s. Choose the PATH, or give both with | between them",
 					cmp.Or(f.Guess, f.Preset.User), rival.Guess)

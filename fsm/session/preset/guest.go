@@ -26,5 +26,5 @@ func (f Finding) doubtAboutGuest() string {
 	if f.Guests == 0 || AreGuests(f.Guests, f.Users) && f.Guests < f.Users {
 		return ""
 	}
-	return fmt.Sprintf("the user %s may stand for guests, or be a real user. In that case, write GUEST off", f.Guest)
+	return fmt.Sprintf("the user %s may stand for guests. If it is a real user, write GUEST off", f.Guest)
 }

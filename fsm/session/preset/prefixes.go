@@ -35,58 +35,91 @@ type place struct {
 // family is the recognized sessions whose keys may differ only in their ids, or in the end of their prefixes.
 type family struct {
 	*reader
-	head   string // the key up to its last colon, which no id contains
+	head   string // see headOf
 	length int    // of the key
 }
 
-// sortByPrefix gives each sample one prefix. Sessions that a reader recognizes show theirs.
-func sortByPrefix(samples []Sample, readers []*reader, hints Hints) map[string]*place {
-	places := map[string]*place{}
-	add := func(prefix string, s Sample) *place {
-		if places[prefix] == nil {
-			places[prefix] = new(place)
+// headOf returns a key up to the colon before its id: the last part that is long enough for one, or else the last part.
+func headOf(key string) string {
+	parts := strings.SplitAfter(key, ":")
+	for i, part := range slices.Backward(parts) {
+		if len(part) >= leastID {
+			return strings.Join(parts[:i], "")
 		}
-		p := places[prefix]
-		p.samples = append(p.samples, s)
-		p.hinted = p.hinted || prefix != "" && slices.Contains(hints.of(s.Key), prefix)
-		return p
+	}
+	return strings.Join(parts[:len(parts)-1], "")
+}
+
+// sorter gives each sample one prefix.
+type sorter struct {
+	hints  Hints
+	places map[string]*place
+}
+
+// sortByPrefix lets the sessions that a reader recognizes show their prefixes, and then adds the other samples.
+func sortByPrefix(samples []Sample, readers []*reader, hints Hints) map[string]*place {
+	o := sorter{hints, map[string]*place{}}
+	var known []string
+	for _, r := range readers {
+		var sessions, others []Sample
+		for _, s := range samples {
+			if r.recognizes(s) {
+				sessions = append(sessions, s)
+			} else {
+				others = append(others, s)
+			}
+		}
+		o.addSessions(r, sessions)
+		samples = others
+		known = append(known, r.Prefix, r.OtherPrefix)
+	}
+	for prefix, p := range o.places {
+		p.sessions = len(p.samples)
+		known = append(known, prefix)
+	}
+	for _, s := range samples {
+		begins := func(prefix string) bool { return strings.HasPrefix(s.Key, prefix) }
+		o.add(longest(append(hints.of(s.Key), longest(known, begins)), begins), s)
+	}
+	return o.places
+}
+
+func (o sorter) add(prefix string, s Sample) *place {
+	if o.places[prefix] == nil {
+		o.places[prefix] = new(place)
+	}
+	p := o.places[prefix]
+	p.samples = append(p.samples, s)
+	p.hinted = p.hinted || prefix != "" && slices.Contains(o.hints.of(s.Key), prefix)
+	return p
+}
+
+// addSessions prefers the known prefixes. But sess:admin: is another application than sess:, unless there are too many of its kind.
+func (o sorter) addSessions(r *reader, sessions []Sample) {
+	heads := map[string]bool{}
+	for _, s := range sessions {
+		heads[headOf(s.Key)] = true
 	}
 	families := map[family][]Sample{}
-	var others []Sample
-	for _, s := range samples {
-		i := slices.IndexFunc(readers, func(r *reader) bool { return r.recognizes(s) })
-		if i < 0 {
-			others = append(others, s)
-			continue
+	for _, s := range sessions {
+		f := family{r, headOf(s.Key), len(s.Key)}
+		prefix := longest(append(o.hints.of(s.Key), r.Prefix, r.OtherPrefix), func(prefix string) bool {
+			whole := len(prefix) >= len(f.head) || len(heads) > maxApplications || prefix == o.hints.Prefix
+			return whole && r.covers(prefix, s.Key)
+		})
+		if prefix != "" {
+			o.add(prefix, s)
+		} else {
+			families[f] = append(families[f], s)
 		}
-		r := readers[i]
-		known := append(hints.of(s.Key), r.Prefix, r.OtherPrefix)
-		if prefix := longest(known, func(prefix string) bool { return r.covers(prefix, s.Key) }); prefix != "" {
-			add(prefix, s)
-			continue
-		}
-		f := family{r, s.Key[:strings.LastIndexByte(s.Key, ':')+1], len(s.Key)}
-		families[f] = append(families[f], s)
 	}
 	for f, members := range families {
 		length, clear := f.prefixLength(members)
 		for _, s := range members {
-			p := add(s.Key[:length], s)
+			p := o.add(s.Key[:length], s)
 			p.unclear = p.unclear || !clear
 		}
 	}
-	var known []string
-	for prefix, p := range places {
-		p.sessions = len(p.samples)
-		known = append(known, prefix)
-	}
-	for _, r := range readers {
-		known = append(known, r.Prefix, r.OtherPrefix)
-	}
-	for _, s := range others {
-		add(longest(append(hints.of(s.Key), known...), func(prefix string) bool { return strings.HasPrefix(s.Key, prefix) }), s)
-	}
-	return places
 }
 
 // longest returns the longest of the prefixes that fit, or "".
@@ -112,7 +145,7 @@ const uuidLength = 36
 const maxApplications = 8
 
 // prefixLength returns where the ids begin. A wrong answer would print a part of an id, and protect only the sampled sessions, so
-// if the ids do not have a usual length, the prefix ends at the last colon.
+// if the ids do not have a usual length, the prefix is the head.
 func (f family) prefixLength(members []Sample) (length int, clear bool) {
 	all := func(holds func(key string) bool) bool {
 		return !slices.ContainsFunc(members, func(s Sample) bool { return !holds(s.Key) })
@@ -123,7 +156,7 @@ func (f family) prefixLength(members []Sample) (length int, clear bool) {
 	}
 	for _, id := range lengths {
 		length = f.length - id
-		if length < len(f.head) {
+		if length < len(f.head) || strings.Contains(members[0].Key[length:], ":") {
 			continue
 		}
 		shared := map[string]int{}

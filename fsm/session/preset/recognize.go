@@ -26,7 +26,7 @@ func (s Sample) begins(text string) bool { return bytes.HasPrefix(s.Value, []byt
 func (r *reader) recognizes(s Sample) bool {
 	const encrypted = `:"eyJpdiI6` // a string that begins with the base64 of {"iv":
 	if r.Name == "laravel" && s.begins("s:") && s.has(encrypted) {
-		return true
+		return r.shape.Match(s.Key[max(0, len(s.Key)-r.idLengths[0]):]) // its cache can hold encrypted values too
 	}
 	if !r.hasSigns(s) {
 		return false
@@ -82,11 +82,14 @@ func (s Sample) hasEntry(name string) bool {
 	return s.has(`"`+name+`"`) || s.has(string([]byte{length})+name) || s.has(string([]byte{0xa0 | length})+name)
 }
 
-// hasPHPID reports whether a key ends with an id of PHP that cannot be the hexadecimal hash of a cache.
+// hasPHPID reports whether a key ends with an id of PHP and is not that of a cache, which often ends with a hexadecimal hash.
 func hasPHPID(key string) bool {
 	id := key[max(0, len(key)-26):]
 	if len(id) < 26 || strings.Trim(id, "0123456789abcdefghijklmnopqrstuv") != "" {
 		return false
 	}
-	return strings.Trim(id, "0123456789abcdef") != "" || strings.Contains(strings.ToLower(key), "sess")
+	isCached := strings.Trim(id, "0123456789abcdef") == "" || strings.Contains(strings.ToLower(key), "cache")
+	return !isCached || speaksOfSessions(key)
 }
+
+func speaksOfSessions(key string) bool { return strings.Contains(strings.ToLower(key), "sess") }

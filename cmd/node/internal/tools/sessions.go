@@ -98,8 +98,8 @@ func printFinding(w io.Writer, f preset.Finding) {
 	}
 }
 
-// presetWords returns the POLICY PRESET of a finding.
-func presetWords(f preset.Finding) []string {
+// presetCommands returns the commands that set the session policies of a finding.
+func presetCommands(f preset.Finding) [][]string {
 	words := []string{"POLICY", "PRESET", f.Preset.Name}
 	if f.Prefix != f.Preset.Prefix {
 		words = append(words, "PREFIX", f.Prefix)
@@ -110,7 +110,10 @@ func presetWords(f preset.Finding) []string {
 	if f.Guest != "" {
 		words = append(words, "GUEST", f.Guest)
 	}
-	return words
+	if f.Shape == "" {
+		return [][]string{words}
+	}
+	return [][]string{words, {"POLICY", "SET", f.Prefix, "SHAPE", f.Shape}}
 }
 
 // cliLine returns a command as redis-cli's prompt takes it.

@@ -75,11 +75,10 @@ func adviseByHand(w io.Writer, f preset.Finding) {
 	fmt.Fprintf(w, "\n%s", presetLines(f))
 }
 
-// presetLines returns the commands that set the session policies of a finding.
-func presetLines(f preset.Finding) string {
-	lines := "    " + cliLine(presetWords(f)) + "\n"
-	if f.Shape != "" {
-		lines += "    " + cliLine([]string{"POLICY", "SET", f.Prefix, "SHAPE", f.Shape}) + "\n"
+// presetLines returns presetCommands for pasting.
+func presetLines(f preset.Finding) (lines string) {
+	for _, command := range presetCommands(f) {
+		lines += "    " + cliLine(command) + "\n"
 	}
 	return lines
 }

@@ -32,17 +32,19 @@ func (d *detectCommand) apply(w io.Writer, conn redis.Conn, sampled transfer.Sam
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	// Without a prefix, values that show no framework are probably other data, which must not fail the set-up of an application.
-	if len(findings) > 1 {
-		isOtherData := func(f preset.Finding) bool { return f.Prefix == "" && f.Recognized == 0 && f.Doubt != "" }
-		findings = slices.DeleteFunc(slices.Clone(findings), isOtherData)
+	if sampled.Keys >= d.Samples {
+		fmt.Fprintln(w, "The sample is only a part of the keys. If an application is missing below, give its --prefix.")
+	}
+	// What is probably other data must not fail the set-up of an application.
+	if plain := slices.DeleteFunc(slices.Clone(findings), preset.Finding.IsFaint); len(plain) > 0 {
+		findings = plain
 	}
 	var failures []error
 	for _, f := range findings {
 		printFinding(w, f)
 		p := protect(f, sampled, stats)
 		if p.doubt != "" {
-			fmt.Fprintf(w, "Nothing was changed, because %s.\n", p.doubt)
+			fmt.Fprintf(w, "Nothing was changed here, because %s.\n", p.doubt)
 			adviseByHand(w, f)
 			failures = append(failures, fmt.Errorf("the sessions under the prefix %s need your decision", cliWord(f.Prefix)))
 		} else if err := d.carryOut(w, conn, p); err != nil {
@@ -66,10 +68,13 @@ func checkApplicable(sampled transfer.Sampled) error {
 
 // carryOut sends the commands of a protection, and reports what the cluster knows afterwards.
 func (d *detectCommand) carryOut(w io.Writer, conn redis.Conn, p protection) error {
-	if p.command == nil {
+	if p.commands == nil {
 		fmt.Fprintln(w, "The session policy in force stays.")
-	} else if err := setPolicy(w, conn, p.command); err != nil {
-		return err
+	}
+	for _, command := range p.commands {
+		if err := setPolicy(w, conn, command); err != nil {
+			return err
+		}
 	}
 	if p.touch.Value != "" {
 		if err := setPolicy(w, conn, []string{"POLICY", "SET", p.prefix, "TOUCH", p.touch.Value}); err != nil {
