@@ -26,8 +26,7 @@ var (
 func (c *conn) wait(r *row, args [][]byte) {
 	c.profile.lastRow.Store(r)
 	calls := []fsm.Call{{DB: c.db, Args: args}}
-	endTracking := c.track([]*row{r}, calls)
-	endTracking() // at once, since invalidations must not wait for as long as the client does
+	defer c.subs.replied()
 	if c.out.flush() != nil || !c.server.pause.wait(c.ctx, r.Writes(args)) {
 		c.closeAfterReply()
 		return

@@ -114,6 +114,7 @@ func (c *conn) awaitEntries(ctx context.Context, r *row, args [][]byte) (reply f
 	for waited := false; ; waited = true {
 		waiters.add(changed, keys)
 		c.server.role.TrackChanges(true)
+		c.subs.afterReply = c.track([]*row{r}, []fsm.Call{{Args: args}})
 		if waited {
 			reply, held, err = c.readInTurn(ctx, call)
 		} else {
@@ -122,6 +123,7 @@ func (c *conn) awaitEntries(ctx context.Context, r *row, args [][]byte) (reply f
 		if err != nil || reply[0] != '*' { // entries are in a map
 			return reply, held, err
 		}
+		c.subs.replied() // invalidations must not wait for as long as the client does
 		c.server.inflight.Release(held)
 		held = 0
 		call.Args = bulks(reply) // the command that asks for what comes from now on

@@ -19,7 +19,6 @@ func (s *Server) Changed(index uint64, keys []string, all bool) {
 
 // tellClients is the part of Changed that an agent has too. It reports whether a client tracks keys.
 func (s *Server) tellClients(index uint64, keys []string, all bool) (tracks bool) {
-	s.entryWaiters.changed(keys, all)
 	tracks = s.tracking.on.Load()
 	switch {
 	case tracks && all:
@@ -27,6 +26,7 @@ func (s *Server) tellClients(index uint64, keys []string, all bool) (tracks bool
 	case tracks:
 		s.tracking.changed(index, keys)
 	}
+	s.entryWaiters.changed(keys, all) // last, so that this change does not invalidate what they read
 	return tracks
 }
 

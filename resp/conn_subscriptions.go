@@ -11,7 +11,7 @@ type subscriptions struct {
 	sub        *subscriber // nil until conn.subscriber is called, which precedes all subscribing, monitoring and tracking
 	monitoring bool        // sub is among the monitors
 	tracker    *tracker    // nil unless CLIENT TRACKING is on
-	afterReply func()      // releases the invalidations that wait for the reply to EXEC; nil outside EXEC
+	afterReply func()      // releases the invalidations that wait for the reply to EXEC or a blocking XREAD; otherwise nil
 }
 
 // isSubscribed reports whether the connection listens to a channel or a pattern.
@@ -83,7 +83,7 @@ func (s *subscriptions) unsubscribeFromChanges(options *trackingOptions) {
 	}
 }
 
-// replied follows the reply to each command of this package.
+// replied follows the reply to each command that is in no batch.
 func (s *subscriptions) replied() {
 	if s.afterReply != nil {
 		s.afterReply()

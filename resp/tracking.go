@@ -36,11 +36,12 @@ type tracker struct {
 	keys map[string]uint64 // it may have copies of these, which are at least as new as the entry with this index
 
 	reading  []string        // the tracked keys of the commands that run now
+	readAt   uint64          // their replies are at least as new as the entry with this index
 	using    map[string]bool // all keys that they name
 	usingAny bool            // they may use keys that they do not name, and with BCAST those are tracked too
 	own      map[string]bool // with noLoop: the keys that they write
 
-	caching string // "yes" or "no" after CLIENT CACHING, until endCaching; used by the connection only
+	caching bool // from CLIENT CACHING until endCaching; used by the connection only
 }
 
 // trackingOptions are those of one CLIENT TRACKING ON. The next one replaces them as a whole, so CLIENT LIST needs no lock for them.
@@ -84,6 +85,7 @@ func (t *tracking) remove(x *tracker) {
 	for key := range x.keys {
 		t.forget(x, key)
 	}
+	x.reading = nil // of the transaction that turns tracking off
 	delete(t.clients, x)
 	maps.DeleteFunc(t.told, func(sub *subscriber, _ struct{}) bool { return sub.sock == x.target || sub.isClosed() })
 	t.on.Store(len(t.clients) > 0)
@@ -99,15 +101,20 @@ func (t *tracking) forget(x *tracker, key string) {
 	t.size -= copySize + len(key)
 }
 
-// reads notes that a client gets the values of keys, which are at least as new as an entry. The node remembers at most so
-// many keys; 0 means as many as fit.
-func (t *tracking) reads(x *tracker, keys [][]byte, index uint64, most int64) {
+// reads notes that a client gets the values of keys, which are at least as new as an entry.
+func (t *tracking) reads(x *tracker, keys []string, index uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, k := range keys {
-		key := string(k)
-		x.reading = append(x.reading, key)
-		if _, already := x.keys[key]; already {
+	x.reading, x.readAt = keys, index
+	t.remember(x)
+}
+
+// remember tracks the keys that a client is reading. The caller holds mu.
+func (t *tracking) remember(x *tracker) {
+	most := x.sub.env.settings.Load().trackedKeys
+	for _, key := range x.reading {
+		if index, already := x.keys[key]; already {
+			x.keys[key] = min(index, x.readAt) // after READONLY, the later copy may be the older one
 			continue
 		}
 		t.makeRoom(key, most)
@@ -117,14 +124,14 @@ func (t *tracking) reads(x *tracker, keys [][]byte, index uint64, most int64) {
 		if t.byKey[key] == nil {
 			t.byKey[key] = map[*tracker]struct{}{}
 		}
-		x.keys[key] = index
+		x.keys[key] = x.readAt
 		t.byKey[key][x] = struct{}{}
 		t.items++
 		t.size += copySize + len(key)
 	}
 }
 
-// makeRoom invalidates any keys until another copy of one fits. The caller holds mu.
+// makeRoom invalidates any keys until another copy of one fits. most limits the number of keys, unless it is 0. The caller holds mu.
 func (t *tracking) makeRoom(key string, most int64) {
 	for victim := range t.byKey {
 		bytesFit := t.size+copySize+len(key) <= t.maxSize
@@ -153,6 +160,7 @@ func (t *tracking) begin(x *tracker, using map[string]bool, usingAny bool, chang
 // replies, or be taken for the connection's own although it follows them.
 func (t *tracking) end(x *tracker) {
 	t.mu.Lock()
+	t.remember(x) // a change that has ended the tracking of a key may have come before its read
 	x.reading, x.using, x.own = nil, nil, nil
 	last := x.out.queueHeld()
 	t.mu.Unlock()
@@ -195,14 +203,15 @@ func (t *tracking) invalidateAll() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for x := range t.clients {
-		t.invalidateLocked(x)
+		for key := range x.keys {
+			t.forget(x, key)
+		}
+		x.sendAll()
 	}
 }
 
-func (t *tracking) invalidateLocked(x *tracker) {
-	for key := range x.keys {
-		t.forget(x, key)
-	}
+// sendAll tells a client to drop all its copies.
+func (x *tracker) sendAll() {
 	if len(x.reading) > 0 {
 		x.send(x.reading...) // node-redis 6.3 keeps a value that comes with the message for all keys
 	}
@@ -284,83 +293,4 @@ func (x *tracker) send(keys ...string) {
 // then has to follow their replies. Others do not wait, since the application may use its copy meanwhile.
 func (x *tracker) isUsing(keys []string) bool {
 	return len(keys) == 0 || x.usingAny || slices.ContainsFunc(keys, func(key string) bool { return x.using[key] })
-}
-
-// track notes what a part of a pipeline reads and changes. It has to come before the commands run, and what it returns after
-// their replies are on their way: until then the client must not hear of changes, or it would keep an old copy.
-func (c *conn) track(rows []*row, calls []fsm.Call) (done func()) {
-	x := c.subs.tracker
-	if x == nil {
-		return func() {}
-	}
-	read := x.begin(rows, calls)
-	if len(read) > 0 {
-		var index uint64
-		if !c.readOnly {
-			index = c.server.role.Committed(c.ctx)
-		}
-		c.server.tracking.reads(x, read, index, c.server.settings.Load().trackedKeys)
-	}
-	return func() { c.server.tracking.end(x) }
-}
-
-// begin holds back the invalidations of the keys that commands use, until tracking.end. It returns the keys that the client may keep.
-func (x *tracker) begin(rows []*row, calls []fsm.Call) (read [][]byte) {
-	x.sub.hold(false)
-	var changed [][]byte
-	using, usingAny := map[string]bool{}, false
-	for i, row := range rows {
-		if row.full == "client|caching" { // in a transaction, its handler runs only after the reads
-			x.caching = strings.ToLower(string(calls[i].Args[2]))
-		}
-		if row.run != nil {
-			continue
-		}
-		writes, named := row.Writes(calls[i].Args), false
-		row.KeysIn(calls[i].Args, func(key []byte, _ fsm.KeyRange) {
-			using[string(key)] = true
-			named = true
-			switch {
-			case writes:
-				changed = append(changed, key)
-			case x.tracksReads():
-				read = append(read, key)
-			}
-		})
-		usingAny = usingAny || x.bcast && (!named || row.hasOtherKeys())
-	}
-	x.all.begin(x, using, usingAny, changed)
-	return read
-}
-
-func (x *tracker) tracksReads() bool {
-	switch {
-	case x.optIn:
-		return x.caching == "yes"
-	case x.optOut:
-		return x.caching != "no"
-	}
-	return !x.bcast
-}
-
-// endCaching follows each command of a connection that tracks keys. As in Redis, CLIENT CACHING holds for the next command other
-// than CLIENT, or for the next transaction. That command therefore shares no batch with those behind it.
-func (c *conn) endCaching(row *row) {
-	if c.subs.tracker.caching == "" || c.multi != nil || row != nil && row.Container == "CLIENT" {
-		return
-	}
-	c.runBatch()
-	c.subs.tracker.caching = ""
-}
-
-// invalidateTransaction is for a transaction that has turned tracking on. Its reads have run before that, and a change may have
-// come in between, so the client is told behind the reply to keep none of their values.
-func (c *conn) invalidateTransaction(t *transaction) {
-	endEarlier := c.subs.afterReply
-	c.subs.afterReply = c.track(t.rows, t.calls)
-	endEarlier()
-	tracking := &c.server.tracking
-	tracking.mu.Lock()
-	defer tracking.mu.Unlock()
-	tracking.invalidateLocked(c.subs.tracker)
 }

@@ -165,20 +165,29 @@ func (c *conn) subscribeToChanges(options *trackingOptions) error {
 
 func clientCaching(c *conn, args [][]byte) (fsm.Reply, error) {
 	x := c.subs.tracker
-	if x == nil || !x.optIn && !x.optOut {
+	if x == nil {
 		return nil, errCachingMode
 	}
-	switch word := strings.ToLower(string(args[2])); {
-	case word == "yes" && !x.optIn:
-		return nil, errCachingYes
-	case word == "no" && !x.optOut:
-		return nil, errCachingNo
-	case word != "yes" && word != "no":
-		return nil, fsm.ErrSyntax
-	default:
-		x.caching = word
+	if err := x.checkCaching(args[2]); err != nil {
+		return nil, err
 	}
+	x.caching = true
 	return fsm.OK, nil
+}
+
+// checkCaching checks the argument of CLIENT CACHING.
+func (o *trackingOptions) checkCaching(arg []byte) error {
+	switch word := strings.ToLower(string(arg)); {
+	case !o.optIn && !o.optOut:
+		return errCachingMode
+	case word == "yes" && !o.optIn:
+		return errCachingYes
+	case word == "no" && !o.optOut:
+		return errCachingNo
+	case word != "yes" && word != "no":
+		return fsm.ErrSyntax
+	}
+	return nil
 }
 
 func clientGetRedir(c *conn, args [][]byte) (fsm.Reply, error) {

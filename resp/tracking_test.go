@@ -176,6 +176,7 @@ func TestTrackingOfOldEntries(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 
+	client.do("GET", "a")
 	client.do("READONLY") // its replies can be older
 	client.do("GET", "a")
 	server.Changed(1, []string{"a"}, false)
@@ -192,7 +193,7 @@ func TestTrackingOfAllWhileReading(t *testing.T) {
 	client.do("HELLO", "3")
 	client.do("CLIENT", "TRACKING", "ON")
 	for x := range server.tracking.clients {
-		server.tracking.reads(x, [][]byte{[]byte("a")}, 0, 0)
+		server.tracking.reads(x, []string{"a"}, 0)
 	}
 	server.Changed(1, nil, true)
 	for _, want := range []string{">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\na\r\n", ">2\r\n$10\r\ninvalidate\r\n_\r\n"} {
@@ -352,6 +353,10 @@ func TestCopiesStayTracked(t *testing.T) {
 		"another read is opted out":             "CLIENT TRACKING ON OPTOUT; CLIENT CACHING NO; GET b; GET a",
 		"a command without keys is opted out":   "CLIENT TRACKING ON OPTOUT; CLIENT CACHING NO; PING; GET a",
 		"a transaction is opted in":             "CLIENT TRACKING ON OPTIN; CLIENT CACHING YES; MULTI; GET b; GET a; EXEC",
+		"a script reads it":                     "CLIENT TRACKING ON; EVAL return(redis.call(ARGV[1],KEYS[1])) 1 a GET",
+		"the read may write":                    "CLIENT TRACKING ON; PFCOUNT a",
+		"a transaction leaves OPTIN":            "CLIENT TRACKING ON OPTIN; MULTI; CLIENT TRACKING ON; GET a; EXEC",
+		"a transaction fails to opt out":        "CLIENT TRACKING ON OPTIN; CLIENT CACHING YES; MULTI; CLIENT CACHING NO; GET a; EXEC",
 		"a transaction opts in":                 "CLIENT TRACKING ON OPTIN; MULTI; CLIENT CACHING YES; GET a; EXEC",
 		"the transaction before it opts out":    "CLIENT TRACKING ON OPTOUT; MULTI; CLIENT CACHING NO; GET b; EXEC; GET a",
 		"another command overtakes an opted in": "CLIENT TRACKING ON OPTIN; CLIENT CACHING YES; GET a; PING",
@@ -371,6 +376,42 @@ func TestCopiesStayTracked(t *testing.T) {
 				client.want(invalidateA, "PING")
 			})
 		})
+	}
+}
+
+// A key that changes just before it is read is tracked afterwards.
+func TestReadBehindChange(t *testing.T) { synctest.Test(t, testReadBehindChange) }
+
+func testReadBehindChange(t *testing.T) {
+	_, l := serveInMemory(t, DefaultConfig(), newMemoryStore())
+	for _, pipeline := range []string{"SET a 1; GET a", "MULTI; FLUSHALL; GET a; EXEC", "XREAD BLOCK 0 STREAMS a 0"} {
+		client, writer := l.dial(t), l.dial(t)
+		writer.do("DEL", "a")
+		client.do("HELLO", "3")
+		client.do("CLIENT", "TRACKING", "ON")
+		client.send(strings.ReplaceAll(pipeline, "; ", "\r\n") + "\r\n")
+		synctest.Wait()
+		if strings.HasPrefix(pipeline, "XREAD") {
+			writer.do("XADD", "a", "1", "f", "v")
+		}
+		client.send(command("PING"))
+		for client.reply() != "+PONG\r\n" {
+		}
+		writer.do("SET", "a", "2")
+		if got := client.do("PING"); got != invalidateA {
+			t.Errorf("%s: got %q, want %q", pipeline, got, invalidateA)
+		}
+	}
+}
+
+func TestTrackingEndsInTransaction(t *testing.T) {
+	server, address := serve(t, DefaultConfig(), newMemoryStore())
+	client := dial(t, address)
+	for line := range strings.SplitSeq("CLIENT TRACKING ON; MULTI; GET a; CLIENT TRACKING OFF; EXEC", ";") {
+		client.do(strings.Fields(line)...)
+	}
+	if _, keys, _, _ := server.tracking.counts(); keys != 0 {
+		t.Errorf("%d keys stay tracked", keys)
 	}
 }
 

@@ -30,7 +30,7 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	}
 	calls, write := t.keyspaceCalls(c.db, c.databases, c.profile.info.noTouch)
 	watch := c.watch.take() // the request ends the watch
-	tracker := c.subs.tracker
+	options := c.subs.trackingOptions()
 	c.subs.afterReply = c.track(t.rows, t.calls)
 	start := time.Now()
 	request := fsm.Request{Calls: calls, Multi: true, Watch: watch}
@@ -57,7 +57,7 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 		return reply, nil
 	}
 	reply = c.runLocalQueued(t, reply)
-	if c.subs.tracker != nil && c.subs.tracker != tracker && len(calls) > 0 {
+	if c.subs.tracker != nil && c.subs.trackingOptions() != options && len(calls) > 0 {
 		c.invalidateTransaction(t)
 	}
 	return reply, nil

@@ -1,0 +1,92 @@
+package resp
+
+import "holdfast/fsm"
+
+// track notes what a part of a pipeline reads and changes. It has to come before the commands run, and what it returns after
+// their replies are on their way: until then the client must not hear of changes, or it would keep an old copy.
+func (c *conn) track(rows []*row, calls []fsm.Call) (done func()) {
+	x := c.subs.tracker
+	if x == nil {
+		return func() {}
+	}
+	read := x.begin(rows, calls)
+	if len(read) > 0 {
+		var index uint64
+		if !c.readOnly {
+			index = c.server.role.Committed(c.ctx)
+		}
+		c.server.tracking.reads(x, read, index)
+	}
+	return func() { c.server.tracking.end(x) }
+}
+
+// begin holds back the invalidations of the keys that commands use, until tracking.end. It returns the keys that the client may keep.
+func (x *tracker) begin(rows []*row, calls []fsm.Call) (read []string) {
+	x.sub.hold(false)
+	var changed [][]byte
+	using, usingAny := map[string]bool{}, false
+	for i, row := range rows {
+		if row.full == "client|caching" { // in a transaction, its handler runs only after the reads
+			x.caching = x.caching || x.checkCaching(calls[i].Args[2]) == nil
+		}
+		if row.run != nil {
+			continue
+		}
+		writes, named := row.Writes(calls[i].Args), false
+		tracked := x.tracksReads() && row.isCacheable(calls[i].Args)
+		row.KeysIn(calls[i].Args, func(key []byte, _ fsm.KeyRange) {
+			using[string(key)] = true
+			named = true
+			if writes {
+				changed = append(changed, key)
+			}
+			if tracked {
+				read = append(read, string(key))
+			}
+		})
+		usingAny = usingAny || x.bcast && (!named || row.hasOtherKeys())
+	}
+	x.all.begin(x, using, usingAny, changed)
+	return read
+}
+
+// isCacheable reports whether a client may keep the reply to a command line. PFCOUNT reads although it may write. Redis 7.0 tracks
+// all declared keys of a script that reads anything, and only the node that runs a script sees whether it does.
+func (r *row) isCacheable(args [][]byte) bool {
+	return r.Flags&fsm.ReadOnly != 0 || r.Group == "scripting" || !r.Writes(args)
+}
+
+func (x *tracker) tracksReads() bool {
+	switch {
+	case x.optIn:
+		return x.caching
+	case x.optOut:
+		return !x.caching
+	}
+	return !x.bcast
+}
+
+// endCaching follows each command of a connection that tracks keys. As in Redis, CLIENT CACHING holds for the next command other
+// than CLIENT, or for the next transaction. That command therefore shares no batch with those behind it.
+func (c *conn) endCaching(row *row) {
+	if !c.subs.tracker.caching || c.multi != nil || row != nil && row.Container == "CLIENT" {
+		return
+	}
+	c.runBatch()
+	c.subs.tracker.caching = false
+}
+
+// invalidateTransaction is for a transaction that has turned tracking on, or changed its options. Its reads have run before that, and a
+// change may have come in between, so the client is told behind the reply to keep none of their values.
+func (c *conn) invalidateTransaction(t *transaction) {
+	endEarlier := c.subs.afterReply
+	end := c.track(t.rows, t.calls)
+	c.subs.afterReply = func() {
+		endEarlier()
+		end()
+	}
+	tracking := &c.server.tracking
+	tracking.mu.Lock()
+	defer tracking.mu.Unlock()
+	c.subs.tracker.sendAll()
+}
