@@ -156,11 +156,15 @@ func (h *hub) removeAll(s *subscriber) {
 	}
 }
 
-// subscriberOf returns nil for a connection that has not subscribed.
+// subscriberOf returns nil unless the connection is a client's, and has a subscription.
 func (h *hub) subscriberOf(sock *socket) *subscriber {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	return h.byConn[sock]
+	s := h.byConn[sock]
+	if s == nil || s.agent || s.count(toChannel)+s.count(toShard) == 0 {
+		return nil
+	}
+	return s
 }
 
 // counts returns how many channels, patterns and shard channels have subscribers.

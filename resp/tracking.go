@@ -7,14 +7,12 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-
-	"holdfast/fsm"
 )
 
 // tracking tells clients that have copies of keys when a key has changed (CLIENT TRACKING). Every node applies every
 // change, so it can tell its own clients, whoever has changed the key.
 type tracking struct {
-	hub *hub        // knows the targets of REDIRECT
+	hub *hub        // knows whether the target of a REDIRECT is subscribed
 	on  atomic.Bool // somebody is tracking
 
 	mu      sync.Mutex
@@ -46,7 +44,7 @@ type tracker struct {
 
 // trackingOptions are those of one CLIENT TRACKING ON. The next one replaces them as a whole, so CLIENT LIST needs no lock for them.
 type trackingOptions struct {
-	target   *socket     // who is told: the connection itself, unless REDIRECT names another one
+	target   *inbox      // who is told: the connection itself, unless REDIRECT names another one
 	redirect int64       // 0 without REDIRECT
 	broken   atomic.Bool // an invalidation has found the target gone
 	bcast    bool
@@ -87,7 +85,7 @@ func (t *tracking) remove(x *tracker) {
 	}
 	x.reading = nil // of the transaction that turns tracking off
 	delete(t.clients, x)
-	maps.DeleteFunc(t.told, func(sub *subscriber, _ struct{}) bool { return sub.sock == x.target || sub.isClosed() })
+	maps.DeleteFunc(t.told, func(sub *subscriber, _ struct{}) bool { return sub.sock == x.target.sock || sub.isClosed() })
 	t.on.Store(len(t.clients) > 0)
 }
 
@@ -245,48 +243,6 @@ func (t *tracking) counts() (clients, keys, items, prefixes int) {
 		prefixes += len(x.prefixes)
 	}
 	return len(t.clients), len(t.byKey), t.items, prefixes
-}
-
-const invalidateChannel = "__redis__:invalidate"
-
-// send tells a client to drop its copies of keys, or of all keys if there are none.
-func (x *tracker) send(keys ...string) {
-	var list, m fsm.Builder
-	if len(keys) == 0 {
-		list.NilArray()
-	} else {
-		list.Append(bulkStrings(keys))
-	}
-	sub := x.sub
-	if x.redirect != 0 && x.target.ctx.Err() != nil {
-		x.broken.Store(true)
-		if sub.protocol() == 3 {
-			m.Push(2)
-			m.BulkString("tracking-redir-broken")
-			m.Int(x.redirect)
-			sub.add(m.Reply(), true)
-		}
-		return
-	}
-	if x.redirect != 0 {
-		sub = x.all.hub.subscriberOf(x.target)
-	}
-	switch {
-	case sub == nil:
-		return
-	case sub.protocol() == 3:
-		m.Push(2)
-		m.BulkString("invalidate")
-	case x.redirect != 0:
-		m.Push(3)
-		m.BulkString("message")
-		m.BulkString(invalidateChannel)
-	default:
-		return
-	}
-	m.Append(list.Reply())
-	sub.add(m.Reply(), x.isUsing(keys))
-	x.all.told[sub] = struct{}{}
 }
 
 // isUsing reports whether the commands that run now may read or write one of the keys, or any if there are none. An invalidation

@@ -38,7 +38,7 @@ func clientTracking(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 func (c *conn) parseTracking(args [][]byte) (*trackingOptions, error) {
-	o := &trackingOptions{target: c.socket}
+	o := &trackingOptions{target: &c.inbox}
 	o.upstream, _ = c.login.store.(Upstream)
 	for i := 0; i < len(args); i++ {
 		more := i+1 < len(args)
@@ -76,7 +76,7 @@ func (o *trackingOptions) redirectTo(s *Server, arg []byte) error {
 	}
 	for _, other := range s.clients.all() {
 		if other.id == id {
-			o.redirect, o.target = id, other.socket
+			o.redirect, o.target = id, &other.inbox
 			return nil
 		}
 	}
@@ -96,6 +96,9 @@ func (c *conn) startTracking(options *trackingOptions) error {
 		return err
 	}
 	c.subscriber() // so that messages can come at any time
+	if options.redirect != 0 {
+		options.target.want()
+	}
 	c.subs.setTracking(options)
 	c.server.role.TrackChanges(true)
 	return nil
@@ -199,7 +202,7 @@ func clientGetRedir(c *conn, args [][]byte) (fsm.Reply, error) {
 
 // brokenRedirect reports whether the connection that should be told has gone.
 func (o *trackingOptions) brokenRedirect() bool {
-	return o.broken.Load() || o.redirect != 0 && o.target.killed.Load()
+	return o.broken.Load() || o.redirect != 0 && o.target.sock.killed.Load()
 }
 
 func clientTrackingInfo(c *conn, args [][]byte) (fsm.Reply, error) {

@@ -3,6 +3,7 @@ package resp
 import (
 	"context"
 	"fmt"
+	"io"
 	"math"
 	"strings"
 	"sync/atomic"
@@ -91,6 +92,41 @@ func TestTrackingRedirect(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	reader.want("+PONG\r\n", "PING")
+}
+
+// What the target of a redirection hears depends on its protocol and state. If it has gone, the reader hears that.
+func TestRedirectTargets(t *testing.T) {
+	const pong = "+PONG\r\n"
+	for _, test := range []struct{ name, before, after, target, reader string }{
+		{"RESP3", "HELLO 3", "PING", invalidateA, pong},
+		{"RESP3 later", "PING", "HELLO 3", invalidateA, pong},
+		{"blocked", "HELLO 3\r\nBLPOP a 0", "PING", ">2\r\n$10\r\ninvalidate\r\n_\r\n", pong},
+		{"unsubscribed", "SUBSCRIBE c", "UNSUBSCRIBE", ":0\r\n", pong},
+		{"gone", "SUBSCRIBE c", "QUIT", "+OK\r\n", ">2\r\n$21\r\ntracking-redir-broken\r\n:1\r\n"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				_, l := serveInMemory(t, DefaultConfig(), newMemoryStore())
+				target := l.dial(t)
+				var heard strings.Builder
+				go io.Copy(&heard, target)
+				target.send(test.before + "\r\n")
+				synctest.Wait()
+				reader := l.dial(t)
+				reader.do("HELLO", "3")
+				reader.want("+OK\r\n", "CLIENT", "TRACKING", "ON", "REDIRECT", "1")
+				reader.do("GET", "a")
+				target.send(test.after + "\r\n")
+				synctest.Wait()
+				l.dial(t).do("RPUSH", "a", "1")
+				reader.want(test.reader, "PING")
+				synctest.Wait()
+				if !strings.HasSuffix(heard.String(), test.target) {
+					t.Errorf("the target got %q, want %q at the end", heard.String(), test.target)
+				}
+			})
+		})
+	}
 }
 
 // A node does not remember copies without limit: the client has to drop some of them before.

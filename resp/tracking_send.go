@@ -1,0 +1,103 @@
+package resp
+
+import (
+	"sync/atomic"
+
+	"holdfast/fsm"
+)
+
+const invalidateChannel = "__redis__:invalidate"
+
+// send tells a client to drop its copies of keys, or of all keys if there are none.
+func (x *tracker) send(keys ...string) {
+	if x.redirect != 0 && x.target.isGone() {
+		x.sendBroken()
+		return
+	}
+	sub := x.receiver()
+	if sub == nil {
+		x.target.missed = true
+		return
+	}
+	sub.add(invalidation(sub.protocol(), keys), x.isUsing(keys))
+	x.all.told[sub] = struct{}{}
+}
+
+func (x *tracker) sendBroken() {
+	x.broken.Store(true)
+	if x.sub.protocol() == 3 {
+		var m fsm.Builder
+		m.Push(2)
+		m.BulkString("tracking-redir-broken")
+		m.Int(x.redirect)
+		x.sub.add(m.Reply(), true)
+	}
+}
+
+// receiver returns the queue for a client's invalidations, or nil. RESP2 has messages only for a connection that is subscribed.
+func (x *tracker) receiver() *subscriber {
+	sub := x.target.sub
+	if x.redirect == 0 {
+		sub = x.sub
+	}
+	switch {
+	case sub != nil && sub.protocol() == 3:
+		return sub
+	case x.redirect != 0:
+		return x.all.hub.subscriberOf(x.target.sock)
+	}
+	return nil
+}
+
+func invalidation(protocol int, keys []string) fsm.Reply {
+	var m fsm.Builder
+	if protocol == 3 {
+		m.Push(2)
+		m.BulkString("invalidate")
+	} else {
+		m.Push(3)
+		m.BulkString("message")
+		m.BulkString(invalidateChannel)
+	}
+	if len(keys) == 0 {
+		m.NilArray()
+	} else {
+		m.Append(bulkStrings(keys))
+	}
+	return m.Reply()
+}
+
+// inbox is a connection as the target of a REDIRECT. With RESP3 it gets invalidations without having subscribed, so it may have no
+// queue yet, and only its own goroutine can start one.
+type inbox struct {
+	sock   *socket
+	wanted atomic.Bool // a REDIRECT has named it
+
+	// These change under the lock of tracking.
+	sub    *subscriber // nil until openInbox
+	missed bool        // an invalidation has found no queue
+}
+
+func (b *inbox) isGone() bool { return b.sock.isClosing() || b.sock.ctx.Err() != nil }
+
+// want makes the connection call openInbox.
+func (b *inbox) want() {
+	if already := b.wanted.Swap(true); !already {
+		b.sock.wake()
+	}
+}
+
+// openInbox starts the queue if the inbox is wanted. One invalidation of all keys stands for those that came too early.
+func (c *conn) openInbox() {
+	b := &c.inbox
+	if !b.wanted.Load() || b.sub != nil || c.out.version != 3 || c.agent.opened {
+		return
+	}
+	sub := c.subscriber()
+	c.server.tracking.mu.Lock()
+	defer c.server.tracking.mu.Unlock()
+	b.sub = sub
+	if b.missed {
+		sub.push(invalidation(3, nil))
+	}
+}
