@@ -34,6 +34,11 @@ type Listener interface {
 	Took(event string, took time.Duration)
 }
 
+// authorListener is a Listener that also wants to know which request has made each change. ChangedBy is called in place of Changed.
+type authorListener interface {
+	ChangedBy(index uint64, keys []string, authors fsm.Authors, all bool)
+}
+
 // Listen sets the listener. Nothing is reported before that.
 func (n *Node) Listen(l Listener) { n.listener.to.Store(&l) }
 
@@ -71,10 +76,18 @@ func (r *relay) Events(index uint64, events []fsm.Event) {
 	}
 }
 
-func (r *relay) Changed(index uint64, keys []string, all bool) {
-	if l := r.to.Load(); l != nil {
-		(*l).Changed(index, keys, all)
+func (r *relay) Changed(index uint64, keys []string, all bool) { r.ChangedBy(index, keys, nil, all) }
+
+func (r *relay) ChangedBy(index uint64, keys []string, authors fsm.Authors, all bool) {
+	l := r.to.Load()
+	if l == nil {
+		return
 	}
+	if withAuthors, ok := (*l).(authorListener); ok {
+		withAuthors.ChangedBy(index, keys, authors, all)
+		return
+	}
+	(*l).Changed(index, keys, all)
 }
 
 func (r *relay) Skipped(index uint64) {

@@ -45,6 +45,7 @@ type Machine struct {
 
 	tracksChanges atomic.Bool
 	changes       []string // names of keys that the last entry has changed
+	authors       Authors  // of changes
 	allChanged    bool     // a database was flushed, or exchanged with another one
 	flushes       []Flush
 	undo          *Undo  // nil in a node

@@ -13,7 +13,7 @@ import (
 
 // What a connection gets after AGENT LISTEN, each as one string that begins with its kind:
 //
-//	message:    position | kind of subscription | name | what a client gets that has subscribed to the name
+//	message:    position | kind of subscription | name | what a client gets that has subscribed to the name | [authors of changes]
 //	positions:  the last message of each source that has sent one since the last positions, after every AGENT LISTEN
 //
 // An agent of protocol 2 also gets these, where an older one is disconnected with all its clients:
@@ -32,13 +32,16 @@ type subscription struct {
 	name string
 }
 
-func agentMessage(kind byte, at status.Position, to subscription, reply fsm.Reply) fsm.Reply {
+func agentMessage(kind byte, at status.Position, to subscription, reply fsm.Reply, authors []byte) fsm.Reply {
 	e := wire.Encoder{Buf: []byte{kind}}
 	e.String(at.Source)
 	e.Uint(at.Number)
 	e.Uint(uint64(to.kind))
 	e.String(to.name)
 	e.Bytes(reply)
+	if authors != nil {
+		e.Bytes(authors)
+	}
 	return fsm.Bulk(e.Buf)
 }
 
@@ -52,8 +55,8 @@ type sharedQueue struct {
 func (q *sharedQueue) reset() { *q = sharedQueue{} }
 
 // pushToAgent queues a message for the clients of one subscription. Without a reply, the message is lost.
-func (q *pushQueue) pushToAgent(at status.Position, to subscription, reply fsm.Reply) {
-	m := agentMessage(agentGotMessage, at, to, reply)
+func (q *pushQueue) pushToAgent(at status.Position, to subscription, reply fsm.Reply, authors []byte) {
+	m := agentMessage(agentGotMessage, at, to, reply, authors)
 	shared := q.shared
 	if shared == nil {
 		q.push(m)
@@ -71,7 +74,7 @@ func (q *pushQueue) pushToAgent(at status.Position, to subscription, reply fsm.R
 			shared.lost = map[subscription]bool{}
 		}
 		shared.lost[to] = true
-		q.queueLocked(agentMessage(agentGotLoss, at, to, nil))
+		q.queueLocked(agentMessage(agentGotLoss, at, to, nil, nil))
 	}
 }
 
@@ -138,7 +141,7 @@ func agentListen(c *conn, message *wire.Decoder) ([]byte, error) {
 	s := c.subscriber()
 	if c.server.hub.repeatsChanges(s, changes) {
 		if err := c.server.role.awaitChanges(c.ctx, nil); err != nil {
-			c.server.tellAgents(nil, true)
+			c.server.tellAgents(nil, nil, true)
 		}
 	}
 	subscriptions := len(changes)

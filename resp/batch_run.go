@@ -159,6 +159,7 @@ func (c *conn) readOrWrite(ctx context.Context, group []fsm.Request, calls []fsm
 	if !hasWrite(group) {
 		return c.read(ctx, calls, c.server.cfg.GroupBytes)
 	}
+	c.subs.claim(group)
 	replies, err := c.login.store.Write(ctx, group, c.server.cfg.GroupBytes)
 	if hasCode(err, "CLUSTERDOWN") {
 		return c.readRefused(ctx, group, errorReply(err)), nil
@@ -209,8 +210,10 @@ func (c *conn) readRefused(ctx context.Context, group []fsm.Request, refusal fsm
 
 // writeRequest writes a single request, without a batch.
 func (c *conn) writeRequest(request fsm.Request) (fsm.Reply, error) {
+	group := []fsm.Request{request}
+	c.subs.claim(group)
 	use := c.server.grants.Begin(request)
-	replies, err := c.login.store.Write(c.waits.begin(forReply), []fsm.Request{request}, c.server.cfg.GroupBytes)
+	replies, err := c.login.store.Write(c.waits.begin(forReply), group, c.server.cfg.GroupBytes)
 	use.End()
 	c.waits.end(forReply)
 	c.awaitInvalidations(request)

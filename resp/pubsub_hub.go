@@ -229,7 +229,7 @@ func (m *recentMessage) sendTo(members map[*subscriber]int, kind subscriptionKin
 			reply = m.reply(kind, name)
 		}
 		if s.agent {
-			s.pushToAgent(m.at, subscription{kind, name}, reply)
+			s.pushToAgent(m.at, subscription{kind, name}, reply, nil)
 		} else {
 			s.push(reply)
 		}

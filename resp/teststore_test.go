@@ -62,7 +62,7 @@ func (s *memoryStore) apply(entry []byte, reads ...*fsm.GroupReads) []fsm.Result
 	}
 	if s.listener != nil {
 		keys, all := s.machine.Changes()
-		s.listener.Changed(s.index, keys, all)
+		s.listener.ChangedBy(s.index, keys, s.machine.Authors(), all)
 		s.listener.Events(s.index, s.machine.Events())
 	}
 	return results
@@ -95,6 +95,9 @@ func (s *memoryStore) Write(ctx context.Context, group []fsm.Request, limit int)
 	section := fsm.Section{Incarnation: 2, LowWater: s.seq, Count: writes}
 	reads := &fsm.GroupReads{Incarnation: 2, First: s.seq + 1}
 	section.Requests, reads.Encoded = fsm.EncodeGroup(nil, group, s.seq+1)
+	if onSend := group[0].OnSend; onSend != nil {
+		onSend(fsm.RequestID{Incarnation: 2, Seq: s.seq + 1}, writes)
+	}
 	s.seq += uint64(writes)
 	var answers []fsm.Reply
 	for _, r := range s.apply(fsm.Stamp(fsm.AppendEntry(nil, fsm.Millis(time.Now().UnixMilli()), 1, []fsm.Section{section}), fsm.LatestVersion), reads) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"holdfast/fsm"
 )
 
 // tracking tells clients that have copies of keys when a key has changed (CLIENT TRACKING). Every node applies every
@@ -33,11 +35,11 @@ type tracker struct {
 
 	keys map[string]uint64 // it may have copies of these, which are at least as new as the entry with this index
 
-	reading  []string        // the tracked keys of the commands that run now
+	reading  map[string]bool // the tracked keys of the commands that run now
 	readAt   uint64          // their replies are at least as new as the entry with this index
 	using    map[string]bool // all keys that they name
 	usingAny bool            // they may use keys that they do not name, and with BCAST those are tracked too
-	own      map[string]bool // with noLoop: the keys that they write
+	own      ownRequests
 
 	caching bool // from CLIENT CACHING until endCaching; used by the connection only
 }
@@ -100,7 +102,7 @@ func (t *tracking) forget(x *tracker, key string) {
 }
 
 // reads notes that a client gets the values of keys, which are at least as new as an entry.
-func (t *tracking) reads(x *tracker, keys []string, index uint64) {
+func (t *tracking) reads(x *tracker, keys map[string]bool, index uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	x.reading, x.readAt = keys, index
@@ -110,7 +112,7 @@ func (t *tracking) reads(x *tracker, keys []string, index uint64) {
 // remember tracks the keys that a client is reading. The caller holds mu.
 func (t *tracking) remember(x *tracker) {
 	most := x.sub.env.settings.Load().trackedKeys
-	for _, key := range x.reading {
+	for key := range x.reading {
 		if index, already := x.keys[key]; already {
 			x.keys[key] = min(index, x.readAt) // after READONLY, the later copy may be the older one
 			continue
@@ -137,29 +139,23 @@ func (t *tracking) makeRoom(key string, most int64) {
 		if bytesFit && keyFits {
 			return
 		}
-		t.tell(victim, math.MaxUint64)
+		t.tell(victim, math.MaxUint64, fsm.RequestID{})
 	}
 }
 
-// begin notes the keys of the commands that run now, and which of them they change.
-func (t *tracking) begin(x *tracker, using map[string]bool, usingAny bool, changed [][]byte) {
+// begin notes the keys of the commands that run now.
+func (t *tracking) begin(x *tracker, using map[string]bool, usingAny bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	x.using, x.usingAny = using, usingAny
-	if x.noLoop {
-		x.own = make(map[string]bool, len(changed))
-		for _, key := range changed {
-			x.own[string(key)] = true
-		}
-	}
 }
 
-// end sends their replies. No change may come between queueing these and forgetting the commands: it would either overtake the
-// replies, or be taken for the connection's own although it follows them.
+// end sends their replies. No change may come between queueing these and forgetting the commands: it would overtake the replies.
 func (t *tracking) end(x *tracker) {
 	t.mu.Lock()
 	t.remember(x) // a change that has ended the tracking of a key may have come before its read
-	x.reading, x.using, x.own = nil, nil, nil
+	x.reading, x.using = nil, nil
+	x.own.reset()
 	last := x.out.queueHeld()
 	t.mu.Unlock()
 	if last {
@@ -170,29 +166,33 @@ func (t *tracking) end(x *tracker) {
 // tell tells the clients that may have a copy of a key from before an entry. After that they have none. A node that
 // has just started applies old entries, while it gets new values from the leader. These must not seem old: node-redis
 // 6.3 misses a message that comes with the first reply on a new connection, and would keep its copy for ever.
-func (t *tracking) tell(key string, index uint64) {
+func (t *tracking) tell(key string, index uint64, author fsm.RequestID) {
 	for x := range t.byKey[key] {
 		if x.keys[key] >= index {
 			continue
 		}
+		own := x.isOwn(key, author)
+		if own && x.reading[key] {
+			continue // the read may follow the write, and another client's change may follow both
+		}
 		t.forget(x, key)
-		if !x.isOwn(key) {
+		if !own {
 			x.send(key)
 		}
 	}
 }
 
 // changed tells the clients about the keys that the entry at an index has changed.
-func (t *tracking) changed(index uint64, keys []string) {
+func (t *tracking) changed(index uint64, keys []string, authors fsm.Authors) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for x := range t.clients {
 		if x.bcast {
-			x.broadcast(keys)
+			x.broadcast(keys, authors)
 		}
 	}
-	for _, key := range keys {
-		t.tell(key, index)
+	for i, key := range keys {
+		t.tell(key, index, authors.At(i))
 	}
 }
 
@@ -211,17 +211,17 @@ func (t *tracking) invalidateAll() {
 // sendAll tells a client to drop all its copies.
 func (x *tracker) sendAll() {
 	if len(x.reading) > 0 {
-		x.send(x.reading...) // node-redis 6.3 keeps a value that comes with the message for all keys
+		x.send(slices.Sorted(maps.Keys(x.reading))...) // node-redis 6.3 keeps a value that comes with the message for all keys
 	}
 	x.send()
 }
 
 // broadcast tells a client in the mode BCAST of changed keys, in one message for each of its prefixes.
-func (x *tracker) broadcast(keys []string) {
+func (x *tracker) broadcast(keys []string, authors fsm.Authors) {
 	for _, prefix := range x.prefixes {
 		var changed []string
-		for _, key := range keys {
-			if strings.HasPrefix(key, prefix) && !x.isOwn(key) {
+		for i, key := range keys {
+			if strings.HasPrefix(key, prefix) && !x.isOwn(key, authors.At(i)) {
 				changed = append(changed, key)
 			}
 		}
@@ -231,9 +231,6 @@ func (x *tracker) broadcast(keys []string) {
 		}
 	}
 }
-
-// isOwn reports whether a change of a key is taken for the connection's own. Not if it also reads the key, perhaps after its write.
-func (x *tracker) isOwn(key string) bool { return x.own[key] && !slices.Contains(x.reading, key) }
 
 // counts returns what INFO shows.
 func (t *tracking) counts() (clients, keys, items, prefixes int) {

@@ -21,9 +21,9 @@ func (c *conn) track(rows []*row, calls []fsm.Call) (done func()) {
 }
 
 // begin holds back the invalidations of the keys that commands use, until tracking.end. It returns the keys that the client may keep.
-func (x *tracker) begin(rows []*row, calls []fsm.Call) (read []string) {
+func (x *tracker) begin(rows []*row, calls []fsm.Call) (read map[string]bool) {
 	x.sub.hold(false)
-	var changed [][]byte
+	read = map[string]bool{}
 	using, usingAny := map[string]bool{}, false
 	for i, row := range rows {
 		if row.full == "client|caching" { // in a transaction, its handler runs only after the reads
@@ -32,21 +32,18 @@ func (x *tracker) begin(rows []*row, calls []fsm.Call) (read []string) {
 		if row.run != nil {
 			continue
 		}
-		writes, named := row.Writes(calls[i].Args), false
+		named := false
 		tracked := x.tracksReads() && row.isCacheable(calls[i].Args)
 		row.KeysIn(calls[i].Args, func(key []byte, _ fsm.KeyRange) {
 			using[string(key)] = true
 			named = true
-			if writes {
-				changed = append(changed, key)
-			}
 			if tracked {
-				read = append(read, string(key))
+				read[string(key)] = true
 			}
 		})
 		usingAny = usingAny || x.bcast && (!named || row.hasOtherKeys())
 	}
-	x.all.begin(x, using, usingAny, changed)
+	x.all.begin(x, using, usingAny)
 	return read
 }
 

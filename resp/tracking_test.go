@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holdfast/fsm"
 	"holdfast/fsm/wire"
 	"holdfast/test/kit/wait"
 )
@@ -229,7 +230,7 @@ func TestTrackingOfAllWhileReading(t *testing.T) {
 	client.do("HELLO", "3")
 	client.do("CLIENT", "TRACKING", "ON")
 	for x := range server.tracking.clients {
-		server.tracking.reads(x, []string{"a"}, 0)
+		server.tracking.reads(x, map[string]bool{"a": true}, 0)
 	}
 	server.Changed(1, nil, true)
 	for _, want := range []string{">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\na\r\n", ">2\r\n$10\r\ninvalidate\r\n_\r\n"} {
@@ -331,6 +332,34 @@ func TestNoLoopHearsOfOthers(t *testing.T) {
 	other.do("SET", "a", "2")
 	if got, want := client.do("PING"), ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\na\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// NOLOOP does not hide what another client does to a key while the connection's own write of it is unanswered.
+func TestNoLoopDuringWrite(t *testing.T) {
+	for _, test := range []struct{ mode, write string }{
+		{"", "SET a 1 XX"},
+		{"", "COPY a b"},
+		{"", "EVAL redis.call('INCR','a')return(redis.call('GET','a')) 1 a"},
+		{"BCAST", "SET a 1"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			store := &followerStore{newMemoryStore(), make(chan func(), 1)}
+			server, l := serveInMemory(t, DefaultConfig(), store)
+			store.listener = server
+			client := l.dial(t)
+			client.do("HELLO", "3")
+			client.do(strings.Fields("CLIENT TRACKING ON NOLOOP " + test.mode)...)
+			client.do("GET", "a")
+			store.late <- func() { store.Write(t.Context(), []fsm.Request{{Calls: callsOfLines("SET a 2")}}, 1) }
+			client.do(strings.Fields(test.write)...)
+			if got := client.do("PING"); got != invalidateA {
+				t.Fatalf("%+v: got %q, want %q", test, got, invalidateA)
+			}
+			if got := client.reply(); got != "+PONG\r\n" {
+				t.Errorf("%+v: also got %q", test, got)
+			}
+		})
 	}
 }
 

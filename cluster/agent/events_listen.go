@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -168,6 +169,9 @@ func (l *listener) hear(from *node, message []byte) error {
 		to, reply := readSubscription(&d), d.Bytes()
 		if d.Err != nil {
 			return d.Err
+		}
+		if to.Kind == changesKind && d.Left() > 0 {
+			reply = slices.Concat(d.Bytes(), reply) // the authors: see changedUpstream in package resp
 		}
 		switch isNew := l.note(source, number, to); {
 		case !isNew:

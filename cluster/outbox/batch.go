@@ -95,6 +95,9 @@ func (o *Outbox) Take(max int, memory *[]byte) (b Batch) {
 		g.batch = o.lastBatch
 		b.Again = b.Again || g.sent > 0
 		g.sent++
+		if g.onSend != nil {
+			g.onSend(fsm.RequestID{Incarnation: o.incarnation, Seq: g.first}, g.count)
+		}
 	}
 	if cap(b.Requests) <= 2*max { // do not keep the memory of one huge request
 		*memory = b.Requests

@@ -24,12 +24,16 @@ type group struct {
 	done  func(error)     // is called once, and does not block
 	ended bool            // done has been called
 
-	chain *Chain // nil unless the group is in one
+	chain  *Chain                   // nil unless the group is in one
+	onSend func(fsm.RequestID, int) // see Request.OnSend; may be nil
 }
 
 func newGroup(requests []fsm.Request, replyBytes int, since time.Time) *group {
 	g := &group{replyBytes: replyBytes, since: since, missing: len(requests), replies: make([]fsm.Reply, len(requests))}
 	g.count = len(requests)
+	if g.count > 0 {
+		g.onSend = requests[0].OnSend
+	}
 	if slices.ContainsFunc(requests, func(r fsm.Request) bool { return r.Fate != nil }) {
 		for _, r := range requests {
 			g.fates = append(g.fates, r.Fate)

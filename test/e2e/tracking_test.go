@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -37,7 +38,14 @@ func (c *cachingConn) do(t *testing.T, pipeline string) (reply any) {
 	}
 	_, err := c.Write(out)
 	must(t, err)
+	return c.receive(t, lines...)
+}
+
+// receive is the part of do that follows the sending.
+func (c *cachingConn) receive(t *testing.T, lines ...string) (reply any) {
+	t.Helper()
 	for len(lines) > 0 {
+		var err error
 		reply, err = c.Receive()
 		if _, refused := err.(harness.Error); !refused {
 			must(t, err)
@@ -118,6 +126,38 @@ func TestOwnWritesInvalidate(t *testing.T) {
 			}
 			for _, reader := range pool {
 				reader.do(t, "CLIENT TRACKING OFF")
+			}
+		}
+	}
+}
+
+// With NOLOOP, of two clients that race for a lock only the loser hears that it was taken, although both have sent the same command.
+func TestNoLoopInRace(t *testing.T) {
+	t.Parallel()
+	c := suite.Start(t)
+	leader, err := c.Leader()
+	must(t, err)
+	for s, server := range []*harness.Node{leader, c.Others(leader)[0], suite.StartAgent(t, c, 1)} {
+		rivals := []*cachingConn{dialCaching(t, server, "NOLOOP"), dialCaching(t, server, "NOLOOP BCAST")}
+		for i := range need.Count(30, 1000) {
+			lock := fmt.Sprint("lock", s, "-", i)
+			for _, rival := range rivals {
+				rival.flushes = 0
+				rival.do(t, "DUMP "+lock)
+			}
+			slices.Reverse(rivals)
+			take := "SETNX " + lock + " 1"
+			for _, rival := range rivals {
+				must(t, rival.Send(strings.Fields(take)...))
+			}
+			replies := []any{rivals[0].receive(t, take), rivals[1].receive(t, take)}
+			for k, rival := range rivals {
+				rival.do(t, "PING")
+				won := replies[k] == int64(1)
+				_, keeps := rival.copies[lock]
+				if keeps != won && (keeps || rival.flushes == 0) { // a server that lags flushes
+					t.Fatalf("%s, %s: has won %v, keeps its copy %v", server, rival.name, won, keeps)
+				}
 			}
 		}
 	}

@@ -54,7 +54,7 @@ type Deps struct {
 
 // Listener hears what entries do to keys: see cluster.Listener.
 type Listener interface {
-	Changed(index uint64, keys []string, all bool)
+	ChangedBy(index uint64, keys []string, authors fsm.Authors, all bool)
 	Events(index uint64, events []fsm.Event)
 	Skipped(index uint64)
 	TookSince(event string, since time.Time)
@@ -180,7 +180,7 @@ func (a *FSM) Restore(r io.ReadCloser) (err error) {
 	}
 	a.Waiters.Restored()
 	a.Listener.Skipped(a.Machine.Index())
-	a.Listener.Changed(a.Machine.Index(), nil, true)
+	a.Listener.ChangedBy(a.Machine.Index(), nil, nil, true)
 	a.Replica.Advance()
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 // tellEvents reports what the last entry has done to the listener.
 func (a *FSM) tellEvents() {
 	if keys, all := a.Machine.Changes(); len(keys) > 0 || all {
-		a.Listener.Changed(a.Machine.Index(), keys, all)
+		a.Listener.ChangedBy(a.Machine.Index(), keys, a.Machine.Authors(), all)
 	}
 	if events := a.Machine.Events(); len(events) > 0 {
 		a.Listener.Events(a.Machine.Index(), events)
