@@ -40,6 +40,7 @@ type tracker struct {
 	using    map[string]bool // all keys that they name
 	usingAny bool            // they may use keys that they do not name, and with BCAST those are tracked too
 	own      ownRequests
+	hidesOwn bool // NOLOOP applies to them; used by the connection only
 
 	caching bool // from CLIENT CACHING until endCaching; used by the connection only
 }
@@ -156,6 +157,7 @@ func (t *tracking) end(x *tracker) {
 	t.remember(x) // a change that has ended the tracking of a key may have come before its read
 	x.reading, x.using = nil, nil
 	x.own.reset()
+	x.hidesOwn = false
 	last := x.out.queueHeld()
 	t.mu.Unlock()
 	if last {

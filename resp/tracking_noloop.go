@@ -40,7 +40,7 @@ func (o *ownRequests) reset() {
 // claim has the Store report the ids of requests, if NOLOOP needs them.
 func (s *subscriptions) claim(group []fsm.Request) {
 	x := s.tracker
-	if x == nil || !x.noLoop || x.using == nil {
+	if x == nil || !x.hidesOwn {
 		return
 	}
 	add := x.own.add

@@ -1,6 +1,10 @@
 package resp
 
-import "holdfast/fsm"
+import (
+	"slices"
+
+	"holdfast/fsm"
+)
 
 // track notes what a part of a pipeline reads and changes. It has to come before the commands run, and what it returns after
 // their replies are on their way: until then the client must not hear of changes, or it would keep an old copy.
@@ -23,6 +27,7 @@ func (c *conn) track(rows []*row, calls []fsm.Call) (done func()) {
 // begin holds back the invalidations of the keys that commands use, until tracking.end. It returns the keys that the client may keep.
 func (x *tracker) begin(rows []*row, calls []fsm.Call) (read map[string]bool) {
 	x.sub.hold(false)
+	x.hidesOwn = x.noLoop && !slices.ContainsFunc(rows, (*row).isScripting) // in Redis 7.0, a script is another client
 	read = map[string]bool{}
 	using, usingAny := map[string]bool{}, false
 	for i, row := range rows {
@@ -50,8 +55,10 @@ func (x *tracker) begin(rows []*row, calls []fsm.Call) (read map[string]bool) {
 // isCacheable reports whether a client may keep the reply to a command line. PFCOUNT reads although it may write. Redis 7.0 tracks
 // all declared keys of a script that reads anything, and only the node that runs a script sees whether it does.
 func (r *row) isCacheable(args [][]byte) bool {
-	return r.Flags&fsm.ReadOnly != 0 || r.Group == "scripting" || !r.Writes(args)
+	return r.Flags&fsm.ReadOnly != 0 || r.isScripting() || !r.Writes(args)
 }
+
+func (r *row) isScripting() bool { return r.Group == "scripting" }
 
 func (x *tracker) tracksReads() bool {
 	switch {

@@ -38,6 +38,7 @@ func testTracking(t *testing.T) {
 		{"", []string{"<SET a 1", ">GET a", "<PEXPIRE a 20"}, []string{invalid("a")}},
 		{"", []string{">GET a", ">SET a 3"}, []string{invalid("a")}},
 		{"NOLOOP", []string{">GET a", ">SET a 3", ">GET b", "<SET b 1"}, []string{invalid("b")}},
+		{"NOLOOP", []string{">GET a", ">EVAL redis.call('SET','a',1) 1 a"}, []string{invalid("a")}},
 		{"OPTIN", []string{">GET a", ">CLIENT CACHING YES", ">GET b", "<SET a 1", "<SET b 1"}, []string{invalid("b")}},
 		{"OPTOUT", []string{">GET a", ">CLIENT CACHING NO", ">GET b", "<SET b 1", "<SET a 1"}, []string{invalid("a")}},
 		{"BCAST PREFIX user: PREFIX sess:", []string{"<SET a 1", "<SET user:1 x", "<MSET sess:2 x sess:1 x other 1"}, []string{invalid("user:1"), invalid("sess:1", "sess:2")}},
@@ -340,7 +341,7 @@ func TestNoLoopDuringWrite(t *testing.T) {
 	for _, test := range []struct{ mode, write string }{
 		{"", "SET a 1 XX"},
 		{"", "COPY a b"},
-		{"", "EVAL redis.call('INCR','a')return(redis.call('GET','a')) 1 a"},
+		{"", "MULTI; INCR a; GET a; EXEC"},
 		{"BCAST", "SET a 1"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -352,7 +353,9 @@ func TestNoLoopDuringWrite(t *testing.T) {
 			client.do(strings.Fields("CLIENT TRACKING ON NOLOOP " + test.mode)...)
 			client.do("GET", "a")
 			store.late <- func() { store.Write(t.Context(), []fsm.Request{{Calls: callsOfLines("SET a 2")}}, 1) }
-			client.do(strings.Fields(test.write)...)
+			for line := range strings.SplitSeq(test.write, ";") {
+				client.do(strings.Fields(line)...)
+			}
 			if got := client.do("PING"); got != invalidateA {
 				t.Fatalf("%+v: got %q, want %q", test, got, invalidateA)
 			}

@@ -33,7 +33,7 @@ func (c *conn) awaitInvalidations(requests ...fsm.Request) {
 		return
 	}
 	upstream, found := s.tracking.findCopy(keys, unknown)
-	if x := c.subs.tracker; x != nil && x.noLoop { // its changes are known for its own only while the command runs
+	if x := c.subs.tracker; x != nil && x.hidesOwn { // its changes are known for its own only while the command runs
 		upstream, found = x.upstream, true
 	}
 	if found {
@@ -65,7 +65,7 @@ func (s *Server) writtenKeys(requests []fsm.Request) (keys []string, unknown boo
 }
 
 // hasOtherKeys reports whether a command may use keys that it does not name: a script, or SORT with BY or GET.
-func (r *row) hasOtherKeys() bool { return r.Group == "scripting" || r.Keys.Derived }
+func (r *row) hasOtherKeys() bool { return r.isScripting() || r.Keys.Derived }
 
 // findCopy reports whether a client may have a copy of one of the keys, or with anyKey of any. At an agent, upstream is where that
 // client's changes come from.
