@@ -103,6 +103,7 @@ func pfcountCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return nil, err
 	}
 	hll.Sketch(b).SetEstimate(estimate)
+	tx.m.noteChange(args[1])
 	return Int(estimate), nil
 }
 

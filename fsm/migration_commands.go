@@ -50,8 +50,8 @@ func (tx *Tx) isStale() bool { return tx.m.migration.stale && tx.since(VersionSt
 // noteEdit adds a key to Changes during the way back, which has to copy even what clients that watch or cache the key do not hear of:
 // the state of consumer groups, and the marks and deadlines of policies.
 func (m *Machine) noteEdit(key []byte) {
-	if m.migration.returning && m.tracksChanges.Load() {
-		m.changes = append(m.changes, string(key))
+	if m.migration.returning {
+		m.noteChange(key)
 	}
 }
 

@@ -111,6 +111,11 @@ func (m *Machine) touch(db int, key []byte) {
 	m.watches.touch(db, key)
 	m.waiters.touch(db, key)
 	m.tellChange(db, key)
+	m.noteChange(key)
+}
+
+// noteChange tells the clients that cache a key. Unlike touch, it has no influence on the state.
+func (m *Machine) noteChange(key []byte) {
 	if m.tracksChanges.Load() {
 		m.changes = append(m.changes, string(key))
 	}

@@ -43,6 +43,7 @@ func testTracking(t *testing.T) {
 		{"OPTOUT", []string{">GET a", ">CLIENT CACHING NO", ">GET b", "<SET b 1", "<SET a 1"}, []string{invalid("a")}},
 		{"BCAST PREFIX user: PREFIX sess:", []string{"<SET a 1", "<SET user:1 x", "<MSET sess:2 x sess:1 x other 1"}, []string{invalid("user:1"), invalid("sess:1", "sess:2")}},
 		{"BCAST", []string{"<SET a 1"}, []string{invalid("a")}},
+		{"", []string{"<PFADD p 1", ">GET p", "<PFCOUNT p"}, []string{invalid("p")}},
 		{"", []string{">GET a", "<FLUSHALL"}, []string{">2\r\n$10\r\ninvalidate\r\n_\r\n"}},
 		{"", []string{">GET a", ">CLIENT TRACKING OFF", "<SET a 1"}, nil},
 	} {
