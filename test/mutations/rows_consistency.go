@@ -73,6 +73,38 @@ var consistencyMutations = []mutation{
 		file: "resp/tracking_writes.go", old: "if found {", new: "if false && found {",
 		pkg: "resp", test: "TestWriteAwaitsChanges",
 	}, {
+		name: "cache: do not track the keys of a script",
+		file: "resp/tracking_reads.go", old: " || r.isScripting()", new: "",
+		pkg: "test/compat", test: "TestTrackingDifferential",
+	}, {
+		name: "cache: do not track a read that may write",
+		file: "resp/tracking_reads.go", old: "r.Flags&fsm.ReadOnly != 0 || ", new: "",
+		pkg: "resp", test: "TestCopiesStayTracked",
+	}, {
+		name: "cache: forget a key that changes ahead of its read",
+		file: "resp/tracking.go", old: "t.remember(x) //", new: "//",
+		pkg: "resp", test: "TestReadBehindChange",
+	}, {
+		name: "cache: do not track a blocking XREAD",
+		file: "resp/blocking_streams.go", old: "c.subs.afterReply = c.track(", new: "// ",
+		pkg: "resp", test: "TestReadBehindChange",
+	}, {
+		name: "cache: ignore a change of mode in a transaction",
+		file: "resp/transaction_exec.go", old: "c.subs.trackingOptions() != options", new: "options == nil",
+		pkg: "resp", test: "TestCopiesStayTracked",
+	}, {
+		name: "cache: redirect only to subscribers",
+		file: "resp/conn.go", old: "c.openInbox()", new: "",
+		pkg: "resp", test: "TestRedirectTargets",
+	}, {
+		name: "cache: redirect to a connection that has quit",
+		file: "resp/tracking_send.go", old: "b.sock.isClosing() || ", new: "",
+		pkg: "test/compat", test: "TestTrackingDifferential",
+	}, {
+		name: "cache: let NOLOOP hide the changes of others",
+		file: "resp/tracking_noloop.go", old: " && x.own.has(author)", new: "",
+		pkg: "resp", test: "TestNoLoopDuringWrite",
+	}, {
 		name: "let a key end early that was touched",
 		file: "fsm/policy_touch.go", old: "return asked > tx.now && deadline >= asked &&", new: "return asked > tx.now &&",
 		pkg: "fsm", test: "TestTouches",
