@@ -75,7 +75,7 @@ var consistencyMutations = []mutation{
 	}, {
 		name: "cache: do not track the keys of a script",
 		file: "resp/tracking_reads.go", old: " || r.isScripting()", new: "",
-		pkg: "test/compat", test: "TestTrackingDifferential",
+		pkg: "resp", test: "TestCopiesStayTracked",
 	}, {
 		name: "cache: do not track a read that may write",
 		file: "resp/tracking_reads.go", old: "r.Flags&fsm.ReadOnly != 0 || ", new: "",
@@ -99,7 +99,7 @@ var consistencyMutations = []mutation{
 	}, {
 		name: "cache: redirect to a connection that has quit",
 		file: "resp/tracking_send.go", old: "b.sock.isClosing() || ", new: "",
-		pkg: "test/compat", test: "TestTrackingDifferential",
+		pkg: "resp", test: "TestRedirectTargets",
 	}, {
 		name: "cache: let NOLOOP hide the changes of others",
 		file: "resp/tracking_noloop.go", old: " && x.own.has(author)", new: "",
