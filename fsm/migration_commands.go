@@ -48,7 +48,7 @@ func (s settings) migrationRules() migrationRules {
 func (tx *Tx) isStale() bool { return tx.m.migration.stale && tx.since(VersionStaleCopies) }
 
 // noteEdit adds a key to Changes during the way back, which has to copy even what clients that watch or cache the key do not hear of:
-// the state of consumer groups, and the marks and deadlines of policies.
+// the state of consumer groups, and the deadlines of policies.
 func (m *Machine) noteEdit(key []byte) {
 	if m.migration.returning {
 		m.noteChange(key)

@@ -50,7 +50,7 @@ func (m *Machine) writeMark(db int, rule *session.Rule, s slot) (written bool, w
 	value, _ := bytesOf(s.value())
 	marked, work := m.sessions.scanner.WithMark(rule.Path, value, m.nextMark())
 	if marked != nil {
-		m.noteEdit(s.keyBytes())
+		m.noteChange(s.keyBytes()) // the command may have changed nothing, as a failed SETNX
 		m.dbs[db].put(slot{hash: s.hash, object: newObject(s.keyBytes(), &str{b: marked}), deadline: s.deadline}, m.epoch)
 	}
 	return marked != nil, work / scanShare

@@ -67,6 +67,15 @@ func keysOf(m *sessionMachine) string {
 	return file.String()
 }
 
+func TestCachesHearOfMark(t *testing.T) {
+	m := newSessionMachine(t, "POLICY SET s: USER @json.u FENCE 1m", `SET s:1 {"u":1}`, `SET s:1 {"cart":1}`, "POLICY SET s: MARK logout")
+	m.TrackChanges(true)
+	m.want("SETNX s:1 {}", ":0")
+	if keys, _ := m.Changes(); len(keys) != 1 || !strings.Contains(m.do("GET s:1"), "holdfast_mark") {
+		t.Errorf("the changes are %q, and the value is %s", keys, m.do("GET s:1"))
+	}
+}
+
 // Watchers, subscribers and client-side caches learn nothing of a late write.
 func TestLateWriteLeavesNoTrace(t *testing.T) {
 	for _, line := range []string{"SET s:gone ann", "SETEX s:left 9 ann", "APPEND s:left ann", "HSET h:1 user ann", "RENAME draft s:left",
