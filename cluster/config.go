@@ -14,6 +14,7 @@ import (
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/peertls"
 	"holdfast/cluster/socket"
+	"holdfast/cluster/status"
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
 )
@@ -43,6 +44,10 @@ type Config struct {
 
 	// ClientTLS is like Client for a second port with TLS. Agents that use TLS are told this one, unless there is Announce.
 	ClientTLS string
+
+	// DataListeners and SentinelListeners become status.Member.Ports at every node. Optional: without DataListeners, clients are told
+	// Client or ClientTLS.
+	DataListeners, SentinelListeners status.Listeners
 
 	// Announce is the host:port that clients dial to reach this node. All nodes tell it to their
 	// clients. Default: Client; if Client has no host, the host is that of Advertise.

@@ -72,6 +72,7 @@ func (n *Node) wireReplication(socket net.Listener) {
 	n.address = bus.NewAddress(bus.AddressDeps{
 		Env: n.env, Listening: socket.Addr(), Bus: n.config.Bus, Announce: n.config.Announce, Listen: n.config.Client,
 		ListenTLS: n.config.ClientTLS, Advertise: n.config.Advertise, Join: n.config.Join,
+		DataListeners: n.config.DataListeners, SentinelListeners: n.config.SentinelListeners,
 		BootstrapExpect: n.config.BootstrapExpect,
 	})
 	n.bus = bus.New(bus.Deps{

@@ -99,10 +99,12 @@ func (n *Node) memberStatus(server raft.Server) status.Member {
 	if id == n.env.NodeID {
 		m.Self, m.Reachable = true, true
 		m.Client, m.ClientTLS = n.address.Client(), n.address.ClientTLS()
+		m.Ports = n.address.Ports()
 		m.Allows = n.versions.Allowed()
 	} else {
 		said := n.peers.Said(id)
 		m.Client, m.ClientTLS = said.Client, said.ClientTLS
+		m.Ports = said.Ports
 	}
 	if l := n.peers.Link(id); l != nil {
 		m.Reachable, m.Allows = true, l.Peer.Allows()

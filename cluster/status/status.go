@@ -71,6 +71,7 @@ type Member struct {
 	Bus       string // host:port of the traffic between nodes
 	Client    string // host:port for clients; "" while unknown
 	ClientTLS string // the same with TLS, if that has another port; "" otherwise
+	Ports     Ports  // zero while unknown, and for release 0.2.0 and earlier
 	Voter     bool
 	Leader    bool
 	Self      bool

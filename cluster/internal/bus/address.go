@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"holdfast/cluster/internal/base"
+	"holdfast/cluster/status"
 )
 
 // Address works out the addresses at which nodes and clients reach this node.
@@ -34,6 +35,8 @@ type AddressDeps struct {
 	Advertise       string
 	Join            []string
 	BootstrapExpect int
+
+	DataListeners, SentinelListeners status.Listeners
 }
 
 // NewAddress returns an Address.
@@ -72,6 +75,12 @@ func (a *Address) ClientTLS() string {
 		return ""
 	}
 	return a.reachable(a.ListenTLS)
+}
+
+// Ports returns what any node needs to tell a client where it reaches this one.
+func (a *Address) Ports() status.Ports {
+	host, _, _ := net.SplitHostPort(a.Advertised())
+	return status.Ports{Data: a.DataListeners, Sentinel: a.SentinelListeners, Announce: a.Announce, Host: host}
 }
 
 // reachable gives a listen address that stands for every address the host of advertised.

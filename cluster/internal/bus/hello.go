@@ -10,6 +10,7 @@ import (
 
 	"holdfast/cluster/internal/epoch"
 	"holdfast/cluster/peertls"
+	"holdfast/cluster/status"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
 )
@@ -59,7 +60,9 @@ type Hello struct {
 	History    string // of the node's log: an encoded epoch.History
 	Committed  epoch.Position
 
-	Seed string // see SeedSettings; "" in the hello of release 0.2.0 and earlier
+	// Both are zero in the hello of release 0.2.0 and earlier.
+	Seed  string // see SeedSettings
+	Ports status.Ports
 }
 
 // Memory is the memory that a node can use, as in cluster.Memory.
@@ -144,6 +147,12 @@ func (h Hello) Encode() []byte {
 	e.String(h.History)
 	h.Committed.Encode(&e)
 	e.String(h.Seed)
+	e.String(h.Ports.Data.Plain)
+	e.String(h.Ports.Data.TLS)
+	e.String(h.Ports.Sentinel.Plain)
+	e.String(h.Ports.Sentinel.TLS)
+	e.String(h.Ports.Announce)
+	e.String(h.Ports.Host)
 	return e.Buf
 }
 
@@ -173,6 +182,12 @@ func DecodeHello(b []byte) (Hello, error) {
 	}
 	if d.Left() > 0 {
 		h.Seed = d.String()
+	}
+	if d.Left() > 0 {
+		h.Ports.Data = status.Listeners{Plain: d.String(), TLS: d.String()}
+		h.Ports.Sentinel = status.Listeners{Plain: d.String(), TLS: d.String()}
+		h.Ports.Announce = d.String()
+		h.Ports.Host = d.String()
 	}
 	return h, d.Err
 }

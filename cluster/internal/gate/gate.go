@@ -79,6 +79,7 @@ func (g *Gate) Hello(to string) bus.Hello {
 		Client: g.Address.Client(), ClientTLS: g.Address.ClientTLS(), Leader: g.Peers.Address(leader), To: to, Memory: g.Memory,
 		Directory: g.Dir.ID, Term: g.Dir.AtStart.Term, LastIndex: g.Dir.AtStart.LastIndex,
 		Expect: uint64(g.BootstrapExpect), Rejoins: g.Dir.Superseded != nil, Seed: bus.EncodeSeed(g.SeedSettings),
+		Ports: g.Address.Ports(),
 	}
 	if r := g.Group.Raft(); r != nil {
 		h.Term = r.CurrentTerm()
