@@ -15,13 +15,14 @@ import (
 //     CLUSTER SLOTS. A database that it has saved as one of Sentinel connects without these probes.
 func (c *conn) refuseProbe(r *row, args [][]byte) error {
 	asksCluster := (r.full == "cluster|nodes" || r.full == "cluster|info") && !c.emulates()
-	if !asksCluster && r.full != "sentinel|masters" {
+	asksSentinel := r.full == "sentinel|masters" && c.port == clientPort
+	if !asksCluster && !asksSentinel {
 		return nil
 	}
 	info := c.profile.currentInfo()
 	insight := strings.HasPrefix(info.name, "redisinsight-")
 	switch {
-	case insight && r.full == "sentinel|masters":
+	case insight && asksSentinel:
 		return fsm.ErrUnknownCommand(args)
 	case insight, r.full == "cluster|nodes" && strings.HasPrefix(info.libName, "SE.Redis"):
 		return errNoCluster

@@ -157,7 +157,11 @@ func clusterNodes(c *conn, args [][]byte) (fsm.Reply, error) {
 	status := c.server.store.Status()
 	var b strings.Builder
 	for _, m := range status.Members {
-		host, port, err := net.SplitHostPort(m.Client)
+		address := c.dataAddress(m)
+		if c.agent.opened { // how an agent has connected says nothing about its client
+			address = m.Client
+		}
+		host, port, err := net.SplitHostPort(address)
 		flags, link := "master", "connected"
 		if m.Self {
 			flags = "myself,master"
@@ -166,7 +170,7 @@ func clusterNodes(c *conn, args [][]byte) (fsm.Reply, error) {
 		if busErr != nil {
 			busPort = "0"
 		}
-		if err != nil { // the member's address for clients is not known yet
+		if err != nil { // no address of the member is known for this client
 			host, port = busHost, "0"
 			flags += ",noaddr"
 		}

@@ -30,7 +30,10 @@ func (c *conn) emulates() bool { return c.server.cfg.EmulateCluster && !c.agent.
 
 // mode returns what INFO and HELLO call the server.
 func (c *conn) mode() string {
-	if c.emulates() {
+	switch {
+	case c.port == sentinelPort:
+		return "sentinel"
+	case c.emulates():
 		return "cluster"
 	}
 	return "standalone"

@@ -3,6 +3,8 @@ package resp
 import (
 	"fmt"
 	"math"
+	"net"
+	"strconv"
 	"time"
 
 	"holdfast/fsm"
@@ -215,6 +217,9 @@ func (c *Config) Validate() error {
 	}
 	return nil
 }
+
+// listener returns the host:port that the server is bound to.
+func (c *Config) listener() string { return net.JoinHostPort(c.Bind, strconv.Itoa(c.Port)) }
 
 // ClientCeiling returns the highest maxclients that MaxConnections allows. The rest is kept for connections that have yet
 // to authenticate.

@@ -171,7 +171,9 @@ func (s *Server) hello(c *conn) fsm.Reply {
 	m.key("proto").Int(int64(c.out.version))
 	m.key("id").Int(c.id)
 	m.key("mode").BulkString(c.mode())
-	m.key("role").BulkString(role)
+	if c.port == clientPort {
+		m.key("role").BulkString(role)
+	}
 	m.key("modules").Array(0)
 	return m.reply()
 }

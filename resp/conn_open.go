@@ -5,7 +5,7 @@ import (
 )
 
 // open does what comes before the first command: the handshake of TLS, the login by certificate,
-// and protected mode.
+// protected mode, and at the Sentinel port the check for a master.
 func (c *conn) open() error {
 	secure, ok := c.nc.(tlsConn)
 	if ok {
@@ -32,6 +32,9 @@ func (c *conn) open() error {
 	if err != nil {
 		c.answer(errorReply(err))
 		return c.out.flush()
+	}
+	if c.port == sentinelPort {
+		return c.awaitMaster()
 	}
 	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"net/netip"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -21,6 +20,7 @@ type socket struct {
 	raw    net.Conn // the connection below TLS; nc without TLS
 	id     int64    // unique in this server
 	fd     int      // the file descriptor, for CLIENT LIST; -1 if there is none
+	port   portKind
 	since  time.Time
 	ctx    context.Context // ends with the connection
 	cancel context.CancelFunc
@@ -36,8 +36,8 @@ type socket struct {
 	killed    atomic.Bool // raw is closed
 }
 
-func newSocket(ctx context.Context, env *environment, nc net.Conn, id int64) *socket {
-	s := &socket{env: env, nc: nc, raw: nc, id: id, since: time.Now()}
+func newSocket(ctx context.Context, env *environment, nc net.Conn, port portKind, id int64) *socket {
+	s := &socket{env: env, nc: nc, raw: nc, port: port, id: id, since: time.Now()}
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	if secure, ok := nc.(tlsConn); ok {
 		s.raw = secure.NetConn()
@@ -183,11 +183,11 @@ func (s *socket) localAddress() string {
 
 // clientHost is what places.find needs to know of a client: its IP address, which is the same on every node.
 func (s *socket) clientHost() string {
-	address, err := netip.ParseAddrPort(s.nc.RemoteAddr().String())
-	if err != nil {
+	ip := ipOf(s.nc.RemoteAddr())
+	if !ip.IsValid() {
 		return "" // a Unix socket
 	}
-	return address.Addr().Unmap().WithZone("").String()
+	return ip.String()
 }
 
 func isUnix(nc net.Conn) bool { return nc.LocalAddr().Network() == "unix" }

@@ -13,7 +13,7 @@ import (
 //   - If the command belongs to the keyspace or publishes a message, it adds the command to the batch.
 //   - If it is another command of this package, it runs the command at once.
 func (c *conn) dispatch(args [][]byte, size int) {
-	row, err := c.server.table.lookup(args)
+	row, err := c.commands().lookup(args)
 	if err == errNoCluster && c.emulates() {
 		err = errOneShard
 	}

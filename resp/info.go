@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net"
 	"os"
 	"runtime"
 	"slices"
@@ -48,9 +49,13 @@ var infoSections = []section{
 	{"Keyspace", false, true, ofServer(infoKeyspace)},
 }
 
-// infoCommand answers with the requested sections, in their usual order. Like Redis it ignores
-// unknown names.
 func infoCommand(c *conn, args [][]byte) (fsm.Reply, error) {
+	texts := c.server.role.infoSections(c, askedSections(infoSections, args))
+	return verbatim(strings.Join(texts, "\r\n")), nil
+}
+
+// askedSections returns the sections that INFO asks for, in their usual order. Like Redis it ignores unknown names.
+func askedSections(sections []section, args [][]byte) []section {
 	standard, all := len(args) == 1, false
 	named := make(map[string]bool)
 	for _, arg := range args[1:] {
@@ -63,10 +68,18 @@ func infoCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 			named[name] = true
 		}
 	}
-	sections := slices.DeleteFunc(slices.Clone(infoSections), func(s section) bool {
+	return slices.DeleteFunc(slices.Clone(sections), func(s section) bool {
 		return !(all || standard && !s.extra || named[strings.ToLower(s.name)])
 	})
-	return verbatim(strings.Join(c.server.role.infoSections(c, sections), "\r\n")), nil
+}
+
+// ownSections returns the texts of sections without asking another server.
+func (c *conn) ownSections(sections []section) (texts []string) {
+	status := c.server.store.Status()
+	for _, section := range sections {
+		texts = append(texts, section.text(c.sectionLines(section, &status)))
+	}
+	return texts
 }
 
 func (s section) text(lines string) string { return "# " + s.name + "\r\n" + lines }
@@ -107,7 +120,7 @@ func infoServer(c *conn, status *Status, add adder) {
 	add("process_id", os.Getpid())
 	add("process_supervised", "no")
 	add("run_id", s.runID)
-	add("tcp_port", cmp.Or(s.cfg.Port, s.cfg.TLS.Port))
+	add("tcp_port", c.tcpPort())
 	add("tls_port", s.cfg.TLS.Port)
 	add("http_address", s.cfg.HTTP)
 	add("console_url", s.cfg.ConsoleURL)
@@ -120,6 +133,14 @@ func infoServer(c *conn, status *Status, add adder) {
 	add("executable", executable)
 	add("config_file", "")
 	add("io_threads_active", 0)
+}
+
+// tcpPort returns the port of what the connection takes the server for.
+func (c *conn) tcpPort() int {
+	if local, ok := c.nc.LocalAddr().(*net.TCPAddr); ok && c.port == sentinelPort {
+		return local.Port
+	}
+	return cmp.Or(c.server.cfg.Port, c.server.cfg.TLS.Port)
 }
 
 func infoClients(s *Server, status *Status, add adder) {

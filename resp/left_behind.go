@@ -32,7 +32,7 @@ func (h *hub) awaitsNews(sock *socket) bool {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	s := h.byConn[sock]
-	if s == nil {
+	if s == nil || !s.hearsPublishers() {
 		return false
 	}
 	_, followsSentinel := s.names[toChannel]["+switch-master"]

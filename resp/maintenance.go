@@ -2,7 +2,6 @@ package resp
 
 import (
 	"context"
-	"net"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -135,12 +134,21 @@ func (c *conn) tellMove() {
 	}
 }
 
+// dialedPort returns the port under which the client knows this node.
+func (c *conn) dialedPort() (port string) {
+	s := c.server
+	announced := places{{s.placement.self, s.cfg.Announce}}
+	for _, self := range announced.at(s.role.Membership().Members, c.dataAddress) {
+		_, port = self.split()
+	}
+	return port
+}
+
 // moveMessage returns what to tell the client, or nil, and its next state.
 func (c *conn) moveMessage() (message fsm.Reply, next int32) {
 	s := c.server
-	to := s.openPlaces().without(s.placement.self).find(c.clientHost())
+	to := s.role.openPlaces(c.socket).without(s.placement.self).find(c.clientHost())
 	host, port := to.split()
-	_, ownPort, _ := net.SplitHostPort(s.cfg.Announce)
 	var b fsm.Builder
 	switch {
 	case c.subs.sub != nil || c.out.version != 3: // clients do not move their subscriptions
@@ -156,7 +164,7 @@ func (c *conn) moveMessage() (message fsm.Reply, next int32) {
 		// The address may be one that the client cannot reach. node-redis would try for ever. Nor can it
 		// read an IPv6 address.
 		return nil, untold
-	case port != ownPort && strings.HasPrefix(c.profile.currentInfo().libName, "redis-py"):
+	case port != c.dialedPort() && strings.HasPrefix(c.profile.currentInfo().libName, "redis-py"):
 		// redis-py changes only the host, and would come back here. So it is only asked to be patient.
 		b.Push(4)
 		b.BulkString("FAILING_OVER")

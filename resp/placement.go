@@ -272,11 +272,13 @@ func (s *Server) usePlaces(term uint64, list places) {
 }
 
 // openPlaces returns the nodes that take clients, without those to which the connection has just broken. The
-// leader takes them off the list soon, but clients ask at once.
+// leader takes them off the list soon, but clients ask at once. A node that is cut off leaves itself out, since it
+// does not call itself a master.
 func (s *Server) openPlaces() places {
 	open := s.placement.current()
-	for _, m := range s.role.Membership().Members {
-		if !m.Reachable {
+	now := s.role.Membership()
+	for _, m := range now.Members {
+		if !m.Reachable || m.Self && s.isCutOff(&now) {
 			open = open.without(m.ID)
 		}
 	}

@@ -112,6 +112,9 @@ func (h *hub) unreserve(s *subscriber, names []string) {
 func (h *hub) addLocked(s *subscriber, kind subscriptionKind, name string, clients int) {
 	h.byConn[s.sock] = s
 	s.names[kind][name] = struct{}{}
+	if !s.hearsPublishers() {
+		return
+	}
 	members := h.byName(kind)[name]
 	if members == nil {
 		members = map[*subscriber]int{}
@@ -132,7 +135,7 @@ func (h *hub) removeLocked(s *subscriber, kind subscriptionKind, name string) {
 	if _, there := s.names[kind][name]; !there {
 		return
 	}
-	if upstream, ok := s.store.(Upstream); ok {
+	if upstream, ok := s.store.(Upstream); ok && s.hearsPublishers() {
 		upstream.Subscribe(context.Background(), uint64(kind), name, -1)
 	}
 	delete(s.names[kind], name)

@@ -39,6 +39,9 @@ func (c *conn) subscriber() *subscriber {
 	return s
 }
 
+// hearsPublishers is false at the Sentinel port, where the only messages are those of tellSwitch.
+func (s *subscriber) hearsPublishers() bool { return s.sock.port == clientPort }
+
 // count returns the number in a confirmation: channels and patterns together, or shard
 // channels.
 func (s *subscriber) count(kind subscriptionKind) int {

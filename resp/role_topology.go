@@ -2,9 +2,8 @@ package resp
 
 import (
 	"cmp"
-	"net"
-	"strconv"
 
+	"holdfast/cluster/status"
 	"holdfast/fsm/wire"
 )
 
@@ -35,18 +34,20 @@ type topologyRole interface {
 	addClusterInfo(status *Status, add adder)
 }
 
-func (r *nodeRole) openPlaces(*socket) places { return r.server.openPlaces() }
+func (r *nodeRole) openPlaces(client *socket) places {
+	return r.server.openPlaces().at(r.Membership().Members, client.dataAddress)
+}
 
 func (r *nodeRole) selfID(*socket) string { return r.Membership().NodeID }
 
-func (r *nodeRole) shard(*socket) shard {
+func (r *nodeRole) shard(client *socket) shard {
 	s := r.server
 	now := r.Membership()
 	sh := shard{self: now.NodeID, epoch: s.placement.currentTerm(), cutOff: s.isCutOff(&now)}
 	for _, m := range now.Members {
-		node := place{m.ID, m.Client}
+		node := place{m.ID, client.dataAddress(m)}
 		switch {
-		case m.Client == "":
+		case node.address == "":
 		case sh.cutOff || !m.Reachable:
 			sh.absent = append(sh.absent, node)
 		default:
@@ -54,7 +55,7 @@ func (r *nodeRole) shard(*socket) shard {
 		}
 	}
 	if !sh.cutOff { // the leader's list is empty until it has sent one
-		sh.primary = cmp.Or(s.openPlaces().primary(now.LeaderID), sh.replicas.primary(now.LeaderID))
+		sh.primary = cmp.Or(r.openPlaces(client).primary(now.LeaderID), sh.replicas.primary(now.LeaderID))
 	}
 	sh.replicas = sh.replicas.without(sh.primary.id)
 	return sh
@@ -66,13 +67,7 @@ func (r *nodeRole) remoteClients(c *conn) string {
 	return r.server.gatherClients(c.ctx, r.server.placement.self)
 }
 
-func (r *nodeRole) infoSections(c *conn, sections []section) (texts []string) {
-	status := r.Status()
-	for _, section := range sections {
-		texts = append(texts, section.text(c.sectionLines(section, &status)))
-	}
-	return texts
-}
+func (*nodeRole) infoSections(c *conn, sections []section) []string { return c.ownSections(sections) }
 
 func (*nodeRole) addServerInfo(*Status, adder) {}
 
@@ -83,18 +78,22 @@ func (*nodeRole) addClusterInfo(status *Status, add adder) {
 
 func (r *agentRole) Membership() Status { return r.upstream.Status() }
 
-// place returns an agent as its client reaches it. The id comes from the address, so a restart does not change it.
+// place returns an agent as its client reaches it, or nothing if it cannot. The id comes from the address, so a restart does not
+// change it.
 func (r *agentRole) place(client *socket) place {
 	cfg := &r.server.cfg
 	address := client.nc.LocalAddr().String()
-	if _, _, err := net.SplitHostPort(address); err != nil { // a Unix socket
-		address = net.JoinHostPort(cmp.Or(cfg.Bind, "127.0.0.1"), strconv.Itoa(cfg.Port))
+	if isUnix(client.nc) || client.port == sentinelPort {
+		address = client.route().Data(status.Ports{Data: status.Listeners{Plain: cfg.listener()}, Host: "127.0.0.1"})
 	}
 	address = cmp.Or(cfg.Announce, address)
+	if address == "" {
+		return place{}
+	}
 	return place{"agent " + address, address}
 }
 
-func (r *agentRole) openPlaces(client *socket) places { return places{r.place(client)} }
+func (r *agentRole) openPlaces(client *socket) places { return places{r.place(client)}.without("") }
 
 func (r *agentRole) selfID(client *socket) string { return r.place(client).id }
 

@@ -19,7 +19,7 @@ var sentinelCommands = []localCommand{{
 		{Command: fsm.Command{Name: "CKQUORUM", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "2.8.4",
 			Summary: "Checks whether a majority of the nodes accepts clients.", Syntax: "master-name", Cost: "O(1)"}, run: sentinelQuorum},
 		{Command: fsm.Command{Name: "GET-MASTER-ADDR-BY-NAME", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "2.8.4",
-			Summary: "Returns the address of the node that this client should use.", Syntax: "master-name", Cost: "O(1)"}, run: sentinelAddress},
+			Summary: "Returns the address of the node that this client should use.", Syntax: "master-name", Cost: "O(1)"}, run: sentinelMasterAddress},
 		{Command: fsm.Command{Name: "MASTER", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "2.8.4",
 			Summary: "Describes the node that this client should use.", Syntax: "master-name", Cost: "O(1)"}, run: sentinelMaster},
 		{Command: fsm.Command{Name: "MASTERS", Arity: 2, Flags: sentinelFlags, Group: "sentinel", Since: "2.8.4",
@@ -28,13 +28,13 @@ var sentinelCommands = []localCommand{{
 		{Command: fsm.Command{Name: "MYID", Arity: 2, Flags: sentinelFlags, Group: "sentinel", Since: "6.2.0",
 			Summary: "Returns the id of this node.", Cost: "O(1)"}, run: clusterMyID},
 		{Command: fsm.Command{Name: "REPLICAS", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "5.0.0",
-			Summary: "Lists the other nodes that accept clients.", Syntax: "master-name",
+			Summary: "Lists the nodes other than the primary, with the cluster mode emulated.", Syntax: "master-name",
 			Cost: "O(N) where N is the number of nodes"}, run: sentinelReplicas},
 		{Command: fsm.Command{Name: "SENTINELS", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "2.8.4",
-			Summary: "Lists the other nodes: each answers these commands.", Syntax: "master-name",
+			Summary: "Lists the other nodes that answer these commands on the same kind of port.", Syntax: "master-name",
 			Cost: "O(N) where N is the number of nodes"}, run: sentinelSentinels},
 		{Command: fsm.Command{Name: "SLAVES", Arity: 3, Flags: sentinelFlags, Group: "sentinel", Since: "2.8.0",
-			Summary: "Lists the other nodes that accept clients.", Syntax: "master-name",
+			Summary: "Lists the nodes other than the primary, with the cluster mode emulated.", Syntax: "master-name",
 			Cost: "O(N) where N is the number of nodes"}, run: sentinelReplicas},
 	},
 }}
@@ -46,34 +46,54 @@ var (
 	errNoQuorum = fsm.NewError("NOQUORUM", "Not enough available Sentinels to reach the majority and authorize a failover")
 )
 
-// master returns the node that the client should use. name is remembered for messages about switches. There
-// is no such node while this node does not know the others yet. The client then asks another one.
-func (c *conn) master(name []byte) (place, bool) {
-	c.server.askedNames.remember(string(name))
-	node := c.server.choose(c.server.role.openPlaces(c.socket), c.socket)
-	return node, node.id != ""
+// sentinelView is what a Sentinel client is told. Every reply about the master, its replicas or the sentinels derives from it.
+type sentinelView struct {
+	master    place
+	replicas  places
+	sentinels places // without this server
 }
 
-func sentinelAddress(c *conn, args [][]byte) (fsm.Reply, error) {
-	node, ok := c.master(args[2])
-	if !ok {
+// hasMaster is false while this node knows of none that serves.
+func (v sentinelView) hasMaster() bool { return v.master.id != "" }
+
+// sentinelView has replicas only in a shard. Otherwise every node calls itself a master, and clients check a replica's role.
+func (c *conn) sentinelView() sentinelView {
+	s := c.server
+	open := s.role.openPlaces(c.socket)
+	others := open.without(s.role.selfID(c.socket))
+	view := sentinelView{master: s.choose(open, c.socket), sentinels: others.at(s.role.Membership().Members, c.sentinelAddress)}
+	if s.cfg.EmulateCluster {
+		view.replicas = open.without(view.master.id)
+	}
+	return view
+}
+
+// askFor returns the view, which is the same for every name. The name is remembered for messages about switches.
+func (c *conn) askFor(name []byte) sentinelView {
+	c.server.askedNames.remember(string(name))
+	return c.sentinelView()
+}
+
+func sentinelMasterAddress(c *conn, args [][]byte) (fsm.Reply, error) {
+	view := c.askFor(args[2])
+	if !view.hasMaster() {
 		return fsm.Nil, nil
 	}
-	host, port := node.split()
+	host, port := view.master.split()
 	return bulkStrings([]string{host, port}), nil
 }
 
 func sentinelMaster(c *conn, args [][]byte) (fsm.Reply, error) {
-	node, ok := c.master(args[2])
-	if !ok {
+	view := c.askFor(args[2])
+	if !view.hasMaster() {
 		return nil, errNoMaster
 	}
-	return c.describeMaster(string(args[2]), node), nil
+	return view.describeMaster(string(args[2])), nil
 }
 
 func sentinelMasters(c *conn, args [][]byte) (fsm.Reply, error) {
-	node, ok := c.master([]byte(defaultMaster))
-	if !ok {
+	view := c.sentinelView()
+	if !view.hasMaster() {
 		return fsm.EmptyArray, nil
 	}
 	c.server.loadSettings() // a server that has just started may have learned the names only now
@@ -81,33 +101,32 @@ func sentinelMasters(c *conn, args [][]byte) (fsm.Reply, error) {
 	var b fsm.Builder
 	b.Array(len(names))
 	for _, name := range names {
-		b.Append(c.describeMaster(name, node))
+		b.Append(view.describeMaster(name))
 	}
 	return b.Reply(), nil
 }
 
-func (c *conn) describeMaster(name string, node place) fsm.Reply {
-	places := c.server.role.openPlaces(c.socket)
-	return node.describe(name, "master",
+func (v sentinelView) describeMaster(name string) fsm.Reply {
+	return v.master.describe(name, "master",
 		"role-reported", "master",
-		"num-slaves", strconv.Itoa(len(places)-1),
-		"num-other-sentinels", strconv.Itoa(len(places)-1),
-		"quorum", strconv.Itoa(len(places)/2+1))
+		"num-slaves", strconv.Itoa(len(v.replicas)),
+		"num-other-sentinels", strconv.Itoa(len(v.sentinels)),
+		"quorum", strconv.Itoa((len(v.sentinels)+1)/2+1))
 }
 
 func sentinelReplicas(c *conn, args [][]byte) (fsm.Reply, error) {
-	master, _ := c.master(args[2])
-	host, port := master.split()
-	return describeAll(c.server.role.openPlaces(c.socket).without(master.id), "slave",
+	view := c.askFor(args[2])
+	host, port := view.master.split()
+	return describeAll(view.replicas, "slave",
 		"role-reported", "slave", "master-link-status", "ok", "master-host", host, "master-port", port, "slave-priority", "100"), nil
 }
 
 func sentinelSentinels(c *conn, _ [][]byte) (fsm.Reply, error) {
-	return describeAll(c.server.role.openPlaces(c.socket).without(c.server.role.selfID(c.socket)), "sentinel"), nil
+	return describeAll(c.sentinelView().sentinels, "sentinel"), nil
 }
 
 func sentinelQuorum(c *conn, _ [][]byte) (fsm.Reply, error) {
-	usable := len(c.server.role.openPlaces(c.socket))
+	usable := len(c.server.openPlaces())
 	if usable <= c.server.store.Status().Voters/2 {
 		return nil, errNoQuorum
 	}

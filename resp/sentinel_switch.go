@@ -5,18 +5,20 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/cluster/status"
 	"holdfast/fsm"
 )
 
 // tellSwitches tells the subscribers on this node that belong to another node now than they did before.
 func (s *Server) tellSwitches(nodes places) {
+	members := s.role.Membership().Members
 	s.hub.mu.RLock()
 	defer s.hub.mu.RUnlock()
 	for _, sub := range s.hub.byConn {
 		if strings.HasPrefix(sub.profile.currentInfo().libName, "ioredis") {
 			time.AfterFunc(ioredisDelay, func() { s.tellSwitchLater(sub) })
 		} else {
-			s.tellSwitch(sub, nodes)
+			s.tellSwitch(sub, nodes, members)
 		}
 	}
 }
@@ -26,16 +28,18 @@ func (s *Server) tellSwitches(nodes places) {
 const ioredisDelay = time.Second
 
 func (s *Server) tellSwitchLater(sub *subscriber) {
+	members := s.role.Membership().Members
 	s.placement.mu.Lock()
 	defer s.placement.mu.Unlock()
 	s.hub.mu.RLock()
 	defer s.hub.mu.RUnlock()
-	s.tellSwitch(sub, s.placement.places)
+	s.tellSwitch(sub, s.placement.places, members)
 }
 
 // tellSwitch needs the locks of placement and hub. After +switch-master, Sentinel sends +slave for the old
 // master. node-redis waits for that one.
-func (s *Server) tellSwitch(sub *subscriber, nodes places) {
+func (s *Server) tellSwitch(sub *subscriber, nodes places, members []status.Member) {
+	nodes = nodes.at(members, sub.sock.dataAddress)
 	from, to := sub.node, s.choose(nodes, sub.sock)
 	sub.node = to
 	if from.address == "" || to.address == "" || from.address == to.address {

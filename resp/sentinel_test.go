@@ -97,6 +97,18 @@ func TestSentinel(t *testing.T) {
 	}
 }
 
+// Of nodes that each listen at the loopback address of their own host, a client reaches only the one that it asks.
+func TestSentinelOnLoopback(t *testing.T) {
+	cfg := DefaultConfig()
+	cfg.Bind, cfg.Port = "127.0.0.1", 6379
+	s, address := serve(t, cfg, newMemoryStore())
+	s.usePlaces(100, places{{"n1", "127.0.0.1:6379"}, {"n2", "127.0.0.1:6379"}})
+	master := pairs(dial(t, address).do("SENTINEL", "MASTER", "mymaster"))
+	if master["runid"] != nodeHash("n1") || master["num-other-sentinels"] != "0" {
+		t.Errorf("got %v, want n1 alone", master)
+	}
+}
+
 // pairs returns the names and values in a reply.
 func pairs(reply string) map[string]string {
 	m := map[string]string{}

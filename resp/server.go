@@ -27,6 +27,8 @@ type Server struct {
 	role  role
 	node  Node // nil at an agent, whose table has no handler that uses it
 
+	sentinelTable *table // see ServeSentinel
+
 	clients  *roster
 	accounts accounts
 	activity activity
@@ -107,6 +109,7 @@ func newServer(cfg Config, store Store, table *table, log *slog.Logger) *Server 
 			stop:       make(chan struct{}),
 		},
 		store:         store,
+		sentinelTable: table.forSentinel(),
 		placement:     placement{self: store.Status().NodeID},
 		runID:         randomHex(20),
 		renamed:       make(chan struct{}, 1),
@@ -172,7 +175,9 @@ func (s *Server) tick() {
 var ErrServerClosed = errors.New("resp: server closed")
 
 // Serve accepts connections until l fails or the server is closed. It closes l.
-func (s *Server) Serve(l net.Listener) error {
+func (s *Server) Serve(l net.Listener) error { return s.serve(l, clientPort) }
+
+func (s *Server) serve(l net.Listener, port portKind) error {
 	defer l.Close()
 	s.mu.Lock()
 	if s.stopping.Load() {
@@ -189,7 +194,7 @@ func (s *Server) Serve(l net.Listener) error {
 		switch {
 		case err == nil:
 			wait = 0
-			s.accept(nc)
+			s.accept(nc, port)
 		case s.stopping.Load():
 			return ErrServerClosed
 		case errors.Is(err, net.ErrClosed):
@@ -209,7 +214,7 @@ func (s *Server) Serve(l net.Listener) error {
 }
 
 // accept starts to serve a connection, or closes it if there are too many.
-func (s *Server) accept(nc net.Conn) {
+func (s *Server) accept(nc net.Conn, port portKind) {
 	set := s.loadSettings()
 	s.stats.connections.Add(1)
 	s.mu.Lock()
@@ -218,7 +223,7 @@ func (s *Server) accept(nc net.Conn) {
 		nc.Close()
 		return
 	}
-	c := newConn(s, nc, s.lastID+1)
+	c := newConn(s, nc, port, s.lastID+1)
 	if err := s.clients.add(c); err != nil {
 		s.mu.Unlock()
 		nc.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))

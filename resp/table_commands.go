@@ -34,18 +34,18 @@ var commandCommands = []localCommand{{
 }}
 
 func commandCommand(c *conn, args [][]byte) (fsm.Reply, error) {
-	return describeRows(c.server.table.list), nil
+	return describeRows(c.commands().list), nil
 }
 
 func commandCount(c *conn, args [][]byte) (fsm.Reply, error) {
-	return fsm.Int(int64(len(c.server.table.list))), nil
+	return fsm.Int(int64(len(c.commands().list))), nil
 }
 
 func commandInfo(c *conn, args [][]byte) (fsm.Reply, error) {
 	if len(args) == 2 {
-		return describeRows(c.server.table.list), nil
+		return describeRows(c.commands().list), nil
 	}
-	rows, err := c.server.table.named(args[2:])
+	rows, err := c.commands().named(args[2:])
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +144,7 @@ func commandList(c *conn, args [][]byte) (fsm.Reply, error) {
 		}
 	}
 	var names []string
-	c.server.table.all(func(r *row) {
+	c.commands().all(func(r *row) {
 		if wanted(r) {
 			names = append(names, r.full)
 		}
@@ -193,7 +193,7 @@ func commandGetKeysAndFlags(c *conn, args [][]byte) (fsm.Reply, error) {
 
 // keysOf answers with the keys in a command line. write adds one of them to the reply.
 func (c *conn) keysOf(line [][]byte, write func(*fsm.Builder, []byte, fsm.KeyRange)) (fsm.Reply, error) {
-	row, err := c.server.table.lookup(line)
+	row, err := c.commands().lookup(line)
 	switch {
 	case err != nil || row.subs != nil && row.run == nil:
 		return nil, errInvalidCommand

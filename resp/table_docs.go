@@ -9,13 +9,13 @@ import (
 // commandDocs answers with the documentation of the given commands, or of all of them. It
 // ignores unknown names.
 func commandDocs(c *conn, args [][]byte) (fsm.Reply, error) {
-	rows, err := c.server.table.named(args[2:])
+	rows, err := c.commands().named(args[2:])
 	if err != nil {
 		return nil, err
 	}
 	rows = slices.DeleteFunc(rows, func(r *row) bool { return r == nil })
 	if len(args) == 2 {
-		rows = c.server.table.list
+		rows = c.commands().list
 	}
 	var b fsm.Builder
 	docsOf(&b, rows)

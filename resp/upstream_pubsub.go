@@ -12,7 +12,7 @@ import (
 // subscription is confirmed.
 func (c *conn) subscribeUpstream(s *subscriber, kind subscriptionKind, names []string) error {
 	upstream, ok := s.store.(Upstream)
-	if !ok || len(names) == 0 {
+	if !ok || !s.hearsPublishers() || len(names) == 0 {
 		return nil
 	}
 	defer c.waits.end(forReply)

@@ -20,11 +20,11 @@ func AgreeOnPlace(t *testing.T, c *harness.Cluster) *harness.Node {
 			if err != nil {
 				t.Fatal(err)
 			}
-			replicas, err := n.Do("SENTINEL", "REPLICAS", "mymaster")
+			sentinels, err := n.Do("SENTINEL", "SENTINELS", "mymaster")
 			if err != nil {
 				t.Fatal(err)
 			}
-			if list, ok := replicas.([]any); ok {
+			if list, ok := sentinels.([]any); ok {
 				others += len(list)
 			}
 			named[strings.Join(strings.Fields(strings.Trim(fmt.Sprint(pair), "[]")), ":")] = true
@@ -39,3 +39,7 @@ func AgreeOnPlace(t *testing.T, c *harness.Cluster) *harness.Node {
 		}
 	}
 }
+
+// SentinelAddr returns an address for --sentinel-listen of node i, from 1 to 3, or of an agent if i is 0. It lies between
+// the HTTP ports of the nodes and of the agent.
+func SentinelAddr(c *harness.Cluster, i int) string { return fmt.Sprint("127.0.0.1:", c.Base+1004+i) }
