@@ -20,7 +20,7 @@ const (
 )
 
 var users = []struct{ name, rights string }{
-	{applicationUser, "~* &* +@all -@dangerous +info"}, // many client libraries send INFO when they connect
+	{applicationUser, "~* &* +@all -@dangerous +info +role"}, // many client libraries send INFO when they connect, and ROLE in Sentinel mode
 	{monitoringUser, "+info"},
 	{operatorUser, "~* &* +@all"},
 }
