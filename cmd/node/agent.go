@@ -32,6 +32,8 @@ type agentCommand struct {
 	// Not HOLDFAST_ANNOUNCE: an agent that shares its environment with a node would send its clients there.
 	Announce    string `env:"HOLDFAST_AGENT_ANNOUNCE" help:"Announce this address to Sentinel and Cluster clients, as is needed behind NAT. Default: the address at which each client's connection arrives." placeholder:"HOST:PORT"`
 	ClusterMode string `help:"With emulated, the agent looks like a Redis Cluster of one node, for clients in Cluster mode. The nodes need no setting. Default: ${default}." enum:"no,emulated" default:"no" placeholder:"no|emulated"`
+	// Not HOLDFAST_SENTINEL_LISTEN: an agent that shares its environment with a node would take that port.
+	SentinelListen string `env:"HOLDFAST_AGENT_SENTINEL_LISTEN" help:"Also listen at this address as a Sentinel and nothing else, as Redis does at port 26379. StackExchange.Redis needs that for its Sentinel mode. Default: none." placeholder:"HOST:PORT"`
 	// Not HOLDFAST_HTTP: the image sets that for nodes, and an agent shares its ports with the application.
 	HTTP string `name:"http" env:"HOLDFAST_AGENT_HTTP" help:"Serve /healthz, /readyz and /metrics at this address. Default: none." placeholder:"HOST:PORT"`
 
@@ -89,6 +91,11 @@ func (a *agentCommand) Run() error {
 		return fmt.Errorf("listen for clients: %w", err)
 	}
 	defer clients.Close()
+	sentinel, err := listenAsSentinel(a.SentinelListen, nil, true)
+	if err != nil {
+		return err
+	}
+	defer sentinel.Close()
 	var probes net.Listener
 	if a.HTTP != "" {
 		probes, err = socket.Listen(a.HTTP)
@@ -117,9 +124,12 @@ func (a *agentCommand) Run() error {
 		}
 	}
 	server := listener.NewServer(setup.resp, nodes, log)
-	failed := make(chan error, len(clients)+1)
+	failed := make(chan error, len(clients)+len(sentinel)+1)
 	for _, l := range clients {
 		go func() { failed <- server.Serve(l) }()
+	}
+	for _, l := range sentinel {
+		go func() { failed <- server.ServeSentinel(l) }()
 	}
 	if probes != nil {
 		httpServer := web.NewServer(web.AgentHandler(health, server), log, agentHTTPConns)

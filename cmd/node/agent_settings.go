@@ -62,6 +62,9 @@ func (a *agentCommand) respConfig() (r resp.Config, err error) {
 	if err != nil {
 		return r, err
 	}
+	if err := checkSentinelListen(a.SentinelListen); err != nil {
+		return r, err
+	}
 	r.Build = version
 	r.Announce = a.Announce
 	r.EmulateCluster = a.ClusterMode == "emulated"

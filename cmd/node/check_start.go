@@ -30,7 +30,7 @@ func (r rehearsal) node(s *settings) error {
 	if err != nil {
 		return fmt.Errorf("dir: %w", err)
 	}
-	addresses := map[string]string{"listen": s.Listen, "http": s.HTTP, "bus": setup.cluster.Bus}
+	addresses := map[string]string{"listen": s.Listen, "sentinel-listen": s.SentinelListen, "http": s.HTTP, "bus": setup.cluster.Bus}
 	if s.TLSListen != s.Listen {
 		addresses["tls-listen"] = s.TLSListen
 	}
@@ -81,5 +81,5 @@ func (r rehearsal) agent(a *agentCommand) error {
 		}
 	}
 	isOld := func(p precheck.Process) bool { return p.HasArgument(string(cli.AgentRole)) }
-	return precheck.Ports(map[string]string{"listen": a.Listen, "http": a.HTTP}, isOld, r.log)
+	return precheck.Ports(map[string]string{"listen": a.Listen, "sentinel-listen": a.SentinelListen, "http": a.HTTP}, isOld, r.log)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -10,6 +11,7 @@ import (
 	"syscall"
 
 	"holdfast/cluster/socket"
+	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/certs"
 )
 
@@ -28,6 +30,17 @@ func (l listeners) String() string {
 		addresses = append(addresses, one.Addr().String())
 	}
 	return strings.Join(addresses, ",")
+}
+
+// dataListeners says which clients listenForClients takes where.
+func (s *settings) dataListeners() (l status.Listeners) {
+	if s.TLSListen != s.Listen {
+		l.Plain = s.Listen
+	}
+	if s.TLSCert != "" {
+		l.TLS = cmp.Or(s.TLSListen, s.Listen)
+	}
+	return l
 }
 
 // listenForClients opens the ports of a node.

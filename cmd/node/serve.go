@@ -72,6 +72,11 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 		return fmt.Errorf("listen for clients: %w", err)
 	}
 	defer clients.Close()
+	sentinel, err := listenAsSentinel(s.SentinelListen, setup.certificates, s.sentinelListeners().Plain != "")
+	if err != nil {
+		return err
+	}
+	defer sentinel.Close()
 	var httpPort net.Listener
 	if s.HTTP != "" {
 		httpPort, err = setup.certificates.Listen(s.HTTP, certs.Configs.ForHTTP, true)
@@ -100,9 +105,12 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 	defer ui.Close()
 	node.Listen(broadcastRouter{server, ui})
 
-	failed := make(chan error, len(clients)+1)
+	failed := make(chan error, len(clients)+len(sentinel)+1)
 	for _, l := range clients {
 		go func() { failed <- server.Serve(l) }()
+	}
+	for _, l := range sentinel {
+		go func() { failed <- server.ServeSentinel(l) }()
 	}
 	if httpPort != nil {
 		routes := web.Handler(node, server, setup.certificates, setup.schedule, s.Pprof)

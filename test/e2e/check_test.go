@@ -22,6 +22,7 @@ var (
 	sharedEdits = []string{
 		"log-format text", "max-clients 50", "max-clients 0", "commit-timeout 1m", "commit-timeout 0", "commit-timeout 3M", "nonsense 1",
 		"http", "http $BUSY", "http 127.0.0.1:0", "listen $OWN", "listen $BUSY", "listen 7", "announce db:1",
+		"sentinel-listen $OWN", "sentinel-listen $BUSY", "sentinel-listen 127.0.0.1:0",
 		"tls-cert $D/none", "tls-cert $D/ca.crt", "tls-key", "tls-key $D", "tls-ca $D/ca.crt", "tls-ca $D/node.key",
 	}
 	nodeEdits = []string{
