@@ -25,6 +25,8 @@ func TestSentinelMode(t *testing.T) {
 	t.Run("nodes", func(t *testing.T) { failOver(t, atNodes(t), "sentinel", all) })
 	t.Run("emulating nodes", func(t *testing.T) { failOver(t, atNodes(t, emulated...), "sentinel", all) })
 	t.Run("agent", func(t *testing.T) { failOver(t, atAgent(t), "sentinel", all) })
+	t.Run("Sentinel ports of nodes", func(t *testing.T) { failOver(t, atNodes(t).atSentinelPorts(), "sentinel", all) })
+	t.Run("Sentinel port of agent", func(t *testing.T) { failOver(t, atAgent(t).atSentinelPorts(), "sentinel", all) })
 }
 
 // Redisson's replicated mode asks each node for its role, so it needs nodes of which only one calls itself the master, or an agent.

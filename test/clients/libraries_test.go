@@ -48,19 +48,20 @@ func libraries(t *testing.T, mode string) []library {
 	java := slices.Clip(suite.Java(t, "modes", programsDir()))
 	phpredis := "extension=" + filepath.Join(suite.Installed(t, "phpredis"), "redis.so")
 	all := []library{
-		{"ioredis", "plain cluster sentinel", []string{"node", "ioredis.js"}},
-		{"node-redis", "plain cluster sentinel cached", []string{"node", "node-redis.js"}},
+		{"ioredis", "plain cluster sentinel replica", []string{"node", "ioredis.js"}},
+		{"node-redis", "plain cluster sentinel replica cached", []string{"node", "node-redis.js"}},
 		{"GLIDE", "plain cluster", []string{"node", "glide.js"}},
-		{"redis-py", "plain cluster sentinel cached", []string{"env", "PYTHONPATH=" + suite.Installed(t, "redis-py"), "python3", "redis-py.py"}},
-		{"go-redis", "plain cluster sentinel", nil},
-		{"Lettuce", "plain cluster sentinel", append(java, "Lettuce")},
+		{"redis-py", "plain cluster sentinel replica cached", []string{"env", "PYTHONPATH=" + suite.Installed(t, "redis-py"), "python3", "redis-py.py"}},
+		{"go-redis", "plain cluster sentinel replica", nil},
+		{"Lettuce", "plain cluster sentinel replica", append(java, "Lettuce")},
 		{"Jedis", "plain cluster sentinel cached", append(java, "Jedis")},
 		{"Redisson", "plain cluster sentinel replicated", append(java, "Redisson")},
 		{"phpredis", "plain cluster sentinel", []string{"php", "-n", "-d", phpredis, "phpredis.php"}},
-		{"redis-rb", "plain sentinel", []string{"ruby", "redis-rb.rb"}},
+		{"Predis", "plain cluster sentinel", []string{"env", "PREDIS=" + suite.Installed(t, "predis"), "php", "predis.php"}},
+		{"redis-rb", "plain sentinel replica", []string{"ruby", "redis-rb.rb"}},
 		{"redis-cli", "plain cluster", []string{"sh", "redis-cli.sh"}},
 	}
-	return slices.DeleteFunc(all, func(l library) bool { return !strings.Contains(l.modes, mode) })
+	return slices.DeleteFunc(all, func(l library) bool { return !slices.Contains(strings.Fields(l.modes), mode) })
 }
 
 func programsDir() string { return filepath.Join(suite.ClientsDir(), "modes") }
@@ -132,10 +133,10 @@ func goRedis(t *testing.T, mode string, addrs []string) client {
 		c = redis.NewClient(&redis.Options{Addr: addrs[0], Password: password})
 	case "cluster":
 		c = redis.NewClusterClient(&redis.ClusterOptions{Addrs: addrs, Password: password, ClusterStateReloadInterval: time.Second})
-	case "sentinel":
+	case "sentinel", "replica":
 		c = redis.NewFailoverClient(&redis.FailoverOptions{
 			MasterName: masterName, SentinelAddrs: addrs, SentinelPassword: password, Password: password,
-			DialerRetries: 1, DialTimeout: 10 * time.Second, ReadTimeout: time.Second})
+			DialerRetries: 1, DialTimeout: 10 * time.Second, ReadTimeout: time.Second, ReplicaOnly: mode == "replica"})
 	}
 	t.Cleanup(func() { c.Close() })
 	return func(commands ...string) (reply string, err error) {

@@ -22,19 +22,38 @@ var emulated = []string{"--cluster-mode", "emulated"}
 // A site is where clients connect: the nodes of a cluster, or its agent.
 type site struct {
 	*harness.Cluster
-	agent *harness.Node // nil at the nodes
-	addrs []string      // for the clients' configuration
+	agent     *harness.Node // nil at the nodes
+	addrs     []string      // for the clients' configuration
+	sentinels []string      // the Sentinel ports of the same servers
 }
 
 // atNodes starts a cluster whose nodes have some flags.
 func atNodes(t *testing.T, flags ...string) site {
 	t.Helper()
-	c := suite.Start(t, append([]string{"--requirepass", password, "--sentinel-names", masterName}, flags...)...)
-	for _, n := range c.Nodes {
+	s := newSite(t, flags...)
+	if err := s.Start(); err != nil {
+		t.Fatal(err)
+	}
+	suite.AgreeOnPlace(t, s.Cluster)
+	return s
+}
+
+// newSite returns a cluster that has yet to start.
+func newSite(t *testing.T, flags ...string) site {
+	t.Helper()
+	flags = append([]string{"--requirepass", password, "--sentinel-names", masterName}, flags...)
+	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir(), Flags: flags})
+	if err != nil {
+		t.Fatal(err)
+	}
+	suite.EndsWith(t, c)
+	s := site{Cluster: c, addrs: c.Addrs()}
+	for i, n := range c.Nodes {
+		s.sentinels = append(s.sentinels, suite.SentinelAddr(c, i+1))
+		n.Flags = append(n.Flags, "--sentinel-listen", s.sentinels[i])
 		n.Password = password
 	}
-	suite.AgreeOnPlace(t, c)
-	return site{Cluster: c, addrs: c.Addrs()}
+	return s
 }
 
 // atAgent starts a cluster, and an agent that has some flags.
@@ -45,8 +64,14 @@ func atAgent(t *testing.T, flags ...string) site {
 
 func (s site) withAgent(t *testing.T, flags ...string) site {
 	t.Helper()
-	s.agent = suite.StartAgent(t, s.Cluster, 1, append([]string{"--password", password}, flags...)...)
+	s.sentinels = []string{suite.SentinelAddr(s.Cluster, 0)}
+	s.agent = suite.StartAgent(t, s.Cluster, 1, append([]string{"--password", password, "--sentinel-listen", s.sentinels[0]}, flags...)...)
 	s.addrs = []string{s.agent.Addr}
+	return s
+}
+
+func (s site) atSentinelPorts() site {
+	s.addrs = s.sentinels
 	return s
 }
 

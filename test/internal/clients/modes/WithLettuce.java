@@ -1,11 +1,14 @@
 package app;
 
+import io.lettuce.core.ReadFrom;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.cluster.ClusterClientOptions;
 import io.lettuce.core.cluster.ClusterTopologyRefreshOptions;
 import io.lettuce.core.cluster.RedisClusterClient;
 import io.lettuce.core.cluster.api.sync.RedisClusterCommands;
+import io.lettuce.core.codec.StringCodec;
+import io.lettuce.core.masterreplica.MasterReplica;
 import java.time.Duration;
 import java.util.List;
 
@@ -24,13 +27,20 @@ final class WithLettuce {
                 cluster.setOptions(ClusterClientOptions.builder().topologyRefreshOptions(refresh).build());
                 yield cluster.connect().sync();
             }
-            case "sentinel" -> {
-                var master = RedisURI.builder().withSentinelMasterId(App.MASTER).withPassword(App.PASSWORD.toCharArray());
-                nodes.forEach(master::withSentinel);
-                yield RedisClient.create(master.build()).connect().sync();
+            case "sentinel" -> RedisClient.create(master(nodes)).connect().sync();
+            case "replica" -> {
+                var connection = MasterReplica.connect(RedisClient.create(), StringCodec.UTF8, master(nodes));
+                connection.setReadFrom(ReadFrom.REPLICA_PREFERRED);
+                yield connection.sync();
             }
             default -> throw new IllegalArgumentException(App.MODE);
         };
         return new App.Client(lettuce::incr, lettuce::get, lettuce::set, lettuce::del);
+    }
+
+    private static RedisURI master(List<RedisURI> sentinels) {
+        var master = RedisURI.builder().withSentinelMasterId(App.MASTER).withPassword(App.PASSWORD.toCharArray());
+        sentinels.forEach(master::withSentinel);
+        return master.build();
     }
 }

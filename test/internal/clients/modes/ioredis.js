@@ -14,6 +14,7 @@ const client = {
       sentinelCommandTimeout: 1000,
       sentinelReconnectStrategy: () => 500,
     }),
+  replica: () => new Redis({ name, sentinels: nodes, sentinelPassword: password, password, role: 'slave' }),
 }[mode]()
 client.on('error', console.error)
 await serve(client)

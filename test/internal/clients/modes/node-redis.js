@@ -12,6 +12,8 @@ const client = {
       topologyRefreshOnReconnectionAttemptStrategy: 200,
     }),
   sentinel: () => createSentinel({ name, sentinelRootNodes: nodes, sentinelClientOptions: watchful, nodeClientOptions: watchful }),
+  replica: () =>
+    createSentinel({ name, sentinelRootNodes: nodes, sentinelClientOptions: watchful, nodeClientOptions: watchful, replicaPoolSize: 1 }),
 }[mode]()
 client.on('error', console.error)
 await client.connect()

@@ -16,6 +16,7 @@ client = {
     "sentinel": lambda: Sentinel(
         nodes, sentinel_kwargs={"password": password, "socket_timeout": 1}, password=password, socket_timeout=2
     ).master_for(os.environ["MASTER"]),
+    "replica": lambda: Sentinel(nodes, sentinel_kwargs={"password": password}, password=password).slave_for(os.environ["MASTER"]),
 }[os.environ["MODE"]]()
 
 methods = {"incr": client.incr, "get": client.get, "set": client.set, "del": client.delete}

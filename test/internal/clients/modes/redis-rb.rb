@@ -9,6 +9,7 @@ end
 client = case ENV["MODE"]
          when "plain" then Redis.new(nodes.first)
          when "sentinel" then Redis.new(url: "redis://#{ENV["MASTER"]}", sentinels: nodes, role: :master, password: password, timeout: 2)
+         when "replica" then Redis.new(url: "redis://#{ENV["MASTER"]}", sentinels: nodes, role: :slave, password: password)
          end
 $stdout.sync = true
 $stdin.each_line do |line|
