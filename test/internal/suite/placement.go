@@ -4,16 +4,16 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/wait"
 )
 
 // AgreeOnPlace waits until all nodes take clients, and returns the one that they name to clients on this
 // machine.
-func AgreeOnPlace(t *testing.T, c *harness.Cluster) *harness.Node {
+func AgreeOnPlace(t *testing.T, c *harness.Cluster) (agreed *harness.Node) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+	wait.For(t, func() error {
 		named, others := map[string]bool{}, 0
 		for _, n := range c.Nodes {
 			pair, err := n.Do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
@@ -31,13 +31,13 @@ func AgreeOnPlace(t *testing.T, c *harness.Cluster) *harness.Node {
 		}
 		for _, n := range c.Nodes {
 			if len(named) == 1 && named[n.Addr] && others == len(c.Nodes)*(len(c.Nodes)-1) {
-				return n
+				agreed = n
+				return nil
 			}
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("the nodes name %v, and %d others", named, others)
-		}
-	}
+		return fmt.Errorf("the nodes name %v, and %d others", named, others)
+	})
+	return agreed
 }
 
 // SentinelAddr returns an address for --sentinel-listen of node i, from 1 to 3, or of an agent if i is 0. It lies between
