@@ -85,6 +85,7 @@ type placement struct {
 	mu     sync.Mutex
 	places places
 	term   uint64 // of the leader that has sent it
+	leader string // in a shard, the one that this node knew of then; the list can arrive first
 	unled  int    // intervals since then
 	open   bool   // this node takes clients
 
@@ -257,14 +258,19 @@ func (s *Server) receivePlaces(question []byte) []byte {
 
 // usePlaces replaces the list, unless a later leader has sent the present one.
 func (s *Server) usePlaces(term uint64, list places) {
+	leader := ""
+	if s.cfg.EmulateCluster { // a new leader is a new primary
+		leader = s.role.Membership().LeaderID
+	}
 	p := &s.placement
 	p.mu.Lock()
 	defer p.mu.Unlock() // held until all messages are queued, so that they are in order
 	if term < p.term {
 		return
 	}
-	changed := !slices.Equal(p.places, list) || s.cfg.EmulateCluster && term != p.term // a new leader is a new primary
+	changed := !slices.Equal(p.places, list) || leader != p.leader || s.cfg.EmulateCluster && term != p.term
 	p.places, p.term = list, term
+	p.leader = leader
 	p.unled = 0
 	if changed {
 		s.tellSwitches(list)
@@ -275,10 +281,13 @@ func (s *Server) usePlaces(term uint64, list places) {
 // leader takes them off the list soon, but clients ask at once. A node that is cut off leaves itself out, since it
 // does not call itself a master.
 func (s *Server) openPlaces() places {
-	open := s.placement.current()
 	now := s.role.Membership()
+	return s.withoutLost(s.placement.current(), &now)
+}
+
+func (s *Server) withoutLost(open places, now *Status) places {
 	for _, m := range now.Members {
-		if !m.Reachable || m.Self && s.isCutOff(&now) {
+		if !m.Reachable || m.Self && s.isCutOff(now) {
 			open = open.without(m.ID)
 		}
 	}

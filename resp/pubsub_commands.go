@@ -99,6 +99,7 @@ func subscribeCommand(kind subscriptionKind) handler {
 		for _, name := range args[1:] {
 			c.server.hub.add(s, kind, string(name))
 		}
+		c.tellMissedSwitch()
 		return nil, nil
 	}
 }

@@ -36,6 +36,23 @@ func (s *Server) tellSwitchLater(sub *subscriber) {
 	s.tellSwitch(sub, s.placement.places, members)
 }
 
+// tellMissedSwitch follows a subscription. Jedis asks for its master, subscribes, and never asks again, so it has to hear of a
+// switch between the two.
+func (c *conn) tellMissedSwitch() {
+	if c.named.id == "" {
+		return
+	}
+	s := c.server
+	now := s.role.Membership()
+	s.placement.mu.Lock()
+	defer s.placement.mu.Unlock()
+	s.hub.mu.RLock()
+	defer s.hub.mu.RUnlock()
+	c.subs.sub.node = c.named
+	c.named = place{}
+	s.tellSwitch(c.subs.sub, s.withoutLost(s.placement.places, &now), now.Members)
+}
+
 // tellSwitch needs the locks of placement and hub. After +switch-master, Sentinel sends +slave for the old
 // master. node-redis waits for that one.
 func (s *Server) tellSwitch(sub *subscriber, nodes places, members []status.Member) {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -168,6 +169,48 @@ func TestSwitchMaster(t *testing.T) {
 	s.usePlaces(term, all)
 	if got := ioredis.reply(); !strings.Contains(got, from.String()) {
 		t.Errorf("ioredis got %q", got)
+	}
+}
+
+func TestSwitchBeforeSubscription(t *testing.T) {
+	s, address := serve(t, DefaultConfig(), newMemoryStore())
+	c := dial(t, address)
+	s.usePlaces(100, places{{"n2", "b:2"}})
+	c.do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+	s.usePlaces(100, places{{"n3", "c:3"}})
+	c.do("SUBSCRIBE", "+switch-master")
+	if got := c.do("PING"); !strings.Contains(got, "mymaster b 2 c 3") {
+		t.Errorf("got %q, want the switch", got)
+	}
+}
+
+// lateLeader is a node that learns of its leader when the test says so.
+type lateLeader struct {
+	*memoryStore
+	leader atomic.Value
+}
+
+func (l *lateLeader) Membership() Status {
+	leader, _ := l.leader.Load().(string)
+	return Status{NodeID: "n1", LeaderID: leader}
+}
+
+// In a shard, a node that has the leader's list before it knows the leader corrects its guess of the primary.
+func TestSwitchToLateLeader(t *testing.T) {
+	cfg := DefaultConfig()
+	cfg.EmulateCluster = true
+	store := &lateLeader{memoryStore: newMemoryStore()}
+	s, address := serve(t, cfg, store)
+	all := places{{"n2", "b:2"}, {"n3", "c:3"}}
+	guess := all.primary("")
+	leader := all.without(guess.id)[0]
+	s.usePlaces(100, all)
+	c := dial(t, address)
+	c.do("SUBSCRIBE", "+switch-master")
+	store.leader.Store(leader.id)
+	s.usePlaces(100, all)
+	if got, want := c.do("PING"), fmt.Sprintf("mymaster %s %s", guess, leader); !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
