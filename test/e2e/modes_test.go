@@ -183,9 +183,9 @@ func TestEmulatedClusterWithoutMajority(t *testing.T) {
 	for _, form := range []string{"SLOTS", "SHARDS", "NODES"} {
 		wantReplyError(t, left, "CLUSTERDOWN", "CLUSTER", form)
 	}
-	if named := suite.Do(t, conn, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"); named != nil {
-		t.Errorf("the master is %v, want none", named)
-	}
+	wait.Until(t, "the node to name no master", func() bool {
+		return suite.Do(t, conn, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster") == nil
+	})
 	wait.Until(t, "the agent to miss the quorum", func() bool {
 		_, err := agent.Do("SENTINEL", "CKQUORUM", "mymaster")
 		return err != nil
