@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"holdfast/cluster/status"
+	"holdfast/fsm"
 )
 
 // A node of version 2 polls the others before POLICY SET, and refuses it unless all of them answer.
@@ -42,7 +43,9 @@ func TestPolicyPermissions(t *testing.T) {
 }
 
 func TestPresetAroundTrial(t *testing.T) {
-	_, address := serve(t, DefaultConfig(), newMemoryStore())
+	store := newMemoryStore()
+	store.status.Version = fsm.LatestVersion
+	_, address := serve(t, DefaultConfig(), store)
 	c := dial(t, address)
 	const own, trial = "PRESET express PATH id", "PRESET express PATH id OBSERVE"
 	for lines, want := range map[string]string{

@@ -32,7 +32,8 @@ func (r *reader) narrow(prefix string, samples, recognized []Sample) (shape, dou
 	if !slices.ContainsFunc(samples, isStranger) && (prefix != "" || r.Shape != "") {
 		return "", ""
 	}
-	if shape = commonShape(prefix, recognized); shape == "" {
+	shape = commonShape(prefix, recognized)
+	if shape == "" {
 		return "", "other keys share the prefix, and the ids of the sessions have no common shape that would keep them apart"
 	}
 	return shape, ""
