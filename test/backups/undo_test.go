@@ -36,7 +36,11 @@ func openShop(t *testing.T, flags ...string) shop {
 
 // undo returns the command that imports the backup, once the archive has every write.
 func (s shop) undo(t *testing.T, flags ...string) []string {
-	check(t, s.Stop(), s.Start(), s.WaitReady(time.Minute))
+	written := float64(time.Now().Unix())
+	awaitBackupMetric(t, s.Node, "log_end_timestamp_seconds", func(at float64) bool {
+		suite.MustDo(t, s.Node, "SET", "tick", "", "PX", "1") // the archive of an idle cluster does not advance
+		return at > written
+	})
 	return slices.Concat([]string{"import", "backup", s.backup, "--to", "redis://" + s.Addr}, flags)
 }
 
