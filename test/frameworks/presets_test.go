@@ -34,21 +34,26 @@ func TestLogoutRace(t *testing.T) {
 	presets.CheckLogoutRace(t, 12, 6)
 }
 
-// In each section of docs/guide/presets.md, the limits are set on the prefix of the preset. Its table has what each preset sets.
+// docs/guide/frameworks.md has a command for each preset, and sets any further policy on the prefix of that preset.
+// The table in docs/reference/sessions.md has what each preset sets.
 func TestSessionsGuide(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "guide", "presets.md"))
-	sections := regexp.MustCompile(`(POLICY PRESET .*)\n +(POLICY SET .*)`).FindAllStringSubmatch(string(page), -1)
-	if len(sections) != len(preset.All()) {
-		t.Fatalf("%d pairs of commands, want one for each preset: %v", len(sections), err)
+	guide, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "guide", "frameworks.md"))
+	recipes := regexp.MustCompile(`(?m)^ +(POLICY PRESET .*)(?:\n +(POLICY SET .*))?`).FindAllStringSubmatch(string(guide), -1)
+	if len(recipes) != len(preset.All()) {
+		t.Fatalf("%d recipes, want one for each preset: %v", len(recipes), err)
 	}
 	node := suite.Start(t).Nodes[0]
-	for _, section := range sections {
-		limits := strings.Fields(section[2])
-		limits[2] = strings.Trim(limits[2], `"`)
-		suite.MustDo(t, node, strings.Fields(section[1])...)
-		suite.MustDo(t, node, "SESSION", "COUNT", "4711", "PREFIX", limits[2]) // an error unless a policy has this prefix
-		suite.MustDo(t, node, limits...)
+	for _, recipe := range recipes {
+		suite.MustDo(t, node, strings.Fields(recipe[1])...)
+		if policy := strings.Fields(recipe[2]); len(policy) > 0 {
+			suite.MustDo(t, node, "SESSION", "COUNT", "4711", "PREFIX", policy[2]) // an error unless a policy has this prefix
+			suite.MustDo(t, node, policy...)
+		}
+	}
+	page, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "reference", "sessions.md"))
+	if err != nil {
+		t.Fatal(err)
 	}
 	cell := func(text string) string {
 		if text == "" {
@@ -60,7 +65,7 @@ func TestSessionsGuide(t *testing.T) {
 		mark := map[bool]string{false: "logout", true: "login"}[p.MarksLogins]
 		row := strings.Join([]string{cell(p.Name), cell(p.Prefix), cell(p.Shape), cell(p.Root), cell(p.User), cell(mark)}, "|")
 		if !strings.Contains(string(page), row) {
-			t.Errorf("the guide lacks the row |%s|", row)
+			t.Errorf("the reference lacks the row |%s|", row)
 		}
 	}
 }

@@ -34,7 +34,7 @@ import (
 	"holdfast/test/kit/wait"
 )
 
-// application is a row of the table in docs/guide/presets.md.
+// application is a row of the table in docs/guide/frameworks.md.
 type application struct {
 	name    string
 	options string // of POLICY PRESET, as `holdfast sessions detect` must print them

@@ -23,12 +23,12 @@ const user, otherUser = "4711", "815"
 func CheckExpressPreset(t *testing.T) { checkPresets(t, expressApplications...) }
 
 // CheckOtherPresets runs the applications through an agent: first without a policy and then
-// with the commands that `holdfast sessions detect` prints. What happens without it must be what docs/guide/presets.md says.
+// with the commands that `holdfast sessions detect` prints. What happens without it must be what docs/guide/frameworks.md says.
 func CheckOtherPresets(t *testing.T) { checkPresets(t, applications...) }
 
 func checkPresets(t *testing.T, applications ...application) {
 	need.Programs(t, "redis-cli")
-	guide, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "guide", "presets.md"))
+	guide, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "guide", "frameworks.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
