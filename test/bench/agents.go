@@ -4,10 +4,28 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"holdfast/test/kit/harness"
 )
+
+// useTLS adds a certificate to the nodes' flags, and makes the agents connect with TLS.
+func (s *servers) useTLS(dir string, o *options) error {
+	err := os.MkdirAll(dir, 0o700)
+	if err != nil {
+		return err
+	}
+	node, agent, err := harness.TLSFlags(dir)
+	o.flags = slices.Concat(node, o.flags)
+	s.agentTLS = agent
+	return err
+}
+
+func (s *servers) newAgent(binary, dir, listen string, nodes ...string) *harness.Node {
+	flags := append([]string{"agent", "--nodes", strings.Join(nodes, ","), "--listen", listen}, s.agentTLS...)
+	return harness.NewProcess("agent", listen, dir, binary, flags...)
+}
 
 // agent returns the agent of a target, or nil if its clients use none. Each node has an agent of its own, which starts on first
 // use and restarts if it has failed over to another node.
@@ -35,7 +53,7 @@ func (s *servers) agent(t target) (*harness.Node, error) {
 		return nil, err
 	}
 	addr := fmt.Sprintf("127.0.0.1:%d", cluster.Base+9-slices.Index(cluster.Nodes, node)) // the ports that the harness leaves to agents
-	agent := harness.NewProcess("agent", addr, dir, s.binaries[cluster], "agent", "--nodes", node.Addr, "--listen", addr)
+	agent := s.newAgent(s.binaries[cluster], dir, addr, node.Addr)
 	agent.Env = []string{"HOLDFAST_NEAREST=no"} // a variable, since release 0.1.0 would refuse the flag
 	s.agents[node] = agent
 	if err := agent.Start(); err != nil {

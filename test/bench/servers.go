@@ -87,6 +87,7 @@ type servers struct {
 	redis   map[target]*harness.Node
 
 	dir      string
+	agentTLS []string // flags
 	binaries map[*harness.Cluster]string
 	agents   map[*harness.Node]*harness.Node // by the node that they use
 	websites map[string]*website             // by the address of their store; with --zones, by their script
@@ -115,6 +116,9 @@ func (s *servers) startEmpty(binary, dir string, o options) (lead, redis *harnes
 
 // start starts all targets and fills them.
 func (s *servers) start(binary, dir string, o options) (err error) {
+	if err := s.useTLS(dir, &o); err != nil {
+		return err
+	}
 	if err := s.startCluster(binary, dir, o); err != nil {
 		return err
 	}

@@ -21,14 +21,14 @@ type zoneLoad struct {
 
 var zoneLoads = map[string]zoneLoad{
 	"django":      {title: "Django: a read", rate: 100, request: django},
-	"express":     {title: "Express", rate: 100, request: express},
+	"express":     {title: "Express with a pool", rate: 100, request: express},
 	"multiplexed": {title: "Express on one connection", rate: 400, multiplexed: true, request: express},
 	"laravel":     {title: "Laravel", rate: 100, request: laravel},
 	"spring":      {title: "Spring", rate: 50, hash: true, request: spring},
 	"write":       {title: "A write among writes", rate: 200, request: saveOnly},
 	"lone":        {title: "A lone write", lone: true, request: saveOnly},
 	"reads":       {title: "Reads on one connection", rate: 400, multiplexed: true, request: django},
-	"node-redis":  {title: "node-redis with connect-redis", rate: 400, multiplexed: true, nodeRedis: true, request: express},
+	"node-redis":  {title: "node-redis with connect-redis", rate: 200, multiplexed: true, nodeRedis: true, request: express},
 }
 
 // sessionTTL is so long that the slack of TOUCH 5% outlasts a run.

@@ -25,7 +25,7 @@ var (
 
 var headlines = []headline{
 	{"Express on one connection, mean of the zones", "multiplexed", []setting{at20ms, at5ms}, outcome.meanOfZones, byDistantRedis},
-	{"node-redis with connect-redis, mean of the zones", "node-redis", []setting{at20ms}, outcome.meanOfZones, byDistantRedis},
+	{"node-redis with connect-redis, mean of the zones", "node-redis", []setting{at20ms, at5ms, at1ms}, outcome.meanOfZones, byDistantRedis},
 	{"a lone write from the worst zone", "lone", []setting{at20ms}, outcome.worstZone, byDistantRedis},
 	{"overlapping reads from the worst zone", "reads", []setting{at20ms}, outcome.worstZone, byDistantRedis},
 	{"Laravel from B and C", "laravel", []setting{at5ms}, outcome.inOtherZones, byDurableRedis},

@@ -50,7 +50,7 @@ func (s setting) loads() []string {
 	case slowDisks:
 		return []string{"multiplexed"}
 	}
-	return []string{"django", "express", "multiplexed", "laravel", "spring", "write"}
+	return []string{"django", "express", "node-redis", "multiplexed", "laravel", "spring", "write"}
 }
 
 // stores returns the stores that take turns with a load, without those of the previous build.
@@ -119,10 +119,10 @@ func (t zoneTrial) String() string {
 	return fmt.Sprintf("%s %s %s", t.load, t.setting.name(), t.store.name)
 }
 
-// rate returns the requests per second in each zone. It is halved at 20 ms, which counts round trips and so needs idle processors.
+// rate returns the requests per second in each zone. It is limited at 20 ms, which counts round trips and so needs idle processors.
 func (t zoneTrial) rate() float64 {
 	if t.setting == at20ms {
-		return zoneLoads[t.load].rate / 2
+		return min(zoneLoads[t.load].rate, 200)
 	}
 	return zoneLoads[t.load].rate
 }

@@ -36,6 +36,10 @@ func (w *world) start(binary, dir string) (err error) {
 	w.dir, w.redis, w.agents = dir, map[target]*harness.Node{}, map[*harness.Node]*harness.Node{}
 	w.redisAddrs, w.clients, w.rates = map[target][zoneCount]string{}, map[route]zoneClient{}, map[zoneTrial]float64{}
 	w.websites = map[string]*website{}
+	err = w.useTLS(dir, &w.o)
+	if err != nil {
+		return err
+	}
 	err = w.startZonedCluster(&w.cluster, binary, "present")
 	if err == nil && w.o.before != "" {
 		err = w.startZonedCluster(&w.second, w.o.before, "before")
@@ -117,7 +121,7 @@ func (w *world) startZonedCluster(into **harness.Cluster, binary, name string) e
 		n.Flags[slices.Index(n.Flags, "--join")+1] = strings.Join(buses, ",")
 		n.Flags = append(n.Flags, "--advertise", buses[i], "--announce", addrs[i])
 		listen := fmt.Sprintf("127.0.0.1:%d", c.Base+9-i) // the ports that the harness leaves to agents
-		w.agents[n] = harness.NewProcess("agent", listen, n.Dir+".agent", binary, "agent", "--nodes", strings.Join(addrs, ","), "--listen", listen)
+		w.agents[n] = w.newAgent(binary, n.Dir+".agent", listen, addrs...)
 		neighbours[i].Store(w.agents[n])
 		err = errors.Join(err, os.MkdirAll(w.agents[n].Dir, 0o700))
 	}

@@ -97,8 +97,8 @@ func TestZoneRatios(t *testing.T) {
 		"a read from the worst zone ÷ Redis in another zone | 2.00 (2.00 to 2.00) | 0.95 (0.75 to 1.15) † | unsupported |",
 		"mean of the zones ÷ Redis in another zone | 1.50 (1.50 to 1.50) | 0.82 (0.75 to 0.88) |",
 		"one in ten saves ÷ Redis with fsync | 0.50 (0.50 to 0.50) | 1.20 (1.20 to 1.20) | unsupported |",
-		"| Express | No policy | 8.00 / 16.00 / 12.00 | 99.00 | 1.00 (1.00 to 1.00) | 2.00 (2.00 to 2.00) | 1.50 (1.50 to 1.50) | 1.50 (1.50 to 1.50) | 0.50 (0.50 to 0.50) |",
-		"| Express | 2.00 / 6.00 / 10.00 | 20.00 / 24.00 / 28.00 | 8.00 / 16.00 / 12.00 | 6.00 / 6.00 / 9.20 |\n",
+		"| Express with a pool | No policy | 8.00 / 16.00 / 12.00 | 99.00 | 1.00 (1.00 to 1.00) | 2.00 (2.00 to 2.00) | 1.50 (1.50 to 1.50) | 1.50 (1.50 to 1.50) | 0.50 (0.50 to 0.50) |",
+		"| Express with a pool | 2.00 / 6.00 / 10.00 | 20.00 / 24.00 / 28.00 | 8.00 / 16.00 / 12.00 | 6.00 / 6.00 / 9.20 |\n",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("want %s in\n%s", want, text)

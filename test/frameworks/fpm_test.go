@@ -33,11 +33,15 @@ const (
 // how long. Default: 30s. The test also prints the pages per second beside those on redis-server.
 func TestPHPFPM(t *testing.T) {
 	duration := harness.Setting(t, "HOLDFAST_FPM", 30*time.Second, time.ParseDuration)
-	c := suite.Start(t, "--requirepass", fpmPassword)
+	nodeTLS, agentTLS, err := harness.TLSFlags(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := suite.Start(t, append(nodeTLS, "--requirepass", fpmPassword)...)
 	for _, n := range c.Nodes {
 		n.Password = fpmPassword
 	}
-	agent, redis := suite.StartAgent(t, c, 1), suite.StartRedis(t)
+	agent, redis := suite.StartAgent(t, c, 1, agentTLS...), suite.StartRedis(t)
 	agent.Password = fpmPassword // for this test's own commands: the agent has none
 	suite.MustDo(t, redis, "CONFIG", "SET", "requirepass", fpmPassword)
 	site := startFPM(t, map[string]string{"holdfast": agent.Addr, "redis": redis.Addr})
@@ -143,7 +147,7 @@ http {
 			t.Fatal(err)
 		}
 	}
-	suite.StartServer(t, "PHP-FPM", dir, programs[0]+` --nodaemonize --allow-to-run-as-root --fpm-config fpm.conf --prefix "$PWD" & fpm=$!
+	suite.StartServer(t, "PHP-FPM", dir, programs[0]+` --nodaemonize --allow-to-run-as-root --php-ini php.ini --fpm-config fpm.conf --prefix "$PWD" & fpm=$!
 		trap 'kill $fpm; wait' TERM; wait`) // it leaves the process group
 	suite.StartServer(t, "nginx", dir, `nginx -e stderr -p "$PWD" -c nginx.conf`)
 	for name := range stores {

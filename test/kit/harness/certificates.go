@@ -69,6 +69,19 @@ func (ca *CA) Issue(path, commonName string, valid time.Duration) (cert, key str
 	return cert, key, err
 }
 
+// TLSFlags returns the flags of nodes and of their agents, which then speak TLS as in the deployment guide. The nodes also accept
+// the harness's plain clients.
+func TLSFlags(dir string) (node, agent []string, err error) {
+	ca, err := NewCA(dir, "ca")
+	if err != nil {
+		return nil, nil, err
+	}
+	cert, key, err := ca.Issue(filepath.Join(dir, "node"), "node", 30*24*time.Hour)
+	node = []string{"--tls-cert", cert, "--tls-key", key}
+	agent = []string{"--tls", "--tls-ca", cert} // a benchmark can outlast the CA
+	return node, agent, err
+}
+
 func certificate(commonName string, valid time.Duration) *x509.Certificate {
 	serial, _ := rand.Int(rand.Reader, big.NewInt(1<<62))
 	end := time.Now().Add(valid)

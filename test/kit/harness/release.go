@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-// The commits of the releases, by the data format that they write: see docs/reference/formats.md.
+// The commits of the releases, by the data format that they write: see docs/internals/formats.md.
 const (
 	Format1Release = "56774996ab42bbeee4b5e59b625c050ac8220732"
 	Format2Release = "e7a781f4c2a9cef346de9b7b9d2a737db767bce7"
