@@ -41,8 +41,9 @@ check: fmt # before a commit: needs only Go
 	$(go) test -vet off -short ./fsm/... ./cluster/... ./resp/... ./cmd/... ./test/lint
 	$(go) test -vet off -run '^TestSim$$' ./test/sim
 
-docs: # the generated pages of docs/reference; that of the commands needs redis-server 7.0
-	export REQUIRE_REFERENCE_REDIS=1; $(gotest) ./cmd/node ./resp ./test/compat -run '^Test(Flags|Metrics|Parameters|Commands)Page$$' -update
+# Two packages write to commands.md, so they run one at a time.
+docs: # the generated parts of docs/reference; that of the commands needs redis-server 7.0
+	export REQUIRE_REFERENCE_REDIS=1; $(gotest) -p 1 ./cmd/node ./resp ./test/compat -run '^Test(Flags|Metrics|Parameters|Commands)Page$$' -update
 
 fmt:
 	@unformatted=$$("$$(go env GOROOT)/bin/gofmt" -l cmd cluster examples fsm resp scripts test); test -z "$$unformatted" || { echo "gofmt would change: $$unformatted"; exit 1; }

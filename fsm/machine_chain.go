@@ -3,7 +3,7 @@ package fsm
 import "holdfast/fsm/wire"
 
 // A chain has the requests of one connection that are on their way together. Each names its predecessor, and is deferred unless
-// that has run or never can. See docs/internals/writes.md#chains.
+// that has run or never can. See docs/internals/replication.md#chains.
 
 // maxChainedReply bounds the values in the reply to a chained request. Many are in flight before their sender knows any reply's
 // length, so one that would be longer is deferred, and its connection runs it in the ordinary way.

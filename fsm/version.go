@@ -8,7 +8,7 @@ import (
 
 // Version is a cluster version: a set of commands, limits and formats. Every entry names the version that it was
 // written under, and is always applied by that version's rules. version_rules.go lists the differences, and
-// docs/internals/versions.md explains them.
+// docs/internals/formats.md#cluster-versions explains them.
 type Version uint64
 
 const (

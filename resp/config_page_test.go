@@ -7,17 +7,17 @@ import (
 	"holdfast/test/kit/golden"
 )
 
-const parametersIntro = "What `CONFIG SET` does with each parameter of redis.conf (Redis 7.4). A change applies to the whole cluster and survives\n" +
+const parametersIntro = "These tables say what `CONFIG SET` does with each parameter of redis.conf (Redis 7.4). A change applies to the whole cluster and survives\n" +
 	"restarts, so `CONFIG REWRITE` is a no-op. The pairs of one `CONFIG SET` are applied atomically. Aliases are in brackets.\n"
 
 func TestParametersPage(t *testing.T) {
 	const (
-		supported = "## Supported\n\nThese work as in Redis, except that `CONFIG GET maxmemory` shows only what `CONFIG SET` has set, and\n" +
+		supported = "### Supported parameters\n\nThese work as in Redis, except that `CONFIG GET maxmemory` shows only what `CONFIG SET` has set, and\n" +
 			"otherwise 0. `INFO memory` shows the [limit in force](../operate/sizing.md#how-the-cluster-sets-maxmemory), which also\n" +
 			"follows `--maxmemory` and the nodes' memory.\n"
-		ignored  = "## Ignored\n\nThe value is stored and shown, but has no effect.\n"
-		constant = "## Fixed\n\nAny value but the current one is refused.\n"
-		refused  = "## Immutable\n\nRedis refuses to change these too.\n"
+		ignored  = "### Ignored parameters\n\nThe value is stored and shown, but has no effect.\n"
+		constant = "### Fixed parameters\n\nAny value but the current one is refused.\n"
+		refused  = "### Immutable parameters\n\nRedis refuses to change these too.\n"
 	)
 	sections := map[parameterKind]string{replicated: supported, agreed: supported, unused: ignored, fixed: constant,
 		immutable: refused, protected: refused}
@@ -49,5 +49,5 @@ func TestParametersPage(t *testing.T) {
 			page += golden.Row(strings.Join(names[note], ", "), note)
 		}
 	}
-	golden.Reference(t, "parameters.md", "Parameters", page)
+	golden.Reference(t, "commands.md", page)
 }

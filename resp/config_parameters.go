@@ -23,7 +23,7 @@ const (
 	protected                       // always fails, as in Redis: it is about files of the node
 )
 
-// parameter is one parameter of CONFIG GET and SET. docs/reference/parameters.md is made from these.
+// parameter is one parameter of CONFIG GET and SET. docs/reference/commands.md#parameters is made from these.
 type parameter struct {
 	name  string
 	kind  parameterKind

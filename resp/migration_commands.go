@@ -11,7 +11,7 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// migrationCommands are the nodes' part of a migration from Redis: see docs/internals/migration.md.
+// migrationCommands are the nodes' part of a migration from Redis: see docs/internals/transfer.md#migration.
 var migrationCommands = []localCommand{{
 	Command: fsm.Command{Name: "MIGRATION", Arity: -2, Group: "server", Since: "Holdfast",
 		Summary: "Carries the internal protocol of holdfast migrate.", Cost: "Depends on subcommand."},

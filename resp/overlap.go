@@ -9,7 +9,7 @@ import (
 
 // A client that shares one connection among its requests would wait for half a batch before each command. So on a long way, quick
 // batches leave without waiting for each other. That is only an attempt: whatever comes back without having run takes the ordinary
-// way, one part at a time. See docs/internals/writes.md#chains.
+// way, one part at a time. See docs/internals/replication.md#chains.
 
 // startBatch empties the batch. Its commands are answered at once, or else are on their way.
 func (c *conn) startBatch() {

@@ -39,7 +39,7 @@ var truths = map[Phase]Side{
 	Aborted: "",
 }
 
-// Migration is the cluster's record of a migration from Redis: see docs/internals/migration.md. The zero value means that there has
+// Migration is the cluster's record of a migration from Redis: see docs/internals/transfer.md#migration. The zero value means that there has
 // been none. No field contains white space.
 type Migration struct {
 	Owner  string `json:"-"` // the only one who may copy; never reused

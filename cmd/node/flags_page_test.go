@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"iter"
 	"reflect"
 	"regexp"
 	"slices"
@@ -15,48 +16,62 @@ import (
 	"holdfast/test/kit/golden"
 )
 
-const flagsPreface = `This page lists every command of the program with all its arguments and flags. 'holdfast help COMMAND' prints the same text.
+const connectionFlags = "the [connection flags](#connection-flags)"
 
-Where a table names a variable below a flag, that environment variable sets the flag too. A flag overrides its variable, and the
-variable overrides the file of '--config'. [Settings](settings.md) explains that file, and how sizes, durations and addresses are
-written.
-`
+// flagsPage describes each flag once. A later command with the same flag refers to that place.
+type flagsPage struct {
+	strings.Builder
+	places     map[string]string // links, by the row of a flag
+	connecting int               // the number of connection flags
+}
 
 func TestFlagsPage(t *testing.T) {
 	commands := newParser(new(commands)).Model.Children
-	var b strings.Builder
-	b.WriteString(strings.ReplaceAll(flagsPreface, "'", "`"))
-	b.WriteString(golden.Header("Command", "Purpose"))
+	p := &flagsPage{places: map[string]string{}}
+	p.WriteString("### Connection flags\n")
+	status := commands[slices.IndexFunc(commands, func(c *kong.Node) bool { return c.Name == "status" })]
+	connects := regexp.MustCompile(`^(config|nodes|user|password|tls)`)
+	p.writeTable(connectionFlags, slices.DeleteFunc(ownFlags(status), func(f *kong.Flag) bool { return !connects.MatchString(f.Name) }))
+	p.connecting = len(p.places)
+
+	var links []string
 	for _, command := range commands {
-		b.WriteString(golden.Row(linkTo(command), markdown(command.Help)))
+		links = append(links, linkTo(command))
 	}
+	fmt.Fprintf(p, "\n## Commands\n\n%s\n", strings.Join(links, " · "))
 	for _, command := range commands {
-		writeCommand(&b, command)
+		p.writeCommand(command)
 	}
-	golden.Reference(t, "flags.md", "Flags", b.String())
+	golden.Reference(t, "flags.md", p.String())
 }
 
 func linkTo(command *kong.Node) string {
-	return fmt.Sprintf("[`%s`](#%s)", command.FullPath(), strings.ReplaceAll(command.FullPath(), " ", "-"))
+	return fmt.Sprintf("[`%s`](#%s)", command.Path(), strings.ReplaceAll(command.FullPath(), " ", "-"))
 }
 
-// writeCommand describes a command, and then its subcommands. Each of those lists the flags of its parent too.
-func writeCommand(b *strings.Builder, command *kong.Node) {
-	fmt.Fprintf(b, "\n## %s\n\n%s\n", command.FullPath(), markdown(command.Help))
+// ownFlags leaves out those that a command has from its parent.
+func ownFlags(command *kong.Node) []*kong.Flag {
+	return slices.DeleteFunc(slices.Clone(command.Flags), func(f *kong.Flag) bool { return f.Hidden })
+}
+
+// writeCommand describes a command, and then its subcommands. One table suffices if none of those has flags or details.
+func (p *flagsPage) writeCommand(command *kong.Node) {
+	fmt.Fprintf(p, "\n%s %s\n\n%s\n", strings.Repeat("#", 2+command.Depth()), command.FullPath(), markdown(command.Help))
 	if command.Detail != "" {
-		fmt.Fprintf(b, "\n%s\n", markdown(command.Detail))
+		fmt.Fprintf(p, "\n%s\n", markdown(command.Detail))
 	}
-	if len(command.Children) == 0 {
-		writeArguments(b, command)
-		writeFlags(b, command)
-		return
-	}
-	b.WriteString(golden.Header("Command", "Purpose"))
-	for _, child := range command.Children {
-		b.WriteString(golden.Row(linkTo(child), markdown(child.Help)))
+	writeArguments(&p.Builder, command)
+	p.writeFlags(command)
+	detailed := slices.ContainsFunc(command.Children, func(c *kong.Node) bool { return c.Detail != "" || len(c.Flags) > 0 })
+	if len(command.Children) > 0 && !detailed {
+		p.WriteString(golden.Header("Command", "Purpose"))
 	}
 	for _, child := range command.Children {
-		writeCommand(b, child)
+		if detailed {
+			p.writeCommand(child)
+		} else {
+			p.WriteString(golden.Row("`"+strings.TrimSuffix(child.Summary(), " [flags]")+"`", markdown(child.Help)))
+		}
 	}
 }
 
@@ -74,27 +89,65 @@ func writeArguments(b *strings.Builder, command *kong.Node) {
 }
 
 // writeFlags gives each group of a node's flags a heading. The other commands have few enough for one table.
-func writeFlags(b *strings.Builder, command *kong.Node) {
-	var groups []string
-	rows := map[string]string{}
-	for _, f := range cli.VisibleFlags(command) {
-		if f.Name == "help" {
-			continue
+func (p *flagsPage) writeFlags(command *kong.Node) {
+	var references []string
+	var fresh []*kong.Flag
+	for place, flags := range grouped(ownFlags(command), func(f *kong.Flag) string { return p.places[flagRow(f)] }) {
+		if place == "" {
+			fresh = flags
+		} else {
+			references = append(references, p.referTo(place, flags))
 		}
-		group := ""
-		if f.Group != nil && command.Name == "serve" {
-			group = f.Group.Title
-		}
-		if !slices.Contains(groups, group) {
-			groups = append(groups, group)
-		}
-		rows[group] += flagRow(f)
 	}
-	for _, group := range groups {
-		if group != "" {
-			fmt.Fprintf(b, "\n### %s\n", group)
+	if len(references) > 0 {
+		fmt.Fprintf(p, "\nIt takes %s.\n", strings.Join(references, ", and "))
+	}
+	for title, flags := range grouped(fresh, func(f *kong.Flag) string {
+		if f.Group == nil || command.Name != "serve" {
+			return ""
 		}
-		b.WriteString(golden.Header("Flag, variable", "Meaning", "Default") + rows[group])
+		return "\n### " + f.Group.Title + "\n"
+	}) {
+		p.WriteString(title)
+		p.writeTable(linkTo(command), flags)
+	}
+}
+
+func (p *flagsPage) referTo(place string, flags []*kong.Flag) string {
+	if place == connectionFlags && len(flags) == p.connecting {
+		return place
+	}
+	var names []string
+	for _, f := range flags {
+		names = append(names, "`--"+f.Name+"`")
+	}
+	return strings.Join(names, ", ") + " as under " + place
+}
+
+func (p *flagsPage) writeTable(place string, flags []*kong.Flag) {
+	p.WriteString(golden.Header("Flag, variable", "Meaning", "Default"))
+	for _, f := range flags {
+		p.WriteString(flagRow(f))
+		p.places[flagRow(f)] = place
+	}
+}
+
+// grouped yields the flags of each key, in the order in which the keys first occur.
+func grouped(flags []*kong.Flag, key func(*kong.Flag) string) iter.Seq2[string, []*kong.Flag] {
+	var keys []string
+	groups := map[string][]*kong.Flag{}
+	for _, f := range flags {
+		if groups[key(f)] == nil {
+			keys = append(keys, key(f))
+		}
+		groups[key(f)] = append(groups[key(f)], f)
+	}
+	return func(yield func(string, []*kong.Flag) bool) {
+		for _, k := range keys {
+			if !yield(k, groups[k]) {
+				return
+			}
+		}
 	}
 }
 
@@ -105,7 +158,7 @@ func flagRow(f *kong.Flag) string {
 	}
 	help, byDefault, _ := strings.Cut(f.Help, " Default: ")
 	for _, alias := range f.Aliases {
-		help += " Its earlier name --" + alias + " works too."
+		help += " Another name for it is --" + alias + "."
 	}
 	byDefault = strings.TrimSuffix(byDefault, ".")
 	if f.Default != "" && (byDefault == "" || byDefault == f.Default) {

@@ -73,7 +73,7 @@ func TestMetricsPage(t *testing.T) {
 		}
 	}
 	header := golden.Header("Metric", "Meaning")
-	golden.Reference(t, "metrics.md", "Metrics", metricsIntro+"\n## Nodes\n"+header+node+
+	golden.Reference(t, "metrics.md", metricsIntro+"\n## Nodes\n"+header+node+
 		"\n## Nodes, also in INFO\n\n`INFO raft` has these with the prefix `raft_` instead of `holdfast_`.\n"+header+info+
 		"\n## Agents\n"+header+agents+"\nAs for a node: "+strings.Join(shared, ", ")+".\n")
 }

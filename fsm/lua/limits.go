@@ -8,7 +8,7 @@ import (
 // The limits of a script count what it does instead of time, so that every node stops it at the same place.
 //
 // A limit, and what anything is charged, decide the outcome of entries that are already in a log. Changing either
-// takes a new cluster version, with the old values kept for earlier entries: see docs/internals/versions.md.
+// takes a new cluster version, with the old values kept for earlier entries: see docs/internals/formats.md#cluster-versions.
 const (
 	// maxSteps and maxMemory hold unless SetLimits is called: at cluster version 2, and while a library is registered.
 	maxSteps  = 30_000_000

@@ -1,6 +1,6 @@
 // Package session holds the replicated bookkeeping behind session policies: the rules that the policies compile to, the
 // index of sessions by key and by user, and the fences. It knows keys and users only by their hashes, and nothing of the
-// keyspace; package fsm keeps the two in step. Times are in milliseconds. See docs/internals/sessions.md.
+// keyspace; package fsm keeps the two in step. Times are in milliseconds. See docs/internals/keyspace.md#sessions.
 //
 // Package scan finds the user in a session's value, and package preset knows where each framework keeps it.
 package session

@@ -79,7 +79,7 @@ func awaitFinding(t *testing.T, n *harness.Node, want string) {
 	})
 }
 
-// The procedures of docs/operate/restore.md, from a node's settings file.
+// The procedures of docs/operate/backup.md, from a node's settings file.
 func TestBackupCommands(t *testing.T) {
 	dir := t.TempDir()
 	shop, key, config := filepath.Join(dir, "shop"), filepath.Join(dir, "age.key"), filepath.Join(dir, "holdfast.conf")

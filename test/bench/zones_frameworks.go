@@ -27,8 +27,8 @@ var zoneLoads = map[string]zoneLoad{
 	"spring":      {title: "Spring", rate: 50, hash: true, request: spring},
 	"write":       {title: "A write among writes", rate: 200, request: saveOnly},
 	"lone":        {title: "A lone write", lone: true, request: saveOnly},
-	"reads":       {title: "Reads on one connection", rate: 400, multiplexed: true, request: django},
-	"node-redis":  {title: "node-redis with connect-redis", rate: 200, multiplexed: true, nodeRedis: true, request: express},
+	"reads":       {title: "Reads on one connection", multiplexed: true, request: django},
+	"node-redis":  {title: "node-redis with connect-redis", rate: 100, multiplexed: true, nodeRedis: true, request: express},
 }
 
 // sessionTTL is so long that the slack of TOUCH 5% outlasts a run.

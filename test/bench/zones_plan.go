@@ -119,10 +119,11 @@ func (t zoneTrial) String() string {
 	return fmt.Sprintf("%s %s %s", t.load, t.setting.name(), t.store.name)
 }
 
-// rate returns the requests per second in each zone. It is limited at 20 ms, which counts round trips and so needs idle processors.
+// rate returns the requests per second in each zone. The trials at 20 ms count round trips, so the requests of a shared connection
+// must overlap there without filling the processors.
 func (t zoneTrial) rate() float64 {
-	if t.setting == at20ms {
-		return min(zoneLoads[t.load].rate, 200)
+	if t.setting == at20ms && zoneLoads[t.load].multiplexed {
+		return 200
 	}
 	return zoneLoads[t.load].rate
 }

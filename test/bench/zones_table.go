@@ -114,7 +114,9 @@ func (r *zoneResults) waits(o options, at setting) [][]string {
 		for _, s := range stores {
 			row = append(row, figures(r.outcomes[zoneTrial{load, at, s}]))
 		}
-		rows = append(rows, row)
+		if strings.Join(row[1:], "") != "" { // --only can leave a load out
+			rows = append(rows, row)
+		}
 	}
 	return rows
 }

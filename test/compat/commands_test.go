@@ -32,7 +32,7 @@ var different = map[string]string{
 	"cluster|slots":                    oneShard,
 	"config|get":                       "maxmemory is 0 unless CONFIG SET has set it; INFO memory shows the limit in force",
 	"config|rewrite":                   "a no-op: CONFIG SET is durable on every node",
-	"config|set":                       "applies to the whole cluster: see [parameters](parameters.md)",
+	"config|set":                       "applies to the whole cluster: see [parameters](#parameters)",
 	"debug":                            "only DIGEST and SLEEP",
 	"dump":                             "different bytes, which Redis can restore",
 	"eval":                             "no coroutines; limits count instructions and memory; a script that exceeds one is rolled back; compiler errors are worded differently",
@@ -45,11 +45,11 @@ var different = map[string]string{
 	"function|load":                    "all libraries together take at most 4 MiB; loading one has a limit as well",
 	"function|stats":                   "no function is shown as running: other commands wait for it",
 	"hrandfield":                       "at most 16777216 fields with a negative count",
-	"info":                             "adds a raft section; omits values that are not measured; a full memory counts as an error of EXEC, not of the queued command, since the log decides it, and an error nested in a script's reply is no failed call, since scripts are counted by their whole reply",
+	"info":                             "adds a raft section; omits values that are not measured; its statistics charge an OOM in a transaction to EXEC, and count a script as failed only if its whole reply is an error",
 	"lastsave":                         "of this node's newest snapshot",
 	"latency|doctor":                   "advice for this server",
 	"latency|graph":                    "drawn in columns",
-	"monitor":                          "commands of this node's clients; not inside MULTI",
+	"monitor":                          "commands of this node's clients; at an agent, not those that scripts run; not inside MULTI",
 	"cluster|forget":                   "removes a stopped node from the whole cluster, by its id or its name",
 	"cluster|failover":                 "transfers leadership to this node; no FORCE or TAKEOVER, since only a majority elects a leader",
 	"sentinel|ckquorum":                "counts the nodes that accept clients",
@@ -66,7 +66,7 @@ var different = map[string]string{
 	"object|idletime":                  "0, unless maxmemory-policy is an LRU policy: recording reads costs log entries",
 	"publish":                          "counts the subscribers of all nodes that answer in time",
 	"readonly":                         "allows [stale reads](../guide/connect.md#stale-reads) from this node's copy; in Cluster mode, only READONLY STALE does",
-	"restore":                          "accepts dumps of [Redis and Valkey](../guide/import.md#redis), without further bytes after the value",
+	"restore":                          "accepts dumps of [Redis and Valkey](../guide/migrate.md#from-files), without further bytes after the value",
 	"role":                             "master on every node that [has a leader](../guide/connect.md#load-balancers); in Cluster mode, only on the primary",
 	"save":                             "writes this node's snapshot",
 	"script|kill":                      "never finds a script to kill: limits end them",
@@ -82,7 +82,7 @@ var different = map[string]string{
 	"zadd":                             "a small sorted set returns 0 for -0",
 	"zrandmember":                      "at most 16777216 members with a negative count",
 	"acl|save":                         "writes a copy: the cluster keeps its users without the file",
-	"policy":                           "Holdfast's own: see [policies](../guide/policies.md)",
+	"policy":                           "Holdfast's own: see [policies](sessions.md#policies)",
 	"session":                          "Holdfast's own: see [session commands](sessions.md)",
 	"psync":                            "always sends a dump, and then closes the connection",
 	"replconf":                         "only for dumps: rdb-only and capa",
@@ -128,7 +128,7 @@ func TestCommandsPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	ours, theirs := commandsOf(t, c.Nodes[0]), commandsOf(t, suite.StartRedis(t))
-	golden.Reference(t, "commands.md", "Commands", commandsPage(t, ours, theirs)+versionsSection())
+	golden.Reference(t, "commands.md", commandsPage(t, ours, theirs)+versionsSection())
 }
 
 // versionsSection lists the commands and options that a cluster refuses until its version has risen.

@@ -24,7 +24,7 @@ var writeFixture = flag.String("write-fixture", "", "write this fixture of TestD
 type fixture struct {
 	name     string
 	format   int
-	release  string // the commit; "" for a format that has not been released
+	release  string // the commit; "" for the format of this source
 	logStore string
 }
 

@@ -4,110 +4,37 @@ package release
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
-
-	"holdfast/test/internal/suite"
-	"holdfast/test/kit/harness"
-	"holdfast/test/kit/need"
 )
 
-const (
-	asOperator = " --config /root/shop/operator/cluster.conf"
-	browser    = "curl --silent --fail --cookie /tmp/jar --cookie-jar /tmp/jar http://127.0.0.1:3000"
-	s3Port     = ":9000"
-)
-
-var nodeHosts = []string{"db1", "db2", "db3"}
-
-// site has the machines of the deployment guide. Their user is root, and no ssh server runs, so it stands in for sudo and scp.
-type site struct {
-	t  *testing.T
-	on map[string]machine
-}
-
-func bootSite(t *testing.T, shared string) site {
-	need.Programs(t, "curl", "node", "promtool")
-	names := []string{"db1", "db2", "db3", "db4", "app1", "admin"}
-	s := site{t, map[string]machine{}}
-	var hosts string
-	for i, m := range bootMachines(t, len(names), shared) {
-		s.on[names[i]] = m
-		hosts += m.IP + " " + names[i] + "\n"
-	}
-	for name, m := range s.on { // Debian resolves a host's own name to a loopback address
-		m.run("echo '" + strings.Replace(hosts, m.IP+" "+name, "127.0.1.1 "+name, 1) + "' > /etc/hosts; echo 'hosts: files' > /etc/nsswitch.conf")
-	}
-	buckets := t.TempDir()
-	noError(t, os.Mkdir(filepath.Join(buckets, "backups"), 0o700))
-	rclone := filepath.Join(suite.Installed(t, "rclone"), "bin", "rclone")
-	s.serve("admin", exec.Command(rclone, "serve", "s3", buckets, "--addr", s3Port, "--auth-key", "shop,hush-hush", "--config", ""))
-	s.on["admin"].await("curl --silent http://127.0.0.1" + s3Port)
-	s.on["admin"].run(`cd /root; cp /shared/old/*.deb .; dpkg --install *.deb
-		printf 'AWS_ACCESS_KEY_ID=shop\nAWS_SECRET_ACCESS_KEY=hush-hush\n' > s3.env`)
-	return s
-}
-
-// serve runs a program of this machine in a host's network.
-func (s site) serve(host string, cmd *exec.Cmd) {
-	cmd.SysProcAttr = harness.EndWith(syscall.SIGKILL)
-	noError(s.t, s.on[host].Enter(cmd.Start))
-	s.t.Cleanup(func() {
-		cmd.Process.Kill()
-		cmd.Wait()
-	})
-}
-
-var scp = regexp.MustCompile(`^scp (.*) (\w+):$`)
-
-func (s site) try(st step) (string, error) {
-	home := func(host string) string { return fmt.Sprintf("/proc/%d/root/root", s.on[host].init) }
-	if m := scp.FindStringSubmatch(st.command); m != nil {
-		return runIn(home(st.host), nil, "cp", append(strings.Fields(m[1]), home(m[2]))...)
-	}
-	return s.on[st.host].try(`cd /root; sudo() { "$@"; }; ` + st.command)
-}
-
-// follow runs steps, which must succeed at the first attempt, and together print some texts.
-func (s site) follow(steps []step, want ...string) {
-	s.t.Helper()
-	var all string
-	for _, st := range steps {
-		out, err := s.try(st)
-		noError(s.t, err)
-		s.t.Logf("%s$ %s\n%s", st.host, st.command, out)
-		all += out
-	}
-	noError(s.t, containsAll(all, nil, want...))
-}
-
-// testDeployment runs every command of docs/operate/deploy.md, as the package has that page.
-func testDeployment(t *testing.T, shared string) {
-	s := bootSite(t, shared)
-	admin, app := s.on["admin"], s.on["app1"]
-	g := readGuide(t, fmt.Sprintf("/proc/%d/root/usr/share/doc/holdfast/docs/operate/deploy.md", admin.init))
+// deploy follows the deployment guide up to a healthy cluster with an agent. It returns the steps that set up db1.
+func (s site) deploy(g *guide) []step {
+	t := s.t
 	files, node, agent := g.take(t, "The files"), g.take(t, "Three nodes"), g.take(t, "Agents")
 	if len(files) != 1 || len(node) > 3 || len(agent) > 3 {
 		t.Errorf("the guide promises one init, and three commands for each host: %v %v %v", files, node, agent)
 	}
-	files[0].command += " --backup-s3-endpoint http://admin" + s3Port
+	files[0].command += s3Endpoint
 	s.follow(files, "redis://127.0.0.1:6379")
 	for _, name := range nodeHosts {
-		s.follow(forHost(name, node...), "holdfast has started")
+		s.follow(forHost(name, node...))
 	}
-	s.follow(agent, "holdfast-agent has started")
-	admin.await("holdfast status"+asOperator, healthyThree)
-	s.follow(g.take(t, "Status"), healthyThree, "application")
+	s.follow(agent)
+	s.follow(g.take(t, "The operator's shell"))
+	s.on["admin"].await("holdfast status"+asOperator, healthyThree)
+	s.follow(g.take(t, "Status"), healthyThree)
+	return node
+}
 
-	express := exec.Command("node", filepath.Join(harness.Root(), "test/internal/frameworks/express/app.js"))
-	express.Env = []string{"PORT=3000"}
-	s.serve("app1", express)
-	app.await(browser+" --data user=ada", "welcome")
+// testDeployment runs every command of docs/operate/deploy.md.
+func testDeployment(t *testing.T, shared string) {
+	s := bootSite(t, shared)
+	admin, app := s.on["admin"], s.on["app1"]
+	g := s.page("operate/deploy.md")
+	node := s.deploy(g)
+	s.logIn()
 	s.follow(g.take(t, "The application"), "sess:")
 	s.follow(g.take(t, "The session preset"), "Set: POLICY PRESET express PATH user", "knows 1 session of 1 user")
 	s.follow(g.take(t, "Backups"), ".rdb.age", "verified", "1 key")
@@ -119,8 +46,8 @@ func testDeployment(t *testing.T, shared string) {
 	admin.run("holdfast drill --for 10s --handover"+asOperator, "PASS.")
 	s.testDrill(g.take(t, "A failover test"))
 	app.run(browser, "ada")
-	if len(g) > 0 {
-		t.Errorf("no test runs %v", g)
+	if len(g.steps) > 0 {
+		t.Errorf("no test runs %v", g.steps)
 	}
 }
 
@@ -162,21 +89,22 @@ func (s site) testLaterChanges(steps, newNode []step) {
 		s.follow(forHost(name, install...), "keeps running. Changed files: node.crt.")
 		s.on[name].await("journalctl --unit holdfast", "files read again")
 	}
+	install[1].output = nil
 	s.follow(install, "Changed files: none")
 	s.follow(grow, "db4/install.sh")
 	newNode = forHost("db4", newNode...)
 	s.follow(newNode[:2])
-	s.follow([]step{{"admin", "scp -r shop/db3 db4:"}, {"db4", "hostname db4; ! sh db3/install.sh"}}, "this host is db4")
+	s.follow([]step{at("admin", "scp -r shop/db3 db4:"), at("db4", "hostname db4; ! sh db3/install.sh")}, "this host is db4")
 	s.follow(newNode[2:], "has started")
 	admin.await("holdfast status"+asOperator, "of the 4 voters can fail")
 	s.follow(install, "was edited on this host")
 	db1.run("cat /etc/holdfast/holdfast.conf; grep join /etc/holdfast/holdfast.conf.new", "maxmemory 1gb", "db4")
 
-	s.follow([]step{{"admin", "scp -r shop/db2 db1:"}, {"db1", "! sh db2/install.sh"}}, "another id")
+	s.follow([]step{at("admin", "scp -r shop/db2 db1:"), at("db1", "! sh db2/install.sh")}, "another id")
 	s.follow([]step{
-		{"admin", "holdfast init --hosts db1,db2,db3 --out other"}, {"admin", "scp -r other db1:"}, {"db1", "! sh other/db1/install.sh"},
+		at("admin", "holdfast init --hosts db1,db2,db3 --out other"), at("admin", "scp -r other db1:"), at("db1", "! sh other/db1/install.sh"),
 	}, "another secret")
-	s.follow([]step{{"admin", "scp -r shop/application db1:"}, {"db1", "! sh application/install.sh"}}, "in use")
+	s.follow([]step{at("admin", "scp -r shop/application db1:"), at("db1", "! sh application/install.sh")}, "in use")
 	db1.run("sed -i 's/^listen .*/listen 127.0.0.1:6380/' /etc/holdfast/agent.conf; sh /root/application/install.sh; redis-cli -p 6380 DBSIZE", "\n1\n")
 }
 

@@ -125,7 +125,7 @@ const (
 	healthyThree   = "any 1 of the 3 voters can fail"
 )
 
-// testPackages follows docs/operate/install.md on three machines. shared has the directories old and new with two releases.
+// testPackages checks docs/operate/deploy.md#the-services on three machines. shared has the directories old and new with two releases.
 func testPackages(t *testing.T, shared string) {
 	machines := bootMachines(t, 3, shared)
 	first := machines[0]

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	releaseVersion = "0.2.0"
+	releaseVersion = "0.3.0"
 	nextVersion    = "99.0.0"
 	releaseName    = "holdfast_" + releaseVersion + "_linux_" + runtime.GOARCH
 )
@@ -65,6 +65,8 @@ func TestRelease(t *testing.T) {
 	})
 	t.Run("image", func(t *testing.T) { testImage(t, clone, filepath.Join(old, releaseName+".oci.tar")) })
 	t.Run("deployment", func(t *testing.T) { testDeployment(t, shared) })
+	t.Run("manual", func(t *testing.T) { testManual(t, shared) })
+	t.Run("upgrade", func(t *testing.T) { testUpgrade(t, shared) })
 	t.Run("backup directory", func(t *testing.T) { testBackupDirectory(t, shared) })
 	t.Run("packages", func(t *testing.T) {
 		mustRun(t, clone, "sed", "-i", "s/"+releaseVersion+"/"+nextVersion+"/", "cmd/node/main.go", "scripts/chart/Chart.yaml")

@@ -28,7 +28,7 @@ var (
 )
 
 // TestUndo gives two clusters the same logins, reads, logouts and revokes under random policies. One also gets flushes and mass
-// deletions, faults of its bucket, and the undo of docs/operate/restore.md. Afterwards both treat every session alike, except where
+// deletions, faults of its bucket, and the undo of docs/operate/backup.md. Afterwards both treat every session alike, except where
 // the import or that page says why not. HOLDFAST_SEED repeats a run.
 func TestUndo(t *testing.T) {
 	first := harness.Seed(t)

@@ -1,5 +1,5 @@
 // Package agents is a node's side of the agents (package cluster/agent): their registrations and tickets, and the
-// writes that carry their ids. See docs/internals/agents.md.
+// writes that carry their ids. See docs/internals/replication.md#agents.
 package agents
 
 import (

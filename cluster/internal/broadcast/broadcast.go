@@ -1,5 +1,5 @@
 // Package broadcast sends messages to all nodes beside the log, for pub/sub and client-side caching. See
-// docs/internals/messaging.md.
+// docs/internals/keyspace.md#pubsub.
 package broadcast
 
 import (

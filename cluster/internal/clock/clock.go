@@ -1,5 +1,5 @@
 // Package clock gives log entries and reads their time, which follows the median of the voters' clocks. See
-// docs/internals/clock.md.
+// docs/internals/keyspace.md#time-and-clocks.
 package clock
 
 import (

@@ -10,7 +10,7 @@ import (
 const correctionDelay = 2 * Interval
 
 // clockCorrector sets the clock of the log back after the voters' clocks were ahead and have been corrected. Until
-// then that clock stands still, and nothing expires. See docs/internals/clock.md.
+// then that clock stands still, and nothing expires. See docs/internals/keyspace.md#time-and-clocks.
 type clockCorrector struct {
 	propose func(encode func(at fsm.Millis) []byte) error // returns when the entry is applied
 	since   time.Time                                     // when the clocks were first found behind the log; zero while they are not

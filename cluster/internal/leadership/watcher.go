@@ -1,6 +1,6 @@
 // Package leadership follows raft's changes of leader, and causes one sooner than raft would. The elector replaces a
 // leader that has crashed or fallen silent, Transfer hands leadership over, and the monitor does so when the
-// leader limps or its disk is full. See docs/internals/elections.md.
+// leader limps or its disk is full. See docs/internals/replication.md#elections.
 package leadership
 
 import (

@@ -2,7 +2,7 @@
 //
 // A commit offer is an empty AppendEntries behind entry i, with i as both its previous entry and its commit index. Raft accepts it
 // only if the follower has stored i and knows no later term. The leader has stored i too, so if the two are a majority, i is
-// committed by Raft's own rule. See docs/internals/writes.md#commit-offers.
+// committed by Raft's own rule. See docs/internals/replication.md#commit-offers.
 package offer
 
 import (

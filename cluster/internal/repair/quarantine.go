@@ -1,5 +1,5 @@
 // Package repair compares the keyspaces of all nodes, quarantines one that differs, and replaces it with the leader's.
-// See docs/internals/divergence.md.
+// See docs/internals/storage.md#divergence.
 package repair
 
 import (

@@ -1,5 +1,5 @@
 // Package transport carries raft's requests over the bus, and guards raft against those that it mishandles. Transport
-// sends, the filter receives, and streams holds the connections of both. See docs/internals/transport.md.
+// sends, the filter receives, and streams holds the connections of both. See docs/internals/replication.md#transport.
 package transport
 
 import (

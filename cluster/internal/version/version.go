@@ -1,5 +1,5 @@
 // Package version knows which cluster version this node runs, and which one its peers allow. Package membership raises
-// it. See docs/internals/versions.md.
+// it. See docs/internals/formats.md#cluster-versions.
 package version
 
 import (

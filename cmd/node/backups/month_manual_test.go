@@ -9,7 +9,8 @@ import (
 	"holdfast/cmd/node/backups/store"
 )
 
-// manual has the rules of "Retention" in docs/operate/backup.md. It shares only the parsers of names with retention.go.
+// manual has the rules of "Retention" in docs/operate/backup.md and docs/internals/transfer.md.
+// It shares only the parsers of names with retention.go.
 type manual struct {
 	Config
 	lock      time.Duration

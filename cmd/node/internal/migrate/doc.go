@@ -1,4 +1,4 @@
-// Package migrate takes an application from Redis to a cluster, and back, without downtime. docs/internals/migration.md has the protocol.
+// Package migrate takes an application from Redis to a cluster, and back, without downtime. docs/internals/transfer.md#migration has the protocol.
 //
 // Agents and the command holdfast migrate cooperate through keys at the source, which gate.go describes. Each subcommand has a file
 // of its name.
