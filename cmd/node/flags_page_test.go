@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"reflect"
@@ -34,6 +35,9 @@ func TestFlagsPage(t *testing.T) {
 	p.writeTable(connectionFlags, slices.DeleteFunc(ownFlags(status), func(f *kong.Flag) bool { return !connects.MatchString(f.Name) }))
 	p.connecting = len(p.places)
 
+	// The node's flags come first, since many tools borrow from them.
+	serve := slices.IndexFunc(commands, func(c *kong.Node) bool { return c.Name == "serve" })
+	commands = slices.Concat(commands[serve:serve+1], commands[:serve], commands[serve+1:])
 	var links []string
 	for _, command := range commands {
 		links = append(links, linkTo(command))
@@ -90,26 +94,23 @@ func writeArguments(b *strings.Builder, command *kong.Node) {
 
 // writeFlags gives each group of a node's flags a heading. The other commands have few enough for one table.
 func (p *flagsPage) writeFlags(command *kong.Node) {
+	if command.Name == "serve" {
+		for title, flags := range grouped(ownFlags(command), func(f *kong.Flag) string { return cmp.Or(f.Group, &kong.Group{Title: "Node"}).Title }) {
+			fmt.Fprintf(p, "\n### %s\n", title)
+			p.writeTable(linkTo(command), flags)
+		}
+		return
+	}
 	var references []string
-	var fresh []*kong.Flag
 	for place, flags := range grouped(ownFlags(command), func(f *kong.Flag) string { return p.places[flagRow(f)] }) {
 		if place == "" {
-			fresh = flags
+			p.writeTable(linkTo(command), flags)
 		} else {
 			references = append(references, p.referTo(place, flags))
 		}
 	}
 	if len(references) > 0 {
-		fmt.Fprintf(p, "\nIt takes %s.\n", strings.Join(references, ", and "))
-	}
-	for title, flags := range grouped(fresh, func(f *kong.Flag) string {
-		if f.Group == nil || command.Name != "serve" {
-			return ""
-		}
-		return "\n### " + f.Group.Title + "\n"
-	}) {
-		p.WriteString(title)
-		p.writeTable(linkTo(command), flags)
+		fmt.Fprintf(p, "\nShared flags: %s.\n", strings.Join(references, "; "))
 	}
 }
 
@@ -128,7 +129,7 @@ func (p *flagsPage) writeTable(place string, flags []*kong.Flag) {
 	p.WriteString(golden.Header("Flag, variable", "Meaning", "Default"))
 	for _, f := range flags {
 		p.WriteString(flagRow(f))
-		p.places[flagRow(f)] = place
+		p.places[flagRow(f)] = cmp.Or(p.places[flagRow(f)], place)
 	}
 }
 

@@ -20,6 +20,7 @@ type manual struct {
 // testManual runs the commands of the manual at the cluster of the deployment guide. A section that needs a particular situation gets
 // it here. Any other, also a new one, is a daily task: it must work at a healthy cluster, and leave it healthy and its user logged in.
 func testManual(t *testing.T, shared string) {
+	t.Parallel()
 	m := manual{bootSite(t, shared), map[string]*guide{}}
 	names, err := fs.Glob(os.DirFS(m.path("admin", manualDir)), "*/*.md")
 	noError(t, err)
@@ -57,7 +58,7 @@ func (s site) wantServing() {
 	s.on["app1"].await(browser, "ada")
 }
 
-// testMigration moves in from a Redis, back and in again, and then imports from it. That Redis loses its keys once on the way.
+// testMigration imports from a Redis, and then moves in from it, back and in again. That Redis loses its keys once on the way.
 func (m manual) testMigration() {
 	const page, old = "guide/migrate.md", "redis-cli -e --no-auth-warning -h old -a PASSWORD "
 	admin := m.on["admin"]
@@ -67,12 +68,15 @@ func (m manual) testMigration() {
 	m.serve("admin", exec.Command("redis-server", "--requirepass", "PASSWORD", "--dir", m.t.TempDir()))
 	admin.await(old + "MSET cart book mail ada")
 	admin.run(old + "--rdb /root/dump.rdb")
+	m.follow(m.take(page, "Import")[:2], "2 taken") // the other two need the stores of test/imports
+	m.do("admin", "redis-cli -h db1 FLUSHALL")
 
 	m.follow(m.take(page, "Before you begin"))
 	in := m.take(page, "The way in")
 	start := slices.IndexFunc(in, func(s step) bool { return s.command == "holdfast migrate start" })
 	prepare, move, finish := in[:start], in[start:start+3], in[start+3:]
-	m.follow(prepare)
+	prepare[0].command = "! " + prepare[0].command // the page shows an obstacle
+	m.follow(prepare, "obstacles found: 1")
 	m.follow(move[:1])
 	admin.run(old + "FLUSHALL")
 	m.follow(m.take(page, "Which side is the truth"))
@@ -82,9 +86,6 @@ func (m manual) testMigration() {
 	admin.run(old+"GET cart", "books")
 	m.follow(slices.Concat(move, finish))
 	m.do("app1", "redis-cli GET cart", "books")
-
-	admin.run(old + "DEL holdfast:move")
-	m.follow(m.take(page, "Import")[:2]) // the other two need the stores of test/imports
 }
 
 // testDrills shortens the drills, and leaves out the last one, which needs ssh.

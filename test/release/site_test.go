@@ -70,7 +70,7 @@ func (s site) serve(host string, cmd *exec.Cmd) {
 // standIns begin every step. The machines' user is root, and they run no ssh server, so scp leaves its files for deliver. redis-cli
 // prints as on a terminal, and fails at an error reply.
 const standIns = `cd /root; shopt -s expand_aliases
-sudo() { if [[ $1 == -u ]]; then runuser -u "$2" -- "${@:3}"; else env -u HOLDFAST_CONFIG "$@"; fi; }
+sudo() { if [[ $1 == -u ]]; then setpriv --reuid "$2" --regid "$2" --init-groups "${@:3}"; else "$@"; fi; }
 scp() { mkdir -p "/tmp/scp/${!#%:}" && cp "${@:1:$#-1}" "/tmp/scp/${!#%:}"; }
 redis-cli() { command redis-cli -e --no-raw "$@"; }
 `

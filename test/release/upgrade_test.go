@@ -26,6 +26,7 @@ func takeUpgrade(t *testing.T, g *guide) (upgrade, rollback, finish []step) {
 // testUpgrade follows docs/operate/upgrade.md with the packages of both releases, at a cluster with policies, agents and an archive:
 // an upgrade that is held back, its rollback, and the upgrade for good. A drill runs throughout at an agent that is never upgraded.
 func testUpgrade(t *testing.T, shared string) {
+	t.Parallel()
 	buildPreviousPackage(t, shared)
 	s := bootSite(t, shared)
 	upgrade, rollback, finish := takeUpgrade(t, s.page("operate/upgrade.md"))
