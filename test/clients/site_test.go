@@ -105,7 +105,7 @@ var (
 // A worker is a client that counts.
 type worker struct {
 	*suite.Counter
-	prompt bool          // at the nodes, it has at most one error in a fault
+	prompt bool          // at the nodes, it has at most one error in a fault, apart from earlyRefusals
 	only   *harness.Node // if it knows no other node, and so has to wait for the return of this one
 }
 
@@ -196,6 +196,7 @@ func (s site) judge(t *testing.T, what string, w worker, longest time.Duration, 
 		allowed = 0
 	} else if w.prompt {
 		allowed = 1 // the command that crosses the end of its connection, also at a stop: these nodes redirect nobody
+		allowed += earlyRefusals(longest, failures)
 	}
 	wrong := slices.ContainsFunc(failures, func(text string) bool { return strings.Contains(text, suite.WentBack) })
 	switch {
@@ -206,6 +207,17 @@ func (s site) judge(t *testing.T, what string, w worker, longest time.Duration, 
 	default:
 		t.Log(report)
 	}
+}
+
+// earlyRefusals counts the refused connections of a short pause. A client can notice a node's death before the node that it then
+// asks does, and is told the dead one again.
+func earlyRefusals(longest time.Duration, failures []string) (count int) {
+	for _, text := range failures {
+		if longest < 250*time.Millisecond && strings.Contains(strings.ToLower(text), "refused") {
+			count++
+		}
+	}
+	return count
 }
 
 // checkCounts checks that through an agent each increment has counted once. At the nodes, some libraries resend a command that has run.
