@@ -68,11 +68,6 @@ func (a *agentLink) check(call fsm.Call) (*row, error) {
 	if err != nil {
 		return nil, err
 	}
-	if row.Group == "scripting" {
-		if err := a.login.store.CheckScript(args); err != nil {
-			return nil, err
-		}
-	}
 	return row, nil
 }
 

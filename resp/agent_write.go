@@ -63,6 +63,9 @@ func (a *agentLink) checkRequest(request *fsm.Request, resent bool, rows []*row)
 		if err == nil {
 			err = a.checkSide(row, resent)
 		}
+		if err == nil && row.Group == "scripting" && !request.Multi { // in a transaction, a bad script fails alone, when it runs
+			err = a.login.store.CheckScript(call.Args)
+		}
 		if staged && fsm.Waits(call.Args) { // UNAWAIT needs no permission
 			err = errNotForAgents
 		}

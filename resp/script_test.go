@@ -3,6 +3,8 @@ package resp
 import (
 	"strings"
 	"testing"
+
+	"holdfast/fsm"
 )
 
 // A script that cannot be compiled is refused at the node that gets it, and not replicated.
@@ -30,5 +32,23 @@ func TestScriptIsChecked(t *testing.T) {
 	c.want("+QUEUED\r\n", "EVAL", "return return", "0")
 	if got := c.do("EXEC"); !strings.Contains(got, compiling) {
 		t.Errorf("EXEC: %q", got)
+	}
+}
+
+// The node checks an agent's scripts as it does those of its own clients, so one that is wrong does not fail its transaction.
+func TestScriptOfAgentIsChecked(t *testing.T) {
+	store := newMemoryStore()
+	_, address := serve(t, DefaultConfig(), store)
+	a := dialAgent(t, address, "", "")
+	for _, line := range []string{"EVAL { 0", "SCRIPT LOAD {", "EVAL return x", "EVAL return -1", "EVAL return 1"} {
+		before := store.index
+		refusal := a.write(fsm.Request{Calls: callsOfLines(line)})
+		if !strings.HasPrefix(refusal, "-ERR ") || store.index != before {
+			t.Errorf("%s: got %q, and %d entries were written", line, refusal, store.index-before)
+		}
+		transaction := fsm.Request{Multi: true, Calls: callsOfLines("SET k v", line, "DEL k")}
+		if got, want := a.write(transaction), "*3 +OK "+refusal+" :1"; got != want {
+			t.Errorf("%s in a transaction: got %q, want %q", line, got, want)
+		}
 	}
 }

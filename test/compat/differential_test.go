@@ -96,6 +96,7 @@ type differential struct {
 	history           []string      // of the round
 	lag               time.Duration // the longest that a batch of the round took on both sides
 	databases         int
+	inTransactions    bool // each random command runs between MULTI and EXEC
 	commands, refused int
 }
 
@@ -168,6 +169,9 @@ func (d *differential) batch(source *random.Source, ours, redis keyspace, begun 
 		if args := source.Command(); !hasNewOption(args) && !breaksProtocol(args) {
 			asked = append(asked, args)
 		}
+	}
+	if d.inTransactions {
+		ours, redis = transactions{ours}, transactions{redis}
 	}
 	got, err := ours.Pipeline(asked)
 	if err != nil {
