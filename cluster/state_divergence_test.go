@@ -22,18 +22,22 @@ import (
 type quarantined struct {
 	*testCluster
 	checking, held atomic.Bool
+	answeredLate   atomic.Value // the id of a node that gets the replies to its own requests later than entries
 }
+
+const checkInterval = 100 * time.Millisecond
 
 func newQuarantined(t *testing.T, size int) *quarantined {
 	q := &quarantined{}
 	q.held.Store(true)
 	q.testCluster = newCluster(t, size, func(config *Config) {
-		config.ElectionTimeout, config.DigestInterval = patience, 100*time.Millisecond
+		config.ElectionTimeout, config.DigestInterval = patience, checkInterval
 		tapFrames(config, bus.LinkConn, rpc.Digest, q.checking.Load)
-		dial := config.Dial
+		dial, id := config.Dial, config.ID
+		isLate := func() bool { return q.answeredLate.Load() == id }
 		config.Dial = func(address string, timeout time.Duration) (net.Conn, error) {
 			conn, err := dial(address, timeout)
-			return withoutStates{conn, &q.held}, err
+			return withoutStates{lateReplies{conn, isLate}, &q.held}, err
 		}
 	})
 	return q
@@ -56,6 +60,20 @@ func (c withoutStates) Write(b []byte) (int, error) {
 		return 0, errors.New("held")
 	}
 	return c.Conn.Write(b)
+}
+
+// lateReplies is a connection whose replies can take longer than a follower takes to learn of a commit.
+type lateReplies struct {
+	net.Conn
+	isLate func() bool
+}
+
+func (c lateReplies) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if c.isLate() {
+		time.Sleep(2 * checkInterval)
+	}
+	return n, err
 }
 
 // corrupt changes the value of k in the memory of only this node.
@@ -187,6 +205,21 @@ func testDivergedFollower(t *testing.T) {
 	wantLocal(t, q.nodes[i], "wrong") // from the snapshot
 	q.wantRight(i)
 	q.wantRepaired(i)
+}
+
+// A follower that lags passes on the leader's replies, quarantined or not. This one has applied its read index or its write
+// by the time that the leader's reply comes, so only the quarantine keeps it from answering by itself.
+func TestDivergedStateAnswersNothing(t *testing.T) { synctest.Test(t, testDivergedStateAnswersNothing) }
+
+func testDivergedStateAnswersNothing(t *testing.T) {
+	q := newQuarantined(t, 3)
+	q.write(0, "SET k right")
+	i := (q.leader() + 1) % 3
+	corrupt(t, q.nodes[i])
+	q.wantQuarantined(i)
+	q.answeredLate.Store(q.nodes[i].env.NodeID)
+	q.wantRight(i)
+	wantLocal(t, q.nodes[i], "wrong")
 }
 
 func TestOnlyLeaderSendsState(t *testing.T) { synctest.Test(t, testOnlyLeaderSendsState) }

@@ -151,7 +151,11 @@ var consistencyMutations = []mutation{
 	}, {
 		name: "answer from a state that is not the majority's",
 		file: "cluster/internal/read/follower.go", old: "r.Machine.Index() >= point.Index && !r.Replica.Quarantined()", new: "r.Machine.Index() >= point.Index",
-		pkg: "cluster", test: "TestDivergedFollower",
+		pkg: "cluster", test: "TestDivergedStateAnswersNothing",
+	}, {
+		name: "answer a write from a state that is not the majority's",
+		file: "cluster/internal/apply/fsm.go", old: "results = nil // the replies come from the leader", new: "",
+		pkg: "cluster", test: "TestDivergedStateAnswersNothing",
 	}, {
 		name: "take the text of a script for a deferral",
 		file: "cluster/outbox/group.go", old: "fate == fsm.FateDeferred", new: "fsm.IsPutOff(reply)",
