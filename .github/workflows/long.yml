@@ -25,7 +25,7 @@ jobs:
       matrix:
         part: ${{ fromJSON(needs.parts.outputs.names) }}
     runs-on: ubuntu-24.04 # has Redis 7.0, which the tests compare with
-    timeout-minutes: 75
+    timeout-minutes: ${{ matrix.part == 'mutations' && 180 || 75 }}
     steps:
       - uses: actions/checkout@v4
         with:
