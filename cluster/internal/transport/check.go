@@ -17,7 +17,8 @@ const maxNumber = 1 << 62
 var errNumber = errors.New("impossible: a term or an index that no cluster can have reached")
 
 // checkRequest returns why a request must not reach raft: this node would store what it could not
-// recover from, or panic. Requests of healthy nodes always pass.
+// recover from, or panic. Requests of healthy nodes pass, except the last ones of a deposed leader:
+// raft fills those from a log that may already have the successor's entries.
 func checkRequest(command any) error {
 	switch r := command.(type) {
 	case *raft.AppendEntriesRequest:
