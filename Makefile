@@ -38,7 +38,7 @@ down:
 
 check: fmt # before a commit: needs only Go
 	$(go) vet ./...
-	$(go) test -vet off -short ./fsm/... ./cluster/... ./resp/... ./cmd/... ./test/lint
+	$(go) test -vet off -short ./fsm/... ./cluster/... ./resp/... ./cmd/... ./internal/... ./test/lint
 	$(go) test -vet off -run '^TestSim$$' ./test/sim
 
 # Two packages write to commands.md, so they run one at a time.
@@ -46,7 +46,7 @@ docs: # the generated parts of docs/reference; that of the commands needs redis-
 	export REQUIRE_REFERENCE_REDIS=1; $(gotest) -p 1 ./cmd/node ./resp ./test/compat -run '^Test(Flags|Metrics|Parameters|Commands)Page$$' -update
 
 fmt:
-	@unformatted=$$("$$(go env GOROOT)/bin/gofmt" -l cmd cluster examples fsm resp scripts test); test -z "$$unformatted" || { echo "gofmt would change: $$unformatted"; exit 1; }
+	@unformatted=$$("$$(go env GOROOT)/bin/gofmt" -l cmd cluster examples fsm internal resp scripts test); test -z "$$unformatted" || { echo "gofmt would change: $$unformatted"; exit 1; }
 
 # The slowest packages come first. Those without a test are left out, because some import large client libraries.
 tested = ./test/sim ./test/migrate ./fsm ./test/e2e ./test/compat ./resp \
@@ -76,7 +76,7 @@ upgrade: program # a rolling upgrade from the last release; skipped, with the re
 # does not need goroutines to run in parallel.
 # fsm starts goroutines only to load a snapshot, so only the test of that runs here.
 race: deps
-	$(tools) REQUIRE_TEST_DEPS=1 GOFLAGS=-trimpath go test -vet off -count 1 -timeout 30m -race -cpu 1 -skip 'NoRace$$' ./cluster/... ./resp/... ./cmd/...
+	$(tools) REQUIRE_TEST_DEPS=1 GOFLAGS=-trimpath go test -vet off -count 1 -timeout 30m -race -cpu 1 -skip 'NoRace$$' ./cluster/... ./resp/... ./cmd/... ./internal/...
 	$(tools) GOFLAGS=-trimpath go test -vet off -count 1 -race -run '^TestRestoreWithHelpers$$' ./fsm
 
 lint: fmt

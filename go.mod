@@ -93,9 +93,4 @@ require (
 
 tool honnef.co/go/tools/cmd/staticcheck
 
-ignore (
-	// These are links to packages of the program: see "Layout" in test/README.md.
-	./test/internal/drill
-	./test/internal/lan
-	node_modules
-)
+ignore node_modules

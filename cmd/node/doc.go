@@ -8,7 +8,7 @@
 //	settings*          a node's flags, and the configurations that they make
 //	internal/cli       how flags are read from the command line, variables and the settings file
 //	internal/local     holdfast local
-//	internal/failover  holdfast drill, for which internal/drill measures and judges
+//	internal/failover  holdfast drill, for which holdfast/internal/drill measures and judges
 //	internal/setup     holdfast init
 //	internal/tools     the other commands, such as status, import, backup and recover
 package main

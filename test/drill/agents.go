@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"holdfast/test/internal/drill"
+	"holdfast/internal/drill"
 	"holdfast/test/kit/harness"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/internal/drill"
+	"holdfast/internal/drill"
 )
 
 // comparisonReport has the results of a comparison.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"holdfast/test/internal/drill"
+	"holdfast/internal/drill"
 )
 
 // sampleComparison returns a report with one fault of each store.

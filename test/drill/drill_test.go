@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/test/internal/drill"
+	"holdfast/internal/drill"
 	"holdfast/test/internal/faults"
 	"holdfast/test/kit/harness"
 )

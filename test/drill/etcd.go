@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/test/internal/drill"
+	"holdfast/internal/drill"
 	"holdfast/test/kit/harness"
 )
 

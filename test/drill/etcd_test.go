@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"holdfast/test/internal/drill"
+	"holdfast/internal/drill"
 	"holdfast/test/kit/need"
 )
 

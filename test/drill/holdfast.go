@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/internal/drill"
-	"holdfast/test/internal/lan"
+	"holdfast/internal/drill"
+	"holdfast/internal/lan"
 	"holdfast/test/kit/harness"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/test/internal/drill"
+	"holdfast/internal/drill"
 	"holdfast/test/kit/harness"
 )
 

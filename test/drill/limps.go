@@ -4,8 +4,8 @@ import (
 	"errors"
 	"time"
 
+	"holdfast/internal/drill"
 	"holdfast/test/internal/delay"
-	"holdfast/test/internal/drill"
 	"holdfast/test/kit/harness"
 )
 

@@ -26,8 +26,8 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/test/internal/drill"
-	"holdfast/test/internal/lan"
+	"holdfast/internal/drill"
+	"holdfast/internal/lan"
 )
 
 const usage = `usage: scripts/drill [FLAGS]

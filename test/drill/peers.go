@@ -12,8 +12,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"holdfast/test/internal/drill"
-	"holdfast/test/internal/lan"
+	"holdfast/internal/drill"
+	"holdfast/internal/lan"
 	"holdfast/test/kit/harness"
 )
 

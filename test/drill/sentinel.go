@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"holdfast/test/internal/drill"
+	"holdfast/internal/drill"
 	"holdfast/test/kit/harness"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"holdfast/test/internal/drill"
+	"holdfast/internal/drill"
 	"holdfast/test/kit/harness"
 )
 

@@ -29,6 +29,8 @@ var forbidden = []struct{ from, to, why string }{
 	{"holdfast/cluster/internal/bus", "github.com/hashicorp holdfast/cluster/storage", "the bus knows no feature: parts register their messages"},
 	{"holdfast/cluster/agent", "holdfast/cluster/storage", "an agent stores nothing"},
 	{"holdfast/cluster/outbox", "holdfast/cluster/storage", "agents have an outbox, but no log"},
+	{"holdfast/fsm", "holdfast/internal", "the shared helpers use clocks, files and the network"},
+	{"holdfast/internal", "holdfast", "code that several top-level folders share depends on none of them"},
 	{"holdfast/cmd", "holdfast/test", "the shipped program does not need its tests"},
 }
 

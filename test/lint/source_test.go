@@ -15,7 +15,7 @@ func product(t *testing.T) map[string]string {
 	sources := files(t, ".go")
 	for name := range sources {
 		top, _, _ := strings.Cut(name, "/")
-		if !slices.Contains([]string{"cluster", "cmd", "fsm", "resp"}, top) || strings.HasSuffix(name, "_test.go") {
+		if !slices.Contains([]string{"cluster", "cmd", "fsm", "internal", "resp"}, top) || strings.HasSuffix(name, "_test.go") {
 			delete(sources, name)
 		}
 	}

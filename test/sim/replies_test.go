@@ -29,7 +29,7 @@ var (
 
 // ownTexts collects from the program's source the errors and statuses that it can answer with.
 func ownTexts(t *testing.T) (texts []string) {
-	for _, dir := range []string{"cluster", "cmd", "fsm", "resp"} {
+	for _, dir := range []string{"cluster", "cmd", "fsm", "internal", "resp"} {
 		err := filepath.WalkDir("../../"+dir, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err

@@ -1,7 +1,7 @@
 // Package loadgen puts the load of package drill on a test's cluster. Package consistency checks more, but measures nothing.
 package loadgen
 
-import "holdfast/test/internal/drill"
+import "holdfast/internal/drill"
 
 // The types that tests need for a load.
 type (

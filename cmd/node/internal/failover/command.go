@@ -18,7 +18,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"holdfast/cmd/node/internal/cli"
-	"holdfast/cmd/node/internal/drill"
+	"holdfast/internal/drill"
 )
 
 // Command is "holdfast drill". Nothing that breaks a node has a variable, so only the command line can ask for it.

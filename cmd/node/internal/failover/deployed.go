@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/cmd/node/internal/drill"
 	"holdfast/cmd/node/internal/retry"
+	"holdfast/internal/drill"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"holdfast/cmd/node/internal/cli"
-	"holdfast/cmd/node/internal/drill"
 	"holdfast/cmd/node/internal/retry"
 	"holdfast/cmd/node/internal/tools"
+	"holdfast/internal/drill"
 )
 
 const (

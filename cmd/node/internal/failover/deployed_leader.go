@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/cmd/node/internal/drill"
 	"holdfast/cmd/node/internal/retry"
+	"holdfast/internal/drill"
 )
 
 const infoInterval = 250 * time.Millisecond

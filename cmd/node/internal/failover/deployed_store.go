@@ -12,8 +12,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"holdfast/cmd/node/internal/cli"
-	"holdfast/cmd/node/internal/drill"
 	"holdfast/cmd/node/internal/plural"
+	"holdfast/internal/drill"
 )
 
 // store is what the addresses of a deployed drill lead to.

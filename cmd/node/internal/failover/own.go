@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"holdfast/cmd/node/internal/drill"
-	"holdfast/cmd/node/internal/lan"
+	"holdfast/internal/drill"
+	"holdfast/internal/lan"
 )
 
 const ownClients = 10 // at each node

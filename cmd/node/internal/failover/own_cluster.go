@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"holdfast/cmd/node/internal/drill"
-	"holdfast/cmd/node/internal/lan"
 	"holdfast/cmd/node/internal/retry"
+	"holdfast/internal/drill"
+	"holdfast/internal/lan"
 )
 
 const ownNodes = 3

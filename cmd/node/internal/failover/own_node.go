@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"time"
 
-	"holdfast/cmd/node/internal/drill"
-	"holdfast/cmd/node/internal/lan"
 	"holdfast/cmd/node/internal/retry"
+	"holdfast/internal/drill"
+	"holdfast/internal/lan"
 )
 
 // ownNode is a child process that can end, and start again with its data.

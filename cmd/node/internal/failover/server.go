@@ -3,7 +3,7 @@ package failover
 import (
 	"strings"
 
-	"holdfast/cmd/node/internal/drill"
+	"holdfast/internal/drill"
 )
 
 // server is an address that speaks the Redis protocol.

@@ -1,6 +1,4 @@
 // Package lan gives a process on Linux a private network whose cables it can cut.
-//
-// The suites import it through the link test/internal/lan, so it must import no other internal package.
 package lan
 
 import (

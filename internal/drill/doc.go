@@ -6,6 +6,4 @@
 //
 // Each client increments a counter of its own, sets a register, and sometimes leaves a key behind. It also reads the counters of
 // other clients: a value must not be behind what the other client was told before.
-//
-// The suites import this package through the link test/internal/drill, so it must import no other internal package.
 package drill
