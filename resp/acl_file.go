@@ -5,13 +5,12 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
 	"holdfast/fsm"
+	"holdfast/internal/atomicfile"
 	plain "holdfast/resp/text"
 )
 
@@ -28,28 +27,11 @@ func aclSave(c *conn, _ [][]byte) (fsm.Reply, error) {
 	for _, user := range c.server.accounts.users() {
 		lines.WriteString(user.String() + "\n")
 	}
-	if err := replaceFile(path, lines.String()); err != nil {
+	if err := atomicfile.Write(path, []byte(lines.String())); err != nil {
 		c.server.log.Error("save the ACL file", "error", err)
 		return nil, fsm.NewError("ERR", "There was an error trying to save the ACLs. Please check the server logs for more information")
 	}
 	return fsm.OK, nil
-}
-
-// replaceFile leaves either the old or the new text at a path, also after a crash.
-func replaceFile(path, text string) error {
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) // fails if the file has been renamed
-	defer f.Close()
-	if _, err := f.WriteString(text); err != nil {
-		return err
-	}
-	if err := f.Sync(); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
 }
 
 // aclLoad replaces the users of the whole cluster by those in this node's file.

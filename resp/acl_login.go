@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"holdfast/fsm"
+	"holdfast/internal/errcode"
 	"holdfast/resp/internal/guess"
 )
 
@@ -58,7 +59,7 @@ func (a *accounts) throttled(ctx context.Context, client net.Addr, name, pass st
 		switch {
 		case err == nil:
 			return guess.Right
-		case hasCode(err, "WRONGPASS"), errors.Is(context.Cause(ctx), errGone): // a guesser does not wait for the node's delay
+		case errcode.Has(err, "WRONGPASS"), errors.Is(context.Cause(ctx), errGone): // a guesser does not wait for the node's delay
 			return guess.Wrong
 		}
 		return guess.Undecided

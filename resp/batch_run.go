@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/errcode"
 )
 
 // All connections share the memory for replies, so that an idle one has none.
@@ -161,7 +162,7 @@ func (c *conn) readOrWrite(ctx context.Context, group []fsm.Request, calls []fsm
 	}
 	c.subs.claim(group)
 	replies, err := c.login.store.Write(ctx, group, c.server.cfg.GroupBytes)
-	if hasCode(err, "CLUSTERDOWN") {
+	if errcode.Has(err, "CLUSTERDOWN") {
 		return c.readRefused(ctx, group, errorReply(err)), nil
 	}
 	return replies, err

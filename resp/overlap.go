@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/errcode"
 )
 
 // A client that shares one connection among its requests would wait for half a batch before each command. So on a long way, quick
@@ -120,7 +121,7 @@ func (c *conn) answerLanded() {
 
 func (c *conn) answerFlight(f *flight) {
 	err := f.err
-	if hasCode(err, "UNCERTAIN") && !hasWrite(f.group) {
+	if errcode.Has(err, "UNCERTAIN") && !hasWrite(f.group) {
 		err = errLate
 	}
 	if err == nil {

@@ -6,29 +6,18 @@ import (
 	"strings"
 
 	"holdfast/fsm"
+	"holdfast/internal/errcode"
 )
-
-// errorWithCode is an error that names the first word of its reply.
-type errorWithCode interface {
-	error
-	Code() string
-}
 
 // errorReply returns the reply for an error: "-CODE text" if an error in err's chain has a
 // Code method, or else "-ERR text".
 func errorReply(err error) fsm.Reply {
-	coded, ok := errors.AsType[errorWithCode](err)
+	coded, ok := errors.AsType[errcode.Error](err)
 	if !ok {
 		return fsm.ErrorReply(err)
 	}
 	text := strings.TrimPrefix(err.Error(), coded.Code()+" ")
 	return fsm.ErrorReply(fsm.NewError(coded.Code(), text))
-}
-
-// hasCode reports whether clients would see an error with a code.
-func hasCode(err error, code string) bool {
-	coded, ok := errors.AsType[errorWithCode](err)
-	return ok && coded.Code() == code
 }
 
 // replyError is the reverse of errorReply. It returns nil for a reply that is no error.
@@ -44,7 +33,7 @@ var errUnfinished = fsm.NewError("UNCERTAIN", "the leader was lost after the com
 
 // afterEffect takes the error of a step that follows one with an effect. Its code must not promise that the command did not run.
 func afterEffect(err error) error {
-	if hasCode(err, "CLUSTERDOWN") {
+	if errcode.Has(err, "CLUSTERDOWN") {
 		return errUnfinished
 	}
 	return err

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"holdfast/fsm"
+	"holdfast/internal/errcode"
 )
 
 // NewAgent returns the server of an agent. It has no keys, and asks the nodes through upstream. cfg must be
@@ -116,7 +117,7 @@ func (r *row) callNode(c *conn, args [][]byte) (fsm.Reply, error) {
 		return c.login.upstream().CallLong(c.waits.begin(forEver), fsm.Call{DB: c.db, Args: args})
 	}
 	reply, err := callNode(c, args)
-	if hasCode(err, "UNCERTAIN") && r.Flags&(fsm.Write|fsm.Admin) == 0 {
+	if errcode.Has(err, "UNCERTAIN") && r.Flags&(fsm.Write|fsm.Admin) == 0 {
 		err = errLate // it changes nothing
 	}
 	return reply, err

@@ -8,6 +8,7 @@ import (
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/internal/ctxtime"
 )
 
 // blocking has a user's clients in Await.
@@ -82,7 +83,7 @@ func (u *User) hearAnswers() {
 			return
 		}
 		if !u.outbox.Registered() { // the first client registers this agent
-			sleep(u.ctx, checkInterval)
+			ctxtime.Sleep(u.ctx, checkInterval)
 			continue
 		}
 		u.agent.nodes.wait(u.ctx) // without a node, polling would only make the clients fail sooner
@@ -99,7 +100,7 @@ func (u *User) hearAnswers() {
 			pause.wait(u.ctx, c.node)
 		case err != errStreamOver:
 			b.awaiting.Again()
-			sleep(u.ctx, dialPause)
+			ctxtime.Sleep(u.ctx, dialPause)
 		}
 	}
 }

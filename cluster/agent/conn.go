@@ -9,6 +9,7 @@ import (
 
 	"holdfast/cluster/internal/flow"
 	"holdfast/cluster/respconn"
+	"holdfast/internal/errcode"
 )
 
 const (
@@ -91,7 +92,7 @@ func (c *conn) ask(kind string, message []byte) ([]byte, error) {
 	}
 	// A node that rejects a message says why before it closes the connection.
 	c.socket.Expect(0)
-	if _, refusal := c.receive(); hasCode(refusal, "ERR") {
+	if _, refusal := c.receive(); errcode.Has(refusal, "ERR") {
 		return nil, refusal
 	}
 	return nil, err

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
-	"strings"
 	"time"
 
 	"holdfast/cluster/internal/flow"
@@ -14,6 +13,8 @@ import (
 	"holdfast/cluster/respconn"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/internal/errcode"
+	"holdfast/internal/infotext"
 )
 
 // welcome is what a node says of itself and of the user: see agentOpen in package resp.
@@ -106,7 +107,7 @@ func (c *conn) greet(pulses bool) error {
 	begun := time.Now()
 	process, err := c.ask("PULSE", e.Buf)
 	c.greeted = time.Since(begun)
-	if err != errMaxClients && hasCode(err, "ERR", "NOAUTH") {
+	if err != errMaxClients && errcode.Has(err, "ERR", "NOAUTH") {
 		return nil
 	}
 	c.process, c.pulses = string(process), pulses
@@ -129,7 +130,7 @@ func (a *Agent) logIn(c *conn, who login, patience time.Duration) error {
 		e.Bytes(who.secret)
 		e.Uint(who.ticket)
 		_, resumed = c.ask("RESUME", e.Buf)
-		if !hasCode(resumed, "FORGOTTEN", "CLUSTERDOWN") {
+		if !errcode.Has(resumed, "FORGOTTEN", "CLUSTERDOWN") {
 			return resumed
 		}
 	}
@@ -146,7 +147,7 @@ func (a *Agent) logIn(c *conn, who login, patience time.Duration) error {
 	switch {
 	case errors.Is(err, errSilent):
 		return linkError{errSlowLogin}
-	case isRefusal(err) && hasCode(resumed, "CLUSTERDOWN"): // the node may know the ticket once it has caught up
+	case isRefusal(err) && errcode.Has(resumed, "CLUSTERDOWN"): // the node may know the ticket once it has caught up
 		return resumed
 	}
 	return err
@@ -247,8 +248,7 @@ func (c *conn) identify() error {
 		if isBroken(err) {
 			return err
 		}
-		_, id, named = strings.Cut(string(info), "\ncluster_id:")
-		id, _, _ = strings.Cut(id, "\r")
+		id, named = infotext.Fields(string(info))["cluster_id"]
 	}
 	if named && id == "" {
 		return errNoMember // and may become a member of any

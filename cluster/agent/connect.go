@@ -3,6 +3,8 @@ package agent
 import (
 	"context"
 	"time"
+
+	"holdfast/internal/ctxtime"
 )
 
 // connect logs a user in at the present node, and tries again for as long as connections break.
@@ -64,7 +66,7 @@ func (a *Agent) takeSlot(ctx context.Context) bool {
 			u.pool.closeIdle(time.Now(), 0)
 		}
 		if len(a.slots) == cap(a.slots) {
-			sleep(ctx, checkInterval)
+			ctxtime.Sleep(ctx, checkInterval)
 		}
 	}
 }
@@ -90,15 +92,6 @@ func (b *backoff) wait(ctx context.Context, n *node) {
 		*b = min(2**b+backoff(time.Millisecond), backoff(slowAnswer))
 	case <-n.used.Done():
 		*b = 0
-	case <-ctx.Done():
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
 	case <-ctx.Done():
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/fsm/wire"
+	"holdfast/internal/ctxtime"
 )
 
 // A distance is the shortest of several round trips, because load at either end only ever adds to a round trip.
@@ -73,7 +74,7 @@ func (s *nodes) measure(ctx context.Context, n *node) *reading {
 	var trips []time.Duration
 	c, err := s.agent.reach(ctx, n, false, func(c *conn) error {
 		for range samples {
-			sleep(ctx, samplePause)
+			ctxtime.Sleep(ctx, samplePause)
 			begun := time.Now()
 			_, err := c.do(ping(0)...)
 			if isBroken(err) { // the error reply of a node before protocol 2 takes a round trip as well

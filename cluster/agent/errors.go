@@ -2,7 +2,6 @@ package agent
 
 import (
 	"errors"
-	"slices"
 	"strings"
 	"syscall"
 
@@ -10,6 +9,7 @@ import (
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/respconn"
 	"holdfast/fsm"
+	"holdfast/internal/errcode"
 )
 
 // An attempt at a node fails in one of three ways, and the type of its error says who has to act:
@@ -32,12 +32,7 @@ func isBroken(err error) bool { return errors.As(err, new(linkError)) }
 func isUnfit(err error) bool { return errors.As(err, new(unfitError)) }
 
 // isRefusal reports whether a node has refused a user or its password.
-func isRefusal(err error) bool { return !isBroken(err) && hasCode(err, "NOAUTH", "WRONGPASS") }
-
-func hasCode(err error, codes ...string) bool {
-	answer, ok := errors.AsType[*outbox.Error](err)
-	return ok && slices.Contains(codes, answer.Code())
-}
+func isRefusal(err error) bool { return !isBroken(err) && errcode.Has(err, "NOAUTH", "WRONGPASS") }
 
 var (
 	errSilent    = errors.New("it did not answer in time")

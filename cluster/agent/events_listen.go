@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"holdfast/fsm/wire"
+	"holdfast/internal/ctxtime"
+	"holdfast/internal/errcode"
 )
 
 // maxMisses is how often in a row the agent tries to resume before it gives the missed messages up.
@@ -46,18 +48,18 @@ func (u *User) listen() {
 		switch {
 		case err == errStreamOver:
 			l.received = nil
-		case err == errMaxClients, hasCode(err, "CLUSTERDOWN"):
-			sleep(u.ctx, dialPause)
+		case err == errMaxClients, errcode.Has(err, "CLUSTERDOWN"):
+			ctxtime.Sleep(u.ctx, dialPause)
 		case isBroken(err) && (c.pulses || l.complete || c.node.used.Err() != nil):
 			pause.wait(u.ctx, c.node)
 		case isBroken(err) && l.misses < maxMisses:
 			// A node before protocol 2 closes the connection over a long message, and again when it repeats that.
 			l.misses++
 			pause.wait(u.ctx, c.node)
-		case hasCode(err, "MISSED") && (c.pulses || c.node != l.node) && time.Since(l.heard) < retention && l.misses < maxMisses:
+		case errcode.Has(err, "MISSED") && (c.pulses || c.node != l.node) && time.Since(l.heard) < retention && l.misses < maxMisses:
 			l.misses++
 			c.node.report(errLacksMessages)
-			sleep(c.node.used, silence)
+			ctxtime.Sleep(c.node.used, silence)
 		default:
 			l.giveUp(err)
 		}
@@ -67,7 +69,7 @@ func (u *User) listen() {
 // giveUp disconnects all subscribers, because messages are lost or the user may not listen any more.
 func (l *listener) giveUp(why error) {
 	l.received, l.misses = nil, 0
-	if !hasCode(why, "MISSED") && !isBroken(why) { // otherwise the next connection starts afresh
+	if !errcode.Has(why, "MISSED") && !isBroken(why) { // otherwise the next connection starts afresh
 		l.events.take(false)
 		l.events.settle(why)
 		for _, to := range l.events.toChanges() {
@@ -76,7 +78,7 @@ func (l *listener) giveUp(why error) {
 	}
 	l.agent.config.Listener.Missed(l.User)
 	l.agent.limitedLog.Warn("disconnecting subscribers", "user", l.name, "reason", why)
-	sleep(l.ctx, checkInterval)
+	ctxtime.Sleep(l.ctx, checkInterval)
 }
 
 func (l *listener) listenAt(c *conn) error {

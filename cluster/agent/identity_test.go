@@ -16,6 +16,7 @@ import (
 	"holdfast/cluster/status"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/internal/errcode"
 )
 
 // process is what listens at an address of a world.
@@ -162,7 +163,7 @@ func (w *world) want(t *testing.T, u *User, cluster string) {
 	_, err := u.writeCommand(t.Context(), command("INCR n"))
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if got := strings.Join(w.writes, ", "); got != cluster || (cluster == "") != hasCode(err, "CLUSTERDOWN") || cluster != "" && err != nil {
+	if got := strings.Join(w.writes, ", "); got != cluster || (cluster == "") != errcode.Has(err, "CLUSTERDOWN") || cluster != "" && err != nil {
 		t.Fatalf("the write went to %q with error %v, want %q", got, err, cluster)
 	}
 }

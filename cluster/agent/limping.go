@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/cluster/internal/pace"
+	"holdfast/internal/ctxtime"
 )
 
 const (
@@ -53,13 +54,13 @@ func (s *nodes) umpire(current *node, moves chan<- *move, departures chan<- depa
 		}
 		switch takes := s.timePath(current.used, current, max(answerTimeout, 16*best)); {
 		case takes == 0:
-			sleep(current.used, declinedPause)
+			ctxtime.Sleep(current.used, declinedPause)
 		case pace.Slow(takes, best):
 			found := s.compare(current, moves, departures)
 			usual.add(found, time.Now())
 		}
 		tried = time.Now()
-		sleep(current.used, stuckRequest)
+		ctxtime.Sleep(current.used, stuckRequest)
 	}
 }
 
@@ -94,7 +95,7 @@ func (s *nodes) compare(current *node, moves chan<- *move, departures chan<- dep
 	own, others := s.tryPaths(ctx, current)
 	var record pace.Record
 	for look, stalled := 1, 0; ctx.Err() == nil && !own.declined.Load(); look++ {
-		sleep(ctx, lookInterval)
+		ctxtime.Sleep(ctx, lookInterval)
 		elapsed := time.Duration(look) * lookInterval
 		takes := own.gauge.Read()
 		better, could := fastest(others)

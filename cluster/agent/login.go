@@ -7,6 +7,7 @@ import (
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/internal/errcode"
 )
 
 // credentials identify a User.
@@ -100,7 +101,7 @@ func (u *User) verifyAlone(ctx context.Context) error {
 		return nil
 	case isBroken(err):
 		err = u.agent.nodes.whyLate()
-	case hasCode(err, "NOAUTH"):
+	case errcode.Has(err, "NOAUTH"):
 		err = errWrongPass
 	}
 	c.Close()
@@ -193,7 +194,7 @@ func (u *User) checkLogin() {
 		// The node cannot judge a password now, and one before protocol 2 would refuse READONLY reads after an AUTH.
 		u.refresh(u.ctx)
 	case u.own:
-		if err := u.verify(u.ctx); err != nil && !hasCode(err, "CLUSTERDOWN") && !u.agent.anonymous.Load() {
+		if err := u.verify(u.ctx); err != nil && !errcode.Has(err, "CLUSTERDOWN") && !u.agent.anonymous.Load() {
 			u.agent.limitedLog.Error("the agent's own login fails; check --user and its password", "user", u.name, "reason", err)
 		}
 	case u.ticket.Load() != 0 && !u.rotated.Load():

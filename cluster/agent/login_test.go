@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/errcode"
 )
 
 func openWithPassword(t *testing.T, password string, dial func(string, time.Duration) (net.Conn, error), nodes ...string) *Agent {
@@ -41,7 +42,7 @@ func TestLateRefusals(t *testing.T) {
 			if err != nil {
 				t.Fatalf("the agent's password is %s: %v", own, err)
 			}
-			if _, err := a.Login(ctx, "app", "wrong"); !hasCode(err, "WRONGPASS") {
+			if _, err := a.Login(ctx, "app", "wrong"); !errcode.Has(err, "WRONGPASS") {
 				t.Errorf("a client has a wrong password: got %v", err)
 			}
 			if _, err := a.Login(ctx, "app", "right"); err != nil {
@@ -163,7 +164,7 @@ func testReplacedPasswordDuringWrite(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	_, err = u.Write(ctx, []fsm.Request{{Calls: []fsm.Call{{Args: [][]byte{[]byte("INCR"), []byte("k")}}}}}, 0)
-	if !hasCode(err, "UNCERTAIN") || ctx.Err() != nil {
+	if !errcode.Has(err, "UNCERTAIN") || ctx.Err() != nil {
 		t.Errorf("got %v, and the time is over: %v", err, ctx.Err())
 	}
 }

@@ -3,6 +3,8 @@ package agent
 import (
 	"context"
 	"time"
+
+	"holdfast/internal/ctxtime"
 )
 
 // move is a voluntary change of the node. Unlike a failover it breaks nothing: connections to the next node are open before it,
@@ -82,7 +84,7 @@ func (s *nodes) drain(n *node, cluster string) {
 	defer n.close()
 	led := time.Now()
 	for {
-		sleep(s.agent.ctx, slowAnswer)
+		ctxtime.Sleep(s.agent.ctx, slowAnswer)
 		if !n.hasConns() || s.agent.ctx.Err() != nil || s.clusterID() != cluster || time.Since(led) > s.timeout(silence)+n.leeway() {
 			return
 		}
@@ -111,7 +113,7 @@ func (n *node) hasMoved() bool {
 func (u *User) follow(ctx context.Context) <-chan *conn {
 	successor := make(chan *conn)
 	u.agent.wg.Go(func() {
-		for ; ctx.Err() == nil; sleep(ctx, dialPause) {
+		for ; ctx.Err() == nil; ctxtime.Sleep(ctx, dialPause) {
 			c, err := u.connect(ctx)
 			if err != nil {
 				continue

@@ -9,6 +9,8 @@ import (
 	"holdfast/cluster/internal/pace"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/internal/ctxtime"
+	"holdfast/internal/errcode"
 )
 
 // path is the way through one node to the leader, while the agent times it. It has a connection of its own, so that the trials on
@@ -65,11 +67,11 @@ func (p *path) keepTrying(ctx context.Context) {
 		}
 		switch {
 		case p.declined.Load():
-			sleep(ctx, declinedPause)
+			ctxtime.Sleep(ctx, declinedPause)
 		case takes == 0 || pace.Slow(takes, before):
-			sleep(ctx, slowAnswer)
+			ctxtime.Sleep(ctx, slowAnswer)
 		default:
-			sleep(ctx, stuckRequest)
+			ctxtime.Sleep(ctx, stuckRequest)
 		}
 		before = takes
 	}
@@ -90,7 +92,7 @@ func (p *path) try(ctx context.Context) {
 		_, err = p.nodes.agent.open(p.node.monitor)
 	}
 	p.serves.Store(err == nil && p.node.hasLeader())
-	isUsable := err == nil || hasCode(err, "CLUSTERDOWN")
+	isUsable := err == nil || errcode.Has(err, "CLUSTERDOWN")
 	p.declined.Store(!isUsable && !isGone(err) && ctx.Err() == nil)
 	if !isUsable {
 		p.node.close()

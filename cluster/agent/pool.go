@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"holdfast/cluster/outbox"
+	"holdfast/internal/ctxtime"
+	"holdfast/internal/errcode"
 )
 
 const (
@@ -81,8 +83,8 @@ func (u *User) grow() {
 		switch {
 		case err == nil:
 			u.adopt(c)
-		case err == errMaxClients, hasCode(err, "CLUSTERDOWN"), u.pool.open.Load() > 0:
-			sleep(u.ctx, dialPause)
+		case err == errMaxClients, errcode.Has(err, "CLUSTERDOWN"), u.pool.open.Load() > 0:
+			ctxtime.Sleep(u.ctx, dialPause)
 		default:
 			select {
 			case <-changed: // another process has taken the node's address
@@ -198,13 +200,13 @@ func (u *User) use(ctx context.Context, c *conn, exchange func(*conn) error) err
 	if c.node.hasMoved() {
 		u.agent.invalidateCopies()
 	}
-	if hasCode(err, "NOAUTH") { // the node had let the user in by an outdated password
+	if errcode.Has(err, "NOAUTH") { // the node had let the user in by an outdated password
 		err = linkError{err}
 	}
 	switch {
 	case isBroken(err):
 		u.drop(c, err)
-	case hasCode(err, "ERR") && err != errTooLong: // the node closes the connection after a protocol error
+	case errcode.Has(err, "ERR") && err != errTooLong: // the node closes the connection after a protocol error
 		c.Close()
 	default:
 		u.put(c)
@@ -236,7 +238,7 @@ func (u *User) retry(ctx context.Context, get func(context.Context) (*conn, erro
 		}
 		err = u.use(ctx, c, exchange)
 		if !isBroken(err) {
-			return sent && hasCode(err, "CLUSTERDOWN"), err // which speaks only of this attempt
+			return sent && errcode.Has(err, "CLUSTERDOWN"), err // which speaks only of this attempt
 		}
 		pause.wait(ctx, c.node)
 	}

@@ -8,6 +8,8 @@ import (
 	"holdfast/cluster/internal/base"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/internal/ctxtime"
+	"holdfast/internal/errcode"
 )
 
 const (
@@ -90,8 +92,8 @@ func (u *User) askForReplies(ctx context.Context, kind string, message []byte) (
 	var answer []byte
 	exchange := question(kind, message, &answer)
 	_, err = u.retry(ctx, u.take, exchange)
-	for hasCode(err, "CLUSTERDOWN") && !base.IsUnstorable(err) && u.ctx.Err() == nil {
-		sleep(ctx, 2*time.Millisecond)
+	for errcode.Has(err, "CLUSTERDOWN") && !base.IsUnstorable(err) && u.ctx.Err() == nil {
+		ctxtime.Sleep(ctx, 2*time.Millisecond)
 		if ctx.Err() != nil {
 			break
 		}

@@ -7,6 +7,8 @@ import (
 	"io"
 	"slices"
 	"time"
+
+	"holdfast/internal/ctxtime"
 )
 
 // leaderWait is how long a search that has found a node waits for the leader to answer.
@@ -136,7 +138,7 @@ type answer struct {
 func (s *nodes) probe(ctx context.Context, address string, delay time.Duration, answers chan<- answer) {
 	begun, patience := time.Now(), quickLogin
 	for {
-		sleep(ctx, delay)
+		ctxtime.Sleep(ctx, delay)
 		if ctx.Err() != nil {
 			return
 		}

@@ -7,6 +7,7 @@ import (
 
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/internal/errcode"
 )
 
 // tryTouches asks a node to answer a group without the log, if it may have only touches and reads. They do not go through the outbox,
@@ -42,7 +43,7 @@ func (u *User) askTouches(ctx context.Context, group []fsm.Request) ([]fsm.Reply
 	e := wire.Encoder{Buf: make([]byte, 0, 64*len(calls))}
 	fsm.AppendCalls(&e, calls)
 	answers, _, err := u.touches.do(ctx, 1, e.Buf)
-	if hasCode(err, "ERR") { // the agent has just moved to a node that does not know the message
+	if errcode.Has(err, "ERR") { // the agent has just moved to a node that does not know the message
 		return nil, nil
 	}
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"holdfast/cluster/status"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/internal/errcode"
 )
 
 // User is the keyspace with the rights of one user. Its methods are those of resp.Upstream. Each returns when its context ends,
@@ -131,7 +132,7 @@ func (u *User) call(ctx context.Context, get func(context.Context) (*conn, error
 			c.patience = forever
 		}
 		reply, err = c.ask("CALL", e.Buf)
-		if reply.IsError() && hasCode(decodeError(reply), "CLUSTERDOWN") {
+		if reply.IsError() && errcode.Has(decodeError(reply), "CLUSTERDOWN") {
 			return decodeError(reply) // an earlier attempt may have run
 		}
 		return err

@@ -10,6 +10,8 @@ import (
 	"holdfast/cluster/respconn"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/internal/ctxtime"
+	"holdfast/internal/errcode"
 )
 
 // writes is the state of a user's writes beside the outbox.
@@ -144,12 +146,12 @@ func (u *User) send(c *conn, b outbox.Batch, message []byte) bool {
 		d := wire.Decoder{Buf: answer}
 		u.outbox.Answered(b, outbox.Answer{Replies: fsm.ReadReplies(&d), Fates: fsm.ReadFates(&d)})
 		return true
-	case isBroken(err), hasCode(err, "UNCERTAIN"):
+	case isBroken(err), errcode.Has(err, "UNCERTAIN"):
 	case base.IsUnstorable(err):
 		u.outbox.NotRun(b.ID, err)
-	case hasCode(err, "CLUSTERDOWN"): // another node may still run them, or the same one later
+	case errcode.Has(err, "CLUSTERDOWN"): // another node may still run them, or the same one later
 		u.outbox.NotRun(b.ID, nil)
-	case hasCode(err, "FORGOTTEN"):
+	case errcode.Has(err, "FORGOTTEN"):
 		u.outbox.NotRun(b.ID, nil)
 		u.writes.forgotten.Store(true)
 	default: // the batch is at fault, and would hold up all others
@@ -192,7 +194,7 @@ func (u *User) register() {
 		u.outbox.Refuse(begun, err) // the user may not log in any more, there are too many agents, or there is no node
 	}
 	u.agent.limitedLog.Warn("registration failed; retrying", "user", u.name, "error", err)
-	sleep(u.ctx, slowAnswer)
+	ctxtime.Sleep(u.ctx, slowAnswer)
 }
 
 // keepWriting sends a write without an effect when the user has been quiet, because the cluster would forget its registration
@@ -218,6 +220,6 @@ func (u *User) keepWriting() {
 	}
 	if err != nil {
 		w.doubted.Store(true)
-		sleep(u.ctx, idleInterval)
+		ctxtime.Sleep(u.ctx, idleInterval)
 	}
 }

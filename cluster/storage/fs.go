@@ -11,6 +11,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/fs"
+
+	"holdfast/internal/atomicfile"
 )
 
 // FS is the file system where a node keeps its files. Tests have a simulated one. Errors are those
@@ -115,13 +117,7 @@ func (SystemFS) Rename(from, to string) error { return os.Rename(from, to) }
 func (SystemFS) Remove(path string) error     { return os.Remove(path) }
 func (SystemFS) RemoveAll(path string) error  { return os.RemoveAll(path) }
 
-func (SystemFS) SyncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
-}
+func (SystemFS) SyncDir(dir string) error { return atomicfile.SyncDir(dir) }
 
 func (SystemFS) Lock(dir string) (io.Closer, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -185,16 +181,5 @@ func writeFileSync(disk FS, path string, data []byte) error {
 		return err
 	}
 	_, err = f.Write(data)
-	if err == nil {
-		err = f.Sync()
-	}
-	err = errors.Join(err, f.Close())
-	if err == nil {
-		err = disk.Rename(unfinished, path)
-	}
-	if err != nil {
-		disk.Remove(unfinished)
-		return err
-	}
-	return disk.SyncDir(filepath.Dir(path))
+	return atomicfile.Finish(disk, f, unfinished, path, err)
 }

@@ -18,10 +18,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
+	"holdfast/internal/infotext"
 	"holdfast/test/internal/consistency"
 	"holdfast/test/internal/host"
 	"holdfast/test/kit/harness"
@@ -208,11 +208,5 @@ func ask(n *harness.Node) (map[string]string, error) {
 
 func info(reply any, err error) (map[string]string, error) {
 	text, _ := reply.(string)
-	values := map[string]string{}
-	for line := range strings.Lines(text) {
-		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
-			values[name] = value
-		}
-	}
-	return values, err
+	return infotext.Fields(text), err
 }

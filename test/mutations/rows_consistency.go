@@ -24,8 +24,8 @@ var consistencyMutations = []mutation{
 		pkg: "cluster/outbox", test: "TestLowWater",
 	}, {
 		name: "let an agent send requests with new ids to the next node",
-		file: "cluster/agent/writes_send.go", old: `case isBroken(err), hasCode(err, "UNCERTAIN"):`,
-		new: "case isBroken(err):\n\t\tu.outbox.NotRun(b.ID, nil)\n\t\tu.outbox.Register(0)\n\t\tu.secret = newSecret()\n\tcase hasCode(err, \"UNCERTAIN\"):",
+		file: "cluster/agent/writes_send.go", old: `case isBroken(err), errcode.Has(err, "UNCERTAIN"):`,
+		new: "case isBroken(err):\n\t\tu.outbox.NotRun(b.ID, nil)\n\t\tu.outbox.Register(0)\n\t\tu.secret = newSecret()\n\tcase errcode.Has(err, \"UNCERTAIN\"):",
 		pkg: "test/sim", test: "TestPipelinesOfAgent",
 	}, {
 		name: "let an agent run slow reads of a pipeline behind its writes",

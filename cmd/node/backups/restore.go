@@ -16,6 +16,7 @@ import (
 	"holdfast/cmd/node/backups/store"
 	"holdfast/cmd/node/internal/retry"
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 )
 
 const restoreRetry = 5 * time.Second
@@ -86,7 +87,7 @@ func (r *Restore) Seed(ctx context.Context, sessions bool) (*fsm.Machine, error)
 		case ctx.Err() == nil:
 			r.log.Error("restore failed; retrying", "error", err)
 		}
-		if !retry.Sleep(ctx, restoreRetry) {
+		if !ctxtime.Sleep(ctx, restoreRetry) {
 			return nil, ctx.Err()
 		}
 	}

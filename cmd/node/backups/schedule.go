@@ -12,8 +12,8 @@ import (
 
 	"holdfast/cluster/health"
 	"holdfast/cluster/status"
-	"holdfast/cmd/node/internal/retry"
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 )
 
 // Node is what a schedule needs of a cluster.Node.
@@ -103,7 +103,7 @@ func (s *Schedule) Start(node Node) (stop func()) {
 		defer close(done)
 		var looking sync.WaitGroup
 		looking.Go(func() { s.keepLooking(ctx) })
-		for retry.Sleep(ctx, s.poll) {
+		for ctxtime.Sleep(ctx, s.poll) {
 			if number := node.LeaderTerm(); number != 0 {
 				s.lead(ctx, number)
 			}
@@ -131,7 +131,7 @@ func (s *Schedule) Record() Record {
 func (s *Schedule) keepLooking(ctx context.Context) {
 	var sought string
 	next := time.Now()
-	for retry.Sleep(ctx, min(time.Second, s.Every/2)) {
+	for ctxtime.Sleep(ctx, min(time.Second, s.Every/2)) {
 		name := s.Record().Name
 		if name == sought && time.Now().Before(next) {
 			continue

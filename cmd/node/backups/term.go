@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"holdfast/cluster/status"
-	"holdfast/cmd/node/internal/retry"
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 )
 
 // term is the work of one leader. Its record is the truth, and the replicated one follows it: so a backup is made and its
@@ -38,7 +38,7 @@ func (s *Schedule) lead(ctx context.Context, number uint64) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
-		for retry.Sleep(ctx, t.poll) && t.leads() {
+		for ctxtime.Sleep(ctx, t.poll) && t.leads() {
 		}
 		cancel()
 	}()
@@ -55,9 +55,9 @@ func (s *Schedule) lead(ctx context.Context, number uint64) {
 	if s.LogEvery > 0 {
 		running.Go(func() { t.archive(ctx) })
 	}
-	for retry.Sleep(ctx, t.poll) {
+	for ctxtime.Sleep(ctx, t.poll) {
 		if err := t.save(ctx); err != nil {
-			retry.Sleep(ctx, saveTimeout)
+			ctxtime.Sleep(ctx, saveTimeout)
 		}
 	}
 	running.Wait()
@@ -139,7 +139,7 @@ func (t *term) watch(ctx context.Context) {
 		if err != nil && !t.mayWrite.Load() && t.LogEvery > 0 {
 			wait = min(wait, t.LogEvery)
 		}
-		if !retry.Sleep(ctx, wait) {
+		if !ctxtime.Sleep(ctx, wait) {
 			return
 		}
 	}

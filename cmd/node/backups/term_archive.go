@@ -13,8 +13,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"holdfast/cmd/node/internal/retry"
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 )
 
 const (
@@ -39,7 +39,7 @@ type archiver struct {
 func (t *term) archive(ctx context.Context) {
 	a := archiver{term: t, encoder: newEncoder()}
 	wait := t.poll
-	for retry.Sleep(ctx, wait) {
+	for ctxtime.Sleep(ctx, wait) {
 		err := a.advance(ctx)
 		wait = t.poll
 		if err != nil {
@@ -125,7 +125,7 @@ func (a *archiver) advance(ctx context.Context) error {
 // skipOrEnd follows an entry that this node's log lacks. If the node has caught up by a snapshot, the previous leader may have
 // stored that entry without recording so. Otherwise there is a gap.
 func (a *archiver) skipOrEnd(ctx context.Context, cause error) error {
-	retry.Sleep(ctx, lastSegmentTime)
+	ctxtime.Sleep(ctx, lastSegmentTime)
 	names, err := a.destination.list(ctx, labelFolder, "")
 	if err != nil {
 		return err

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"holdfast/cluster/outbox"
-	"holdfast/cmd/node/internal/retry"
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 )
 
 const (
@@ -55,7 +55,7 @@ func (t *term) backUp(ctx context.Context) {
 				t.prune(ctx)
 			}
 		}
-		if !retry.Sleep(ctx, t.poll) {
+		if !ctxtime.Sleep(ctx, t.poll) {
 			return
 		}
 	}

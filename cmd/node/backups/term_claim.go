@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"holdfast/cmd/node/internal/retry"
+	"holdfast/internal/ctxtime"
 )
 
 // A cluster that finds a backup which it has not made must not simply continue the series: it may be a copy, restored with the
@@ -84,7 +84,7 @@ func (t *term) claim(ctx context.Context, newest label) (refused bool, err error
 		return false, err
 	}
 	for deadline := time.Now().Add(wait); time.Now().Before(deadline); {
-		if !retry.Sleep(ctx, time.Second) {
+		if !ctxtime.Sleep(ctx, time.Second) {
 			return false, ctx.Err()
 		}
 		names, err := t.destination.list(ctx, "", "")

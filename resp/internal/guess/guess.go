@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"holdfast/internal/ctxtime"
 )
 
 // Throttle delays the checking of passwords. Its zero value is ready, and it is safe for concurrent use.
@@ -72,7 +74,7 @@ func (g *Throttle) Check(ctx context.Context, address, user, password string, tr
 		if wait == 0 {
 			break
 		}
-		if !sleep(ctx, wait) {
+		if !ctxtime.Sleep(ctx, wait) {
 			return
 		}
 		waited += wait
@@ -83,7 +85,7 @@ func (g *Throttle) Check(ctx context.Context, address, user, password string, tr
 	case Right:
 		g.right(address, time.Now())
 	case Wrong:
-		sleep(ctx, g.wrong(address, user, password, time.Now())-time.Since(begun))
+		ctxtime.Sleep(ctx, g.wrong(address, user, password, time.Now())-time.Since(begun))
 	}
 }
 
@@ -180,16 +182,4 @@ func Address(addr net.Addr) string {
 		return netip.PrefixFrom(ip, 64).Masked().String()
 	}
 	return ip.String()
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

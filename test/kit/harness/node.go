@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"time"
 
+	"holdfast/internal/infotext"
 	"holdfast/test/kit/wait"
 )
 
@@ -272,13 +273,7 @@ func (n *Node) Info(sections ...string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	info := map[string]string{}
-	for line := range strings.Lines(reply.(string)) {
-		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
-			info[name] = value
-		}
-	}
-	return info, nil
+	return infotext.Fields(reply.(string)), nil
 }
 
 // Index returns one of the indexes in INFO raft.

@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"holdfast/cluster/storage"
+	"holdfast/internal/atomicfile"
 )
 
 // directory is a store in the file system.
@@ -28,18 +28,8 @@ func (d directory) Put(_ context.Context, name string, r io.Reader, _ int64) err
 	if err != nil {
 		return err
 	}
-	defer os.Remove(file.Name())
 	_, err = io.Copy(&syncingWriter{file: file}, r)
-	if err == nil {
-		err = file.Sync()
-	}
-	if err := errors.Join(err, file.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(file.Name(), d.Address(name)); err != nil {
-		return err
-	}
-	return storage.SystemFS{}.SyncDir(folder)
+	return atomicfile.Finish(atomicfile.System{}, file, file.Name(), d.Address(name), err)
 }
 
 // make creates the directory or a folder in it. A folder gets the directory's mode, since nodes may write as different users.
@@ -53,7 +43,7 @@ func (d directory) make(folder string) error {
 	if top, err := os.Stat(string(d)); err == nil {
 		os.Chmod(folder, top.Mode()) // some network file systems have no modes
 	}
-	return storage.SystemFS{}.SyncDir(string(d))
+	return atomicfile.SyncDir(string(d))
 }
 
 // syncingWriter syncs a file in small parts. The Raft log may share the disk, and its fsyncs would wait behind a large one.

@@ -14,7 +14,7 @@ import (
 	"holdfast/cluster/health"
 	"holdfast/cluster/peertls"
 	"holdfast/cmd/node/internal/pemfile"
-	"holdfast/cmd/node/internal/retry"
+	"holdfast/internal/ctxtime"
 )
 
 // Files names the files for TLS between this node and its clients.
@@ -134,6 +134,6 @@ func WarnOfExpiry(ctx context.Context, log *slog.Logger, certificate string, exp
 		Soon:    "certificate expires soon",
 		Expired: "certificate has expired: clients that verify it will refuse this node",
 	}
-	for retry.Sleep(ctx, warner.Check(expiry())) {
+	for ctxtime.Sleep(ctx, warner.Check(expiry())) {
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"holdfast/cluster/peertls"
+	"holdfast/internal/atomicfile"
 	"holdfast/resp/text"
 )
 
@@ -93,10 +94,11 @@ func MakeSecret(log *slog.Logger, file string) error {
 	if errors.Is(err, fs.ErrExist) {
 		return nil
 	}
-	if err == nil {
-		log.Info("generated a cluster secret; copy the file of --secret-file to every node")
+	if err != nil {
+		return err
 	}
-	return err
+	log.Info("generated a cluster secret; copy the file of --secret-file to every node")
+	return atomicfile.SyncDir(filepath.Dir(file))
 }
 
 // ParsePassword returns the password in a password file, without the white space around it. If the file is not text, it

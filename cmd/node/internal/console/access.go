@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"holdfast/internal/errcode"
 )
 
 // checkOrigin refuses what a foreign web page can make a browser send. DNS rebinding needs a name of the attacker's in
@@ -52,7 +54,7 @@ func (r *request) admit() error {
 		return &apiError{http.StatusForbidden, "DENIED the client's address is unknown"}
 	}
 	r.client = net.TCPAddrFromAddrPort(from)
-	if err := r.may("ping"); hasCode(err, "DENIED") {
+	if err := r.may("ping"); errcode.Has(err, "DENIED") {
 		return &apiError{http.StatusForbidden, "DENIED protected mode: without a password the console serves only this machine; set --requirepass"}
 	}
 	if err := r.ParseForm(); err != nil {
@@ -79,7 +81,7 @@ func identified(h handler) handler {
 		} else {
 			r.credentials = r.console.logins.find(token, time.Now())
 		}
-		if err := r.may("ping"); err != nil && !hasCode(err, "NOPERM") {
+		if err := r.may("ping"); err != nil && !errcode.Has(err, "NOPERM") {
 			r.console.logins.remove(token)
 			return nil, err
 		}

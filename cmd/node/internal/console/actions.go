@@ -15,8 +15,8 @@ import (
 	"github.com/tidwall/redcon"
 
 	"holdfast/cluster/status"
-	"holdfast/cmd/node/internal/retry"
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 )
 
 const (
@@ -42,7 +42,7 @@ func moveLeader(r *request) (any, error) {
 			node.Broadcast(ctx, append([]byte{askLead}, id...))
 			asked = time.Now()
 		}
-		if !retry.Sleep(ctx, 20*time.Millisecond) {
+		if !ctxtime.Sleep(ctx, 20*time.Millisecond) {
 			text := "UNCERTAIN " + id + " has not taken over: see its log, or run CLUSTER FAILOVER there"
 			return nil, &apiError{http.StatusServiceUnavailable, text}
 		}

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/gomodule/redigo/redis"
+
+	"holdfast/internal/errcode"
 )
 
 // apiError is a refusal. Like an error reply, its text begins with a code.
@@ -21,12 +23,6 @@ func badRequest(format string, args ...any) error {
 	return &apiError{http.StatusBadRequest, "ERR " + fmt.Sprintf(format, args...)}
 }
 
-// coded is an error of the server, which keeps its code apart from its text.
-type coded interface {
-	error
-	Code() string
-}
-
 // explain gives an error of the server, or an error reply, its HTTP status.
 func explain(err error) *apiError {
 	if known, ok := errors.AsType[*apiError](err); ok {
@@ -36,7 +32,7 @@ func explain(err error) *apiError {
 	if reply, ok := errors.AsType[redis.Error](err); ok { // what wraps it would hide its code
 		text = reply.Error()
 	}
-	if c, ok := errors.AsType[coded](err); ok && !strings.HasPrefix(text, c.Code()+" ") {
+	if c, ok := errors.AsType[errcode.Error](err); ok && !strings.HasPrefix(text, c.Code()+" ") {
 		text = c.Code() + " " + text
 	}
 	code, _, _ := strings.Cut(text, " ")
@@ -51,9 +47,4 @@ func explain(err error) *apiError {
 		return &apiError{http.StatusServiceUnavailable, text}
 	}
 	return &apiError{http.StatusServiceUnavailable, "UNCERTAIN " + text} // the connection broke
-}
-
-// hasCode reports whether an error, which may be nil, is a refusal with a code.
-func hasCode(err error, code string) bool {
-	return err != nil && strings.HasPrefix(explain(err).text, code+" ")
 }

@@ -79,7 +79,7 @@ func (r *request) describeKeys(names []string) ([]key, error) {
 		}
 		for i, name := range batch {
 			own := replies[4*i:]
-			if refusal, ok := own[0].(redis.Error); ok && !hasCode(refusal, "NOPERM") {
+			if refusal, ok := own[0].(redis.Error); ok && !strings.HasPrefix(refusal.Error(), "NOPERM ") {
 				return nil, refusal
 			}
 			k := key{Type: asString(own[0]), Bytes: asInt(own[1]), TTL: asInt(own[2]), Ref: r.console.seal(name)}

@@ -8,10 +8,10 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"holdfast/cmd/node/internal/retry"
 	"holdfast/cmd/node/transfer"
 	"holdfast/fsm"
 	"holdfast/fsm/session/preset"
+	"holdfast/internal/ctxtime"
 )
 
 // tally counts what happened to sessions.
@@ -58,14 +58,14 @@ func (c *Console) tally() tally {
 // countMinutes begins when the node has caught up, or the log that it replays would count as logins of the first minute.
 func (c *Console) countMinutes() {
 	for c.Node.Ready() != nil {
-		if !retry.Sleep(c.ctx, 200*time.Millisecond) {
+		if !ctxtime.Sleep(c.ctx, 200*time.Millisecond) {
 			return
 		}
 	}
 	for {
 		c.minutes.add(c.tally())
 		next := time.Now().Add(time.Second).Truncate(time.Minute).Add(time.Minute) // the second allows for a timer that fires early
-		if !retry.Sleep(c.ctx, time.Until(next)) {
+		if !ctxtime.Sleep(c.ctx, time.Until(next)) {
 			return
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/cmd/node/internal/retry"
+	"holdfast/internal/ctxtime"
 	"holdfast/internal/drill"
 )
 
@@ -68,7 +68,7 @@ func (c *Command) observe(s *store, faults *breaker, prefix string) *drill.Repor
 		err = faults.repeat(ctx, run, end)
 	}
 	if err == nil {
-		retry.Sleep(ctx, time.Until(end))
+		ctxtime.Sleep(ctx, time.Until(end))
 	}
 	why := shortened()
 	stop() // nothing is left to mend, so another interrupt may end the process

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"holdfast/cmd/node/internal/cli"
-	"holdfast/cmd/node/internal/retry"
 	"holdfast/cmd/node/internal/tools"
+	"holdfast/internal/ctxtime"
 	"holdfast/internal/drill"
 )
 
@@ -56,7 +56,7 @@ func (c *Command) newBreaker(s *store, cluster cli.Cluster) (*breaker, error) {
 func (b *breaker) repeat(ctx context.Context, run *drill.Run, end time.Time) error {
 	var refusal error
 	made := 0
-	for wait := warmUp; retry.Sleep(ctx, wait); {
+	for wait := warmUp; ctxtime.Sleep(ctx, wait); {
 		victim, err := b.choose(ctx)
 		switch {
 		case ctx.Err() != nil, run.Load.Findings().Bad(): // a store that is failing its users gets no further fault
@@ -105,7 +105,7 @@ func (b *breaker) find(ctx context.Context, matches func(tools.Member) bool, oth
 }
 
 func (b *breaker) inflict(ctx context.Context, run *drill.Run, victim tools.Member) error {
-	defer retry.Sleep(ctx, warmUp) // so that the last fault is seen to its end
+	defer ctxtime.Sleep(ctx, warmUp) // so that the last fault is seen to its end
 	if b.breaks == "" {
 		run.Say("asking %s to hand over", victim.ID)
 		_, err := b.operator.Handover(context.WithoutCancel(ctx), "")
@@ -114,7 +114,7 @@ func (b *breaker) inflict(ctx context.Context, run *drill.Run, victim tools.Memb
 	run.Say("breaking %s", victim.ID)
 	failed := shell("--break", b.breaks, victim)
 	if failed == nil {
-		retry.Sleep(ctx, brokenFor)
+		ctxtime.Sleep(ctx, brokenFor)
 	}
 	run.Say("mending %s", victim.ID) // also after a failure, which may have done half its work
 	err := shell("--mend", b.mends, victim)
@@ -134,7 +134,7 @@ func (b *breaker) awaitReturn(interrupt context.Context, victim tools.Member) er
 	defer context.AfterFunc(interrupt, func() { time.AfterFunc(replyTimeout, cancel) })()
 	for {
 		err := b.checkReturn(ctx, victim)
-		if err == nil || !retry.Sleep(ctx, drill.Settle) {
+		if err == nil || !ctxtime.Sleep(ctx, drill.Settle) {
 			return err
 		}
 	}

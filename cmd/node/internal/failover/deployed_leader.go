@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/cmd/node/internal/retry"
+	"holdfast/internal/ctxtime"
 	"holdfast/internal/drill"
 )
 
@@ -64,12 +64,12 @@ func (s *store) watchLeader(ctx context.Context) <-chan string {
 
 // pollInfo keeps its connection, to spare the server a handshake and a login each time.
 func (s server) pollInfo(ctx context.Context, section string, use func(map[string]string)) {
-	for ; ctx.Err() == nil; retry.Sleep(ctx, infoInterval) {
+	for ; ctx.Err() == nil; ctxtime.Sleep(ctx, infoInterval) {
 		conn, err := s.dialer.Dial(s.addr)
 		if err != nil {
 			continue
 		}
-		for err == nil && retry.Sleep(ctx, infoInterval) {
+		for err == nil && ctxtime.Sleep(ctx, infoInterval) {
 			var reply any
 			reply, err = conn.Do("INFO", section)
 			use(infoFields(reply))

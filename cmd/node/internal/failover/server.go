@@ -1,9 +1,8 @@
 package failover
 
 import (
-	"strings"
-
 	"holdfast/internal/drill"
+	"holdfast/internal/infotext"
 )
 
 // server is an address that speaks the Redis protocol.
@@ -30,11 +29,5 @@ func (s server) info(section string) map[string]string {
 
 func infoFields(reply any) map[string]string {
 	text, _ := reply.(string)
-	fields := map[string]string{}
-	for line := range strings.Lines(text) {
-		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
-			fields[name] = value
-		}
-	}
-	return fields
+	return infotext.Fields(text)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"holdfast/cmd/node/internal/retry"
+	"holdfast/internal/ctxtime"
 )
 
 // Options configure a Copier.
@@ -232,7 +233,7 @@ func (c *Copier) retry(ctx context.Context, attempt func() (progress bool, err e
 		if failures == 0 {
 			c.notice("%v; retrying", err)
 		}
-		if !retry.Sleep(ctx, 50*time.Millisecond<<min(failures, 4)) {
+		if !ctxtime.Sleep(ctx, 50*time.Millisecond<<min(failures, 4)) {
 			return ctx.Err()
 		}
 	}
@@ -250,6 +251,6 @@ func (c *Copier) pace(ctx context.Context, n int) error {
 	}
 	wait := max(time.Until(c.due), 0)
 	c.due = time.Now().Add(wait + time.Duration(n)*time.Second/time.Duration(c.options.Rate))
-	retry.Sleep(ctx, wait)
+	ctxtime.Sleep(ctx, wait)
 	return ctx.Err()
 }

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"holdfast/internal/infotext"
 )
 
 // node is a process that also answers on an HTTP port.
@@ -83,10 +85,5 @@ func (n node) ready() error {
 // status returns the fields of /status.
 func (n node) status() (map[string]string, error) {
 	text, err := n.get("/status")
-	fields := map[string]string{}
-	for line := range strings.Lines(text) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		fields[name] = value
-	}
-	return fields, err
+	return infotext.Fields(text), err
 }

@@ -16,8 +16,8 @@ import (
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/plural"
-	"holdfast/cmd/node/internal/retry"
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 )
 
 // ErrTooOld says that the cluster does not know the way back.
@@ -120,7 +120,7 @@ const agentPatience = 15 * time.Second
 
 // awaitAgents waits until each agent has confirmed that it can serve from this source: see Relay.confirm.
 func (m *Migrator) awaitAgents(ctx context.Context) error {
-	for since := time.Now(); ctx.Err() == nil; retry.Sleep(ctx, returnInterval) {
+	for since := time.Now(); ctx.Err() == nil; ctxtime.Sleep(ctx, returnInterval) {
 		agents, _, err := m.clients(ctx)
 		if err != nil {
 			return err

@@ -15,6 +15,8 @@ import (
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/plural"
 	"holdfast/fsm"
+	"holdfast/internal/errcode"
+	"holdfast/internal/infotext"
 )
 
 // Check reports everything that would stop a migration or that the operator has to see to. It changes nothing.
@@ -99,7 +101,7 @@ func (m *Migrator) inspectConnection(ctx context.Context) (finding, error) {
 	if err := m.server.checkOutside(ours); err != nil {
 		return finding{}, err
 	}
-	version := cmp.Or(infoField(m.server.info, "valkey_version"), infoField(m.server.info, "redis_version"), "unknown")
+	version := cmp.Or(infotext.Field(m.server.info, "valkey_version"), infotext.Field(m.server.info, "redis_version"), "unknown")
 	security := "without TLS"
 	if m.Source.URL.TLS {
 		security = "with TLS"
@@ -157,7 +159,7 @@ func (m *Migrator) inspectPermissions(ctx context.Context) (f finding, err error
 	defer c.Close()
 	for _, words := range [][]string{{"WATCH", gateKey}, {"UNWATCH"}, {"MULTI"}, {"EXEC"}, {"MULTI"}} {
 		switch reply, err := c.do(ctx, words...); {
-		case err == nil, hasCode(reply, "OOM"):
+		case err == nil, errcode.InReply(reply, "OOM"):
 		case keycopy.Code(err) == "NOPERM":
 			return f, refuse("the source refuses %s: grant its user +@transaction ~%s*", words[0], gateKey)
 		default:
@@ -169,7 +171,7 @@ func (m *Migrator) inspectPermissions(ctx context.Context) (f finding, err error
 		if reply == nil {
 			err = problem
 		}
-		if hasCode(reply, "NOPERM") || hasCode(reply, "ERR unknown") {
+		if errcode.InReply(reply, "NOPERM") || errcode.InReply(reply, "ERR unknown") {
 			return problem
 		}
 		return nil

@@ -9,6 +9,7 @@ import (
 
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/plural"
+	"holdfast/internal/infotext"
 )
 
 const (
@@ -41,7 +42,7 @@ func footprintOf(side status.Side, info string, moves func(db int) bool) footpri
 // freeMemory returns how many bytes of keys still fit below a server's maxmemory.
 func freeMemory(info string) float64 {
 	limit := infoNumber(info, "maxmemory")
-	if infoField(info, "holdfast_version") != "" { // only its keys count
+	if infotext.Field(info, "holdfast_version") != "" { // only its keys count
 		return float64(limit - infoNumber(info, "used_memory_dataset"))
 	}
 	const rounding = 1.25 // the allocator of Redis rounds a value up by a quarter at most

@@ -17,6 +17,8 @@ import (
 	"holdfast/cmd/node/internal/retry"
 	"holdfast/cmd/node/internal/typed"
 	"holdfast/fsm"
+	"holdfast/internal/errcode"
+	"holdfast/internal/infotext"
 )
 
 // conn is a connection to the source. It keeps replies as they come, in the client's version of RESP.
@@ -38,14 +40,14 @@ const dialTimeout = 3 * time.Second
 var errConnectionBroke = errors.New("the connection broke")
 
 // process returns the server's run_id, or "" if it does not tell.
-func (c *conn) process() string { return infoField(c.info, "run_id") }
+func (c *conn) process() string { return infotext.Field(c.info, "run_id") }
 
 // isHoldfast reports whether the server has all keys and takes writes, whatever mode and role it shows to cluster clients.
-func (c *conn) isHoldfast() bool { return infoField(c.info, "holdfast_version") != "" }
+func (c *conn) isHoldfast() bool { return infotext.Field(c.info, "holdfast_version") != "" }
 
 // checkOutside refuses a server that belongs to the cluster whose reply to INFO replication is given.
 func (c *conn) checkOutside(cluster string) error {
-	if c.isHoldfast() && infoField(c.info, "master_replid") == infoField(cluster, "master_replid") {
+	if c.isHoldfast() && infotext.Field(c.info, "master_replid") == infotext.Field(cluster, "master_replid") {
 		return refuse("%s is a node or an agent of the cluster itself: name the old Redis", c.address)
 	}
 	return nil
@@ -63,7 +65,7 @@ func (c *conn) login(ctx context.Context, u typed.URL) error {
 		return err
 	}
 	switch {
-	case hasCode(reply, "DENIED"):
+	case errcode.InReply(reply, "DENIED"):
 		return err
 	case bytes.Contains(reply, []byte("without any password configured")):
 		return refuse("it has no password: remove that from the URL")
@@ -82,7 +84,7 @@ func (c *conn) identify(ctx context.Context, u typed.URL) error {
 	switch {
 	case err == nil:
 		c.info = respconn.Text(info)
-	case hasCode(info, "NOAUTH"), hasCode(info, "DENIED"), !keycopy.IsDenied(err): // any other denial concerns only INFO
+	case errcode.InReply(info, "NOAUTH"), errcode.InReply(info, "DENIED"), !keycopy.IsDenied(err): // any other denial concerns only INFO
 		return err
 	}
 	return nil
@@ -91,11 +93,11 @@ func (c *conn) identify(ctx context.Context, u typed.URL) error {
 // isSentinel needs no login at Redis, which looks a command up before it asks for one. Valkey 9 asks first.
 func (c *conn) isSentinel(ctx context.Context) bool {
 	reply, _ := c.do(ctx, "GET", gateKey)
-	if !hasCode(reply, "ERR unknown command") {
+	if !errcode.InReply(reply, "ERR unknown command") {
 		return false
 	}
 	reply, _ = c.do(ctx, "SENTINEL", "MASTERS")
-	return reply != nil && !hasCode(reply, "ERR unknown command")
+	return reply != nil && !errcode.InReply(reply, "ERR unknown command")
 }
 
 func (c *conn) greet(ctx context.Context, s Source) error {
@@ -104,7 +106,7 @@ func (c *conn) greet(ctx context.Context, s Source) error {
 		return sentinelError(c.info)
 	case err != nil:
 		return err
-	case infoField(c.info, "cluster_enabled") == "1" && !c.isHoldfast():
+	case infotext.Field(c.info, "cluster_enabled") == "1" && !c.isHoldfast():
 		return errSharded
 	}
 	if c.protocol == 3 {
@@ -126,9 +128,6 @@ func elementsOf(reply fsm.Reply) []fsm.Reply {
 	}
 	return respconn.Elements(reply)
 }
-
-// hasCode reports whether a reply is an error that begins with a text.
-func hasCode(reply fsm.Reply, text string) bool { return bytes.HasPrefix(reply, []byte("-"+text)) }
 
 // flush sends the added commands. The deadline of ctx also holds for their replies.
 func (c *conn) flush(ctx context.Context) error {
@@ -246,7 +245,7 @@ func (c *conn) transact(ctx context.Context, commands [][][]byte) (fsm.Reply, er
 func (c *conn) write(ctx context.Context, args [][]byte) error {
 	expected := c.gate
 	reply, err := c.transact(ctx, [][][]byte{args})
-	if err == nil && hasCode(reply, "OOM") && c.gate == expected {
+	if err == nil && errcode.InReply(reply, "OOM") && c.gate == expected {
 		reply, err = c.evaluate(ctx, 1, [][][]byte{args})
 	}
 	return cmp.Or(err, errorOf(reply))
@@ -259,7 +258,7 @@ func (c *conn) probe(ctx context.Context, writes bool) error {
 		commands = append(commands, respconn.Args("DEL", probeKey))
 	}
 	reply, err := c.transact(ctx, commands)
-	if err == nil && hasCode(reply, "OOM") {
+	if err == nil && errcode.InReply(reply, "OOM") {
 		if !writes { // the script would
 			return nil
 		}
@@ -269,7 +268,7 @@ func (c *conn) probe(ctx context.Context, writes bool) error {
 		}
 	}
 	for _, one := range append(elementsOf(reply), reply) {
-		if hasCode(one, "CROSSSLOT") || hasCode(one, "ERR CROSSSLOT") || hasCode(one, "MOVED") {
+		if errcode.InReply(one, "CROSSSLOT") || errcode.InReply(one, "ERR CROSSSLOT") || errcode.InReply(one, "MOVED") {
 			return refuse("it is sharded behind its address, and refuses a transaction with keys of several slots: " +
 				"stop the application and use holdfast import redis")
 		}

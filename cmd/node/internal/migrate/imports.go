@@ -14,6 +14,7 @@ import (
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/retry"
+	"holdfast/internal/ctxtime"
 )
 
 // Import describes a run of holdfast import that writes.
@@ -115,7 +116,7 @@ func (s standing) hasLeft(server keycopy.Server, old standing, dbs []int) bool {
 }
 
 func (i Import) standingOf(ctx context.Context, server keycopy.Server, dbs []int) (s standing, err error) {
-	for since := time.Now(); ; retry.Sleep(ctx, 10*retryInterval) {
+	for since := time.Now(); ; ctxtime.Sleep(ctx, 10*retryInterval) {
 		s, err = readStanding(ctx, server, dbs)
 		if err == nil || retry.IsFinal(err) || ctx.Err() != nil || time.Since(since) > i.Patience {
 			return s, err

@@ -15,6 +15,7 @@ import (
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/retry"
+	"holdfast/internal/ctxtime"
 )
 
 // Migrator is one run of holdfast migrate. It may die at any point. A later one supersedes it: both stores then refuse its writes.
@@ -82,7 +83,7 @@ func (m *Migrator) run(ctx context.Context, attempt func() error) error {
 		}
 		m.hangUp()
 		m.say("%v; retrying", err)
-		retry.Sleep(ctx, 50*time.Millisecond<<min(m.failures, 7))
+		ctxtime.Sleep(ctx, 50*time.Millisecond<<min(m.failures, 7))
 	}
 }
 

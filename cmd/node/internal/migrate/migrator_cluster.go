@@ -14,15 +14,15 @@ import (
 
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/keycopy"
-	"holdfast/cmd/node/internal/retry"
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 )
 
 const replyTimeout = 15 * time.Second // longer than a node waits for a leader
 
 // atCluster runs a command that can be repeated, at the next node if one fails.
 func (m *Migrator) atCluster(ctx context.Context, name string, args ...any) (any, error) {
-	for since := time.Now(); ; retry.Sleep(ctx, retryInterval) {
+	for since := time.Now(); ; ctxtime.Sleep(ctx, retryInterval) {
 		reply, err := m.atNode(ctx, name, args...)
 		switch {
 		case err == nil:

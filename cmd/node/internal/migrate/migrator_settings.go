@@ -11,6 +11,7 @@ import (
 
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/fsm"
+	"holdfast/internal/infotext"
 )
 
 // setting is one that an application may rely on.
@@ -27,7 +28,7 @@ func (m *Migrator) settings(ctx context.Context) ([]setting, error) {
 		s := &all[i]
 		var sourceErr, clusterErr error
 		s.atSource, sourceErr = settingOf(m.atSource(ctx, "CONFIG", "GET", s.name))
-		if policy := infoField(m.server.info, "maxmemory_policy"); s.name == fsm.MaxMemoryPolicySetting && policy != "" {
+		if policy := infotext.Field(m.server.info, "maxmemory_policy"); s.name == fsm.MaxMemoryPolicySetting && policy != "" {
 			s.atSource, sourceErr = policy, nil // hosted services deny CONFIG, but not INFO
 		}
 		s.atCluster, clusterErr = settingOf(m.atCluster(ctx, "CONFIG", "GET", s.name))

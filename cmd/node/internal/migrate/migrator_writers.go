@@ -17,6 +17,7 @@ import (
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/plural"
 	"holdfast/fsm"
+	"holdfast/internal/infotext"
 )
 
 // isWrite reports whether a command, as the source's statistics name it, changes keys. Those in scripts count by themselves.
@@ -168,7 +169,7 @@ const idleSlack = 2
 
 // usedKeys looks for keys that were read or written in the last seconds, which should have been quiet. It cannot see deleted ones.
 func (m *Migrator) usedKeys(ctx context.Context, quiet int64) (signs []string, err error) {
-	if uptime := infoField(m.server.info, "uptime_in_seconds"); uptime != "" { // loading a key resets its idle time
+	if uptime := infotext.Field(m.server.info, "uptime_in_seconds"); uptime != "" { // loading a key resets its idle time
 		quiet = min(quiet, infoNumber(m.server.info, "uptime_in_seconds"))
 	}
 	c, err := m.sourceServer().Connect(ctx)

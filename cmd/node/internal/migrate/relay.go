@@ -18,6 +18,7 @@ import (
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/retry"
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 	"holdfast/resp"
 )
 
@@ -173,7 +174,7 @@ func (r *Relay) admit(ctx context.Context, protocol int) (*conn, error) {
 		if retry.IsFinal(err) {
 			break
 		}
-		retry.Sleep(ctx, retryInterval)
+		ctxtime.Sleep(ctx, retryInterval)
 	}
 	if cause == nil {
 		cause = ctx.Err()
@@ -225,14 +226,14 @@ func (r *Relay) outwait(g gate) error {
 // outwaitHold returns the record once an owner no longer holds commands. It ends a hold that exceeds its limit, because the command
 // that began it may be dead.
 func (r *Relay) outwaitHold(owner string, limit time.Duration) (status.Migration, error) {
-	for since := time.Now(); r.ctx.Err() == nil; retry.Sleep(r.ctx, 2*time.Millisecond) {
+	for since := time.Now(); r.ctx.Err() == nil; ctxtime.Sleep(r.ctx, 2*time.Millisecond) {
 		overdue := ""
 		if time.Since(since) > limit+holdGrace {
 			overdue = owner
 		}
 		switch record, err := r.ask(r.ctx, overdue); {
 		case err != nil:
-			retry.Sleep(r.ctx, retryInterval)
+			ctxtime.Sleep(r.ctx, retryInterval)
 		case record.Owner != owner || record.Phase != status.Holding && record.Phase != status.HoldingBack:
 			return record, nil
 		}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"holdfast/cluster/respconn"
-	"holdfast/cmd/node/internal/retry"
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 	"holdfast/resp"
 )
 
@@ -18,7 +18,7 @@ const blockInterval = 50 * time.Millisecond
 // poll repeats a blocking command, which does not block in a transaction, until it has a result or its time is over.
 func (u upstream) poll(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 	wait, _ := fsm.WaitingTime(call.Args) // the source names the error
-	for since := time.Now(); ; retry.Sleep(ctx, blockInterval) {
+	for since := time.Now(); ; ctxtime.Sleep(ctx, blockInterval) {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}

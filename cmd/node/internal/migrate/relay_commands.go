@@ -11,6 +11,7 @@ import (
 	"holdfast/cluster/respconn"
 	"holdfast/cmd/node/internal/retry"
 	"holdfast/fsm"
+	"holdfast/internal/errcode"
 	"holdfast/resp"
 )
 
@@ -141,7 +142,7 @@ func (r *Relay) runOn(ctx context.Context, c *conn, group []fsm.Request) ([]fsm.
 		return rejected(group, rejection), nil
 	}
 	reply, err := t.run(ctx, c, group)
-	demoted := hasCode(reply, "READONLY") && c.info != "" // a new connection finds the master
+	demoted := errcode.InReply(reply, "READONLY") && c.info != "" // a new connection finds the master
 	if err != nil || demoted {
 		r.drop(c)
 	} else {
@@ -168,7 +169,7 @@ func (t *transaction) run(ctx context.Context, c *conn, group []fsm.Request) (fs
 	t.first = len(commands) - len(t.commands)
 	reply, err := c.transact(ctx, commands)
 	switch {
-	case err != nil || !hasCode(reply, "OOM") || group[0].Watch != 0:
+	case err != nil || !errcode.InReply(reply, "OOM") || group[0].Watch != 0:
 		return reply, err
 	case c.gate != expected:
 		return fsm.NilArray, nil

@@ -10,7 +10,7 @@ import (
 
 	"holdfast/cluster/respconn"
 	"holdfast/cluster/status"
-	"holdfast/cmd/node/internal/retry"
+	"holdfast/internal/ctxtime"
 )
 
 // poll lets an agent without traffic follow the migration. It also fetches its users' rights, because no node sees their commands.
@@ -48,7 +48,7 @@ func (r *Relay) poll() {
 			usedSource = time.Now()
 		}
 		r.closeIdle(idleTime)
-		retry.Sleep(r.ctx, pause)
+		ctxtime.Sleep(r.ctx, pause)
 	}
 	r.closeIdle(0)
 	r.pubsub.close()

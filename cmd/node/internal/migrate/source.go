@@ -18,6 +18,8 @@ import (
 	"holdfast/cmd/node/internal/retry"
 	"holdfast/cmd/node/internal/typed"
 	"holdfast/fsm"
+	"holdfast/internal/errcode"
+	"holdfast/internal/infotext"
 )
 
 // Source is the old Redis. The zero value stands for none.
@@ -113,12 +115,12 @@ func (s Source) dial(ctx context.Context, protocol int) (*conn, error) {
 			return nil, fmt.Errorf("%s is a replica, and its master %s does not answer (%w): %s", replica, address, err, nameMaster)
 		case err != nil:
 			return nil, err
-		case infoField(c.info, "role") != "slave" || c.isHoldfast():
+		case infotext.Field(c.info, "role") != "slave" || c.isHoldfast():
 			return c, nil
 		}
 		c.Close()
 		replica = address
-		address = net.JoinHostPort(infoField(c.info, "master_host"), infoField(c.info, "master_port"))
+		address = net.JoinHostPort(infotext.Field(c.info, "master_host"), infotext.Field(c.info, "master_port"))
 	}
 	return nil, fmt.Errorf("%s is a replica, and so are its masters: %s", replica, nameMaster)
 }
@@ -148,7 +150,7 @@ func (s Source) askSentinel(ctx context.Context, address string) (string, error)
 	defer c.Close()
 	ask := func() (fsm.Reply, error) { return c.do(ctx, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", s.master) }
 	reply, err := ask()
-	if hasCode(reply, "NOAUTH") {
+	if errcode.InReply(reply, "NOAUTH") {
 		login := s.URL
 		if s.sentinelPassword != "" {
 			login = typed.URL{Password: s.sentinelPassword}
@@ -157,7 +159,7 @@ func (s Source) askSentinel(ctx context.Context, address string) (string, error)
 		if err == nil {
 			reply, err = ask()
 		}
-		if hasCode(reply, "NOAUTH") && retry.IsFinal(err) {
+		if errcode.InReply(reply, "NOAUTH") && retry.IsFinal(err) {
 			return "", refuse("it wants a password of its own: end the URL with ?%sPASSWORD", sentinelPassword)
 		}
 	}
@@ -194,14 +196,7 @@ func (s Source) open(ctx context.Context, address string, protocol int) (*conn, 
 	return c, nil
 }
 
-// infoField returns a value from the reply to INFO, or "".
-func infoField(info, name string) string {
-	_, rest, _ := strings.Cut(info, "\n"+name+":")
-	value, _, _ := strings.Cut(rest, "\r")
-	return value
-}
-
 func infoNumber(info, name string) int64 {
-	n, _ := strconv.ParseInt(infoField(info, name), 10, 64)
+	n, _ := strconv.ParseInt(infotext.Field(info, name), 10, 64)
 	return n
 }

@@ -7,7 +7,7 @@ import (
 
 	"holdfast/cluster/status"
 	"holdfast/cmd/node/internal/plural"
-	"holdfast/cmd/node/internal/retry"
+	"holdfast/internal/ctxtime"
 )
 
 // Start checks both sides, copies all keys, and then those that were written meanwhile.
@@ -42,7 +42,7 @@ func (m *Migrator) Start(ctx context.Context) error {
 // follow copies what agents write for as long as Follow asks for it.
 func (m *Migrator) follow(ctx context.Context) error {
 	for m.Follow {
-		retry.Sleep(ctx, time.Second)
+		ctxtime.Sleep(ctx, time.Second)
 		if err := m.drain(ctx); err != nil {
 			return err
 		}

@@ -3,6 +3,8 @@ package retry
 import (
 	"context"
 	"time"
+
+	"holdfast/internal/ctxtime"
 )
 
 const pollInterval = 25 * time.Millisecond
@@ -13,7 +15,7 @@ func Poll(ctx context.Context, limit time.Duration, check func() error) error {
 	defer cancel()
 	for {
 		err := check()
-		if err == nil || IsFinal(err) || !Sleep(ctx, pollInterval) {
+		if err == nil || IsFinal(err) || !ctxtime.Sleep(ctx, pollInterval) {
 			return err
 		}
 	}

@@ -1,20 +1,7 @@
-// Package retry has what loops that try again share: the pause between attempts, and the mark of an error that ends them.
+// Package retry has what loops that try again share: polling, and the mark of an error that ends them.
 package retry
 
-import (
-	"context"
-	"errors"
-	"time"
-)
-
-// Sleep waits for a time or until ctx ends, and reports whether ctx is still alive.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
+import "errors"
 
 // Final marks an error as one that another attempt would repeat.
 func Final(err error) error { return finalError{err} }

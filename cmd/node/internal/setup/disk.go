@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"holdfast/cluster/storage"
+	"holdfast/internal/atomicfile"
 )
 
 const folderMode = 0o700
@@ -69,21 +69,8 @@ func checksum(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)
 
 // writeFile replaces a file at once and durably. Only its owner may read it.
 func writeFile(path string, data []byte) error {
-	dir := filepath.Dir(path)
-	if err := os.MkdirAll(dir, folderMode); err != nil {
+	if err := os.MkdirAll(filepath.Dir(path), folderMode); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(dir, ".partial-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	_, err = f.Write(data)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return err
-	}
-	return storage.SystemFS{}.SyncDir(dir)
+	return atomicfile.Write(path, data)
 }

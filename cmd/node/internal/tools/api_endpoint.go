@@ -10,12 +10,12 @@ import (
 	"net/http"
 	"net/url"
 	"path"
-	"strings"
 
 	"github.com/gomodule/redigo/redis"
 
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/internal/infotext"
 )
 
 // endpoint is an HTTP port.
@@ -118,7 +118,7 @@ type serverInfo struct {
 }
 
 func askServerInfo(ctx context.Context, node keycopy.Server) (serverInfo, error) {
-	info := serverInfo{fields: map[string]string{}}
+	var info serverInfo
 	node.Dial = func(ctx context.Context, _ string) (net.Conn, error) {
 		c, err := keycopy.Dial(ctx, node.URLs[0], node.TLS)
 		if err == nil {
@@ -136,10 +136,7 @@ func askServerInfo(ctx context.Context, node keycopy.Server) (serverInfo, error)
 	if err != nil {
 		return info, fmt.Errorf("ask %s for its HTTP port: %s", node.URLs[0].Address, inert(err.Error()))
 	}
-	for line := range strings.Lines(text) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		info.fields[name] = value
-	}
+	info.fields = infotext.Fields(text)
 	return info, nil
 }
 

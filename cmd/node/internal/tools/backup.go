@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -16,11 +15,11 @@ import (
 	"github.com/alecthomas/kong"
 	"github.com/mattn/go-isatty"
 
-	"holdfast/cluster/storage"
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/plural"
 	"holdfast/cmd/node/transfer"
 	"holdfast/fsm"
+	"holdfast/internal/atomicfile"
 )
 
 // backupCommand writes a backup to a file or to standard output.
@@ -99,33 +98,17 @@ func (b *backupCommand) toFile(ctx context.Context) (keys int, size int64, err e
 	if old, err := os.Stat(b.File); err == nil && !old.Mode().IsRegular() {
 		return 0, 0, fmt.Errorf("%s is not a regular file: name one, or - for standard output", b.File)
 	}
-	temp, err := os.CreateTemp(filepath.Dir(b.File), "."+filepath.Base(b.File)+".*")
-	if err != nil {
-		return 0, 0, err
-	}
-	defer func() {
-		temp.Close()
-		if err != nil {
-			os.Remove(temp.Name())
+	err = atomicfile.Replace(b.File, func(temp *os.File) error {
+		if err := b.fetch(ctx, temp); err != nil {
+			return err
 		}
-	}()
-	if err := b.fetch(ctx, temp); err != nil {
-		return 0, 0, err
-	}
-	if _, err := temp.Seek(0, io.SeekStart); err != nil {
-		return 0, 0, err
-	}
-	keys, size, err = b.check(ctx, temp)
-	if err != nil {
-		return 0, 0, err
-	}
-	if err := temp.Sync(); err != nil {
-		return 0, 0, err
-	}
-	if err := os.Rename(temp.Name(), b.File); err != nil {
-		return 0, 0, err
-	}
-	return keys, size, syncDir(filepath.Dir(b.File))
+		if _, err := temp.Seek(0, io.SeekStart); err != nil {
+			return err
+		}
+		keys, size, err = b.check(ctx, temp)
+		return err
+	})
+	return keys, size, err
 }
 
 func (b *backupCommand) fetch(ctx context.Context, out io.Writer) error {
@@ -187,6 +170,3 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	c.bytes += int64(n)
 	return n, err
 }
-
-// syncDir makes a new file name durable.
-func syncDir(path string) error { return storage.SystemFS{}.SyncDir(path) }

@@ -18,6 +18,7 @@ import (
 	"holdfast/cluster"
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/typed"
+	"holdfast/internal/atomicfile"
 )
 
 // recoverCommand makes a new cluster of a stopped node that is left of a lost one.
@@ -241,5 +242,5 @@ func replaceSecret(file, old string) error {
 	if err := cli.MakeSecret(slog.New(slog.DiscardHandler), file); err != nil {
 		return fmt.Errorf("make a new secret: %w", err)
 	}
-	return syncDir(filepath.Dir(file))
+	return atomicfile.SyncDir(filepath.Dir(file))
 }
