@@ -14,8 +14,8 @@ import (
 // first, at whichever node it is.
 type waiters struct {
 	waiting   map[watchID]*waiter
-	byKey     map[awaitedKey]*container.Tree[*waiter] // in the order in which they came
-	byOrigin  map[uint64]int                          // their number
+	byKey     map[awaitedKey]container.Sorted[*waiter] // in the order in which they came
+	byOrigin  map[uint64]int                           // their number
 	deadlines container.Heap[*waiter]
 	arrivals  uint64
 	quota     originQuota
@@ -118,7 +118,7 @@ var ErrTooManyWaiters = NewError("ERR", "too many clients wait already")
 func newWaiters(rollback *rollbackLog) *waiters {
 	return &waiters{
 		waiting:    map[watchID]*waiter{},
-		byKey:      map[awaitedKey]*container.Tree[*waiter]{},
+		byKey:      map[awaitedKey]container.Sorted[*waiter]{},
 		byOrigin:   map[uint64]int{},
 		served:     map[watchID]ServedWaiter{},
 		changedSet: map[awaitedKey]struct{}{},

@@ -35,14 +35,14 @@ func (d *database) delete(hash uint64, key []byte, epoch uint32) (old slot) {
 }
 
 func (d *database) addTimed(s slot) {
-	if !s.missing() && s.fieldDeadlines() != nil {
+	if !s.missing() && fieldDeadlinesOf(s.object) != nil {
 		d.timedHashes.Add(timedHash{s.hash, s.object})
 	}
 }
 
 // removeTimed takes a hash out of the heap. One whose command was ended before updateFieldDeadlines may not be in it yet.
 func (d *database) removeTimed(s slot) {
-	if !s.missing() && s.fieldDeadlines() != nil && s.fieldDeadlines().heapPos >= 0 {
+	if !s.missing() && fieldDeadlinesOf(s.object) != nil && fieldDeadlinesOf(s.object).heapPos >= 0 {
 		d.timedHashes.Remove(timedHash{s.hash, s.object})
 	}
 }
@@ -59,7 +59,7 @@ func (d *database) own(hash uint64, key []byte, epoch uint32) *slot {
 	old := *s
 	s.object, s.shared = old.object.clone(), false
 	d.rollback.replaced(d, old, *s)
-	if s.fieldDeadlines() != nil {
+	if fieldDeadlinesOf(s.object) != nil {
 		d.timedHashes.Replace(timedHash{hash, old.object}, timedHash{hash, s.object})
 	}
 	return s
@@ -123,7 +123,7 @@ func (d *database) restoreValue(s slot, v value) {
 
 // updateFieldDeadlines must be called after a change of a hash's fields. It updates the hash's place in the heap.
 // own must have returned the slot.
-func (d *database) updateFieldDeadlines(s slot, h *hash) {
+func updateFieldDeadlines(d *database, s slot, h *hash) {
 	timed := timedHash{s.hash, s.object}
 	switch t := h.deadlines; {
 	case t == nil:

@@ -17,10 +17,8 @@ func (s *slot) key() string      { return s.object.key() }
 func (s *slot) keyBytes() []byte { return s.object.keyBytes() }
 func (s *slot) value() value     { return s.object.value() }
 
-// fieldDeadlines returns the deadlines of a hash's fields, or nil if there are none.
-func (s *slot) fieldDeadlines() *fieldDeadlines { return s.object.fieldDeadlines() }
-
-func (o *object) fieldDeadlines() *fieldDeadlines {
+// fieldDeadlinesOf returns the deadlines of a hash's fields, or nil if there are none.
+func fieldDeadlinesOf(o *object) *fieldDeadlines {
 	if o.isBoxed {
 		if h, ok := o.box().value.(*hash); ok {
 			return h.deadlines
@@ -32,7 +30,7 @@ func (o *object) fieldDeadlines() *fieldDeadlines {
 // expiry returns when the key expires: at its deadline, or together with the last field of a hash. 0 means
 // never.
 func (s *slot) expiry() Millis {
-	if t := s.fieldDeadlines(); t != nil && t.latest != 0 && (s.deadline == 0 || t.latest < s.deadline) {
+	if t := fieldDeadlinesOf(s.object); t != nil && t.latest != 0 && (s.deadline == 0 || t.latest < s.deadline) {
 		return t.latest
 	}
 	return s.deadline
@@ -45,7 +43,7 @@ type timedHash struct {
 }
 
 func (a timedHash) Before(b timedHash) bool {
-	at, bt := a.object.fieldDeadlines().earliest, b.object.fieldDeadlines().earliest
+	at, bt := fieldDeadlinesOf(a.object).earliest, fieldDeadlinesOf(b.object).earliest
 	switch {
 	case at != bt:
 		return at < bt
@@ -55,4 +53,4 @@ func (a timedHash) Before(b timedHash) bool {
 	return a.object.key() < b.object.key()
 }
 
-func (a timedHash) HeapIndex() *int32 { return &a.object.fieldDeadlines().heapPos }
+func (a timedHash) HeapIndex() *int32 { return &fieldDeadlinesOf(a.object).heapPos }

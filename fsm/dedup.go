@@ -19,13 +19,13 @@ type dedupTable struct {
 // that is sent again is answered from here.
 type origin struct {
 	nodeID   string
-	id       uint64                      // of the node's incarnation: the index of the entry that registered it
-	nonce    uint64                      // chosen by the node at its start
-	lowWater uint64                      // the node has the replies to all requests up to this number
-	replies  []savedReply                // by seq, all above lowWater
-	late     *container.Tree[savedReply] // those that belong far before the end of replies, or nil: see save
-	bytes    int                         // of replies
-	total    *int                        // dedupTable.bytes
+	id       uint64                       // of the node's incarnation: the index of the entry that registered it
+	nonce    uint64                       // chosen by the node at its start
+	lowWater uint64                       // the node has the replies to all requests up to this number
+	replies  []savedReply                 // by seq, all above lowWater
+	late     container.Sorted[savedReply] // those that belong far before the end of replies, or nil: see save
+	bytes    int                          // of replies
+	total    *int                         // dedupTable.bytes
 }
 
 // savedOverhead is what a saved reply takes beside its bytes.

@@ -21,7 +21,7 @@ func BenchmarkHashMemory(b *testing.B) {
 						key := fmt.Appendf(nil, "hash:%06d", i/size)
 						h, _ := getOrCreate(&tx, key, newHash)
 						h.set(hashField{fmt.Appendf(nil, "field:%06d", i%size), fmt.Appendf(nil, "value:%010d", i), deadline})
-						tx.finishHash(key, h)
+						h.finish(&tx, key)
 					}
 					b.ReportMetric(float64(heapBytes()-before)/fields, "B/field")
 					runtime.KeepAlive(m)

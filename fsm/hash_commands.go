@@ -114,12 +114,12 @@ func hset(tx *Tx, args [][]byte, name string) (added int, err error) {
 		return 0, err
 	}
 	for i := 2; i < len(args); i += 2 {
-		if tx.setField(args[1], h, hashField{name: args[i], value: args[i+1]}) {
+		if h.setField(tx, args[1], hashField{name: args[i], value: args[i+1]}) {
 			added++
 		}
 	}
 	tx.changed(hashEvent, "hset", args[1])
-	tx.finishHash(args[1], h)
+	h.finish(tx, args[1])
 	return added, nil
 }
 
@@ -140,7 +140,7 @@ func hget(tx *Tx, key, name []byte) (f hashField, ok bool, err error) {
 	if err != nil || !ok {
 		return f, false, err
 	}
-	f, ok = tx.liveField(h, name)
+	f, ok = h.liveField(tx, name)
 	return f, ok, nil
 }
 
@@ -150,9 +150,9 @@ func hput(tx *Tx, key []byte, f hashField, event string) error {
 	if err != nil {
 		return err
 	}
-	tx.setField(key, h, f)
+	h.setField(tx, key, f)
 	tx.changed(hashEvent, event, key)
-	tx.finishHash(key, h)
+	h.finish(tx, key)
 	return nil
 }
 
@@ -163,14 +163,14 @@ func hdelCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	deleted := 0
 	for _, name := range args[2:] {
-		if tx.deleteField(args[1], h, name) {
+		if h.deleteField(tx, args[1], name) {
 			deleted++
 		}
 	}
 	if deleted > 0 {
 		tx.changed(hashEvent, "hdel", args[1])
 	}
-	tx.finishHash(args[1], h)
+	h.finish(tx, args[1])
 	return Int(int64(deleted)), nil
 }
 
@@ -202,7 +202,7 @@ func hmgetCommand(tx *Tx, args [][]byte) (Reply, error) {
 	for _, name := range args[2:] {
 		if !there {
 			b.Nil()
-		} else if f, ok := tx.liveField(h, name); ok {
+		} else if f, ok := h.liveField(tx, name); ok {
 			b.Bulk(f.value)
 		} else {
 			b.Nil()
@@ -216,7 +216,7 @@ func hlenCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil || !ok {
 		return Int(0), err
 	}
-	return Int(int64(tx.liveCount(h))), nil
+	return Int(int64(h.liveCount(tx))), nil
 }
 
 func hgetallCommand(tx *Tx, args [][]byte) (Reply, error) {
@@ -229,8 +229,8 @@ func hgetallCommand(tx *Tx, args [][]byte) (Reply, error) {
 		b.Map(0)
 		return b.Reply(), nil
 	}
-	b.Map(tx.liveCount(h))
-	for f := range tx.liveFields(h) {
+	b.Map(h.liveCount(tx))
+	for f := range h.liveFields(tx) {
 		b.Bulk(f.name)
 		b.Bulk(f.value)
 	}
@@ -251,8 +251,8 @@ func eachField(tx *Tx, key []byte, part func(hashField) []byte) (Reply, error) {
 		return EmptyArray, err
 	}
 	var b Builder
-	b.Array(tx.liveCount(h))
-	for f := range tx.liveFields(h) {
+	b.Array(h.liveCount(tx))
+	for f := range h.liveFields(tx) {
 		b.Bulk(part(f))
 	}
 	return b.Reply(), nil
@@ -352,7 +352,7 @@ func hrandfieldCommand(tx *Tx, args [][]byte) (Reply, error) {
 	case !ok:
 		return Nil, nil
 	}
-	fields, n := tx.liveByRank(h, o.counted)
+	fields, n := h.liveByRank(tx, o.counted)
 	if !o.counted {
 		return Bulk(fields(tx.Rand().IntN(n)).name), nil
 	}

@@ -104,7 +104,7 @@ func (h *hash) deleteExpired(now Millis, most int) (reaped int) {
 }
 
 // liveField returns the field with a name, if it has not expired.
-func (tx *Tx) liveField(h *hash, name []byte) (f hashField, ok bool) {
+func (h *hash) liveField(tx *Tx, name []byte) (f hashField, ok bool) {
 	tx.chargeSearch(h.shape())
 	f, ok = h.get(name)
 	if !ok || tx.passed(f.deadline) {
@@ -114,7 +114,7 @@ func (tx *Tx) liveField(h *hash, name []byte) (f hashField, ok bool) {
 }
 
 // liveFields visits the fields that have not expired.
-func (tx *Tx) liveFields(h *hash) iter.Seq[hashField] {
+func (h *hash) liveFields(tx *Tx) iter.Seq[hashField] {
 	return func(yield func(hashField) bool) {
 		for f := range h.all() {
 			if !tx.passed(f.deadline) && !yield(f) {
@@ -125,13 +125,13 @@ func (tx *Tx) liveFields(h *hash) iter.Seq[hashField] {
 }
 
 // liveCount counts the fields that have not expired.
-func (tx *Tx) liveCount(h *hash) int {
+func (h *hash) liveCount(tx *Tx) int {
 	switch {
 	case h.deadlines == nil || h.deadlines.earliest > tx.horizon():
 		return h.len()
 	case h.tree == nil:
 		n := 0
-		for range tx.liveFields(h) {
+		for range h.liveFields(tx) {
 			n++
 		}
 		return n
@@ -143,11 +143,11 @@ func (tx *Tx) liveCount(h *hash) int {
 
 // liveByRank returns the number n of fields that have not expired, and a function that returns
 // them by rank from 0 to n-1. often makes the function fast for many calls.
-func (tx *Tx) liveByRank(h *hash, often bool) (byRank func(rank int) hashField, n int) {
-	n = tx.liveCount(h)
+func (h *hash) liveByRank(tx *Tx, often bool) (byRank func(rank int) hashField, n int) {
+	n = h.liveCount(tx)
 	switch {
 	case n < h.len():
-		live := slices.Collect(tx.liveFields(h))
+		live := slices.Collect(h.liveFields(tx))
 		return func(rank int) hashField { return live[rank] }, n
 	case often:
 		return h.byRank(), n
@@ -156,7 +156,7 @@ func (tx *Tx) liveByRank(h *hash, often bool) (byRank func(rank int) hashField, 
 }
 
 // setField sets a field of a hash that the command is changing, and reports whether it is new.
-func (tx *Tx) setField(key []byte, h *hash, f hashField) (added bool) {
+func (h *hash) setField(tx *Tx, key []byte, f hashField) (added bool) {
 	before := h.shape()
 	old, replaced := h.set(f)
 	tx.chargeChange(before, h.shape())
@@ -165,13 +165,13 @@ func (tx *Tx) setField(key []byte, h *hash, f hashField) (added bool) {
 
 // deleteField deletes a field of a hash that the command is changing, and reports whether it
 // existed.
-func (tx *Tx) deleteField(key []byte, h *hash, name []byte) bool {
-	old, ok := tx.removeField(h, name)
+func (h *hash) deleteField(tx *Tx, key []byte, name []byte) bool {
+	old, ok := h.removeField(tx, name)
 	return ok && !tx.wasExpired(key, old)
 }
 
 // removeField is hash.delete for a command.
-func (tx *Tx) removeField(h *hash, name []byte) (old Millis, ok bool) {
+func (h *hash) removeField(tx *Tx, name []byte) (old Millis, ok bool) {
 	before := h.shape()
 	old, ok = h.delete(name)
 	tx.chargeChange(before, h.shape())
@@ -189,21 +189,21 @@ func (tx *Tx) wasExpired(key []byte, deadline Millis) bool {
 	return true
 }
 
-// finishHash must be called after a command has changed a hash. It updates the hash's place
+// finish must be called after a command has changed a hash. It updates the hash's place
 // among the deadlines and deletes the key if no field is left.
-func (tx *Tx) finishHash(key []byte, h *hash) {
+func (h *hash) finish(tx *Tx, key []byte) {
 	if h.deadlines != nil {
 		tx.chargeSearch(h.shape())
 		d := tx.m.dbs[tx.db]
-		d.updateFieldDeadlines(d.keys.get(hashOf(key), key), h)
+		updateFieldDeadlines(d, d.keys.get(hashOf(key), key), h)
 	}
 	tx.deleteIfEmpty(key, h.len())
 }
 
-// liveHash returns a hash of only the fields that have not expired.
-func (tx *Tx) liveHash(h *hash) *hash {
+// live returns a hash of only the fields that have not expired.
+func (h *hash) live(tx *Tx) *hash {
 	live := newHash()
-	for f := range tx.liveFields(h) {
+	for f := range h.liveFields(tx) {
 		live.set(f)
 	}
 	if live.deadlines != nil {

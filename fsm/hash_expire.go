@@ -112,7 +112,7 @@ func hexpireCommand(name string, unit Millis, absolute bool) Handler {
 		h, _, _ := edit[*hash](tx, args[1])
 		var c fieldChanges
 		reply := fieldReplies(names, func(name []byte) int {
-			f, ok := tx.liveField(h, name)
+			f, ok := h.liveField(tx, name)
 			switch {
 			case !ok:
 				return noSuchField
@@ -134,7 +134,7 @@ type fieldChanges struct{ changed, deleted int }
 // has passed, the field is deleted.
 func (c *fieldChanges) setDeadline(tx *Tx, h *hash, name, value []byte, deadline Millis) int {
 	if deadline != 0 && deadline <= tx.horizon() {
-		tx.removeField(h, name)
+		h.removeField(tx, name)
 		c.deleted++
 		return fieldHasExpired
 	}
@@ -152,7 +152,7 @@ func (c *fieldChanges) finish(tx *Tx, key []byte, h *hash, event string) {
 	case c.changed > 0:
 		tx.changed(hashEvent, event, key)
 	}
-	tx.finishHash(key, h)
+	h.finish(tx, key)
 }
 
 // httlCommand returns the handler of HTTL or a similar command.
@@ -166,7 +166,7 @@ func httlCommand(unit Millis, absolute bool) Handler {
 		if absolute {
 			base = 0
 		}
-		return tx.expiringFields(h, args[2:], func(_, _ []byte, deadline Millis) int {
+		return expiringFields(tx, h, args[2:], func(_, _ []byte, deadline Millis) int {
 			return int((deadline - base + unit - 1) / unit)
 		})
 	}
@@ -178,7 +178,7 @@ func hpersistCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return nil, err
 	}
 	var c fieldChanges
-	reply, err := tx.expiringFields(h, args[2:], func(name, value []byte, _ Millis) int {
+	reply, err := expiringFields(tx, h, args[2:], func(name, value []byte, _ Millis) int {
 		return c.setDeadline(tx, h, name, value, 0)
 	})
 	if ok && err == nil {
@@ -189,7 +189,7 @@ func hpersistCommand(tx *Tx, args [][]byte) (Reply, error) {
 
 // expiringFields parses "FIELDS n field ..." and replies with one integer per field: the result of visit if the
 // field has a deadline, or else the code for why it has none. h is nil if the key does not exist.
-func (tx *Tx) expiringFields(h *hash, args [][]byte, visit func(name, value []byte, deadline Millis) int) (Reply, error) {
+func expiringFields(tx *Tx, h *hash, args [][]byte, visit func(name, value []byte, deadline Millis) int) (Reply, error) {
 	names, err := fieldsArg(args, badFieldCount)
 	switch {
 	case err != nil:
@@ -198,7 +198,7 @@ func (tx *Tx) expiringFields(h *hash, args [][]byte, visit func(name, value []by
 		return noFields(names), nil
 	}
 	return fieldReplies(names, func(name []byte) int {
-		f, ok := tx.liveField(h, name)
+		f, ok := h.liveField(tx, name)
 		switch {
 		case !ok:
 			return noSuchField

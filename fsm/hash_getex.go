@@ -32,7 +32,7 @@ func hgetdelCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	var c fieldChanges
 	reply := fieldValues(tx, h, there, names, func(f hashField) {
-		tx.removeField(h, f.name)
+		h.removeField(tx, f.name)
 		c.deleted++
 	})
 	if there {
@@ -49,7 +49,7 @@ func fieldValues(tx *Tx, h *hash, there bool, names [][]byte, visit func(f hashF
 	for _, name := range names {
 		f, ok := hashField{}, false
 		if there {
-			f, ok = tx.liveField(h, name)
+			f, ok = h.liveField(tx, name)
 		}
 		if !ok {
 			b.Nil()
@@ -181,7 +181,7 @@ func hsetexCommand(tx *Tx, args [][]byte) (Reply, error) {
 		for i := 0; i < len(o.pairs); i += 2 {
 			exists := false
 			if there {
-				_, exists = tx.liveField(h, o.pairs[i])
+				_, exists = h.liveField(tx, o.pairs[i])
 			}
 			if exists != o.fxx {
 				return Int(0), nil
@@ -196,14 +196,14 @@ func hsetexCommand(tx *Tx, args [][]byte) (Reply, error) {
 	for i := 0; i < len(o.pairs); i += 2 {
 		f := hashField{o.pairs[i], o.pairs[i+1], o.deadline}
 		if o.keepTTL {
-			old, _ := tx.liveField(h, f.name)
+			old, _ := h.liveField(tx, f.name)
 			f.deadline = old.deadline
 		}
-		tx.setField(args[1], h, f)
+		h.setField(tx, args[1], f)
 		switch {
 		case !o.hasExpiry:
 		case f.deadline <= tx.horizon():
-			tx.removeField(h, f.name)
+			h.removeField(tx, f.name)
 			c.deleted++
 		default:
 			c.changed++

@@ -27,7 +27,7 @@ func dumpCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	v := s.value()
 	if h, ok := v.(*hash); ok && h.deadlines != nil && tx.passed(h.deadlines.earliest) {
-		v = tx.liveHash(h)
+		v = h.live(tx)
 	}
 	return Bulk(dumpOf(v)), nil
 }

@@ -261,7 +261,7 @@ func (tx *Tx) resolvePattern(pattern, element []byte) (v []byte, ok bool) {
 	if !ok {
 		return nil, false
 	}
-	f, ok := tx.liveField(h, []byte(field))
+	f, ok := h.liveField(tx, []byte(field))
 	return f.value, ok
 }
 

@@ -48,7 +48,7 @@ func (d *database) nextKey() Millis {
 // nextField returns the earliest deadline of all fields, and 0 without one.
 func (d *database) nextField() Millis {
 	if h, ok := d.timedHashes.First(); ok {
-		return h.object.fieldDeadlines().earliest
+		return fieldDeadlinesOf(h.object).earliest
 	}
 	return 0
 }
@@ -66,7 +66,7 @@ func (m *Machine) reapFields(db int, first timedHash, most int) int {
 		m.reportExpiredKey(db, s)
 		return reaped
 	}
-	d.updateFieldDeadlines(s, h)
+	updateFieldDeadlines(d, s, h)
 	d.keys.recount(s.object)
 	m.reportExpiredFields(db, s.key())
 	m.fieldsLost(db, s)

@@ -115,7 +115,7 @@ func (tx *Tx) chargeScans(searches, size int) {
 }
 
 // chargeSeek charges a script for finding the place of an id in a stream.
-func (tx *Tx) chargeSeek(s *stream, id streamID) {
+func (s *stream) chargeSeek(tx *Tx, id streamID) {
 	if tx.hasSupplements() {
 		tx.charge(seekWork * s.elementsBeside(id))
 	}

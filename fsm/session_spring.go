@@ -85,7 +85,7 @@ func (m *Machine) endAsSpringDoes(db int, rule *session.Rule, s slot) bool {
 	s = *d.own(s.hash, key, m.epoch)
 	h = s.value().(*hash)
 	h.set(hashField{name: []byte(rule.Ended), value: zero})
-	d.updateFieldDeadlines(s, h)
+	updateFieldDeadlines(d, s, h)
 	d.keys.recount(s.object)
 	if s.deadline == 0 || s.deadline > m.clock+springGrace {
 		d.setDeadline(s.hash, key, m.clock+springGrace, m.epoch)

@@ -16,7 +16,7 @@ func union(tx *Tx, sets []*set, visit func(m []byte) bool) {
 		}
 		before := sets[:i]
 		tx.supplement(elementWork * s.n * len(before))
-		tx.chargeSearches(s.n, before)
+		chargeSearches(tx, s.n, before)
 		more := true
 		s.each(func(m []byte) bool {
 			if !inAny(before, m) {
@@ -50,7 +50,7 @@ func inAny(sets []*set, m []byte) bool {
 }
 
 // chargeSearches charges a script for looking up some members in each of the sets.
-func (tx *Tx) chargeSearches(members int, sets []*set) {
+func chargeSearches(tx *Tx, members int, sets []*set) {
 	for _, s := range sets {
 		if s != nil {
 			tx.chargeScans(members, s.n)
@@ -65,7 +65,7 @@ func intersection(tx *Tx, sets []*set, visit func(m []byte) bool) {
 	sets = slices.Clone(sets)
 	slices.SortStableFunc(sets, func(a, b *set) int { return a.n - b.n })
 	tx.visits(sets[0].n * len(sets))
-	tx.chargeSearches(sets[0].n, sets[1:])
+	chargeSearches(tx, sets[0].n, sets[1:])
 	sets[0].each(func(m []byte) bool {
 		for _, s := range sets[1:] {
 			if !s.has(m) {
@@ -90,12 +90,12 @@ func difference(tx *Tx, sets []*set, visit func(m []byte) bool) {
 	if sets[0].n*len(others) > members {
 		others = merged(tx, others)
 	}
-	tx.chargeSearches(sets[0].n, others)
+	chargeSearches(tx, sets[0].n, others)
 	sets[0].each(func(m []byte) bool { return inAny(others, m) || visit(m) })
 }
 
 // setsAt returns the sets at some keys. A set is nil if there is no key.
-func (tx *Tx) setsAt(keys [][]byte) ([]*set, error) {
+func setsAt(tx *Tx, keys [][]byte) ([]*set, error) {
 	sets := make([]*set, len(keys))
 	for i, key := range keys {
 		s, ok, err := get[*set](tx, key)
@@ -111,7 +111,7 @@ func (tx *Tx) setsAt(keys [][]byte) ([]*set, error) {
 
 func setOperation(op operation) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
-		sets, err := tx.setsAt(args[1:])
+		sets, err := setsAt(tx, args[1:])
 		if err != nil {
 			return nil, err
 		}
@@ -130,7 +130,7 @@ func setOperation(op operation) Handler {
 
 func setStore(event string, op operation) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
-		sets, err := tx.setsAt(args[2:])
+		sets, err := setsAt(tx, args[2:])
 		if err != nil {
 			return nil, err
 		}
@@ -165,7 +165,7 @@ func sintercardCommand(tx *Tx, args [][]byte) (Reply, error) {
 			return nil, NewError("ERR", "LIMIT can't be negative")
 		}
 	}
-	sets, err := tx.setsAt(args[2 : 2+n])
+	sets, err := setsAt(tx, args[2:2+n])
 	if err != nil {
 		return nil, err
 	}

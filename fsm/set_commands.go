@@ -48,7 +48,7 @@ func saddCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	added := 0
 	for _, m := range args[2:] {
-		if tx.addMember(s, m) {
+		if s.addMember(tx, m) {
 			added++
 		}
 	}
@@ -59,7 +59,7 @@ func saddCommand(tx *Tx, args [][]byte) (Reply, error) {
 }
 
 // addMember is set.add for a command.
-func (tx *Tx) addMember(s *set, m []byte) bool {
+func (s *set) addMember(tx *Tx, m []byte) bool {
 	before := s.shape()
 	added := s.add(m)
 	tx.chargeChange(before, s.shape())
@@ -68,7 +68,7 @@ func (tx *Tx) addMember(s *set, m []byte) bool {
 
 // removeMember is set.remove. A set of integers then shrinks to the width of those that are left, because otherwise a node that
 // has restored it from a snapshot would count less memory than the others, and evict other keys.
-func (tx *Tx) removeMember(s *set, m []byte) bool {
+func (s *set) removeMember(tx *Tx, m []byte) bool {
 	before := s.shape()
 	removed := s.remove(m)
 	tx.chargeChange(before, s.shape())
@@ -93,7 +93,7 @@ func sremCommand(tx *Tx, args [][]byte) (Reply, error) {
 	s, _, _ = edit[*set](tx, args[1])
 	removed := 0
 	for _, m := range args[2:] {
-		if tx.removeMember(s, m) {
+		if s.removeMember(tx, m) {
 			removed++
 		}
 	}
@@ -149,11 +149,11 @@ func smoveCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return nil, errOOM
 	}
 	source, _, _ = edit[*set](tx, args[1])
-	tx.removeMember(source, args[3])
+	source.removeMember(tx, args[3])
 	tx.changed(setEvent, "srem", args[1])
 	tx.deleteIfEmpty(args[1], source.n)
 	target, _ := getOrCreate(tx, args[2], newSet)
-	if tx.addMember(target, args[3]) {
+	if target.addMember(tx, args[3]) {
 		tx.changed(setEvent, "sadd", args[2])
 	}
 	return Int(1), nil
@@ -186,7 +186,7 @@ func spopCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	for range n {
 		m := s.at(tx.Rand().IntN(s.n))
-		tx.removeMember(s, m)
+		s.removeMember(tx, m)
 		b.Bulk(m)
 	}
 	tx.changed(setEvent, "spop", args[1])

@@ -166,7 +166,7 @@ func xaddCommand(tx *Tx, args [][]byte) (Reply, error) {
 	s, _ = getOrCreate(tx, args[1], newStream)
 	s.add(id, o.pairs, &tx.m.limits)
 	tx.changed(streamEvent, "xadd", args[1])
-	if o.trims && tx.trim(s, o.trim) > 0 {
+	if o.trims && s.chargedTrim(tx, o.trim) > 0 {
 		tx.changed(streamEvent, "xtrim", args[1])
 	}
 	return BulkString(id.String()), nil
@@ -181,7 +181,7 @@ func xtrimCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil || !ok {
 		return Int(0), err
 	}
-	deleted := tx.trim(s, o.trim)
+	deleted := s.chargedTrim(tx, o.trim)
 	tx.visits(int(deleted))
 	if deleted > 0 {
 		tx.changed(streamEvent, "xtrim", args[1])
@@ -189,13 +189,13 @@ func xtrimCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(deleted), nil
 }
 
-// trim is stream.trim, with a script's charge for going through the first block. To trim by id reads it twice.
-func (tx *Tx) trim(s *stream, t trimming) (deleted int64) {
+// chargedTrim is stream.trim, with a script's charge for going through the first block. To trim by id reads it twice.
+func (s *stream) chargedTrim(tx *Tx, t trimming) (deleted int64) {
 	if t.byID {
-		tx.chargeSeek(s, streamID{})
+		s.chargeSeek(tx, streamID{})
 	}
 	if !t.approx && (t.byID || int64(s.n) > t.maxLen) {
-		tx.chargeSeek(s, streamID{})
+		s.chargeSeek(tx, streamID{})
 	}
 	return s.trim(t)
 }
@@ -232,7 +232,7 @@ func xdelCommand(tx *Tx, args [][]byte) (Reply, error) {
 	deleted := 0
 	for _, id := range ids {
 		tx.charge(s.elementsBeside(id))
-		tx.chargeSeek(s, id)
+		s.chargeSeek(tx, id)
 		if s.delete(id) {
 			deleted++
 			if s.deleted.before(id) {
@@ -280,9 +280,9 @@ func xrangeCommand(backward bool) Handler {
 			return NilArray, nil
 		}
 		if backward {
-			tx.chargeSeek(s, to)
+			s.chargeSeek(tx, to)
 		} else {
-			tx.chargeSeek(s, from)
+			s.chargeSeek(tx, from)
 		}
 		return tx.entriesReply(s.entries(from, to, backward), count), nil
 	}
@@ -336,7 +336,7 @@ func xsetidCommand(tx *Tx, args [][]byte) (Reply, error) {
 	case !ok:
 		return nil, ErrNoSuchKey
 	}
-	tx.chargeSeek(s, lastStreamID)
+	s.chargeSeek(tx, lastStreamID)
 	if newest, ok := s.edge(true); ok {
 		switch {
 		case o.last.before(newest.id):

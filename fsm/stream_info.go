@@ -66,14 +66,14 @@ func xinfoGroupsCommand(tx *Tx, args [][]byte) (Reply, error) {
 		b.Int(int64(s.groups.countConsumers(group)))
 		b.BulkString("pending")
 		b.Int(int64(s.groups.countPending(group)))
-		b.groupProgress(s, group, first)
+		s.writeProgress(&b, group, first)
 		tx.checkReply(&b)
 	}
 	return b.Reply(), nil
 }
 
-// groupProgress writes the three fields that say how far a group is.
-func (b *Builder) groupProgress(s *stream, group streamGroup, first streamID) {
+// writeProgress writes the three fields that say how far a group is.
+func (s *stream) writeProgress(b *Builder, group streamGroup, first streamID) {
 	b.BulkString("last-delivered-id")
 	b.streamID(group.last)
 	b.BulkString("entries-read")
@@ -98,11 +98,11 @@ func xinfoStreamCommand(tx *Tx, args [][]byte) (Reply, error) {
 	var b Builder
 	if len(args) == 3 {
 		b.Map(10)
-		b.streamNumbers(s)
+		s.writeNumbers(&b)
 		b.BulkString("groups")
 		b.Int(int64(s.groups.len()))
-		b.edge(s, "first-entry", false)
-		b.edge(s, "last-entry", true)
+		s.writeEdge(&b, "first-entry", false)
+		s.writeEdge(&b, "last-entry", true)
 		return b.Reply(), nil
 	}
 	if !is(args[3], "FULL") || len(args) != 4 && (len(args) != 6 || !is(args[4], "COUNT")) {
@@ -119,20 +119,20 @@ func xinfoStreamCommand(tx *Tx, args [][]byte) (Reply, error) {
 		}
 	}
 	b.Map(9)
-	b.streamNumbers(s)
+	s.writeNumbers(&b)
 	b.BulkString("entries")
 	b.Append(tx.entriesReply(s.entries(streamID{}, lastStreamID, false), count))
 	b.BulkString("groups")
 	b.Array(s.groups.len())
 	first := s.firstID()
 	for group := range s.groups.all() {
-		b.fullGroup(tx, s, group, first, count)
+		s.writeFullGroup(&b, tx, group, first, count)
 	}
 	return b.Reply(), nil
 }
 
-// streamNumbers writes the seven fields that both forms of XINFO STREAM begin with. Redis has a radix tree.
-func (b *Builder) streamNumbers(s *stream) {
+// writeNumbers writes the seven fields that both forms of XINFO STREAM begin with. Redis has a radix tree.
+func (s *stream) writeNumbers(b *Builder) {
 	b.BulkString("length")
 	b.Int(int64(s.n))
 	b.BulkString("radix-tree-keys")
@@ -149,7 +149,7 @@ func (b *Builder) streamNumbers(s *stream) {
 	b.streamID(s.firstID())
 }
 
-func (b *Builder) edge(s *stream, name string, last bool) {
+func (s *stream) writeEdge(b *Builder, name string, last bool) {
 	b.BulkString(name)
 	if e, ok := s.edge(last); ok {
 		b.streamEntry(&e)
@@ -158,12 +158,12 @@ func (b *Builder) edge(s *stream, name string, last bool) {
 	}
 }
 
-// fullGroup writes a group with its pending entries and consumers, but at most count entries of each.
-func (b *Builder) fullGroup(tx *Tx, s *stream, group streamGroup, first streamID, count int64) {
+// writeFullGroup writes a group with its pending entries and consumers, but at most count entries of each.
+func (s *stream) writeFullGroup(b *Builder, tx *Tx, group streamGroup, first streamID, count int64) {
 	b.Map(7)
 	b.BulkString("name")
 	b.BulkString(group.name)
-	b.groupProgress(s, group, first)
+	s.writeProgress(b, group, first)
 	b.BulkString("pel-count")
 	pending := s.groups.countPending(group)
 	b.Int(int64(pending))

@@ -100,7 +100,7 @@ func xpendingCommand(tx *Tx, args [][]byte) (Reply, error) {
 	case !ok:
 		return nil, errNoGroup(args[1], args[2], "")
 	case len(args) == 3:
-		return tx.pendingSummary(s, group), nil
+		return s.pendingSummary(tx, group), nil
 	}
 	entries := s.groups.pendingIn(group, o.from)
 	if o.consumer != nil {
@@ -134,7 +134,7 @@ func xpendingCommand(tx *Tx, args [][]byte) (Reply, error) {
 
 // pendingSummary answers with the number of pending entries, the first and the last one, and their number for each
 // consumer.
-func (tx *Tx) pendingSummary(s *stream, group streamGroup) Reply {
+func (s *stream) pendingSummary(tx *Tx, group streamGroup) Reply {
 	var b Builder
 	b.Array(4)
 	tx.supplement(2 * pendingWork)
@@ -190,7 +190,7 @@ func (c *claim) take(p pendingEntry, e *streamEntry) bool {
 		return false
 	}
 	if c.consumer.consumerName == nil {
-		c.consumer = c.tx.serves(c.key, c.s, c.group, c.name)
+		c.consumer = c.s.serves(c.tx, c.key, c.group, c.name)
 	}
 	c.tx.charge(pendingWork)
 	p.consumer, p.delivered = c.consumer.consumerName, c.time
@@ -296,7 +296,7 @@ func xclaimCommand(tx *Tx, args [][]byte) (Reply, error) {
 		idle: Millis(idle), time: o.time, retries: o.retries, justID: o.justID}
 	for _, id := range o.ids {
 		tx.charge(s.elementsBeside(id))
-		tx.chargeSeek(s, id)
+		s.chargeSeek(tx, id)
 		p, pending := s.groups.pending.Get(pendingEntry{group: group.number, id: id})
 		e, exists := s.find(id)
 		switch {
@@ -372,7 +372,7 @@ func xautoclaimCommand(tx *Tx, args [][]byte) (Reply, error) {
 	for looked := int64(0); more && looked < attempts*o.count && int64(c.claimed+len(deleted)) < o.count; looked++ {
 		tx.visits(1)
 		tx.charge(s.elementsBeside(p.id) / 4)
-		tx.chargeSeek(s, p.id)
+		s.chargeSeek(tx, p.id)
 		if e, exists := s.find(p.id); exists {
 			c.take(p, &e)
 		} else {

@@ -140,7 +140,7 @@ func (tx *Tx) readStreams(o xreadOptions, anyType bool) (reply Reply, after []st
 			}
 		case "+":
 			if ok {
-				tx.chargeSeek(s, lastStreamID)
+				s.chargeSeek(tx, lastStreamID)
 				if last, ok := s.edge(true); ok {
 					after[i], _ = last.id.previous()
 				}
@@ -156,9 +156,9 @@ func (tx *Tx) readStreams(o xreadOptions, anyType bool) (reply Reply, after []st
 	}
 	var found streamsReply
 	for i, key := range o.keys {
-		if s, ok, _ := get[*stream](tx, key); ok && tx.hasAfter(s, after[i]) {
+		if s, ok, _ := get[*stream](tx, key); ok && s.chargedHasAfter(tx, after[i]) {
 			from, _ := after[i].next()
-			tx.chargeSeek(s, from)
+			s.chargeSeek(tx, from)
 			found.add(tx, key, tx.entriesReply(s.entries(from, lastStreamID, false), o.count))
 		}
 	}
@@ -188,9 +188,9 @@ func (r *streamsReply) reply() Reply {
 	return b.Reply()
 }
 
-// hasAfter is stream.hasAfter, with a script's charge.
-func (tx *Tx) hasAfter(s *stream, id streamID) bool {
-	tx.chargeSeek(s, id)
+// chargedHasAfter is stream.hasAfter, with a script's charge.
+func (s *stream) chargedHasAfter(tx *Tx, id streamID) bool {
+	s.chargeSeek(tx, id)
 	return s.hasAfter(id)
 }
 
@@ -258,9 +258,9 @@ func xreadgroupCommand(tx *Tx, args [][]byte) (Reply, error) {
 		s, _, _ := edit[*stream](tx, key)
 		group, _ := s.groups.group(o.group)
 		if after[i] != newEntries {
-			found.add(tx, key, tx.history(s, tx.serves(key, s, group, o.consumer), after[i], o.count))
-		} else if tx.hasAfter(s, group.last) {
-			found.add(tx, key, tx.deliver(s, group, tx.serves(key, s, group, o.consumer), o))
+			found.add(tx, key, s.history(tx, s.serves(tx, key, group, o.consumer), after[i], o.count))
+		} else if s.chargedHasAfter(tx, group.last) {
+			found.add(tx, key, s.deliver(tx, group, s.serves(tx, key, group, o.consumer), o))
 		}
 	}
 	return found.reply(), nil
@@ -268,7 +268,7 @@ func xreadgroupCommand(tx *Tx, args [][]byte) (Reply, error) {
 
 // serves returns the consumer that gets an answer, and creates it if necessary. As in Redis, one that gets nothing is
 // not created.
-func (tx *Tx) serves(key []byte, s *stream, group streamGroup, name []byte) streamConsumer {
+func (s *stream) serves(tx *Tx, key []byte, group streamGroup, name []byte) streamConsumer {
 	c, ok := s.groups.consumer(group, name)
 	if !ok {
 		c = s.groups.createConsumer(group, name, tx.Now())
@@ -281,12 +281,12 @@ func (tx *Tx) serves(key []byte, s *stream, group streamGroup, name []byte) stre
 }
 
 // deliver returns entries that no consumer of the group had yet.
-func (tx *Tx) deliver(s *stream, group streamGroup, c streamConsumer, o xreadOptions) Reply {
+func (s *stream) deliver(tx *Tx, group streamGroup, c streamConsumer, o xreadOptions) Reply {
 	from, _ := group.last.next()
 	first := s.firstID()
 	room := max(tx.m.room(), littleRoom)
 	reply := tx.entriesReply(func(yield func(streamEntry) bool) {
-		tx.chargeSeek(s, from)
+		s.chargeSeek(tx, from)
 		for e := range s.entries(from, lastStreamID, false) {
 			s.pass(&group, e.id, first)
 			if !o.noAck {
@@ -307,7 +307,7 @@ func (tx *Tx) deliver(s *stream, group streamGroup, c streamConsumer, o xreadOpt
 }
 
 // history returns entries that a consumer has got before, and did not acknowledge.
-func (tx *Tx) history(s *stream, c streamConsumer, after streamID, count int64) Reply {
+func (s *stream) history(tx *Tx, c streamConsumer, after streamID, count int64) Reply {
 	from, _ := after.next()
 	var list Builder
 	var entries []pendingEntry
@@ -317,7 +317,7 @@ func (tx *Tx) history(s *stream, c streamConsumer, after streamID, count int64) 
 	}
 	for _, p := range entries {
 		tx.charge(pendingWork + s.elementsBeside(p.id)/4)
-		tx.chargeSeek(s, p.id)
+		s.chargeSeek(tx, p.id)
 		e, ok := s.find(p.id)
 		if !ok {
 			list.Array(2)

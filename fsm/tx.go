@@ -2,6 +2,9 @@ package fsm
 
 // Tx is what a command works with: the keyspace, the time and random numbers. They are the
 // same on every node.
+//
+// A helper that takes a hash, a set or a stream is a method of that type and not of Tx, because every importer of this package
+// would otherwise compile that type's trees again: see package container.
 type Tx struct {
 	m          *Machine
 	db         int // the database of the command

@@ -243,7 +243,7 @@ func (tx *Tx) watchedUnchanged(number uint64) bool {
 		if s.missing() {
 			return false // it has expired, but is not reaped yet
 		}
-		if t := s.fieldDeadlines(); t != nil && t.earliest <= tx.now {
+		if t := fieldDeadlinesOf(s.object); t != nil && t.earliest <= tx.now {
 			return false // one of its fields has
 		}
 	}

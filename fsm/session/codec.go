@@ -158,7 +158,7 @@ func (d *decoder) fence() Fence {
 // Freeze captures the index without copying its records. The result writes the pieces, at any later time and concurrently
 // with changes; a piece is valid during the call.
 func (x *Index) Freeze() func(write func(piece []byte)) {
-	pass, records, checks := x.Pass, x.records.frozen(), x.checks.frozen()
+	pass, records, checks := x.Pass, asSet(&x.records).frozen(), asSet(&x.checks).frozen()
 	return func(write func([]byte)) {
 		e := encoder{write: write}
 		if pass.Running {
@@ -190,7 +190,7 @@ func (x *Index) Decode(piece []byte) error {
 		case 'r', 'R':
 			x.put(d.record(tag))
 		case 'c':
-			x.checks.put(Check{d.time(), d.user()})
+			asSet(&x.checks).put(Check{d.time(), d.user()})
 		default:
 			d.Fail()
 		}
@@ -212,7 +212,7 @@ func (f *Fences) Clone() (clone Fences) {
 
 // Freeze is like Index.Freeze.
 func (f *Fences) Freeze() func(write func(piece []byte)) {
-	fences := f.byKey.frozen()
+	fences := asSet(&f.byKey).frozen()
 	return func(write func([]byte)) {
 		e := encoder{write: write}
 		for one := range fences.from(Fence{}) {

@@ -94,8 +94,8 @@ func (f timedFence) compare(b timedFence) int {
 // Fences holds the fences of all databases. They belong to a database's number, as late writers do, and so outlast
 // FLUSHDB and SWAPDB. The zero value is empty.
 type Fences struct {
-	byKey  set[Fence]
-	byTime set[timedFence] // derived
+	byKey  setData[Fence]
+	byTime setData[timedFence] // derived
 
 	dormant, extended int // how many are dormant, and how many have a Since
 }
@@ -127,19 +127,19 @@ func (f *Fences) Lift(old Fence, undo Undo) {
 }
 
 func (f *Fences) put(added Fence) (old Fence, replaced bool) {
-	old, replaced = f.byKey.put(added)
+	old, replaced = asSet(&f.byKey).put(added)
 	if replaced {
-		f.byTime.delete(timedFence(old))
+		asSet(&f.byTime).delete(timedFence(old))
 		f.count(old, -1)
 	}
-	f.byTime.put(timedFence(added))
+	asSet(&f.byTime).put(timedFence(added))
 	f.count(added, 1)
 	return old, replaced
 }
 
 func (f *Fences) delete(old Fence) {
-	f.byKey.delete(old)
-	f.byTime.delete(timedFence(old))
+	asSet(&f.byKey).delete(old)
+	asSet(&f.byTime).delete(timedFence(old))
 	f.count(old, -1)
 }
 
@@ -153,11 +153,13 @@ func (f *Fences) count(one Fence, n int) {
 }
 
 // From visits the fences in the order of their handles. They must not change meanwhile.
-func (f *Fences) From(h Handle) iter.Seq[Fence] { return f.byKey.from(Fence{ID: ID{Handle: h}}) }
+func (f *Fences) From(h Handle) iter.Seq[Fence] {
+	return asSet(&f.byKey).from(Fence{ID: ID{Handle: h}})
+}
 
 // Of returns the fences of a key that have not ended, in the order of their users.
 func (f *Fences) Of(db int, id ID, now int64) (all []Fence) {
-	for found := range f.byKey.from(Fence{ID: id, DB: uint16(db)}) {
+	for found := range asSet(&f.byKey).from(Fence{ID: id, DB: uint16(db)}) {
 		if found.ID != id || int(found.DB) != db {
 			break
 		}
@@ -170,7 +172,7 @@ func (f *Fences) Of(db int, id ID, now int64) (all []Fence) {
 
 // Any reports whether a key may have a fence that holds.
 func (f *Fences) Any(db int, id ID) bool {
-	for found := range f.byKey.from(Fence{ID: id, DB: uint16(db)}) {
+	for found := range asSet(&f.byKey).from(Fence{ID: id, DB: uint16(db)}) {
 		return found.ID == id && int(found.DB) == db
 	}
 	return false
@@ -178,20 +180,20 @@ func (f *Fences) Any(db int, id ID) bool {
 
 // Holds reports whether a key has a fence against a user.
 func (f *Fences) Holds(db int, id ID, user User, now int64) bool {
-	found, ok := f.byKey.get(Fence{ID: id, DB: uint16(db), User: user})
+	found, ok := asSet(&f.byKey).get(Fence{ID: id, DB: uint16(db), User: user})
 	return ok && found.Until > now
 }
 
 // Next returns when the first fence ends.
 func (f *Fences) Next() (at int64, ok bool) {
-	first, ok := f.byTime.first()
+	first, ok := asSet(&f.byTime).first()
 	return first.Until, ok
 }
 
 // Reap removes at most so many fences that have ended. It cannot be undone.
 func (f *Fences) Reap(now int64, most int) {
 	for range most {
-		first, ok := f.byTime.first()
+		first, ok := asSet(&f.byTime).first()
 		if !ok || first.Until > now {
 			return
 		}

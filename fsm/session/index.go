@@ -13,9 +13,9 @@ type Undo func(inverse func())
 type Index struct {
 	Pass Pass
 
-	records set[Record]
-	members set[member] // derived from the records with a user
-	checks  set[Check]
+	records setData[Record]
+	members setData[member] // derived from the records with a user
+	checks  setData[Check]
 
 	all    Census
 	groups map[Group]*Census
@@ -81,15 +81,17 @@ func (x *Index) Counts() (keys, sessions, users, unreadable int) {
 func (x *Index) Census(g Group) Census { return *cmp.Or(x.groups[g], new(Census)) }
 
 // Get returns a key's record.
-func (x *Index) Get(id ID) (Record, bool) { return x.records.get(Record{ID: id}) }
+func (x *Index) Get(id ID) (Record, bool) { return asSet(&x.records).get(Record{ID: id}) }
 
 // From visits the records in the order of their handles. The index must not change meanwhile.
-func (x *Index) From(h Handle) iter.Seq[Record] { return x.records.from(Record{ID: ID{Handle: h}}) }
+func (x *Index) From(h Handle) iter.Seq[Record] {
+	return asSet(&x.records).from(Record{ID: ID{Handle: h}})
+}
 
 // Of visits a user's records in the order of their groups and handles. The index must not change meanwhile.
 func (x *Index) Of(user User) iter.Seq[Record] {
 	return func(yield func(Record) bool) {
-		for m := range x.members.from(member{user: user[0] &^ groupMask}) {
+		for m := range asSet(&x.members).from(member{user: user[0] &^ groupMask}) {
 			if (m.user^user[0])&^groupMask != 0 {
 				return
 			}
@@ -105,7 +107,7 @@ func (x *Index) Of(user User) iter.Seq[Record] {
 // Count returns how many sessions a user has in a group, going by 54 bits of the user's hash.
 func (x *Index) Count(user User, g Group) (n int) {
 	first := Record{User: user, Group: g}.member()
-	for m := range x.members.from(first) {
+	for m := range asSet(&x.members).from(first) {
 		if m.user != first.user {
 			break
 		}
@@ -145,7 +147,7 @@ func (x *Index) Delete(id ID, undo Undo) (Record, bool) {
 }
 
 func (x *Index) put(r Record) (old Record, replaced bool) {
-	old, replaced = x.records.put(r)
+	old, replaced = asSet(&x.records).put(r)
 	if replaced {
 		x.count(old, -1)
 	}
@@ -155,7 +157,7 @@ func (x *Index) put(r Record) (old Record, replaced bool) {
 }
 
 func (x *Index) delete(id ID) (old Record, found bool) {
-	old, found = x.records.delete(Record{ID: id})
+	old, found = asSet(&x.records).delete(Record{ID: id})
 	if found {
 		x.count(old, -1)
 	}
@@ -189,7 +191,7 @@ func (x *Index) derive(old, now Record) {
 	}
 	if now.User != Nobody {
 		x.countUser(now.member(), 1)
-		x.members.put(now.member())
+		asSet(&x.members).put(now.member())
 	}
 }
 
@@ -198,7 +200,7 @@ func (x *Index) release(m member) {
 	for range x.behind(m) {
 		return
 	}
-	x.members.delete(m)
+	asSet(&x.members).delete(m)
 	x.countUser(m, -1)
 }
 
@@ -215,7 +217,7 @@ func (x *Index) countUser(m member, n int) {
 
 // has reports whether a member has a value of user, whatever its ignored bits are.
 func (x *Index) has(user, ignored uint64) bool {
-	for m := range x.members.from(member{user: user &^ ignored}) {
+	for m := range asSet(&x.members).from(member{user: user &^ ignored}) {
 		return (m.user^user)&^ignored == 0
 	}
 	return false
@@ -223,17 +225,17 @@ func (x *Index) has(user, ignored uint64) bool {
 
 // Schedule adds a check, unless it is there already.
 func (x *Index) Schedule(c Check, undo Undo) {
-	_, there := x.checks.put(c)
+	_, there := asSet(&x.checks).put(c)
 	if !there {
-		undo(func() { x.checks.delete(c) })
+		undo(func() { asSet(&x.checks).delete(c) })
 	}
 }
 
 // NextCheck returns the earliest check.
-func (x *Index) NextCheck() (Check, bool) { return x.checks.first() }
+func (x *Index) NextCheck() (Check, bool) { return asSet(&x.checks).first() }
 
 // Checked removes a check. It cannot be undone.
-func (x *Index) Checked(c Check) { x.checks.delete(c) }
+func (x *Index) Checked(c Check) { asSet(&x.checks).delete(c) }
 
 // Equal reports whether two indexes have the same records, and derive the same from them.
 func (x *Index) Equal(other *Index) bool {
@@ -244,5 +246,5 @@ func (x *Index) Equal(other *Index) bool {
 	}
 	return x.all == other.all &&
 		slices.Equal(slices.Collect(x.From(0)), slices.Collect(other.From(0))) &&
-		slices.Equal(slices.Collect(x.members.from(member{})), slices.Collect(other.members.from(member{})))
+		slices.Equal(slices.Collect(asSet(&x.members).from(member{})), slices.Collect(asSet(&other.members).from(member{})))
 }

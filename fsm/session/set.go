@@ -20,6 +20,12 @@ type set[T item[T]] struct {
 	epoch  uint32
 }
 
+// setData is a set without its methods, for the fields of exported types. The compiler would otherwise compile those methods
+// again in every package that mentions such a type or fsm.Machine.
+type setData[T item[T]] set[T]
+
+func asSet[T item[T]](data *setData[T]) *set[T] { return (*set[T])(data) }
+
 type chunk[T any] struct {
 	lead  uint64 // of items[0]
 	epoch uint32 // Invariant: a frozen copy may hold items iff epoch differs from the set's.

@@ -3,4 +3,8 @@
 //
 // All but Heap are copy-on-write, so that a snapshot can read the original while its clone changes. A Tree can also record
 // how to undo its changes: see Owner.
+//
+// The Go compiler compiles all methods of a generic type again in each package that can reach the type through fields and
+// method signatures, even unexported ones. For a Tree that is costly, so no exported type of fsm may lead to one. Values hold
+// their trees behind the interface fsm.value, and other fields use Sorted. TestImportingFSMIsCheap checks the result.
 package container

@@ -17,6 +17,17 @@ type Tree[T Ordered[T]] struct {
 	owner *Owner   // never nil
 }
 
+// Sorted is a *Tree for a field that the types of fsm's API lead to: see the package comment.
+type Sorted[T any] interface {
+	Len() int
+	Get(key T) (item T, ok bool)
+	Set(item T) (old T, replaced bool)
+	Delete(key T) (item T, ok bool)
+	At(rank int) T
+	Rank(key T) int
+	From(rank int) iter.Seq[T]
+}
+
 // Ordered is a total order. Items that compare as 0 are the same item.
 type Ordered[T any] interface{ Compare(T) int }
 
