@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/alecthomas/kong"
-
 	"holdfast/cluster"
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/proc"
@@ -94,9 +92,9 @@ type settings struct {
 }
 
 // defaults returns the default values of packages cluster and resp, for the tags above.
-func defaults() kong.Vars {
+func defaults() cli.Defaults {
 	c, r := cluster.DefaultConfig(), resp.DefaultConfig()
-	return kong.Vars{
+	return cli.Defaults{
 		"commitTimeout":   c.CommitTimeout.String(),
 		"electionTimeout": c.ElectionTimeout.String(),
 		"maxClockSkew":    c.MaxClockSkew.String(),
