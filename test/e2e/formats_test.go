@@ -34,7 +34,7 @@ var fixtures = []fixture{
 	{"format2", 2, harness.Format2Release, "wal"},
 	{"format3", 3, harness.Format3Release, "wal"},
 	{"format4", 4, harness.Format4Release, "wal"},
-	{"format5", 5, "", "wal"},
+	{"format5", 5, harness.Format5Release, "wal"},
 }
 
 func (f fixture) path(suffix string) string {
@@ -135,10 +135,11 @@ func wantLines(t *testing.T, when string, got, want []string) {
 // the time of day: deadlines are absolute, and none is before the year 2100.
 func (f fixture) content(t *testing.T, conn *harness.Conn) (lines []string) {
 	t.Helper()
+	var last []string
+	text := abbreviate(last)
 	note := func(question string, reply any) {
-		text := fmt.Sprintf("%q", flatten(reply))
-		if len(text) > 700 {
-			text = fmt.Sprintf("%.40s... SHA-256 %.8x", text, sha256.Sum256([]byte(text)))
+		if elements := flatten(reply); !slices.Equal(elements, last) { // format 1 has many equal bitmaps, which are slow to quote
+			last, text = elements, abbreviate(elements)
 		}
 		lines = append(lines, question+": "+text)
 	}
@@ -189,6 +190,14 @@ func (f fixture) content(t *testing.T, conn *harness.Conn) (lines []string) {
 		ask("FUNCTION", "LIST", "WITHCODE")
 	}
 	return lines
+}
+
+func abbreviate(elements []string) string {
+	text := fmt.Sprintf("%q", elements)
+	if len(text) > 700 {
+		return fmt.Sprintf("%.40s... SHA-256 %.8x", text, sha256.Sum256([]byte(text)))
+	}
+	return text
 }
 
 // flatten returns the elements of a reply, however they are nested.

@@ -32,9 +32,10 @@ type release struct {
 var (
 	format2     = release{harness.Format2Release, 2}
 	format3     = release{harness.Format3Release, 3}
-	lastRelease = release{harness.Format4Release, 4}
+	format4     = release{harness.Format4Release, 4}
+	lastRelease = release{harness.Format5Release, 5}
 
-	olderReleases = []release{format2, format3}
+	olderReleases = []release{format2, format3, format4}
 )
 
 func (r release) binary(t *testing.T) string {
