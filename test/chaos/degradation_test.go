@@ -309,7 +309,7 @@ func noMajority(t *testing.T, a *arena) {
 		got := <-answered
 		code, _, _ := strings.Cut(fmt.Sprint(got.err), " ")
 		t.Logf("%s: %v after %v", command, got.err, got.took)
-		if code != "CLUSTERDOWN" && (code != "UNCERTAIN" || command == "GET kept") || got.took < 2*time.Second || need.IsQuiet && got.took > 8*time.Second {
+		if code != "CLUSTERDOWN" && (code != "UNCERTAIN" || command == "GET kept") || got.took < 2*time.Second || need.IsQuiet() && got.took > 8*time.Second {
 			t.Errorf("%s says %v, %v after %v", command, got.reply, got.err, got.took)
 		}
 		if command == "SET kept never" && code == "CLUSTERDOWN" {

@@ -122,7 +122,7 @@ func TestPlannedStopBehindLoadBalancer(t *testing.T) {
 		client.WaitOK(t, 100)
 		_, pause, failure := client.State()
 		t.Logf("%s waited %v, errors: %q", client.Name, pause.Round(time.Millisecond), failure)
-		if need.IsQuiet && pause > 2*time.Second || i < 2 && len(failure) > 0 {
+		if need.IsQuiet() && pause > 2*time.Second || i < 2 && len(failure) > 0 {
 			t.Errorf("%s waited %v, and saw %d errors", client.Name, pause, len(failure))
 		}
 	}

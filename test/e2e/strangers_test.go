@@ -77,7 +77,7 @@ func TestStrangers(t *testing.T) {
 	attack.Wait()
 	lines := strings.Count(n.Log(), "\n")
 	t.Logf("%d logins, %d failed, the longest took %v; %d lines in the log", logins, failed, longest, lines)
-	if failed > 0 || need.IsQuiet && longest > 5*time.Second {
+	if failed > 0 || need.IsQuiet() && longest > 5*time.Second {
 		t.Error("strangers have kept a client out")
 	}
 	if lines > 50 {

@@ -11,7 +11,6 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
-	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
 )
 
@@ -79,12 +78,13 @@ func TestLargeTransactionSurvivesLeader(t *testing.T) {
 	}
 }
 
-// The defaults admit what redis-server runs within 256 MB or in a quarter of a second.
+// The defaults admit what redis-server runs within 256 MB or in a quarter of a second. The limits count
+// bytes and instructions, so the timeouts are set beyond what a busy machine needs.
 func TestLargestTransactions(t *testing.T) {
-	need.Quiet(t)
-	c := suite.Start(t, "--maxmemory", "2gb")
+	const commitTimeout = "--commit-timeout=10m"
+	c := suite.Start(t, "--maxmemory", "2gb", commitTimeout)
 	awaitMaxMemory(t, c)
-	for _, server := range []*harness.Node{suite.StartRedis(t), c.Nodes[1], suite.StartAgent(t, c, 1)} {
+	for _, server := range []*harness.Node{suite.StartRedis(t), c.Nodes[1], suite.StartAgent(t, c, 1, commitTimeout)} {
 		conn := suite.DialNode(t, server)
 		for _, size := range [][2]int{{250, 1_000_000}, {250_000, 1000}, {400_000, 10}} {
 			sets, valueBytes := size[0], size[1]

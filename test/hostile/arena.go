@@ -222,9 +222,9 @@ func (a *arena) run(attack attack, n *harness.Node) (o outcome, err error) {
 	term, _ := n.Index("raft_term")
 	switch {
 	case o.broken != nil:
-	case o.wait > o.limit && need.IsQuiet:
+	case o.wait > o.limit && need.IsQuiet():
 		o.broken = fmt.Errorf("%w: %v; the limit is %v", errWaited, o.wait, o.limit)
-	case term != termBefore && need.IsQuiet:
+	case term != termBefore && need.IsQuiet():
 		o.broken = fmt.Errorf("there was an election: term %d, before %d", term, termBefore)
 	case findings.Errors > errorsBefore:
 		o.broken = fmt.Errorf("other clients got errors: %v", findings)

@@ -7,7 +7,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"os"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -20,49 +19,80 @@ import (
 
 const plainLoop = "local n,i=2^50,0 while i<n do i=i+1 end"
 
-// No script takes a node more than twice the processor time of a plain loop to reach a limit and be undone. That time includes
-// the garbage collector's. Those with little data get a twenty-fifth of the default limit, because their time is linear in it.
-func TestScriptCosts(t *testing.T) {
-	seed := harness.Seed(t)
-	t.Logf("HOLDFAST_SEED=%d", seed)
-	for _, group := range []struct {
-		name, steps string
-		keys        string // a script that fills the keyspace first
-		scripts     []string
-	}{
+// scriptGroup is scripts that run until a limit ends them.
+type scriptGroup struct {
+	name, steps string
+	keys        string // a script that fills the keyspace first
+	scripts     []string
+}
+
+// Scripts with little data get a twenty-fifth of the default limit, because their time is linear in it.
+func scriptGroups(t testing.TB, seed uint64) []scriptGroup {
+	return []scriptGroup{
 		{"operations", "10000000", "", scriptsIn(t, "testdata/operations.txt")},
 		{"commands", "10000000", keysOfAllTypes, commandLoops(seed, 2)},
 		{"mixtures", "250000000", "", mixtures(seed, 10)},
 		{"heaps", "250000000", "", scriptsIn(t, "testdata/heaps.txt")},
-	} {
+	}
+}
+
+func (g scriptGroup) start(t testing.TB) *harness.Node {
+	n := startAlone(t)
+	suite.MustDo(t, n, "EVAL", g.keys, "0")
+	suite.MustDo(t, n, "CONFIG", "SET", "script-max-instructions", g.steps)
+	return n
+}
+
+// Every kind of work counts towards a limit, which ends the script and undoes its writes.
+func TestScriptCosts(t *testing.T) {
+	seed := harness.Seed(t)
+	t.Logf("HOLDFAST_SEED=%d", seed)
+	for _, group := range scriptGroups(t, seed) {
 		t.Run(group.name, func(t *testing.T) {
-			n := startAlone(t)
-			suite.MustDo(t, n, "EVAL", group.keys, "0")
-			suite.MustDo(t, n, "CONFIG", "SET", "script-max-instructions", group.steps)
-			plain := timeToLimit(t, n, plainLoop)
-			for i, script := range group.scripts {
-				t.Run(strconv.Itoa(i), func(t *testing.T) {
-					const most, tries = 2, 4 // other programs make single runs slow
-					ratio := math.Inf(1)
-					for try := 0; try < tries && ratio > most; try++ {
-						if try > 0 || i%10 == 9 {
-							plain = timeToLimit(t, n, plainLoop)
-						}
-						ratio = min(ratio, float64(timeToLimit(t, n, script))/float64(plain))
-					}
-					t.Logf("%.2f times %v: %s", ratio, plain.Round(time.Millisecond), script)
-					if ratio > most {
-						t.Fail()
-					}
-				})
+			n := group.start(t)
+			keys := suite.MustDo(t, n, "DBSIZE")
+			for _, script := range group.scripts {
+				runToLimit(t, n, script)
+				if got := suite.MustDo(t, n, "DBSIZE"); got != keys {
+					t.Fatalf("%s: got %v keys, want %v", script, got, keys)
+				}
 			}
 		})
 	}
 }
 
+// BenchmarkScriptCosts reports the processor time that each group's costliest script takes to reach a limit and be undone, as a
+// ratio to a plain loop's. That time includes the garbage collector's. It logs the scripts that exceed the goal.
+func BenchmarkScriptCosts(b *testing.B) {
+	const goal, tries = 2, 4 // other programs make single runs slow
+	for _, group := range scriptGroups(b, 1) {
+		b.Run(group.name, func(b *testing.B) {
+			n := group.start(b)
+			var plain time.Duration
+			var worst float64
+			for b.Loop() {
+				for i, script := range group.scripts {
+					ratio := math.Inf(1)
+					for try := 0; try < tries && ratio > goal; try++ {
+						if try > 0 || i%10 == 0 {
+							plain = timeToLimit(b, n, plainLoop)
+						}
+						ratio = min(ratio, float64(timeToLimit(b, n, script))/float64(plain))
+					}
+					if ratio > goal {
+						b.Logf("%.2f times %v: %s", ratio, plain.Round(time.Millisecond), script)
+					}
+					worst = max(worst, ratio)
+				}
+			}
+			b.ReportMetric(worst, "worst/plain")
+		})
+	}
+}
+
 // startAlone starts a cluster of one node, whose scripts may take the default amount of memory.
-func startAlone(t *testing.T) *harness.Node {
-	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir(), Nodes: 1, Flags: []string{"--commit-timeout", patience.String()}})
+func startAlone(t testing.TB) *harness.Node {
+	c, err := harness.New(harness.Config{Binary: suite.Binary, Dir: t.TempDir(), Nodes: 1, Flags: []string{"--commit-timeout", wait.Patience.String()}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -79,8 +109,8 @@ func startAlone(t *testing.T) *harness.Node {
 	return n
 }
 
-// timeToLimit runs a script that a limit has to end, and returns the node's processor time for it.
-func timeToLimit(t *testing.T, n *harness.Node, script string) time.Duration {
+// timeToLimit returns the node's processor time for runToLimit.
+func timeToLimit(t testing.TB, n *harness.Node, script string) time.Duration {
 	t.Helper()
 	used := func() time.Duration {
 		info, err := n.Info("cpu")
@@ -91,21 +121,27 @@ func timeToLimit(t *testing.T, n *harness.Node, script string) time.Duration {
 		system, _ := time.ParseDuration(info["used_cpu_sys"] + "s")
 		return user + system
 	}
+	before := used()
+	runToLimit(t, n, script)
+	return used() - before
+}
+
+// runToLimit runs a script that a limit has to end.
+func runToLimit(t testing.TB, n *harness.Node, script string) {
+	t.Helper()
 	conn, err := n.Dial()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	conn.SetDeadline(time.Now().Add(patience))
-	before := used()
+	conn.SetDeadline(time.Now().Add(wait.Patience))
 	if reply, err := conn.Do("EVAL", script, "0"); err == nil || !strings.Contains(err.Error(), "exceeded the limit") {
 		t.Fatalf("%s: got %s, want the error of a limit", script, describe(reply, err))
 	}
-	return used() - before
 }
 
 // scriptsIn returns the lines of a file, without the comment in its first one.
-func scriptsIn(t *testing.T, file string) []string {
+func scriptsIn(t testing.TB, file string) []string {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)

@@ -17,7 +17,7 @@ import (
 // the time. Without the tag, it has fewer and shorter intervals, in which a busy cluster writes more segments than maxRefusals.
 func TestMonthOfBackups(t *testing.T) {
 	config, intervals := Config{Every: 2 * time.Minute, Keep: 5, LogEvery: time.Second}, 20
-	if need.IsQuiet {
+	if need.IsLong {
 		config, intervals = Config{Every: time.Hour, Keep: 12, LogEvery: 2 * time.Minute}, 31*24
 	}
 	longestLock := time.Duration(config.Keep-1) * config.Every // that the manual supports

@@ -64,7 +64,7 @@ func StartRedis(t *testing.T, flags ...string) *harness.Node {
 func ClientsDir() string { return filepath.Join(harness.Root(), "test", "internal", "clients") }
 
 // MustDo runs a command on a connection of its own. An error ends the test.
-func MustDo(t *testing.T, n *harness.Node, args ...string) any {
+func MustDo(t testing.TB, n *harness.Node, args ...string) any {
 	t.Helper()
 	reply, err := n.Do(args...)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // InGate reports whether `make test` runs the test, rather than `make test-long` or a plain `go test`.
-func InGate() bool { return !IsQuiet && os.Getenv("REQUIRE_TEST_DEPS") != "" }
+func InGate() bool { return !IsLong && os.Getenv("REQUIRE_TEST_DEPS") != "" }
 
 // Seed returns the seed of a randomized test. In the gate it depends only on the test's name, so that a commit gets the same
 // inputs in every run. Everywhere else it is fresh.
@@ -19,10 +19,14 @@ func Seed(t testing.TB) uint64 {
 	return rand.Uint64() >> 1
 }
 
+// Cases returns the first few of a test's cases, or all in `make test-long`. The first ones must reach each feature, and the
+// rest are variations of them.
+func Cases[T any](quick int, all ...T) []T { return all[:Count(quick, len(all))] }
+
 // Count returns how often a test repeats something: quick, or thorough in `make test-long`. A count covers the same cases on
 // every machine, which a duration would not.
 func Count(quick, thorough int) int {
-	if IsQuiet {
+	if IsLong {
 		return thorough
 	}
 	return quick
