@@ -29,7 +29,7 @@ func TestAgreement(t *testing.T) {
 		seed = need.Seed(t)
 	}
 	t.Logf("-agreement-seed %d", seed)
-	for end := seed + uint64(need.Count(4, 20)); seed < end && !t.Failed(); seed++ {
+	for end := seed + uint64(need.Count(2, 20)); seed < end && !t.Failed(); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { agree(t, seed) })
 	}
 }

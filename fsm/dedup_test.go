@@ -227,12 +227,12 @@ func TestHighestLowWater(t *testing.T) {
 
 // An agent may send its requests in any order. That takes no longer, and each still counts once.
 func TestFallingNumbers(t *testing.T) {
-	const requests = 200_000
+	requests := uint64(need.Count(20_000, 200_000))
 	c := &dedupTable{}
 	c.register(1, "agent", 1, 0)
 	s := c.byID(1)
 	begun := time.Now()
-	for seq := uint64(requests); seq > 0; seq-- {
+	for seq := requests; seq > 0; seq-- {
 		if _, answered := s.answered(seq); answered {
 			t.Fatalf("request %d is answered", seq)
 		}

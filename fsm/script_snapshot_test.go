@@ -5,13 +5,15 @@ import (
 	"sort"
 	"strings"
 	"testing"
+
+	"holdfast/test/kit/need"
 )
 
 // A script reaches its limit of memory at the same place, whether or not the node has just taken a snapshot. Then its
 // commands have to copy values that other nodes change in place.
 func TestScriptLimitsAfterSnapshot(t *testing.T) {
 	const least, step, steps = 40 << 20, 128, 1 << 17
-	for _, line := range []string{"'SET','k',string.rep('x',60000)", "'SETEX','short',9,string.rep('x',500)", "'APPEND','k','x'", "'HSET','h','f','v'", "'ZADD','z',1,'m'"} {
+	for _, line := range need.Cases(1, "'SET','k',string.rep('x',60000)", "'SETEX','short',9,string.rep('x',500)", "'APPEND','k','x'", "'HSET','h','f','v'", "'ZADD','z',1,'m'") {
 		longest := func(snapshots bool) int {
 			m := newTimedMachine()
 			m.write("SET k " + strings.Repeat("y", 60000))

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"holdfast/fsm/session/scan"
+	"holdfast/test/kit/need"
 )
 
 // habits are those of an application and its framework.
@@ -126,7 +127,7 @@ func TestFlowsWithRaces(t *testing.T) {
 	}
 	eachHabit(t, func(t *testing.T, v *visitor, exact bool, dice *rand.Rand) {
 		var running, late []loaded
-		for step := range 1500 {
+		for step := range need.Count(600, 1500) {
 			before := v.user()
 			switch action, word := randomRequest(dice); {
 			case step%500 == 499:

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"holdfast/test/kit/need"
 )
 
 // An application that stores 0 for guests fares under GUEST 0 exactly as one that stores null.
@@ -15,7 +17,7 @@ func TestGuestIsNobody(t *testing.T) {
 		policy := "POLICY SET s: USER @json.u FENCE 20s CAP 2 PROBATION 30s LIFETIME 1m MARK " + marks
 		zero, null := newSessionMachine(t, policy+" GUEST 0"), newSessionMachine(t, policy)
 		asNull := strings.NewReplacer(`:0}`, `:null}`, `:"0"}`, `:null}`, " 0", ` ""`)
-		for step := range 2000 {
+		for step := range need.Count(300, 2000) {
 			key, user := fmt.Sprint("s:", dice.IntN(5)), dice.IntN(3)
 			line := []string{
 				fmt.Sprintf(`SET %s {"u":%d}`, key, user), fmt.Sprintf(`SET %s {"u":"%d"}`, key, user), "SET " + key + " sealed",

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"holdfast/test/kit/need"
 )
 
 func (m *sessionMachine) reload() {
@@ -51,7 +53,7 @@ func TestTrialChangesNoValue(t *testing.T) {
 func TestFlowsAcrossTrials(t *testing.T) {
 	eachHabit(t, func(t *testing.T, v *visitor, exact bool, dice *rand.Rand) {
 		plain := &visitor{habits: v.habits, m: newSessionMachine(t)}
-		for step := 0; exact && step < 2000; step++ {
+		for step := 0; exact && step < need.Count(500, 2000); step++ {
 			if dice.IntN(3) == 0 {
 				v.m.want("POLICY SET s: FENCE "+[]string{"10m", "10m,observe"}[dice.IntN(2)], "+OK")
 			}

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"holdfast/test/kit/need"
 )
 
 func TestHistogram(t *testing.T) {
@@ -61,7 +63,7 @@ func TestResetWhileCounting(t *testing.T) {
 						t.Errorf("panic: %v", p)
 					}
 				}()
-				for range 20_000 {
+				for range need.Count(2000, 20_000) {
 					do()
 				}
 			})

@@ -74,14 +74,15 @@ func TestConversationsWithRedis(t *testing.T) {
 	}
 }
 
-// Each command of a conversation goes to another node of the cluster, or to an agent.
+// Each command of a conversation goes to another node of the cluster, or to an agent. In `make test`, the conversations alternate
+// between RESP2 and RESP3, because package fsm has the replies of both.
 func TestConversations(t *testing.T) {
 	t.Parallel()
 	c := suite.Start(t)
 	servers := append(c.Addrs(), suite.StartAgent(t, c, 1).Addr)
-	for _, script := range conversations(t) {
+	for i, script := range conversations(t) {
 		t.Run(filepath.Base(script.Name), func(t *testing.T) {
-			for _, version := range []int{2, 3} {
+			for _, version := range need.Cases(1, 2+i%2, 3-i%2) {
 				script.Run(t, dialServers(t, version, servers...))
 			}
 			suite.Agree(t, c)

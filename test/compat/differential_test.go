@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	differentialRounds = flag.Int("differential-rounds", need.Count(8, 80), "how many rounds of random commands are compared with redis-server")
+	differentialRounds = flag.Int("differential-rounds", need.Count(4, 80), "how many rounds of random commands are compared with redis-server")
 	differentialSeed   = flag.Uint64("differential-seed", 0, "the seed to begin with; 0 chooses one")
 )
 

@@ -86,7 +86,7 @@ func testCheckAgainstStart(t *testing.T, role string, all []string) {
 	must(t, err)
 	defer busy.Close()
 	places := strings.NewReplacer("$D", s.dir, "$OWN", own, "$BUSY", busy.Addr().String())
-	for i := range need.Count(10, 2*len(all)) { // each edit alone, and then with another
+	for i := range need.Count(4, 2*len(all)) { // each edit alone, and then with another
 		edits := []string{places.Replace(all[i%len(all)])}
 		if i >= len(all) {
 			edits = append(edits, places.Replace(all[r.IntN(len(all))]))

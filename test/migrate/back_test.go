@@ -75,7 +75,7 @@ func TestBackClients(t *testing.T) {
 }
 
 func TestBackRefusals(t *testing.T) {
-	s := newStage(t)
+	s := newProxiedStage(t, suite.Start)
 	c, old := s.dial(s.agent(1)), s.dial(s.redis)
 	direct := fmt.Sprintf("redis://:%s@%s", sourcePassword, s.redis.Addr)
 	c.says("MSET k 1 out x", "OK")

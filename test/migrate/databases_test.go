@@ -16,7 +16,7 @@ import (
 // Every import refuses before its first write, and names the setting. With that, the keys arrive and survive a restart.
 func TestImportOfHighDatabases(t *testing.T) {
 	dir := t.TempDir()
-	s := newPlainStage(t, "--databases", "256", "--appendonly", "yes", "--dir", dir)
+	s := newDirectStage(t, suite.Start, "--databases", "256", "--appendonly", "yes", "--dir", dir)
 	s.dial(s.redis).says("SET k 0", "OK", "SELECT 28", "OK", "SET k 28", "OK", "SELECT 200", "OK", "SET k 200", "OK", "SAVE", "OK")
 	sources := [][]string{{"redis", s.from[0]}, {"rdb", filepath.Join(dir, "appendonlydir")}, {"rdb", filepath.Join(dir, "dump.rdb")}}
 	node, agent := s.dial(s.cluster.Nodes[0]), suite.StartAgent(t, s.cluster, 1)

@@ -15,7 +15,7 @@ import (
 
 // What is written after the last comparison reaches the cluster too, also if its agent dies. A write during the hold waits.
 func TestMigrateSecondCopy(t *testing.T) {
-	s := newStage(t)
+	s := newProxiedStage(t, suite.Start)
 	doomed := s.agent(1)
 	c, held := s.dial(doomed), s.dial(s.agent(2))
 	c.says("MSET n 1 out x", "OK", "SET touched x EX 1000", "OK", "SET moved x", "OK", "SET brief x PX 1", "OK")

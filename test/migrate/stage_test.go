@@ -17,6 +17,7 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
 )
 
@@ -48,11 +49,19 @@ var (
 )
 
 func newStage(t *testing.T, redisFlags ...string) *stage {
-	return newProxiedStage(t, suite.Start, redisFlags...)
+	return newProxiedStage(t, startUsual, redisFlags...)
 }
 
 // starter starts a cluster with some flags.
 type starter func(*testing.T, ...string) *harness.Cluster
+
+// startUsual starts three nodes in `make test-long`, and otherwise one. A test that needs followers uses suite.Start.
+func startUsual(t *testing.T, flags ...string) *harness.Cluster {
+	if need.IsLong {
+		return suite.Start(t, flags...)
+	}
+	return startNode(t, flags...)
+}
 
 // startNode is the starter of a cluster of one, which is enough where no node fails.
 func startNode(t *testing.T, flags ...string) *harness.Cluster {
@@ -85,10 +94,10 @@ func newProxiedStage(t *testing.T, start starter, redisFlags ...string) *stage {
 
 // newPlainStage has a source that takes every command, and no proxy.
 func newPlainStage(t *testing.T, redisFlags ...string) *stage {
-	return newDirectStage(t, suite.Start, redisFlags...)
+	return newDirectStage(t, startUsual, redisFlags...)
 }
 
-// newSmallStage is newPlainStage with one node.
+// newSmallStage is newPlainStage with one node, also in `make test-long`.
 func newSmallStage(t *testing.T, redisFlags ...string) *stage {
 	return newDirectStage(t, startNode, redisFlags...)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/test/internal/consistency"
+	"holdfast/test/kit/need"
 )
 
 // token is a key with a TTL. It was set between call and end.
@@ -69,17 +70,17 @@ func TestWrongClock(t *testing.T) {
 		moves    int // how often leadership moves
 	}{
 		{name: "the leader's, ahead", nodes: 3, by: time.Hour, moves: 1},
+		{name: "a follower's, behind", nodes: 3, by: -time.Hour, follower: true},
+		{name: "the leader's, behind, a follower is down", nodes: 3, by: -time.Hour, down: true, moves: 1},
+		{name: "the leader's, as far as it may be", nodes: 3, by: 490 * time.Millisecond},
+		{name: "the leader's, further than it may be", nodes: 3, by: -510 * time.Millisecond, moves: 1},
 		{name: "the leader's, behind", nodes: 3, by: -time.Hour, moves: 1},
 		{name: "the leader's of five, ahead", nodes: 5, by: time.Hour, moves: 1},
 		{name: "the leader's of five, behind", nodes: 5, by: -time.Hour, moves: 1},
 		{name: "a follower's, ahead", nodes: 3, by: time.Hour, follower: true},
-		{name: "a follower's, behind", nodes: 3, by: -time.Hour, follower: true},
 		{name: "the leader's, ahead, a follower is down", nodes: 3, by: time.Hour, down: true, moves: 1},
-		{name: "the leader's, behind, a follower is down", nodes: 3, by: -time.Hour, down: true, moves: 1},
-		{name: "the leader's, as far as it may be", nodes: 3, by: 490 * time.Millisecond},
-		{name: "the leader's, further than it may be", nodes: 3, by: -510 * time.Millisecond, moves: 1},
 	}
-	for _, test := range tests {
+	for _, test := range need.Cases(4, tests...) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {

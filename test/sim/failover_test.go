@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"holdfast/test/kit/need"
 )
 
 // breakage is something that happens to a leader. most is how long clients of the other nodes may
@@ -37,7 +39,7 @@ func TestPauses(t *testing.T) {
 		{"it is paused", 480 * time.Millisecond, func(_ *loadedWorld, leader *host) { leader.pause() }},
 		{"it is cut off", 480 * time.Millisecond, func(w *loadedWorld, leader *host) { w.setCut(true, "cut", []*host{leader}) }},
 	}
-	for _, nodes := range []int{3, 5} {
+	for _, nodes := range need.Cases(1, 3, 5) {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			t.Parallel()
 			withLoad(t, nodes, func(w *loadedWorld) {

@@ -17,7 +17,7 @@ import (
 
 // Where no alternative is better, the leader and the agents stay, and no node is blamed.
 func TestAllSlowAlike(t *testing.T) {
-	for _, kind := range []string{"far", "thin", "throttle", "slow-disk", "hung-disk"} {
+	for _, kind := range need.Cases(2, "far", "slow-disk", "thin", "throttle", "hung-disk") {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			inRegion(t, need.Seed(t), 3, nil, func(r *region) {
@@ -67,7 +67,7 @@ func TestHandoversBackOff(t *testing.T) {
 
 // An agent that reaches only a follower is served even if that follower's link to the leader is broken, because the third node leads then.
 func TestAgentWithOneNode(t *testing.T) {
-	for _, kind := range []string{"firewall", "mtu", "far"} {
+	for _, kind := range need.Cases(2, "mtu", "far", "firewall") {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			inRegion(t, need.Seed(t), 3, nil, func(r *region) {
@@ -108,7 +108,7 @@ func TestAppealAfterHandover(t *testing.T) {
 
 // Clients pile up at a node that limps, so it may have no place left for the connection of a trial.
 func TestLimpAtMaxClients(t *testing.T) {
-	for _, l := range []limp{{"mtu", "link"}, {"far", "link"}, {"mtu", "agent"}, {"thin", "agent"}} {
+	for _, l := range need.Cases(2, limp{"mtu", "link"}, limp{"thin", "agent"}, limp{"far", "link"}, limp{"mtu", "agent"}) {
 		t.Run(l.kind+"-"+l.at, func(t *testing.T) {
 			t.Parallel()
 			inRegion(t, need.Seed(t), 3, nil, func(r *region) {
@@ -220,7 +220,7 @@ func TestLongRoundTrips(t *testing.T) {
 
 // Raft's own retries would be ten seconds apart by the end of a long fault.
 func TestResumptionAfterLongFault(t *testing.T) {
-	for _, kind := range []string{"mtu", "hung-disk", "full", "cut"} {
+	for _, kind := range need.Cases(1, "mtu", "hung-disk", "full", "cut") {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			inRegion(t, need.Seed(t), 3, nil, func(r *region) {

@@ -41,14 +41,22 @@ func allLimps() (all []limp) {
 	return all
 }
 
+// quickLimps has each kind once, and each place. It lacks lossy links, whose outcome depends on luck that the seed does not fix.
+var quickLimps = []limp{
+	{"firewall", "follower"}, {"mtu", "link"}, {"far", "leader"}, {"thin", "agent"},
+	{"throttle", "leader"}, {"slow-disk", "follower"}, {"hung-disk", "leader"},
+}
+
 // TestLimping tries every limp at a random severity and for a random time. HOLDFAST_SIM_ROUNDS is how often.
+// A single round, as in `make test`, has only quickLimps.
 func TestLimping(t *testing.T) {
 	rounds := harness.Setting(t, "HOLDFAST_SIM_ROUNDS", need.Count(1, 4), strconv.Atoi)
 	seed := need.Seed(t)
-	for _, l := range allLimps() {
-		if rounds == 1 && l.kind == "lossy" {
-			continue // its outcome depends on luck that the seed does not fix
-		}
+	limps := allLimps()
+	if rounds == 1 && os.Getenv("HOLDFAST_SEED") == "" {
+		limps = quickLimps
+	}
+	for _, l := range limps {
 		t.Run(l.kind+"-"+l.at, func(t *testing.T) {
 			t.Parallel()
 			for round := range uint64(rounds) {

@@ -31,7 +31,7 @@ const (
 // a fault of a node or a link, and its connections and goroutines return to their baseline.
 //
 //   - HOLDFAST_SIM_NEIGHBOURS: how many clusters. Default: 1, and 12 in `make test-long`.
-//   - HOLDFAST_SEED: simulate only the cluster of this seed.
+//   - HOLDFAST_SEED: simulate only the cluster of this seed. Add -tags long to repeat one of `make test-long`.
 func TestNeighbours(t *testing.T) {
 	seeds := make([]uint64, harness.Setting(t, "HOLDFAST_SIM_NEIGHBOURS", need.Count(1, 12), strconv.Atoi))
 	dice := rand.New(rand.NewPCG(need.Seed(t), 1))
@@ -49,7 +49,7 @@ func TestNeighbours(t *testing.T) {
 	}
 }
 
-// live has every trouble once, and every neighbour at least twice.
+// live has every trouble once, and every neighbour at least once, or twice in `make test-long`.
 func (s *street) live() {
 	dice := s.dice(2)
 	shuffled := func(names []string) []string {
@@ -59,13 +59,14 @@ func (s *street) live() {
 	time.Sleep(settleTime)
 	conns, goroutines := s.lastingConns(), lastingGoroutines()
 	s.startCitizens()
+	together := need.Count(1, 3)
 	var queue []string
 	for _, trouble := range shuffled(slices.Sorted(maps.Keys(troubles))) {
-		if len(queue) < 3 {
+		if len(queue) < together {
 			queue = append(queue, shuffled(slices.Sorted(maps.Keys(neighbours)))...)
 		}
-		s.episode(trouble, queue[:3])
-		if queue = queue[3:]; s.Failed() {
+		s.episode(trouble, queue[:together])
+		if queue = queue[together:]; s.Failed() {
 			break
 		}
 	}

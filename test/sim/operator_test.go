@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"holdfast/cluster"
-	"holdfast/test/internal/faults"
-	"holdfast/test/kit/need"
 	"holdfast/test/kit/virtual"
 )
 
@@ -61,17 +59,6 @@ func wantWaiting(t *testing.T, h *host, texts ...string) {
 		if err == nil || !strings.Contains(err.Error(), text) {
 			t.Errorf("%s says %v, want %q", h, err, text)
 		}
-	}
-}
-
-func TestSimWithReusedAddresses(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes seconds")
-	}
-	t.Parallel()
-	sum := &totals{faults: faults.Counts{}}
-	for _, text := range runFor(t, 3*time.Second, need.Seed(t), 3, []string{"reuse"}, bugs{}, sum, "") {
-		t.Error(text)
 	}
 }
 

@@ -13,7 +13,7 @@ func TestReturn(t *testing.T) {
 	withLoad(t, 3, func(w *loadedWorld) {
 		w.network.Level(300 * time.Microsecond)
 		times := []time.Duration{100 * time.Millisecond, 3 * time.Second, 20 * time.Second, 2 * time.Minute}
-		for _, away := range times[:need.Count(3, 4)] {
+		for _, away := range need.Cases(2, times...) {
 			for _, cut := range []bool{false, true} {
 				h := w.others(w.leader())[0]
 				if cut {

@@ -65,7 +65,7 @@ func parseCount(text string) (count int, err error) {
 
 // The VM of a cluster's first node returns to when it was alone, and takes the two others for strangers.
 func TestLoneCopyEvictsNobody(t *testing.T) {
-	for _, away := range absences {
+	for _, away := range need.Cases(1, absences...) {
 		withStory(t, 1, 3, func(s *story) {
 			s.begin(true, false)
 			s.grow()
@@ -138,7 +138,7 @@ func TestOldCopyDoesNotRejoinAnother(t *testing.T) {
 
 // Two VMs return to before the upgrade that gave their directories identities.
 func TestCopiesFromBeforeUpgrade(t *testing.T) {
-	for _, away := range absences {
+	for _, away := range need.Cases(1, absences...) {
 		withStory(t, 1, 3, func(s *story) {
 			s.begin(false, true)
 			s.upgrade()
@@ -150,7 +150,7 @@ func TestCopiesFromBeforeUpgrade(t *testing.T) {
 // Two copies elect a leader, and the third node has lost what it knew of them. It cannot stop them, but neither follows nor
 // gives up its entries, however far they go on.
 func TestUnrecognisedCopies(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range uint64(need.Count(1, 3)) {
 		withStory(t, seed, 3, func(s *story) {
 			s.begin(false, false)
 			s.set(s.t, s.hosts[0], keptValue)

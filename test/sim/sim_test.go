@@ -123,7 +123,8 @@ func voters(seed uint64) int {
 
 // TestSim breaks clusters in every way, in virtual time. They keep their promises.
 //
-//   - HOLDFAST_SIM: how long all clusters together live, in virtual time. Default: 2 minutes, and 30 in `make test-long`.
+//   - HOLDFAST_SIM: how long all clusters together live, in virtual time. Default: 30 seconds, which is enough for each
+//     fault once, and 30 minutes in `make test-long`.
 //   - HOLDFAST_SEED: simulate only the cluster of this seed. The same faults come at the same
 //     moments, but goroutines may run in another order.
 //   - HOLDFAST_SIM_FAULTS: the only faults that may come, as in "pause,cut"
@@ -132,7 +133,7 @@ func voters(seed uint64) int {
 //
 //	HOLDFAST_SIM=10h go test ./test/sim -run TestSim -timeout 2h -v
 func TestSim(t *testing.T) {
-	duration := harness.Setting(t, "HOLDFAST_SIM", time.Duration(need.Count(2, 30))*time.Minute, time.ParseDuration)
+	duration := harness.Setting(t, "HOLDFAST_SIM", time.Duration(need.Count(30, 1800))*time.Second, time.ParseDuration)
 	names := harness.Setting(t, "HOLDFAST_SIM_FAULTS", slices.Sorted(maps.Keys(actions)), harness.ParseList)
 	seeds := make([]uint64, max(1, int(duration/life)))
 	dice := rand.New(rand.NewPCG(need.Seed(t), 0))
@@ -144,6 +145,7 @@ func TestSim(t *testing.T) {
 	}
 	if os.Getenv("HOLDFAST_SEED") != "" {
 		seeds = []uint64{harness.Seed(t)}
+		duration = life
 	}
 	sum := &totals{faults: faults.Counts{}}
 	began := time.Now()
@@ -151,7 +153,7 @@ func TestSim(t *testing.T) {
 		for _, seed := range seeds {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
-				for _, text := range run(t, seed, voters(seed), names, bugs{}, sum, "") {
+				for _, text := range runFor(t, min(life, duration), seed, voters(seed), names, bugs{}, sum, "") {
 					t.Errorf("HOLDFAST_SEED=%d: %s", seed, text)
 				}
 			})

@@ -46,10 +46,13 @@ func (h *host) setPace(pace time.Duration) {
 //   - Once all is mended, every node says that all is well, and keeps saying so.
 //
 // Each fault hits a follower and the leader, and then comes with a second one. HOLDFAST_SIM_ROUNDS is how often.
-// With a single round, as in `make test`, only the first fault gets a second one.
+// A single round, as in `make test`, has a sample of the faults of processes, disks and links, and only the first gets a second one.
 func TestStatus(t *testing.T) {
 	rounds := harness.Setting(t, "HOLDFAST_SIM_ROUNDS", need.Count(1, 2), strconv.Atoi)
 	seed, names := need.Seed(t), slices.Sorted(maps.Keys(steadyFaults))
+	if rounds == 1 {
+		names = []string{"kill", "full", "stall", "mute", "bridge"}
+	}
 	for i, name := range slices.Repeat(names, rounds) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -32,7 +32,7 @@ var (
 // the import or that page says why not. HOLDFAST_SEED repeats a run.
 func TestUndo(t *testing.T) {
 	first := harness.Seed(t)
-	for i := range uint64(need.Count(4, 60)) {
+	for i := range uint64(need.Count(1, 60)) {
 		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {

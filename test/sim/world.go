@@ -13,7 +13,7 @@
 //   - neighbours*_test.go: whole agents with badly behaved clients, which must not disturb the others
 //   - client.go, history.go, journal.go: clients, what they saw, and what the nodes logged
 //   - load_test.go: a cluster under load, for tests that measure pauses (failover_test.go,
-//     disks_test.go)
+//     disks*_test.go)
 //   - limping*_test.go: nodes, disks and links that fail by halves
 //   - status_test.go: whether what the nodes say about the cluster's health is true
 //   - archive_test.go, bucket_test.go: backups and the archive of the log, in a store that fails

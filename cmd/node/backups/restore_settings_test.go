@@ -34,10 +34,15 @@ func TestSettingsDifferOnlyInMeaning(t *testing.T) {
 		}
 		return r.Settings(!f.noSessions)
 	}
+	var firsts []map[string]string
+	for _, group := range groups {
+		firsts = append(firsts, settings(group[0]))
+	}
 	for i, group := range groups {
 		for _, f := range group {
+			a := settings(f)
 			for j, other := range groups {
-				if a, b := settings(f), settings(other[0]); maps.Equal(a, b) != (i == j) {
+				if b := firsts[j]; maps.Equal(a, b) != (i == j) {
 					t.Errorf("%+v gives %v, and %+v gives %v", f, a, other[0], b)
 				}
 			}

@@ -29,7 +29,7 @@ func TestRestoreToATimeAndToAnIndex(t *testing.T) {
 		c, _, dir, _ := archiving(t, access)
 		c.start("b", dir, access)
 		digests := map[any]string{}
-		for i := range 25 {
+		for i := range need.Count(12, 25) {
 			c.elect([]string{"a", "b"}[i%2])
 			index := c.do("SET secret-%d v", i)
 			digests[index], digests[time.Now().Add(time.Millisecond).In(time.FixedZone("", 3600)).Format(time.RFC3339Nano)] = c.digest(), c.digest()

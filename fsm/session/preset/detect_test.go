@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"holdfast/test/kit/need"
 )
 
 const (
@@ -68,7 +70,7 @@ func stores(t *testing.T, d dice) []store {
 func TestDetectUnderAnyPrefix(t *testing.T) {
 	d := dice{rand.New(rand.NewPCG(1, 2))}
 	all := stores(t, d)
-	for round := range 500 {
+	for round := range need.Count(100, 500) {
 		var samples []Sample
 		var want []string
 		chosen := map[string]store{} // keys of one length and framework cannot be split at two places, so its ids are alike
@@ -113,7 +115,7 @@ func TestDetectUnderAnyPrefix(t *testing.T) {
 // Whatever ids an application makes, and however few are sampled, a finding without doubt covers its next session.
 func TestPrefixHasNoPartOfAnID(t *testing.T) {
 	d := dice{rand.New(rand.NewPCG(3, 4))}
-	for round := range 1000 {
+	for round := range need.Count(200, 1000) {
 		prefix := []string{"myapp:", "myapp_", "myapp", "a:b-", ""}[d.IntN(5)]
 		alphabet := []string{hexDigits, base64URL, lower + upper + "+/"}[d.IntN(3)]
 		length := []int{21, 24, 32, 36, 40, 43, 48, 64}[d.IntN(8)]

@@ -28,9 +28,11 @@ type Options struct {
 	Apart    bool          // the faults of a step all break different parts of the cluster
 }
 
-// Plan makes the steps. They depend on nothing but the options.
+// Plan makes the steps. They depend on nothing but the options. Each fault comes once before any comes again, so that a short
+// plan has them all; from then on they are drawn by weight.
 func Plan(o Options) (steps []Step, err error) {
 	var choices []kind // each as often as its weight
+	var unused []kind
 	for _, name := range o.Faults {
 		if !Known(name) {
 			return nil, fmt.Errorf("there is no fault %q", name)
@@ -39,9 +41,11 @@ func Plan(o Options) (steps []Step, err error) {
 	for _, k := range kinds {
 		if slices.Contains(o.Faults, k.name) {
 			choices = append(choices, slices.Repeat([]kind{k}, k.weight)...)
+			unused = append(unused, k)
 		}
 	}
 	dice := rand.New(rand.NewPCG(o.Seed, 1<<32))
+	dice.Shuffle(len(unused), func(i, j int) { unused[i], unused[j] = unused[j], unused[i] })
 	upTo := func(most time.Duration) time.Duration { return time.Duration(dice.Int64N(int64(most))) }
 	for total := time.Duration(0); total < o.Duration; {
 		s := Step{Hold: upTo(o.Hold), Calm: dice.IntN(3) > 0, Gap: upTo(o.Gap)}
@@ -51,9 +55,13 @@ func Plan(o Options) (steps []Step, err error) {
 		broken := map[string]bool{}
 		for range 1 + dice.IntN(3) {
 			k := choices[dice.IntN(len(choices))]
+			if len(unused) > 0 {
+				k = unused[0]
+			}
 			if len(s.Faults) > 0 && k.alone || o.Apart && broken[k.breaks] {
 				continue
 			}
+			unused = unused[min(1, len(unused)):]
 			broken[k.breaks] = true
 			s.Faults = append(s.Faults, newFault(dice, k))
 			if k.alone {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A plan depends on nothing but its options, and has every fault sooner or later.
+// A plan depends on nothing but its options, and has every fault before it repeats one.
 func TestPlan(t *testing.T) {
 	o := Options{Seed: 7, Duration: 10 * time.Hour, Hold: 4 * time.Second, Longest: 30 * time.Second, Gap: time.Second, Apart: true}
 	for _, k := range kinds {
@@ -23,6 +23,9 @@ func TestPlan(t *testing.T) {
 	for _, s := range plan {
 		broken := map[string]bool{}
 		for _, f := range s.Faults {
+			if planned[f.name] && len(planned) < len(kinds) {
+				t.Errorf("%s comes again after only %d faults", f.name, len(planned))
+			}
 			planned[f.name] = true
 			if broken[f.breaks] || f.alone && (len(s.Faults) > 1 || !s.Calm) {
 				t.Errorf("%v cannot come together", s)

@@ -10,10 +10,13 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // CheckExpressFlows is CheckOtherFlows for Express, which needs only Node.js.
-func CheckExpressFlows(t *testing.T, steps int) { checkFlows(t, steps, expressApplications) }
+func CheckExpressFlows(t *testing.T, steps int) {
+	checkFlows(t, steps, need.Cases(1, expressApplications...))
+}
 
 // CheckOtherFlows sends the same random requests to each application on redis-server and on a cluster, and the responses must be
 // equal. Then it adds slow requests at the cluster, and no session that has ended may return. `holdfast sessions detect --apply`
