@@ -16,23 +16,23 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-go@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
+          go-version-file: go.mod # the oldest toolchain that a checkout builds with
       - run: make check
 
   test:
     runs-on: ubuntu-24.04 # has Redis 7.0, which the tests compare with
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the upgrade tests build the previous release
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
-          go-version-file: go.mod
-      - uses: actions/setup-node@v4
+          go-version: 1.26.12
+      - uses: actions/setup-node@v7
         with:
           node-version: 22
       # Root installs the linters.
