@@ -165,7 +165,7 @@ func (h *hash) setField(tx *Tx, key []byte, f hashField) (added bool) {
 
 // deleteField deletes a field of a hash that the command is changing, and reports whether it
 // existed.
-func (h *hash) deleteField(tx *Tx, key []byte, name []byte) bool {
+func (h *hash) deleteField(tx *Tx, key, name []byte) bool {
 	old, ok := h.removeField(tx, name)
 	return ok && !tx.wasExpired(key, old)
 }
