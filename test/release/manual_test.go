@@ -96,8 +96,8 @@ func (m manual) testDrills() {
 }
 
 func (m manual) testUndo() {
-	m.do("admin", "holdfast backups now; redis-cli -h db1 FLUSHALL; redis-cli -h db1 SET cart pen")
-	m.on["db1"].await("holdfast backups list"+nodeConfig, "--until")
+	m.do("admin", "holdfast backups now; redis-cli -h db1 FLUSHALL; redis-cli -h db1 SET cart pen; redis-cli -h db1 GET cart")
+	m.awaitArchive()
 	m.follow(m.take("operate/backup.md", "Undo a flush"))
 	m.do("app1", "redis-cli GET cart", "pen")
 	m.wantServing()

@@ -105,6 +105,11 @@ func (s site) wantSessions(client, policies string) {
 // archive writes the name of a stage into a key, and returns an index after that write once the archive has it.
 func (s site) archive(stage string) string {
 	s.do("admin", "redis-cli -h db1 SET stage "+stage+"; redis-cli -h db1 GET stage")
+	return s.awaitArchive()
+}
+
+// awaitArchive returns the index that db1 has applied, once the archive has it.
+func (s site) awaitArchive() string {
 	index := strings.TrimSpace(s.do("admin", "redis-cli -h db1 INFO raft | sed -n s/^raft_applied_index://p"))
 	s.on["db1"].await("holdfast backups verify" + nodeConfig + " --until " + index)
 	return index
