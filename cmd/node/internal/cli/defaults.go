@@ -7,7 +7,7 @@ import (
 )
 
 // Defaults is an option of NewParser with the values for tags such as default:"${name}". kong.Vars would do the same, but
-// kong expands every variable again for every flag, which would take most of the time that the binary needs to start.
+// kong expands every variable again for every flag, which would take a third of the time that the binary needs to start.
 type Defaults map[string]string
 
 // Apply implements kong.Option.
