@@ -17,9 +17,10 @@ const (
 	Version3                    // the version is recorded in the state; directory identities; clock corrections; sessions; Stage
 	Version4                    // marks and evidence for sessions; local touches; more databases; the way back of a migration
 	Version5                    // fates beside replies; NO-TOUCH in the log; sessions return with their records
+	Version6                    // math.random differs between runs of a script
 
 	// LatestVersion is the highest version that this program can run.
-	LatestVersion = Version5
+	LatestVersion = Version6
 )
 
 // ErrUnsupported is wrapped by errors about an entry or a snapshot that a later release has written. A node must stop at
