@@ -92,34 +92,48 @@ var (
 func (t *Transfer) Lead(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, t.CommitTimeout)
 	defer cancel()
-	for {
+	asked := false // a leader may have got the request, and may still hand over
+	for first := true; ; first = false {
 		leader, changed := t.Leader.Current()
+		err := t.checkCandidate(ctx, leader)
 		switch {
-		case !t.Group.IsVoter():
-			return ErrNotVoter
-		case t.Dir.Health.Gone() != nil:
-			return errGone
-		case t.Dir.Health.Unfit() != nil:
-			return ErrUnfit
-		case leader == t.NodeID:
-			return ErrLeads
-		case t.Replica.Quarantined():
-			return base.ErrDiverged
-		}
-		var e wire.Encoder
-		e.String(t.NodeID)
-		_, err := t.Leader.Call(rpc.Lead, e.Buf, 2*t.ElectionTimeout)
-		wait := route.Retry
-		if err == nil {
-			wait = t.ElectionTimeout
-		}
-		if t.Leader.WaitChange(ctx, changed, wait) != nil {
-			return outbox.ErrNoLeader
-		}
-		if t.Leader.IsSelf() {
+		case !first && leader == t.NodeID:
 			return nil
+		case asked && err != nil:
+			return outbox.ErrUncertain
+		case err != nil:
+			return err
 		}
+		wait := route.Retry
+		if l := t.Peers.Link(leader); l != nil {
+			asked = true
+			var e wire.Encoder
+			e.String(t.NodeID)
+			if _, err := l.Call(rpc.Lead, e.Buf, 2*t.ElectionTimeout); err == nil {
+				wait = t.ElectionTimeout
+			}
+		}
+		t.Leader.WaitChange(ctx, changed, wait)
 	}
+}
+
+// checkCandidate returns why this node cannot ask a leader to hand over, or nil.
+func (t *Transfer) checkCandidate(ctx context.Context, leader string) error {
+	switch {
+	case !t.Group.IsVoter():
+		return ErrNotVoter
+	case t.Dir.Health.Gone() != nil:
+		return errGone
+	case t.Dir.Health.Unfit() != nil:
+		return ErrUnfit
+	case leader == t.NodeID:
+		return ErrLeads
+	case t.Replica.Quarantined():
+		return base.ErrDiverged
+	case ctx.Err() != nil || t.IsClosing():
+		return outbox.ErrNoLeader
+	}
+	return nil
 }
 
 func (t *Transfer) handleLead(fields *wire.Decoder) bus.RespondFunc {
