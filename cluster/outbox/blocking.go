@@ -74,6 +74,12 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 		waited := fsm.Millis(time.Since(begun).Milliseconds())
 		command := append([][]byte{[]byte("AWAIT"), id}, fsm.TimeLeft(call.Args, waited)...)
 		reply, err := a.Write(ctx, fsm.Call{DB: call.DB, Args: command})
+		if waits && reply.IsError() { // a node may have refused the question, and then the keyspace still knows the client
+			served, err := a.leave(ctx, id)
+			if served != nil || err != nil {
+				return served, err
+			}
+		}
 		if err == nil && string(reply) != string(fsm.Waiting) {
 			return reply, nil
 		}
@@ -84,10 +90,7 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 			return a.leaveInTime(ctx, id)
 		case waits:
 			go a.leave(ctx, id)
-			if err == ErrNoLeader {
-				err = ErrUncertain // it may have been served before
-			}
-			return nil, err
+			return nil, ErrUncertain // it may have been served before
 		default:
 			return nil, cmp.Or(context.Cause(ctx), err)
 		}
@@ -122,7 +125,11 @@ const leaveTime = time.Second
 // leaveInTime is leave. If the cause of ctx is io.EOF, nobody takes the answer, so it does not wait long for one.
 func (a *Awaiting) leaveInTime(ctx context.Context, id []byte) (fsm.Reply, error) {
 	if !errors.Is(context.Cause(ctx), io.EOF) {
-		return a.leave(ctx, id)
+		served, err := a.leave(ctx, id)
+		if served != nil {
+			return served, nil
+		}
+		return nil, cmp.Or(err, context.Cause(ctx))
 	}
 	left := make(chan struct{})
 	go func() {
@@ -136,18 +143,18 @@ func (a *Awaiting) leaveInTime(ctx context.Context, id []byte) (fsm.Reply, error
 	return nil, context.Cause(ctx)
 }
 
-// leave ends the waiting of a client. If it was served just before, it gets the answer after all. Without a leader, the
-// keyspace hears of it later: otherwise the next element would go to a client that is not there.
-func (a *Awaiting) leave(ctx context.Context, id []byte) (fsm.Reply, error) {
+// leave ends the waiting of a client. It returns the answer if the client was served just before, and ErrUncertain if that is unknown.
+// While the cluster takes no writes, the keyspace hears of it later: otherwise the next element would go to a client that is not there.
+func (a *Awaiting) leave(ctx context.Context, id []byte) (served fsm.Reply, err error) {
 	reply, err := a.Write(context.WithoutCancel(ctx), fsm.Call{Args: [][]byte{[]byte("UNAWAIT"), id}})
-	switch {
-	case err == ErrNoLeader, err == ErrUncertain:
-		go func() {
-			time.Sleep(leaveAgain)
-			a.leave(ctx, id)
-		}()
-	case err == nil && string(reply) != string(fsm.OK) && !reply.IsError():
-		return reply, nil
+	if err == ErrNoLeader || err == ErrUncertain || err == ErrDiskFull {
+		time.AfterFunc(leaveAgain, func() { a.leave(ctx, id) })
 	}
-	return nil, context.Cause(ctx)
+	switch {
+	case err != nil:
+		return nil, ErrUncertain
+	case string(reply) == string(fsm.OK) || reply.IsError():
+		return nil, nil
+	}
+	return reply, nil
 }

@@ -26,7 +26,7 @@ func TestClientStopsWaiting(t *testing.T) {
 		{"it waits", nil, 0, time.Second, gone},
 		{"AWAIT is on its way", ErrUncertain, 0, 0, gone},
 		{"AWAIT is given up", ErrUncertain, 0, time.Hour, ErrUncertain},
-		{"there is no leader for a while", nil, 3, time.Second, gone},
+		{"there is no leader for a while", nil, 3, time.Second, ErrUncertain},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
