@@ -203,9 +203,8 @@ func (h *hub) publish(m recentMessage) (receivers int) {
 
 // publishLocked is publish for messages that share maxMatching. The caller holds mu.
 func (h *hub) publishLocked(m recentMessage, steps *int) (receivers int) {
-	if isNew := h.recent.add(m); !isNew {
-		return 0
-	}
+	isNew := h.recent.add(m)
+	m.repeated = !isNew
 	if m.shard {
 		return m.sendTo(h.shards[m.channel], toShard, m.channel)
 	}
@@ -225,6 +224,9 @@ func (m *recentMessage) sendTo(members map[*subscriber]int, kind subscriptionKin
 	var reply fsm.Reply
 	for s, clients := range members {
 		receivers += clients
+		if m.repeated {
+			continue
+		}
 		if s.isClosed() {
 			continue // it may have very many patterns, and each has its own copy of the message
 		}

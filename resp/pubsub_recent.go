@@ -12,7 +12,8 @@ import (
 type recent struct {
 	started time.Time
 	sources map[string]*messageSource
-	list    []recentMessage // the oldest first
+	retired map[string]uint64 // the last numbers of sources that have left sources
+	list    []recentMessage   // the oldest first
 	bytes   int
 	large   int       // messages in list that shedLarge can shorten
 	changes uint64    // of the sources, so far
@@ -36,6 +37,8 @@ type recentMessage struct {
 	channel string
 	payload []byte
 	shed    bool // the payload was not kept
+
+	repeated bool // its subscribers have had it, and are only counted
 }
 
 const (
@@ -52,7 +55,12 @@ const (
 	logSource = "log"
 )
 
-func newRecent() recent { return recent{started: time.Now(), sources: map[string]*messageSource{}} }
+// maxRetired bounds recent.retired, which keeps a node that was frozen for longer than sourceTime from repeating a message.
+const maxRetired = 16 << 10
+
+func newRecent() recent {
+	return recent{started: time.Now(), sources: map[string]*messageSource{}, retired: map[string]uint64{}}
+}
 
 // add keeps a message. It returns false if this node has had it before: an agent sends a message again if its
 // node has died.
@@ -63,6 +71,9 @@ func (r *recent) add(m recentMessage) bool {
 	m.heard = time.Now()
 	m.payload = bytes.Clone(m.payload)
 	s := r.sources[m.at.Source]
+	if s == nil && m.at.Number <= r.retired[m.at.Source] {
+		return false
+	}
 	if s == nil {
 		r.forgetSources(m.heard)
 		s = &messageSource{}
@@ -119,7 +130,14 @@ func (r *recent) forgetSources(now time.Time) {
 	for name, s := range r.sources {
 		if now.Sub(s.heard) > sourceTime {
 			delete(r.sources, name)
+			r.retired[name] = s.last
 		}
+	}
+	for name := range r.retired {
+		if len(r.retired) <= maxRetired {
+			break
+		}
+		delete(r.retired, name)
 	}
 }
 
