@@ -25,6 +25,7 @@ var commandTable = newCommandTable(
 	from(VersionBlocking, waiterCommands, blockingCommands),
 	from(Version3, migrationCommands, sessionCommands),
 	from(Version4, grantCommands),
+	from(VersionAgentRequests, refusalCommands),
 )
 
 // newCommandTable returns the rows by name, with their derived columns.

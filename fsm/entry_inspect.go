@@ -48,5 +48,5 @@ func isHousekeeping(args [][]byte) bool {
 	case is(args[0], "SET"):
 		return len(args) == 5 && slices.EqualFunc(args, Probe().Args, bytes.Equal)
 	}
-	return is(args[0], "USED") || is(args[0], "UNAWAIT") || is(args[0], "UNWATCH") // but not SEEN, which extends sessions
+	return is(args[0], "USED") || is(args[0], "UNAWAIT") || is(args[0], "UNWATCH") || is(args[0], "REFUSE") // but not SEEN, which extends sessions
 }

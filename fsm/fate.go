@@ -13,6 +13,7 @@ const (
 	FateReplaced              // it did not run this time, because its incarnation is not registered
 	FateStale                 // it did not run, because the keyspace is only a copy: see ErrStale
 	FateOverLimit             // a command has met a limit that Redis does not have, which fails its transaction
+	FateRefused               // it did not run and never will, because a Refusal has taken its number
 )
 
 // Or returns f if it is stated, and otherwise what the reply means to a release that states no fates.

@@ -72,4 +72,6 @@ const (
 	VersionChains        = Version5 // the log holds Request.Behind
 	VersionCommitOffers  = Version5 // a follower takes offers to commit an entry before the leader does
 	VersionTrials        = Version5 // nodes accept side links, and time trials for each other and for agents
+
+	VersionAgentRequests = Version6 // an agent's administrative commands have request ids, and the log holds Request.Refusal
 )

@@ -4,6 +4,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sync/singleflight"
@@ -20,6 +21,7 @@ type accounts struct {
 
 	defaultUser   *fsm.User                 // used until the cluster has a user "default"
 	enforcedUsers atomic.Pointer[fsm.Users] // those that enforceACL has last checked the connections against
+	ticketHolders sync.Map                  // of the names of users that may have tickets: see revokeDeleted
 	guesses       guess.Throttle
 	aclLog        aclLog
 
@@ -101,9 +103,8 @@ func (s *Server) enforceACL() {
 	if before == users {
 		return
 	}
-	if before != nil {
-		go s.revokeDeleted(s.background, before) // in case the node that ran the command has died
-	}
+	s.accounts.noteUsers(users)
+	go s.revokeDeleted(s.background) // in case the node that ran the command has died
 	for _, c := range s.clients.all() {
 		user := s.accounts.user(c.profile.currentInfo().user)
 		mayStay := user != nil

@@ -18,35 +18,35 @@ var aclCommands = []localCommand{{
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "CAT", Arity: -2, Flags: aclFlags, Group: "server", Since: "6.0.0",
 			Summary: "Lists the categories, or the commands of one.", Syntax: "[category]",
-			Cost: "O(1) since the categories and commands are a fixed set."}, run: aclCat},
+			Cost: "O(1) since the categories and commands are a fixed set."}, run: aclCat, retry: repeatable},
 		{Command: fsm.Command{Name: "DELUSER", Arity: -3, Flags: aclFlags | fsm.Admin, Group: "server", Since: "6.0.0",
 			Summary: "Deletes users, and closes their connections.", Syntax: "username [username ...]",
-			Cost: "O(1) amortized time considering the typical user."}, run: aclDelUser},
+			Cost: "O(1) amortized time considering the typical user."}, run: changeEverywhere, toRequest: aclDelUser, retry: withID},
 		{Command: fsm.Command{Name: "DRYRUN", Arity: -4, Flags: aclFlags | fsm.Admin, Group: "server", Since: "7.0.0",
 			Summary: "Checks whether a user may run a command, without running it.", Syntax: "username command [arg [arg ...]]",
-			Cost: "O(1)."}, run: aclDryRun},
+			Cost: "O(1)."}, run: aclDryRun, retry: repeatable},
 		{Command: fsm.Command{Name: "GENPASS", Arity: -2, Flags: aclFlags, Group: "server", Since: "6.0.0",
-			Summary: "Generates a random password.", Syntax: "[bits]", Cost: "O(1)"}, run: aclGenPass},
+			Summary: "Generates a random password.", Syntax: "[bits]", Cost: "O(1)"}, run: aclGenPass, retry: repeatable},
 		{Command: fsm.Command{Name: "GETUSER", Arity: 3, Flags: aclFlags | fsm.Admin, Group: "server", Since: "6.0.0",
 			Summary: "Describes a user.", Syntax: "username",
-			Cost: "O(N). Where N is the number of password, command and pattern rules that the user has."}, run: aclGetUser},
+			Cost: "O(N). Where N is the number of password, command and pattern rules that the user has."}, run: aclGetUser, retry: repeatable},
 		{Command: fsm.Command{Name: "LIST", Arity: 2, Flags: aclFlags | fsm.Admin, Group: "server", Since: "6.0.0",
-			Summary: "Lists all users with their rules.", Cost: "O(N). Where N is the number of configured users."}, run: aclList},
+			Summary: "Lists all users with their rules.", Cost: "O(N). Where N is the number of configured users."}, run: aclList, retry: repeatable},
 		{Command: fsm.Command{Name: "LOAD", Arity: 2, Flags: aclFlags | fsm.Admin, Group: "server", Since: "6.0.0",
 			Summary: "Replaces all users by those in this node's ACL file.",
-			Cost:    "O(N). Where N is the number of configured users."}, run: aclLoad},
+			Cost:    "O(N). Where N is the number of configured users."}, run: changeEverywhere, toRequest: aclLoad, retry: withID},
 		{Command: fsm.Command{Name: "LOG", Arity: -2, Flags: aclFlags | fsm.Admin, Group: "server", Since: "6.0.0",
 			Summary: "Lists this node's recent ACL denials.", Syntax: "[count | RESET]",
-			Cost: "O(N) with N being the number of entries shown."}, run: aclLogCommand},
+			Cost: "O(N) with N being the number of entries shown."}, run: aclLogCommand, retry: repeatable},
 		{Command: fsm.Command{Name: "SAVE", Arity: 2, Flags: aclFlags | fsm.Admin, Group: "server", Since: "6.0.0",
-			Summary: "Writes all users to this node's ACL file.", Cost: "O(N). Where N is the number of configured users."}, run: aclSave},
+			Summary: "Writes all users to this node's ACL file.", Cost: "O(N). Where N is the number of configured users."}, run: aclSave, retry: sentOnce},
 		{Command: fsm.Command{Name: "SETUSER", Arity: -3, Flags: aclFlags | fsm.Admin, Group: "server", Since: "6.0.0",
 			Summary: "Creates or modifies a user on every node.", Syntax: "username [rule [rule ...]]",
-			Cost: "O(N). Where N is the number of rules provided."}, run: aclSetUser},
+			Cost: "O(N). Where N is the number of rules provided."}, run: changeEverywhere, toRequest: aclSetUser, retry: withID},
 		{Command: fsm.Command{Name: "USERS", Arity: 2, Flags: aclFlags | fsm.Admin, Group: "server", Since: "6.0.0",
-			Summary: "Lists the names of the users.", Cost: "O(N). Where N is the number of configured users."}, run: aclUsers},
+			Summary: "Lists the names of the users.", Cost: "O(N). Where N is the number of configured users."}, run: aclUsers, retry: repeatable},
 		{Command: fsm.Command{Name: "WHOAMI", Arity: 2, Flags: aclFlags, Group: "server", Since: "6.0.0",
-			Summary: "Returns the name of the connection's user.", Cost: "O(1)"}, run: aclWhoAmI},
+			Summary: "Returns the name of the connection's user.", Cost: "O(1)"}, run: aclWhoAmI, retry: repeatable},
 	},
 }}
 
@@ -146,21 +146,21 @@ func describeSelector(m *mapBuilder, s *fsm.Selector) {
 // aclSetUser checks the rules against this node's state of the user. The keyspace then
 // applies them to the user's current state. So if two clients change a user at the same time,
 // both changes have an effect.
-func aclSetUser(c *conn, args [][]byte) (fsm.Reply, error) {
+func aclSetUser(s *Server, args [][]byte) (fsm.Request, error) {
 	name := string(args[2])
 	if name == "" || strings.ContainsAny(name, " \t\r\n\v\f\x00") {
-		return nil, fsm.NewError("ERR", "Usernames can't contain spaces or null characters")
+		return fsm.Request{}, fsm.NewError("ERR", "Usernames can't contain spaces or null characters")
 	}
 	var words []string
 	for _, arg := range args[3:] {
 		words = append(words, string(arg))
 	}
-	return c.changeUser(name, words)
+	call, err := s.setUserCommand(name, words)
+	return requestOf(call), err
 }
 
-// changeUser applies ACL rules to a user on every node.
-func (c *conn) changeUser(name string, words []string) (fsm.Reply, error) {
-	s := c.server
+// setUserCommand returns the command with which the keyspace applies ACL rules to a user.
+func (s *Server) setUserCommand(name string, words []string) ([][]byte, error) {
 	rules, bad := fsm.MergeSelectors(words)
 	if bad != "" {
 		return nil, fsm.NewError("ERR", fmt.Sprintf("Unmatched parenthesis in acl selector starting at '%s'.", bad))
@@ -181,28 +181,17 @@ func (c *conn) changeUser(name string, words []string) (fsm.Reply, error) {
 	for _, rule := range rules {
 		call = append(call, []byte(fsm.PasswordRule(rule)))
 	}
-	return c.changeUsers(call)
+	return call, nil
 }
 
-// changeUsers writes a command that changes users. It returns when every node that can be
-// reached has the change.
-func (c *conn) changeUsers(call [][]byte) (fsm.Reply, error) {
-	before := c.login.store.Users()
-	reply, err := c.writeEverywhere(call)
-	if err != nil {
-		return nil, err
-	}
-	c.server.enforceACL()
-	return reply, afterEffect(c.server.revokeDeleted(c.ctx, before))
-}
-
-func aclDelUser(c *conn, args [][]byte) (fsm.Reply, error) {
+func aclDelUser(s *Server, args [][]byte) (fsm.Request, error) {
 	for _, name := range args[2:] {
 		if string(name) == "default" {
-			return nil, fsm.NewError("ERR", "The 'default' user cannot be removed")
+			return fsm.Request{}, fsm.NewError("ERR", "The 'default' user cannot be removed")
 		}
 	}
-	return c.changeUsers(append([][]byte{[]byte("ACL"), []byte("DELUSER")}, args[2:]...))
+	s.accounts.noteUsers(s.store.Users())
+	return requestOf(append([][]byte{[]byte("ACL"), []byte("DELUSER")}, args[2:]...)), nil
 }
 
 func aclDryRun(c *conn, args [][]byte) (fsm.Reply, error) {
@@ -230,7 +219,7 @@ func aclLogCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 	switch {
 	case len(args) > 3:
 		return nil, fsm.ErrSubcommandSyntax("ACL", args[1])
-	case len(args) == 3 && strings.EqualFold(string(args[2]), "reset"):
+	case resetsACLLog(args):
 		c.server.accounts.aclLog.reset()
 		return fsm.OK, nil
 	case len(args) == 3:
@@ -241,4 +230,8 @@ func aclLogCommand(c *conn, args [][]byte) (fsm.Reply, error) {
 		count = max(n, 0)
 	}
 	return c.server.accounts.aclLog.describe(int(min(count, math.MaxInt32)), time.Now()), nil
+}
+
+func resetsACLLog(args [][]byte) bool {
+	return len(args) == 3 && strings.EqualFold(string(args[2]), "reset")
 }

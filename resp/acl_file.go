@@ -35,19 +35,20 @@ func aclSave(c *conn, _ [][]byte) (fsm.Reply, error) {
 }
 
 // aclLoad replaces the users of the whole cluster by those in this node's file.
-func aclLoad(c *conn, _ [][]byte) (fsm.Reply, error) {
-	path := c.server.cfg.ACLFile
+func aclLoad(s *Server, _ [][]byte) (fsm.Request, error) {
+	path := s.cfg.ACLFile
 	if path == "" {
-		return nil, errNoACLFile
+		return fsm.Request{}, errNoACLFile
 	}
-	users, err := readACLFile(path, c.server.table)
+	users, err := readACLFile(path, s.table)
 	if errors.As(err, new(*fs.PathError)) {
-		return nil, fsm.NewError("ERR", fmt.Sprintf("Error loading ACLs, opening file '%s': %v", path, err))
+		return fsm.Request{}, fsm.NewError("ERR", fmt.Sprintf("Error loading ACLs, opening file '%s': %v", path, err))
 	}
 	if err != nil {
-		return nil, fsm.NewError("ERR", err.Error()+". WARNING: ACL errors detected, no change to the previously active ACL rules was performed")
+		return fsm.Request{}, fsm.NewError("ERR", err.Error()+". WARNING: ACL errors detected, no change to the previously active ACL rules was performed")
 	}
-	return c.changeUsers(users.LoadCommand())
+	s.accounts.noteUsers(s.store.Users())
+	return requestOf(users.LoadCommand()), nil
 }
 
 // ReadACLFile reads users in the format of Redis's aclfile. An error names the line but does not quote it, since any wrong word may

@@ -34,7 +34,7 @@ func agentCall(c *conn, message *wire.Decoder) ([]byte, error) {
 }
 
 // calledByAgents lists what an agent sends in AGENT CALL for itself.
-var calledByAgents = map[string]bool{"agent|report": true, "agent|clients": true, "agent|migration": true, "select": true}
+var calledByAgents = map[string]bool{"agent|report": true, "agent|clients": true, "agent|migration": true, "agent|settle": true, "select": true}
 
 // checkCall checks the command line in AGENT CALL like dispatch.
 func (a *agentLink) checkCall(args [][]byte) (*row, error) {

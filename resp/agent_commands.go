@@ -30,6 +30,7 @@ var agentCommands = []localCommand{{
 		agentCommand("READ", fsm.Stale, "Runs commands that only read.", agentRead),
 		agentCommand("TOUCH", 0, "Answers touches that need no log entry, or says that they need one.", agentTouch),
 		agentCommand("CALL", 0, "Runs a command about the node or the cluster.", agentCall),
+		agentCommand("SETTLE", 0, "Waits until all nodes have followed a change of users or settings.", agentSettle),
 		agentCommand("AWAIT", 0, "Tells an agent what its clients get that have waited.", agentAwait),
 		agentCommand("LISTEN", 0, "Changes the subscriptions of an agent.", agentListen),
 		agentCommand("PUBLISH", 0, "Sends messages that every client gets once, however often an agent sends them.", agentPublish),
@@ -62,6 +63,7 @@ func agentRow(name string, flags fsm.Flags, summary string, run agentHandler) lo
 	return localCommand{
 		Command: fsm.Command{Name: name, Arity: 3, Flags: fsm.NoAuth | fsm.NoScript | fsm.NoMulti | fsm.SkipMonitor | fsm.SkipSlowlog | flags,
 			Group: "connection", Since: "7.2.0", Summary: summary, Syntax: "message", Cost: "Depends on the message."},
+		retry: atAgent,
 		run: func(c *conn, args [][]byte) (fsm.Reply, error) {
 			answer, err := run(c, &wire.Decoder{Buf: args[2]})
 			if err != nil || c.subs.sub != nil { // a subscriber gets its answers as messages

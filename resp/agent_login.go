@@ -25,7 +25,14 @@ func agentTicket(c *conn, message *wire.Decoder) ([]byte, error) {
 	if message.Err != nil || len(secret) < 16 {
 		return nil, errAgentMessage
 	}
-	valid := c.login.user.Enabled && !c.login.user.NoPass && hasPasswordHash(c.login.user, c.login.password)
+	// After a freeze, this node may get the message before it hears that the password is gone.
+	ctx, cancel := context.WithTimeout(c.ctx, learnTimeout)
+	defer cancel()
+	if _, err := c.login.store.LearnUsers(ctx); err != nil {
+		return nil, err
+	}
+	exists := c.login.refresh()
+	valid := exists && c.login.user.Enabled && !c.login.user.NoPass && hasPasswordHash(c.login.user, c.login.password)
 	number, err := c.server.node.RenewTicket(c.ctx, agentName(secret), c.login.user.Name, valid)
 	var e wire.Encoder
 	e.Uint(number)
@@ -49,16 +56,25 @@ func (t ticket) admits(user *fsm.User, tickets AgentStore) bool {
 	return t.number != 0 && user != nil && user.Enabled && tickets.HasTicket(t.name, user.Name, t.number)
 }
 
-// revokeDeleted ends the tickets of the users that were deleted since before, so that they do not hold for a new user of the same name.
-func (s *Server) revokeDeleted(ctx context.Context, before *fsm.Users) error {
-	now := s.store.Users()
-	for _, user := range before.All() {
-		if now.Get(user.Name) != nil {
+// noteUsers makes revokeDeleted notice if one of these users is deleted.
+func (a *accounts) noteUsers(users *fsm.Users) {
+	for _, user := range users.All() {
+		a.ticketHolders.Store(user.Name, nil)
+	}
+}
+
+// revokeDeleted ends the tickets of the users that have been deleted, so that they do not hold for a new user of the same name.
+func (s *Server) revokeDeleted(ctx context.Context) error {
+	for key := range s.accounts.ticketHolders.Range {
+		name := key.(string)
+		if s.store.Users().Get(name) != nil {
 			continue
 		}
-		if err := s.role.RevokeAppliedTickets(ctx, "", user.Name); err != nil {
+		if err := s.role.RevokeAppliedTickets(ctx, "", name); err != nil {
 			return err
 		}
+		s.accounts.ticketHolders.Delete(name)
 	}
+	s.accounts.noteUsers(s.store.Users()) // one may have been created anew meanwhile
 	return nil
 }

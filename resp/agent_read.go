@@ -45,7 +45,7 @@ func agentRead(c *conn, message *wire.Decoder) ([]byte, error) {
 		call.Memory = memory
 		row, err := c.agent.check(call)
 		if err == nil {
-			err = c.agent.checkSide(row, false)
+			err = c.agent.checkSide(row)
 		}
 		if err == nil && (row.Writes(call.Args) || c.login.needsACLInKeyspace(row)) {
 			err = errNotForAgents

@@ -79,7 +79,7 @@ func (a *agentLink) allowedRow(call fsm.Call) *row {
 		return nil
 	}
 	row, err = a.check(call)
-	if err != nil || row.run != nil || a.checkSide(row, false) != nil {
+	if err != nil || row.run != nil || a.checkSide(row) != nil {
 		return nil
 	}
 	return row

@@ -21,37 +21,114 @@ func agentWrite(c *conn, message *wire.Decoder) ([]byte, error) {
 	if message.Err != nil || len(sent.Requests) == 0 {
 		return nil, errAgentMessage
 	}
-	allowed := sent // filtered in place
-	allowed.Agent = name
-	allowed.Requests, allowed.Numbers = sent.Requests[:0], sent.Numbers[:0]
-	refusals := make([]fsm.Reply, len(sent.Requests))
-	fates := make(fsm.Fates, len(sent.Requests))
-	rows, calls := make([]*row, 0, len(sent.Requests)), make([]fsm.Call, 0, len(sent.Requests))
-	for i, request := range sent.Requests {
-		checked, err := c.agent.checkRequest(&request, sent.Again, rows)
-		if err != nil {
-			refusals[i] = errorReply(err)
-			fates[i] = fsm.FateOf(err)
-			continue
-		}
-		rows, calls = checked, append(calls, request.Calls...)
-		request.Fate = &fates[i]
-		allowed.Requests = append(allowed.Requests, request)
-		allowed.Numbers = append(allowed.Numbers, sent.Numbers[i])
+	sent.Agent = name
+	w := c.checkWrites(sent)
+	// A refusal needs no entry if no other copy of its request exists, and no request behind it runs.
+	isFinal := !sent.Again && len(w.refusals) == len(sent.Requests)
+	if isFinal || len(w.refusals) > 0 && c.server.node.Membership().Version < fsm.VersionAgentRequests {
+		w.answerRefusals()
 	}
-	if len(allowed.Requests) == 0 {
-		return encodeOutcomes(refusals, fates), nil
-	}
-	replies, err := c.agent.write(allowed, rows, calls)
+	replies, err := c.agent.write(w)
 	if err != nil {
 		return nil, err
 	}
-	return encodeOutcomes(withRefusals(refusals, replies), fates), nil
+	return w.encode(replies), nil
+}
+
+// agentWrites is a batch of an agent that has been checked.
+type agentWrites struct {
+	fsm.AgentGroup // as it enters the log
+
+	rows     []*row     // of the commands that have passed the check
+	calls    []fsm.Call // likewise, as their clients have sent them
+	commands []int      // how many of them each request of the group stands for
+
+	// These go by the position in the message.
+	refusals map[int]error
+	answered []fsm.Reply // nil for a request of the group
+	fates    fsm.Fates
+}
+
+// checkWrites replaces each request that is refused by its fsm.Request.Refusal, and each administrative command by its request.
+func (c *conn) checkWrites(group fsm.AgentGroup) *agentWrites {
+	n := len(group.Requests)
+	w := &agentWrites{AgentGroup: group, rows: make([]*row, 0, n), calls: make([]fsm.Call, 0, n), commands: make([]int, n),
+		refusals: map[int]error{}, answered: make([]fsm.Reply, n), fates: make(fsm.Fates, n)}
+	for i := range w.Requests {
+		request := &w.Requests[i]
+		calls := request.Calls
+		rows, err := c.agent.checkRequest(request, w.rows)
+		if err == errNotForAgents && !request.Multi {
+			rows, err = c.translate(request, w.rows)
+		}
+		if err == nil {
+			w.rows, w.calls = rows, append(w.calls, calls...)
+			w.commands[i] = len(calls)
+		} else {
+			w.refusals[i] = err
+			*request = request.Refusal()
+		}
+		request.Fate = &w.fates[i]
+	}
+	return w
+}
+
+// translate is checkRequest for an administrative command, which it replaces by the request that carries it out.
+func (c *conn) translate(request *fsm.Request, rows []*row) ([]*row, error) {
+	args := request.Calls[0].Args
+	r, err := c.server.table.lookup(args)
+	if err != nil || r.retry != withID || request.Behind != 0 {
+		return nil, errNotForAgents
+	}
+	if err := c.login.check(r, args, "toplevel"); err != nil {
+		return nil, err
+	}
+	*request, err = c.requestFor(r, args)
+	if len(request.Calls) == 0 {
+		*request = requestOf([][]byte{[]byte("UNWATCH"), []byte("0")}) // it answers OK, and no client has this number
+	}
+	return append(rows, r), err
+}
+
+var errRefusedAgain = fsm.NewError("UNCERTAIN", "the command was refused after a failover, but its first attempt may have been applied")
+
+// answerRefusals takes the refused requests out of the group.
+func (w *agentWrites) answerRefusals() {
+	kept := 0
+	for i := range w.Requests {
+		err := w.refusals[i]
+		if err == nil {
+			w.Requests[kept], w.Numbers[kept], w.commands[kept] = w.Requests[i], w.Numbers[i], w.commands[i]
+			kept++
+			continue
+		}
+		if w.Again {
+			err = errRefusedAgain
+		}
+		w.answered[i], w.fates[i] = errorReply(err), fsm.FateOf(err)
+	}
+	w.Requests, w.Numbers = w.Requests[:kept], w.Numbers[:kept]
+}
+
+// encode returns the answer to the message, given the replies to the first requests of the group.
+func (w *agentWrites) encode(replies []fsm.Reply) []byte {
+	replies = withRefusals(w.answered, replies)
+	for i := range replies {
+		if w.fates[i] != fsm.FateRefused {
+			continue
+		}
+		err := w.refusals[i]
+		w.fates[i] = fsm.FateOf(err)
+		if err != nil {
+			replies[i] = errorReply(err)
+		}
+	}
+	return encodeOutcomes(replies, w.fates)
 }
 
 // checkRequest checks the commands of an agent's request, and appends their rows. It sets the request's User and Read anew, because
 // an agent is not trusted with those.
-func (a *agentLink) checkRequest(request *fsm.Request, resent bool, rows []*row) ([]*row, error) {
+func (a *agentLink) checkRequest(request *fsm.Request, rows []*row) ([]*row, error) {
 	staged := request.Stage.Number != 0
 	request.User = ""
 	request.Read = !request.Multi
@@ -61,7 +138,7 @@ func (a *agentLink) checkRequest(request *fsm.Request, resent bool, rows []*row)
 	for _, call := range request.Calls {
 		row, err := a.check(call)
 		if err == nil {
-			err = a.checkSide(row, resent)
+			err = a.checkSide(row)
 		}
 		if err == nil && row.Group == "scripting" && !request.Multi { // in a transaction, a bad script fails alone, when it runs
 			err = a.login.store.CheckScript(call.Args)
@@ -82,9 +159,13 @@ func (a *agentLink) checkRequest(request *fsm.Request, resent bool, rows []*row)
 	return rows, nil
 }
 
-// write runs requests that have been checked. rows and calls have the commands of all of them.
-func (a *agentLink) write(group fsm.AgentGroup, rows []*row, calls []fsm.Call) ([]fsm.Reply, error) {
-	if !a.pause.waitForAll(a.sock.ctx, rows, calls) {
+// write runs the first requests of the group, if it has any.
+func (a *agentLink) write(w *agentWrites) ([]fsm.Reply, error) {
+	group := w.AgentGroup
+	if len(group.Requests) == 0 {
+		return nil, nil
+	}
+	if !a.pause.waitForAll(a.sock.ctx, w.rows, w.calls) {
 		return nil, errNoReply
 	}
 	staged := slices.ContainsFunc(group.Requests, func(r fsm.Request) bool { return r.Stage.Parts > 0 }) // may run earlier commands
@@ -98,12 +179,13 @@ func (a *agentLink) write(group fsm.AgentGroup, rows []*row, calls []fsm.Call) (
 	if err != nil {
 		return nil, err
 	}
-	a.countWrites(group.Requests, rows, calls, replies, time.Since(start))
+	a.countWrites(w, replies, time.Since(start))
 	return replies, nil
 }
 
 // countWrites is count for requests, which may be transactions. Commands that have not run do not count.
-func (a *agentLink) countWrites(requests []fsm.Request, rows []*row, calls []fsm.Call, replies []fsm.Reply, took time.Duration) {
+func (a *agentLink) countWrites(w *agentWrites, replies []fsm.Reply, took time.Duration) {
+	requests, rows, calls := w.Requests, w.rows, w.calls
 	each := make([]fsm.Reply, 0, len(rows))
 	next := 0
 	for i, reply := range replies {
@@ -111,7 +193,7 @@ func (a *agentLink) countWrites(requests []fsm.Request, rows []*row, calls []fsm
 		if requests[i].Multi && len(reply) > 0 {
 			_, rest, _ = nextHeader(reply) // nothing is left of an error or an abort
 		}
-		for range requests[i].Calls {
+		for range w.commands[i] {
 			one := rest
 			if requests[i].Multi && len(rest) > 0 {
 				one, rest = nextReply(rest)
@@ -124,38 +206,4 @@ func (a *agentLink) countWrites(requests []fsm.Request, rows []*row, calls []fsm
 		}
 	}
 	a.count(rows[:len(each)], calls[:len(each)], each, took)
-}
-
-// agentAwait makes the connection hear what the agent's clients get that have waited. The message is
-//
-//	secret | incarnation
-//
-// and each answer is a string: number | reply. If the connection has no room for a long reply, the agent has to ask again.
-// That is the second choice, because the keyspace keeps only so many bytes of replies.
-func agentAwait(c *conn, message *wire.Decoder) ([]byte, error) {
-	name, incarnation := agentName(message.Bytes()), message.Uint()
-	if message.Err != nil || c.agent.stopAnswers != nil {
-		return nil, errAgentMessage
-	}
-	if err := c.server.node.CheckAgent(c.ctx, name, incarnation); err != nil {
-		return nil, err
-	}
-	s := c.subscriber()
-	c.agent.stopAnswers = c.server.node.AnswersFor(incarnation, func(number uint64, reply fsm.Reply) {
-		if len(reply) > outputChunk && !s.hasRoom(len(reply)) {
-			reply = fsm.Dropped
-		}
-		var e wire.Encoder
-		e.Uint(number)
-		e.Bytes(reply)
-		s.push(fsm.Bulk(e.Buf))
-	})
-	return nil, nil
-}
-
-// stopAwaiting ends what agentAwait has begun.
-func (a *agentLink) stopAwaiting() {
-	if a.stopAnswers != nil {
-		a.stopAnswers()
-	}
 }

@@ -223,13 +223,3 @@ func (c *conn) writeRequest(request fsm.Request) (fsm.Reply, error) {
 	}
 	return replies[0], nil
 }
-
-// writeEverywhere writes one command. It returns when every node that can be reached has
-// applied the command.
-func (c *conn) writeEverywhere(args [][]byte) (fsm.Reply, error) {
-	reply, err := c.writeRequest(fsm.Request{Calls: []fsm.Call{{Args: args}}})
-	if err != nil || reply.IsError() {
-		return reply, err
-	}
-	return reply, afterEffect(c.server.node.Settle(c.ctx))
-}

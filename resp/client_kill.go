@@ -30,7 +30,7 @@ func clientKill(c *conn, args [][]byte) (fsm.Reply, error) {
 	}
 	// Agents would come back with their tickets, and some have until those are gone.
 	if err := c.server.role.RevokeTickets(c.ctx, "", filter.user); err != nil {
-		return nil, afterEffect(err)
+		return nil, errUnfinished
 	}
 	c.killMatching(filter)
 	return fsm.Int(int64(killed)), nil

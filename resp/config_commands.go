@@ -13,14 +13,14 @@ var configCommands = []localCommand{{
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "GET", Arity: -3, Flags: adminFlags | fsm.Loading | fsm.Stale, Group: "server", Since: "2.0.0",
 			Summary: "Returns the parameters whose names match.", Syntax: "parameter [parameter ...]",
-			Cost: "O(N) when N is the number of configuration parameters provided"}, run: configGet},
+			Cost: "O(N) when N is the number of configuration parameters provided"}, run: configGet, retry: repeatable},
 		{Command: fsm.Command{Name: "RESETSTAT", Arity: 2, Flags: adminFlags | fsm.Loading | fsm.Stale, Group: "server", Since: "2.0.0",
-			Summary: "Resets the counters of this node's INFO.", Cost: "O(1)"}, run: configResetStat},
+			Summary: "Resets the counters of this node's INFO.", Cost: "O(1)"}, run: configResetStat, retry: sentOnce},
 		{Command: fsm.Command{Name: "REWRITE", Arity: 2, Flags: adminFlags | fsm.Loading | fsm.Stale, Group: "server", Since: "2.8.0",
-			Summary: "Does nothing: CONFIG SET already persists its changes on every node.", Cost: "O(1)"}, run: okCommand},
+			Summary: "Does nothing: CONFIG SET already persists its changes on every node.", Cost: "O(1)"}, run: okCommand, retry: repeatable},
 		{Command: fsm.Command{Name: "SET", Arity: -4, Flags: adminFlags | fsm.Loading | fsm.Stale, Group: "server", Since: "2.0.0",
 			Summary: "Changes parameters of the whole cluster.", Syntax: "parameter value [parameter value ...]",
-			Cost: "O(N) when N is the number of configuration parameters provided"}, run: configSet},
+			Cost: "O(N) when N is the number of configuration parameters provided"}, run: changeEverywhere, toRequest: configSet, retry: withID},
 	},
 }}
 
@@ -60,36 +60,28 @@ func configResetStat(c *conn, args [][]byte) (fsm.Reply, error) {
 	return fsm.OK, nil
 }
 
-// configSet checks all pairs before it changes anything. It replicates the changes as one
-// command, so they take effect together on every node and survive restarts. It returns when
-// every node that can be reached has them.
-func configSet(c *conn, args [][]byte) (fsm.Reply, error) {
+// configSet checks all pairs. Its changes are one request, so they take effect together on every node and survive restarts.
+func configSet(s *Server, args [][]byte) (request fsm.Request, err error) {
 	if len(args)%2 != 0 {
-		return nil, fsm.ErrSyntax
+		return request, fsm.ErrSyntax
 	}
-	c.server.loadSettings()
-	call, rules, err := c.server.parseConfigSet(args[2:])
+	s.loadSettings()
+	call, rules, err := s.parseConfigSet(args[2:])
 	if err != nil {
-		return nil, err
+		return request, err
 	}
 	if rules != nil { // the password belongs to the default user
-		reply, err := c.changeUser("default", rules)
-		if err != nil || reply.IsError() {
-			return reply, err
+		setUser, err := s.setUserCommand("default", rules)
+		if err != nil {
+			return request, err
 		}
+		request = requestOf(setUser)
 	}
-	if len(call) == 2 {
-		return fsm.OK, nil // all parameters already have these values
+	if len(call) > 2 { // otherwise all other parameters are fixed, and have these values
+		request.Calls = append(request.Calls, fsm.Call{Args: call})
 	}
-	reply, err := c.writeEverywhere(call)
-	if rules != nil {
-		err = afterEffect(err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	c.server.loadSettings()
-	return reply, nil
+	request.Multi = len(request.Calls) > 1
+	return request, nil
 }
 
 // parseConfigSet returns the command for the keyspace, and the ACL rules that set

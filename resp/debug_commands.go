@@ -13,7 +13,7 @@ import (
 var debugCommands = []localCommand{{
 	Command: fsm.Command{Name: "DEBUG", Arity: -2, Flags: adminFlags | fsm.Loading | fsm.Stale, Group: "server", Since: "1.0.0",
 		Summary: "Commands for debugging.", Syntax: "<DIGEST | SLEEP seconds | HELP>", Cost: "Depends on subcommand."},
-	run: debugCommand,
+	run: debugCommand, retry: repeatable,
 }}
 
 func debugCommand(c *conn, args [][]byte) (fsm.Reply, error) {

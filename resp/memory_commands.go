@@ -15,14 +15,14 @@ var memoryCommands = []localCommand{{
 		Summary: "Inspects memory use.", Cost: "Depends on subcommand."},
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "DOCTOR", Arity: 2, Group: "server", Since: "4.0.0",
-			Summary: "Reports this node's memory problems.", Cost: "O(1)"}, run: memoryDoctor},
+			Summary: "Reports this node's memory problems.", Cost: "O(1)"}, run: memoryDoctor, retry: repeatable},
 		{Command: fsm.Command{Name: "MALLOC-STATS", Arity: 2, Group: "server", Since: "4.0.0",
-			Summary: "Returns the Go runtime's memory statistics.", Cost: "O(1)"}, run: memoryMallocStats},
+			Summary: "Returns the Go runtime's memory statistics.", Cost: "O(1)"}, run: memoryMallocStats, retry: repeatable},
 		{Command: fsm.Command{Name: "PURGE", Arity: 2, Group: "server", Since: "4.0.0",
 			Summary: "Collects garbage and returns free memory to the operating system.",
-			Cost:    "O(N) where N is the memory in use"}, run: memoryPurge},
+			Cost:    "O(N) where N is the memory in use"}, run: memoryPurge, retry: repeatable},
 		{Command: fsm.Command{Name: "STATS", Arity: 2, Group: "server", Since: "4.0.0",
-			Summary: "Returns how much memory each part of this node uses.", Cost: "O(1)"}, run: memoryStats},
+			Summary: "Returns how much memory each part of this node uses.", Cost: "O(1)"}, run: memoryStats, retry: repeatable},
 	},
 }}
 

@@ -32,14 +32,13 @@ func migrationCommand(name string, arity int, syntax, summary string, run handle
 	return localCommand{
 		Command: fsm.Command{Name: name, Arity: arity, Flags: fsm.Admin | fsm.NoScript | fsm.NoMulti, Group: "server", Since: "Holdfast",
 			Summary: summary, Syntax: syntax, Cost: "O(1)"},
-		run: run,
+		run: run, retry: atAgent,
 	}
 }
 
 var (
 	errMigrationAtAgent = fsm.NewError("ERR", "this is an agent: connect to a node")
 	errTakesNoPart      = fsm.NewError("ERR", "the cluster is a copy in a migration from Redis, and this agent takes no part: upgrade it, and start it with --migrate-from")
-	errOutOfStep        = fsm.NewError("UNCERTAIN", "the migration has ended, and this agent has not learned of it yet")
 	errNoWayBack        = fsm.NewError("ERR", "the way back needs cluster version 4: see INFO raft")
 	errEarlierWrite     = fsm.NewError("FENCED", "an earlier write of this connection may still run")
 )
@@ -75,7 +74,7 @@ func migrationSet(c *conn, args [][]byte) (fsm.Reply, error) {
 func setMigration(c *conn, condition string, record status.Migration) (fsm.Reply, error) {
 	defer c.server.loadSettings()
 	args := [][]byte{[]byte("SETMIGRATION"), []byte(condition), []byte(record.String())}
-	return c.writeRequest(fsm.Request{Calls: []fsm.Call{{Args: args}}})
+	return c.writeRequest(requestOf(args))
 }
 
 // agentMigration answers with the record of the migration. If the message is the owner of a hold, it first
@@ -127,7 +126,7 @@ func migrationOf(store Store) status.Migration {
 
 // checkSide refuses the command of an agent that takes no part in a migration, or in one that is over. In the other phases the
 // keyspace decides, because only it knows whether a resent request has run.
-func (a *agentLink) checkSide(row *row, resent bool) error {
+func (a *agentLink) checkSide(row *row) error {
 	known := a.env.settings.Load().migration
 	switch {
 	case a.migratesFrom.Load() == nil && known.Truth() == status.Source:
@@ -136,8 +135,6 @@ func (a *agentLink) checkSide(row *row, resent bool) error {
 		return nil
 	case migrationOf(a.login.store).Truth() != "":
 		return nil
-	case resent:
-		return errOutOfStep
 	}
 	return fsm.ErrStale
 }

@@ -10,9 +10,8 @@ import (
 	"holdfast/fsm/session/preset"
 )
 
-// policyCommands makes POLICY SET a command of the connection, which an agent passes on as it is: nodes of version 2
-// refuse it among an agent's own requests. POLICY PRESET and SESSION REVOKEALL become other requests before they
-// enter the log. The other subcommands of both are in package fsm.
+// policyCommands has the subcommands of POLICY and SESSION that a node checks or expands before they enter the log. The others
+// are in package fsm.
 var policyCommands = []localCommand{{
 	Command: fsm.Command{Name: "POLICY"},
 	subs: []localCommand{
@@ -20,12 +19,12 @@ var policyCommands = []localCommand{{
 			Group: "server", Since: "Holdfast",
 			Summary: "Sets the policies that index and fence the sessions of a web framework. With OBSERVE, the fence only counts and lists what it would drop.",
 			Syntax:  "framework [PREFIX prefix] [PATH path] [GUEST user] [OBSERVE]",
-			Cost:    "O(N) where N is the number of keys, in the background"}, run: policyPreset},
-		{Command: keyspaceCommand("POLICY", "SET"), run: policySet},
+			Cost:    "O(N) where N is the number of keys, in the background"}, run: changeCluster, toRequest: policyPreset, retry: withID},
+		{Command: keyspaceCommand("POLICY", "SET"), run: changeCluster, toRequest: policySet, retry: withID},
 	},
 }, {
 	Command: fsm.Command{Name: "SESSION"},
-	subs:    []localCommand{{Command: keyspaceCommand("SESSION", "REVOKEALL"), run: sessionRevokeAll}},
+	subs:    []localCommand{{Command: keyspaceCommand("SESSION", "REVOKEALL"), run: sessionRevokeAll, toRequest: asSent, retry: withID}},
 }}
 
 // keyspaceCommand returns the row that the keyspace has for a subcommand, or for a command without any.
@@ -38,45 +37,45 @@ func keyspaceCommand(container, name string) fsm.Command {
 }
 
 // policySet checks units before the log, so that it does so at every cluster version, and older entries keep their meaning.
-func policySet(c *conn, args [][]byte) (fsm.Reply, error) {
+func policySet(_ *Server, args [][]byte) (fsm.Request, error) {
 	for i := 3; i+1 < len(args); i += 2 {
 		kind := strings.ToUpper(string(args[i]))
 		err := session.CheckUnit(string(args[i+1]))
 		if err != nil && slices.Contains([]string{"FENCE", "LIFETIME", "IDLE", "PROBATION"}, kind) {
-			return nil, fsm.NewError("ERR", kind+": "+err.Error())
+			return fsm.Request{}, fsm.NewError("ERR", kind+": "+err.Error())
 		}
 	}
-	return c.writeRequest(fsm.Request{Calls: []fsm.Call{{Args: args}}})
+	return requestOf(args), nil
 }
 
 // policyPreset expands a preset to one POLICY SET, so that the log does not depend on the table of presets.
-func policyPreset(c *conn, args [][]byte) (fsm.Reply, error) {
+func policyPreset(s *Server, args [][]byte) (fsm.Request, error) {
 	p, ok := preset.Lookup(string(args[2]))
 	if !ok {
 		var names []string
 		for _, p := range preset.All() {
 			names = append(names, p.Name)
 		}
-		return nil, fsm.NewError("ERR", fmt.Sprintf("unknown preset '%.64s': the presets are %s", args[2], strings.Join(names, ", ")))
+		return fsm.Request{}, fsm.NewError("ERR", fmt.Sprintf("unknown preset '%.64s': the presets are %s", args[2], strings.Join(names, ", ")))
 	}
 	o, err := parsePresetOptions(p, args[3:])
 	if err != nil {
-		return nil, err
+		return fsm.Request{}, err
 	}
-	version := c.server.store.Status().Version
+	version := s.store.Status().Version
 	if version == fsm.VersionSessionMarks-1 {
-		c.server.log.Warn("at cluster version 3 a preset sets no marks, so its fence also drops a new login on the same id: "+
+		s.log.Warn("at cluster version 3 a preset sets no marks, so its fence also drops a new login on the same id: "+
 			"run POLICY PRESET again at version 4", "preset", p.Name)
 	}
 	words, err := o.expand(p, version)
 	if err != nil {
-		return nil, fsm.NewError("ERR", err.Error())
+		return fsm.Request{}, fsm.NewError("ERR", err.Error())
 	}
 	var line [][]byte
 	for _, word := range words {
 		line = append(line, []byte(word))
 	}
-	return policySet(c, line)
+	return policySet(s, line)
 }
 
 // presetOptions are those of POLICY PRESET.

@@ -29,15 +29,8 @@ func replyError(reply fsm.Reply) error {
 	return fsm.NewError(code, text)
 }
 
+// errUnfinished is for a step that fails after one with an effect, when no error may say that the command did not run.
 var errUnfinished = fsm.NewError("UNCERTAIN", "the leader was lost after the command had begun to take effect; run it again")
-
-// afterEffect takes the error of a step that follows one with an effect. Its code must not promise that the command did not run.
-func afterEffect(err error) error {
-	if errcode.Has(err, "CLUSTERDOWN") {
-		return errUnfinished
-	}
-	return err
-}
 
 // bulkStrings returns an array of strings.
 func bulkStrings(list []string) fsm.Reply {

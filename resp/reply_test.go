@@ -44,7 +44,7 @@ func TestLeaderLostBetweenSteps(t *testing.T) {
 	}{
 		{"CONFIG SET timeout 5", 0, "-CLUSTERDOWN "},
 		{"CONFIG SET timeout 5", 1, "-UNCERTAIN "},
-		{"CONFIG SET timeout 5 requirepass secret", 2, "-UNCERTAIN "},
+		{"CONFIG SET timeout 5 requirepass secret", 1, "-UNCERTAIN "},
 		{"ACL SETUSER app off", 1, "-UNCERTAIN "},
 		{"ACL DELUSER app", 2, "-UNCERTAIN "},
 		{"CLIENT KILL USER app", 0, "-UNCERTAIN "},

@@ -6,6 +6,7 @@ type role interface {
 	loginRole
 	keyspaceRole
 	topologyRole
+	administrationRole
 
 	// start begins the background work, once the server has a listener.
 	start()

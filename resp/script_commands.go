@@ -12,7 +12,7 @@ var scriptCommands = []localCommand{{
 		Summary: "Manages the script cache.", Cost: "Depends on subcommand."},
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "DEBUG", Arity: 3, Flags: fsm.NoScript, Group: "scripting", Since: "3.2.0",
-			Summary: "Accepts only NO: script debugging is not supported.", Syntax: "<YES | SYNC | NO>", Cost: "O(1)"}, run: scriptDebug},
+			Summary: "Accepts only NO: script debugging is not supported.", Syntax: "<YES | SYNC | NO>", Cost: "O(1)"}, run: scriptDebug, retry: atAgent},
 	},
 }}
 

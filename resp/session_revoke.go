@@ -47,11 +47,7 @@ type revokedStep struct {
 
 func (c *conn) revokeStep(command [][]byte, cursor string, options [][]byte) (step revokedStep, err error) {
 	args := slices.Concat(command, [][]byte{[]byte("STEP"), []byte(cursor)}, options)
-	request := fsm.Request{Calls: []fsm.Call{{Args: args}}}
-	if !c.login.user.Unrestricted() {
-		request.User = c.login.user.Name
-	}
-	reply, err := c.writeRequest(request)
+	reply, err := changeCluster(c, args)
 	if err != nil {
 		return step, err
 	}

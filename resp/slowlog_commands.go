@@ -16,11 +16,11 @@ var slowLogCommands = []localCommand{{
 	subs: []localCommand{
 		{Command: fsm.Command{Name: "GET", Arity: -2, Flags: inspectFlags, Group: "server", Since: "2.2.12",
 			Summary: "Returns the newest entries of the slow log.", Syntax: "[count]",
-			Cost: "O(N) where N is the number of entries returned"}, run: slowLogGet},
+			Cost: "O(N) where N is the number of entries returned"}, run: slowLogGet, retry: atAgent},
 		{Command: fsm.Command{Name: "LEN", Arity: 2, Flags: inspectFlags, Group: "server", Since: "2.2.12",
-			Summary: "Returns the length of the slow log.", Cost: "O(1)"}, run: slowLogLen},
+			Summary: "Returns the length of the slow log.", Cost: "O(1)"}, run: slowLogLen, retry: atAgent},
 		{Command: fsm.Command{Name: "RESET", Arity: 2, Flags: inspectFlags, Group: "server", Since: "2.2.12",
-			Summary: "Empties the slow log.", Cost: "O(N) where N is the number of entries in the slowlog"}, run: slowLogReset},
+			Summary: "Empties the slow log.", Cost: "O(N) where N is the number of entries in the slowlog"}, run: slowLogReset, retry: atAgent},
 	},
 }}
 

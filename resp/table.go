@@ -14,7 +14,9 @@ import (
 // handler.
 type localCommand struct {
 	fsm.Command
-	run handler // nil if there are only subcommands
+	run       handler    // nil if there are only subcommands
+	retry     retry      // every row with a handler states it
+	toRequest translator // nil unless retry is withID
 	// early means that the command may run before those ahead of it in a pipeline: it neither sees nor
 	// changes what they do.
 	early bool
@@ -27,11 +29,24 @@ type localCommand struct {
 // during the call: copy what is kept.
 type handler func(c *conn, args [][]byte) (fsm.Reply, error)
 
+// retry says how a command of this package gets through the failure of an agent's node without running twice. The commands of the
+// keyspace need none: their writes have request ids, and their reads are repeated.
+type retry uint8
+
+const (
+	atAgent    retry = iota + 1 // the agent runs the handler, whose writes and messages have ids
+	repeatable                  // a node runs it, and it changes nothing
+	withID                      // a node turns it into a request under the agent's id: see administration.go
+	sentOnce                    // a node runs it, and its effect lies outside the keyspace, which alone remembers ids
+)
+
 // row is a row of the joined table: a command of this package or of the keyspace.
 type row struct {
 	fsm.Command
 	full      string          // the full name in lower case: "config|get"
 	run       handler         // nil if the keyspace runs the command
+	retry     retry           // see localCommand
+	toRequest translator      // see localCommand
 	early     bool            // see localCommand
 	publishes bool            // see localCommand
 	subs      map[string]*row // subcommands by upper case name; nil if there are none
@@ -72,7 +87,7 @@ func newTable() *table {
 			if data := t.rows[r.Name]; data != nil { // this package and fsm each have subcommands of it, as of MEMORY
 				delete(r.subs, "HELP")
 				maps.Copy(data.subs, r.subs)
-				data.list = byName(data.subs)
+				data.addHelp()
 				continue
 			}
 			t.rows[r.Name] = r
@@ -95,7 +110,7 @@ func keyspaceRow(command fsm.Command) *row {
 }
 
 func localRow(l localCommand) *row {
-	r := &row{Command: l.Command, full: l.FullName(), run: l.run, early: l.early, publishes: l.publishes}
+	r := &row{Command: l.Command, full: l.FullName(), run: l.run, retry: l.retry, toRequest: l.toRequest, early: l.early, publishes: l.publishes}
 	if len(l.subs) > 0 {
 		r.subs = make(map[string]*row)
 		for _, sub := range l.subs {
@@ -114,10 +129,14 @@ func (r *row) addHelp() {
 		r.subs["HELP"] = localRow(localCommand{
 			Command: fsm.Command{Name: "HELP", Arity: 2, Flags: fsm.Loading | fsm.Stale, Group: r.Group,
 				Since: "5.0.0", Summary: "Prints this help.", Cost: "O(1)", Container: r.Name},
-			run: func(*conn, [][]byte) (fsm.Reply, error) { return r.help(), nil },
+			run:   func(*conn, [][]byte) (fsm.Reply, error) { return r.help(), nil },
+			retry: atAgent,
 		})
 	}
 	r.list = byName(r.subs)
+	if help := r.subs["HELP"]; help.run != nil && slices.ContainsFunc(r.list, (*row).isRanByNode) {
+		help.retry = repeatable // the node knows which subcommands it has
+	}
 }
 
 func byName(rows map[string]*row) []*row {

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"holdfast/fsm"
-	"holdfast/internal/errcode"
 )
 
 // NewAgent returns the server of an agent. It has no keys, and asks the nodes through upstream. cfg must be
@@ -18,22 +17,13 @@ func NewAgent(cfg Config, upstream Upstream, log *slog.Logger) *Server {
 	return s
 }
 
-// ranByNode lists the commands about a node or the cluster. A container stands for all its subcommands. An
-// agent has a node run them. All others are about the connection or this process; INFO is about both.
-var ranByNode = map[string]bool{
-	"acl": true, "cluster": true, "config": true, "debug": true, "failover": true, "memory": true, "module": true, "policy": true,
-	"pubsub": true, "sentinel": true, "session": true,
-	"bgsave": true, "info": true, "lastsave": true, "lolwut": true, "role": true, "save": true, "time": true, "wait": true, "waitaof": true,
-}
-
-func (r *row) isRanByNode() bool {
-	container, _, _ := strings.Cut(r.full, "|")
-	return r.run != nil && ranByNode[container]
-}
+// isRanByNode reports whether a command is about a node or the cluster, so that an agent has a node run it. All others of this
+// package are about the connection or this process; INFO is about both.
+func (r *row) isRanByNode() bool { return r.retry > atAgent }
 
 // takeLong lists those of them that may rightly take longer than Config.CommitTimeout.
-var takeLong = map[string]bool{"wait": true, "waitaof": true, "save": true, "debug": true, "failover": true, "cluster|failover": true,
-	"cluster|forget": true, "session|revokeall": true, "policy|preset": true}
+var takeLong = map[string]bool{"wait": true, "waitaof": true, "save": true, "debug": true, "cluster|failover": true,
+	"cluster|forget": true, "session|revokeall": true}
 
 // aboutShard lists those that an agent with a shard answers, because that shard is the agent alone.
 var aboutShard = map[string]bool{"cluster|info": true, "cluster|myid": true, "cluster|myshardid": true, "cluster|nodes": true,
@@ -52,12 +42,15 @@ func newAgentTable(emulates bool) *table {
 		switch refusal := refusedByAgent[r.Container]; {
 		case refusal != nil && r.Name != "HELP":
 			r.run = func(*conn, [][]byte) (fsm.Reply, error) { return nil, refusal }
+		case r.retry == withID:
+			r.run = r.orCallNode(r.run)
 		case r.isRanByNode() && !own:
 			r.run = r.callNode
 		}
 	})
 	t.byFullName([]byte("config|get")).run = configGetAtAgent
-	t.byFullName([]byte("config|set")).run = configSetAtAgent
+	set := t.byFullName([]byte("config|set"))
+	set.run = thenLoadSettings(set.run)
 	t.byFullName([]byte("config|resetstat")).run = resetStatAtAgent
 	return t
 }
@@ -79,48 +72,59 @@ func configGetAtAgent(c *conn, args [][]byte) (fsm.Reply, error) {
 	return reply, nil
 }
 
-// configSetAtAgent applies the new settings at this agent before it answers.
-func configSetAtAgent(c *conn, args [][]byte) (fsm.Reply, error) {
-	reply, err := callNode(c, args)
-	if err != nil {
-		return nil, err
+// thenLoadSettings returns a handler that applies the new settings at this agent before it answers.
+func thenLoadSettings(run handler) handler {
+	return func(c *conn, args [][]byte) (fsm.Reply, error) {
+		reply, err := run(c, args)
+		if err != nil {
+			return nil, err
+		}
+		if learned := c.learnRights(); learned { // the answer has the settings too
+			c.server.loadSettings()
+		}
+		return reply, nil
 	}
-	if learned := c.learnRights(); learned { // the answer has the settings too
-		c.server.loadSettings()
-	}
-	return reply, nil
 }
 
 // resetStatAtAgent resets the counters of both the node and the agent, since the agent's INFO has some of each.
 func resetStatAtAgent(c *conn, args [][]byte) (fsm.Reply, error) {
-	reply, err := callNode(c, args)
+	reply, err := c.server.table.byFullName([]byte("config|resetstat")).callNode(c, args)
 	if err != nil || reply.IsError() {
 		return reply, err
 	}
 	return configResetStat(c, args)
 }
 
-// callNode has a node run a command.
-func callNode(c *conn, args [][]byte) (fsm.Reply, error) {
-	defer c.waits.end(forReply)
-	return c.login.upstream().Call(c.waits.begin(forReply), fsm.Call{DB: c.db, Args: args})
+// orCallNode returns a handler that leaves the whole command to a node while the cluster cannot take it under a request id.
+func (r *row) orCallNode(run handler) handler {
+	return func(c *conn, args [][]byte) (fsm.Reply, error) {
+		if c.login.store.Status().Version < fsm.VersionAgentRequests {
+			return r.callNode(c, args)
+		}
+		return run(c, args)
+	}
 }
 
-// callNode is the handler of a row that a node runs.
+// callNode is the handler of a row that a node runs. The command has no id, so it is resent only if it changes nothing.
 func (r *row) callNode(c *conn, args [][]byte) (fsm.Reply, error) {
 	if r.Flags&fsm.Write != 0 || r.Container == "ACL" || r.Name == "DEBUG" {
 		use := c.server.grants.BeginAny()
 		defer use.End()
 	}
-	if takeLong[r.full] || takeLong[strings.ToLower(r.Container)] {
+	call := fsm.Call{DB: c.db, Args: args}
+	if r.retry == withID || r.retry == sentOnce || r.full == "acl|log" && resetsACLLog(args) {
+		call.Resend = fsm.ResendNever
+	}
+	if takeLong[r.full] {
 		defer c.waits.end(forEver)
-		return c.login.upstream().CallLong(c.waits.begin(forEver), fsm.Call{DB: c.db, Args: args})
+		return c.login.upstream().CallLong(c.waits.begin(forEver), call)
 	}
-	reply, err := callNode(c, args)
-	if errcode.Has(err, "UNCERTAIN") && r.Flags&(fsm.Write|fsm.Admin) == 0 {
-		err = errLate // it changes nothing
-	}
-	return reply, err
+	return c.callUpstream(call)
+}
+
+func (c *conn) callUpstream(call fsm.Call) (fsm.Reply, error) {
+	defer c.waits.end(forReply)
+	return c.login.upstream().Call(c.waits.begin(forReply), call)
 }
 
 type protocolKey struct{}

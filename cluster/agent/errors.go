@@ -53,8 +53,7 @@ var (
 	errNoSlot   = outbox.NewError("CLUSTERDOWN", "the agent has no file descriptor left for its node; the command did not run")
 )
 
-// decodeError turns an error reply into a typed error. Nothing else looks at the text, which is all that tells some replies
-// of released nodes apart.
+// decodeError turns an error reply into a typed error. The text is all that tells some replies of released nodes apart.
 func decodeError(reply fsm.Reply) error {
 	code, text := respconn.Refusal(reply)
 	if code == "ERR" && strings.HasPrefix(text, "unknown command") {
@@ -66,6 +65,15 @@ func decodeError(reply fsm.Reply) error {
 		}
 	}
 	return outbox.NewError(code, text)
+}
+
+// doubtDenials is for the replies to commands that were sent before, when their user may still have had the permission.
+func doubtDenials(replies []fsm.Reply) {
+	for i, reply := range replies {
+		if errcode.InReply(reply, "NOPERM") {
+			replies[i] = fsm.ErrorReply(outbox.ErrUncertain)
+		}
+	}
 }
 
 // dialError tells a failure of this host, which says nothing about the node, from one of the link.

@@ -71,12 +71,10 @@ func (u *User) verify(ctx context.Context) error {
 	case u.rotated.Load() || u.refused.Load():
 		err = u.verifyAlone(ctx)
 	default:
-		err = u.refresh(ctx, auth...)
-		if err == outbox.ErrUncertain {
-			err = u.agent.nodes.whyLate()
-			if err == errNoAnswer { // a healthy node answers only wrong passwords late
-				u.rotated.Store(true)
-			}
+		var sent bool
+		sent, err = u.refresh(ctx, auth...)
+		if sent && err == errNoAnswer { // a healthy node answers only wrong passwords late
+			u.rotated.Store(true)
 		}
 	}
 	if err == nil || isRefusal(err) {
@@ -108,16 +106,16 @@ func (u *User) verifyAlone(ctx context.Context) error {
 	return err
 }
 
-// refresh learns the user's rights and the node's settings, after a command if there is one.
-func (u *User) refresh(ctx context.Context, command ...string) error {
-	return uncertain(u.pooled(ctx, func(c *conn) error {
+// refresh learns the user's rights and the node's settings, after a command if there is one. sent is as for retry.
+func (u *User) refresh(ctx context.Context, command ...string) (sent bool, err error) {
+	return u.pooled(ctx, func(c *conn) error {
 		refused, err := u.agent.open(c, command...)
 		if err != nil {
 			return err
 		}
 		u.agent.learn(&c.welcome)
 		return refused
-	}))
+	})
 }
 
 func (u *User) login() login { return login{u.credentials, u.secret, u.ticket.Load()} }

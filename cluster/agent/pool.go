@@ -229,7 +229,7 @@ func (u *User) drop(c *conn, why error) {
 }
 
 // retry runs an exchange on a connection from get, and again on another while they break. sent says whether a node may have got
-// the request although err is not its answer.
+// the request in an attempt that it has not answered.
 func (u *User) retry(ctx context.Context, get func(context.Context) (*conn, error), exchange func(*conn) error) (sent bool, err error) {
 	for pause := backoff(0); ctx.Err() == nil; sent = true {
 		c, err := get(ctx)
@@ -238,7 +238,7 @@ func (u *User) retry(ctx context.Context, get func(context.Context) (*conn, erro
 		}
 		err = u.use(ctx, c, exchange)
 		if !isBroken(err) {
-			return sent && errcode.Has(err, "CLUSTERDOWN"), err // which speaks only of this attempt
+			return sent, err
 		}
 		pause.wait(ctx, c.node)
 	}
@@ -264,12 +264,4 @@ func question(kind string, message []byte, answer *[]byte) func(*conn) error {
 		*answer, err = c.ask(kind, message)
 		return err
 	}
-}
-
-// uncertain replaces the error of a request that may have run.
-func uncertain(sent bool, err error) error {
-	if sent {
-		return outbox.ErrUncertain
-	}
-	return err
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"holdfast/cluster/outbox"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
 )
@@ -42,5 +43,16 @@ func (u *User) sendPublishes(ctx context.Context, count int, encoded []byte) (ou
 		return outcome{}, uncertain(sent, err)
 	}
 	replies, err := decodeReplies(&wire.Decoder{Buf: answer}, count)
+	if sent {
+		doubtDenials(replies)
+	}
 	return outcome{replies: replies}, err
+}
+
+// uncertain replaces the error of messages that may have been delivered.
+func uncertain(sent bool, err error) error {
+	if sent {
+		return outbox.ErrUncertain
+	}
+	return err
 }

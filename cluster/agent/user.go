@@ -2,15 +2,12 @@ package agent
 
 import (
 	"context"
-	"math"
 	"sync/atomic"
 	"time"
 
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/status"
 	"holdfast/fsm"
-	"holdfast/fsm/wire"
-	"holdfast/internal/errcode"
 )
 
 // User is the keyspace with the rights of one user. Its methods are those of resp.Upstream. Each returns when its context ends,
@@ -71,7 +68,10 @@ func (u *User) LearnUsers(ctx context.Context) (bool, error) {
 }
 
 // LearnRights asks a node what the user may do now, and for what Setting and Status return.
-func (u *User) LearnRights(ctx context.Context) error { return u.refresh(ctx) }
+func (u *User) LearnRights(ctx context.Context) error {
+	_, err := u.refresh(ctx)
+	return err
+}
 
 // Setting returns one of the node's settings that apply to the agent's clients. It is a second old at most.
 func (u *User) Setting(name string) (string, bool) {
@@ -84,7 +84,8 @@ func (u *User) CheckScript([][]byte) error { return nil }
 
 // Status says which node the agent uses.
 func (u *User) Status() status.Status {
-	now := status.Status{MaxStaged: u.agent.limits.Load().maxStaged}
+	limits := u.agent.limits.Load()
+	now := status.Status{MaxStaged: limits.maxStaged, Version: limits.version}
 	nodes := u.agent.nodes
 	now.Distance = nodes.distance()
 	nodes.mu.Lock()
@@ -111,33 +112,3 @@ func (u *User) close(ctx context.Context) {
 	u.outbox.Abort()
 	u.pool.closeIdle(time.Now(), 0)
 }
-
-// Call has a node run a command that is about the node or the cluster.
-func (u *User) Call(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, u.agent.config.Timeout)
-	defer cancel()
-	return u.call(ctx, u.take, call)
-}
-
-// CallLong is Call for a command that takes as long as it takes, such as WAIT. Config.Timeout only bounds each search for a node.
-func (u *User) CallLong(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
-	return u.call(ctx, u.takeSpare, call)
-}
-
-func (u *User) call(ctx context.Context, get func(context.Context) (*conn, error), call fsm.Call) (reply fsm.Reply, err error) {
-	var e wire.Encoder
-	fsm.AppendCalls(&e, []fsm.Call{call})
-	err = uncertain(u.retry(ctx, get, func(c *conn) (err error) {
-		if _, bounded := ctx.Deadline(); !bounded && !c.pulses {
-			c.patience = forever
-		}
-		reply, err = c.ask("CALL", e.Buf)
-		if reply.IsError() && errcode.Has(decodeError(reply), "CLUSTERDOWN") {
-			return decodeError(reply) // an earlier attempt may have run
-		}
-		return err
-	}))
-	return reply, err
-}
-
-const forever = time.Duration(math.MaxInt64 / 2)

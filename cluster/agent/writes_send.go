@@ -134,8 +134,12 @@ func (u *User) connForWrites() *conn {
 	return c
 }
 
+// refusalsByID is the protocol from which a node does not refuse a resent request that may have run.
+const refusalsByID = 4
+
 // send sends the message of a batch, and reports whether the requests have run. If not, they wait again or have an error.
 func (u *User) send(c *conn, b outbox.Batch, message []byte) bool {
+	isOld := c.welcome.protocol < refusalsByID
 	var answer []byte
 	err := u.use(u.ctx, c, question("WRITE", message, &answer))
 	switch {
@@ -144,7 +148,11 @@ func (u *User) send(c *conn, b outbox.Batch, message []byte) bool {
 		u.writes.stuck.Store(nil)
 		u.writes.answered.Store(time.Now().UnixNano())
 		d := wire.Decoder{Buf: answer}
-		u.outbox.Answered(b, outbox.Answer{Replies: fsm.ReadReplies(&d), Fates: fsm.ReadFates(&d)})
+		replies := fsm.ReadReplies(&d)
+		if b.Again && isOld {
+			doubtDenials(replies)
+		}
+		u.outbox.Answered(b, outbox.Answer{Replies: replies, Fates: fsm.ReadFates(&d)})
 		return true
 	case isBroken(err), errcode.Has(err, "UNCERTAIN"):
 	case base.IsUnstorable(err):

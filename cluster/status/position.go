@@ -10,4 +10,4 @@ type Position struct {
 
 // AgentProtocol is the version of the messages between agents and nodes. It is raised when agents learn to ask for
 // something new. A node understands older agents, and tells newer ones that it is older.
-const AgentProtocol = 3
+const AgentProtocol = 4

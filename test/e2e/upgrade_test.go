@@ -66,6 +66,7 @@ func TestRollingUpgradeFromOlderReleases(t *testing.T) {
 
 func testRollingUpgrade(t *testing.T, old release) {
 	u := startReleased(t, old)
+	u.administer()
 	for i, n := range u.Nodes {
 		if version := recordedVersion(t, u.Nodes[0]); version > old.version {
 			t.Fatalf("the cluster version is %d while %s runs the previous release", version, n)
@@ -135,8 +136,9 @@ func fromReleases(t *testing.T, releases []release, test func(*testing.T, releas
 // upgrade is a cluster under load, with clients at every node and at an agent of each release.
 type upgrade struct {
 	*harness.Cluster
-	t    *testing.T
-	load *loadgen.Load
+	t      *testing.T
+	load   *loadgen.Load
+	agents []*harness.Node
 }
 
 func startReleased(t *testing.T, old release, flags ...string) *upgrade {
@@ -160,6 +162,7 @@ func startReleased(t *testing.T, old release, flags ...string) *upgrade {
 		}
 		u.check(err)
 		addrs = append(addrs, agent.Addr)
+		u.agents = append(u.agents, agent)
 	}
 	u.load = suite.StartLoad(t, c, addrs, loadgen.Options{Clients: 2, Interval: 10 * time.Millisecond, Dial: dialScripted})
 	return u
@@ -201,6 +204,20 @@ func (u *upgrade) everyNodeLeads() {
 	u.t.Helper()
 	for _, n := range u.Nodes {
 		u.lead(n)
+	}
+	u.administer()
+}
+
+// administer changes users and settings through each agent.
+func (u *upgrade) administer() {
+	u.t.Helper()
+	for _, agent := range u.agents {
+		for _, line := range []string{"ACL SETUSER guest on", "ACL DELUSER guest", "CONFIG SET slowlog-max-len 7"} {
+			wait.For(u.t, func() error { // an agent that leaves its node meanwhile may answer UNCERTAIN
+				_, err := agent.Do(strings.Fields(line)...)
+				return err
+			})
+		}
 	}
 }
 

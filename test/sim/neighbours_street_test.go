@@ -41,6 +41,8 @@ type street struct {
 	failed   sync.Map // the kinds of finding so far
 	citizens *crowd
 	quiet    atomic.Bool // the citizens send nothing
+
+	wrap func(net.Conn) net.Conn // is applied to the connections of agents; may be nil
 }
 
 type episode struct {
@@ -49,7 +51,9 @@ type episode struct {
 }
 
 // inStreet runs a test, and reports what it has found.
-func inStreet(t *testing.T, seed uint64, test func(*street)) {
+func inStreet(t *testing.T, seed uint64, test func(*street)) { newStreet(seed).run(t, test) }
+
+func newStreet(seed uint64) *street {
 	s := &street{world: newWorld(seed, 3, bugs{})}
 	s.now.Store(&episode{name: "none"})
 	s.password.Store(new("first"))
@@ -57,6 +61,10 @@ func inStreet(t *testing.T, seed uint64, test func(*street)) {
 		c.RequirePass, c.MaxBulkBytes, c.QueryBufferBytes = adminPassword, nodeBulkBytes, nodeQueryBytes
 		c.PubSubHardBytes, c.PubSubSoftBytes = nodePubSubBytes, nodePubSubBytes/2
 	}
+	return s
+}
+
+func (s *street) run(t *testing.T, test func(*street)) {
 	for _, h := range s.hosts {
 		h.run()
 	}
@@ -107,7 +115,11 @@ func (s *street) startAgent(ip string) *wholeAgent {
 		User: "agent", Name: ip, Timeout: cmp.Or(s.timeout, deadline), MaxBytes: 64 << 20, Logger: s.log.logger(), Listener: link,
 		Password: func() (string, error) { return agentPassword, nil },
 		Dial: func(to string, timeout time.Duration) (net.Conn, error) {
-			return s.network.Dial(ip, to, timeout, alive)
+			nc, err := s.network.Dial(ip, to, timeout, alive)
+			if err == nil && s.wrap != nil {
+				nc = s.wrap(nc)
+			}
+			return nc, err
 		},
 	}
 	for _, h := range s.hosts {

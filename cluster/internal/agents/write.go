@@ -45,6 +45,9 @@ func (a *Service) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit
 		if err != nil {
 			return nil, err
 		}
+		if count == 0 && group.Again { // an earlier copy may still run, once the version has risen
+			refusal = fsm.ErrorReply(outbox.ErrUncertain)
+		}
 		if count == 0 {
 			group.Requests[len(replies)].Fate.Set(fsm.FateAnswered)
 			replies = append(replies, refusal)

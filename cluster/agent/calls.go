@@ -1,0 +1,66 @@
+package agent
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"holdfast/cluster/outbox"
+	"holdfast/fsm"
+	"holdfast/fsm/wire"
+)
+
+// Call has a node run a command that is about the node or the cluster. The command's Resend says what happens in a failover.
+func (u *User) Call(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
+	ctx, cancel := context.WithTimeout(ctx, u.agent.config.Timeout)
+	defer cancel()
+	return u.call(ctx, u.take, call)
+}
+
+// CallLong is Call for a command that takes as long as it takes, such as WAIT. Config.Timeout only bounds each search for a node.
+func (u *User) CallLong(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
+	return u.call(ctx, u.takeSpare, call)
+}
+
+func (u *User) call(ctx context.Context, get func(context.Context) (*conn, error), call fsm.Call) (reply fsm.Reply, err error) {
+	switch call.Resend {
+	case fsm.ResendByID:
+		reply, err = u.writeCommand(ctx, call)
+		return reply, u.writeFailed(err)
+	case fsm.ResendNever:
+		return u.callOnce(ctx, get, call)
+	}
+	_, err = u.retry(ctx, get, func(c *conn) (err error) {
+		reply, err = c.call(ctx, call)
+		return err
+	})
+	return reply, err
+}
+
+// callOnce sends a command at most once. It probes the connection first, so that a node that has failed before the command causes a
+// pause and not an error.
+func (u *User) callOnce(ctx context.Context, get func(context.Context) (*conn, error), call fsm.Call) (reply fsm.Reply, err error) {
+	_, err = u.retry(ctx, get, func(c *conn) (err error) {
+		if _, err := u.agent.open(c); err != nil {
+			return err
+		}
+		reply, err = c.call(ctx, call)
+		if isBroken(err) {
+			u.drop(c, err)
+			return outbox.ErrUncertain
+		}
+		return err
+	})
+	return reply, err
+}
+
+func (c *conn) call(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
+	if _, bounded := ctx.Deadline(); !bounded && !c.pulses {
+		c.patience = forever
+	}
+	var e wire.Encoder
+	fsm.AppendCalls(&e, []fsm.Call{call})
+	return c.ask("CALL", e.Buf)
+}
+
+const forever = time.Duration(math.MaxInt64 / 2)

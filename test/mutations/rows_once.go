@@ -1,0 +1,43 @@
+package main
+
+// onceMutations make a command through an agent run twice or late, or make its reply untrue.
+var onceMutations = []mutation{
+	{
+		name: "once: resend administrative commands without an id",
+		file: "resp/upstream.go", old: "r.run = r.orCallNode(r.run)", new: "r.run, r.retry = r.callNode, repeatable",
+		pkg: "test/sim", test: "TestEveryCommandRunsOnce",
+	}, {
+		name: "once: resend a command whose effect lies outside the keyspace",
+		file: "resp/upstream.go", old: " || r.retry == sentOnce", new: "",
+		pkg: "test/sim", test: "TestEveryCommandRunsOnce",
+	}, {
+		name: "once: send such a command to a node that has failed before",
+		file: "cluster/agent/calls.go", old: "_, err := u.agent.open(c); err != nil", new: "false",
+		pkg: "test/sim", test: "TestFailoverAtFrozenNode",
+	}, {
+		name: "once: refuse a resent request that may have run",
+		file: "resp/agent_write.go", old: "isFinal := !sent.Again && ", new: "isFinal := ",
+		more: []edit{{"resp/agent_write.go", "if w.Again {", "if false {"}},
+		pkg:  "test/sim", test: "TestEveryCommandRunsOnce",
+	}, {
+		name: "once: leave the id of a refused request free",
+		file: "resp/agent_write.go", old: "len(w.refusals) == len(sent.Requests)", new: "true",
+		pkg: "test/sim", test: "TestRefusalKeepsItsPlace",
+	}, {
+		name: "once: let a blocked client wait on after its refusal",
+		file: "cluster/outbox/blocking.go", old: "if waits && reply.IsError() {", new: "if false {",
+		pkg: "test/sim", test: "TestRefusedWaiterTakesNothing",
+	}, {
+		name: "once: say that an unanswered failover did not run",
+		file: "cluster/internal/leadership/transfer.go", old: "asked = true", new: "asked = false",
+		pkg: "test/sim", test: "TestUnansweredFailoverIsUncertain",
+	}, {
+		name: "once: forget the last message of a quiet source",
+		file: "resp/pubsub_recent.go", old: "r.retired[name] = s.last", new: "",
+		pkg: "test/sim", test: "TestMessageAfterLongFreeze",
+	}, {
+		name: "once: issue a ticket for a password that is gone",
+		file: "resp/agent_login.go", old: "exists := c.login.refresh()", new: "exists := true",
+		pkg: "resp", test: "TestLateTicketNeedsPresentPassword",
+	},
+}
