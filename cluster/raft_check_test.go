@@ -69,6 +69,8 @@ func testImpossibleRequests(t *testing.T) {
 		"append: last term":                  appends(func(r *raft.AppendEntriesRequest) { r.Term = maxNumber + 1 }),
 		"append: last commit index":          appends(func(r *raft.AppendEntriesRequest) { r.LeaderCommitIndex = math.MaxUint64 }),
 		"entry: later term than the leader":  appends(func(r *raft.AppendEntriesRequest) { r.Entries[1].Term++ }),
+		"entry: term falls in the request":   appends(func(r *raft.AppendEntriesRequest) { r.Term, r.Entries[0].Term = term+1, term+1 }),
+		"entry: term below PrevLogTerm":      appends(func(r *raft.AppendEntriesRequest) { r.Entries[0].Term = r.PrevLogTerm - 1 }),
 		"entry: gap before it":               appends(func(r *raft.AppendEntriesRequest) { r.Entries[1].Index++ }),
 		"entry: last index":                  appends(func(r *raft.AppendEntriesRequest) { r.Entries[0].Index = math.MaxUint64 }),
 		"entry: missing":                     appends(func(r *raft.AppendEntriesRequest) { r.Entries[1] = nil }),

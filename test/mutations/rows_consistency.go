@@ -69,6 +69,14 @@ var consistencyMutations = []mutation{
 		file: "resp/conn_commands.go", old: "explicit || !c.emulates()", new: "explicit || true",
 		pkg: "test/e2e", test: "TestEmulatedClusterWithoutMajority",
 	}, {
+		name: "store a falling term behind the log",
+		file: "cluster/internal/transport/check.go", old: "previousTerm := r.PrevLogTerm", new: "previousTerm := uint64(0)",
+		pkg: "cluster", test: "TestImpossibleRequests",
+	}, {
+		name: "store a falling term inside a request",
+		file: "cluster/internal/transport/check.go", old: "previousTerm = entry.Term", new: "",
+		pkg: "cluster", test: "TestImpossibleRequests",
+	}, {
 		name: "answer a write before its invalidations",
 		file: "resp/tracking_writes.go", old: "if found {", new: "if false && found {",
 		pkg: "resp", test: "TestWriteAwaitsChanges",

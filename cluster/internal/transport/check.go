@@ -25,10 +25,12 @@ func checkRequest(command any) error {
 		if err := checkNumbers(r.Term, r.PrevLogEntry, r.PrevLogTerm, r.LeaderCommitIndex); err != nil {
 			return err
 		}
+		previousTerm := r.PrevLogTerm
 		for i, entry := range r.Entries {
-			if err := checkEntry(entry, r.PrevLogEntry+1+uint64(i), r.Term); err != nil {
+			if err := checkEntry(entry, r.PrevLogEntry+1+uint64(i), previousTerm, r.Term); err != nil {
 				return fmt.Errorf("entry %d: %w", r.PrevLogEntry+1+uint64(i), err)
 			}
+			previousTerm = entry.Term
 		}
 	case *raft.RequestVoteRequest:
 		return checkNumbers(r.Term, r.LastLogIndex, r.LastLogTerm)
@@ -52,10 +54,13 @@ func checkNumbers(numbers ...uint64) error {
 	return nil
 }
 
-// checkEntry checks an entry that a leader sends in a term. Its index has to be the next one.
-func checkEntry(entry *raft.Log, index, term uint64) error {
+// checkEntry checks an entry that a leader sends in a term. Its index has to be the next one, and terms never fall within a log.
+func checkEntry(entry *raft.Log, index, previousTerm, term uint64) error {
 	if entry == nil || entry.Index != index || entry.Term > term {
 		return errors.New("impossible: index out of sequence, or term later than the leader's")
+	}
+	if entry.Term < previousTerm {
+		return errors.New("impossible: term below its predecessor's")
 	}
 	switch entry.Type {
 	case raft.LogCommand:
