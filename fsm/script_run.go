@@ -45,6 +45,9 @@ func (tx *Tx) newRun(env *lua.Environment, name string, flags lua.Flags, readOnl
 	if tx.since(VersionLimitSettings) && tx.m.requestLimits.forScripts {
 		run.vm.SetLimits(tx.scriptLimits())
 	}
+	if tx.since(seededScripts) && !tx.replaying { // only Redis before 7.0 has scripts in its append-only file, and it seeds them with 0
+		run.vm.Seed(tx.Rand().Uint64())
+	}
 	run.watch()
 	tx.script = run
 	return run, nil

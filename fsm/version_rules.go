@@ -74,4 +74,5 @@ const (
 	VersionTrials        = Version5 // nodes accept side links, and time trials for each other and for agents
 
 	VersionAgentRequests = Version6 // an agent's administrative commands have request ids, and the log holds Request.Refusal
+	seededScripts        = Version6 // each run of a script seeds math.random from Tx.Rand, and not with 0
 )

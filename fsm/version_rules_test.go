@@ -182,6 +182,13 @@ func casesOfVersion5() []ruleCase {
 	}
 }
 
+func casesOfVersion6() []ruleCase {
+	return []ruleCase{
+		{"seededScripts", replyTo("EVAL|" + rollDice + "|0"), "$16 " + rollOfSeedZero, "$16 0.23120625374429"},
+		{"seededScripts", replyToExec("SADD|s|1|2|3|4|5|6|7|8|9", "EVAL|return 0|0;SPOP|s"), "*2 :0 $1 6", "*2 :0 $1 7"},
+	}
+}
+
 // rulesOfNodes decide only what a node proposes or sends, so no Machine can show them. Their tests are in and below package cluster.
 var rulesOfNodes = []string{
 	"VersionMaxMemory",    // TestNoMemoryLimitAtVersion1
@@ -194,7 +201,9 @@ var rulesOfNodes = []string{
 }
 
 func ruleCases() map[Version][]ruleCase {
-	return map[Version][]ruleCase{Version2: casesOfVersion2(), Version3: casesOfVersion3(), Version4: casesOfVersion4(), Version5: casesOfVersion5()}
+	return map[Version][]ruleCase{
+		Version2: casesOfVersion2(), Version3: casesOfVersion3(), Version4: casesOfVersion4(), Version5: casesOfVersion5(), Version6: casesOfVersion6(),
+	}
 }
 
 func TestEntriesKeepTheirRules(t *testing.T) {

@@ -2,9 +2,11 @@ package lua
 
 import "math"
 
-// random is the generator of math.random in Redis, that of C's drand48. It starts anew with
-// each script.
+// random is the generator of math.random in Redis, that of C's drand48. Each VM has its own.
 type random uint64
+
+// Seed sets all 48 bits of the state of math.random. Without it, a VM begins as after math.randomseed(0).
+func (vm *VM) Seed(bits uint64) { vm.random = random(bits) }
 
 func (r *random) seed(n uint32) { *r = random(uint64(n)<<16 | 0x330e) }
 

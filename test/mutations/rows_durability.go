@@ -76,6 +76,18 @@ var durabilityMutations = []mutation{
 		file: "fsm/script_run.go", old: "if !tx.since(ownInterpreter) {", new: "if false {",
 		pkg: "fsm", test: "TestEntriesKeepTheirRules",
 	}, {
+		name: "dice: give every script the same numbers",
+		file: "fsm/script_run.go", old: "run.vm.Seed(tx.Rand().Uint64())", new: "run.vm.Seed(tx.Rand().state)",
+		pkg: "fsm", test: "TestScriptsRollAnew",
+	}, {
+		name: "dice: seed the scripts of old entries",
+		file: "fsm/script_run.go", old: "tx.since(seededScripts) && ", new: "",
+		pkg: "fsm", test: "TestEntriesKeepTheirRules",
+	}, {
+		name: "dice: seed the scripts of an append-only file",
+		file: "fsm/script_run.go", old: " && !tx.replaying", new: "",
+		pkg: "fsm", test: "TestReplayRollsAsOldRedis",
+	}, {
 		name: "forget a part of the state in a repair",
 		file: "fsm/state.go", old: "to.formed = from.formed", new: "_ = from",
 		pkg: "fsm", test: "TestParts",
