@@ -3,6 +3,7 @@
 package release
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/cluster/storage"
 	"holdfast/test/kit/harness"
 )
 
@@ -58,9 +60,10 @@ func testUpgrade(t *testing.T, shared string) {
 	s.do("db1", "holdfast backups verify"+nodeConfig+" --until "+points["held-back"]) // the old program reads the new one's archive
 	s.follow(upgrade)
 	s.follow(finish[:3])
-	s.do("admin", "for n in db1 db2 db3; do until redis-cli -h $n INFO raft | grep cluster_version:5; do sleep 1; done; done")
+	latest := fmt.Sprint(storage.LatestVersion)
+	s.do("admin", "for n in db1 db2 db3; do until redis-cli -h $n INFO raft | grep cluster_version:"+latest+"; do sleep 1; done; done")
 	s.follow(finish[3:], "raft_members_holding_version:0")
-	reach("upgraded", releaseVersion, "5")
+	reach("upgraded", releaseVersion, latest)
 	s.do("db4", "systemctl stop drill; journalctl --sync; journalctl --output cat --unit drill", "PASS.")
 
 	for stage, index := range points {
