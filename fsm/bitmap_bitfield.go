@@ -200,6 +200,7 @@ func bitfieldCommand(readOnly bool) Handler {
 				length = max(length, op.bytes())
 			}
 		}
+		grows := length > len(b)
 		if length > 0 {
 			b, err = tx.openString(args[1], length, length)
 			if err != nil {
@@ -226,7 +227,7 @@ func bitfieldCommand(readOnly bool) Handler {
 			}
 			b, _ = tx.openString(args[1], int(op.offset>>3), op.bytes())
 			op.write(b, v)
-			changes = true
+			changes = changes || v != old || grows || !tx.since(unchangedBits)
 			if op.kind == bitFieldSet {
 				v = old
 			}

@@ -59,6 +59,7 @@ func setbitCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if !ok || bit&^1 != 0 {
 		return nil, errBit
 	}
+	had := tx.stringLength(args[1])
 	b, err := tx.openString(args[1], int(offset>>3), int(offset>>3)+1)
 	if err != nil {
 		return nil, err
@@ -69,8 +70,20 @@ func setbitCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if bit == 1 {
 		b[offset>>3] |= mask
 	}
-	tx.changed(stringEvent, "setbit", args[1])
+	if old != bit || len(b) > had || !tx.since(unchangedBits) {
+		tx.changed(stringEvent, "setbit", args[1])
+	}
 	return Int(old), nil
+}
+
+// stringLength returns 0 for a key that has no string. It is neither charged nor counted as a use of the key.
+func (tx *Tx) stringLength(key []byte) int {
+	s := tx.peek(tx.db, key)
+	if s.missing() {
+		return 0
+	}
+	b, _ := bytesOf(s.value())
+	return len(b)
 }
 
 // bitUnitArg reads BYTE or BIT.

@@ -75,4 +75,5 @@ const (
 
 	VersionAgentRequests = Version6 // an agent's administrative commands have request ids, and the log holds Request.Refusal
 	seededScripts        = Version6 // each run of a script seeds math.random from Tx.Rand, and not with 0
+	unchangedBits        = Version6 // a SETBIT or BITFIELD that changes nothing sends no event or invalidation, and aborts no transaction
 )

@@ -182,8 +182,22 @@ func casesOfVersion5() []ruleCase {
 	}
 }
 
+// eventsOf gives the number of keyspace events of each line.
+func eventsOf(lines string) trial {
+	return func(m *versioned) (counts string) {
+		m.do("CONFIG|SET|notify-keyspace-events|K$")
+		for line := range strings.SplitSeq(lines, ";") {
+			m.do(line)
+			counts += fmt.Sprint(len(m.Events()))
+		}
+		return counts
+	}
+}
+
 func casesOfVersion6() []ruleCase {
 	return []ruleCase{
+		{"unchangedBits", eventsOf("SETBIT|k|0|0;SETBIT|k|0|1;SETBIT|k|0|1;SETBIT|k|8|0"), "1111", "1101"},
+		{"unchangedBits", eventsOf("BITFIELD|k|SET|u8|0|0;BITFIELD|k|SET|u8|0|1;BITFIELD|k|INCRBY|u8|0|256;BITFIELD|k|SET|u8|8|0"), "1111", "1101"},
 		{"seededScripts", replyTo("EVAL|" + rollDice + "|0"), "$16 " + rollOfSeedZero, "$16 0.23120625374429"},
 		{"seededScripts", replyToExec("SADD|s|1|2|3|4|5|6|7|8|9", "EVAL|return 0|0;SPOP|s"), "*2 :0 $1 6", "*2 :0 $1 7"},
 	}

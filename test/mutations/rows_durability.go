@@ -88,6 +88,14 @@ var durabilityMutations = []mutation{
 		file: "fsm/script_run.go", old: " && !tx.replaying", new: "",
 		pkg: "fsm", test: "TestReplayRollsAsOldRedis",
 	}, {
+		name: "bits: report no change in the SETBIT of an old entry",
+		file: "fsm/bitmap_commands.go", old: " || !tx.since(unchangedBits)", new: "",
+		pkg: "fsm", test: "TestEntriesKeepTheirRules",
+	}, {
+		name: "bits: report no change in the BITFIELD of an old entry",
+		file: "fsm/bitmap_bitfield.go", old: " || !tx.since(unchangedBits)", new: "",
+		pkg: "fsm", test: "TestEntriesKeepTheirRules",
+	}, {
 		name: "forget a part of the state in a repair",
 		file: "fsm/state.go", old: "to.formed = from.formed", new: "_ = from",
 		pkg: "fsm", test: "TestParts",
