@@ -119,5 +119,6 @@ func (tx *Tx) rollback(b before) {
 	m.applySettings()
 	m.events = m.events[:b.events]
 	m.changes, m.allChanged = m.changes[:b.changes], b.allChanged
+	m.authors = m.authors[:b.changes]
 	m.expired, m.expiredFields = b.expired, b.expiredFields
 }

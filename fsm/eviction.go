@@ -48,7 +48,7 @@ func (m *Machine) evict(dice *Rand) bool {
 	if m.sessions.on && m.ruleOf(s.key()) != nil {
 		m.sessionEvicted = m.clock
 	}
-	m.touch(db, s.keyBytes())
+	m.touchUnasked(db, s.keyBytes())
 	m.emit(db, evictedEvent, "evicted", s.key())
 	return true
 }

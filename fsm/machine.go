@@ -44,9 +44,10 @@ type Machine struct {
 	servedNow    []ServedWaiter
 
 	tracksChanges atomic.Bool
-	changes       []string // names of keys that the last entry has changed
-	authors       Authors  // of changes
-	allChanged    bool     // a database was flushed, or exchanged with another one
+	changes       []string  // names of keys that the last entry has changed
+	authors       Authors   // of changes
+	author        RequestID // of the changes that are made now
+	allChanged    bool      // a database was flushed, or exchanged with another one
 	flushes       []Flush
 	undo          *Undo  // nil in a node
 	epoch         uint32 // incremented by every snapshot

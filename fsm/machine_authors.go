@@ -17,13 +17,13 @@ func (a Authors) At(i int) RequestID {
 	return a[i]
 }
 
-// Authors returns those of the keys of Changes. Reaping, eviction and the serving of blocked clients are the work of no request.
-// The list is valid until the next Apply.
+// Authors returns those of the keys of Changes. Expiry, eviction, the ending of sessions and the serving of blocked clients are the
+// work of no request. The list is valid until the next Apply.
 func (m *Machine) Authors() Authors { return m.authors }
 
-// attribute names the author of the changes since its last call.
-func (m *Machine) attribute(to RequestID) {
-	for len(m.authors) < len(m.changes) {
-		m.authors = append(m.authors, to)
-	}
+// touchUnasked is touch for a change that the client of the present request may not know of, so that NOLOOP must not hide it.
+func (m *Machine) touchUnasked(db int, key []byte) {
+	first := len(m.authors)
+	m.touch(db, key)
+	clear(m.authors[first:])
 }

@@ -79,7 +79,7 @@ func (m *Machine) reportExpiredKey(db int, s slot) {
 	m.sessionLost(db, s)
 	if s.deadline != 0 && s.deadline <= m.clock {
 		m.expired++
-		m.touch(db, s.keyBytes())
+		m.touchUnasked(db, s.keyBytes())
 		m.emit(db, expiredEvent, "expired", s.key())
 		return
 	}
@@ -90,7 +90,7 @@ func (m *Machine) reportExpiredKey(db int, s slot) {
 
 // reportExpiredFields reports that fields of a hash have expired.
 func (m *Machine) reportExpiredFields(db int, key string) {
-	m.touch(db, []byte(key))
+	m.touchUnasked(db, []byte(key))
 	m.emit(db, hashEvent, "hexpired", key)
 }
 

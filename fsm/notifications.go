@@ -118,6 +118,7 @@ func (m *Machine) touch(db int, key []byte) {
 func (m *Machine) noteChange(key []byte) {
 	if m.tracksChanges.Load() {
 		m.changes = append(m.changes, string(key))
+		m.authors = append(m.authors, m.author)
 	}
 }
 

@@ -31,7 +31,7 @@ func (m *Machine) endSession(db int, rule *session.Rule, r session.Record, s slo
 func (m *Machine) deleteKey(db int, id session.ID, s slot) {
 	m.dbs[db].delete(s.hash, s.keyBytes(), m.epoch)
 	m.dbs[db].sessions.Delete(id, m.rollback.add)
-	m.touch(db, s.keyBytes())
+	m.touchUnasked(db, s.keyBytes())
 	m.emit(db, genericEvent, "del", s.key())
 }
 

@@ -128,7 +128,7 @@ func (m *Machine) markAdopted(db int, rule *session.Rule, s slot) (work int) {
 	if !marked && mark.Readable {
 		marked, work = m.writeMark(db, rule, s)
 		if marked {
-			m.touch(db, s.keyBytes())
+			m.touchUnasked(db, s.keyBytes())
 		}
 	}
 	r.Set(session.Marked, marked)

@@ -63,7 +63,7 @@ func (m *Machine) leaveSpringIndex(db int, rule *session.Rule, s slot) {
 	index = *d.own(index.hash, index.keyBytes(), m.epoch)
 	index.value().(*set).remove(javaString)
 	d.keys.recount(index.object)
-	m.touch(db, index.keyBytes())
+	m.touchUnasked(db, index.keyBytes())
 	m.emit(db, setEvent, "srem", index.key())
 }
 
@@ -92,7 +92,7 @@ func (m *Machine) endAsSpringDoes(db int, rule *session.Rule, s slot) bool {
 	}
 	d.sessions.Delete(idOf(&s), m.rollback.add)
 	m.adoptSession(db, d.keys.get(s.hash, key))
-	m.touch(db, key)
+	m.touchUnasked(db, key)
 	m.emit(db, hashEvent, "hset", s.key())
 	return true
 }

@@ -112,7 +112,7 @@ func TestParts(t *testing.T) {
 // A field of Machine outside state is in no snapshot. This list makes adding one a decision.
 func TestMachineHasNoOtherState(t *testing.T) {
 	const local = " OnPanic OnScript ReceivedHere OnChange mu state programs libraries scriptsV1 readingScript requestLimits migration lookupCommand rollback wantedEvents events servedNow " +
-		"tracksChanges changes authors allChanged flushes undo epoch results scratch limits memory evictable evicted sessionEvicted reads expired expiredFields reapsCut work " +
+		"tracksChanges changes authors author allChanged flushes undo epoch results scratch limits memory evictable evicted sessionEvicted reads expired expiredFields reapsCut work " +
 		"hits misses touched panics progress "
 	for field := range reflect.TypeFor[Machine]().Fields() {
 		if !strings.Contains(local, " "+field.Name+" ") {

@@ -35,12 +35,13 @@ type tracker struct {
 
 	keys map[string]uint64 // it may have copies of these, which are at least as new as the entry with this index
 
-	reading  map[string]bool // the tracked keys of the commands that run now
-	readAt   uint64          // their replies are at least as new as the entry with this index
-	using    map[string]bool // all keys that they name
-	usingAny bool            // they may use keys that they do not name, and with BCAST those are tracked too
+	reading  map[string]bool   // the tracked keys of the commands that run now
+	readAt   uint64            // their replies are at least as new as the entry with this index
+	using    map[string]keyUse // all keys that they name
+	usingAny bool              // they may use keys that they do not name, and with BCAST those are tracked too
 	own      ownRequests
-	hidesOwn bool // NOLOOP applies to them; used by the connection only
+	scripted bool // one of them is a script
+	claims   bool // own gets their ids; used by the connection only
 
 	caching bool // from CLIENT CACHING until endCaching; used by the connection only
 }
@@ -107,6 +108,11 @@ func (t *tracking) reads(x *tracker, keys map[string]bool, index uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	x.reading, x.readAt = keys, index
+	for key := range keys {
+		if _, already := x.keys[key]; already {
+			x.using[key] |= readBeforeWrite
+		}
+	}
 	t.remember(x)
 }
 
@@ -145,10 +151,10 @@ func (t *tracking) makeRoom(key string, most int64) {
 }
 
 // begin notes the keys of the commands that run now.
-func (t *tracking) begin(x *tracker, using map[string]bool, usingAny bool) {
+func (t *tracking) begin(x *tracker, using map[string]keyUse, usingAny, scripted bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	x.using, x.usingAny = using, usingAny
+	x.using, x.usingAny, x.scripted = using, usingAny, scripted
 }
 
 // end sends their replies. No change may come between queueing these and forgetting the commands: it would overtake the replies.
@@ -157,7 +163,7 @@ func (t *tracking) end(x *tracker) {
 	t.remember(x) // a change that has ended the tracking of a key may have come before its read
 	x.reading, x.using = nil, nil
 	x.own.reset()
-	x.hidesOwn = false
+	x.claims = false
 	last := x.out.queueHeld()
 	t.mu.Unlock()
 	if last {
@@ -173,12 +179,17 @@ func (t *tracking) tell(key string, index uint64, author fsm.RequestID) {
 		if x.keys[key] >= index {
 			continue
 		}
-		own := x.isOwn(key, author)
-		if own && x.reading[key] {
-			continue // the read may follow the write, and another client's change may follow both
+		hidden := x.hides(key, author)
+		if x.reading[key] && x.own.has(author) {
+			switch use := x.using[key]; {
+			case hidden || use&readBeforeWrite == 0:
+				continue // the client keeps what it reads, and another client's change may follow
+			case use&readAfterWrite == 0:
+				delete(x.reading, key) // so that end does not track it again
+			}
 		}
 		t.forget(x, key)
-		if !own {
+		if !hidden {
 			x.send(key)
 		}
 	}
@@ -223,7 +234,7 @@ func (x *tracker) broadcast(keys []string, authors fsm.Authors) {
 	for _, prefix := range x.prefixes {
 		var changed []string
 		for i, key := range keys {
-			if strings.HasPrefix(key, prefix) && !x.isOwn(key, authors.At(i)) {
+			if strings.HasPrefix(key, prefix) && !x.hides(key, authors.At(i)) {
 				changed = append(changed, key)
 			}
 		}
@@ -247,5 +258,5 @@ func (t *tracking) counts() (clients, keys, items, prefixes int) {
 // isUsing reports whether the commands that run now may read or write one of the keys, or any if there are none. An invalidation
 // then has to follow their replies. Others do not wait, since the application may use its copy meanwhile.
 func (x *tracker) isUsing(keys []string) bool {
-	return len(keys) == 0 || x.usingAny || slices.ContainsFunc(keys, func(key string) bool { return x.using[key] })
+	return len(keys) == 0 || x.usingAny || slices.ContainsFunc(keys, func(key string) bool { return x.using[key] != 0 })
 }

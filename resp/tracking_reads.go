@@ -6,6 +6,15 @@ import (
 	"holdfast/fsm"
 )
 
+// keyUse says what the commands that run now do with a key. Any write among them counts, since it may change keys that it does not name.
+type keyUse uint8
+
+const (
+	namedKey        keyUse = 1 << iota
+	readBeforeWrite        // the client may have a copy from before one of the writes
+	readAfterWrite         // it may get a copy from after one
+)
+
 // track notes what a part of a pipeline reads and changes. It has to come before the commands run, and what it returns after
 // their replies are on their way: until then the client must not hear of changes, or it would keep an old copy.
 func (c *conn) track(rows []*row, calls []fsm.Call) (done func()) {
@@ -27,9 +36,9 @@ func (c *conn) track(rows []*row, calls []fsm.Call) (done func()) {
 // begin holds back the invalidations of the keys that commands use, until tracking.end. It returns the keys that the client may keep.
 func (x *tracker) begin(rows []*row, calls []fsm.Call) (read map[string]bool) {
 	x.sub.hold(false)
-	x.hidesOwn = x.noLoop && !slices.ContainsFunc(rows, (*row).isScripting) // in Redis 7.0, a script is another client
+	firstWrite, lastWrite := writeSpan(rows, calls)
 	read = map[string]bool{}
-	using, usingAny := map[string]bool{}, false
+	using, usingAny := map[string]keyUse{}, false
 	for i, row := range rows {
 		if row.full == "client|caching" { // in a transaction, its handler runs only after the reads
 			x.caching = x.caching || x.checkCaching(calls[i].Args[2]) == nil
@@ -38,9 +47,16 @@ func (x *tracker) begin(rows []*row, calls []fsm.Call) (read map[string]bool) {
 			continue
 		}
 		named := false
-		tracked := x.tracksReads() && row.isCacheable(calls[i].Args)
+		tracked := x.tracksReads() && row.isCacheable()
+		use := namedKey
+		if tracked && i <= lastWrite {
+			use |= readBeforeWrite
+		}
+		if tracked && i >= firstWrite {
+			use |= readAfterWrite
+		}
 		row.KeysIn(calls[i].Args, func(key []byte, _ fsm.KeyRange) {
-			using[string(key)] = true
+			using[string(key)] |= use
 			named = true
 			if tracked {
 				read[string(key)] = true
@@ -48,15 +64,28 @@ func (x *tracker) begin(rows []*row, calls []fsm.Call) (read map[string]bool) {
 		})
 		usingAny = usingAny || x.bcast && (!named || row.hasOtherKeys())
 	}
-	x.all.begin(x, using, usingAny)
+	x.claims = x.noLoop || len(read) > 0
+	x.all.begin(x, using, usingAny, slices.ContainsFunc(rows, (*row).isScripting))
 	return read
 }
 
-// isCacheable reports whether a client may keep the reply to a command line. PFCOUNT reads although it may write. Redis 7.0 tracks
-// all declared keys of a script that reads anything, and only the node that runs a script sees whether it does.
-func (r *row) isCacheable(args [][]byte) bool {
-	return r.Flags&fsm.ReadOnly != 0 || r.isScripting() || !r.Writes(args)
+// writeSpan returns the positions of the first and the last command that may write. A transaction runs those of this package at its end.
+func writeSpan(rows []*row, calls []fsm.Call) (first, last int) {
+	first, last = len(rows), -1
+	for i, row := range rows {
+		switch {
+		case row.run != nil:
+			last = len(rows)
+		case row.Writes(calls[i].Args):
+			first, last = min(first, i), max(last, i)
+		}
+	}
+	return first, last
 }
+
+// isCacheable reports whether a client may keep the reply to a command. PFCOUNT reads although it may write. Redis 7.0 tracks
+// all declared keys of a script that reads anything, and only the node that runs a script sees whether it does.
+func (r *row) isCacheable() bool { return r.Flags&fsm.ReadOnly != 0 || r.isScripting() }
 
 func (r *row) isScripting() bool { return r.Group == "scripting" }
 

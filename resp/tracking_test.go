@@ -38,7 +38,6 @@ func testTracking(t *testing.T) {
 		{"", []string{"<SET a 1", ">GET a", "<PEXPIRE a 20"}, []string{invalid("a")}},
 		{"", []string{">GET a", ">SET a 3"}, []string{invalid("a")}},
 		{"NOLOOP", []string{">GET a", ">SET a 3", ">GET b", "<SET b 1"}, []string{invalid("b")}},
-		{"NOLOOP", []string{">GET a", ">EVAL redis.call('SET','a',1) 1 a"}, []string{invalid("a")}},
 		{"OPTIN", []string{">GET a", ">CLIENT CACHING YES", ">GET b", "<SET a 1", "<SET b 1"}, []string{invalid("b")}},
 		{"OPTOUT", []string{">GET a", ">CLIENT CACHING NO", ">GET b", "<SET b 1", "<SET a 1"}, []string{invalid("a")}},
 		{"BCAST PREFIX user: PREFIX sess:", []string{"<SET a 1", "<SET user:1 x", "<MSET sess:2 x sess:1 x other 1"}, []string{invalid("user:1"), invalid("sess:1", "sess:2")}},

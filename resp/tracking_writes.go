@@ -33,8 +33,11 @@ func (c *conn) awaitInvalidations(requests ...fsm.Request) {
 		return
 	}
 	upstream, found := s.tracking.findCopy(keys, unknown)
-	if x := c.subs.tracker; x != nil && x.hidesOwn { // its changes are known for its own only while the command runs
-		upstream, found = x.upstream, true
+	if x := c.subs.tracker; x != nil && x.claims {
+		defer x.own.reset() // a write that is applied later, after UNCERTAIN, may follow any read
+		if x.noLoop {
+			upstream, found = x.upstream, true
+		}
 	}
 	if found {
 		if err := s.role.awaitChanges(c.ctx, upstream); err != nil {

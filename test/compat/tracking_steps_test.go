@@ -116,6 +116,7 @@ func (r *trackingRound) block(who int) {
 		"XREAD BLOCK 0 STREAMS k0 k1 0 0|XADD k0 1 f v"), "|")
 	adder := (who + 1) % trackers
 	r.send(adder, pipelineOf("SELECT 0; DEL k0 k1"))
+	r.compare()
 	r.send(who, pipelineOf("SELECT 0; EXISTS k1"))
 	r.compare()
 	r.both(fmt.Sprintf("%d: %s, %d: %s", who, waits, adder, adds), func(s *trackingSide) {
@@ -126,6 +127,9 @@ func (r *trackingRound) block(who int) {
 		s.conns[adder].do(adds)
 		s.conns[who].reply()
 	})
+	r.excuses[adder].now["k0"] = afterBlocking
+	r.excuses[who].now["k1"] = afterBlocking
+	r.excuses[who].track("k0", afterBlocking)
 }
 
 // overwrite changes the keys of the last commands, which shows who tracks them. Tracking ignores databases, so it spares their values.
@@ -171,7 +175,8 @@ func (r *trackingRound) command() [][]string {
 	for {
 		args := r.Command()
 		usesClock := args[0] == "xadd" && slices.Contains(args, "*")
-		if hasNewOption(args) || breaksProtocol(args) || usesClock {
+		mayExpireLate := args[0] == "set" && (slices.Contains(args, "EXAT") || slices.Contains(args, "PXAT")) // Redis stores an expired key
+		if hasNewOption(args) || breaksProtocol(args) || usesClock || mayExpireLate {
 			continue
 		}
 		r.recent = append(r.recent, args[1:min(3, len(args))]...)

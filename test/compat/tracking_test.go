@@ -23,8 +23,8 @@ var (
 
 const trackingSteps = 200 // of a round
 
-// After each random step, every connection has heard all that its twin at redis-server has heard. It may hear more, which only
-// costs a cache a read.
+// After each random step, every connection has heard all that its twin at redis-server has heard. It may hear more only for
+// one of the reasons that the manual lists.
 func TestTrackingDifferential(t *testing.T) {
 	t.Parallel()
 	need.ReferenceRedis(t)
@@ -38,14 +38,21 @@ func TestTrackingDifferential(t *testing.T) {
 	servers := map[string]*harness.Node{"leader": leader, "follower": followers[0], "agent": suite.StartAgent(t, c, 1)}
 	for _, name := range slices.Sorted(maps.Keys(servers)) {
 		t.Run(name, func(t *testing.T) {
+			counts := map[string]int{}
 			first := cmp.Or(*trackingSeed, need.Seed(t))
 			for seed := first; seed < first+uint64(*trackingRounds); seed++ {
 				t.Run(fmt.Sprint(seed), func(t *testing.T) {
-					r := &trackingRound{t: t, seed: seed}
+					r := &trackingRound{t: t, seed: seed, counts: counts}
 					r.ours = newTrackingSide(t, servers[name].Addr, followers[1].Addr)
 					r.redis = newTrackingSide(t, redis.Addr, redis.Addr)
 					r.run()
 				})
+			}
+			for _, reason := range slices.Sorted(maps.Keys(counts)) {
+				t.Logf("%6d invalidations: %s", counts[reason], reason)
+			}
+			if counts[afterFlush] >= counts[asInRedis] {
+				need.TooSlow(t, "most invalidations are not those of Redis")
 			}
 		})
 	}
@@ -118,12 +125,16 @@ type trackingRound struct {
 	ours, redis *trackingSide
 	history     []string
 	recent      []string // the keys of the last commands
-	same, extra int      // invalidations
+	excuses     [stranger + 1]excuses
+	counts      map[string]int // of invalidations, by reason
 }
 
 func (r *trackingRound) run() {
-	// SPOP would leave different sets. Scripts and functions have to stay loaded.
-	r.Source = random.New(r.seed, append(withoutPeer(), "spop", "script|flush", "function|flush", "function|restore")...)
+	// SPOP would leave different sets, and XSETID different tracked keys. Scripts and functions have to stay loaded.
+	r.Source = random.New(r.seed, append(withoutPeer(), "spop", "xsetid", "script|flush", "function|flush", "function|restore")...)
+	for who := range r.excuses {
+		r.excuses[who] = excuses{now: map[string]string{}, tracked: map[string]string{}}
+	}
 	r.loadScripts()
 	for who := trackers; who < witness; who++ {
 		r.listen(who)
@@ -136,10 +147,6 @@ func (r *trackingRound) run() {
 		r.step()
 	}
 	r.compare()
-	r.t.Logf("%d invalidations as from Redis, %d more", r.same, r.extra)
-	if r.extra >= r.same {
-		need.TooSlow(r.t, "most invalidations are not those of Redis")
-	}
 }
 
 // both does the same on each side.
@@ -161,6 +168,7 @@ func (r *trackingRound) send(who int, commands [][]string) {
 		}
 		s.conns[who].run(own)
 	})
+	r.excuse(who, commands)
 }
 
 func (r *trackingRound) compare() {
@@ -169,13 +177,24 @@ func (r *trackingRound) compare() {
 		for key := range want[who] {
 			switch {
 			case got[who][key]:
-				r.same++
+				r.counts[asInRedis]++
 			case !got[who][allKeys] || key == brokenRedirect:
 				r.t.Fatalf("%s\n-tracking-seed %d: connection %d has not heard of %q, only of %v", strings.Join(r.history, "\n"), r.seed, who, key, got[who])
 			}
 		}
-		maps.DeleteFunc(got[who], func(key string, _ bool) bool { return want[who][key] })
-		r.extra += len(got[who])
+		for key := range got[who] {
+			if want[who][key] {
+				continue
+			}
+			reason := r.reasonFor(who, key)
+			if reason == "" {
+				r.t.Fatalf("%s\n-tracking-seed %d: connection %d has heard of %q without a reason", strings.Join(r.history, "\n"), r.seed, who, key)
+			}
+			r.counts[reason]++
+		}
+	}
+	for who := range r.excuses {
+		r.excuses[who].endStep(got[witness])
 	}
 	if r.ours.flushed { // unlike Redis, also at SWAPDB or if it lags
 		r.forgetReads()

@@ -86,7 +86,7 @@ var consistencyMutations = []mutation{
 		pkg: "resp", test: "TestCopiesStayTracked",
 	}, {
 		name: "cache: do not track a read that may write",
-		file: "resp/tracking_reads.go", old: "r.Flags&fsm.ReadOnly != 0 || ", new: "",
+		file: "resp/tracking_reads.go", old: "r.Flags&fsm.ReadOnly != 0", new: "r.Flags&(fsm.ReadOnly|fsm.MayReplicate) == fsm.ReadOnly",
 		pkg: "resp", test: "TestCopiesStayTracked",
 	}, {
 		name: "cache: forget a key that changes ahead of its read",
@@ -109,8 +109,36 @@ var consistencyMutations = []mutation{
 		file: "resp/tracking_send.go", old: "b.sock.isClosing() || ", new: "",
 		pkg: "resp", test: "TestRedirectTargets",
 	}, {
+		name: "own changes: hide the sessions that a policy ends",
+		file: "fsm/machine_authors.go", old: "clear(m.authors[first:])", new: "_ = first",
+		pkg: "resp", test: "TestOwnChanges",
+	}, {
+		name: "own changes: hide a script from BCAST",
+		file: "resp/tracking_own.go", old: "!mayRunScript(request)", new: "true || !mayRunScript(request)",
+		pkg: "resp", test: "TestOwnChanges",
+	}, {
+		name: "own changes: report what a script writes despite NOLOOP",
+		file: "resp/tracking_own.go", old: " || x.scripted)", new: ")",
+		pkg: "resp", test: "TestOwnChanges",
+	}, {
+		name: "own changes: overlook a copy from before the pipeline",
+		file: "resp/tracking.go", old: "x.using[key] |= readBeforeWrite", new: "",
+		pkg: "resp", test: "TestOwnChanges",
+	}, {
+		name: "own changes: take the reads of a script to follow its writes",
+		file: "resp/tracking_reads.go", old: "i <= lastWrite", new: "i < lastWrite",
+		pkg: "resp", test: "TestOwnChanges",
+	}, {
+		name: "own changes: take the reads of a script to precede its writes",
+		file: "resp/tracking_reads.go", old: "i >= firstWrite", new: "i > firstWrite",
+		pkg: "resp", test: "TestOwnChanges",
+	}, {
+		name: "own changes: hide a write that is applied late",
+		file: "resp/tracking_writes.go", old: "defer x.own.reset()", new: "",
+		pkg: "resp", test: "TestLateOwnWrite",
+	}, {
 		name: "cache: let NOLOOP hide the changes of others",
-		file: "resp/tracking_noloop.go", old: " && x.own.has(author)", new: "",
+		file: "resp/tracking_own.go", old: " && x.own.has(author)", new: "",
 		pkg: "resp", test: "TestNoLoopDuringWrite",
 	}, {
 		name: "let a key end early that was touched",
