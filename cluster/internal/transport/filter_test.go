@@ -69,3 +69,20 @@ func TestLeaderCommitShowsBacklog(t *testing.T) {
 		}
 	})
 }
+
+// A request that mixes two logs can have rising terms, so its receiver cannot always tell.
+func TestDeposedLeaderSendsNoEntries(t *testing.T) {
+	parttest.Run(t, 3, func(t *testing.T, rig *parttest.Rig) {
+		transport := newTransport(t, rig)
+		rig.Start("n1")
+		rig.Elect("n1", 5)
+		request := &raft.AppendEntriesRequest{Term: 5, Entries: []*raft.Log{{Index: 1, Term: 2, Type: raft.LogNoop}}}
+		if err := transport.prepare(request); err != nil {
+			t.Errorf("as the leader: %v", err)
+		}
+		rig.Elect("n2", 6)
+		if err := transport.prepare(request); err != raft.ErrLeadershipLost {
+			t.Errorf("after its term: %v", err)
+		}
+	})
+}

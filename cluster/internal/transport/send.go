@@ -86,6 +86,10 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 func (t *Transport) prepare(args *raft.AppendEntriesRequest) (err error) {
 	args.LeaderCommitIndex = min(args.LeaderCommitIndex, t.Dir.Storage.Durable())
 	args.Entries, err = t.Dir.Storage.WithData(args.Entries, maxRequestBytes)
+	// Raft reads the entries one by one, and a successor may have replaced the log in between. The term rises before that.
+	if r := t.Group.Raft(); r != nil && len(args.Entries) > 0 && r.CurrentTerm() > args.Term {
+		return raft.ErrLeadershipLost
+	}
 	return err
 }
 
