@@ -74,6 +74,7 @@ const (
 	VersionTrials        = Version5 // nodes accept side links, and time trials for each other and for agents
 
 	VersionAgentRequests = Version6 // an agent's administrative commands have request ids, and the log holds Request.Refusal
+	VersionExactAuthors  = Version6 // no node tells an agent that a request is the author of a session's end: see Machine.Authors
 	seededScripts        = Version6 // each run of a script seeds math.random from Tx.Rand, and not with 0
 	unchangedBits        = Version6 // a SETBIT or BITFIELD that changes nothing sends no event or invalidation, and aborts no transaction
 )

@@ -198,6 +198,7 @@ func casesOfVersion6() []ruleCase {
 	return []ruleCase{
 		{"unchangedBits", eventsOf("SETBIT|k|0|0;SETBIT|k|0|1;SETBIT|k|0|1;SETBIT|k|8|0"), "1111", "1101"},
 		{"unchangedBits", eventsOf("BITFIELD|k|SET|u8|0|0;BITFIELD|k|SET|u8|0|1;BITFIELD|k|INCRBY|u8|0|256;BITFIELD|k|SET|u8|8|0"), "1111", "1101"},
+		{"VersionAgentRequests", admits(new(Request).Refusal()), "false", "true"},
 		{"seededScripts", replyTo("EVAL|" + rollDice + "|0"), "$16 " + rollOfSeedZero, "$16 0.23120625374429"},
 		{"seededScripts", replyToExec("SADD|s|1|2|3|4|5|6|7|8|9", "EVAL|return 0|0;SPOP|s"), "*2 :0 $1 6", "*2 :0 $1 7"},
 	}
@@ -209,6 +210,7 @@ var rulesOfNodes = []string{
 	"VersionFullBus",      // TestMessagesShareRPCs, TestEntriesToEarlierVersion, TestUsersOfNodeThatIsBehind
 	"VersionDirectories",  // TestDirectoriesAreRecordedByVersion
 	"VersionHistory",      // TestEventsGoToPeersThatKnowThem
+	"VersionExactAuthors", // TestScriptsChangesAtAgent
 	"VersionTrials",       // TestRoundsBesideEarlierRelease
 	"VersionCommitOffers", // TestConditions
 	"VersionReadOrIndex",  // TestDistantFollowerAsksByVersion

@@ -40,7 +40,8 @@ type tracker struct {
 	using    map[string]keyUse // all keys that they name
 	usingAny bool              // they may use keys that they do not name, and with BCAST those are tracked too
 	own      ownRequests
-	scripted bool // one of them is a script
+	hidesAny bool // NOLOOP also hides their changes of keys that they do not name
+	scripted bool // one of them is a script; used by the connection only
 	claims   bool // own gets their ids; used by the connection only
 
 	caching bool // from CLIENT CACHING until endCaching; used by the connection only
@@ -151,10 +152,10 @@ func (t *tracking) makeRoom(key string, most int64) {
 }
 
 // begin notes the keys of the commands that run now.
-func (t *tracking) begin(x *tracker, using map[string]keyUse, usingAny, scripted bool) {
+func (t *tracking) begin(x *tracker, using map[string]keyUse, usingAny, hidesAny bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	x.using, x.usingAny, x.scripted = using, usingAny, scripted
+	x.using, x.usingAny, x.hidesAny = using, usingAny, hidesAny
 }
 
 // end sends their replies. No change may come between queueing these and forgetting the commands: it would overtake the replies.

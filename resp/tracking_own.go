@@ -61,5 +61,5 @@ func mayRunScript(request fsm.Request) bool {
 
 // hides reports whether NOLOOP hides a change. Only a script is expected to change keys that it does not name.
 func (x *tracker) hides(key string, author fsm.RequestID) bool {
-	return x.noLoop && (x.using[key] != 0 || x.scripted) && x.own.has(author)
+	return x.noLoop && (x.using[key] != 0 || x.hidesAny) && x.own.has(author)
 }

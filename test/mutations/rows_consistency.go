@@ -69,6 +69,10 @@ var consistencyMutations = []mutation{
 		file: "resp/conn_commands.go", old: "explicit || !c.emulates()", new: "explicit || true",
 		pkg: "test/e2e", test: "TestEmulatedClusterWithoutMajority",
 	}, {
+		name: "send entries after the end of the term",
+		file: "cluster/internal/transport/send.go", old: "r.CurrentTerm() > args.Term", new: "false",
+		pkg: "cluster/internal/transport", test: "TestDeposedLeaderSendsNoEntries",
+	}, {
 		name: "store a falling term behind the log",
 		file: "cluster/internal/transport/check.go", old: "previousTerm := r.PrevLogTerm", new: "previousTerm := uint64(0)",
 		pkg: "cluster", test: "TestImpossibleRequests",
@@ -118,7 +122,7 @@ var consistencyMutations = []mutation{
 		pkg: "resp", test: "TestOwnChanges",
 	}, {
 		name: "own changes: report what a script writes despite NOLOOP",
-		file: "resp/tracking_own.go", old: " || x.scripted)", new: ")",
+		file: "resp/tracking_own.go", old: " || x.hidesAny)", new: ")",
 		pkg: "resp", test: "TestOwnChanges",
 	}, {
 		name: "own changes: overlook a copy from before the pipeline",
