@@ -110,6 +110,28 @@ func (s *socket) kill() {
 	s.raw.Close() // nc.Close could wait for the client, to tell it that the session of TLS ends
 }
 
+// isEndOfInput reports whether a read has failed because the client has closed its sending side, perhaps within a record of TLS.
+func isEndOfInput(err error) bool { return err == io.EOF || err == io.ErrUnexpectedEOF }
+
+// isBroken reports whether replies can no longer reach the client, as after a reset. A read would tell only behind all input, so
+// this tries an empty write. Over TCP, a client that has closed its socket looks like one that still reads, until it gets a reply.
+func (s *socket) isBroken() (broken bool) {
+	switch nc := s.raw.(type) {
+	case interface{ Broken() bool }:
+		return nc.Broken()
+	case syscall.Conn:
+		raw, err := nc.SyscallConn()
+		if err != nil {
+			return false
+		}
+		raw.Control(func(fd uintptr) {
+			_, err := syscall.Write(int(fd), nil)
+			broken = err == syscall.EPIPE || err == syscall.ECONNRESET
+		})
+	}
+	return broken
+}
+
 var errStopping = errors.New("resp: server is stopping")
 
 // setReadDeadline limits how long the next read waits for the client. The zero time sets no limit.

@@ -5,17 +5,18 @@ import (
 	"errors"
 	"os"
 	"slices"
-	"sync/atomic"
 	"time"
 )
 
 // waits bounds how long a client of an agent waits for the nodes. A command has Config.CommitTimeout from its arrival, however
-// many steps it takes and however many commands before it time out. Its wait also ends when the client leaves.
+// many steps it takes and however many commands before it time out. Its wait also ends when the connection breaks, but not
+// when the client closes its sending side.
 //
 // Almost all waits are short, and cost only a timer. One that lasts watches the connection, and keeps what arrives with its time.
 type waits struct {
 	env     *environment
 	sock    *socket
+	profile *profile
 	bounded bool // the Store has deadlines of its own, so only waits without one are watched
 
 	ctx    context.Context // of the next wait; it is replaced only after it has ended
@@ -26,7 +27,7 @@ type waits struct {
 	deadline time.Time     // zero without one
 	spent    time.Duration // what the next command has used of its time
 
-	over    atomic.Bool   // the wait has ended
+	over    chan struct{} // gets an element when watch has to return
 	watched chan struct{} // gets an element when watch returns
 	expiry  *time.Timer   // ends the wait at its deadline; nil unless watch has started it
 
@@ -39,9 +40,11 @@ type arrival struct {
 	at    time.Time // at the earliest
 }
 
-// maxAhead is how much input a wait keeps. The rest stays with the kernel, and counts as arriving later, as does
-// the end of the connection behind it.
+// maxAhead is how much input a wait keeps. The rest stays with the kernel, and counts as arriving later.
 const maxAhead = 256 << 10
+
+// probeInterval is how often a wait that reads no further checks whether the connection has broken.
+const probeInterval = 250 * time.Millisecond
 
 // waitKind says how a wait counts.
 type waitKind int
@@ -53,7 +56,7 @@ const (
 )
 
 // grace is how long a wait lasts before the connection is watched. Until then, which covers a failover, a client that sends
-// a command and closes its sending side is served as by Redis.
+// a command and leaves is served as by Redis.
 func (w *waits) grace() time.Duration { return min(time.Second, w.env.cfg.CommitTimeout/10) }
 
 // begin returns the context for a call of the Store, which end has to follow.
@@ -74,8 +77,8 @@ func (w *waits) begin(kind waitKind) context.Context {
 	if first <= 0 {
 		w.cancel(context.DeadlineExceeded)
 	}
-	w.over.Store(false)
 	if w.timer == nil {
+		w.over = make(chan struct{}, 1)
 		w.watched = make(chan struct{}, 1)
 		w.timer = time.AfterFunc(first, w.watch)
 	} else {
@@ -89,8 +92,12 @@ func (w *waits) end(kind waitKind) {
 		return
 	}
 	if !w.timer.Stop() {
-		w.over.Store(true)
+		w.over <- struct{}{}
 		w.sock.interruptRead(w.watched)
+		select {
+		case <-w.over:
+		default:
+		}
 		if w.expiry != nil && !w.expiry.Stop() { // it must not end the next wait
 			w.cancel(context.DeadlineExceeded)
 		}
@@ -118,8 +125,28 @@ func (w *waits) watch() {
 	if cancel := w.cancel; !w.deadline.IsZero() {
 		w.expiry = time.AfterFunc(time.Until(w.deadline), func() { cancel(context.DeadlineExceeded) })
 	}
+	err := w.readAhead()
+	mayStillRead := err == nil || isEndOfInput(err) && !w.isBlocked()
+	for mayStillRead && !w.sock.isBroken() {
+		select {
+		case <-w.over:
+			return
+		case <-time.After(probeInterval):
+		}
+	}
+	w.cancel(errGone)
+}
+
+// isBlocked reports whether the wait may never end. As in Redis, such a client counts as gone at the end of its input.
+func (w *waits) isBlocked() bool {
+	command := w.profile.lastName()
+	return w.deadline.IsZero() && (command == "wait" || command == "waitaof")
+}
+
+// readAhead keeps input until the wait is over, there is no room, or a read fails.
+func (w *waits) readAhead() error {
 	buf := make([]byte, firstBuffer)
-	for !w.over.Load() && w.aheadBytes < maxAhead {
+	for len(w.over) == 0 && w.aheadBytes < maxAhead {
 		n, err := w.sock.nc.Read(buf)
 		if n > 0 {
 			w.keep(buf[:n], w.grace())
@@ -127,10 +154,10 @@ func (w *waits) watch() {
 		if errors.Is(err, os.ErrDeadlineExceeded) { // that of end, or one for silent clients, which does not count here
 			w.sock.nc.SetReadDeadline(time.Time{})
 		} else if err != nil {
-			w.cancel(errGone)
-			return
+			return err
 		}
 	}
+	return nil
 }
 
 // keep adds input that may have been there for as long as grace. What comes within that time stays together.
