@@ -60,7 +60,7 @@ func (c *conn) wait(r *row, args [][]byte) {
 	switch {
 	case errors.Is(err, errTimeIsUp):
 		reply = fsm.NilArray
-	case errors.Is(err, errGone), c.ctx.Err() != nil:
+	case errors.Is(err, errGone), err == io.EOF, c.ctx.Err() != nil:
 		c.closeAfterReply()
 		return
 	case err != nil:

@@ -3,6 +3,7 @@ package resp
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 	"sync/atomic"
 	"time"
@@ -28,8 +29,8 @@ func (in *input) unblock() {
 	in.kept = 0
 }
 
-// watchForEnd calls end if the client closes the connection. What the client sends is kept. It has to be stopped before
-// the connection is used again.
+// watchForEnd calls end if the client closes the connection, with io.EOF itself if it may still read. What the client sends is
+// kept. It has to be stopped before the connection is used again.
 func (in *input) watchForEnd(end context.CancelCauseFunc) (stop func()) {
 	done := make(chan struct{})
 	var stopped atomic.Bool
@@ -48,6 +49,10 @@ func (in *input) watchForEnd(end context.CancelCauseFunc) (stop func()) {
 					return
 				}
 				err = nil
+			}
+			if isEndOfInput(err) && !in.sock.isBroken() {
+				end(io.EOF)
+				return
 			}
 			if err != nil || in.env.stopping.Load() {
 				end(errGone)

@@ -122,7 +122,7 @@ func nextCheck(call fsm.Call, waited time.Duration) time.Duration {
 // leaveTime is how long a client that has disconnected holds its place at the server while the keyspace is told.
 const leaveTime = time.Second
 
-// leaveInTime is leave. If the cause of ctx is io.EOF, nobody takes the answer, so it does not wait long for one.
+// leaveInTime is leave. If the cause of ctx is io.EOF, the client may have gone, so it does not wait long for the answer.
 func (a *Awaiting) leaveInTime(ctx context.Context, id []byte) (fsm.Reply, error) {
 	if !errors.Is(context.Cause(ctx), io.EOF) {
 		served, err := a.leave(ctx, id)
@@ -131,13 +131,16 @@ func (a *Awaiting) leaveInTime(ctx context.Context, id []byte) (fsm.Reply, error
 		}
 		return nil, cmp.Or(err, context.Cause(ctx))
 	}
-	left := make(chan struct{})
+	left := make(chan fsm.Reply, 1)
 	go func() {
-		a.leave(ctx, id)
-		close(left)
+		reply, _ := a.leave(ctx, id)
+		left <- reply
 	}()
 	select {
-	case <-left:
+	case reply := <-left:
+		if reply != nil {
+			return reply, nil
+		}
 	case <-time.After(leaveTime):
 	}
 	return nil, context.Cause(ctx)

@@ -2,6 +2,7 @@ package outbox
 
 import (
 	"context"
+	"io"
 	"time"
 )
 
@@ -25,6 +26,7 @@ func (o *Outbox) abandon(ctx context.Context) {
 	for _, g := range o.groups {
 		switch {
 		case g.gone != gone || g.ended:
+		case context.Cause(ctx) == io.EOF && g.sent > 0: // its client has only closed its sending side, and is owed the replies
 		case context.Cause(ctx) == context.DeadlineExceeded:
 			o.timeOut(g)
 		default:
