@@ -41,14 +41,27 @@ func (c *conn) runInParts(b *batch) {
 		if c.answerLocalTouches(b, part) {
 			continue
 		}
+		part = part[:min(len(part), c.throttle.fitting(b))]
 		release := c.subs.holdMessages()
 		start := time.Now()
-		replies, err := c.callStore(c.waits.begin(forReply), b, part)
-		c.waits.end(forReply)
+		replies, err := c.callInTurn(b, part)
 		c.awaitInvalidations(part...)
 		c.answerBatch(b, len(part), replies, err, time.Since(start))
 		release()
 	}
+}
+
+// callInTurn is callStore, once it is the connection's turn.
+func (c *conn) callInTurn(b *batch, part []fsm.Request) ([]fsm.Reply, error) {
+	turn, err := c.takeTurn(len(part), min(b.slow, len(part)), b.bytes*len(part)/len(b.rows), hasWrite(part))
+	if err != nil {
+		return nil, err
+	}
+	defer turn.end()
+	done := c.throttle.noteSends(&part[0], b.slow)
+	defer done()
+	defer c.waits.end(forReply)
+	return c.callStore(c.waits.begin(forReply), b, part)
 }
 
 // waitForPause returns the first requests that may run now: all, unless CLIENT PAUSE is in effect. Then
@@ -66,7 +79,8 @@ func (c *conn) waitForPause(rows []*row, group []fsm.Request) (part []fsm.Reques
 	if c.out.flush() != nil { // the wait may be long
 		return nil, false
 	}
-	return group[:n], c.server.pause.wait(c.ctx, write)
+	ok = c.server.pause.wait(c.ctx, write)
+	return group[:n], ok && !c.isReset()
 }
 
 // answerBatch answers as many of the next commands as there are replies. If there is an error, it is
@@ -77,6 +91,10 @@ func (c *conn) answerBatch(b *batch, n int, replies []fsm.Reply, err error, took
 	}
 	if err != nil {
 		replies = slices.Repeat([]fsm.Reply{errorReply(err)}, n)
+	}
+	c.throttle.noteReplies(replies...)
+	if c.env.admission != nil && len(c.out.buf)+int(replyBytes(replies)) >= outputChunk {
+		replies = detach(replies)
 	}
 	first := b.replied
 	rows, calls := b.rows[first:first+len(replies)], b.calls[first:first+len(replies)]
@@ -109,6 +127,18 @@ func (c *conn) answerBatch(b *batch, n int, replies []fsm.Reply, err error, took
 	}
 	c.server.stats.commands.Add(int64(len(replies)))
 	c.observe(rows, calls, took)
+}
+
+// detach copies replies out of a node's message, which also has those of other clients. A client that does not read would keep all of
+// that in memory.
+func detach(replies []fsm.Reply) []fsm.Reply {
+	own := slices.Clone(replies)
+	for i, reply := range own {
+		if len(reply) < readBudget/2 { // a longer one is much of its message
+			own[i] = bytes.Clone(reply)
+		}
+	}
+	return own
 }
 
 // isRefused reports whether the command did not run because memory was full.

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"context"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -17,9 +18,11 @@ const (
 // input reads and parses a client's commands, and accounts for the memory that they take. It never writes: a proto.Error is for
 // its caller to send. One goroutine uses it at a time.
 type input struct {
-	env   *environment
-	sock  *socket
-	waits *waits // all reads go through it, because it may have read ahead
+	env      *environment
+	sock     *socket
+	waits    *waits // all reads go through it, because it may have read ahead
+	throttle *throttle
+	intake   *intake
 
 	parser proto.Parser
 	buf    []byte
@@ -49,12 +52,17 @@ func (in *input) fill(authenticated bool, silence time.Duration) error {
 	if err := in.sock.setReadDeadline(in.deadline(silence)); err != nil {
 		return err
 	}
-	n, err := in.sock.readUntilWoken(in.waits.read, in.buf[in.w:])
+	room := in.buf[in.w:]
+	if in.env.admission != nil {
+		room = room[:min(len(room), freeBuffer)] // see rest
+	}
+	n, err := in.sock.readUntilWoken(in.waits.read, room)
 	if err == errWoken {
 		return err
 	}
 	in.w += n
 	in.full = in.w == len(in.buf)
+	in.throttle.noteRead(n, in.full)
 	in.env.stats.input.Add(int64(n))
 	in.env.stats.reads.Add(1)
 	if n > 0 {
@@ -98,6 +106,7 @@ func (in *input) next(authenticated bool) (args [][]byte, size int, err error) {
 	}
 	in.r += size
 	in.args = all
+	in.waits.followed = in.buffered() > 0
 	return slices.Clip(all[first:]), size, nil
 }
 
@@ -107,11 +116,19 @@ func (in *input) forgetArgs() {
 	in.args = in.args[:0]
 }
 
-// rest is forgetArgs for a connection that may now be idle, and should hold little memory.
+// rest is forgetArgs for a connection that may now be idle, and should hold little memory. At an agent, a buffer serves only one
+// large command, so that the next one has to pass the intake.
 func (in *input) rest() {
 	in.forgetArgs()
 	if cap(in.args) > 4096 {
 		in.args = nil
+	}
+	if in.env.admission != nil && in.reserved > 0 && in.r > 0 && in.buffered() < freeBuffer {
+		small := make([]byte, max(firstBuffer, 1<<bits.Len(uint(in.buffered()))))
+		in.w = copy(small, in.buf[in.r:in.w])
+		in.r = 0
+		in.buf = small
+		in.release()
 	}
 }
 
@@ -121,7 +138,7 @@ func (in *input) buffered() int { return in.w - in.r }
 // makeRoom makes sure that buf has room to read into. The buffer grows with the bytes that
 // have arrived, never with a length that a client announces.
 func (in *input) makeRoom(authenticated bool) error {
-	growsForFree := in.full && len(in.buf) < freeBuffer
+	growsForFree := in.full && len(in.buf) < min(freeBuffer, in.throttle.share())
 	switch {
 	case in.w == 0 && cap(in.buf) > freeBuffer:
 		in.release()
@@ -139,6 +156,9 @@ func (in *input) makeRoom(authenticated bool) error {
 		return proto.Error("client query buffer limit reached")
 	}
 	size := min(2*len(in.buf), max(limit, firstBuffer))
+	if size > freeBuffer {
+		in.intake.grow(max(size, in.expected()))
+	}
 	if err := in.reserve(int64(size + in.parser.Buffered())); err != nil {
 		return proto.Error("too many large commands in flight")
 	}
@@ -146,6 +166,14 @@ func (in *input) makeRoom(authenticated bool) error {
 	copy(grown, in.buf[:in.w])
 	in.buf = grown
 	return nil
+}
+
+// expected returns how much memory the large command that is arriving will probably take.
+func (in *input) expected() int {
+	if argument := in.parser.Announced(); argument >= freeBuffer/2 {
+		return 2 * argument // the buffer grows by doubling
+	}
+	return unknownLength
 }
 
 // reserve makes sure that n bytes of buffers are accounted for in the memory for large

@@ -41,6 +41,12 @@ func (o *output) send(reply fsm.Reply) {
 		if err := o.flush(); err != nil {
 			return
 		}
+		if reply[0] == '$' && o.queue == nil { // a copy would double the memory that a slow reader holds
+			o.buf = reply
+			o.flush()
+			o.buf = nil
+			return
+		}
 	}
 	out, ok := proto.AppendReply(o.buf, reply, o.version)
 	if !ok {

@@ -132,6 +132,9 @@ func (s *socket) isBroken() (broken bool) {
 	return broken
 }
 
+// isReset is isBroken without Unix sockets, which also break when a client sends its command and closes in an orderly way.
+func (s *socket) isReset() bool { return !isUnix(s.nc) && s.isBroken() }
+
 var errStopping = errors.New("resp: server is stopping")
 
 // setReadDeadline limits how long the next read waits for the client. The zero time sets no limit.

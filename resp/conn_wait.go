@@ -5,7 +5,10 @@ import (
 	"errors"
 	"os"
 	"slices"
+	"sync/atomic"
 	"time"
+
+	"holdfast/resp/internal/fair"
 )
 
 // waits bounds how long a client of an agent waits for the nodes. A command has Config.CommitTimeout from its arrival, however
@@ -26,6 +29,8 @@ type waits struct {
 	begun    time.Time
 	deadline time.Time     // zero without one
 	spent    time.Duration // what the next command has used of its time
+	timed    atomic.Bool   // a wait with a deadline is going on
+	followed bool          // the input's buffer has more behind the present command
 
 	over    chan struct{} // gets an element when watch has to return
 	watched chan struct{} // gets an element when watch returns
@@ -40,8 +45,12 @@ type arrival struct {
 	at    time.Time // at the earliest
 }
 
-// maxAhead is how much input a wait keeps. The rest stays with the kernel, and counts as arriving later.
-const maxAhead = 256 << 10
+// These limit the input that waits keep. The rest stays with the kernel, and counts as arriving later.
+const (
+	maxAhead   = 256 << 10
+	allAhead   = 16 << 20 // of all connections, after which each keeps only leastAhead
+	leastAhead = 8 << 10
+)
 
 // probeInterval is how often a wait that reads no further checks whether the connection has broken.
 const probeInterval = 250 * time.Millisecond
@@ -73,6 +82,7 @@ func (w *waits) begin(kind waitKind) context.Context {
 		left := w.env.cfg.CommitTimeout - w.spent
 		w.deadline = w.begun.Add(left)
 		first = min(first, left)
+		w.timed.Store(true)
 	}
 	if first <= 0 {
 		w.cancel(context.DeadlineExceeded)
@@ -106,11 +116,27 @@ func (w *waits) end(kind waitKind) {
 			w.sock.closeAfterReply()
 		}
 	}
+	w.timed.Store(false)
 	w.spent += time.Since(w.begun)
 	answeredInTime := kind == forReply && !w.isLate()
 	if kind == forEver || answeredInTime {
 		w.restart() // the nodes answer, so those behind it have not waited in vain
 	}
+}
+
+// take waits for a budget. It returns false, and has taken nothing, if the time is up or the client has gone.
+func (w *waits) take(budget *fair.Budget, cost int, kind waitKind) bool {
+	w.env.limitedLog.Info("throttling clients: they send more than the cluster takes", "client", w.sock.nc.RemoteAddr())
+	taken := budget.Take(w.begin(kind), cost)
+	w.end(kind)
+	if w.sock.isReset() {
+		w.sock.closeAfterReply()
+	}
+	if taken && w.sock.isClosing() {
+		budget.Give(cost)
+		return false
+	}
+	return taken
 }
 
 // isLate reports whether the next command has spent all its time behind others.
@@ -126,7 +152,7 @@ func (w *waits) watch() {
 		w.expiry = time.AfterFunc(time.Until(w.deadline), func() { cancel(context.DeadlineExceeded) })
 	}
 	err := w.readAhead()
-	mayStillRead := err == nil || isEndOfInput(err) && !w.isBlocked()
+	mayStillRead := err == nil || isEndOfInput(err) && !w.endsWithInput()
 	for mayStillRead && !w.sock.isBroken() {
 		select {
 		case <-w.over:
@@ -137,16 +163,22 @@ func (w *waits) watch() {
 	w.cancel(errGone)
 }
 
-// isBlocked reports whether the wait may never end. As in Redis, such a client counts as gone at the end of its input.
-func (w *waits) isBlocked() bool {
-	command := w.profile.lastName()
-	return w.deadline.IsZero() && (command == "wait" || command == "waitaof")
+// endsWithInput reports whether the client counts as gone at the end of its input. As in Redis, that is so for a wait that may never
+// end. It is also so for a login that no command follows, or clients that retry in an outage would pile up connections to the nodes.
+func (w *waits) endsWithInput() bool {
+	switch w.profile.lastName() {
+	case "wait", "waitaof":
+		return w.deadline.IsZero()
+	case "auth", "hello":
+		return !w.followed && w.aheadBytes == 0
+	}
+	return false
 }
 
 // readAhead keeps input until the wait is over, there is no room, or a read fails.
 func (w *waits) readAhead() error {
 	buf := make([]byte, firstBuffer)
-	for len(w.over) == 0 && w.aheadBytes < maxAhead {
+	for len(w.over) == 0 && w.hasRoom() {
 		n, err := w.sock.nc.Read(buf)
 		if n > 0 {
 			w.keep(buf[:n], w.grace())
@@ -160,6 +192,13 @@ func (w *waits) readAhead() error {
 	return nil
 }
 
+func (w *waits) hasRoom() bool {
+	return w.aheadBytes < leastAhead || w.aheadBytes < maxAhead && w.env.readAhead.Load() < allAhead
+}
+
+// release gives back the room of input that will not be read.
+func (w *waits) release() { w.env.readAhead.Add(int64(-w.aheadBytes)) }
+
 // keep adds input that may have been there for as long as grace. What comes within that time stays together.
 func (w *waits) keep(input []byte, grace time.Duration) {
 	at := time.Now().Add(-grace)
@@ -169,6 +208,7 @@ func (w *waits) keep(input []byte, grace time.Duration) {
 	last := &w.ahead[len(w.ahead)-1]
 	last.input = append(last.input, input...)
 	w.aheadBytes += len(input)
+	w.env.readAhead.Add(int64(len(input)))
 }
 
 // read reads from the client, beginning with what watch has kept.
@@ -183,6 +223,7 @@ func (w *waits) read(buf []byte) (int, error) {
 	}
 	n := copy(buf, first.input)
 	w.aheadBytes -= n
+	w.env.readAhead.Add(int64(-n))
 	first.input = first.input[n:]
 	if len(first.input) == 0 {
 		w.ahead = slices.Delete(w.ahead, 0, 1)

@@ -11,6 +11,7 @@
 //	table.go                 the command table, in which it is looked up
 //	acl.go                   the ACL users, and the check of their rights
 //	batch.go                 collects consecutive commands of a pipeline
+//	admission.go             at an agent, makes them wait for their turn
 //	overlap.go               sends them without waiting, if the client and the distance call for that
 //	batch_run.go             otherwise sends them to the Store, and waits
 //	store.go                 the Store interface

@@ -46,16 +46,21 @@ func (c *conn) launch(store overlapper, b *batch) bool {
 	// A write would have to wait for reads outside the log.
 	writeWouldWait := h.expectsWrite() && (c.flights.chain != nil || h.isBusy())
 	logged := hasWrite(b.group) || writeWouldWait
-	for !c.flights.admits(b, logged) {
+	for !c.flights.admits(b, logged) || c.throttle.exceeds(c.flights.commands, 0, c.flights.bytes) {
 		c.awaitFlight()
 	}
 	if !c.mayOverlap() {
 		return false
 	}
+	turn, taken := c.throttle.tryTurn(c.throttle.cost(len(b.rows), 0, b.bytes), logged, false)
+	if !taken {
+		return false
+	}
 	use := c.server.grants.Begin(b.requests()...)
-	sent := c.flights.send(store, b, logged, use)
+	sent := c.flights.send(store, b, logged, use, turn)
 	if !sent {
 		use.End()
+		turn.end()
 	}
 	return sent
 }

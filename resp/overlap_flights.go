@@ -2,6 +2,7 @@ package resp
 
 import (
 	"cmp"
+	"context"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -25,7 +26,10 @@ type flights struct {
 	chain    sendChained // nil unless list has flights of a chain
 	seen     uint64      // the least index that the next read in list must have seen
 
-	held *atomic.Int64 // bytes of the replies that reads in list hold; nil without reads
+	// These are nil without reads.
+	held     *atomic.Int64   // bytes of the replies that reads in list hold
+	reads    context.Context // ends when they are dropped, so that other clients do not wait behind them
+	endReads context.CancelFunc
 }
 
 // maxFlights bounds the goroutines and messages of one connection. Commands that have to wait for room share the next flight.
@@ -68,11 +72,12 @@ func (fs *flights) admits(b *batch, logged bool) bool {
 	return fs.empty() || hasRoom && logged == (fs.chain != nil)
 }
 
-// send sends a copy of a batch that is admitted. It returns false if the store does not take it.
-func (fs *flights) send(store overlapper, b *batch, logged bool, use grant.Use) bool {
+// send sends a copy of a batch that is admitted, and ends its turn when it lands. It returns false if the store does not take it.
+func (fs *flights) send(store overlapper, b *batch, logged bool, use grant.Use, turn turn) bool {
 	f := &flight{batch: b.clone(), begun: time.Now(), use: use, landed: make(chan struct{})}
 	land := func(replies []fsm.Reply, err error) {
 		f.replies, f.err = replies, err
+		turn.end()
 		close(f.landed)
 		fs.sock.wake()
 	}
@@ -98,10 +103,11 @@ func (fs *flights) send(store overlapper, b *batch, logged bool, use grant.Use) 
 func (fs *flights) read(store overlapper, f *flight, land func([]fsm.Reply, error)) {
 	if fs.held == nil {
 		fs.held = new(atomic.Int64)
+		fs.reads, fs.endReads = context.WithCancel(fs.sock.ctx)
 	}
-	held, limit := fs.held, fs.env.cfg.GroupBytes
+	ctx, held, limit := fs.reads, fs.held, fs.env.cfg.GroupBytes
 	fs.env.wg.Go(func() {
-		replies, index, err := store.ReadIndexed(fs.sock.ctx, f.calls, limit)
+		replies, index, err := store.ReadIndexed(ctx, f.calls, limit)
 		own := replyBytes(replies)
 		if others := held.Add(own) - own; others > int64(limit) {
 			replies = nil
@@ -152,7 +158,11 @@ func (fs *flights) drop() []*flight {
 	for _, f := range dropped {
 		f.use.End()
 	}
-	fs.list, fs.chain, fs.held = nil, nil, nil
+	if fs.held != nil {
+		fs.endReads()
+	}
+	fs.list, fs.chain = nil, nil
+	fs.held, fs.reads, fs.endReads = nil, nil, nil
 	fs.commands, fs.bytes, fs.seen = 0, 0, 0
 	return dropped
 }

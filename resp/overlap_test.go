@@ -230,6 +230,18 @@ func TestSocketTellsOfInput(t *testing.T) {
 	}
 }
 
+// brokenListener is a sharedListener whose connections look as if they were reset.
+type brokenListener struct{ net.Listener }
+
+type brokenConn struct{ sharedConn }
+
+func (brokenConn) Broken() bool { return true }
+
+func (l brokenListener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	return brokenConn{sharedConn{nc}}, err
+}
+
 // An agent gives up the flights of a client that seems to have gone. If that still reads, no later reply passes for theirs.
 func TestNoReplyAfterDroppedFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -244,7 +256,7 @@ func TestNoReplyAfterDroppedFlight(t *testing.T) {
 			Upstream
 			overlapper
 		}{upstream, store}, slog.New(slog.DiscardHandler))
-		go server.Serve(sharedListener{l})
+		go server.Serve(brokenListener{l})
 		defer server.Close()
 		c := l.dial(t)
 		c.want(":0\r\n", "EXISTS", "k")
@@ -253,5 +265,19 @@ func TestNoReplyAfterDroppedFlight(t *testing.T) {
 		if got := c.rest(); got != "" {
 			t.Errorf("got %q", got)
 		}
+	})
+}
+
+// Reads that are dropped leave the queue that they share with other clients.
+func TestDroppedReadsEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := flights{env: new(environment), sock: &socket{ctx: t.Context()}}
+		fs.read(newFlightStore(), new(flight), func([]fsm.Reply, error) {})
+		reads := fs.reads
+		fs.drop()
+		if reads.Err() == nil {
+			t.Error("the reads go on")
+		}
+		fs.env.wg.Wait()
 	})
 }

@@ -77,6 +77,8 @@ type environment struct {
 	inflight    *semaphore.Weighted // bytes of Config.InflightBytes
 	kept        userQuota           // of blocked commands and queued transactions
 	largeQueued userQuota           // of transactions that exceed one log entry
+	admission   *admission          // nil at a node
+	readAhead   atomic.Int64        // bytes that all waits keep
 
 	stats      stats
 	log        *slog.Logger
@@ -126,6 +128,9 @@ func newServer(cfg Config, store Store, table *table, log *slog.Logger) *Server 
 func (s *Server) assume(r role) {
 	env := &s.environment
 	s.role = r
+	if !r.boundsWaits() {
+		s.admission = newAdmission()
+	}
 	s.clients = newRoster(env)
 	s.accounts = accounts{env: env, store: s.store, role: r, defaultUser: fsm.DefaultUser("")}
 	if s.cfg.RequirePass != "" {

@@ -14,6 +14,7 @@ type transaction struct {
 	calls    []fsm.Call // one for each row; EXEC sets the database
 	bytes    int64      // in memory
 	encoded  int64      // in the log, at most
+	slow     int        // how many of the commands are slow writes
 	user     string
 	reserved int64  // bytes taken from env.inflight, and from env.kept for the user
 	large    int64  // bytes taken from env.largeQueued instead
@@ -32,6 +33,9 @@ func (t *transaction) add(row *row, args [][]byte, maxStaged func() int64) error
 	}
 	t.bytes += size
 	t.encoded += encoded
+	if row.isSlowWrite() {
+		t.slow++
+	}
 	own := make([][]byte, len(args))
 	for i, arg := range args {
 		own[i] = append([]byte(nil), arg...)

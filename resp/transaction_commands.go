@@ -70,6 +70,9 @@ func (c *conn) queue(row *row, args [][]byte) {
 		return
 	}
 	c.answer(queued)
+	if c.multi.bytes > freeBuffer {
+		c.intake.grow(max(int(c.multi.bytes), unknownLength))
+	}
 }
 
 // endTransaction ends the state after MULTI. It returns the queued commands, or nil if there was no MULTI.

@@ -12,6 +12,7 @@ import (
 // execCommand sends all commands for the keyspace as one request. The commands of this
 // package run after that. The replies are in the order of the commands.
 func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
+	defer c.intake.end()
 	t := c.endTransaction()
 	switch {
 	case t == nil:
@@ -45,6 +46,7 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 		}
 	}
 	reply, err := c.callTransaction(t, request, write)
+	c.throttle.noteReplies(reply)
 	switch {
 	case err != nil, bytes.HasPrefix(reply, []byte("-EXECABORT")):
 		c.watch.forget(c.login.store, watch) // the request may not have reached the keyspace
@@ -65,16 +67,25 @@ func execCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 
 // callTransaction runs the commands for the keyspace, and returns an array of their replies.
 func (c *conn) callTransaction(t *transaction, request fsm.Request, write bool) (fsm.Reply, error) {
+	write = write || request.Watch != 0
 	switch {
 	case t.large > 0:
 		// The commands stay in memory for as long as the parts take.
 		c.server.largeQueued.takeUpTo(t.user, t.large, math.MaxInt64, math.MaxInt64)
 		defer c.server.largeQueued.give(t.user, t.large)
 		return c.writeStaged(t, request)
-	case write || request.Watch != 0:
-		return c.writeRequest(request)
-	case len(request.Calls) == 0:
+	case !write && len(request.Calls) == 0:
 		return fsm.EmptyArray, nil
+	}
+	turn, err := c.takeTurn(1, t.slow, int(t.bytes), write)
+	if err != nil {
+		return nil, err
+	}
+	defer turn.end()
+	if write {
+		done := c.throttle.noteSends(&request, t.slow)
+		defer done()
+		return c.writeRequest(request)
 	}
 	fates := fsm.AskFates(request.Calls)
 	use := c.server.grants.Begin(request)

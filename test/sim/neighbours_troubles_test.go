@@ -226,7 +226,7 @@ func (s *street) leaveInOutage(commands []string) {
 		c := s.dial(s.agent.ip).send("CLIENT", "SETNAME", fmt.Sprint("gone", i)).send(strings.Fields(command)...)
 		time.AfterFunc(10*time.Millisecond, c.close)
 	}
-	time.Sleep(deadline / 2)
+	time.Sleep(deadline + deadline/2) // they might have closed only their sending side, so their commands keep their time
 	if list, _ := s.briefly(deadline, []string{"CLIENT", "LIST"}); strings.Contains(list, "name=gone") {
 		s.fail(kindDeadline, "the agent holds on to %d clients that have left", strings.Count(list, "name=gone"))
 	}

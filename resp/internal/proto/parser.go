@@ -153,6 +153,9 @@ func (p *Parser) inline(buf []byte, args [][]byte) (int, [][]byte, error) {
 // Buffered returns the bytes of memory that the command takes besides buf.
 func (p *Parser) Buffered() int { return cap(p.spans) * 40 } // 16 bytes for a span, later 24 for a slice
 
+// Announced returns the length of the argument that is arriving, or at most 0 if its header has not.
+func (p *Parser) Announced() int { return p.bulk }
+
 // printable replaces line ends, because an error reply is a single line.
 func printable(c byte) rune {
 	if c == '\r' || c == '\n' {

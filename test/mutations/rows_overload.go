@@ -1,0 +1,78 @@
+package main
+
+// overloadMutations break what protects an agent from a flood, and what tells a half-close from a reset.
+var overloadMutations = []mutation{
+	{
+		name: "overload: admit everything",
+		file: "resp/admission.go", old: "budget.TryTake(cost)", new: "budget.TryTake(0)",
+		pkg: "resp", test: "TestFloodSparesOthers",
+	}, {
+		name: "overload: queue a shared connection among flooders",
+		file: "resp/admission.go", old: "t.credit > 0", new: "false",
+		pkg: "resp", test: "TestFloodSparesOthers",
+	}, {
+		name: "overload: ignore the size of replies",
+		file: "resp/admission.go", old: "(commandCost+reply)", new: "(commandCost+0*reply)",
+		pkg: "resp", test: "TestIdleFloodersHoldNoTurn",
+	}, {
+		name: "overload: let reads wait for stuck writes",
+		file: "resp/admission.go", old: "budget := &class.reads", new: "budget := &class.writes",
+		pkg: "resp", test: "TestFloodInOutage",
+	}, {
+		name: "overload: wait for a turn without a deadline",
+		file: "resp/admission.go", old: "t.cost, forStep", new: "t.cost, forEver",
+		pkg: "resp", test: "TestFloodInOutage",
+	}, {
+		name: "overload: keep deferred scripts cheap",
+		file: "resp/admission.go", old: "paid*n", new: "paid",
+		pkg: "resp", test: "TestDeferredWritesCostMore",
+	}, {
+		name: "overload: serve waiters in their order of arrival",
+		file: "resp/internal/fair/budget.go", old: "b.clock + w.charge", new: "b.clock",
+		pkg: "resp/internal/fair", test: "TestWaitFollowsCost",
+	}, {
+		name: "overload: read all large commands at once",
+		file: "resp/conn_input.go", old: "in.intake.grow(max(size, in.expected()))", new: "",
+		pkg: "resp", test: "TestFloodStaysUnread",
+	}, {
+		name: "overload: queue all large transactions at once",
+		file: "resp/transaction_commands.go", old: "c.multi.bytes > freeBuffer", new: "false",
+		pkg: "resp", test: "TestFloodStaysUnread",
+	}, {
+		name: "overload: let a stalled command keep others out",
+		file: "resp/admission_intake.go", old: "in.waits.timed.Load()", new: "true",
+		pkg: "resp", test: "TestStalledCommandLetsOthersIn",
+	}, {
+		name: "overload: read ahead without a common limit",
+		file: "resp/conn_wait.go", old: " && w.env.readAhead.Load() < allAhead", new: "",
+		pkg: "resp", test: "TestFloodStaysUnread",
+	}, {
+		name: "overload: go on with dropped reads",
+		file: "resp/overlap_flights.go", old: "fs.endReads()", new: "",
+		pkg: "resp", test: "TestDroppedReadsEnd",
+	}, {
+		name: "overload: miss a reset behind input",
+		file: "resp/conn_wait.go", old: " && !w.sock.isBroken()", new: "",
+		pkg: "resp", test: "TestResetDropsWork",
+	}, {
+		name: "overload: miss a reset before a turn",
+		file: "resp/conn_wait.go", old: "w.sock.isReset()", new: "false",
+		pkg: "resp", test: "TestResetDropsWork",
+	}, {
+		name: "overload: miss a reset in a pause",
+		file: "resp/batch_run.go", old: " && !c.isReset()", new: "",
+		pkg: "resp", test: "TestResetDropsWork",
+	}, {
+		name: "overload: take a half-close for a reset",
+		file: "resp/conn_wait.go", old: " || isEndOfInput(err) && !w.endsWithInput()", new: "",
+		pkg: "resp", test: "TestHalfCloseKeepsReplies",
+	}, {
+		name: "overload: drop queued replies at a half-close",
+		file: "resp/conn.go", old: "case isEndOfInput(err):", new: "case false:",
+		pkg: "resp", test: "TestHalfCloseKeepsReplies",
+	}, {
+		name: "overload: abandon a pop at a half-close",
+		file: "cluster/outbox/give_up.go", old: "io.EOF && g.sent > 0", new: "io.EOF && false",
+		pkg: "cluster/outbox", test: "TestEndOfInputKeepsSentRequest",
+	},
+}
