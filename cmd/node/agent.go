@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"strings"
 	"time"
 
@@ -80,7 +79,7 @@ func (a *agentCommand) Run() error {
 	}
 	fitDescriptors(&setup.resp, files, log)
 	setup.upstream.MaxConns = files.Upstream
-	debug.SetGCPercent(400) // almost nothing lives long here
+	limitAgentMemory(&setup.resp)
 	if os.Getenv("GOMAXPROCS") == "" {
 		// A request passes through several goroutines, and waking a thread for each costs more than their work.
 		runtime.GOMAXPROCS(1)
@@ -141,6 +140,17 @@ func (a *agentCommand) Run() error {
 	a.stop(server, log)
 	nodes.Close()
 	return err
+}
+
+// limitAgentMemory keeps garbage and unfinished commands within the memory that the process can use. The largest command still fits.
+func limitAgentMemory(c *resp.Config) {
+	memory := proc.Memory().Bytes
+	if memory > 0 {
+		c.InflightBytes = min(c.InflightBytes, max(memory/2, 2*c.QueryBufferBytes))
+	}
+	proc.LimitHeap(memory)
+	new(proc.GCTuner).Watch()
+	go proc.Trim()
 }
 
 func (a *agentCommand) stop(server *resp.Server, log *slog.Logger) {
