@@ -25,6 +25,9 @@ func agentCall(c *conn, message *wire.Decoder) ([]byte, error) {
 	if !c.waitForPauseOf(found, args) {
 		return nil, errNoReply
 	}
+	if found.changesState() && c.hasEnded() { // this node was frozen or paused, and the agent has long since answered its client
+		return nil, errGone
+	}
 	db := c.db
 	reply, took := c.call(found, args)
 	c.db = db // an agent sends SELECT only to learn whether a database exists

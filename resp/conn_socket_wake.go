@@ -55,20 +55,30 @@ func (a *alarm) set(reading bool) (rung bool) {
 }
 
 // hasInput reports whether the client has sent something that is not read yet. It does not wait.
-func (s *socket) hasInput() (has bool) {
-	switch nc := s.raw.(type) {
-	case interface{ Readable() bool }:
+func (s *socket) hasInput() bool {
+	if nc, ok := s.raw.(interface{ Readable() bool }); ok {
 		return nc.Readable()
-	case syscall.Conn:
-		raw, err := nc.SyscallConn()
-		if err != nil {
-			return false
-		}
-		raw.Control(func(fd uintptr) {
-			var first [1]byte
-			n, _, _ := syscall.Recvfrom(int(fd), first[:], syscall.MSG_PEEK) // Go's sockets do not block
-			has = n > 0
-		})
 	}
-	return has
+	return s.peek() > 0
+}
+
+// hasEnded reports whether the client is known to have closed the connection behind the input that was read.
+func (s *socket) hasEnded() bool { return s.peek() == 0 || s.isBroken() }
+
+// peek returns 1 if there is input, 0 at its end, and otherwise -1.
+func (s *socket) peek() int {
+	nc, ok := s.raw.(syscall.Conn)
+	if !ok {
+		return -1
+	}
+	raw, err := nc.SyscallConn()
+	if err != nil {
+		return -1
+	}
+	n := -1
+	raw.Control(func(fd uintptr) {
+		var first [1]byte
+		n, _, _ = syscall.Recvfrom(int(fd), first[:], syscall.MSG_PEEK) // Go's sockets do not block
+	})
+	return n
 }

@@ -21,6 +21,9 @@ func NewAgent(cfg Config, upstream Upstream, log *slog.Logger) *Server {
 // package are about the connection or this process; INFO is about both.
 func (r *row) isRanByNode() bool { return r.retry > atAgent }
 
+// changesState reports whether such a command must not run twice.
+func (r *row) changesState() bool { return r.retry == withID || r.retry == sentOnce }
+
 // takeLong lists those of them that may rightly take longer than Config.CommitTimeout.
 var takeLong = map[string]bool{"wait": true, "waitaof": true, "save": true, "debug": true, "cluster|failover": true,
 	"cluster|forget": true, "session|revokeall": true}
@@ -112,7 +115,7 @@ func (r *row) callNode(c *conn, args [][]byte) (fsm.Reply, error) {
 		defer use.End()
 	}
 	call := fsm.Call{DB: c.db, Args: args}
-	if r.retry == withID || r.retry == sentOnce || r.full == "acl|log" && resetsACLLog(args) {
+	if r.changesState() || r.full == "acl|log" && resetsACLLog(args) {
 		call.Resend = fsm.ResendNever
 	}
 	if takeLong[r.full] {
