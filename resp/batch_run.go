@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"slices"
 	"sync"
 	"time"
@@ -60,8 +61,12 @@ func (c *conn) callInTurn(b *batch, part []fsm.Request) ([]fsm.Reply, error) {
 	defer turn.end()
 	done := c.throttle.noteSends(&part[0], b.slow)
 	defer done()
-	defer c.waits.end(forReply)
-	return c.callStore(c.waits.begin(forReply), b, part)
+	kind := forReply
+	if hasWrite(part) && !b.publishes() {
+		kind = forWrite
+	}
+	defer c.waits.end(kind)
+	return c.callStore(c.waits.begin(kind), b, part)
 }
 
 // waitForPause returns the first requests that may run now: all, unless CLIENT PAUSE is in effect. Then
@@ -190,10 +195,19 @@ func (c *conn) readOrWrite(ctx context.Context, group []fsm.Request, calls []fsm
 	if !hasWrite(group) {
 		return c.read(ctx, calls, c.server.cfg.GroupBytes)
 	}
-	c.subs.claim(group)
-	replies, err := c.login.store.Write(ctx, group, c.server.cfg.GroupBytes)
+	replies, err := c.writeGroup(ctx, group)
 	if errcode.Has(err, "CLUSTERDOWN") {
 		return c.readRefused(ctx, group, errorReply(err)), nil
+	}
+	return replies, err
+}
+
+// writeGroup is Store.Write. Nothing runs behind a write that has failed at the end of the input.
+func (c *conn) writeGroup(ctx context.Context, group []fsm.Request) ([]fsm.Reply, error) {
+	c.subs.claim(group)
+	replies, err := c.login.store.Write(ctx, group, c.server.cfg.GroupBytes)
+	if err != nil && context.Cause(ctx) == io.EOF {
+		c.closeAfterReply()
 	}
 	return replies, err
 }
@@ -241,12 +255,10 @@ func (c *conn) readRefused(ctx context.Context, group []fsm.Request, refusal fsm
 
 // writeRequest writes a single request, without a batch.
 func (c *conn) writeRequest(request fsm.Request) (fsm.Reply, error) {
-	group := []fsm.Request{request}
-	c.subs.claim(group)
 	use := c.server.grants.Begin(request)
-	replies, err := c.login.store.Write(c.waits.begin(forReply), group, c.server.cfg.GroupBytes)
+	replies, err := c.writeGroup(c.waits.begin(forWrite), []fsm.Request{request})
 	use.End()
-	c.waits.end(forReply)
+	c.waits.end(forWrite)
 	c.awaitInvalidations(request)
 	if err != nil {
 		return nil, err

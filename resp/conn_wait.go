@@ -3,6 +3,7 @@ package resp
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 	"slices"
 	"sync/atomic"
@@ -12,8 +13,8 @@ import (
 )
 
 // waits bounds how long a client of an agent waits for the nodes. A command has Config.CommitTimeout from its arrival, however
-// many steps it takes and however many commands before it time out. Its wait also ends when the connection breaks, but not
-// when the client closes its sending side.
+// many steps it takes and however many commands before it time out. Its wait also ends when the connection breaks. The end of
+// the input only drops a write that has not been sent, because the client may have left, or may still read.
 //
 // Almost all waits are short, and cost only a timer. One that lasts watches the connection, and keeps what arrives with its time.
 type waits struct {
@@ -26,6 +27,7 @@ type waits struct {
 	cancel context.CancelCauseFunc
 	timer  *time.Timer // starts watch; nil before the first wait
 
+	kind     waitKind
 	begun    time.Time
 	deadline time.Time     // zero without one
 	spent    time.Duration // what the next command has used of its time
@@ -60,6 +62,7 @@ type waitKind int
 
 const (
 	forReply waitKind = iota // the command has its reply afterwards
+	forWrite                 // likewise, and the end of the input ends the context with io.EOF, at which the outbox keeps only what it has sent
 	forStep                  // the command goes on with the time that is left
 	forEver                  // the command has no deadline
 )
@@ -76,6 +79,7 @@ func (w *waits) begin(kind waitKind) context.Context {
 	if w.ctx == nil || w.ctx.Err() != nil {
 		w.ctx, w.cancel = context.WithCancelCause(w.sock.ctx)
 	}
+	w.kind = kind
 	w.begun, w.deadline = time.Now(), time.Time{}
 	first := w.grace()
 	if kind != forEver {
@@ -118,7 +122,7 @@ func (w *waits) end(kind waitKind) {
 	}
 	w.timed.Store(false)
 	w.spent += time.Since(w.begun)
-	answeredInTime := kind == forReply && !w.isLate()
+	answeredInTime := kind != forStep && !w.isLate()
 	if kind == forEver || answeredInTime {
 		w.restart() // the nodes answer, so those behind it have not waited in vain
 	}
@@ -152,6 +156,10 @@ func (w *waits) watch() {
 		w.expiry = time.AfterFunc(time.Until(w.deadline), func() { cancel(context.DeadlineExceeded) })
 	}
 	err := w.readAhead()
+	if isEndOfInput(err) && w.kind == forWrite && !w.sock.isBroken() {
+		w.cancel(io.EOF)
+		return
+	}
 	mayStillRead := err == nil || isEndOfInput(err) && !w.endsWithInput()
 	for mayStillRead && !w.sock.isBroken() {
 		select {

@@ -70,15 +70,21 @@ type resettingConn struct {
 
 func (c resettingConn) Broken() bool { return c.reset.Load() }
 
+// sleepUnlessLate takes a request for sent, so the end of its client's input does not end it.
 func sleepUnlessLate(ctx context.Context, d time.Duration) error {
+	done := time.After(d) // wall time: a pacedAgent is used only in bubbles
 	if ctx.Err() == nil {
 		select {
-		case <-time.After(d): // wall time: a pacedAgent is used only in bubbles
+		case <-done:
 			return nil
 		case <-ctx.Done():
 		}
 	}
-	return errLate
+	if context.Cause(ctx) != io.EOF {
+		return errLate
+	}
+	<-done
+	return nil
 }
 
 func (a *pacedAgent) Write(ctx context.Context, group []fsm.Request, _ int) ([]fsm.Reply, error) {

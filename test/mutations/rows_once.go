@@ -36,6 +36,14 @@ var onceMutations = []mutation{
 		file: "resp/pubsub_recent.go", old: "r.retired[name] = s.last", new: "",
 		pkg: "test/sim", test: "TestMessageAfterLongFreeze",
 	}, {
+		name: "once: keep the unsent writes of a client that has left",
+		file: "resp/conn_wait.go", old: "w.kind == forWrite", new: "false",
+		pkg: "test/sim", test: "TestUnsentWritesEndWithClient",
+	}, {
+		name: "once: run a command that its agent has abandoned",
+		file: "resp/agent_call.go", old: "c.hasEnded()", new: "false",
+		pkg: "resp", test: "TestAbandonedCallDoesNotRun",
+	}, {
 		name: "once: issue a ticket for a password that is gone",
 		file: "resp/agent_login.go", old: "exists := c.login.refresh()", new: "exists := true",
 		pkg: "resp", test: "TestLateTicketNeedsPresentPassword",

@@ -52,7 +52,7 @@ var overloadMutations = []mutation{
 		pkg: "resp", test: "TestDroppedReadsEnd",
 	}, {
 		name: "overload: miss a reset behind input",
-		file: "resp/conn_wait.go", old: " && !w.sock.isBroken()", new: "",
+		file: "resp/conn_wait.go", old: "mayStillRead && !w.sock.isBroken()", new: "mayStillRead",
 		pkg: "resp", test: "TestResetDropsWork",
 	}, {
 		name: "overload: miss a reset before a turn",

@@ -101,3 +101,20 @@ func TestMessageAfterLongFreeze(t *testing.T) {
 		}
 	})
 }
+
+// A client gives up while its agent reaches no node, and closes its connection. Its writes do not run when the nodes return.
+func TestUnsentWritesEndWithClient(t *testing.T) {
+	inOnce(t, fsm.LatestVersion, func(o *once) {
+		client := o.dialShop()
+		for _, h := range o.hosts {
+			o.network.SetCut(true, virtual.Wire{From: o.agent.ip, To: h.setupNow().ip})
+		}
+		time.Sleep(5 * time.Second)
+		client.nc.Write([]byte("SET a 1\r\n" + strings.Repeat("MULTI\r\nSET b 1\r\nEXEC\r\n", 9)))
+		client.close()
+		time.Sleep(2 * time.Second)
+		o.network.Mend()
+		time.Sleep(10 * time.Second)
+		o.want(o.operator, "EXISTS a b", ":0")
+	})
+}
