@@ -4,6 +4,7 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holdfast/test/kit/wait"
@@ -67,4 +68,19 @@ func TestSocketTellsOfReset(t *testing.T) {
 		nc.Write([]byte("reply"))
 		wait.Until(t, "the reset", s.isBroken)
 	}
+}
+
+// A pipeline of short commands holds no memory for large ones, whose clients are closed when they stall.
+func TestIdleAfterPipeline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := DefaultConfig()
+		_, l := serveInMemory(t, cfg, newMemoryStore())
+		c := l.dial(t)
+		c.send(strings.Repeat(command("SET", "k", strings.Repeat("v", 4000)), 100))
+		for range 100 {
+			c.reply()
+		}
+		time.Sleep(cfg.StallTimeout + time.Second)
+		c.want("+PONG\r\n", "PING")
+	})
 }

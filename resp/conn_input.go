@@ -123,7 +123,11 @@ func (in *input) rest() {
 	if cap(in.args) > 4096 {
 		in.args = nil
 	}
-	if in.env.admission != nil && in.reserved > 0 && in.r > 0 && in.buffered() < freeBuffer {
+	switch {
+	case in.r == 0: // no command was complete
+	case len(in.buf) <= freeBuffer:
+		in.release() // of the parser
+	case in.env.admission != nil && in.buffered() < freeBuffer:
 		small := make([]byte, max(firstBuffer, 1<<bits.Len(uint(in.buffered()))))
 		in.w = copy(small, in.buf[in.r:in.w])
 		in.r = 0
