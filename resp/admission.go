@@ -29,7 +29,7 @@ type class struct {
 }
 
 const (
-	writeBudget = 2 << 20 // one message to a node is on its way while the next one fills
+	writeBudget = 4 << 20 // a few messages to a node; with less, deep pipelines lose throughput
 	readBudget  = 4 << 20
 	largeBudget = 32 << 20
 

@@ -94,11 +94,21 @@ func (u *User) sendWrites() {
 				continue
 			}
 			start := time.Now()
-			if ran := u.send(c, b, e.Buf); ran {
-				delay.Answered(b.Groups()+u.outbox.WakeAt(1), start)
+			delay = outbox.Delay{}
+			ran := u.send(c, b, e.Buf)
+			waiting := u.outbox.WakeAt(1)
+			if ran && !isSaturated(b, waiting) {
+				delay.Answered(b.Groups()+waiting, start)
 			}
 		}
 	}
+}
+
+// isSaturated reports whether the batch after b, for which so many groups wait, would gain little from more. The senders of b may
+// then be throttled, so it must not wait for their return.
+func isSaturated(b outbox.Batch, waiting int) bool {
+	const manyRequests = 2048
+	return b.Count >= manyRequests || len(b.Requests) >= maxBatchBytes/2 && waiting >= b.Groups()
 }
 
 // registerEarly spares the first write of a new agent the round trips of the registration. If it fails, that write tries again.
