@@ -90,7 +90,7 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 			return a.leaveInTime(ctx, id)
 		case waits:
 			go a.leave(ctx, id)
-			return nil, ErrUncertain // it may have been served before
+			return nil, asUncertain(err) // it may have been served before
 		default:
 			return nil, cmp.Or(context.Cause(ctx), err)
 		}

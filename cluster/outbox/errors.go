@@ -29,6 +29,14 @@ var (
 	ErrClosed = NewError("CLUSTERDOWN", "this node is shutting down; the command did not run")
 )
 
+// asUncertain returns the error for a request that an earlier attempt may have run. It keeps a cause that the user can act on.
+func asUncertain(err error) error {
+	if err == ErrNoLeader || err == ErrUncertain {
+		return ErrUncertain
+	}
+	return NewError("UNCERTAIN", Cause(err)+": the command may or may not have been applied")
+}
+
 // MaxRequestBytes is the size of the largest group of requests. A log entry can have 64 MiB, so there is room for the
 // requests of others.
 const MaxRequestBytes = 48 << 20
