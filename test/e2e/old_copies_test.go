@@ -117,8 +117,8 @@ func testLoneCopyOfEarlierRelease(t *testing.T, old release) {
 		must(t, n.Resume())
 	}
 	for _, n := range others {
-		wait.Until(t, n.Name+" has met the copy", func() bool {
-			return strings.Contains(n.Log(), "refusal ignored") || strings.Contains(n.Log(), "member excluded")
+		wait.Until(t, n.Name+" has met the copy", func() bool { // one that was excluded may stop before the other node meets it
+			return strings.Contains(n.Log(), "refusal ignored") || strings.Contains(others[0].Log()+others[1].Log(), "member excluded")
 		})
 		must(t, n.Stop())
 		must(t, n.Start())
