@@ -46,7 +46,7 @@ func (a *Service) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit
 			return nil, err
 		}
 		if count == 0 && group.Again { // an earlier copy may still run, once the version has risen
-			refusal = fsm.ErrorReply(outbox.ErrUncertain)
+			refusal = fsm.ErrorReply(outbox.NewError("UNCERTAIN", "the resent command was refused: "+base.ReplyError(refusal).Error()))
 		}
 		if count == 0 {
 			group.Requests[len(replies)].Fate.Set(fsm.FateAnswered)
