@@ -118,6 +118,10 @@ type Config struct {
 	// EmulateCluster makes the server describe itself as a Redis Cluster of one shard (cluster-enabled). Default false.
 	EmulateCluster bool
 
+	// Migrating says that an agent takes part in a migration. It then supplies the scripts that either side lacks from its own memory,
+	// so a connection that has used scripts must not outlive it: see Server.Detach. Default false.
+	Migrating bool
+
 	// SentinelNames are names, separated by commas, that a node adds to those of the cluster's master at its start
 	// (sentinel-names). Default "".
 	SentinelNames string

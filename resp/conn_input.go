@@ -139,6 +139,15 @@ func (in *input) rest() {
 // buffered returns how many bytes have been read and not parsed.
 func (in *input) buffered() int { return in.w - in.r }
 
+// unread returns a copy of all that has been taken from the socket and not parsed.
+func (in *input) unread() []byte {
+	rest := append([]byte(nil), in.buf[in.r:in.w]...)
+	for _, a := range in.waits.ahead {
+		rest = append(rest, a.input...)
+	}
+	return rest
+}
+
 // makeRoom makes sure that buf has room to read into. The buffer grows with the bytes that
 // have arrived, never with a length that a client announces.
 func (in *input) makeRoom(authenticated bool) error {

@@ -37,6 +37,9 @@ func (c *conn) dispatch(args [][]byte, size int) {
 	if err == nil {
 		err = c.checkACL(row, args)
 	}
+	if err == nil && row.Group == "scripting" {
+		c.usesScripts = true
+	}
 	switch {
 	case row == nil && isHTTP(args[0]):
 		// Somebody may have made a browser send a request to this port. The lines that

@@ -24,6 +24,7 @@
 //	conn_         the parts of one connection: socket, input, output, login and subscriptions
 //	overlap_      the batches of a connection that are on their way together
 //	server_       the roster of connections, and leaving
+//	restart_      the connections that an agent passes to its successor
 //	role_         what differs between a node and an agent
 //	client_       CLIENT
 //	acl_          ACL users and logins

@@ -56,13 +56,14 @@ type Server struct {
 	lastDump    atomic.Pointer[Dump]
 	lastWatchID atomic.Uint64 // of the numbers for watches, blocked clients and staged transactions
 
+	detacher         detacher
 	leaving          atomic.Bool   // see leave
 	moving           atomic.Int64  // number of the event in MOVING; 0 while no client has to move
 	shutdownAsked    chan struct{} // closed when a client sends SHUTDOWN
 	shutdownOnce     sync.Once
 	cancelBackground context.CancelFunc
 
-	mu        sync.Mutex // also held to set stopping, so that no listener or connection is added after that
+	mu        sync.Mutex // also held to set stopping, after which no listener is added, and no connection but for Detach
 	listeners []net.Listener
 	lastID    int64
 }
@@ -155,12 +156,17 @@ func randomHex(n int) string {
 // tick does ten times a second what would cost too much for each command.
 func (s *Server) tick() {
 	leftBehind := false
+	idleTimeout := s.cfg.IdleTimeout
 	for ticks := 0; ; ticks++ {
 		select {
 		case <-s.stop:
 			return
 		case now := <-tick.Next(100 * time.Millisecond):
-			s.loadSettings()
+			set := s.loadSettings()
+			if set.idleTimeout != idleTimeout {
+				idleTimeout = set.idleTimeout
+				s.clients.wakeAll() // a client that is idle already has yet to get its deadline
+			}
 			cluster := s.role.Membership()
 			s.accounts.checkLeader(now, &cluster)
 			s.checkLeftBehind(cluster.LeftBehind, leftBehind)
@@ -193,13 +199,16 @@ func (s *Server) serve(l net.Listener, port portKind) error {
 		s.role.start()
 	}
 	s.listeners = append(s.listeners, l)
+	s.wg.Add(1) // Detach must not miss a connection that has just been accepted
+	defer s.wg.Done()
 	s.mu.Unlock()
+	address := l.Addr().String()
 	for wait := time.Duration(0); ; {
 		nc, err := l.Accept()
 		switch {
 		case err == nil:
 			wait = 0
-			s.accept(nc, port)
+			s.accept(nc, port, address, nil)
 		case s.stopping.Load():
 			return ErrServerClosed
 		case errors.Is(err, net.ErrClosed):
@@ -208,7 +217,7 @@ func (s *Server) serve(l net.Listener, port portKind) error {
 			// Most likely the process has no file descriptors left. Clients that leave
 			// give some back, so try again: a node that stopped accepting would be lost.
 			wait = min(max(2*wait, 5*time.Millisecond), time.Second)
-			s.log.Warn("accept", "address", l.Addr().String(), "error", err, "retry", wait)
+			s.log.Warn("accept", "address", address, "error", err, "retry", wait)
 			select {
 			case <-time.After(wait):
 			case <-s.stop:
@@ -218,29 +227,34 @@ func (s *Server) serve(l net.Listener, port portKind) error {
 	}
 }
 
-// accept starts to serve a connection, or closes it if there are too many.
-func (s *Server) accept(nc net.Conn, port portKind) {
+// accept starts to serve a connection, or closes it if there are too many. state is nil for a new connection.
+func (s *Server) accept(nc net.Conn, port portKind, listener string, state *connState) error {
 	set := s.loadSettings()
 	s.stats.connections.Add(1)
 	s.mu.Lock()
-	if s.stopping.Load() {
+	if s.stopping.Load() && !s.detacher.on.Load() {
 		s.mu.Unlock()
 		nc.Close()
-		return
+		return ErrServerClosed
 	}
 	c := newConn(s, nc, port, s.lastID+1)
+	c.listener = listener
+	if state != nil {
+		c.id, c.since = state.ID, state.Since
+	}
 	if err := s.clients.add(c); err != nil {
 		s.mu.Unlock()
 		nc.SetWriteDeadline(time.Now().Add(100 * time.Millisecond))
 		nc.Write(errorReply(err)) // an error is no loss: the connection ends anyway
 		nc.Close()
-		return
+		return err
 	}
-	s.lastID = c.id
+	s.lastID = max(s.lastID, c.id)
 	s.wg.Add(1)
 	s.mu.Unlock()
 	c.keepAlive(set.keepAlive)
-	go c.serve()
+	go c.serve(state)
+	return nil
 }
 
 // removeConn is called once, when a connection has ended.

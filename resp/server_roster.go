@@ -94,6 +94,13 @@ func (r *roster) open() []*conn {
 	return slices.DeleteFunc(r.all(), func(c *conn) bool { return c.lingering.Load() })
 }
 
+// wakeAll ends each connection's wait for input.
+func (r *roster) wakeAll() {
+	for _, c := range r.all() {
+		c.wake()
+	}
+}
+
 func (r *roster) closeUnauthenticated() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -21,6 +21,12 @@ func Listen(address string) (net.Listener, error) {
 	return listener{l}, nil
 }
 
+// WrapListener makes the TCP connections that a listener of package net accepts those of this package.
+func WrapListener(l net.Listener) net.Listener { return listener{l} }
+
+// WrapConn makes a TCP connection of package net one of this package. It returns any other connection as it is.
+func WrapConn(c net.Conn) net.Conn { return wrap(c) }
+
 type listener struct{ net.Listener }
 
 func (l listener) Accept() (net.Conn, error) {

@@ -2,20 +2,17 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"log/slog"
-	"net"
 	"os"
 	"runtime"
 	"strings"
 	"time"
 
 	"holdfast/cluster/agent"
-	"holdfast/cluster/socket"
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/migrate"
 	"holdfast/cmd/node/internal/proc"
+	"holdfast/cmd/node/internal/systemd"
 	"holdfast/cmd/node/internal/web"
 	"holdfast/cmd/node/sidecar"
 	"holdfast/resp"
@@ -68,6 +65,17 @@ const agentHTTPConns = 8
 func (a *agentCommand) Run() error {
 	d := newDaemon(a.LogFormat, a.LogLevel)
 	defer d.flush()
+	store := systemd.Open(d.log)
+	err := a.serve(d, store)
+	if err != nil && systemd.IsManager() {
+		store.Clear()
+		// The unit restarts at once, for clients that wait. A start that fails must not use up its attempts at that pace.
+		time.Sleep(time.Until(d.started.Add(time.Second)))
+	}
+	return err
+}
+
+func (a *agentCommand) serve(d *daemon, store *systemd.Store) error {
 	log := d.log
 	setup, err := a.setUp(log)
 	if err != nil {
@@ -85,24 +93,11 @@ func (a *agentCommand) Run() error {
 		runtime.GOMAXPROCS(1)
 	}
 
-	clients, err := a.listenForClients()
-	if err != nil {
-		return fmt.Errorf("listen for clients: %w", err)
-	}
-	defer clients.Close()
-	sentinel, err := listenAsSentinel(a.SentinelListen, nil, true)
+	ports, err := a.listen(store)
 	if err != nil {
 		return err
 	}
-	defer sentinel.Close()
-	var probes net.Listener
-	if a.HTTP != "" {
-		probes, err = socket.Listen(a.HTTP)
-		if err != nil {
-			return fmt.Errorf("listen for HTTP: %w", err)
-		}
-		defer probes.Close()
-	}
+	defer ports.Close()
 	listener := &sidecar.Link{}
 	setup.upstream.Listener = listener
 	nodes, err := agent.Open(setup.upstream)
@@ -123,21 +118,24 @@ func (a *agentCommand) Run() error {
 		}
 	}
 	server := listener.NewServer(setup.resp, nodes, log)
-	failed := make(chan error, len(clients)+len(sentinel)+1)
-	for _, l := range clients {
+	attachClients(server, store, ports, log)
+	failed := make(chan error, len(ports.clients)+len(ports.sentinel)+len(ports.http))
+	for _, l := range ports.clients {
 		go func() { failed <- server.Serve(l) }()
 	}
-	for _, l := range sentinel {
+	for _, l := range ports.sentinel {
 		go func() { failed <- server.ServeSentinel(l) }()
 	}
-	if probes != nil {
+	for _, l := range ports.http {
 		httpServer := web.NewServer(web.AgentHandler(health, server), log, agentHTTPConns)
 		defer httpServer.Close()
-		go func() { failed <- fmt.Errorf("serve HTTP: %w", httpServer.Serve(probes)) }()
+		go func() { failed <- fmt.Errorf("serve HTTP: %w", httpServer.Serve(l)) }()
 	}
-	log.Info("serving", "version", version, "clients", clients.String(), "nodes", strings.Join(setup.upstream.Nodes, ","))
+	log.Info("serving", "version", version, "clients", ports.clients.String(), "nodes", strings.Join(setup.upstream.Nodes, ","))
 	err = d.wait(server.ShutdownAsked(), nil, failed)
-	a.stop(server, log)
+	if err := drainClients(server, store, log); err != nil {
+		log.Warn("drain timed out; closing the remaining clients", "error", err)
+	}
 	nodes.Close()
 	return err
 }
@@ -151,12 +149,4 @@ func limitAgentMemory(c *resp.Config) {
 	proc.LimitHeap(memory)
 	new(proc.GCTuner).Watch()
 	go proc.Trim()
-}
-
-func (a *agentCommand) stop(server *resp.Server, log *slog.Logger) {
-	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
-	defer cancel()
-	if err := server.Shutdown(ctx); err != nil {
-		log.Warn("drain timed out; closing the remaining clients", "error", err)
-	}
 }

@@ -68,6 +68,7 @@ func (a *agentCommand) respConfig() (r resp.Config, err error) {
 	r.Build = version
 	r.Announce = a.Announce
 	r.EmulateCluster = a.ClusterMode == "emulated"
+	r.Migrating = a.MigrateFrom != ""
 	r.ProtectedMode = a.ProtectedMode == "yes"
 	r.MaxClients = a.MaxClients
 	r.CommitTimeout = a.CommitTimeout

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/cmd/node/internal/proc"
+	"holdfast/cmd/node/internal/systemd"
 )
 
 // daemon is what a node and an agent share as processes: the log, and signals.
@@ -53,7 +54,7 @@ func (d *daemon) flush() { d.queue.Flush(exitWait) }
 // failed, or when ended is closed. Another signal after that ends the process at once.
 func (d *daemon) wait(shutdown, ended <-chan struct{}, failed <-chan error) (err error) {
 	d.shutdown = shutdown
-	if err := notifyReady(); err != nil {
+	if err := systemd.Ready(); err != nil {
 		d.log.Warn("notify systemd", "error", err)
 	}
 	select {

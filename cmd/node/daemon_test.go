@@ -83,7 +83,7 @@ func TestFinalFailuresAreWrongSettings(t *testing.T) {
 				t.Skip("root can write anywhere")
 			}
 			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestFinalFailuresAreWrongSettings$", "-test.timeout", "1m")
-			cmd.Dir, cmd.Env = t.TempDir(), []string{"TEST_SERVE=" + flag, notifySocket + "=absent"}
+			cmd.Dir, cmd.Env = t.TempDir(), []string{"TEST_SERVE=" + flag, "NOTIFY_SOCKET=absent"}
 			if err := os.Mkdir(filepath.Join(cmd.Dir, "locked"), 0o500); err != nil {
 				t.Fatal(err)
 			}

@@ -2,13 +2,8 @@ package main
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
-	"io/fs"
 	"net"
-	"os"
 	"strings"
-	"syscall"
 
 	"holdfast/cluster/socket"
 	"holdfast/cluster/status"
@@ -59,57 +54,4 @@ func (s *settings) listenForClients(c certs.Source) (listeners, error) {
 		return nil, err
 	}
 	return listeners{plain, secure}, nil
-}
-
-// listenForClients opens the port and the Unix socket of an agent.
-func (a *agentCommand) listenForClients() (listeners, error) {
-	tcp, err := socket.Listen(a.Listen)
-	if err != nil {
-		return nil, err
-	}
-	if a.UnixSocket == "" {
-		return listeners{tcp}, nil
-	}
-	unix, err := listenUnix(a.UnixSocket)
-	if err != nil {
-		tcp.Close()
-		return nil, err
-	}
-	return listeners{tcp, unix}, nil
-}
-
-// listenUnix replaces the socket of a process that was killed, and nothing else.
-func listenUnix(path string) (net.Listener, error) {
-	if err := checkSocketPath(path); err != nil {
-		return nil, err
-	}
-	if _, err := os.Lstat(path); err == nil {
-		c, err := net.Dial("unix", path)
-		if err == nil {
-			c.Close()
-		}
-		if !errors.Is(err, syscall.ECONNREFUSED) {
-			return nil, fmt.Errorf("%s is in use", path)
-		}
-		os.Remove(path)
-	}
-	l, err := net.Listen("unix", path)
-	if err != nil {
-		return nil, err
-	}
-	if err := os.Chmod(path, 0o777); err != nil {
-		l.Close()
-		return nil, err
-	}
-	return l, nil
-}
-
-func checkSocketPath(path string) error {
-	if limit := len(syscall.RawSockaddrUnix{}.Path); len(path) >= limit {
-		return fmt.Errorf("the path of a socket must be shorter than %d bytes", limit)
-	}
-	if info, err := os.Lstat(path); err == nil && info.Mode().Type() != fs.ModeSocket {
-		return fmt.Errorf("%s exists and is not a socket", path)
-	}
-	return nil
 }

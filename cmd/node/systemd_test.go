@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"holdfast/cmd/node/internal/systemd"
 )
 
 func TestNotifyReady(t *testing.T) {
@@ -21,8 +23,8 @@ func TestNotifyReady(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer manager.Close()
-	t.Setenv(notifySocket, path)
-	if err := notifyReady(); err != nil {
+	t.Setenv(systemd.NotifySocket, path)
+	if err := systemd.Ready(); err != nil {
 		t.Fatal(err)
 	}
 	manager.SetDeadline(time.Now().Add(time.Minute))
@@ -39,7 +41,7 @@ func TestExitStatus(t *testing.T) {
 		err    error
 		want   int
 	}{{"", wrongSetting{other}, 1}, {"@manager", wrongSetting{other}, 78}, {"@manager", other, 1}} {
-		t.Setenv(notifySocket, test.socket)
+		t.Setenv(systemd.NotifySocket, test.socket)
 		if got := exitStatus(test.err); got != test.want {
 			t.Errorf("%+v: got %d", test, got)
 		}

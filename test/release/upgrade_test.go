@@ -29,7 +29,7 @@ func takeUpgrade(t *testing.T, g *guide) (upgrade, rollback, finish []step) {
 // an upgrade that is held back, its rollback, and the upgrade for good. A drill runs throughout at an agent that is never upgraded.
 func testUpgrade(t *testing.T, shared string) {
 	t.Parallel()
-	buildPreviousPackage(t, shared)
+	buildPackage(t, harness.Format4Release, previousPackage, shared)
 	s := bootSite(t, shared)
 	upgrade, rollback, finish := takeUpgrade(t, s.page("operate/upgrade.md"))
 	s.deployPrevious()
@@ -71,11 +71,12 @@ func testUpgrade(t *testing.T, shared string) {
 	}
 }
 
-func buildPreviousPackage(t *testing.T, shared string) {
+// buildPackage builds the package of a released commit.
+func buildPackage(t *testing.T, commit, name, dir string) {
 	source := t.TempDir()
-	noError(t, harness.UnpackRelease(harness.Format4Release, source))
+	noError(t, harness.UnpackRelease(commit, source))
 	mustRun(t, source, "make", "dist", "PLATFORMS=linux/"+runtime.GOARCH)
-	noError(t, os.Rename(filepath.Join(source, "dist", previousPackage), filepath.Join(shared, previousPackage)))
+	noError(t, os.Rename(filepath.Join(source, "dist", name), filepath.Join(dir, name)))
 }
 
 // deployPrevious starts the nodes, and agents on app1 and db4. That release has no installer, and its agent no settings file.

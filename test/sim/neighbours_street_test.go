@@ -108,7 +108,7 @@ type wholeAgent struct {
 	dead   atomic.Bool
 }
 
-func (s *street) startAgent(ip string) *wholeAgent {
+func (s *street) startAgent(ip string, passed ...resp.Detached) *wholeAgent {
 	a, link := &wholeAgent{street: s, ip: ip}, &sidecar.Link{}
 	alive := func() bool { return !a.dead.Load() }
 	config := agent.Config{
@@ -135,6 +135,12 @@ func (s *street) startAgent(ip string) *wholeAgent {
 	l, err := s.network.Listen(ip, ip+clientPort, alive)
 	if err != nil {
 		panic(err)
+	}
+	for _, d := range passed {
+		d.Conn.SetDeadline(time.Time{}) // a deadline belongs to its process
+		if err := a.server.Attach(d, []net.Listener{l}, nil); err != nil {
+			s.find("attach a connection: %v", err)
+		}
 	}
 	go a.server.Serve(l)
 	time.Sleep(200 * time.Millisecond)

@@ -38,6 +38,7 @@ type Node struct {
 	host   Host
 	binary string
 	log    string
+	store  *descriptorStore // nil without KeepDescriptors
 
 	mu      sync.Mutex
 	process *process
@@ -84,6 +85,11 @@ func (n *Node) Start() error {
 	cmd := exec.Command(n.binary, n.Flags...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = append(Environment(), n.Env...)
+	if n.store != nil {
+		if err := n.store.prepare(cmd); err != nil {
+			return err
+		}
+	}
 	// The node ends with this process, however that ends.
 	cmd.SysProcAttr = EndWith(syscall.SIGKILL)
 	if err := n.host.enter(cmd.Start); err != nil {

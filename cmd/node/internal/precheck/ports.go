@@ -60,7 +60,7 @@ func tryPort(address *net.TCPAddr, isOld func(Process) bool, log *slog.Logger) e
 	case slices.ContainsFunc(holders, isOld):
 		return nil
 	case len(holders) > 0:
-		return fmt.Errorf("%w, by process %s", err, filepath.Base(string(holders[0])))
+		return fmt.Errorf("%w, by process %s", err, filepath.Base(string(holders[len(holders)-1]))) // the first may be systemd
 	case len(users) > 0 && os.Geteuid() != 0 && !slices.Contains(users, strconv.Itoa(os.Geteuid())):
 		return fmt.Errorf("%w, by a process of the user %s", err, users[0])
 	}

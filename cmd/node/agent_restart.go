@@ -1,0 +1,44 @@
+package main
+
+import (
+	"context"
+	"log/slog"
+
+	"holdfast/cluster/socket"
+	"holdfast/cmd/node/internal/systemd"
+	"holdfast/resp"
+)
+
+// attachClients serves the connections that the previous agent has passed.
+func attachClients(server *resp.Server, store *systemd.Store, ports agentPorts, log *slog.Logger) {
+	attached := 0
+	closed := map[string]int{}
+	store.Receive(func(d resp.Detached) {
+		d.Conn = socket.WrapConn(d.Conn)
+		if err := server.Attach(d, ports.clients, ports.sentinel); err != nil {
+			closed[err.Error()]++
+			return
+		}
+		attached++
+	})
+	if attached > 0 {
+		log.Info("took over connections from the previous agent", "count", attached)
+	}
+	for reason, count := range closed {
+		log.Warn("closed connections of the previous agent", "count", count, "reason", reason)
+	}
+}
+
+// drainClients returns when the agent has no clients. systemd does not say whether a successor will follow, so the agent passes
+// its connections at every stop. After `systemctl stop`, systemd closes them.
+func drainClients(server *resp.Server, store *systemd.Store, log *slog.Logger) error {
+	if !systemd.IsManager() {
+		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
+		defer cancel()
+		return server.Shutdown(ctx)
+	}
+	detached, err := server.Detach(stopTimeout)
+	passed := store.Pass(detached)
+	log.Info("passed connections to systemd", "count", passed)
+	return err
+}

@@ -1,0 +1,138 @@
+package resp
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"net"
+	"slices"
+	"time"
+)
+
+// connState is what a connection keeps through a restart of its agent. Other releases read it as JSON, and close the connection at a
+// field that they do not know. So a field keeps its name and meaning, and a new one needs omitzero.
+type connState struct {
+	// The successor must have the same settings.
+	Listener       string
+	Sentinel       bool `json:",omitzero"`
+	User           string
+	EmulateCluster bool `json:",omitzero"`
+
+	ID         int64
+	Since      time.Time
+	Protocol   int
+	DB         uint8     `json:",omitzero"`
+	Name       string    `json:",omitzero"`
+	LibName    string    `json:",omitzero"`
+	LibVersion string    `json:",omitzero"`
+	NoEvict    bool      `json:",omitzero"`
+	NoTouch    bool      `json:",omitzero"`
+	ReadOnly   bool      `json:",omitzero"`
+	ReplyMode  replyMode `json:",omitzero"`
+	Scripts    bool      `json:",omitzero"` // see conn.usesScripts
+
+	Watching bool       `json:",omitzero"` // the watch ends with the agent, so the next EXEC aborts
+	Multi    bool       `json:",omitzero"`
+	Aborted  bool       `json:",omitzero"`
+	Queued   [][][]byte `json:",omitzero"`
+	Input    []byte     `json:",omitzero"` // read from the socket, and not run
+}
+
+// isDetachable reports whether connState has all that the client relies on. It has no password, and no messages.
+func (c *conn) isDetachable() bool {
+	isPlain := c.nc == c.raw
+	sharesLogin := c.login.authenticated && len(c.login.upstreams) == 0
+	getsPushes := c.subs.sub != nil || c.inbox.wanted.Load()
+	losesScripts := c.usesScripts && c.env.cfg.Migrating
+	return isPlain && sharesLogin && !getsPushes && !losesScripts && c.replconf == replconf{}
+}
+
+// unfinishedBytes returns about how large Queued and Input would be.
+func (c *conn) unfinishedBytes() int64 {
+	size := int64(c.in.buffered() + c.waits.aheadBytes)
+	if c.multi != nil {
+		size += c.multi.bytes
+	}
+	return size
+}
+
+func (c *conn) saveState() *connState {
+	info := c.profile.currentInfo()
+	state := &connState{
+		Listener: c.listener, Sentinel: c.port == sentinelPort, User: info.user, EmulateCluster: c.env.cfg.EmulateCluster,
+		ID: c.id, Since: c.since, Protocol: c.out.version, DB: c.db,
+		Name: info.name, LibName: info.libName, LibVersion: info.libVersion,
+		NoEvict: info.noEvict, NoTouch: info.noTouch, ReadOnly: c.readOnly, ReplyMode: c.out.mode, Scripts: c.usesScripts,
+		Watching: c.watch.id != 0 || c.watch.lost,
+		Input:    c.in.unread(),
+	}
+	if c.multi != nil {
+		state.Multi = true
+		state.Aborted = c.multi.aborted
+		for _, call := range c.multi.calls {
+			state.Queued = append(state.Queued, call.Args)
+		}
+	}
+	return state
+}
+
+// restoreState runs before the connection's first command. It queues a transaction's commands again, under the present rights and limits.
+func (c *conn) restoreState(state *connState) {
+	c.out.setVersion(state.Protocol)
+	c.db = state.DB
+	c.readOnly = state.ReadOnly
+	c.usesScripts = state.Scripts
+	c.watch.lost = state.Watching
+	c.setName([]byte(state.Name))
+	c.profile.update(func(info *clientInfo) {
+		info.libName, info.libVersion = state.LibName, state.LibVersion
+		info.noEvict, info.noTouch = state.NoEvict, state.NoTouch
+	})
+	if len(state.Input) > 0 {
+		c.waits.keep(state.Input, 0) // first, because a wait for a node reads ahead
+	}
+	if state.Multi {
+		c.multi = &transaction{env: c.env, user: state.User, aborted: state.Aborted}
+		c.out.mode = replyOff
+		for _, args := range state.Queued {
+			c.dispatch(args, 0)
+		}
+	}
+	c.out.mode = state.ReplyMode
+	c.updateInfo()
+}
+
+// check returns why an agent with these settings cannot take the connection.
+func (s *connState) check(cfg *Config, user string, listeners []net.Listener) error {
+	switch {
+	case !slices.ContainsFunc(listeners, func(l net.Listener) bool { return l.Addr().String() == s.Listener }):
+		return errors.New("the agent's address has changed")
+	case s.User != user:
+		return errors.New("the agent's user has changed")
+	case s.EmulateCluster != cfg.EmulateCluster:
+		return errors.New("the agent's cluster mode has changed")
+	case s.Scripts && cfg.Migrating:
+		return errors.New("the source of the migration may lack the client's scripts")
+	}
+	return nil
+}
+
+func (s *connState) port() portKind {
+	if s.Sentinel {
+		return sentinelPort
+	}
+	return clientPort
+}
+
+func (s *connState) encode() []byte {
+	text, _ := json.Marshal(s) // none of its types can fail
+	return text
+}
+
+// decodeState never returns nil.
+func decodeState(text []byte) (*connState, error) {
+	state := new(connState)
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
+	return state, decoder.Decode(state)
+}

@@ -1,0 +1,132 @@
+package sim
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"holdfast/fsm"
+	"holdfast/test/kit/need"
+	"holdfast/test/kit/virtual"
+)
+
+// restartAgent is `systemctl restart` without the start of a process.
+func (s *street) restartAgent() {
+	passed, err := s.agent.server.Detach(10 * time.Second)
+	if err != nil {
+		s.find("detach: %v", err)
+	}
+	s.agent.nodes.Close()
+	s.agent = s.startAgent(s.agent.ip, passed...)
+}
+
+// countWithoutWaiting shares a connection among many commands, as Node.js does, so that batches overlap. Each must run once and in
+// order. stop returns the longest wait for a reply.
+func (s *street) countWithoutWaiting(key string) (stop func() time.Duration) {
+	c := s.dial(s.agent.ip)
+	var stopped atomic.Bool
+	sent := make(chan time.Time, 100_000)
+	go func() {
+		for !stopped.Load() {
+			fmt.Fprintf(c.nc, "INCR %s\r\nGET %[1]s\r\n", key)
+			sent <- time.Now()
+			time.Sleep(7 * time.Millisecond)
+		}
+		close(sent)
+	}()
+	result := make(chan time.Duration)
+	go func() {
+		var longest time.Duration
+		count := 0
+		for at := range sent {
+			count++
+			for range 2 {
+				if got, err := c.within(time.Minute); got != fmt.Sprint(count) {
+					s.fail("a wrong reply", "got %q, %v, want %d", got, err, count)
+				}
+			}
+			longest = max(longest, time.Since(at))
+		}
+		c.close()
+		result <- longest
+	}()
+	return func() time.Duration {
+		stopped.Store(true)
+		return <-result
+	}
+}
+
+// Whatever another client does, a restart is a pause of less than a second. That client gets its reply if it comes within the drain.
+func TestAgentRestartBesideSlowClient(t *testing.T) {
+	for _, test := range []struct{ sends, gets, afterwards string }{
+		{"PING", "PONG", "+PONG"},
+		{"WAIT 9 3000", "2", "+PONG"},
+		{"WAIT 9 0", "", "-BROKEN"},
+		{"BLPOP jobs 0", "", "-BROKEN"},
+		{"XREAD BLOCK 0 STREAMS events $", "", "-BROKEN"},
+		{"SUBSCRIBE chat", "subscribe chat 1", "-BROKEN"},
+	} {
+		t.Run(test.sends, func(t *testing.T) {
+			inOnce(t, fsm.LatestVersion, func(o *once) {
+				stop := o.countWithoutWaiting("count")
+				other := o.dial(o.agent.ip).send(lines(test.sends)[0]...)
+				time.Sleep(100 * time.Millisecond)
+				o.restartAgent()
+				if pause := stop(); pause >= time.Second {
+					o.t.Errorf("the pause was %v", pause)
+				}
+				if got, err := other.within(time.Second); got != test.gets {
+					o.t.Errorf("got %q, %v, want %q", got, err, test.gets)
+				}
+				o.want(other, "PING", test.afterwards)
+				o.want(o.operator, "RPUSH jobs 1; LLEN jobs", ":1\r\n:1")
+			})
+		})
+	}
+}
+
+// What a client sends behind a slow command is read ahead, and passes with the connection.
+func TestAgentRestartKeepsInputReadAhead(t *testing.T) {
+	inOnce(t, fsm.LatestVersion, func(o *once) {
+		c := o.dial(o.agent.ip).send("WAIT", "9", "3000")
+		time.Sleep(100 * time.Millisecond)
+		c.send("INCR", "count")
+		o.restartAgent()
+		c.within(time.Second)
+		o.want(c, "PING", ":1")
+	})
+}
+
+// A new agent learns the setting only after it has taken the connections.
+func TestAgentRestartKeepsIdleTimeout(t *testing.T) {
+	inOnce(t, fsm.LatestVersion, func(o *once) {
+		c := o.dial(o.agent.ip)
+		o.want(c, "CONFIG SET timeout 5", "+OK")
+		o.restartAgent()
+		time.Sleep(7 * time.Second)
+		o.want(c, "PING", "-BROKEN")
+	})
+}
+
+// A package restarts a node and an agent on one host together. Distance makes the batches overlap.
+func TestAgentRestartInFailover(t *testing.T) {
+	inOnce(t, fsm.LatestVersion, func(o *once) {
+		o.network.SetLatencyRange(2*time.Millisecond, 10*time.Millisecond)
+		stop := o.countWithoutWaiting("count")
+		for range need.Count(4, 60) {
+			time.Sleep(2 * time.Second)
+			leader := o.leader().setupNow().ip
+			time.AfterFunc(time.Duration(o.dice.IntN(200))*time.Millisecond, func() {
+				for _, h := range o.hosts {
+					o.network.SetCut(true, virtual.Wire{From: leader, To: h.setupNow().ip})
+				}
+			})
+			time.Sleep(100 * time.Millisecond)
+			o.restartAgent()
+			time.Sleep(2 * time.Second)
+			o.network.Mend()
+		}
+		stop()
+	})
+}
