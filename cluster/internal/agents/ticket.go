@@ -51,8 +51,9 @@ func (a *Service) HasTicket(name, user string, ticket uint64) bool {
 	return a.Machine.RegisteredAs(ticket) == base.AgentPrefix+ticketsOf(user)+name
 }
 
-// RevokeTickets ends the ticket of an agent for a user, or those of all agents if name is "". It returns when every node that can
-// be reached knows that. Every error is ErrUncertain, because the command that asks for this has already had other effects.
+// RevokeTickets ends the ticket of an agent for a user, or those of all agents if name is "". In the latter case it returns when
+// every node that can be reached knows that. Every error is ErrUncertain, because the command that asks for this has already had
+// other effects.
 func (a *Service) RevokeTickets(ctx context.Context, name, user string) error {
 	bounded, cancel := context.WithTimeout(ctx, a.CommitTimeout)
 	defer cancel()
@@ -78,7 +79,7 @@ func (a *Service) RevokeAppliedTickets(ctx context.Context, name, user string) e
 	if err := all.Wait(); err != nil {
 		return outbox.ErrUncertain
 	}
-	if !found {
+	if !found || name != "" { // an agent that ends its own ticket will not use it again
 		return nil
 	}
 	return a.Reader.Settle(ctx)

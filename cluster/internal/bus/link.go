@@ -60,6 +60,11 @@ func (l *Link) Send(kind byte, payload []byte, then func(answer []byte, err erro
 
 // Call is send for a goroutine that waits, at most for timeout.
 func (l *Link) Call(kind byte, payload []byte, timeout time.Duration) ([]byte, error) {
+	return l.CallUntil(nil, kind, payload, timeout)
+}
+
+// CallUntil is a Call that also gives up when stop is closed.
+func (l *Link) CallUntil(stop <-chan struct{}, kind byte, payload []byte, timeout time.Duration) ([]byte, error) {
 	type result struct {
 		answer []byte
 		err    error
@@ -71,6 +76,8 @@ func (l *Link) Call(kind byte, payload []byte, timeout time.Duration) ([]byte, e
 	select {
 	case r := <-done:
 		return r.answer, r.err
+	case <-stop:
+		return nil, fmt.Errorf("%w from %s", errNoResponse, l.Peer.NodeID)
 	case <-timer.C:
 		return nil, fmt.Errorf("%w from %s within %v", errNoResponse, l.Peer.NodeID, timeout)
 	}

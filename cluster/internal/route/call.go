@@ -13,9 +13,20 @@ import (
 // Retry is the pause before the same leader is asked again.
 const Retry = 20 * time.Millisecond
 
-// Call asks the leader. If this node leads, it answers itself.
+// Call asks the leader. If this node leads, it answers itself. It gives up when the leader changes, because a frozen one neither
+// answers nor closes its link.
 func (r *Leader) Call(kind byte, payload []byte, timeout time.Duration) ([]byte, error) {
+	leader, changed := r.Current()
+	return r.call(leader, changed, kind, payload, timeout)
+}
+
+// CallForChange is Call for an RPC that changes the leader, and is answered after that.
+func (r *Leader) CallForChange(kind byte, payload []byte, timeout time.Duration) ([]byte, error) {
 	leader, _ := r.Current()
+	return r.call(leader, nil, kind, payload, timeout)
+}
+
+func (r *Leader) call(leader string, stop <-chan struct{}, kind byte, payload []byte, timeout time.Duration) ([]byte, error) {
 	if leader == r.NodeID {
 		return r.Bus.CallSelf(kind, payload)
 	}
@@ -23,7 +34,7 @@ func (r *Leader) Call(kind byte, payload []byte, timeout time.Duration) ([]byte,
 	if l == nil {
 		return nil, bus.ErrLinkDown
 	}
-	return l.Call(kind, payload, timeout)
+	return l.CallUntil(stop, kind, payload, timeout)
 }
 
 // Tell has the leader carry out an RPC that is safe to repeat, and goes on with each new leader until the commit timeout.

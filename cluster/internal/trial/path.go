@@ -114,6 +114,6 @@ func (r *Runner) handleAppeal(fields *wire.Decoder) bus.RespondFunc {
 		var e wire.Encoder
 		e.String(r.NodeID)
 		e.Bool(urgent)
-		return r.Leader.Call(rpc.Yield, e.Buf, r.DeliveryTimeout())
+		return r.Leader.CallForChange(rpc.Yield, e.Buf, r.DeliveryTimeout())
 	}
 }
