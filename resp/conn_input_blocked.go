@@ -34,6 +34,9 @@ func (in *input) unblock() {
 func (in *input) watchForEnd(end context.CancelCauseFunc) (stop func()) {
 	done := make(chan struct{})
 	var stopped atomic.Bool
+	if in.env.stopping.Load() { // an earlier command may have removed the deadline that Shutdown has set
+		in.sock.nc.SetReadDeadline(time.Now().Add(lastCommandWait))
+	}
 	go func() {
 		defer close(done)
 		for {

@@ -136,7 +136,7 @@ func (a *agentCommand) serve(d *daemon, store *systemd.Store) error {
 	if err := drainClients(server, store, log); err != nil {
 		log.Warn("drain timed out; closing the remaining clients", "error", err)
 	}
-	nodes.Close()
+	leaveCluster(nodes)
 	return err
 }
 

@@ -3,7 +3,9 @@ package main
 import (
 	"context"
 	"log/slog"
+	"time"
 
+	"holdfast/cluster/agent"
 	"holdfast/cluster/socket"
 	"holdfast/cmd/node/internal/systemd"
 	"holdfast/resp"
@@ -41,4 +43,24 @@ func drainClients(server *resp.Server, store *systemd.Store, log *slog.Logger) e
 	passed := store.Pass(detached)
 	log.Info("passed connections to systemd", "count", passed)
 	return err
+}
+
+// leaveTime is how long clients wait for an agent to deregister. If a silent node delays that, the registration expires instead.
+const leaveTime = 200 * time.Millisecond
+
+// leaveCluster is the agent's last step, so it may return before the nodes have answered.
+func leaveCluster(nodes *agent.Agent) {
+	var late <-chan time.Time
+	if systemd.IsManager() {
+		late = time.After(leaveTime)
+	}
+	left := make(chan struct{})
+	go func() {
+		nodes.Close()
+		close(left)
+	}()
+	select {
+	case <-left:
+	case <-late:
+	}
 }

@@ -10,5 +10,6 @@
 //	internal/local     holdfast local
 //	internal/failover  holdfast drill, for which holdfast/internal/drill measures and judges
 //	internal/setup     holdfast init
+//	internal/systemd   the sockets that systemd keeps while an agent restarts
 //	internal/tools     the other commands, such as status, import, backup and recover
 package main

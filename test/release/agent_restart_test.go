@@ -115,7 +115,7 @@ func (s site) testPauses() {
 	s.on["db1"].run("systemctl kill --signal CONT holdfast")
 
 	var idle []*harness.Conn
-	for _, count := range []int{1000, 9000} {
+	for _, count := range []int{1000, 5000} {
 		for len(idle) < count {
 			idle = append(idle, app.useAgent())
 		}

@@ -11,7 +11,7 @@ import (
 	"holdfast/test/kit/virtual"
 )
 
-// restartAgent is `systemctl restart` without the start of a process.
+// restartAgent is `systemctl restart` without the start of a process, and without a backlog.
 func (s *street) restartAgent() {
 	passed, err := s.agent.server.Detach(10 * time.Second)
 	if err != nil {
@@ -86,6 +86,16 @@ func TestAgentRestartBesideSlowClient(t *testing.T) {
 	}
 }
 
+// The first command ends while the agent stops, and the second would block for ever.
+func TestAgentRestartEndsLateBlockingCommand(t *testing.T) {
+	inOnce(t, fsm.LatestVersion, func(o *once) {
+		fmt.Fprint(o.dial(o.agent.ip).nc, "BLPOP jobs 0\r\nBLPOP jobs 0\r\n")
+		time.Sleep(time.Second)
+		time.AfterFunc(5*time.Millisecond, func() { o.operate("RPUSH jobs 1") })
+		o.restartAgent() // fails if the drain times out
+	})
+}
+
 // What a client sends behind a slow command is read ahead, and passes with the connection.
 func TestAgentRestartKeepsInputReadAhead(t *testing.T) {
 	inOnce(t, fsm.LatestVersion, func(o *once) {
@@ -128,5 +138,38 @@ func TestAgentRestartInFailover(t *testing.T) {
 			o.network.Mend()
 		}
 		stop()
+	})
+}
+
+// A new agent registers through a node that may still take the frozen one for the leader.
+func TestAgentStartsWhileLeaderFreezes(t *testing.T) {
+	inOnce(t, fsm.LatestVersion, func(o *once) {
+		o.agent.close()
+		o.leader().pause()
+		defer o.Mend()
+		begun := time.Now()
+		o.agent = o.startAgent(o.agent.ip)
+		o.want(o.dial(o.agent.ip), "INCR count", ":1")
+		if took := time.Since(begun); took > 2*time.Second {
+			o.t.Errorf("the first write took %v", took)
+		}
+	})
+}
+
+func TestAgentRestartBesideFrozenFollower(t *testing.T) {
+	inOnce(t, fsm.LatestVersion, func(o *once) {
+		stop := o.countWithoutWaiting("count")
+		time.Sleep(time.Second)
+		for _, h := range o.others(o.leader()) {
+			if h != o.nodeOfAgent() {
+				h.pause()
+				break
+			}
+		}
+		defer o.Mend()
+		o.restartAgent()
+		if pause := stop(); pause >= time.Second {
+			o.t.Errorf("the pause was %v", pause)
+		}
 	})
 }

@@ -1,0 +1,58 @@
+package main
+
+// restartMutations break the restart of an agent under systemd.
+var restartMutations = []mutation{
+	{
+		name: "agent restart: drop the unread input",
+		file: "resp/restart_state.go", old: "c.waits.keep(state.Input, 0)", new: "",
+		pkg: "test/e2e", test: "TestAgentRestartsLikeNoRestart",
+	}, {
+		name: "agent restart: drop the input that was read ahead",
+		file: "resp/conn_input.go", old: "rest = append(rest, a.input...)", new: "_ = a",
+		pkg: "test/sim", test: "TestAgentRestartKeepsInputReadAhead",
+	}, {
+		name: "agent restart: forget that a transaction has failed",
+		file: "resp/restart_state.go", old: "aborted: state.Aborted", new: "aborted: false",
+		pkg: "test/e2e", test: "TestAgentRestartsLikeNoRestart",
+	}, {
+		name: "agent restart: forget a watch",
+		file: "resp/restart_state.go", old: "c.watch.lost = state.Watching", new: "",
+		pkg: "test/e2e", test: "TestAgentRestartKeepsState",
+	}, {
+		name: "agent restart: pass a connection with unanswered batches",
+		file: "resp/restart.go", old: "c.finishFlights()", new: "",
+		pkg: "test/sim", test: "TestAgentRestartInFailover",
+	}, {
+		name: "agent restart: pass a connection with a login of its own",
+		file: "resp/restart_state.go", old: " && len(c.login.upstreams) == 0", new: "",
+		pkg: "test/e2e", test: "TestAgentRestartClosesOtherConnections",
+	}, {
+		name: "agent restart: give a connection the rights of another user",
+		file: "resp/restart_state.go", old: "case s.User != user:", new: "case false:",
+		pkg: "test/e2e", test: "TestAgentRestartAppliesChanges",
+	}, {
+		name: "agent restart: close a connection that has just been accepted",
+		file: "resp/server.go", old: " && !s.detacher.on.Load()", new: "",
+		pkg: "resp", test: "TestDetachWaitsForAccept",
+	}, {
+		name: "agent restart: let a slow client stop all others",
+		file: "resp/restart.go", old: "close(b.lifted)", new: "",
+		pkg: "test/sim", test: "TestAgentRestartBesideSlowClient",
+	}, {
+		name: "agent restart: wait for a command that blocks during the stop",
+		file: "resp/conn_input_blocked.go", old: "in.sock.nc.SetReadDeadline(time.Now().Add(lastCommandWait))", new: "",
+		pkg: "test/sim", test: "TestAgentRestartEndsLateBlockingCommand",
+	}, {
+		name: "agent restart: exempt a passed connection from the idle timeout",
+		file: "resp/server.go", old: "s.clients.wakeAll()", new: "",
+		pkg: "test/sim", test: "TestAgentRestartKeepsIdleTimeout",
+	}, {
+		name: "agent restart: keep the sockets after a failed start",
+		file: "cmd/node/agent.go", old: "store.Clear()", new: "",
+		pkg: "test/e2e", test: "TestAgentThatCannotStartClosesSockets",
+	}, {
+		name: "agent restart: register at a frozen leader for the whole timeout",
+		file: "cluster/internal/bus/link.go", old: "case <-stop:", new: "case <-make(chan int):",
+		pkg: "test/sim", test: "TestAgentStartsWhileLeaderFreezes",
+	},
+}
