@@ -3,6 +3,7 @@ package resp
 import (
 	"context"
 	"net"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -16,14 +17,13 @@ type Detached struct {
 }
 
 const (
-	// barrierTime is how long connections wait for others to finish their commands. It is most of the pause of a restart at worst.
-	barrierTime = 250 * time.Millisecond
-
-	// barrierTries is small because a slow connection is not served after the first barrier that it has missed.
-	barrierTries = 2
+	// A connection is slow if so many polls find it busy with something else than the nodes. Unlike a timeout, a count does not blame
+	// a client for the time in which this process did not run.
+	slowPolls    = 50
+	pollInterval = 4 * time.Millisecond
 
 	// maxDetachedBytes limits the unfinished commands and transactions of all connections together, since copying them prolongs the
-	// pause. Each connection has firstBuffer bytes besides.
+	// pause. Each connection has freeBuffer bytes besides.
 	maxDetachedBytes = 16 << 20
 )
 
@@ -31,14 +31,15 @@ const (
 type detacher struct {
 	on      atomic.Bool
 	barrier atomic.Pointer[barrier] // nil unless connections have to wait
+	bytes   atomic.Int64            // taken of maxDetachedBytes
 
 	mu       sync.Mutex
 	detached []Detached
-	bytes    int64 // of maxDetachedBytes
 }
 
-// barrier is one attempt to have all connections between two commands at the same time.
+// barrier is an attempt to have all connections between two commands at the same time.
 type barrier struct {
+	since  time.Time
 	lifted chan struct{} // closed when the attempt has failed
 }
 
@@ -50,50 +51,73 @@ func (s *Server) Detach(timeout time.Duration) ([]Detached, error) {
 	s.awaitSlowClients(time.Now().Add(timeout))
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	err := s.Shutdown(ctx)
+	done := make(chan error)
+	go func() { done <- s.Shutdown(ctx) }()
+	<-s.stop
+	for _, c := range findSlow(s.clients.all(), nil, time.Now().Add(timeout)) { // all others are waiting for the successor
+		s.limitedLog.Warn("closing a client that delays the stop", "client", c.address(), "command", c.profile.lastName())
+		c.kill()
+	}
+	err := <-done
 	return s.detacher.detached, err
 }
 
-// awaitSlowClients usually returns with all connections at the barrier.
+// awaitSlowClients returns with a barrier in place.
 func (s *Server) awaitSlowClients(deadline time.Time) {
-	for range barrierTries {
-		b := &barrier{lifted: make(chan struct{})}
-		s.detacher.barrier.Store(b)
-		s.clients.wakeAll()
-		slow := b.await(s.clients.all(), time.Now().Add(barrierTime))
-		if len(slow) == 0 {
-			return
-		}
-		s.log.Info("waiting for slow clients", "count", len(slow), "first", slow[0].address(), "command", slow[0].profile.lastName())
-		for _, c := range slow {
-			c.missedBarrier.Store(true)
-		}
-		s.detacher.barrier.Store(nil)
-		close(b.lifted)
-		for _, c := range b.await(slow, deadline) {
-			if !c.waits.timed.Load() { // a command that waits for the nodes gets a reply at its own deadline
-				s.limitedLog.Warn("closing a client that delays the stop", "client", c.address(), "command", c.profile.lastName())
-				c.kill()
-			}
-		}
-		if time.Now().After(deadline) {
-			return
-		}
+	b := s.raiseBarrier()
+	slow := findSlow(s.clients.all(), b, deadline)
+	if len(slow) == 0 {
+		return
 	}
+	s.log.Info("waiting for slow clients", "count", len(slow), "first", slow[0].address(), "command", slow[0].profile.lastName())
+	for _, c := range slow {
+		c.missedBarrier.Store(true)
+	}
+	s.detacher.barrier.Store(nil)
+	close(b.lifted)
+	for len(slow) > 0 && time.Now().Before(deadline) {
+		slow = findSlow(slow, b, deadline)
+	}
+	s.raiseBarrier()
 }
 
-// await returns those connections that still run a command at the deadline. It ignores blocked clients, which Shutdown closes.
-func (b *barrier) await(conns []*conn, deadline time.Time) (slow []*conn) {
+func (s *Server) raiseBarrier() *barrier {
+	b := &barrier{since: time.Now(), lifted: make(chan struct{})}
+	s.detacher.barrier.Store(b)
+	s.clients.wakeAll()
+	return b
+}
+
+// findSlow waits until each connection has ended, has reached the barrier if there is one, or has turned out to be slow. It ignores
+// blocked clients, which Shutdown closes. To wait for the nodes is not slow, because the other clients would have to wait too.
+func findSlow(conns []*conn, b *barrier, deadline time.Time) []*conn {
+	polls := map[*conn]int{}
 	for {
 		conns = slices.DeleteFunc(conns, func(c *conn) bool {
 			hasEnded := c.lingering.Load() || c.ctx.Err() != nil
-			return hasEnded || c.reached.Load() == b || c.profile.blocked.Load() != nil
+			return hasEnded || b != nil && c.reached.Load() == b || c.profile.blocked.Load() != nil
 		})
-		if len(conns) == 0 || time.Now().After(deadline) {
-			return conns
+		var slow []*conn
+		for _, c := range conns {
+			if !c.waits.timed.Load() {
+				polls[c]++
+			}
+			if polls[c] >= slowPolls {
+				slow = append(slow, c)
+			}
 		}
-		time.Sleep(2 * time.Millisecond)
+		if len(slow) == len(conns) || time.Now().After(deadline) {
+			return slow
+		}
+		time.Sleep(pollInterval)
+		runtime.Gosched() // a timer overtakes the connections that only wait for a processor
 	}
+}
+
+// isDueAtBarrier reports whether a pipeline has to be interrupted. One whose rest would be lost gets some time to finish.
+func (c *conn) isDueAtBarrier() bool {
+	b := c.server.detacher.barrier.Load()
+	return b != nil && (c.isDetachable() || time.Since(b.since) > slowPolls*pollInterval)
 }
 
 // passBarrier answers what the connection has begun, and waits at the barrier if there is one. It returns errStopping if no further
@@ -126,14 +150,15 @@ func (c *conn) detach() bool {
 	if !d.on.Load() || !c.isDetachable() {
 		return false
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	bytes := d.bytes + max(0, c.unfinishedBytes()-firstBuffer)
-	if bytes > maxDetachedBytes {
+	excess := c.unfinishedBytes() - freeBuffer
+	if excess > 0 && d.bytes.Add(excess) > maxDetachedBytes {
+		d.bytes.Add(-excess)
 		return false
 	}
-	d.bytes = bytes
-	d.detached = append(d.detached, Detached{c.nc, c.saveState().encode()})
+	state := c.saveState().encode()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.detached = append(d.detached, Detached{c.nc, state})
 	return true
 }
 

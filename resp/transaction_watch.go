@@ -54,15 +54,15 @@ func (w *watch) lose(store Store) {
 // forget ends a watch in the keyspace. This happens in the background, because the next WATCH uses another number and so cannot be
 // affected.
 func (w *watch) forget(store Store, number uint64) {
-	if number == 0 {
+	env := w.env
+	upstream, atAgent := store.(Upstream)
+	if number == 0 || atAgent && env.stopping.Load() { // an agent's watches end with its registration
 		return
 	}
-	env := w.env
 	env.wg.Go(func() {
 		call := [][]byte{[]byte("UNWATCH"), strconv.AppendUint(nil, number, 10)}
 		for {
 			_, err := store.Write(env.background, []fsm.Request{{Calls: []fsm.Call{{Args: call}}}}, env.cfg.GroupBytes)
-			upstream, atAgent := store.(Upstream)
 			isLockedOut := atAgent && !upstream.LoggedIn()
 			if err == nil || env.stopping.Load() || isLockedOut {
 				return // otherwise the watches are dropped together with the incarnation

@@ -118,6 +118,7 @@ func (a *agentCommand) serve(d *daemon, store *systemd.Store) error {
 		}
 	}
 	server := listener.NewServer(setup.resp, nodes, log)
+	awaitLimits(nodes, log)
 	attachClients(server, store, ports, log)
 	failed := make(chan error, len(ports.clients)+len(ports.sentinel)+len(ports.http))
 	for _, l := range ports.clients {

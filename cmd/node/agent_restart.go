@@ -11,6 +11,18 @@ import (
 	"holdfast/resp"
 )
 
+// limitsTime is how long a new agent waits for a node before it serves.
+const limitsTime = 500 * time.Millisecond
+
+// awaitLimits keeps the input that has waited for this agent from being parsed under the default limits instead of the node's.
+func awaitLimits(nodes *agent.Agent, log *slog.Logger) {
+	ctx, cancel := context.WithTimeout(context.Background(), limitsTime)
+	defer cancel()
+	if _, err := nodes.LearnUsers(ctx); err != nil { // the limits come with the users
+		log.Info("no node has answered yet; clients have the default limits until one does")
+	}
+}
+
 // attachClients serves the connections that the previous agent has passed.
 func attachClients(server *resp.Server, store *systemd.Store, ports agentPorts, log *slog.Logger) {
 	attached := 0

@@ -201,6 +201,22 @@ func TestAgentRestartAppliesChanges(t *testing.T) {
 	s.want(c, "GET k", "NOAUTH")
 }
 
+func TestAgentRestartKeepsLimitsOfNode(t *testing.T) {
+	t.Parallel()
+	s := startService(t)
+	c := s.dial(s.Addr, "CONFIG SET proto-max-bulk-len 1mb")
+	must(t, s.Stop())
+	fmt.Fprintf(c, "*2\r\n$3\r\nGET\r\n$%d\r\n", 2<<20)
+	s.start("NODES=" + startDelayingProxy(t, s.node.Addr, 10*time.Millisecond))
+	if strings.Contains(s.Log(), "no node has answered") {
+		t.Skip("the node was too slow")
+	}
+	c.SetDeadline(time.Now().Add(wait.Patience))
+	if _, err := c.Receive(); !strings.Contains(fmt.Sprint(err), "invalid bulk length") {
+		t.Errorf("got %v", err)
+	}
+}
+
 // Libraries send a script once for each connection, and then EVALSHA, even in a transaction.
 func TestAgentRestartInMigration(t *testing.T) {
 	t.Parallel()

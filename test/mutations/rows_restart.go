@@ -54,5 +54,17 @@ var restartMutations = []mutation{
 		name: "agent restart: register at a frozen leader for the whole timeout",
 		file: "cluster/internal/bus/link.go", old: "case <-stop:", new: "case <-make(chan int):",
 		pkg: "test/sim", test: "TestAgentStartsWhileLeaderFreezes",
+	}, {
+		name: "agent restart: wait for a client that becomes slow during the stop",
+		file: "resp/restart.go", old: "c.kill()", new: "",
+		pkg: "test/sim", test: "TestAgentRestartBesideSlowClient",
+	}, {
+		name: "agent restart: wait for the end of a long pipeline",
+		file: "resp/conn.go", old: "c.isDueAtBarrier()", new: "false",
+		pkg: "test/sim", test: "TestAgentRestartBesideRandomClients",
+	}, {
+		name: "agent restart: parse waiting input under the default limits",
+		file: "cmd/node/agent.go", old: "awaitLimits(nodes, log)", new: "",
+		pkg: "test/e2e", test: "TestAgentRestartKeepsLimitsOfNode",
 	},
 }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -84,6 +85,38 @@ func TestAgentRestartBesideSlowClient(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Other clients begin slow commands at any moment of a restart, with and without a login, while the node stalls briefly.
+func TestAgentRestartBesideRandomClients(t *testing.T) {
+	inputs := []string{"WAIT 9 0", "WAIT 9 700", "BLPOP jobs 0", "WATCH k", strings.Repeat("WAIT 9 60\r\n", 99), strings.Repeat("WATCH k\r\n", 400)}
+	inOnce(t, fsm.LatestVersion, func(o *once) {
+		o.network.SetLatencyRange(2*time.Millisecond, 3*time.Millisecond)
+		for round := range need.Count(3, 60) {
+			stop := o.countWithoutWaiting(fmt.Sprint("count", round))
+			others := []*respClient{o.dialShop(), o.dialShop(), o.dial(o.agent.ip), o.dial(o.agent.ip)}
+			var plan []string
+			for _, c := range others {
+				input, at := inputs[o.dice.IntN(len(inputs))], time.Duration(o.dice.IntN(100<<o.dice.IntN(6)))*time.Millisecond
+				plan = append(plan, fmt.Sprintf("%.12q at %v", input, at))
+				time.AfterFunc(at, func() { fmt.Fprint(c.nc, input+"\r\n") })
+			}
+			time.Sleep(100 * time.Millisecond)
+			if o.dice.IntN(2) == 0 {
+				node := o.nodeOfAgent()
+				node.pause()
+				time.AfterFunc(260*time.Millisecond, node.resume)
+			}
+			o.restartAgent()
+			if pause := stop(); pause >= time.Second {
+				o.t.Errorf("the pause was %v beside %v", pause, plan)
+			}
+			for _, c := range others {
+				c.close()
+			}
+			time.Sleep(10 * time.Second)
+		}
+	})
 }
 
 // The first command ends while the agent stops, and the second would block for ever.
