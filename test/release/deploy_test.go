@@ -41,6 +41,7 @@ func testDeployment(t *testing.T, shared string) {
 	s.follow(g.take(t, "Monitoring"), `level="ok"`)
 	admin.run("cp -r /root/shop/monitoring /tmp; cd /tmp/monitoring; cp /usr/share/holdfast/alerts.yml .; promtool check config prometheus.yml")
 	s.wantFaultlessStarts()
+	s.testContainer(g.take(t, "An application in a container"))
 	s.wantClosedDoors()
 	s.testLaterChanges(g.take(t, "Later changes"), node)
 	admin.run("holdfast drill --for 10s --handover"+asOperator, "PASS.")
