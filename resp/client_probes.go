@@ -1,8 +1,10 @@
 package resp
 
 import (
+	"slices"
 	"strings"
 
+	"holdfast/cluster/status"
 	"holdfast/fsm"
 )
 
@@ -34,4 +36,15 @@ func (c *conn) refuseProbe(r *row, args [][]byte) error {
 // client refuses a node that is no master, and its Cluster client takes the roles from CLUSTER SLOTS.
 func (c *conn) seesRoles() bool {
 	return c.emulates() && !strings.HasPrefix(c.profile.currentInfo().libName, "Glide")
+}
+
+// warnOfReordering is called for ROLE, with which StackExchange.Redis checks the master that a sentinel has named. The library does not
+// name itself at the Sentinel port. An agent lists no members, and so never warns.
+func (c *conn) warnOfReordering(now *Status) {
+	hasSentinelPort := func(m status.Member) bool { return !m.Self && m.Ports.Sentinel != status.Listeners{} }
+	isStackExchange := strings.HasPrefix(c.profile.currentInfo().libName, "SE.Redis")
+	if isStackExchange && !c.emulates() && slices.ContainsFunc(now.Members, hasSentinelPort) {
+		c.server.limitedLog.Warn("StackExchange.Redis in Sentinel mode reorders commands after a node restarts; connect it to an agent",
+			"client", c.address(), "see", "docs/guide/connect.md#the-sentinel-port")
+	}
 }

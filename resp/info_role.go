@@ -51,6 +51,7 @@ func (r replication) masterAddress() (host string, port int64) {
 // roleCommand gives the index of the last applied log entry as the offset.
 func roleCommand(c *conn, _ [][]byte) (fsm.Reply, error) {
 	status := c.server.store.Status()
+	c.warnOfReordering(&status)
 	r := c.replication(&status)
 	var b fsm.Builder
 	if !r.isReplica {

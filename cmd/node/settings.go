@@ -60,7 +60,7 @@ type settings struct {
 	AuthTimeout   time.Duration `group:"Clients" help:"Close a connection that has not authenticated within this time." default:"${authTimeout}"`
 	ACLFile       string        `group:"Clients" name:"acl-file" help:"Take a new cluster's ACL users from this file, which ACL LOAD and ACL SAVE also use. ACL users are replicated and durable without one." placeholder:"FILE"`
 
-	SentinelListen string   `group:"Clients" help:"Also listen at this address as a Sentinel and nothing else, as Redis does at port 26379. StackExchange.Redis needs that for its Sentinel mode. Default: none." placeholder:"HOST:PORT"`
+	SentinelListen string   `group:"Clients" help:"Also listen at this address as a Sentinel and nothing else, as Redis does at port 26379. Predis should use it. StackExchange.Redis must use an agent's instead, or it reorders commands after a node restarts. Default: none." placeholder:"HOST:PORT"`
 	SentinelNames  []string `group:"Clients" help:"Let Sentinel clients find the master under these names, besides mymaster. At its start the node adds them to the cluster's parameter sentinel-names." sep:"none" placeholder:"NAME"`
 	ClusterMode    string   `group:"Clients" help:"With emulated, the nodes look like a Redis Cluster of one shard, for clients in Cluster mode. Set it on all nodes or on none. Default: ${default}." enum:"no,emulated" default:"no" placeholder:"no|emulated"`
 	Databases      int      `group:"Clients" help:"Provide this many databases, up to 256. At its start the node raises the cluster's parameter databases to this; it never lowers it, and there are at least 16. Default: ${default}." default:"16" placeholder:"N"`

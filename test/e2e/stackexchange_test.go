@@ -128,3 +128,38 @@ func TestStackExchangeWithoutName(t *testing.T) {
 		}
 	}
 }
+
+// Only nodes that all call themselves master warn of the library's Sentinel mode.
+func TestStackExchangeWarning(t *testing.T) {
+	t.Parallel()
+	for mode, masterType := range map[string]string{"no": "standalone", "emulated": "cluster"} {
+		t.Run(mode, func(t *testing.T) {
+			layout := portLayout{"no", "no", true}
+			s := layOut(t, mode, layout, layout, layout)
+			must(t, s.Start())
+			s.addAgent(t, mode)
+			servers := map[*harness.Node]bool{}
+			for _, e := range s.entrances {
+				servers[e.server] = mode == "no" && e.server == s.Nodes[0]
+			}
+			for server := range servers {
+				client, further := dotnetClient{}, "ROLE"
+				switch server {
+				case s.Nodes[1]: // the library is not in Sentinel mode
+					further = "PING"
+				case s.Nodes[2]: // it is another library
+					client.omitted = []string{"CLIENT SETINFO"}
+				}
+				client.omitted = append(client.omitted, "CLUSTER")
+				_, err := client.connect(server.Addr, masterType, further)
+				must(t, err)
+			}
+			for server, want := range servers {
+				must(t, server.Stop()) // which completes its log
+				if strings.Contains(server.Log(), "connect it to an agent") != want {
+					t.Errorf("%s should warn: %v. Its log:\n%s", server, want, server.Log())
+				}
+			}
+		})
+	}
+}
