@@ -80,11 +80,19 @@ func (c *conn) checkACL(row *row, args [][]byte) error {
 	if row.Flags&fsm.Admin == 0 && c.login.user.Check(&row.Command, args) == nil {
 		return nil
 	}
-	c.learnRights() // neither a denial nor an administrator's command may rest on old rights
-	if c.multi != nil {
-		return c.login.check(row, args, "multi")
+	nodeAnswers := c.learnRights() // neither a denial nor an administrator's command may rest on old rights
+	err := c.login.authorize(row, args, aclContext(c.multi != nil))
+	if err != nil && nodeAnswers && !expectsDenial(row, args) {
+		ReportDenial(c.ctx, c.login.upstream(), args, c.multi != nil)
 	}
-	return c.login.check(row, args, "toplevel")
+	return err
+}
+
+func aclContext(inMulti bool) string {
+	if inMulti {
+		return "multi"
+	}
+	return "toplevel"
 }
 
 // learnRights reports whether it has brought the rights of the connection's user up to date, which only an agent does.

@@ -18,6 +18,7 @@ type aclLog struct {
 	entries []aclEntry
 	lastID  int64
 	denied  map[string]int64 // number by reason; includes entries that are gone
+	refused []refusedLine    // the newest first
 }
 
 type aclEntry struct {
@@ -60,7 +61,7 @@ func (l *aclLog) add(reason, context, object, username, client string) {
 
 func (l *aclLog) reset() {
 	l.mu.Lock()
-	l.entries = nil
+	l.entries, l.refused = nil, nil
 	l.mu.Unlock()
 }
 

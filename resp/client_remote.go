@@ -208,11 +208,7 @@ func (r *agentRole) reportClients() {
 			via = user
 		}
 		if via != nil && via.LoggedIn() {
-			var e wire.Encoder
-			e.String(r.reportSecret)
-			e.Uint(number)
-			e.Uint(uint64(s.cfg.Port))
-			e.String(lines)
+			e := encodeReport(r.reportSecret, number, s.cfg.Port, lines)
 			callAgentCommand(s.background, via, "REPORT", e.Buf)
 		}
 		due = time.After(reportInterval)
@@ -226,16 +222,29 @@ func (r *agentRole) reportClients() {
 	}
 }
 
+func encodeReport(secret string, number uint64, port int, lines string) (e wire.Encoder) {
+	e.String(secret)
+	e.Uint(number)
+	e.Uint(uint64(port))
+	e.String(lines)
+	return e
+}
+
 var errTooManyReports = fsm.NewError("ERR", "this user's agents have too many named clients")
 
 // agentReport takes an agent's named clients. The message is
 //
 //	secret | number | the agent's port | lines of CLIENT LIST
+//
+// ReportDenial sends the number 0, and appends: is in a transaction | { argument }.
 func agentReport(c *conn, message *wire.Decoder) ([]byte, error) {
 	r := clientReport{source: agentName(message.Bytes()), number: message.Uint(), user: c.login.user.Name, received: time.Now()}
 	port, lines := message.Uint(), message.Bytes()
 	if message.Err != nil || len(lines) > maxListBytes {
 		return nil, errAgentMessage
+	}
+	if r.number == 0 {
+		return nil, c.agent.noteDenial(message)
 	}
 	r.lines = remoteLines(string(lines), "agent:"+net.JoinHostPort(c.clientHost(), fmt.Sprint(port)))
 	if !c.server.reports.put(r) {

@@ -14,6 +14,7 @@ import (
 type scriptObserver struct {
 	s       *Server
 	row     *row // of the command that runs; nil if there is no such command
+	args    [][]byte
 	began   time.Time
 	failure fsm.Reply // of the last command that has failed
 }
@@ -28,7 +29,7 @@ func (w *scriptObserver) Calls(args [][]byte) {
 		w.row = nil
 		return
 	}
-	w.row = row
+	w.row, w.args = row, args
 	if row.Flags&fsm.Fast == 0 {
 		w.began = time.Now()
 	}
@@ -62,6 +63,9 @@ func (w *scriptObserver) Denied(user string, denial *fsm.Denial) {
 	nobody := clientLine{addr: fromScript.address, laddr: fromScript.address, fd: -1, command: "NULL"}
 	nobody.clientInfo = clientInfo{user: user, version: 2, queued: -1}
 	w.s.accounts.aclLog.add(denial.Reason, "lua", denial.Object, user, nobody.String())
+	if w.row != nil {
+		w.s.accounts.aclLog.addRefused(user, w.row, w.args)
+	}
 }
 
 // Ended takes back one error if the script answers with that of a command: the answer counts like any other. Errors inside

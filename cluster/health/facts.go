@@ -4,7 +4,7 @@
 //	facts.go     what is known
 //	quorum.go    which members count, how many may fail, and whether one may stop
 //	verdict.go   the level, and the order of the findings
-//	findings.go  every cause, with its threshold and its words; findings_*.go have those of backups, the network and the set-up
+//	findings.go  every cause, with its threshold and its words; findings_*.go have those of backups, the network, the set-up and ACLs
 //
 // A new finding needs a fact here, and a Cause and a check in findings.go.
 package health
@@ -63,6 +63,7 @@ type Report struct {
 	RefusedFiles       []string // why changed certificates or secrets are not in use
 	Ignored            []string // sentences about settings that have no effect
 	Backups            *Backups // nil without a schedule
+	Refusals           []Refusal
 
 	Announce         string   // the setting
 	CertificateUnfit string   // for which host clients refuse its certificate, and why
@@ -75,6 +76,14 @@ type Report struct {
 	// Settings has the flags that should be equal on all nodes, by name. Every user who may run INFO sees the values.
 	Settings map[string]string
 	Secrets  map[string]string // the same with fingerprints for values, which no finding shows; "" if a flag is not set
+}
+
+// Refusal is a command that a node has denied to an ACL user, and would still deny.
+type Refusal struct {
+	User, Command string
+	Reason        string          // "command", "key" or "channel"
+	Admin         bool            // the command is administrative
+	Ages          []time.Duration // of the last few denials
 }
 
 // Limp is a node that has for some seconds been several times as slow as the others, or with a Peer such a link.

@@ -55,6 +55,7 @@ const (
 	CertificateUnfit    Cause = "certificate_unfit"
 	AddressShared       Cause = "address_shared"
 	HeldBack            Cause = "version_held_back"
+	CommandsRefused     Cause = "commands_refused"
 )
 
 // From where on a figure is a problem.
@@ -96,6 +97,7 @@ func (f *Facts) findings() []Finding {
 	e.checkSessions()
 	e.checkSettings()
 	e.checkVersion()
+	e.checkRefusals()
 	return append(e.criticals, e.warnings...)
 }
 

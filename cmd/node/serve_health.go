@@ -31,6 +31,9 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 		}
 		r.RefusedFiles = s.Refusals.All() // after secure, which looks at the files
 		r.Ignored = slices.Concat(s.ignoredSettings(), s.ignoredRestore(node), server.IgnoredSettings())
+		for _, refusal := range server.Refusals() {
+			r.Refusals = append(r.Refusals, health.Refusal(refusal))
+		}
 		if schedule == nil {
 			return
 		}

@@ -314,3 +314,12 @@ groups:
         annotations:
           summary: "A node of {{ $labels.job }} ignores a setting; holdfast status names it."
           runbook: docs/operate/monitor.md#findings
+
+      # The finding lasts for an hour, so this fires only if the refusals go on.
+      - alert: HoldfastCommandsRefused
+        expr: max by (job, namespace) (holdfast_health{cause="commands_refused"})
+        for: 75m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} keeps refusing an ACL user's commands; holdfast status names them."
+          runbook: docs/operate/security.md#refused-commands

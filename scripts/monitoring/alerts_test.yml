@@ -489,3 +489,17 @@ tests:
         exp_alerts:
           - exp_labels: {job: holdfast, namespace: ns, severity: warning}
             exp_annotations: {summary: "A node of holdfast ignores a setting; holdfast status names it.", runbook: "docs/operate/monitor.md#findings"}
+
+  - name: CommandsRefused
+    interval: 1m
+    input_series:
+      - {series: 'holdfast_health{job="holdfast", namespace="ns", instance="a", level="warning", cause="commands_refused"}', values: '1x90'}
+    alert_rule_test:
+      - {alertname: HoldfastCommandsRefused, eval_time: 65m, exp_alerts: []}
+      - alertname: HoldfastCommandsRefused
+        eval_time: 80m
+        exp_alerts:
+          - exp_labels: {job: holdfast, namespace: ns, severity: warning}
+            exp_annotations:
+              summary: "holdfast keeps refusing an ACL user's commands; holdfast status names them."
+              runbook: docs/operate/security.md#refused-commands

@@ -88,6 +88,22 @@ func TestMigrateHidesEventsOfCopy(t *testing.T) {
 	subscriber.gets("[message " + channel + " expire]")
 }
 
+// The cluster hears of what an agent denies before the switch, once for each command.
+func TestMigrateReportsDenials(t *testing.T) {
+	s := newStage(t)
+	node, a := s.dial(s.cluster.Nodes[0]), s.agent(1)
+	node.says("ACL SETUSER shop on >pw ~* +@all -keys", "OK")
+	shop := s.dial(a)
+	shop.says("AUTH shop pw", "OK")
+	if _, err := shop.Pipeline([]string{"GET", "k"}, []string{"KEYS", "*"}); err != nil {
+		t.Fatal(err)
+	}
+	log, err := s.dial(a).Do("ACL", "LOG")
+	if !strings.Contains(fmt.Sprint(log), "count 1 reason command context toplevel object keys") {
+		t.Errorf("ACL LOG: got %v, %v", log, err)
+	}
+}
+
 // A client that has logged in loses what its user loses, although no node sees its commands.
 func TestMigrateRevokedRights(t *testing.T) {
 	s := newStage(t)

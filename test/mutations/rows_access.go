@@ -11,6 +11,30 @@ var accessMutations = []mutation{
 		file: "resp/acl_login.go", old: "if user.NoPass && s.accounts.isProtectedFrom(client) {", new: "if false {",
 		pkg: "cmd/node/internal/web", test: "TestMetricsWithMadeUpPassword",
 	}, {
+		name: "count a library's probes as refused commands",
+		file: "resp/acl_refusals.go", old: "if expectsDenial(r, args) {", new: "if false {",
+		pkg: "test/e2e", test: "TestProbesAreNoRefusals",
+	}, {
+		name: "count the console's attempts as refused commands",
+		file: "resp/acl_refusals.go", old: "!= \"pipe\"", new: "!= \"\"",
+		pkg: "test/e2e", test: "TestProbesAreNoRefusals",
+	}, {
+		name: "remember refused commands without a limit",
+		file: "resp/acl_refusals.go", old: "min(len(l.refused), maxRefusedLines-1)", new: "len(l.refused)",
+		pkg: "resp", test: "TestRefusalsAreBounded",
+	}, {
+		name: "trust the arity of an agent's refused commands",
+		file: "resp/acl_refusals.go", old: " && r.Accepts(len(args))", new: "",
+		pkg: "resp", test: "TestReportedDenial",
+	}, {
+		name: "advise granting refused commands that are administrative",
+		file: "cluster/health/findings_refusals.go", old: "case r.Admin, ", new: "case ",
+		pkg: "cluster/health", test: "TestRefusalRemedies",
+	}, {
+		name: "list all refused commands",
+		file: "cluster/health/findings_refusals.go", old: "i == maxRefusalFindings", new: "false",
+		pkg: "cluster/health", test: "TestRefusalsAreFewAndLast",
+	}, {
 		name: "answer wrong passwords at once",
 		file: "resp/internal/guess/guess.go", old: "time.Now())-time.Since(begun))", new: "begun)-time.Hour)",
 		pkg: "resp/internal/guess", test: "TestWrongPasswordsAreSlow",

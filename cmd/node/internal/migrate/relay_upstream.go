@@ -9,6 +9,7 @@ import (
 
 	"holdfast/cluster/respconn"
 	"holdfast/fsm"
+	"holdfast/internal/errcode"
 	"holdfast/resp"
 )
 
@@ -125,6 +126,9 @@ func (u upstream) write(ctx context.Context, group []fsm.Request) ([]fsm.Reply, 
 		denial := u.denial(ctx, request)
 		switch {
 		case denial != nil && i == 0:
+			if errcode.InReply(denial, "NOPERM") {
+				resp.ReportDenial(ctx, u.Upstream, request.Calls[0].Args, false)
+			}
 			return rejected(group[:1], denial), nil
 		case denial != nil:
 			return u.relay.run(ctx, u, group[:i])
