@@ -64,11 +64,13 @@ func (l *aclLog) addRefused(user string, r *row, args [][]byte) {
 func expectsDenial(r *row, args [][]byte) bool {
 	last := beginning(args[len(args)-1], aclLogBytes)
 	switch r.full {
-	case "client|id", "client|maint_notifications", "client|setinfo", "client|setname", "cluster|nodes", "cluster|slots",
-		"command", "command|docs", "info", "policy|test", "sentinel|masters":
+	case "client|id", "client|maint_notifications", "client|no-touch", "client|setinfo", "client|setname", "cluster|nodes",
+		"cluster|slots", "command", "command|docs", "info", "policy|list", "policy|test", "sentinel|masters", "session|restore":
 		return true
-	case "config|get": // StackExchange.Redis asks for these, whereas Spring Session does not start without its answer
-		return slices.Contains([]string{"databases", "replica-read-only", "slave-read-only", "timeout"}, last)
+	case "config|get": // it depends on the parameter, because Spring Session does not start without its answer
+		ofStackExchange := []string{"databases", "replica-read-only", "slave-read-only", "timeout"}
+		ofImport := []string{"maxmemory-policy", "proto-max-bulk-len"}
+		return slices.Contains(ofStackExchange, last) || slices.Contains(ofImport, last)
 	}
 	return strings.Contains(last, "__Booksleeve_") // the key and the channel of StackExchange.Redis
 }

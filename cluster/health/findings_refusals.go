@@ -56,7 +56,7 @@ func (r Refusal) words() (summary, remedy string) {
 			"as docs/guide/frameworks.md does. Only if the cache has a database of its own, " + grant
 	case slices.Contains([]string{"flushall", "swapdb", "session|revokeall"}, r.Command):
 		return summary, "Do not grant it to an application, because it can log everybody out. Remove the call."
-	case r.Admin, r.Command == "session|restore":
+	case r.Admin:
 		return summary, "Do not grant it to an application, because it is administrative. Remove the call, or make it as an operator."
 	}
 	return summary, "If the user needs it, " + grant

@@ -35,7 +35,6 @@ func TestRefusalRemedies(t *testing.T) {
 		{"flushall", false, false, "log everybody out"},
 		{"config|get", true, false, "reads passwords"},
 		{"acl|setuser", true, false, "administrative"},
-		{"session|restore", false, false, "administrative"},
 	} {
 		r := refusedThrice("shop", test.command)
 		r.Admin = test.admin

@@ -69,7 +69,7 @@ func TestStatusNamesRefusedCommands(t *testing.T) {
 	awaitAnswer(t, asked, "status", 0, "Healthy")
 }
 
-// Neither a library's handshake nor the console raises the finding, although both are denied commands.
+// A library's handshake, the tools and the console raise no finding, although they are denied commands.
 func TestProbesAreNoRefusals(t *testing.T) {
 	t.Parallel()
 	c := clusterOf(t, harness.Config{Binary: suite.Binary, Nodes: 1})
@@ -79,7 +79,8 @@ func TestProbesAreNoRefusals(t *testing.T) {
 	suite.MustDo(t, node, "SET", "other", "1")
 	agent := suite.StartAgent(t, c, 1)
 	commands := [][]string{{"AUTH", "shop", "word"}}
-	for _, line := range dotnetToServer {
+	ofTools := []string{"POLICY LIST", "CLIENT NO-TOUCH ON", "CONFIG GET maxmemory-policy", "CONFIG GET proto-max-bulk-len"}
+	for _, line := range append(ofTools, dotnetToServer...) {
 		commands = append(commands, strings.Fields(line))
 	}
 	for range 3 {

@@ -28,7 +28,7 @@ var accessMutations = []mutation{
 		pkg: "resp", test: "TestReportedDenial",
 	}, {
 		name: "advise granting refused commands that are administrative",
-		file: "cluster/health/findings_refusals.go", old: "case r.Admin, ", new: "case ",
+		file: "cluster/health/findings_refusals.go", old: "case r.Admin:", new: "case false:",
 		pkg: "cluster/health", test: "TestRefusalRemedies",
 	}, {
 		name: "list all refused commands",
