@@ -81,7 +81,7 @@ func (c *conn) checkACL(row *row, args [][]byte) error {
 		return nil
 	}
 	nodeAnswers := c.learnRights() // neither a denial nor an administrator's command may rest on old rights
-	err := c.login.authorize(row, args, aclContext(c.multi != nil))
+	err := c.login.check(row, args, aclContext(c.multi != nil))
 	if err != nil && nodeAnswers && !expectsDenial(row, args) {
 		ReportDenial(c.ctx, c.login.upstream(), args, c.multi != nil)
 	}

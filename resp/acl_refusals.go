@@ -33,15 +33,6 @@ const (
 	maxRefusedTimes = 3 // as many as a finding needs
 )
 
-// authorize is check, and remembers a denial unless it is the console's, which tries every key and shows those that its user may read.
-func (l *login) authorize(r *row, args [][]byte, where string) error {
-	err := l.check(r, args, where)
-	if err != nil && l.sock.nc.LocalAddr().Network() != "pipe" {
-		l.accounts.aclLog.addRefused(l.user.Name, r, args)
-	}
-	return err
-}
-
 // addRefused remembers a denied command line for Refusals.
 func (l *aclLog) addRefused(user string, r *row, args [][]byte) {
 	if expectsDenial(r, args) {
@@ -129,7 +120,7 @@ func (a *agentLink) noteDenial(message *wire.Decoder) error {
 	}
 	r, err := a.env.table.lookup(args)
 	if err == nil && r.Accepts(len(args)) {
-		a.login.authorize(r, args, where)
+		a.login.check(r, args, where)
 	}
 	return nil
 }

@@ -50,5 +50,5 @@ func (a *agentLink) checkCall(args [][]byte) (*row, error) {
 	case !found.isRanByNode() && !calledByAgents[found.full]:
 		return nil, errNotForAgents
 	}
-	return found, a.login.authorize(found, args, "toplevel")
+	return found, a.login.check(found, args, "toplevel")
 }

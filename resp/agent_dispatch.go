@@ -36,7 +36,7 @@ func (a *agentLink) check(call fsm.Call) (*row, error) {
 		return nil, fsm.ErrDBIndex // the leader may be unable to decode it; from version 4 on, the keyspace decides
 	}
 	if row := a.env.table.watchRow(args); row != nil { // it has the number of a client
-		return row, a.login.authorize(row, append(args[:1:1], args[2:]...), "toplevel")
+		return row, a.login.check(row, append(args[:1:1], args[2:]...), "toplevel")
 	}
 	if string(args[0]) == fsm.GrantName {
 		return a.env.table.grant, a.checkGrant(args)
@@ -63,7 +63,7 @@ func (a *agentLink) check(call fsm.Call) (*row, error) {
 		err = a.node.CheckBlocking()
 	}
 	if err == nil {
-		err = a.login.authorize(row, args, "toplevel")
+		err = a.login.check(row, args, "toplevel")
 	}
 	if err != nil {
 		return nil, err

@@ -80,7 +80,7 @@ func (c *conn) translate(request *fsm.Request, rows []*row) ([]*row, error) {
 	if err != nil || r.retry != withID || request.Behind != 0 {
 		return nil, errNotForAgents
 	}
-	if err := c.login.authorize(r, args, "toplevel"); err != nil {
+	if err := c.login.check(r, args, "toplevel"); err != nil {
 		return nil, err
 	}
 	*request, err = c.requestFor(r, args)

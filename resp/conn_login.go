@@ -180,6 +180,10 @@ func (l *login) check(row *row, args [][]byte, context string) error {
 	}
 	l.profile.lastRow.Store(row)
 	l.logDenial(denial, context)
+	isConsole := l.sock.nc.LocalAddr().Network() == "pipe" // it tries every key, and shows those that its user may read
+	if !isConsole {
+		l.accounts.aclLog.addRefused(l.user.Name, row, args)
+	}
 	return denial
 }
 

@@ -16,7 +16,7 @@ var accessMutations = []mutation{
 		pkg: "test/e2e", test: "TestProbesAreNoRefusals",
 	}, {
 		name: "count the console's attempts as refused commands",
-		file: "resp/acl_refusals.go", old: "!= \"pipe\"", new: "!= \"\"",
+		file: "resp/conn_login.go", old: "== \"pipe\"", new: "== \"\"",
 		pkg: "test/e2e", test: "TestProbesAreNoRefusals",
 	}, {
 		name: "remember refused commands without a limit",
