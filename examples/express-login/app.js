@@ -18,7 +18,7 @@ const secret = process.env.SESSION_SECRET ?? randomBytes(32).toString('hex')
 // In a real application the users are in a database, and their passwords are hashed.
 const passwords = new Map([['ada', 'lovelace'], ['grace', 'hopper']])
 
-const client = createClient({ url: REDIS_URL })
+const client = createClient({ url: REDIS_URL, commandOptions: { timeout: 12_000 } })
 client.on('error', (err) => console.error('redis:', err.message)) // it connects again by itself
 await client.connect()
 

@@ -20,6 +20,7 @@ func main() {
 	sessions.Store = goredisstore.New(redis.NewClient(&redis.Options{
 		Addr:        cmp.Or(os.Getenv("AGENT_ADDRESS"), "127.0.0.1:6379"), // or the path of the agent's Unix socket
 		ReadTimeout: 12 * time.Second,
+		MaxRetries:  -1,
 	}))
 
 	mux := http.NewServeMux()

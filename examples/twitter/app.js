@@ -14,7 +14,7 @@ import { Users } from './users.js'
 const { PORT = 3000, REDIS_URL = 'redis://127.0.0.1:7000' } = process.env
 const production = process.env.NODE_ENV === 'production'
 
-const client = createClient({ url: REDIS_URL })
+const client = createClient({ url: REDIS_URL, commandOptions: { timeout: 12_000 } })
 client.on('error', (err) => console.error('redis:', err.message)) // it connects again by itself
 await client.connect()
 const users = new Users(client)

@@ -30,8 +30,8 @@ func keepSessions(t *testing.T, s site) {
 	express := suite.FrameworkFiles(t, "Express")
 	roots := "{ url: 'redis://" + strings.Join(s.addrs, "' }, { url: 'redis://") + "' }"
 	replace(t, express, "app.js", "{ createClient }", "{ createCluster }")
-	replace(t, express, "app.js", "createClient({ url: 'redis://127.0.0.1:6379' })",
-		"createCluster({ rootNodes: ["+roots+"], defaults: { password: '"+password+"' } })")
+	replace(t, express, "app.js", "createClient({ url: 'redis://127.0.0.1:6379',",
+		"createCluster({ rootNodes: ["+roots+"], defaults: { password: '"+password+"' },")
 
 	port := s.Base + 4 // between those of the nodes and of the agent
 	suite.StartFrameworkFrom(t, "Spring Boot", "", port, spring)

@@ -3,86 +3,106 @@
 package frameworks
 
 import (
-	"os"
-	"path/filepath"
-	"slices"
+	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
-	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
-// frameworks are the applications in test/internal/frameworks. Each is written as users of its framework
-// write theirs. POST / logs in a user. GET / counts the visit in the session, and shows the user
-// and the count: "ada 7".
-var frameworks = []struct {
-	name string // of its section in docs/guide/frameworks.md, and in lower case of its directory
-	run  string // starts it at 127.0.0.1:$PORT.
-	tabs int    // of the browser that load the page at the same time
-}{
-	{"Express", "node app.js", 1},
-	{"PHP", "PHP_CLI_SERVER_WORKERS=3 php -c php.ini -S 127.0.0.1:$PORT index.php", 3}, // it locks sessions
-	{"Django", "django-admin runserver --noreload --pythonpath . --settings settings $PORT", 1},
-	{"Rails", "rackup --host 127.0.0.1 --port $PORT", 1},
-	{"Go", "./app", 1},
-}
-
-// Applications use an agent. Their users stay logged in, and no visit is lost, while one node after
-// the other is killed and started again.
+// The manual's recipes work on a cluster from `holdfast init`, and no failure of the store logs their users out.
+// HOLDFAST_SENTINEL=1 adds the comparison for docs/measurements.md.
 func TestFrameworks(t *testing.T) {
-	t.Parallel()
-	need.NodeModules(t, suite.ClientsDir())
-	need.Programs(t, "django-admin", "rackup")
-	need.Success(t, "php", "--ri", "redis")
-	c := suite.Start(t)
-	agent := suite.StartAgent(t, c, 1)
-	port := func(i int) int { return c.Base + 4 + i } // between those of the nodes and of the agent
-	for i, framework := range frameworks {
-		suite.StartFramework(t, framework.name, framework.run, port(i), agent.Addr)
+	t.Run("without policies", func(t *testing.T) { checkRecipes(t, false) })
+	t.Run("with policies", func(t *testing.T) { checkRecipes(t, true) })
+	t.Run("each command fails", failEachCommand)
+	if harness.Setting(t, "HOLDFAST_SENTINEL", false, strconv.ParseBool) {
+		t.Run("Redis with Sentinel", func(t *testing.T) {
+			s := startSentinels(t)
+			startSite(t, relay(t, s.dialPrimary, nil)).endure(t, s.faults())
+		})
 	}
-	var visitors []*suite.Visitor
-	for i, framework := range frameworks {
-		visitors = append(visitors, suite.LogIn(t, framework.name, port(i)))
-	}
-	for i, v := range visitors {
-		v.Stay(t, frameworks[i].tabs)
-	}
-	suite.KillNodesUnder(t, c, visitors)
 }
 
-// docs/guide/frameworks.md has lines for users to copy. The applications have the same lines, in the same
-// order. So TestFrameworks shows that they work.
-func TestFrameworkLines(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "guide", "frameworks.md"))
-	if err != nil {
-		t.Fatal(err)
+func checkRecipes(t *testing.T, policies bool) {
+	t.Parallel()
+	d := deploy(t)
+	events := inGuide(t, "Spring Boot", `(?m)^    (CONFIG SET .*)`)[0]
+	suite.MustDo(t, d.operator, strings.Fields(events)...)
+	s := startSite(t, d.agent.Addr)
+	if policies {
+		d.shell("holdfast sessions detect --apply --config shop/operator/cluster.conf")
+		checkPolicies(t, d, s)
 	}
-	names := []string{"Spring Boot"} // it runs in spring_test.go
-	for _, framework := range frameworks {
-		names = append(names, framework.name)
-	}
-	for _, name := range names {
-		_, section, _ := strings.Cut(string(page), "\n## "+name+"\n")
-		section, _, _ = strings.Cut(section, "\n## ")
-		code := strings.Split(section, "\n```")
-		if len(code) != 3 || !strings.Contains(strings.Replace(code[1], "\nspring.data.redis.port=", ":", 1), suite.AgentAddress) {
-			t.Errorf("%s: the page must have one block of lines, with %s", name, suite.AgentAddress)
-			continue
-		}
-		_, lines, _ := strings.Cut(code[1], "\n") // after the name of the language
-		var application []string
-		for _, text := range suite.FrameworkFiles(t, name) {
-			application = append(application, strings.Split(text, "\n")...)
-		}
-		for line := range strings.SplitSeq(lines, "\n") {
-			i := slices.IndexFunc(application, func(l string) bool { return strings.TrimSpace(l) == strings.TrimSpace(line) })
-			if i < 0 {
-				t.Errorf("%s: the application does not have this line of the page, or has it elsewhere: %s", name, line)
-				break
-			}
-			application = application[i+1:]
+	for _, a := range s {
+		if a.caches && a.name != "Laravel" {
+			checkCache(t, a)
 		}
 	}
+	grantFlush(t, d, s.named("Laravel"))
+
+	s.endure(t, d.faults())
+
+	// The grant and the setting for events have to outlast the restarts.
+	checkCache(t, s.named("Laravel"))
+	checkEvents(t, s.named(indexed))
+}
+
+// checkPolicies checks that the cluster knows the user of every session.
+func checkPolicies(t *testing.T, d *deployment, s site) {
+	sessions := map[string]int64{}
+	for _, a := range s {
+		sessions[a.prefix] += int64(len(a.users))
+	}
+	for prefix, want := range sessions {
+		got, err := d.operator.Do("SESSION", "COUNT", "ada", "PREFIX", prefix)
+		if got != want {
+			t.Errorf("under %s, the user has %v sessions, want %d: %v", prefix, got, want, err)
+		}
+	}
+}
+
+// grantFlush follows the recipe for Laravel's cache. The nodes read their folders in place, so nothing has to be installed.
+func grantFlush(t *testing.T, d *deployment, laravel *application) {
+	page, _ := laravel.users[0].Get("clear")
+	if page == "cleared" {
+		t.Error("Laravel clears its cache without the grant")
+	}
+	d.shell(inGuide(t, "Laravel", `(?m)^    (sed .*)`)[0])
+	d.shell("holdfast init --out shop")
+	suite.MustDo(t, d.operator, "ACL", "LOAD")
+}
+
+func checkCache(t *testing.T, a *application) {
+	t.Logf("%s clears its cache", a.name)
+	user := a.users[0]
+	shows(t, user, "cached?word=old", "old")
+	shows(t, user, "cached?word=new", "old")
+	shows(t, user, "clear", "cleared")
+	shows(t, user, "cached?word=new", "new")
+	shows(t, user, "", "ada ")
+}
+
+func checkEvents(t *testing.T, spring *application) {
+	spring.logIn(t).LogOut(t)
+	shows(t, spring.logIn(t), "expire", "expiring")
+	shows(t, spring.users[0], "events", "SessionCreatedEvent SessionDeletedEvent SessionExpiredEvent")
+}
+
+// shows waits until a page begins with a text, because Spring clears its cache and gets its events in the background. No page may fail.
+func shows(t *testing.T, user *suite.Visitor, path, want string) {
+	t.Helper()
+	wait.For(t, func() error {
+		page, err := user.Get(path)
+		if err != nil {
+			return wait.GiveUp(fmt.Errorf("/%s: %w", path, err))
+		}
+		if !strings.HasPrefix(page, want) {
+			return fmt.Errorf("/%s shows %.200q, want %q", path, page, want)
+		}
+		return nil
+	})
 }

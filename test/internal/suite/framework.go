@@ -12,17 +12,17 @@ import (
 	"holdfast/test/kit/harness"
 )
 
-// AgentAddress is where an agent listens by default. The applications have it in their settings.
-const AgentAddress = "127.0.0.1:6379"
+// AgentPort is where an agent listens by default. The applications have it in their settings.
+const AgentPort = "6379"
 
 // StartFramework starts a copy of an application that uses the agent at another address. It ends with the test.
-// run is the shell command that starts it at 127.0.0.1:$PORT; Spring Boot needs none.
+// run is the shell command that starts it at 127.0.0.1:$PORT; for Spring Boot, it has only the arguments.
 func StartFramework(t *testing.T, name, run string, port int, agent string) {
 	t.Helper()
 	_, agentPort, _ := strings.Cut(agent, ":")
 	files := FrameworkFiles(t, name)
 	for file, text := range files {
-		files[file] = strings.NewReplacer(AgentAddress, agent, "redis.port=6379", "redis.port="+agentPort).Replace(text)
+		files[file] = strings.ReplaceAll(text, AgentPort, agentPort)
 	}
 	StartFrameworkFrom(t, name, run, port, files)
 }
@@ -47,7 +47,7 @@ func StartFrameworkFrom(t *testing.T, name, run string, port int, files map[stri
 		}
 	}
 	if name == "Spring Boot" {
-		run = strings.Join(Java(t, "spring", dir), " ")
+		run = strings.Join(Java(t, "spring", dir), " ") + " " + run
 	}
 	StartServer(t, name, dir, run, "PORT="+strconv.Itoa(port))
 }
@@ -92,26 +92,4 @@ func FrameworkFiles(t *testing.T, name string) map[string]string {
 		files[filepath.Base(path)] = string(text)
 	}
 	return files
-}
-
-// KillNodesUnder kills and restarts one node after the other while visitors stay, and checks that they notice nothing.
-// HOLDFAST_FRAMEWORKS says how often each node is killed. Default: 1.
-func KillNodesUnder(t *testing.T, c *harness.Cluster, visitors []*Visitor) {
-	t.Helper()
-	for range harness.Setting(t, "HOLDFAST_FRAMEWORKS", 1, strconv.Atoi) {
-		for _, n := range c.Nodes {
-			if err := n.Kill(); err != nil {
-				t.Fatal(err)
-			}
-			goOn(t, visitors)
-			if err := c.Start(); err != nil {
-				t.Fatal(err)
-			}
-			goOn(t, visitors)
-		}
-	}
-	for _, v := range visitors {
-		v.Leave(t)
-	}
-	Agree(t, c)
 }

@@ -8,65 +8,77 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
+	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"holdfast/test/kit/wait"
 )
 
-// Visitor is a user of an application in test/internal/frameworks, who loads its page again and again.
+// Visitor is a user of an application in test/internal/frameworks, with a browser that keeps its cookies.
 type Visitor struct {
 	name    string // of the framework
 	page    string
 	browser http.Client
-	tabs    sync.WaitGroup
-	close   context.CancelFunc // the tabs
 
-	mu      sync.Mutex
-	visits  int // pages that showed the user
-	logouts int // pages that asked for a login
-	failed  []error
-	longest time.Duration // that a page took
+	mu     sync.Mutex
+	counts map[int]bool // that pages have shown
+	tally  Tally
 }
 
-// LogIn waits until an application serves, and logs in. Stay and Leave come next.
+// Tally is what visitors have seen.
+type Tally struct {
+	Served    int // pages that showed the user
+	Anonymous int // pages that asked for a login
+	Unsaved   int // served pages whose change to the session was lost, so that another showed the same count
+	Failed    []error
+}
+
+// Add adds another tally to t.
+func (t *Tally) Add(other Tally) {
+	t.Served += other.Served
+	t.Anonymous += other.Anonymous
+	t.Unsaved += other.Unsaved
+	t.Failed = append(t.Failed, other.Failed...)
+}
+
+// LogIn waits until an application serves, and logs in.
 func LogIn(t *testing.T, name string, port int) *Visitor {
 	t.Helper()
 	jar, err := cookiejar.New(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := &Visitor{name: name, page: fmt.Sprintf("http://127.0.0.1:%d/", port)}
-	v.browser = http.Client{Jar: jar, Timeout: 30 * time.Second}
+	v := &Visitor{name: name, page: fmt.Sprintf("http://127.0.0.1:%d/", port), counts: map[int]bool{}}
+	// On a connection that it has used before, net/http would repeat a failed request and so hide the failure.
+	v.browser = http.Client{Jar: jar, Timeout: wait.Patience, Transport: &http.Transport{DisableKeepAlives: true}}
 	var reply string
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+	wait.Until(t, name+" to listen", func() bool {
 		reply, err = body(v.browser.PostForm(v.page, url.Values{"user": {"ada"}, "password": {"secret"}}))
-		if !errors.Is(err, syscall.ECONNREFUSED) {
-			break
-		}
-	}
+		return !errors.Is(err, syscall.ECONNREFUSED)
+	})
 	if err != nil || reply != "welcome" {
 		t.Fatalf("%s: nobody can log in: %q, %v", name, reply, err)
 	}
 	return v
 }
 
-// Stay loads the page again and again, in some tabs of the browser at the same time.
-func (v *Visitor) Stay(t *testing.T, tabs int) {
-	ctx, cancel := context.WithCancel(t.Context())
-	v.close = cancel
-	for range tabs {
-		v.tabs.Go(func() {
-			for ctx.Err() == nil {
-				v.visit()
-				time.Sleep(20 * time.Millisecond)
-			}
-		})
+// Stay visits again and again until ctx ends. Concurrent calls are tabs of one browser.
+func (v *Visitor) Stay(ctx context.Context) {
+	for ctx.Err() == nil {
+		v.Visit()
+		time.Sleep(250 * time.Millisecond)
 	}
 }
 
 // Load returns the page as the visitor sees it.
-func (v *Visitor) Load() (string, error) { return body(v.browser.Get(v.page)) }
+func (v *Visitor) Load() (string, error) { return v.Get("") }
+
+// Get returns another page of the application. The path has no leading slash.
+func (v *Visitor) Get(path string) (string, error) { return body(v.browser.Get(v.page + path)) }
 
 // LogOut logs out, which only Express and Spring Boot offer.
 func (v *Visitor) LogOut(t *testing.T) {
@@ -76,62 +88,42 @@ func (v *Visitor) LogOut(t *testing.T) {
 	}
 }
 
-// visit loads the page once, and returns the count that it shows.
-func (v *Visitor) visit() (count int) {
-	asked := time.Now()
+// Visit loads the page once, and adds the outcome to the tally.
+func (v *Visitor) Visit() {
 	reply, err := v.Load()
+	count, malformed := strconv.Atoi(strings.TrimPrefix(reply, "ada "))
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.longest = max(v.longest, time.Since(asked))
 	switch {
+	case strings.HasSuffix(reply, "please log in"): // with any status, and after any warning
+		v.tally.Anonymous++
 	case err != nil:
-		v.failed = append(v.failed, err)
-	case reply == "please log in":
-		v.logouts++
+		v.tally.Failed = append(v.tally.Failed, err)
+	case malformed != nil:
+		v.tally.Failed = append(v.tally.Failed, fmt.Errorf("the page shows %.200q", reply))
 	default:
-		if _, err := fmt.Sscanf(reply, "ada %d", &count); err != nil {
-			v.failed = append(v.failed, fmt.Errorf("the page shows %.200q", reply))
-			break
+		v.tally.Served++
+		if v.counts[count] {
+			v.tally.Unsaved++
 		}
-		v.visits++
+		v.counts[count] = true
 	}
-	return count
 }
 
-// requests returns how many pages the visitor has asked for.
-func (v *Visitor) requests() int {
+// Answered returns how many pages of the present tally did not fail.
+func (v *Visitor) Answered() int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.visits + v.logouts + len(v.failed)
+	return v.tally.Served + v.tally.Anonymous
 }
 
-// goOn returns when each visitor has loaded some more pages.
-func goOn(t *testing.T, visitors []*Visitor) {
-	t.Helper()
-	const pages = 10
-	deadline := time.Now().Add(time.Minute)
-	for _, v := range visitors {
-		for before := v.requests(); v.requests() < before+pages; time.Sleep(time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("%s has loaded only %d pages in a minute", v.name, v.requests()-before)
-			}
-		}
-	}
-}
-
-// Leave closes the tabs. There must have been no error and no logout, and the session must have
-// counted each visit once.
-func (v *Visitor) Leave(t *testing.T) {
-	t.Helper()
-	v.close()
-	v.tabs.Wait()
-	last := v.visit()
-	lost := v.visits - last
-	t.Logf("%-8s %5d visits, %d errors, %d logouts, %d lost counts; the longest visit took %v", v.name+":", v.visits,
-		len(v.failed), v.logouts, lost, v.longest.Round(time.Millisecond))
-	if len(v.failed) > 0 || v.logouts > 0 || lost != 0 {
-		t.Errorf("%s: its user must not notice that nodes die; first errors: %v", v.name, v.failed[:min(3, len(v.failed))])
-	}
+// TakeTally returns the tally and begins a new one.
+func (v *Visitor) TakeTally() Tally {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	tally := v.tally
+	v.tally = Tally{}
+	return tally
 }
 
 // body returns the body of a response with status 200.

@@ -1,18 +1,18 @@
 """The settings of a login with Django."""
-import django
-
 SECRET_KEY = 'of the tests'
-DEBUG = True
+ALLOWED_HOSTS = ['127.0.0.1']
 ROOT_URLCONF = 'urls'
 MIDDLEWARE = ['django.contrib.sessions.middleware.SessionMiddleware']
-
-CACHES = {
-    'default': {
-        'BACKEND': 'django.core.cache.backends.redis.RedisCache',
-        'LOCATION': 'redis://127.0.0.1:6379?socket_timeout=12',
-    },
+LOGGING = {
+    'version': 1,
+    'handlers': {'stderr': {'class': 'logging.StreamHandler'}},
+    'loggers': {'django.request': {'handlers': ['stderr']}},
 }
-SESSION_ENGINE = 'django.contrib.sessions.backends.cache'
 
-if django.VERSION < (4, 0):  # It has no backend for Redis of its own.
-    CACHES['default']['BACKEND'] = 'django_redis.cache.RedisCache'
+AGENT = 'redis://127.0.0.1:6379?socket_timeout=12'
+CACHES = {
+    'default': {'BACKEND': 'stores.PrefixCache', 'LOCATION': AGENT, 'KEY_PREFIX': 'cache'},
+    'sessions': {'BACKEND': 'django.core.cache.backends.redis.RedisCache', 'LOCATION': AGENT},
+}
+SESSION_ENGINE = 'stores'
+SESSION_CACHE_ALIAS = 'sessions'

@@ -1,4 +1,9 @@
-"""A login with Django."""
+"""A login with Django. With $ASYNC, an asynchronous view loads the session."""
+import os
+
+from asgiref.sync import sync_to_async
+from django.contrib.auth import SESSION_KEY
+from django.core.cache import cache
 from django.http import HttpResponse
 from django.urls import path
 
@@ -7,12 +12,26 @@ def home(request):
     session = request.session
     if request.method == 'POST':
         session.cycle_key()
-        session.update({'user': request.POST['user'], 'visits': 0})
+        session.update({SESSION_KEY: request.POST['user'], 'visits': 0})
         return HttpResponse('welcome')
-    if 'user' not in session:
+    if SESSION_KEY not in session:
         return HttpResponse('please log in')
     session['visits'] += 1
-    return HttpResponse(f"{session['user']} {session['visits']}")
+    return HttpResponse(f"{session[SESSION_KEY]} {session['visits']}")
 
 
-urlpatterns = [path('', home)]
+async def async_home(request):
+    await request.session.aget(SESSION_KEY)
+    return await sync_to_async(home)(request)
+
+
+def cached(request):
+    return HttpResponse(cache.get_or_set('word', request.GET['word']))
+
+
+def clear(request):
+    cache.clear()
+    return HttpResponse('cleared')
+
+
+urlpatterns = [path('', async_home if 'ASYNC' in os.environ else home), path('cached', cached), path('clear', clear)]

@@ -7,7 +7,7 @@ import { createClient } from 'redis'
 const secret = 'of the tests'
 const app = express()
 
-const client = createClient({ url: 'redis://127.0.0.1:6379' })
+const client = createClient({ url: 'redis://127.0.0.1:6379', commandOptions: { timeout: 12_000 } })
 client.on('error', (err) => console.error('redis:', err.message))
 await client.connect()
 

@@ -8,12 +8,11 @@ class App < Rails::Application
   config.hosts.clear
   config.logger = Logger.new($stderr, level: :warn)
 
-  config.cache_store = :redis_cache_store, {
-    url: 'redis://127.0.0.1:6379',
-    read_timeout: 12,
-    error_handler: ->(exception:, **) { raise exception },
-  }
-  config.session_store :cache_store, expire_after: 1.day
+  agent = { url: 'redis://127.0.0.1:6379', read_timeout: 12, reconnect_attempts: 0 }
+  fail_page = ->(exception:, **) { raise Exception, exception.message }
+  sessions = ActiveSupport::Cache.lookup_store(:redis_cache_store, **agent, error_handler: fail_page)
+  config.session_store :cache_store, cache: sessions, expire_after: 1.day
+  config.cache_store = :redis_cache_store, { **agent, namespace: 'cache' }
 end
 
 class HomeController < ActionController::Base
@@ -29,11 +28,22 @@ class HomeController < ActionController::Base
     session[:visits] += 1
     render plain: "#{session[:user]} #{session[:visits]}"
   end
+
+  def cached
+    render plain: Rails.cache.fetch('word') { params[:word] }
+  end
+
+  def clear
+    Rails.cache.clear
+    render plain: 'cleared'
+  end
 end
 
 App.initialize!
 App.routes.draw do
   post '/' => 'home#login'
   get '/' => 'home#show'
+  get '/cached' => 'home#cached'
+  get '/clear' => 'home#clear'
 end
 run App

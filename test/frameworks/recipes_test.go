@@ -1,0 +1,142 @@
+//go:build long
+
+package frameworks
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"holdfast/test/internal/suite"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
+)
+
+// recipe is an application in test/internal/frameworks that has the lines of a section of docs/guide/frameworks.md.
+//
+//	POST /              logs in a user: "welcome"
+//	GET /               counts the visit in the session: "ada 7", or "please log in"
+//	GET /cached?word=x  shows the word in the framework's cache, which is x if there was none
+//	GET /clear          clears that cache: "cleared"
+type recipe struct {
+	name   string // its section, and after a comma its variant
+	run    string // starts it at 127.0.0.1:$PORT
+	needs  string // a directory that scripts/deps fills, for which run has $INSTALLED
+	prefix string // of its session keys; a recipe that changed it would log out the users of those who adopt it
+	locks  bool   // its sessions, so that two tabs lose no count
+	caches bool
+}
+
+const (
+	php          = "PHP_CLI_SERVER_WORKERS=8 php -q -d display_errors=0 -d log_errors=1 -d error_log=/dev/stderr -S 127.0.0.1:$PORT "
+	django       = "PYTHONPATH=$INSTALLED python3 -m django runserver --noreload --settings settings $PORT"
+	djangoPrefix = ":1:django.contrib.sessions.cache"
+	indexed      = "Spring Boot, indexed"
+)
+
+var recipes = []recipe{
+	{name: "Express", run: "node app.js", prefix: "sess:"},
+	{name: "PHP", run: php + "-c php.ini index.php", prefix: "PHPREDIS_SESSION:", locks: true},
+	{name: "PHP, phpredis 6 and strict mode", needs: "phpredis", prefix: "PHPREDIS_SESSION:", locks: true,
+		run: "PHP_INI_SCAN_DIR= " + php + "-c php.ini -d extension=$INSTALLED/redis.so -d session.use_strict_mode=1 index.php"},
+	{name: "Laravel", run: "env $(cat settings.env) " + php + "index.php", prefix: "laravel_database_laravel_cache:", caches: true},
+	{name: "Django", run: django, needs: "django", prefix: djangoPrefix, caches: true},
+	{name: "Django, async", run: "ASYNC=1 " + django, needs: "django", prefix: djangoPrefix},
+	{name: "Flask", run: "PYTHONPATH=$INSTALLED python3 -m flask run --port $PORT", needs: "flask", prefix: "session:", caches: true},
+	{name: "Rails", run: "rackup --quiet --env production --host 127.0.0.1 --port $PORT", prefix: "_session_id:2::", caches: true},
+	{name: "Spring Boot", prefix: "spring:session:sessions:", caches: true},
+	{name: indexed, run: "--spring.profiles.active=indexed", prefix: "indexed:session:sessions:"},
+	{name: "Go", run: "./app", prefix: "scs:session:"},
+}
+
+func (r recipe) section() string {
+	section, _, _ := strings.Cut(r.name, ",")
+	return section
+}
+
+// application is a recipe that runs.
+type application struct {
+	recipe
+	port  int
+	users []*suite.Visitor
+}
+
+// start runs the recipe with the store at an address, and logs in some users.
+func (r recipe) start(t *testing.T, store string, users int) *application {
+	t.Helper()
+	need.NodeModules(t, suite.ClientsDir())
+	need.Programs(t, "rackup")
+	need.Success(t, "php", "-r", "new Redis(); require 'Illuminate/autoload.php';")
+	run := r.run
+	if r.needs != "" {
+		run = strings.ReplaceAll(run, "$INSTALLED", suite.Installed(t, r.needs))
+	}
+	port, err := strconv.Atoi(suite.UnusedPort(t))
+	must(t, err)
+	suite.StartFramework(t, r.section(), run, port, store)
+	a := &application{recipe: r, port: port}
+	for range users {
+		a.users = append(a.users, a.logIn(t))
+	}
+	return a
+}
+
+func (a *application) logIn(t *testing.T) *suite.Visitor {
+	t.Helper()
+	return suite.LogIn(t, a.name, a.port)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// inGuide returns the first group of each match of a pattern in a section of docs/guide/frameworks.md. There must be one.
+func inGuide(t *testing.T, heading, pattern string) (found []string) {
+	t.Helper()
+	page, err := os.ReadFile(filepath.Join(harness.Root(), "docs", "guide", "frameworks.md"))
+	must(t, err)
+	_, section, _ := strings.Cut(string(page), "## "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n##")
+	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(section, -1) {
+		found = append(found, match[1])
+	}
+	if len(found) == 0 {
+		t.Fatalf("the section %s has nothing like %s", heading, pattern)
+	}
+	return found
+}
+
+// Each block of code in a recipe is in a file of its application, so that TestFrameworks runs what users copy.
+func TestFrameworkLines(t *testing.T) {
+	for _, r := range recipes {
+		for _, block := range inGuide(t, r.section(), "(?s)```\\w+\n(.*?)\n```") {
+			found := false
+			for _, file := range suite.FrameworkFiles(t, r.section()) {
+				found = found || hasLines(file, block)
+			}
+			if !found {
+				t.Errorf("%s: no file of the application has these lines in this order:\n%s", r.name, block)
+			}
+		}
+	}
+}
+
+// hasLines reports whether a file has the lines of a block in their order, with any indentation.
+func hasLines(file, block string) bool {
+	rest := strings.Split(file, "\n")
+	for line := range strings.SplitSeq(block, "\n") {
+		i := slices.IndexFunc(rest, func(l string) bool { return strings.TrimSpace(l) == strings.TrimSpace(line) })
+		if i < 0 {
+			return false
+		}
+		rest = rest[i+1:]
+	}
+	return true
+}

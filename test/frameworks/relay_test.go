@@ -1,0 +1,63 @@
+//go:build long
+
+package frameworks
+
+import (
+	"io"
+	"net"
+	"testing"
+
+	"holdfast/test/kit/harness"
+)
+
+// relay passes each connection on to one from dial, and returns its own address. If edit is not nil, it replaces each command,
+// or resets the connection by returning nil.
+func relay(t *testing.T, dial func() (net.Conn, error), edit func(command []string) []string) string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	t.Cleanup(func() { listener.Close() })
+	go func() {
+		for {
+			client, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			go passOn(client.(*net.TCPConn), dial, edit)
+		}
+	}()
+	return listener.Addr().String()
+}
+
+func passOn(client *net.TCPConn, dial func() (net.Conn, error), edit func([]string) []string) {
+	defer client.Close()
+	server, err := dial()
+	if err != nil {
+		return
+	}
+	defer server.Close()
+	go func() {
+		io.Copy(client, server)
+		client.Close()
+	}()
+	if edit == nil {
+		io.Copy(server, client)
+		return
+	}
+	requests := harness.NewConn(client)
+	for {
+		request, err := requests.Receive()
+		if err != nil {
+			return
+		}
+		var command []string
+		for _, argument := range request.([]any) {
+			command = append(command, argument.(string))
+		}
+		command = edit(command)
+		if command == nil {
+			client.SetLinger(0)
+			return
+		}
+		server.Write(harness.AppendCommand(nil, command...)) // After an error, the copy above closes the client.
+	}
+}

@@ -1,0 +1,39 @@
+"""A login with Flask-Session, and a cache with Flask-Caching."""
+from flask import Flask, request, session
+from flask_caching import Cache
+from flask_session import Session
+from redis import Redis
+
+app = Flask(__name__)
+
+AGENT = 'redis://127.0.0.1:6379?socket_timeout=12'
+app.config.update(SESSION_TYPE='redis', SESSION_REDIS=Redis.from_url(AGENT))
+Session(app)
+
+cache = Cache(app, config={'CACHE_TYPE': 'stores.PrefixCache', 'CACHE_REDIS_URL': AGENT, 'CACHE_KEY_PREFIX': 'flask_cache_'})
+
+
+@app.post('/')
+def login():
+    session.update(user=request.form['user'], visits=0)
+    return 'welcome'
+
+
+@app.get('/')
+def visit():
+    if 'user' not in session:
+        return 'please log in'
+    session['visits'] += 1
+    return f"{session['user']} {session['visits']}"
+
+
+@app.get('/cached')
+@cache.cached()
+def cached():
+    return request.args['word']
+
+
+@app.get('/clear')
+def clear():
+    cache.clear()
+    return 'cleared'
