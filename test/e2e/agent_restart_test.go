@@ -95,7 +95,7 @@ func (s *service) want(c *harness.Conn, command, prefix string) {
 		got = err
 	}
 	if !strings.HasPrefix(fmt.Sprint(got), prefix) {
-		s.t.Errorf("%s: got %v, want %s", command, got, prefix)
+		s.t.Fatalf("%s: got %v, want %s", command, got, prefix)
 	}
 }
 

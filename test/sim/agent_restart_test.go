@@ -29,7 +29,7 @@ func (s *street) countWithoutWaiting(key string) (stop func() time.Duration) {
 	var stopped atomic.Bool
 	sent := make(chan time.Time, 100_000)
 	go func() {
-		for !stopped.Load() {
+		for !stopped.Load() && !s.Failed() {
 			fmt.Fprintf(c.nc, "INCR %s\r\nGET %[1]s\r\n", key)
 			sent <- time.Now()
 			time.Sleep(7 * time.Millisecond)
@@ -41,6 +41,9 @@ func (s *street) countWithoutWaiting(key string) (stop func() time.Duration) {
 		var longest time.Duration
 		count := 0
 		for at := range sent {
+			if s.Failed() {
+				break
+			}
 			count++
 			for range 2 {
 				if got, err := c.within(time.Minute); got != fmt.Sprint(count) {
