@@ -20,11 +20,30 @@ func TestSessionsInClusterMode(t *testing.T) {
 	t.Run("agent", func(t *testing.T) { keepSessions(t, atAgent(t, emulated...)) })
 }
 
+// expireCommands keeps Lettuce from sending a save that has timed out when its node returns: see docs/guide/connect.md.
+const expireCommands = `package app;
+
+import io.lettuce.core.ClientOptions;
+import io.lettuce.core.TimeoutOptions;
+import java.time.Duration;
+import org.springframework.boot.data.redis.autoconfigure.LettuceClientOptionsBuilderCustomizer;
+import org.springframework.stereotype.Component;
+
+@Component
+class Expiry implements LettuceClientOptionsBuilderCustomizer {
+    @Override
+    public void customize(ClientOptions.Builder options) {
+        options.timeoutOptions(TimeoutOptions.enabled(Duration.ofMillis(1500)));
+    }
+}
+`
+
 func keepSessions(t *testing.T, s site) {
 	spring := suite.FrameworkFiles(t, "Spring Boot")
 	settings := "spring.data.redis.cluster.nodes=" + strings.Join(s.addrs, ",") + "\nspring.data.redis.password=" + password
 	if s.agent == nil { // or Lettuce waits a minute for a dead node
 		settings += "\nspring.data.redis.timeout=2s\nspring.data.redis.lettuce.cluster.refresh.period=1s"
+		spring["Expiry.java"] = expireCommands
 	}
 	replace(t, spring, "application.properties", "spring.data.redis.host=127.0.0.1\nspring.data.redis.port=6379", settings)
 	express := suite.FrameworkFiles(t, "Express")
