@@ -105,7 +105,7 @@ func TestLossOfTheWholeSite(t *testing.T) {
 	c, _, _ := clusterWithS3(t, "--backup-to", "s3://bucket/shop", "--backup-log-every", interval.String(), "--snapshot-bytes", "16mb")
 	check(t, c.Start())
 	suite.MustDo(t, c.Nodes[0], "POLICY", "PRESET", "express")
-	v := startVisitors(t, suite.StartAgent(t, c, 0).Addr, suite.StartAgent(t, c, 1).Addr)
+	v := startVisitors(t, suite.StartAgent(t, c, 2).Addr, suite.StartAgent(t, c, 1).Addr)
 	for range 2 {
 		awaitArchive(t, c)
 		leader, err := c.Leader()
@@ -150,7 +150,7 @@ func TestFlushIsUndoneUnderLoad(t *testing.T) {
 	check(t, c.Start())
 	first := c.Nodes[0]
 	fillSessions(t, first, 20_000)
-	v := startVisitors(t, suite.StartAgent(t, c, 0).Addr)
+	v := startVisitors(t, suite.StartAgent(t, c, 2).Addr)
 	awaitArchive(t, c)
 	began := time.Now()
 	suite.MustDo(t, first, "FLUSHALL")

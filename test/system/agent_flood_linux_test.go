@@ -42,7 +42,7 @@ func TestFloodedAgentFitsContainer(t *testing.T) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
-	agent, err := c.StartAgentOf(start, 0)
+	agent, err := c.StartAgentOf(start, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
