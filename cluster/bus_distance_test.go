@@ -194,7 +194,7 @@ func testOverlapUnderFaults(t *testing.T) {
 	}
 	faults = append(faults, faults...)
 	dice.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
-	faults = append(faults, func(int) { c.lan.Level(100 * time.Microsecond) })
+	faults = append(faults, func(int) { c.lan.Level(40 * time.Microsecond) })
 	var mu sync.Mutex
 	replies := map[string]bool{}
 	for _, fault := range faults {
@@ -220,8 +220,8 @@ func testOverlapUnderFaults(t *testing.T) {
 	}
 	c.same()
 	for i, n := range c.nodes {
-		if n.distance.Overlap() != 1 {
-			t.Errorf("n%d overlaps %d messages on a short way", i+1, n.distance.Overlap())
+		if plan := n.distance.Plan(); plan.Distant {
+			t.Errorf("n%d overlaps messages on a short way: %+v", i+1, plan)
 		}
 	}
 }

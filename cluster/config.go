@@ -177,6 +177,10 @@ type Config struct {
 	// leader that is merely busy from counting as slow. Calls do not overlap. Default: nil, which stands for 0.
 	ProcessorUse func() float64
 
+	// Wakeups returns how often this process's threads have got a processor since the last call, and how long they have used it and
+	// waited for it in all. That decides how many messages overlap. If it is nil or counts none, a usual machine is assumed.
+	Wakeups func() (count int, run, wait time.Duration)
+
 	// Restoring is called before the node restores a snapshot. The function that it returns is
 	// called afterwards. Default: both do nothing.
 	Restoring func() (ended func())

@@ -82,7 +82,9 @@ func (n *Node) wireReplication(socket net.Listener) {
 	n.peers = bus.NewPeers(bus.PeersDeps{Env: n.env, Bus: n.bus})
 	n.group = consensus.New(consensus.Deps{Env: n.env, Dir: n.dir})
 	n.leader = route.NewLeader(route.LeaderDeps{Env: n.env, Bus: n.bus, Peers: n.peers})
-	n.distance = route.NewDistance(route.DistanceDeps{Env: n.env, Peers: n.peers, Group: n.group, Leader: n.leader})
+	n.distance = route.NewDistance(route.DistanceDeps{
+		Env: n.env, Peers: n.peers, Group: n.group, Leader: n.leader, OwnWrite: n.dir.Health.TypicalWrite, Wakeups: n.config.Wakeups,
+	})
 	n.replica = replica.New(replica.Deps{Env: n.env, Dir: n.dir, Leader: n.leader, Machine: n.machine})
 	n.versions = version.New(version.Deps{
 		Env: n.env, Dir: n.dir, Peers: n.peers, Group: n.group, Machine: n.machine,

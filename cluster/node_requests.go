@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"holdfast/cluster/outbox"
 	"holdfast/cluster/status"
 	"holdfast/fsm"
+	"holdfast/internal/overlap"
 )
 
 // Committed returns the index of an entry that is committed, or 0. See [readindex.Index.Committed].
@@ -25,8 +25,13 @@ func (n *Node) ReadIndexed(ctx context.Context, calls []fsm.Call, limit int) ([]
 
 // Overlaps returns the round trip that commands depend on, and whether a connection should have several batches on their way.
 func (n *Node) Overlaps() (time.Duration, bool) {
-	trip := n.distance.RoundTrip()
-	return trip, outbox.Overlap(trip) > 1 && n.machine.Version() >= fsm.VersionChains
+	plan, chains := n.OverlapPlan()
+	return plan.Trip, plan.Distant && chains
+}
+
+// OverlapPlan returns how much overlaps at present, and whether the cluster version has chains.
+func (n *Node) OverlapPlan() (plan overlap.Plan, chains bool) {
+	return n.distance.Plan(), n.machine.Version() >= fsm.VersionChains
 }
 
 // Chain returns [outbox.Chain.Send] of a new chain. Overlaps must have returned true.

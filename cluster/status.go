@@ -82,7 +82,8 @@ func (n *Node) Membership() status.Status {
 	s.Version = n.versions.Reached()
 	s.MaxStaged = n.machine.MaxStaged()
 	s.LeftBehind = n.standings.LeftBehind()
-	s.RoundTrip = n.distance.RoundTrip()
+	s.Overlap = n.distance.Plan()
+	s.RoundTrip = s.Overlap.Trip
 	for _, server := range n.group.Members() {
 		m := n.memberStatus(server)
 		m.Leader = m.ID == leader

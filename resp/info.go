@@ -331,6 +331,7 @@ func infoRaft(s *Server, status *Status, add adder) {
 		add("raft_"+n.Name, int64(n.Value))
 	}
 	add("raft_round_trip_usec", status.RoundTrip.Microseconds())
+	add("raft_overlap", status.Overlap.Mode())
 	disk := "ok"
 	if status.DiskErr != nil {
 		disk = status.DiskErr.Error()

@@ -22,7 +22,8 @@ func (c *conn) startBatch() {
 	c.profile.lastRow.Store(b.rows[len(b.rows)-1])
 	store, overlaps := c.login.store.(overlapper)
 	if overlaps {
-		c.habits.trip, overlaps = store.Overlaps()
+		c.habits.plan, overlaps = store.OverlapPlan()
+		overlaps = overlaps && c.habits.plan.Distant
 	}
 	follows := !c.flights.empty()
 	if overlaps && c.launch(store, b) {

@@ -1,16 +1,18 @@
 package resp
 
 import (
+	"math"
 	"math/bits"
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/overlap"
 )
 
 // habits has what a client has lately done, which decides whether its batches overlap. A connection of a pool waits for each reply,
 // so it never looks shared, and keeps the touches and reads that need no log.
 type habits struct {
-	trip time.Duration // of the latest batch's way; 0 if the Store does not tell
+	plan overlap.Plan // of the latest batch's way; zero if the Store does not tell
 
 	// Each has a bit for each of the last batches, the lowest for the latest.
 	overlaps uint32 // it has overlapped another, or had to wait for that
@@ -18,6 +20,12 @@ type habits struct {
 	writes   uint64 // it had a write, other than such a command that only sets a TTL
 
 	lastWrite time.Time // of the latest batch in writes
+
+	// These are rates in a second, as moving averages up to lastBatch.
+	commands  float64
+	saves     float64 // writes that no touch policy would keep out of the log
+	lastBatch time.Time
+	extends   bool // the client touches by commands such as EXPIRE, so it stores a value only if that has changed
 
 	// Where flights keep turning back, as with long values, each attempt would only waste a round trip.
 	landed int // flights since one has turned back
@@ -40,6 +48,8 @@ func (h *habits) noteOverlap(overlapped bool) {
 // noteBatch takes the prefixes that have a touch policy.
 func (h *habits) noteBatch(b *batch, touched fsm.Prefixes) {
 	h.paused = max(h.paused-1, 0)
+	h.ageRates()
+	h.commands += float64(len(b.rows)) / rateMemory.Seconds()
 	h.touches <<= 1
 	h.writes <<= 1
 	for i, r := range b.requests() {
@@ -53,11 +63,27 @@ func (h *habits) noteBatch(b *batch, touched fsm.Prefixes) {
 		storesValue := b.rows[i].Flags&fsm.DenyOOM != 0
 		if !touch || storesValue {
 			h.writes |= 1
+		} else {
+			h.extends = true
+		}
+		if !touch || storesValue && h.extends {
+			h.saves += 1 / rateMemory.Seconds()
 		}
 	}
 	if h.writes&1 != 0 {
-		h.lastWrite = time.Now()
+		h.lastWrite = h.lastBatch
 	}
+}
+
+// rateMemory is the time constant of the rates.
+const rateMemory = 200 * time.Millisecond
+
+func (h *habits) ageRates() {
+	now := time.Now()
+	left := math.Exp(-float64(now.Sub(h.lastBatch)) / float64(rateMemory))
+	h.commands *= left
+	h.saves *= left
+	h.lastBatch = now
 }
 
 func (h *habits) noteTurnedBack() {
@@ -75,12 +101,9 @@ func (h *habits) isShared() bool { return h.overlaps != 0 && h.paused == 0 }
 // isBusy reports whether so many batches overlap that waiting for each other would cost more than a way through the log.
 func (h *habits) isBusy() bool { return bits.OnesCount32(h.overlaps) >= 16 }
 
-// longTrip is where waiting for other batches begins to cost more than a log entry does, with its spacing and its fsync.
-const longTrip = 4 * time.Millisecond
-
 // prefersTouches reports whether the client is better off with its touch policy, which a chain bypasses.
 func (h *habits) prefersTouches() bool {
-	chainIsFaster := h.trip >= longTrip && h.isBusy() && h.expectsWrite()
+	chainIsFaster := h.plan.LogIsFaster(h.commands, h.saves) && h.isBusy() && h.expectsWrite()
 	return h.touches != 0 && !chainIsFaster
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/overlap"
 	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
 )
@@ -36,7 +37,9 @@ func newFlightStore() *flightStore {
 	}
 }
 
-func (s *flightStore) Overlaps() (time.Duration, bool) { return testTrip, true }
+func (s *flightStore) OverlapPlan() (overlap.Plan, bool) {
+	return overlap.Plan{}.Next(overlap.Path{Trip: testTrip}), true
+}
 
 func (s *flightStore) ReadIndexed(_ context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, uint64, error) {
 	time.Sleep(s.delay(s.flights.Add(1))) // wall time: a flightStore is used only in bubbles

@@ -3,10 +3,10 @@ package resp
 import (
 	"context"
 	"io"
-	"time"
 
 	"holdfast/cluster/status"
 	"holdfast/fsm"
+	"holdfast/internal/overlap"
 )
 
 // Store is the replicated keyspace, as far as connections need it. It is safe for concurrent
@@ -61,8 +61,8 @@ type Store interface {
 
 // overlapper is a Store at which a connection can have several batches on their way: see flights.
 type overlapper interface {
-	// Overlaps reports whether that is possible at present, and the way so long that it pays.
-	Overlaps() (roundTrip time.Duration, ok bool)
+	// OverlapPlan returns how much overlaps at present, and whether chains are possible.
+	OverlapPlan() (plan overlap.Plan, chains bool)
 
 	// ReadIndexed is Read, and also returns the index of the state that the commands have seen, or 0 if that is unknown.
 	ReadIndexed(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, uint64, error)

@@ -9,12 +9,9 @@ import (
 	"holdfast/fsm"
 )
 
-// distantTrip is longer than a round trip within a zone. Below it, early replies measured slower: the client's next commands then
-// arrive in two parts, and each takes a round trip.
-const distantTrip = 750 * time.Microsecond
-
 // answerLocalTouches answers the touches at the beginning of the rest of the batch from the reads before them, and reports
-// whether there were any. On a long way, the replies leave without waiting for the commands behind them.
+// whether there were any. On a long way, the replies leave without waiting for the commands behind them. On a short one that is slower,
+// because the client's next commands then arrive in two parts, and each takes a round trip.
 func (c *conn) answerLocalTouches(b *batch, group []fsm.Request) bool {
 	if !c.server.grants.On() {
 		return false
@@ -26,7 +23,7 @@ func (c *conn) answerLocalTouches(b *batch, group []fsm.Request) bool {
 	}
 	c.server.stats.localTouches.Add(int64(len(replies)))
 	c.answerBatch(b, len(replies), replies, nil, time.Since(start))
-	if b.replied < len(b.rows) && c.habits.trip > distantTrip && !c.isClosing() {
+	if b.replied < len(b.rows) && c.habits.plan.Distant && !c.isClosing() {
 		c.out.flush()
 	}
 	return true

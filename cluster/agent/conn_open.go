@@ -15,6 +15,7 @@ import (
 	"holdfast/fsm/wire"
 	"holdfast/internal/errcode"
 	"holdfast/internal/infotext"
+	"holdfast/internal/overlap"
 )
 
 // welcome is what a node says of itself and of the user: see agentOpen in package resp.
@@ -36,7 +37,7 @@ type welcome struct {
 
 	maxMessage int               // bytes; 0 if the node is too old to say it
 	settings   map[string]string // that the agent applies to its own clients
-	onward     time.Duration     // see status.Status.RoundTrip
+	onward     overlap.Plan      // the node's own
 
 	roundTrip time.Duration // how long the agent has waited for this
 }
@@ -225,11 +226,21 @@ func readWelcome(answer []byte) (w welcome, err error) {
 			w.settings[name] = d.String()
 		}
 	}
+	path := overlap.Path{Wakeup: overlap.UsualWakeup()}
 	if d.Left() > 0 {
-		w.onward = time.Duration(d.Uint()) * time.Microsecond
+		path.Trip = time.Duration(d.Uint()) * time.Microsecond
 	}
 	if d.Left() > 0 {
 		w.clusterVersion = fsm.Version(d.Uint())
+	}
+	w.onward = overlap.Plan{}.Next(path) // release 0.3.0 tells no more than its round trip
+	if d.Left() > 0 {
+		w.onward.Distant = d.Bool()
+		w.onward.Pipelined = d.Bool()
+		w.onward.Rate = float64(d.Uint())
+		w.onward.Fsync = time.Duration(d.Uint())
+		w.onward.Wakeup.Run = time.Duration(d.Uint())
+		w.onward.Wakeup.Wait = time.Duration(d.Uint())
 	}
 	if d.Err != nil {
 		return w, d.Err

@@ -8,6 +8,7 @@ import (
 
 	"holdfast/fsm/wire"
 	"holdfast/internal/ctxtime"
+	"holdfast/internal/overlap"
 )
 
 // A distance is the shortest of several round trips, because load at either end only ever adds to a round trip.
@@ -20,6 +21,22 @@ const (
 func (s *nodes) distance() time.Duration {
 	n, _ := s.state()
 	return n.distance()
+}
+
+// plan returns the overlap rule's plan for the longer of the ways to the node and from there onwards, since their sum would make two
+// short ways a long one. The costs are the node's, which does most of the work.
+func (s *nodes) plan() overlap.Plan {
+	toNode := s.distance()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	plan := s.said.onward
+	path := plan.Path
+	path.Trip = toNode / 2 // on loopback, the monitor's few and long exchanges take twice as long as a node's shortest
+	s.toNode = s.toNode.Next(path)
+	plan.Trip = max(plan.Trip, toNode)
+	plan.Distant = plan.Distant || s.toNode.Distant
+	plan.Pipelined = plan.Pipelined || s.toNode.Pipelined
+	return plan
 }
 
 func (n *node) distance() time.Duration {
@@ -108,8 +125,8 @@ func (n *node) distanceReport() []string {
 	return ping(n.distance())
 }
 
-// slack is by how much two measurements of a distance may differ. Twice that is less than the millisecond between close zones.
-func slack(distance time.Duration) time.Duration { return 250*time.Microsecond + distance/8 }
+// slack is by how much two measurements of a distance may differ. Twice that is less than the 0.3 ms between close zones.
+func slack(distance time.Duration) time.Duration { return 75*time.Microsecond + distance/8 }
 
 // ties reports whether a node is about as near as another, or nearer.
 func ties(distance, other time.Duration) bool { return distance <= other+slack(other) }

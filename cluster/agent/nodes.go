@@ -13,6 +13,7 @@ import (
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/status"
 	"holdfast/fsm"
+	"holdfast/internal/overlap"
 )
 
 const (
@@ -41,6 +42,7 @@ type nodes struct {
 
 	mu        sync.Mutex
 	said      welcome              // what a node has said last
+	toNode    overlap.Plan         // the last one for the way to the node: see plan
 	current   *node                // nil while there is none
 	left      int64                // how many nodes it has left by a failover
 	moves     int64                // and how many for a better one

@@ -8,6 +8,7 @@ import (
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/status"
 	"holdfast/fsm"
+	"holdfast/internal/overlap"
 )
 
 // User is the keyspace with the rights of one user. Its methods are those of resp.Upstream. Each returns when its context ends,
@@ -42,12 +43,13 @@ func newUser(a *Agent, who credentials) *User {
 	u := &User{agent: a, credentials: who, secret: newSecret(), wakeKeeper: make(chan struct{}, 1)}
 	u.ctx, u.cancel = context.WithCancel(a.ctx)
 	u.writes.wake = make(chan struct{}, 1)
-	u.writes.landed = make(chan struct{}, outbox.MaxWindow)
+	u.writes.landed = make(chan struct{}, overlap.MaxWrites)
 	u.outbox = outbox.New(a.config.Timeout, a.config.MaxBytes, func() { notify(u.writes.wake) })
-	readers := func() int { return max(readLanes, a.overlap()) }
+	window := func() int { return a.nodes.plan().Reads() }
+	readers := func() int { return max(readLanes, window()) }
 	u.reads = lanes{user: u, most: readers, send: u.sendReads}
 	u.touches = lanes{user: u, most: readers, send: u.sendTouches}
-	u.logins = lanes{user: u, most: a.overlap, send: u.sendLogins}
+	u.logins = lanes{user: u, most: window, send: u.sendLogins}
 	u.publishes = publishes{lanes: lanes{user: u, most: func() int { return 1 }, send: u.sendPublishes}, secret: newSecret()}
 	u.events = events{wake: make(chan struct{}, 1), wanted: map[Subscription]int{}, ended: map[Subscription]error{}}
 	u.blocking = blocking{wake: make(chan struct{}, 1), clients: map[uint64]context.CancelCauseFunc{}}

@@ -31,18 +31,7 @@ type writes struct {
 	flying       int    // batches in the background, as far as landed has been read
 }
 
-// overlap returns how many messages of one kind a user may have on their way.
-func (a *Agent) overlap() int { return outbox.Overlap(a.roundTrip()) }
-
-// roundTrip returns the longer of the ways to the node and from there onwards.
-func (a *Agent) roundTrip() time.Duration {
-	toNode := a.nodes.distance()
-	a.nodes.mu.Lock()
-	defer a.nodes.mu.Unlock()
-	return max(toNode, a.nodes.said.onward) // their sum would make two short ways a long one
-}
-
-// sendWrites sends what is in the outbox. As at a node, batches overlap only if their way is long.
+// sendWrites sends what is in the outbox. As at a node, batches overlap only if the overlap rule says so.
 func (u *User) sendWrites() {
 	w := &u.writes
 	var memory []byte
@@ -68,10 +57,8 @@ func (u *User) sendWrites() {
 				u.register()
 				continue
 			}
-			overlap := u.agent.overlap()
-			if overlap == 1 {
-				delay.Wait(u.outbox.WakeAt, w.wake)
-			}
+			limit := u.agent.nodes.plan().Batches()
+			delay.WaitAtMost(limit.Linger, u.outbox.WakeAt, w.wake)
 			c := u.connForWrites()
 			if c == nil {
 				continue
@@ -83,7 +70,7 @@ func (u *User) sendWrites() {
 			}
 			e := wire.Encoder{Buf: u.identity()}
 			fsm.AppendAgentGroup(&e, b.Again, b.Section)
-			if room := b.Room(outbox.Window(overlap)); room > 0 {
+			if room := b.Room(limit.Window); room > 0 {
 				w.flying++
 				u.agent.wg.Go(func() {
 					u.send(c, b, e.Buf)
@@ -98,7 +85,7 @@ func (u *User) sendWrites() {
 			ran := u.send(c, b, e.Buf)
 			waiting := u.outbox.WakeAt(1)
 			if ran && !isSaturated(b, waiting) {
-				delay.Answered(b.Groups()+waiting, start)
+				delay.Answered(b.Senders()+waiting, start)
 			}
 		}
 	}

@@ -15,10 +15,14 @@ type Batch struct {
 	ReplyBytes int               // expected
 	Again      bool              // some of the requests were in another batch before
 	numbers    []span            // of the requests, in their order
+	senders    int
 }
 
 // Groups returns how many groups the batch has.
 func (b *Batch) Groups() int { return len(b.numbers) }
+
+// Senders returns how many connections wait for the batch. A chain counts once, however many groups it has there.
+func (b *Batch) Senders() int { return b.senders }
 
 // Numbers returns those of the requests in a batch from Take, in their order.
 func (b *Batch) Numbers() []uint64 {
@@ -92,6 +96,9 @@ func (o *Outbox) Take(max int, memory *[]byte) (b Batch) {
 		b.Count += g.count
 		b.numbers = append(b.numbers, g.span)
 		b.ReplyBytes += g.replyBytes
+		if g.chain == nil || g == g.chain.groups[len(g.chain.groups)-1] {
+			b.senders++
+		}
 		g.batch = o.lastBatch
 		b.Again = b.Again || g.sent > 0
 		g.sent++

@@ -1,6 +1,9 @@
 package outbox
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // Delay decides how long requests wait for others, to share a log entry with them. Clients
 // that have just been answered are likely to send again at once. One entry for all of them costs
@@ -25,11 +28,16 @@ func (d *Delay) Answered(senders int, start time.Time) {
 // Wait returns when it is time to send. waiting returns how many senders wait, and has wake
 // signalled as soon as they are count.
 func (d *Delay) Wait(waiting func(count int) int, wake <-chan struct{}) {
-	const limit = 2 // times took
+	d.WaitAtMost(math.MaxInt64, waiting, wake)
+}
+
+// WaitAtMost is Wait with a bound on the time since the first sender was back.
+func (d *Delay) WaitAtMost(longest time.Duration, waiting func(count int) int, wake <-chan struct{}) {
+	longest = min(longest, 2*d.took)
 	if d.senders <= 1 {
 		return // there are no others to wait for
 	}
-	for before := -1; time.Since(d.at) < limit*d.took; {
+	for before := -1; time.Since(d.at) < longest; {
 		now := waiting(d.senders)
 		if now >= d.senders || now == before {
 			return
@@ -38,7 +46,7 @@ func (d *Delay) Wait(waiting func(count int) int, wake <-chan struct{}) {
 			d.at, d.back = time.Now(), true
 		}
 		before = now
-		timer := time.NewTimer(d.patience())
+		timer := time.NewTimer(min(d.patience(), longest-time.Since(d.at)))
 		select {
 		case <-wake: // enough senders wait, or another node has sent
 			before = -1

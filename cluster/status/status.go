@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/overlap"
 )
 
 // Status is the state of the cluster as one node sees it.
@@ -36,6 +37,7 @@ type Status struct {
 	DiskErr         error         // why this node's disk does not let it lead, or nil
 	LeftBehind      bool          // the cluster moves on without this node, whose copy thus vouches for nothing
 	RoundTrip       time.Duration // the round trip to the leader, or from there to the nearest quorum; 0 if unknown
+	Overlap         overlap.Plan  // how much overlaps on that way
 	LastSave        time.Time     // when the newest snapshot was written; zero without one
 	Saving          bool          // a snapshot is being written
 	LastSaveErr     error         // why the last snapshot failed, or nil

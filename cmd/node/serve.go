@@ -65,6 +65,7 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 	fitDescriptors(&setup.resp, files, log)
 	setup.cluster.MaxHandshakes = files.Handshakes
 	setup.cluster.ProcessorUse = proc.ProcessorUse()
+	setup.cluster.Wakeups = proc.Wakeups()
 
 	// The ports come first, so that a node which cannot have them neither joins a cluster nor reports a start.
 	clients, err := s.listenForClients(setup.certificates)

@@ -94,6 +94,7 @@ type host struct {
 	world    *world
 	name     string
 	offset   atomic.Int64 // of its clock, in milliseconds
+	wakeup   atomic.Int64 // the time.Duration that its node measures for one; it takes no virtual time
 	damaged  atomic.Bool  // the disk is damaged: the node may refuse to start
 	refused  atomic.Pointer[string]
 	stopping atomic.Int32 // how many goroutines are stopping it
@@ -192,6 +193,10 @@ func (h *host) config() cluster.Config {
 	c.Listen = func(at string) (net.Listener, error) { return h.world.network.Listen(p.setup.ip, at, alive) }
 	c.Dial = func(to string, timeout time.Duration) (net.Conn, error) {
 		return h.world.network.Dial(p.setup.ip, to, timeout, alive)
+	}
+	c.Wakeups = func() (int, time.Duration, time.Duration) {
+		const count = 1000
+		return count, count * time.Duration(h.wakeup.Load()), 0
 	}
 	c.Clock = func() int64 { return time.Now().UnixMilli() + h.offset.Load() }
 	if h.world.alter != nil {

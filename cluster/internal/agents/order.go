@@ -5,17 +5,17 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/cluster/outbox"
 	"holdfast/fsm"
+	"holdfast/internal/overlap"
 )
 
 // order holds back a batch of an agent that has overtaken another, as they come on different connections. That only saves time: the
 // keyspace would defer a request that reaches it before its predecessor, which costs the whole chain a round trip.
 type order struct {
 	mu      sync.Mutex
-	passed  [4 * outbox.MaxWindow]numberRange // of the latest batches that went to a leader
-	next    int                               // the oldest place in passed
-	changed chan struct{}                     // closed by notePassed; nil while nobody waits
+	passed  [4 * overlap.MaxWrites]numberRange // of the latest batches that went to a leader
+	next    int                                // the oldest place in passed
+	changed chan struct{}                      // closed by notePassed; nil while nobody waits
 }
 
 type numberRange struct{ first, last uint64 }

@@ -17,7 +17,10 @@ type distance struct {
 }
 
 // fewestSamples keeps the slow answers of a node that has just started from counting alone.
-const fewestSamples = 3
+const fewestSamples = 2 * Remeasurements
+
+// Remeasurements is how many samples Remeasure is to add to each of the first regular ones.
+const Remeasurements = 7
 
 func (d *distance) add(roundTrip time.Duration) {
 	d.samples[d.count%len(d.samples)] = roundTrip
@@ -34,6 +37,21 @@ const RoundTripInterval = 500 * time.Millisecond
 func (l *Link) NoteRoundTrip(took time.Duration) {
 	l.distance.add(took)
 	l.distance.noted.Store(int64(time.Since(l.Opened)))
+}
+
+// Remeasure repeats an RPC without a payload a few times in a row, if the link has few samples yet. Those may all have met a busy
+// node, since periodic work falls due together. Only a function that receives an answer may call it.
+func (l *Link) Remeasure(kind byte, times int) {
+	if times == 0 || l.distance.count >= len(l.distance.samples) {
+		return
+	}
+	sent := time.Now()
+	l.Send(kind, nil, func(_ []byte, err error) {
+		if err == nil {
+			l.distance.add(time.Since(sent))
+			l.Remeasure(kind, times-1)
+		}
+	})
 }
 
 // IsLate reports whether the next NoteRoundTrip is overdue by some time.

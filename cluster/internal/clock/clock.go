@@ -78,6 +78,11 @@ func (c *Clock) watchClocks() {
 			act()
 		}
 		select {
+		case <-tick.Next(Interval / 5): // after the round trips, which the work would lengthen
+			c.Distance.Update()
+		case <-c.Ctx.Done():
+		}
+		select {
 		case <-tick.Next(Interval):
 		case <-c.Ctx.Done():
 			return
@@ -100,7 +105,7 @@ func (c *Clock) askClock(l *bus.Link) {
 		}
 		if err == nil {
 			l.NoteRoundTrip(c.elapsed() - asked)
-			c.Distance.Update()
+			l.Remeasure(rpc.Clock, bus.Remeasurements)
 		}
 		c.answer(id, asked, reading, err)
 		c.compareClocks()

@@ -85,7 +85,7 @@ func (l *Ledger) Behind(sent *raft.AppendEntriesRequest, to *bus.Hello) *raft.Ap
 
 // pays reports whether followers know offers, and are so far away that the round trip costs more than the message.
 func (l *Ledger) pays() bool {
-	return l.Distance.Overlap() > 1 && l.Machine.Version() >= fsm.VersionCommitOffers
+	return l.Distance.Plan().Distant && l.Machine.Version() >= fsm.VersionCommitOffers
 }
 
 // commitsWith reports whether an entry of a term is committed once this node and one other have stored it.

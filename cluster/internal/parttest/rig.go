@@ -87,7 +87,7 @@ func newRig(t *testing.T, voters int) *Rig {
 	r.Group = consensus.New(consensus.Deps{Env: r.Env, Dir: r.Dir})
 	r.Group.Publish(r.Raft)
 	r.Leader = route.NewLeader(route.LeaderDeps{Env: r.Env, Bus: r.Bus, Peers: r.Peers})
-	r.Distance = route.NewDistance(route.DistanceDeps{Env: r.Env, Peers: r.Peers, Group: r.Group, Leader: r.Leader})
+	r.Distance = route.NewDistance(route.DistanceDeps{Env: r.Env, Peers: r.Peers, Group: r.Group, Leader: r.Leader, OwnWrite: r.Dir.Health.TypicalWrite})
 	r.Replica = replica.New(replica.Deps{Env: r.Env, Dir: r.Dir, Leader: r.Leader, Machine: r.Machine})
 	r.Versions = version.New(version.Deps{Env: r.Env, Dir: r.Dir, Peers: r.Peers, Group: r.Group, Machine: r.Machine})
 	r.Forks = fork.New(fork.Deps{Env: r.Env, Dir: r.Dir, Group: r.Group, Leader: r.Leader})

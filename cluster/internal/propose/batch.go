@@ -6,6 +6,7 @@ import (
 	"holdfast/cluster/storage"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/internal/overlap"
 )
 
 // batch is an outbox.Batch at the leader.
@@ -14,8 +15,8 @@ type batch struct {
 	answer func(outbox.Answer, error) // is called exactly once
 }
 
-// maxBatches bounds the batches of other nodes and of agents that wait at the leader. Each has at most outbox.MaxWindow in flight.
-const maxBatches = 256 * outbox.MaxWindow
+// maxBatches bounds the batches of other nodes and of agents that wait at the leader. Each has at most overlap.MaxWrites in flight.
+const maxBatches = 256 * overlap.MaxWrites
 
 // Submit takes a batch of another node or of an agent. answer is called once, and must not block.
 func (p *Proposer) Submit(b outbox.Batch, answer func(outbox.Answer, error)) {

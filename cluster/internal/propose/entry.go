@@ -23,16 +23,16 @@ type entry struct {
 	applied  chan struct{}    // closed when the future has its outcome; nil if the proposer waits for that at once
 }
 
-// proposeEntry returns when the next entry may follow, which on a short path is after this one has been applied.
+// proposeEntry returns when the next entry may follow, which with a window of 1 is after this one has been applied.
 func (p *Proposer) proposeEntry(batches []batch, senders int) {
 	data, requests := p.encodeEntry(batches)
 	e := &entry{batches: batches, requests: requests, senders: senders}
 	p.inFlight = append(p.inFlight, e)
 	p.publishReads()
 	p.giveToRaft(e, data)
-	overlap := p.Distance.EntryOverlap()
-	p.spacing.note(p.Distance.RoundTrip() / time.Duration(overlap))
-	room := roomBehind(batches, overlap)
+	limit := p.Distance.Plan().Entries()
+	p.spacer.Note(limit)
+	room := roomBehind(batches, limit.Window)
 	if room > 0 && e.future != nil {
 		e.applied = make(chan struct{})
 		go func() {
@@ -46,11 +46,11 @@ func (p *Proposer) proposeEntry(batches []batch, senders int) {
 }
 
 // roomBehind is outbox.Batch.Room for an entry.
-func roomBehind(batches []batch, overlap int) int {
-	room := overlap - 1
+func roomBehind(batches []batch, window int) int {
+	room := window - 1
 	for _, b := range batches {
 		writes := outbox.Batch{Section: b.Section, ReplyBytes: b.ReplyBytes}
-		room = min(room, writes.Room(overlap))
+		room = min(room, writes.Room(window))
 	}
 	return room
 }

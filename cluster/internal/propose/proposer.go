@@ -23,13 +23,13 @@ import (
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/status"
 	"holdfast/fsm"
+	"holdfast/internal/overlap"
 )
 
 // Proposer packs all requests that wait at the leader, its own and those of other nodes, into one
 // log entry at a time (group commit). Requests that arrive while an entry is on its way go into the
 // next one. So the load sets the size of an entry, and an idle cluster commits a single command at
-// once. Between nearby nodes, one entry in flight measured faster than two or four: more entries are smaller, and each
-// costs every node an fsync. Between distant ones, several overlap: see proposeEntry.
+// once. Package overlap decides whether several entries are in flight: they are smaller then, and each costs every node an fsync.
 type Proposer struct {
 	Deps
 	reaper *reaper
@@ -48,8 +48,8 @@ type Proposer struct {
 
 	// Used only by run.
 	inFlight []*entry // given to raft and not answered, in the order of the log
-	spacing  spacing
-	spaced   *time.Timer // ends the wait for spacing
+	spacer   overlap.Spacer
+	spaced   *time.Timer // ends the wait for spacer
 	delay    outbox.Delay
 	memory   []byte // reused for this node's requests in each entry
 
@@ -185,10 +185,8 @@ func (p *Proposer) proposeNext() bool {
 	if !p.knowsVersion() {
 		return true // leadership was lost, or is being handed over
 	}
-	if p.Distance.Overlap() == 1 {
-		p.delay.Wait(p.waiting, p.wake)
-	}
-	if wait := p.spacing.wait(); wait > 0 && len(p.inFlight) > 0 {
+	p.delay.WaitAtMost(p.Distance.Plan().Entries().Linger, p.waiting, p.wake)
+	if wait := p.spacer.Wait(); wait > 0 && len(p.inFlight) > 0 {
 		p.spaced.Reset(wait)
 		return false
 	}
@@ -208,7 +206,7 @@ func (p *Proposer) proposeNext() bool {
 	}
 	slices.SortStableFunc(batches, func(a, b batch) int { return p.turnOf(a) - p.turnOf(b) })
 	p.deferred = nil
-	p.proposeEntry(batches, own.Groups()+len(others))
+	p.proposeEntry(batches, own.Senders()+len(others))
 	return true
 }
 

@@ -18,7 +18,7 @@ import (
 func (r *Reader) readFollowing(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, scope fsm.ReadScope) (outcome, error) {
 	var point readindex.Point
 	switch {
-	case r.Distance.Overlap() > 1: // a second round trip would cost more than sending the commands with the first
+	case r.Distance.Plan().Distant: // a second round trip would cost more than sending the commands with the first
 		got, err := r.readAtLeader(ctx, leader, changed, calls, scope, true)
 		point = got.runAt
 		if err != nil || point == (readindex.Point{}) {

@@ -6,17 +6,17 @@ import (
 	"sync"
 	"time"
 
-	"holdfast/cluster/outbox"
+	"holdfast/internal/overlap"
 )
 
 // lanes lets the RPCs of several batchers overlap, so that on a long path a read does not wait for the RPC before its own.
 type lanes struct {
-	overlap func() int // how many lanes are in use
-	lanes   [outbox.MaxOverlap]batcher
+	window func() int // how many lanes are in use
+	lanes  [overlap.MaxReads]batcher
 }
 
-func newLanes(overlap func() int, start func(done func(Point, error))) *lanes {
-	l := &lanes{overlap: overlap}
+func newLanes(window func() int, start func(done func(Point, error))) *lanes {
+	l := &lanes{window: window}
 	for i := range l.lanes {
 		l.lanes[i].start = start
 	}
@@ -26,7 +26,7 @@ func newLanes(overlap func() int, start func(done func(Point, error))) *lanes {
 // confirm uses the lane that is free, or likely to be so first.
 func (l *lanes) confirm(ctx context.Context) (Point, error) {
 	best := &l.lanes[0]
-	for i := 1; i < l.overlap(); i++ {
+	for i := 1; i < l.window(); i++ {
 		if l.lanes[i].busySince().Before(best.busySince()) {
 			best = &l.lanes[i]
 		}
@@ -50,8 +50,6 @@ type batcher struct {
 
 	mu      sync.Mutex
 	waiting []chan result
-	full    chan struct{} // closed when fullAt reads wait; nil unless sendNext waits for them
-	fullAt  int
 	spare   []chan result      // reused for waiting
 	done    func(Point, error) // answers the RPC on its way; nil without one
 	asked   time.Time          // when it was sent
@@ -70,14 +68,9 @@ func (b *batcher) confirm(ctx context.Context) (Point, error) {
 	}
 	b.mu.Lock()
 	b.waiting = append(b.waiting, ch)
-	switch {
-	case b.done == nil:
+	if b.done == nil {
 		b.send()
-	case b.full != nil && len(b.waiting) >= b.fullAt:
-		close(b.full)
-		b.full = nil
-		fallthrough
-	default:
+	} else {
 		b.mu.Unlock()
 	}
 	select {
@@ -112,34 +105,14 @@ func (b *batcher) send() {
 	b.start(done)
 }
 
-// minRPCInterval is the least time between two RPCs, unless at least half as many reads
-// wait as the last RPC answered.
-const minRPCInterval = 400 * time.Microsecond
-
 // sendNext sends the next RPC after a batch has been answered. An RPC costs this node and
 // another a few system calls and wakeups, so under load many reads should share it. The clients
-// that have just been answered run first, and half of them may send another read before the
-// RPC leaves. Do not wait for all of them: this node would be idle while the clients work, and
-// the clients would be idle while it works.
+// that have just been answered therefore run first, and may send another read before the RPC leaves.
 func (b *batcher) sendNext(batch []chan result) {
 	runtime.Gosched()
 	clear(batch)
 	b.mu.Lock()
 	b.spare = batch[:0]
-	if wait := minRPCInterval - time.Since(b.asked); wait > 0 && len(b.waiting) < len(batch)/2 {
-		b.fullAt = len(batch) / 2
-		enough := make(chan struct{})
-		b.full = enough
-		b.mu.Unlock()
-		timer := time.NewTimer(wait)
-		select {
-		case <-enough:
-		case <-timer.C:
-		}
-		timer.Stop()
-		b.mu.Lock()
-		b.full = nil
-	}
 	b.send()
 }
 

@@ -55,39 +55,6 @@ func TestBatcherAsksAfterwards(t *testing.T) {
 	})
 }
 
-// After an RPC for eight reads, the next one waits a short time for four reads.
-func TestBatcherPace(t *testing.T) {
-	for _, test := range []struct {
-		again int
-		at    time.Duration // after the last RPC was sent; it took 100 µs
-	}{{1, minRPCInterval}, {3, minRPCInterval}, {4, 200 * time.Microsecond}, {8, 200 * time.Microsecond}} {
-		synctest.Test(t, func(t *testing.T) {
-			var q sentRPCs
-			b := &batcher{start: func(done func(Point, error)) {
-				q.sent = append(q.sent, time.Now())
-				time.AfterFunc(100*time.Microsecond, func() { done(Point{}, nil) })
-			}}
-			ask := func() { b.confirm(t.Context()) }
-			go ask() // an RPC of its own
-			synctest.Wait()
-			for i := range 8 {
-				go func() {
-					ask()
-					if i < test.again {
-						time.Sleep(100 * time.Microsecond)
-						ask()
-					}
-				}()
-			}
-			time.Sleep(10 * time.Millisecond)
-			synctest.Wait()
-			if got := q.sent[2].Sub(q.sent[1]); got != test.at {
-				t.Errorf("%d of 8 ask again: the next question after %v, want %v", test.again, got, test.at)
-			}
-		})
-	}
-}
-
 // If an RPC is never answered, its reads do not wait for ever. A late answer to it does no
 // harm.
 func TestBatcherAbort(t *testing.T) {

@@ -62,8 +62,9 @@ type Pacer interface {
 // New returns an Index, and registers its messages with the bus.
 func New(deps Deps) *Index {
 	x := &Index{Deps: deps}
-	x.quorumReads = newLanes(x.Distance.Overlap, x.startQuorumRound)
-	x.readIndexes = newLanes(x.Distance.Overlap, x.requestReadIndex)
+	window := func() int { return x.Distance.Plan().Reads() }
+	x.quorumReads = newLanes(window, x.startQuorumRound)
+	x.readIndexes = newLanes(window, x.requestReadIndex)
 	x.Leader.OnChange(func() {
 		x.quorumReads.abort(time.Now(), base.ErrNotLeader)
 		x.readIndexes.abort(time.Now(), base.ErrNotLeader)

@@ -70,7 +70,7 @@ func (x *Index) askQuorum(r consensus.Raft, term uint64, done func(Point, error)
 	first := int(x.roundNumber.Add(1)) % len(links)
 	links = slices.Concat(links[first:], links[:first])
 	round := quorumRound{term: term, timeout: x.Scaled(bus.ProbeTimeout), finish: finish, missing: need}
-	if x.Distance.Overlap() > 1 {
+	if x.Distance.Plan().Distant {
 		need = len(links) // on long paths it pays to take the fastest answer
 	}
 	round.start(links, need)

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -8,15 +9,17 @@ import (
 	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/consensus"
-	"holdfast/cluster/outbox"
+	"holdfast/internal/overlap"
 )
 
-// Distance is the round trip that this node's requests depend on. It decides how many of them overlap.
+// Distance measures the path that this node's requests depend on, and keeps the overlap rule's plan for it.
 type Distance struct {
 	DistanceDeps
 
-	trip        atomic.Int64 // a time.Duration; 0 until it is known
-	quorumWrite atomic.Int64 // a time.Duration; 0 until it is known
+	plan        atomic.Pointer[overlap.Plan] // never nil
+	quorumWrite atomic.Int64                 // a time.Duration; 0 until it is known
+	requests    atomic.Int64                 // applied since the last Update
+	meter       overlap.Meter                // only Update uses it
 }
 
 // DistanceDeps is what a Distance is given.
@@ -25,16 +28,36 @@ type DistanceDeps struct {
 	Peers  *bus.Peers
 	Group  *consensus.Group
 	Leader *Leader
+
+	OwnWrite func() time.Duration                        // of this node's log; 0 if unknown
+	Wakeups  func() (count int, run, wait time.Duration) // see cluster.Config
 }
 
 // NewDistance returns a Distance.
 func NewDistance(deps DistanceDeps) *Distance {
-	return &Distance{DistanceDeps: deps}
+	d := &Distance{DistanceDeps: deps}
+	d.plan.Store(&overlap.Plan{Path: overlap.Path{Wakeup: overlap.UsualWakeup()}})
+	return d
 }
 
-// Update stores the round trip that this node's requests depend on: at the leader that to the nearest quorum, and elsewhere
-// that to the leader. Without the links for it, the last value stays.
+// Update measures the path again. What cannot be measured at present keeps its last value. One goroutine calls it, at
+// bus.RoundTripInterval.
 func (d *Distance) Update() {
+	path := d.Plan().Path
+	path.Trip = cmp.Or(d.measureTrip(), path.Trip)
+	path.Fsync = cmp.Or(d.OwnWrite(), path.Fsync)
+	if d.Leader.IsSelf() {
+		path.Fsync = max(path.Fsync, time.Duration(d.quorumWrite.Load()))
+	}
+	if d.Wakeups != nil {
+		path.Wakeup = d.meter.Wakeup(d.Wakeups())
+	}
+	path.Rate = d.meter.Rate(int(d.requests.Swap(0)), bus.RoundTripInterval)
+	d.plan.Store(new(d.Plan().Next(path)))
+}
+
+// measureTrip returns the round trip to the leader, or from there to the nearest quorum. It is 0 without the links for it.
+func (d *Distance) measureTrip() time.Duration {
 	ids, need := d.Group.OtherVoters()
 	if leader, _ := d.Leader.Current(); leader != d.NodeID {
 		ids, need = []string{leader}, 1
@@ -46,26 +69,27 @@ func (d *Distance) Update() {
 		}
 	}
 	slices.Sort(known)
-	if need < len(known) {
-		d.Set(known[need])
+	if need >= len(known) {
+		return 0
 	}
+	return known[need]
 }
 
-// Overlap returns how many read indexes this node may ask for at a time. It is 1 unless the other nodes are distant.
-func (d *Distance) Overlap() int { return outbox.Overlap(d.RoundTrip()) }
-
-// EntryOverlap returns how many entries the leader may have in flight. A disk syncs one after the other, so more of them than fit into a round trip
-// would only queue there, where one larger entry needs one fsync.
-func (d *Distance) EntryOverlap() int {
-	fsync := max(d.quorumWrite.Load(), 1)
-	return int(min(int64(outbox.Window(d.Overlap())), 1+d.trip.Load()/fsync))
-}
+// Plan returns how much overlaps at present.
+func (d *Distance) Plan() overlap.Plan { return *d.plan.Load() }
 
 // RoundTrip returns the distance.
-func (d *Distance) RoundTrip() time.Duration { return time.Duration(d.trip.Load()) }
+func (d *Distance) RoundTrip() time.Duration { return d.Plan().Trip }
 
-// Set records the distance.
-func (d *Distance) Set(trip time.Duration) { d.trip.Store(int64(trip)) }
+// Set replaces the distance until the next Update. It is for tests.
+func (d *Distance) Set(trip time.Duration) {
+	plan := d.Plan()
+	plan.Trip = trip
+	d.plan.Store(new(plan.Next(plan.Path)))
+}
 
 // SetQuorumWrite records how long a write takes on the slowest disk of the fastest quorum.
 func (d *Distance) SetQuorumWrite(took time.Duration) { d.quorumWrite.Store(int64(took)) }
+
+// NoteApplied counts the requests of an entry.
+func (d *Distance) NoteApplied(requests int) { d.requests.Add(int64(requests)) }

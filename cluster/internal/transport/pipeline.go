@@ -7,9 +7,10 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/internal/base"
 	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/consensus"
-	"holdfast/cluster/outbox"
+	"holdfast/internal/overlap"
 )
 
 // pipeline sends entries to a distant follower without waiting for its answer to the previous ones. It uses the connection of the
@@ -24,6 +25,7 @@ type pipeline struct {
 
 	sent       chan *appendCall       // to receive, in the order of the answers
 	unanswered sync.WaitGroup         // counts those
+	taken      base.Signal            // receive has taken one of them
 	answers    chan raft.AppendFuture // to raft
 	ended      atomic.Bool            // raft has got an answer after which it takes no more
 	closed     chan struct{}
@@ -49,11 +51,11 @@ func (c *appendCall) Response() *raft.AppendEntriesResponse { return c.response 
 
 // AppendEntriesPipeline is called by raft whenever a follower has caught up.
 func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
-	if t.Distance.EntryOverlap() == 1 {
+	if !t.Distance.Plan().Distant {
 		return nil, raft.ErrPipelineReplicationNotSupported
 	}
-	p := &pipeline{transport: t, id: id, target: target,
-		sent: make(chan *appendCall, 2*outbox.MaxWindow), answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
+	p := &pipeline{transport: t, id: id, target: target, taken: base.NewSignal(),
+		sent: make(chan *appendCall, overlap.MaxWrites), answers: make(chan raft.AppendFuture), closed: make(chan struct{})}
 	go p.receive()
 	return p, nil
 }
@@ -77,7 +79,7 @@ func (p *pipeline) AppendEntries(request *raft.AppendEntriesRequest, response *r
 	}
 	// In a pipeline, raft sends a backlog no faster than new entries come.
 	backlog := offered >= MaxAppendEntries || len(request.Entries) < offered
-	last := backlog || t.Distance.EntryOverlap() == 1
+	last := backlog || !t.Distance.Plan().Distant
 	if !last && p.send(call) {
 		return call, nil
 	}
@@ -113,12 +115,22 @@ func (p *pipeline) send(call *appendCall) bool {
 	p.unanswered.Add(1)
 	p.sent <- call
 	p.transport.offerCommit(p.conn, call.to, request)
+	p.awaitRoom()
 	return true
+}
+
+// awaitRoom holds raft back while the follower owes more answers than entries may be in flight. One with a slower disk than the
+// quorum's then gets several entries for each fsync, and does not fall behind.
+func (p *pipeline) awaitRoom() {
+	for len(p.sent) >= p.transport.Distance.Plan().Entries().Window {
+		<-p.taken
+	}
 }
 
 // receive reads the answers until the pipeline is closed.
 func (p *pipeline) receive() {
 	for call := range p.sent {
+		p.taken.Send()
 		response, err := call.conn.response()
 		if err == nil {
 			err = checkTerm(call.to.Current.Err(), response.Term) // only the member's present process counts

@@ -8,8 +8,8 @@ import (
 	"holdfast/cluster/outbox"
 )
 
-// forwarder sends what is in the outbox to the leader, if that is another node. To a nearby leader, one batch is on its way at a time,
-// and the next takes everything that has arrived meanwhile: more batches at a time measured slower. To a distant one they overlap.
+// forwarder sends what is in the outbox to the leader, if that is another node. Unless the overlap rule pipelines them, one batch is
+// on its way at a time, and the next takes everything that has arrived meanwhile.
 type forwarder struct {
 	*Deps
 
@@ -57,11 +57,9 @@ func (f *forwarder) send() {
 	if l == nil {
 		return // a new link wakes it
 	}
-	overlap := f.Distance.Overlap()
-	if overlap == 1 {
-		last.Wait(f.Outbox.WakeAt, f.wake)
-	}
-	b := f.take(epoch, overlap)
+	limit := f.Distance.Plan().Batches()
+	last.WaitAtMost(limit.Linger, f.Outbox.WakeAt, f.wake)
+	b := f.take(epoch, limit.Window)
 	if b.ID == 0 {
 		return
 	}
@@ -70,7 +68,7 @@ func (f *forwarder) send() {
 }
 
 // take returns the next batch, and counts it as on its way. It returns none if the forwarder has been reset since the epoch.
-func (f *forwarder) take(epoch uint64, overlap int) outbox.Batch {
+func (f *forwarder) take(epoch uint64, window int) outbox.Batch {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.epoch != epoch {
@@ -81,7 +79,7 @@ func (f *forwarder) take(epoch uint64, overlap int) outbox.Batch {
 	b := f.Outbox.Take(f.MaxEntryBytes, &f.memory)
 	if b.ID != 0 {
 		f.inFlight++
-		f.room = b.Room(outbox.Window(overlap))
+		f.room = b.Room(window)
 	}
 	return b
 }
@@ -102,7 +100,7 @@ func (f *forwarder) answered(b outbox.Batch, epoch uint64, start time.Time, answ
 		waiting := f.Outbox.WakeAt(1)
 		f.Outbox.Answered(b, answer)
 		f.mu.Lock()
-		f.delay.Answered(b.Groups()+waiting, start)
+		f.delay.Answered(b.Senders()+waiting, start)
 		f.mu.Unlock()
 		f.noteEnded(epoch)
 		f.wake.Send()

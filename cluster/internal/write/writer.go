@@ -132,6 +132,7 @@ func (w *Writer) Submit(leader string, batch outbox.Batch, numbers []uint64, don
 func (w *Writer) Applied(index uint64, results []fsm.Result) {
 	w.Outbox.Applied(index, results, nil)
 	w.relay.applied(index, results)
+	w.Distance.NoteApplied(len(results))
 }
 
 // AnswerWithoutLog answers the first requests of a group as reads: as many as only read, or give a key time that it has already
