@@ -19,6 +19,9 @@ func (*Timer) SleepUntil(time.Time) error  { return errNeedsLinux }
 func (*Timer) Close()                      {}
 func OpenedBy(net.Conn, int) (bool, error) { return false, errNeedsLinux }
 
+// Prioritize works only on Linux.
+func Prioritize() (restore func(), err error) { return func() {}, errNeedsLinux }
+
 // Disk exists only on Linux.
 type Disk struct{}
 

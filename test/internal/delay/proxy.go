@@ -4,6 +4,7 @@
 //   - proxy.go: a Proxy, which delays connections to one address
 //   - disk_linux.go, seccomp_linux.go: a Disk, which delays the fsyncs of processes
 //   - timer_linux.go: a Timer that is exact enough for fractions of a millisecond
+//   - priority_linux.go: how a process keeps its delays exact on a busy machine
 //   - owner_linux.go: which process has opened a connection
 package delay
 

@@ -7,8 +7,12 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/exec"
+	"runtime"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // connect returns both ends of a connection through a proxy.
@@ -69,6 +73,36 @@ func TestOpenedBy(t *testing.T) {
 		}
 		return 0, nil
 	})
+}
+
+// A server that inherited the priority, or a later load that kept it, would distort a comparison.
+func TestPriorityDoesNotSpread(t *testing.T) {
+	policy := func(pid int) uint32 {
+		attr, err := unix.SchedGetAttr(pid, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return attr.Policy
+	}
+	processors := runtime.GOMAXPROCS(0)
+	restore, refusal := Prioritize()
+	during := policy(os.Getpid())
+	child := exec.Command("true")
+	err := child.Start()
+	restore()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer child.Wait()
+	if refusal == nil && during != unix.SCHED_RR {
+		t.Errorf("got policy %d, want real time", during)
+	}
+	if policy(child.Process.Pid) == unix.SCHED_RR {
+		t.Error("a child has inherited the priority")
+	}
+	if policy(os.Getpid()) == unix.SCHED_RR || runtime.GOMAXPROCS(0) != processors {
+		t.Error("the scheduling was not restored")
+	}
 }
 
 // BenchmarkHalfMillisecond shows by how much a Timer and time.Sleep oversleep.
