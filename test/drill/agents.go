@@ -65,7 +65,11 @@ func (d *trial) victim(leads bool) (*harness.Node, error) {
 	if !leads {
 		next = d.Others(used)[0]
 	}
-	for deadline := time.Now().Add(10 * time.Second); (leader == used) != leads; time.Sleep(drill.Settle) {
+	settle := drill.Settle
+	if d.brief {
+		settle /= 10
+	}
+	for deadline := time.Now().Add(10 * time.Second); (leader == used) != leads; time.Sleep(settle) {
 		if time.Now().After(deadline) {
 			return nil, errors.New("leadership does not move")
 		}

@@ -49,6 +49,7 @@ type options struct {
 	kinds   string
 	seed    uint64
 	load    bool
+	brief   bool
 	plain   bool
 	keep    bool
 	dir     string
@@ -70,6 +71,7 @@ func main() {
 	flag.Uint64Var(&o.seed, "seed", rand.Uint64N(1e6), "of the order of faults and their victims; random if not given")
 	flag.BoolVar(&o.load, "load", false, "full load: clients do not rest between their commands")
 	flag.BoolVar(&o.agents, "agents", false, "clients use three agents instead of the nodes, and no client is excused; not with --peers")
+	flag.BoolVar(&o.brief, "brief", false, "bring a node back as soon as all clients are served again, and wait less between faults; not with --peers")
 	flag.BoolVar(&o.plain, "plain", false, "do not encrypt the connections between the nodes")
 	flag.BoolVar(&o.keep, "keep", false, "leave the nodes' data and logs where they are")
 	flag.StringVar(&o.dir, "dir", "", "`directory` for data and logs, which stay there; a temporary one if not given")
@@ -110,6 +112,9 @@ func (o *options) check() ([]kind, error) {
 	}
 	if o.agents && o.peers {
 		return nil, errors.New("want --agents or --peers, not both")
+	}
+	if o.brief && o.peers {
+		return nil, errors.New("want --brief or --peers, not both")
 	}
 	if flag.NArg() > 0 || o.rounds < 1 || o.rounds > maxRounds || o.clients < 1 || o.limit < 0 {
 		return nil, fmt.Errorf("want no arguments, 1 to %d rounds, at least one client and no negative limit", maxRounds)

@@ -22,6 +22,7 @@ type trial struct {
 	limps  *limps
 	run    *drill.Run
 	total  int // number of rounds
+	brief  bool
 	rest   time.Duration
 	states map[string]state // before a fault, by kind
 	early  string           // why it ended before the last fault; "": it did not
@@ -33,7 +34,7 @@ func (o *options) drill(ctx context.Context, dir string, chosen []kind) (good bo
 	if err != nil {
 		return false, err
 	}
-	d := &trial{total: o.rounds, rest: o.interval(), states: map[string]state{}}
+	d := &trial{total: o.rounds, brief: o.brief, rest: o.interval(), states: map[string]state{}}
 	d.limps = newLimps()
 	defer d.limps.close()
 	base, _ := strconv.Atoi(os.Getenv("HOLDFAST_BASE"))
@@ -145,6 +146,7 @@ func (d *trial) fault(round int, k kind) error {
 	}
 	step := drill.Step{Kind: k.name, Victim: victim.Name, Addr: victim.Addr, Break: func() error { return k.breaks(d.holdfast, victim) }}
 	if !k.planned {
+		step.IsBrief = d.brief
 		step.Return = k.back()
 		step.Mend = func() error { return k.mends(d.holdfast, victim) }
 		step.AwaitReady = func() error { return victim.WaitReady(readyTimeout) }
