@@ -18,11 +18,13 @@ type breakage struct {
 	do   func(w *loadedWorld, leader *host)
 }
 
+var killed = breakage{"its process is killed", 50 * time.Millisecond, func(_ *loadedWorld, leader *host) { leader.kill(false) }}
+
 // Whatever happens to the leader, each client of the other nodes waits for one reply, no longer
 // than the bound. The first election succeeds. Time is virtual, so a busy machine changes nothing.
 func TestPauses(t *testing.T) {
 	breakages := []breakage{
-		{"its process is killed", 50 * time.Millisecond, func(_ *loadedWorld, leader *host) { leader.kill(false) }},
+		killed,
 		{"it is stopped", 30 * time.Millisecond, func(w *loadedWorld, leader *host) {
 			w.running.Go(func() {
 				leader.stop()
@@ -70,6 +72,21 @@ func (w *loadedWorld) fail(t *testing.T, b breakage) {
 	w.Ready()
 	w.pace(steady, w.hosts...)
 	w.during(time.Second) // until everything that was held up has arrived
+}
+
+// A connection that the leader gave up during a partition stays open at the follower until TCP's keepalive, and the leader's
+// death does not close it. The election must not wait for its end.
+func TestKillWithHalfOpenConnections(t *testing.T) {
+	withLoad(t, 3, func(w *loadedWorld) {
+		w.network.Level(300 * time.Microsecond)
+		w.setCut(true, "cut", w.others(w.leader())[:1])
+		time.Sleep(5 * time.Second)
+		w.network.LoseCloses()
+		w.network.Mend()
+		w.Ready()
+		time.Sleep(time.Second)
+		w.fail(t, killed)
+	})
 }
 
 // A candidate may die as well. The other nodes have left the election to it. So another one stands

@@ -40,6 +40,9 @@ type Process struct {
 	Slots   Slots
 }
 
+// Address returns where the link to the process led.
+func (p *Process) Address() string { return p.address }
+
 func (p *peer) current() *Link {
 	p.mu.Lock()
 	defer p.mu.Unlock()

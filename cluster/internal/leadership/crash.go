@@ -42,7 +42,7 @@ func (el *elector) replaceCrashedLeader(broken *bus.Link) {
 		return
 	}
 	term, broke := r.CurrentTerm(), time.Now()
-	if !el.provenDead(broken) {
+	if !el.disconnectIfDead(broken.Peer, broken.Address()) {
 		return
 	}
 	el.History.Suspect(timeline.Loss{Leader: leader, Cause: status.Crash, Since: broke}, time.Now())
@@ -58,17 +58,27 @@ func (el *elector) replaceCrashedLeader(broken *bus.Link) {
 	}
 }
 
-// provenDead reports whether the process at the other end of a broken link has ended. It dials the
-// link's address and not the node's name: a lookup takes time, and the name of a container ends
-// with the container.
-func (el *elector) provenDead(broken *bus.Link) bool {
+// disconnectIfDead reports whether a process has ended, and closes its connections if so. Its kernel does not close them all: one
+// that the process gave up during a partition stays half-open here until TCP's keepalive, and finalLog would wait for it. What is
+// still unread was never acknowledged, so to raft it is a lost message.
+func (el *elector) disconnectIfDead(process bus.Hello, address string) bool {
+	if !el.provenDead(process, address) {
+		return false
+	}
+	el.Transport.Disconnect(process.Boot)
+	return true
+}
+
+// provenDead reports whether a process has ended. It dials the address of its link and not the
+// node's name: a lookup takes time, and the name of a container ends with the container.
+func (el *elector) provenDead(process bus.Hello, address string) bool {
 	for attempt := range proofAttempts {
-		l, err := el.Bus.DialLink(broken.Address(), broken.Peer.NodeID, proofDial)
+		l, err := el.Bus.DialLink(address, process.NodeID, proofDial)
 		var refused *bus.Refusal
 		switch {
 		case err == nil:
 			l.Close()
-			return l.Peer.Boot != broken.Peer.Boot
+			return l.Peer.Boot != process.Boot
 		case errors.Is(err, syscall.ECONNREFUSED):
 			return true
 		case errors.As(err, &refused):
@@ -85,8 +95,8 @@ func (el *elector) provenDead(broken *bus.Link) bool {
 	return false
 }
 
-// finalLog returns the state of this node's log once it has everything that a dead process has
-// sent. Some of that may still be on its way from the connection into the log.
+// finalLog returns the state of this node's log once a dead process can add nothing to it. An entry
+// may still be on its way from the connection into the log.
 func (el *elector) finalLog(boot uint64) (standing.LogState, error) {
 	timeout := time.NewTimer(el.ElectionTimeout)
 	defer timeout.Stop()
@@ -98,7 +108,15 @@ func (el *elector) finalLog(boot uint64) (standing.LogState, error) {
 	}
 }
 
+// handleFinalLog looks for its own proof. This node may have had no link that could break, and the other node's word is not enough,
+// because a firewall may refuse only that one.
 func (el *elector) handleFinalLog(fields *wire.Decoder) bus.RespondFunc {
 	boot := fields.Uint()
-	return standing.Response(func() (standing.LogState, error) { return el.finalLog(boot) })
+	return standing.Response(func() (standing.LogState, error) {
+		leader, _ := el.Leader.Current()
+		if process := el.Peers.Verified(leader); process != nil && process.Boot == boot {
+			go el.disconnectIfDead(process.Hello, process.Address())
+		}
+		return el.finalLog(boot)
+	})
 }

@@ -12,6 +12,7 @@ import (
 	"holdfast/cluster/internal/parttest"
 	"holdfast/cluster/internal/rpc"
 	"holdfast/cluster/internal/standing"
+	"holdfast/fsm/wire"
 )
 
 const term = parttest.Term
@@ -19,14 +20,17 @@ const term = parttest.Term
 // standIn is the transport and the clock of a test.
 type standIn struct {
 	parttest.NoPacing
-	elections atomic.Int32
-	skewed    string // the node whose clock is off
+	elections    atomic.Int32
+	disconnected atomic.Bool
+	skewed       string // the node whose clock is off
 }
 
 func (s *standIn) ForceElection() error {
 	s.elections.Add(1)
 	return nil
 }
+
+func (s *standIn) Disconnect(uint64) { s.disconnected.Store(true) }
 
 func (*standIn) Drained(uint64) <-chan struct{} {
 	drained := make(chan struct{})
@@ -109,6 +113,31 @@ func TestWhoReplacesCrashedLeader(t *testing.T) {
 				time.Sleep(time.Second)
 				if own, asked := int(s.elections.Load()), n2.Asked(rpc.Campaign); own != test.own || asked != test.asked {
 					t.Errorf("n1 stood %d times and n2 %d times, want %d and %d", own, asked, test.own, test.asked)
+				}
+			})
+		})
+	}
+}
+
+// A node that is asked for its final log checks the leader itself, whether or not it has seen a link break.
+func TestFinalLogDisconnectsOnlyDeadLeader(t *testing.T) {
+	for name, dead := range map[string]bool{"dead": true, "alive": false} {
+		t.Run(name, func(t *testing.T) {
+			parttest.Run(t, 3, func(t *testing.T, rig *parttest.Rig) {
+				w, s := newWatcher(rig)
+				rig.Start("n2") // so that the end of the link to n3 starts no check
+				boot := rig.Peers.Verified("n3").Boot
+				if dead {
+					rig.Others["n3"].Crash()
+				}
+				time.Sleep(time.Second)
+				rig.Elect("n3", term)
+				if _, err := w.elector.handleFinalLog(&wire.Decoder{Buf: parttest.Numbers(boot)})(); err != nil {
+					t.Error(err)
+				}
+				time.Sleep(time.Second)
+				if got := s.disconnected.Load(); got != dead {
+					t.Errorf("disconnected: got %v, want %v", got, dead)
 				}
 			})
 		})

@@ -66,6 +66,7 @@ type Clock interface {
 
 // Transport is what elections need from raft's transport.
 type Transport interface {
+	Disconnect(boot uint64)
 	Drained(boot uint64) <-chan struct{}
 	Hurry(ids ...string)
 	ForceElection() error

@@ -26,7 +26,7 @@ type streams struct {
 	spares   spares
 
 	mu     sync.Mutex
-	raftOf map[uint64]*raftConns // by the boot id of the process that dialled; each has a count above 0
+	raftOf map[uint64]*raftConns // by the boot id of the process that dialled; none is empty
 }
 
 // ServerAddr implements raft.ServerAddressProvider. This node's own address names the candidate in a
@@ -126,7 +126,7 @@ func (s *streams) acceptRaft(accepted *bus.Conn, theirs bus.Hello, refused error
 
 // raftConns are raft's open connections from one process.
 type raftConns struct {
-	count int
+	open  map[net.Conn]struct{}
 	ended chan struct{} // closed when none is left
 }
 
@@ -136,20 +136,32 @@ func (s *streams) countRaft(conn net.Conn, boot uint64) net.Conn {
 	defer s.mu.Unlock()
 	conns := s.raftOf[boot]
 	if conns == nil {
-		conns = &raftConns{ended: make(chan struct{})}
+		conns = &raftConns{open: map[net.Conn]struct{}{}, ended: make(chan struct{})}
 		s.raftOf[boot] = conns
 	}
-	conns.count++
+	conns.open[conn] = struct{}{}
 	return &hookedConn{conn, sync.OnceValue(func() error {
 		s.mu.Lock()
-		conns.count--
-		if conns.count == 0 {
+		delete(conns.open, conn)
+		if len(conns.open) == 0 {
 			close(conns.ended)
 			delete(s.raftOf, boot)
 		}
 		s.mu.Unlock()
 		return conn.Close()
 	})}
+}
+
+// Disconnect breaks raft's connections from a process. Each still counts for Drained until raft has handled what it has read.
+func (t *Transport) Disconnect(boot uint64) {
+	s := t.streams
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if conns := s.raftOf[boot]; conns != nil {
+		for conn := range conns.open {
+			conn.Close()
+		}
+	}
 }
 
 // raftEnded returns a channel that is closed when raft has read all connections from a process to
