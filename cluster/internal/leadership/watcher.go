@@ -173,7 +173,7 @@ func (w *Watcher) logLeader(known consensus.Leadership, elected []status.Event) 
 // knownLeader returns the leader according to raft. While raft waits for a stalled disk, it returns
 // the leader that other nodes have reported.
 func (w *Watcher) knownLeader(r consensus.Raft) consensus.Leadership {
-	if other := w.monitor.otherLeader.Load(); other != nil {
+	if other := w.monitor.otherLeader.Load(); other != nil && other.Term >= r.CurrentTerm() {
 		return *other
 	}
 	_, leader := r.LeaderWithID()
