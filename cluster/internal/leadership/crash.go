@@ -34,28 +34,40 @@ func (el *elector) linkDown(l *bus.Link) {
 }
 
 // replaceCrashedLeader is called when a link to the leader has broken. It has another node elected
-// if the leader's process has ended.
+// if the leader's process has ended. One attempt is not enough: the process may end before the link
+// is back, and the link to another voter may be down for a moment. After an election timeout, the
+// silence detector has taken over.
 func (el *elector) replaceCrashedLeader(broken *bus.Link) {
-	leader, boot := broken.Peer.NodeID, broken.Peer.Boot
+	leader := broken.Peer.NodeID
 	r := el.Group.Raft()
-	if r == nil || r.State() != raft.Follower {
+	if r == nil {
 		return
 	}
 	term, broke := r.CurrentTerm(), time.Now()
-	if !el.disconnectIfDead(broken.Peer, broken.Address()) {
-		return
+	for r.State() == raft.Follower && r.CurrentTerm() == term && time.Since(broke) < el.ElectionTimeout {
+		if el.disconnectIfDead(broken.Peer, broken.Address()) {
+			el.History.Suspect(timeline.Loss{Leader: leader, Cause: status.Crash, Since: broke}, time.Now())
+			el.Log.Debug("leader's process is gone", "leader", leader, "term", term)
+			err := el.electByFinalLogs(broken.Peer, term)
+			if err == nil {
+				return
+			}
+			el.Log.Debug("not standing for election", "reason", err)
+		}
+		if el.Leader.WaitChange(el.Ctx, nil, bus.MinRedialWait) != nil || el.Peers.Link(leader) != nil {
+			return
+		}
 	}
-	el.History.Suspect(timeline.Loss{Leader: leader, Cause: status.Crash, Since: broke}, time.Now())
-	el.Log.Debug("leader's process is gone", "leader", leader, "term", term)
-	mine, err := el.finalLog(boot)
-	if err == nil {
-		var e wire.Encoder
-		e.Uint(boot)
-		err = el.replaceLeader(leader, term, mine, logQuery{rpc.FinalLog, e.Buf, el.ElectionTimeout})
-	}
+}
+
+func (el *elector) electByFinalLogs(dead bus.Hello, term uint64) error {
+	mine, err := el.finalLog(dead.Boot)
 	if err != nil {
-		el.Log.Debug("not standing for election", "reason", err)
+		return err
 	}
+	var e wire.Encoder
+	e.Uint(dead.Boot)
+	return el.replaceLeader(dead.NodeID, term, mine, logQuery{rpc.FinalLog, e.Buf, el.ElectionTimeout})
 }
 
 // disconnectIfDead reports whether a process has ended, and closes its connections if so. Its kernel does not close them all: one

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"holdfast/cluster/internal/bus"
 	"holdfast/cluster/internal/parttest"
 	"holdfast/cluster/internal/rpc"
 	"holdfast/cluster/internal/standing"
@@ -113,6 +114,26 @@ func TestWhoReplacesCrashedLeader(t *testing.T) {
 				time.Sleep(time.Second)
 				if own, asked := int(s.elections.Load()), n2.Asked(rpc.Campaign); own != test.own || asked != test.asked {
 					t.Errorf("n1 stood %d times and n2 %d times, want %d and %d", own, asked, test.own, test.asked)
+				}
+			})
+		})
+	}
+}
+
+// A crash is noticed, and the logs are compared, even if a link is about to be redialled at that moment.
+func TestCrashWhileLinkIsDown(t *testing.T) {
+	for name, to := range map[string]string{"to the leader": "n3", "to the other follower": "n2"} {
+		t.Run(name, func(t *testing.T) {
+			parttest.Run(t, 3, func(t *testing.T, rig *parttest.Rig) {
+				_, s := newWatcher(rig)
+				rig.Others["n2"].Answer(rpc.FinalLog, logOf(1).Encode())
+				rig.Start("n3")
+				rig.Peers.Link(to).Close()
+				time.Sleep(bus.MinRedialWait / 2)
+				rig.Others["n3"].Crash()
+				time.Sleep(100 * time.Millisecond)
+				if got := s.elections.Load(); got != 1 {
+					t.Errorf("%d elections, want 1", got)
 				}
 			})
 		})
