@@ -65,7 +65,7 @@ func (a *Agent) dial(ctx context.Context, n *node, who login, monitor bool, pati
 // several. After an error it returns the closed connection, if there was one, for what the node has said so far.
 func (a *Agent) reach(ctx context.Context, n *node, pulses bool, begin func(*conn) error) (*conn, error) {
 	timeout := a.reachTimeout(n)
-	nc, err := a.config.Dial(*cmp.Or(n.endpoint.Load(), &n.address), timeout)
+	nc, err := a.dialTCP(*cmp.Or(n.endpoint.Load(), &n.address), n.distance(), timeout)
 	if err != nil {
 		return nil, dialError(err)
 	}

@@ -2,6 +2,8 @@ package agent
 
 import (
 	"context"
+	"net"
+	"os"
 	"time"
 
 	"holdfast/internal/ctxtime"
@@ -49,6 +51,18 @@ func (a *Agent) connectTo(ctx context.Context, n *node, who login) (*conn, error
 	}
 	a.learn(&c.welcome)
 	return c, nil
+}
+
+// dialTCP soon repeats an unanswered attempt at a node of known distance. Linux can drop a SYN that arrives while the listener
+// of a dying process closes, and TCP would send it again only after a second.
+func (a *Agent) dialTCP(address string, distance, timeout time.Duration) (net.Conn, error) {
+	if first := checkInterval + 2*distance; distance > 0 && 2*first < timeout {
+		if conn, err := a.config.Dial(address, first); !os.IsTimeout(err) {
+			return conn, err
+		}
+		timeout -= first
+	}
+	return a.config.Dial(address, timeout)
 }
 
 // takeSlot waits until another connection fits into Config.MaxConns, and closes idle ones to that end.
