@@ -33,10 +33,9 @@ func (el *elector) linkDown(l *bus.Link) {
 	}
 }
 
-// replaceCrashedLeader is called when a link to the leader has broken. It has another node elected
-// if the leader's process has ended. One attempt is not enough: the process may end before the link
-// is back, and the link to another voter may be down for a moment. After an election timeout, the
-// silence detector has taken over.
+// replaceCrashedLeader is called when a link to the leader has broken. It has another node elected if the leader's process has
+// ended. One attempt is not enough: the process may end before the link is back, and the link to another voter may be down for a
+// moment. After an election timeout, the silence detector has taken over.
 func (el *elector) replaceCrashedLeader(broken *bus.Link) {
 	leader := broken.Peer.NodeID
 	r := el.Group.Raft()
