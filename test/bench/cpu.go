@@ -1,8 +1,11 @@
 package main
 
 import (
+	"fmt"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"holdfast/test/kit/harness"
 )
@@ -27,7 +30,7 @@ func (s *servers) cpuTimes() (t cpuTimes, err error) {
 		if !n.Running() {
 			continue
 		}
-		used, err := harness.CPU(n.PID())
+		used, err := cpuOf(n)
 		if err != nil {
 			return t, err
 		}
@@ -42,6 +45,35 @@ func (s *servers) cpuTimes() (t cpuTimes, err error) {
 		t.clients += time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 	}
 	return t, nil
+}
+
+// cpuOf returns the processor time that some processes have used. It reads their clocks, because the ticks of harness.CPU
+// are too coarse for a short run under a light load.
+func cpuOf(processes ...*harness.Node) (used time.Duration, err error) {
+	for _, p := range processes {
+		clock := int32(^p.PID()<<3 | 2) // what clock_getcpuclockid(3) returns on Linux
+		var now unix.Timespec
+		err = unix.ClockGettime(clock, &now)
+		if err != nil {
+			return 0, fmt.Errorf("read the processor time of %s: %w", p, err)
+		}
+		used += time.Duration(now.Nano())
+	}
+	return used, nil
+}
+
+// cpuDuring calls run, and returns the processor time that some processes used meanwhile.
+func cpuDuring(processes []*harness.Node, run func() error) (time.Duration, error) {
+	begin, err := cpuOf(processes...)
+	if err != nil {
+		return 0, err
+	}
+	err = run()
+	if err != nil {
+		return 0, err
+	}
+	end, err := cpuOf(processes...)
+	return end - begin, err
 }
 
 // others returns how many CPUs other processes used since an earlier moment.

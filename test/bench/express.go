@@ -34,8 +34,7 @@ func (s *servers) website(store string) (*website, error) {
 	if w := s.websites[store]; w != nil {
 		return w, nil
 	}
-	app := filepath.Join("examples", "express-login", "app.js")
-	w, err := s.startWebsite(store, app, "PORT=0", "REDIS_URL=redis://"+store, "NODE_ENV=") // production would want HTTPS
+	w, err := s.startWebsite(store)
 	if err != nil {
 		return nil, err
 	}
@@ -49,16 +48,16 @@ func (s *servers) website(store string) (*website, error) {
 	return w, nil
 }
 
-// startWebsite runs a script of the repository in Node.js, and keeps it in websites under a name.
-func (s *servers) startWebsite(name, script string, env ...string) (*website, error) {
+func (s *servers) startWebsite(store string) (*website, error) {
+	const script = "examples/express-login/app.js"
 	dir, err := os.MkdirTemp(s.dir, "website-")
 	if err != nil {
 		return nil, err
 	}
 	// Without the flag, V8 shrinks the heap of a process that waits for its turn, which then runs slower for many seconds.
 	w := &website{process: harness.NewProcess(script, "", dir, "node", "--no-memory-reducer", filepath.Join(harness.Root(), script))}
-	w.process.Env = env
-	s.websites[name] = w
+	w.process.Env = []string{"PORT=0", "REDIS_URL=redis://" + store, "NODE_ENV="} // production would want HTTPS
+	s.websites[store] = w
 	err = w.process.Start()
 	if err != nil {
 		return nil, err

@@ -48,7 +48,7 @@ type options struct {
 	console    bool
 	archive    bool
 	zones      bool
-	calm       time.Duration // of --zones: agents that have not moved for so long have made their choice
+	calm       time.Duration // of --zones: the time that agents get to find the nodes of their zones
 	report     string        // a Markdown page
 	plain      bool
 	before     string // another binary of the node

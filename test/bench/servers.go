@@ -90,7 +90,7 @@ type servers struct {
 	agentTLS []string // flags
 	binaries map[*harness.Cluster]string
 	agents   map[*harness.Node]*harness.Node // by the node that they use
-	websites map[string]*website             // by the address of their store; with --zones, by their script
+	websites map[string]*website             // by the address of their store
 }
 
 func (s *servers) startCluster(binary, dir string, o options) (err error) {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // zoneCount zones have a node and an agent each. Results list them from the zone of the leader and of Redis.
@@ -16,8 +17,10 @@ const zoneCount = 3
 // outcome is the result of a trial in one round.
 type outcome struct {
 	waits  [zoneCount][]float64 // of each request, in ms; only across zones
+	cpu    time.Duration        // of the store's processes; only across zones
 	rate   float64              // requests per second; only on loopback
 	log    logWork              // per second
+	own    float64              // CPUs that the clients and the proxies used
 	others float64              // CPUs that other processes used
 }
 
@@ -96,7 +99,7 @@ func (r *zoneResults) measure(w *world, progress io.Writer) error {
 					return fmt.Errorf("%s: %w", t, err)
 				}
 				r.outcomes[t] = append(r.outcomes[t], got)
-				fmt.Fprintf(progress, "round %d: %-34s %24s  others %.2f CPUs\n", round+1, t, figures([]outcome{got}), got.others)
+				fmt.Fprintf(progress, "round %d: %-36s %24s  the benchmark %.2f, others %.2f CPUs\n", round+1, t, figures([]outcome{got}), got.own, got.others)
 			}
 		}
 	}
@@ -124,18 +127,15 @@ func (w *world) undisturbed(t zoneTrial, round int) (got outcome, err error) {
 			return got, err
 		}
 		got.others = end.others(begin)
-		now, err := w.locate()
+		got.own = (end.clients - begin.clients).Seconds() / end.at.Sub(begin.at).Seconds()
+		moved, err := w.resettle()
 		if err != nil {
 			return got, err
 		}
-		if slices.Equal(now, w.placed) && got.others <= w.o.others {
+		if !moved && got.others <= w.o.others {
 			return got, nil
 		}
-		fmt.Fprintf(os.Stderr, "repeating %s: others took %.2f CPUs. %s\n", t, got.others, strings.Join(w.describe(now), " "))
-		err = w.settle()
-		if err != nil {
-			return got, err
-		}
+		fmt.Fprintf(os.Stderr, "repeating %s: others took %.2f CPUs. %s\n", t, got.others, strings.Join(w.describe(w.placed), " "))
 	}
 	return got, fmt.Errorf("no undisturbed run; at the last try others took %.2f CPUs", got.others)
 }

@@ -11,25 +11,34 @@ import (
 // zoneLoad is what the applications of all zones send.
 type zoneLoad struct {
 	title       string
-	rate        float64 // requests per second in each zone; see zoneTrial.rate
+	rate        float64 // requests per second in each zone
 	lone        bool    // one request at a time in the whole cluster, in place of a rate
-	nodeRedis   bool    // the real client sends the requests
 	multiplexed bool    // all requests of a zone share one connection
 	hash        bool    // sessions are hashes
 	request     func(webSession) []exchange
 }
 
 var zoneLoads = map[string]zoneLoad{
-	"django":      {title: "Django: a read", rate: 100, request: django},
-	"express":     {title: "Express with a pool", rate: 100, request: express},
-	"multiplexed": {title: "Express on one connection", rate: 400, multiplexed: true, request: express},
-	"laravel":     {title: "Laravel", rate: 100, request: laravel},
-	"spring":      {title: "Spring", rate: 50, hash: true, request: spring},
-	"write":       {title: "A write among writes", rate: 200, request: saveOnly},
-	"lone":        {title: "A lone write", lone: true, request: saveOnly},
-	"reads":       {title: "Reads on one connection", multiplexed: true, request: django},
-	"node-redis":  {title: "node-redis with connect-redis", rate: 100, multiplexed: true, nodeRedis: true, request: express},
+	"django":  {title: "Django: a read", rate: 100, request: django},
+	"express": {title: "Express with a pool", rate: 100, request: express},
+	"laravel": {title: "Laravel", rate: 100, request: laravel},
+	"spring":  {title: "Spring", rate: 50, hash: true, request: spring},
+	"write":   {title: "A write among writes", rate: 200, request: saveOnly},
+	"lone":    {title: "A lone write", lone: true, request: saveOnly},
+	"reads":   {title: "Reads on one connection", rate: 200, multiplexed: true, request: django},
+
+	"multiplexed-100":  multiplexedExpress(100),
+	"multiplexed-200":  multiplexedExpress(200),
+	"multiplexed-400":  multiplexedExpress(400),
+	"multiplexed-2000": multiplexedExpress(2000),
 }
+
+// multiplexedExpress is the load of the deployment guide's recipe, which the tables of zones_express.go show.
+func multiplexedExpress(rate float64) zoneLoad {
+	return zoneLoad{title: fmt.Sprintf("Express on one connection, %.0f/s", rate), rate: rate, multiplexed: true, request: express}
+}
+
+func isMultiplexedExpress(load string) bool { return strings.HasPrefix(load, "multiplexed-") }
 
 // sessionTTL is so long that the slack of TOUCH 5% outlasts a run.
 const sessionTTL = 24 * time.Hour

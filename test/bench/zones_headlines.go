@@ -18,18 +18,14 @@ type divisor struct {
 var (
 	byDistantRedis = divisor{"Redis in another zone", defaultRedis, outcome.inOtherZones}
 	byDurableRedis = divisor{"Redis with `WAITAOF` from there", durableRedis, outcome.inOtherZones}
-	byPrevious     = divisor{"the previous build", noPolicy.previous(), outcome.meanOfZones}
 	bySyncingRate  = divisor{"Redis with fsync", syncingRedis, outcome.getRate}
 	byDefaultRate  = divisor{"a default Redis", defaultRedis, outcome.getRate}
 )
 
 var headlines = []headline{
-	{"Express on one connection, mean of the zones", "multiplexed", []setting{at20ms, at5ms}, outcome.meanOfZones, byDistantRedis},
-	{"node-redis with connect-redis, mean of the zones", "node-redis", []setting{at20ms, at5ms, at1ms}, outcome.meanOfZones, byDistantRedis},
 	{"a lone write from the worst zone", "lone", []setting{at20ms}, outcome.worstZone, byDistantRedis},
 	{"overlapping reads from the worst zone", "reads", []setting{at20ms}, outcome.worstZone, byDistantRedis},
 	{"Laravel from B and C", "laravel", []setting{at5ms}, outcome.inOtherZones, byDurableRedis},
-	{"Express on one connection, mean of the zones", "multiplexed", []setting{slowDisks}, outcome.meanOfZones, byPrevious},
 	{"a read from the worst zone", "django", []setting{at1ms, at5ms}, outcome.worstZone, byDistantRedis},
 	{"Express with a pool, mean of the zones", "express", []setting{at1ms, at5ms}, outcome.meanOfZones, byDistantRedis},
 	{loopbackLoads["extend"].title, "extend", []setting{loopback}, outcome.getRate, bySyncingRate},

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"holdfast/test/internal/delay"
 )
 
 // runAcrossZones runs a trial in all zones. In one round, every store gets the same requests at the same moments.
@@ -22,41 +24,51 @@ func (w *world) runAcrossZones(t zoneTrial, round int) (got outcome, err error) 
 			err = cmp.Or(err, prompts.Wait())
 		}()
 	}
-	var clients [zoneCount]zoneClient
+	var clients [zoneCount]pool
 	for zone := range clients {
 		clients[zone], err = w.client(t, zone)
 		if err != nil {
 			return got, err
 		}
 	}
+	restore, _ := delay.Prioritize() // conditions reports a refusal
+	defer restore()
+	got.log, err = w.logWorkDuring(t.store, func() (err error) {
+		got.cpu, err = cpuDuring(w.processes(t.store), func() (err error) {
+			got.waits, err = t.sendFromZones(clients, w.o.duration, round)
+			return err
+		})
+		return err
+	})
+	return got, err
+}
+
+func (t zoneTrial) sendFromZones(clients [zoneCount]pool, duration time.Duration, round int) (waits [zoneCount][]float64, err error) {
 	var zones errgroup.Group
 	send := t.sendAtRate
 	if zoneLoads[t.load].lone {
 		zones.SetLimit(1)
 		send = t.sendOneByOne
 	}
-	got.log, err = w.logWorkDuring(t.store, func() error {
-		for zone, c := range clients {
-			dice := rand.New(rand.NewPCG(uint64(round), uint64(zone)))
-			zones.Go(func() (err error) {
-				got.waits[zone], err = send(c, w.o.duration, dice)
-				return err
-			})
-		}
-		return zones.Wait()
-	})
-	return got, err
+	for zone, c := range clients {
+		zones.Go(func() (err error) {
+			waits[zone], err = send(c, duration, newUsers(zone, round))
+			return err
+		})
+	}
+	err = zones.Wait()
+	return waits, err
 }
 
-func (t zoneTrial) sendAtRate(c zoneClient, duration time.Duration, dice *rand.Rand) ([]float64, error) {
-	requests := max(1, int(t.rate()*duration.Seconds()))
-	return c.offer(t, t.arrivals(requests, duration, dice))
+func (t zoneTrial) sendAtRate(c pool, duration time.Duration, u users) ([]float64, error) {
+	requests := max(1, int(zoneLoads[t.load].rate*duration.Seconds()))
+	return c.offer(t, t.arrivals(requests, duration, u))
 }
 
-func (t zoneTrial) sendOneByOne(c zoneClient, duration time.Duration, dice *rand.Rand) (waits []float64, err error) {
+func (t zoneTrial) sendOneByOne(c pool, duration time.Duration, u users) (waits []float64, err error) {
 	end := time.Now().Add(duration)
 	for len(waits) == 0 || time.Now().Before(end) {
-		one, err := c.offer(t, t.arrivals(1, 0, dice))
+		one, err := c.offer(t, t.arrivals(1, 0, u))
 		if err != nil {
 			return nil, err
 		}
@@ -65,30 +77,36 @@ func (t zoneTrial) sendOneByOne(c zoneClient, duration time.Duration, dice *rand
 	return waits, nil
 }
 
+// zoneSessions are used by each zone and by no other, as behind a load balancer that keeps a user in one zone.
+const zoneSessions = 200
+
+// users choose the sessions and the moments of a zone's requests.
+type users struct {
+	zone int
+	dice *rand.Rand
+}
+
+func newUsers(zone, seed int) users {
+	return users{zone, rand.New(rand.NewPCG(uint64(seed), uint64(zone)))}
+}
+
 // arrival is a scheduled request.
 type arrival struct {
-	After time.Duration `json:"afterNanos"` // the start of the run
-	Key   string        `json:"key"`
-	Saves bool          `json:"saves"` // if the framework is Express
+	after time.Duration // the start of the run
+	key   string
+	saves bool // if the framework is Express
 }
 
 // arrivals returns requests at random moments within a duration, in their order. One in ten saves.
-func (t zoneTrial) arrivals(requests int, duration time.Duration, dice *rand.Rand) []arrival {
+func (t zoneTrial) arrivals(requests int, duration time.Duration, u users) []arrival {
 	all := make([]arrival, requests)
 	for i := range all {
-		after := time.Duration(dice.Float64() * float64(duration))
-		session := t.session(dice.IntN(activeUsers))
-		all[i] = arrival{After: after, Key: session.key, Saves: i%10 == 9}
+		after := time.Duration(u.dice.Float64() * float64(duration))
+		session := t.session(u.zone*zoneSessions + u.dice.IntN(zoneSessions))
+		all[i] = arrival{after: after, key: session.key, saves: i%10 == 9}
 	}
-	slices.SortFunc(all, func(a, b arrival) int { return cmp.Compare(a.After, b.After) })
+	slices.SortFunc(all, func(a, b arrival) int { return cmp.Compare(a.after, b.after) })
 	return all
-}
-
-// zoneClient connects the application of a zone to a store.
-type zoneClient interface {
-	// offer starts each request at its moment, whether or not earlier ones have ended, and returns their waits in ms.
-	offer(zoneTrial, []arrival) ([]float64, error)
-	close()
 }
 
 // route identifies a client.
@@ -99,7 +117,7 @@ type route struct {
 }
 
 // client returns the client of a zone for a trial. It opens and warms it on first use.
-func (w *world) client(t zoneTrial, zone int) (zoneClient, error) {
+func (w *world) client(t zoneTrial, zone int) (pool, error) {
 	r := route{addr: w.addr(t.store, zone), zone: zone}
 	if zoneLoads[t.load].multiplexed {
 		r.owner = t.String()
@@ -107,16 +125,11 @@ func (w *world) client(t zoneTrial, zone int) (zoneClient, error) {
 	if w.clients[r] != nil {
 		return w.clients[r], nil
 	}
-	open, requests := openPool, poolSize
-	if zoneLoads[t.load].nodeRedis {
-		open, requests = w.openNodeClient, 100*w.o.warmUp // Node.js keeps getting faster for some thousands of requests
-	}
-	c, err := open(r)
+	c, err := openPool(r)
 	if err != nil {
 		return nil, err
 	}
 	w.clients[r] = c
-	dice := rand.New(rand.NewPCG(uint64(requests), uint64(zone)))
-	_, err = c.offer(t, t.arrivals(requests, time.Duration(requests)*time.Millisecond, dice))
+	_, err = c.offer(t, t.arrivals(poolSize, poolSize*time.Millisecond, newUsers(zone, -1)))
 	return c, err
 }

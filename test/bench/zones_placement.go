@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/test/internal/delay"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/wait"
 )
@@ -35,24 +36,40 @@ func (w *world) locate() (all []placement, err error) {
 	return all, nil
 }
 
-// settle waits until every agent uses the best node there is, or until nothing has moved for options.calm.
+// settle waits until every agent uses the best node there is, but at most for options.calm. An agent may be unable
+// to tell close zones apart, and is then measured with the node that it has.
 func (w *world) settle() error {
-	moved := time.Now()
+	begun := time.Now()
 	return wait.Within(wait.Patience, func() error {
 		now, err := w.locate()
 		if err != nil {
 			return err
 		}
-		if !slices.Equal(now, w.placed) {
-			w.placed, moved = now, time.Now()
-		}
-		mayMove := slices.ContainsFunc(now, w.canImprove) && time.Since(moved) < w.o.calm
+		w.placed = now
+		mayMove := slices.ContainsFunc(now, w.canImprove) && time.Since(begun) < w.o.calm
 		if mayMove || slices.ContainsFunc(now, placement.lacksNode) {
 			time.Sleep(w.o.calm / 50) // so that the questions do not disturb the agents' own measurements
 			return errors.New("the agents do not settle: " + strings.Join(w.describe(now), " "))
 		}
 		return nil
 	})
+}
+
+// repeatedMoves bounds the runs of a setting that are repeated because of a move, so that restless agents cannot stall the benchmark.
+const repeatedMoves = 3
+
+// resettle updates the placement after a run, and reports whether the run should be repeated because it has changed.
+func (w *world) resettle() (repeat bool, err error) {
+	now, err := w.locate()
+	if err != nil || slices.Equal(now, w.placed) {
+		return false, err
+	}
+	w.placed = now
+	w.moves++
+	if w.moves > repeatedMoves {
+		return false, nil
+	}
+	return true, w.settle()
 }
 
 func (p placement) lacksNode() bool { return slices.Contains(p.used[:], nil) }
@@ -87,12 +104,20 @@ func (w *world) describe(all []placement) (sentences []string) {
 // conditions describes the placement, and the round trips of wires like those of the stores.
 func (w *world) conditions() (string, error) {
 	placed := strings.Join(w.describe(w.placed), " ")
+	if w.moves > 0 {
+		placed += fmt.Sprintf(" A leader or an agent moved in %s (%d repeated).", count(w.moves, "run"), min(w.moves, repeatedMoves))
+	}
 	if w.roundTrip == 0 {
 		return placed, nil
 	}
 	addrs, err := w.wires(w.cluster.Nodes[0].Addr)
 	if err != nil {
 		return "", err
+	}
+	restore, err := delay.Prioritize()
+	defer restore()
+	if err != nil {
+		placed += " The proxies could not raise their priority, so load may have lengthened their delays."
 	}
 	within, withinErr := ping(addrs[0])
 	between, betweenErr := ping(addrs[1])
@@ -114,7 +139,7 @@ func ping(addr string) (float64, error) {
 		if err != nil {
 			return 0, err
 		}
-		took = append(took, time.Since(begun).Seconds()*1000)
+		took = append(took, inMillis(time.Since(begun)))
 	}
 	return middle(took), nil
 }

@@ -13,13 +13,14 @@ type setting struct {
 }
 
 var (
+	at400us   = setting{roundTrip: 400 * time.Microsecond}
 	at1ms     = setting{roundTrip: time.Millisecond}
 	at5ms     = setting{roundTrip: 5 * time.Millisecond}
 	at20ms    = setting{roundTrip: 20 * time.Millisecond}
 	slowDisks = setting{roundTrip: time.Millisecond, fsync: 2 * time.Millisecond}
 	loopback  = setting{}
 
-	zonedSettings = []setting{at1ms, at5ms, at20ms, slowDisks}
+	zonedSettings = []setting{at400us, at1ms, at5ms, at20ms, slowDisks}
 )
 
 func (s setting) name() string {
@@ -27,13 +28,15 @@ func (s setting) name() string {
 	case s == loopback:
 		return "loopback"
 	case s.fsync > 0:
-		return s.roundTrip.String() + "-slow"
+		return fmt.Sprintf("%gms-slow", inMillis(s.roundTrip))
 	}
-	return s.roundTrip.String()
+	return fmt.Sprintf("%gms", inMillis(s.roundTrip))
 }
 
+func inMillis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
+
 func (s setting) title() string {
-	title := fmt.Sprintf("%d ms", s.roundTrip.Milliseconds())
+	title := fmt.Sprintf("%g ms", inMillis(s.roundTrip))
 	if s.fsync > 0 {
 		title += fmt.Sprintf(" with fsyncs of %d ms", s.fsync.Milliseconds())
 	}
@@ -42,15 +45,21 @@ func (s setting) title() string {
 
 // loads returns the names of a setting's loads, in the order of the tables.
 func (s setting) loads() []string {
+	region := []string{"multiplexed-100", "multiplexed-400", "multiplexed-2000"}
+	pooled := []string{"django", "express", "laravel", "spring", "write"}
 	switch s {
-	case loopback:
-		return []string{"extend", "web", "php"}
-	case at20ms:
-		return []string{"multiplexed", "node-redis", "lone", "reads"}
+	case at400us:
+		return region
+	case at1ms:
+		return append(region, pooled...)
+	case at5ms:
+		return append([]string{"multiplexed-100", "multiplexed-400"}, pooled...)
+	case at20ms: // these count round trips, so requests must overlap without filling the processors
+		return []string{"multiplexed-200", "lone", "reads"}
 	case slowDisks:
-		return []string{"multiplexed"}
+		return []string{"multiplexed-400"}
 	}
-	return []string{"django", "express", "node-redis", "multiplexed", "laravel", "spring", "write"}
+	return []string{"extend", "web", "php"}
 }
 
 // stores returns the stores that take turns with a load, without those of the previous build.
@@ -63,7 +72,7 @@ func (s setting) stores(load string) []zoneStore {
 	case s == loopback:
 		return append([]zoneStore{syncingRedis}, policyStores...)
 	case zoneLoads[load].multiplexed: // WAITAOF blocks its connection, which could then not keep the rate
-		return append([]zoneStore{defaultRedis}, policyStores...)
+		return []zoneStore{defaultRedis, noPolicy, localTouches}
 	}
 	return append([]zoneStore{defaultRedis, durableRedis}, policyStores...)
 }
@@ -82,11 +91,8 @@ var (
 	durableRedis = zoneStore{name: "waitaof", title: "Redis with `WAITAOF`", redis: "waitaof"}
 	syncingRedis = zoneStore{name: "always", title: "Redis with fsync", redis: always}
 	noPolicy     = zoneStore{name: "none", title: "No policy"}
-	policyStores = []zoneStore{
-		noPolicy,
-		{name: "touch", title: "`TOUCH 5%`", touch: "5%"},
-		{name: "local", title: "`TOUCH 5%,local`", touch: "5%,local"},
-	}
+	localTouches = zoneStore{name: "local", title: "`TOUCH 5%,local`", touch: "5%,local"}
+	policyStores = []zoneStore{noPolicy, {name: "touch", title: "`TOUCH 5%`", touch: "5%"}, localTouches}
 )
 
 func (s zoneStore) prefix() string { return s.name + ":" }
@@ -119,14 +125,8 @@ func (t zoneTrial) String() string {
 	return fmt.Sprintf("%s %s %s", t.load, t.setting.name(), t.store.name)
 }
 
-// rate returns the requests per second in each zone. The trials at 20 ms count round trips, so the requests of a shared connection
-// must overlap there without filling the processors.
-func (t zoneTrial) rate() float64 {
-	if t.setting == at20ms && zoneLoads[t.load].multiplexed {
-		return 200
-	}
-	return zoneLoads[t.load].rate
-}
+// on returns the same trial on another store.
+func (t zoneTrial) on(s zoneStore) zoneTrial { return zoneTrial{t.load, t.setting, s} }
 
 // trials returns what is measured in a setting, in the order of the tables.
 func (o options) trials(at setting) (trials []zoneTrial) {

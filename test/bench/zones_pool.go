@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"runtime"
 	"sync"
 	"time"
 
@@ -23,7 +24,7 @@ const (
 // pool has the idle connections of an application. A multiplexed connection is in it maxOverlapping times.
 type pool chan *connection
 
-func openPool(r route) (zoneClient, error) {
+func openPool(r route) (pool, error) {
 	connections, shares := poolSize, 1
 	if r.owner != "" {
 		connections, shares = 1, maxOverlapping
@@ -35,7 +36,7 @@ func openPool(r route) (zoneClient, error) {
 			p.close()
 			return nil, err
 		}
-		c := &connection{conn: conn}
+		c := &connection{conn: conn, shared: shares > 1}
 		for range shares {
 			p <- c
 		}
@@ -50,7 +51,8 @@ func (p pool) close() {
 	}
 }
 
-// offer counts each wait from the scheduled start, so that a stall counts for every request that it holds up.
+// offer starts each request at its moment, whether or not earlier ones have ended, and returns their waits in ms. A wait counts
+// from the scheduled start, so that a stall counts for every request that it holds up.
 func (p pool) offer(t zoneTrial, arrivals []arrival) ([]float64, error) {
 	timer, err := delay.NewTimer()
 	if err != nil {
@@ -61,15 +63,15 @@ func (p pool) offer(t zoneTrial, arrivals []arrival) ([]float64, error) {
 	requests, failed := errgroup.WithContext(context.Background())
 	begun := time.Now()
 	for i, a := range arrivals {
-		scheduled := begun.Add(a.After)
+		scheduled := begun.Add(a.after)
 		err = timer.SleepUntil(scheduled)
 		if err != nil || failed.Err() != nil {
 			break
 		}
 		requests.Go(func() error {
 			c := <-p
-			err := c.request(t, webSession{a.Key, scheduled, a.Saves})
-			waits[i] = time.Since(scheduled).Seconds() * 1000
+			err := c.request(t, webSession{a.key, scheduled, a.saves})
+			waits[i] = inMillis(time.Since(scheduled))
 			p <- c
 			return err
 		})
@@ -77,12 +79,15 @@ func (p pool) offer(t zoneTrial, arrivals []arrival) ([]float64, error) {
 	return waits, cmp.Or(requests.Wait(), err)
 }
 
-// connection is safe for concurrent use: as in node-redis, commands are written at once and replies are read in their order.
+// connection is safe for concurrent use: as in node-redis, commands that are ready together share a write, and replies are
+// read in their order.
 type connection struct {
-	conn *harness.Conn
+	conn   *harness.Conn
+	shared bool
 
-	mu   sync.Mutex
-	last chan struct{} // closed when the replies to all that was written have been read; nil at first
+	mu     sync.Mutex
+	unsent []byte
+	last   chan struct{} // closed when the replies to all that was written have been read; nil at first
 }
 
 // waitAOF waits for the disks of the primary and of one replica: a majority, as a cluster does.
@@ -108,18 +113,19 @@ func (c *connection) request(t zoneTrial, s webSession) error {
 
 // do sends commands in one write, and checks their replies.
 func (c *connection) do(pipeline []exchange) error {
-	var out []byte
-	for _, e := range pipeline {
-		out = harness.AppendCommand(out, e.args...)
-	}
 	read := make(chan struct{})
 	defer close(read)
 	c.mu.Lock()
 	earlier := c.last
 	c.last = read
-	c.conn.SetDeadline(time.Now().Add(wait.Patience))
-	_, err := c.conn.Write(out)
+	for _, e := range pipeline {
+		c.unsent = harness.AppendCommand(c.unsent, e.args...)
+	}
 	c.mu.Unlock()
+	if c.shared {
+		runtime.Gosched() // so that other requests can add their commands
+	}
+	err := c.flush()
 	if earlier != nil {
 		<-earlier
 	}
@@ -136,4 +142,16 @@ func (c *connection) do(pipeline []exchange) error {
 		}
 	}
 	return nil
+}
+
+func (c *connection) flush() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.unsent) == 0 {
+		return nil
+	}
+	c.conn.SetDeadline(time.Now().Add(wait.Patience))
+	_, err := c.conn.Write(c.unsent)
+	c.unsent = c.unsent[:0]
+	return err
 }

@@ -26,16 +26,16 @@ type world struct {
 	proxies    []*delay.Proxy
 	disks      []*delay.Disk
 	redisAddrs map[target][zoneCount]string // as seen from each zone
-	clients    map[route]zoneClient
+	clients    map[route]pool
 	placed     []placement           // of each cluster, as settle has found it
+	moves      int                   // runs during which a leader or an agent has moved
 	rates      map[zoneTrial]float64 // on loopback, of the last run
 }
 
 // start starts the clusters with their agents, and each Redis that a trial needs.
 func (w *world) start(binary, dir string) (err error) {
 	w.dir, w.redis, w.agents = dir, map[target]*harness.Node{}, map[*harness.Node]*harness.Node{}
-	w.redisAddrs, w.clients, w.rates = map[target][zoneCount]string{}, map[route]zoneClient{}, map[zoneTrial]float64{}
-	w.websites = map[string]*website{}
+	w.redisAddrs, w.clients, w.rates = map[target][zoneCount]string{}, map[route]pool{}, map[zoneTrial]float64{}
 	err = w.useTLS(dir, &w.o)
 	if err != nil {
 		return err
@@ -177,6 +177,20 @@ func (s zoneStore) build() int {
 		return 1
 	}
 	return 0
+}
+
+// processes returns the nodes and agents of a store, or its Redis with any replicas.
+func (w *world) processes(s zoneStore) (all []*harness.Node) {
+	switch {
+	case s == durableRedis:
+		return []*harness.Node{w.redis[s.redis], w.redis[replicas[0]], w.redis[replicas[1]]}
+	case s.redis != "":
+		return []*harness.Node{w.redis[s.redis]}
+	}
+	for _, n := range w.clusters()[s.build()].Nodes {
+		all = append(all, n, w.agents[n])
+	}
+	return all
 }
 
 // addr returns where the application of a zone connects.

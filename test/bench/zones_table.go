@@ -22,13 +22,18 @@ func (o outcome) worstZone() float64 { return max(inZone(0)(o), inZone(1)(o), in
 func (o outcome) getRate() float64   { return o.rate }
 func (o outcome) getOthers() float64 { return o.others }
 
+// cpuPerRequest is in ms.
+func (o outcome) cpuPerRequest() float64 {
+	return inMillis(o.cpu) / float64(len(slices.Concat(o.waits[:]...)))
+}
+
 // ratio divides a figure of a trial by one of another store in the same round, and returns the median and the range. It
 // returns "" if --only has left either out.
 func (r *zoneResults) ratio(t zoneTrial, mine figure, other zoneStore, theirs figure) string {
 	if r.unsupported[t.store] {
 		return "unsupported"
 	}
-	dividends, divisors := r.outcomes[t], r.outcomes[zoneTrial{t.load, t.setting, other}]
+	dividends, divisors := r.outcomes[t], r.outcomes[t.on(other)]
 	if len(dividends) == 0 || len(divisors) == 0 {
 		return ""
 	}
@@ -39,10 +44,13 @@ func (r *zoneResults) ratio(t zoneTrial, mine figure, other zoneStore, theirs fi
 	return withRange(ratios)
 }
 
-// markdown returns the results: the main ratios, then a table for each setting, which is acrossZones or waits.
+// markdown returns the results: Express on one connection, the main ratios of other loads, then a table for each setting,
+// which is acrossZones or waits.
 func (r *zoneResults) markdown(o options, table func(options, setting) [][]string) string {
 	var text strings.Builder
-	text.WriteString(compact(r.headlines(o)))
+	summaries := []string{compact(r.express()), compact(r.expressByPrevious()), compact(r.headlines(o))}
+	summaries = slices.DeleteFunc(summaries, func(table string) bool { return table == "" })
+	text.WriteString(strings.Join(summaries, "\n"))
 	for _, at := range zonedSettings {
 		if r.conditions[at] != "" {
 			fmt.Fprintf(&text, "\n**Round trips of %s.** %s\n\n%s", at.title(), r.conditions[at], compact(table(o, at)))
@@ -80,7 +88,7 @@ func compact(rows [][]string) string {
 
 // acrossZones returns the waits of each trial in a setting.
 func (r *zoneResults) acrossZones(o options, at setting) [][]string {
-	rows := [][]string{{"Load", "Store", "p50 in A / B / C, ms", "p99, ms", "A ÷ Redis in another zone", "B ÷ the same", "C ÷ the same", "Mean ÷ the same", "Mean ÷ mean with `WAITAOF`", "Mean ÷ previous build"}}
+	rows := [][]string{{"Load", "Store", "p50 in A / B / C, ms", "p99, ms", "CPU per request, ms", "A ÷ Redis in another zone", "B ÷ the same", "C ÷ the same", "Mean ÷ the same", "Mean ÷ mean with `WAITAOF`", "Mean ÷ previous build"}}
 	rows[0] = append(rows[0], logHeadings...)
 	for _, t := range o.trials(at) {
 		row := []string{zoneLoads[t.load].title, t.store.title}
@@ -90,7 +98,8 @@ func (r *zoneResults) acrossZones(o options, at setting) [][]string {
 			rows = append(rows, append(row, blanks...))
 			continue
 		}
-		row = append(row, figures(r.outcomes[t]), fmt.Sprintf("%.2f", p99(r.outcomes[t])))
+		row = append(row, figures(r.outcomes[t]), fmt.Sprintf("%.2f", p99(r.outcomes[t], 0)))
+		row = append(row, r.cpuCell(t))
 		for _, mine := range []figure{inZone(0), inZone(1), inZone(2), outcome.meanOfZones} {
 			row = append(row, r.ratio(t, mine, defaultRedis, outcome.inOtherZones))
 		}
@@ -109,7 +118,7 @@ func (r *zoneResults) waits(o options, at setting) [][]string {
 	for _, s := range stores {
 		rows[0] = append(rows[0], s.title)
 	}
-	for _, load := range at.loads() {
+	for _, load := range slices.DeleteFunc(at.loads(), isMultiplexedExpress) {
 		row := []string{zoneLoads[load].title}
 		for _, s := range stores {
 			row = append(row, figures(r.outcomes[zoneTrial{load, at, s}]))
@@ -146,11 +155,11 @@ func figures(rounds []outcome) string {
 	return fmt.Sprintf("%.2f / %.2f / %.2f", median(rounds, inZone(0)), median(rounds, inZone(1)), median(rounds, inZone(2)))
 }
 
-// p99 is over all zones and rounds, because one of them has too few requests for it.
-func p99(rounds []outcome) float64 {
+// p99 is over all rounds and the zones from firstZone on, because one of them has too few requests for it.
+func p99(rounds []outcome, firstZone int) float64 {
 	var waits []float64
 	for _, o := range rounds {
-		waits = append(waits, slices.Concat(o.waits[:]...)...)
+		waits = append(waits, slices.Concat(o.waits[firstZone:]...)...)
 	}
 	slices.Sort(waits)
 	return waits[(len(waits)-1)*99/100]
