@@ -59,10 +59,10 @@ func TestLocalTouchesNeedVersion4(t *testing.T) {
 	}
 }
 
-// The prefixes match every key with a policy, also after a restore and if there are many.
+// The prefixes match every key with a policy other than 0%, also after a restore and if there are many.
 func TestTouchPrefixes(t *testing.T) {
 	m := newVersioned(Version4)
-	m.do("POLICY|SET|plain:|touch|5%;POLICY|SET|cache:|evict|first;POLICY|SET|sess:|touch|5%,local;POLICY|SET|sess:a:|touch|1%,local")
+	m.do("POLICY|SET|plain:|touch|5%;POLICY|SET|cache:|evict|first|touch|0%;POLICY|SET|sess:|touch|5%,local;POLICY|SET|sess:a:|touch|1%,local")
 	matches := func(setting, key string) bool {
 		prefixes, _ := restoredFrom(t, m.Machine).Setting(setting)
 		if len(prefixes) > maxPrefixes*(1+maxPrefixBytes) {

@@ -5,7 +5,7 @@ import "strings"
 // These settings follow from the policies, and nobody sets them. Nodes pass them on to agents with the others. Their values are
 // Prefixes.
 const (
-	TouchSetting      = "touch-prefixes"       // of all touch policies
+	TouchSetting      = "touch-prefixes"       // of all touch policies but 0%
 	LocalTouchSetting = "local-touch-prefixes" // of those with ,local
 )
 
@@ -41,7 +41,8 @@ func (p policies) touchPrefixes(local bool) Prefixes {
 		count, last := 0, ""
 		for _, one := range p {
 			prefix := one.prefix[:min(len(one.prefix), length)]
-			if one.kind != touchPolicy || local && !one.local || count > 0 && strings.HasPrefix(prefix, last) {
+			declined := one.number == 0 && !one.local // asking about its touches would only cost an exchange
+			if one.kind != touchPolicy || declined || local && !one.local || count > 0 && strings.HasPrefix(prefix, last) {
 				continue
 			}
 			encoded = append(append(encoded, byte(len(prefix))), prefix...)
