@@ -5,6 +5,7 @@ package preset
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -154,4 +155,22 @@ func (p Preset) Policies(user string) ([]string, error) {
 		fence += ",delete"
 	}
 	return []string{"user", path.String(), "shape", p.Shape, "field", p.Field, "ended", p.EndedField, "fence", fence}, nil
+}
+
+var plainWord = regexp.MustCompile(`^[\w:.%,-]+$`)
+
+// Quote quotes any bytes as one argument for redis-cli's prompt, in printable ASCII.
+func Quote(word string) string {
+	if plainWord.MatchString(word) {
+		return word
+	}
+	quoted := []byte{'"'}
+	for _, c := range []byte(word) {
+		if c < ' ' || c > '~' || c == '"' || c == '\\' {
+			quoted = fmt.Appendf(quoted, `\x%02x`, c)
+		} else {
+			quoted = append(quoted, c)
+		}
+	}
+	return string(quoted) + `"`
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"strings"
 	"time"
 
@@ -92,7 +91,7 @@ func (d *detectCommand) detect(w io.Writer, sampled transfer.Sampled) ([]preset.
 
 func printFinding(w io.Writer, f preset.Finding) {
 	fmt.Fprintf(w, "\n%s (prefix %s): %d with a user, %d without, %d unreadable\n",
-		f.Preset.Name, cliWord(f.Prefix), f.Users, f.None, f.Unreadable)
+		f.Preset.Name, preset.Quote(f.Prefix), f.Users, f.None, f.Unreadable)
 	if f.Guests > 0 {
 		fmt.Fprintf(w, "The user %s has %d of these sessions. Applications often store that id for guests.\n", f.Guest, f.Guests)
 	}
@@ -120,25 +119,7 @@ func presetCommands(f preset.Finding) [][]string {
 func cliLine(words []string) string {
 	var quoted []string
 	for _, word := range words {
-		quoted = append(quoted, cliWord(word))
+		quoted = append(quoted, preset.Quote(word))
 	}
 	return strings.Join(quoted, " ")
-}
-
-var plainWord = regexp.MustCompile(`^[\w:.%,-]+$`)
-
-// cliWord quotes any bytes as one argument for redis-cli's prompt, in printable ASCII.
-func cliWord(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-	quoted := []byte{'"'}
-	for _, c := range []byte(word) {
-		if c < ' ' || c > '~' || c == '"' || c == '\\' {
-			quoted = fmt.Appendf(quoted, `\x%02x`, c)
-		} else {
-			quoted = append(quoted, c)
-		}
-	}
-	return string(quoted) + `"`
 }

@@ -88,14 +88,14 @@ func adviseTouch(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	touch, ok := sampled.ProposeTouch(f)
 	if ok {
 		fmt.Fprintf(w, "\nOptional, so that extending a session rarely needs a write:\n\n    POLICY SET %s TOUCH %s\n\n%s\n",
-			cliWord(f.Prefix), touch.Value, touch.Caveat)
+			preset.Quote(f.Prefix), touch.Value, touch.Caveat)
 	}
 }
 
 // shortcomings says in what a rule is worse than the preset of a finding.
 func shortcomings(rule *session.Rule, f, tried preset.Finding) (faults []string) {
 	if tried.Users < f.Users {
-		faults = append(faults, fmt.Sprintf("finds %d of these %d users, with USER %s", tried.Users, f.Users, cliWord(rule.User)))
+		faults = append(faults, fmt.Sprintf("finds %d of these %d users, with USER %s", tried.Users, f.Users, preset.Quote(rule.User)))
 	}
 	switch {
 	case rule.Fence == 0:
@@ -117,7 +117,7 @@ func (d *detectCommand) reportPolicies(w io.Writer, sampled transfer.Sampled, fi
 		if advised || rule.User == "" || rule.App != rule.Prefix || !strings.HasPrefix(rule.Prefix, d.Prefix) {
 			continue
 		}
-		fmt.Fprintf(w, "\nThe policy in force for the prefix %s ", cliWord(rule.Prefix))
+		fmt.Fprintf(w, "\nThe policy in force for the prefix %s ", preset.Quote(rule.Prefix))
 		if f := preset.Try(rule, sampled.Samples); f.Users+f.None+f.Unreadable == 0 {
 			fmt.Fprintln(w, "matches no sampled session.")
 		} else {

@@ -46,9 +46,9 @@ func (d *detectCommand) apply(w io.Writer, conn redis.Conn, sampled transfer.Sam
 		if p.doubt != "" {
 			fmt.Fprintf(w, "Nothing was changed here, because %s.\n", p.doubt)
 			adviseByHand(w, f)
-			failures = append(failures, fmt.Errorf("the sessions under the prefix %s need your decision", cliWord(f.Prefix)))
+			failures = append(failures, fmt.Errorf("the sessions under the prefix %s need your decision", preset.Quote(f.Prefix)))
 		} else if err := d.carryOut(w, conn, p); err != nil {
-			failures = append(failures, fmt.Errorf("prefix %s: %w", cliWord(f.Prefix), err))
+			failures = append(failures, fmt.Errorf("prefix %s: %w", preset.Quote(f.Prefix), err))
 		}
 	}
 	return errors.Join(failures...)

@@ -85,7 +85,7 @@ func (s *situation) doubt(stats prefixStats) string {
 	case s.rule.User != "" && stats.hasFoundUsers():
 		return "the policy in force has found users in another place, whom the preset might miss"
 	case outer != nil && outer.App != s.found.Prefix && (outer.Limits() || outer.Cap != 0):
-		return fmt.Sprintf("a preset of their own would exempt these sessions from the limits of the prefix %s", cliWord(outer.Prefix))
+		return fmt.Sprintf("a preset of their own would exempt these sessions from the limits of the prefix %s", preset.Quote(outer.Prefix))
 	}
 	return ""
 }

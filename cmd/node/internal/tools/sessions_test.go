@@ -17,7 +17,7 @@ func FuzzCLIWord(f *testing.F) {
 		f.Add(word)
 	}
 	f.Fuzz(func(t *testing.T, word string) {
-		quoted := cliWord(word)
+		quoted := preset.Quote(word)
 		words, ok := wire.SplitWords([]byte(quoted), nil)
 		if !ok || len(words) != 1 || string(words[0]) != word || strings.ContainsFunc(quoted, func(r rune) bool { return r < ' ' || r > '~' }) {
 			t.Errorf("%q is quoted as %q, which reads as %q", word, quoted, words)
