@@ -30,7 +30,7 @@ func testManual(t *testing.T, shared string) {
 	node := m.deploy(m.pages["operate/deploy.md"])
 	m.testMigration()
 	m.logIn()
-	m.follow(m.take("operate/deploy.md", "The session preset"))
+	m.follow(m.take("operate/deploy.md", "The session policies"))
 	m.pages["operate/deploy.md"].steps = nil      // see testDeployment
 	takeUpgrade(t, m.pages["operate/upgrade.md"]) // see testUpgrade
 
