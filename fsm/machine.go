@@ -59,6 +59,7 @@ type Machine struct {
 	evictable bool           // the keys exceed the limit, and more of them may be deleted
 	evicted   uint64
 	reads     readNotes
+	sample    writeSample
 
 	sessionEvicted Millis // see Memory
 

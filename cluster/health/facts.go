@@ -27,6 +27,7 @@ type Facts struct {
 	HeldBackBy []string      // the members that allow no higher cluster version, although Self supports one
 	Memory     Memory
 	Sessions   Sessions
+	Hints      []string // advice that Judge ignores, so that no alert or exit status follows it
 }
 
 // Member is what Self has observed of a node, which may be itself.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -53,6 +54,10 @@ func TestPage(t *testing.T) {
 	c := startCluster(t)
 	suite.MustDo(t, c.Nodes[0], "SET", "<b>key</b>", "v")
 	suite.MustDo(t, c.Nodes[0], "SET", "sess:1", `{"passport":{"user":"ada"}}`)
+	touches := slices.Repeat([][]string{{"EXPIRE", "sess:1", "86400"}}, 2000)
+	if _, err := suite.DialNode(t, c.Nodes[0]).Pipeline(touches...); err != nil {
+		t.Fatal(err)
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), 3*wait.Patience)
 	defer cancel()
 	script := exec.CommandContext(ctx, "node", "page.js", "http://"+c.Nodes[0].HTTP, strconv.Itoa(c.Nodes[2].PID()))

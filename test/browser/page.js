@@ -45,6 +45,7 @@ await sees('invalid username-password')
 logIn('secret')
 await sees('Healthy')
 await sees('leader', '.nodes')
+await sees('POLICY SET sess: TOUCH 5%,local', '[aria-label=Hint]')
 
 location.hash = '#keys'
 await sees('<b>key</b>')

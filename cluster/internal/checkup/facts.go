@@ -56,6 +56,7 @@ func (c *Checker) describeSelf(m *health.Member, leader string) {
 // describeKeyspace adds the facts that come from this node's copy of the state.
 func (c *Checker) describeKeyspace(f *health.Facts, s *status.Status) {
 	f.LogAhead = s.LogAhead
+	f.Hints = c.Machine.AuditTouches()
 	f.Memory = health.Memory{
 		Used: s.Memory.Used, Limit: s.Memory.Limit,
 		Evicts: s.Memory.Policy != "noeviction", Refuses: c.testWrites.refuses(s.Memory),

@@ -44,8 +44,9 @@ type Finding struct {
 	// the samples leave none.
 	Doubt string
 
-	samples []Sample // those that belong to the prefix
-	ids     []string // the user of each, or ""
+	surePrefix bool     // it is known or shared by several sessions, and so holds no id
+	samples    []Sample // those that belong to the prefix
+	ids        []string // the user of each, or ""
 }
 
 // Detect is DetectWith without hints.
@@ -76,7 +77,9 @@ func DetectWith(samples []Sample, hints Hints) (all []Finding) {
 		}
 	}
 	for i, f := range all {
-		all[i].Doubt = cmp.Or(f.doubtAboutPrefix(places[f.Prefix], prefixes[f.Preset.Name]), f.Doubt)
+		doubt := f.doubtAboutPrefix(places[f.Prefix], prefixes[f.Preset.Name])
+		all[i].Doubt = cmp.Or(doubt, f.Doubt)
+		all[i].surePrefix = doubt == "" && (f.Recognized > 1 || f.Preset.isDefault(f.Prefix) || places[f.Prefix].hinted)
 	}
 	slices.SortFunc(all, func(a, b Finding) int { return cmp.Or(b.Users-a.Users, cmp.Compare(a.Prefix, b.Prefix)) })
 	return all

@@ -2,6 +2,7 @@ package preset
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -44,4 +45,24 @@ func (f Finding) SuitsTouch(samples []Sample) bool {
 func (p *Preset) alwaysWrites(s Sample) bool {
 	hasMaxAge := s.has(`"originalMaxAge":`) && !s.has(`"originalMaxAge":null`)
 	return p.Name == "fastify" && (hasMaxAge || s.has(fastifyMetadata))
+}
+
+// Advise proposes t for each prefix that suits it, and adds up the touches of their sessions, which are given by key. No key may be
+// among the samples twice, because a part of its id would pass for a shared prefix.
+func (t Touch) Advise(samples []Sample, touches map[string]int, hints Hints) (advice []string, saved int) {
+	const words = "Most writes only extend sessions. POLICY SET %s TOUCH %s saves such writes. %s POLICY SET %[1]s TOUCH 0%% declines."
+	for _, f := range DetectWith(samples, hints) {
+		f.Preset.Touches = f.Preset.Touches || speaksOfSessions(f.Prefix) // other frameworks can be configured to touch
+		r, own := f.Preset.reader(new(scan.Scanner), ""), 0
+		for _, s := range f.samples {
+			if r.recognizes(s) {
+				own += touches[s.Key]
+			}
+		}
+		if own > 0 && f.surePrefix && f.SuitsTouch(samples) && !strings.Contains(f.Prefix, "*") { // POLICY SET refuses patterns
+			advice = append(advice, fmt.Sprintf(words, Quote(f.Prefix), t.Value, t.Caveat))
+			saved += own
+		}
+	}
+	return advice, saved
 }

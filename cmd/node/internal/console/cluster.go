@@ -89,7 +89,7 @@ func describeCluster(r *request) (any, error) {
 		migration = &record
 	}
 	return object{"at": time.Now().UnixMilli(), "health": facts.Judge(), "failuresTolerated": facts.FailuresTolerated(),
-		"members": members, "events": events, "traffic": traffic,
+		"members": members, "events": events, "traffic": traffic, "hints": facts.Hints,
 		"migration": migration, "copy": r.console.isCopy()}, nil
 }
 

@@ -51,6 +51,7 @@ type clusterView struct {
 		Level, Summary, Remedy string
 		Findings               []struct{ Level, Summary, Remedy string }
 	}
+	Hints             []string
 	Members           []memberView
 	FailuresTolerated int // negative without a majority
 	raw               json.RawMessage
@@ -80,6 +81,9 @@ func (v *clusterView) print(out io.Writer) error {
 	}
 	for _, f := range v.Health.Findings[min(1, len(v.Health.Findings)):] { // the first is the summary
 		fmt.Fprintf(out, "Also (%s): %s %s\n", inert(f.Level), inert(f.Summary), inert(f.Remedy))
+	}
+	for _, hint := range v.Hints {
+		fmt.Fprintln(out, "Hint:", inert(hint))
 	}
 	fmt.Fprintln(out)
 	return printMembers(out, v.Members)

@@ -14,7 +14,8 @@ import (
 func TestStatusTable(t *testing.T) {
 	var view clusterView
 	if err := json.Unmarshal([]byte(`{"health": {"level": "warning", "summary": "b is down.", "remedy": "Restart it.", "findings": [
-		{"summary": "b is down."}, {"level": "warning", "summary": "Memory is 85% full.", "remedy": "Add some."}]}, "members": [
+		{"summary": "b is down."}, {"level": "warning", "summary": "Memory is 85% full.", "remedy": "Add some."}]},
+		"hints": ["\u001b[2J"], "members": [
 		{"id": "a", "address": "a:6379", "up": true, "leader": true, "voter": true, "report": {"version": "1", "memory": 3145728, "memoryLimit": 8388608, "agents": [{}]}},
 		{"id": "b", "voter": true, "report": {"version": "1"}},
 		{"id": "c", "address": "c:6379", "up": true, "voter": true, "lag": 7, "report": {"version": "\u001b[2J"}},
@@ -27,6 +28,7 @@ func TestStatusTable(t *testing.T) {
 	const want = `b is down.
 Restart it.
 Also (warning): Memory is 85% full. Add some.
+Hint: "\x1b[2J"
 
 ID  ADDRESS  ROLE       STATE        LAG  MEMORY   AGENTS  VERSION
 a   a:6379   leader     up           0    3/8 MiB  1       1

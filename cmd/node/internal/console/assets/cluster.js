@@ -12,7 +12,7 @@ export function clusterView(signal) {
   if (!may('info')) return [card('Health', whyNot('info'))]
   const health = h('div', { role: 'status' }, loading())
   const [nodes, timeline, agents, backup] = [h('div.nodes'), h('div'), h('div'), h('div')]
-  const migration = h('div.stack')
+  const notices = h('div.stack')
   const throughput = chart({ names: ['commands per second'], format: (n) => number(n, n < 10 ? 1 : 0), signal })
   const latency = chart({ names: ['median', '99th percentile'], format: duration, signal })
 
@@ -21,7 +21,8 @@ export function clusterView(signal) {
     if (!cluster) return
     const { level, summary, remedy } = cluster.health
     render(health, h(`div.health.${level}`, {}, h('div', {}, h('strong', {}, summary), remedy && h('p', {}, remedy))))
-    render(migration, cluster.migration && migrationCard(cluster.migration, cluster.at))
+    const hints = cluster.hints?.map((hint) => card('Hint', h('p', {}, hint)))
+    render(notices, hints, cluster.migration && migrationCard(cluster.migration, cluster.at))
     render(nodes, cluster.members.map((m) => node(m, cluster.at)))
     const lost = cluster.failuresTolerated < 0 && h('li.failed', {},
       h('div', {}, h('strong', {}, 'The majority is lost'), h('p', {}, 'No leader can be elected')), h('div.when', {}, 'now'))
@@ -38,7 +39,7 @@ export function clusterView(signal) {
   }
   addEventListener('cluster', update, { signal })
   update()
-  return [health, migration, nodes,
+  return [health, notices, nodes,
     h('div.columns', {}, card('Throughput', throughput.element), card('Latency', latency.element)),
     h('div.columns', {}, card('Timeline', timeline), h('div.stack', {}, card('Agents', agents), card('Backup', backup)))]
 }

@@ -1,0 +1,114 @@
+package fsm
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"holdfast/fsm/session/preset"
+)
+
+const (
+	sampleOneIn   = 32 // requests
+	sampledWrites = 128
+	sampleLasts   = Millis(10 * 60_000)
+	leastTouches  = 32                // in the sample, so about 1,000 in the log
+	proposedShare = wholePercent / 20 // that of preset.SlackTouch
+)
+
+// writeSample has some of the latest writes. Every node takes it from the log, where all routes meet. No command depends on it.
+type writeSample struct {
+	rand   Rand // a fixed stride could hit the same command of every page view
+	next   int
+	writes [sampledWrites]sampledWrite
+}
+
+type sampledWrite struct {
+	at        Millis
+	db        uint8
+	key       []byte // empty unless the command can be a touch
+	avoidable bool   // by the touch policy
+}
+
+// sampleWrite looks at a request before it runs.
+func (m *Machine) sampleWrite(r *Request) {
+	if m.sample.rand.IntN(sampleOneIn) != 0 || len(r.Calls) == 0 {
+		return
+	}
+	call := r.Calls[0]
+	cmd, err := Lookup(call.Args)
+	if err != nil || !cmd.Accepts(len(call.Args)) || !r.Multi && !countsAsWrite(cmd, call.Args) {
+		return
+	}
+	w := &m.sample.writes[m.sample.next]
+	m.sample.next = (m.sample.next + 1) % sampledWrites
+	*w = sampledWrite{at: m.clock, db: call.DB, key: w.key[:0]}
+	if cmd.Touch != nil && len(call.Args[1]) <= maxPolicyPrefix && m.has(call.DB) {
+		tx := Tx{m: m, db: int(w.db), now: m.clock}
+		w.key = append(w.key, call.Args[1]...)
+		w.avoidable = !r.alwaysLogged() && tx.slackWouldSave(cmd, call.Args)
+	}
+}
+
+// countsAsWrite leaves out the cluster's own writes. It also leaves out PHP's lock and Spring's time of access, which come with each
+// touch, so that touches could never be the majority.
+func countsAsWrite(cmd *Command, args [][]byte) bool {
+	isLock := func(i int) bool { return i < len(args) && bytes.HasSuffix(args[i], []byte("_LOCK")) }
+	ofPHP := isLock(1) || cmd.Group == "scripting" && isLock(3)
+	ofSpring := len(args) == 4 && view(args[2]) == "lastAccessedTime"
+	return cmd.Writes(args) && cmd.Flags&Internal == 0 && !isHousekeeping(args) && !ofPHP && !ofSpring
+}
+
+// slackWouldSave reports whether a command only moves a deadline, and by no more than the proposed slack.
+func (tx *Tx) slackWouldSave(cmd *Command, args [][]byte) bool {
+	touch, ok := cmd.ParseTouch(args)
+	asked, _ := touch.deadline(tx.now)
+	if cmd.Name == "GETEX" {
+		o, err := parseGetex(args)
+		asked, _ = o.deadline(tx.now, "getex")
+		ok = err == nil
+	}
+	s := tx.peek(tx.db, args[1])
+	if !ok || asked <= tx.now || s.missing() {
+		return false
+	}
+	value, _ := bytesOf(s.value())
+	moved := asked - tx.wanted(&s)
+	slack := withSlack(asked, tx.now, proposedShare) - asked
+	return max(moved, -moved) <= slack && (!touch.Saves || bytes.Equal(value, touch.Value))
+}
+
+// AuditTouches returns a hint for each prefix of sessions without a touch policy, if that policy would save most of the latest writes.
+func (m *Machine) AuditTouches() []string {
+	samples, touches := map[string]preset.Sample{}, map[string]int{}
+	fields, writes, avoidable := preset.Fields(), 0, 0
+	m.mu.RLock()
+	tx, rules, proposal := Tx{m: m, now: m.clock}, m.sessionRules(), preset.SlackTouch
+	if m.since(VersionLocalTouches) {
+		proposal = preset.LocalTouch
+	}
+	for _, w := range m.sample.writes {
+		if w.at <= m.clock-sampleLasts || w.at > m.clock || !m.has(w.db) || tx.isStale() { // a migration's copy refuses policies
+			continue
+		}
+		writes++
+		s := tx.peek(int(w.db), w.key)
+		if s.missing() || m.policies().find(touchPolicy, w.key) != nil {
+			continue
+		}
+		samples[string(w.key)], _ = sampleOf(&s, fields)
+		if w.avoidable {
+			touches[string(w.key)]++
+			avoidable++
+		}
+	}
+	m.mu.RUnlock()
+	needed := max(leastTouches, writes/2+1)
+	if avoidable >= needed { // recognizing sessions takes milliseconds
+		hints, saved := proposal.Advise(slices.Collect(maps.Values(samples)), touches, preset.Hints{Rules: rules})
+		if saved >= needed {
+			return hints
+		}
+	}
+	return []string{}
+}
