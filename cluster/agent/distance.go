@@ -126,7 +126,7 @@ func (n *node) distanceReport() []string {
 }
 
 // slack is by how much two measurements of a distance may differ. Twice that is less than the 0.3 ms between close zones.
-func slack(distance time.Duration) time.Duration { return 75*time.Microsecond + distance/8 }
+func slack(distance time.Duration) time.Duration { return max(100*time.Microsecond, distance/6) }
 
 // ties reports whether a node is about as near as another, or nearer.
 func ties(distance, other time.Duration) bool { return distance <= other+slack(other) }

@@ -52,9 +52,22 @@ func TestNearestNode(t *testing.T) {
 	})
 }
 
+// So are the closest zones of a region, whatever the processors add to every exchange.
+func TestNearestNodeWithinRegion(t *testing.T) {
+	const near, far = 100 * time.Microsecond, 400 * time.Microsecond
+	for _, added := range []time.Duration{0, near, 3 * near} {
+		inCurrentWorld(t, func(t *testing.T, w *world) {
+			w.startAt(always(far+added), always(far+added), always(near+added))
+			a := w.open(t, "a:1")
+			time.Sleep(10 * time.Minute)
+			wantNode(t, a, "c:1", 1)
+		})
+	}
+}
+
 func TestLeaderWinsTie(t *testing.T) {
 	inCurrentWorld(t, func(t *testing.T, w *world) {
-		w.startAt(always(2*sameZone), always(sameZone), always(sameZone/2))
+		w.startAt(always(3*sameZone/2), always(sameZone), always(sameZone/2))
 		a := w.open(t, "b:1")
 		time.Sleep(10 * time.Minute)
 		wantNode(t, a, "a:1", 1)
