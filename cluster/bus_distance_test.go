@@ -91,12 +91,12 @@ func testSlowDisksAcrossZones(t *testing.T) {
 func TestEntriesAreSpaced(t *testing.T) { synctest.Test(t, testEntriesAreSpaced) }
 
 func testEntriesAreSpaced(t *testing.T) {
-	const spacing = 2 * time.Millisecond
+	const spacing = 1200 * time.Microsecond // what an entry costs the leader of a usual machine
 	c := newZones(t, undisturbed)
 	leader := c.leader()
 	before := c.nodes[leader].machine.Index()
 	longest := steadily(spacing/5, func(int) { c.write(leader, "INCR n") })
-	if entries := c.nodes[leader].machine.Index() - before; entries > 1010 || longest > longestTrip+spacing {
+	if entries := c.nodes[leader].machine.Index() - before; entries > 1680 || longest > longestTrip+2*spacing {
 		t.Errorf("%d entries in two seconds, and a write took %v", entries, longest)
 	}
 }

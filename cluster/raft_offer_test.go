@@ -36,7 +36,7 @@ func testReadsSeeEarlyAnswers(t *testing.T) {
 	}
 }
 
-// Slow disks switch raft's pipeline off. A follower still has applied its write when it answers, so it did not wait for the leader.
+// With slow disks too, a follower has applied its write when it answers, so it did not wait for the leader.
 func TestOffersWithSlowDisks(t *testing.T) { synctest.Test(t, testOffersWithSlowDisks) }
 
 func testOffersWithSlowDisks(t *testing.T) {

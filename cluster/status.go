@@ -9,6 +9,7 @@ import (
 	"holdfast/cluster/internal/consensus"
 	"holdfast/cluster/status"
 	"holdfast/fsm"
+	"holdfast/internal/routes"
 )
 
 // Status describes the cluster as this node sees it. It asks no other node.
@@ -63,6 +64,7 @@ func (n *Node) Status() status.Status {
 // Measures returns what only monitoring needs. Unlike Status, it makes a system call.
 func (n *Node) Measures() status.Measures {
 	m := status.Measures{Commit: n.proposer.CommitTimes(), Fsync: n.fsyncs.Histogram(), Elections: n.history.Won()}
+	m.Routes = n.env.Routes.Totals(routes.TouchRead, routes.StaleRead)
 	m.DiskFree, m.DiskSize = n.dir.Space()
 	return m
 }

@@ -11,6 +11,7 @@ import (
 
 	"holdfast/fsm"
 	"holdfast/internal/errcode"
+	"holdfast/internal/routes"
 )
 
 // All connections share the memory for replies, so that an idle one has none.
@@ -177,8 +178,10 @@ func (c *conn) callStore(ctx context.Context, b *batch, group []fsm.Request) ([]
 	replies, err := c.readOrWrite(ctx, sent, calls)
 	replies, local := use.EndPipeline(replies)
 	if local > 0 {
-		c.server.stats.localTouches.Add(int64(local))
+		c.server.stats.countLocalTouches(local)
 	}
+	answered := len(replies) - local
+	c.server.stats.routes.Add(routes.Batch, answered, answered)
 	return replies, err
 }
 
@@ -263,5 +266,6 @@ func (c *conn) writeRequest(request fsm.Request) (fsm.Reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.server.stats.routes.Add(routes.Batch, 1, 1)
 	return replies[0], nil
 }

@@ -117,6 +117,7 @@ func (c *conn) answerLanded() {
 	for range landed {
 		f := c.flights.take()
 		c.answerFlight(f)
+		c.server.stats.routes.Add(f.route, len(f.rows), f.replied)
 		if f.replied < len(f.rows) {
 			c.turnBack(f)
 			return
@@ -142,6 +143,7 @@ func (c *conn) answerFlight(f *flight) {
 func (c *conn) turnBack(f *flight) {
 	c.habits.noteTurnedBack()
 	for _, later := range c.flights.drop() {
+		c.server.stats.routes.Add(later.route, len(later.rows), 0)
 		f.join(&later.batch)
 	}
 	c.out.flush()

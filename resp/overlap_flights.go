@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/routes"
 	"holdfast/resp/internal/grant"
 )
 
@@ -43,6 +44,7 @@ type flight struct {
 	batch
 	begun time.Time
 	use   grant.Use
+	route routes.Route
 
 	landed  chan struct{} // closed when the rest is set
 	replies []fsm.Reply   // to the first commands; the others have not run, nor have those of later flights
@@ -82,6 +84,7 @@ func (fs *flights) send(store overlapper, b *batch, logged bool, use grant.Use, 
 		fs.sock.wake()
 	}
 	if logged {
+		f.route = routes.Chain
 		chain := fs.chain
 		if chain == nil {
 			chain = store.Chain(fs.sock.ctx)
@@ -91,6 +94,7 @@ func (fs *flights) send(store overlapper, b *batch, logged bool, use grant.Use, 
 		}
 		fs.chain = chain
 	} else {
+		f.route = routes.ReadFlight
 		fs.read(store, f, land)
 	}
 	fs.list = append(fs.list, f)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/routes"
 )
 
 // stats has the counters of INFO, since the start of the node or the last CONFIG RESETSTAT.
@@ -15,6 +16,8 @@ type stats struct {
 	connections, rejected, commands, input, output, panics, inputLimit, outputLimit atomic.Int64
 	reads, writes                                                                   atomic.Int64 // calls on sockets
 	localTouches                                                                    atomic.Int64
+
+	routes routes.Counter // only for the metrics, so it is never reset
 
 	mu       sync.Mutex
 	errors   map[string]int64 // by error code
@@ -48,6 +51,16 @@ func (s *Server) Traffic() Traffic {
 
 // LocalTouches returns how many touches were answered from the read before them. CONFIG RESETSTAT sets it to 0.
 func (s *Server) LocalTouches() int64 { return s.stats.localTouches.Load() }
+
+// Routes returns how many commands for the keyspace have taken each route of a connection.
+func (s *Server) Routes() routes.Totals {
+	return s.stats.routes.Totals(routes.Batch, routes.LocalTouch)
+}
+
+func (s *stats) countLocalTouches(count int) {
+	s.localTouches.Add(int64(count))
+	s.routes.Add(routes.LocalTouch, count, count)
+}
 
 // Build returns Config.Build.
 func (s *Server) Build() string { return s.cfg.Build }

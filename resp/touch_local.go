@@ -21,7 +21,7 @@ func (c *conn) answerLocalTouches(b *batch, group []fsm.Request) bool {
 	if len(replies) == 0 {
 		return false
 	}
-	c.server.stats.localTouches.Add(int64(len(replies)))
+	c.server.stats.countLocalTouches(len(replies))
 	c.answerBatch(b, len(replies), replies, nil, time.Since(start))
 	if b.replied < len(b.rows) && c.habits.plan.Distant && !c.isClosing() {
 		c.out.flush()

@@ -18,6 +18,7 @@ import (
 	"holdfast/cluster/lograte"
 	"holdfast/cluster/socket"
 	"holdfast/fsm"
+	"holdfast/internal/routes"
 )
 
 // Config says where the nodes are, and who the agent is for them.
@@ -63,6 +64,7 @@ type Agent struct {
 	*User
 	config     Config
 	limitedLog *slog.Logger
+	routes     routes.Counter
 	nodes      *nodes
 	slots      chan struct{}   // one element for each connection that counts against MaxConns
 	ctx        context.Context // ends when the agent closes

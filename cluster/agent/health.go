@@ -6,6 +6,7 @@ import (
 
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/status"
+	"holdfast/internal/routes"
 )
 
 // Health is what probes and monitoring see of an agent.
@@ -17,6 +18,7 @@ type Health struct {
 	Node            string        // the id of the node in use; "" if unknown
 	Distance        time.Duration // the round trip to that node; 0 if unknown
 	PasswordRefused bool          // the agent may still serve on its ticket, but would not after a restart
+	TouchReads      routes.Total  // the one route that an agent adds to those of its connections
 }
 
 // Health asks no node. An agent that was given no credentials counts as ready although the nodes refuse it, because it is meant
@@ -28,6 +30,7 @@ func (a *Agent) Health() Health {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h := Health{HasNode: s.current != nil, Failovers: s.left, Moves: s.moves, Distance: s.current.distance()}
+	h.TouchReads = a.routes.Total(routes.TouchRead)
 	h.PasswordRefused = refused || a.rotated.Load() && !a.anonymous.Load()
 	if h.HasNode {
 		h.Node = s.said.nodeID

@@ -8,6 +8,7 @@ import (
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
 	"holdfast/internal/errcode"
+	"holdfast/internal/routes"
 )
 
 // tryTouches asks a node to answer a group without the log, if it may have only touches and reads. They do not go through the outbox,
@@ -22,7 +23,9 @@ func (u *User) tryTouches(ctx context.Context, group []fsm.Request, touched fsm.
 	if slices.ContainsFunc(group, needsOutbox) || !slices.ContainsFunc(group, mayBeTouch) {
 		return nil, nil
 	}
-	return u.askTouches(ctx, group)
+	replies, err := u.askTouches(ctx, group)
+	u.agent.routes.Add(routes.TouchRead, len(group), len(replies))
+	return replies, err
 }
 
 // isExpire reports whether a request is EXPIRE or one of its variants.

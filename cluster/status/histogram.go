@@ -3,6 +3,8 @@ package status
 import (
 	"sync/atomic"
 	"time"
+
+	"holdfast/internal/routes"
 )
 
 var bounds = [...]time.Duration{
@@ -100,5 +102,6 @@ type Measures struct {
 	Commit             Histogram        // at the leader, from proposing an entry until it is applied
 	Fsync              Histogram        // of the writes to the log
 	Elections          map[string]int64 // that this node has won, for each of Causes
-	DiskFree, DiskSize uint64           // bytes of the data directory's file system; 0 if unknown
+	Routes             routes.Totals
+	DiskFree, DiskSize uint64 // bytes of the data directory's file system; 0 if unknown
 }

@@ -106,7 +106,8 @@ func (p Plan) Entries() Limit {
 	const share = 10 // with so many in a round trip, a request waits a twentieth of that for its entry
 	inFlight := p.Trip + p.Fsync
 	gap := max(p.cost(leaderWakeups), p.Fsync, inFlight/share, 1)
-	return Limit{Window: int(inFlight/gap) + spare, Gap: gap, Burst: spare * (gap - p.Fsync)}
+	window := int(inFlight*3/2/gap) + spare // most round trips are longer than the shortest
+	return Limit{Window: min(window, MaxWrites), Gap: gap, Burst: spare * (gap - p.Fsync)}
 }
 
 // oneAtATime lets a message wait for more senders for as long as a second one would take. On a short path the wait has no such

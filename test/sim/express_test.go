@@ -10,13 +10,15 @@ import (
 	"time"
 
 	"holdfast/cluster"
+	"holdfast/test/kit/need"
 	"holdfast/test/kit/virtual"
 )
 
 // deployment has a node, an agent and an Express application with one connection in each of three zones.
 type deployment struct {
 	trip, fsync time.Duration
-	touch       bool // the sessions have a local touch policy
+	touch       bool          // the sessions have a local touch policy
+	wakeup      time.Duration // see host
 }
 
 func (d deployment) String() string {
@@ -26,8 +28,17 @@ func (d deployment) String() string {
 const sessionsPerZone = 200
 
 // medianWaits returns the median wait of a request for each rate, which is in requests a second in each zone.
-func (d deployment) medianWaits(t *testing.T, requests int, rates ...int) map[int]time.Duration {
+func (d deployment) medianWaits(t *testing.T, rates ...int) map[int]time.Duration {
 	medians := map[int]time.Duration{}
+	d.run(t, func(_ *street, apps []*express) {
+		for _, rate := range rates {
+			medians[rate] = medianWait(apps, rate, max(600, need.Count(0, rate)))
+		}
+	})
+	return medians
+}
+
+func (d deployment) run(t *testing.T, test func(*street, []*express)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStreet(1)
 		s.alter = func(c *cluster.Config) { // a new segment or a digest every few entries would be most of the wait
@@ -46,21 +57,18 @@ func (d deployment) medianWaits(t *testing.T, requests int, rates ...int) map[in
 					a = s.startAgent(agentIn(zone))
 					defer a.close()
 				}
-				for begun := time.Now(); a.nodes.Health().Node != h.name && time.Since(begun) < time.Minute; {
+				for begun := time.Now(); a.nodes.Health().Node != h.name && time.Since(begun) < 6*time.Second; { // unless the leader ties with it
 					time.Sleep(100 * time.Millisecond)
 				}
-				app := &express{street: s, conn: s.dial(a.ip), zone: zone}
+				app := &express{street: s, agent: a, conn: s.dial(a.ip), zone: zone}
 				defer app.conn.close()
 				app.logIn()
 				apps = append(apps, app)
 			}
 			time.Sleep(2 * time.Second) // the agents learn what the nodes have measured
-			for _, rate := range rates {
-				medians[rate] = medianWait(apps, rate, requests)
-			}
+			test(s, apps)
 		})
 	})
-	return medians
 }
 
 func agentIn(zone int) string { return fmt.Sprint("10.0.1.", zone+1) }
@@ -72,6 +80,7 @@ func (d deployment) lay(s *street) {
 	for zone, h := range s.hosts {
 		node, agent := h.setupNow().ip, agentIn(zone)
 		s.network.SetLatency(time.Microsecond, virtual.Wire{From: agent, To: node}, virtual.Wire{From: node, To: agent})
+		h.wakeup.Store(int64(d.wakeup))
 		h.disk.Pace.Store(int64(d.fsync))
 	}
 }
@@ -92,6 +101,7 @@ func medianWait(apps []*express, rate, requests int) time.Duration {
 // express sends the commands of connect-redis: a request reads its session and then extends it, or in one case of ten saves it.
 type express struct {
 	street *street
+	agent  *wholeAgent
 	conn   *respClient
 	zone   int
 }
@@ -100,12 +110,14 @@ func (e *express) key(session int) string { return fmt.Sprintf("sess:%d-%d", e.z
 
 func (e *express) logIn() {
 	e.street.want(e.conn, "OK", "AUTH", "shop", "first")
-	var lines []string
-	for session := range sessionsPerZone {
-		lines = append(lines, fmt.Sprintf("SET %s new EX 1800", e.key(session)), fmt.Sprintf("EXPIRE %s 1800", e.key(session)))
-	}
-	for part := range slices.Chunk(lines, 40) {
-		e.conn.stream(len(part), 0, part...)
+	for _, format := range []string{"SET %s new EX 1700", "EXPIRE %s 1800"} { // the first touch of a session adds the policy's slack
+		var lines []string
+		for session := range sessionsPerZone {
+			lines = append(lines, fmt.Sprintf(format, e.key(session)))
+		}
+		for part := range slices.Chunk(lines, 20) {
+			e.conn.stream(len(part), 0, part...)
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"holdfast/internal/routes"
 	"holdfast/test/kit/need"
 )
 
@@ -129,6 +130,9 @@ func TestSharedConnectionTurnsBack(t *testing.T) {
 				}
 			}
 		})
+		if got := s.agent.server.Routes()[routes.Chain]; got.TurnedBack == 0 || got.Answered == 0 {
+			s.find("the agent has counted %+v for its chains", got)
+		}
 	})
 }
 

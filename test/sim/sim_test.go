@@ -30,6 +30,7 @@ type totals struct {
 	moves                int64 // of agents
 	simulated            time.Duration
 	faults               faults.Counts
+	switches             map[string]int // of the overlap rule, by the new mode
 }
 
 // run simulates one cluster, and returns what was found. If there is anything, the history and the
@@ -59,6 +60,7 @@ func runFor(t *testing.T, life time.Duration, seed uint64, nodes int, names []st
 		}
 		workloads := consistency.Workloads()
 		var counts faults.Counts
+		var switches map[string]int
 		if w.Ready() {
 			if b == (bugs{}) { // clients of nodes find the planted bugs, and sooner without agents
 				if err := w.startAgents(2); err != nil {
@@ -73,6 +75,7 @@ func runFor(t *testing.T, life time.Duration, seed uint64, nodes int, names []st
 				w.startAtPorts(touches, life/2, running, stop) // under their policy, only busy connections overlap
 				bursts := target.startBursts(running, stop)
 				workloads = append(workloads, bursts)
+				running.Go(func() { switches = w.drift(trip, distant, stop) })
 			}
 			running.Go(func() { w.shuffleZones(stop) })
 			counts = faults.Run(target, plan)
@@ -106,6 +109,12 @@ func runFor(t *testing.T, life time.Duration, seed uint64, nodes int, names []st
 		sum.commands += w.book.Asked.Load()
 		sum.open += w.book.Open.Load()
 		sum.simulated += lived
+		if sum.switches == nil {
+			sum.switches = map[string]int{}
+		}
+		for mode, n := range switches {
+			sum.switches[mode] += n
+		}
 		for name, n := range counts {
 			sum.faults[name] += n
 		}
@@ -168,6 +177,10 @@ func TestSim(t *testing.T) {
 	changes := sum.faults["leave"] + sum.faults["resize"] + sum.faults["new-id"] + sum.faults["empty"]
 	if !t.Failed() && len(names) == len(actions) && min(powerCuts, changes) == 0 {
 		t.Errorf("%d power cuts and %d changes of membership, want both", powerCuts, changes)
+	}
+	t.Logf("the overlap rule switched to %v", sum.switches)
+	if len(sum.switches) < 3 && duration >= time.Hour {
+		t.Error("the overlap rule has not switched to each of its modes")
 	}
 	t.Logf("agents moved %d times", sum.moves)
 	if sum.moves == 0 && len(seeds) >= 3 && len(names) == len(actions) { // a single fault or cluster may leave them no calm moment

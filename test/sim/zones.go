@@ -44,6 +44,49 @@ func (w *world) spread() (trip time.Duration, distant bool) {
 	return trip, distant
 }
 
+// drift changes the distances between the nodes, their disks and their processors every few seconds, until stop is closed. It returns
+// how often the overlap rule of a running node has switched to each mode. Distant nodes come no nearer than 1 ms, and keep their offers.
+func (w *world) drift(trip time.Duration, distant bool, stop <-chan struct{}) map[string]int {
+	trips := []time.Duration{200 * time.Microsecond, 600 * time.Microsecond, 2 * time.Millisecond}
+	if distant {
+		trips = []time.Duration{trip, trip, max(trip/4, 2*time.Millisecond)}
+	}
+	dice := w.dice(40)
+	switches, modes := map[string]int{}, map[*process]string{}
+	for {
+		select {
+		case <-time.After(time.Second + upTo(dice, 3*time.Second)):
+		case <-stop:
+			return switches
+		}
+		least := trips[dice.IntN(len(trips))] / 4
+		for _, h := range w.hosts {
+			w.place(h.setupNow().ip, least+upTo(dice, least))
+			h.wakeup.Store(int64(dice.IntN(2)) * int64(slowWakeup))
+			fsync := upTo(dice, soundFsync)
+			p := h.alive()
+			if p == nil {
+				continue
+			}
+			if was := p.disk.Pace.Load(); was < int64(soundFsync) { // otherwise a fault has set it
+				p.disk.Pace.CompareAndSwap(was, int64(fsync))
+			}
+			if n := h.node(); n != nil {
+				plan, _ := n.OverlapPlan()
+				if was := modes[p]; was != "" && was != plan.Mode() {
+					switches[plan.Mode()]++
+				}
+				modes[p] = plan.Mode()
+			}
+		}
+	}
+}
+
+const (
+	slowWakeup = 60 * time.Microsecond
+	soundFsync = 2 * time.Millisecond
+)
+
 // shuffleZones puts each agent beside a random node every few seconds, until stop is closed. So agents move during all faults.
 func (w *world) shuffleZones(stop <-chan struct{}) {
 	dice := w.dice(3)

@@ -6,9 +6,11 @@ import (
 	"context"
 	"log/slog"
 	"time"
+
+	"holdfast/internal/routes"
 )
 
-// Env is what every part knows of the process that it runs in. It does not change, and leads to no other part.
+// Env is what every part knows of the process that it runs in. Only its counters change, and it leads to no other part.
 type Env struct {
 	NodeID  string
 	Boot    uint64 // random and never 0: tells this process from others of the same node
@@ -16,6 +18,8 @@ type Env struct {
 
 	Log        *slog.Logger
 	LimitedLog *slog.Logger // for what anybody on the network can cause, and for what repeats
+
+	Routes routes.Counter
 
 	Ctx      context.Context // ends when the node closes, and so does every goroutine of a part
 	Stopping func() bool     // reports whether the node has begun to close; it hands over and drains before Ctx ends

@@ -17,10 +17,7 @@ type distance struct {
 }
 
 // fewestSamples keeps the slow answers of a node that has just started from counting alone.
-const fewestSamples = 2 * Remeasurements
-
-// Remeasurements is how many samples Remeasure is to add to each of the first regular ones.
-const Remeasurements = 7
+const fewestSamples = 3
 
 func (d *distance) add(roundTrip time.Duration) {
 	d.samples[d.count%len(d.samples)] = roundTrip

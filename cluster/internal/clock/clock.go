@@ -105,7 +105,8 @@ func (c *Clock) askClock(l *bus.Link) {
 		}
 		if err == nil {
 			l.NoteRoundTrip(c.elapsed() - asked)
-			l.Remeasure(rpc.Clock, bus.Remeasurements)
+			const again = 7
+			l.Remeasure(rpc.Clock, again)
 		}
 		c.answer(id, asked, reading, err)
 		c.compareClocks()

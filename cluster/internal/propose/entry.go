@@ -11,6 +11,7 @@ import (
 	"holdfast/cluster/internal/base"
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
+	"holdfast/internal/routes"
 )
 
 // entry is a log entry from the time when the proposer gives it to raft until its batches are answered.
@@ -89,6 +90,7 @@ func (p *Proposer) awaitEntries(left int) {
 func (p *Proposer) answer(batches []batch, index uint64, results []fsm.Result) {
 	for _, b := range batches {
 		answer := AnswerOf(index, results[:b.Section.Count])
+		p.Routes.Add(routes.Entry, b.Section.Count, Answered(answer))
 		p.noteTurn(b, answer.Fates)
 		results = results[b.Section.Count:]
 		answer.Reads = repliesToReads(b.Reads)
@@ -104,6 +106,16 @@ func AnswerOf(index uint64, results []fsm.Result) outbox.Answer {
 		answer.Fates[i] = result.Fate
 	}
 	return answer
+}
+
+// Answered counts the requests of an answer that were not deferred.
+func Answered(answer outbox.Answer) (count int) {
+	for i := range answer.Replies {
+		if answer.Fates.At(i) != fsm.FateDeferred {
+			count++
+		}
+	}
+	return count
 }
 
 // Commit replicates an encoded entry with so many requests, and returns its outcome.

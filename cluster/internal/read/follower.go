@@ -3,7 +3,6 @@ package read
 import (
 	"cmp"
 	"context"
-	"math"
 	"math/rand/v2"
 
 	"holdfast/cluster/internal/base"
@@ -12,37 +11,50 @@ import (
 	"holdfast/cluster/internal/rpc"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/internal/routes"
 )
 
 // readFollowing runs commands here if this node has applied the leader's read index, and at the leader otherwise.
 func (r *Reader) readFollowing(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, scope fsm.ReadScope) (outcome, error) {
-	var point readindex.Point
+	var got outcome
+	var ran bool
 	switch {
 	case r.Distance.Plan().Distant: // a second round trip would cost more than sending the commands with the first
-		got, err := r.readAtLeader(ctx, leader, changed, calls, scope, true)
-		point = got.runAt
-		if err != nil || point == (readindex.Point{}) {
-			return got, err
+		answer, err := r.readAtLeader(ctx, leader, changed, calls, scope, true)
+		if err != nil || answer.runAt == (readindex.Point{}) {
+			r.Routes.Add(routes.ForwardedRead, len(calls), len(answer.replies))
+			return answer, err
 		}
-		r.awaitOffered(ctx, point.Index)
-	case r.Machine.Index() < r.Replica.Answered():
-		point.Index = math.MaxUint64 // a read index would only show that this node is behind
-	default:
-		var err error
-		point, err = r.Index.FromLeader(ctx)
+		r.awaitOffered(ctx, answer.runAt.Index)
+		got, ran = r.readHere(answer.runAt, calls, scope)
+		r.Routes.Add(routes.ReadOrIndex, len(calls), len(got.replies))
+	case r.Machine.Index() >= r.Replica.Answered(): // otherwise a read index would only show that this node is behind
+		point, err := r.Index.FromLeader(ctx)
 		if err != nil {
 			return outcome{}, err
 		}
+		got, ran = r.readHere(point, calls, scope)
+		r.Routes.Add(routes.ReadIndex, len(calls), len(got.replies))
 	}
-	if r.Machine.Index() >= point.Index && !r.Replica.Quarantined() {
-		replies, index, due := r.Machine.ReadIndexed(point.Now, rand.Uint64(), calls, scope)
-		if due == 0 {
-			return outcome{replies: replies, index: index}, nil
-		}
+	if ran {
+		return got, nil
 	}
 	// Followers learn late what has been committed if no other entry follows. The leader knows it.
 	// It also has the right state if this node is quarantined.
-	return r.readAtLeader(ctx, leader, changed, calls, scope, false)
+	got, err := r.readAtLeader(ctx, leader, changed, calls, scope, false)
+	r.Routes.Add(routes.ForwardedRead, len(calls), len(got.replies))
+	return got, err
+}
+
+// readHere runs commands on this follower's copy, if that is current at a point and they meet no expired key.
+func (r *Reader) readHere(point readindex.Point, calls []fsm.Call, scope fsm.ReadScope) (got outcome, ran bool) {
+	if r.Machine.Index() >= point.Index && !r.Replica.Quarantined() {
+		replies, index, due := r.Machine.ReadIndexed(point.Now, rand.Uint64(), calls, scope)
+		if due == 0 {
+			return outcome{replies: replies, index: index}, true
+		}
+	}
+	return outcome{}, false
 }
 
 // awaitOffered waits for an entry whose commit the leader has offered, but no longer than it would take to ask the leader again.

@@ -20,6 +20,7 @@ import (
 	"holdfast/cluster/internal/standing"
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
+	"holdfast/internal/routes"
 )
 
 // Reader answers the reads of clients, and at the leader those of followers.
@@ -108,6 +109,7 @@ func (r *Reader) ReadIndexed(ctx context.Context, calls []fsm.Call, scope fsm.Re
 			err = base.ErrNotFormed
 		case leader == r.NodeID:
 			got, err = r.readLeading(ctx, readindex.Asker{}, calls, scope)
+			r.Routes.Add(routes.LeaderRead, len(calls), len(got.replies))
 		case leader != "":
 			got, err = r.readFollowing(ctx, leader, changed, calls, scope)
 		}
@@ -138,6 +140,7 @@ func (r *Reader) ReadLocal(ctx context.Context, calls []fsm.Call, scope fsm.Read
 		return r.Read(ctx, calls, scope)
 	}
 	replies, _ := r.Machine.ReadSome(r.Clocks.Now(), rand.Uint64(), calls, scope.Limit())
+	r.Routes.Add(routes.StaleRead, len(calls), len(replies))
 	return replies, nil
 }
 

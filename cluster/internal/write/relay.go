@@ -11,11 +11,14 @@ import (
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/internal/routes"
 )
 
 // relay takes a follower's batches to the leader, its own and those of its agents. A batch has its answer from the leader or from
 // this node's own results, whichever comes first: see package offer.
 type relay struct {
+	routes *routes.Counter
+
 	mu      sync.Mutex
 	waiting map[requestID]*relayed // by their first request, until the leader answers or the link breaks
 }
@@ -43,6 +46,7 @@ func (r *relay) send(leader *bus.Link, b outbox.Batch, numbers []uint64, done fu
 		sent.once.Do(func() {
 			d := wire.Decoder{Buf: message}
 			answer := propose.ReadAnswer(&d)
+			r.routes.Add(routes.ForwardedWrite, len(numbers), propose.Answered(answer))
 			done(answer, cmp.Or(err, d.Err))
 		})
 	})
@@ -78,7 +82,11 @@ func (r *relay) applied(index uint64, results []fsm.Result) {
 		}
 		if slices.EqualFunc(own, sent.numbers, isResultOf) { // an earlier copy may have had other requests behind the first
 			delete(r.waiting, id)
-			sent.once.Do(func() { sent.done(propose.AnswerOf(index, own), nil) })
+			sent.once.Do(func() {
+				answer := propose.AnswerOf(index, own)
+				r.routes.Add(routes.OfferedWrite, len(own), propose.Answered(answer))
+				sent.done(answer, nil)
+			})
 		}
 	}
 }

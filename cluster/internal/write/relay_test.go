@@ -6,13 +6,14 @@ import (
 
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
+	"holdfast/internal/routes"
 )
 
 // A batch takes only the results of exactly its requests, and only once.
 func TestRelayMatchesResults(t *testing.T) {
 	var answered []uint64
 	sent := &relayed{numbers: []uint64{5, 7}, done: func(a outbox.Answer, _ error) { answered = append(answered, a.Index) }}
-	r := relay{waiting: map[requestID]*relayed{{1, 5}: sent}}
+	r := relay{routes: new(routes.Counter), waiting: map[requestID]*relayed{{1, 5}: sent}}
 	for index, ids := range [][]requestID{{{1, 5}}, {{1, 5}, {1, 6}}, {{1, 5}, {2, 7}}, {{2, 5}, {1, 5}, {1, 7}}, {{1, 5}, {1, 7}}} {
 		var results []fsm.Result
 		for _, id := range ids {

@@ -19,6 +19,7 @@ import (
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/tick"
 	"holdfast/fsm"
+	"holdfast/internal/routes"
 )
 
 // Writer replicates the requests of this node's clients.
@@ -56,7 +57,7 @@ type Reader interface {
 
 // New returns a Writer, and registers its messages with the bus.
 func New(deps Deps) *Writer {
-	w := &Writer{Deps: deps, relay: &relay{waiting: map[requestID]*relayed{}}}
+	w := &Writer{Deps: deps, relay: &relay{routes: &deps.Routes, waiting: map[requestID]*relayed{}}}
 	w.forwarder = &forwarder{Deps: &w.Deps, relay: w.relay, wake: base.NewSignal()}
 	w.Peers.OnLinkUp(func(*bus.Link) { w.forwarder.wake.Send() })
 	w.Leader.OnChange(w.resend)
@@ -142,7 +143,9 @@ func (w *Writer) AnswerWithoutLog(ctx context.Context, group []fsm.Request, limi
 	if !w.Machine.AnswersTouches(w.Clocks.Now, group, limit) {
 		return nil, nil
 	}
-	return w.Reader.ReadGroup(ctx, group, limit)
+	replies, err := w.Reader.ReadGroup(ctx, group, limit)
+	w.Routes.Add(routes.TouchRead, len(group), len(replies))
+	return replies, err
 }
 
 // SplitTouches returns how many of the first requests of a client's pipeline belong together, at least one, and whether they

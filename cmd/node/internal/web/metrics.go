@@ -102,6 +102,7 @@ func (m samples) keyspace(s *status.Status) {
 func (m samples) measures(node status.Measures) {
 	m.histogram("commit_duration_seconds", "Time from proposing an entry until it is applied, while this node leads.", node.Commit)
 	m.histogram("fsync_duration_seconds", "Time of a durable write to the Raft log.", node.Fsync)
+	m.routes(node.Routes)
 	for cause, won := range node.Elections {
 		m.counter("elections_total", "Elections won by this node: start, crash, silence, transfer or timeout.", float64(won), "cause", cause)
 	}

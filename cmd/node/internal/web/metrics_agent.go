@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"holdfast/cluster/agent"
+	"holdfast/internal/routes"
 	"holdfast/resp"
 )
 
@@ -12,6 +13,7 @@ func AgentMetrics(health func() agent.Health, server *resp.Server) http.Handler 
 	return collector{"holdfast_agent_", func(m samples) {
 		h := health()
 		m.server(server)
+		m.routes(routes.Totals{routes.TouchRead: h.TouchReads})
 		m.gauge("has_node", "Whether the agent uses a node.", flag(h.HasNode))
 		m.gauge("ready", "Whether /readyz succeeds: that node knows a leader, lets the agent in and runs its writes.", flag(h.Err == nil))
 		m.gauge("password_refused", "Whether the nodes refuse the agent's own password. It may still serve, but not after a restart.",

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"holdfast/cluster/status"
+	"holdfast/internal/routes"
 	"holdfast/resp"
 )
 
@@ -70,8 +71,16 @@ func (m samples) server(s *resp.Server) {
 	m.counter("commands_total", "Commands answered.", float64(l.All().Count()))
 	m.counter("command_errors_total", "Commands that failed or were rejected.", float64(l.Errors))
 	m.counter("local_touches_total", "Touches answered from the read before them, without asking the cluster.", float64(s.LocalTouches()))
+	m.routes(s.Routes())
 	for kind, h := range map[string]status.Histogram{"read": l.Read, "write": l.Write, "other": l.Other} {
 		m.histogram("command_duration_seconds", "Command latency, for the kinds read, write and other. Time spent blocked is excluded.", h, "kind", kind)
+	}
+}
+
+func (m samples) routes(totals routes.Totals) {
+	for route, t := range totals {
+		m.counter("route_requests_total", "Requests answered on each route of the architecture page.", float64(t.Answered), "route", route.String())
+		m.counter("route_turned_back_total", "Requests that tried a route and got no answer on it.", float64(t.TurnedBack), "route", route.String())
 	}
 }
 
