@@ -96,7 +96,7 @@ func TestStatusHintsAtTouchPolicy(t *testing.T) {
 	t.Parallel()
 	const prefix, command = "my \x1bapp:", `POLICY SET "my \x1bapp:" TOUCH `
 	c := suite.Start(t)
-	agent := suite.StartAgent(t, c, 0)
+	agent := suite.StartAgent(t, c, 1)
 	key := func(i int) string { return fmt.Sprintf("%s%032d", prefix, i%20) }
 	must(t, harness.Fill(agent.Addr, 20, func(i int) []string { return []string{"SET", key(i), `{"cookie":{}}`, "EX", "86400"} }))
 	for _, n := range append([]*harness.Node{agent}, c.Nodes...) {

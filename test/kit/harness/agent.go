@@ -53,6 +53,9 @@ func (c *Cluster) UsedBy(agent *Node) (*Node, error) {
 }
 
 func (c *Cluster) startAgent(binary string, host Host, i int, nodes, flags []string) (*Node, error) {
+	if i < 1 || i > 5 {
+		return nil, fmt.Errorf("agent %d would take a port of a node or of another cluster", i)
+	}
 	name := fmt.Sprintf("agent%d", i)
 	address := host.address(c.Base + 10 - i) // the nodes have the ports from 1 on
 	dir := filepath.Join(c.config.Dir, name)
