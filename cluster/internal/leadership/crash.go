@@ -53,7 +53,10 @@ func (el *elector) replaceCrashedLeader(broken *bus.Link) {
 			}
 			el.Log.Debug("not standing for election", "reason", err)
 		}
-		if el.Leader.WaitChange(el.Ctx, nil, bus.MinRedialWait) != nil || el.Peers.Link(leader) != nil {
+		if el.Leader.WaitChange(el.Ctx, nil, bus.MinRedialWait) != nil {
+			return
+		}
+		if l := el.Peers.Link(leader); l != nil && l.Peer.Boot == broken.Peer.Boot {
 			return
 		}
 	}
