@@ -34,7 +34,7 @@ func (n *Node) OverlapPlan() (plan overlap.Plan, chains bool) {
 	return n.distance.Plan(), n.machine.Version() >= fsm.VersionChains
 }
 
-// Chain returns [outbox.Chain.Send] of a new chain. Overlaps must have returned true.
+// Chain returns [outbox.Chain.Send] of a new chain. The cluster version must have chains: see OverlapPlan.
 func (n *Node) Chain(ctx context.Context) func([]fsm.Request, func([]fsm.Reply, error)) bool {
 	return n.outbox.NewChain(ctx).Send
 }

@@ -45,6 +45,7 @@ func testOffersWithSlowDisks(t *testing.T) {
 	follower := (leader + 1) % 3
 	for i := range 10 {
 		c.nodes[leader].distance.SetQuorumWrite(time.Second)
+		c.nodes[leader].distance.Update()
 		c.write(follower, fmt.Sprint("SET k", i, " v"))
 		if keys, _ := c.nodes[follower].machine.Keys(0); keys != i+1 {
 			t.Fatalf("the follower has %d keys after %d writes", keys, i+1)

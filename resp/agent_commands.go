@@ -85,7 +85,7 @@ var (
 //
 //	protocol | Holdfast's version | user as in ACL LIST, without passwords | node id | has a leader | count | { address for clients } |
 //	number of commands | cluster id | leads | bytes of staged transactions | limits and settings: see appendForAgent |
-//	microseconds of Status.RoundTrip | cluster version | of Status.Overlap: distant, pipelined, rate, and nanoseconds of fsync, run and wait
+//	microseconds of Status.RoundTrip | cluster version | Status.Overlap
 //
 // Agents ignore fields after those that they know.
 func agentOpen(c *conn, message *wire.Decoder) ([]byte, error) {
@@ -114,12 +114,7 @@ func agentOpen(c *conn, message *wire.Decoder) ([]byte, error) {
 	c.server.settings.Load().appendForAgent(&e)
 	e.Uint(uint64(now.RoundTrip.Microseconds()))
 	e.Uint(uint64(now.Version))
-	e.Bool(now.Overlap.Distant)
-	e.Bool(now.Overlap.Pipelined)
-	e.Uint(uint64(now.Overlap.Rate))
-	e.Uint(uint64(now.Overlap.Fsync))
-	e.Uint(uint64(now.Overlap.Wakeup.Run))
-	e.Uint(uint64(now.Overlap.Wakeup.Wait))
+	now.Overlap.Encode(&e)
 	return e.Buf, nil
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // agentWrite answers with the replies to the first requests, at least to one. Those that the user may not
-// send do not run.
+// send do not run. The overlap rule's plan follows, because it changes with the load.
 func agentWrite(c *conn, message *wire.Decoder) ([]byte, error) {
 	name := agentName(message.Bytes())
 	done, err := c.agent.reserveDecoded(fsm.MemoryOfAgentGroup(*message))
@@ -32,7 +32,12 @@ func agentWrite(c *conn, message *wire.Decoder) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return w.encode(replies), nil
+	e := wire.Encoder{Buf: w.encode(replies)}
+	if store, ok := c.login.store.(overlapper); ok {
+		plan, _ := store.OverlapPlan()
+		plan.Encode(&e)
+	}
+	return e.Buf, nil
 }
 
 // agentWrites is a batch of an agent that has been checked.

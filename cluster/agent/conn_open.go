@@ -198,7 +198,7 @@ func (a *Agent) open(c *conn, command ...string) (refused, err error) {
 
 func readWelcome(answer []byte) (w welcome, err error) {
 	d := wire.Decoder{Buf: answer}
-	w = welcome{protocol: d.Uint(), version: d.String()}
+	w = welcome{protocol: d.Uint(), version: d.String(), onward: legacyPlan(0)}
 	line := d.String()
 	w.nodeID, w.hasLeader = d.String(), d.Bool()
 	for range d.Count() {
@@ -226,21 +226,14 @@ func readWelcome(answer []byte) (w welcome, err error) {
 			w.settings[name] = d.String()
 		}
 	}
-	path := overlap.Path{Wakeup: overlap.UsualWakeup()}
 	if d.Left() > 0 {
-		path.Trip = time.Duration(d.Uint()) * time.Microsecond
+		w.onward = legacyPlan(time.Duration(d.Uint()) * time.Microsecond)
 	}
 	if d.Left() > 0 {
 		w.clusterVersion = fsm.Version(d.Uint())
 	}
-	w.onward = overlap.Plan{}.Next(path) // release 0.3.0 tells no more than its round trip
 	if d.Left() > 0 {
-		w.onward.Distant = d.Bool()
-		w.onward.Pipelined = d.Bool()
-		w.onward.Rate = float64(d.Uint())
-		w.onward.Fsync = time.Duration(d.Uint())
-		w.onward.Wakeup.Run = time.Duration(d.Uint())
-		w.onward.Wakeup.Wait = time.Duration(d.Uint())
+		w.onward = overlap.DecodePlan(&d)
 	}
 	if d.Err != nil {
 		return w, d.Err

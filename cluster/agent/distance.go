@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"holdfast/cluster/outbox"
 	"holdfast/fsm/wire"
 	"holdfast/internal/ctxtime"
 	"holdfast/internal/overlap"
@@ -31,12 +32,27 @@ func (s *nodes) plan() overlap.Plan {
 	defer s.mu.Unlock()
 	plan := s.said.onward
 	path := plan.Path
-	path.Trip = toNode / 2 // on loopback, the monitor's few and long exchanges take twice as long as a node's shortest
+	path.Trip = toNode - 2*slack(0) // the monitor's exchanges are few and do work, so they overstate it
 	s.toNode = s.toNode.Next(path)
 	plan.Trip = max(plan.Trip, toNode)
 	plan.Distant = plan.Distant || s.toNode.Distant
 	plan.Pipelined = plan.Pipelined || s.toNode.Pipelined
 	return plan
+}
+
+// notePlan takes the plan in a node's answer.
+func (s *nodes) notePlan(from *node, plan overlap.Plan) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if from == s.current {
+		s.said.onward = plan
+	}
+}
+
+// legacyPlan returns how a node of release 0.3.0 overlaps, which tells only its round trip.
+func legacyPlan(trip time.Duration) overlap.Plan {
+	distant := outbox.Overlap(trip) > 1
+	return overlap.Plan{Path: overlap.Path{Trip: trip, Wakeup: overlap.UsualWakeup()}, Distant: distant, Pipelined: distant}
 }
 
 func (n *node) distance() time.Duration {

@@ -12,6 +12,7 @@ import (
 	"holdfast/fsm/wire"
 	"holdfast/internal/ctxtime"
 	"holdfast/internal/errcode"
+	"holdfast/internal/overlap"
 )
 
 // writes is the state of a user's writes beside the outbox.
@@ -150,6 +151,9 @@ func (u *User) send(c *conn, b outbox.Batch, message []byte) bool {
 			doubtDenials(replies)
 		}
 		u.outbox.Answered(b, outbox.Answer{Replies: replies, Fates: fsm.ReadFates(&d)})
+		if d.Left() > 0 {
+			u.agent.nodes.notePlan(c.node, overlap.DecodePlan(&d))
+		}
 		return true
 	case isBroken(err), errcode.Has(err, "UNCERTAIN"):
 	case base.IsUnstorable(err):

@@ -13,42 +13,43 @@ func UsualWakeup() Wakeup { return Wakeup{Run: 40 * time.Microsecond, Wait: 40 *
 
 // Longer wakeups come from work such as a snapshot or a script, which fewer messages would not shorten.
 const (
-	longestRun  = 60 * time.Microsecond
+	longestRun  = 50 * time.Microsecond
 	longestWait = 200 * time.Microsecond
 )
 
-// Meter smooths what a node measures of its processors and its load. It expects samples at regular intervals.
+// Meter smooths what a node measures of its processors and its load.
 type Meter struct {
-	run, wait, rate average
+	wakeups time.Duration // their number; it and sum are halved with each sample
+	sum     Wakeup
+
+	requests int // since the last sample of the rate
+	sampled  time.Time
+	rate     float64
 }
 
-// Wakeup takes the times of some wakeups together, and returns the average.
+// Wakeup takes the times of some wakeups together, and returns the moving average. A sample counts with its number of them, so a
+// load shows at once, and a break in it changes little.
 func (m *Meter) Wakeup(count int, run, wait time.Duration) Wakeup {
 	if n := time.Duration(count); n > 0 {
-		m.run.add(count, float64(min(run/n, longestRun)))
-		m.wait.add(count, float64(min(wait/n, longestWait)))
+		m.wakeups = m.wakeups/2 + n
+		m.sum.Run = m.sum.Run/2 + min(run, n*longestRun)
+		m.sum.Wait = m.sum.Wait/2 + min(wait, n*longestWait)
 	}
-	if m.run.weight == 0 {
+	if m.wakeups == 0 {
 		return UsualWakeup()
 	}
-	return Wakeup{Run: time.Duration(m.run.value), Wait: time.Duration(m.wait.value)}
+	return Wakeup{Run: m.sum.Run / m.wakeups, Wait: m.sum.Wait / m.wakeups}
 }
 
-// Rate takes the requests of an interval, and returns the rate that the average request has met.
-func (m *Meter) Rate(requests int, interval time.Duration) float64 {
-	m.rate.add(requests, float64(requests)/interval.Seconds())
-	return m.rate.value
-}
-
-// average is a moving average in which a sample counts with its number of events. So a load shows at once, and a break in it
-// changes little.
-type average struct {
-	value, weight float64
-}
-
-func (a *average) add(events int, value float64) {
-	a.weight = a.weight/2 + float64(events)
-	if events > 0 {
-		a.value += (value - a.value) * float64(events) / a.weight
+// Rate counts requests, and returns their moving average in a second. That follows a burst of load before long queues have formed.
+func (m *Meter) Rate(requests int, now time.Time) float64 {
+	const interval, memory = 50 * time.Millisecond, 200 * time.Millisecond
+	m.requests += requests
+	elapsed := now.Sub(m.sampled)
+	if elapsed < interval {
+		return m.rate
 	}
+	m.rate = (m.rate*memory.Seconds() + float64(m.requests)) / (memory.Seconds() + elapsed.Seconds())
+	m.requests, m.sampled = 0, now
+	return m.rate
 }

@@ -130,6 +130,6 @@ func (p Plan) cost(wakeups time.Duration) time.Duration {
 func (p Plan) LogIsFaster(commands, writes float64) bool {
 	entry := (p.Fsync + p.cost(leaderWakeups)).Seconds()
 	trip := p.Trip.Seconds()
-	withWrite := writes * (trip + p.Fsync.Seconds()/2)
+	withWrite := writes * (trip + p.Fsync.Seconds())
 	return commands*trip > 2 && trip/4 > entry*(1-withWrite)
 }

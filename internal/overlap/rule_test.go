@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"holdfast/fsm/wire"
 	"holdfast/test/kit/need"
 )
 
@@ -70,15 +71,49 @@ func TestMeter(t *testing.T) {
 	if got := m.Wakeup(10_000, 200*time.Millisecond, 0); got.Run > 21*usec || got.Wait > usec {
 		t.Errorf("under load: %v", got)
 	}
-	m.Rate(5000, time.Second)
-	m.Rate(0, time.Second)
-	if got := m.Rate(1, time.Second); got < 4900 {
-		t.Errorf("after a break: %v", got)
+}
+
+// Random arrivals at a steady rate switch the mode once at most, wherever that rate lies, and a burst switches it within 0.1 s.
+func TestModeFollowsLoad(t *testing.T) {
+	dice := rand.New(rand.NewPCG(need.Seed(t), 0))
+	for steady := 500.0; steady < 4000; steady *= 1.1 {
+		var m Meter
+		now := time.Unix(0, 0)
+		path := Path{Trip: 1000 * usec, Wakeup: Wakeup{Run: 25 * usec}}
+		plan := Plan{}.Next(path)
+		load := func(rate float64, lasts time.Duration) (switches int) {
+			for end := now.Add(lasts); now.Before(end); now = now.Add(time.Duration(dice.ExpFloat64() * 1e9 / rate)) {
+				path.Rate = m.Rate(1, now)
+				was := plan.Mode()
+				if plan = plan.Next(path); plan.Mode() != was {
+					switches++
+				}
+			}
+			return switches
+		}
+		if switches := load(steady, 30*time.Second); switches > 1 {
+			t.Errorf("%d switches at %.0f requests a second", switches, steady)
+		}
+		if load(12_000, 100*time.Millisecond); plan.Pipelined {
+			t.Errorf("in a burst: %+v", plan)
+		}
+		if load(100, time.Second); !plan.Pipelined {
+			t.Errorf("after a burst: %+v", plan)
+		}
 	}
-	for range 15 {
-		m.Rate(10, time.Second)
+}
+
+func FuzzPlan(f *testing.F) {
+	var e wire.Encoder
+	want := Plan{Path: Path{Trip: 1, Fsync: 2, Wakeup: Wakeup{3, 4}, Rate: 5}, Distant: true}
+	want.Encode(&e)
+	if got := DecodePlan(&wire.Decoder{Buf: e.Buf}); got != want {
+		f.Errorf("got %+v, want %+v", got, want)
 	}
-	if got := m.Rate(10, time.Second); got > 20 {
-		t.Errorf("after the load: %v", got)
-	}
+	f.Add(e.Buf)
+	f.Fuzz(func(t *testing.T, message []byte) {
+		if plan := DecodePlan(&wire.Decoder{Buf: message}); plan.Reads() < 1 || plan.Batches().Window < 1 {
+			t.Errorf("%+v lets nothing pass", plan)
+		}
+	})
 }

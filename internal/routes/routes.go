@@ -40,7 +40,7 @@ type Counter struct {
 	answered, turnedBack [count]atomic.Int64
 }
 
-// Add counts requests that have tried a route. Those that were not answered have turned back, and are sent again.
+// Add counts requests that have tried a route. Those that were not answered have turned back.
 func (c *Counter) Add(r Route, tried, answered int) {
 	c.answered[r].Add(int64(answered))
 	if tried > answered {

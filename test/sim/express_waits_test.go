@@ -75,7 +75,7 @@ func TestBusyRegionBatches(t *testing.T) {
 				}
 			}
 		}
-		medianWait(apps, 1000, 2500)
+		medianWait(apps, 1000, 1000)
 		cycle := d.trip + d.fsync
 		for range 3 {
 			wantMode("batched")

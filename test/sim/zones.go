@@ -83,7 +83,7 @@ func (w *world) drift(trip time.Duration, distant bool, stop <-chan struct{}) ma
 }
 
 const (
-	slowWakeup = 60 * time.Microsecond
+	slowWakeup = 50 * time.Microsecond
 	soundFsync = 2 * time.Millisecond
 )
 

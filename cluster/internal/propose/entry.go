@@ -81,6 +81,7 @@ func (p *Proposer) awaitEntries(left int) {
 		}
 		p.delay = outbox.Delay{}
 		for _, b := range e.batches {
+			p.Routes.Add(routes.Entry, b.Section.Count, 0)
 			b.answer(outbox.Answer{}, base.ErrNotLeader)
 		}
 	}

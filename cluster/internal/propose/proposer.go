@@ -195,7 +195,7 @@ func (p *Proposer) proposeNext() bool {
 	}
 	own, others, reap := p.takeRequests()
 	if own.ID == 0 && len(others) == 0 && !reap {
-		return p.hasControl() // delay.Wait may have taken its signal
+		return p.hasControl() // the delay may have taken its signal
 	}
 	for _, b := range others {
 		p.onBatch(b.Section.Incarnation)

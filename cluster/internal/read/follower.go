@@ -31,6 +31,7 @@ func (r *Reader) readFollowing(ctx context.Context, leader string, changed <-cha
 	case r.Machine.Index() >= r.Replica.Answered(): // otherwise a read index would only show that this node is behind
 		point, err := r.Index.FromLeader(ctx)
 		if err != nil {
+			r.Routes.Add(routes.ReadIndex, len(calls), 0)
 			return outcome{}, err
 		}
 		got, ran = r.readHere(point, calls, scope)

@@ -3,6 +3,7 @@ package route
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,8 +19,10 @@ type Distance struct {
 
 	plan        atomic.Pointer[overlap.Plan] // never nil
 	quorumWrite atomic.Int64                 // a time.Duration; 0 until it is known
-	requests    atomic.Int64                 // applied since the last Update
-	meter       overlap.Meter                // only Update uses it
+
+	mu    sync.Mutex // also serializes the changes of plan
+	path  overlap.Path
+	meter overlap.Meter
 }
 
 // DistanceDeps is what a Distance is given.
@@ -35,29 +38,53 @@ type DistanceDeps struct {
 
 // NewDistance returns a Distance.
 func NewDistance(deps DistanceDeps) *Distance {
-	d := &Distance{DistanceDeps: deps}
-	d.plan.Store(&overlap.Plan{Path: overlap.Path{Wakeup: overlap.UsualWakeup()}})
+	if deps.Wakeups == nil {
+		deps.Wakeups = func() (int, time.Duration, time.Duration) { return 0, 0, 0 }
+	}
+	d := &Distance{DistanceDeps: deps, path: overlap.Path{Wakeup: overlap.UsualWakeup()}}
+	d.plan.Store(&overlap.Plan{Path: d.path})
 	return d
 }
 
-// Update measures the path again. What cannot be measured at present keeps its last value. One goroutine calls it, at
-// bus.RoundTripInterval.
+// Update measures the path again. What cannot be measured at present keeps its last value. One goroutine calls it.
 func (d *Distance) Update() {
-	path := d.Plan().Path
-	path.Trip = cmp.Or(d.measureTrip(), path.Trip)
-	path.Fsync = cmp.Or(d.OwnWrite(), path.Fsync)
-	if d.Leader.IsSelf() {
-		path.Fsync = max(path.Fsync, time.Duration(d.quorumWrite.Load()))
+	if trip, known := d.measureTrip(); known {
+		d.Set(trip)
 	}
-	if d.Wakeups != nil {
-		path.Wakeup = d.meter.Wakeup(d.Wakeups())
+	if !d.Leader.IsSelf() {
+		d.quorumWrite.Store(0)
 	}
-	path.Rate = d.meter.Rate(int(d.requests.Swap(0)), bus.RoundTripInterval)
-	d.plan.Store(new(d.Plan().Next(path)))
+	fsync := max(d.OwnWrite(), time.Duration(d.quorumWrite.Load()))
+	count, run, wait := d.Wakeups()
+	d.change(func(path *overlap.Path) {
+		path.Fsync = cmp.Or(fsync, path.Fsync)
+		path.Wakeup = d.meter.Wakeup(count, run, wait)
+		path.Rate = d.meter.Rate(0, time.Now())
+	})
 }
 
-// measureTrip returns the round trip to the leader, or from there to the nearest quorum. It is 0 without the links for it.
-func (d *Distance) measureTrip() time.Duration {
+// NoteApplied counts the requests of an entry.
+func (d *Distance) NoteApplied(requests int) {
+	d.change(func(path *overlap.Path) { path.Rate = d.meter.Rate(requests, time.Now()) })
+}
+
+// Set records the distance.
+func (d *Distance) Set(trip time.Duration) {
+	d.change(func(path *overlap.Path) { path.Trip = trip })
+}
+
+// change edits the path, and applies the rule to it.
+func (d *Distance) change(edit func(*overlap.Path)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	edit(&d.path)
+	if plan := d.Plan(); plan.Path != d.path {
+		d.plan.Store(new(plan.Next(d.path)))
+	}
+}
+
+// measureTrip returns the round trip to the leader, or from there to the nearest quorum, if there are the links for it.
+func (d *Distance) measureTrip() (time.Duration, bool) {
 	ids, need := d.Group.OtherVoters()
 	if leader, _ := d.Leader.Current(); leader != d.NodeID {
 		ids, need = []string{leader}, 1
@@ -70,9 +97,9 @@ func (d *Distance) measureTrip() time.Duration {
 	}
 	slices.Sort(known)
 	if need >= len(known) {
-		return 0
+		return 0, false
 	}
-	return known[need]
+	return known[need], true
 }
 
 // Plan returns how much overlaps at present.
@@ -81,15 +108,5 @@ func (d *Distance) Plan() overlap.Plan { return *d.plan.Load() }
 // RoundTrip returns the distance.
 func (d *Distance) RoundTrip() time.Duration { return d.Plan().Trip }
 
-// Set replaces the distance until the next Update. It is for tests.
-func (d *Distance) Set(trip time.Duration) {
-	plan := d.Plan()
-	plan.Trip = trip
-	d.plan.Store(new(plan.Next(plan.Path)))
-}
-
 // SetQuorumWrite records how long a write takes on the slowest disk of the fastest quorum.
 func (d *Distance) SetQuorumWrite(took time.Duration) { d.quorumWrite.Store(int64(took)) }
-
-// NoteApplied counts the requests of an entry.
-func (d *Distance) NoteApplied(requests int) { d.requests.Add(int64(requests)) }
