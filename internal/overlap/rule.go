@@ -103,7 +103,7 @@ func (p Plan) Entries() Limit {
 	if !p.Pipelined {
 		return p.oneAtATime(leaderWakeups)
 	}
-	const share = 10 // with so many in a round trip, a request waits a twentieth of that for its entry
+	const share = MaxWrites * 3 / 4 // so that a steady load does not use up the window
 	inFlight := p.Trip + p.Fsync
 	gap := max(p.cost(leaderWakeups), p.Fsync, inFlight/share, 1)
 	window := int(inFlight*3/2/gap) + spare // most round trips are longer than the shortest
