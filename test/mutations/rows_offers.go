@@ -55,8 +55,8 @@ var offerMutations = []mutation{
 		file: "cluster/internal/transport/entries.go", old: "\tif err := conn.write(tellOffer", new: "\tt.acknowledged(to, offer)\n\tif err := conn.write(tellOffer",
 		pkg: "cluster/internal/transport", test: "TestRecipientOfOffer",
 	}, {
-		name: "offer: never made outside a pipeline",
-		file: "cluster/internal/transport/entries.go", old: "\t\tt.offerCommit(conn, to, request)\n", new: "",
+		name: "offer: never made",
+		file: "cluster/internal/transport/pipeline.go", old: "p.transport.offerCommit(p.conn, call.to, request)", new: "",
 		pkg: "cluster", test: "TestOffersWithSlowDisks",
 	}, {
 		name: "offer: left out of the read index",

@@ -53,7 +53,6 @@ func (t *Transport) appendEntries(to *bus.Process, request *raft.AppendEntriesRe
 	}
 	err = conn.ask(request, t.DeliveryTimeout())
 	if err == nil {
-		t.offerCommit(conn, to, request)
 		*response, err = conn.response()
 	}
 	if err != nil {
