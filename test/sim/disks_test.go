@@ -20,7 +20,10 @@ import (
 func TestSlowFollower(t *testing.T) {
 	withLoad(t, 3, func(w *loadedWorld) {
 		leader, term := w.leader(), w.term()
-		w.network.Level(150 * time.Microsecond)
+		w.network.Level(75 * time.Microsecond)
+		for _, h := range w.hosts {
+			h.wakeup.Store(int64(slowWakeup)) // with processors that cost nothing, any node is distant
+		}
 		w.hurry()
 		for _, follower := range w.others(leader) {
 			const spell = 2 * time.Second
