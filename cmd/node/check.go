@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/alecthomas/kong"
 
@@ -148,4 +149,19 @@ func readCommandLine(args []string) (*commands, []*kong.Flag, error) {
 		return nil, nil, err
 	}
 	return c, ctx.Flags(), resolve(ctx, c)
+}
+
+// readValues is an install.Reader.
+func readValues(args []string) map[string]string {
+	_, flags, _ := readCommandLine(args)
+	values := map[string]string{}
+	for _, flag := range flags {
+		switch value := flag.Target.Interface().(type) {
+		case string:
+			values[flag.Name] = value
+		case []string:
+			values[flag.Name] = strings.Join(value, ",")
+		}
+	}
+	return values
 }

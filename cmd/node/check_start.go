@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"path/filepath"
 	"time"
 
@@ -24,6 +25,7 @@ func (r rehearsal) node(s *settings) error {
 	if err != nil {
 		return err
 	}
+	r.warnOfCertificates(s, setup)
 	lock := filepath.Join(s.Dir, storage.LockFile)
 	err = cmp.Or(r.service.CanMake(s.Dir), precheck.CanChange(lock), precheck.CanChange(filepath.Join(s.Dir, storage.RaftDir)),
 		r.sandbox.CanWrite(s.Dir), storage.CheckIdentity(storage.Config{Dir: s.Dir, FS: setup.cluster.FS}, s.ID))
@@ -39,6 +41,27 @@ func (r rehearsal) node(s *settings) error {
 		return err
 	}
 	return tryRestore(setup.cluster)
+}
+
+// warnOfCertificates names those with which the node starts, but which clients or other nodes refuse.
+func (r rehearsal) warnOfCertificates(s *settings, setup *nodeSetup) {
+	warn := func(name string, expiry time.Time) {
+		warner := peertls.ExpiryWarner{Log: r.log.With("certificate", name), Soon: "certificate expires soon", Expired: "certificate has expired"}
+		warner.Check(expiry)
+	}
+	if setup.cluster.Credentials != nil {
+		warn("--peer-cert", setup.cluster.Credentials().Expires)
+	}
+	if setup.certificates == nil {
+		return
+	}
+	for _, c := range setup.certificates().Certificates {
+		warn(c.Name, c.Expires)
+	}
+	host, _, _ := net.SplitHostPort(s.Announce)
+	if err := setup.certificates().CheckServer(host); err != nil {
+		r.log.Warn("clients will refuse the certificate", "error", err)
+	}
 }
 
 // supposeSecret keeps setUp from generating a missing secret file.

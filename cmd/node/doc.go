@@ -10,6 +10,7 @@
 //	internal/local     holdfast local
 //	internal/failover  holdfast drill, for which holdfast/internal/drill measures and judges
 //	internal/setup     holdfast init
+//	internal/install   holdfast install
 //	internal/systemd   the sockets that systemd keeps while an agent restarts
 //	internal/tools     the other commands, such as status, import, backup and recover
 package main

@@ -10,6 +10,7 @@ import (
 
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/failover"
+	"holdfast/cmd/node/internal/install"
 	"holdfast/cmd/node/internal/local"
 	"holdfast/cmd/node/internal/proc"
 	"holdfast/cmd/node/internal/setup"
@@ -21,10 +22,11 @@ var version = "0.3.0"
 
 // commands is the command line.
 type commands struct {
-	Local local.Command    `cmd:"" group:"start" help:"Run three nodes on this machine, and kill, freeze or restart them."`
-	Drill failover.Command `cmd:"" group:"start" help:"Test failover, on a cluster of its own or on a deployed one."`
-	Init  setup.Command    `cmd:"" group:"start" help:"Write the settings, certificates and secrets for each host of a production cluster."`
-	Check checkCommand     `cmd:"" group:"start" help:"Check whether a node or an agent can start with a settings file; exit with status 1 if not."`
+	Local   local.Command    `cmd:"" group:"start" help:"Run three nodes on this machine, and kill, freeze or restart them."`
+	Drill   failover.Command `cmd:"" group:"start" help:"Test failover, on a cluster of its own or on a deployed one."`
+	Init    setup.Command    `cmd:"" group:"start" help:"Write the settings, certificates and secrets for each host of a production cluster."`
+	Install install.Command  `cmd:"" group:"start" help:"Install a folder from init on this host. The folder's install.sh calls this."`
+	Check   checkCommand     `cmd:"" group:"start" help:"Check whether a node or an agent can start with a settings file; exit with status 1 if not."`
 
 	Serve serveCommand `cmd:"" group:"run" default:"withargs" help:"Run a node. This is the default command."`
 	Agent agentCommand `cmd:"" group:"run" help:"Run a sidecar proxy that fails over between nodes without the application noticing."`
@@ -114,6 +116,10 @@ func resolve(ctx *kong.Context, c *commands) error {
 		c.Recover.Upgrade = readings.HonourFormer()
 	case "agent":
 		c.Agent.listenOfImage = readings.Origin("listen") == cli.ImageListen
+	case "init":
+		c.Init.ChooseSources(readings)
+	case "install <folder>":
+		c.Install.Read = readValues
 	}
 	return readings.Apply()
 }

@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"holdfast/cmd/node/internal/typed"
-	"holdfast/resp/text"
 )
 
 // ErrNoCredentials is the error of every use of a bucket without credentials.
@@ -42,26 +40,15 @@ func credentialsOf(s3 S3) (*credentials.Credentials, error) {
 	return nil, nil
 }
 
-// readKeys reads lines of NAME=VALUE, as an env file or one profile of ~/.aws/credentials has them. Its errors quote neither
-// the path nor the text: either may be a key.
+// readKeys quotes neither the path nor the text in its errors: either may be a key.
 func readKeys(path string) (*credentials.Credentials, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return nil, errors.New(cmp.Or(errors.Unwrap(err), err).Error()) // not wrapped: fs.ErrNotExist means a missing backup
 	}
-	lines, err := text.Lines(data)
+	values, err := typed.Variables(data)
 	if err != nil {
 		return nil, err
-	}
-	values := map[string]string{}
-	for _, line := range lines {
-		name, value, _ := strings.Cut(strings.TrimPrefix(line.Text, "export "), "=")
-		name = strings.ToUpper(typed.Clean(name))
-		if _, twice := values[name]; twice && strings.HasPrefix(name, "AWS_") {
-			return nil, fmt.Errorf("line %d repeats a name: keep one set of keys", line.Number)
-		}
-		value, _, _ = strings.Cut(value, " #") // no key has a space
-		values[name] = typed.Clean(value)
 	}
 	keys, ok := keysOf(func(name string) string { return values[name] })
 	if !ok {

@@ -17,7 +17,7 @@ import (
 // settingsFile is the file of --config, in the syntax of package conf.
 type settingsFile struct {
 	role    Role                    // "" without a file
-	dir     string                  // what relative paths begin at; "" for the working directory, as in a node's file
+	path    string                  // relative paths begin beside it, but in a node's file at the working directory
 	lines   map[string]settingsLine // by the name of the flag
 	former  map[string]string       // see conf.Former
 	unknown error                   // about all lines that name no setting
@@ -45,12 +45,12 @@ func parseSettings(ctx *kong.Context, path string, data []byte) (settingsFile, e
 	if err != nil {
 		return settingsFile{}, fmt.Errorf("%s: %w", path, err)
 	}
-	f := settingsFile{role: Role(ctx.Command()), lines: map[string]settingsLine{}, former: conf.Former(data)}
+	f := settingsFile{role: Role(ctx.Command()), path: path, lines: map[string]settingsLine{}, former: conf.Former(data)}
 	if f.role != NodeRole && f.role != AgentRole {
 		f.role = RoleOf(ctx.Model, lines)
 	}
-	if f.role == AgentRole {
-		f.dir = filepath.Dir(path)
+	if f.role == NodeRole && RoleOf(ctx.Model, lines) == AgentRole && slices.ContainsFunc(lines, isNodesLine) {
+		return settingsFile{}, fmt.Errorf("%s is the file of an agent or of the tools, with which no node starts; name a command, such as status", path)
 	}
 	flags := flagsOfRole(ctx.Model, f.role)
 	var unknown []error
@@ -115,8 +115,18 @@ func (f settingsFile) add(flag *kong.Flag, origin string, line conf.Line) {
 // value normalizes the value of a line.
 func (f settingsFile) value(flag *kong.Flag, line settingsLine) (string, error) {
 	value, err := normalize(flag, line.value)
-	if f.dir != "" && IsPath(flag) && value != "" && !filepath.IsAbs(value) {
-		value = filepath.Join(f.dir, value)
+	if f.role == AgentRole && IsPath(flag) && value != "" && !filepath.IsAbs(value) {
+		value = f.beside(value)
 	}
 	return value, err
+}
+
+// beside resolves a relative path. If the settings file is a symbolic link, what is not beside the link may be beside its target.
+func (f settingsFile) beside(relative string) string {
+	path := filepath.Join(filepath.Dir(f.path), relative)
+	target, err := filepath.EvalSymlinks(f.path)
+	if err == nil && !exists(path) && exists(filepath.Dir(target), relative) {
+		return filepath.Join(filepath.Dir(target), relative)
+	}
+	return path
 }

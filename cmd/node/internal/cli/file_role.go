@@ -34,12 +34,14 @@ func RoleOf(app *kong.Application, lines []conf.Line) Role {
 		}
 		return count
 	}
-	hasNodes := slices.ContainsFunc(lines, func(line conf.Line) bool { return line.Name == "nodes" })
+	hasNodes := slices.ContainsFunc(lines, isNodesLine)
 	if lead := known(AgentRole) - known(NodeRole); lead > 0 || lead == 0 && hasNodes {
 		return AgentRole
 	}
 	return NodeRole
 }
+
+func isNodesLine(line conf.Line) bool { return line.Name == "nodes" }
 
 // reachSettings are the lines that a tool takes from an agent's file. Others, such as http, mean something else to a tool.
 var reachSettings = []string{"nodes", "user", "password", "password-file", "tls", "tls-ca", "tls-cert", "tls-key"}

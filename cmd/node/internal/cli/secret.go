@@ -15,8 +15,8 @@ import (
 	"holdfast/resp/text"
 )
 
-// parseSecrets returns the words of a secret file outside its comments.
-func parseSecrets(data []byte) (secrets []string, err error) {
+// ParseSecrets returns the words of a secret file outside its comments.
+func ParseSecrets(data []byte) (secrets []string, err error) {
 	lines, err := text.Lines(data)
 	if err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func parseSecrets(data []byte) (secrets []string, err error) {
 
 // warnOfQuotes names the usual cause of "a different secret". The quotes stay, because all nodes of a cluster may have them.
 func warnOfQuotes(log *slog.Logger, data []byte) {
-	secrets, _ := parseSecrets(data)
+	secrets, _ := ParseSecrets(data)
 	if slices.ContainsFunc(secrets, func(secret string) bool { return strings.IndexAny(secret, `"'“„‘`) == 0 }) {
 		log.Warn("the secret has quotes around it, which are part of it: a node without them has a different secret")
 	}
@@ -53,7 +53,7 @@ func isShortSecret(word string) bool { return len(word) < peertls.MinSecret }
 
 // fromSecrets makes credentials of a secret file's contents. former is what the earlier releases read in its place.
 func (u Upgrade) fromSecrets(data, former []byte) (*peertls.Credentials, error) {
-	secrets, err := parseSecrets(data)
+	secrets, err := ParseSecrets(data)
 	for _, secret := range secrets { // an upgraded node may present it so, until its file is saved without the BOM
 		secrets = append(secrets, "\ufeff"+secret)
 	}

@@ -15,17 +15,17 @@ import (
 func TestSecretFile(t *testing.T) {
 	a, b := strings.Repeat("a", 22), strings.Repeat("b", 22)
 	for name, data := range texttest.Forms("# see https://wiki.example.com/holdfast\n\t" + a + " \n\n" + b) {
-		if got, err := parseSecrets(data); err != nil || !slices.Equal(got, []string{a, b}) {
+		if got, err := ParseSecrets(data); err != nil || !slices.Equal(got, []string{a, b}) {
 			t.Errorf("%s: got %q, %v", name, got, err)
 		}
 	}
-	if got, err := parseSecrets([]byte("#" + a)); err != nil || !slices.Equal(got, []string{"#" + a}) {
+	if got, err := ParseSecrets([]byte("#" + a)); err != nil || !slices.Equal(got, []string{"#" + a}) {
 		t.Errorf("the only line is no comment: got %q, %v", got, err)
 	}
 	for data, want := range map[string]string{
 		a + "\n#" + b: "line 2 could be a secret or a comment", a + " # May": "line 1 is no secret", "\n\xe9" + a: "line 2 is not UTF-8",
 	} {
-		if _, err := parseSecrets([]byte(data)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := ParseSecrets([]byte(data)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", data, err, want)
 		}
 	}

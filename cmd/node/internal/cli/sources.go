@@ -141,6 +141,29 @@ func (rs *Readings) readFile(config *kong.Flag, warn func(string)) (err error) {
 // Origin returns the flag, variable or line that sets one of the command's flags, or "" if what kong has decoded stays.
 func (rs *Readings) Origin(name string) string { return rs.of(name).origin }
 
+// Values returns the normalized text of the flags that some source sets, by name. Those on the command line that are not text
+// have an empty value.
+func (rs *Readings) Values() map[string]string {
+	values := map[string]string{}
+	for _, r := range rs.all {
+		if r.source != nowhere && r.err == nil {
+			values[r.flag.Name] = r.value
+		}
+	}
+	return values
+}
+
+// IgnoreVariables withdraws the values that come from the environment, and returns the names of those variables.
+func (rs *Readings) IgnoreVariables() (names []string) {
+	for _, r := range rs.all {
+		if r.source == variable {
+			names = append(names, r.origin)
+			*r = reading{flag: r.flag}
+		}
+	}
+	return names
+}
+
 // of returns nil if the command has no such flag.
 func (rs *Readings) of(name string) *reading {
 	for _, r := range rs.all {

@@ -97,7 +97,7 @@ func secretFileDiffers(file string) bool {
 // formerSecrets returns the secrets that the earlier releases took from former, unless they refused it or present has the same.
 func formerSecrets(former, present []byte) []string {
 	secrets := strings.Fields(string(former))
-	now, _ := parseSecrets(present)
+	now, _ := ParseSecrets(present)
 	if slices.Equal(secrets, now) || slices.ContainsFunc(secrets, isShortSecret) {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 	"holdfast/resp/text"
 )
 
-// KeyPair is tls.LoadX509KeyPair.
+// KeyPair is tls.LoadX509KeyPair, but the key file may have several keys, so that the two files can be replaced one at a time.
 func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	pair, err := keyPair(certFile, keyFile)
 	if err != nil {
@@ -32,6 +32,11 @@ func keyPair(certFile, keyFile string) (tls.Certificate, error) {
 		return tls.Certificate{}, err
 	}
 	pair, err := tls.X509KeyPair(cert, key)
+	for block, rest := pem.Decode(key); err != nil && block != nil; block, rest = pem.Decode(rest) {
+		if other, err := tls.X509KeyPair(cert, rest); err == nil {
+			return other, nil
+		}
+	}
 	if err != nil && bytes.Contains(key, []byte("ENCRYPTED")) {
 		return pair, errors.New("the key has a passphrase: remove it with openssl pkey")
 	}

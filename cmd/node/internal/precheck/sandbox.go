@@ -8,8 +8,22 @@ import (
 	"strings"
 )
 
-// Sandbox has the properties with which systemd restricts the files of a unit, its drop-ins included. A nil one restricts nothing.
-type Sandbox map[string]string
+// Unit has the properties of a systemd unit, its drop-ins included. Spaces separate the values of one that is repeated.
+type Unit map[string]string
+
+// ShowUnit returns no properties without systemd.
+func ShowUnit(name string) Unit {
+	shown, _ := exec.Command("systemctl", "show", name).Output()
+	unit := Unit{}
+	for line := range strings.Lines(string(shown)) {
+		property, value, _ := strings.Cut(line, "=")
+		unit[property] = strings.TrimSpace(unit[property] + " " + value)
+	}
+	return unit
+}
+
+// Sandbox tells how systemd restricts the files of a unit. A nil one restricts nothing.
+type Sandbox Unit
 
 // Sandbox returns nil unless systemd runs the service.
 func (s Service) Sandbox(isAgent bool) Sandbox {
@@ -20,12 +34,7 @@ func (s Service) Sandbox(isAgent bool) Sandbox {
 	if isAgent {
 		unit = "holdfast-agent.service"
 	}
-	shown, _ := exec.Command("systemctl", "show", unit).Output()
-	box := Sandbox{}
-	for line := range strings.Lines(string(shown)) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-		box[name] = value
-	}
+	box := Sandbox(ShowUnit(unit))
 	if box["BindPaths"]+box["BindReadOnlyPaths"] != "" { // they can make anything appear anywhere
 		return nil
 	}
@@ -42,7 +51,7 @@ func (b Sandbox) CanSee(path string) error {
 		hidden = append(hidden, "/tmp", "/var/tmp")
 	}
 	if isBelow(path, hidden) {
-		return errors.New("the systemd unit hides this file from the service; give the service a copy in " + packagedSettings)
+		return errors.New("the systemd unit hides this file from the service; give the service a copy in " + PackagedSettings)
 	}
 	return nil
 }

@@ -22,11 +22,14 @@ import (
 
 // These repeat the units in scripts/packaging.
 const (
-	packagedUser     = "holdfast"
-	packagedSettings = "/etc/holdfast"
-	stateDir         = "/var/lib/holdfast"
+	PackagedUser     = "holdfast"
+	PackagedSettings = "/etc/holdfast"
+	StateDir         = "/var/lib/holdfast"
 	runtimeDir       = "/run/holdfast-agent"
 )
+
+// StagedSettings stands for PackagedSettings in a check of files that are not installed yet. It is an inherited descriptor.
+const StagedSettings = "/proc/self/fd/3"
 
 // Service is what runs with a settings file.
 type Service struct {
@@ -35,8 +38,8 @@ type Service struct {
 
 // ServiceOf takes an absolute path.
 func ServiceOf(file string) (s Service) {
-	if filepath.Dir(file) == packagedSettings {
-		s.packaged, _ = user.Lookup(packagedUser) // without the packages there is none
+	if dir := filepath.Dir(file); dir == PackagedSettings || dir == StagedSettings {
+		s.packaged, _ = user.Lookup(PackagedUser) // without the packages there is none
 	}
 	return s
 }
@@ -56,10 +59,10 @@ func (s Service) Enter(dataDir string) error {
 	switch {
 	case s.packaged == nil:
 		return nil
-	case dataDir == "" || isMissing(stateDir):
+	case dataDir == "" || isMissing(StateDir):
 		return os.Chdir("/")
 	}
-	return os.Chdir(stateDir)
+	return os.Chdir(StateDir)
 }
 
 // ownerOf returns nil for a file that cannot be found.
@@ -105,7 +108,7 @@ func isMissing(path string) bool {
 
 // willGet reports whether systemd has yet to create a directory for the service.
 func (s Service) willGet(dir string) bool {
-	return s.packaged != nil && (dir == stateDir || dir == runtimeDir) && isMissing(dir)
+	return s.packaged != nil && (dir == StateDir || dir == runtimeDir) && isMissing(dir)
 }
 
 // CanCreateIn returns why the service could not create a file in a directory.

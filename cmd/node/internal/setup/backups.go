@@ -1,16 +1,19 @@
 package setup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"path"
 	"regexp"
+	"slices"
+	"strings"
 	"time"
 
 	"holdfast/cmd/node/backups"
 	"holdfast/cmd/node/backups/store"
-	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/typed"
 )
 
 var (
@@ -21,72 +24,128 @@ var (
 	unfitPath = regexp.MustCompile(`^/(home|root|tmp|var/tmp|var/lib/holdfast)(/|$)`)
 )
 
-// setBackups takes the flags for backups, which replace those of an earlier run as a whole.
-func (p *plan) setBackups(to string, access cli.BackupAccess, v *vault) error {
-	settings := s3Settings(access)
+// backupSettings are those of a node's settings that plan.Backups may have.
+var backupSettings = []string{"backup-to", "backup-log-every", "backup-key-file", "restore-from",
+	"backup-s3-endpoint", "backup-s3-region", "backup-s3-addressing", "backup-s3-keys-file", "backup-s3-iam"}
+
+// setBackups changes the settings that the command names, and keeps the others.
+func (p *plan) setBackups(c *Command, v *vault) error {
+	hadKey := p.Backups["backup-key-file"] != ""
+	namesS3 := false
+	for name, value := range c.backupSettings() {
+		p.setBackupSetting(name, value)
+		namesS3 = namesS3 || isS3Setting(name) && value != ""
+	}
 	switch {
-	case !store.IsS3(to) && len(settings) > 0:
+	case namesS3 && !p.usesS3():
 		return errors.New("the flags for S3 need --backup-to s3://BUCKET/PREFIX")
-	case to == "" && access.BackupKeyFile != "":
+	case p.Backups["backup-to"]+p.Backups["restore-from"] != "":
+	case c.BackupKeyFile != "":
 		return errors.New("--backup-key-file needs --backup-to")
-	case to == "":
+	default:
 		return nil
 	}
-	if err := checkDestination(to, access); err != nil {
+	if err := p.checkBackups(c); err != nil {
 		return err
 	}
-	if err := v.adopt(backupKeyFile, access.BackupKeyFile); err != nil {
+	if err := v.adoptBackupKey(c.BackupKeyFile, hadKey); err != nil {
 		return fmt.Errorf("--backup-key-file: %w", err)
 	}
-	if err := v.copyIn(s3KeysFile, access.BackupS3KeysFile); err != nil {
+	if err := v.copyIn(s3KeysFile, c.BackupS3KeysFile); err != nil {
 		return fmt.Errorf("--backup-s3-keys-file: %w", err)
 	}
-	settings["backup-to"] = to
-	settings["backup-log-every"] = "10s"
-	settings["backup-key-file"] = path.Join(etc, backupKeyFile)
-	p.Backups = settings
+	if p.Backups["backup-to"] != "" {
+		p.Backups["backup-log-every"] = cmp.Or(p.Backups["backup-log-every"], "10s")
+	}
+	p.Backups["backup-key-file"] = path.Join(etc, backupKeyFile)
 	return nil
 }
 
-// s3Settings returns those that differ from a node's defaults.
-func s3Settings(access cli.BackupAccess) map[string]string {
-	settings := map[string]string{"backup-s3-endpoint": access.BackupS3Endpoint, "backup-s3-region": access.BackupS3Region}
-	if access.BackupS3Addressing != "auto" {
-		settings["backup-s3-addressing"] = access.BackupS3Addressing
+// backupSettings returns those that the command names. An empty one returns to a node's default.
+func (c *Command) backupSettings() map[string]string {
+	settings := map[string]string{"restore-from": c.RestoreFrom, "backup-s3-endpoint": c.BackupS3Endpoint, "backup-s3-region": c.BackupS3Region,
+		"backup-s3-addressing": strings.TrimPrefix(c.BackupS3Addressing, "auto"), "backup-s3-iam": ""}
+	maps.DeleteFunc(settings, func(name, value string) bool { return value == "" && !slices.Contains(c.named, name) })
+	if c.BackupTo != "" {
+		settings["backup-to"] = c.BackupTo
 	}
-	if access.BackupS3IAM {
+	if c.BackupS3IAM {
 		settings["backup-s3-iam"] = "yes"
+		settings["backup-s3-keys-file"] = "" // a node would prefer the keys
 	}
-	if access.BackupS3KeysFile != "" {
+	if c.BackupS3KeysFile != "" {
 		settings["backup-s3-keys-file"] = path.Join(etc, s3KeysFile)
 	}
-	maps.DeleteFunc(settings, func(_, value string) bool { return value == "" })
 	return settings
 }
 
-// checkDestination refuses what a node would, without touching the destination.
-func checkDestination(to string, access cli.BackupAccess) error {
-	switch {
-	case store.IsS3(to) && access.BackupS3KeysFile == "" && !access.BackupS3IAM:
+func (p *plan) setBackupSetting(name, value string) {
+	p.Backups[name] = value
+	if value == "" {
+		delete(p.Backups, name)
+	}
+}
+
+func isS3Setting(name string) bool { return strings.HasPrefix(name, "backup-s3-") }
+
+func (p *plan) usesS3() bool {
+	return store.IsS3(p.Backups["backup-to"]) || store.IsS3(p.Backups["restore-from"])
+}
+
+// BackupSettings leaves out those that a node would ignore. The plan keeps them, so that a return to a bucket does not mean AWS.
+func (p *plan) BackupSettings() map[string]string {
+	if p.Backups["backup-to"]+p.Backups["restore-from"] == "" {
+		return nil
+	}
+	settings := maps.Clone(p.Backups)
+	maps.DeleteFunc(settings, func(name, _ string) bool { return isS3Setting(name) && !p.usesS3() })
+	return settings
+}
+
+// checkBackups refuses what a node would, without touching a location.
+func (p *plan) checkBackups(c *Command) error {
+	if p.usesS3() && p.Backups["backup-s3-keys-file"]+p.Backups["backup-s3-iam"] == "" {
 		// The variables of this shell are probably the operator's own keys, which do not belong on the nodes.
 		return errors.New("a bucket needs --backup-s3-keys-file, with the lines AWS_ACCESS_KEY_ID=... and " +
 			"AWS_SECRET_ACCESS_KEY=... for the nodes, or --backup-s3-iam")
-	case store.IsS3(to):
-	case !plainPath.MatchString(path.Clean(to)):
-		return errors.New("--backup-to: want s3://BUCKET/PREFIX, or an absolute path of letters, digits and ._+- that all nodes share")
-	case unfitPath.MatchString(path.Clean(to)):
-		return errors.New("--backup-to: the service can keep no backups in a home, temporary or data directory; " +
-			"name a mount that all nodes share")
 	}
-	_, err := backups.NewSchedule(backups.Config{To: to, Every: time.Hour, Keep: 1, Access: access.Access()}, nil)
-	return err
+	access := backups.Access{KeyFile: c.BackupKeyFile, S3: store.S3{KeysFile: c.BackupS3KeysFile,
+		Endpoint: p.Backups["backup-s3-endpoint"], Region: p.Backups["backup-s3-region"], Addressing: p.Backups["backup-s3-addressing"]}}
+	for _, name := range []string{"backup-to", "restore-from"} {
+		location := p.Backups[name]
+		switch {
+		case location == "":
+			continue
+		case store.IsS3(location):
+		case !plainPath.MatchString(path.Clean(location)):
+			return fmt.Errorf("--%s: want s3://BUCKET/PREFIX, or an absolute path of letters, digits and ._+- that all nodes share", name)
+		case unfitPath.MatchString(path.Clean(location)):
+			return fmt.Errorf("--%s: the service can keep no backups in a home, temporary or data directory; name a mount that all nodes share", name)
+		}
+		if _, err := backups.NewSchedule(backups.Config{To: location, Every: time.Hour, Keep: 1, Access: access}, nil); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// BackupDir returns the destination if it is a directory.
-func (p *plan) BackupDir() string {
-	to := p.Backups["backup-to"]
-	if to == "" || store.IsS3(to) {
-		return ""
+// s3Variable matches the variables with which a node reaches a bucket.
+var s3Variable = regexp.MustCompile(`^(AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN|REGION)|(HTTPS?|NO)_PROXY|SSL_CERT_(FILE|DIR))$`)
+
+// s3Environment returns what a node needs of the operator's file of keys, which may have unrelated secrets. It has only plain
+// assignments, because systemd reads it too, and logs any other line in full.
+func s3Environment(keys []byte) (lines []byte, leftOut int, err error) {
+	variables, err := typed.Variables(keys)
+	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		switch {
+		case s3Variable.MatchString(name):
+			lines = fmt.Appendf(lines, "%s=%s\n", name, variables[name])
+		case variables[name] != "" && !strings.HasPrefix(name, "#"):
+			leftOut++
+		}
 	}
-	return path.Clean(to)
+	if err == nil && (variables["AWS_ACCESS_KEY_ID"] == "" || variables["AWS_SECRET_ACCESS_KEY"] == "") {
+		err = errors.New("want the lines AWS_ACCESS_KEY_ID=... and AWS_SECRET_ACCESS_KEY=... in it")
+	}
+	return lines, leftOut, err
 }

@@ -27,11 +27,15 @@ const (
 	backdated    = day       // for hosts whose clocks are behind
 )
 
+// caName begins the name of a generated CA.
+const caName = "Holdfast CA "
+
 // issuer keeps a valid certificate for each node in the vault.
 type issuer struct {
 	vault             *vault
 	certFile, keyFile string // of the user's own CA
 	now               time.Time
+	replacesLostKey   bool // by a new CA, beside which clients still trust the old one
 
 	trusted []*x509.Certificate // by clients; the first one signs
 	key     crypto.Signer       // nil until it is needed, so that it may be kept offline
@@ -40,23 +44,21 @@ type issuer struct {
 func certFileOf(h host) string { return "node-" + h.ID() + ".crt" }
 func keyFileOf(h host) string  { return "node-" + h.ID() + ".key" }
 
-// certify issues the certificates that are missing, lack a name or expire soon, or with renew all. It returns the first expiry.
-func (i *issuer) certify(hosts []host, renew bool) (expiry time.Time, err error) {
+// certify issues the certificates that are missing, lack a name or expire soon, or with renew all.
+func (i *issuer) certify(hosts []host, renew bool) error {
 	if err := i.findCA(); err != nil {
-		return expiry, err
+		return err
 	}
-	var expiries []time.Time
 	for _, h := range hosts {
 		leaf, key, err := i.present(h)
 		if err == nil && (renew || leaf == nil || i.verify(leaf, hosts) != nil) {
-			leaf, err = i.issue(h, key, hosts)
+			err = i.issue(h, key, hosts)
 		}
 		if err != nil {
-			return expiry, err
+			return err
 		}
-		expiries = append(expiries, leaf.NotAfter)
 	}
-	return slices.MinFunc(expiries, time.Time.Compare), nil
+	return nil
 }
 
 // findCA takes the CA of an earlier run, else the user's, else a new one.
@@ -69,6 +71,9 @@ func (i *issuer) findCA() (err error) {
 		}
 	}
 	switch {
+	case i.replacesLostKey && i.keyFile == "" && (!i.vault.has(caKeyFile) || !i.vault.has(caCertFile)):
+		i.trusted, _ = pemfile.Bundle(i.vault.path(caCertFile)) // missing if the folders have the operator's own
+		return i.makeCA()
 	case !i.vault.isNew():
 		i.trusted, err = pemfile.Bundle(i.vault.path(caCertFile))
 		if err == nil && given != nil && !given[0].Equal(i.trusted[0]) {
@@ -96,7 +101,7 @@ func (i *issuer) makeCA() (err error) {
 		return err
 	}
 	template := &x509.Certificate{
-		Subject:               pkix.Name{CommonName: "Holdfast CA " + rand.Text()[:8]}, // a client may trust several
+		Subject:               pkix.Name{CommonName: caName + rand.Text()[:8]}, // a client may trust several
 		NotAfter:              i.now.Add(caLifetime),
 		KeyUsage:              x509.KeyUsageCertSign,
 		BasicConstraintsValid: true,
@@ -105,7 +110,7 @@ func (i *issuer) makeCA() (err error) {
 	}
 	ca, err := i.sign(template, template, i.key.Public())
 	if err == nil {
-		i.trust(ca)
+		i.trust(slices.Insert(i.trusted, 0, ca)...)
 	}
 	return err
 }
@@ -143,23 +148,23 @@ func (i *issuer) loadKey() (err error) {
 	case i.key != nil:
 		return nil
 	case i.keyFile == "" && !i.vault.has(caKeyFile):
-		return errors.New("new certificates need the CA's private key: give --ca-key")
+		return errors.New("new certificates need the CA's private key: give --ca-key, or first run with --rebuild if it is lost")
 	}
 	_, i.key, err = readPair(cmp.Or(i.certFile, i.vault.path(caCertFile)), cmp.Or(i.keyFile, i.vault.path(caKeyFile)))
 	return err
 }
 
 // issue names all hosts, because some clients check each node that they discover against the name that they were given.
-func (i *issuer) issue(h host, key crypto.Signer, hosts []host) (*x509.Certificate, error) {
+func (i *issuer) issue(h host, key crypto.Signer, hosts []host) error {
 	if err := i.loadKey(); err != nil {
-		return nil, err
+		return err
 	}
 	ca := i.trusted[0]
 	switch {
 	case !ca.IsCA:
-		return nil, errors.New("--ca-cert: the first certificate is not that of a CA")
+		return errors.New("--ca-cert: the first certificate is not that of a CA")
 	case ca.NotAfter.Before(i.now.Add(renewWithin)):
-		return nil, fmt.Errorf("the CA is valid only until %s, and no certificate outlasts it; replace the CA", ca.NotAfter.Format(time.RFC3339))
+		return fmt.Errorf("the CA is valid only until %s, and no certificate outlasts it; replace the CA", ca.NotAfter.Format(time.RFC3339))
 	}
 	template := &x509.Certificate{
 		Subject:               pkix.Name{CommonName: h.ID()},
@@ -177,14 +182,14 @@ func (i *issuer) issue(h host, key crypto.Signer, hosts []host) (*x509.Certifica
 	}
 	leaf, err := i.sign(template, ca, key.Public())
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if err := i.verify(leaf, hosts); err != nil {
-		return nil, fmt.Errorf("clients would refuse a certificate from this CA: %w", err)
+		return fmt.Errorf("clients would refuse a certificate from this CA: %w", err)
 	}
 	intermediates := slices.DeleteFunc(slices.Clone(i.trusted), isRoot)
 	i.vault.put(certFileOf(h), encode(slices.Insert(intermediates, 0, leaf)))
-	return leaf, nil
+	return nil
 }
 
 func isRoot(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, c.RawIssuer) }

@@ -1,8 +1,14 @@
 package setup
 
 import (
+	"errors"
+	"fmt"
 	"io"
+	"maps"
 	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"holdfast/cmd/node/internal/cli"
@@ -10,14 +16,21 @@ import (
 
 // Command is "holdfast init".
 type Command struct {
-	Hosts  []string `env:"-" help:"Run nodes on these hosts, named as the other nodes and the agents reach them. The port defaults to 6379. Default: the hosts of the last run." sep:"none" placeholder:"HOST[:PORT]"`
+	Hosts  []string `env:"-" help:"Run nodes on these hosts, named as the other nodes and the agents reach them. The port defaults to the host's last one, or to 6379. Default: the hosts of the last run." sep:"none" placeholder:"HOST[:PORT]"`
 	Out    string   `env:"-" required:"" help:"Write the folders into this directory, which must be new, empty or that of an earlier run." placeholder:"DIR"`
 	Renew  bool     `env:"-" help:"Issue new certificates for the nodes, even if the present ones have more than 30 days left."`
 	CACert string   `env:"-" name:"ca-cert" help:"Issue the certificates under this CA of your own. If it is an intermediate, append its chain up to the root. Default: a new CA." placeholder:"FILE"`
 	CAKey  string   `env:"-" name:"ca-key" help:"Read the CA's private key from this file, which is copied nowhere." placeholder:"FILE"`
 
-	BackupTo string `group:"Backups" help:"Have the cluster write encrypted backups and its log to this destination. A directory must be shared by all nodes. Default: that of the last run, or none." placeholder:"DIR|s3://BUCKET/PREFIX"`
+	Application []string `env:"-" help:"Add an application, with a folder for its agents and an ACL user for the keys that begin with NAME and a colon." placeholder:"NAME"`
+	Rebuild     bool     `env:"-" help:"Take what the folder private has lost from the other folders. No folder has the CA's key, so this adds a new CA, unless you give --ca-key."`
+
+	RestoreFrom string `env:"-" group:"Backups" help:"Have nodes without data restore the cluster from these backups, and let --hosts replace all hosts. An empty value removes the setting." placeholder:"PATH|s3://BUCKET/PREFIX"`
+	BackupTo    string `group:"Backups" help:"Have the cluster write encrypted backups and its log to this destination. A directory must be shared by all nodes. Default: that of the last run, or none." placeholder:"DIR|s3://BUCKET/PREFIX"`
 	cli.BackupAccess
+
+	named   []string // the flags that count, even if they are empty
+	ignored []string // variables
 }
 
 // Help is the text above the flags.
@@ -26,7 +39,15 @@ func (*Command) Help() string {
 
     holdfast init --hosts db1,db2,db3 --out shop
 
-Keep the directory, and run the command again to add a host, to schedule backups or to renew the certificates. It replaces no secret, and no file that you have edited.`
+Keep the directory, and run the command again to add a host, to schedule backups or to renew the certificates. Such a run changes only what its flags name, and ignores variables. It replaces no secret, and no file that you have edited.`
+}
+
+// ChooseSources lets only a first run read variables, because a shell may have those of another cluster.
+func (c *Command) ChooseSources(readings *cli.Readings) {
+	if c.Rebuild || exists(filepath.Join(readings.Values()["out"], vaultFolder, planFile)) {
+		c.ignored = readings.IgnoreVariables()
+	}
+	c.named = slices.Collect(maps.Keys(readings.Values()))
 }
 
 // Run writes the folders, and prints what remains to be done.
@@ -34,52 +55,69 @@ func (c *Command) Run() error { return c.run(os.Stdout, time.Now()) }
 
 // run makes everything in memory first, so that a refusal changes no file.
 func (c *Command) run(out io.Writer, now time.Time) error {
-	v, err := openVault(c.Out)
+	if c.Rebuild && (c.Renew || c.CACert+c.BackupKeyFile != "" || len(c.Hosts)+len(c.Application)+len(c.backupSettings()) > 0) {
+		return errors.New("--rebuild takes only --out and --ca-key; make other changes in another run")
+	}
+	v, err := openVault(c.Out, c.Rebuild)
 	if err != nil {
 		return err
 	}
 	defer v.close()
-	d := &deployment{plan: v.plan, Out: c.Out, IsNew: v.isNew(), vault: v}
-	d.Added, d.Dropped, err = d.setHosts(c.Hosts)
-	if err != nil {
-		return err
+	d := &deployment{plan: v.plan, Out: c.Out, vault: v}
+	if len(c.ignored) > 0 {
+		d.warn("ignored %s, because a later run changes only what its command line names", strings.Join(c.ignored, ", "))
 	}
-	if err := d.setBackups(c.BackupTo, c.BackupAccess, v); err != nil {
-		return err
+	if c.Rebuild {
+		if err := d.rebuild(c.CAKey != ""); err != nil {
+			return fmt.Errorf("--rebuild: %w", err)
+		}
 	}
-	if err := v.makeSecrets(); err != nil {
-		return err
-	}
-	issuer := issuer{vault: v, certFile: c.CACert, keyFile: c.CAKey, now: now}
-	d.Expiry, err = issuer.certify(d.Hosts, c.Renew)
-	if err != nil {
+	if err := c.apply(d, now); err != nil {
 		return err
 	}
 	files, err := d.files()
 	if err != nil {
 		return err
 	}
-	if err := v.save(); err != nil {
+	if c.Rebuild {
+		d.assumeUnchanged(files)
+	}
+	if err := d.addManifests(files, now); err != nil {
 		return err
 	}
 	if err := d.write(files); err != nil {
 		return err
 	}
-	if err := v.savePlan(); err != nil {
+	d.review(now)
+	return templates.ExecuteTemplate(out, "report", d)
+}
+
+// apply brings the plan and the vault up to date with the flags.
+func (c *Command) apply(d *deployment, now time.Time) error {
+	isRelocated, err := d.setHosts(c.Hosts, c.RestoreFrom != "")
+	if err != nil {
 		return err
 	}
-	return templates.ExecuteTemplate(out, "report", d)
+	d.IsRestore = isRelocated || c.RestoreFrom != "" && c.RestoreFrom != d.Backups["restore-from"]
+	if err := d.setBackups(c, d.vault); err != nil {
+		return err
+	}
+	if err := d.vault.makeSecrets(c.Application); err != nil {
+		return err
+	}
+	issuer := issuer{vault: d.vault, certFile: c.CACert, keyFile: c.CAKey, now: now, replacesLostKey: c.Rebuild}
+	err = issuer.certify(d.Hosts, c.Renew)
+	if issuer.key != nil {
+		d.reviewAuthorities(issuer.trusted)
+	}
+	return err
 }
 
 // deployment is one run. The templates read its exported fields.
 type deployment struct {
 	*plan
-	Out            string
-	IsNew          bool
-	Added, Dropped []host
-	Expiry         time.Time // of the first certificate to expire
-	Changed        []string  // folders
-	Edited         []string  // files that would have changed
+	report
+	Out string
 
 	vault *vault
 }

@@ -79,7 +79,7 @@ func wantTrusted(t *testing.T, out, caFile string, list []string, at time.Time) 
 	t.Helper()
 	roots, err := pemfile.Pool(caFile)
 	must(t, err)
-	hosts, err := parseHosts(list)
+	hosts, err := parseHosts(list, defaultPort)
 	must(t, err)
 	for _, h := range hosts {
 		certFile := filepath.Join(out, h.ID(), "node.crt")
@@ -220,7 +220,7 @@ func TestWrongFlags(t *testing.T) {
 
 func TestWrongSecondRun(t *testing.T) {
 	out, other := t.TempDir(), t.TempDir()
-	mustRun(t, Command{Out: out, Hosts: three})
+	mustRun(t, Command{Out: out, Hosts: three, BackupTo: "/mnt/b"})
 	mustRun(t, Command{Out: other, Hosts: three})
 	wantRefusal(t, Command{Out: out, Hosts: []string{"d"}}, "list those too")
 	wantRefusal(t, Command{Out: out, Hosts: []string{"x,y,z"}}, "its own --out")

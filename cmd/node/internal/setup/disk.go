@@ -11,58 +11,111 @@ import (
 	"path/filepath"
 	"slices"
 
+	"holdfast/cmd/node/internal/install"
 	"holdfast/internal/atomicfile"
 )
 
 const folderMode = 0o700
 
-// write brings the folders up to date. It treats an edited file as dpkg treats a conffile: that stays, and if its content would have
-// changed, the new one goes beside it.
+// write saves the vault first, so that the next run completes one that was interrupted, and then brings the folders up to date.
 func (d *deployment) write(files map[string][]byte) error {
+	d.IsNew = len(d.Checksums) == 0
+	d.affected = map[string][]string{}
+	for _, f := range d.folders() {
+		if d.Checksums[filepath.Join(f.name, f.rendered[0])] == "" {
+			d.created = append(d.created, f.name)
+		}
+	}
+	for name, data := range files {
+		d.Pending = appendOnce(d.Pending, name+checksum(data))
+	}
+	if err := d.vault.saveFiles(); err != nil {
+		return err
+	}
+	if err := d.vault.savePlan(); err != nil {
+		return err
+	}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if err := d.update(name, files[name]); err != nil {
 			return err
 		}
 		d.Checksums[name] = checksum(files[name])
 	}
-	for name := range d.Checksums {
+	for _, name := range slices.Sorted(maps.Keys(d.Checksums)) {
 		if files[name] == nil && filepath.IsLocal(name) {
 			if err := d.withdraw(name); err != nil {
 				return err
 			}
 		}
 	}
-	return nil
+	d.Pending = nil
+	return d.vault.savePlan()
 }
 
+// update treats an edited file as dpkg treats a conffile: that stays, and if its content would have changed, the new one goes
+// beside it.
 func (d *deployment) update(name string, data []byte) error {
-	path := filepath.Join(d.Out, name)
+	path, folder, file := filepath.Join(d.Out, name), filepath.Dir(name), filepath.Base(name)
 	present, err := os.ReadFile(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-	case err != nil:
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
-	case bytes.Equal(present, data), checksum(data) == d.Checksums[name]:
-		return nil
-	case checksum(present) != d.Checksums[name]:
-		d.Edited = append(d.Edited, name)
-		path += ".new"
 	}
-	if folder := filepath.Dir(name); folder != "." && !slices.Contains(d.Changed, folder) {
-		d.Changed = append(d.Changed, folder)
+	isCurrent, isAsBefore := bytes.Equal(present, data), checksum(data) == d.Checksums[name]
+	isEdited := d.isEdited(name, present, data)
+	if isEdited {
+		d.warnOfEdit(folder, file)
+	}
+	switch {
+	case isAsBefore && (isCurrent || isEdited && !exists(path+".new")):
+		return nil
+	case isForInstaller(file), folder == ".": // no host needs to get that now
+		return writeFile(path, data)
+	case isEdited:
+		d.Unmerged = append(d.Unmerged, name)
+		path += ".new"
+	case d.isCreated(folder):
+		d.note(folder, "a new folder")
+	default:
+		d.describe(folder, file, present, data)
+	}
+	d.Changed = appendOnce(d.Changed, folder)
+	if !d.isCreated(folder) && (!isAsBefore || isEdited) {
+		d.affect(folder, file, present, data)
 	}
 	return writeFile(path, data)
+}
+
+// isForInstaller reports whether a file is not the operator's to edit.
+func isForInstaller(file string) bool {
+	return file == installFile || file == install.NodeManifest || file == install.AgentManifest
+}
+
+// isEdited reports whether a file has a content that neither this run nor an earlier one has made.
+func (p *plan) isEdited(name string, present, data []byte) bool {
+	isMade := bytes.Equal(present, data) || checksum(present) == p.Checksums[name] || slices.Contains(p.Pending, name+checksum(present))
+	return present != nil && !isMade && !isForInstaller(filepath.Base(name))
 }
 
 // withdraw removes a file that no host needs any more, unless it was edited.
 func (d *deployment) withdraw(name string) error {
 	path, written := filepath.Join(d.Out, name), d.Checksums[name]
 	delete(d.Checksums, name)
+	switch filepath.Base(name) {
+	case nodeSettingsFile:
+		d.Dropped = append(d.Dropped, filepath.Dir(name))
+	case installFile:
+		d.note(filepath.Dir(name), "the folder is removed")
+	}
 	if present, err := os.ReadFile(path); err != nil || checksum(present) != written {
 		return nil
 	}
 	defer os.Remove(filepath.Dir(path)) // fails unless it is empty
 	return os.Remove(path)
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return !errors.Is(err, fs.ErrNotExist)
 }
 
 func checksum(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }

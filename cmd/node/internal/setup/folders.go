@@ -6,8 +6,9 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"text/template"
+
+	"holdfast/cmd/node/internal/install"
 )
 
 // The folders beside those of the nodes.
@@ -18,20 +19,31 @@ const (
 	monitoringFolder  = "monitoring"
 )
 
+var fixedFolders = []string{vaultFolder, applicationFolder, operatorFolder, monitoringFolder}
+
 const (
-	etc         = "/etc/holdfast" // where the installer puts a folder's files
-	installFile = "install.sh"
+	etc              = "/etc/holdfast" // where the installer puts a folder's files
+	installFile      = "install.sh"
+	nodeSettingsFile = "holdfast.conf"
+	nodeCertFile     = "node.crt"
+	nodeKeyFile      = "node.key"
 )
 
 //go:embed templates
 var templateFiles embed.FS
 
-var templates = template.Must(template.New("").Funcs(template.FuncMap{"value": settingValue}).ParseFS(templateFiles, "templates/*"))
+var templates = template.Must(template.New("").Funcs(template.FuncMap{
+	"value":        settingValue,
+	"word":         shellWord,
+	"restartNode":  func() string { return install.RestartNode },
+	"restartAgent": func() string { return install.RestartAgent },
+}).ParseFS(templateFiles, "templates/*"))
 
 // folder is what one kind of host gets.
 type folder struct {
 	name     string
 	host     host              // of a node
+	manifest string            // "" without an installer
 	rendered []string          // files from the templates of the same names
 	copied   map[string]string // files from the vault: the name there, by the name here
 }
@@ -40,29 +52,31 @@ func (d *deployment) folders() (folders []folder) {
 	for _, h := range d.Hosts {
 		folders = append(folders, d.nodeFolder(h))
 	}
-	return append(folders,
-		clientFolder(applicationFolder, applicationUser, "agent.conf", "agent.env", installFile),
-		clientFolder(operatorFolder, operatorUser, "cluster.conf"),
-		clientFolder(monitoringFolder, monitoringUser, "prometheus.yml"))
+	for _, name := range d.applications() {
+		f := clientFolder(name, "agent.conf", "agent.env", installFile)
+		f.manifest = install.AgentManifest
+		folders = append(folders, f)
+	}
+	return append(folders, clientFolder(operatorUser, "cluster.conf"), clientFolder(monitoringUser, "prometheus.yml"))
 }
 
 func (d *deployment) nodeFolder(h host) folder {
-	f := folder{name: h.ID(), host: h, rendered: []string{"holdfast.conf", installFile}}
-	f.copied = map[string]string{secretFile: secretFile, usersFile: usersFile, "node.crt": certFileOf(h), "node.key": keyFileOf(h)}
-	if d.Backups["backup-key-file"] != "" {
+	f := folder{name: h.ID(), host: h, manifest: install.NodeManifest, rendered: []string{nodeSettingsFile, installFile}}
+	f.copied = map[string]string{secretFile: secretFile, usersFile: usersFile, nodeCertFile: certFileOf(h), nodeKeyFile: keyFileOf(h)}
+	if d.BackupSettings()["backup-key-file"] != "" {
 		f.copied[backupKeyFile] = backupKeyFile
 	}
-	if d.Backups["backup-s3-keys-file"] != "" {
+	if d.BackupSettings()["backup-s3-keys-file"] != "" {
 		f.copied[s3KeysFile] = s3KeysFile
-	}
-	if d.BackupDir() != "" {
-		f.rendered = append(f.rendered, "backups.unit")
+	} else if exists(filepath.Join(d.Out, f.name, s3KeysFile)) {
+		f.rendered = append(f.rendered, s3KeysFile) // an empty one, because the unit would go on giving the node the old keys
 	}
 	return f
 }
 
-func clientFolder(name, user string, rendered ...string) folder {
-	return folder{name: name, rendered: rendered, copied: map[string]string{caCertFile: caCertFile, passwordFile(user): passwordFile(user)}}
+// clientFolder is named after its ACL user.
+func clientFolder(user string, rendered ...string) folder {
+	return folder{name: user, rendered: rendered, copied: map[string]string{caCertFile: caCertFile, passwordFile(user): passwordFile(user)}}
 }
 
 // files returns the contents of all folders, by their paths below --out.
@@ -74,14 +88,14 @@ func (d *deployment) files() (map[string][]byte, error) {
 	files := map[string][]byte{".gitignore": []byte("# This directory holds secrets.\n*\n")}
 	for _, f := range d.folders() {
 		for name, original := range f.copied {
-			files[filepath.Join(f.name, name)], err = d.vault.get(original)
+			files[filepath.Join(f.name, name)], err = d.copyOf(original)
 			if err != nil {
 				return nil, err
 			}
 		}
 		for _, name := range f.rendered {
 			var b bytes.Buffer
-			if err := templates.ExecuteTemplate(&b, name, page{d.plan, f.host, password}); err != nil {
+			if err := templates.ExecuteTemplate(&b, name, page{d.plan, f.host, f.name, password}); err != nil {
 				return nil, err
 			}
 			files[filepath.Join(f.name, name)] = b.Bytes()
@@ -90,10 +104,27 @@ func (d *deployment) files() (map[string][]byte, error) {
 	return files, nil
 }
 
+// copyOf returns a file of the vault as a host gets it.
+func (d *deployment) copyOf(original string) ([]byte, error) {
+	data, err := d.vault.get(original)
+	if err != nil || original != s3KeysFile {
+		return data, err
+	}
+	lines, leftOut, err := s3Environment(data)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", d.vault.path(original), err)
+	}
+	if leftOut > 0 {
+		d.warn("the nodes get only the variables for S3, so they lack %d of those in %s", leftOut, d.vault.path(original))
+	}
+	return lines, nil
+}
+
 // page is what the template of a file sees.
 type page struct {
 	*plan
 	Host     host
+	User     string // of a client
 	Password string // of the default user
 }
 
@@ -114,16 +145,4 @@ func settingValue(value string) string {
 		}
 	}
 	return `"` + string(quoted) + `"`
-}
-
-// Path returns a path below --out as a word for a shell.
-func (d *deployment) Path(below string) string {
-	path := filepath.Join(d.Out, below)
-	if !filepath.IsAbs(path) && (path[0] == '-' || strings.Contains(path, ":")) { // scp would take it for a flag or a host
-		path = "./" + path
-	}
-	if plainWord.MatchString(path) {
-		return path
-	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
 }

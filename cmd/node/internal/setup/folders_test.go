@@ -20,7 +20,7 @@ func TestAgentsUnitHidesTheSecretsOfANode(t *testing.T) {
 	guide, err := os.ReadFile("../../../../docs/operate/backup.md")
 	must(t, err)
 	secrets := regexp.MustCompile(etc+`/\w+\.(key|env)`).FindAllString(string(guide), -1)
-	for _, name := range []string{"holdfast.conf", secretFile, usersFile, backupKeyFile, s3KeysFile} {
+	for _, name := range []string{"holdfast.conf", secretFile, usersFile, nodeKeyFile, backupKeyFile, s3KeysFile} {
 		secrets = append(secrets, path.Join(etc, name))
 	}
 	for _, secret := range secrets {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"holdfast/cluster/storage"
 	"holdfast/cmd/node/internal/cli"
@@ -28,10 +29,18 @@ const (
 
 // plan is what a run needs to know of the earlier ones. The vault stores it as JSON.
 type plan struct {
-	Hosts     []host            `json:"hosts"`
-	Founders  int               `json:"founders"`            // the nodes' bootstrap-expect, which an added host must not change
-	Backups   map[string]string `json:"backups,omitempty"`   // the nodes' settings, by name
+	Hosts    []host            `json:"hosts"`
+	Founders int               `json:"founders"`          // the nodes' bootstrap-expect, which an added host must not change
+	Backups  map[string]string `json:"backups,omitempty"` // the nodes' settings, by name
+
+	Applications []string `json:"applications,omitempty"` // beside the first
+
+	Cluster  string               `json:"cluster,omitempty"`  // for the manifests
+	Versions map[string]time.Time `json:"versions,omitempty"` // likewise, by folder
+
 	Checksums map[string]string `json:"checksums,omitempty"` // of each derived file as the last run made it, by path
+	Edits     map[string]string `json:"edits,omitempty"`     // of those that it found edited
+	Pending   []string          `json:"pending,omitempty"`   // the path and checksum of what interrupted runs may have written since
 }
 
 // host is where a node runs.
@@ -51,7 +60,7 @@ func (h host) Listen() string     { return hostPort(h.bind(), h.Port) }
 func (h host) ListenHTTP() string { return hostPort(h.bind(), httpPort) }
 
 // Remote is the host in the syntax of scp.
-func (h host) Remote() string { return net.JoinHostPort(h.Name, "") }
+func (h host) Remote() string { return shellWord(net.JoinHostPort(h.Name, "")) }
 
 // bind is empty, for all interfaces, because a host behind NAT lacks the address at which it is reached. Only nodes on loopback
 // addresses share a machine.
@@ -66,27 +75,34 @@ func (h host) isLoopback() bool { return h.Name == "localhost" || net.ParseIP(h.
 
 func hostPort(name string, port int) string { return net.JoinHostPort(name, strconv.Itoa(port)) }
 
-// setHosts takes --hosts, and returns how that differs from the last run.
-func (p *plan) setHosts(lists []string) (added, dropped []host, err error) {
+// setHosts takes --hosts. It reports whether those replace so many that the cluster has to be restored.
+func (p *plan) setHosts(lists []string, mayRelocate bool) (isRelocated bool, err error) {
 	if len(lists) == 0 && len(p.Hosts) > 0 {
-		return nil, nil, nil
+		return false, nil
 	}
-	hosts, err := parseHosts(lists)
+	named, err := parseHosts(lists, defaultPort)
 	if err != nil {
-		return nil, nil, fmt.Errorf("--hosts: %w", err)
+		return false, fmt.Errorf("--hosts: %w", err)
 	}
-	added, dropped = without(hosts, p.Hosts), without(p.Hosts, hosts)
+	var kept []host // in their order, and with their ports unless others are named
+	for _, h := range p.Hosts {
+		withPort, _ := parseHosts(lists, h.Port)
+		if at := slices.IndexFunc(withPort, func(other host) bool { return other.ID() == h.ID() }); at >= 0 {
+			kept = append(kept, withPort[at])
+		}
+	}
+	isRelocated = len(p.Hosts) > 0 && 2*len(kept) <= len(p.Hosts)
 	switch {
-	case len(dropped) > 0 && 2*len(dropped) >= len(p.Hosts):
-		return nil, nil, fmt.Errorf("--hosts: this directory belongs to the cluster of %s; list those too, "+
-			"or give another cluster its own --out", p.Nodes())
-	case len(hosts) < fewestHosts:
-		return nil, nil, errors.New("--hosts: want at least three, such as db1,db2,db3, because fewer nodes survive no failure")
-	case p.Founders == 0 || len(hosts) < p.Founders:
-		p.Founders = len(hosts)
+	case isRelocated && !mayRelocate:
+		return false, fmt.Errorf("--hosts: this directory belongs to the cluster of %s; list those too, or give another cluster its own --out. "+
+			"If those hosts are lost, add --restore-from to restore the cluster on the new ones", p.Nodes())
+	case len(named) < fewestHosts:
+		return false, errors.New("--hosts: want at least three, such as db1,db2,db3, because fewer nodes survive no failure")
+	case p.Founders == 0 || len(named) < p.Founders || mayRelocate:
+		p.Founders = len(named)
 	}
-	p.Hosts = hosts
-	return added, dropped, nil
+	p.Hosts = append(kept, without(named, kept)...)
+	return isRelocated, nil
 }
 
 func without(hosts, others []host) []host {
@@ -97,7 +113,7 @@ func (h host) isAmong(hosts []host) bool {
 	return slices.ContainsFunc(hosts, func(other host) bool { return other.ID() == h.ID() })
 }
 
-func parseHosts(lists []string) (hosts []host, err error) {
+func parseHosts(lists []string, defaultPort int) (hosts []host, err error) {
 	addresses, err := typed.Addresses(lists, defaultPort)
 	if err != nil {
 		return nil, err
@@ -136,7 +152,7 @@ func parseHost(address string) (host, error) {
 		return h, errors.New("want the name or the IP address of one host")
 	case !storage.ValidNodeID(h.ID()):
 		return h, errors.New("the name becomes the node's id, so it may have 64 characters at most")
-	case slices.Contains([]string{vaultFolder, applicationFolder, operatorFolder, monitoringFolder}, h.ID()):
+	case slices.Contains(fixedFolders, h.ID()):
 		return h, fmt.Errorf("another folder is called %s; give the host's full name or its IP address", h.ID())
 	case port < lowestPort || port > highestPort || port == httpPort:
 		return h, fmt.Errorf("want a port from %d to %d other than %d, which is for HTTP", lowestPort, highestPort, httpPort)

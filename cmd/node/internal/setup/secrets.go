@@ -8,6 +8,7 @@ import (
 	"filippo.io/age"
 
 	"holdfast/cmd/node/internal/cli"
+	"holdfast/fsm"
 	"holdfast/resp"
 )
 
@@ -19,36 +20,44 @@ const (
 	monitoringUser  = "monitoring"
 )
 
-var users = []struct{ name, rights string }{
-	{applicationUser, "~* &* +@all -@dangerous +info +role"}, // many client libraries send INFO when they connect, and ROLE in Sentinel mode
+// applicationCommands has INFO and ROLE because many client libraries send the first when they connect, and both in Sentinel mode.
+const applicationCommands = "+@all -@dangerous +info +role"
+
+type user struct{ name, rights string }
+
+var users = []user{
+	{applicationUser, "~* &* " + applicationCommands},
 	{monitoringUser, "+info"},
 	{operatorUser, "~* &* +@all"},
 }
 
 func passwordFile(user string) string { return user + ".password" }
 
-// makeSecrets fills a new vault, except for what TLS needs.
-func (v *vault) makeSecrets() error {
-	v.makeRandom(secretFile)
-	v.makeRandom(passwordFile(defaultUser))
-	for _, user := range users {
-		v.makeRandom(passwordFile(user.name))
+// makeSecrets fills a new vault, except for what TLS needs, and adds applications.
+func (v *vault) makeSecrets(applications []string) error {
+	if v.isNew() {
+		v.makeRandom(secretFile)
+		v.makeRandom(passwordFile(defaultUser))
 	}
-	if v.lacks(backupKeyFile) {
+	if !v.has(backupKeyFile) && (v.isNew() || v.plan.Backups["backup-key-file"] == "") {
 		identity, err := age.GenerateX25519Identity()
 		if err != nil {
 			return err
 		}
 		v.put(backupKeyFile, fmt.Appendln(nil, identity))
 	}
-	if v.lacks(usersFile) {
-		return v.makeUsers()
+	secrets, err := v.get(secretFile)
+	if err != nil {
+		return err
 	}
-	return v.checkUsers()
+	if _, err := cli.ParseSecrets(secrets); err != nil {
+		return fmt.Errorf("%s: %w", v.path(secretFile), err)
+	}
+	return v.makeUsers(applications)
 }
 
 func (v *vault) makeRandom(name string) {
-	if v.lacks(name) {
+	if !v.has(name) {
 		v.put(name, fmt.Appendln(nil, rand.Text()))
 	}
 }
@@ -65,36 +74,58 @@ func (v *vault) password(user string) (string, error) {
 	return password, nil
 }
 
-// makeUsers writes only hashes, so that no node's host learns these passwords.
-func (v *vault) makeUsers() error {
-	var lines []byte
-	for _, user := range users {
-		password, err := v.password(user.name)
-		if err != nil {
-			return err
-		}
-		lines = fmt.Appendf(lines, "user %s on #%s %s\n", user.name, checksum([]byte(password)), user.rights)
-	}
-	v.put(usersFile, lines)
-	return nil
-}
-
-// checkUsers makes sure that the passwords in the folders will work, because the operator may have edited either side.
-func (v *vault) checkUsers() error {
+// makeUsers adds the new ACL users, and checks the others.
+func (v *vault) makeUsers(applications []string) error {
+	isNew := v.isNew() && !v.has(usersFile)
 	inFile, err := resp.ReadACLFile(v.path(usersFile))
+	if isNew {
+		inFile, err = fsm.ParseUsers(nil)
+	}
 	if err != nil {
 		return err
 	}
-	for _, user := range users {
-		password, err := v.password(user.name)
+	if err := v.plan.setApplications(applications, inFile, v); err != nil {
+		return err
+	}
+	all := slices.Clone(users)
+	for _, name := range v.plan.Applications {
+		all = append(all, user{name, rightsOf(name)})
+	}
+	for _, u := range all {
+		if isNew || inFile.Get(u.name) == nil && slices.Contains(applications, u.name) {
+			err = v.addUser(u)
+		} else {
+			err = v.checkUser(u.name, inFile.Get(u.name))
+		}
 		if err != nil {
 			return err
 		}
-		hash := checksum([]byte(password))
-		if u := inFile.Get(user.name); u == nil || !u.Enabled || !slices.Contains(u.Passwords, hash) {
-			return fmt.Errorf("%s does not admit the user %s with the password in %s; that user's line needs \"on #%s\"",
-				v.path(usersFile), user.name, passwordFile(user.name), hash)
-		}
+	}
+	return nil
+}
+
+// addUser writes only a hash, so that no node's host learns the password.
+func (v *vault) addUser(u user) error {
+	v.makeRandom(passwordFile(u.name))
+	password, err := v.password(u.name)
+	lines := v.unsaved[usersFile]
+	if lines == nil {
+		lines, _ = readText(v.path(usersFile)) // it is new, or makeUsers has read it
+	}
+	v.put(usersFile, fmt.Appendf(lines, "user %s on #%s %s\n", u.name, checksum([]byte(password)), u.rights))
+	return err
+}
+
+// checkUser makes sure that the password in a folder will work, because the operator may have edited either side.
+func (v *vault) checkUser(name string, inFile *fsm.User) error {
+	password, err := v.password(name)
+	if err != nil {
+		return err
+	}
+	hash := checksum([]byte(password))
+	if inFile == nil || !inFile.Enabled || !slices.Contains(inFile.Passwords, hash) {
+		return fmt.Errorf("%s does not admit the user %s with the password in %s; that user's line needs \"on #%s\"",
+			v.path(usersFile), name, passwordFile(name), hash)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+	"time"
 
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/resp/text"
@@ -27,7 +28,7 @@ const (
 	caKeyFile     = "ca.key"
 )
 
-// vault is the folder with the original of every secret. Changes stay in memory until save.
+// vault is the folder with the original of every secret. Changes stay in memory until they are saved.
 type vault struct {
 	dir     string
 	lock    *os.File
@@ -36,17 +37,18 @@ type vault struct {
 	unsaved map[string][]byte // by name
 }
 
-// openVault locks the vault below --out, and creates it if that directory holds nothing else.
-func openVault(out string) (*vault, error) {
+// openVault locks the vault below --out, and creates it if that directory holds nothing else or it is to be rebuilt.
+func openVault(out string, isRebuilt bool) (*vault, error) {
 	if out == "" {
 		return nil, errors.New("--out: want a directory")
 	}
-	v := &vault{dir: filepath.Join(out, vaultFolder), plan: &plan{Checksums: map[string]string{}}, unsaved: map[string][]byte{}}
+	v := &vault{dir: filepath.Join(out, vaultFolder), unsaved: map[string][]byte{}}
+	v.plan = &plan{Backups: map[string]string{}, Versions: map[string]time.Time{}, Checksums: map[string]string{}}
 	entries, _ := os.ReadDir(out) // MkdirAll says what is wrong
 	isOther := func(entry fs.DirEntry) bool { return entry.Name() != vaultFolder }
-	if !v.has(planFile) && slices.ContainsFunc(entries, isOther) {
+	if !v.has(planFile) && slices.ContainsFunc(entries, isOther) && !isRebuilt {
 		return nil, fmt.Errorf("--out: %s is not empty, and lacks the %s/%s of an earlier run; put that folder back, "+
-			"or name a new directory for a new cluster", out, vaultFolder, planFile)
+			"give --rebuild if it is lost, or name a new directory for a new cluster", out, vaultFolder, planFile)
 	}
 	err := os.MkdirAll(v.dir, folderMode)
 	if err != nil {
@@ -76,7 +78,7 @@ func (v *vault) readPlan() error {
 	if err := json.Unmarshal(data, v.plan); err != nil {
 		return err
 	}
-	v.plan.Hosts, err = parseHosts([]string{v.plan.Nodes()}) // they become paths and commands
+	v.plan.Hosts, err = parseHosts([]string{v.plan.Nodes()}, defaultPort) // they become paths and commands
 	return err
 }
 
@@ -87,10 +89,7 @@ func (v *vault) isNew() bool { return !v.hadPlan }
 
 func (v *vault) path(name string) string { return filepath.Join(v.dir, name) }
 
-func (v *vault) has(name string) bool {
-	_, err := os.Stat(v.path(name))
-	return v.unsaved[name] != nil || !errors.Is(err, fs.ErrNotExist)
-}
+func (v *vault) has(name string) bool { return v.unsaved[name] != nil || exists(v.path(name)) }
 
 func (v *vault) put(name string, data []byte) { v.unsaved[name] = data }
 
@@ -100,13 +99,10 @@ func (v *vault) get(name string) ([]byte, error) {
 	}
 	data, err := text.ReadFile(v.path(name))
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(bytes.TrimSpace(data)) == 0 {
-		return nil, fmt.Errorf("%s is missing or empty, and a new one would not fit the cluster; put it back", v.path(name))
+		return nil, fmt.Errorf("%s is missing or empty, and a new one would not fit the cluster; put it back, or delete it and give --rebuild", v.path(name))
 	}
 	return data, err
 }
-
-// lacks reports whether a secret is still to be made. One that an earlier run has handed out never is.
-func (v *vault) lacks(name string) bool { return v.isNew() && !v.has(name) }
 
 // copyIn takes a user's file, unless its path is empty.
 func (v *vault) copyIn(name, path string) error {
@@ -118,8 +114,10 @@ func (v *vault) copyIn(name, path string) error {
 	return cli.WithoutPath(err)
 }
 
-// adopt is copyIn for a secret that must not be replaced.
-func (v *vault) adopt(name, path string) error {
+// adoptBackupKey is copyIn for a key that never replaces another, since backups may need that. It goes first, so that it
+// encrypts, only if no node has had a key.
+func (v *vault) adoptBackupKey(path string, isHandedOut bool) error {
+	const name = backupKeyFile
 	if path == "" || !v.has(name) {
 		return v.copyIn(name, path)
 	}
@@ -128,10 +126,14 @@ func (v *vault) adopt(name, path string) error {
 		return cli.WithoutPath(err)
 	}
 	present, err := readText(v.path(name))
-	if err == nil && !bytes.Contains(present, given) {
+	switch {
+	case err != nil || bytes.Contains(present, given):
+		return err
+	case isHandedOut:
 		return fmt.Errorf("the cluster has another one; to use both, add yours at the top of %s", v.path(name))
 	}
-	return err
+	v.put(name, append(given, present...))
+	return nil
 }
 
 // readText returns a file as UTF-8 with Unix line ends, however it was saved.
@@ -147,14 +149,14 @@ func readText(path string) (plain []byte, err error) {
 	return plain, err
 }
 
-// save writes the plan last, so that the next run completes one that was interrupted.
-func (v *vault) save() error {
+func (v *vault) saveFiles() error {
 	for _, name := range slices.Sorted(maps.Keys(v.unsaved)) {
 		if err := writeFile(v.path(name), v.unsaved[name]); err != nil {
 			return err
 		}
 	}
-	return v.savePlan()
+	clear(v.unsaved)
+	return nil
 }
 
 func (v *vault) savePlan() error {

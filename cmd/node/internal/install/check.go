@@ -1,0 +1,101 @@
+package install
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"holdfast/cmd/node/internal/pemfile"
+	"holdfast/cmd/node/internal/precheck"
+)
+
+// stagingDir is open only to root, because an agent on this host has the node's user. The check inherits a descriptor of a
+// directory inside it.
+const stagingDir = etc + "/.staging"
+
+// check runs "holdfast check" on a copy of the result. That needs a process of its own, since it becomes the service's user.
+func (i installation) check(files fileSet, result settings) error {
+	var toStaged, toSource []string
+	for _, f := range files {
+		if err := f.refuseHarmful(); err != nil {
+			return err
+		}
+		staged := filepath.Join(precheck.StagedSettings, f.name)
+		toSource = append(toSource, staged, files.source(f.name))
+		if !f.isEdited {
+			toStaged = append(toStaged, onHost(f.name), staged)
+		}
+	}
+	os.RemoveAll(stagingDir) // of an interrupted run
+	defer os.RemoveAll(stagingDir)
+	redirect := strings.NewReplacer(toStaged...)
+	dir, err := stage(files, redirect)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+
+	check := exec.Command("/proc/self/exe", "check", "--config", filepath.Join(precheck.StagedSettings, i.settingsFile))
+	check.ExtraFiles = []*os.File{dir}
+	for name, value := range result.variables {
+		check.Env = append(check.Environ(), name+"="+redirect.Replace(value))
+	}
+	said, err := check.CombinedOutput()
+	verdict := strings.NewReplacer(append(toSource, precheck.StagedSettings, etc, "holdfast: the start", "the start")...).Replace(string(said))
+	if err != nil {
+		return errors.New(cmp.Or(strings.TrimSpace(verdict), err.Error()))
+	}
+	fmt.Print(verdict)
+	return nil
+}
+
+// refuseHarmful finds what would not keep the service from starting, but would do harm.
+func (f file) refuseHarmful() error {
+	switch {
+	case !f.changes():
+	case f.name == "node.crt":
+		chain, err := pemfile.Bundle(f.path)
+		if err == nil && time.Now().After(chain[0].NotAfter) {
+			return fmt.Errorf("%s has expired, so clients would refuse the node", f.path)
+		}
+	case filepath.Ext(f.name) == ".env":
+		_, ignored, err := precheck.ParseEnvFile(f.offered)
+		if err != nil {
+			return fmt.Errorf("%s: %w", f.path, err)
+		}
+		if len(ignored) > 0 {
+			return fmt.Errorf("%s: systemd would ignore line %d, and may log it: write NAME=VALUE, without export or a BOM", f.path, ignored[0])
+		}
+	}
+	return nil
+}
+
+// stage returns a directory like /etc/holdfast after the installation, in whose settings the paths are redirected.
+func stage(files fileSet, redirect *strings.Replacer) (*os.File, error) {
+	dir := filepath.Join(stagingDir, "files")
+	if err := cmp.Or(os.Mkdir(stagingDir, 0o700), os.Mkdir(dir, 0o755)); err != nil {
+		return nil, err
+	}
+	for _, f := range files {
+		data := f.offered
+		if f.isEdited {
+			data = f.present
+		}
+		if isSettings(f.name) {
+			data = []byte(redirect.Replace(string(plain(data))))
+		}
+		if err := os.WriteFile(filepath.Join(dir, f.name), data, 0o644); err != nil {
+			return nil, err
+		}
+	}
+	others, _ := filepath.Glob(etc + "/*")
+	for _, path := range others {
+		os.Symlink(path, filepath.Join(dir, filepath.Base(path))) // fails for the files above
+	}
+	return os.Open(dir)
+}

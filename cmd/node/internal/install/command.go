@@ -1,0 +1,125 @@
+package install
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"holdfast/cmd/node/internal/precheck"
+)
+
+const etc = precheck.PackagedSettings
+
+// Command is "holdfast install".
+type Command struct {
+	Folder string `arg:"" help:"The folder of this host's node or application."`
+
+	Read Reader `kong:"-"`
+}
+
+// Help is the text above the flags.
+func (*Command) Help() string {
+	return `The command checks that the folder belongs on this host and that the service can start with it. It then copies the changed files to /etc/holdfast, and starts the service if it is stopped. It restarts nothing, and keeps files that were edited on this host.`
+}
+
+// installation is one run.
+type installation struct {
+	service
+	folder string // absolute
+	read   Reader
+}
+
+// Run changes no file of the service until all checks have passed.
+func (c *Command) Run() error {
+	if os.Geteuid() != 0 {
+		return errors.New("run this with sudo")
+	}
+	syscall.Umask(0o022)
+	setVariables(nil) // the service does not get the operator's
+	folder, err := filepath.Abs(c.Folder)
+	if err != nil {
+		return err
+	}
+	i := installation{folder: folder, read: c.Read}
+	i.service, err = serviceFor(folder)
+	if err != nil {
+		return err
+	}
+	os.Mkdir(etc, 0o755) // Open says what is wrong
+	lock, err := os.Open(etc)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	syscall.Flock(int(lock.Fd()), syscall.LOCK_EX) // waits for another run; some file systems have no locks
+
+	files, err := i.prepare()
+	if err != nil {
+		return fmt.Errorf("%w\nNothing was changed in %s", err, etc)
+	}
+	if err := files.commit(i.gid); err != nil {
+		return fmt.Errorf("%w; the service can still start, so remove the cause and run this again", err)
+	}
+	hideFromAgent(files.changed())
+	if isActive(i.name) {
+		i.sayWhatRemains(files.changed())
+		return systemctl("enable", "--quiet", i.name)
+	}
+	if err := i.start(); err != nil {
+		return errors.Join(err, files.revert(i.gid))
+	}
+	if err := systemctl("enable", "--quiet", i.name); err != nil {
+		return err
+	}
+	fmt.Println(i.name, "has started, and will start at every boot.")
+	return nil
+}
+
+// prepare decides what becomes of each file, and checks the result.
+func (i installation) prepare() (fileSet, error) {
+	present := i.settings(i.unit, onHost)
+	offered := i.settings(nil, func(name string) string { return filepath.Join(i.folder, name) })
+	isUpdate, err := i.admit(present, offered)
+	if err != nil {
+		return nil, err
+	}
+	files, err := compareFiles(i.folder, isUpdate)
+	if err != nil {
+		return nil, err
+	}
+	result := i.settings(i.unit, files.source)
+	if err := i.check(files, result); err != nil {
+		return nil, err
+	}
+	if !i.isNode() {
+		return files, nil
+	}
+	if err := refuseOtherDir(present, result); err != nil {
+		return nil, err
+	}
+	if err := refuseOtherHost(offered); err != nil {
+		return nil, err
+	}
+	if isUpdate && len(result.secrets()) > 0 && !overlap(present.secrets(), result.secrets()) {
+		fmt.Println("Warning: this host has skipped a rotation of the secret, so it will reach only the nodes that have the new one.")
+	}
+	return files, i.allowBackups(result.values["backup-to"])
+}
+
+func (i installation) sayWhatRemains(changed []string) {
+	if len(changed) == 0 {
+		fmt.Println(i.name, "keeps running. Changed files: none.")
+		return
+	}
+	fmt.Printf("%s keeps running. Changed files: %s.\n", i.name, strings.Join(changed, " "))
+	if slices.Contains(changed, "users.acl") {
+		fmt.Println("Apply the users with ACL LOAD, once all nodes have the file.")
+	}
+	if slices.ContainsFunc(changed, isSettings) {
+		fmt.Println("Changed settings apply from the next restart:", i.restart)
+	}
+}

@@ -1,0 +1,123 @@
+package install
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/pemfile"
+	"holdfast/cmd/node/internal/precheck"
+	"holdfast/cmd/node/internal/typed"
+)
+
+// admit refuses a folder that would take a service out of its cluster, or back to old secrets. It reports whether the host has
+// an earlier version of this folder.
+func (i installation) admit(present, offered settings) (isUpdate bool, err error) {
+	ours, ourErr := ReadManifest(onHost(i.manifest))
+	theirs, theirErr := ReadManifest(offered.locate(onHost(i.manifest)))
+	if err := cmp.Or(theirErr, ourErr); err != nil {
+		return false, err
+	}
+	isSameCluster := ours.Cluster == theirs.Cluster
+	if ours.Cluster == "" || theirs.Cluster == "" {
+		isSameCluster = overlap(i.credentials(present), i.credentials(offered))
+		theirs.Name = offered.values[i.nameSetting]
+		ours.Name = cmp.Or(present.values[i.nameSetting], theirs.Name) // the check compares a node's id with its data
+	}
+	isUpdate = isSameCluster && ours.Name == theirs.Name
+	hasData := cli.HoldsNode(present.dir()) || cli.HoldsNode(offered.dir())
+	switch {
+	case isUpdate && theirs.Changed.Before(ours.Changed):
+		return false, fmt.Errorf("this folder is older than the one that this host has, which is of %s. Copy the current folder. "+
+			"To go back on purpose, first delete %s", ours.Changed.Format(time.RFC3339), onHost(i.manifest))
+	case isUpdate:
+		return true, nil
+	case !i.isNode() && present.values["nodes"] != "":
+		return false, fmt.Errorf("this host's agent serves another cluster or application, as the user %s at %s. Its sessions would not follow. "+
+			"To switch nevertheless, first rename %s", present.values["user"], present.values["nodes"], onHost(i.envFile))
+	case !i.isNode(), !hasData && !isActive(i.name):
+		return false, nil
+	case isSameCluster:
+		return false, fmt.Errorf("this host has a node with another id than this folder's: install the folder %s here", ours.Name)
+	case ours.Cluster != "" && theirs.Cluster != "":
+		return false, fmt.Errorf("this host has a node of another cluster, with another secret than this folder's. %s", reuseAdvice(present))
+	}
+	return false, fmt.Errorf("this host has a node with another secret than this folder's, so it seems to be of another cluster. "+
+		"If it is of this one, first add the folder's secret to the node's secret file. %s", reuseAdvice(present))
+}
+
+func reuseAdvice(present settings) string {
+	return fmt.Sprintf("To give this host a new node instead, stop the service, and keep %s and %s under other names",
+		present.dir(), onHost(nodeService.settingsFile))
+}
+
+// credentials lists values of which the files of two clusters share none. They identify a cluster where a manifest is missing.
+func (i installation) credentials(s settings) []string {
+	if i.isNode() {
+		if randomPassword.MatchString(s.values["requirepass"]) {
+			return append(s.secrets(), s.values["requirepass"])
+		}
+		return s.secrets()
+	}
+	password, _ := cli.ParsePassword(s.content(s.values["password-file"]))
+	all := []string{cmp.Or(s.values["password"], password)}
+	authorities, _ := pemfile.Bundle(s.locate(s.values["tls-ca"]))
+	for _, ca := range authorities {
+		for node := range strings.SplitSeq(s.values["nodes"], ",") { // a company's CA may sign for several clusters
+			all = append(all, node+string(ca.Raw))
+		}
+	}
+	return all
+}
+
+// randomPassword is one that init has made, so that no person has chosen it for two clusters.
+var randomPassword = regexp.MustCompile(`^[A-Z2-7]{26}$`)
+
+func overlap(a, b []string) bool {
+	return slices.ContainsFunc(a, func(value string) bool { return value != "" && slices.Contains(b, value) })
+}
+
+// refuseOtherDir keeps a node with its data. A directory that is missing may be on a disk that is not mounted.
+func refuseOtherDir(present, result settings) error {
+	from, to := present.dir(), result.dir()
+	fromInfo, missing := os.Stat(from)
+	toInfo, _ := os.Stat(to)
+	mayBeUnmounted := missing != nil && !strings.HasPrefix(from+"/", precheck.StateDir+"/") && !cli.HoldsNode(to)
+	if from == to || os.SameFile(fromInfo, toInfo) || !cli.HoldsNode(from) && !mayBeUnmounted {
+		return nil
+	}
+	return fmt.Errorf("this host's node keeps its data in %s, and would restart without it in %s. Set dir in the folder's %s. %s",
+		from, to, nodeService.settingsFile, reuseAdvice(present))
+}
+
+// refuseOtherHost keeps a node from telling the others to reach it at the wrong host. Behind NAT, a host cannot know that.
+func refuseOtherHost(offered settings) error {
+	if isThisHost(offered.values["advertise"]) || isThisHost(offered.values["id"]+":") {
+		return nil
+	}
+	members, _ := typed.Addresses([]string{offered.values["join"]}, 1)
+	if at := slices.IndexFunc(members, isThisHost); at >= 0 {
+		name, _, _ := net.SplitHostPort(members[at])
+		return errors.New("this host is " + name + ", but this folder is another node's")
+	}
+	return nil
+}
+
+func isThisHost(address string) bool {
+	name, _, _ := net.SplitHostPort(address)
+	if ip := net.ParseIP(name); ip != nil {
+		own, _ := net.InterfaceAddrs()
+		return !ip.IsLoopback() && slices.ContainsFunc(own, func(a net.Addr) bool { return strings.HasPrefix(a.String(), ip.String()+"/") })
+	}
+	own, _ := os.Hostname()
+	own, _, _ = strings.Cut(own, ".")
+	name, _, _ = strings.Cut(name, ".")
+	return strings.EqualFold(name, own)
+}

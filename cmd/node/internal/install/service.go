@@ -1,0 +1,126 @@
+package install
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"holdfast/cmd/node/internal/precheck"
+	"holdfast/internal/atomicfile"
+)
+
+// These commands restart a service on its host.
+const (
+	RestartNode  = "sudo holdfast may-stop --config " + etc + "/holdfast.conf --wait 5m && sudo systemctl restart holdfast"
+	RestartAgent = "sudo systemctl restart holdfast-agent"
+)
+
+// service repeats a unit in scripts/packaging.
+type service struct {
+	name, restart                   string
+	arguments                       []string
+	settingsFile, envFile, manifest string
+	nameSetting                     string // which has the Name of the manifest
+
+	unit     precheck.Unit // as this host has it
+	uid, gid int
+}
+
+var (
+	nodeService = service{name: "holdfast", restart: RestartNode, arguments: []string{"serve", "--config", etc + "/holdfast.conf"},
+		settingsFile: "holdfast.conf", envFile: "s3.env", manifest: NodeManifest, nameSetting: "id"}
+	agentService = service{name: "holdfast-agent", restart: RestartAgent, arguments: []string{"agent"},
+		settingsFile: "agent.conf", envFile: "agent.env", manifest: AgentManifest, nameSetting: "user"}
+)
+
+func (s service) isNode() bool { return s.name == nodeService.name }
+
+func serviceFor(folder string) (s service, err error) {
+	isNode, isAgent := exists(filepath.Join(folder, nodeService.settingsFile)), exists(filepath.Join(folder, agentService.settingsFile))
+	if isNode == isAgent {
+		return s, fmt.Errorf("%s is not the folder of one node or application: want either holdfast.conf or agent.conf in it", folder)
+	}
+	s = agentService
+	if isNode {
+		s = nodeService
+	}
+	account, err := user.Lookup(precheck.PackagedUser)
+	if err != nil || systemctl("cat", s.name) != nil {
+		return s, fmt.Errorf("systemd has no service %s, or its user is missing; install the package holdfast first", s.name)
+	}
+	s.unit = precheck.ShowUnit(s.name)
+	s.uid, _ = strconv.Atoi(account.Uid)
+	s.gid, _ = strconv.Atoi(account.Gid)
+	return s, nil
+}
+
+func systemctl(args ...string) error {
+	said, err := exec.Command("systemctl", args...).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("systemctl %s: %s", args[0], cmp.Or(strings.TrimSpace(string(said)), err.Error()))
+	}
+	return nil
+}
+
+func isActive(name string) bool { return systemctl("is-active", "--quiet", name) == nil }
+
+// start leaves a service stopped if it fails, because systemd would keep trying.
+func (s service) start() error {
+	systemctl("reset-failed", s.name) // fails for a unit that has never run
+	if systemctl("start", s.name) == nil {
+		return nil
+	}
+	systemctl("stop", s.name)
+	log, _ := exec.Command("journalctl", "--no-pager", "--output", "cat", "--lines", "8", "--unit", s.name).Output()
+	return fmt.Errorf("%s did not start, so it gets its previous files back. Remove the cause, and run this again.\n%s", s.name, log)
+}
+
+const backupsDropIn = "/etc/systemd/system/holdfast.service.d/backups.conf"
+
+// allowBackups lets the node write to a destination, if that is a directory which it did not have.
+func (s service) allowBackups(to string) error {
+	dir := filepath.Clean(to)
+	allowed := strings.Fields(s.unit["ReadWritePaths"])
+	if !filepath.IsAbs(dir) || strings.ContainsAny(dir, " \t\"'\\%") || slices.Contains(allowed, "-"+dir) {
+		return nil // init writes no path that needs quotes, so such a one is the operator's to allow
+	}
+	if !exists(filepath.Dir(dir)) {
+		return fmt.Errorf("the backups go to %s; mount its file system first", dir)
+	}
+	if os.Mkdir(dir, 0o700) == nil {
+		os.Chown(dir, s.uid, s.gid) // the test below covers a failure
+	}
+	test := exec.Command("setpriv", "--reuid", strconv.Itoa(s.uid), "--regid", strconv.Itoa(s.gid), "--init-groups", "test", "-w", dir)
+	if err := test.Run(); err != nil {
+		return fmt.Errorf("the user holdfast cannot write to %s (%w); it needs that right, and the same uid on all nodes", dir, err)
+	}
+	os.MkdirAll(filepath.Dir(backupsDropIn), 0o755) // Replace says what is wrong
+	err := atomicfile.Replace(backupsDropIn, func(f *os.File) error {
+		_, err := fmt.Fprintf(f, "# A destination of backups that is missing must not keep the node from serving.\n"+
+			"[Unit]\nAfter=remote-fs.target\n\n[Service]\nReadWritePaths=-%s\n", dir)
+		return cmp.Or(err, f.Chmod(0o644))
+	})
+	return cmp.Or(err, systemctl("daemon-reload"))
+}
+
+// hideFromAgent repeats a running agent's InaccessiblePaths for changed files. Those are mounts, which Linux drops when a file is
+// replaced: see mount_namespaces(7).
+func hideFromAgent(changed []string) {
+	if !isActive(agentService.name) {
+		return
+	}
+	hidden := strings.Fields(precheck.ShowUnit(agentService.name)["InaccessiblePaths"])
+	for _, name := range changed {
+		path := onHost(name)
+		isHidden := slices.Contains(hidden, path) || slices.Contains(hidden, "-"+path)
+		if isHidden && systemctl("bind", "--read-only", agentService.name, "/run/systemd/inaccessible/reg", path) != nil { // before systemd 248
+			fmt.Printf("Warning: the agent on this host can read %s until it restarts: %s\n", path, RestartAgent)
+		}
+	}
+}

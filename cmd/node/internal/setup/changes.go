@@ -1,0 +1,133 @@
+package setup
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"holdfast/cmd/node/internal/conf"
+	"holdfast/cmd/node/internal/typed"
+	"holdfast/resp/text"
+)
+
+// change is one line of the report. It comes from comparing the files, so it cannot differ from what the hosts get.
+type change struct {
+	text    string
+	folders []string
+}
+
+func (c *change) String() string {
+	return fmt.Sprintf("%s (in %s)", c.text, strings.Join(c.folders, " "))
+}
+
+func (r *report) note(folder, text string) {
+	for _, c := range r.Changes {
+		if c.text == text {
+			c.folders = appendOnce(c.folders, folder)
+			return
+		}
+	}
+	r.Changes = append(r.Changes, &change{text, []string{folder}})
+}
+
+// secretValue matches the names of the values that are never shown.
+var secretValue = regexp.MustCompile(`^(requirepass|password of |variable )`)
+
+// describe notes how a file changes.
+func (r *report) describe(folder, file string, from, to []byte) {
+	old, now := valuesOf(file, from), valuesOf(file, to)
+	names := differing(old, now)
+	switch {
+	case from == nil:
+		r.note(folder, file+": created")
+		return
+	case len(names) == 0:
+		r.note(folder, file+": replaced")
+	}
+	for _, name := range names {
+		show := func(value, hidden string) string {
+			if value != "" && secretValue.MatchString(name) {
+				return hidden
+			}
+			return cmp.Or(value, "(none)")
+		}
+		r.note(folder, fmt.Sprintf("%s: %s: %s -> %s", file, name, show(old[name], "(hidden)"), show(now[name], "(new, hidden)")))
+	}
+}
+
+// affect notes that a host which is set up has to get another version of a file.
+func (r *report) affect(folder, file string, from, to []byte) {
+	if file == secretFile && from != nil && !acceptEachOther(from, to) {
+		r.warn("nodes with the old and the new %s refuse each other until all have the new one; the manual shows a rotation without that", file)
+	}
+	if bytes.Equal(from, to) { // an interrupted run has written it, so any setting may have changed
+		from = nil
+	}
+	r.affected[folder] = slices.Concat(r.affected[folder], []string{file}, differing(valuesOf(file, from), valuesOf(file, to)))
+}
+
+// differing returns the sorted names whose values differ.
+func differing(old, now map[string]string) []string {
+	all := maps.Clone(old)
+	maps.Copy(all, now)
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(all)), func(name string) bool { return old[name] == now[name] })
+}
+
+var aclPassword = regexp.MustCompile(`\s+[#<>!]\S*`)
+
+// valuesOf returns what a file says, by name. It returns no values for a file that is one secret.
+func valuesOf(file string, data []byte) map[string]string {
+	values := map[string]string{}
+	switch filepath.Ext(file) {
+	case ".conf":
+		lines, _ := conf.Parse(data)
+		for _, line := range lines {
+			values[line.Name] = strings.Join(line.Words, " ")
+		}
+	case ".env":
+		variables, _ := typed.Variables(data)
+		for name, value := range variables {
+			if s3Variable.MatchString(name) { // any other name may be a secret on a line of its own
+				values["variable "+name] = value
+			}
+		}
+	case ".acl":
+		lines, _ := text.Lines(data)
+		for _, line := range slices.DeleteFunc(lines, text.Line.IsComment) {
+			rules := strings.Join(strings.FieldsFunc(line.Text, text.IsBlank)[1:], " ")
+			user, rights, _ := strings.Cut(aclPassword.ReplaceAllString(rules, ""), " ")
+			values["user "+user] = rights
+			values["password of "+user] = strings.Join(aclPassword.FindAllString(rules, -1), "")
+		}
+	case ".crt":
+		return certificateValues(data)
+	}
+	return values
+}
+
+func certificateValues(data []byte) map[string]string {
+	var authorities []string
+	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+		c, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			continue
+		}
+		if !c.IsCA {
+			names := c.DNSNames
+			for _, ip := range c.IPAddresses {
+				names = append(names, ip.String())
+			}
+			return map[string]string{"names": strings.Join(names, ","), "issuer": c.Issuer.CommonName, "expiry": c.NotAfter.Format(time.RFC3339)}
+		}
+		authorities = append(authorities, c.Subject.CommonName)
+	}
+	return map[string]string{"CAs": strings.Join(authorities, ", ")}
+}

@@ -1,0 +1,102 @@
+package setup
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"holdfast/cmd/node/internal/install"
+	"holdfast/cmd/node/internal/pemfile"
+	"holdfast/resp/text"
+)
+
+// rebuild gives the vault what it lacks from the other folders. It stores those files at once, because the issuer reads paths.
+// With isOwnCA, the operator has the key of the CA, which no folder has.
+func (d *deployment) rebuild(isOwnCA bool) error {
+	if !d.vault.hadPlan {
+		if err := d.rebuildPlan(); err != nil {
+			return err
+		}
+	}
+	sources := map[string]string{} // the paths, by the names in the vault
+	for _, f := range d.folders() {
+		for name, original := range f.copied {
+			path := filepath.Join(d.Out, f.name, name)
+			data, err := text.ReadFile(path)
+			switch {
+			case err != nil, !isOwnCA && isOperatorsCertificate(path):
+				continue
+			case !d.vault.has(original):
+				d.vault.put(original, data)
+				sources[original] = path
+				d.note(vaultFolder, original+": taken from "+f.name)
+			case sources[original] != "" && !bytes.Equal(data, d.vault.unsaved[original]):
+				return fmt.Errorf("%s and %s differ; copy the right one to %s", sources[original], path, d.vault.path(original))
+			}
+			if inVault, _ := d.vault.get(original); bytes.HasSuffix(inVault, data) { // an interrupted run may have added a CA
+				d.Checksums[filepath.Join(f.name, name)] = checksum(data)
+			}
+		}
+	}
+	if !d.vault.has(passwordFile(defaultUser)) {
+		d.vault.put(passwordFile(defaultUser), fmt.Appendln(nil, d.settingsIn(d.Contact().ID(), nodeSettingsFile)["requirepass"]))
+	}
+	return d.vault.saveFiles()
+}
+
+// isOperatorsCertificate reports whether a file is a certificate, or the key of one, that the operator has put in the place of
+// the generated one. It stays an edit.
+func isOperatorsCertificate(path string) bool {
+	if filepath.Base(path) == nodeKeyFile {
+		path = filepath.Join(filepath.Dir(path), nodeCertFile)
+	}
+	chain, err := pemfile.Bundle(path)
+	return err == nil && !strings.HasPrefix(chain[0].Issuer.CommonName, caName)
+}
+
+func (d *deployment) settingsIn(folder, file string) map[string]string {
+	data, _ := text.ReadFile(filepath.Join(d.Out, folder, file)) // the caller misses the values
+	return valuesOf(file, data)
+}
+
+func (d *deployment) rebuildPlan() (err error) {
+	d.Hosts, err = parseHosts([]string{d.settingsIn(operatorFolder, "cluster.conf")["nodes"]}, defaultPort)
+	if err != nil || len(d.Hosts) == 0 {
+		return errors.New("want the hosts in the line nodes of " + d.Path("operator/cluster.conf"))
+	}
+	node := d.settingsIn(d.Contact().ID(), nodeSettingsFile)
+	d.Founders, err = strconv.Atoi(cmp.Or(node["bootstrap-expect"], "3"))
+	if err != nil || node["requirepass"] == "" {
+		return fmt.Errorf("want a node's settings in %s; copy them from %s on its host", d.Path(d.Contact().ID()), etc)
+	}
+	for _, name := range backupSettings {
+		d.setBackupSetting(name, node[name])
+	}
+	entries, _ := os.ReadDir(d.Out) // openVault has read it
+	for _, entry := range entries {
+		name := entry.Name()
+		if d.settingsIn(name, "agent.conf")["user"] == name && !slices.Contains(d.applications(), name) {
+			d.Applications = append(d.Applications, name)
+		}
+	}
+	for _, f := range d.folders() {
+		manifest, _ := install.ReadManifest(filepath.Join(d.Out, f.name, f.manifest)) // some folders have none
+		d.Cluster = cmp.Or(d.Cluster, manifest.Cluster)
+		d.Versions[f.name] = manifest.Changed
+	}
+	d.vault.hadPlan = true
+	return nil
+}
+
+// assumeUnchanged completes the checksums of a rebuilt plan, so that whatever else differs in a folder counts as an edit.
+func (d *deployment) assumeUnchanged(files map[string][]byte) {
+	for name, data := range files {
+		d.Checksums[name] = cmp.Or(d.Checksums[name], checksum(data))
+	}
+}

@@ -1,0 +1,80 @@
+package setup
+
+import (
+	"crypto/x509"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/pemfile"
+	"holdfast/resp/text"
+)
+
+// review warns if the hosts would not accept each other. It reads the folders, which may have been edited, and not the vault.
+func (d *deployment) review(now time.Time) {
+	first, _ := text.ReadFile(filepath.Join(d.Out, d.Contact().ID(), secretFile))
+	for _, h := range d.Hosts {
+		d.reviewCertificate(h, now)
+		secrets, _ := text.ReadFile(filepath.Join(d.Out, h.ID(), secretFile))
+		if h != d.Contact() && !acceptEachOther(first, secrets) {
+			d.warn("%s and %s would refuse each other, because their folders' %s differ", d.Contact().ID(), h.ID(), secretFile)
+		}
+	}
+	if from := d.Backups["restore-from"]; from != "" && from != d.Backups["backup-to"] {
+		d.warn("if all disks were lost, the nodes would restore %s, which gets no backups; after the restore, give --restore-from ''", from)
+	}
+}
+
+// warnOfEdit is for a node's file, whose edit a new node probably needs too.
+func (d *deployment) warnOfEdit(folder, file string) {
+	if (host{Name: folder}).isAmong(d.Hosts) && len(d.Added()) > 0 {
+		d.warn("you have edited %s in the folders of other nodes, and a new node's folder lacks that", file)
+	}
+}
+
+// acceptEachOther takes two secret files. A node presents its first secret, and accepts all.
+func acceptEachOther(fileA, fileB []byte) bool {
+	a, _ := cli.ParseSecrets(fileA)
+	b, _ := cli.ParseSecrets(fileB)
+	return len(a) > 0 && len(b) > 0 && slices.Contains(a, b[0]) && slices.Contains(b, a[0])
+}
+
+func (d *deployment) reviewCertificate(h host, now time.Time) {
+	file := filepath.Join(d.Out, h.ID(), nodeCertFile)
+	leaf, _, err := readPair(file, filepath.Join(d.Out, h.ID(), nodeKeyFile))
+	if err != nil {
+		d.warn("%s would not start: %v", h.ID(), err)
+		return
+	}
+	if d.Expiry.IsZero() || leaf.NotAfter.Before(d.Expiry) {
+		d.Expiry = leaf.NotAfter
+	}
+	if leaf.NotAfter.Before(now.Add(renewWithin)) {
+		d.warn("%s expires at %s, and is yours to replace", file, leaf.NotAfter.Format(time.RFC3339))
+	}
+	chain, _ := pemfile.Pool(file) // readPair has read it
+	for _, client := range append(d.applications(), operatorFolder, monitoringFolder) {
+		caFile := filepath.Join(d.Out, client, caCertFile)
+		trusted, _ := pemfile.Bundle(caFile) // a damaged one trusts nobody
+		_, err := leaf.Verify(x509.VerifyOptions{DNSName: h.Name, Roots: pemfile.PoolOf(trusted), Intermediates: chain, CurrentTime: now})
+		if err != nil {
+			d.warn("a client with %s would refuse %s: %v", caFile, file, err)
+			return
+		}
+	}
+}
+
+// reviewAuthorities warns of what agents accept, but OpenSSL does not.
+func (r *report) reviewAuthorities(trusted []*x509.Certificate) {
+	for _, ca := range trusted {
+		if ca.KeyUsage == 0 {
+			r.warn("the CA %q has no key usage, so strict clients such as Python 3.13 refuse the nodes; agents do not", ca.Subject.CommonName)
+		}
+		isIssuer := func(other *x509.Certificate) bool { return slices.Equal(ca.RawIssuer, other.RawSubject) }
+		if !slices.ContainsFunc(trusted, isIssuer) {
+			r.warn("clients with OpenSSL refuse the CA %q without its chain up to the root; append that to %s/%s, and run this again",
+				ca.Subject.CommonName, vaultFolder, caCertFile)
+		}
+	}
+}
