@@ -29,6 +29,7 @@ import (
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/status"
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 )
 
 // Checker examines the cluster when it is asked to. It has no goroutine of its own.
@@ -182,10 +183,8 @@ func (c *Checker) awaitOwnLog(ctx context.Context, m standing.Milestone) bool {
 // retryUntil reports whether done has returned true before ctx ended. It calls done at least once.
 func retryUntil(ctx context.Context, done func() bool) bool {
 	for !done() {
-		select {
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, examineInterval) {
 			return false
-		case <-time.After(examineInterval):
 		}
 	}
 	return true

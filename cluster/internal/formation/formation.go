@@ -26,6 +26,7 @@ import (
 	"holdfast/cluster/outbox"
 	"holdfast/cluster/status"
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 )
 
 // Formation brings a new node into a cluster. It dials the addresses of --join:
@@ -126,9 +127,7 @@ func (f *Formation) run(ctx context.Context) (clusterID string, founder bool, er
 		if report.wanted(err.Error(), time.Now()) {
 			f.Log.Log(ctx, levelOf(err), err.Error())
 		}
-		select {
-		case <-time.After(probeInterval):
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, probeInterval) {
 			return "", false, ctx.Err()
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"holdfast/cluster/internal/consensus"
 	"holdfast/cluster/internal/gate"
+	"holdfast/internal/ctxtime"
 )
 
 // Preflight asks the nodes in --join whether this one may be a member, before its raft takes part in
@@ -39,12 +40,7 @@ func (f *Formation) rediscover(ctx context.Context) {
 	unnamed := true // this node may be behind an address that did not answer then
 	leaderless := 0 // rounds without a majority
 	wait, waited := rediscoverInterval, time.Duration(0)
-	for {
-		select {
-		case <-time.After(rediscoverInterval):
-		case <-ctx.Done():
-			return
-		}
+	for ctxtime.Sleep(ctx, rediscoverInterval) {
 		why := f.WhyNoMajority()
 		leaderless++
 		if why == "" {

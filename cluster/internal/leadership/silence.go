@@ -15,6 +15,7 @@ import (
 	"holdfast/cluster/tick"
 	"holdfast/cluster/timeline"
 	"holdfast/fsm/wire"
+	"holdfast/internal/ctxtime"
 )
 
 // silenceDetector notices that this node no longer hears its leader: the leader is paused or cut off,
@@ -154,9 +155,7 @@ func (el *elector) electAtStart(r consensus.Raft) {
 				return
 			}
 		}
-		select {
-		case <-time.After(el.ElectionTimeout / silenceChecks):
-		case <-el.Ctx.Done():
+		if !ctxtime.Sleep(el.Ctx, el.ElectionTimeout/silenceChecks) {
 			return
 		}
 	}

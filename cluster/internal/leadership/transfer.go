@@ -16,6 +16,7 @@ import (
 	"holdfast/cluster/internal/standing"
 	"holdfast/cluster/outbox"
 	"holdfast/fsm/wire"
+	"holdfast/internal/ctxtime"
 )
 
 // Transfer moves leadership from this node to another, or asks the leader for it.
@@ -183,12 +184,7 @@ var ErrTransferStuck = errors.New("a leadership transfer is stuck and blocks all
 // in later terms too, and offers no way to reset that. So the watch lasts until this node, as leader, gets an entry accepted.
 func (t *Transfer) watchTransfer(r consensus.Raft) {
 	var refused time.Time // since when, without a break
-	for {
-		select {
-		case <-time.After(t.ElectionTimeout):
-		case <-t.Ctx.Done():
-			return
-		}
+	for ctxtime.Sleep(t.Ctx, t.ElectionTimeout) {
 		select { // a later transfer refuses entries too, so the probe waits for its end
 		case t.transferring <- struct{}{}:
 			t.transferring.Unlock()

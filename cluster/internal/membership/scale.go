@@ -13,6 +13,7 @@ import (
 	"holdfast/cluster/internal/rpc"
 	"holdfast/cluster/outbox"
 	"holdfast/fsm/wire"
+	"holdfast/internal/ctxtime"
 )
 
 // The members follow Deps.Replicas. The nodes are named SET-0, SET-1 and so on, and
@@ -43,9 +44,7 @@ func (m *Manager) replicas() (int, error) {
 		if err == nil {
 			return count, nil
 		}
-		select {
-		case <-time.After(scaleInterval):
-		case <-ctx.Done():
+		if !ctxtime.Sleep(ctx, scaleInterval) {
 			return 0, err
 		}
 	}
@@ -57,12 +56,7 @@ func (m *Manager) followReplicas() {
 		return
 	}
 	old := m.Dir.Superseded
-	for {
-		select {
-		case <-time.After(scaleInterval):
-		case <-m.Ctx.Done():
-			return
-		}
+	for ctxtime.Sleep(m.Ctx, scaleInterval) {
 		if m.Leader.IsSelf() {
 			if err := m.removeStopped(); err != nil {
 				m.LimitedLog.Warn("absent member not removed", "error", err)

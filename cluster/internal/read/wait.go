@@ -10,6 +10,7 @@ import (
 	"holdfast/cluster/internal/standing"
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 )
 
 // Wait returns on which disks every write is that was acknowledged before the call: here is 1 if it is on that of this node,
@@ -45,10 +46,7 @@ func (r *Reader) Wait(ctx context.Context, wantHere, wantOthers int) (here, othe
 		if enough || ctx.Err() != nil {
 			return here, others, nil
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(5 * time.Millisecond):
-		}
+		ctxtime.Sleep(ctx, 5*time.Millisecond)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"holdfast/cluster/internal/fork"
 	"holdfast/cluster/internal/rpc"
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 )
 
 // entrySender sends raft's AppendEntries to one node, on a connection of its own. Raft's transport would encode them by
@@ -103,14 +104,7 @@ func fitsEntryConn(request *raft.AppendEntriesRequest) bool {
 
 // dialEntries returns nil if it fails.
 func (t *Transport) dialEntries(l *bus.Link) *entryConn {
-	wait := func(d time.Duration) {
-		select {
-		case <-time.After(d):
-		case <-t.Ctx.Done():
-		}
-	}
-	wait(handshakeDelay)
-	if t.IsClosing() {
+	if !ctxtime.Sleep(t.Ctx, handshakeDelay) {
 		return nil
 	}
 	conn, theirs, err := t.Bus.Dial(rpc.EntriesConn, l.Address(), l.Peer.NodeID, t.Scaled(bus.DialTimeout))
@@ -119,7 +113,7 @@ func (t *Transport) dialEntries(l *bus.Link) *entryConn {
 		return nil
 	}
 	if err != nil {
-		wait(bus.MaxRedialWait) // until then, nobody else dials
+		ctxtime.Sleep(t.Ctx, bus.MaxRedialWait) // until then, nobody else dials
 		return nil
 	}
 	entries := newEntryConn(&requestConn{Conn: conn})

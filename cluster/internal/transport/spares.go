@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holdfast/cluster/internal/bus"
+	"holdfast/internal/ctxtime"
 )
 
 // spares holds a connection to each other node that raft has not used yet. Raft opens connections
@@ -95,9 +96,7 @@ func (s *streams) keepSpare(l *bus.Link) {
 		return // there are no handshakes
 	}
 	for wait := handshakeDelay; ; wait = min(2*wait, bus.MaxRedialWait) {
-		select {
-		case <-time.After(wait):
-		case <-s.Ctx.Done():
+		if !ctxtime.Sleep(s.Ctx, wait) {
 			return
 		}
 		if s.Peers.Link(l.Peer.NodeID) != l {
