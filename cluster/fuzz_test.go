@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"testing"
 
-	"holdfast/cluster/internal/fuzztest"
 	"holdfast/cluster/internal/standing"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/test/kit/fuzztest"
 )
 
 // Decoding takes memory in proportion to the length of a message, or refuses it. A message that was

@@ -44,7 +44,7 @@ var parts = strings.Fields(`
 	propose readindex read write agents blocking broadcast
 	maxmemory leadership repair gate formation checkup membership
 	apply
-	parttest fuzztest`)
+	parttest`)
 
 const partsDir = "holdfast/cluster/internal/"
 

@@ -6,8 +6,8 @@ import (
 	"net"
 	"testing"
 
-	"holdfast/cluster/internal/fuzztest"
 	"holdfast/cluster/internal/rpc"
+	"holdfast/test/kit/fuzztest"
 )
 
 func FuzzHello(f *testing.F) {

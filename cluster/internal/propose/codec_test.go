@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"holdfast/cluster/internal/bus"
-	"holdfast/cluster/internal/fuzztest"
 	"holdfast/cluster/outbox"
 	"holdfast/fsm"
 	"holdfast/fsm/wire"
+	"holdfast/test/kit/fuzztest"
 )
 
 // Every batch that is accepted can be applied, whatever its reads are. An entry that cannot be applied

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holdfast/cluster/internal/fuzztest"
+	"holdfast/test/kit/fuzztest"
 )
 
 func FuzzCheck(f *testing.F) {

@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"holdfast/cluster/internal/bus"
-	"holdfast/cluster/internal/fuzztest"
 	"holdfast/cluster/internal/parttest"
 	"holdfast/cluster/internal/rpc"
+	"holdfast/test/kit/fuzztest"
 )
 
 func exampleAppend() (*raft.AppendEntriesRequest, raft.AppendEntriesResponse) {

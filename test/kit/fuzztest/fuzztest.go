@@ -1,4 +1,4 @@
-// Package fuzztest has what the fuzz targets of the parts' decoders share.
+// Package fuzztest has what the fuzz targets of the cluster's decoders share.
 package fuzztest
 
 import (
