@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"holdfast/fsm"
+	"holdfast/internal/hashslot"
 )
 
 var clusterCommands = []localCommand{{
@@ -187,27 +188,5 @@ func clusterNodes(c *conn, args [][]byte) (fsm.Reply, error) {
 }
 
 func clusterKeySlot(c *conn, args [][]byte) (fsm.Reply, error) {
-	return fsm.Int(int64(keySlot(args[2]))), nil
-}
-
-// keySlot returns the slot of a key in Redis Cluster: its CRC-16/XMODEM modulo 16384. If
-// there is text between the first braces, only that text counts.
-func keySlot(key []byte) uint16 {
-	if _, rest, ok := strings.Cut(string(key), "{"); ok {
-		if tag, _, ok := strings.Cut(rest, "}"); ok && tag != "" {
-			key = []byte(tag)
-		}
-	}
-	var crc uint16
-	for _, b := range key {
-		crc ^= uint16(b) << 8
-		for range 8 {
-			if crc&0x8000 != 0 {
-				crc = crc<<1 ^ 0x1021
-			} else {
-				crc <<= 1
-			}
-		}
-	}
-	return crc % slots
+	return fsm.Int(int64(hashslot.Of(string(args[2])))), nil
 }

@@ -7,13 +7,11 @@ import (
 	"strings"
 
 	"holdfast/fsm"
+	"holdfast/internal/hashslot"
 )
 
 // With Config.EmulateCluster, a server describes itself as a Redis Cluster of one shard that owns all slots. That only tells clients
 // where to connect: any node serves any key, so a client whose map is out of date needs no MOVED.
-
-// slots is the number of hash slots of a Redis Cluster.
-const slots = 16384
 
 // shard is what a client is told about the cluster. Every reply about slots or roles derives from it.
 type shard struct {
@@ -78,7 +76,7 @@ func clusterSlots(_ *conn, sh shard, _ [][]byte) (fsm.Reply, error) {
 	b.Array(1)
 	b.Array(2 + len(nodes))
 	b.Int(0)
-	b.Int(slots - 1)
+	b.Int(hashslot.Count - 1)
 	for _, node := range nodes {
 		host, port := node.split()
 		b.Array(4)
@@ -99,7 +97,7 @@ func clusterShards(c *conn, sh shard, _ [][]byte) (fsm.Reply, error) {
 	b.BulkString("slots")
 	b.Array(2)
 	b.Int(0)
-	b.Int(slots - 1)
+	b.Int(hashslot.Count - 1)
 	b.BulkString("nodes")
 	b.Array(len(nodes))
 	for _, node := range nodes {
@@ -158,7 +156,7 @@ func (sh shard) lines(nodes places) (lines []string) {
 	for _, node := range nodes {
 		flags, master, link := sh.role(node.id), "-", "connected"
 		if node.id == sh.primary.id {
-			link += fmt.Sprintf(" 0-%d", slots-1)
+			link += fmt.Sprintf(" 0-%d", hashslot.Count-1)
 		} else {
 			master = nodeHash(sh.primary.id)
 		}
@@ -182,8 +180,8 @@ func (sh shard) info(add adder) {
 	}
 	add("cluster_enabled", 1)
 	add("cluster_state", state)
-	add("cluster_slots_assigned", size*slots)
-	add("cluster_slots_ok", size*slots)
+	add("cluster_slots_assigned", size*hashslot.Count)
+	add("cluster_slots_ok", size*hashslot.Count)
 	add("cluster_slots_pfail", 0)
 	add("cluster_slots_fail", 0)
 	add("cluster_known_nodes", len(sh.serving())+len(sh.absent))

@@ -15,6 +15,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"holdfast/cmd/node/internal/typed"
+	"holdfast/internal/hashslot"
 )
 
 const hangUp = "hang up"
@@ -165,8 +166,8 @@ func TestTemporaryKeysShareTheSlot(t *testing.T) {
 	for key, slot := range map[string]int{"123456789": 12739, "a{123456789}b{c}": 12739, "": 0, "foo": 12182, "{foo}{": 12182} {
 		for _, beside := range []bool{false, true} {
 			w := writer{side: &side{owners: []string{}}, beside: beside}
-			if name := w.temporaryFor(key); slotOf(key) != slot || slotOf(name) != slot {
-				t.Errorf("%q is in slot %d and %q in %d, want %d", key, slotOf(key), name, slotOf(name), slot)
+			if name := w.temporaryFor(key); hashslot.Of(key) != slot || hashslot.Of(name) != slot {
+				t.Errorf("%q is in slot %d and %q in %d, want %d", key, hashslot.Of(key), name, hashslot.Of(name), slot)
 			}
 		}
 	}

@@ -19,12 +19,10 @@ import (
 	"holdfast/cmd/node/internal/retry"
 	"holdfast/cmd/node/internal/typed"
 	"holdfast/fsm"
+	"holdfast/internal/hashslot"
 )
 
-const (
-	slotCount = 16384
-	anyDB     = -1 // for commands that need no SELECT
-)
+const anyDB = -1 // for commands that need no SELECT
 
 // side is the source or the target.
 type side struct {
@@ -96,12 +94,12 @@ func (s *side) discover(ctx context.Context) error {
 		s.known = true
 		return nil
 	}
-	owners := make([]string, slotCount)
+	owners := make([]string, hashslot.Count)
 	seed, _, _ := net.SplitHostPort(s.server.URLs[0].Address)
 	for _, span := range list(slots.replies[0]) {
 		primary := nth(span, 2)
 		address := net.JoinHostPort(cmp.Or(text(nth(primary, 0)), seed), text(nth(primary, 1)))
-		for slot := max(number(nth(span, 0)), 0); slot <= min(number(nth(span, 1)), slotCount-1); slot++ {
+		for slot := max(number(nth(span, 0)), 0); slot <= min(number(nth(span, 1)), hashslot.Count-1); slot++ {
 			owners[slot] = address
 		}
 	}
@@ -126,7 +124,7 @@ func (s *side) ownerOf(key string) string {
 	if s.owners == nil {
 		return ""
 	}
-	return s.owners[slotOf(key)]
+	return s.owners[hashslot.Of(key)]
 }
 
 // run sends each call to the node that has its key.
@@ -303,20 +301,4 @@ func (s *side) nodes(address string) Server {
 		server.TLS.ServerName = cmp.Or(server.TLS.ServerName, seed)
 	}
 	return server
-}
-
-// slotOf returns a key's slot: the CRC-16/XMODEM of its hash tag, or else of all of it.
-func slotOf(key string) int {
-	if _, rest, ok := strings.Cut(key, "{"); ok {
-		if tag, _, ok := strings.Cut(rest, "}"); ok && tag != "" {
-			key = tag
-		}
-	}
-	var crc uint16
-	for i := range len(key) {
-		x := crc>>8 ^ uint16(key[i])
-		x ^= x >> 4
-		crc = crc<<8 ^ x<<12 ^ x<<5 ^ x
-	}
-	return int(crc % slotCount)
 }

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"holdfast/internal/hashslot"
 )
 
 const (
@@ -152,8 +154,8 @@ func (w *writer) temporaryFor(key string) string {
 	if w.owners == nil {
 		return name
 	}
-	for slot, i := slotOf(key), 0; ; i++ {
-		if candidate := name + strconv.Itoa(i); slotOf(candidate) == slot {
+	for slot, i := hashslot.Of(key), 0; ; i++ {
+		if candidate := name + strconv.Itoa(i); hashslot.Of(candidate) == slot {
 			return candidate
 		}
 	}
