@@ -3,7 +3,6 @@ package web
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"log"
 	"log/slog"
 	"net"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"holdfast/cluster/lograte"
+	"holdfast/internal/errcode"
 	"holdfast/resp"
 )
 
@@ -116,7 +116,7 @@ func restricted(server *resp.Server, secure bool, command string, serve http.Han
 		name, pass, _ := r.BasicAuth()
 		if err := server.Authorize(r.Context(), client.RemoteAddr(), name, pass, command); err != nil {
 			status := http.StatusForbidden
-			if needsLogin(err) {
+			if errcode.Has(err, "NOAUTH", "WRONGPASS") {
 				w.Header().Set("WWW-Authenticate", `Basic realm="holdfast"`)
 				status = http.StatusUnauthorized
 			}
@@ -132,11 +132,6 @@ func restricted(server *resp.Server, secure bool, command string, serve http.Han
 func Authorized(r *http.Request) {
 	client := peerOf(r)
 	client.conns.authorized(client.Conn)
-}
-
-func needsLogin(err error) bool {
-	var coded interface{ Code() string }
-	return errors.As(err, &coded) && (coded.Code() == "NOAUTH" || coded.Code() == "WRONGPASS")
 }
 
 // refusePlain answers a request from another machine that lacks TLS although the node has a certificate.

@@ -32,17 +32,9 @@ func Handler(node *cluster.Node, server *resp.Server, secure certs.Source, sched
 	users := func(command string, serve http.HandlerFunc) http.Handler {
 		return restricted(server, secure != nil, command, serve)
 	}
-	mux := http.NewServeMux()
+	mux := newProbeMux(node.Ready, server, errStopping)
 	mux.HandleFunc("GET /", func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "no such page; if a proxy serves the console under a path, set --console-url with that path", http.StatusNotFound)
-	})
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { answerProbe(w, nil) })
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		err := node.Ready()
-		if server.Leaving() {
-			err = errStopping
-		}
-		answerProbe(w, err)
 	})
 	mux.Handle("GET /status", users("info", func(w http.ResponseWriter, _ *http.Request) {
 		s := node.Status()
@@ -64,16 +56,22 @@ func Handler(node *cluster.Node, server *resp.Server, secure certs.Source, sched
 
 // AgentHandler serves an agent's /healthz, /readyz and /metrics, under the access rules of Handler.
 func AgentHandler(health func() agent.Health, server *resp.Server) http.Handler {
+	mux := newProbeMux(func() error { return health().Err }, server, errAgentStopping)
+	mux.Handle("GET /metrics", restricted(server, false, "info", AgentMetrics(health, server).ServeHTTP))
+	return mux
+}
+
+// newProbeMux serves /healthz and /readyz. While the server leaves, /readyz fails with stopping.
+func newProbeMux(ready func() error, server *resp.Server, stopping error) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { answerProbe(w, nil) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		err := health().Err
+		err := ready()
 		if server.Leaving() {
-			err = errAgentStopping
+			err = stopping
 		}
 		answerProbe(w, err)
 	})
-	mux.Handle("GET /metrics", restricted(server, false, "info", AgentMetrics(health, server).ServeHTTP))
 	return mux
 }
 
