@@ -1,19 +1,15 @@
 package resp
 
-import (
-	"cmp"
-	"slices"
-)
+import "cmp"
 
 // ParameterAdvice says what replaces a parameter's line in redis.conf. It returns "" if Redis has no such parameter.
 func ParameterAdvice(name string) string {
-	name = cmp.Or(oldNames[name], name)
-	at := slices.IndexFunc(parameters, func(p parameter) bool { return p.name == name })
+	p := findParameter(name)
 	switch {
-	case at < 0:
+	case p == nil:
 		return ""
-	case parameters[at].kind == replicated || parameters[at].kind == agreed:
-		return "use CONFIG SET " + name
+	case p.kind == replicated || p.kind == agreed:
+		return "use CONFIG SET " + p.name
 	}
-	return "remove it: " + cmp.Or(parameters[at].note, "it has no counterpart")
+	return "remove it: " + cmp.Or(p.note, "it has no counterpart")
 }

@@ -3,6 +3,7 @@ package resp
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -146,10 +147,8 @@ var oldNames = map[string]string{
 }
 
 // parameterNames are all names, sorted.
-var parameterNames = func() (names []string) {
-	for old := range oldNames {
-		names = append(names, old)
-	}
+var parameterNames = func() []string {
+	names := slices.Collect(maps.Keys(oldNames))
 	for _, p := range parameters {
 		names = append(names, p.name)
 	}

@@ -140,10 +140,7 @@ func (r *row) addHelp() {
 }
 
 func byName(rows map[string]*row) []*row {
-	list := make([]*row, 0, len(rows))
-	for _, r := range rows {
-		list = append(list, r)
-	}
+	list := slices.Collect(maps.Values(rows))
 	slices.SortFunc(list, func(a, b *row) int { return strings.Compare(a.Name, b.Name) })
 	return list
 }

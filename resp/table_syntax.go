@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -199,8 +200,5 @@ var argumentKinds = map[string]string{
 }
 
 func kindOf(name string) string {
-	if kind, ok := argumentKinds[name]; ok {
-		return kind
-	}
-	return "string"
+	return cmp.Or(argumentKinds[name], "string")
 }

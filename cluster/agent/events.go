@@ -2,6 +2,8 @@ package agent
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -107,9 +109,7 @@ func (e *events) take(all bool) map[Subscription]int {
 	defer e.mu.Unlock()
 	changes := map[Subscription]int{}
 	if all {
-		for to, clients := range e.wanted {
-			changes[to] = clients
-		}
+		maps.Copy(changes, e.wanted)
 	} else {
 		for to := range e.changed {
 			changes[to] = e.wanted[to]
@@ -143,13 +143,10 @@ func (e *events) refuse(to Subscription, why error) {
 }
 
 // refusals returns the refused subscriptions that still have clients.
-func (e *events) refusals() (refused []Subscription) {
+func (e *events) refusals() []Subscription {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for to := range e.ended {
-		refused = append(refused, to)
-	}
-	return refused
+	return slices.Collect(maps.Keys(e.ended))
 }
 
 // toChanges returns the subscriptions to changes of keys.

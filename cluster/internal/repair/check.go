@@ -2,6 +2,7 @@ package repair
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -48,12 +49,7 @@ func (c check) majority() string {
 
 // differ reports whether two nodes have different digests.
 func (c check) differ() bool {
-	for _, r := range c.reports {
-		if r.sum != c.reports[0].sum {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(c.reports, func(r report) bool { return r.sum != c.reports[0].sum })
 }
 
 func (c check) encode() []byte {

@@ -95,6 +95,7 @@ type Copier struct {
 
 // Open connects to both servers. It retries only while a server answers that it is not ready, so that a wrong address is reported at once.
 func Open(ctx context.Context, o Options) (*Copier, error) {
+	o.Match = cmp.Or(o.Match, "*")
 	o.Batch = cmp.Or(o.Batch, 512)
 	if o.Rate > 0 {
 		o.Batch = min(o.Batch, max(o.Rate/10, 1))

@@ -82,12 +82,12 @@ func (s *side) countKeys(ctx context.Context, address string, sizes map[int]int6
 
 // scanSource runs a step on the source's keys that match.
 func (c *Copier) scanSource(ctx context.Context, db DB, run step) error {
-	return c.scan(ctx, c.source, db.From, c.match(), func(keys []string) error { return c.each(ctx, db, keys, run) })
+	return c.scan(ctx, c.source, db.From, c.options.Match, func(keys []string) error { return c.each(ctx, db, keys, run) })
 }
 
 // scanTarget runs a step on the target's keys that have the prefix and then match, under their names at the source.
 func (c *Copier) scanTarget(ctx context.Context, db DB, run step) error {
-	return c.scan(ctx, c.target, db.To, globEscapes.Replace(c.options.Prefix)+c.match(), func(found []string) error {
+	return c.scan(ctx, c.target, db.To, globEscapes.Replace(c.options.Prefix)+c.options.Match, func(found []string) error {
 		var keys []string
 		for _, name := range found {
 			if key, ok := strings.CutPrefix(name, c.options.Prefix); ok && !strings.Contains(name, temporaryMark) {
@@ -96,13 +96,6 @@ func (c *Copier) scanTarget(ctx context.Context, db DB, run step) error {
 		}
 		return c.each(ctx, db, keys, run)
 	})
-}
-
-func (c *Copier) match() string {
-	if c.options.Match == "" {
-		return "*"
-	}
-	return c.options.Match
 }
 
 // scan visits at least once every key that exists throughout. It keeps its cursor across broken connections. It starts over
