@@ -196,7 +196,7 @@ func (a *agentLink) countWrites(w *agentWrites, replies []fsm.Reply, took time.D
 	for i, reply := range replies {
 		rest := reply
 		if requests[i].Multi && len(reply) > 0 {
-			_, rest, _ = nextHeader(reply) // nothing is left of an error or an abort
+			rest, _ = nextHeader(reply) // nothing is left of an error or an abort
 		}
 		for range w.commands[i] {
 			one := rest

@@ -181,10 +181,10 @@ func (c *conn) readInTurn(ctx context.Context, call fsm.Call) (reply fsm.Reply, 
 
 // bulks returns the elements of an array of strings.
 func bulks(reply fsm.Reply) (list [][]byte) {
-	_, rest, n := nextHeader(reply)
+	rest, n := nextHeader(reply)
 	for range n {
 		var length int
-		_, rest, length = nextHeader(rest)
+		rest, length = nextHeader(rest)
 		list = append(list, rest[:length])
 		rest = rest[length+2:]
 	}

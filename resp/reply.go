@@ -71,19 +71,19 @@ func bulkSet(b *fsm.Builder, words []string) {
 	}
 }
 
-// nextHeader splits a reply after its first line. line has no line end; n is the number in it, or 0 if it has none.
+// nextHeader splits a reply after its first line. n is the number in that line, or 0 if it has none.
 //
 // It and nextReply accept any bytes, because below cluster version 5 a script can put line breaks into the code of an error.
-func nextHeader(reply fsm.Reply) (line, rest fsm.Reply, n int) {
-	line, rest, _ = bytes.Cut(reply, []byte("\n"))
+func nextHeader(reply fsm.Reply) (rest fsm.Reply, n int) {
+	line, rest, _ := bytes.Cut(reply, []byte("\n"))
 	line = bytes.TrimSuffix(line, []byte("\r"))
 	if len(line) == 0 {
-		return line, rest, 0
+		return rest, 0
 	}
 	if number, ok := fsm.ParseInt(line[1:]); ok {
 		n = int(number)
 	}
-	return line, rest, n
+	return rest, n
 }
 
 // replyText returns the text of a bulk or verbatim string, and "" for any other reply.
@@ -91,7 +91,7 @@ func replyText(reply fsm.Reply) string {
 	if len(reply) == 0 || reply[0] != '$' && reply[0] != '=' {
 		return ""
 	}
-	_, rest, n := nextHeader(reply)
+	rest, n := nextHeader(reply)
 	text := string(rest[:min(max(n, 0), len(rest))])
 	if reply[0] == '=' {
 		return strings.TrimPrefix(text, "txt:")
@@ -105,7 +105,7 @@ func nextReply(replies fsm.Reply) (one, rest fsm.Reply) {
 	for missing := 1; missing > 0 && len(rest) > 0; missing-- {
 		kind := rest[0]
 		var n int
-		_, rest, n = nextHeader(rest)
+		rest, n = nextHeader(rest)
 		if n < 0 {
 			continue
 		}

@@ -78,10 +78,10 @@ func (w *scriptObserver) Ended(reply fsm.Reply) {
 	if reply.IsError() || !bytes.Contains(reply, []byte("\n-")) || reply[0] == '$' || reply[0] == '=' {
 		return
 	}
-	_, rest, _ := nextHeader(reply)
+	rest, _ := nextHeader(reply)
 	for len(rest) > 0 {
 		if strings.IndexByte("*%~^&", rest[0]) >= 0 {
-			_, rest, _ = nextHeader(rest)
+			rest, _ = nextHeader(rest)
 			continue
 		}
 		var one fsm.Reply

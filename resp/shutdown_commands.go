@@ -14,7 +14,7 @@ var shutdownCommands = []localCommand{
 		Cost:    "O(N) when saving, where N is the total number of keys in all databases"}, run: shutdownCommand, retry: atAgent},
 }
 
-type shutdownOptions struct{ save, noSave, now, force, abort bool }
+type shutdownOptions struct{ save, noSave, force, abort bool }
 
 func parseShutdown(args [][]byte) (o shutdownOptions, err error) {
 	for _, arg := range args[1:] {
@@ -23,8 +23,7 @@ func parseShutdown(args [][]byte) (o shutdownOptions, err error) {
 			o.save = true
 		case "nosave":
 			o.noSave = true
-		case "now":
-			o.now = true
+		case "now": // see shutdownCommand
 		case "force":
 			o.force = true
 		case "abort":

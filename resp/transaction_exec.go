@@ -118,7 +118,7 @@ func (c *conn) countTransaction(t *transaction, calls []fsm.Call, replies fsm.Re
 		return
 	}
 	took /= time.Duration(len(calls))
-	_, replies, _ = nextHeader(replies)
+	replies, _ = nextHeader(replies)
 	var rows []*row
 	for _, row := range t.rows {
 		if row.run != nil {
@@ -142,7 +142,7 @@ func (c *conn) countTransaction(t *transaction, calls []fsm.Call, replies fsm.Re
 func (c *conn) runLocalQueued(t *transaction, replies fsm.Reply) fsm.Reply {
 	c.executing = true
 	defer func() { c.executing = false }()
-	_, replies, _ = nextHeader(replies)
+	replies, _ = nextHeader(replies)
 	var b fsm.Builder
 	b.Array(len(t.rows))
 	room := c.server.settings.Load().queryBuffer

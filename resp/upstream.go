@@ -64,7 +64,7 @@ func configGetAtAgent(c *conn, args [][]byte) (fsm.Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, pairs, _ := nextHeader(reply); len(pairs) > 0; {
+	for pairs, _ := nextHeader(reply); len(pairs) > 0; {
 		name, fromValue := nextReply(pairs)
 		_, pairs = nextReply(fromValue)
 		if strings.EqualFold(replyText(name), "cluster-enabled") {
