@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -92,16 +93,13 @@ func (i installation) prepare() (fileSet, error) {
 		return nil, err
 	}
 	result := i.settings(i.unit, files.source)
-	if err := i.check(files, result); err != nil {
-		return nil, err
-	}
 	if !i.isNode() {
-		return files, nil
+		return files, i.check(files, result)
 	}
-	if err := refuseOtherDir(present, result); err != nil {
+	if err := cmp.Or(refuseOtherDir(present, result), refuseOtherHost(offered)); err != nil {
 		return nil, err
 	}
-	if err := refuseOtherHost(offered); err != nil {
+	if err := i.check(files, result); err != nil {
 		return nil, err
 	}
 	if isUpdate && len(result.secrets()) > 0 && !overlap(present.secrets(), result.secrets()) {

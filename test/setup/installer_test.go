@@ -1,0 +1,126 @@
+package setup
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/test/kit/harness"
+)
+
+// oneNode sets up h1 as the first node of the cluster shop.
+func oneNode(t *testing.T) *site {
+	s := newSite(t)
+	s.run("holdfast init --out shop --hosts h1,h2,h3; "+install("shop/h1", "h1"), "has started", "holdfast.conf.old")
+	return s
+}
+
+func TestRenewalNeedsNoCmp(t *testing.T) {
+	s := oneNode(t)
+	s.run("holdfast init --out shop --renew; mkdir few; ln -s $(which dirname) /mnt/bin/holdfast /mnt/bin/systemctl few")
+	s.run("ssh h1 PATH=/mnt/few /bin/sh /mnt/shop/h1/install.sh", "Changed files: node.crt.")
+	s.run("cmp shop/h1/node.crt " + etc("h1", "node.crt"))
+}
+
+// An agent's unit hides a file with a mount, which ends when the file is replaced.
+func TestSecretsStayHidden(t *testing.T) {
+	s := oneNode(t)
+	s.write("hosts/h1/etc/holdfast-agent.properties", "InaccessiblePaths=-/etc/holdfast/cluster.secret\n")
+	s.run("ssh h1 'mount --bind /dev/null /etc/holdfast/cluster.secret; sleep 1h > /dev/null 2>&1 & echo $! > /var/lib/holdfast-agent.pid'")
+	s.run("holdfast init --out shop --renew; " + install("shop/h1", "h1"))
+	s.run("nsenter -m -t $(cat hosts/h1/lib/holdfast-agent.pid) test -c /etc/holdfast/cluster.secret")
+
+	before := s.state("h1")
+	s.run(install("shop/h1", "h1"), "Changed files: none")
+	if s.state("h1") != before {
+		t.Error("a repeated installation has replaced a file")
+	}
+	s.run("echo a-second-secret-that-is-long-enough >> shop/h1/cluster.secret; "+install("shop/h1", "h1"), "the agent on this host can read")
+	s.run(`test -z "$(find hosts/h1/etc/holdfast -name '*.old' -perm /077)"`)
+}
+
+func TestWrongFolders(t *testing.T) {
+	s := oneNode(t)
+	s.run("holdfast init --out other --hosts h1,h2,h3; holdfast init --out ips --hosts 10.0.0.4,10.0.0.2,10.0.0.3; ssh h2 true")
+	s.wantRefusal("other/h1", "h1", "another cluster")
+	s.wantRefusal("shop/h2", "h1", "install the folder h1")
+	s.wantRefusal("shop/h3", "h2", "this host is h2")
+	s.wantRefusal("ips/10.0.0.3", "h2", "this host is 10.0.0.2")
+	s.wantRefusal("shop/application", "h1", "in use")
+	s.run("! ssh h1 holdfast install /mnt/shop/operator", "not the folder of one node")
+
+	ca, err := harness.NewCA(s.dir, "ca")
+	s.must(err)
+	_, _, err = ca.Issue(s.path("expired"), "h1", -time.Hour)
+	s.must(err)
+	for edit, want := range map[string]string{
+		"cp /mnt/shop/h2/node.crt .":                                  "does not match",
+		"cp /mnt/expired.crt node.crt; cp /mnt/expired.key node.key":  "has expired",
+		"sed -i 's#^dir .*#dir /var/lib/holdfast/new#' holdfast.conf": "would restart without it",
+		"echo HOLDFAST_DIR=/var/lib/holdfast/new > s3.env":            "would restart without it",
+		"echo export AWS_SECRET_ACCESS_KEY=hush > s3.env":             "systemd would ignore line 1",
+		"echo maxmemory plenty >> holdfast.conf":                      "/home/h1/holdfast.conf line",
+		": > cluster.secret":                                          "no secret",
+		": > node.manifest":                                           "damaged",
+	} {
+		s.run("rm -rf edited hosts/h1/home/h1; cp -r shop edited; cd edited/h1; " + edit)
+		s.wantRefusal("edited/h1", "h1", want)
+	}
+
+	s.run("rm -r hosts/h1/home/h1; cp -r shop old; echo a-secret-after-a-whole-rotation > shop/private/cluster.secret")
+	s.run("holdfast init --out shop", "refuse each other")
+	s.run("export HOLDFAST_DIR=/nowhere HOLDFAST_ID=x; "+install("shop/h1", "h1"), "Changed files: cluster.secret.")
+	s.wantRefusal("old/h1", "h1", "older")
+
+	s.run("ssh h1 'systemctl stop holdfast; mv /var/lib/holdfast /var/lib/kept; echo maxmemory 1gb >> /etc/holdfast/holdfast.conf'")
+	s.run(install("other/h1", "h1")+"; cmp other/h1/holdfast.conf "+etc("h1", "holdfast.conf"), "cluster.secret.old", "has started")
+}
+
+// However a node names its directory, the installer finds it.
+func TestNodeMadeByHand(t *testing.T) {
+	s := newSite(t)
+	s.startByHand("h1")
+	s.run("holdfast init --out shop --hosts h1,h2,h3")
+	s.write("hosts/h1/etc/node.env", "HOLDFAST_DIR=/var/lib/ssd/data\n")
+	s.write("hosts/h1/etc/node.conf", "dir /var/lib/ssd/data\n")
+	for _, c := range []struct{ settings, unit string }{
+		{"", "Environment=A=b HOLDFAST_DIR=/var/lib/ssd/data"},
+		{"", "EnvironmentFiles=/etc/node.env (ignore_errors=no)\nEnvironmentFiles=/etc/other (ignore_errors=yes)"},
+		{"", "ExecStart={ path=/usr/bin/holdfast ; argv[]=/usr/bin/holdfast serve --dir /var/lib/ssd/data ; ignore_errors=no }"},
+		{"", "ExecStart={ path=/usr/bin/holdfast ; argv[]=/usr/bin/holdfast --config=/etc/node.conf ; ignore_errors=no }"},
+		{"dir ../ssd/data\nno such setting\n", ""},
+		{"\ufeff DIR \"/var/lib/ssd/data/\"\r\n", ""},
+	} {
+		s.write(etc("h1", "holdfast.conf"), c.settings)
+		s.write("hosts/h1/etc/holdfast.properties", c.unit)
+		s.wantRefusal("shop/h1", "h1", "keep /var/lib/ssd/data")
+	}
+	s.run("mv hosts/h1/lib/ssd unmounted")
+	s.wantRefusal("shop/h1", "h1", "would restart without it")
+	s.run("mv unmounted hosts/h1/lib/ssd; cat shop/h1/cluster.secret >> " + etc("h1", "cluster.secret"))
+	s.wantRefusal("shop/h1", "h1", "would restart without it")
+}
+
+// failAt returns the script of an installation that cannot replace one file, because that is a mount point.
+func failAt(file, folder, host string) string {
+	return strings.Replace(install(folder, host), " sh ", " 'mount --bind /etc/holdfast/"+file+" /etc/holdfast/"+file+";' sh ", 1)
+}
+
+func TestFailureAtEachFile(t *testing.T) {
+	s := oneNode(t)
+	for _, name := range []string{"node.manifest", "node.key", "node.crt", "holdfast.conf"} {
+		for _, file := range []string{name, ".installed/" + name} {
+			s.run("rm shop/private/node-h1.key; holdfast init --out shop --backup-to /mnt/b$$")
+			if said, err := s.try(failAt(file, "shop/h1", "h1")); err == nil || !strings.Contains(said, "busy") {
+				t.Fatalf("%s: %v: %s", file, err, said)
+			}
+			s.run("ssh h1"+checkNode, "The node can start")
+		}
+	}
+	const isInstalled = "for file in node.key node.crt holdfast.conf; do cmp shop/h1/$file hosts/h1/etc/holdfast/$file; done"
+	s.run(install("shop/h1", "h1") + "; " + isInstalled)
+
+	s.run("cp -r shop next; rm next/private/node-h1.key; holdfast init --out next; ssh h1 'systemctl stop holdfast; touch /etc/holdfast.fails'")
+	s.run("! ssh h1 sh /mnt/next/h1/install.sh", "did not start")
+	s.run(isInstalled)
+}

@@ -1,0 +1,95 @@
+package setup
+
+import (
+	"strings"
+	"testing"
+)
+
+// deploy sets up the cluster shop on h1 to h3, whose application on h9 has a session.
+func (s *site) deploy(flags string) {
+	s.follow("--out shop --hosts h1,h2,h3 "+flags, "h9")
+	s.await("ssh h9 redis-cli SET sess:1 ada", "OK")
+}
+
+func (s *site) wantSession() {
+	s.Helper()
+	s.run("ssh h9 systemctl restart holdfast-agent")
+	s.await("ssh h9 redis-cli GET sess:1", "ada")
+	s.await("holdfast status --config shop/operator/cluster.conf", "any 1 of the 3")
+}
+
+// changePassword edits the originals, as the manual does.
+func (s *site) changePassword(out, user, password string) {
+	s.run("cd " + out + "/private; echo " + password + " > " + user + ".password; hash=$(printf " + password + " | sha256sum | cut -c 1-64); " +
+		`sed -i "/^user ` + user + ` /s/#[0-9a-f]*/#$hash/" users.acl`)
+}
+
+func TestRestoreOnOtherHosts(t *testing.T) {
+	s := newSite(t)
+	s.deploy("--backup-to /mnt/backups")
+	s.await("holdfast backups now --config shop/operator/cluster.conf")
+	s.run("for host in h1 h2 h3; do ssh $host systemctl stop holdfast & done; wait")
+	s.changePassword("shop", "application", "not-in-the-backup")
+	s.run("! holdfast init --out shop --hosts h4,h5,h6", "--restore-from")
+	s.follow("--out shop --hosts h4,h5,h6 --restore-from /mnt/backups", "h9")
+	s.await("ssh h9 redis-cli GET sess:1", "ada")
+	s.run("holdfast init --out shop --hosts h4,h5,h6 --restore-from /mnt/backups", "up to date")
+	s.run("holdfast init --out shop --backup-to /mnt/other", "/mnt/backups -> /mnt/other", "--restore-from ''")
+	s.follow("--out shop --restore-from ''", "h9")
+	s.wantSession()
+}
+
+func TestSecondApplication(t *testing.T) {
+	s := newSite(t)
+	s.deploy("")
+	s.run("REDISCLI_AUTH=$(cat shop/operator/operator.password) redis-cli -e -h h1 --user operator --tls --cacert shop/operator/ca.crt " +
+		`POLICY PRESET express PATH user; ssh h9 "redis-cli -e SET sess:secret-id '{\"cookie\":{},\"user\":\"ada\"}'"`)
+	s.follow("--out shop --application blog", "h8")
+	s.await("ssh h8 redis-cli SET blog:sess:1 bob", "OK")
+	s.run("ssh h8 redis-cli GET sess:1", "NOPERM")
+	for _, command := range []string{"SCAN 0", "RANDOMKEY", "KEYS sess:*", "SESSION LIST ada", "SESSION REVOKE ada", "SESSION REVOKEALL",
+		`EVAL "return redis.call('SCAN',0)" 0`, "PSUBSCRIBE __key*", "FLUSHDB"} {
+		s.write("command", command+"\n")
+		if said, _ := s.try("ssh h8 redis-cli < command"); strings.Contains(said, "sess:") {
+			t.Errorf("%s shows the blog %s", command, said)
+		}
+	}
+	s.run("ssh h9 redis-cli GET sess:secret-id", "ada")
+	s.wantRefusal("shop/blog", "h9", "another cluster or application")
+
+	s.run("rm shop/private/blog.password; sed -i /blog/d shop/private/users.acl")
+	s.follow("--out shop", "h8")
+	s.run("test ! -e shop/blog")
+	s.await("! ssh h8 redis-cli -e GET blog:sess:1")
+}
+
+func TestLossOfPrivate(t *testing.T) {
+	s := newSite(t)
+	s.deploy("--backup-to /mnt/backups")
+	s.await("holdfast backups now --config shop/operator/cluster.conf")
+	s.run("rm -r shop/private; ! holdfast init --out shop --renew", "--rebuild")
+	s.follow("--out shop --rebuild", "h9")
+	s.wantSession()
+	s.follow("--out shop --renew", "h9")
+	s.run("for host in h1 h2 h3; do ssh $host systemctl restart holdfast; done")
+	s.wantSession()
+	s.await("holdfast backups verify /mnt/backups --backup-key-file shop/private/backup.key", "1 key")
+}
+
+func TestAllPasswordsAtOnce(t *testing.T) {
+	s := newSite(t)
+	s.deploy("")
+	s.run("cp shop/private/operator.password previous")
+	for _, user := range []string{"default", "operator", "application"} {
+		s.changePassword("shop", user, "new-for-"+user)
+	}
+	s.run("exec < previous\n" + strings.Join(steps(s.run("holdfast init --out shop"), "h9"), "\n"))
+	s.wantSession()
+}
+
+func TestOtherPorts(t *testing.T) {
+	s := newSite(t)
+	s.deploy("")
+	s.follow("--out shop --hosts h1:7000,h2:7000,h3:7000", "h9")
+	s.wantSession()
+}
