@@ -13,6 +13,8 @@ import (
 	"holdfast/resp/text"
 )
 
+var errPassphrase = errors.New("the key has a passphrase: remove it with openssl pkey")
+
 // KeyPair is tls.LoadX509KeyPair, but the key file may have several keys, so that the two files can be replaced one at a time.
 func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	pair, err := keyPair(certFile, keyFile)
@@ -38,7 +40,7 @@ func keyPair(certFile, keyFile string) (tls.Certificate, error) {
 		}
 	}
 	if err != nil && bytes.Contains(key, []byte("ENCRYPTED")) {
-		return pair, errors.New("the key has a passphrase: remove it with openssl pkey")
+		return pair, errPassphrase
 	}
 	return pair, err
 }
@@ -106,6 +108,8 @@ func read(file string) ([]byte, error) {
 	switch {
 	case block != nil:
 		return data, nil
+	case bytes.Contains(data, []byte("4,ENCRYPTED")): // a header of the traditional form, which boundaries separates from its BEGIN
+		return nil, fmt.Errorf("%s: %w", file, errPassphrase)
 	case bytes.HasPrefix(data, []byte{0x30}): // an ASN.1 SEQUENCE
 		return nil, fmt.Errorf("%s is not PEM: convert DER with openssl x509 or pkey, and PKCS #12 with openssl pkcs12", file)
 	case notText != nil:

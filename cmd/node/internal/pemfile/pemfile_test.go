@@ -42,18 +42,22 @@ func write(t *testing.T, data []byte) string {
 	return file
 }
 
+func formsOf(clean string) map[string][]byte {
+	forms := texttest.Forms(clean)
+	for _, end := range []string{"\n\t  ", " \n\n", `\n`, `\r\n`, " ", ""} {
+		forms["line end "+end] = []byte(strings.ReplaceAll(clean, "\n", end))
+	}
+	forms["with a description"] = []byte("subject=CN = Z\xfcrich\n" + clean)
+	return forms
+}
+
 func TestEveryForm(t *testing.T) {
 	clean := bundle(t)
 	want, err := Pool(write(t, []byte(clean)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	forms := texttest.Forms(clean)
-	for _, end := range []string{"\n\t  ", " \n\n", `\n`, `\r\n`, " ", ""} {
-		forms["line end "+end] = []byte(strings.ReplaceAll(clean, "\n", end))
-	}
-	forms["with a description"] = []byte("subject=CN = Z\xfcrich\n" + clean)
-	for name, data := range forms {
+	for name, data := range formsOf(clean) {
 		file := write(t, data)
 		pair, err := KeyPair(file, file)
 		pool, poolErr := Pool(file)
@@ -74,6 +78,18 @@ func TestCauses(t *testing.T) {
 	} {
 		if _, err := KeyPair(write(t, []byte(clean)), write(t, []byte(key))); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}
+
+// The traditional form of an encrypted key has headers, which package pem accepts only on the lines right after BEGIN.
+func TestTraditionalPassphrase(t *testing.T) {
+	cert := write(t, []byte(bundle(t)))
+	headers := map[string]string{"Proc-Type": "4,ENCRYPTED", "DEK-Info": "AES-256-CBC,00112233445566778899AABBCCDDEEFF"}
+	key := string(pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Headers: headers, Bytes: make([]byte, 96)}))
+	for name, data := range formsOf(key) {
+		if _, err := KeyPair(cert, write(t, data)); err == nil || !strings.Contains(err.Error(), "has a passphrase") {
+			t.Errorf("%q: %v", name, err)
 		}
 	}
 }
