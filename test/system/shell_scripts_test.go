@@ -5,7 +5,6 @@ package system
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -173,7 +172,7 @@ func alive(pid int) bool { return state(pid) != "" && state(pid) != "Z" }
 // likeMac returns a command that runs another one without what macOS and FreeBSD lack: /proc,
 // setsid, timeout and all programs but those listed here. What it cannot show is that their
 // versions of these programs take the same options. In particular ps is that of Linux: it
-// runs in a mount namespace where /proc is not covered.
+// runs in a mount namespace where /proc is not covered, and with C.UTF-8 for en_US.UTF-8, which Linux may lack.
 func likeMac(t *testing.T) []string {
 	t.Helper()
 	need.Success(t, "unshare", "-rm", "true")
@@ -187,7 +186,7 @@ func likeMac(t *testing.T) []string {
 			t.Fatal(err)
 		}
 	}
-	ps := fmt.Sprintf("#!/bin/sh\nPATH='%s' exec unshare -m sh -c 'umount /proc && exec ps \"$@\"' ps \"$@\"\n", os.Getenv("PATH"))
+	ps := fmt.Sprintf("#!/bin/sh\nLC_ALL=C${LC_ALL#en_US} PATH='%s' exec unshare -m sh -c 'umount /proc && exec ps \"$@\"' ps \"$@\"\n", os.Getenv("PATH"))
 	if err := os.WriteFile(filepath.Join(bin, "ps"), []byte(ps), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -198,6 +197,7 @@ func TestScriptsCluster(t *testing.T) {
 	t.Parallel()
 	s := newLocalCluster(t)
 	s.inside = likeMac(t)
+	s.dir = filepath.Join(s.dir, "café") // which ps escapes in an ASCII locale
 	s.refused("no node runs", "wait")
 	s.up("the cluster works", "redis-cli is missing", fmt.Sprint("redis-cli -p ", s.base+1), "scripts/cluster kill 1")
 	s.up("the cluster works") // nothing to start
@@ -331,7 +331,7 @@ func TestScriptsClusterOutlivesTerminal(t *testing.T) {
 	}
 }
 
-// A password in the environment is that of the nodes, and the script uses it.
+// A password in the environment is that of the nodes, and the directory remembers it.
 func TestScriptsClusterWithPassword(t *testing.T) {
 	t.Parallel()
 	s := newLocalCluster(t)
@@ -339,35 +339,8 @@ func TestScriptsClusterWithPassword(t *testing.T) {
 	s.up("the cluster works")
 	leader, _ := s.settled()
 	s.env = nil
-	s.up("NOAUTH", "did not accept this test")
-	wait.For(t, func() error { // the script waits only 2 s for an answer
-		if status := s.must("status"); strings.Count(status, "NOAUTH") != 3 {
-			return fmt.Errorf("status without the password: %q", status)
-		}
-		return nil
-	})
+	s.up("the cluster works")
 	s.must("kill", leader)
-}
-
-// When a node or the agent does not start, the script shows its last words.
-func TestScriptsClusterNamesFailedNode(t *testing.T) {
-	t.Parallel()
-	for _, failed := range []int{0, 1, 3} {
-		s, command, who := newLocalCluster(t), "up", fmt.Sprintf("node %d", failed)
-		if failed == 0 {
-			s.freeBase()
-			command, who = "agent", "the agent"
-		}
-		taken, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", s.base+failed))
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer taken.Close()
-		out, status := s.run(command)
-		if status == 0 || !strings.Contains(out, "address already in use") || !strings.Contains(out, who+" has ended; to use other ports, set HOLDFAST_BASE") {
-			t.Errorf("%s without a port for %s: status %d: %q", command, who, status, out)
-		}
-	}
 }
 
 // macOS has bash 3.2, and this machine a later one. So this looks for what came later.

@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
-	"strings"
-	"syscall"
+	"strconv"
+	"sync"
 
 	"holdfast/cmd/node/internal/retry"
 )
@@ -14,7 +15,7 @@ import (
 // cluster has the processes of one directory, whether they run or not.
 type cluster struct {
 	settings
-	nodes []node
+	nodes []*process
 	agent *process
 }
 
@@ -23,25 +24,43 @@ func newCluster(s settings) *cluster {
 	for i := 1; i <= nodeCount; i++ {
 		c.nodes = append(c.nodes, newNode(s, i))
 	}
-	listen := s.address(0)
 	c.agent = &process{
-		settings: s, name: "agent", title: "the agent", listens: []string{listen},
-		args:  []string{"agent", "--listen", listen, "--nodes", s.addresses(0)},
-		env:   []string{"HOLDFAST_PASSWORD=" + s.password},
-		isOwn: func(commandLine string) bool { return strings.Contains(commandLine, " agent --listen "+listen+" ") },
+		settings: s, name: "agent", title: "the agent", isOwn: s.isOwnAgent,
+		args: []string{"agent", "--listen", s.address(0), "--nodes", s.addresses(0)},
+		env:  []string{"HOLDFAST_PASSWORD=" + s.password},
 	}
 	return c
 }
 
-func (c *cluster) running() []node {
-	return slices.DeleteFunc(slices.Clone(c.nodes), func(n node) bool { return !n.isRunning() })
+var agentArguments = regexp.MustCompile(` agent --listen 127\.0\.0\.1:(\d+) --nodes 127\.0\.0\.1:`)
+
+// isOwnAgent goes by the record, if there is one, because an agent's command line names no directory. A copy of a directory has no agent.
+func (s settings) isOwnAgent(commandLine string) bool {
+	port := agentArguments.FindStringSubmatch(commandLine)
+	return port != nil && (s.last.dir == "" || isSameFile(s.last.dir, s.dir) && port[1] == strconv.Itoa(s.last.base))
+}
+
+func (c *cluster) all() []*process { return append(slices.Clone(c.nodes), c.agent) }
+
+func running(processes ...*process) []*process {
+	return slices.DeleteFunc(slices.Clone(processes), func(p *process) bool { return !p.isRunning() })
+}
+
+// runningBase returns 0 if nothing runs. It reads the command lines, because release 0.3.0 keeps no record.
+func (c *cluster) runningBase() int {
+	for _, p := range c.all() {
+		_, commandLine := p.find()
+		if listen := portFlag.FindStringSubmatch(commandLine); listen != nil {
+			port, _ := strconv.Atoi(listen[2])
+			return port - p.number
+		}
+	}
+	return 0
 }
 
 func (c *cluster) up() error {
-	for _, n := range c.nodes {
-		if err := n.start(); err != nil && !errors.Is(err, errRunning) {
-			return err
-		}
+	if err := start(slices.DeleteFunc(slices.Clone(c.nodes), (*process).isRunning)...); err != nil {
+		return err
 	}
 	if err := c.awaitReady(c.nodes); err != nil {
 		return err
@@ -54,16 +73,10 @@ func (c *cluster) up() error {
 	return nil
 }
 
-func (c *cluster) wait() error {
-	running := c.running()
-	if len(running) == 0 {
-		return errors.New("no node runs")
-	}
-	return c.awaitReady(running)
-}
+func (c *cluster) wait() error { return c.awaitReady(running(c.nodes...)) }
 
 // awaitReady asks all nodes each time, because one may be waiting for another that has ended.
-func (c *cluster) awaitReady(nodes []node) error {
+func (c *cluster) awaitReady(nodes []*process) error {
 	return c.poll(func() (problem error) {
 		for _, n := range nodes {
 			err := n.ready()
@@ -77,7 +90,7 @@ func (c *cluster) awaitReady(nodes []node) error {
 }
 
 func (c *cluster) startAgent() error {
-	if err := c.agent.start(); err != nil {
+	if err := start(c.agent); err != nil {
 		return err
 	}
 	err := c.poll(func() error {
@@ -97,27 +110,36 @@ func (c *cluster) startAgent() error {
 
 // down ends the agent first, so that its clients get their last replies.
 func (c *cluster) down() error {
-	if err := c.agent.stop(); err != nil && !errors.Is(err, errNotRunning) {
-		return err
+	if len(running(c.all()...)) == 0 {
+		fmt.Println("nothing runs in", c.dir)
 	}
-	for _, n := range c.nodes {
-		n.resume()
-		if err := n.signal(syscall.SIGTERM); err != nil && n.isRunning() {
-			return err
+	return errors.Join(stopTogether(running(c.agent)), stopTogether(running(c.nodes...)))
+}
+
+// stopTogether is concurrent, because a node that stops alone first hands its work to the others.
+func stopTogether(processes []*process) error {
+	faults := make([]error, len(processes))
+	var stops sync.WaitGroup
+	for i, p := range processes {
+		stops.Go(func() { faults[i] = p.stop() })
+	}
+	stops.Wait()
+	for i, p := range processes {
+		if faults[i] == nil {
+			fmt.Println("stopped", p.title)
 		}
 	}
-	for _, n := range c.nodes {
-		if err := n.awaitEnd(); err != nil {
-			return err
-		}
-	}
-	return nil
+	return errors.Join(faults...)
 }
 
 func (c *cluster) printLeader() error {
 	return c.poll(func() error {
-		for _, n := range c.running() {
-			if status, _ := n.status(); status["role"] == "leader" {
+		for _, n := range running(c.nodes...) {
+			status, err := n.status()
+			if retry.IsFinal(err) {
+				return err
+			}
+			if status["role"] == "leader" {
 				fmt.Println(n.number)
 				return nil
 			}

@@ -1,12 +1,15 @@
 // Package local runs three nodes and an agent in the background on this machine, to try things out on.
 //
-// A directory is all its state: NAME.pid and NAME.log for each process, the nodes' data, and their secret.
+// A directory is all its state: NAME.pid and NAME.log for each process, the nodes' data, their secret, and a record of the settings.
 package local
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
+	"syscall"
 
 	"github.com/alecthomas/kong"
 )
@@ -31,7 +34,7 @@ type oneNode struct {
 	Node string `arg:"" help:"Act on this node: 1, 2 or 3."`
 }
 
-// Help describes the settings. They are variables and not flags, because each command on one cluster needs the same.
+// Help describes the settings.
 func (Command) Help() string {
 	return `Node I serves clients on port BASE+I, HTTP on BASE+1000+I, and the other nodes on BASE+10000+I. The
 agent has port BASE. All listen on 127.0.0.1 only. These variables change the defaults:
@@ -41,7 +44,10 @@ agent has port BASE. All listen on 127.0.0.1 only. These variables change the de
     HOLDFAST_FLAGS        further flags of every node
     HOLDFAST_BIN          the program of the nodes and the agent (this one)
     HOLDFAST_PATIENCE     how many seconds a command waits (60)
-    HOLDFAST_REQUIREPASS  the password of clients, also for status and leader`
+    HOLDFAST_REQUIREPASS  the password of clients
+
+The directory remembers base, flags and password; an empty variable clears the last two. Other variables are
+ignored.`
 }
 
 var clusterVerbs = map[string]func(*cluster) error{
@@ -54,7 +60,7 @@ var clusterVerbs = map[string]func(*cluster) error{
 }
 
 var nodeVerbs = map[string]func(*process) error{
-	"start":  (*process).start,
+	"start":  (*process).startNode,
 	"stop":   (*process).stop,
 	"kill":   (*process).kill,
 	"pause":  (*process).pause,
@@ -68,17 +74,73 @@ func (Command) Run(ctx *kong.Context) error {
 	if err != nil {
 		return err
 	}
-	c := newCluster(s)
 	verb := ctx.Selected()
+	if verb.Name == "up" || verb.Name == "start" {
+		if err := os.MkdirAll(s.dir, 0o777); err != nil {
+			return err
+		}
+	}
+	starts := slices.Contains([]string{"up", "start", "agent"}, verb.Name)
+	if starts {
+		// Of two commands at once, the loser would overwrite the pid files. Not every file system has locks, so errors are ignored.
+		lock, _ := os.Open(s.dir)
+		defer lock.Close()
+		syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
+	}
+	if err := s.recall(); err != nil {
+		return err
+	}
+	base := newCluster(s).runningBase()
+	if starts && base != 0 {
+		if err := s.checkAgainstRunning(base); err != nil {
+			return err
+		}
+	}
+	s.base = cmp.Or(base, s.base)
+	c := newCluster(s)
+	if slices.Contains([]string{"agent", "wait", "leader"}, verb.Name) && len(running(c.nodes...)) == 0 {
+		return fmt.Errorf("no node runs in %s", c.dir)
+	}
+	if starts {
+		return c.runOrUndo(verb, base == 0)
+	}
+	return c.run(verb)
+}
+
+// runOrUndo runs a verb that starts processes. If it fails, the same processes run as before, and the record is the old one.
+func (c *cluster) runOrUndo(verb *kong.Node, isFirst bool) error {
+	c.explainSettings()
+	if isFirst { // before the start, because the nodes outlive Ctrl-C
+		if err := c.save(c.dir); err != nil {
+			return err
+		}
+	}
+	err := c.run(verb)
+	if err == nil {
+		return nil
+	}
+	for _, p := range c.all() {
+		if p.child != nil {
+			syscall.Kill(-p.child.Pid, syscall.SIGKILL) // the group, because HOLDFAST_BIN may be a script
+			p.child.Wait()
+		}
+	}
+	if isFirst {
+		return errors.Join(err, c.last.save(c.dir))
+	}
+	return err
+}
+
+func (c *cluster) run(verb *kong.Node) error {
 	chosen, takesNode := verb.Target.Interface().(oneNode)
 	if !takesNode {
 		return clusterVerbs[verb.Name](c)
 	}
-	i := slices.IndexFunc(c.nodes, func(n node) bool { return n.name == "n"+chosen.Node || n.name == chosen.Node })
+	i := slices.IndexFunc(c.nodes, func(n *process) bool { return n.name == "n"+chosen.Node || n.name == chosen.Node })
 	if i < 0 {
 		return errors.New("want a node: 1, 2 or 3")
 	}
-	return nodeVerbs[verb.Name](c.nodes[i].process)
+	return nodeVerbs[verb.Name](c.nodes[i])
 }
 
 func printPID(p *process) error {

@@ -10,29 +10,27 @@ import (
 	"strings"
 	"time"
 
+	"holdfast/cmd/node/internal/retry"
 	"holdfast/internal/infotext"
 )
 
-// node is a process that also answers on an HTTP port.
-type node struct {
-	*process
-	number int
-}
-
-func newNode(s settings, i int) node {
+func newNode(s settings, i int) *process {
 	name := fmt.Sprint("n", i)
 	listen, web, bus := s.address(i), s.address(httpOffset+i), s.address(busOffset+i)
-	p := &process{settings: s, name: name, title: fmt.Sprint("node ", i), listens: []string{listen, web, bus}}
+	p := &process{settings: s, number: i, name: name, title: fmt.Sprint("node ", i), env: []string{"HOLDFAST_REQUIREPASS=" + s.password}}
 	p.args = append([]string{
 		"--id", name, "--dir", s.dir + "/" + name, "--listen", listen, "--http", web, "--bus", bus,
 		"--join", s.addresses(busOffset), "--bootstrap-expect", strconv.Itoa(nodeCount), "--secret-file", s.dir + "/secret",
-	}, s.flags...)
+	}, strings.Fields(s.flags)...)
+	if strings.Contains(strings.ToLower(s.flags), "s3://") || strings.Contains(s.flags, "--config") {
+		p.env = append(p.env, inherited(forS3)...)
+	}
 	p.isOwn = func(commandLine string) bool {
 		_, rest, _ := strings.Cut(commandLine, " --id "+name+" --dir ")
 		dir, _, _ := strings.Cut(rest, "/"+name+" --listen ")
 		return isSameFile(dir, s.dir)
 	}
-	return node{p, i}
+	return p
 }
 
 func isSameFile(a, b string) bool {
@@ -47,13 +45,13 @@ const answerTimeout = 2 * time.Second
 var errNoAnswer = errors.New("no answer")
 
 // get returns the node's answer, as an error unless its status is 200.
-func (n node) get(path string) (string, error) {
-	request, err := http.NewRequest(http.MethodGet, "http://"+n.address(httpOffset+n.number)+path, nil)
+func (p *process) get(path string) (string, error) {
+	request, err := http.NewRequest(http.MethodGet, "http://"+p.address(httpOffset+p.number)+path, nil)
 	if err != nil {
 		return "", err
 	}
-	if n.password != "" {
-		request.SetBasicAuth("default", n.password)
+	if p.password != "" {
+		request.SetBasicAuth("default", p.password)
 	}
 	client := http.Client{Timeout: answerTimeout}
 	response, err := client.Do(request)
@@ -65,25 +63,41 @@ func (n node) get(path string) (string, error) {
 	if err != nil {
 		return "", errNoAnswer
 	}
+	if response.StatusCode == http.StatusUnauthorized {
+		return "", retry.Final(fmt.Errorf("%s (check HOLDFAST_REQUIREPASS)", strings.TrimSpace(string(body))))
+	}
 	if response.StatusCode != http.StatusOK {
 		return "", errors.New(strings.TrimSpace(string(body)))
 	}
 	return string(body), nil
 }
 
-func (n node) ready() error {
-	_, err := n.get("/readyz")
-	if !n.isRunning() {
-		return n.lastWords()
+func (p *process) ready() error {
+	_, err := p.get("/readyz")
+	if !p.isRunning() {
+		return p.lastWords()
 	}
 	if err != nil {
-		return fmt.Errorf("%s is not ready: %w", n.title, err)
+		return fmt.Errorf("%s is not ready: %w", p.title, err)
 	}
 	return nil
 }
 
+// startNode waits for any answer, because a node cannot become ready without a majority.
+func (p *process) startNode() error {
+	if err := start(p); err != nil {
+		return err
+	}
+	return p.poll(func() error {
+		if err := p.ready(); retry.IsFinal(err) || errors.Is(err, errNoAnswer) {
+			return err
+		}
+		return nil
+	})
+}
+
 // status returns the fields of /status.
-func (n node) status() (map[string]string, error) {
-	text, err := n.get("/status")
+func (p *process) status() (map[string]string, error) {
+	text, err := p.get("/status")
 	return infotext.Fields(text), err
 }

@@ -8,7 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -19,21 +19,17 @@ import (
 // process is a node or the agent. It outlives the command that starts it, and later commands find it by its pid file.
 type process struct {
 	settings
-	name    string // of its files
-	title   string // in messages
-	args    []string
-	env     []string // beside that of this process
-	listens []string
+	number int    // its client port less the base: 0 for the agent
+	name   string // of its files
+	title  string // in messages
+	args   []string
+	env    []string    // beside the harmless variables
+	child  *os.Process // if this command has started it
 
 	// isOwn recognizes its command line, because the system may have given the pid to another process since. A start time
 	// would not do: it changes when the clock is set.
 	isOwn func(commandLine string) bool
 }
-
-var (
-	errNotRunning = errors.New("does not run")
-	errRunning    = errors.New("runs already")
-)
 
 func (s settings) poll(check func() error) error {
 	return retry.Poll(context.Background(), s.patience, check)
@@ -41,13 +37,24 @@ func (s settings) poll(check func() error) error {
 
 func (p *process) file(suffix string) string { return filepath.Join(p.dir, p.name+suffix) }
 
-func (p *process) pid() (int, error) {
+// find returns 0 and "" unless the process runs.
+func (p *process) find() (pid int, commandLine string) {
 	text, _ := os.ReadFile(p.file(".pid"))
-	pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
-	if pid <= 0 || !p.isOwn(inspect(pid).commandLine) {
-		return 0, fmt.Errorf("%s %w", p.title, errNotRunning)
+	pid, _ = strconv.Atoi(strings.TrimSpace(string(text)))
+	if pid > 0 {
+		commandLine = inspect(pid).commandLine
 	}
-	return pid, nil
+	if !p.isOwn(commandLine) {
+		return 0, ""
+	}
+	return pid, commandLine
+}
+
+func (p *process) pid() (int, error) {
+	if pid, _ := p.find(); pid != 0 {
+		return pid, nil
+	}
+	return 0, fmt.Errorf("%s does not run in %s", p.title, p.dir)
 }
 
 func (p *process) isRunning() bool {
@@ -55,26 +62,20 @@ func (p *process) isRunning() bool {
 	return err == nil
 }
 
-func (p *process) start() error {
-	if err := os.MkdirAll(p.dir, 0o777); err != nil {
-		return err
+// start checks all ports before it launches anything, because the answers of a port's owner would pass for those of the process.
+func start(processes ...*process) error {
+	for _, p := range processes {
+		if p.isRunning() {
+			return fmt.Errorf("%s runs already", p.title)
+		}
+		if err := checkPorts(strings.Join(p.args, " ")); err != nil {
+			return fmt.Errorf("start %s: %w; to use other ports, run %s down, and then up with another HOLDFAST_BASE", p.title, err, invocation())
+		}
 	}
-	lock, err := os.Open(p.dir)
-	if err != nil {
-		return err
-	}
-	defer lock.Close()
-	// Of two commands at once, the loser would overwrite the pid file. Not every file system has locks, so an error is ignored.
-	syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
-	if p.isRunning() {
-		return fmt.Errorf("%s %w", p.title, errRunning)
-	}
-	isBlocked := slices.ContainsFunc(p.listens, isTaken)
-	if err := p.launch(); err != nil {
-		return fmt.Errorf("start %s: %w", p.title, err)
-	}
-	if isBlocked && p.awaitEnd() == nil { // until it gives up, the answers of the port's owner would pass for its own
-		return p.lastWords()
+	for _, p := range processes {
+		if err := p.launch(); err != nil {
+			return fmt.Errorf("start %s: %w", p.title, err)
+		}
 	}
 	return nil
 }
@@ -86,18 +87,14 @@ func (p *process) launch() error {
 	}
 	defer log.Close()
 	cmd := exec.Command(p.program, p.args...)
-	cmd.Env = append(os.Environ(), p.env...)
+	cmd.Env = append(inherited(harmless), p.env...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // neither Ctrl-C nor the end of the terminal reaches it
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	go cmd.Wait()
-	err = os.WriteFile(p.file(".pid"), fmt.Appendln(nil, cmd.Process.Pid), 0o666)
-	if err != nil {
-		cmd.Process.Kill() // nobody could find it again
-	}
-	return err
+	p.child = cmd.Process
+	return os.WriteFile(p.file(".pid"), fmt.Appendln(nil, p.child.Pid), 0o666)
 }
 
 // lastWords shows the end of the log of a process that has ended, and returns a final error.
@@ -107,9 +104,6 @@ func (p *process) lastWords() error {
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 	tail := strings.Join(lines[max(0, len(lines)-shownLines):], "\n")
 	fmt.Fprintln(os.Stderr, tail)
-	if strings.Contains(lines[len(lines)-1], syscall.EADDRINUSE.Error()) {
-		return retry.Final(fmt.Errorf("%s has ended; to use other ports, set HOLDFAST_BASE: see holdfast local --help", p.title))
-	}
 	return retry.Final(fmt.Errorf("%s has ended; its log is %s", p.title, p.file(".log")))
 }
 
@@ -130,27 +124,16 @@ func (p *process) kill() error   { return p.end(syscall.SIGKILL) }
 
 // end waits for the ports too, because a dying process loses its command line first and its sockets last.
 func (p *process) end(signal syscall.Signal) error {
+	_, commandLine := p.find()
 	if err := p.signal(signal); err != nil {
 		return err
 	}
-	if err := p.awaitEnd(); err != nil {
-		return err
-	}
-	return p.poll(func() error {
-		if i := slices.IndexFunc(p.listens, isTaken); i >= 0 {
-			return fmt.Errorf("%s of %s is still in use", p.listens[i], p.title)
-		}
-		return nil
-	})
-}
-
-func (p *process) awaitEnd() error {
 	p.resume() // a frozen process would not act on SIGTERM
 	return p.poll(func() error {
 		if p.isRunning() {
 			return fmt.Errorf("%s does not end", p.title)
 		}
-		return nil
+		return checkPorts(commandLine)
 	})
 }
 
@@ -171,10 +154,17 @@ func (p *process) pause() error {
 	})
 }
 
-func isTaken(address string) bool {
-	l, err := net.Listen("tcp", address)
-	if err == nil {
-		l.Close()
+var portFlag = regexp.MustCompile(` --(?:listen|http|bus) (127\.0\.0\.1:(\d+))`)
+
+// checkPorts fails if one of the ports on a command line is in use.
+func checkPorts(commandLine string) error {
+	for _, flag := range portFlag.FindAllStringSubmatch(commandLine, -1) {
+		l, err := net.Listen("tcp", flag[1])
+		if err == nil {
+			l.Close()
+		} else if errors.Is(err, syscall.EADDRINUSE) {
+			return err
+		}
 	}
-	return errors.Is(err, syscall.EADDRINUSE)
+	return nil
 }

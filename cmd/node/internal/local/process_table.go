@@ -54,7 +54,9 @@ func readProc(pid int) entry {
 
 // askPS keeps to the options that ps has on Linux, macOS and FreeBSD.
 func askPS(pid int) entry {
-	out, _ := exec.Command("ps", "-ww", "-o", "state=", "-o", "args=", "-p", strconv.Itoa(pid)).Output()
+	ps := exec.Command("ps", "-ww", "-o", "state=", "-o", "args=", "-p", strconv.Itoa(pid))
+	ps.Env = append(inherited(harmless), "LC_ALL=en_US.UTF-8") // in an ASCII locale, ps escapes the other letters of a path
+	out, _ := ps.Output()
 	state, line, found := strings.Cut(strings.TrimSpace(string(out)), " ")
 	if !found {
 		return entry{}

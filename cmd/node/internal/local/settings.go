@@ -6,38 +6,97 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"holdfast/cmd/node/internal/typed"
+	"holdfast/internal/atomicfile"
 )
 
 const (
-	nodeCount  = 3
-	httpOffset = 1000
-	busOffset  = 10000
-	maxBase    = math.MaxUint16 - busOffset - nodeCount
+	nodeCount   = 3
+	defaultBase = 7000
+	httpOffset  = 1000
+	busOffset   = 10000
+	maxBase     = math.MaxUint16 - busOffset - nodeCount
 )
 
 // settings are the variables of Command.Help.
 type settings struct {
-	base     int
-	dir      string // absolute
-	flags    []string
+	record          // with the variables applied
+	last     record // as the directory has it; without a dir if there is none
 	program  string
 	patience time.Duration
+}
+
+// record is what a directory remembers of the command that started its cluster.
+type record struct {
+	dir      string // absolute
+	base     int
+	flags    string
 	password string
 }
 
-func readSettings() (s settings, err error) {
-	s.flags = strings.Fields(os.Getenv("HOLDFAST_FLAGS"))
-	s.password = os.Getenv("HOLDFAST_REQUIREPASS")
-	s.base, err = strconv.Atoi(cmp.Or(typed.Clean(os.Getenv("HOLDFAST_BASE")), "7000"))
-	if err != nil || s.base < 1 || s.base > maxBase {
-		return s, fmt.Errorf("HOLDFAST_BASE: want a port from 1 to %d", maxBase)
+const (
+	recordFile   = "/local-settings"
+	recordFormat = "dir %q\nbase %d\nflags %q\nrequirepass %q\n"
+)
+
+func (r record) save(dir string) error {
+	return atomicfile.Write(dir+recordFile, fmt.Appendf(nil, recordFormat, r.dir, r.base, r.flags, r.password))
+}
+
+var passwordFlag = regexp.MustCompile(`--requirepass(?:=|\s+)(\S+)`)
+
+// recall completes the settings from the directory's record, and from the variables that override it.
+func (s *settings) recall() error {
+	s.last.base = defaultBase
+	data, err := os.ReadFile(s.dir + recordFile)
+	if err == nil {
+		_, err = fmt.Sscanf(string(data), recordFormat, &s.last.dir, &s.last.base, &s.last.flags, &s.last.password)
 	}
+	if err != nil && !os.IsNotExist(err) {
+		return fmt.Errorf("read %s: %w; if it is damaged, delete it and set the variables again", s.dir+recordFile, err)
+	}
+	s.flags = variable("HOLDFAST_FLAGS", s.last.flags)
+	s.password = variable("HOLDFAST_REQUIREPASS", s.last.password)
+	for _, flag := range passwordFlag.FindAllStringSubmatch(s.flags, -1) { // every user can read a command line
+		s.password = flag[1]
+	}
+	s.flags = passwordFlag.ReplaceAllString(s.flags, "")
+	s.base, err = strconv.Atoi(cmp.Or(typed.Clean(os.Getenv("HOLDFAST_BASE")), strconv.Itoa(s.last.base)))
+	if err != nil || s.base < 1 || s.base > maxBase {
+		return fmt.Errorf("HOLDFAST_BASE: want a port from 1 to %d", maxBase)
+	}
+	return nil
+}
+
+// checkAgainstRunning refuses settings with which a new process would not fit those that run.
+func (s settings) checkAgainstRunning(base int) error {
+	switch {
+	case s.base != base && os.Getenv("HOLDFAST_BASE") != "":
+		return fmt.Errorf("the cluster runs with HOLDFAST_BASE=%d; to change that, first run %s down", base, invocation())
+	case s.password != s.last.password && s.last.dir != "":
+		return fmt.Errorf("the cluster runs with another HOLDFAST_REQUIREPASS; to change that, first run %s down", invocation())
+	case s.flags != s.last.flags && s.last.dir != "":
+		fmt.Fprintln(os.Stderr, "holdfast: the cluster runs with other HOLDFAST_FLAGS; these apply only to nodes that start now")
+	}
+	return nil
+}
+
+func variable(name, remembered string) string {
+	if value, isSet := os.LookupEnv(name); isSet {
+		return value
+	}
+	return remembered
+}
+
+// readSettings reads those that no directory remembers.
+func readSettings() (s settings, err error) {
 	s.patience, err = typed.Duration(cmp.Or(os.Getenv("HOLDFAST_PATIENCE"), "60"))
 	if err != nil {
 		return s, fmt.Errorf("HOLDFAST_PATIENCE: %w", err)
@@ -55,6 +114,16 @@ func readSettings() (s settings, err error) {
 		s.program, err = os.Executable()
 	}
 	return s, err
+}
+
+// A process inherits only what it needs, because an operator's shell has the settings and secrets of production.
+var (
+	harmless = regexp.MustCompile(`^(PATH|HOME|TMPDIR|TZ|SSL_CERT_(FILE|DIR)|GO(GC|MEMLIMIT|MAXPROCS|DEBUG|TRACEBACK|RACE|COVERDIR))=`)
+	forS3    = regexp.MustCompile(`^(AWS_\w+|(?i:https?|no)_(?i:proxy))=`)
+)
+
+func inherited(names *regexp.Regexp) []string {
+	return slices.DeleteFunc(os.Environ(), func(entry string) bool { return !names.MatchString(entry) })
 }
 
 func (s settings) address(offset int) string { return fmt.Sprint("127.0.0.1:", s.base+offset) }

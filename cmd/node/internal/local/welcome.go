@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -65,19 +67,61 @@ func send(address, password string, timeout time.Duration, command string) (any,
 // script is the name under which scripts/cluster calls the program.
 const script = "scripts/cluster"
 
-// suggest prints the next commands as the user has to type them, since the program may not be in the PATH.
-func (c *cluster) suggest() {
-	local, drill := os.Args[0]+" local", os.Args[0]+" drill"
-	if os.Args[0] == script {
-		local, drill = script, "make drill"
+// invocation returns "holdfast local" as the user has to type it, since the binary may not be in the PATH, nor the variable exported.
+func invocation() string {
+	command := script
+	if os.Args[0] != script {
+		command = quote(os.Args[0]) + " local"
 	}
-	fmt.Printf("the console is at http://%s\n", c.address(httpOffset+1))
+	if dir := os.Getenv("HOLDFAST_DIR"); dir != "" {
+		return "HOLDFAST_DIR=" + quote(dir) + " " + command
+	}
+	return command
+}
+
+var plainWord = regexp.MustCompile(`^[\w./-]+$`)
+
+func quote(word string) string {
+	if plainWord.MatchString(word) {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}
+
+var (
+	anySetting = regexp.MustCompile(`^HOLDFAST_[A-Z3_]+=.`)
+	ownSetting = regexp.MustCompile(`^HOLDFAST_(BASE|DIR|FLAGS|BIN|PATIENCE|REQUIREPASS)`)
+)
+
+// explainSettings says where the processes get other settings than the environment suggests.
+func (c *cluster) explainSettings() {
+	for _, entry := range slices.DeleteFunc(inherited(anySetting), ownSetting.MatchString) {
+		name, _, _ := strings.Cut(entry, "=")
+		fmt.Fprintf(os.Stderr, "holdfast: local ignores %s; its nodes take their settings from HOLDFAST_FLAGS\n", name)
+	}
+	if c.flags != "" && os.Getenv("HOLDFAST_FLAGS") == "" {
+		fmt.Fprintln(os.Stderr, "holdfast: using the HOLDFAST_FLAGS remembered in", c.dir+recordFile)
+	}
+}
+
+// suggest prints commands that work in this order. The console is that of a node which they leave running.
+func (c *cluster) suggest() {
+	local, drill, client := invocation(), quote(os.Args[0])+" drill", "redis-cli"
+	if os.Args[0] == script {
+		drill = "make drill"
+	}
+	if c.password != "" {
+		client += " --askpass"
+		fmt.Println("clients need the password; an empty HOLDFAST_REQUIREPASS removes it at the next start")
+	}
+	fmt.Printf("the console is at http://%s\n", c.address(httpOffset+2))
+	fmt.Printf("holdfast status and the other tools need --nodes %s\n", c.address(2))
 	fmt.Printf("data and logs are in %s\n", c.dir)
 	fmt.Println("try next:")
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "  redis-cli -p %d SET a 1\t# send commands; any node will do\n", c.base+1)
+	fmt.Fprintf(w, "  %s -p %d SET a 1\t# send commands; any node will do\n", client, c.base+1)
 	fmt.Fprintf(w, "  %s kill 1\t# kill that node\n", local)
-	fmt.Fprintf(w, "  redis-cli -p %d GET a\t# the others have the key\n", c.base+2)
+	fmt.Fprintf(w, "  %s -p %d GET a\t# the others have the key\n", client, c.base+2)
 	fmt.Fprintf(w, "  %s status\t# see that one of them leads\n", local)
 	fmt.Fprintf(w, "  %s up\t# bring the node back\n", local)
 	fmt.Fprintf(w, "  %s\t# measure each kind of failover, on a cluster of its own\n", drill)
