@@ -80,7 +80,7 @@ func newCalmLoad(t *testing.T, c *harness.Cluster) *calmLoad {
 	l := &calmLoad{}
 	for i := range c.Nodes {
 		http := fmt.Sprint("127.0.0.1:", c.Base+1010-i)
-		agent := suite.StartAgent(t, c, i, "--http", http)
+		agent := suite.StartAgent(t, c, i+1, "--http", http)
 		agent.HTTP = http
 		l.agents = append(l.agents, agent)
 	}

@@ -36,9 +36,9 @@ func TestFaultlessStartLogsNoWarning(t *testing.T) {
 		must(t, n.Start())
 		suite.WaitLog(t, n, "serving")
 	}
+	s.awaitHealthy(t) // an agent rightly warns of a node that is no member yet
 	agent := startProgram(t, "agent", "--config", s.agent)
 	awaitPrinted(t, "health --config "+s.agent, "")
-	s.awaitHealthy(t)
 	awaitPrinted(t, "backups now --config "+s.client, "verified")
 	for _, n := range append(s.Nodes, agent) {
 		for _, line := range regexp.MustCompile(`.*("WARN"|"ERROR"|holdfast recover).*`).FindAllString(n.Log(), -1) {
