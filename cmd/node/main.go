@@ -25,8 +25,8 @@ type commands struct {
 	Local   local.Command    `cmd:"" group:"start" help:"Run three nodes on this machine, and kill, freeze or restart them."`
 	Drill   failover.Command `cmd:"" group:"start" help:"Test failover, on a cluster of its own or on a deployed one."`
 	Init    setup.Command    `cmd:"" group:"start" help:"Write the settings, certificates and secrets for each host of a production cluster."`
-	Install install.Command  `cmd:"" group:"start" help:"Install a folder from init on this host. The folder's install.sh calls this."`
 	Check   checkCommand     `cmd:"" group:"start" help:"Check whether a node or an agent can start with a settings file; exit with status 1 if not."`
+	Install install.Command  `cmd:"" group:"start" help:"Install a folder from init on this host. The folder's install.sh calls this."`
 
 	Serve serveCommand `cmd:"" group:"run" default:"withargs" help:"Run a node. This is the default command."`
 	Agent agentCommand `cmd:"" group:"run" help:"Run a sidecar proxy that fails over between nodes without the application noticing."`

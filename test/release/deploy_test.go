@@ -107,7 +107,12 @@ func (s site) testLaterChanges(steps, newNode []step) {
 		at("admin", "holdfast init --hosts db1,db2,db3 --out other"), at("admin", "scp -r other db1:"), at("db1", "! sh other/db1/install.sh"),
 	}, "another secret")
 	s.follow([]step{at("admin", "scp -r shop/application db1:"), at("db1", "! sh application/install.sh")}, "in use")
-	db1.run("sed -i 's/^listen .*/listen 127.0.0.1:6380/' /etc/holdfast/agent.conf; sh /root/application/install.sh; redis-cli -p 6380 DBSIZE", "\n1\n")
+	db1.run("sed -i 's/^listen .*/listen 127.0.0.1:6380/' /root/application/agent.conf; sh /root/application/install.sh; redis-cli -p 6380 DBSIZE", "\n1\n")
+
+	// The agent on the node's host sees no secret, even one that is replaced while it runs.
+	db1.run("openssl rand -hex 16 >> /root/db1/cluster.secret; sh /root/db1/install.sh", "Changed files: cluster.secret.")
+	db1.run(`test -z "$(nsenter --mount --target $(systemctl show --value --property MainPID holdfast-agent) \
+		cat /etc/holdfast/cluster.secret /etc/holdfast/node.key 2>&1)"`)
 }
 
 // testDrill kills the leader as soon as the drill has written its keys.

@@ -92,7 +92,7 @@ func newOperator(t *testing.T, dice *rand.Rand) *operator {
 
 // strays returns a prefix for a script, with variables that are meant for something else.
 func (o *operator) strays() string {
-	return "export " + pick(o, "HOLDFAST_BACKUP_TO=/mnt/stray", "HOLDFAST_BACKUP_S3_ENDPOINT=http://127.0.0.1:1", "HOLDFAST_BACKUP_S3_IAM=perhaps") +
+	return "export HOLDFAST_BACKUP_S3_ADDRESSING=virtual " + pick(o, "HOLDFAST_BACKUP_TO=/mnt/stray", "HOLDFAST_BACKUP_S3_ENDPOINT=http://127.0.0.1:1", "HOLDFAST_BACKUP_S3_IAM=perhaps") +
 		" " + pick(o, "HOLDFAST_DIR=/var/lib/stray", "HOLDFAST_CONFIG=/mnt/shop/operator/cluster.conf", "HOLDFAST_SECRET=hush", "HOLDFAST_NODES=h1") + "; "
 }
 

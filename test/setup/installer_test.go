@@ -73,6 +73,8 @@ func TestWrongFolders(t *testing.T) {
 	s.wantRefusal("old/h1", "h1", "older")
 
 	s.run("ssh h1 'systemctl stop holdfast; mv /var/lib/holdfast /var/lib/kept; echo maxmemory 1gb >> /etc/holdfast/holdfast.conf'")
+	s.run("holdfast init --out shop --restore-from /mnt/backups")
+	s.wantRefusal("shop/h1", "h1", "would not restore")
 	s.run(install("other/h1", "h1")+"; cmp other/h1/holdfast.conf "+etc("h1", "holdfast.conf"), "cluster.secret.old", "has started")
 }
 

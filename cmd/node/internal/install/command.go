@@ -96,7 +96,7 @@ func (i installation) prepare() (fileSet, error) {
 	if !i.isNode() {
 		return files, i.check(files, result)
 	}
-	if err := cmp.Or(refuseOtherDir(present, result), refuseOtherHost(offered)); err != nil {
+	if err := cmp.Or(refuseOtherDir(present, result), refuseOtherHost(offered), refuseEmptyStart(offered, result)); err != nil {
 		return nil, err
 	}
 	if err := i.check(files, result); err != nil {

@@ -97,6 +97,17 @@ func refuseOtherDir(present, result settings) error {
 		from, to, nodeService.settingsFile, reuseAdvice(present))
 }
 
+// refuseEmptyStart keeps edited settings from turning a restore into the start of an empty cluster.
+func refuseEmptyStart(offered, result settings) error {
+	for _, name := range []string{"restore-from", "restore-until", "restore-sessions"} {
+		if offered.values["restore-from"] != "" && offered.values[name] != result.values[name] && !cli.HoldsNode(result.dir()) {
+			return fmt.Errorf("%s was edited on this host, and differs from the folder in %s, so the node would not restore what the folder names. "+
+				"Make the two agree", onHost(nodeService.settingsFile), name)
+		}
+	}
+	return nil
+}
+
 // refuseOtherHost keeps a node from telling the others to reach it at the wrong host. Behind NAT, a host cannot know that.
 func refuseOtherHost(offered settings) error {
 	if isThisHost(offered.values["advertise"]) || isThisHost(offered.values["id"]+":") {

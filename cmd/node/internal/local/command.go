@@ -46,8 +46,8 @@ agent has port BASE. All listen on 127.0.0.1 only. These variables change the de
     HOLDFAST_PATIENCE     how many seconds a command waits (60)
     HOLDFAST_REQUIREPASS  the password of clients
 
-The directory remembers base, flags and password; an empty variable clears the last two. Other variables are
-ignored.`
+The directory remembers base, flags and password; an empty variable clears the last two. Variables that
+name other files, addresses or secrets are ignored, because they may be those of production.`
 }
 
 var clusterVerbs = map[string]func(*cluster) error{

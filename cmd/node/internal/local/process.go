@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -87,7 +88,7 @@ func (p *process) launch() error {
 	}
 	defer log.Close()
 	cmd := exec.Command(p.program, p.args...)
-	cmd.Env = append(inherited(harmless), p.env...)
+	cmd.Env = slices.Concat(inherited(harmless), inherited(tuning), p.env)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // neither Ctrl-C nor the end of the terminal reaches it
 	if err := cmd.Start(); err != nil {

@@ -119,7 +119,9 @@ func readSettings() (s settings, err error) {
 // A process inherits only what it needs, because an operator's shell has the settings and secrets of production.
 var (
 	harmless = regexp.MustCompile(`^(PATH|HOME|TMPDIR|TZ|SSL_CERT_(FILE|DIR)|GO(GC|MEMLIMIT|MAXPROCS|DEBUG|TRACEBACK|RACE|COVERDIR))=`)
-	forS3    = regexp.MustCompile(`^(AWS_\w+|(?i:https?|no)_(?i:proxy))=`)
+	tuning   = regexp.MustCompile(`^HOLDFAST_((MAX|LOG_|SNAPSHOT_|PUBSUB_|GROUP_)\w+|\w+_(TIMEOUT|BYTES)|CLUSTER_MODE|DATABASES|` +
+		`SENTINEL_NAMES|TRAILING_LOGS|DIGEST_INTERVAL|KEEP_ALIVE|NEAREST|PPROF)=`) // no file, address or secret
+	forS3 = regexp.MustCompile(`^(AWS_\w+|(?i:https?|no)_(?i:proxy))=`)
 )
 
 func inherited(names *regexp.Regexp) []string {

@@ -6,12 +6,13 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
+
+	"holdfast/cmd/node/internal/typed"
 )
 
 const nilReply = "(nil)"
@@ -71,21 +72,12 @@ const script = "scripts/cluster"
 func invocation() string {
 	command := script
 	if os.Args[0] != script {
-		command = quote(os.Args[0]) + " local"
+		command = typed.ShellWord(os.Args[0]) + " local"
 	}
 	if dir := os.Getenv("HOLDFAST_DIR"); dir != "" {
-		return "HOLDFAST_DIR=" + quote(dir) + " " + command
+		return "HOLDFAST_DIR=" + typed.ShellWord(dir) + " " + command
 	}
 	return command
-}
-
-var plainWord = regexp.MustCompile(`^[\w./-]+$`)
-
-func quote(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
 var (
@@ -95,7 +87,10 @@ var (
 
 // explainSettings says where the processes get other settings than the environment suggests.
 func (c *cluster) explainSettings() {
-	for _, entry := range slices.DeleteFunc(inherited(anySetting), ownSetting.MatchString) {
+	for _, entry := range inherited(anySetting) {
+		if ownSetting.MatchString(entry) || tuning.MatchString(entry) {
+			continue
+		}
 		name, _, _ := strings.Cut(entry, "=")
 		fmt.Fprintf(os.Stderr, "holdfast: local ignores %s; its nodes take their settings from HOLDFAST_FLAGS\n", name)
 	}
@@ -106,7 +101,7 @@ func (c *cluster) explainSettings() {
 
 // suggest prints commands that work in this order. The console is that of a node which they leave running.
 func (c *cluster) suggest() {
-	local, drill, client := invocation(), quote(os.Args[0])+" drill", "redis-cli"
+	local, drill, client := invocation(), typed.ShellWord(os.Args[0])+" drill", "redis-cli"
 	if os.Args[0] == script {
 		drill = "make drill"
 	}

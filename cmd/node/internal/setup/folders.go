@@ -9,6 +9,7 @@ import (
 	"text/template"
 
 	"holdfast/cmd/node/internal/install"
+	"holdfast/cmd/node/internal/typed"
 )
 
 // The folders beside those of the nodes.
@@ -34,7 +35,7 @@ var templateFiles embed.FS
 
 var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"value":        settingValue,
-	"word":         shellWord,
+	"word":         typed.ShellWord,
 	"restartNode":  func() string { return install.RestartNode },
 	"restartAgent": func() string { return install.RestartAgent },
 }).ParseFS(templateFiles, "templates/*"))
@@ -128,7 +129,7 @@ type page struct {
 	Password string // of the default user
 }
 
-// plainWord needs quotes neither in a settings file nor in a shell.
+// plainWord needs no quotes in a settings file.
 var plainWord = regexp.MustCompile(`^[\w./+-][\w./:+-]*$`)
 
 // settingValue quotes a value for a settings file.

@@ -60,7 +60,7 @@ func (h host) Listen() string     { return hostPort(h.bind(), h.Port) }
 func (h host) ListenHTTP() string { return hostPort(h.bind(), httpPort) }
 
 // Remote is the host in the syntax of scp.
-func (h host) Remote() string { return shellWord(net.JoinHostPort(h.Name, "")) }
+func (h host) Remote() string { return typed.ShellWord(net.JoinHostPort(h.Name, "")) }
 
 // bind is empty, for all interfaces, because a host behind NAT lacks the address at which it is reached. Only nodes on loopback
 // addresses share a machine.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"holdfast/cmd/node/internal/typed"
 )
 
 // report is what a run has done to the folders. The template of that name derives the operator's steps from it.
@@ -97,12 +99,5 @@ func (d *deployment) Path(below string) string {
 	if !filepath.IsAbs(path) && (path[0] == '-' || strings.Contains(path, ":")) { // scp would take it for a flag or a host
 		path = "./" + path
 	}
-	return shellWord(path)
-}
-
-func shellWord(word string) string {
-	if plainWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	return typed.ShellWord(path)
 }

@@ -142,17 +142,10 @@ func (r *recoverCommand) confirmed(node *cluster.Remains) string {
 		{"secret-file", r.SecretFile}, {"peer-cert", r.PeerCert}, {"peer-key", r.PeerKey}, {"peer-ca", r.PeerCA}, {"peer-name", r.PeerName},
 	} {
 		if flag[1] != "" {
-			line += " --" + flag[0] + " " + shellWord(flag[1])
+			line += " --" + flag[0] + " " + typed.ShellWord(flag[1])
 		}
 	}
 	return line + " --confirm " + node.ClusterID
-}
-
-func shellWord(value string) string {
-	if !strings.ContainsAny(value, " \t\n\"'\\;&|<>()$`*?[#~") {
-		return value
-	}
-	return "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
 }
 
 func (r *recoverCommand) explain(node *cluster.Remains) {

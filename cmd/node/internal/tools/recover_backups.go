@@ -7,6 +7,7 @@ import (
 
 	"holdfast/cluster"
 	"holdfast/cmd/node/backups"
+	"holdfast/cmd/node/internal/typed"
 )
 
 // listTimeout keeps a store that hangs from delaying a recovery.
@@ -44,5 +45,5 @@ func (r *recoverCommand) compareBackups(node *cluster.Remains) string {
 and a restore reaches %v. To keep those writes, restore instead:
 start a new cluster with --restore-from %s. A recovered cluster keeps that backup, but lacks its writes.
 
-`, newest.Name, end, shellWord(r.BackupTo))
+`, newest.Name, end, typed.ShellWord(r.BackupTo))
 }

@@ -1,0 +1,134 @@
+package setup
+
+import (
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"filippo.io/age"
+
+	"holdfast/cmd/node/internal/cli"
+)
+
+func withBucket(t *testing.T) string {
+	c := Command{Out: t.TempDir(), Hosts: []string{"a:7000,b:7000,c:7000"}, BackupTo: "s3://bucket", Application: []string{"blog"}}
+	c.BackupS3Endpoint = "https://s3.example"
+	c.BackupS3KeysFile = fileWith(t, "export AWS_ACCESS_KEY_ID='id'\nOTHER=hush\nAWS_SECRET_ACCESS_KEY=hush\n")
+	mustRun(t, c)
+	return c.Out
+}
+
+func TestReportOfLaterRun(t *testing.T) {
+	keys := fileWith(t, "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=hush2\n")
+	for name, c := range map[string]struct {
+		command      Command
+		want, absent string // separated by |
+	}{
+		"nothing":     {Command{Hosts: []string{"c,b,a"}, Application: []string{"blog"}}, "up to date", "scp|->"},
+		"renewal":     {Command{Renew: true}, "node.crt|a/install.sh", "HOST|restart|ACL|Prometheus"},
+		"host":        {Command{Hosts: []string{"a,b,c,fd00::1"}}, "-> a:17000,b:17000,c:17000,[fd00::1]:16379|'[fd00::1]:'|Prometheus", "restart|listen"},
+		"port":        {Command{Hosts: []string{"a,b,c:7001"}}, "announce: c:7000 -> c:7001 (in c)|-t c 'sudo", "-t a 'sudo"},
+		"keys":        {Command{BackupAccess: cli.BackupAccess{BackupS3KeysFile: keys}}, "AWS_SECRET_ACCESS_KEY: (hidden)|restart", "holdfast.conf:|HOST"},
+		"role":        {Command{BackupAccess: cli.BackupAccess{BackupS3IAM: true}}, "iam: (none) -> yes|AWS_ACCESS_KEY_ID: (hidden) -> (none)", "endpoint"},
+		"AWS":         {Command{named: []string{"backup-s3-endpoint"}}, "endpoint: https://s3.example -> (none)", "backup-to"},
+		"directory":   {Command{BackupTo: "/mnt/b"}, "s3://bucket -> /mnt/b|https://s3.example -> (none)", "HOST"},
+		"application": {Command{Application: []string{"wiki"}}, "user wiki: (none) -> on ~wiki:*|ACL LOAD|wiki/install.sh", "blog|restart|#"},
+	} {
+		c.command.Out = withBucket(t)
+		said := mustRun(t, c.command)
+		for want := range strings.SplitSeq(c.want, "|") {
+			if !strings.Contains(said, want) {
+				t.Errorf("%s: want %q in\n%s", name, want, said)
+			}
+		}
+		for absent := range strings.SplitSeq(c.absent+"|hush|drill", "|") {
+			if strings.Contains(said, absent) {
+				t.Errorf("%s: want no %q in\n%s", name, absent, said)
+			}
+		}
+	}
+}
+
+func TestReportIsTrueOfEditedFiles(t *testing.T) {
+	out, other := withBucket(t), contents(t, withBucket(t))
+	for _, name := range []string{"a/holdfast.conf", "b/cluster.secret", "blog/ca.crt"} {
+		must(t, os.WriteFile(filepath.Join(out, name), []byte(other[name]), 0o600))
+	}
+	said := mustRun(t, Command{Out: out, BackupTo: "s3://next"})
+	for _, want := range []string{"s3://next (in b c)", "a and b would refuse each other", "blog/ca.crt would refuse"} {
+		if !strings.Contains(said, want) {
+			t.Errorf("want %q in\n%s", want, said)
+		}
+	}
+	if said := mustRun(t, Command{Out: out}); strings.Contains(said, "up to date") || !strings.Contains(said, "a/holdfast.conf.new") {
+		t.Errorf("the next run forgets the change that a lacks:\n%s", said)
+	}
+}
+
+func TestFirstBackupKey(t *testing.T) {
+	c := Command{Out: t.TempDir(), Hosts: three}
+	mustRun(t, c)
+	generated := contents(t, c.Out)["private/backup.key"]
+	own, err := age.GenerateX25519Identity()
+	must(t, err)
+	c.BackupTo, c.BackupKeyFile = "/mnt/b", fileWith(t, own.String())
+	mustRun(t, c)
+	if got := contents(t, c.Out)["a/backup.key"]; got != own.String()+"\n"+generated {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestInterruptedRun(t *testing.T) {
+	out := withBucket(t)
+	obstacle := filepath.Join(out, "c", installFile)
+	must(t, os.Remove(obstacle))
+	must(t, os.Mkdir(obstacle, 0o700))
+	if (&Command{Out: out, Renew: true, BackupTo: "s3://next"}).run(io.Discard, time.Now()) == nil {
+		t.Fatal("the run was not interrupted")
+	}
+	must(t, os.Remove(obstacle))
+	if said := mustRun(t, Command{Out: out, Renew: true}); strings.Contains(said, "edited") || !strings.Contains(said, "-t a 'sudo") {
+		t.Error(said)
+	}
+}
+
+// Whatever the vault has lost, the hosts keep their files, except that clients may get a further CA.
+func TestRebuild(t *testing.T) {
+	for _, lost := range []string{"", planFile, secretFile, caKeyFile, caCertFile, "node-a.key", "blog.password", "default.password", s3KeysFile} {
+		out := withBucket(t)
+		before := contents(t, out)
+		must(t, os.RemoveAll(filepath.Join(out, vaultFolder, lost)))
+		said := mustRun(t, Command{Out: out, Rebuild: true})
+		after := contents(t, out)
+		for name, content := range before {
+			if !strings.HasPrefix(name, vaultFolder) && !strings.HasSuffix(name, "agent.manifest") && !strings.HasSuffix(after[name], content) {
+				t.Errorf("without %q, %s has changed:\n%s", lost, name, said)
+			}
+		}
+		if said := mustRun(t, Command{Out: out, Rebuild: true}); !maps.Equal(after, contents(t, out)) {
+			t.Errorf("without %q, a second run has changed files:\n%s", lost, said)
+		}
+		mustRun(t, Command{Out: out, Renew: true})
+		wantTrusted(t, out, fileWith(t, after["blog/ca.crt"]), three, time.Now())
+	}
+}
+
+func TestWrongLaterFlags(t *testing.T) {
+	out := withBucket(t)
+	for name, want := range map[string]string{"../x": "lower-case", "a": "name of a host", "operator": "another folder", "default": "ACL user"} {
+		wantRefusal(t, Command{Out: out, Application: []string{name}}, want)
+	}
+	wantRefusal(t, Command{Out: out, Hosts: []string{"a,b,c,blog"}}, "name of a host")
+	wantRefusal(t, Command{Out: out, Rebuild: true, Renew: true}, "another run")
+	wantRefusal(t, Command{Out: t.TempDir(), Rebuild: true}, "want the hosts")
+	wantRefusal(t, Command{Out: out, RestoreFrom: "dump.rdb"}, "absolute path")
+
+	outdated := contents(t, out)["private/plan.json"]
+	mustRun(t, Command{Out: out, Renew: true})
+	must(t, os.WriteFile(filepath.Join(out, vaultFolder, planFile), []byte(outdated), 0o600))
+	wantRefusal(t, Command{Out: out}, "is older than")
+}
