@@ -135,16 +135,15 @@ func (r *Report) page() Page {
 		Tiles: []tile{
 			{"errors at " + r.served(), Thousands(f.Errors), f.Errors > 0},
 			{"acknowledged writes lost", Thousands(f.Lost), f.Lost > 0},
-			{"duplicated increments", Thousands(f.Duplicated), f.Duplicated > 0},
+			{"writes applied twice", Thousands(f.Duplicated), f.Duplicated > 0},
 			{"stale reads", Thousands(f.Stale), f.Stale > 0},
 		},
-		Settings: r.Settings, Details: f.Details, Goals: r.Goals, Remarks: r.Remarks, Observed: r.observed,
+		Settings: r.Settings, Details: r.details(), Goals: r.Goals, Remarks: r.Remarks, Observed: r.observed,
 		Notes: r.notes(),
 	}
 	equal := tile{"final states of the nodes", "equal", false}
 	if r.Differ != nil {
 		equal.Value, equal.Bad = "DIFFER", true
-		p.Details = append(p.Details, r.Differ.Error())
 	}
 	if r.Compared {
 		p.Tiles = append(p.Tiles, equal)
@@ -162,18 +161,18 @@ func (r *Report) page() Page {
 		c.timeAxis(0, time.Duration(len(r.moments))*Tick, 0)
 		p.Timeline = &c
 	}
-	for _, row := range r.rows() {
+	for _, row := range r.Rows() {
 		if f, ok := r.typical(row.Name); ok {
 			p.Closeups = append(p.Closeups, r.closeup(f, rates))
 		}
 	}
 	groups := []Group{{Title: "While a node breaks"}, {Title: "While it comes back"}}
-	for _, row := range r.rows() {
+	for _, row := range r.Rows() {
 		i := 0
 		if slices.Contains(returns, row.Name) {
 			i = 1
 		}
-		groups[i].Add(row)
+		groups[i].Add(Row{inWords(row.Name), row.Pauses})
 	}
 	for _, g := range groups {
 		if len(g.Rows) > 0 {
@@ -185,9 +184,9 @@ func (r *Report) page() Page {
 
 // notes explain the page.
 func (r *Report) notes() []string {
-	kinds := "kill is SIGKILL, pause is SIGSTOP, stop is SIGTERM; cut separates a node from the others: every packet is lost, without an error. failover is CLUSTER FAILOVER at a follower: the old leader keeps running, so the clients of all nodes are counted. pause-brief-leader ends as soon as the others serve again. kill-loaded-leader comes while clients do not rest between their commands. The leader is the node that all writes go through, a follower one of the other two. \"nothing\" is a second without any fault: what clients wait anyway. restart, resume and rejoin are the pauses while the broken node comes back."
+	kinds := "A node is killed with SIGKILL, frozen with SIGSTOP and shut down with SIGTERM. While it is cut off, every packet between it and the others is lost without an error. A leader that hands over keeps running, so the clients of all nodes are counted. A brief freeze ends as soon as the others serve again. A loaded leader has clients that do not rest between their commands. The leader is the node that all writes go through, a follower one of the other two. \"no fault\" shows what clients wait anyway. restart, resume and rejoin are the pauses while the broken node comes back."
 	if r.observed {
-		kinds = "failover is a change of the leader or of the server's process. outage is a node that stopped serving without one, and return is its coming back. stall is a long wait without a known cause. \"nothing\" is the longest wait apart from these."
+		kinds = "failover is a change of the leader or of the server's process. outage is a node that stopped serving without one, and return is its coming back. stall is a long wait without a known cause. \"no fault\" is the longest wait apart from these."
 	}
 	return []string{
 		"A pause is the longest that any client of " + r.served() + " waited for a reply after a fault. A command that was on its way counts from the fault on.",
@@ -217,7 +216,7 @@ const (
 func (r *Report) closeup(f fault, rates float64) chart {
 	from, to := int((f.at-closeupBefore)/Tick), int((f.at+closeupAfter)/Tick)
 	c := newChart(r.moments, from, to, []fault{f}, rates)
-	c.Title = f.kind
+	c.Title = inWords(f.kind)
 	c.Subtitle = fmt.Sprintf("pause %s ms", Millis(f.pause))
 	begin := time.Duration(max(0, from)) * Tick
 	c.timeAxis(begin, begin+time.Duration(c.Columns)*Tick, f.at)
@@ -246,5 +245,5 @@ func (c chart) Percent(x float64) string {
 // Label returns a short name of the fault.
 func (m mark) Label() string {
 	kind, _, _ := strings.Cut(m.Title, ",")
-	return strings.ReplaceAll(kind, "-", " ")
+	return kind
 }

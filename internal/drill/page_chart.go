@@ -87,7 +87,7 @@ func newChart(moments []Moment, from, to int, faults []fault, topRate float64) c
 		verb, _, _ := strings.Cut(f.kind, "-")
 		class := f.kind[strings.LastIndexByte(f.kind, '-')+1:]
 		c.Faults = append(c.Faults, mark{begin, end - begin, class, verb,
-			fmt.Sprintf("%s, %s, at %.1f s: pause %s ms", f.kind, f.victim, f.at.Seconds(), Millis(f.pause))})
+			fmt.Sprintf("%s, %s, at %.1f s: pause %s ms", inWords(f.kind), f.victim, f.at.Seconds(), Millis(f.pause))})
 	}
 	for i := range 3 {
 		rate := topRate * float64(2-i) / 2

@@ -73,11 +73,11 @@ func TestPage(t *testing.T) {
 			t.Errorf("%s: no dark colours or no title", name)
 		}
 	}
-	if text := write(t, sample().page()); !strings.Contains(text, "PASSED") || !strings.Contains(text, "2 faults in 10 s; 10,234 commands answered; the longest pause 600.0 ms (kill-leader)") {
+	if text := write(t, sample().page()); !strings.Contains(text, "PASSED") || !strings.Contains(text, "2 faults in 10 s; 10,234 commands answered; the longest pause was 600.0 ms (leader killed)") {
 		t.Error("the good report does not say so")
 	}
 	text := write(t, bad.page())
-	for _, want := range []string{"FAILED", "A promise was broken: 3 acknowledged writes lost, the states of the nodes differ", "GET &lt;count&gt; was 3", "--snapshot-bytes 1 &lt;b&gt;"} {
+	for _, want := range []string{"FAILED", "A guarantee was broken: 3 acknowledged writes lost, the states of the nodes differ", "GET &lt;count&gt; was 3", "--snapshot-bytes 1 &lt;b&gt;"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the bad report does not say %q", want)
 		}
@@ -135,7 +135,7 @@ func TestChart(t *testing.T) {
 		}
 	}
 	text := write(t, r.page())
-	for _, place := range []string{`<rect class="band kill leader" x="25.00" y="0" width="10.00"`, `<rect class="band cut follower" x="70.00" y="0" width="12.50"`, `style="left:25%">kill leader<`} {
+	for _, place := range []string{`<rect class="band kill leader" x="25.00" y="0" width="10.00"`, `<rect class="band cut follower" x="70.00" y="0" width="12.50"`, `style="left:25%">leader killed<`} {
 		if !strings.Contains(text, place) {
 			t.Errorf("the page has no %s", place)
 		}

@@ -16,6 +16,7 @@ type Report struct {
 	Findings   Findings
 	Compared   bool     // the states of the nodes were compared
 	Differ     error    // nil if all nodes have the same state
+	Missing    error    // why the cluster is not whole at the end
 	Unfinished error    // why the drill could not do all that it was asked to
 	Shortened  string   // why it ended early without an error; "": it did not
 	Served     string   // names what may never fail a client; "": surviving nodes
@@ -23,9 +24,9 @@ type Report struct {
 	Goals      []string
 	Remarks    []string // sentences that qualify the verdict
 	Settings   Settings
+	Returns    Pauses // how long nodes took until they were ready again
 
 	pauses   map[string]Pauses
-	returns  Pauses // how long nodes took until they were ready again
 	faults   []fault
 	moments  []Moment
 	lasted   time.Duration
@@ -52,8 +53,8 @@ type Row struct {
 	Pauses
 }
 
-// rows returns all rows that have pauses.
-func (r *Report) rows() (rows []Row) {
+// Rows returns all rows that have pauses.
+func (r *Report) Rows() (rows []Row) {
 	left := maps.Clone(r.pauses)
 	for _, name := range slices.Concat(r.Order, returns, slices.Sorted(maps.Keys(left))) {
 		if len(left[name]) > 0 {
@@ -66,21 +67,25 @@ func (r *Report) rows() (rows []Row) {
 
 func (r *Report) served() string { return cmp.Or(r.Served, "surviving nodes") }
 
-// Good reports whether the drill was finished and every promise was kept.
-func (r *Report) Good() bool { return !r.Findings.Bad() && r.Differ == nil && r.Unfinished == nil }
+// Good reports whether the drill was finished, every guarantee held, and the cluster is whole.
+func (r *Report) Good() bool { return len(r.Broken()) == 0 && r.Missing == nil && r.Unfinished == nil }
 
-// verdict returns the outcome in one sentence.
+// verdict returns the outcome, with a sentence for each reason of a failure.
 func (r *Report) verdict() string {
+	var reasons []string
 	if broken := r.Broken(); len(broken) > 0 {
-		return "A promise was broken: " + strings.Join(broken, ", ")
+		reasons = append(reasons, "A guarantee was broken: "+strings.Join(broken, ", "))
+	}
+	if r.Missing != nil {
+		reasons = append(reasons, "The cluster is not whole at the end: "+Printable(r.Missing.Error()))
 	}
 	if r.Unfinished != nil {
-		return "The drill could not finish"
+		reasons = append(reasons, "The drill could not finish")
 	}
-	return "Every promise was kept: no errors, and nothing lost, doubled or stale"
+	return cmp.Or(strings.Join(reasons, ". "), "No errors at "+r.served()+", no write lost or applied twice, and no stale read")
 }
 
-// Broken lists the promises that were broken.
+// Broken lists the guarantees that were broken.
 func (r *Report) Broken() (list []string) {
 	f := r.Findings
 	for _, count := range []struct {
@@ -88,7 +93,7 @@ func (r *Report) Broken() (list []string) {
 		what string
 	}{
 		{f.Errors, "errors at " + r.served()}, {f.Lost, "acknowledged writes lost"},
-		{f.Duplicated, "duplicated increments"}, {f.Stale, "stale reads"},
+		{f.Duplicated, "writes applied twice"}, {f.Stale, "stale reads"},
 	} {
 		if count.n > 0 {
 			list = append(list, fmt.Sprintf("%s %s", Thousands(count.n), count.what))
@@ -102,7 +107,7 @@ func (r *Report) Broken() (list []string) {
 
 // worst returns the fault with the longest pause.
 func (r *Report) worst() (name string, pause time.Duration) {
-	for _, row := range r.rows() {
+	for _, row := range r.Rows() {
 		if longest := row.Percentile(100); row.Name != Calm && longest > pause {
 			name, pause = row.Name, longest
 		}
@@ -118,7 +123,7 @@ func (r *Report) summary() string {
 	}
 	text := fmt.Sprintf("%s in %s; %s commands answered", faults, Length(r.lasted), Thousands(r.Findings.Writes+r.Findings.Reads))
 	if name, pause := r.worst(); name != "" {
-		text += fmt.Sprintf("; the longest pause %s ms (%s)", Millis(pause), name)
+		text += fmt.Sprintf("; the longest pause was %s ms (%s)", Millis(pause), inWords(name))
 	}
 	if r.Shortened != "" {
 		text += "; " + r.Shortened
@@ -140,34 +145,7 @@ func (r *Report) Publish(w io.Writer, file string) error {
 }
 
 func (r *Report) print(w io.Writer) {
-	fmt.Fprintf(w, "\npause: the longest that any client of %s waited for a reply, in ms\n\n", r.served())
-	printRows(w, "fault", r.rows())
-	for i, line := range r.Goals {
-		if i == 0 {
-			fmt.Fprintln(w)
-		}
-		fmt.Fprintln(w, line)
-	}
-
-	if len(r.returns) > 0 {
-		fmt.Fprintf(w, "\na node that came back was ready after %.1f s (median), at most %.1f s, in %d returns\n",
-			r.returns.Percentile(50).Seconds(), r.returns.Percentile(100).Seconds(), len(r.returns))
-	}
-	f := r.Findings
-	fmt.Fprintf(w, "\n%d writes and %d reads answered in %.0f s, %.0f a second; at nodes that were down %d errors and %d writes without an answer\n\n",
-		f.Writes, f.Reads, r.lasted.Seconds(), float64(f.Writes+f.Reads)/r.lasted.Seconds(), f.Excused, f.Unknown)
-	const line = "%-32s %v\n"
-	fmt.Fprintf(w, line, "errors at "+r.served(), f.Errors)
-	fmt.Fprintf(w, line, "lost writes", f.Lost)
-	fmt.Fprintf(w, line, "duplicated increments", f.Duplicated)
-	fmt.Fprintf(w, line, "stale reads", f.Stale)
-	switch {
-	case r.Differ != nil:
-		fmt.Fprintf(w, line, "final state equal on all nodes", "NO: "+r.Differ.Error())
-	case r.Compared:
-		fmt.Fprintf(w, line, "final state equal on all nodes", "yes")
-	}
-	for _, detail := range f.Details {
+	for _, detail := range r.details() {
 		fmt.Fprintln(w, detail)
 	}
 	grade := "PASS"
@@ -180,20 +158,27 @@ func (r *Report) print(w io.Writer) {
 	}
 }
 
-// printRows prints a table of pauses, with a drawing of their distribution.
-func printRows(w io.Writer, title string, rows []Row) {
-	fmt.Fprintf(w, "%-18s %5s %8s %8s %8s %8s %8s   %s\n", title, "n", "min", "p50", "p90", "p99", "max", "  1ms   10ms  100ms 1s    10s")
-	for _, row := range rows {
-		fmt.Fprintf(w, "%-18s %5d", row.Name, len(row.Pauses))
-		for _, percent := range []int{0, 50, 90, 99, 100} {
-			fmt.Fprintf(w, " %8s", Millis(row.Percentile(percent)))
-		}
-		fmt.Fprint(w, "   ")
-		for _, bar := range row.Bars() { // twice as wide, to leave room for the scale above
-			fmt.Fprintf(w, "%c%c", bar, bar)
-		}
-		fmt.Fprintln(w)
+// details returns the first of what went wrong.
+func (r *Report) details() []string {
+	if r.Differ != nil {
+		return append(slices.Clone(r.Findings.Details), r.Differ.Error())
 	}
+	return r.Findings.Details
+}
+
+// inWords describes a kind of fault, whose name is made for a command line.
+func inWords(kind string) string {
+	verb, role, _ := strings.Cut(kind, "-")
+	done := map[string]string{"kill": "killed", "pause": "frozen", "cut": "cut off", "stop": "shut down", "failover": "handed over"}[verb]
+	switch {
+	case kind == Calm:
+		return "no fault"
+	case role == "brief-leader":
+		return "leader briefly " + done
+	case role == "" || done == "":
+		return kind
+	}
+	return role + " " + done
 }
 
 // Length writes a duration for people.

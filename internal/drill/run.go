@@ -30,10 +30,10 @@ const (
 
 var returns = []string{Restart, Resume, Rejoin, returned}
 
-// Run is a load and the record of its faults. It prints each pause once it is known. Only Say is safe for concurrent use.
+// Run is a load and the record of its faults. It prints a line for each fault. Only Say and Serving are safe for concurrent use.
 type Run struct {
 	Load  *Load
-	Label string // precedes each pause that is printed
+	Label string // precedes the line of each fault that the caller makes
 
 	out    *log.Logger
 	report Report
@@ -60,23 +60,27 @@ func (r *Run) Say(format string, args ...any) {
 	r.out.Printf("%6.1fs  %s", r.elapsed().Seconds(), Printable(fmt.Sprintf(format, args...)))
 }
 
-// note keeps a pause and prints it.
-func (r *Run) note(row, victim string, pause time.Duration) {
+func (r *Run) keepPause(row string, pause time.Duration) {
 	r.report.pauses[row] = append(r.report.pauses[row], pause)
-	r.Say("%s%-18s %-2s  %8s ms", r.Label, row, victim, Millis(pause))
+}
+
+// keepFault keeps a fault that has been made, and prints its line.
+func (r *Run) keepFault(f fault, more string) {
+	r.report.faults = append(r.report.faults, f)
+	r.keepPause(f.kind, f.pause)
+	r.Say("%s%-27s clients paused for %5s ms%s", r.Label, inWords(f.kind)+" ("+f.victim+"):", Millis(f.pause), more)
 }
 
 // Record notes a fault that the caller has measured, and that ends now.
 func (r *Run) Record(kind, victim string, began time.Time, pause time.Duration) {
-	r.report.faults = append(r.report.faults, fault{kind, victim, began.Sub(r.Load.timeline.Began), r.elapsed(), pause})
-	r.note(kind, victim, pause)
+	r.keepFault(fault{kind, victim, began.Sub(r.Load.timeline.Began), r.elapsed(), pause}, "")
 }
 
 // Rest measures a time without a fault.
 func (r *Run) Rest() error {
 	pause, err := r.Load.Measure(Watch, func() error { return nil })
 	if err == nil {
-		r.note(Calm, "", pause)
+		r.keepPause(Calm, pause)
 	}
 	return err
 }
@@ -113,7 +117,7 @@ func (r *Run) Inflict(s Step) error {
 	}
 	defer asked.Close()
 	r.Load.Down(s.Addr)
-	began := time.Now()
+	began := r.elapsed()
 	pause, err := r.Load.Measure(broken, func() error {
 		if err := s.Break(); err != nil || ask == 0 {
 			return err
@@ -126,10 +130,14 @@ func (r *Run) Inflict(s Step) error {
 	if err != nil {
 		return err
 	}
-	r.Record(s.Kind, s.Victim, began, pause)
-	if err := r.mend(s, mended); err != nil {
+	made := fault{s.Kind, s.Victim, began, r.elapsed(), pause}
+	atReturn, err := r.mend(s, mended)
+	if err != nil {
+		r.keepFault(made, ", and it has not returned")
 		return err
 	}
+	r.keepFault(made, ", and for "+Millis(atReturn)+" ms at its return")
+	r.keepPause(s.Return, atReturn)
 	defer r.Load.Up(s.Addr)
 	return asked.Answers()
 }
@@ -142,26 +150,21 @@ func (r *Run) inflictPlanned(s Step) (err error) {
 		return err
 	})
 	if err == nil {
-		r.report.faults = append(r.report.faults, made)
-		r.note(s.Kind, s.Victim, made.pause)
+		r.keepFault(made, "")
 	}
 	return err
 }
 
-func (r *Run) mend(s Step, watch time.Duration) error {
-	pause, err := r.Load.Measure(watch, func() error {
+func (r *Run) mend(s Step, watch time.Duration) (pause time.Duration, err error) {
+	return r.Load.Measure(watch, func() error {
 		began := time.Now()
 		if err := s.Mend(); err != nil {
 			return err
 		}
 		err := s.AwaitReady()
-		r.report.returns = append(r.report.returns, time.Since(began))
+		r.report.Returns = append(r.report.Returns, time.Since(began))
 		return err
 	})
-	if err == nil {
-		r.note(s.Return, s.Victim, pause)
-	}
-	return err
 }
 
 // Serving returns the address that has last answered a client.

@@ -48,7 +48,7 @@ type delay struct{ end, length time.Duration }
 
 type incident struct {
 	kinds   []string
-	subject string // the first news of it
+	news    []string
 	longest delay
 	quiet   int // in ticks
 }
@@ -83,11 +83,13 @@ func (r *Run) Observe(ctx context.Context, failovers <-chan string) {
 }
 
 func (o *observer) tell(kind, news string) {
-	o.Say("%s", news)
 	if o.incident == nil {
-		o.incident = &incident{subject: news}
+		o.incident = new(incident)
 	}
 	o.incident.kinds = append(o.incident.kinds, kind)
+	if news != "" {
+		o.incident.news = append(o.incident.news, news)
+	}
 	o.incident.quiet = 0
 }
 
@@ -99,7 +101,7 @@ func (o *observer) tick() {
 	}
 	if findings := o.Load.Findings(); findings.Bad() && !o.isBad {
 		o.isBad = true
-		o.Say("a promise is broken: %s", strings.Join((&Report{Findings: findings, Served: "clients"}).Broken(), ", "))
+		o.Say("a guarantee is broken: %s", strings.Join((&Report{Findings: findings, Served: "clients"}).Broken(), ", "))
 	}
 	o.assignWaits(lateTicks)
 	if o.incident != nil && isServed {
@@ -120,7 +122,7 @@ func (o *observer) collectWaits() {
 	}
 	o.recent = append(o.recent, longest)
 	if longest.length >= longWait && o.incident == nil {
-		o.tell(stalled, "clients have had to wait")
+		o.tell(stalled, "")
 	}
 }
 
@@ -159,12 +161,12 @@ func (o *observer) follow(p *post) {
 	switch {
 	case !p.wasDown && p.isDown():
 		p.wasDown = true
-		o.tell(wentDown, p.addr+" is down")
+		o.tell(wentDown, p.addr+" went down")
 	case p.wasDown && p.hasRecovered():
 		o.collectWaits() // drops the waits for its return
 		p.wasDown = false
 		p.set(false)
-		o.tell(returned, p.addr+" serves again")
+		o.tell(returned, p.addr+" is back")
 	}
 }
 
@@ -173,10 +175,12 @@ func (o *observer) closeIncident() {
 	o.incident = nil
 	kind := precedence[slices.IndexFunc(precedence, func(kind string) bool { return slices.Contains(in.kinds, kind) })]
 	wait := in.longest
+	story := cmp.Or(strings.Join(in.news, ", then "), "a stall without a known cause")
 	if kind != returned {
-		o.report.faults = append(o.report.faults, fault{kind, in.subject, wait.end - wait.length, wait.end, wait.length})
+		o.report.faults = append(o.report.faults, fault{kind, story, wait.end - wait.length, wait.end, wait.length})
 	}
-	o.note(kind, "", wait.length)
+	o.keepPause(kind, wait.length)
+	o.Say("%s: clients paused for %s ms", story, Millis(wait.length))
 }
 
 // finish gives a node that has just fallen silent the time to count as down. Waits that never end count until the clients stop.

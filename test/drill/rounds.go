@@ -80,6 +80,7 @@ func (o *options) drill(ctx context.Context, dir string, chosen []kind) (good bo
 	if o.agents {
 		r.Served = "the agents"
 	}
+	printStatistics(r)
 	return r.Good(), errors.Join(r.Unfinished, r.Publish(os.Stdout, o.report))
 }
 

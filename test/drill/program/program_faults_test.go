@@ -44,13 +44,13 @@ func TestProgramOwnCluster(t *testing.T) {
 	p := launch(t, []string{
 		"HOLDFAST_NODES=" + redisServer(t).Addr, "HOLDFAST_CONFIG=/nonexistent", "HOLDFAST_REQUIREPASS=secret", "HOLDFAST_TLS=nonsense",
 	}, "--report", page)
-	p.ends(0, "three nodes of its own", "PASS", `failover-leader +1 `)
+	p.ends(0, "three nodes of its own", "PASS", "leader handed over", "All members")
 	if took := time.Since(began); took > time.Minute {
 		need.TooSlow(t, "the verdict took %v", took)
 	}
-	for _, verb := range []string{"kill", "pause", "cut", "stop"} {
-		p.says(verb + `-leader +n\d +[\d.]+ ms`)
-		p.says(verb + `-follower +n\d +[\d.]+ ms`)
+	for _, verb := range []string{"killed", "frozen", "cut off", "shut down"} {
+		p.says("leader " + verb + ` \(n\d\): +clients paused for +[\d.]+ ms`)
+		p.says("follower " + verb)
 	}
 	if text, err := os.ReadFile(page); !strings.Contains(string(text), `class="band cut leader"`) {
 		t.Errorf("the report: %v:\n%s", err, text)
@@ -61,7 +61,7 @@ func TestProgramOwnCluster(t *testing.T) {
 func TestProgramCleansUpWhenInterrupted(t *testing.T) {
 	drills := []program{launch(t, []string{withoutCuts}), launch(t, []string{withoutCuts})}
 	for _, p := range drills {
-		p.says("kill-leader")
+		p.says("leader killed")
 		p.interrupt().ends(0, "no node is cut off", "; interrupted")
 		p.leftNothing()
 	}
@@ -115,18 +115,18 @@ func TestProgramBreaksAndMends(t *testing.T) {
 	ask(t, c.Nodes[0], "POLICY SET holdfast: USER @json.id LIFETIME 2s TOUCH 50%")
 	env, args := freezing(c)
 	args = append(args, nodesOf(c))
-	launch(t, env, args...).ends(0, "is down", `pause at the failover +\d`, "serves again", "PASS")
+	launch(t, env, args...).ends(0, "went down", failoverLine, "is back", "PASS")
 	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP} {
 		p := launch(t, env, args...)
-		p.says("is down")
+		p.says("went down")
 		must(t, p.Signal(signal))
-		p.ends(0, "mending n")
+		p.ends(0, "All members")
 		must(t, c.WaitReady(wait.Patience))
 	}
 	for _, test := range []struct{ breaks, mends, want string }{
-		{"true", "true", "has not made another node the leader"},
-		{"echo sorry; false", "true", `(?s)mending.*--break: exit status 1\nsorry`},
-		{"true", "false", "may still be broken"},
+		{"true", "true", "--break has had no effect on n"},
+		{"echo sorry; false", "true", `--break: exit status 1\nsorry`},
+		{"false", "false", "may still be broken"},
 	} {
 		launch(t, nil, nodesOf(c), "--for", "1s", "--break", test.breaks, "--mend", test.mends).ends(1, test.want)
 	}
@@ -138,7 +138,7 @@ func TestProgramAsksMayStop(t *testing.T) {
 	must(t, c.Nodes[2].Kill())
 	p := launch(t, env, append(args, "--nodes", c.Nodes[0].Addr+","+c.Nodes[1].Addr)...)
 	p.ends(1, "has broken nothing: n. must not stop")
-	if strings.Contains(p.Log(), "breaking") {
+	if strings.Contains(p.Log(), "became the leader") {
 		t.Error(p.Log())
 	}
 }
@@ -152,7 +152,7 @@ func TestProgramHandsOverWithTLS(t *testing.T) {
 	c := suite.Start(t, "--requirepass", "secret", "--tls-cert", cert, "--tls-key", key)
 	args := []string{nodesOf(c), "--tls", "--tls-ca", ca.File, "--for", "1s", "--handover"}
 	launch(t, nil, args...).ends(1, "NOAUTH.*HOLDFAST_PASSWORD")
-	launch(t, []string{"HOLDFAST_PASSWORD=secret"}, args...).ends(0, `pause at the failover +\d`, "PASS")
+	launch(t, []string{"HOLDFAST_PASSWORD=secret"}, args...).ends(0, failoverLine, "PASS")
 }
 
 func TestProgramNamesEviction(t *testing.T) {
@@ -160,7 +160,7 @@ func TestProgramNamesEviction(t *testing.T) {
 	p := launch(t, nil, "--nodes", redis.Addr, "--for", "1h")
 	p.hasWritten(redis)
 	ask(t, redis, "CONFIG SET maxmemory 1")
-	p.says("a promise is broken")
+	p.says("a guarantee is broken")
 	ask(t, redis, "CONFIG SET maxmemory 0")
 	p.interrupt().ends(1, "has evicted keys")
 }

@@ -18,6 +18,8 @@ import (
 
 func TestMain(m *testing.M) { suite.Main(m) }
 
+const failoverLine = `n\d became the leader.*: clients paused for \d`
+
 // program is a running "holdfast drill".
 type program struct {
 	*harness.Node
@@ -104,8 +106,8 @@ func TestProgramFindsLossAtRedis(t *testing.T) {
 	p := launch(t, nil, "--nodes", redis.Addr, "--for", "1h", "--report", page)
 	p.hasWritten(redis)
 	must(t, errors.Join(redis.Kill(), redis.Start()))
-	p.says("another process serves")
-	p.interrupt().ends(1, `lost writes +[1-9]`, `FAIL.*acknowledged writes lost`)
+	p.says("another process took over")
+	p.interrupt().ends(1, `FAIL.*acknowledged writes lost`)
 	if text, err := os.ReadFile(page); !strings.Contains(string(text), "FAILED") {
 		t.Errorf("the report: %v:\n%s", err, text)
 	}
@@ -128,7 +130,7 @@ func TestProgramBesideOtherUsers(t *testing.T) {
 			t.Errorf("%s has a TTL of %d s, want one that outlasts the drill", key, ttl)
 		}
 	}
-	confined.interrupt().ends(0, "PASS", "cannot tell whether there was a failover")
+	confined.interrupt().ends(0, "PASS", "cannot tell whether there was a failover", "cannot tell whether other members are up")
 	other.interrupt().ends(0, "PASS", "saw no failover")
 	if keys := fmt.Sprint(ask(t, redis, "KEYS *")); keys != "[app:theirs]" {
 		t.Errorf("the keys afterwards: %s", keys)
@@ -151,8 +153,10 @@ func TestProgramThroughAgent(t *testing.T) {
 	leader, err := c.Leader()
 	must(t, err)
 	must(t, leader.Kill())
-	p.says(`pause at the failover +\d`)
-	p.interrupt().ends(0, `errors at the agent +0`, "PASS")
+	p.says(failoverLine)
+	must(t, leader.Start())
+	must(t, c.WaitReady(wait.Patience))
+	p.interrupt().ends(0, "PASS. No errors at the agent", "All members")
 }
 
 func TestProgramRefuses(t *testing.T) {

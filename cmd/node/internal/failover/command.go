@@ -2,6 +2,7 @@
 //
 //	own*       the drill of a cluster that it starts itself
 //	deployed*  the drill of a store that has other users
+//	whole.go   the check that no member is left down
 package failover
 
 import (
@@ -28,7 +29,7 @@ type Command struct {
 	Prefix   string        `env:"-" default:"holdfast:drill:" help:"Begin the drill's keys with this, for a user who may use only some keys."`
 	Handover bool          `env:"-" help:"Transfer leadership of the deployed cluster, about every 20 s."`
 	Break    string        `env:"-" help:"Break the deployed leader with this shell command, about every 30 s. The variables DRILL_NODE and DRILL_HOST have its id and host."`
-	Mend     string        `env:"-" help:"Undo --break with this shell command, 5 s later or when the drill is interrupted."`
+	Mend     string        `env:"-" help:"Undo --break with this shell command, 5 s after its effect or when the drill is interrupted."`
 	Report   string        `env:"-" help:"Draw the run in this HTML file." placeholder:"FILE"`
 
 	isDeployed bool
@@ -49,8 +50,8 @@ unless you give --handover or --break, and then asks may-stop before each fault.
     holdfast drill --nodes a,b,c --break 'ssh $DRILL_HOST systemctl stop holdfast' \
         --mend 'ssh $DRILL_HOST systemctl start holdfast'
 
-The exit status is 1 if a write was lost or doubled, a read was stale, or a client of an agent or a
-surviving node got an error, and also if the drill could not finish.`
+The exit status is 1 if a write was lost or applied twice, a read was stale, a client of an agent or a
+surviving node got an error, a member is down at the end, or the drill could not finish.`
 }
 
 // isGiven reports whether the command line has a flag that matches.
@@ -112,7 +113,7 @@ func (c *Command) Run(parsed *kong.Context) error {
 	report.Settings.Add("Drill", "%s on %s/%s with %d processors", parsed.Model.Vars()["version"], runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
 	err = errors.Join(report.Unfinished, report.Publish(os.Stdout, c.Report))
 	if err == nil && !report.Good() {
-		return errors.New("the drill has found a broken promise")
+		return errors.New("the drill has failed")
 	}
 	return err
 }

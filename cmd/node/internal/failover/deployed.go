@@ -39,7 +39,10 @@ func (c *Command) drillDeployed() (*drill.Report, error) {
 	}
 	fmt.Printf("drill: %d clients at each of %s for %v, with keys under %s\n", deployedClients, strings.Join(s.addrs(), ", "), c.For, prefix)
 	if faults == nil {
-		fmt.Println("drill: it breaks nothing, so break the leader yourself; Ctrl-C ends the drill early")
+		fmt.Println("drill: it breaks nothing, so break the leader yourself and bring it back; Ctrl-C ends the drill early")
+	}
+	if err := s.checkWhole(s.servers[0].addr); err != nil {
+		fmt.Println("drill: the cluster is not whole yet, which it must be at the end:", drill.Printable(err.Error()))
 	}
 	report := c.observe(s, faults, prefix)
 	report.Served = s.served()
@@ -55,9 +58,8 @@ func (c *Command) observe(s *store, faults *breaker, prefix string) *drill.Repor
 	watching, endWatch := context.WithCancel(context.Background())
 	failovers := s.watchLeader(watching)
 	run := drill.Begin(os.Stdout, s.addrs(), drill.Options{
-		Clients: deployedClients, Interval: rest, Prefix: prefix, TTL: c.For + ttlMargin, Dial: s.dialer.Dial, Mortal: s.nodes,
+		Clients: deployedClients, Interval: rest, Prefix: prefix, TTL: c.For + ttlMargin, Dial: s.dial, Mortal: s.nodes,
 	})
-	run.Label = "pause at the "
 	shortened := announceInterrupt(ctx, run)
 	var observer sync.WaitGroup
 	observer.Go(func() { run.Observe(watching, failovers) })
@@ -70,12 +72,14 @@ func (c *Command) observe(s *store, faults *breaker, prefix string) *drill.Repor
 	if err == nil {
 		ctxtime.Sleep(ctx, time.Until(end))
 	}
+	missing := s.awaitWhole(ctx, run, gracePeriod)
 	why := shortened()
 	stop() // nothing is left to mend, so another interrupt may end the process
 	endWatch()
 	observer.Wait()
 
 	report := run.Finish(run.Serving())
+	report.Missing = missing
 	if report.Unfinished == nil {
 		run.Load.Clear(run.Serving()) // they expire otherwise
 	}
@@ -86,6 +90,9 @@ func (c *Command) observe(s *store, faults *breaker, prefix string) *drill.Repor
 // qualify adds what the counts alone would hide.
 func (c *Command) qualify(r *drill.Report, s *store) {
 	remark := func(text string) { r.Remarks = append(r.Remarks, text) }
+	if r.Missing == nil && r.Unfinished == nil {
+		remark(wholeRemarks[s.kind])
+	}
 	switch {
 	case s.kind == unknownKind:
 		remark("The drill cannot tell whether there was a failover, nor an agent from a node, because INFO is not available to its user.")

@@ -16,7 +16,9 @@ import (
 
 const (
 	warmUp         = 2 * time.Second  // so that there are writes to lose
-	brokenFor      = 5 * time.Second  // after --break has returned
+	brokenFor      = 5 * time.Second  // after --break has taken effect
+	effectTimeout  = 30 * time.Second // for that effect, after the command has returned
+	silentAfter    = 2 * time.Second  // without a reply, a server counts as broken
 	faultsApart    = 20 * time.Second // from a node's return to the next fault
 	askAgainAfter  = 2 * time.Second  // a refusal of may-stop
 	commandTimeout = 5 * time.Minute  // also for a mended node's return, since its host may have to boot
@@ -26,12 +28,12 @@ const (
 type breaker struct {
 	breaks, mends string          // shell commands; "": hand leadership over
 	operator      *tools.Operator // nil for Redis, which has no may-stop
-	first         server
+	store         *store
 }
 
 // newBreaker returns nil if no fault is wanted.
 func (c *Command) newBreaker(s *store, cluster cli.Cluster) (*breaker, error) {
-	b := &breaker{breaks: c.Break, mends: c.Mend, first: s.servers[0]}
+	b := &breaker{breaks: c.Break, mends: c.Mend, store: s}
 	switch {
 	case c.Break == "" && !c.Handover:
 		return nil, nil
@@ -52,12 +54,12 @@ func (c *Command) newBreaker(s *store, cluster cli.Cluster) (*breaker, error) {
 	return b, nil
 }
 
-// repeat makes faults until the end, or until ctx ends. It fails if may-stop has allowed none.
+// repeat makes faults until the end, or until ctx ends. It fails if the cluster was never fit for one.
 func (b *breaker) repeat(ctx context.Context, run *drill.Run, end time.Time) error {
 	var refusal error
 	made := 0
 	for wait := warmUp; ctxtime.Sleep(ctx, wait); {
-		victim, err := b.choose(ctx)
+		victim, err := b.choose(ctx, run)
 		switch {
 		case ctx.Err() != nil, run.Load.Findings().Bad(): // a store that is failing its users gets no further fault
 			return nil
@@ -83,43 +85,35 @@ func (b *breaker) repeat(ctx context.Context, run *drill.Run, end time.Time) err
 	return nil
 }
 
-// choose returns the leader, if it may stop.
-func (b *breaker) choose(ctx context.Context) (tools.Member, error) {
+// choose returns the leader, if it may stop and the cluster is whole.
+func (b *breaker) choose(ctx context.Context, run *drill.Run) (tools.Member, error) {
 	if b.operator == nil {
-		return tools.Member{ID: b.first.addr, Address: b.first.addr}, nil
+		addr := b.store.servers[0].addr
+		return tools.Member{ID: addr, Address: addr}, nil
 	}
-	leader, err := b.find(ctx, func(m tools.Member) bool { return m.Leader }, "no node leads")
-	if err == nil {
-		_, err = b.operator.MayStop(ctx, leader.ID)
-	}
-	return leader, err
-}
-
-func (b *breaker) find(ctx context.Context, matches func(tools.Member) bool, otherwise string) (tools.Member, error) {
 	members, err := b.operator.Members(ctx)
-	i := slices.IndexFunc(members, matches)
+	i := slices.IndexFunc(members, func(m tools.Member) bool { return m.Leader })
 	if i < 0 {
-		return tools.Member{}, cmp.Or(err, errors.New(otherwise))
+		return tools.Member{}, cmp.Or(err, errors.New("no node leads"))
 	}
-	return members[i], nil
+	missing := b.store.checkWhole(run.Serving()) // first, because it may take long, and the answer of may-stop ages
+	_, err = b.operator.MayStop(ctx, members[i].ID)
+	return members[i], cmp.Or(err, missing)
 }
 
 func (b *breaker) inflict(ctx context.Context, run *drill.Run, victim tools.Member) error {
 	defer ctxtime.Sleep(ctx, warmUp) // so that the last fault is seen to its end
 	if b.breaks == "" {
-		run.Say("asking %s to hand over", victim.ID)
 		_, err := b.operator.Handover(context.WithoutCancel(ctx), "")
 		return err
 	}
-	run.Say("breaking %s", victim.ID)
-	failed := shell("--break", b.breaks, victim)
+	failed := b.breakNode(ctx, run, victim)
 	if failed == nil {
 		ctxtime.Sleep(ctx, brokenFor)
 	}
-	run.Say("mending %s", victim.ID) // also after a failure, which may have done half its work
-	err := shell("--mend", b.mends, victim)
+	err := shell("--mend", b.mends, victim) // also after a failure, which may have done half its work
 	if err == nil {
-		err = b.awaitReturn(ctx, victim)
+		err = b.store.awaitWhole(ctx, run, commandTimeout)
 	}
 	if err != nil {
 		err = fmt.Errorf("%s may still be broken: %w", drill.Printable(victim.ID), err)
@@ -127,27 +121,25 @@ func (b *breaker) inflict(ctx context.Context, run *drill.Run, victim tools.Memb
 	return errors.Join(failed, err)
 }
 
-// awaitReturn checks that --mend has worked. After an interrupt it waits only for replyTimeout.
-func (b *breaker) awaitReturn(interrupt context.Context, victim tools.Member) error {
-	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
-	defer cancel()
-	defer context.AfterFunc(interrupt, func() { time.AfterFunc(replyTimeout, cancel) })()
-	for {
-		err := b.checkReturn(ctx, victim)
-		if err == nil || !ctxtime.Sleep(ctx, drill.Settle) {
-			return err
-		}
+// breakNode runs --break and waits for its effect, because a --mend that overtakes a request to power off leaves the node down.
+func (b *breaker) breakNode(ctx context.Context, run *drill.Run, victim tools.Member) error {
+	witness, section := b.store.at(run.Serving()), "raft"
+	if b.store.kind == redisKind {
+		witness, section = b.store.servers[0], "server"
 	}
-}
-
-func (b *breaker) checkReturn(ctx context.Context, victim tools.Member) error {
-	const absent = "it has not come back"
-	if b.operator != nil {
-		_, err := b.find(ctx, func(m tools.Member) bool { return m.ID == victim.ID && m.Up }, absent)
+	leadership := func() [3]string { // it also changes if the witness falls silent
+		info := witness.info(section)
+		return [3]string{info["raft_leader_id"], info["raft_term"], info["run_id"]}
+	}
+	before := leadership()
+	if err := shell("--break", b.breaks, victim); err != nil {
 		return err
 	}
-	if b.first.info("persistence")["loading"] != "0" {
-		return errors.New(absent)
-	}
-	return nil
+	witness.dialer.Timeout = silentAfter
+	return await(ctx, run, effectTimeout, func() error {
+		if leadership() == before {
+			return fmt.Errorf("--break has had no effect on %s so far, and may still take it down", drill.Printable(victim.ID))
+		}
+		return nil
+	})
 }

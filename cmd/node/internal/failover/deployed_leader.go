@@ -27,11 +27,11 @@ func (l *leadership) update(addr string, info map[string]string) (news string) {
 	term, _ := strconv.Atoi(info["raft_term"])
 	if leader := info["raft_leader_id"]; leader != "" && term > l.term {
 		l.term = term
-		return fmt.Sprintf("%s leads in term %d", leader, term)
+		return leader + " became the leader"
 	}
 	if id := info["run_id"]; id != "" && id != l.runIDs[addr] {
 		l.runIDs[addr] = id
-		return "another process serves at " + addr
+		return "another process took over at " + addr
 	}
 	return ""
 }
@@ -44,8 +44,9 @@ func (s *store) watchLeader(ctx context.Context) <-chan string {
 	}
 	known := &leadership{runIDs: map[string]string{}}
 	for _, at := range s.servers {
-		if news := known.update(at.addr, at.info(section)); news != "" && s.kind == holdfastKind {
-			fmt.Println("drill:", drill.Printable(news))
+		info := at.info(section)
+		if known.update(at.addr, info) != "" && s.kind == holdfastKind {
+			fmt.Println("drill: the leader is", drill.Printable(info["raft_leader_id"]))
 		}
 	}
 	failovers := make(chan string)

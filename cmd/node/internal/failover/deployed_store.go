@@ -16,12 +16,12 @@ import (
 	"holdfast/internal/drill"
 )
 
-// store is what the addresses of a deployed drill lead to.
+// store is what the addresses of a drill lead to.
 type store struct {
-	dialer  drill.Dialer
 	servers []server
 	nodes   []string // the addresses that are no agents
 	kind    storeKind
+	probe   string         // a key that the drill may use
 	evicted map[string]int // keys at the beginning, by address
 }
 
@@ -33,20 +33,17 @@ const (
 	holdfastKind
 )
 
-// openStore refuses what would later pass for a broken promise: a missing permission, a replica, separate stores or a session limit.
+// openStore refuses what would later pass for a broken guarantee: a missing permission, a replica, separate stores or a session limit.
 func openStore(cluster cli.Cluster, prefix string) (*store, error) {
-	s := &store{
-		dialer:  drill.Dialer{User: cluster.User, Password: cluster.Password, TLS: cluster.TLS, Timeout: replyTimeout},
-		evicted: map[string]int{},
-	}
-	probe := prefix + "probe"
+	s := &store{probe: prefix + "probe", evicted: map[string]int{}}
+	dialer := drill.Dialer{User: cluster.User, Password: cluster.Password, TLS: cluster.TLS, Timeout: replyTimeout}
 	for _, addr := range slices.Compact(slices.Sorted(slices.Values(cluster.Nodes))) {
-		at := server{addr, s.dialer}
-		count, err := at.tryCommands(probe)
+		at := server{addr: addr, dialer: dialer}
+		count, err := at.tryCommands(s.probe)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w%s", addr, err, advice(err, cluster))
 		}
-		defer at.do("DEL", probe)
+		defer at.do("DEL", s.probe)
 		s.add(at)
 		if count != int64(len(s.servers)) {
 			return nil, fmt.Errorf("%s lacks a key that was written at %s: the addresses must belong to one cluster", addr, s.servers[0].addr)
@@ -55,15 +52,16 @@ func openStore(cluster cli.Cluster, prefix string) (*store, error) {
 	if s.kind == redisKind {
 		return s, nil
 	}
-	return s, s.servers[0].checkPolicies(probe)
+	return s, s.servers[0].checkPolicies(s.probe)
 }
 
 func (s *store) add(at server) {
-	s.servers = append(s.servers, at)
 	info := at.info("server")
 	if _, isAgent := info["agent_node"]; !isAgent {
 		s.nodes = append(s.nodes, at.addr)
+		at.id = at.info("raft")["raft_node_id"]
 	}
+	s.servers = append(s.servers, at)
 	switch {
 	case info["holdfast_version"] != "":
 		s.kind = holdfastKind
@@ -141,6 +139,10 @@ func (s *store) addrs() (addrs []string) {
 	}
 	return addrs
 }
+
+func (s *store) at(addr string) server { return s.servers[slices.Index(s.addrs(), addr)] }
+
+func (s *store) dial(addr string) (drill.Conn, error) { return s.at(addr).dialer.Dial(addr) }
 
 // served names what may never fail a client.
 func (s *store) served() string {

@@ -60,6 +60,7 @@ func (c *Command) drillOwn() (*drill.Report, error) {
 		report.Remarks = append(report.Remarks, "The nodes' data and logs are in "+dir+".")
 		return report, nil
 	}
+	report.Remarks = append(report.Remarks, wholeRemarks[holdfastKind])
 	return report, os.RemoveAll(dir)
 }
 
@@ -72,11 +73,13 @@ func runOwn(ctx context.Context, dir string, flags []string) (*drill.Report, err
 	if err := cluster.start(ctx); err != nil {
 		return nil, err
 	}
-	fmt.Println("drill: each line has a fault, its node, and the longest wait of a client of the other nodes")
-	run := drill.Begin(os.Stdout, cluster.addrs(), drill.Options{Clients: ownClients, Interval: rest, Dial: cluster.dial})
+	fmt.Println("drill: a pause is the longest that any client of the surviving nodes waited for a reply")
+	run := drill.Begin(os.Stdout, cluster.store.addrs(), drill.Options{Clients: ownClients, Interval: rest, Dial: cluster.store.dial})
 	shortened := announceInterrupt(ctx, run)
 	order, err := cluster.inflictAll(ctx, run)
+	missing := cluster.store.awaitWhole(ctx, run, gracePeriod)
 	report := run.Finish(run.Serving())
+	report.Missing = missing
 	report.Unfinished = errors.Join(err, report.Unfinished)
 	report.Order, report.Shortened = order, shortened()
 	return report, nil
@@ -99,7 +102,7 @@ func (c *ownCluster) inflictAll(ctx context.Context, run *drill.Run) (made []str
 		step := plan(leader, follower)
 		made = append(made, step.Kind)
 		if err := run.Inflict(step); err != nil {
-			return made, fmt.Errorf("%s: %w", step.Kind, err)
+			return made, fmt.Errorf("%s: %w", step.Victim, err)
 		}
 	}
 	return made, nil

@@ -21,19 +21,20 @@ const ownNodes = 3
 
 // ownCluster is three child processes, on a private network if there is one and otherwise on loopback.
 type ownCluster struct {
+	store   store
 	nodes   []*ownNode
 	release func() // gives up the network or the ports
 }
 
 func newOwnCluster(dir string, flags []string) (*ownCluster, error) {
-	c := new(ownCluster)
+	c := &ownCluster{store: store{kind: holdfastKind, probe: "probe"}}
 	base, places, err := c.openNetwork()
 	if err != nil {
 		return nil, err
 	}
 	var buses []string
 	for i, place := range places {
-		n := &ownNode{id: fmt.Sprint("n", i+1), dir: dir, place: place}
+		n := &ownNode{server: server{id: fmt.Sprint("n", i+1)}, dir: dir, place: place}
 		n.dialer.Timeout = replyTimeout
 		host := "127.0.0.1"
 		if place != nil {
@@ -43,6 +44,7 @@ func newOwnCluster(dir string, flags []string) (*ownCluster, error) {
 		n.addr = fmt.Sprint(host, ":", base+1+i)
 		buses = append(buses, fmt.Sprint(host, ":", base+1+ownNodes+i))
 		c.nodes = append(c.nodes, n)
+		c.store.servers = append(c.store.servers, n.server)
 	}
 	for i, n := range c.nodes {
 		n.args = slices.Concat(n.args, flags, []string{
@@ -114,17 +116,6 @@ func (c *ownCluster) close() {
 		}
 	}
 	c.release()
-}
-
-func (c *ownCluster) addrs() (addrs []string) {
-	for _, n := range c.nodes {
-		addrs = append(addrs, n.addr)
-	}
-	return addrs
-}
-
-func (c *ownCluster) dial(addr string) (drill.Conn, error) {
-	return c.nodes[slices.Index(c.addrs(), addr)].dialer.Dial(addr)
 }
 
 // roles waits for a node that leads, and one that follows it.

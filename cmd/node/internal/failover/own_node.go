@@ -20,7 +20,6 @@ import (
 // ownNode is a child process that can end, and start again with its data.
 type ownNode struct {
 	server
-	id    string
 	dir   string // of the cluster
 	args  []string
 	place *lan.Place // nil on loopback

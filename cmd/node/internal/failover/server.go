@@ -8,6 +8,7 @@ import (
 // server is an address that speaks the Redis protocol.
 type server struct {
 	addr   string
+	id     string // of the Holdfast node; "" for an agent or another store
 	dialer drill.Dialer
 }
 

@@ -1,0 +1,95 @@
+package failover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"holdfast/internal/ctxtime"
+	"holdfast/internal/drill"
+)
+
+const (
+	gracePeriod = 15 * time.Second // for a node that is restarting when the drill ends or is interrupted
+	quietWait   = 3 * time.Second  // after which the drill says what it is waiting for
+)
+
+// wholeRemarks say how much a success of checkWhole shows.
+var wholeRemarks = map[storeKind]string{
+	holdfastKind: "All members of the cluster are up at the end.",
+	redisKind:    "Every address serves at the end. The drill cannot tell whether the replicas of Redis are up.",
+	unknownKind:  "Every address serves at the end. Without INFO, the drill cannot tell whether other members are up.",
+}
+
+var peerField = regexp.MustCompile(`^id=([^,]+),reachable=(\d)`)
+
+// checkWhole fails unless every member works and every address answers a read. It asks the address witness about the members,
+// with INFO, because that also works through an agent and with an application's login.
+func (s *store) checkWhole(witness string) (err error) {
+	var members []string
+	if s.kind == holdfastKind {
+		members, err = workingMembers(s.at(witness).info("raft"))
+		if err != nil {
+			return err
+		}
+	}
+	for _, at := range s.servers {
+		if at.id != "" && !slices.Contains(members, at.id) {
+			continue // it has been removed from the cluster
+		}
+		if _, err := at.do("GET", s.probe); err != nil {
+			return fmt.Errorf("%s does not serve: %w", at.addr, err)
+		}
+	}
+	return nil
+}
+
+// workingMembers returns the ids of all members in INFO raft, or an error if any of them does not work.
+func workingMembers(raft map[string]string) ([]string, error) {
+	if raft["raft_node_id"] == "" {
+		return nil, errors.New("no node answers INFO")
+	}
+	ids := []string{raft["raft_node_id"]}
+	for i := 0; ; i++ {
+		peer := peerField.FindStringSubmatch(raft[fmt.Sprint("raft_peer", i)])
+		if peer == nil {
+			break
+		}
+		if peer[2] == "0" {
+			return nil, fmt.Errorf("%s is down or unreachable", peer[1])
+		}
+		ids = append(ids, peer[1])
+	}
+	voters, _ := strconv.Atoi(raft["raft_voters"])
+	tolerated, _ := strconv.Atoi(raft["raft_failures_tolerated"])
+	if tolerated < (voters-1)/2 {
+		return nil, errors.New("a voter does not acknowledge writes (holdfast status names it)")
+	}
+	return ids, nil
+}
+
+func (s *store) awaitWhole(interrupt context.Context, run *drill.Run, limit time.Duration) error {
+	return await(interrupt, run, limit, func() error { return s.checkWhole(run.Serving()) })
+}
+
+// await repeats a check until it succeeds, the limit passes, or gracePeriod has passed since an interrupt.
+func await(interrupt context.Context, run *drill.Run, limit time.Duration, check func() error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	defer context.AfterFunc(interrupt, func() { time.AfterFunc(gracePeriod, cancel) })()
+	began, isSaid := time.Now(), false
+	for {
+		err := check()
+		if err == nil || !ctxtime.Sleep(ctx, infoInterval) {
+			return err
+		}
+		if !isSaid && time.Since(began) > quietWait {
+			run.Say("waiting up to %s: %v", drill.Length(limit), err)
+			isSaid = true
+		}
+	}
+}
