@@ -44,6 +44,18 @@ func (s *Settings) Add(name, format string, args ...any) {
 	*s = append(*s, Setting{name, fmt.Sprintf(format, args...)})
 }
 
+// AddFlags appends the names of the nodes' further flags. It omits their values, which may be secrets.
+func (s *Settings) AddFlags(args []string) {
+	var names []string
+	for _, arg := range args {
+		name, _, _ := strings.Cut(arg, "=")
+		if strings.HasPrefix(name, "--") {
+			names = append(names, name)
+		}
+	}
+	s.Add("Further flags of nodes, without their values", "%s", cmp.Or(strings.Join(names, " "), "none"))
+}
+
 // Pauses returns those of one kind of fault.
 func (r *Report) Pauses(kind string) Pauses { return r.pauses[kind] }
 

@@ -56,6 +56,7 @@ func Isolate() error {
 	var out []byte
 	for _, flags := range []string{"-n", "-rn"} { // in a user namespace, root would lose its access to the files of others
 		probe := exec.Command(unshare, flags, ipProgram(), "-batch", "-")
+		probe.Env = []string{} // the user's variables may hold secrets
 		probe.Stdin = strings.NewReader("link add type bridge\nlink add type veth\n")
 		out, err = probe.CombinedOutput()
 		if err == nil {
@@ -159,7 +160,9 @@ func (l *LAN) Close() {
 
 // ip runs the program ip in the namespace of the calling thread.
 func ip(args string) error {
-	out, err := exec.Command(ipProgram(), strings.Fields(args)...).CombinedOutput()
+	cmd := exec.Command(ipProgram(), strings.Fields(args)...)
+	cmd.Env = []string{} // the user's variables may hold secrets
+	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("ip %s: %w: %s", args, err, strings.TrimSpace(string(out)))
 	}

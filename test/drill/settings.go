@@ -20,10 +20,7 @@ func newSettings(o *options, binary string) drill.Settings {
 	s.Add("Began", "%s", time.Now().Format("2006-01-02 15:04 MST"))
 	s.Add("Holdfast", "%s, %s/%s", output(binary, "version"), runtime.GOOS, runtime.GOARCH)
 	flags := os.Getenv("HOLDFAST_FLAGS")
-	if flags == "" {
-		flags = "none; all settings have their defaults"
-	}
-	s.Add("Further flags of nodes", "%s", flags)
+	s.AddFlags(strings.Fields(flags))
 	help := output(binary, "serve", "--help")
 	for _, flag := range []struct{ name, what string }{
 		{"election-timeout", "Election timeout"}, {"commit-timeout", "Commit timeout"},

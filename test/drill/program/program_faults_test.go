@@ -125,7 +125,7 @@ func TestProgramBreaksAndMends(t *testing.T) {
 	}
 	for _, test := range []struct{ breaks, mends, want string }{
 		{"true", "true", "--break has had no effect on n"},
-		{"echo sorry; false", "true", `--break: exit status 1\nsorry`},
+		{"echo sorry; false", "true", `--break: exit status 1; its output is in`},
 		{"false", "false", "may still be broken"},
 	} {
 		launch(t, nil, nodesOf(c), "--for", "1s", "--break", test.breaks, "--mend", test.mends).ends(1, test.want)

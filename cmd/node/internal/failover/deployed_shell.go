@@ -1,13 +1,14 @@
 package failover
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
+	"slices"
+	"strings"
 	"syscall"
 
 	"holdfast/cmd/node/internal/tools"
@@ -16,25 +17,34 @@ import (
 // shell runs the command of a flag for a node. The node's names go into variables, so that they are never parsed as code.
 //
 // The command has a session of its own, because Ctrl-C must neither stop a mend nor leave a break to race with it. Its output goes
-// to a file, because a server that it starts would hold a pipe open.
+// to a file, because a server that it starts would hold a pipe open. An error only names that file, because the output may
+// repeat a password of the command.
 func shell(flag, command string, node tools.Member) error {
 	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
 	defer cancel()
 	host, _, _ := net.SplitHostPort(node.Address)
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", command)
-	cmd.Env = append(os.Environ(), "DRILL_NODE="+node.ID, "DRILL_HOST="+host)
+	cmd.Env = append(environmentFor(command), "DRILL_NODE="+node.ID, "DRILL_HOST="+host)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	var outputFile string
 	if output, err := os.CreateTemp("", "holdfast-drill-"); err == nil { // a full disk must not prevent a mend
 		outputFile = output.Name()
-		defer os.Remove(outputFile)
 		defer output.Close()
 		cmd.Stdout, cmd.Stderr = output, output
 	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	if err := cmd.Run(); err != nil {
-		said, _ := os.ReadFile(outputFile)
-		return fmt.Errorf("%s: %w\n%.2000s", flag, cmp.Or(ctx.Err(), err), bytes.TrimSpace(said))
+		return fmt.Errorf("%s: %w; its output is in %s", flag, cmp.Or(ctx.Err(), err), cmp.Or(outputFile, os.DevNull))
 	}
+	os.Remove(outputFile)
 	return nil
+}
+
+// environmentFor withholds the drill's own password from a command that does not name it. The other variables are the user's, and
+// the command may need them for ssh, for a cloud's API, or to start a node.
+func environmentFor(command string) []string {
+	const password = "HOLDFAST_PASSWORD"
+	return slices.DeleteFunc(os.Environ(), func(entry string) bool {
+		return strings.HasPrefix(entry, password+"=") && !strings.Contains(command, password)
+	})
 }

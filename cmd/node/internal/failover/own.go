@@ -1,13 +1,11 @@
 package failover
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 
 	"holdfast/internal/drill"
 	"holdfast/internal/lan"
@@ -43,7 +41,6 @@ func (c *Command) drillOwn() (*drill.Report, error) {
 		return nil, err
 	}
 	fmt.Printf("drill: three nodes of its own, %d clients at each, for about 40 s\n", ownClients)
-	flags := cmp.Or(strings.Join(c.nodeFlags, " "), "none")
 	if len(c.nodeFlags) > 0 {
 		fmt.Println("drill: the nodes also get the flags in HOLDFAST_FLAGS")
 	}
@@ -55,7 +52,7 @@ func (c *Command) drillOwn() (*drill.Report, error) {
 		return nil, fmt.Errorf("%w; the logs are in %s", err, dir)
 	}
 	report.Settings.Add("Cluster", "three nodes on this machine, with %d clients at each", ownClients)
-	report.Settings.Add("Further flags of nodes", "%s", flags)
+	report.Settings.AddFlags(c.nodeFlags)
 	if !report.Good() {
 		report.Remarks = append(report.Remarks, "The nodes' data and logs are in "+dir+".")
 		return report, nil
