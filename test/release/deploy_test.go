@@ -130,7 +130,7 @@ func (s site) testDrill(steps []step) {
 	s.follow(forHost(leader, steps[1]))
 	noError(s.t, <-verdict)
 	s.t.Log(out)
-	noError(s.t, containsAll(out, nil, "pause at the failover", "PASS."))
+	noError(s.t, containsAll(out, nil, "became the leader", "PASS."))
 }
 
 // testBackupDirectory sets up a node whose backups go to a directory, to which its unit must let it write.

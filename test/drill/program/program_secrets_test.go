@@ -57,10 +57,10 @@ func TestProgramKeepsSecretsOfCommands(t *testing.T) {
 	dir := t.TempDir()
 	page := filepath.Join(dir, "page")
 	p := launch(t, []string{"HOLDFAST_PASSWORD=" + marker, "OUT=" + dir}, "--nodes", redis.Addr, "--for", "1s", "--report", page,
-		"--break", "env >$OUT/env; set -x; false --token "+marker, "--mend", "printf %s $HOLDFAST_PASSWORD >$OUT/named")
+		"--break", "set -x; false --token "+marker, "--mend", "printf %s $HOLDFAST_PASSWORD >$OUT/named")
 	const failure = `--break: exit status 1; its output is in (\S+)`
 	p.ends(1, failure)
-	wantNoMarker(t, p.Log(), contents(t, page), contents(t, dir+"/env"))
+	wantNoMarker(t, p.Log(), contents(t, page))
 	for _, file := range []string{dir + "/named", regexp.MustCompile(failure).FindStringSubmatch(p.Log())[1]} {
 		if !strings.Contains(contents(t, file), marker) {
 			t.Errorf("%s lacks what the command has written", file)

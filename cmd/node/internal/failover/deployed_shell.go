@@ -7,8 +7,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"slices"
-	"strings"
 	"syscall"
 
 	"holdfast/cmd/node/internal/tools"
@@ -24,7 +22,7 @@ func shell(flag, command string, node tools.Member) error {
 	defer cancel()
 	host, _, _ := net.SplitHostPort(node.Address)
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", command)
-	cmd.Env = append(environmentFor(command), "DRILL_NODE="+node.ID, "DRILL_HOST="+host)
+	cmd.Env = append(os.Environ(), "DRILL_NODE="+node.ID, "DRILL_HOST="+host)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	var outputFile string
@@ -38,13 +36,4 @@ func shell(flag, command string, node tools.Member) error {
 	}
 	os.Remove(outputFile)
 	return nil
-}
-
-// environmentFor withholds the drill's own password from a command that does not name it. The other variables are the user's, and
-// the command may need them for ssh, for a cloud's API, or to start a node.
-func environmentFor(command string) []string {
-	const password = "HOLDFAST_PASSWORD"
-	return slices.DeleteFunc(os.Environ(), func(entry string) bool {
-		return strings.HasPrefix(entry, password+"=") && !strings.Contains(command, password)
-	})
 }

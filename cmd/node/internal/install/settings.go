@@ -75,7 +75,7 @@ const agentConfig = "HOLDFAST_AGENT_CONFIG"
 func setVariables(variables map[string]string) {
 	for _, entry := range os.Environ() {
 		name, _, _ := strings.Cut(entry, "=")
-		if strings.HasPrefix(name, "HOLDFAST_") || strings.HasPrefix(name, "AWS_") || name == "REDISCLI_AUTH" {
+		if precheck.MayBeSecret(entry) {
 			os.Unsetenv(name)
 		}
 	}

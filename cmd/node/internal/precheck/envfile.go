@@ -19,6 +19,11 @@ var (
 	bareEscape   = regexp.MustCompile(`\\(?:\n|(.))`)
 )
 
+// MayBeSecret reports whether an entry of the environment is a setting, or a credential for a cluster or its backups.
+func MayBeSecret(entry string) bool {
+	return strings.HasPrefix(entry, "HOLDFAST_") || strings.HasPrefix(entry, "AWS_") || strings.HasPrefix(entry, "REDISCLI_AUTH=")
+}
+
 // IsEnvFile tells a file of variables from a settings file.
 func IsEnvFile(path string, data []byte) bool {
 	return filepath.Ext(path) == ".env" || ownVariable.Match(data)

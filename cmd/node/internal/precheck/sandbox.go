@@ -2,6 +2,7 @@ package precheck
 
 import (
 	"errors"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -13,7 +14,9 @@ type Unit map[string]string
 
 // ShowUnit returns no properties without systemd.
 func ShowUnit(name string) Unit {
-	shown, _ := exec.Command("systemctl", "show", name).Output()
+	show := exec.Command("systemctl", "show", name)
+	show.Env = slices.DeleteFunc(os.Environ(), MayBeSecret)
+	shown, _ := show.Output()
 	unit := Unit{}
 	for line := range strings.Lines(string(shown)) {
 		property, value, _ := strings.Cut(line, "=")
