@@ -12,7 +12,7 @@ var setupMutations = []mutation{
 		pkg: "test/setup", test: "TestCarelessOperator",
 	}, {
 		name: "installer: take an outdated folder",
-		file: "cmd/node/internal/install/identity.go", old: "theirs.Changed.Before(ours.Changed)", new: "false",
+		file: "cmd/node/internal/install/identity.go", old: "!theirs.Includes(ours)", new: "false",
 		pkg: "test/setup", test: "TestWrongFolders",
 	}, {
 		name: "installer: drop the old key before the certificate is replaced",

@@ -53,6 +53,8 @@ func TestWrongFolders(t *testing.T) {
 	s.must(err)
 	_, _, err = ca.Issue(s.path("expired"), "h1", -time.Hour)
 	s.must(err)
+	s.write("expired.conf", "tls-cert /mnt/expired.crt\ntls-key /mnt/expired.key\nannounce h2:6379\n")
+	s.run("holdfast check --config expired.conf", "has expired", "not h2")
 	for edit, want := range map[string]string{
 		"cp /mnt/shop/h2/node.crt .":                                  "does not match",
 		"cp /mnt/expired.crt node.crt; cp /mnt/expired.key node.key":  "has expired",
@@ -60,6 +62,7 @@ func TestWrongFolders(t *testing.T) {
 		"echo HOLDFAST_DIR=/var/lib/holdfast/new > s3.env":            "would restart without it",
 		"echo export AWS_SECRET_ACCESS_KEY=hush > s3.env":             "systemd would ignore line 1",
 		"echo maxmemory plenty >> holdfast.conf":                      "/home/h1/holdfast.conf line",
+		"cp /mnt/ips/10.0.0.2/node.[ck]* .":                           "would refuse",
 		": > cluster.secret":                                          "no secret",
 		": > node.manifest":                                           "damaged",
 	} {
@@ -71,11 +74,22 @@ func TestWrongFolders(t *testing.T) {
 	s.run("holdfast init --out shop", "refuse each other")
 	s.run("export HOLDFAST_DIR=/nowhere HOLDFAST_ID=x; "+install("shop/h1", "h1"), "Changed files: cluster.secret.")
 	s.wantRefusal("old/h1", "h1", "older")
+	s.run("holdfast init --out old --renew; holdfast init --out old --renew")
+	s.wantRefusal("old/h1", "h1", "outdated copy")
 
 	s.run("ssh h1 'systemctl stop holdfast; mv /var/lib/holdfast /var/lib/kept; echo maxmemory 1gb >> /etc/holdfast/holdfast.conf'")
 	s.run("holdfast init --out shop --restore-from /mnt/backups")
 	s.wantRefusal("shop/h1", "h1", "would not restore")
+	s.run("echo maxmemory 1gb >> shop/h2/holdfast.conf; holdfast init --out shop --restore-from /mnt/other")
+	s.wantRefusal("shop/h2", "h2", "would not restore /mnt/other")
 	s.run(install("other/h1", "h1")+"; cmp other/h1/holdfast.conf "+etc("h1", "holdfast.conf"), "cluster.secret.old", "has started")
+}
+
+func TestReplacedBackupKeyIsKept(t *testing.T) {
+	s := oneNode(t)
+	s.run("holdfast init --out other --hosts h1,h2,h3; holdfast init --out shop --backup-to /mnt/b; " + install("shop/h1", "h1"))
+	s.run("mv shop/private/backup.key first; cp other/private/backup.key shop/private; holdfast init --out shop", "lost a key")
+	s.run(install("shop/h1", "h1") + "; cmp first " + etc("h1", "backup.key.old"))
 }
 
 // However a node names its directory, the installer finds it.

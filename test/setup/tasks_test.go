@@ -27,13 +27,14 @@ func (s *site) changePassword(out, user, password string) {
 func TestRestoreOnOtherHosts(t *testing.T) {
 	s := newSite(t)
 	s.deploy("--backup-to /mnt/backups")
+	s.run("REDISCLI_AUTH=$(cat shop/private/default.password) redis-cli -e -h h1 --tls --cacert shop/operator/ca.crt CONFIG SET requirepass forgotten")
 	s.await("holdfast backups now --config shop/operator/cluster.conf")
 	s.run("for host in h1 h2 h3; do ssh $host systemctl stop holdfast & done; wait")
 	s.changePassword("shop", "application", "not-in-the-backup")
 	s.run("! holdfast init --out shop --hosts h4,h5,h6", "--restore-from")
 	s.follow("--out shop --hosts h4,h5,h6 --restore-from /mnt/backups", "h9")
 	s.await("ssh h9 redis-cli GET sess:1", "ada")
-	s.run("holdfast init --out shop --hosts h4,h5,h6 --restore-from /mnt/backups", "up to date")
+	s.run("holdfast init --out shop --hosts h4,h5,h6 --restore-from /mnt/backups", "up to date", "to restore now")
 	s.run("holdfast init --out shop --backup-to /mnt/other", "/mnt/backups -> /mnt/other", "--restore-from ''")
 	s.follow("--out shop --restore-from ''", "h9")
 	s.wantSession()
@@ -68,8 +69,7 @@ func TestLossOfPrivate(t *testing.T) {
 	s.deploy("--backup-to /mnt/backups")
 	s.await("holdfast backups now --config shop/operator/cluster.conf")
 	s.run("rm -r shop/private; ! holdfast init --out shop --renew", "--rebuild")
-	s.follow("--out shop --rebuild", "h9")
-	s.wantSession()
+	s.run("holdfast init --out shop --rebuild", "application/install.sh") // skipped, so the renewal has to repeat that step
 	s.follow("--out shop --renew", "h9")
 	s.run("for host in h1 h2 h3; do ssh $host systemctl restart holdfast; done")
 	s.wantSession()
@@ -92,4 +92,11 @@ func TestOtherPorts(t *testing.T) {
 	s.deploy("")
 	s.follow("--out shop --hosts h1:7000,h2:7000,h3:7000", "h9")
 	s.wantSession()
+}
+
+func TestOperatorsFile(t *testing.T) {
+	s := newSite(t)
+	s.deploy("")
+	s.run("ln -s shop/operator/cluster.conf link; ! HOLDFAST_CONFIG=link holdfast", "file of an agent or of the tools")
+	s.await("holdfast status --config link", "any 1 of the 3")
 }

@@ -41,6 +41,11 @@ func ParseSecrets(data []byte) (secrets []string, err error) {
 	return secrets, nil
 }
 
+// AcceptEachOther takes the secrets of two nodes. A node presents its first secret, and accepts all.
+func AcceptEachOther(a, b []string) bool {
+	return len(a) > 0 && len(b) > 0 && slices.Contains(a, b[0]) && slices.Contains(b, a[0])
+}
+
 // warnOfQuotes names the usual cause of "a different secret". The quotes stay, because all nodes of a cluster may have them.
 func warnOfQuotes(log *slog.Logger, data []byte) {
 	secrets, _ := ParseSecrets(data)

@@ -2,13 +2,14 @@ package install
 
 import (
 	"cmp"
+	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"holdfast/cmd/node/internal/pemfile"
 	"holdfast/cmd/node/internal/precheck"
@@ -22,7 +23,7 @@ const stagingDir = etc + "/.staging"
 func (i installation) check(files fileSet, result settings) error {
 	var toStaged, toSource []string
 	for _, f := range files {
-		if err := f.refuseHarmful(); err != nil {
+		if err := f.refuseHarmful(result.values["announce"]); err != nil {
 			return err
 		}
 		staged := filepath.Join(precheck.StagedSettings, f.name)
@@ -55,13 +56,12 @@ func (i installation) check(files fileSet, result settings) error {
 }
 
 // refuseHarmful finds what would not keep the service from starting, but would do harm.
-func (f file) refuseHarmful() error {
+func (f file) refuseHarmful(announce string) error {
 	switch {
 	case !f.changes():
 	case f.name == "node.crt":
-		chain, err := pemfile.Bundle(f.path)
-		if err == nil && time.Now().After(chain[0].NotAfter) {
-			return fmt.Errorf("%s has expired, so clients would refuse the node", f.path)
+		if err := checkCertificate(f.path, announce); err != nil && checkCertificate(onHost(f.name), announce) == nil {
+			return fmt.Errorf("clients accept the present certificate, but would refuse %s: %w", f.path, err)
 		}
 	case filepath.Ext(f.name) == ".env":
 		_, ignored, err := precheck.ParseEnvFile(f.offered)
@@ -73,6 +73,17 @@ func (f file) refuseHarmful() error {
 		}
 	}
 	return nil
+}
+
+// checkCertificate judges as a client does that trusts the CA.
+func checkCertificate(path, address string) error {
+	chain, err := pemfile.Bundle(path)
+	if err != nil {
+		return err
+	}
+	host, _, _ := net.SplitHostPort(address)
+	_, err = chain[0].Verify(x509.VerifyOptions{DNSName: host, Roots: pemfile.PoolOf(chain[:1])})
+	return err
 }
 
 // stage returns a directory like /etc/holdfast after the installation, in whose settings the paths are redirected.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/precheck"
 )
 
@@ -86,7 +87,7 @@ func (i installation) prepare() (fileSet, error) {
 	offered := i.settings(nil, func(name string) string { return filepath.Join(i.folder, name) })
 	isUpdate, err := i.admit(present, offered)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w\nCopy no other folder over %s, because their files would get mixed", err, i.folder)
 	}
 	files, err := compareFiles(i.folder, isUpdate)
 	if err != nil {
@@ -96,14 +97,14 @@ func (i installation) prepare() (fileSet, error) {
 	if !i.isNode() {
 		return files, i.check(files, result)
 	}
-	if err := cmp.Or(refuseOtherDir(present, result), refuseOtherHost(offered), refuseEmptyStart(offered, result)); err != nil {
+	if err := cmp.Or(refuseOtherDir(present, result), refuseOtherHost(offered), i.refuseEmptyStart(offered, result)); err != nil {
 		return nil, err
 	}
 	if err := i.check(files, result); err != nil {
 		return nil, err
 	}
-	if isUpdate && len(result.secrets()) > 0 && !overlap(present.secrets(), result.secrets()) {
-		fmt.Println("Warning: this host has skipped a rotation of the secret, so it will reach only the nodes that have the new one.")
+	if isUpdate && len(result.secrets()) > 0 && !cli.AcceptEachOther(present.secrets(), result.secrets()) {
+		fmt.Println("Warning: this host skips a step of a rotation, so it will not reach nodes that have its previous secret file.")
 	}
 	return files, i.allowBackups(result.values["backup-to"])
 }

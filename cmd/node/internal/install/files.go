@@ -110,7 +110,8 @@ func (f file) keepOtherVersion() error {
 		fmt.Printf("Warning: %s was edited on this host, so it lacks the folder's changes. Merge them from %[1]s.new, and delete that.\n", path)
 		return atomicfile.Write(path+".new", f.offered)
 	}
-	if f.changes() && f.present != nil && len(f.record) == 0 {
+	losesKey := f.name == "backup.key" && !bytes.Contains(f.offered, f.present) // which older backups need
+	if f.changes() && f.present != nil && (len(f.record) == 0 || losesKey) {
 		fmt.Printf("The previous %s is kept as %[1]s.old.\n", path)
 		return atomicfile.Write(path+".old", f.present)
 	}
@@ -121,7 +122,7 @@ func (f file) keepOtherVersion() error {
 func (files fileSet) replace(gid int) error {
 	var keys fileSet
 	for _, f := range files {
-		if f.changes() && bytes.Contains(plain(f.present), []byte("PRIVATE KEY")) && filepath.Ext(f.name) == ".key" {
+		if f.changes() && hasPrivateKey(f.present) && filepath.Ext(f.name) == ".key" {
 			final := f
 			f.offered = slices.Concat(plain(f.present), []byte("\n"), plain(f.offered))
 			final.present = f.offered
@@ -143,7 +144,7 @@ func (files fileSet) replace(gid int) error {
 func (f file) replace(gid int) (err error) {
 	path, record := onHost(f.name), filepath.Join(recordDir, f.name)
 	mode := fs.FileMode(0o640)
-	if filepath.Ext(f.name) == ".crt" {
+	if filepath.Ext(f.name) == ".crt" && !hasPrivateKey(f.offered) {
 		mode = 0o644
 	}
 	switch {
@@ -175,6 +176,8 @@ func (files fileSet) revert(gid int) error {
 	}
 	return previous.replace(gid)
 }
+
+func hasPrivateKey(data []byte) bool { return bytes.Contains(plain(data), []byte("PRIVATE KEY")) }
 
 // plain returns a file as UTF-8, or as it is if it is not text.
 func plain(data []byte) []byte {

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/pemfile"
@@ -25,18 +25,17 @@ func (i installation) admit(present, offered settings) (isUpdate bool, err error
 	if err := cmp.Or(theirErr, ourErr); err != nil {
 		return false, err
 	}
-	isSameCluster := ours.Cluster == theirs.Cluster
+	isSameCluster := ours.Cluster != "" && ours.Cluster == theirs.Cluster || overlap(i.credentials(present), i.credentials(offered))
 	if ours.Cluster == "" || theirs.Cluster == "" {
-		isSameCluster = overlap(i.credentials(present), i.credentials(offered))
 		theirs.Name = offered.values[i.nameSetting]
 		ours.Name = cmp.Or(present.values[i.nameSetting], theirs.Name) // the check compares a node's id with its data
 	}
 	isUpdate = isSameCluster && ours.Name == theirs.Name
 	hasData := cli.HoldsNode(present.dir()) || cli.HoldsNode(offered.dir())
 	switch {
-	case isUpdate && theirs.Changed.Before(ours.Changed):
-		return false, fmt.Errorf("this folder is older than the one that this host has, which is of %s. Copy the current folder. "+
-			"To go back on purpose, first delete %s", ours.Changed.Format(time.RFC3339), onHost(i.manifest))
+	case isUpdate && !theirs.Includes(ours):
+		return false, fmt.Errorf("this folder is older than the host's, or comes from an outdated copy of its directory: it lacks the change of %s. "+
+			"Use the current directory. If that is lost, first rename %s", ours.Changes[len(ours.Changes)-1], onHost(i.manifest))
 	case isUpdate:
 		return true, nil
 	case !i.isNode() && present.values["nodes"] != "":
@@ -97,13 +96,17 @@ func refuseOtherDir(present, result settings) error {
 		from, to, nodeService.settingsFile, reuseAdvice(present))
 }
 
-// refuseEmptyStart keeps edited settings from turning a restore into the start of an empty cluster.
-func refuseEmptyStart(offered, result settings) error {
-	for _, name := range []string{"restore-from", "restore-until", "restore-sessions"} {
-		if offered.values["restore-from"] != "" && offered.values[name] != result.values[name] && !cli.HoldsNode(result.dir()) {
-			return fmt.Errorf("%s was edited on this host, and differs from the folder in %s, so the node would not restore what the folder names. "+
-				"Make the two agree", onHost(nodeService.settingsFile), name)
-		}
+// refuseEmptyStart keeps settings that were edited, in the folder or on the host, from turning a restore into an empty cluster.
+func (i installation) refuseEmptyStart(offered, result settings) error {
+	if cli.HoldsNode(result.dir()) {
+		return nil
+	}
+	unmerged := i.settings(nil, func(name string) string { return filepath.Join(i.folder, name+".new") })
+	from := cmp.Or(unmerged.values["restore-from"], offered.values["restore-from"])
+	differs := func(name string) bool { return offered.values[name] != result.values[name] }
+	if from != "" && (from != result.values["restore-from"] || differs("restore-until") || differs("restore-sessions")) {
+		return fmt.Errorf("%s was edited, so the node would not restore %s as planned. Merge and remove the folder's %[1]s.new, if there is one, "+
+			"and give the host's file the folder's restore settings", i.settingsFile, from)
 	}
 	return nil
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"time"
+	"slices"
 
 	"holdfast/resp/text"
 )
@@ -18,9 +18,14 @@ const (
 
 // Manifest identifies a folder. No other file can, because any secret may have been rotated since a host's last installation.
 type Manifest struct {
-	Cluster string    `json:"cluster"` // not the id that the nodes choose, so it survives a restore
-	Name    string    `json:"name"`    // the node's id, or the application's ACL user
-	Changed time.Time `json:"changed"` // rises with each change of the folder, whatever the clock says
+	Cluster string   `json:"cluster"` // not the id that the nodes choose, so it survives a restore
+	Name    string   `json:"name"`    // the node's id, or the application's ACL user
+	Changes []string `json:"changes"` // the times of all its versions, so that an outdated copy stays known when init changes it
+}
+
+// Includes reports whether a folder has all changes of another.
+func (m Manifest) Includes(other Manifest) bool {
+	return len(m.Changes) >= len(other.Changes) && slices.Equal(m.Changes[:len(other.Changes)], other.Changes)
 }
 
 // ReadManifest returns the zero value for a missing file, as in the folders and on the hosts of release 0.3.0.

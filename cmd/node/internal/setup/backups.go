@@ -134,10 +134,13 @@ var s3Variable = regexp.MustCompile(`^(AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESS
 
 // s3Environment returns what a node needs of the operator's file of keys, which may have unrelated secrets. It has only plain
 // assignments, because systemd reads it too, and logs any other line in full.
-func s3Environment(keys []byte) (lines []byte, leftOut int, err error) {
+func (p *plan) s3Environment(keys []byte) (lines []byte, leftOut int, err error) {
 	variables, err := typed.Variables(keys)
 	for _, name := range slices.Sorted(maps.Keys(variables)) {
+		setting := strings.ToLower(strings.ReplaceAll(strings.TrimPrefix(name, "HOLDFAST_"), "_", "-"))
 		switch {
+		case strings.HasPrefix(name, "HOLDFAST_BACKUP_") && variables[name] != p.Backups[setting]:
+			return nil, 0, fmt.Errorf("the nodes would not get %s from this file; delete the line, and give %s as a flag or in their settings", name, setting)
 		case s3Variable.MatchString(name):
 			lines = fmt.Appendf(lines, "%s=%s\n", name, variables[name])
 		case variables[name] != "" && !strings.HasPrefix(name, "#"):

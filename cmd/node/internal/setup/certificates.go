@@ -71,7 +71,7 @@ func (i *issuer) findCA() (err error) {
 		}
 	}
 	switch {
-	case i.replacesLostKey && i.keyFile == "" && (!i.vault.has(caKeyFile) || !i.vault.has(caCertFile)):
+	case i.replacesLostKey && i.keyFile == "" && (!i.vault.has(caKeyFile) || !i.vault.has(caCertFile)) && !isOperatorsCertificate(i.vault.path(caCertFile)):
 		i.trusted, _ = pemfile.Bundle(i.vault.path(caCertFile)) // missing if the folders have the operator's own
 		return i.makeCA()
 	case !i.vault.isNew():
@@ -79,6 +79,9 @@ func (i *issuer) findCA() (err error) {
 		if err == nil && given != nil && !given[0].Equal(i.trusted[0]) {
 			return fmt.Errorf("--ca-cert: the cluster's clients trust another CA; to replace it, first put yours at the top of %s",
 				i.vault.path(caCertFile))
+		}
+		if err == nil && i.replacesLostKey && i.keyFile != "" {
+			return i.loadKey()
 		}
 		return err
 	case (i.certFile == "") != (i.keyFile == ""):

@@ -3,6 +3,8 @@ package setup
 import (
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -47,6 +49,29 @@ func TestOwnCA(t *testing.T) {
 		if strings.Contains(content, strings.TrimSpace(string(key))) {
 			t.Errorf("%s has the CA's key", name)
 		}
+	}
+}
+
+func TestRebuildKeepsOwnCA(t *testing.T) {
+	c, root := ownCA(t, func(*x509.Certificate) {})
+	mustRun(t, c)
+	for lost, key := range map[string]string{secretFile: "", "": c.CAKey} {
+		must(t, os.RemoveAll(filepath.Join(c.Out, vaultFolder, lost)))
+		mustRun(t, Command{Out: c.Out, Rebuild: true, CAKey: key})
+		if said := mustRun(t, Command{Out: c.Out, Renew: true, CAKey: c.CAKey}); strings.Contains(said, ".new") {
+			t.Error(said)
+		}
+		wantTrusted(t, c.Out, root, three, time.Now())
+	}
+}
+
+func TestCAThatOpenSSLRefuses(t *testing.T) {
+	c, _ := ownCA(t, func(*x509.Certificate) {})
+	intermediate, _, err := readPair(c.CACert, c.CAKey)
+	must(t, err)
+	c.CACert = fileWith(t, string(encode([]*x509.Certificate{intermediate})))
+	if said := mustRun(t, c); !strings.Contains(said, "no key usage") || !strings.Contains(said, "up to the root") {
+		t.Error(said)
 	}
 }
 

@@ -68,6 +68,9 @@ func (r *report) affect(folder, file string, from, to []byte) {
 	if file == secretFile && from != nil && !acceptEachOther(from, to) {
 		r.warn("nodes with the old and the new %s refuse each other until all have the new one; the manual shows a rotation without that", file)
 	}
+	if file == backupKeyFile && !bytes.Contains(to, bytes.TrimSpace(from)) {
+		r.warn("%s may have lost a key, without which older backups cannot be read; the nodes' hosts still have it", file)
+	}
 	if bytes.Equal(from, to) { // an interrupted run has written it, so any setting may have changed
 		from = nil
 	}

@@ -88,6 +88,7 @@ func (c *Command) run(out io.Writer, now time.Time) error {
 	if err := d.write(files); err != nil {
 		return err
 	}
+	d.IsRestore = d.IsRestore || c.RestoreFrom != "" && len(d.Changed) == 0 // the setting may stand from an earlier restore
 	d.review(now)
 	return templates.ExecuteTemplate(out, "report", d)
 }
@@ -99,6 +100,9 @@ func (c *Command) apply(d *deployment, now time.Time) error {
 		return err
 	}
 	d.IsRestore = isRelocated || c.RestoreFrom != "" && c.RestoreFrom != d.Backups["restore-from"]
+	if c.RestoreFrom != "" && c.BackupKeyFile == "" && d.Backups["backup-key-file"] == "" {
+		d.warn("the nodes get a new key, so they can restore encrypted backups only if you add their key to %s", d.vault.path(backupKeyFile))
+	}
 	if err := d.setBackups(c, d.vault); err != nil {
 		return err
 	}

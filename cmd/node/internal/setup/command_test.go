@@ -157,7 +157,7 @@ func TestRenewalChangesOnlyCertificates(t *testing.T) {
 	mustRun(t, Command{Out: out, Hosts: three})
 	before := contents(t, out)
 	mustRun(t, Command{Out: out, Renew: true})
-	isRenewed := regexp.MustCompile(`node.*\.crt$|plan.json`)
+	isRenewed := regexp.MustCompile(`node.*\.crt$|node.manifest|plan.json`)
 	for name, content := range contents(t, out) {
 		if changed := content != before[name]; changed != isRenewed.MatchString(name) {
 			t.Errorf("%s has changed: %v", name, changed)

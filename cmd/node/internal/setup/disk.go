@@ -63,7 +63,9 @@ func (d *deployment) update(name string, data []byte) error {
 	isCurrent, isAsBefore := bytes.Equal(present, data), checksum(data) == d.Checksums[name]
 	isEdited := d.isEdited(name, present, data)
 	if isEdited {
-		d.warnOfEdit(folder, file)
+		d.warnOfEdit(name)
+	} else if other, _ := os.ReadFile(path + ".new"); checksum(other) == d.Checksums[name] {
+		os.Remove(path + ".new") // it would become outdated
 	}
 	switch {
 	case isAsBefore && (isCurrent || isEdited && !exists(path+".new")):
@@ -104,9 +106,14 @@ func (d *deployment) withdraw(name string) error {
 	case nodeSettingsFile:
 		d.Dropped = append(d.Dropped, filepath.Dir(name))
 	case installFile:
-		d.note(filepath.Dir(name), "the folder is removed")
+		d.note(filepath.Dir(name), "the folder is removed, except for edited files")
 	}
-	if present, err := os.ReadFile(path); err != nil || checksum(present) != written {
+	present, err := os.ReadFile(path)
+	if err != nil {
+		return nil
+	}
+	if checksum(present) != written {
+		d.warnOfEdit(name)
 		return nil
 	}
 	defer os.Remove(filepath.Dir(path)) // fails unless it is empty

@@ -108,10 +108,13 @@ func (d *deployment) files() (map[string][]byte, error) {
 // copyOf returns a file of the vault as a host gets it.
 func (d *deployment) copyOf(original string) ([]byte, error) {
 	data, err := d.vault.get(original)
+	if original == caCertFile && bytes.Contains(data, []byte("PRIVATE KEY")) {
+		return nil, fmt.Errorf("%s has a private key, which every client would get; keep only certificates in it", d.vault.path(original))
+	}
 	if err != nil || original != s3KeysFile {
 		return data, err
 	}
-	lines, leftOut, err := s3Environment(data)
+	lines, leftOut, err := d.s3Environment(data)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", d.vault.path(original), err)
 	}

@@ -67,6 +67,14 @@ func TestReportIsTrueOfEditedFiles(t *testing.T) {
 	if said := mustRun(t, Command{Out: out}); strings.Contains(said, "up to date") || !strings.Contains(said, "a/holdfast.conf.new") {
 		t.Errorf("the next run forgets the change that a lacks:\n%s", said)
 	}
+	must(t, os.RemoveAll(filepath.Join(out, vaultFolder, planFile)))
+	if said := mustRun(t, Command{Out: out, Rebuild: true}); !strings.Contains(contents(t, out)["a/holdfast.conf.new"], "s3://next") ||
+		!strings.Contains(said, "b/cluster.secret differs from its original") {
+		t.Errorf("a rebuild loses a change or hides an edit:\n%s", said)
+	}
+	if said := mustRun(t, Command{Out: out, Hosts: []string{"x,y,z"}, RestoreFrom: "s3://next"}); !strings.Contains(said, "lacks that edit") {
+		t.Errorf("new hosts silently lose an edit:\n%s", said)
+	}
 }
 
 func TestFirstBackupKey(t *testing.T) {
@@ -126,9 +134,16 @@ func TestWrongLaterFlags(t *testing.T) {
 	wantRefusal(t, Command{Out: out, Rebuild: true, Renew: true}, "another run")
 	wantRefusal(t, Command{Out: t.TempDir(), Rebuild: true}, "want the hosts")
 	wantRefusal(t, Command{Out: out, RestoreFrom: "dump.rdb"}, "absolute path")
+	keys := fileWith(t, "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=hush\nHOLDFAST_BACKUP_S3_ENDPOINT=https://other.example\n")
+	wantRefusal(t, Command{Out: out, BackupAccess: cli.BackupAccess{BackupS3KeysFile: keys}}, "backup-s3-endpoint as a flag")
+	wantRefusal(t, Command{Out: out, Rebuild: true, CAKey: "missing"}, "no such file")
 
 	outdated := contents(t, out)["private/plan.json"]
 	mustRun(t, Command{Out: out, Renew: true})
 	must(t, os.WriteFile(filepath.Join(out, vaultFolder, planFile), []byte(outdated), 0o600))
 	wantRefusal(t, Command{Out: out}, "is older than")
+
+	files := contents(t, out)
+	must(t, os.WriteFile(filepath.Join(out, vaultFolder, caCertFile), []byte(files["private/ca.crt"]+files["private/ca.key"]), 0o600))
+	wantRefusal(t, Command{Out: out}, "has a private key")
 }

@@ -1,8 +1,11 @@
 package setup
 
 import (
+	"cmp"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,24 +16,22 @@ import (
 
 // addManifests gives each folder that has changed a later version.
 func (d *deployment) addManifests(files map[string][]byte, now time.Time) error {
-	if d.Cluster == "" { // derived, so that two copies of a vault from release 0.3.0 agree
-		d.Cluster = checksum(slices.Concat(files[filepath.Join(d.Contact().ID(), secretFile)], files[filepath.Join(d.Contact().ID(), nodeKeyFile)]))[:16]
-	}
+	d.Cluster = cmp.Or(d.Cluster, rand.Text())
 	hasChanged := d.changedFolders(files)
 	for _, f := range d.folders() {
 		if f.manifest == "" {
 			continue
 		}
-		name, version := filepath.Join(f.name, f.manifest), d.Versions[f.name]
+		name := filepath.Join(f.name, f.manifest)
 		present, _ := install.ReadManifest(filepath.Join(d.Out, name)) // a damaged one is replaced
-		if present.Changed.After(version) || present.Cluster != "" && present.Cluster != d.Cluster {
+		if !d.manifestOf(f).Includes(present) {
 			return fmt.Errorf("%s is older than %s, or of another cluster; put the right one back, or keep only its %s there and give --rebuild",
 				d.Path(vaultFolder), d.Path(f.name), caKeyFile)
 		}
 		if hasChanged[f.name] {
-			d.Versions[f.name] = slices.MaxFunc([]time.Time{now.UTC().Round(0), version.Add(time.Millisecond)}, time.Time.Compare)
+			d.Versions[f.name] = append(d.Versions[f.name], now.UTC().Format(time.RFC3339Nano))
 		}
-		manifest, err := json.Marshal(install.Manifest{Cluster: d.Cluster, Name: f.name, Changed: d.Versions[f.name]})
+		manifest, err := json.Marshal(d.manifestOf(f))
 		if err != nil {
 			return err
 		}
@@ -39,17 +40,24 @@ func (d *deployment) addManifests(files map[string][]byte, now time.Time) error 
 	return nil
 }
 
+func (p *plan) manifestOf(f folder) install.Manifest {
+	return install.Manifest{Cluster: p.Cluster, Name: f.name, Changes: p.Versions[f.name]}
+}
+
 // changedFolders includes those that the operator has edited since the last run.
 func (d *deployment) changedFolders(files map[string][]byte) map[string]bool {
 	hasChanged, edits := map[string]bool{}, map[string]string{}
-	for name, data := range files {
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		folder := filepath.Dir(name)
 		present, _ := os.ReadFile(filepath.Join(d.Out, name)) // update reports a failure
-		if d.isEdited(name, present, data) {
+		if d.isEdited(name, present, files[name]) {
 			edits[name] = checksum(present)
 		}
-		if checksum(data) != d.Checksums[name] || edits[name] != d.Edits[name] {
-			hasChanged[filepath.Dir(name)] = true
+		if edits[name] != d.Edits[name] && folder != "." {
+			d.note(folder, filepath.Base(name)+": changed by you")
+			d.Changed = appendOnce(d.Changed, folder)
 		}
+		hasChanged[folder] = hasChanged[folder] || d.HasChanged(folder) || checksum(files[name]) != d.Checksums[name]
 	}
 	d.Edits = edits
 	return hasChanged

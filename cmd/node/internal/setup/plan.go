@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"holdfast/cluster/storage"
 	"holdfast/cmd/node/internal/cli"
@@ -35,8 +34,8 @@ type plan struct {
 
 	Applications []string `json:"applications,omitempty"` // beside the first
 
-	Cluster  string               `json:"cluster,omitempty"`  // for the manifests
-	Versions map[string]time.Time `json:"versions,omitempty"` // likewise, by folder
+	Cluster  string              `json:"cluster,omitempty"`  // for the manifests
+	Versions map[string][]string `json:"versions,omitempty"` // likewise, by folder
 
 	Checksums map[string]string `json:"checksums,omitempty"` // of each derived file as the last run made it, by path
 	Edits     map[string]string `json:"edits,omitempty"`     // of those that it found edited
@@ -98,7 +97,7 @@ func (p *plan) setHosts(lists []string, mayRelocate bool) (isRelocated bool, err
 			"If those hosts are lost, add --restore-from to restore the cluster on the new ones", p.Nodes())
 	case len(named) < fewestHosts:
 		return false, errors.New("--hosts: want at least three, such as db1,db2,db3, because fewer nodes survive no failure")
-	case p.Founders == 0 || len(named) < p.Founders || mayRelocate:
+	case p.Founders == 0 || len(named) < p.Founders || isRelocated:
 		p.Founders = len(named)
 	}
 	p.Hosts = append(kept, without(named, kept)...)

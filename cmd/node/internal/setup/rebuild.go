@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,11 +27,16 @@ func (d *deployment) rebuild(isOwnCA bool) error {
 	}
 	sources := map[string]string{} // the paths, by the names in the vault
 	for _, f := range d.folders() {
-		for name, original := range f.copied {
+		f.copied[backupKeyFile] = backupKeyFile // whatever the settings say, because no new one would open the backups
+		for _, name := range slices.Sorted(maps.Keys(f.copied)) {
+			original := f.copied[name]
 			path := filepath.Join(d.Out, f.name, name)
 			data, err := text.ReadFile(path)
 			switch {
-			case err != nil, !isOwnCA && isOperatorsCertificate(path):
+			case err != nil:
+				continue
+			case !isOwnCA && !d.vault.has(original) && isOperatorsCertificate(path):
+				d.warn("the certificates of your own CA stay as edits. To have init renew them, delete %s, and give --rebuild with --ca-key", d.vault.dir)
 				continue
 			case !d.vault.has(original):
 				d.vault.put(original, data)
@@ -39,8 +45,11 @@ func (d *deployment) rebuild(isOwnCA bool) error {
 			case sources[original] != "" && !bytes.Equal(data, d.vault.unsaved[original]):
 				return fmt.Errorf("%s and %s differ; copy the right one to %s", sources[original], path, d.vault.path(original))
 			}
-			if inVault, _ := d.vault.get(original); bytes.HasSuffix(inVault, data) { // an interrupted run may have added a CA
+			inVault, _ := d.copyOf(original)                               // files reports a failure
+			if sources[original] != "" || bytes.HasSuffix(inVault, data) { // an interrupted run may have added a CA
 				d.Checksums[filepath.Join(f.name, name)] = checksum(data)
+			} else if d.Checksums[filepath.Join(f.name, name)] == "" {
+				d.warn("%s differs from its original, so it stays as an edit; to get the original, delete it and run init", path)
 			}
 		}
 	}
@@ -60,13 +69,18 @@ func isOperatorsCertificate(path string) bool {
 	return err == nil && !strings.HasPrefix(chain[0].Issuer.CommonName, caName)
 }
 
+// settingsIn prefers a version that has yet to be merged, because that has the last run's changes.
 func (d *deployment) settingsIn(folder, file string) map[string]string {
-	data, _ := text.ReadFile(filepath.Join(d.Out, folder, file)) // the caller misses the values
+	data, err := text.ReadFile(filepath.Join(d.Out, folder, file+".new"))
+	if err != nil {
+		data, _ = text.ReadFile(filepath.Join(d.Out, folder, file)) // the caller misses the values
+	}
 	return valuesOf(file, data)
 }
 
 func (d *deployment) rebuildPlan() (err error) {
-	d.Hosts, err = parseHosts([]string{d.settingsIn(operatorFolder, "cluster.conf")["nodes"]}, defaultPort)
+	nodes := cmp.Or(d.settingsIn(operatorFolder, "cluster.conf")["nodes"], d.settingsIn(applicationFolder, "agent.conf")["nodes"])
+	d.Hosts, err = parseHosts([]string{nodes}, defaultPort)
 	if err != nil || len(d.Hosts) == 0 {
 		return errors.New("want the hosts in the line nodes of " + d.Path("operator/cluster.conf"))
 	}
@@ -88,7 +102,7 @@ func (d *deployment) rebuildPlan() (err error) {
 	for _, f := range d.folders() {
 		manifest, _ := install.ReadManifest(filepath.Join(d.Out, f.name, f.manifest)) // some folders have none
 		d.Cluster = cmp.Or(d.Cluster, manifest.Cluster)
-		d.Versions[f.name] = manifest.Changed
+		d.Versions[f.name] = manifest.Changes
 	}
 	d.vault.hadPlan = true
 	return nil

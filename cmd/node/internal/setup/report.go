@@ -57,8 +57,10 @@ func (r *report) isCreated(folder string) bool { return slices.Contains(r.create
 // Added lists the new hosts.
 func (d *deployment) Added() []host { return d.hostsWhere(d.isCreated) }
 
-// ToInstall lists the hosts whose folders have changed.
-func (d *deployment) ToInstall() []host { return d.hostsWhere(d.HasChanged) }
+// ToInstall lists the hosts whose folders have changed, or all in a restore.
+func (d *deployment) ToInstall() []host {
+	return d.hostsWhere(func(id string) bool { return d.IsRestore || d.HasChanged(id) })
+}
 
 // ToRestart lists the hosts with a change that a node reads only at its start. A member learns of the others without join.
 func (d *deployment) ToRestart() []host {
@@ -68,11 +70,12 @@ func (d *deployment) ToRestart() []host {
 	return d.hostsWhere(func(id string) bool { return !d.IsRestore && slices.ContainsFunc(d.affected[id], needsRestart) })
 }
 
-// Agents returns the paths, by name, of the applications' folders that are new, or of those that have changed.
+// Agents returns the paths, by name, of the applications' folders that are new, or of those that have changed. A new
+// issuer counts for all, because an agent that has missed its CA would be locked out.
 func (d *deployment) Agents(isCreated bool) map[string]string {
 	paths := map[string]string{}
 	for _, name := range d.applications() {
-		if d.HasChanged(name) && d.isCreated(name) == isCreated {
+		if (d.HasChanged(name) || d.Affects("issuer")) && d.isCreated(name) == isCreated {
 			paths[name] = d.Path(name)
 		}
 	}
@@ -82,15 +85,25 @@ func (d *deployment) Agents(isCreated bool) map[string]string {
 // Contact is the node for the operator's commands. It is the oldest, so it runs already.
 func (d *deployment) Contact() host { return d.Hosts[0] }
 
-// Login gives redis-cli a password without showing it.
-func (d *deployment) Login(user string) string {
-	return fmt.Sprintf("REDISCLI_AUTH=$(cat %s)", d.Path(filepath.Join(vaultFolder, passwordFile(user))))
+// NewPasswords lists the users whose clients get another password.
+func (d *deployment) NewPasswords() []string {
+	return slices.DeleteFunc(d.applications(), func(user string) bool { return !d.Affects(passwordFile(user)) })
 }
 
-// RedisCLI returns the beginning of a command line.
+// Password returns a command that prints a user's password.
+func (d *deployment) Password(user string) string {
+	return `tr -d '\r\n' < ` + d.Path(filepath.Join(vaultFolder, passwordFile(user)))
+}
+
+// RedisCLI returns the beginning of a command line, without the password.
 func (d *deployment) RedisCLI(user string) string {
 	ca := d.Path(filepath.Join(operatorFolder, caCertFile))
 	return fmt.Sprintf("redis-cli -e -h %s -p %d --user %s --tls --cacert %s", d.Contact().Name, d.Contact().Port, user, ca)
+}
+
+// As is RedisCLI with the user's password.
+func (d *deployment) As(user string) string {
+	return fmt.Sprintf("REDISCLI_AUTH=$(%s) %s", d.Password(user), d.RedisCLI(user))
 }
 
 // Path returns a path below --out as a word for a shell.

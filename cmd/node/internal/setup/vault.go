@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
-	"time"
 
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/resp/text"
@@ -43,7 +42,7 @@ func openVault(out string, isRebuilt bool) (*vault, error) {
 		return nil, errors.New("--out: want a directory")
 	}
 	v := &vault{dir: filepath.Join(out, vaultFolder), unsaved: map[string][]byte{}}
-	v.plan = &plan{Backups: map[string]string{}, Versions: map[string]time.Time{}, Checksums: map[string]string{}}
+	v.plan = &plan{Backups: map[string]string{}, Versions: map[string][]string{}, Checksums: map[string]string{}}
 	entries, _ := os.ReadDir(out) // MkdirAll says what is wrong
 	isOther := func(entry fs.DirEntry) bool { return entry.Name() != vaultFolder }
 	if !v.has(planFile) && slices.ContainsFunc(entries, isOther) && !isRebuilt {
@@ -61,7 +60,7 @@ func openVault(out string, isRebuilt bool) (*vault, error) {
 	syscall.Flock(int(v.lock.Fd()), syscall.LOCK_EX) // waits for another run; some file systems have no locks
 	if err := v.readPlan(); err != nil {
 		v.close()
-		return nil, fmt.Errorf("read %s: %w", v.path(planFile), err)
+		return nil, fmt.Errorf("read %s: %w; if it is damaged, delete it and give --rebuild", v.path(planFile), err)
 	}
 	return v, nil
 }
@@ -99,7 +98,8 @@ func (v *vault) get(name string) ([]byte, error) {
 	}
 	data, err := text.ReadFile(v.path(name))
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(bytes.TrimSpace(data)) == 0 {
-		return nil, fmt.Errorf("%s is missing or empty, and a new one would not fit the cluster; put it back, or delete it and give --rebuild", v.path(name))
+		return nil, fmt.Errorf("%s is missing or empty, and a new one would not fit the cluster; put it back, or delete it and give --rebuild. "+
+			"If no folder has it either, write a new one there, as in a rotation", v.path(name))
 	}
 	return data, err
 }

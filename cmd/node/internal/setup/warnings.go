@@ -27,17 +27,19 @@ func (d *deployment) review(now time.Time) {
 }
 
 // warnOfEdit is for a node's file, whose edit a new node probably needs too.
-func (d *deployment) warnOfEdit(folder, file string) {
-	if (host{Name: folder}).isAmong(d.Hosts) && len(d.Added()) > 0 {
-		d.warn("you have edited %s in the folders of other nodes, and a new node's folder lacks that", file)
+func (d *deployment) warnOfEdit(name string) {
+	folder := filepath.Dir(name)
+	isOfNode := folder != "." && !slices.Contains(fixedFolders, folder) && !slices.Contains(d.Applications, folder)
+	if isOfNode && len(d.Added()) > 0 {
+		d.warn("you have edited %s, and a new node's folder lacks that edit; repeat it there before you install", d.Path(name))
 	}
 }
 
-// acceptEachOther takes two secret files. A node presents its first secret, and accepts all.
+// acceptEachOther takes two secret files.
 func acceptEachOther(fileA, fileB []byte) bool {
 	a, _ := cli.ParseSecrets(fileA)
 	b, _ := cli.ParseSecrets(fileB)
-	return len(a) > 0 && len(b) > 0 && slices.Contains(a, b[0]) && slices.Contains(b, a[0])
+	return cli.AcceptEachOther(a, b)
 }
 
 func (d *deployment) reviewCertificate(h host, now time.Time) {
