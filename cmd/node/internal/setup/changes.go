@@ -44,15 +44,18 @@ var secretValue = regexp.MustCompile(`^(requirepass|password of |variable )`)
 // describe notes how a file changes.
 func (r *report) describe(folder, file string, from, to []byte) {
 	old, now := valuesOf(file, from), valuesOf(file, to)
-	names := differing(old, now)
 	switch {
 	case from == nil:
 		r.note(folder, file+": created")
-		return
-	case len(names) == 0:
+	case len(differing(old, now)) == 0:
 		r.note(folder, file+": replaced")
+	default:
+		r.describeValues(folder, file, old, now)
 	}
-	for _, name := range names {
+}
+
+func (r *report) describeValues(folder, file string, old, now map[string]string) {
+	for _, name := range differing(old, now) {
 		show := func(value, hidden string) string {
 			if value != "" && secretValue.MatchString(name) {
 				return hidden

@@ -103,8 +103,12 @@ func (c *Command) apply(d *deployment, now time.Time) error {
 	if c.RestoreFrom != "" && c.BackupKeyFile == "" && d.Backups["backup-key-file"] == "" {
 		d.warn("the nodes get a new key, so they can restore encrypted backups only if you add their key to %s", d.vault.path(backupKeyFile))
 	}
+	before := maps.Clone(d.Backups)
 	if err := d.setBackups(c, d.vault); err != nil {
 		return err
+	}
+	if isRelocated { // no node's file may be left to compare
+		d.describeValues("the new folders", nodeSettingsFile, before, d.Backups)
 	}
 	if err := d.vault.makeSecrets(c.Application); err != nil {
 		return err

@@ -34,6 +34,7 @@ func TestReportOfLaterRun(t *testing.T) {
 		"port":        {Command{Hosts: []string{"a,b,c:7001"}}, "announce: c:7000 -> c:7001 (in c)|-t c 'sudo", "-t a 'sudo"},
 		"keys":        {Command{BackupAccess: cli.BackupAccess{BackupS3KeysFile: keys}}, "AWS_SECRET_ACCESS_KEY: (hidden)|restart", "holdfast.conf:|HOST"},
 		"role":        {Command{BackupAccess: cli.BackupAccess{BackupS3IAM: true}}, "iam: (none) -> yes|AWS_ACCESS_KEY_ID: (hidden) -> (none)", "endpoint"},
+		"restore":     {Command{Hosts: []string{"x,y,z"}, RestoreFrom: "s3://bucket", BackupTo: "s3://next"}, "s3://bucket -> s3://next", "member remove"},
 		"AWS":         {Command{named: []string{"backup-s3-endpoint"}}, "endpoint: https://s3.example -> (none)", "backup-to"},
 		"directory":   {Command{BackupTo: "/mnt/b"}, "s3://bucket -> /mnt/b|https://s3.example -> (none)", "HOST"},
 		"application": {Command{Application: []string{"wiki"}}, "user wiki: (none) -> on ~wiki:*|ACL LOAD|wiki/install.sh", "blog|restart|#"},
