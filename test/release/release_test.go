@@ -102,7 +102,7 @@ func testFirstSteps(t *testing.T, dir string) {
 	}
 	out, err := runIn(dir, nil, "unshare", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-ec", script+"\ntrue")
 	t.Log(out)
-	noError(t, containsAll(out, err, "OK\nada\n", "kill-leader", "PASS"))
+	noError(t, containsAll(out, err, "OK\nada\n", "leader killed", "PASS"))
 }
 
 // testInstalled forms three nodes, and operates them with the program alone.
