@@ -172,7 +172,7 @@ func (w *archiveWorld) judge(mayHaveGaps bool) string {
 			w.find("the restore to %d: %v; the windows are %v", index, err, o.Windows)
 		}
 	}
-	if restored == 0 {
+	if restored == 0 && !mayHaveGaps { // after a long gap, retention may leave no sampled state
 		w.find("none of %d states was restored", len(w.states))
 	}
 	w.judgeEnd()
