@@ -147,6 +147,12 @@ func slack(distance time.Duration) time.Duration { return max(100*time.Microseco
 // ties reports whether a node is about as near as another, or nearer.
 func ties(distance, other time.Duration) bool { return distance <= other+slack(other) }
 
-// isClearlyNearer takes twice the difference that ties allows. So a distance that wavers around one of the two limits does not
-// move the agent back and forth.
-func isClearlyNearer(distance, other time.Duration) bool { return distance+2*slack(distance) < other }
+// isWorthLeaving reports whether another node is clearly nearer than this one. Once a survey has chosen this one, that takes twice
+// the difference that ties allows, so that a distance which wavers around a limit does not move the agent back and forth. A node
+// that merely answered first has no such advantage, or chance would decide where the agent stays.
+func (n *node) isWorthLeaving(here, there time.Duration) bool {
+	if n.isChosen {
+		return there+2*slack(there) < here
+	}
+	return !ties(here, there)
+}

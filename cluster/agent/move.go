@@ -17,6 +17,7 @@ type move struct {
 // offer prepares a move and hands it to watch.
 func (s *nodes) offer(current *node, best *reading, moves chan<- *move) {
 	m := &move{to: best.node, conns: map[*conn]*User{}}
+	m.to.isChosen = true
 	m.to.trips.add(best.distance)
 	err := s.prepare(current.used, m)
 	if err == nil {

@@ -63,7 +63,7 @@ func (s *nodes) survey(current *node) (best *reading) {
 	s.mu.Lock()
 	hasLeader, leads := s.said.hasLeader, s.said.leads
 	s.mu.Unlock()
-	if !hasLeader || !s.accepted.Load() || leads && !isClearlyNearer(0, current.distance()) {
+	if !hasLeader || !s.accepted.Load() || leads && !current.isWorthLeaving(current.distance(), 0) {
 		return nil // the first two cases are for watch, and in the last no node can be better
 	}
 	here, others := s.measureAll(current)
@@ -73,7 +73,7 @@ func (s *nodes) survey(current *node) (best *reading) {
 	atLeast := min(here.distance-here.doubt, current.distance()) // a busy node must not look far
 	here.distance = min(here.distance, current.distance())
 	for _, r := range others {
-		nearer := best == nil && isClearlyNearer(r.distance, atLeast)
+		nearer := best == nil && current.isWorthLeaving(atLeast, r.distance)
 		tied := !leads && ties(r.distance, cmp.Or(best, here).distance)
 		if !nearer && !tied {
 			continue

@@ -65,6 +65,19 @@ func TestNearestNodeWithinRegion(t *testing.T) {
 	}
 }
 
+// Where an agent stays does not depend on which node has answered first.
+func TestFirstNodeHasNoAdvantage(t *testing.T) {
+	far := sameZone + 3*slack(sameZone)/2
+	for address, moves := range map[string]int64{"a:1": 1, "b:1": 1, "c:1": 0} {
+		inCurrentWorld(t, func(t *testing.T, w *world) {
+			w.startAt(always(far), always(far), always(sameZone))
+			a := w.open(t, address)
+			time.Sleep(10 * time.Minute)
+			wantNode(t, a, "c:1", moves)
+		})
+	}
+}
+
 func TestLeaderWinsTie(t *testing.T) {
 	inCurrentWorld(t, func(t *testing.T, w *world) {
 		w.startAt(always(3*sameZone/2), always(sameZone), always(sameZone/2))
@@ -91,7 +104,7 @@ func TestNoFlapping(t *testing.T) {
 		most             int64
 	}{
 		{"far nodes", jitter(10*time.Millisecond, 5*time.Millisecond), jitter(10*time.Millisecond, 5*time.Millisecond), 0},
-		{"a leader at the limit of a tie", jitter(sameZone+slack(sameZone), sameZone), jitter(sameZone, sameZone), 0},
+		{"a leader at the limit of a tie", jitter(sameZone+slack(sameZone), sameZone), jitter(sameZone, sameZone), 2}, // away, and back for good
 		{"a leader at the limit of being far", jitter(sameZone+2*slack(sameZone), sameZone), jitter(sameZone, sameZone), 1},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -161,13 +174,13 @@ func TestNearNodeKeepsFailing(t *testing.T) {
 	})
 }
 
-// An agent that has found its place logs in nowhere else, and one beside the leader does not even connect.
+// An agent that has found its place logs in nowhere else, and one whose leader ties with any node does not even connect.
 func TestSurveysAreCheap(t *testing.T) {
 	for _, test := range []struct {
 		name, address string
 		a, b          time.Duration
 		most          int
-	}{{"beside the leader", "a:1", sameZone, sameZone, 0}, {"beside a follower", "b:1", otherZone, sameZone, 30}} {
+	}{{"beside the leader", "a:1", slack(0), sameZone, 0}, {"beside a follower", "b:1", otherZone, sameZone, 30}} {
 		t.Run(test.name, func(t *testing.T) {
 			inCurrentWorld(t, func(t *testing.T, w *world) {
 				w.startAt(always(test.a), always(test.b), always(otherZone))

@@ -13,6 +13,7 @@ type node struct {
 	endpoint atomic.Pointer[string] // the IP address and port that address led to: see reach
 	cluster  string                 // that the agent has to adopt for this node
 	found    attempt                // of the search
+	isChosen bool                   // by a survey
 	used     context.Context        // ends when the agent does not use it any more
 	leave    context.CancelFunc
 	moved    chan struct{} // closed before used ends if the agent moves to a better node
