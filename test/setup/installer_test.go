@@ -36,6 +36,8 @@ func TestSecretsStayHidden(t *testing.T) {
 		t.Error("a repeated installation has replaced a file")
 	}
 	s.run("echo a-second-secret-that-is-long-enough >> shop/h1/cluster.secret; "+install("shop/h1", "h1"), "the agent on this host can read")
+	s.run("echo a-third-secret-that-is-long-enough >> shop/h1/cluster.secret; holdfast init --out shop --renew")
+	s.run(failAt("node.crt", "shop/h1", "h1")+" || true", "busy", "the agent on this host can read")
 	s.run(`test -z "$(find hosts/h1/etc/holdfast -name '*.old' -perm /077)"`)
 }
 

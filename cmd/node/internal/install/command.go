@@ -66,7 +66,6 @@ func (c *Command) Run() error {
 	if err := files.commit(i.gid); err != nil {
 		return fmt.Errorf("%w; the service can still start, so remove the cause and run this again", err)
 	}
-	hideFromAgent(files.changed())
 	if isActive(i.name) {
 		i.sayWhatRemains(files.changed())
 		return systemctl("enable", "--quiet", i.name)

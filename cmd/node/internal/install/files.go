@@ -120,6 +120,7 @@ func (f file) keepOtherVersion() error {
 
 // replace lets the service start after each step. While a certificate is replaced, the key file therefore has both keys.
 func (files fileSet) replace(gid int) error {
+	defer hideFromAgent(files.changed()) // also after a failure, which may have replaced some
 	var keys fileSet
 	for _, f := range files {
 		if f.changes() && hasPrivateKey(f.present) && filepath.Ext(f.name) == ".key" {

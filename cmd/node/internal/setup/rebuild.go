@@ -36,7 +36,7 @@ func (d *deployment) rebuild(isOwnCA bool) error {
 			case err != nil:
 				continue
 			case !isOwnCA && !d.vault.has(original) && isOperatorsCertificate(path):
-				d.warn("the certificates of your own CA stay as edits. To have init renew them, delete %s, and give --rebuild with --ca-key", d.vault.dir)
+				d.warn("the certificates of your own CA stay as edits. To have init renew them, move %s elsewhere, and give --rebuild with --ca-key", d.vault.dir)
 				continue
 			case !d.vault.has(original):
 				d.vault.put(original, data)
