@@ -121,3 +121,6 @@ func (n *Node) PrefixStats() []fsm.PrefixStats { return n.machine.PrefixStats() 
 
 // AuditPolicies examines the session policies in this node's copy.
 func (n *Node) AuditPolicies() []fsm.PolicyAudit { return n.machine.AuditPolicies() }
+
+// AuditSessions is fsm.Machine.AuditSessions on this node's copy.
+func (n *Node) AuditSessions(user string) fsm.SessionAudit { return n.machine.AuditSessions(user) }

@@ -153,7 +153,11 @@ type Sessions struct {
 	Unreadable  int
 	Misfits     []Misfit
 	Guests      []Guest
+	Gaps        []Gap
 }
+
+// Gap describes sampled sessions that the session policies do not cover. Problem is a clause that begins with "sessions".
+type Gap struct{ Problem, Remedy string }
 
 // Guest is an id that commonly stands for guests, and which a session policy takes for the user of most of its sessions.
 type Guest struct {

@@ -278,6 +278,9 @@ func (e *examination) checkSessions() {
 	for _, m := range e.Sessions.Misfits {
 		e.warn(PolicyMisfit, "", detect, "The session policy of the prefix %q %s.", m.Prefix, m.Warning)
 	}
+	for _, g := range e.Sessions.Gaps {
+		e.warn(PolicyMisfit, "", g.Remedy, "Some %s.", g.Problem)
+	}
 	for _, g := range e.Sessions.Guests {
 		remedy := fmt.Sprintf("If that id stands for guests, logouts get no fence and all guests share one CAP: run POLICY SET %q GUEST %s. "+
 			"If it is a real user, set GUEST off.", g.Prefix, g.ID)

@@ -79,6 +79,19 @@ const steps = {
     await redis('DEL', id(5), id(6), id(7))
   },
 
+  async 'coverage'() {
+    await sees('[A-Za-z0-9_,-]{32}', region('Policies'))
+    await press('Find sessions')
+    await sees(`The cluster knows no session of ${markup}`)
+    await redis('MSET', id(8), session(markup), id(9), '{"cookie":{},"adminId":1}')
+    await press('Find sessions')
+    await sees('seem logged in at adminId', region('Find a user'))
+    await check('coverage')
+    await press('Revoke all')
+    await agree('everywhere', 'Revoke', 'Revoked 1 session, but the user may still be logged in')
+    await redis('DEL', id(9))
+  },
+
   async 'keys'() {
     await redis('SET', `page:${markup}`, `{"id":12345678901234567890,"inner":{"html":${JSON.stringify(markup)}}}`, 'EX', '36000')
     await visit('Keys')

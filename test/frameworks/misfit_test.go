@@ -1,6 +1,7 @@
 package frameworks
 
 import (
+	"crypto/rand"
 	"fmt"
 	"os/exec"
 	"strings"
@@ -83,4 +84,37 @@ func TestProtectionIsNeverSilentlyOff(t *testing.T) {
 		suite.MustDo(t, node, "POLICY", "SET", "myapp:", "GUEST", guest)
 		says(t, status, true, "Healthy")
 	}
+}
+
+// A second application appears beside one whose policy works.
+func TestCoverage(t *testing.T) {
+	t.Parallel()
+	node := suite.Start(t).Nodes[0]
+	status, revoke, apply := "status --http "+node.HTTP, "sessions revoke 7 --http "+node.HTTP, "sessions detect --apply --nodes "+node.Addr
+	logIn := func(prefixes ...string) {
+		suite.MustDo(t, node, "FLUSHALL")
+		for _, prefix := range prefixes {
+			suite.MustDo(t, node, "SET", prefix+rand.Text()+"123456", `{"cookie":{},"uid":7}`)
+		}
+	}
+	logIn("sess:")
+	says(t, apply, true, "covers every key")
+	says(t, "sessions revoke 8 --http "+node.HTTP, true, `knows no session of the user "8"`)
+
+	logIn("sess:", "blog:")
+	says(t, status, true, `POLICY SET blog: FENCE off SHAPE "[A-Za-z0-9_,-]{32}"`)
+	says(t, revoke, false, "Sessions revoked: 1\n"+`Some sessions under the prefix "blog:" lie outside every session policy.`)
+	says(t, revoke+" --prefix sess:", true, "Sessions revoked: 0")
+	says(t, revoke+" --prefix blog:", false, "prefix")
+	says(t, revoke+" --prefix=", false, "prefix")
+	suite.MustDo(t, node, "POLICY", "SET", "blog:", "FENCE", "off", "SHAPE", "[A-Za-z0-9_,-]{32}")
+	says(t, status, true, "Healthy")
+	says(t, revoke, true, `"blog:" are unprotected on purpose`)
+
+	suite.MustDo(t, node, "POLICY", "DEL", "blog:")
+	logIn("sess:", "blog:")
+	says(t, apply, true, "Set: POLICY PRESET express PREFIX blog: PATH uid")
+	says(t, revoke+" --prefix blog:", true, "Sessions revoked: 1")
+	logIn("sess:", "blog:")
+	says(t, revoke, true, `different people: prefix "blog:" in database 0, prefix "sess:" in database 0.`)
 }

@@ -65,8 +65,12 @@ func (c *Checker) describeKeyspace(f *health.Facts, s *status.Status) {
 	if at := s.Memory.SessionEvicted; at != 0 {
 		f.Sessions.LastEvicted = time.UnixMilli(int64(at))
 	}
-	for _, audit := range c.Machine.AuditPolicies() {
-		describePolicy(&f.Sessions, audit)
+	audit := c.Machine.AuditSessions("")
+	for _, policy := range audit.Policies {
+		describePolicy(&f.Sessions, policy)
+	}
+	for _, gap := range audit.Gaps {
+		f.Sessions.Gaps = append(f.Sessions.Gaps, health.Gap{Problem: gap.String(), Remedy: gap.Remedy})
 	}
 	for _, m := range s.Members {
 		if m.Reachable && s.Version < fsm.LatestVersion && m.Allows <= s.Version {

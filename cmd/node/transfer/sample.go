@@ -200,7 +200,7 @@ func (s *sampler) read(keys []string) error {
 func (s *sampler) add(key string, reply any) {
 	switch reply := reply.(type) {
 	case []byte:
-		s.Samples = append(s.Samples, preset.Sample{Key: key, Value: reply})
+		s.Samples = append(s.Samples, preset.Sample{Key: key, Value: reply, DB: s.db})
 		s.bytes += len(reply)
 	case []any:
 		fields := map[string][]byte{}
@@ -210,7 +210,7 @@ func (s *sampler) add(key string, reply any) {
 				s.bytes += len(value)
 			}
 		}
-		s.Samples = append(s.Samples, preset.Sample{Key: key, Fields: fields})
+		s.Samples = append(s.Samples, preset.Sample{Key: key, Fields: fields, DB: s.db})
 	}
 }
 

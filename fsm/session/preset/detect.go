@@ -14,6 +14,7 @@ type Sample struct {
 	Key    string
 	Value  []byte            // of a string
 	Fields map[string][]byte // of a hash; nil for a string
+	DB     int
 }
 
 // Fields returns the fields that the Sample of a hash needs.
@@ -30,7 +31,7 @@ func Fields() (names []string) {
 type Finding struct {
 	Preset Preset
 	Prefix string // as found, which need not be the preset's
-	Guess  string // the guess that gave most users; "" if the default path gave some, or no guess did
+	Guess  string // the most likely path to the user; "" if that is the preset's own, or there is none
 	Shape  string // the SHAPE that keeps other keys under the prefix out; "" if the preset's will do
 
 	Users, None, Unreadable int // samples by outcome
@@ -44,9 +45,18 @@ type Finding struct {
 	// the samples leave none.
 	Doubt string
 
-	surePrefix bool     // it is known or shared by several sessions, and so holds no id
-	samples    []Sample // those that belong to the prefix
-	ids        []string // the user of each, or ""
+	// Choices are the paths between which that person has to choose, beginning with Guess. They are nil unless the path is in doubt.
+	Choices []*Reading
+
+	// Flag is the path of an entry such as loggedIn beside a guessed user, or "". No policy sees a logout that clears only that.
+	Flag string
+
+	prefixDoubt string     // the part of Doubt that concerns the prefix
+	surePrefix  bool       // it is known or shared by several sessions, and so holds no id
+	samples     []Sample   // those that belong to the prefix
+	ids         []string   // the user of each, or ""
+	sessions    []Sample   // those that any framework's signs show, or if there are none, all with the preset's shape
+	readings    []*Reading // of sessions
 }
 
 // Detect is DetectWith without hints.
@@ -78,7 +88,7 @@ func DetectWith(samples []Sample, hints Hints) (all []Finding) {
 	}
 	for i, f := range all {
 		doubt := f.doubtAboutPrefix(places[f.Prefix], prefixes[f.Preset.Name])
-		all[i].Doubt = cmp.Or(doubt, f.Doubt)
+		all[i].prefixDoubt, all[i].Doubt = doubt, cmp.Or(doubt, f.Doubt)
 		all[i].surePrefix = doubt == "" && (f.Recognized > 1 || f.Preset.isDefault(f.Prefix) || places[f.Prefix].hinted)
 	}
 	slices.SortFunc(all, func(a, b Finding) int { return cmp.Or(b.Users-a.Users, cmp.Compare(a.Prefix, b.Prefix)) })
@@ -93,19 +103,32 @@ func (f Finding) rank() []int {
 
 // examine returns what a preset finds at a place, and whether anything suggests it.
 func (r *reader) examine(prefix string, place *place) (_ Finding, ok bool) {
-	recognized := slices.DeleteFunc(slices.Clone(place.samples), func(s Sample) bool { return !r.recognizes(s) })
+	sessions := place.samples[:place.sessions]
+	recognized := slices.DeleteFunc(slices.Clone(sessions), func(s Sample) bool { return !r.recognizes(s) })
 	usual := r.isDefault(prefix)
-	if len(recognized) == 0 && !usual && !place.hinted {
+	if len(recognized) == 0 && (len(sessions) > 0 || !usual && !place.hinted) {
 		return Finding{}, false
 	}
-	shape, shapeDoubt := r.narrow(prefix, place.samples, recognized)
+	if len(sessions) == 0 {
+		sessions = slices.DeleteFunc(slices.Clone(place.samples), func(s Sample) bool { return !r.covers(prefix, s.Key) })
+	}
+	readings, best := r.read(sessions), new(Reading)
+	if len(readings) > 0 && readings[0].meaning <= possibleUser {
+		best = readings[0]
+	}
+	certain := slices.Clone(recognized) // or else only a user shows that a key is a session
+	for at := range best.values {
+		certain = append(certain, sessions[at])
+	}
+	shape, shapeDoubt := r.shapeOf(prefix, certain)
 	narrowed := r.Preset
 	narrowed.Shape = cmp.Or(shape, r.Shape)
-	f, rivals := narrowed.findUsers(r.scanner, prefix, place.samples)
-	f.Preset, f.Recognized = r.Preset, len(recognized)
-	f.Shape = cmp.Or(shape, f.precaution(recognized))
+	f := narrowed.reader(r.scanner, best.Path).count(prefix, place.samples)
+	f.Preset, f.Guess, f.Shape, f.Recognized = r.Preset, best.Path, shape, len(recognized)
+	f.sessions, f.readings = sessions, readings
 	f.findGuest()
-	f.Doubt = cmp.Or(shapeDoubt, f.doubtAboutValues(), f.doubtAboutRecords(r), f.doubtAboutPath(rivals), f.doubtAboutGuest())
+	pathDoubt, flagDoubt := f.weighReadings(best), f.weighFlags(best)
+	f.Doubt = cmp.Or(f.doubtAboutValues(), f.doubtAboutRecords(r), pathDoubt, flagDoubt, shapeDoubt, f.doubtAboutGuest(), f.doubtAboutDatabases())
 	// Only under a framework's own prefix does an unreadable value suggest a session.
 	return f, f.Recognized+f.Users+f.None > 0 || f.Unreadable > 0 && usual && prefix != ""
 }
@@ -114,32 +137,12 @@ func (p *Preset) isDefault(prefix string) bool {
 	return prefix == p.Prefix || prefix == cmp.Or(p.OtherPrefix, p.Prefix)
 }
 
-// findUsers returns the finding of the default path, or if that has no user, of the best guess. It also returns those of all
-// guesses that have users.
-func (p Preset) findUsers(scanner *scan.Scanner, prefix string, samples []Sample) (best Finding, guessed []Finding) {
-	best = p.reader(scanner, "").count(prefix, samples)
-	if best.Users+best.None+best.Unfit == 0 {
-		return best, nil // no path leads into another format
-	}
-	for _, guess := range p.allGuesses() {
-		f := p.reader(scanner, guess).count(prefix, samples)
-		f.Guess = guess
-		if f.Users > 0 {
-			guessed = append(guessed, f)
-		}
-	}
-	if len(guessed) > 0 && (best.Users == 0 || p.User == "") {
-		best = slices.MaxFunc(guessed, func(a, b Finding) int { return a.Users - b.Users })
-	}
-	return best, guessed
-}
-
-// allGuesses returns Guesses, and then the paths into Objects.
-func (p Preset) allGuesses() []string {
-	all := slices.Clone(p.Guesses)
-	for _, property := range []string{"id", "_id", "ID", "Id", "userId", "user_id", "uid", "sub", "username", "email", "name"} {
-		for _, object := range p.Objects {
-			all = append(all, object+"."+property)
+// Databases returns those in which the policy of the finding would apply to a sampled key.
+func (f Finding) Databases() (all []int) {
+	shape, _ := scan.ParseShape(cmp.Or(f.Shape, f.Preset.Shape))
+	for _, s := range f.samples {
+		if shape.Match(s.Key[len(f.Prefix):]) && !slices.Contains(all, s.DB) {
+			all = append(all, s.DB)
 		}
 	}
 	return all
@@ -157,9 +160,7 @@ func CachedDB(samples []Sample) (n int) {
 
 // Try counts the samples as a rule in force would, but with guests among the users. Its Preset has no name.
 func Try(rule *session.Rule, samples []Sample) Finding {
-	p := Preset{Shape: rule.Shape.String(), Field: rule.Field, EndedField: rule.Ended}
-	r := reader{p, rule.Path, rule.Shape, new(scan.Scanner)}
-	f := r.count(rule.Prefix, samples)
+	f := readerOf(rule, new(scan.Scanner)).count(rule.Prefix, samples)
 	f.findGuest()
 	return f
 }

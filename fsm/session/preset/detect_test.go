@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"holdfast/fsm/session"
 	"holdfast/test/kit/need"
 )
 
@@ -33,6 +34,16 @@ func (d dice) uuid() string {
 }
 
 func express(data string) string { return `{"cookie":{"originalMaxAge":null,"path":"/"},` + data + "}" }
+
+// laravel returns a session in which the first guard has the user 1, and so on.
+func laravel(guards ...string) string {
+	text := func(s string) string { return fmt.Sprintf(`s:%d:"%s";`, len(s), s) }
+	entries := text("_token") + text("t")
+	for i, guard := range guards {
+		entries += fmt.Sprintf("%si:%d;", text("login_"+guard+"_"+strings.Repeat("5", 40)), i+1)
+	}
+	return text(fmt.Sprintf("a:%d:{%s}", 1+len(guards), entries))
+}
 
 // store is how a framework writes a session. infix follows whatever prefix its application chooses.
 type store struct {
@@ -163,11 +174,28 @@ func TestDoubts(t *testing.T) {
 		{append(under("a:12345678", written(t, "php", "laravel")), Sample{Key: "a:secret", Value: []byte(`s:8:"eyJpdiI6";`)}), ""},
 		{under("app", ann), "second browser"},
 		{under("session:", `{"user_id":7}`), "other data"},
-		{under("a:", `{"userId":7,"_session":true}`), "lack the preset's SHAPE"},
+		{under("a:", `{"userId":7,"_session":true}`), ""},
+		{under("a:", express(`"userId":7,"user":{"id":7,"name":"Ann","accountId":1}`)), ""},
+		{under("a:", express(`"user":{"email":"a@b"},"account":{"id":1}`)), "at user.email or at account.id"},
+		{under("a:", express(`"account":{"id":1}`)), "does not show that account.id"},
+		{under("a:", express(`"user":{"name":"Ann"}`)), "does not show that user.name"},
+		{under("a:", express(`"user":"{\"id\":7}"`)), "does not show that user is"},
+		{under("a:", express(`"uid":1,"username":"ann"`), express(`"uid":1,"username":"bob"`)), "at uid or at username"},
+		{under("a:", express(`"uid":1,"username":"ann"`), express(`"uid":2,"username":"ann"`)), "at uid or at username"},
+		{under("a:", ann, express(`"adminId":1`)), "or at adminId"},
+		{under("a:", ann, express(`"loggedIn":true`)), "have the flag loggedIn, but no user"},
+		{under("a:", express(`"username":"ann","loggedin":true`), express(`"loggedin":false`)), ""},
+		{under("a:", express(`"username":"ann","loggedin":false`)), "clear only the flag loggedin"},
+		{under("a:", `uid|i:1;logged_in|b:1;`, `uid|i:2;`), "clear only the flag logged_in"},
+		{under("a:12345678", laravel("admin")), ""},
+		{under("a:12345678", laravel("web"), laravel("admin")), "at login_web_* or at login_admin_*"},
+		{[]Sample{{Key: "sess:1", Value: []byte(ann)}}, "too short"},
+		{append(under("sess:", ann), under("sess:0000", ann)...), "differ in length"},
+		{append(under("sess:", ann), Sample{Key: "sess:" + lower[:32], Value: []byte(ann), DB: 2}), "the databases 0 and 2"},
 	} {
 		found := Detect(test.samples)
 		if len(found) != 1 || !strings.Contains(found[0].Doubt, test.want) || (found[0].Doubt == "") != (test.want == "") {
-			t.Errorf("%s: want the doubt %q, got %+v", test.samples, test.want, found)
+			t.Errorf("%s: want the doubt %q, got %q in %d findings", test.samples[0].Value, test.want, found[0].Doubt, len(found))
 		}
 	}
 }
@@ -175,11 +203,18 @@ func TestDoubts(t *testing.T) {
 func FuzzDetect(f *testing.F) {
 	f.Add("sess:"+lower[:32], express(`"userId":0`), "sess:", "")
 	f.Add("", "uid|i:7;", "a", "a")
+	f.Add("a:"+lower+"0123", laravel("web", "admin"), "a:", "")
+	f.Add("sf_s"+lower[:26], written(f, "php", "symfony-password"), "", "")
+	f.Add("2::"+strings.Repeat("a", 64), written(f, "ruby", "marshal"), "", "")
+	f.Add("session:"+lower, written(f, "python", "pickle5"), "", "")
+	f.Add("scs:session:"+lower, written(f, "go", "scs"), "", "")
 	f.Fuzz(func(t *testing.T, key, value, otherKey, hint string) {
 		if !strings.HasPrefix(key, hint) || !strings.HasPrefix(otherKey, hint) {
 			hint = ""
 		}
-		for _, f := range DetectWith([]Sample{{Key: key, Value: []byte(value)}, {Key: otherKey, Value: []byte("{}")}}, Hints{Prefix: hint}) {
+		samples := []Sample{{Key: key, Value: []byte(value)}, {Key: otherKey, Value: []byte("{}")}}
+		Gaps(samples, session.Compile([]session.Policy{{Prefix: key[:len(key)/4], Kind: "user", Value: "@json.uid"}}), "7")
+		for _, f := range DetectWith(samples, Hints{Prefix: hint}) {
 			if _, err := f.Preset.Path(f.Guess); f.Doubt == "" && (err != nil || f.Users == 0) {
 				t.Errorf("no doubt about %+v: %v", f, err)
 			}

@@ -57,20 +57,52 @@ func (f Finding) doubtAboutValues() string {
 	return ""
 }
 
-// doubtAboutPath compares the users of a finding with those of the other guesses. A name beside an id is no contradiction, and
-// neither is anything beside the framework's own entry.
-func (f Finding) doubtAboutPath(rivals []Finding) string {
-	for _, rival := range rivals {
-		isName := strings.HasSuffix(rival.Guess, "name") || strings.HasSuffix(rival.Guess, "email")
-		guessed := f.Guess != ""
-		for i, id := range rival.ids {
-			missed := f.ids[i] == "" && (guessed || !isName)
-			differs := f.ids[i] != id && guessed && !isName && rival.Guess != "user" // which may be either
-			if id != "" && (missed || differs) {
-				return fmt.Sprintf("the user may be at %s or at %s. Choose the PATH, or give both with | between them",
-					cmp.Or(f.Guess, f.Preset.User), rival.Guess)
-			}
+// weighReadings sets Choices and returns a doubt, unless the framework or the name of its entry establishes the best reading.
+func (f *Finding) weighReadings(best *Reading) string {
+	if best.Sessions == 0 {
+		return ""
+	}
+	others, path := rivals(f.readings), cmp.Or(best.Path, f.Preset.User)
+	if len(others) == 0 && best.meaning <= userName && best.User != "" {
+		return ""
+	}
+	f.Choices = append([]*Reading{best}, others[:min(len(others), maxApplications)]...)
+	if len(others) == 0 {
+		return fmt.Sprintf("the sample does not show that %s is the id of the logged-in user", path)
+	}
+	return fmt.Sprintf("the user may be at %s or at %s. Choose the PATH, or give both with | between them", path, others[0].Path)
+}
+
+// weighFlags sets Flag, and returns a doubt if a flag disagrees with the best reading about who is logged in.
+func (f *Finding) weighFlags(best *Reading) string {
+	u := users{ids: best.values, readings: f.readings}
+	for _, r := range f.readings {
+		if r.meaning != loginFlag {
+			continue
 		}
+		if len(u.missedBy(r)) > 0 {
+			return fmt.Sprintf("some sessions have the flag %s, but no user at %s", r.Path, cmp.Or(best.Path, f.Preset.User))
+		}
+		if best.meaning <= guardUser {
+			continue
+		}
+		f.Flag = r.Path
+		if best.holdsFor(func(at int, id string) bool { return r.values[at] != "on" && !isGuest(id) }) {
+			return fmt.Sprintf("a logout seems to clear only the flag %s, which a late write can undo. Let it also remove %s", r.Path, best.Path)
+		}
+	}
+	return ""
+}
+
+func (f Finding) doubtAboutDatabases() string {
+	databases := map[string]int{} // by user
+	for i, id := range f.ids {
+		db, seen := databases[id]
+		if seen && db != f.samples[i].DB && id != "" && !isGuest(id) {
+			return fmt.Sprintf("the databases %d and %d may belong to two applications with the same user ids, "+
+				"and a revoke covers both unless it names a DB", db, f.samples[i].DB)
+		}
+		databases[id] = f.samples[i].DB
 	}
 	return ""
 }

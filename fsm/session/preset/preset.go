@@ -30,8 +30,10 @@ type Preset struct {
 
 	Root    string   // the path to the application's data, beginning with the format
 	User    string   // the path from Root to the user; "" if it must be given
-	Guesses []string // what applications often choose, for Detect where User finds nobody
-	Objects []string // where applications often keep the user as an object, for the same
+	Guesses []string // usual paths, where User is ""
+	Objects []string // the framework's own entries that may hold the user as an object
+	data    string   // the path to the application's data, if Root leads further
+	guards  *guards  // nil if the framework has only one kind of login
 
 	Field      string // if not "", sessions are hashes and the path applies to this field
 	EndedField string // a session has no user while scan.Scanner.JavaZero holds for this field
@@ -56,39 +58,39 @@ const djangoCache = "django.contrib.sessions.cache"
 
 const phpID = "[A-Za-z0-9,-]{22,256}" // has no _, and so leaves out phpredis's ID_LOCK
 
+// A token of Symfony nests its parent class's data, which begins with the user: at 2 for passwords and remember-me, at 1 for other
+// authenticators, and once more for an impersonation.
+const symfonyData, symfonyUser = "@phpsession._sf2_attributes", ".@php.(2.0|1.0|2.2.0)"
+
 // All returns the presets.
 func All() []Preset {
-	common := []string{"user_id", "userId", "userID", "uid", "authenticatedUserID", "user.id", "user", "username"}
-	objects := []string{"passport.user", "user", "currentUser", "current_user", "account", "auth"}
+	common, objects := []string{"user_id"}, []string{"passport.user"}
 	const passport = "passport.user|passport.user.id|passport.user._id"
 	return []Preset{
-		{Name: "express", idLengths: []int{32}, Prefix: "sess:", Root: "@json", User: passport, Guesses: common, Objects: objects,
-			Touches: true},
+		{Name: "express", idLengths: []int{32}, Prefix: "sess:", Root: "@json", User: passport, Objects: objects, Touches: true},
 		// From @fastify/session 11.2 on, regenerate empties the session and keeps its key.
-		{Name: "fastify", idLengths: []int{32}, Prefix: "sess:", Root: "@json", User: "passport|passport.id|passport._id", Guesses: common,
-			Objects: append([]string{"passport"}, objects[1:]...), MarksLogins: true, Touches: true},
-		{Name: "koa", Shape: "uuid", Root: "@json", User: passport, Guesses: common, Objects: objects, MarksLogins: true},
+		{Name: "fastify", idLengths: []int{32}, Prefix: "sess:", Root: "@json", User: "passport|passport.id|passport._id",
+			Objects: []string{"passport"}, MarksLogins: true, Touches: true},
+		{Name: "koa", Shape: "uuid", Root: "@json", User: passport, Objects: objects, MarksLogins: true},
 		{Name: "better-auth", idLengths: []int{32}, Prefix: "better-auth:", Shape: "[A-Za-z0-9]{32}",
 			Root: "@json", User: "session.userId"},
 		{Name: "authjs", Prefix: "user:session:", Shape: "uuid", Root: "@json", User: "userId"},
 		{Name: "php", idLengths: []int{26, 32}, Prefix: "PHPREDIS_SESSION:", Shape: phpID, Root: "@phpsession",
-			Guesses: common, Objects: objects, MarksLogins: true, ShortFence: true, Touches: true, LockSuffix: "_LOCK"},
+			Guesses: common, MarksLogins: true, ShortFence: true, Touches: true, LockSuffix: "_LOCK"},
 		{Name: "laravel", idLengths: []int{40}, Prefix: "laravel-database-laravel-cache-", Shape: "[A-Za-z0-9]{40}",
-			Root: "@php.(@php|@json)", User: "login_web_*", MarksLogins: true},
-		// A token nests its parent class's data, which begins with the user: at 2 for passwords and
-		// remember-me, at 1 for other authenticators, and once more for an impersonation.
+			Root: "@php.(@php|@json)", User: "login_web_*", guards: laravelGuards, MarksLogins: true},
 		{Name: "symfony", idLengths: []int{26, 32}, Prefix: "sf_s",
-			Root:    "@phpsession._sf2_attributes._security_main.@php.(2.0|1.0|2.2.0)",
+			Root: symfonyData + "._security_main" + symfonyUser, data: symfonyData, guards: symfonyFirewalls,
 			Guesses: []string{"id", "email", "username"}},
 		// The shape leaves out cached_db, whose keys have the same prefix.
 		{Name: "django", idLengths: []int{32}, Prefix: ":1:" + djangoCache, Shape: "[a-z0-9]{32}",
 			Root: "(@pickle|@json)", User: "_auth_user_id"},
 		{Name: "flask", idLengths: []int{43}, Prefix: "session:", Root: "(@msgpack|@json|@pickle)", User: "_user_id",
-			Guesses: common, Objects: objects, MarksLogins: true, Deletes: true, Touches: true},
+			MarksLogins: true, Deletes: true, Touches: true},
 		{Name: "rails", idLengths: []int{64}, Prefix: "_session_id:2::", OtherPrefix: "2::", Shape: "[0-9a-f]{64}",
-			Root: "@rails", User: "[warden.user.user.key][0][0]", Guesses: common},
-		{Name: "scs", idLengths: []int{43}, Prefix: "scs:session:", Root: "@gob.Values", Guesses: common, Objects: objects},
-		{Name: "gorilla", idLengths: []int{52}, Prefix: "session_", Root: "@gob", Guesses: common, Objects: objects,
+			Root: "@rails", User: "[warden.user.user.key][0][0]", guards: deviseScopes},
+		{Name: "scs", idLengths: []int{43}, Prefix: "scs:session:", Root: "@gob.Values", Guesses: common},
+		{Name: "gorilla", idLengths: []int{52}, Prefix: "session_", Root: "@gob", Guesses: common,
 			MarksLogins: true, ShortFence: true},
 		// A UserDetails of the application's own has the name in a field, or in an entity that it wraps.
 		{Name: "spring", Prefix: "spring:session:sessions:", Shape: "uuid", Root: "@java.authentication",

@@ -11,7 +11,7 @@ import (
 )
 
 // written returns a value that a real serializer wrote, from the scanners' fixtures.
-func written(t *testing.T, language, name string) string {
+func written(t testing.TB, language, name string) string {
 	t.Helper()
 	text, err := os.ReadFile("../scan/testdata/" + language + ".txt")
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"holdfast/fsm/session"
 	"holdfast/fsm/session/scan"
 )
 
@@ -28,6 +29,11 @@ func (p Preset) reader(scanner *scan.Scanner, guess string) *reader {
 	return &reader{p, path, shape, scanner}
 }
 
+// readerOf returns a reader for a rule in force. Its Preset has no name.
+func readerOf(rule *session.Rule, scanner *scan.Scanner) *reader {
+	return &reader{Preset{Shape: rule.Shape.String(), Field: rule.Field, EndedField: rule.Ended}, rule.Path, rule.Shape, scanner}
+}
+
 // covers reports whether a policy on a prefix would apply to a key.
 func (r *reader) covers(prefix, key string) bool {
 	id, ok := strings.CutPrefix(key, prefix)
@@ -38,14 +44,23 @@ func (r *reader) find(s Sample) scan.Result {
 	if (s.Fields != nil) != (r.Field != "") {
 		return scan.Result{Outcome: scan.Unreadable, Reason: scan.Stray}
 	}
-	if r.Field == "" {
-		return r.scanner.Find(r.path, s.Value)
-	}
-	value, ok := s.Fields[r.Field]
-	if ended, _ := r.scanner.JavaZero(s.Fields[r.EndedField]); ended || !ok {
+	value := r.valueOf(s)
+	if value == nil && r.Field != "" {
 		return scan.Result{Outcome: scan.None}
 	}
 	return r.scanner.Find(r.path, value)
+}
+
+// valueOf returns what the path applies to. That is nil in a hash whose session has ended.
+func (r *reader) valueOf(s Sample) []byte {
+	if r.Field == "" {
+		return s.Value
+	}
+	ended, _ := r.scanner.JavaZero(s.Fields[r.EndedField])
+	if ended {
+		return nil
+	}
+	return s.Fields[r.Field]
 }
 
 // count returns what a policy on a prefix would find in the samples.

@@ -89,7 +89,10 @@ func hasPHPID(key string) bool {
 		return false
 	}
 	isCached := strings.Trim(id, "0123456789abcdef") == "" || strings.Contains(strings.ToLower(key), "cache")
-	return !isCached || speaksOfSessions(key)
+	return !isCached || speaksOfSessions(key[:max(0, len(key)-32)])
 }
 
-func speaksOfSessions(key string) bool { return strings.Contains(strings.ToLower(key), "sess") }
+// sessionWord matches a whole word, so that a prefix such as assessment: does not count.
+var sessionWord = regexp.MustCompile(`((^|[^A-Za-z])(?i:(php)?sess)|[a-z]Sess)(?i:ions?)?(?i:id)?($|[^a-z])`)
+
+func speaksOfSessions(key string) bool { return sessionWord.MatchString(key) }

@@ -11,53 +11,52 @@ import (
 // leastID is the length below which an id is not random enough for a session.
 const leastID = 16
 
-// narrow returns a SHAPE for the recognized sessions, if other strings under their prefix would pass for sessions too.
-func (r *reader) narrow(prefix string, samples, recognized []Sample) (shape, doubt string) {
-	if len(recognized) == 0 {
+// alphabets are those of session ids, the narrowest first. A few ids cannot show that a character never occurs, unless they are
+// hexadecimal.
+var alphabets = []string{"[0-9a-f]", "[A-Za-z0-9_,-]", "[A-Za-z0-9_,+/=-]", "[A-Za-z0-9_,+/=.-]"}
+
+// shapeOf returns the SHAPE that tells some sessions from all other keys that their prefix has or will have. It is "" if the
+// preset's will do.
+func (p *Preset) shapeOf(prefix string, sessions []Sample) (shape, doubt string) {
+	if len(sessions) == 0 {
 		return "", ""
 	}
-	if slices.ContainsFunc(recognized, func(s Sample) bool { return !r.covers(prefix, s.Key) }) {
-		return "", "some ids lack the preset's SHAPE " + r.Shape
+	fits := func(text string) bool {
+		shape, err := scan.ParseShape(text)
+		return err == nil && !slices.ContainsFunc(sessions, func(s Sample) bool { return !shape.Match(s.Key[len(prefix):]) })
 	}
-	lengths := map[int]bool{}
-	for _, s := range recognized {
-		lengths[len(s.Key)] = true
+	byLength := func(a, b Sample) int { return len(a.Key) - len(b.Key) }
+	least := len(slices.MinFunc(sessions, byLength).Key) - len(prefix)
+	most := len(slices.MaxFunc(sessions, byLength).Key) - len(prefix)
+	isTooWide := p.Shape == phpID && !p.isDefault(prefix) && least == most // any long name fits it
+	if p.Shape != "" && !isTooWide && fits(p.Shape) {
+		return "", ""
 	}
-	isStranger := func(s Sample) bool {
-		if !r.covers(prefix, s.Key) || r.recognizes(s) || r.find(s).Reason == scan.Stray {
-			return false
+	if fits("uuid") {
+		return "uuid", ""
+	}
+	lengths := fmt.Sprintf("{%d}", least)
+	if least < most {
+		lengths = fmt.Sprintf("{%d,%d}", least, most)
+		doubt = "the ids of the sessions differ in length, so their SHAPE may also fit other keys"
+	}
+	candidates := alphabets
+	if slices.Contains(p.idLengths, least) {
+		candidates = alphabets[1:] // the framework's own ids must fit
+	}
+	for _, alphabet := range candidates {
+		if least >= leastID && fits(alphabet+lengths) {
+			return alphabet + lengths, doubt
 		}
-		return !lengths[len(s.Key)] || strings.Contains(s.Key[len(prefix):], ":")
 	}
-	if !slices.ContainsFunc(samples, isStranger) && (prefix != "" || r.Shape != "") {
-		return "", ""
-	}
-	shape = commonShape(prefix, recognized)
-	if shape == "" {
-		return "", "other keys share the prefix, and the ids of the sessions have no common shape that would keep them apart"
-	}
-	return shape, ""
+	return "", "the ids of the sessions are too short or too irregular for a SHAPE, so other keys under the prefix would count as sessions"
 }
 
-// commonShape returns the SHAPE of the ids of some sessions, or "".
-func commonShape(prefix string, sessions []Sample) string {
-	length := len(sessions[0].Key) - len(prefix)
-	shape, err := scan.ParseShape(fmt.Sprintf("[A-Za-z0-9_,-]{%d}", length))
-	if err != nil || length < leastID || slices.ContainsFunc(sessions, func(s Sample) bool { return !shape.Match(s.Key[len(prefix):]) }) {
-		return ""
-	}
-	return shape.String()
-}
-
-// precaution returns a SHAPE for sessions whose prefix may also hold records that the sample lacks. A path such as userId would
-// find users in those, and a revoke would delete them. Only the framework's own ids are sure to keep their shape.
-func (f Finding) precaution(recognized []Sample) string {
-	if len(recognized) == 0 || f.Guess == "" || f.Preset.Shape != "" || !strings.Contains(f.Preset.Root, "@json") || speaksOfSessions(f.Prefix) {
-		return ""
-	}
-	key := recognized[0].Key
-	if !slices.Contains(f.Preset.idLengths, len(key)-len(f.Prefix)) && !endsWithUUID.MatchString(key) {
-		return ""
-	}
-	return commonShape(f.Prefix, recognized)
+// HasNeighbours reports whether keys that lack the finding's Shape were sampled under its prefix.
+func (f Finding) HasNeighbours(samples []Sample) bool {
+	shape, _ := scan.ParseShape(f.Shape)
+	return slices.ContainsFunc(samples, func(s Sample) bool {
+		id, ok := strings.CutPrefix(s.Key, f.Prefix)
+		return ok && !shape.Match(id)
+	})
 }

@@ -13,7 +13,7 @@ import (
 // something up.
 type Touch struct{ Value, Caveat string }
 
-const endsLate = "A session may end up to 5 % late"
+const endsLate = "TOUCH covers every key under the prefix, also those that are no sessions. A session may end up to 5 % late"
 
 // SlackTouch and LocalTouch are the proposals below cluster version 4, and from it on.
 var (
@@ -38,6 +38,12 @@ func (f Finding) SuitsTouch(samples []Sample) bool {
 		isHash := s.Fields != nil && r.Field == ""
 		return isCounter || isHash || !shape.Match(strings.TrimSuffix(id, f.Preset.LockSuffix)) || r.alwaysWrites(s)
 	})
+}
+
+// IsNamedForSessions reports whether the prefix is certain and its name reserves it for sessions, so that other keys are unlikely
+// to appear there.
+func (f Finding) IsNamedForSessions() bool {
+	return f.prefixDoubt == "" && (f.Recognized > 0 || f.Doubt == "") && speaksOfSessions(f.Prefix)
 }
 
 // alwaysWrites reports whether a session shows that its application sends no touches. Fastify saves through a script from 11.2 on,

@@ -40,3 +40,14 @@ func TestNoPresetSetsTouch(t *testing.T) {
 		}
 	}
 }
+
+func TestPrefixesNamedForSessions(t *testing.T) {
+	for prefix, want := range map[string]bool{
+		"sess:": true, "shop:session:": true, "PHPREDIS_SESSION:": true, "userSessions/": true, "sess:admin:": true, "ci_session": true,
+		"myapp:": false, "assessment:": false, "ASSESS:": false, "possessions:": false, "sessel:": false, "": false,
+	} {
+		if speaksOfSessions(prefix) != want {
+			t.Errorf("%q: want %v", prefix, want)
+		}
+	}
+}

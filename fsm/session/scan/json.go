@@ -28,6 +28,7 @@ func (s *Scanner) jsonValue(i int, steps []step, depth int) (int, leaf) {
 		if end < 0 {
 			return -1, leaf{}
 		}
+		s.jsonReached = i
 		l := s.jsonLeaf(b[i:end])
 		if len(steps) > 0 {
 			l = within(l)

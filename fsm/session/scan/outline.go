@@ -183,6 +183,7 @@ func (s *Scanner) walk(at ref, steps []step) leaf {
 			return leaf{kind: absent}
 		}
 	}
+	s.reached = at
 	return s.leaf(at)
 }
 

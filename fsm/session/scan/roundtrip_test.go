@@ -90,6 +90,13 @@ func TestRoundTrip(t *testing.T) {
 				if got := s.Find(mustPath(t, text+"?]"), value); got.Outcome != None {
 					t.Fatalf("seed %d: a missing key in %q: got %s", seed, value, show(got))
 				}
+				parent := mustPath(t, strings.TrimSuffix(text, "["+names[len(names)-1]))
+				isUser := func(m Member) bool {
+					return m.Name == names[len(names)-1] && m.ID == string(s.Find(path, value).User) && m.Empty == (want == "none")
+				}
+				if names[len(names)-1] != "1" && !slices.ContainsFunc(s.Members(parent, value), isUser) {
+					t.Fatalf("seed %d: the members of %s in %q lack %s", seed, parent, value, want)
+				}
 				if seed < 15 {
 					checkTruncations(t, path, value)
 				}

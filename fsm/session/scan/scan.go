@@ -48,6 +48,9 @@ type Scanner struct {
 
 	parent      ref // the container in which the last step of a walk has looked
 	jsonMembers int // how many members that container has, in JSON
+
+	reached     ref // where the last walk has ended
+	jsonReached int // the same in JSON, as an offset
 }
 
 // leaf is where a run of steps ends.
@@ -140,6 +143,7 @@ func (s *Scanner) follow(stages []stage, value []byte) leaf {
 
 func (s *Scanner) decode(stage stage, in []byte) leaf {
 	s.reset(in)
+	s.reached, s.jsonReached = 0, 0
 	var root ref
 	switch stage.format {
 	case formatText:

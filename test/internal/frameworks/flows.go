@@ -45,8 +45,10 @@ func checkFlows(t *testing.T, steps int, applications []application) {
 						f.env = append([]string{"KEY_PREFIX=" + prefix}, a.env...)
 					}
 					ours := f.start(t, nextPort(), agent)
-					run{a, ours, agent}.setUp(prefix)
+					r := run{a, ours, agent, c.Nodes[0]}
+					r.setUp(prefix)
 					f.play(ours, theirs, steps/2)
+					r.isCovered()
 				})
 			}
 		})

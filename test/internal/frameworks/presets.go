@@ -38,7 +38,7 @@ func checkPresets(t *testing.T, applications ...application) {
 		port := c.Base + 4 + i%5 // between those of the nodes and of the agent; PHP's workers are slow to free theirs
 		t.Run(a.name, func(t *testing.T) {
 			deletePolicies(t, agent)
-			r := run{a, a.start(t, port, agent), agent}
+			r := run{a, a.start(t, port, agent), agent, c.Nodes[0]}
 			if row := r.withoutPreset(); !strings.Contains(string(guide), row) {
 				t.Errorf("the guide lacks the row\n%s", row)
 			}
@@ -59,6 +59,7 @@ type run struct {
 	application
 	*site
 	store *harness.Node
+	node  *harness.Node // behind the store
 }
 
 // withoutPreset returns the application's row in the guide.
@@ -111,6 +112,17 @@ func (r run) withPreset() {
 		b.logOut()
 	}
 	other.sees(otherUser + " 2")
+	r.isCovered()
+}
+
+// isCovered checks that neither the status nor a revoke finds fault with the policies.
+func (r run) isCovered() {
+	suite.MustDo(r.t, r.node, "DBSIZE") // the node has then applied every write
+	status, _ := exec.Command(suite.Binary, "status", "--http", r.node.HTTP).CombinedOutput()
+	revoke, err := exec.Command(suite.Binary, "sessions", "revoke", user, "--http", r.node.HTTP).CombinedOutput()
+	if err != nil || strings.Contains(string(status), "the prefix") {
+		r.t.Errorf("the sessions do not seem covered: %v\n%s%s", err, status, revoke)
+	}
 }
 
 func (r run) everydayUse() {
@@ -130,9 +142,12 @@ func (r run) indexes(sessions int64) {
 	}
 }
 
-var touchCommand = regexp.MustCompile(`POLICY SET \S+ TOUCH \S+\n`)
+var (
+	touchCommand = regexp.MustCompile(`POLICY SET \S+ TOUCH \S+\n`)
+	anyCommand   = regexp.MustCompile(`POLICY .*\n`)
+)
 
-// detect returns the commands that are proposed for three logins: the preset, and for some frameworks the touch policy.
+// detect returns the commands that are proposed for three logins: the preset, and for some frameworks a shape and the touch policy.
 func (r run) detect() []string {
 	out, err := exec.Command(suite.Binary, "sessions", "detect", "--from", "redis://"+r.store.Addr).CombinedOutput()
 	command := "POLICY PRESET " + r.options + "\n"
@@ -144,7 +159,7 @@ func (r run) detect() []string {
 	if (len(touch) == 1) != r.gainsByTouch() {
 		r.t.Fatalf("want a touch policy: %v\n%s", r.gainsByTouch(), out)
 	}
-	return append([]string{command}, touch...)
+	return anyCommand.FindAllString(string(out), -1)
 }
 
 func (a application) gainsByTouch() bool {
@@ -157,12 +172,16 @@ var (
 	prefixOption  = regexp.MustCompile(` PREFIX \S+`)
 )
 
-// setUp logs two users in, and leaves the rest to `holdfast sessions detect --apply`. prefix is the application's $KEY_PREFIX.
+// setUp logs a user in, and leaves the rest to `holdfast sessions detect --apply`. prefix is the application's $KEY_PREFIX.
 func (r run) setUp(prefix string) {
-	laptop, other := r.newBrowser().logIn(user), r.newBrowser().logIn(otherUser)
+	laptop, other, knows := r.newBrowser().logIn(user), r.newBrowser(), "knows 1 session of 1 user"
+	if prefix != "" { // one key may not show where its id begins
+		other.logIn(otherUser)
+		knows = "knows 2 sessions of 2 users"
+	}
 	apply := func() string {
 		out, err := exec.Command(suite.Binary, "sessions", "detect", "--apply", "--from", "redis://"+r.store.Addr).CombinedOutput()
-		if err != nil || !strings.Contains(string(out), "knows 2 sessions of 2 users") {
+		if err != nil || !strings.Contains(string(out), knows) {
 			r.t.Fatalf("holdfast sessions detect --apply: %v\n%s", err, out)
 		}
 		return string(out)
@@ -177,8 +196,14 @@ func (r run) setUp(prefix string) {
 	if !fits || touchCommand.MatchString(out) != r.gainsByTouch() {
 		r.t.Fatalf("want the preset %s for the prefix %q, and a touch policy: %v\n%s", r.options, prefix, r.gainsByTouch(), out)
 	}
+	if prefix == "" && r.gainsByTouch() && !strings.Contains(out, "Set: "+touchCommand.FindString(out)) {
+		r.t.Fatalf("the touch policy was only proposed:\n%s", out)
+	}
 	if again := apply(); strings.Contains(again, "Set:") {
 		r.t.Fatalf("a second run has changed the policies:\n%s", again)
+	}
+	if prefix == "" {
+		other.logIn(otherUser)
 	}
 	r.replies(1, "SESSION", "REVOKE", "USER", user)
 	laptop.sees(loggedOut)

@@ -2,6 +2,7 @@ package console
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"io"
 	"math"
@@ -16,6 +17,7 @@ import (
 
 	"holdfast/cluster/status"
 	"holdfast/fsm"
+	"holdfast/fsm/session/preset"
 	"holdfast/internal/ctxtime"
 )
 
@@ -82,6 +84,10 @@ func setPolicy(r *request) (any, error) {
 }
 
 func setPreset(r *request) (any, error) {
+	p, known := preset.Lookup(r.Form.Get("name"))
+	if known && r.Form.Get("shape") != "" {
+		return object{}, setShapedPreset(r, p)
+	}
 	args := redis.Args{"PRESET", r.Form.Get("name")}
 	for _, option := range []string{"prefix", "path", "guest"} {
 		if value := r.Form.Get(option); value != "" {
@@ -92,27 +98,27 @@ func setPreset(r *request) (any, error) {
 	return object{}, err
 }
 
-func revokeSessions(r *request) (any, error) {
-	user, handle, all := r.Form.Get("user"), r.Form.Get("handle"), r.Form.Get("all") == "1"
-	if user == "" || all == (handle != "") {
-		return nil, badRequest("want user, and either handle or all=1")
+// setShapedPreset sets a preset with a SHAPE, in one step if the cluster can.
+func setShapedPreset(r *request, p preset.Preset) error {
+	if err := r.may("policy|preset"); err != nil {
+		return err
 	}
-	args := redis.Args{"REVOKE", "USER", user}
-	if !all {
-		args = args.Add("HANDLE", handle)
+	prefix := cmp.Or(r.Form.Get("prefix"), p.Prefix)
+	f := preset.Finding{Preset: p, Prefix: prefix, Guess: r.Form.Get("path"), Guest: r.Form.Get("guest"), Shape: r.Form.Get("shape")}
+	command, err := f.Command()
+	if err != nil {
+		return badRequest("%v", err)
 	}
-	if block := r.Form.Get("block"); block != "" {
-		args = args.Add("BLOCK", block)
+	commands := [][]string{command}
+	if r.console.Node.Status().Version < fsm.VersionLastingTrials {
+		commands = f.Commands()
 	}
-	revoked, err := redis.Int(r.do("SESSION", args...))
-	answer := object{"revoked": revoked, "unreadable": 0}
-	if all {
-		answer["unreadable"] = r.console.Node.Status().Counts.Sessions.Unreadable
+	for _, words := range commands {
+		if _, err := r.do(words[0], redis.Args{}.AddFlat(words[1:])...); err != nil {
+			return err
+		}
 	}
-	if all && revoked == 0 && err == nil {
-		r.console.addDoubt(answer)
-	}
-	return answer, err
+	return nil
 }
 
 func liftFence(r *request) (any, error) {

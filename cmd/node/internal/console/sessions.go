@@ -9,7 +9,6 @@ import (
 	"github.com/gomodule/redigo/redis"
 
 	"holdfast/cmd/node/transfer"
-	"holdfast/fsm"
 	"holdfast/fsm/session/preset"
 	"holdfast/internal/ctxtime"
 )
@@ -78,33 +77,6 @@ func countSessions(r *request) (any, error) {
 	s := r.console.Node.Status().Counts.Sessions
 	return object{"sessions": s.Sessions, "users": s.Users, "keys": s.Keys, "unreadable": s.Unreadable, "fences": s.Fences,
 		"dropped": s.Dropped, "indexing": s.Indexing > 0, "minutes": r.console.minutes.until(r.console.tally())}, nil
-}
-
-const maxListedSessions = 1000
-
-func listSessions(r *request) (any, error) {
-	if err := r.need("user"); err != nil {
-		return nil, err
-	}
-	all, err := redis.Values(r.do("SESSION", "LIST", r.Form.Get("user")))
-	answer := object{"total": len(all), "sessions": objectsOf(all[max(0, len(all)-maxListedSessions):]),
-		"unreadable": r.console.Node.Status().Counts.Sessions.Unreadable}
-	if len(all) == 0 && err == nil {
-		r.console.addDoubt(answer)
-	}
-	return answer, err
-}
-
-// addDoubt says in an answer why a user without sessions in the index may be logged in all the same, if there is a reason.
-func (c *Console) addDoubt(answer object) {
-	audits := c.Node.AuditPolicies()
-	switch {
-	case len(audits) == 0:
-	case !slices.ContainsFunc(audits, func(a fsm.PolicyAudit) bool { return a.HadUser }):
-		answer["doubt"] = "no session policy has ever found a user"
-	case slices.ContainsFunc(audits, func(a fsm.PolicyAudit) bool { return a.Warning != "" || a.Missed != nil }):
-		answer["doubt"] = "a session policy misses its sessions"
-	}
 }
 
 // objectOf converts a reply that is a map.
@@ -176,7 +148,8 @@ func detectFrameworks(r *request) (any, error) {
 	found := []object{}
 	for _, f := range preset.Detect(sampled.Samples) {
 		framework := object{"name": f.Preset.Name, "prefix": strings.ToValidUTF8(f.Prefix, "?"), "path": f.Guess,
-			"users": f.Users, "anonymous": f.None, "unreadable": f.Unreadable, "guest": f.Guest, "shape": f.Shape, "doubt": f.Doubt}
+			"users": f.Users, "anonymous": f.None, "unreadable": f.Unreadable, "guest": f.Guest, "shape": f.Shape, "doubt": f.Doubt,
+			"ambiguous": f.Choices != nil}
 		touch, ok := sampled.ProposeTouch(f)
 		if ok {
 			framework["touch"] = object{"value": touch.Value, "caveat": touch.Caveat}

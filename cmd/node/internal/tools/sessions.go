@@ -27,7 +27,7 @@ type detectCommand struct {
 	URL string `arg:"" optional:"" name:"url" help:"Sample this store, instead of the one in --from."`
 	cli.Reach
 	From    string        `help:"Sample this node, agent or Redis server, instead of one of --nodes. Write rediss:// for TLS. Without DB, all databases are sampled. Default: ${default}." default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
-	Apply   bool          `env:"-" help:"Set the preset, and the touch policy where it saves writes. A prefix about which the samples leave doubt stays as it is."`
+	Apply   bool          `env:"-" help:"Set the preset, and the touch policy where it saves writes. Where the samples leave doubt, no preset is set."`
 	Prefix  string        `env:"-" help:"Sample only the keys under this prefix, and take it for that of the sessions. Give it if sessions are rare among the keys."`
 	Samples int           `env:"-" help:"Read at most this many keys." default:"2000"`
 	Timeout time.Duration `env:"-" help:"Give up when the store sends nothing for this long." default:"1m"`
@@ -35,7 +35,8 @@ type detectCommand struct {
 
 func (detectCommand) Help() string {
 	return `Log in to the application first, so that a session names a user. The command recognizes sessions by their values,
-and prints neither session ids nor values. Without --apply it changes nothing, and compares its advice with the policies in force.
+and prints no session id. Where it is unsure about the user, it prints one user for each possible path.
+Without --apply it changes nothing, and compares its advice with the policies in force.
 
     holdfast sessions detect --apply --nodes db1,db2,db3
 
@@ -51,7 +52,11 @@ func (d *detectCommand) Run() error {
 	if err != nil {
 		return err
 	}
-	options := transfer.SampleOptions{From: from.URLs[0].Whole(), TLS: from.TLS, Patience: d.Timeout, Prefix: d.Prefix, Keys: d.Samples}
+	source := from.URLs[0]
+	if d.Apply {
+		source.DB = -1 // a policy applies in all databases
+	}
+	options := transfer.SampleOptions{From: source.Whole(), TLS: from.TLS, Patience: d.Timeout, Prefix: d.Prefix, Keys: d.Samples}
 	sampled, err := transfer.Sample(options)
 	if err != nil {
 		return explainLogin(err)
@@ -65,7 +70,7 @@ func (d *detectCommand) Run() error {
 		return err
 	}
 	defer conn.Close()
-	return d.apply(os.Stdout, conn, sampled)
+	return d.apply(os.Stdout, conn, sampled, from.URLs[0].DB)
 }
 
 // detect returns the findings, or an error if there are none.
@@ -95,24 +100,9 @@ func printFinding(w io.Writer, f preset.Finding) {
 	if f.Guests > 0 {
 		fmt.Fprintf(w, "The user %s has %d of these sessions. Applications often store that id for guests.\n", f.Guest, f.Guests)
 	}
-}
-
-// presetCommands returns the commands that set the session policies of a finding.
-func presetCommands(f preset.Finding) [][]string {
-	words := []string{"POLICY", "PRESET", f.Preset.Name}
-	if f.Prefix != f.Preset.Prefix {
-		words = append(words, "PREFIX", f.Prefix)
+	if f.Flag != "" {
+		fmt.Fprintf(w, "These sessions have the flag %s. A logout is protected only if it also removes the user, or deletes the session.\n", f.Flag)
 	}
-	if f.Guess != "" {
-		words = append(words, "PATH", f.Guess)
-	}
-	if f.Guest != "" {
-		words = append(words, "GUEST", f.Guest)
-	}
-	if f.Shape == "" {
-		return [][]string{words}
-	}
-	return [][]string{words, {"POLICY", "SET", f.Prefix, "SHAPE", f.Shape}}
 }
 
 // cliLine returns a command as redis-cli's prompt takes it.

@@ -1,11 +1,13 @@
 package tools
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 
+	"holdfast/cmd/node/internal/plural"
 	"holdfast/cmd/node/transfer"
 	"holdfast/fsm/session"
 	"holdfast/fsm/session/preset"
@@ -16,8 +18,11 @@ func (d *detectCommand) report(w io.Writer, sampled transfer.Sampled) error {
 	findings, err := d.detect(w, sampled)
 	for _, f := range findings {
 		printFinding(w, f)
+		if isExempt(w, f, sampled) {
+			continue
+		}
 		if f.Users == 0 {
-			adviseByHand(w, f)
+			adviseByHand(w, f, sampled)
 			continue
 		}
 		advise(w, f, sampled)
@@ -27,11 +32,21 @@ func (d *detectCommand) report(w io.Writer, sampled transfer.Sampled) error {
 	return err
 }
 
+// isExempt reports whether the operator leaves the sessions of a finding unprotected, and if so, says that.
+func isExempt(w io.Writer, f preset.Finding, sampled transfer.Sampled) bool {
+	exempt := f.IsExempt(session.Compile(sampled.Policies))
+	if exempt {
+		fmt.Fprintln(w, "FENCE off leaves these sessions unprotected on purpose. To protect them, delete that policy first.")
+	}
+	return exempt
+}
+
 // advise prints the command for a finding with users, unless the policies in force do as well.
 func advise(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
-	rule, tried := f.InForce(session.Compile(sampled.Policies))
-	if rule != nil && rule.User != "" {
-		faults := shortcomings(rule, f, tried)
+	s := newSituation(f, sampled)
+	rule, tried := s.rule, s.tried
+	if rule.User != "" {
+		faults := s.shortcomings()
 		switch {
 		case len(faults) > 0:
 			fmt.Fprintf(w, "The policy in force %s.\n", strings.Join(faults, ", and "))
@@ -52,12 +67,14 @@ func advise(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	if f.Doubt != "" {
 		fmt.Fprintf(w, "Check the command first, because %s.\n", f.Doubt)
 	}
-	fmt.Fprintf(w, "Paste into redis-cli:\n\n%s", presetLines(f))
+	fmt.Fprintf(w, "Paste into redis-cli:\n\n%s", presetLines(f, sampled))
 }
 
 // adviseByHand says what an operator can do about a finding that is not ready to be applied.
-func adviseByHand(w io.Writer, f preset.Finding) {
+func adviseByHand(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	switch {
+	case len(f.Choices) > 1:
+		fmt.Fprintln(w, "Paste the right commands into redis-cli:")
 	case f.Users > 0:
 		fmt.Fprintln(w, "If this is right, paste it into redis-cli:")
 	case f.Unfit > 0:
@@ -66,18 +83,37 @@ func adviseByHand(w io.Writer, f preset.Finding) {
 	case f.None > 0:
 		f.Guess = "NAME"
 		fmt.Fprintln(w, "Log in and run this again. If somebody is logged in, replace NAME by the session's entry for the user:")
-	case f.Unreadable > 0:
+	default:
 		fmt.Fprintln(w, "The values may be encrypted, compressed or in another format. The application can name the user with SESSION SETUSER.")
 		return
-	default:
-		fmt.Fprintln(w, "The ids are not those that the framework makes by default. Follow the preset with a POLICY SET of their SHAPE:")
 	}
-	fmt.Fprintf(w, "\n%s", presetLines(f))
+	fmt.Fprintf(w, "\n%s", presetLines(f, sampled))
 }
 
-// presetLines returns presetCommands for pasting.
-func presetLines(f preset.Finding) (lines string) {
-	for _, command := range presetCommands(f) {
+// presetLines returns the commands of a finding for pasting, or those of each of its choices.
+func presetLines(f preset.Finding, sampled transfer.Sampled) string {
+	if f.Choices == nil {
+		return commandLines(f, sampled)
+	}
+	var choices []string
+	for _, choice := range f.Choices {
+		user := "the user " + preset.Quote(choice.User)
+		if choice.User == "" {
+			user = "a token or a record, by which nobody would revoke"
+		}
+		f.Guess = choice.Path
+		choices = append(choices, fmt.Sprintf("  %s is in %s, and gives for example %s:\n%s",
+			cmp.Or(choice.Path, f.Preset.User), plural.Of(choice.Sessions, "session"), user, commandLines(f, sampled)))
+	}
+	return strings.Join(choices, "\n")
+}
+
+func commandLines(f preset.Finding, sampled transfer.Sampled) (lines string) {
+	commands := f.Commands()
+	if f.Preset.MarksLogins && f.HasNeighbours(sampled.Samples) { // the preset alone would write its mark into them
+		commands = [][]string{newSituation(f, transfer.Sampled{}).amendment()}
+	}
+	for _, command := range commands {
 		lines += "    " + cliLine(command) + "\n"
 	}
 	return lines
@@ -92,10 +128,16 @@ func adviseTouch(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	}
 }
 
-// shortcomings says in what a rule is worse than the preset of a finding.
-func shortcomings(rule *session.Rule, f, tried preset.Finding) (faults []string) {
-	if tried.Users < f.Users {
-		faults = append(faults, fmt.Sprintf("finds %d of these %d users, with USER %s", tried.Users, f.Users, preset.Quote(rule.User)))
+// shortcomings says in what the rule is worse than the preset of the finding.
+func (s *situation) shortcomings() (faults []string) {
+	rule, f := s.rule, s.found
+	switch {
+	case !s.works() && s.tried.Users < f.Users:
+		faults = append(faults, fmt.Sprintf("finds %d of these %d users, with USER %s", s.tried.Users, f.Users, preset.Quote(rule.User)))
+	case len(s.gaps) > 0:
+		faults = append(faults, "does not fit: some sessions "+s.gaps[0].Problem)
+	case s.lacksShape():
+		faults = append(faults, "lacks a SHAPE, so it takes other keys under the prefix for sessions")
 	}
 	switch {
 	case rule.Fence == 0:

@@ -19,7 +19,8 @@ import (
 )
 
 // apply sets the policies of the findings that leave no doubt. It succeeds if the cluster then knows the users of all findings.
-func (d *detectCommand) apply(w io.Writer, conn redis.Conn, sampled transfer.Sampled) error {
+// Unless db is negative, it leaves out the applications that have no session in that database.
+func (d *detectCommand) apply(w io.Writer, conn redis.Conn, sampled transfer.Sampled, db int) error {
 	if err := checkApplicable(sampled); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
@@ -35,6 +36,11 @@ func (d *detectCommand) apply(w io.Writer, conn redis.Conn, sampled transfer.Sam
 	if sampled.Keys >= d.Samples {
 		fmt.Fprintln(w, "The sample is only a part of the keys. If an application is missing below, give its --prefix.")
 	}
+	isElsewhere := func(f preset.Finding) bool { return db >= 0 && !slices.Contains(f.Databases(), db) }
+	findings = slices.DeleteFunc(slices.Clone(findings), isElsewhere)
+	if len(findings) == 0 {
+		return fmt.Errorf("nothing was changed: the sampled sessions lie outside database %d", db)
+	}
 	// What is probably other data must not fail the set-up of an application.
 	if plain := slices.DeleteFunc(slices.Clone(findings), preset.Finding.IsFaint); len(plain) > 0 {
 		findings = plain
@@ -42,13 +48,9 @@ func (d *detectCommand) apply(w io.Writer, conn redis.Conn, sampled transfer.Sam
 	var failures []error
 	for _, f := range findings {
 		printFinding(w, f)
-		p := protect(f, sampled, stats)
-		if p.doubt != "" {
-			fmt.Fprintf(w, "Nothing was changed here, because %s.\n", p.doubt)
-			adviseByHand(w, f)
-			failures = append(failures, fmt.Errorf("the sessions under the prefix %s need your decision", preset.Quote(f.Prefix)))
-		} else if err := d.carryOut(w, conn, p); err != nil {
-			failures = append(failures, fmt.Errorf("prefix %s: %w", preset.Quote(f.Prefix), err))
+		if !isExempt(w, f, sampled) {
+			s := newSituation(f, sampled)
+			failures = append(failures, d.protect(w, conn, s, s.objection(db), s.doubt(stats[s.rule.Prefix])))
 		}
 	}
 	return errors.Join(failures...)
@@ -66,27 +68,67 @@ func checkApplicable(sampled transfer.Sampled) error {
 	return nil
 }
 
-// carryOut sends the commands of a protection, and reports what the cluster knows afterwards.
-func (d *detectCommand) carryOut(w io.Writer, conn redis.Conn, p protection) error {
-	if p.commands == nil {
+// protect sets the policies of one application, as far as neither an objection nor a doubt stands in the way.
+func (d *detectCommand) protect(w io.Writer, conn redis.Conn, s *situation, objection, doubt string) error {
+	prefix := preset.Quote(s.found.Prefix)
+	undecided := fmt.Errorf("the sessions under the prefix %s need your decision", prefix)
+	if objection != "" {
+		fmt.Fprintf(w, "Nothing was changed here, because %s.\n", objection)
+		adviseByHand(w, s.found, s.sampled)
+		return undecided
+	}
+	if doubt != "" {
+		err := setTouch(w, conn, s)
+		fmt.Fprintf(w, "No session policy was set here, because %s.\n", doubt)
+		adviseByHand(w, s.found, s.sampled)
+		return errors.Join(err, undecided)
+	}
+	if err := d.carryOut(w, conn, s); err != nil {
+		return fmt.Errorf("prefix %s: %w", prefix, err)
+	}
+	return nil
+}
+
+// setTouch sets the touch policy where it saves writes. Since it ignores shapes, it only proposes it for a general prefix.
+func setTouch(w io.Writer, conn redis.Conn, s *situation) error {
+	touch, ok := s.sampled.ProposeTouch(s.found)
+	if !ok || s.rule.Prefix != s.found.Prefix {
+		return nil
+	}
+	if !s.found.IsNamedForSessions() {
+		if s.found.Doubt == "" {
+			adviseTouch(w, s.found, s.sampled)
+		}
+		return nil
+	}
+	command := []string{"POLICY", "SET", s.rule.Prefix, "TOUCH", touch.Value}
+	if err := setPolicy(w, conn, command, command); err != nil {
+		return err
+	}
+	fmt.Fprintln(w, "    ", touch.Caveat)
+	return nil
+}
+
+func (d *detectCommand) carryOut(w io.Writer, conn redis.Conn, s *situation) error {
+	command, shown := s.change()
+	if command == nil {
 		fmt.Fprintln(w, "The session policy in force stays.")
+	} else if err := setPolicy(w, conn, command, shown...); err != nil {
+		return err
 	}
-	for _, command := range p.commands {
-		if err := setPolicy(w, conn, command); err != nil {
-			return err
-		}
+	if err := setTouch(w, conn, s); err != nil {
+		return err
 	}
-	if p.touch.Value != "" {
-		if err := setPolicy(w, conn, []string{"POLICY", "SET", p.prefix, "TOUCH", p.touch.Value}); err != nil {
-			return err
-		}
-		fmt.Fprintln(w, "    ", p.touch.Caveat)
-	}
+	return d.reportIndex(w, conn, s.rule.Prefix)
+}
+
+// reportIndex prints what the cluster knows under a prefix, and fails if a revoke can miss sessions there.
+func (d *detectCommand) reportIndex(w io.Writer, conn redis.Conn, prefix string) error {
 	stats, err := d.awaitIndex(conn)
 	if err != nil {
 		return err
 	}
-	s := stats[p.prefix]
+	s := stats[prefix]
 	fmt.Fprintf(w, "The cluster knows %s of %s here, and %d without a user.\n",
 		plural.Of(s.Sessions, "session"), plural.Of(s.Users, "user"), s.Anonymous)
 	switch {
@@ -99,11 +141,13 @@ func (d *detectCommand) carryOut(w io.Writer, conn redis.Conn, p protection) err
 	return nil
 }
 
-func setPolicy(w io.Writer, conn redis.Conn, command []string) error {
+func setPolicy(w io.Writer, conn redis.Conn, command []string, shown ...[]string) error {
 	if _, err := conn.Do(command[0], redis.Args{}.AddFlat(command[1:])...); err != nil {
 		return fmt.Errorf("%s: %w", cliLine(command), err)
 	}
-	fmt.Fprintln(w, "Set:", cliLine(command))
+	for _, words := range shown {
+		fmt.Fprintln(w, "Set:", cliLine(words))
+	}
 	return nil
 }
 

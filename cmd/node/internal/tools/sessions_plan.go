@@ -12,42 +12,26 @@ import (
 	"holdfast/fsm/session/preset"
 )
 
-// protection is what --apply does about one finding.
-type protection struct {
-	prefix   string
-	commands [][]string   // nil if the session policies need no change
-	touch    preset.Touch // the zero value if none is to be set
-	doubt    string       // if not "", why nothing is changed, as the end of a sentence
-}
-
-// situation is a finding beside the policies in force.
+// situation is a finding beside the policies in force. --apply adds what is missing, and replaces only what does not work.
 type situation struct {
 	found   preset.Finding
 	sampled transfer.Sampled
 	rules   *session.Rules
 	rule    *session.Rule  // that is meant for the sessions; an empty one if there is none
 	tried   preset.Finding // what that rule finds in them
+	gaps    []preset.Gap
 }
 
-// protect decides about a finding. It adds what is missing, and replaces only what does not work.
-func protect(f preset.Finding, sampled transfer.Sampled, stats map[string]prefixStats) protection {
-	s := situation{found: f, sampled: sampled, rules: session.Compile(sampled.Policies)}
+func newSituation(f preset.Finding, sampled transfer.Sampled) *situation {
+	s := &situation{found: f, sampled: sampled, rules: session.Compile(sampled.Policies)}
 	s.rule, s.tried = f.InForce(s.rules)
 	s.rule = cmp.Or(s.rule, &session.Rule{Prefix: f.Prefix, App: f.Prefix})
-	p := protection{prefix: s.rule.Prefix, doubt: s.doubt(stats[s.rule.Prefix])}
-	if p.doubt != "" {
-		return p
-	}
-	if f.Doubt == "" { // otherwise the operator has decided, by a policy that works
-		p.commands = s.commands()
-	}
-	if (f.Doubt == "" || f.Recognized > 0) && s.rule.Prefix == f.Prefix {
-		p.touch, _ = sampled.ProposeTouch(f)
-	}
-	return p
+	s.gaps = f.Gaps(s.rules, "")
+	return s
 }
 
-func (s *situation) works() bool { return s.tried.Users > 0 && s.tried.Users >= s.found.Users }
+// works reports whether the rule finds users, and misses none.
+func (s *situation) works() bool { return s.tried.Users > 0 && len(s.gaps) == 0 }
 
 // isSet reports whether the rule has a kind of policy. An inherited one counts only if the rule works, because a new USER ends that.
 func (s *situation) isSet(kind string) bool {
@@ -63,25 +47,37 @@ func (s *situation) guest() string {
 	if s.works() {
 		f = s.tried
 	}
-	if s.rule.Guest == "" && preset.AreGuests(f.Guests, f.Users) {
+	if s.rule.Guest == "" && (preset.AreGuests(f.Guests, f.Users) || !s.works()) {
 		return f.Guest
 	}
 	return ""
 }
 
-func (s *situation) doubt(stats prefixStats) string {
-	outer := s.rules.Match(s.found.Prefix)
+// objection says why no policy may be set, as the end of a sentence, or returns "". db is the database that the operator has named.
+func (s *situation) objection(db int) string {
 	switch {
+	case db >= 0 && len(s.found.Databases()) > 1 && !s.works():
+		return fmt.Sprintf("a policy applies in every database, and keys of this form also lie outside database %d", db)
 	case s.rule.Observes:
 		return "a trial is running, which drops no late write. The preset without OBSERVE ends it"
 	case s.rule.Fence == 0 && s.isSet("fence"):
 		return "the policy in force has FENCE off, so a slow request can undo a logout"
+	}
+	return ""
+}
+
+// doubt is objection for the session policies alone.
+func (s *situation) doubt(stats prefixStats) string {
+	outer := s.rules.Match(s.found.Prefix)
+	switch {
 	case s.guest() != "" && s.sampled.Version < fsm.VersionGuests:
 		return fmt.Sprintf("these sessions need GUEST, which comes with cluster version %d", fsm.VersionGuests)
 	case s.works() && s.rule.Fence != 0 && s.guest() == "":
 		return ""
 	case s.works() || s.found.Doubt != "":
 		return s.found.Doubt
+	case s.rule.User != "" && stats.hasFoundUsers() && len(s.gaps) > 0 && s.gaps[0].Outside:
+		return "the policy in force has found users under ids of another SHAPE, whom the new one might miss"
 	case s.rule.User != "" && stats.hasFoundUsers():
 		return "the policy in force has found users in another place, whom the preset might miss"
 	case outer != nil && outer.App != s.found.Prefix && (outer.Limits() || outer.Cap != 0):
@@ -90,18 +86,32 @@ func (s *situation) doubt(stats prefixStats) string {
 	return ""
 }
 
-// commands returns the preset, or a POLICY SET where the preset would replace an operator's choice, or mark other keys before the
-// SHAPE follows.
-func (s *situation) commands() [][]string {
-	chosen := slices.ContainsFunc([]string{"user", "shape", "guest", "fence", "mark"}, s.isSet)
-	if !chosen && (s.found.Shape == "" || !s.found.Preset.MarksLogins) {
-		return presetCommands(s.found)
+// change returns the command that sets the session policies, or nil, and the commands that describe it to the operator.
+func (s *situation) change() (command []string, shown [][]string) {
+	chosen := slices.ContainsFunc([]string{"user", "shape", "guest", "fence", "mark"}, s.isSet) // a preset would replace that
+	switch f := s.found; {
+	case f.Doubt != "": // the operator has decided, by a policy that works
+		if s.lacksShape() {
+			command = []string{"POLICY", "SET", f.Prefix, "SHAPE", f.Shape}
+		}
+	case !chosen && f.Shape == "":
+		return f.Commands()[0], f.Commands()
+	case !chosen && s.sampled.Version >= fsm.VersionLastingTrials:
+		command, _ = f.Command() // the path has found users, so it is valid
+		return command, f.Commands()
+	default:
+		command = s.amendment()
 	}
+	return command, [][]string{command}
+}
+
+// amendment returns a POLICY SET of the preset's options that the rule needs, or nil.
+func (s *situation) amendment() []string {
 	p := s.found.Preset
 	p.Shape = cmp.Or(s.found.Shape, p.Shape)
 	policies, err := p.MarkedPolicies(s.found.Guess)
 	if err != nil {
-		panic(fmt.Sprint("tools: a finding without doubt has no path: ", err))
+		panic(fmt.Sprint("tools: a finding has no path: ", err))
 	}
 	var options []string
 	for pair := range slices.Chunk(policies, 2) {
@@ -115,7 +125,7 @@ func (s *situation) commands() [][]string {
 	if options == nil {
 		return nil
 	}
-	return [][]string{append([]string{"POLICY", "SET", s.rule.Prefix}, options...)}
+	return append([]string{"POLICY", "SET", s.rule.Prefix}, options...)
 }
 
 // needs reports whether the rule has to get an option of the preset.
@@ -126,18 +136,19 @@ func (s *situation) needs(kind, value string) bool {
 	case kind == "mark":
 		return !s.isSet(kind) || p.MarksLogins && s.rule.Marks == session.MarkLogout
 	case kind == "shape" && s.works():
-		return s.takesOtherKeys()
+		return s.lacksShape()
 	}
 	return !s.works() && (value != "" || s.isSet(kind))
 }
 
-// takesOtherKeys reports whether the SHAPE of the finding would relieve the rule of keys that are no sessions, and of no others.
-func (s *situation) takesOtherKeys() bool {
+// lacksShape reports whether the SHAPE of the finding would keep other keys from the rule, and no sessions.
+func (s *situation) lacksShape() bool {
 	keys := func(f preset.Finding) int { return f.Users + f.None + f.Unreadable }
 	inherits := func(r *session.Rule) bool { return r != s.rule && r.App == s.rule.App }
 	hasMore := keys(preset.Try(s.rule, s.sampled.Samples)) > keys(s.tried) // it also has the sessions of a longer prefix
 	if s.found.Shape == "" || s.rule.Prefix != s.found.Prefix || hasMore || slices.ContainsFunc(s.rules.All(), inherits) {
 		return false
 	}
-	return keys(s.tried) > keys(s.found)
+	isChosen := s.rule.Shape.String() != "" && s.rule.Shape.String() != s.found.Preset.Shape
+	return !isChosen && s.found.Recognized > 0
 }

@@ -13,13 +13,14 @@ import (
 // revokeCommand is SESSION REVOKE USER, with the warning for which that reply has no room.
 type revokeCommand struct {
 	nodeAPI
-	ID    string `arg:"" name:"user-id" help:"End the sessions of the user with this id. Write it exactly as the application stores it in the session."`
-	Block string `env:"-" help:"Also drop the user's new sessions for this long, which stops a running request that changes the id." placeholder:"DURATION"`
+	ID     string  `arg:"" name:"user-id" help:"End the sessions of the user with this id. Write it exactly as the application stores it in the session."`
+	Prefix *string `env:"-" help:"End only the sessions of the application whose policy has exactly this prefix." placeholder:"PREFIX"`
+	Block  string  `env:"-" help:"Also drop the user's new sessions for this long, which stops a running request that changes the id." placeholder:"DURATION"`
 }
 
 func (revokeCommand) Help() string {
 	return `The node must run with --http. The exit status is 1 if the user may still be logged in: some sessions cannot be read,
-no policy has ever found a user, or none was revoked while a policy misses its sessions.
+no policy has ever found a user, or a sample of the keys has sessions that the policies miss.
 
     holdfast sessions revoke 4711 --block 30s`
 }
@@ -29,6 +30,9 @@ func (r *revokeCommand) Run() error {
 		return errors.New("<user-id>: want the id of a user; the address of the node goes into --nodes")
 	}
 	form := url.Values{"user": {r.ID}, "all": {"1"}}
+	if r.Prefix != nil {
+		form = url.Values{"user": {r.ID}, "prefix": {*r.Prefix}}
+	}
 	if r.Block != "" {
 		block, err := typed.Duration(r.Block)
 		if err != nil {
@@ -36,15 +40,15 @@ func (r *revokeCommand) Run() error {
 		}
 		form.Set("block", fmt.Sprintf("%dms", block.Milliseconds()))
 	}
-	var answer struct {
-		Revoked    int
-		Unreadable *int
-		Doubt      string
+	var answer revocation
+	err := r.post(context.Background(), "sessions/revoke", form, &answer)
+	if r.Prefix != nil && strings.Contains(fmt.Sprint(err), "either handle or all=1") {
+		return fmt.Errorf("nothing was revoked: the node at %s is of an earlier release, which does not know --prefix", r.at.base.Host)
 	}
-	if err := r.post(context.Background(), "sessions/revoke", form, &answer); err != nil {
+	if err != nil {
 		return err
 	}
-	fmt.Println("Sessions revoked:", answer.Revoked)
+	answer.print(r.ID)
 	switch {
 	case answer.Unreadable == nil:
 		return fmt.Errorf("the node at %s is of an earlier release: it ignores --block, and does not say whether sessions are unreadable", r.at.base.Host)
@@ -54,4 +58,30 @@ func (r *revokeCommand) Run() error {
 		return fmt.Errorf("the user may still be logged in, because %s: run holdfast sessions detect --apply, and revoke again", answer.Doubt)
 	}
 	return nil
+}
+
+// revocation is the answer of the route sessions/revoke.
+type revocation struct {
+	Revoked    int
+	Unreadable *int
+	Doubt      string
+
+	Applications, Gaps, Exempt []string
+}
+
+func (r revocation) print(user string) {
+	fmt.Println("Sessions revoked:", r.Revoked)
+	if r.Revoked == 0 {
+		fmt.Printf("The cluster knows no session of the user %q. Either no such user is logged in, "+
+			"or the policy USER reads another kind of id, which POLICY LIST shows.\n", user)
+	}
+	if len(r.Applications) > 1 {
+		fmt.Printf("They belonged to several applications, in which this id may be different people: %s.\n", strings.Join(r.Applications, ", "))
+	}
+	for _, prefix := range r.Exempt {
+		fmt.Printf("Sessions under the prefix %q are unprotected on purpose, so the user may still be logged in there.\n", prefix)
+	}
+	for _, gap := range r.Gaps {
+		fmt.Println(gap)
+	}
 }

@@ -27,6 +27,7 @@ func FuzzCLIWord(f *testing.F) {
 
 func TestDetectReport(t *testing.T) {
 	const id, passport = "0123456789abcdefghijklmnopqrstuv", `{"passport":{"user":7}}`
+	const tenant = `{"cookie":{},"user":{"email":"ada@example.org"},"account":{"id":1}}`
 	for _, test := range []struct{ name, flag, prefix, value, want string }{
 		{"default prefix", "", "sess:", passport, "1 with a user, 0 without, 0 unreadable\nPaste into redis-cli:\n\n    POLICY PRESET express\n"},
 		{"no Passport", "", "sess:", `{"userId":7}`, "POLICY PRESET express PATH userId\n"},
@@ -41,8 +42,12 @@ func TestDetectReport(t *testing.T) {
 		{"named prefix of something else", "p:", "p:", "\xff\xfe", "no sessions of a known framework"},
 		{"no user", "", "PHPREDIS_SESSION:", "who|i:7;", "POLICY PRESET php PATH NAME\n"},
 		{"unreadable", "", "PHPREDIS_SESSION:", "\xff\xfe", "may be encrypted"},
-		{"an object", "", "sess:", `{"passport":{"user":{"login":"ada"}}}`, "POLICY PRESET express PATH NAME.PROPERTY\n"},
+		{"an object", "", "sess:", `{"passport":{"user":{"handle":"ada"}}}`, "POLICY PRESET express PATH NAME.PROPERTY\n"},
 		{"Django's KEY_PREFIX", "shop:", "shop:1:django.contrib.sessions.cache", `{"_auth_user_id":"7"}`, "django PREFIX shop:1:django.contrib.sessions.cache\n"},
+		{"the first of two readings", "", "sess:", tenant, `the user "ada@example.org":` + "\n    POLICY PRESET express PATH user.email\n"},
+		{"the second of two readings", "", "sess:", tenant, "the user 1:\n    POLICY PRESET express PATH account.id\n    POLICY SET sess: SHAPE"},
+		{"the session's id as a user", "", "sess:", `{"cookie":{},"uid":"` + id + `"}`, "a token or a record"},
+		{"a flag", "", "sess:", `{"cookie":{},"uid":1,"loggedIn":true}`, "have the flag loggedIn"},
 		{"cached_db", "", ":1:django.contrib.sessions.cached_db", `{}`, "cached_db engine"},
 	} {
 		var out strings.Builder
@@ -58,8 +63,9 @@ func TestDetectReport(t *testing.T) {
 
 func TestDetectProposesTouch(t *testing.T) {
 	const id, passport = "0123456789abcdefghijklmnopqrstuv", `{"passport":{"user":7}}`
-	const local = "    POLICY SET sess: TOUCH 5%,local\n\nA session may end up to 5 % late, and a touch may answer 1"
-	const slack = "    POLICY SET sess: TOUCH 5%\n\nA session may end up to 5 % late.\n"
+	const covers = "TOUCH covers every key under the prefix, also those that are no sessions. "
+	const local = "    POLICY SET sess: TOUCH 5%,local\n\n" + covers + "A session may end up to 5 % late, and a touch may answer 1"
+	const slack = "    POLICY SET sess: TOUCH 5%\n\n" + covers + "A session may end up to 5 % late.\n"
 	none := []session.Policy{}
 	for _, test := range []struct {
 		name, flag, key, value string

@@ -9,7 +9,8 @@ import { button, card, choice, code, count, empty, field, form, h, loading, numb
  * @typedef {{prefix: string, kind: string, value: string}} Policy
  * @typedef {{value: string, caveat: string}} Touch
  * @typedef {{name: string, prefix: string, path: string, users: number, anonymous: number, unreadable: number,
- *   guest: string, shape: string, doubt: string, touch?: Touch}} Framework
+ *   guest: string, shape: string, doubt: string, ambiguous: boolean, touch?: Touch}} Framework
+ * @typedef {{unreadable: number, doubt?: string, gaps?: string[], exempt?: string[]}} Coverage
  * @typedef {{at: number, logins: number, endings: number, dropped: number}} Minute
  */
 
@@ -50,6 +51,17 @@ function figures(signal) {
 /** @type {(unreadable: number) => string} */
 const missed = (unreadable) => `${count(unreadable, 'session')} cannot be read and may be this user's.`
 
+/**
+ * Says why the index may lack sessions of a user.
+ * @param {Coverage} coverage
+ */
+const caveats = ({ unreadable, doubt, gaps = [], exempt = [] }) => [
+  unreadable && missed(unreadable),
+  doubt && `The user may have sessions that a revoke does not end, because ${doubt}.`,
+  ...gaps,
+  ...exempt.map((prefix) => `Sessions under "${prefix}" are unprotected on purpose.`),
+].filter(Boolean).join(' ')
+
 function finder() {
   const found = h('div', { 'aria-live': 'polite' })
 
@@ -58,22 +70,24 @@ function finder() {
     title: handle ? 'Revoke this session?' : 'Revoke all sessions of this user?', verb: 'Revoke', danger: true,
     effect: `${user} is logged out ${handle ? `of session ${handle}` : 'everywhere'}. A request that is still running cannot undo that.`,
     async run() {
-      const { revoked, unreadable } = await post('sessions/revoke', handle ? { user, handle } : { user, all: '1' })
+      const { revoked, unreadable, doubt } = await post('sessions/revoke', handle ? { user, handle } : { user, all: '1' })
       await find(user)
       if (unreadable) return `Revoked ${count(revoked, 'session')}, but ${missed(unreadable)}`
+      if (doubt) return `Revoked ${count(revoked, 'session')}, but the user may still be logged in, because ${doubt}.`
       return `Revoked ${count(revoked, 'session')}.`
     },
   })
 
   /** @param {string} user */
   const find = (user) => fill(found, async () => {
-    /** @type {{total: number, sessions: Session[], unreadable: number, doubt?: string}} */
-    const { total, sessions, unreadable, doubt } = await get('sessions/list', { user })
-    if (!total && unreadable) return empty(`No session of ${user} was found`, missed(unreadable))
-    if (doubt) return empty(`No session of ${user} was found`, `The user may be logged in all the same, because ${doubt}.`)
-    if (!total) return empty(`${user} has no sessions`, 'The id must be exactly what the application stores in the session.')
+    /** @type {{total: number, sessions: Session[]} & Coverage} */
+    const { total, sessions, ...coverage } = await get('sessions/list', { user })
+    const caveat = caveats(coverage)
+    if (!total && caveat) return empty(`No session of ${user} was found`, caveat)
+    if (!total) return empty(`The cluster knows no session of ${user}`, 'The id must be exactly what a session holds at the path of its policy "user".')
     const revocable = may('session|revoke')
     return [
+      caveat !== '' && h('div.health.warning', {}, h('p', {}, caveat)),
       h('div.foot', {}, h('p', {}, h('strong', {}, user), ` has ${count(total, 'session')}`, total > sessions.length && `; the newest ${sessions.length} are shown`),
         revocable && button('Revoke all', () => revoke(user), 'danger')),
       table('Sessions of the user', [...revocable ? ['Action'] : [], 'Handle', 'Prefix', 'Database', 'Began', 'Last seen', 'Expires'], sessions.map((s) => [
@@ -120,8 +134,7 @@ function policies(offer) {
       + (f.guest ? ` The user ${f.guest} counts as a guest.` : '')
       + (touch ? ` With TOUCH ${touch.value}, extending a session rarely needs a write. ${touch.caveat}` : ''),
     async run() {
-      const outcome = await change('policies/preset', { name: f.name, prefix: f.prefix, path: f.path, guest: f.guest })
-      if (f.shape) await change('policies', { prefix: f.prefix, kind: 'shape', value: f.shape })
+      const outcome = await change('policies/preset', { name: f.name, prefix: f.prefix, path: f.path, guest: f.guest, shape: f.shape })
       return touch ? change('policies', { prefix: f.prefix, kind: 'touch', value: touch.value }) : outcome
     },
   })
@@ -135,7 +148,7 @@ function policies(offer) {
     h('div', {}, h('strong', {}, `These look like ${f.name} sessions.`),
       h('p', {}, `${count(f.users + f.anonymous + f.unreadable, 'sampled key')} under `, code(f.prefix), `, ${number(f.users)} with a user. `,
         nextStep(f))),
-    f.users > 0 && hasPresetRoute(f) && may('policy|preset') && choices(f)))
+    f.users > 0 && !f.ambiguous && hasPresetRoute(f) && may('policy|preset') && choices(f)))
     : h('div.health.info', {}, h('div', {}, h('strong', {}, 'No session policy is set, and no known framework was found.'),
       h('p', {}, 'Log in to your application and reload, or set the policy "user" below.')))
 

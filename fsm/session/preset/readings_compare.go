@@ -1,0 +1,117 @@
+package preset
+
+import (
+	"slices"
+	"strings"
+)
+
+// users are what a policy finds, or would find, in the sessions of an application.
+type users struct {
+	ids         map[int]string // by the position of the session, with guests
+	byFramework bool           // the policy reads the framework's own entry
+	readings    []*Reading     // of the same sessions
+}
+
+func isGuest(id string) bool { return slices.Contains(GuestIDs(), id) }
+
+// missedBy returns the positions of the sessions that have no user, and seem logged in by a reading.
+func (u users) missedBy(r *Reading) (missed []int) {
+	switch {
+	case r.meaning == possibleUser || r.meaning == otherID:
+		return nil
+	case r.meaning == sharedUser && u.accompany(r): // a company's id may outlast a logout
+		return nil
+	case r.meaning == userName && u.byFramework && r.object() == "" && r.Path != "user": // a login form may remember the name
+		return nil
+	}
+	for at, value := range r.values {
+		isOtherLogin := r.meaning == guardUser || r.meaning == roleUser
+		hasNoUser := u.ids[at] == "" && !u.isFlaggedOut(at)
+		if !isGuest(value) && (hasNoUser || isOtherLogin && (u.ids[at] == "" || isGuest(u.ids[at]))) {
+			missed = append(missed, at)
+		}
+	}
+	return missed
+}
+
+func (u users) isFlaggedOut(at int) bool {
+	for _, r := range slices.Backward(u.readings) { // the flags sort last
+		if r.meaning != loginFlag {
+			break
+		}
+		if r.values[at] == "off" {
+			return true
+		}
+	}
+	return false
+}
+
+// accompany reports whether a session has both a user and a value at a reading.
+func (u users) accompany(r *Reading) bool {
+	return r.holdsFor(func(at int, _ string) bool { return u.ids[at] != "" })
+}
+
+// differFrom reports whether a session has a user, and somebody else at a reading.
+func (u users) differFrom(r *Reading) bool {
+	return r.holdsFor(func(at int, value string) bool { return u.ids[at] != "" && u.ids[at] != value && !isGuest(value) })
+}
+
+// holdsFor reports whether a condition holds for any value of the reading.
+func (r *Reading) holdsFor(condition func(at int, value string) bool) bool {
+	for at, value := range r.values {
+		if condition(at, value) {
+			return true
+		}
+	}
+	return false
+}
+
+// object returns the path of the object that holds the entry, or "" at the top level.
+func (r *Reading) object() string { return r.Path[:max(0, strings.LastIndex(r.Path, "."))] }
+
+// areShared reports whether sessions with the same id have different names, as the people of one company do. Since a person may
+// also change their name, that must be so for a tenth of the ids that have several sessions.
+func areShared(ids, names map[int]string) bool {
+	seen, several, mixed := map[string]string{}, map[string]bool{}, map[string]bool{}
+	for at, name := range names {
+		id := ids[at]
+		if id == "" || isGuest(id) {
+			continue
+		}
+		if seen[id] != "" {
+			several[id] = true
+		}
+		if seen[id] != "" && !strings.EqualFold(seen[id], name) {
+			mixed[id] = true
+		}
+		seen[id] = name
+	}
+	return len(mixed) > 0 && 10*len(mixed) >= len(several)
+}
+
+// rivals returns the readings that fit the sessions as well as the first, and would find other users. A name beside an id is
+// no rival, nor is a second id in the same object, as long as both tell the same people apart.
+func rivals(readings []*Reading) (all []*Reading) {
+	best := readings[0]
+	u := users{best.values, best.meaning <= guardUser, readings}
+	for _, r := range readings[1:] {
+		isName := r.meaning == userName || r.meaning == sharedUser && strings.HasSuffix(r.Path, "name")
+		isProperty := isName || r.object() != "" && r.object() == best.object()
+		var contradicts bool
+		switch {
+		case r.meaning > max(sharedUser, best.meaning+1) || r.meaning > possibleUser:
+			continue
+		case r.meaning == guardUser:
+			contradicts = true
+		case u.byFramework:
+		case isProperty:
+			contradicts = areShared(best.values, r.values) || r.meaning <= userName && areShared(r.values, best.values)
+		default:
+			contradicts = u.differFrom(r)
+		}
+		if contradicts || len(u.missedBy(r)) > 0 {
+			all = append(all, r)
+		}
+	}
+	return all
+}

@@ -1,0 +1,48 @@
+package fsm
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// crowded returns a machine with many cached values and many sessions, which a policy covers.
+func crowded(each int) *versioned {
+	m := newVersioned(LatestVersion)
+	m.do("POLICY|SET|sess:|user|@json.userId|shape|[0-9]{32}")
+	for i := range each {
+		m.do(fmt.Sprintf(`MSET|cache:%032d|{"userId":1}|sess:%032[1]d|{"cookie":{"originalMaxAge":null,"path":"/"},"userId":%[1]d}`, i+1))
+	}
+	return m
+}
+
+func TestAuditFindsRareSessions(t *testing.T) {
+	m, id := crowded(4000), strings.Repeat("7", 32)
+	for _, step := range []struct{ command, want string }{
+		{"DBSIZE", ""},
+		{"SET|blog:" + id + `|{"cookie":{},"uid":1}`, `sessions under the prefix "blog:" lie outside every session policy`},
+		{"POLICY|SET|blog:|fence|off", ""},
+		{"SET|sess:" + id + `|{"cookie":{},"adminId":1}`, `sessions under the prefix "sess:" seem logged in at adminId, but the policy finds no user in them`},
+		{"SESSION|SETUSER|sess:" + id + "|admin 1", ""},
+	} {
+		m.do(step.command)
+		got := fmt.Sprint(m.AuditSessions("").Gaps)
+		if got != "["+step.want+"]" {
+			t.Errorf("after %s: got %s, want [%s]", step.command, got, step.want)
+		}
+	}
+}
+
+func BenchmarkAuditSessions(b *testing.B) {
+	m := crowded(500_000)
+	b.Run("whole", func(b *testing.B) {
+		for b.Loop() {
+			m.AuditSessions("")
+		}
+	})
+	b.Run("locked", func(b *testing.B) {
+		for b.Loop() {
+			m.gatherAudits()
+		}
+	})
+}
