@@ -1,6 +1,6 @@
 <?php
 
-// The settings of Laravel's skeleton, with SESSION_DRIVER=redis.
+// The settings of Laravel's skeleton, with SESSION_DRIVER=redis and a second guard.
 
 return [
     'app' => [
@@ -16,12 +16,16 @@ return [
             Illuminate\Redis\RedisServiceProvider::class,
             Illuminate\Session\SessionServiceProvider::class,
             Illuminate\View\ViewServiceProvider::class,
+            App\AppServiceProvider::class,
         ],
     ],
     'auth' => [
         'defaults' => ['guard' => 'web'],
-        'guards' => ['web' => ['driver' => 'session', 'provider' => 'users']],
-        'providers' => ['users' => ['driver' => 'anybody']],
+        'guards' => [
+            'web' => ['driver' => 'session', 'provider' => 'users'],
+            'admin' => ['driver' => 'session', 'provider' => 'admins'],
+        ],
+        'providers' => ['users' => ['driver' => 'anybody'], 'admins' => ['driver' => 'anybody']],
     ],
     'cache' => ['prefix' => 'laravel_cache', 'stores' => ['redis' => ['driver' => 'redis']]],
     'database' => ['redis' => [

@@ -1,6 +1,7 @@
 <?php
 
-// Laravel's session guard and Redis session driver, from Debian's packages.
+// Laravel's session guard and Redis session driver, from Debian's packages. Under /admin, the same routes use the
+// guard admin.
 
 use Illuminate\Auth\GenericUser;
 use Illuminate\Contracts;
@@ -11,6 +12,7 @@ use Illuminate\Support\Facades\Auth;
 use Illuminate\Support\Facades\Route;
 
 require 'Illuminate/autoload.php';
+require __DIR__ . '/AppServiceProvider.php';
 
 $_ENV['APP_CONFIG_CACHE'] = __DIR__ . '/config.php';
 $_ENV['APP_PACKAGES_CACHE'] = 'packages.php';
@@ -47,7 +49,10 @@ Auth::provider('anybody', fn () => new class implements Contracts\Auth\UserProvi
     }
 });
 
-Route::middleware([
+$isAdmin = $request->segment(1) === 'admin';
+Auth::shouldUse($isAdmin ? 'admin' : 'web');
+
+Route::prefix($isAdmin ? 'admin' : '')->middleware([
     Illuminate\Cookie\Middleware\EncryptCookies::class,
     Illuminate\Session\Middleware\StartSession::class,
 ])->group(function () {

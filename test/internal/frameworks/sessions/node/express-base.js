@@ -8,8 +8,9 @@ import { note, prefix, secret, url } from './users.js'
 
 const client = await createClient({ url }).on('error', console.error).connect()
 
+export const sessions = session({ store: new RedisStore({ client, prefix }), secret, resave: false, saveUninitialized: false })
 export const app = express()
-app.use(express.urlencoded(), session({ store: new RedisStore({ client, prefix }), secret, resave: false, saveUninitialized: false }))
+app.use(express.urlencoded(), sessions)
 app.post('/note', async (req, res) => res.send(await note(req.session, req.body)))
 
 export const call = (req, method) => promisify(req.session[method]).call(req.session)

@@ -28,4 +28,5 @@ app.post('/logout', async (req, res) => {
   }
   res.send(goodbye(req.session, req.body))
 })
-app.listen(process.env.PORT, '127.0.0.1')
+
+export const server = app.listen(process.env.PORT, '127.0.0.1')
