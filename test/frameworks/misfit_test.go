@@ -118,3 +118,30 @@ func TestCoverage(t *testing.T) {
 	logIn("sess:", "blog:")
 	says(t, revoke, true, `different people: prefix "blog:" in database 0, prefix "sess:" in database 0.`)
 }
+
+// The guide's way to end all sessions also ends those that REVOKEALL spares, and the late writes to them.
+func TestEndAllSessions(t *testing.T) {
+	t.Parallel()
+	node := suite.Start(t).Nodes[0]
+	awaitKeys := func(want int64) {
+		wait.For(t, func() error {
+			got := suite.MustDo(t, node, "DBSIZE")
+			if got != want {
+				return fmt.Errorf("got %d keys, want %d", got, want)
+			}
+			return nil
+		})
+	}
+	storeSessions(t, node, "sess:", `"uid":7`, `"who":8`)
+	suite.MustDo(t, node, "SET", "sess:cart:7", `{"uid":7}`)
+	says(t, "sessions detect --apply --nodes "+node.Addr, true, "knows 1 session")
+	suite.MustDo(t, node, "SESSION", "REVOKEALL")
+	awaitKeys(2)
+	suite.MustDo(t, node, "POLICY", "SET", "sess:", "LIFETIME", "1ms")
+	awaitKeys(1)
+	storeSessions(t, node, "sess:", `"uid":7`, `"who":8`)
+	awaitKeys(1)
+	suite.MustDo(t, node, "POLICY", "DEL", "sess:", "LIFETIME")
+	storeSessions(t, node, "sess:", `"uid":9`)
+	awaitKeys(2)
+}
