@@ -27,7 +27,7 @@ type Rule struct {
 	Observes bool // fences record what they would drop, and drop nothing
 	Marks    Marks
 
-	// Exempt means FENCE off on a prefix without a USER of its own: the operator leaves its sessions unprotected on purpose.
+	// Exempt means FENCE off on a prefix without USER: the operator leaves its sessions unprotected on purpose.
 	// It affects only what Holdfast reports.
 	Exempt bool
 
@@ -134,7 +134,7 @@ func setFence(r *Rule, value string) (err error) {
 		return ErrFenceMode
 	}
 	r.Fence, err = ParseDuration(duration)
-	r.Exempt = r.Fence == 0 && (r.User+r.Field == "" || r.App != r.Prefix) // Compile has applied those kinds already
+	r.Exempt = r.Fence == 0 && r.User == "" && r.Field == "" // Compile has applied those kinds already
 	return err
 }
 

@@ -91,3 +91,20 @@ func TestApplyToOneDatabase(t *testing.T) {
 		t.Errorf("got the policies %s, want a preset on shop: alone, without TOUCH", got)
 	}
 }
+
+// A SHAPE could take sessions from a policy that works, so only a sample of all its keys justifies one.
+func TestApplyKeepsProtection(t *testing.T) {
+	t.Parallel()
+	node := suite.Start(t).Nodes[0]
+	apply := "sessions detect --apply --nodes " + node.Addr
+	suite.MustDo(t, node, "POLICY", "PRESET", "express", "PATH", "uid")
+	storeSessions(t, node, "sess:", `"uid":7`, `"uid":7`, `"uid":7`)
+	says(t, apply+" --samples 2", true, "lacks a SHAPE")
+	storeSessions(t, node, "sess:admin:", `"uid":7`)
+	suite.MustDo(t, node, "SET", "sess:cart:7", `{"uid":7}`)
+	says(t, apply, false, "also applies to keys that are no sessions")
+	says(t, "status --http "+node.HTTP, true, "share their policy with other records")
+	suite.MustDo(t, node, "POLICY", "PRESET", "express", "PREFIX", "sess:admin:", "PATH", "uid")
+	says(t, apply, true, "Set: POLICY SET sess: SHAPE")
+	says(t, "sessions revoke 7 --http "+node.HTTP, true, "Sessions revoked: 4")
+}

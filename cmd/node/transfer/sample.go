@@ -45,6 +45,7 @@ type Sampled struct {
 	others  []string        // the keys of other types
 	Keys    int             // of all types
 	Denied  int             // by the ACL
+	Partial bool            // a bound has left keys out
 
 	// Policies are those of sessions that are in force. They are nil at a Redis server, or if the ACL hides them.
 	Policies []policy.Policy
@@ -134,6 +135,7 @@ func (s *sampler) sample(db int, prefix string, limit int) error {
 	}
 	keys, err := s.scan(prefix, limit)
 	for batch := range slices.Chunk(keys, sampleBatch) {
+		s.Partial = s.Partial || s.bytes >= maxSampleBytes
 		if err == nil && s.bytes < maxSampleBytes {
 			err = s.read(batch)
 		}
@@ -163,6 +165,7 @@ func (s *sampler) scan(prefix string, limit int) (keys []string, err error) {
 			break
 		}
 	}
+	s.Partial = s.Partial || cursor != "0" || len(keys) == limit
 	return keys, nil
 }
 

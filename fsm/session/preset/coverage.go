@@ -16,6 +16,7 @@ type Gap struct {
 	Problem string // the end of a sentence about some sessions under the prefix
 	Remedy  string // whole sentences
 	Outside bool   // no policy applies to those sessions
+	Excess  bool   // the policy misses nothing, but takes other keys for sessions
 }
 
 // String returns the gap as a clause.
@@ -27,16 +28,32 @@ func (g Gap) String() string {
 // that a revoke would spare.
 func Gaps(samples []Sample, rules *session.Rules, user string) (all []Gap) {
 	for _, f := range DetectWith(samples, Hints{Rules: rules}) {
+		excess := f.excess(rules)
 		if f.prefixDoubt != "" { // it may hold a part of an id
-			f.Prefix, f.Shape, f.Preset.Shape = f.Prefix[:strings.Index(f.Prefix, ":")+1], "", ""
+			f.Prefix = f.Prefix[:strings.Index(f.Prefix[:min(len(f.Prefix), leastID)], ":")+1]
 		}
-		for _, g := range f.Gaps(rules, user) {
+		for _, g := range append(f.Gaps(rules, user), excess...) {
 			if !slices.Contains(all, g) && len(all) < 4*maxApplications {
 				all = append(all, g)
 			}
 		}
 	}
 	return all
+}
+
+// excess returns a gap if a policy without SHAPE finds users in keys that are no sessions.
+func (f Finding) excess(rules *session.Rules) []Gap {
+	rule := rules.Of(f.Prefix)
+	if rule == nil || rule.Shape.String() != "" || f.Shape == "" || f.Recognized == 0 {
+		return nil
+	}
+	others, narrowed := f.samples[len(f.sessions):], *rule
+	narrowed.Shape, _ = scan.ParseShape(f.Shape)
+	if Try(rule, others).Users == Try(&narrowed, others).Users {
+		return nil
+	}
+	remedy := fmt.Sprintf("If all session ids have this form, run POLICY SET %s SHAPE %s.", Quote(f.Prefix), Quote(f.Shape))
+	return []Gap{{Prefix: f.Prefix, Problem: "share their policy with other records, which can lose writes", Remedy: remedy, Excess: true}}
 }
 
 // IsExempt reports whether the operator leaves the sessions unprotected on purpose.
@@ -50,19 +67,20 @@ func (f Finding) IsExempt(rules *session.Rules) bool {
 // coverage is what the policies in force make of the sessions of a finding.
 type coverage struct {
 	users
-	rules   map[int]*session.Rule // by the position of the session, unless it is exempt or outside every policy
+	rule    *session.Rule // of the last session that has one
+	ruled   map[int]bool  // by the position of the session: it is neither exempt nor outside every policy
 	outside bool
 }
 
 func (f Finding) coverage(rules *session.Rules) coverage {
-	c := coverage{users: users{ids: map[int]string{}, readings: f.readings}, rules: map[int]*session.Rule{}}
+	c := coverage{users: users{ids: map[int]string{}, readings: f.readings}, ruled: map[int]bool{}}
 	scanner := new(scan.Scanner)
 	for at, s := range f.sessions {
 		rule := rules.Match(s.Key)
 		if rule == nil {
 			c.outside = c.outside || f.Recognized > 0 || f.Doubt == "" && f.readings[0].values[at] != ""
 		} else if !rule.Exempt {
-			c.rules[at] = rule
+			c.rule, c.ruled[at] = rule, true
 			c.ids[at] = string(readerOf(rule, scanner).find(s).User)
 			if rule.IsGuest([]byte(c.ids[at])) {
 				c.ids[at] = GuestIDs()[0]
@@ -80,20 +98,41 @@ func (f Finding) Gaps(rules *session.Rules, user string) (all []Gap) {
 	}
 	c := f.coverage(rules)
 	if c.outside {
-		all = append(all, Gap{f.Prefix, "lie outside every session policy", f.remedyForOutside(rules), true})
+		all = append(all, Gap{Prefix: f.Prefix, Problem: "lie outside every session policy", Remedy: f.remedyForOutside(rules), Outside: true})
 	}
+	if c.rule == nil {
+		return all
+	}
+	readsPlainly := slices.ContainsFunc(f.readings, func(r *Reading) bool { return r.isPlain() && names(c.rule.User, r.Path) })
 	for _, r := range f.readings {
-		problem := c.problemAt(r, user)
-		if problem != "" {
-			const remedy = "holdfast sessions detect prints the policies that would fit."
-			return append(all, Gap{f.Prefix, fmt.Sprintf(problem, cmp.Or(r.Path, f.Preset.User)), remedy, false})
+		// This alternative leads nowhere, so it changes nothing but the report.
+		ignore := "ignore." + cmp.Or(r.guard, strings.TrimPrefix(r.Path, f.Preset.data+"."), f.Preset.Name)
+		problem := c.problemAt(r, user, readsPlainly)
+		if problem == "" || names(c.rule.User, ignore) {
+			continue
 		}
+		option := "FENCE off"
+		if c.rule.User != "" {
+			option = "USER " + Quote(c.rule.User+"|"+cmp.Or(f.Preset.data, f.Preset.Root)+"."+ignore)
+		}
+		remedy := fmt.Sprintf("holdfast sessions detect prints the possible paths. To accept this, run POLICY SET %s %s.", Quote(c.rule.App), option)
+		return append(all, Gap{Prefix: f.Prefix, Problem: fmt.Sprintf(problem, cmp.Or(r.Path, f.Preset.User)), Remedy: remedy})
 	}
 	return all
 }
 
+// names reports whether an alternative of a path ends with some steps.
+func names(path, steps string) bool {
+	parts := strings.FieldsFunc(path, func(r rune) bool { return strings.ContainsRune("(|)", r) })
+	return steps != "" && slices.ContainsFunc(parts, func(part string) bool { return strings.HasSuffix("."+part, "."+steps) })
+}
+
 func (f Finding) remedyForOutside(rules *session.Rules) string {
-	if rules.Has(f.Prefix) {
+	const protect = "To protect them, log in there and run holdfast sessions detect --apply. To leave them unprotected, "
+	switch {
+	case f.prefixDoubt != "" || f.Prefix+f.Shape+f.Preset.Shape == "": // FENCE off there would exempt other applications
+		return protect + "set FENCE off on the whole prefix of their keys."
+	case rules.Has(f.Prefix):
 		return "Their ids lack the SHAPE of that prefix. holdfast sessions detect prints one that fits."
 	}
 	options := "FENCE off"
@@ -101,25 +140,28 @@ func (f Finding) remedyForOutside(rules *session.Rules) string {
 	if shape != "" {
 		options += " SHAPE " + Quote(shape)
 	}
-	return fmt.Sprintf("holdfast sessions detect --apply protects them. To leave them unprotected, run POLICY SET %s %s.", Quote(f.Prefix), options)
+	return fmt.Sprintf(protect+"run POLICY SET %s %s.", Quote(f.Prefix), options)
 }
 
-// problemAt returns a value for Gap.Problem, with %s for the path of a reading, or "".
-func (c coverage) problemAt(r *Reading, user string) string {
-	isRuled := func(at int) bool { return c.rules[at] != nil }
+// problemAt returns a value for Gap.Problem, with %s for the path of a reading, or "". readsPlainly says that isPlain holds for
+// the entry that the policy reads, which an address from a form then cannot contradict.
+func (c coverage) problemAt(r *Reading, user string, readsPlainly bool) string {
+	isRuled := func(at int) bool { return c.ruled[at] }
 	isUnread := func(at int, id string) bool {
-		return isRuled(at) && c.ids[at] != id && !strings.Contains(c.rules[at].User, r.guard)
+		return isRuled(at) && c.ids[at] != id && !strings.Contains(c.rule.User, r.guard)
 	}
 	isSpared := func(at int, id string) bool { return isRuled(at) && id == user && c.ids[at] != user }
-	mayBeRole := r.meaning == otherID || r.meaning == possibleUser && strings.HasSuffix(strings.ToLower(r.Path), "id")
+	namesPerson := r.meaning <= userName || r.isName() && !readsPlainly && !strings.HasPrefix(r.Path, "account")
+	isLogin := r.meaning <= userName || r.meaning == roleUser && r.endsWith("id")
+	mayBeLogin := r.meaning == otherID || r.endsWith("id") || r.Path == "email"
 	switch {
 	case slices.ContainsFunc(c.missedBy(r), isRuled):
 		return "seem logged in at %s, but the policy finds no user in them"
 	case r.meaning == guardUser && r.holdsFor(isUnread):
 		return "have a second login at %s, which the policy does not read"
-	case r.meaning <= userName && !c.byFramework && areShared(c.ids, r.values):
+	case namesPerson && !c.byFramework && areShared(c.ids, r.values):
 		return "differ at %s although the policy finds one user in them, so a revoke can log out several people"
-	case (r.meaning <= userName || mayBeRole && !c.accompany(r)) && r.holdsFor(isSpared):
+	case (isLogin || mayBeLogin && !c.accompany(r)) && r.holdsFor(isSpared):
 		return "hold this id at %s, which the policy does not take for their user"
 	}
 	return ""

@@ -37,6 +37,12 @@ func TestGaps(t *testing.T) {
 		{"a company as the user", "user @json.org", sessions(`"org":1,"userId":7`, `"org":1,"userId":8`), "", "log out several people"},
 		{"a revoke by another kind of id", own, sessions(`"userId":7,"username":"ann"`), "ann", "hold this id at username"},
 		{"a revoke of an unknown role", own, sessions(`"userId":7`, `"pilot":{"id":9}`), "9", "hold this id at pilot.id"},
+		{"a company beside an address", "user @json.account.id", sessions(`"account":{"id":1},"email":"a"`, `"account":{"id":1},"email":"b"`), "", "differ at email"},
+		{"addresses from a form", own, sessions(`"userId":1,"email":"a"`, `"userId":1,"email":"b"`), "", ""},
+		{"a revoke of a second role", own, sessions(`"userId":2,"adminId":9`), "9", "hold this id at adminId"},
+		{"a name with a digit", own, sessions(`"auth0":{"user":{"sub":2}}`), "", "seem logged in at auth0.user.sub"},
+		{"the state of a login", own, sessions(`"auth":"state123"`), "", ""},
+		{"a framework's login", own, sessions(`"passport":{"user":7}`), "", "seem logged in at passport.user"},
 		{"other ids", own + " shape uuid", sessions(`"userId":7`), "", "lie outside every session policy"},
 		{"limits alone", "idle 1h", sessions(`"userId":7`), "", "seem logged in at userId"},
 		{"no protection on purpose", "fence off", sessions(`"userId":7`), "7", ""},
@@ -58,6 +64,37 @@ func TestGaps(t *testing.T) {
 		got := Gaps(samples, session.Compile(policies), test.user)
 		if len(got) != min(1, len(test.want)) || !strings.Contains(fmt.Sprint(got), test.want) {
 			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
+			continue
+		}
+		if len(got) == 0 || got[0].Outside {
+			continue
+		}
+		_, option, _ := strings.Cut(got[0].Remedy, "POLICY SET a: ")
+		kind, value, _ := strings.Cut(option, " ")
+		accepted := session.Policy{Prefix: "a:", Kind: strings.ToLower(kind), Value: strings.Trim(value, `".`)}
+		policies = slices.DeleteFunc(policies, func(p session.Policy) bool { return p.Kind == accepted.Kind })
+		got = Gaps(samples, session.Compile(append(policies, accepted)), test.user)
+		err := session.CheckValue(accepted.Kind, accepted.Value)
+		if len(got) > 0 || err != nil {
+			t.Errorf("%s: after %s, got %q, %v", test.name, option, got, err)
+		}
+	}
+}
+
+func TestGapsBesideAWorkingPolicy(t *testing.T) {
+	id := lower[:32]
+	rules := session.Compile([]session.Policy{{Prefix: "sess:", Kind: "user", Value: "@json.uid"}})
+	for _, test := range []struct{ key, value, want string }{
+		{"sess:cart:7", `{"uid":7}`, "POLICY SET sess: SHAPE"},
+		{"sess:cart:7", `{"items":7}`, ""},
+		{"blog" + id, express(`"uid":7`), "on the whole prefix"},
+		{"web:" + id + ":application-data", express(`"uid":7`), `"web:"`},
+		{"cache:page-" + id + "01234567", `s:34:"a:1:{i:0;s:16:"<a name="_token"";}";`, ""},
+	} {
+		gaps := Gaps([]Sample{{Key: "sess:" + id, Value: []byte(express(`"uid":7`))}, {Key: test.key, Value: []byte(test.value)}}, rules, "")
+		got := fmt.Sprintf("%#v", gaps)
+		if len(gaps) != min(1, len(test.want)) || !strings.Contains(got, test.want) || strings.Contains(got, id) {
+			t.Errorf("%s: got %s, want %q", test.key, got, test.want)
 		}
 	}
 }

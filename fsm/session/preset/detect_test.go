@@ -182,6 +182,8 @@ func TestDoubts(t *testing.T) {
 		{under("a:", express(`"user":"{\"id\":7}"`)), "does not show that user is"},
 		{under("a:", express(`"uid":1,"username":"ann"`), express(`"uid":1,"username":"bob"`)), "at uid or at username"},
 		{under("a:", express(`"uid":1,"username":"ann"`), express(`"uid":2,"username":"ann"`)), "at uid or at username"},
+		{under("a:", express(`"uid":1,"email":"a@b"`), express(`"uid":2,"email":"a@b"`)), "at uid or at email"},
+		{under(":1:"+djangoCache, `{"username":"typed"}`), "does not show that username"},
 		{under("a:", ann, express(`"adminId":1`)), "or at adminId"},
 		{under("a:", ann, express(`"loggedIn":true`)), "have the flag loggedIn, but no user"},
 		{under("a:", express(`"username":"ann","loggedin":true`), express(`"loggedin":false`)), ""},

@@ -14,6 +14,10 @@ func (f Finding) doubtAboutPrefix(place *place, prefixes int) string {
 	parts := strings.FieldsFunc(f.Prefix, func(r rune) bool { return strings.ContainsRune(":{}_/", r) })
 	users := slices.Compact(slices.DeleteFunc(slices.Clone(f.ids), func(id string) bool { return id == "" }))
 	namesUser := f.Preset.Shape == "" && len(users) == 1 && slices.Contains(parts, users[0])
+	isRandom := func(part string) bool {
+		return len(part) >= leastID && strings.ContainsAny(part, digits+capitals) && !speaksOfSessions(part)
+	}
+	holdsID := f.Preset.Shape == "" && f.Recognized == 1 && slices.ContainsFunc(strings.Split(f.Prefix, ":"), isRandom)
 	switch {
 	case place.unclear:
 		return "the keys do not show where their prefix ends. Log in from a second browser, or give --prefix"
@@ -21,7 +25,7 @@ func (f Finding) doubtAboutPrefix(place *place, prefixes int) string {
 		return "the sessions of two frameworks share the prefix. Give each application its own"
 	case place.hinted || f.Preset.isDefault(f.Prefix):
 		return ""
-	case namesUser || prefixes > maxApplications:
+	case namesUser || holdsID || prefixes > maxApplications:
 		return "a part of the prefix seems to vary. Give --prefix with the part that all sessions of an application share"
 	}
 	return ""
@@ -63,7 +67,9 @@ func (f *Finding) weighReadings(best *Reading) string {
 		return ""
 	}
 	others, path := rivals(f.readings), cmp.Or(best.Path, f.Preset.User)
-	if len(others) == 0 && best.meaning <= userName && best.User != "" {
+	isConvention := best.meaning <= guardUser || slices.Contains(f.Preset.Guesses, best.Path)
+	isEstablished := isConvention || best.meaning <= userName && !f.Preset.logsIn
+	if len(others) == 0 && isEstablished && best.User != "" {
 		return ""
 	}
 	f.Choices = append([]*Reading{best}, others[:min(len(others), maxApplications)]...)

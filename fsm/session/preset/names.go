@@ -23,7 +23,7 @@ const (
 
 // These parts of patterns match paths in lower case, without _ and -.
 const (
-	qualifiers = `^((current|auth|authenticated|loggedin|logged|login|signedin|sess|session|active|app|data)\.?)*`
+	qualifiers = `^((current|o?auth\d?|oidc|sso|authenticated|loggedin|logged|login|signedin|sess|session|active|app|data)\.?)*`
 	userWord   = `(user(info|data|profile|details)?\.?)+`
 	idWord     = `(id|uid|uuid|pk|sub)`
 	nameWord   = `(username|email|mail|login)`
@@ -36,13 +36,13 @@ var patterns = []struct {
 	*regexp.Regexp
 	meaning
 }{
-	{regexp.MustCompile(qualifiers + `(` + userWord + idWord + `|uid)$`), userID},
+	{regexp.MustCompile(qualifiers + `(` + userWord + idWord + `|uid|iduser)$`), userID},
 	{regexp.MustCompile(qualifiers + `(user|username|` + userWord + nameWord + `)$`), userName},
-	{regexp.MustCompile(qualifiers + roleWord + property + `?$`), roleUser},
+	{regexp.MustCompile(qualifiers + `(id)?` + roleWord + property + `?$`), roleUser},
 	{regexp.MustCompile(qualifiers + `(account|profile|auth|` + partyWord + `)` + property + `$`), sharedUser},
 	{regexp.MustCompile(qualifiers + `(account|sub|user\.name)$`), sharedUser},
 	{regexp.MustCompile(`^` + nameWord + `$|user\.?(id|name)$`), possibleUser},
-	{regexp.MustCompile(`id$`), otherID},
+	{regexp.MustCompile(`id$|^id`), otherID},
 	{regexp.MustCompile(`^(is|user\.?|auth\.)*(logged|loggedin|signedin|auth|authed|authenticated)$`), loginFlag},
 }
 

@@ -34,6 +34,7 @@ type Preset struct {
 	Objects []string // the framework's own entries that may hold the user as an object
 	data    string   // the path to the application's data, if Root leads further
 	guards  *guards  // nil if the framework has only one kind of login
+	logsIn  bool     // the framework itself logs users in, so another entry is rarely the user
 
 	Field      string // if not "", sessions are hashes and the path applies to this field
 	EndedField string // a session has no user while scan.Scanner.JavaZero holds for this field
@@ -78,13 +79,13 @@ func All() []Preset {
 		{Name: "php", idLengths: []int{26, 32}, Prefix: "PHPREDIS_SESSION:", Shape: phpID, Root: "@phpsession",
 			Guesses: common, MarksLogins: true, ShortFence: true, Touches: true, LockSuffix: "_LOCK"},
 		{Name: "laravel", idLengths: []int{40}, Prefix: "laravel-database-laravel-cache-", Shape: "[A-Za-z0-9]{40}",
-			Root: "@php.(@php|@json)", User: "login_web_*", guards: laravelGuards, MarksLogins: true},
+			Root: "@php.(@php|@json)", User: "login_web_*", guards: laravelGuards, logsIn: true, MarksLogins: true},
 		{Name: "symfony", idLengths: []int{26, 32}, Prefix: "sf_s",
 			Root: symfonyData + "._security_main" + symfonyUser, data: symfonyData, guards: symfonyFirewalls,
-			Guesses: []string{"id", "email", "username"}},
+			Guesses: []string{"id", "email", "username"}, logsIn: true},
 		// The shape leaves out cached_db, whose keys have the same prefix.
 		{Name: "django", idLengths: []int{32}, Prefix: ":1:" + djangoCache, Shape: "[a-z0-9]{32}",
-			Root: "(@pickle|@json)", User: "_auth_user_id"},
+			Root: "(@pickle|@json)", User: "_auth_user_id", logsIn: true},
 		{Name: "flask", idLengths: []int{43}, Prefix: "session:", Root: "(@msgpack|@json|@pickle)", User: "_user_id",
 			MarksLogins: true, Deletes: true, Touches: true},
 		{Name: "rails", idLengths: []int{64}, Prefix: "_session_id:2::", OtherPrefix: "2::", Shape: "[0-9a-f]{64}",

@@ -21,8 +21,12 @@ type Reading struct {
 	values  map[int]string // by the position of the session; a flag has "on" or "off"
 }
 
-// maxObjects bounds how many objects of a session are listed, because each takes a pass over the value.
-const maxObjects = 24
+// These bound the time that a survey takes.
+const (
+	maxObjects  = 24   // of a session; each takes a pass over the value
+	maxMembers  = 100  // of a nested object; one with more is a table of data
+	maxReadings = 2000 // distinct entries of an application
+)
 
 // survey collects the readings of one application's sessions.
 type survey struct {
@@ -47,6 +51,12 @@ func (r *reader) read(sessions []Sample) []*Reading {
 	}
 	all := slices.DeleteFunc(slices.Collect(maps.Values(s.readings)), func(r *Reading) bool { return r.Sessions == 0 })
 	mentions := func(r *Reading) int { return strings.Count(strings.ToLower(r.Path), "user") }
+	if r.User != "" { // its entry has also been found by name
+		own := s.readings[""]
+		all = slices.DeleteFunc(all, func(other *Reading) bool {
+			return other.guard == "" && other != own && maps.Equal(other.values, own.values)
+		})
+	}
 	slices.SortFunc(all, func(a, b *Reading) int {
 		return cmp.Or(cmp.Compare(a.meaning, b.meaning), b.Sessions-a.Sessions, mentions(b)-mentions(a),
 			len(a.Path)-len(b.Path), cmp.Compare(a.Path, b.Path))
@@ -96,9 +106,15 @@ func (s *survey) addEntries() {
 	objects := []string{""} // each but the first ends with a dot
 	for i := 0; i < min(len(objects), maxObjects); i++ {
 		whole := strings.TrimSuffix(cmp.Or(s.data, s.Root)+"."+objects[i], ".")
-		for _, m := range s.scanner.Members(s.parsed(whole), s.valueOf(s.session)) {
+		members := s.scanner.Members(s.parsed(whole), s.valueOf(s.session))
+		if i > 0 && len(members) > maxMembers {
+			continue
+		}
+		guards := 0
+		for _, m := range members {
 			switch {
-			case i == 0 && s.guards != nil && s.guards.entry.MatchString(m.Name):
+			case i == 0 && s.guards != nil && guards < maxApplications && s.guards.entry.MatchString(m.Name):
+				guards++
 				s.addGuard(s.guards.entry.FindStringSubmatch(m.Name)[1])
 			case !isIdentifier(m.Name):
 			case !m.Nested:
@@ -110,9 +126,13 @@ func (s *survey) addEntries() {
 	}
 }
 
-// isIdentifier reports whether a programmer has probably chosen a name. Such a name needs no quotes in a path.
+const digits, capitals = "0123456789", "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+
+// isIdentifier reports whether a programmer has probably chosen a name: it is short, and has at most one digit. Such a name is no
+// token, and needs no quotes in a path.
 func isIdentifier(name string) bool {
-	return strings.Trim(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_-") == ""
+	rest := strings.Trim(name, capitals+"abcdefghijklmnopqrstuvwxyz_-")
+	return len(name) <= 24 && len(rest) <= 1 && rest != name && strings.Contains(digits, rest)
 }
 
 func (s *survey) addGuard(name string) {
@@ -124,6 +144,9 @@ func (s *survey) addGuard(name string) {
 func (s *survey) addEntry(entry string, m scan.Member) {
 	path := strings.TrimPrefix(s.data+"."+entry, ".")
 	r := s.readings[path]
+	if r == nil && len(s.readings) >= maxReadings {
+		return
+	}
 	if r == nil {
 		r = &Reading{Path: path, meaning: s.meaningOf(entry)}
 		s.readings[path] = r
@@ -133,7 +156,7 @@ func (s *survey) addEntry(entry string, m scan.Member) {
 		s.add(r, m.ID)
 	case m.Empty || slices.Contains([]string{"0", "false", "no", "n"}, strings.ToLower(m.ID)):
 		s.add(r, "off")
-	default:
+	case len(m.ID) <= len("true"): // a boolean has no ID
 		s.add(r, "on")
 	}
 }

@@ -69,6 +69,18 @@ func (r *Reading) holdsFor(condition func(at int, value string) bool) bool {
 // object returns the path of the object that holds the entry, or "" at the top level.
 func (r *Reading) object() string { return r.Path[:max(0, strings.LastIndex(r.Path, "."))] }
 
+func (r *Reading) endsWith(ends ...string) bool {
+	return slices.ContainsFunc(ends, func(end string) bool { return strings.HasSuffix(strings.ToLower(r.Path), end) })
+}
+
+// isName reports whether the entry holds a name or an address.
+func (r *Reading) isName() bool {
+	return r.meaning == userName || r.meaning >= sharedUser && r.endsWith("name", "mail")
+}
+
+// isPlain reports whether the entry says that it holds the user. A uid may also be a visitor's.
+func (r *Reading) isPlain() bool { return r.meaning <= userName && r.Path != "uid" }
+
 // areShared reports whether sessions with the same id have different names, as the people of one company do. Since a person may
 // also change their name, that must be so for a tenth of the ids that have several sessions.
 func areShared(ids, names map[int]string) bool {
@@ -95,17 +107,16 @@ func rivals(readings []*Reading) (all []*Reading) {
 	best := readings[0]
 	u := users{best.values, best.meaning <= guardUser, readings}
 	for _, r := range readings[1:] {
-		isName := r.meaning == userName || r.meaning == sharedUser && strings.HasSuffix(r.Path, "name")
-		isProperty := isName || r.object() != "" && r.object() == best.object()
+		isProperty := r.isName() && best.meaning <= userName || r.object() != "" && r.object() == best.object()
 		var contradicts bool
 		switch {
-		case r.meaning > max(sharedUser, best.meaning+1) || r.meaning > possibleUser:
+		case r.meaning > possibleUser, r.meaning == possibleUser && best.isPlain():
 			continue
 		case r.meaning == guardUser:
 			contradicts = true
 		case u.byFramework:
 		case isProperty:
-			contradicts = areShared(best.values, r.values) || r.meaning <= userName && areShared(r.values, best.values)
+			contradicts = areShared(best.values, r.values) || (r.meaning <= userName || r.Path == "email") && areShared(r.values, best.values)
 		default:
 			contradicts = u.differFrom(r)
 		}

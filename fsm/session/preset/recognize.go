@@ -11,9 +11,10 @@ import (
 // fastifyMetadata is in every session of @fastify/session from 11.2 on.
 const fastifyMetadata = `"__fastifySessionMetadata"`
 
-// The ends of keys that tell sessions from cached data, where a framework adds nothing of its own to the value.
+// The ends of keys that tell sessions from cached data, where the value alone does not.
 var (
 	railsKey   = regexp.MustCompile(`2::[0-9a-f]{64}$`)
+	laravelKey = regexp.MustCompile(`[A-Za-z0-9]{40}$`)
 	gorillaKey = regexp.MustCompile(`[A-Z2-7]{52}$`)
 )
 
@@ -26,7 +27,7 @@ func (s Sample) begins(text string) bool { return bytes.HasPrefix(s.Value, []byt
 func (r *reader) recognizes(s Sample) bool {
 	const encrypted = `:"eyJpdiI6` // a string that begins with the base64 of {"iv":
 	if r.Name == "laravel" && s.begins("s:") && s.has(encrypted) {
-		return r.shape.Match(s.Key[max(0, len(s.Key)-r.idLengths[0]):]) // its cache can hold encrypted values too
+		return laravelKey.MatchString(s.Key) // its cache can hold encrypted values too
 	}
 	if !r.hasSigns(s) {
 		return false
@@ -52,7 +53,7 @@ func (p *Preset) hasSigns(s Sample) bool {
 	case "php":
 		return (phpEntry.Match(s.Value) || s.begins("a:") && hasPHPID(s.Key)) && !s.has("_sf2_")
 	case "laravel":
-		return s.begins("s:") && s.has(`"_token"`)
+		return s.begins("s:") && (s.has(`s:6:"_token";`) || s.has(`"_token":`)) && laravelKey.MatchString(s.Key)
 	case "symfony":
 		return s.has("_sf2_")
 	case "django":

@@ -89,7 +89,8 @@ func (r *request) coverage() object {
 		}
 	}
 	for _, gap := range audit.Gaps {
-		if strings.HasPrefix(gap.Prefix, scope) || strings.HasPrefix(scope, gap.Prefix) {
+		overlaps := strings.HasPrefix(gap.Prefix, scope) || strings.HasPrefix(scope, gap.Prefix)
+		if overlaps && !gap.Excess {
 			gaps = append(gaps, fmt.Sprintf("Some %s. %s", gap, gap.Remedy))
 		}
 	}

@@ -46,6 +46,7 @@ func advise(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	s := newSituation(f, sampled)
 	rule, tried := s.rule, s.tried
 	if rule.User != "" {
+		defer s.printCaveats(w)
 		faults := s.shortcomings()
 		switch {
 		case len(faults) > 0:
@@ -64,10 +65,25 @@ func advise(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	} else if sampled.Policies != nil {
 		fmt.Fprintln(w, "No policy finds the users under this prefix.")
 	}
+	if f.Doubt == "" && rule.User != "" && !s.works() {
+		f.Doubt = "it replaces the policy in force, whose users may not be in the sample"
+	}
 	if f.Doubt != "" {
 		fmt.Fprintf(w, "Check the command first, because %s.\n", f.Doubt)
 	}
 	fmt.Fprintf(w, "Paste into redis-cli:\n\n%s", presetLines(f, sampled))
+}
+
+// printCaveats says what only the operator can judge about a rule that works.
+func (s *situation) printCaveats(w io.Writer) {
+	if s.works() && s.found.Choices != nil {
+		fmt.Fprintf(w, "The session policy has USER %s. Check that unless you chose it yourself, because %s.\n", preset.Quote(s.rule.User), s.found.Doubt)
+	}
+	if s.lacksShape() && !s.mayNarrow() {
+		fmt.Fprintf(w, "The session policy lacks a SHAPE, so other records under the prefix can lose writes. If all its session ids have this form, "+
+			"and each longer prefix has its own preset, paste into redis-cli:\n\n    %s\n\n",
+			cliLine([]string{"POLICY", "SET", s.rule.Prefix, "SHAPE", s.found.Shape}))
+	}
 }
 
 // adviseByHand says what an operator can do about a finding that is not ready to be applied.
@@ -136,7 +152,7 @@ func (s *situation) shortcomings() (faults []string) {
 		faults = append(faults, fmt.Sprintf("finds %d of these %d users, with USER %s", s.tried.Users, f.Users, preset.Quote(rule.User)))
 	case len(s.gaps) > 0:
 		faults = append(faults, "does not fit: some sessions "+s.gaps[0].Problem)
-	case s.lacksShape():
+	case s.mayNarrow():
 		faults = append(faults, "lacks a SHAPE, so it takes other keys under the prefix for sessions")
 	}
 	switch {

@@ -33,7 +33,7 @@ func (d *detectCommand) apply(w io.Writer, conn redis.Conn, sampled transfer.Sam
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	if sampled.Keys >= d.Samples {
+	if sampled.Partial {
 		fmt.Fprintln(w, "The sample is only a part of the keys. If an application is missing below, give its --prefix.")
 	}
 	isElsewhere := func(f preset.Finding) bool { return db >= 0 && !slices.Contains(f.Databases(), db) }
@@ -119,7 +119,12 @@ func (d *detectCommand) carryOut(w io.Writer, conn redis.Conn, s *situation) err
 	if err := setTouch(w, conn, s); err != nil {
 		return err
 	}
-	return d.reportIndex(w, conn, s.rule.Prefix)
+	s.printCaveats(w)
+	err := d.reportIndex(w, conn, s.rule.Prefix)
+	if s.lacksShape() && !s.mayNarrow() && keysOf(s.tried) > keysOf(s.found) {
+		return errors.Join(err, errors.New("the policy in force also applies to keys that are no sessions"))
+	}
+	return err
 }
 
 // reportIndex prints what the cluster knows under a prefix, and fails if a revoke can miss sessions there.

@@ -91,7 +91,7 @@ func (s *situation) change() (command []string, shown [][]string) {
 	chosen := slices.ContainsFunc([]string{"user", "shape", "guest", "fence", "mark"}, s.isSet) // a preset would replace that
 	switch f := s.found; {
 	case f.Doubt != "": // the operator has decided, by a policy that works
-		if s.lacksShape() {
+		if s.mayNarrow() {
 			command = []string{"POLICY", "SET", f.Prefix, "SHAPE", f.Shape}
 		}
 	case !chosen && f.Shape == "":
@@ -136,19 +136,23 @@ func (s *situation) needs(kind, value string) bool {
 	case kind == "mark":
 		return !s.isSet(kind) || p.MarksLogins && s.rule.Marks == session.MarkLogout
 	case kind == "shape" && s.works():
-		return s.lacksShape()
+		return s.mayNarrow()
 	}
 	return !s.works() && (value != "" || s.isSet(kind))
 }
 
-// lacksShape reports whether the SHAPE of the finding would keep other keys from the rule, and no sessions.
+// lacksShape reports whether the rule works, but would also apply to other keys than the SHAPE of the finding does.
 func (s *situation) lacksShape() bool {
-	keys := func(f preset.Finding) int { return f.Users + f.None + f.Unreadable }
-	inherits := func(r *session.Rule) bool { return r != s.rule && r.App == s.rule.App }
-	hasMore := keys(preset.Try(s.rule, s.sampled.Samples)) > keys(s.tried) // it also has the sessions of a longer prefix
-	if s.found.Shape == "" || s.rule.Prefix != s.found.Prefix || hasMore || slices.ContainsFunc(s.rules.All(), inherits) {
-		return false
-	}
 	isChosen := s.rule.Shape.String() != "" && s.rule.Shape.String() != s.found.Preset.Shape
-	return !isChosen && s.found.Recognized > 0
+	return s.works() && !isChosen && s.found.Shape != "" && s.found.Recognized > 0 && s.rule.Prefix == s.found.Prefix
 }
+
+// mayNarrow reports whether the rule lacks that SHAPE, and is sure to lose no session by it.
+func (s *situation) mayNarrow() bool {
+	inherits := func(r *session.Rule) bool { return r != s.rule && r.App == s.rule.App }
+	own := slices.DeleteFunc(slices.Clone(s.sampled.Samples), func(sample preset.Sample) bool { return s.rules.Match(sample.Key) != s.rule })
+	hasMore := keysOf(preset.Try(s.rule, own)) > keysOf(s.tried) // it also has the sessions of a longer prefix
+	return s.lacksShape() && !s.sampled.Partial && !hasMore && !slices.ContainsFunc(s.rules.All(), inherits)
+}
+
+func keysOf(f preset.Finding) int { return f.Users + f.None + f.Unreadable }

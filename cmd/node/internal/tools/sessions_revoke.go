@@ -55,7 +55,7 @@ func (r *revokeCommand) Run() error {
 	case *answer.Unreadable > 0:
 		return fmt.Errorf("unreadable sessions may have been missed: the cluster has %d, and SESSION STATS shows under which prefix", *answer.Unreadable)
 	case answer.Doubt != "":
-		return fmt.Errorf("the user may still be logged in, because %s: run holdfast sessions detect --apply, and revoke again", answer.Doubt)
+		return fmt.Errorf("the user may still be logged in, because %s: correct the policies with holdfast sessions detect, and revoke again", answer.Doubt)
 	}
 	return nil
 }
@@ -74,6 +74,9 @@ func (r revocation) print(user string) {
 	if r.Revoked == 0 {
 		fmt.Printf("The cluster knows no session of the user %q. Either no such user is logged in, "+
 			"or the policy USER reads another kind of id, which POLICY LIST shows.\n", user)
+	}
+	if r.Applications == nil {
+		fmt.Println("The node is of an earlier release, which does not check whether the policies cover all logins.")
 	}
 	if len(r.Applications) > 1 {
 		fmt.Printf("They belonged to several applications, in which this id may be different people: %s.\n", strings.Join(r.Applications, ", "))
