@@ -21,7 +21,7 @@ func (a application) runOn(t *testing.T, store *harness.Node, env ...string) run
 		t.Fatal(err)
 	}
 	a.env = env
-	return run{a, a.start(t, port, store), store}
+	return run{a, a.start(t, port, store), store, store}
 }
 
 // setPreset types a command into redis-cli, and returns when the existing sessions are indexed.
