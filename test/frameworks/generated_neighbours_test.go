@@ -1,0 +1,102 @@
+package frameworks
+
+import (
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// TTLs are in seconds. They are so long that 5 % of them far exceeds the delay between asking Holdfast and asking Redis.
+const (
+	week, month  = "604800", "2592000"
+	ttlTolerance = 3600
+)
+
+var namedForSessions = regexp.MustCompile(`(?i)(^|[^a-z])sess`)
+
+// A neighbour is a key that is no session. Its commands are given without the key.
+type neighbour struct {
+	db, prefix, key string
+	write, read     []string
+}
+
+func (a *generatedApp) addNeighbours(to *phase, count int) {
+	for range count {
+		p := pick(a.dice, a.people...)
+		base := p.fill(a.prefix, "")
+		n := neighbour{db: pick(a.dice, a.db, a.db, "0", "2"), prefix: pick(a.dice, base+a.infix, base+a.infix, base, "cache:"), read: []string{"GET"}}
+		s := pick(a.dice, to.sessions...)
+		sessionID, recordID := strings.TrimPrefix(s.key, s.prefix), a.newID(pick(a.dice, otherIDs...))
+		var name string
+		switch a.IntN(9) {
+		case 0:
+			name, n.write = pick(a.dice, "visits", "rate:"+p.id), []string{"INCR"}
+		case 1:
+			name, n.write = sessionID+pick(a.dice, "_LOCK", ":lock"), []string{"SET", a.newID(uuids), "NX", "EX", week}
+		case 2:
+			name, n.write = pick(a.dice, "lease:mailer", "leader-of-the-nightly-export"), []string{"SET", "worker-1", "EX", week}
+		case 3:
+			name, n.write, n.read = "profile:"+p.id, []string{"HSET", "userId", p.id}, []string{"HGETALL"}
+		case 4:
+			name, n.write, n.read = "jobs", []string{"RPUSH", asJSON(p.fill(a.cart, ""))}, []string{"LRANGE", "0", "-1"}
+		default:
+			name = pick(a.dice, "cart:"+p.id, "cart_"+p.id, "saved-shopping-cart-of-"+p.id, "cart:"+sessionID, "order:"+recordID, recordID)
+			n.write = []string{"SET", a.record(p.fill(a.cart, "") + `,"items":[3,5]`)}
+		}
+		n.key = n.prefix + name
+		if !slices.ContainsFunc(a.sessions(), n.resembles) {
+			to.neighbours = append(to.neighbours, n)
+		}
+	}
+}
+
+// resembles reports whether the name has the form of a session's, in which case no policy could tell the two apart.
+func (n neighbour) resembles(s storedSession) bool {
+	name, ok := strings.CutPrefix(n.key, s.prefix)
+	return ok && len(n.key) == len(s.key) && strings.Trim(name, base64URL+"+/=") == ""
+}
+
+func (n neighbour) create() [][]string  { return [][]string{n.write} }
+func (n neighbour) inspect() [][]string { return [][]string{n.read, {"TTL"}} }
+
+// use rewrites the key after deleting it, which a fence would drop, and renews it, which TOUCH would round up.
+func (n neighbour) use() [][]string {
+	return [][]string{n.write, n.read, {"DEL"}, n.write, n.read, {"TTL"}, {"EXPIRE", week}, {"EXPIRE", month}, {"TTL"}}
+}
+
+// compareNeighbours sends the same commands to Holdfast and Redis, and reports the first difference.
+func (r *applicationRun) compareNeighbours(when string, neighbours []neighbour, script func(neighbour) [][]string) {
+	var commands [][]string
+	var subjects []neighbour
+	for _, n := range neighbours {
+		commands = append(commands, []string{"SELECT", n.db})
+		subjects = append(subjects, n)
+		for _, c := range script(n) {
+			commands = append(commands, slices.Concat(c[:1], []string{n.key}, c[1:]))
+			subjects = append(subjects, n)
+		}
+	}
+	got, want := r.pipeline(r.ours, commands...), r.pipeline(r.redis, commands...)
+	for i, n := range subjects {
+		same := reflect.DeepEqual(got[i], want[i])
+		if commands[i][0] == "TTL" {
+			same = sameTTL(got[i].(int64), want[i].(int64), namedForSessions.MatchString(n.prefix) && strings.Contains(r.applied, "every key"))
+		}
+		if !same {
+			r.violate(harmed, "%s, %q in database %s returns %#v, and on Redis %#v", when, commands[i], n.db, got[i], want[i])
+			return
+		}
+	}
+}
+
+func sameTTL(got, want int64, touched bool) bool {
+	if got < 0 || want < 0 {
+		return got == want
+	}
+	latest := want
+	if touched {
+		latest += want / 20
+	}
+	return want-ttlTolerance <= got && got <= latest+ttlTolerance
+}
