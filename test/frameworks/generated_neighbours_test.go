@@ -41,7 +41,10 @@ func (a *generatedApp) addNeighbours(to *phase, count int) {
 		case 4:
 			name, n.write, n.read = "jobs", []string{"RPUSH", asJSON(p.fill(a.cart, ""))}, []string{"LRANGE", "0", "-1"}
 		default:
-			name = pick(a.dice, "cart:"+p.id, "cart_"+p.id, "saved-shopping-cart-of-"+p.id, "cart:"+sessionID, "order:"+recordID, recordID)
+			name = pick(a.dice, "cart:"+p.id, "cart_"+p.id, "saved-shopping-cart-of-"+p.id, "cart:"+sessionID, "order:"+recordID)
+			if a.has("a record under a bare id", 5) { // nothing may tell it from a session under a new form of id
+				name = recordID
+			}
 			n.write = []string{"SET", a.record(p.fill(a.cart, "") + `,"items":[3,5]`)}
 		}
 		n.key = n.prefix + name

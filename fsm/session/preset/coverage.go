@@ -3,6 +3,7 @@ package preset
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -38,7 +39,32 @@ func Gaps(samples []Sample, rules *session.Rules, user string) (all []Gap) {
 			}
 		}
 	}
+	for _, rule := range rules.All() {
+		for _, g := range otherIDs(samples, rules, rule) {
+			if !slices.Contains(all, g) {
+				all = append(all, g)
+			}
+		}
+	}
 	return all
+}
+
+var randomID, beginsWithWord = regexp.MustCompile(`^[\w,+/=-]{16,}$`), regexp.MustCompile(`^[a-z]{3,7}[_-]`)
+
+// otherIDs returns a gap if only the SHAPE keeps users from a rule, in a framework whose sessions are not recognized under new ids.
+func otherIDs(samples []Sample, rules *session.Rules, rule *session.Rule) []Gap {
+	r := readerOf(rule, new(scan.Scanner))
+	isMissed := func(s Sample) bool {
+		id, ok := strings.CutPrefix(s.Key, rule.Prefix)
+		return ok && rules.Match(s.Key) == nil && randomID.MatchString(id) && !beginsWithWord.MatchString(id) &&
+			CachedDB([]Sample{s}) == 0 && r.find(s).Outcome == scan.User
+	}
+	for _, p := range All() {
+		if p.isKnownByKey() && strings.HasPrefix(rule.User, p.Root) && slices.ContainsFunc(samples, isMissed) {
+			return Finding{Prefix: rule.Prefix}.outside(rules)
+		}
+	}
+	return nil
 }
 
 // excess returns a gap if a policy without SHAPE finds users in keys that are no sessions.
@@ -98,27 +124,38 @@ func (f Finding) Gaps(rules *session.Rules, user string) (all []Gap) {
 	}
 	c := f.coverage(rules)
 	if c.outside {
-		all = append(all, Gap{Prefix: f.Prefix, Problem: "lie outside every session policy", Remedy: f.remedyForOutside(rules), Outside: true})
+		all = f.outside(rules)
 	}
 	if c.rule == nil {
 		return all
 	}
 	readsPlainly := slices.ContainsFunc(f.readings, func(r *Reading) bool { return r.isPlain() && names(c.rule.User, r.Path) })
 	for _, r := range f.readings {
-		// This alternative leads nowhere, so it changes nothing but the report.
-		ignore := "ignore." + cmp.Or(r.guard, strings.TrimPrefix(r.Path, f.Preset.data+"."), f.Preset.Name)
 		problem := c.problemAt(r, user, readsPlainly)
-		if problem == "" || names(c.rule.User, ignore) {
+		if problem == "" {
 			continue
 		}
-		option := "FENCE off"
-		if c.rule.User != "" {
-			option = "USER " + Quote(c.rule.User+"|"+cmp.Or(f.Preset.data, f.Preset.Root)+"."+ignore)
+		remedy, accepted := acceptance(c.rule, cmp.Or(r.guard, strings.TrimPrefix(r.Path, f.Preset.data+"."), f.Preset.Name))
+		if !accepted {
+			problem = fmt.Sprintf(problem, cmp.Or(r.Path, f.Preset.User))
+			return append(all, Gap{Prefix: f.Prefix, Problem: problem, Remedy: "holdfast sessions detect prints the possible paths. " + remedy})
 		}
-		remedy := fmt.Sprintf("holdfast sessions detect prints the possible paths. To accept this, run POLICY SET %s %s.", Quote(c.rule.App), option)
-		return append(all, Gap{Prefix: f.Prefix, Problem: fmt.Sprintf(problem, cmp.Or(r.Path, f.Preset.User)), Remedy: remedy})
 	}
 	return all
+}
+
+// leadingFormats matches the beginning of a path up to the application's data. Another root would change what is unreadable, and where
+// marks go.
+var leadingFormats = regexp.MustCompile(`(@\w+|\(@[@\w|]+\))(\.(@\w+|\(@[@\w|]+\)|Values))*`)
+
+// acceptance says how an operator accepts the gap with a name, and whether they have. They add an alternative to the path that
+// leads nowhere, so it changes the outcome of no log entry.
+func acceptance(rule *session.Rule, name string) (how string, accepted bool) {
+	option := "FENCE off"
+	if rule.User != "" {
+		option = "USER " + Quote(rule.User+"|"+leadingFormats.FindString(rule.User)+".ignore."+name)
+	}
+	return fmt.Sprintf("To accept this, run POLICY SET %s %s.", Quote(rule.App), option), names(rule.User, "ignore."+name)
 }
 
 // names reports whether an alternative of a path ends with some steps.
@@ -127,20 +164,23 @@ func names(path, steps string) bool {
 	return steps != "" && slices.ContainsFunc(parts, func(part string) bool { return strings.HasSuffix("."+part, "."+steps) })
 }
 
-func (f Finding) remedyForOutside(rules *session.Rules) string {
-	const protect = "To protect them, log in there and run holdfast sessions detect --apply. To leave them unprotected, "
+// outside returns the gap of sessions under no policy, unless the operator has accepted it.
+func (f Finding) outside(rules *session.Rules) []Gap {
+	remedy := "To protect them, log in there and run holdfast sessions detect --apply. To leave them unprotected, "
+	rule, shape := rules.Of(f.Prefix), cmp.Or(f.Shape, f.Preset.Shape)
 	switch {
-	case f.prefixDoubt != "" || f.Prefix+f.Shape+f.Preset.Shape == "": // FENCE off there would exempt other applications
-		return protect + "set FENCE off on the whole prefix of their keys."
-	case rules.Has(f.Prefix):
-		return "Their ids lack the SHAPE of that prefix. holdfast sessions detect prints one that fits."
+	case rule != nil && rule.User != "":
+		how, accepted := acceptance(rule, "shape")
+		if accepted {
+			return nil
+		}
+		remedy = "Their ids lack the SHAPE of that prefix: widen it, or give them another prefix. " + how
+	case f.prefixDoubt != "" || f.Prefix+shape == "": // FENCE off there would exempt other applications
+		remedy += "set FENCE off on the whole prefix of their keys."
+	default:
+		remedy += fmt.Sprintf("run POLICY SET %s FENCE off SHAPE %s.", Quote(f.Prefix), Quote(shape))
 	}
-	options := "FENCE off"
-	shape := cmp.Or(f.Shape, f.Preset.Shape)
-	if shape != "" {
-		options += " SHAPE " + Quote(shape)
-	}
-	return fmt.Sprintf(protect+"run POLICY SET %s %s.", Quote(f.Prefix), options)
+	return []Gap{{Prefix: f.Prefix, Problem: "lie outside every session policy", Remedy: remedy, Outside: true}}
 }
 
 // problemAt returns a value for Gap.Problem, with %s for the path of a reading, or "". readsPlainly says that isPlain holds for

@@ -66,7 +66,7 @@ func TestGaps(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
 			continue
 		}
-		if len(got) == 0 || got[0].Outside {
+		if len(got) == 0 {
 			continue
 		}
 		_, option, _ := strings.Cut(got[0].Remedy, "POLICY SET a: ")

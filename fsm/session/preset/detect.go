@@ -73,7 +73,11 @@ func DetectWith(samples []Sample, hints Hints) (all []Finding) {
 	}
 	places := sortByPrefix(samples, readers, hints)
 	prefixes := map[string]int{} // of each framework
+	prefixesOfID := map[string][]string{}
 	for prefix, place := range places {
+		for _, s := range place.samples[:place.sessions] {
+			prefixesOfID[s.endOfID()] = append(prefixesOfID[s.endOfID()], prefix)
+		}
 		var candidates []Finding
 		for _, r := range readers {
 			if f, ok := r.examine(prefix, place); ok {
@@ -88,7 +92,7 @@ func DetectWith(samples []Sample, hints Hints) (all []Finding) {
 	}
 	for i, f := range all {
 		doubt := f.doubtAboutPrefix(places[f.Prefix], prefixes[f.Preset.Name])
-		all[i].prefixDoubt, all[i].Doubt = doubt, cmp.Or(doubt, f.Doubt)
+		all[i].prefixDoubt, all[i].Doubt = doubt, cmp.Or(doubt, f.Doubt, f.doubtAboutIDs(prefixesOfID))
 		all[i].surePrefix = doubt == "" && (f.Recognized > 1 || f.Preset.isDefault(f.Prefix) || places[f.Prefix].hinted)
 	}
 	slices.SortFunc(all, func(a, b Finding) int { return cmp.Or(b.Users-a.Users, cmp.Compare(a.Prefix, b.Prefix)) })

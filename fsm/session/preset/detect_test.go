@@ -202,6 +202,14 @@ func TestDoubts(t *testing.T) {
 	}
 }
 
+func TestRecordsUnderSessionIDs(t *testing.T) {
+	id, value := upper+upper, []byte(written(t, "go", "gorilla"))
+	found := Detect([]Sample{{Key: "shop:" + id, Value: value}, {Key: "shop:draft:" + id, Value: value}})
+	if len(found) != 2 || found[0].Doubt != "" || !strings.Contains(found[1].Doubt, "the same ids") {
+		t.Errorf("want a doubt about shop:draft: alone, got %+v", found)
+	}
+}
+
 func FuzzDetect(f *testing.F) {
 	f.Add("sess:"+lower[:32], express(`"userId":0`), "sess:", "")
 	f.Add("", "uid|i:7;", "a", "a")

@@ -31,6 +31,21 @@ func (f Finding) doubtAboutPrefix(place *place, prefixes int) string {
 	return ""
 }
 
+// doubtAboutIDs is given the prefixes of the sessions by the end of their ids. An application may store other records under its
+// sessions' ids, and where the values have no signs, those pass for sessions too.
+func (f Finding) doubtAboutIDs(prefixes map[string][]string) string {
+	for _, s := range f.sessions {
+		lacksSigns := f.Preset.isKnownByKey() || s.begins("a:")
+		if lacksSigns && !f.Preset.isDefault(f.Prefix) &&
+			slices.ContainsFunc(prefixes[s.endOfID()], func(other string) bool { return !strings.HasPrefix(other, f.Prefix) }) {
+			return "another prefix has the same ids, so these keys may be other data. If they are sessions, give --prefix"
+		}
+	}
+	return ""
+}
+
+func (s Sample) endOfID() string { return s.Key[max(0, len(s.Key)-leastID):] }
+
 // doubtAboutRecords looks for values in which a guess finds a user although they are no sessions of the framework.
 func (f Finding) doubtAboutRecords(r *reader) string {
 	for i, s := range f.samples {
@@ -67,8 +82,8 @@ func (f *Finding) weighReadings(best *Reading) string {
 		return ""
 	}
 	others, path := rivals(f.readings), cmp.Or(best.Path, f.Preset.User)
-	isConvention := best.meaning <= guardUser || slices.Contains(f.Preset.Guesses, best.Path)
-	isEstablished := isConvention || best.meaning <= userName && !f.Preset.logsIn
+	takesNames := !f.Preset.logsIn || slices.Contains(f.Preset.Guesses, best.Path)
+	isEstablished := best.meaning <= userID || best.meaning == userName && takesNames && !strings.Contains(best.User, " ")
 	if len(others) == 0 && isEstablished && best.User != "" {
 		return ""
 	}

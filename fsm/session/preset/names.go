@@ -41,7 +41,7 @@ var patterns = []struct {
 	{regexp.MustCompile(qualifiers + `(id)?` + roleWord + property + `?$`), roleUser},
 	{regexp.MustCompile(qualifiers + `(account|profile|auth|` + partyWord + `)` + property + `$`), sharedUser},
 	{regexp.MustCompile(qualifiers + `(account|sub|user\.name)$`), sharedUser},
-	{regexp.MustCompile(`^` + nameWord + `$|user\.?(id|name)$`), possibleUser},
+	{regexp.MustCompile(`^(id|` + nameWord + `)$|user\.?(id|name)$`), possibleUser},
 	{regexp.MustCompile(`id$|^id`), otherID},
 	{regexp.MustCompile(`^(is|user\.?|auth\.)*(logged|loggedin|signedin|auth|authed|authenticated)$`), loginFlag},
 }

@@ -34,7 +34,7 @@ type Preset struct {
 	Objects []string // the framework's own entries that may hold the user as an object
 	data    string   // the path to the application's data, if Root leads further
 	guards  *guards  // nil if the framework has only one kind of login
-	logsIn  bool     // the framework itself logs users in, so another entry is rarely the user
+	logsIn  bool     // the framework itself logs users in, so a name in another entry is rather from a form
 
 	Field      string // if not "", sessions are hashes and the path applies to this field
 	EndedField string // a session has no user while scan.Scanner.JavaZero holds for this field
@@ -57,7 +57,10 @@ type Preset struct {
 
 const djangoCache = "django.contrib.sessions.cache"
 
-const phpID = "[A-Za-z0-9,-]{22,256}" // has no _, and so leaves out phpredis's ID_LOCK
+const (
+	phpAlphabet = "[A-Za-z0-9,-]" // has no _, and so leaves out phpredis's ID_LOCK
+	phpID       = phpAlphabet + "{22,256}"
+)
 
 // A token of Symfony nests its parent class's data, which begins with the user: at 2 for passwords and remember-me, at 1 for other
 // authenticators, and once more for an impersonation.

@@ -110,6 +110,8 @@ func rivals(readings []*Reading) (all []*Reading) {
 		isProperty := r.isName() && best.meaning <= userName || r.object() != "" && r.object() == best.object()
 		var contradicts bool
 		switch {
+		case r.Path == "id" && best.meaning == userName: // which may then be a name for display
+			contradicts = true
 		case r.meaning > possibleUser, r.meaning == possibleUser && best.isPlain():
 			continue
 		case r.meaning == guardUser:

@@ -14,7 +14,7 @@ const fastifyMetadata = `"__fastifySessionMetadata"`
 // The ends of keys that tell sessions from cached data, where the value alone does not.
 var (
 	railsKey   = regexp.MustCompile(`2::[0-9a-f]{64}$`)
-	laravelKey = regexp.MustCompile(`[A-Za-z0-9]{40}$`)
+	djangoKey  = regexp.MustCompile(regexp.QuoteMeta(djangoCache) + `[a-z0-9]{32}$`)
 	gorillaKey = regexp.MustCompile(`[A-Z2-7]{52}$`)
 )
 
@@ -27,7 +27,7 @@ func (s Sample) begins(text string) bool { return bytes.HasPrefix(s.Value, []byt
 func (r *reader) recognizes(s Sample) bool {
 	const encrypted = `:"eyJpdiI6` // a string that begins with the base64 of {"iv":
 	if r.Name == "laravel" && s.begins("s:") && s.has(encrypted) {
-		return laravelKey.MatchString(s.Key) // its cache can hold encrypted values too
+		return r.shape.Match(s.Key[max(0, len(s.Key)-r.idLengths[0]):]) // its cache can hold encrypted values too
 	}
 	if !r.hasSigns(s) {
 		return false
@@ -53,11 +53,11 @@ func (p *Preset) hasSigns(s Sample) bool {
 	case "php":
 		return (phpEntry.Match(s.Value) || s.begins("a:") && hasPHPID(s.Key)) && !s.has("_sf2_")
 	case "laravel":
-		return s.begins("s:") && (s.has(`s:6:"_token";`) || s.has(`"_token":`)) && laravelKey.MatchString(s.Key)
+		return s.begins("s:") && (s.has(`s:6:"_token";`) || s.has(`"_token":`))
 	case "symfony":
 		return s.has("_sf2_")
 	case "django":
-		return strings.HasSuffix(s.Key[:max(0, len(s.Key)-32)], djangoCache)
+		return djangoKey.MatchString(s.Key)
 	case "flask":
 		return s.hasEntry("_permanent") || s.hasEntry("_fresh")
 	case "rails":
@@ -65,7 +65,7 @@ func (p *Preset) hasSigns(s Sample) bool {
 	case "scs":
 		return s.has("Deadline") && s.has("Values")
 	case "gorilla":
-		return gorillaKey.MatchString(s.Key[max(0, len(s.Key)-52):])
+		return gorillaKey.MatchString(s.Key[max(0, len(s.Key)-52):]) && !recordPrefix.MatchString(s.Key)
 	case "spring":
 		return s.Fields[p.EndedField] != nil
 	}
@@ -90,7 +90,17 @@ func hasPHPID(key string) bool {
 		return false
 	}
 	isCached := strings.Trim(id, "0123456789abcdef") == "" || strings.Contains(strings.ToLower(key), "cache")
-	return !isCached || speaksOfSessions(key[:max(0, len(key)-32)])
+	return !isCached && !recordPrefix.MatchString(key) || phpSessionKey.MatchString(key)
+}
+
+var (
+	recordPrefix  = regexp.MustCompile(`(?i)(cache|cart|basket)s?[:_./-][a-z0-9]+$`) // applications key these by the session's id
+	phpSessionKey = regexp.MustCompile(`(?i:sess(ions?)?(id)?)[:_./-]*[0-9a-v]{26,32}$`)
+)
+
+// isKnownByKey reports whether nothing but the form of its keys tells a session of the framework from other data.
+func (p *Preset) isKnownByKey() bool {
+	return p.Name == "django" || p.Name == "rails" || p.Name == "gorilla"
 }
 
 // sessionWord matches a whole word, so that a prefix such as assessment: does not count.

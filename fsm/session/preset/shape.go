@@ -28,8 +28,7 @@ func (p *Preset) shapeOf(prefix string, sessions []Sample) (shape, doubt string)
 	byLength := func(a, b Sample) int { return len(a.Key) - len(b.Key) }
 	least := len(slices.MinFunc(sessions, byLength).Key) - len(prefix)
 	most := len(slices.MaxFunc(sessions, byLength).Key) - len(prefix)
-	isTooWide := p.Shape == phpID && !p.isDefault(prefix) && least == most // any long name fits it
-	if p.Shape != "" && !isTooWide && fits(p.Shape) {
+	if p.Shape != "" && p.Shape != phpID && fits(p.Shape) { // any long name fits PHP's
 		return "", ""
 	}
 	if fits("uuid") {
@@ -44,6 +43,9 @@ func (p *Preset) shapeOf(prefix string, sessions []Sample) (shape, doubt string)
 	if slices.Contains(p.idLengths, least) {
 		candidates = alphabets[1:] // the framework's own ids must fit
 	}
+	if p.Shape == phpID {
+		candidates = append([]string{phpAlphabet}, candidates...)
+	}
 	for _, alphabet := range candidates {
 		if least >= leastID && fits(alphabet+lengths) {
 			return alphabet + lengths, doubt
@@ -52,11 +54,12 @@ func (p *Preset) shapeOf(prefix string, sessions []Sample) (shape, doubt string)
 	return "", "the ids of the sessions are too short or too irregular for a SHAPE, so other keys under the prefix would count as sessions"
 }
 
-// HasNeighbours reports whether keys that lack the finding's Shape were sampled under its prefix.
+// HasNeighbours reports whether the preset would apply to sampled keys that the finding's Shape leaves out.
 func (f Finding) HasNeighbours(samples []Sample) bool {
+	wide, _ := scan.ParseShape(f.Preset.Shape)
 	shape, _ := scan.ParseShape(f.Shape)
 	return slices.ContainsFunc(samples, func(s Sample) bool {
 		id, ok := strings.CutPrefix(s.Key, f.Prefix)
-		return ok && !shape.Match(id)
+		return ok && wide.Match(id) && !shape.Match(id)
 	})
 }
