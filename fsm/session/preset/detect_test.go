@@ -157,7 +157,7 @@ func TestDoubts(t *testing.T) {
 		want    string
 	}{
 		{under("a:", express(`"userId":7,"username":"ann"`)), ""},
-		{under("a:", express(`"passport":{"user":7},"uid":8`), express(`"username":"typed"`)), ""},
+		{under("a:", express(`"passport":{"user":7},"uid":8`), express(`"form":{"username":"typed"}`)), ""},
 		{under("a:", ann, guest, guest, guest), ""},
 		{under("a:", ann, guest), "may stand for guests"},
 		{under("a:", guest, guest, guest), "may stand for guests"},

@@ -7,9 +7,8 @@ import (
 
 // users are what a policy finds, or would find, in the sessions of an application.
 type users struct {
-	ids         map[int]string // by the position of the session, with guests
-	byFramework bool           // the policy reads the framework's own entry
-	readings    []*Reading     // of the same sessions
+	ids      map[int]string // by the position of the session, with guests
+	readings []*Reading     // of the same sessions
 }
 
 func isGuest(id string) bool { return slices.Contains(GuestIDs(), id) }
@@ -20,8 +19,6 @@ func (u users) missedBy(r *Reading) (missed []int) {
 	case r.meaning == possibleUser || r.meaning == otherID:
 		return nil
 	case r.meaning == sharedUser && u.accompany(r): // a company's id may outlast a logout
-		return nil
-	case r.meaning == userName && u.byFramework && r.object() == "" && r.Path != "user": // a login form may remember the name
 		return nil
 	}
 	for at, value := range r.values {
@@ -105,7 +102,7 @@ func areShared(ids, names map[int]string) bool {
 // no rival, nor is a second id in the same object, as long as both tell the same people apart.
 func rivals(readings []*Reading) (all []*Reading) {
 	best := readings[0]
-	u := users{best.values, best.meaning <= guardUser, readings}
+	u := users{best.values, readings}
 	for _, r := range readings[1:] {
 		isProperty := r.isName() && best.meaning <= userName || r.object() != "" && r.object() == best.object()
 		var contradicts bool
@@ -116,7 +113,7 @@ func rivals(readings []*Reading) (all []*Reading) {
 			continue
 		case r.meaning == guardUser:
 			contradicts = true
-		case u.byFramework:
+		case best.meaning <= guardUser: // nothing beside the framework's own entry contradicts it
 		case isProperty:
 			contradicts = areShared(best.values, r.values) || (r.meaning <= userName || r.Path == "email") && areShared(r.values, best.values)
 		default:
