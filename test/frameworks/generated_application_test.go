@@ -13,15 +13,16 @@ import (
 type generatedApp struct {
 	stack
 	dice
-	plain   bool     // it follows the conventions, so --apply has no reason to decline and nothing has a reason to warn
-	traits  []string // how it departs from them
-	db      string
-	urlPath string   // of the URL that --apply gets
-	beside  string   // the entries that accompany a login
-	visits  []string // the entries of anonymous sessions
-	cart    string   // the entries with which other records name a user
-	userIDs idForm   // the zero value stands for serial numbers
-	tenants int
+	plain    bool     // it follows the conventions, so --apply has no reason to decline and nothing has a reason to warn
+	traits   []string // how it departs from them
+	usualIDs idForm   // the framework's own, whatever ids the application makes
+	db       string
+	urlPath  string   // of the URL that --apply gets
+	beside   string   // the entries that accompany a login
+	visits   []string // the entries of anonymous sessions
+	cart     string   // the entries with which other records name a user
+	userIDs  idForm   // the zero value stands for serial numbers
+	tenants  int
 
 	people      []*person
 	early, late phase
@@ -41,7 +42,7 @@ type storedSession struct {
 // A person is identified by the id, the login or the address. Others have the same name or tenant.
 type person struct{ id, login, email, name, tenant string }
 
-func (p *person) identifiers() []string { return []string{p.id, p.login, p.email} }
+func (p *person) identifiers() []string { return []string{p.id, p.login, p.email, p.name} }
 
 // fill replaces the variables in entries. $text is the id as a string, even if it is a number.
 func (p *person) fill(entries, token string) string {
@@ -93,6 +94,7 @@ func (a *generatedApp) has(trait string, n int) bool {
 }
 
 func (a *generatedApp) chooseKeys() {
+	a.usualIDs = a.ids
 	a.prefix = pick(a.dice, a.prefix, pick(a.dice, plainPrefixes...))
 	if a.has("an odd prefix", 3) {
 		a.prefix = pick(a.dice, oddPrefixes...)

@@ -48,7 +48,8 @@ func (a *generatedApp) addNeighbours(to *phase, count int) {
 			n.write = []string{"SET", a.record(p.fill(a.cart, "") + `,"items":[3,5]`)}
 		}
 		n.key = n.prefix + name
-		if !slices.ContainsFunc(a.sessions(), n.resembles) {
+		usual := storedSession{prefix: base + a.infix, key: base + a.infix + a.usualIDs.pattern}
+		if !slices.ContainsFunc(a.sessions(), n.resembles) && !n.resembles(usual) {
 			to.neighbours = append(to.neighbours, n)
 		}
 	}

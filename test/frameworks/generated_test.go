@@ -139,7 +139,7 @@ func (r *applicationRun) scope() []string {
 }
 
 // identifiersInUse returns what an operator would type for each person: the identifier that the policy finds in the person's
-// first such session, or else the id. A tenant or a display name identifies nobody.
+// first such session, or else the id. A tenant identifies nobody.
 func (r *applicationRun) identifiersInUse() map[*person]string {
 	identifiers := map[*person]string{}
 	for _, p := range r.revoked {

@@ -58,9 +58,14 @@ func (f Finding) Gaps(rules *session.Rules, user string) (all []Gap) {
 	if c.rule == nil {
 		return all
 	}
-	readsPlainly := slices.ContainsFunc(f.readings, func(r *Reading) bool { return r.isPlain() && names(c.rule.User, r.Path) })
+	read := &Reading{meaning: unrelated}
 	for _, r := range f.readings {
-		problem := c.problemAt(r, user, readsPlainly)
+		if r.meaning < read.meaning && names(c.rule.User, r.Path) {
+			read = r
+		}
+	}
+	for _, r := range f.readings {
+		problem := c.problemAt(r, read, user)
 		if problem == "" {
 			continue
 		}
@@ -73,15 +78,27 @@ func (f Finding) Gaps(rules *session.Rules, user string) (all []Gap) {
 	return all
 }
 
-// problemAt returns a value for Gap.Problem, with %s for the path of a reading, or "". readsPlainly says that isPlain holds for
-// the entry that the policy reads, which an address from a form then cannot contradict.
-func (c coverage) problemAt(r *Reading, user string, readsPlainly bool) string {
+// canContradict reports whether different values at r show that one value at read stands for several people. The less certain read
+// is, the more entries count, but never an account, because one person may have several.
+func canContradict(r, read *Reading) bool {
+	switch {
+	case r.meaning <= userName:
+		return true
+	case strings.HasPrefix(r.Path, "account"):
+		return false
+	case read.meaning == userName: // it may be a name for display
+		return r.meaning == roleUser || r.meaning <= possibleUser && r.object() == ""
+	}
+	return r.isName() && !read.isPlain()
+}
+
+// problemAt returns a value for Gap.Problem, with %s for the path of r, or "". read is the entry that the policy reads.
+func (c coverage) problemAt(r, read *Reading, user string) string {
 	isRuled := func(at int) bool { return c.ruled[at] }
 	isUnread := func(at int, id string) bool {
 		return isRuled(at) && c.ids[at] != id && !strings.Contains(c.rule.User, r.guard)
 	}
 	isSpared := func(at int, id string) bool { return isRuled(at) && id == user && c.ids[at] != user }
-	namesPerson := r.meaning <= userName || r.isName() && !readsPlainly && !strings.HasPrefix(r.Path, "account")
 	isLogin := r.meaning <= userName || r.meaning == roleUser && r.endsWith("id")
 	mayBeLogin := r.meaning == otherID || r.endsWith("id") || r.Path == "email"
 	switch {
@@ -89,7 +106,7 @@ func (c coverage) problemAt(r *Reading, user string, readsPlainly bool) string {
 		return "seem logged in at %s, but the policy finds no user in them"
 	case r.meaning == guardUser && r.holdsFor(isUnread):
 		return "have a second login at %s, which the policy does not read"
-	case namesPerson && !c.byFramework && areShared(c.ids, r.values):
+	case canContradict(r, read) && !c.byFramework && areShared(c.ids, r.values):
 		return "differ at %s although the policy finds one user in them, so a revoke can log out several people"
 	case (isLogin || mayBeLogin && !c.accompany(r)) && r.holdsFor(isSpared):
 		return "hold this id at %s, which the policy does not take for their user"

@@ -38,6 +38,7 @@ func TestGaps(t *testing.T) {
 		{"a revoke by another kind of id", own, sessions(`"userId":7,"username":"ann"`), "ann", "hold this id at username"},
 		{"a revoke of an unknown role", own, sessions(`"userId":7`, `"pilot":{"id":9}`), "9", "hold this id at pilot.id"},
 		{"a company beside an address", "user @json.account.id", sessions(`"account":{"id":1},"email":"a"`, `"account":{"id":1},"email":"b"`), "", "differ at email"},
+		{"a name for display", "user @json.username", sessions(`"id":1,"username":"Bob"`, `"id":2,"username":"Bob"`), "", "differ at id"},
 		{"addresses from a form", own, sessions(`"userId":1,"email":"a"`, `"userId":1,"email":"b"`), "", ""},
 		{"a revoke of a second role", own, sessions(`"userId":2,"adminId":9`), "9", "hold this id at adminId"},
 		{"a name with a digit", own, sessions(`"auth0":{"user":{"sub":2}}`), "", "seem logged in at auth0.user.sub"},
