@@ -171,7 +171,12 @@ func fuzz(f *testing.F, name string, check func(*testing.T, []byte)) {
 		}
 	}
 	var used Scanner
+	root := mustPath(f, "@"+name)
 	f.Fuzz(func(t *testing.T, value []byte) {
+		members := new(Scanner).Members(root, value)
+		if !reflect.DeepEqual(members, used.Members(root, value)) {
+			t.Fatalf("the members %v depend on earlier scans", members)
+		}
 		for _, path := range paths {
 			r := new(Scanner).Find(path, value)
 			if again := used.Find(path, value); !reflect.DeepEqual(r, again) {
