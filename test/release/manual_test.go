@@ -36,6 +36,7 @@ func testManual(t *testing.T, shared string) {
 
 	m.testDrills()
 	m.testUndo()
+	m.testEndOfAllSessions()
 	recovery, restore := m.take("operate/recover.md", "Procedure"), m.take("operate/backup.md", "Restore")
 	for _, name := range names {
 		for page := m.pages[name]; len(page.steps) > 0; {
@@ -101,6 +102,14 @@ func (m manual) testUndo() {
 	m.follow(m.take("operate/backup.md", "Undo a flush"))
 	m.do("app1", "redis-cli GET cart", "pen")
 	m.wantServing()
+}
+
+func (m manual) testEndOfAllSessions() {
+	steps := m.take("guide/sessions.md", "End all sessions")
+	m.follow(steps[:1])
+	m.on["app1"].await(browser, "please log in")
+	m.follow(steps[1:])
+	m.on["app1"].await(browser+" --data user=ada", "welcome")
 }
 
 // lose leaves hosts as new ones would be.
