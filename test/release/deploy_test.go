@@ -24,6 +24,7 @@ func (s site) deploy(g *guide) []step {
 	s.follow(agent)
 	s.follow(g.take(t, "The operator's shell"))
 	s.on["admin"].await("holdfast status"+asOperator, healthyThree)
+	s.on["admin"].await("holdfast status"+asOperator+" | grep -cE '/[0-9]+ MiB'", "3") // the leader sets maxmemory a moment later
 	s.follow(g.take(t, "Status"), healthyThree)
 	return node
 }
