@@ -32,6 +32,7 @@ func TestGaps(t *testing.T) {
 		{"guests with another id", own + " guest none", sessions(`"userId":"none","username":"a"`, `"userId":"none","username":"b"`), "", ""},
 		{"a guest in another role", own + " guest 0", sessions(`"userId":0,"staff":{"id":2}`), "", "seem logged in at staff.id"},
 		{"a company that outlasts the logout", own, sessions(`"userId":7,"accountId":1`, `"accountId":1`), "1", ""},
+		{"an account that is no user's", own, sessions(`"userId":7,"accountId":1`, `"accountId":8`), "", "seem logged in at accountId"},
 		{"a login beside Passport's", passport, sessions(`"passport":{"user":7}`, `"username":"ann"`), "", "seem logged in at username"},
 		{"the name of a failed login", own, sessions(`"userId":"ann"`, `"last_username":"ann","old":{"username":"ann"}`), "ann", ""},
 		{"a company as the user", "user @json.org", sessions(`"org":1,"userId":7`, `"org":1,"userId":8`), "", "log out several people"},

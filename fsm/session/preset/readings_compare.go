@@ -15,15 +15,18 @@ func isGuest(id string) bool { return slices.Contains(GuestIDs(), id) }
 
 // missedBy returns the positions of the sessions that have no user, and seem logged in by a reading.
 func (u users) missedBy(r *Reading) (missed []int) {
-	switch {
-	case r.meaning == possibleUser || r.meaning == otherID:
+	if r.meaning == possibleUser || r.meaning == otherID {
 		return nil
-	case r.meaning == sharedUser && u.accompany(r): // a company's id may outlast a logout
-		return nil
+	}
+	companies := map[string]bool{} // the id of a user's company may outlast a logout
+	for at, value := range r.values {
+		if r.meaning == sharedUser && u.ids[at] != "" {
+			companies[value] = true
+		}
 	}
 	for at, value := range r.values {
 		isOtherLogin := r.meaning == guardUser || r.meaning == roleUser
-		hasNoUser := u.ids[at] == "" && !u.isFlaggedOut(at)
+		hasNoUser := u.ids[at] == "" && !u.isFlaggedOut(at) && !companies[value]
 		if !isGuest(value) && (hasNoUser || isOtherLogin && (u.ids[at] == "" || isGuest(u.ids[at]))) {
 			missed = append(missed, at)
 		}
