@@ -158,7 +158,11 @@ func TestLocalTouchesAreCommands(t *testing.T) {
 			t.Errorf("got %q after %v of a pause, and %d local touches", got, time.Since(began), server.LocalTouches())
 		}
 		for _, want := range []string{`"GET" "s:1"`, `"EXPIRE" "s:1" "1000"`} {
-			if got, err := monitor.within(time.Second); !strings.HasSuffix(got, want) {
+			got, err := monitor.within(time.Second)
+			for strings.Contains(got, `"CLIENT" "SETNAME"`) { // the agent may connect to this node meanwhile
+				got, err = monitor.within(time.Second)
+			}
+			if !strings.HasSuffix(got, want) {
 				t.Errorf("MONITOR shows %q (%v), want %s", got, err, want)
 			}
 		}
