@@ -60,9 +60,7 @@ func (m *Machine) gatherAudits() (audits []PolicyAudit, rules *session.Rules, sa
 	for _, stats := range m.prefixStats() {
 		rule := rules.Of(stats.Prefix)
 		audit := PolicyAudit{PrefixStats: stats, Exempt: rule.Exempt}
-		if rule.Exempt {
-			audit.Warning = ""
-		} else if rule.Guest == "" && !stats.Indexing && m.since(VersionGuests) {
+		if rule.Guest == "" && !stats.Indexing && m.since(VersionGuests) {
 			audit.Guest, audit.Guests = m.likelyGuest(rule, stats.Sessions)
 		}
 		audits = append(audits, audit)

@@ -34,8 +34,9 @@ func revokeSessions(r *request) (any, error) {
 	}
 	args, answer := r.inScope("REVOKE", "USER", user), object{"unreadable": 0}
 	if all { // before the revoke, which deletes the evidence that several people share the id
+		applications := r.applicationsOf(user) // this read also brings a follower's copy up to date
 		answer = r.coverage()
-		answer["applications"] = r.applicationsOf(user)
+		answer["applications"] = applications
 	} else {
 		args = args.Add("HANDLE", handle)
 	}
