@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // oneNode sets up h1 as the first node of the cluster shop.
@@ -126,7 +127,7 @@ func failAt(file, folder, host string) string {
 
 func TestFailureAtEachFile(t *testing.T) {
 	s := oneNode(t)
-	for _, name := range []string{"node.manifest", "node.key", "node.crt", "holdfast.conf"} {
+	for _, name := range need.Cases(2, "node.manifest", "node.crt", "node.key", "holdfast.conf") {
 		for _, file := range []string{name, ".installed/" + name} {
 			s.run("rm shop/private/node-h1.key; holdfast init --out shop --backup-to /mnt/b$$")
 			if said, err := s.try(failAt(file, "shop/h1", "h1")); err == nil || !strings.Contains(said, "busy") {

@@ -13,7 +13,7 @@ const usec = time.Microsecond
 // A shorter distance, a faster disk or the touch policy never makes the median wait more than a tenth longer. With -v, the test
 // prints the waits.
 func TestBetterIsNotSlower(t *testing.T) {
-	trips, fsyncs, rates := []time.Duration{400, 1000}, []time.Duration{100, 1000}, []int{400, 2000}
+	trips, fsyncs, rates := []time.Duration{400}, []time.Duration{100, 1000}, []int{400, 2000}
 	if need.IsLong {
 		trips = []time.Duration{100, 200, 400, 700, 1000, 1500, 2000, 3000, 5000, 10000, 20000}
 		fsyncs, rates = []time.Duration{100, 300, 1000, 3000}, []int{20, 100, 400, 1000, 2000}

@@ -55,7 +55,7 @@ const (
 // TestEveryCommandRunsOnce sends each command of the table that changes anything through an agent, and spoils its first attempt. The
 // reply and the state equal those of one execution at a node, or of none if the reply says so, and nothing happens after the reply.
 func TestEveryCommandRunsOnce(t *testing.T) {
-	for _, version := range []fsm.Version{fsm.LatestVersion, fsm.VersionAgentRequests - 1} {
+	for _, version := range need.Cases(1, fsm.LatestVersion, fsm.VersionAgentRequests-1) {
 		t.Run(fmt.Sprint("version", version), func(t *testing.T) {
 			t.Parallel()
 			inOnce(t, version, (*once).tryTable)
