@@ -17,7 +17,7 @@ const (
 	Version3                    // the version is recorded in the state; directory identities; clock corrections; sessions; Stage
 	Version4                    // marks and evidence for sessions; local touches; more databases; the way back of a migration
 	Version5                    // fates beside replies; NO-TOUCH in the log; sessions return with their records
-	Version6                    // math.random differs between runs of a script
+	Version6                    // ids for administrative requests; exact authors; a seeded math.random; no events for unchanged bits
 
 	// LatestVersion is the highest version that this program can run.
 	LatestVersion = Version6
