@@ -94,7 +94,7 @@ var different = map[string]string{
 	"memory|purge":                     "collects garbage",
 	"memory|stats":                     "values of the Go heap; db.N is left out",
 	"memory|usage":                     "estimated for this server",
-	"georadius":                        "with COUNT, members at equal distances stay in the order found",
+	"georadius":                        "with COUNT, members at equal distances stay in the order found; with STOREDIST, the last digits of a score can differ",
 	"georadius_ro":                     "as GEORADIUS",
 	"georadiusbymember":                "as GEORADIUS",
 	"georadiusbymember_ro":             "as GEORADIUS",

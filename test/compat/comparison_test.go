@@ -85,7 +85,7 @@ type compare func(got, want conversation.Value, version int) bool
 
 // comparison returns how to compare the reply of Redis with that of the Machine. asked is the
 // command that the Machine got, if it was another one. lag is how much later Redis may have run a command.
-func comparison(args, asked []string, lag time.Duration) compare {
+func comparison(args, asked []string, lag time.Duration, distances distanceKeys) compare {
 	slack := max(3, int64(lag.Seconds())+2) // seconds: both lag and a TTL are rounded
 	switch command := strings.ToLower(args[0]); command {
 	case "srem":
@@ -133,7 +133,7 @@ func comparison(args, asked []string, lag time.Duration) compare {
 		return sameButTimes
 	}
 	switch command := strings.TrimPrefix(strings.ToLower(args[0]), "b"); { // BZPOPMIN is compared like ZPOPMIN
-	case strings.HasPrefix(command, "z") && slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "g") }):
+	case strings.HasPrefix(command, "z") && distances.areAmong(args):
 		return sameDistances
 	case strings.HasPrefix(command, "z"):
 		return sameScores

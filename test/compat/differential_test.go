@@ -95,13 +95,14 @@ type differential struct {
 	seed              uint64        // of the round
 	history           []string      // of the round
 	lag               time.Duration // the longest that a batch of the round took on both sides
+	distances         distanceKeys  // of the round
 	databases         int
 	inTransactions    bool // each random command runs between MULTI and EXEC
 	commands, refused int
 }
 
 func newDifferential(t *testing.T, redisFlags ...string) *differential {
-	d := &differential{t: t, databases: fsm.Databases, seed: *differentialSeed}
+	d := &differential{t: t, distances: distanceKeys{}, databases: fsm.Databases, seed: *differentialSeed}
 	for i := range d.redis {
 		d.redis[i] = suite.StartRedis(t, append(redisFlags, "--hz", "500")...).Addr // Redis ends a blocking command's timeout at its next tick
 	}
@@ -129,6 +130,7 @@ func (d *differential) round(ours keyspace, before func(batch int)) {
 	redis := dialServers(d.t, version, d.redis[version-2])
 	defer redis.Close()
 	d.history, d.lag = nil, 0
+	clear(d.distances)
 	// Scripts have to be known from the beginning, and to stay so: EVAL_RO is a read, and a read
 	// cannot add a script to the state.
 	source := random.New(d.seed, append(withoutPeer(), "script|flush")...)
@@ -188,6 +190,7 @@ func (d *differential) batch(source *random.Source, ours, redis keyspace, begun 
 	for i, args := range asked {
 		d.history = append(d.history, fmt.Sprintf("%q", args))
 		d.compare(args, commands[i], got[i], want[i])
+		d.distances.follow(args, want[i])
 		if d.commands++; want[i].Kind == '-' {
 			d.refused++
 		}
@@ -197,7 +200,7 @@ func (d *differential) batch(source *random.Source, ours, redis keyspace, begun 
 // compare compares the reply to asked with the reply of Redis to command.
 func (d *differential) compare(asked, command []string, got, want conversation.Value) {
 	d.t.Helper()
-	if version := d.version(); !comparison(command, asked, d.lag)(got, want, version) {
+	if version := d.version(); !comparison(command, asked, d.lag, d.distances)(got, want, version) {
 		d.t.Fatalf("-differential-seed %d, RESP%d: %q\n got %.2000v\nwant %.2000v\nafter\n%s", d.seed, version, asked, got, want,
 			strings.Join(d.about(asked), "\n"))
 	}
