@@ -33,13 +33,14 @@ appendonly yes
 save ""
 repl-diskless-sync-delay 0
 %s`
-	// Sentinel repeats a failed failover after twice this timeout. By default that would be six
-	// minutes.
+	// down-after-milliseconds has to exceed the second that a sentinel waits between attempts to connect. Otherwise it may
+	// declare the new primary down before it has connected, and the second failover loses writes.
+	// Sentinel repeats a failed failover after twice the failover-timeout. By default that would be six minutes.
 	sentinelSettings = `port %s
 bind 127.0.0.1
 dir %s
 sentinel monitor ` + masterName + ` 127.0.0.1 %s 2
-sentinel down-after-milliseconds ` + masterName + ` 1000
+sentinel down-after-milliseconds ` + masterName + ` 1500
 sentinel failover-timeout ` + masterName + ` 10000
 `
 )
@@ -91,7 +92,7 @@ func startSentinel(dir string) (store, drill.Settings, error) {
 		}
 		s.sentinels = append(s.sentinels, n)
 	}
-	return s, drill.Settings{{Name: sentinelName, Value: output(binary, "--version") + "; a primary, two replicas, three sentinels; appendonly yes, down-after-milliseconds 1000, failover-timeout 10000; clients are the failover client of go-redis with its defaults"}}, nil
+	return s, drill.Settings{{Name: sentinelName, Value: output(binary, "--version") + "; a primary, two replicas, three sentinels; appendonly yes, down-after-milliseconds 1500, failover-timeout 10000; clients are the failover client of go-redis with its defaults"}}, nil
 }
 
 func (*sentinelStore) name() string         { return sentinelName }

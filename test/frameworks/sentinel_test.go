@@ -22,7 +22,7 @@ import (
 // The settings are those of the comparison in test/drill.
 const (
 	redisSettings    = "appendonly yes\nsave \"\"\nrepl-diskless-sync-delay 0\n"
-	sentinelSettings = "sentinel monitor store %s 2\nsentinel down-after-milliseconds store 1000\nsentinel failover-timeout store 10000\n"
+	sentinelSettings = "sentinel monitor store %s 2\nsentinel down-after-milliseconds store 1500\nsentinel failover-timeout store 10000\n"
 )
 
 // sentinels is a Redis primary with two replicas and three Sentinels. The first Sentinel is never stopped.
