@@ -8,6 +8,7 @@ import (
 
 	"holdfast/test/internal/suite"
 	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
 )
 
 // storeSessions writes an Express session for each piece of data.
@@ -24,7 +25,7 @@ func TestApply(t *testing.T) {
 	const users, guests = `"uid":7 "uid":7 "uid":8 "cart":1`, `"uid":7 "uid":0 "uid":0 "uid":0`
 	const preset, touch, path = "POLICY PRESET express PATH ", " touch 5%,local", " user @json.uid"
 	const usual, shape = "fence 10m mark logout", " shape [A-Za-z0-9_,-]{32}"
-	for _, test := range []struct {
+	tests := []struct {
 		name, data, before string
 		succeeds           bool
 		says, policies     string
@@ -54,7 +55,8 @@ func TestApply(t *testing.T) {
 		{"no fence", users, preset + "uid;POLICY SET sess: FENCE off", false, "FENCE off", "fence off mark logout" + path},
 		{"a damaged session", users, "SET sess:" + strings.Repeat("f", 32) + " {", false, "cannot read 1 key", usual + shape + touch + path},
 		{"Fastify under the mark of 0.2.0", `"__fastifySessionMetadata":{},"uid":7`, preset + "uid", true, "MARK login", "fence 10m mark login" + shape + path},
-	} {
+	}
+	for _, test := range need.Cases(13, tests...) {
 		suite.MustDo(t, agent, "FLUSHALL")
 		suite.MustDo(t, agent, "POLICY", "DEL", "sess:")
 		storeSessions(t, agent, "sess:", strings.Fields(test.data)...)

@@ -28,7 +28,7 @@ func TestOperatorModel(t *testing.T) {
 	for seed := first; seed < first+uint64(need.Count(1, 8)); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			o := newOperator(t, seed)
-			for range need.Count(40, 80) {
+			for range need.Count(20, 80) {
 				o.step()
 			}
 			o.finish()

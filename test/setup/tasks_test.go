@@ -1,15 +1,11 @@
+//go:build long
+
 package setup
 
 import (
 	"strings"
 	"testing"
 )
-
-// deploy sets up the cluster shop on h1 to h3, whose application on h9 has a session.
-func (s *site) deploy(flags string) {
-	s.follow("--out shop --hosts h1,h2,h3 "+flags, "h9")
-	s.await("ssh h9 redis-cli SET sess:1 ada", "OK")
-}
 
 func (s *site) wantSession() {
 	s.Helper()
@@ -76,9 +72,20 @@ func TestLossOfPrivate(t *testing.T) {
 	s.await("holdfast backups verify /mnt/backups --backup-key-file shop/private/backup.key", "1 key")
 }
 
-func TestOperatorsFile(t *testing.T) {
+func TestAllPasswordsAtOnce(t *testing.T) {
 	s := newSite(t)
 	s.deploy("")
-	s.run("ln -s shop/operator/cluster.conf link; ! HOLDFAST_CONFIG=link holdfast", "file of an agent or of the tools")
-	s.await("holdfast status --config link", "any 1 of the 3")
+	s.run("cp shop/private/operator.password previous")
+	for _, user := range []string{"default", "operator", "application"} {
+		s.changePassword("shop", user, "new-for-"+user)
+	}
+	s.run("exec < previous\n" + strings.Join(steps(s.run("holdfast init --out shop"), "h9"), "\n"))
+	s.wantSession()
+}
+
+func TestOtherPorts(t *testing.T) {
+	s := newSite(t)
+	s.deploy("")
+	s.follow("--out shop --hosts h1:7000,h2:7000,h3:7000", "h9")
+	s.wantSession()
 }

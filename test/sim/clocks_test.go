@@ -80,7 +80,7 @@ func TestWrongClock(t *testing.T) {
 		{name: "a follower's, ahead", nodes: 3, by: time.Hour, follower: true},
 		{name: "the leader's, ahead, a follower is down", nodes: 3, by: time.Hour, down: true, moves: 1},
 	}
-	for _, test := range need.Cases(4, tests...) {
+	for _, test := range need.Cases(2, tests...) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {

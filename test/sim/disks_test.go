@@ -12,6 +12,7 @@ import (
 	"holdfast/cluster"
 	"holdfast/fsm"
 	"holdfast/test/internal/consistency"
+	"holdfast/test/kit/need"
 )
 
 // A follower with a slow disk slows nobody down, not even its own clients: writes are as fast as
@@ -25,7 +26,7 @@ func TestSlowFollower(t *testing.T) {
 			h.wakeup.Store(int64(slowWakeup)) // with processors that cost nothing, any node is distant
 		}
 		w.hurry()
-		for _, follower := range w.others(leader) {
+		for _, follower := range need.Cases(1, w.others(leader)...) {
 			const spell = 2 * time.Second
 			w.during(spell)
 			without := w.answered()

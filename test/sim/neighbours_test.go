@@ -49,7 +49,7 @@ func TestNeighbours(t *testing.T) {
 	}
 }
 
-// live has every trouble once, and every neighbour at least once, or twice in `make test-long`.
+// live has every trouble once and every neighbour at least twice. `make test` has half of the troubles, with one neighbour each.
 func (s *street) live() {
 	dice := s.dice(2)
 	shuffled := func(names []string) []string {
@@ -61,7 +61,7 @@ func (s *street) live() {
 	s.startCitizens()
 	together := need.Count(1, 3)
 	var queue []string
-	for _, trouble := range shuffled(slices.Sorted(maps.Keys(troubles))) {
+	for _, trouble := range need.Cases(len(troubles)/2, shuffled(slices.Sorted(maps.Keys(troubles)))...) {
 		if len(queue) < together {
 			queue = append(queue, shuffled(slices.Sorted(maps.Keys(neighbours)))...)
 		}

@@ -51,7 +51,7 @@ func TestStatus(t *testing.T) {
 	rounds := harness.Setting(t, "HOLDFAST_SIM_ROUNDS", need.Count(1, 2), strconv.Atoi)
 	seed, names := need.Seed(t), slices.Sorted(maps.Keys(steadyFaults))
 	if rounds == 1 {
-		names = []string{"kill", "full", "stall", "mute", "bridge"}
+		names = []string{"kill", "stall", "bridge"}
 	}
 	for i, name := range slices.Repeat(names, rounds) {
 		t.Run(name, func(t *testing.T) {
