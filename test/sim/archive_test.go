@@ -18,6 +18,7 @@ import (
 	"holdfast/fsm"
 	"holdfast/test/internal/consistency"
 	"holdfast/test/internal/faults"
+	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
 )
 
@@ -25,7 +26,9 @@ import (
 // the state that a node had there, byte for byte. While the bucket works and the cluster can record its backups, the archive
 // has no gap. Every third cluster begins at an earlier cluster version. HOLDFAST_SEED repeats a run.
 func TestArchive(t *testing.T) {
-	dice := rand.New(rand.NewPCG(need.Seed(t), 0))
+	first := harness.Seed(t)
+	t.Logf("HOLDFAST_SEED=%d", first)
+	dice := rand.New(rand.NewPCG(first, 0))
 	for i := range need.Count(1, 12) {
 		seed := dice.Uint64()
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -190,10 +193,11 @@ func (w *archiveWorld) isStillListed(index uint64) bool {
 }
 
 // judgeIdle checks that what nodes, agents and monitoring write by themselves makes no segment.
-func (w *archiveWorld) judgeIdle() {
-	node, operator := w.leader().node(), bucketClient{w.bucket, nil}
-	before, _ := operator.List(context.Background(), "log/", "")
+func (w *archiveWorld) judgeIdle(leader *host) {
+	node, operator := leader.node(), bucketClient{w.bucket, nil}
 	_, snapshot := node.Applied()
+	time.Sleep(10 * time.Second) // for the segment that follows that snapshot
+	before, _ := operator.List(context.Background(), "log/", "")
 	for range 4 {
 		node.Health(context.Background())
 		time.Sleep(10 * time.Second)
@@ -207,9 +211,13 @@ func (w *archiveWorld) judgeIdle() {
 
 // judgeEnd checks that the archive has healed by itself, and has the last write.
 func (w *archiveWorld) judgeEnd() {
-	time.Sleep(90 * time.Second)
-	w.judgeIdle()
-	h := w.leader()
+	time.Sleep(80 * time.Second)
+	h := leadingAmong(w.all()) // a member that the operator has added may lead
+	if h == nil {
+		w.find("no node leads")
+		return
+	}
+	w.judgeIdle(h)
 	if _, outcome := h.Run(w.newClient(h), false, []string{"SET", "last", "write"}); outcome != consistency.Done {
 		w.find("the last write fails")
 	}

@@ -427,9 +427,11 @@ func (h *host) wait() {
 }
 
 // leading returns the host that leads in the latest term according to the nodes, or nil.
-func (w *world) leading() (best *host) {
+func (w *world) leading() *host { return leadingAmong(w.hosts) }
+
+func leadingAmong(hosts []*host) (best *host) {
 	term := uint64(0)
-	for _, h := range w.hosts {
+	for _, h := range hosts {
 		if node := h.node(); node != nil {
 			if s := node.Status(); s.Role == "leader" && s.Term > term {
 				best, term = h, s.Term
