@@ -60,7 +60,7 @@ func (c *conn) wait(r *row, args [][]byte) {
 	switch {
 	case errors.Is(err, errTimeIsUp):
 		reply = fsm.NilArray
-	case errors.Is(err, errGone), err == io.EOF, c.ctx.Err() != nil:
+	case errors.Is(err, errGone), errors.Is(err, errStopping), err == io.EOF, c.ctx.Err() != nil:
 		c.closeAfterReply()
 		return
 	case err != nil:
@@ -80,7 +80,7 @@ func (c *conn) wait(r *row, args [][]byte) {
 func (c *conn) await(ctx context.Context, r *row, call fsm.Call) (reply fsm.Reply, held int64, err error) {
 	if !r.Writes(call.Args) {
 		reply, held, err = c.awaitEntries(ctx, r, call.Args)
-		if ctx.Err() != nil { // what it did may have failed because of that, with another error
+		if err != nil && ctx.Err() != nil { // what it did may have failed because of that, with another error
 			err = context.Cause(ctx)
 		}
 		return reply, held, err
@@ -89,6 +89,27 @@ func (c *conn) await(ctx context.Context, r *row, call fsm.Call) (reply fsm.Repl
 	defer c.server.waiting.Add(-1)
 	use := c.server.grants.Begin(fsm.Request{Calls: []fsm.Call{call}})
 	defer use.End()
-	reply, err = c.login.store.Await(ctx, c.server.lastWatchID.Add(1), call)
+	reply, err = c.awaitElement(ctx, call)
 	return reply, 0, err
+}
+
+// awaitElement is Store.Await, except that it returns when the server is closed. After ctx has ended, the Store still has to learn
+// whether the command took an element, and without a leader that can outlast the time for a stop.
+func (c *conn) awaitElement(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
+	type result struct {
+		reply fsm.Reply
+		err   error
+	}
+	done := make(chan result, 1)
+	store, number := c.login.store, c.server.lastWatchID.Add(1)
+	go func() {
+		reply, err := store.Await(ctx, number, call)
+		done <- result{reply, err}
+	}()
+	select {
+	case r := <-done:
+		return r.reply, r.err
+	case <-c.server.background.Done():
+		return nil, errGone
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 )
 
 // entryWaiters are the clients of this process that wait for entries of streams with XREAD. They only read, so the keyspace
@@ -111,6 +112,8 @@ func (c *conn) awaitEntries(ctx context.Context, r *row, args [][]byte) (reply f
 		}
 	}()
 	call := fsm.Call{DB: c.db, Args: append([][]byte{[]byte("XAWAIT")}, args[1:]...), NoTouch: c.profile.info.noTouch}
+	graceful, endGrace := ctxtime.WithEOFGrace(ctx)
+	defer endGrace()
 	for waited := false; ; waited = true {
 		waiters.add(changed, keys)
 		c.server.role.TrackChanges(true)
@@ -118,7 +121,7 @@ func (c *conn) awaitEntries(ctx context.Context, r *row, args [][]byte) (reply f
 		if waited {
 			reply, held, err = c.readInTurn(ctx, call)
 		} else {
-			reply, err = c.readOne(ctx, call)
+			reply, err = c.readOne(graceful, call)
 		}
 		if err != nil || reply[0] != '*' { // entries are in a map
 			return reply, held, err

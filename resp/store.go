@@ -37,7 +37,9 @@ type Store interface {
 	ReadLocal(ctx context.Context, calls []fsm.Call, limit int) ([]fsm.Reply, error)
 
 	// Await runs a command such as BLPOP, and returns when it has something to return or its time is over. If ctx
-	// ends first, the client takes nothing with it, and the error is the cause. number is new for each call.
+	// ends first, Await returns the element that the command has already taken, or else the cause, or UNCERTAIN if it
+	// cannot learn which applies. A cause that wraps io.EOF means that the client may have gone, and then Await does not wait
+	// long to learn that. number is new for each call.
 	Await(ctx context.Context, number uint64, call fsm.Call) (fsm.Reply, error)
 
 	// CheckScript returns the error that a command would get because its script cannot be

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/internal/ctxtime"
 )
 
 // Awaiting are the clients that wait for an element, as with BLPOP. Each has a number. The keyspace knows them, and
@@ -54,7 +55,8 @@ func (a *Awaiting) Again() {
 }
 
 // Await runs a command such as BLPOP, and returns when it has something to return, or when its time is over. If ctx ends
-// first, the client takes nothing with it, unless it has been served already. number is new for each call.
+// first, Await returns the element that the command has already taken, or else the cause of ctx, or ErrUncertain if it cannot learn
+// which applies. number is new for each call.
 func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.Reply, error) {
 	answer := make(chan fsm.Reply, 1)
 	a.mu.Lock()
@@ -68,12 +70,16 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 		delete(a.clients, number)
 		a.mu.Unlock()
 	}()
+	graceful, endGrace := ctxtime.WithEOFGrace(ctx)
+	defer endGrace()
+	sending, endSending := untilSent(graceful)
+	defer endSending()
 	id := strconv.AppendUint(nil, number, 10)
 	begun, waits := time.Now(), false // waits: the keyspace may know the client
 	for {
 		waited := fsm.Millis(time.Since(begun).Milliseconds())
 		command := append([][]byte{[]byte("AWAIT"), id}, fsm.TimeLeft(call.Args, waited)...)
-		reply, err := a.Write(ctx, fsm.Call{DB: call.DB, Args: command})
+		reply, err := a.Write(sending, fsm.Call{DB: call.DB, Args: command})
 		if waits && reply.IsError() { // a node may have refused the question, and then the keyspace still knows the client
 			served, err := a.leave(ctx, id)
 			if served != nil || err != nil {
@@ -86,7 +92,7 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 		waits = waits || err == nil || err == ErrUncertain
 		switch {
 		case err == nil:
-		case waits && ctx.Err() != nil:
+		case waits && ctx.Err() != nil && (err != ErrUncertain || hasGone(ctx)):
 			return a.leaveInTime(ctx, id)
 		case waits:
 			go a.leave(ctx, id)
@@ -104,6 +110,29 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 			return a.leaveInTime(ctx, id)
 		}
 	}
+}
+
+// untilSent returns the context for the write of a blocking command. When ctx ends, a write that was not sent is dropped. One that was
+// sent is awaited unless the client has gone, because its reply is the only record of an element that the command took at once.
+func untilSent(ctx context.Context) (_ context.Context, stop func()) {
+	sending, end := context.WithCancelCause(context.WithoutCancel(ctx))
+	unwatch := context.AfterFunc(ctx, func() {
+		if hasGone(ctx) {
+			end(context.Cause(ctx))
+			return
+		}
+		end(io.EOF) // see Outbox.abandon
+	})
+	return sending, func() {
+		unwatch()
+		end(nil)
+	}
+}
+
+// hasGone reports whether ctx has ended because its client's connection has, at least on the sending side.
+func hasGone(ctx context.Context) bool {
+	cause := context.Cause(ctx)
+	return cause == context.Canceled || errors.Is(cause, io.EOF)
 }
 
 // overdue is how long after its timeout a client asks again, in case the answer was lost.

@@ -3,6 +3,8 @@ package outbox
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -15,18 +17,20 @@ import (
 // A client goes away, or its command is given up. It takes no element with it, whatever its node knows of its command at
 // this moment.
 func TestClientStopsWaiting(t *testing.T) {
-	gone := errors.New("gone")
+	unblocked, gone := errors.New("unblocked"), fmt.Errorf("gone: %w", io.EOF)
 	for _, test := range []struct {
 		name  string
 		reply error         // to AWAIT; nil: the true one
 		lost  int           // how often UNAWAIT gets no reply
 		after time.Duration // when the client goes
+		cause error
 		want  error
 	}{
-		{"it waits", nil, 0, time.Second, gone},
-		{"AWAIT is on its way", ErrUncertain, 0, 0, gone},
-		{"AWAIT is given up", ErrUncertain, 0, time.Hour, ErrUncertain},
-		{"there is no leader for a while", nil, 3, time.Second, ErrUncertain},
+		{"it waits", nil, 0, time.Second, unblocked, unblocked},
+		{"AWAIT is on its way", ErrUncertain, 0, 0, gone, gone},
+		{"AWAIT may have taken an element", ErrUncertain, 0, 0, unblocked, ErrUncertain},
+		{"AWAIT is given up", ErrUncertain, 0, time.Hour, unblocked, ErrUncertain},
+		{"there is no leader for a while", nil, 3, time.Second, unblocked, ErrUncertain},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -44,8 +48,8 @@ func TestClientStopsWaiting(t *testing.T) {
 					return reply, nil
 				}}
 				ctx, leave := context.WithCancelCause(t.Context())
-				if time.AfterFunc(test.after, func() { leave(gone) }); test.after == 0 {
-					leave(gone)
+				if time.AfterFunc(test.after, func() { leave(test.cause) }); test.after == 0 {
+					leave(test.cause)
 				}
 				if reply, err := a.Await(ctx, 1, call("BLPOP q 0")); err != test.want {
 					t.Errorf("got %q, %v", reply, err)

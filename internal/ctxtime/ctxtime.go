@@ -1,4 +1,4 @@
-// Package ctxtime has a sleep that a context can end.
+// Package ctxtime combines contexts with timers.
 package ctxtime
 
 import (

@@ -18,11 +18,10 @@ const blockInterval = 50 * time.Millisecond
 // poll repeats a blocking command, which does not block in a transaction, until it has a result or its time is over.
 func (u upstream) poll(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 	wait, _ := fsm.WaitingTime(call.Args) // the source names the error
-	for since := time.Now(); ; ctxtime.Sleep(ctx, blockInterval) {
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
-		}
-		replies, err := u.write(ctx, requestsOf([]fsm.Call{call}))
+	graceful, endGrace := ctxtime.WithEOFGrace(ctx)
+	defer endGrace()
+	for since := time.Now(); ; {
+		replies, err := u.write(graceful, requestsOf([]fsm.Call{call}))
 		switch {
 		case err != nil:
 			return nil, err
@@ -30,6 +29,9 @@ func (u upstream) poll(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 			return replies[0], nil
 		case wait > 0 && time.Since(since).Milliseconds() >= int64(wait):
 			return nil, resp.ErrTimeIsUp
+		}
+		if !ctxtime.Sleep(ctx, blockInterval) {
+			return nil, context.Cause(ctx)
 		}
 	}
 }
