@@ -15,8 +15,9 @@ import (
 //
 // Costs are in bytes, and stand for both memory and the time of the nodes.
 type admission struct {
-	interactive, bulk class       // see throttle.noteRead
-	large             fair.Budget // see intake
+	interactive, bulk class        // see throttle.noteRead
+	large             fair.Budget  // see intake
+	unread            atomic.Int64 // bytes of replies that are being written: see conn.holdReplies
 }
 
 // class has the budgets for one kind of connection. Each path has its own, because reads go on while writes are stuck, and stale
@@ -39,6 +40,10 @@ const (
 	// The busy connections of a class divide allShares among their batches, which is enough to keep the budgets full.
 	allShares  = 2 * readBudget
 	leastShare = 16 << 10
+
+	// unreadPerShare is how many bytes of unread replies count as one busy connection. The replies of all clients that do not read
+	// then grow only with the square root of their number.
+	unreadPerShare = 128 << 10
 
 	smallRead      = firstBuffer / 2 // a shorter read earns one credit, which pays for this much of a backlog
 	maxCredit      = 2048
@@ -136,7 +141,8 @@ func (t *throttle) share() int {
 	case t.pause.on.Load(): // paused connections are not among the turns
 		return least
 	}
-	return max(least, allShares/int(1+t.class().turns.Load()))
+	busy := t.class().turns.Load() + t.all.unread.Load()/unreadPerShare
+	return max(least, allShares/int(1+busy))
 }
 
 // exceeds reports whether so many commands are more than the connection's share.

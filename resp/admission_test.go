@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/resp/internal/backlog"
 )
 
 // Whatever a flood consists of, a new connection and one that an application shares wait only for what the budgets admit.
@@ -51,6 +52,21 @@ func TestIdleFloodersHoldNoTurn(t *testing.T) {
 	}
 }
 
+// Clients that do not read are not among the turns, so each would get a whole share of replies if they came one by one.
+func TestUnreadRepliesShrinkBatches(t *testing.T) {
+	withPacedAgent(t, func(a *pacedAgent) {
+		for range 50 {
+			c := a.dial()
+			c.do("GET", "long")
+			c.send(strings.Repeat("GET long\r\n", 200))
+			time.Sleep(time.Second)
+		}
+		if fetched := a.ran.Load() * int64(len(longReply)); fetched > 60<<20 {
+			t.Errorf("%d bytes of replies were fetched", fetched)
+		}
+	})
+}
+
 // While writes are stuck, each fails one commit timeout after its arrival, with or without a turn. Reads go on.
 func TestFloodInOutage(t *testing.T) {
 	withPacedAgent(t, func(a *pacedAgent) {
@@ -79,8 +95,8 @@ func TestFloodStaysUnread(t *testing.T) {
 			a.stall.Store(int64(time.Hour))
 			a.flood(clients, input, true)
 			time.Sleep(9 * time.Second)
-			read, ahead := a.server.stats.input.Load(), a.server.readAhead.Load()
-			if read > largeBudget+2*clients*freeBuffer || ahead > allAhead+2*clients*leastAhead {
+			read, ahead := a.server.stats.input.Load(), a.server.backlogs.Used()
+			if read > largeBudget+2*clients*freeBuffer || ahead > allAhead+2*clients*backlog.Guaranteed {
 				t.Errorf("%.20q: %d bytes were read, and %d ahead", input, read, ahead)
 			}
 		})

@@ -73,9 +73,7 @@ func (p *pulse) beat() {
 	if !p.on {
 		return
 	}
-	if p.sock.write([]byte("\n")) != nil {
-		p.sock.kill()
-		return
+	if p.sock.write([]byte("\n")) == nil {
+		p.timer.Reset(p.interval)
 	}
-	p.timer.Reset(p.interval)
 }

@@ -101,6 +101,8 @@ func (c *conn) answerBatch(b *batch, n int, replies []fsm.Reply, err error, took
 	c.throttle.noteReplies(replies...)
 	if c.env.admission != nil && len(c.out.buf)+int(replyBytes(replies)) >= outputChunk {
 		replies = detach(replies)
+		release := c.holdReplies(b, replies)
+		defer release()
 	}
 	first := b.replied
 	rows, calls := b.rows[first:first+len(replies)], b.calls[first:first+len(replies)]
@@ -133,6 +135,19 @@ func (c *conn) answerBatch(b *batch, n int, replies []fsm.Reply, err error, took
 	}
 	c.server.stats.commands.Add(int64(len(replies)))
 	c.observe(rows, calls, took)
+}
+
+// holdReplies accounts for an agent's replies while they are written, which lasts for as long as the client does not read. They count
+// as its backlog, together with the buffers that it keeps full meanwhile, and make the next batches of all clients smaller.
+func (c *conn) holdReplies(b *batch, replies []fsm.Reply) (release func()) {
+	unread := min(replyBytes(replies), readBudget) // a single longer reply must not use up the room for the commands behind it
+	held := int(unread) + len(b.rows)*commandCost + len(c.in.buf) + 2*outputChunk
+	c.env.admission.unread.Add(unread)
+	c.account.Add(held)
+	return func() {
+		c.env.admission.unread.Add(-unread)
+		c.account.Add(-held)
+	}
 }
 
 // detach copies replies out of a node's message, which also has those of other clients. A client that does not read would keep all of

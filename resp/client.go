@@ -86,7 +86,7 @@ func (p *profile) describe(now time.Time) string {
 	return clientLine{
 		clientInfo: p.currentInfo(), id: p.sock.id, addr: p.sock.address(), laddr: p.sock.localAddress(), fd: p.sock.fd, command: p.lastName(),
 		age: int64(now.Sub(p.sock.since).Seconds()), idle: max(0, now.UnixMilli()-p.lastActive.Load()) / 1000,
-		blocked: p.blocked.Load() != nil, unix: isUnix(p.sock.nc),
+		blocked: p.blocked.Load() != nil, unix: isUnix(p.sock.nc), backlog: p.sock.account.Held(),
 	}.String()
 }
 
@@ -96,6 +96,7 @@ type clientLine struct {
 	id, age, idle        int64 // age and idle in seconds
 	addr, laddr, command string
 	fd                   int
+	backlog              int // bytes: see readAhead
 	blocked, unix        bool
 }
 
@@ -106,11 +107,11 @@ func (l clientLine) String() string {
 		redirect = l.tracking.redirect
 	}
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d "+
-		"multi=%d watch=%d qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=0 rbs=%d rbp=%d obl=0 oll=0 omem=0 tot-mem=%d events=r "+
+		"multi=%d watch=%d qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=0 rbs=%d rbp=%d obl=0 oll=0 omem=%d tot-mem=%d events=r "+
 		"cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s",
 		l.id, l.addr, l.laddr, l.fd, l.name, l.age, l.idle, l.flags(), l.db,
 		l.listening[toChannel], l.listening[toPattern], l.listening[toShard],
-		l.queued, l.watched, l.buffered, l.free, l.outCap, l.outCap, l.buffered+l.free+l.outCap,
+		l.queued, l.watched, l.buffered, l.free, l.outCap, l.outCap, l.backlog, l.buffered+l.free+l.outCap+l.backlog,
 		l.command, l.user, redirect, l.version, l.libName, l.libVersion)
 }
 

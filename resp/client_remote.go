@@ -198,7 +198,7 @@ func (r *agentRole) reportClients() {
 	var due <-chan time.Time
 	for number := uint64(1); ; number++ {
 		select {
-		case <-s.stop:
+		case <-s.draining.Done():
 			return
 		case <-s.renamed:
 		case <-due:
@@ -216,7 +216,7 @@ func (r *agentRole) reportClients() {
 			via, due = nil, nil
 		}
 		select {
-		case <-s.stop:
+		case <-s.draining.Done():
 		case <-time.After(reportPause):
 		}
 	}

@@ -80,10 +80,14 @@ type Config struct {
 	// of it while less than 1 MiB of its command arrives. Default 30 s; 100 ms to 1 h.
 	StallTimeout time.Duration
 
-	// OutputTimeout is the time after which a connection is closed whose client reads none of
-	// its replies. Default 60 s; 100 ms to 1 h. There is no limit in bytes, because the
-	// replies of only one batch are in memory: the next batch waits until they are written.
+	// OutputTimeout is the time after which a connection is closed whose client has unread replies,
+	// and neither reads nor sends. Default 60 s; 100 ms to 1 h.
 	OutputTimeout time.Duration
+
+	// BacklogBytes is the memory that all connections together may use for the pipelines of clients
+	// that are blocked, or that write before they read. One connection may use six sevenths of it.
+	// Default, also for 0: 112 MiB.
+	BacklogBytes int64
 
 	// These three limit the messages that wait for a subscriber (client-output-buffer-limit
 	// pubsub). Its connection is closed
@@ -159,6 +163,7 @@ func DefaultConfig() Config {
 		InflightBytes:    512 << 20,
 		StallTimeout:     30 * time.Second,
 		OutputTimeout:    60 * time.Second,
+		BacklogBytes:     112 << 20,
 		PubSubHardBytes:  32 << 20,
 		PubSubSoftBytes:  8 << 20,
 		PubSubSoftTime:   time.Minute,
@@ -201,6 +206,8 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("stall-timeout %v: want 100ms to 1h", c.StallTimeout)
 	case c.OutputTimeout < 100*time.Millisecond || c.OutputTimeout > time.Hour:
 		return fmt.Errorf("output-timeout %v: want 100ms to 1h", c.OutputTimeout)
+	case c.BacklogBytes < 0:
+		return fmt.Errorf("backlog-bytes %d: want 0 or more", c.BacklogBytes)
 	case c.PubSubHardBytes < 64<<10 || c.PubSubHardBytes > 4<<30:
 		return fmt.Errorf("pubsub-hard-bytes %d: want %d to %d", c.PubSubHardBytes, 64<<10, int64(4<<30))
 	case c.PubSubSoftBytes < 64<<10 || c.PubSubSoftBytes > c.PubSubHardBytes:

@@ -16,7 +16,7 @@ type outputLimit struct{ hard, soft, seconds int64 }
 type clientOutput [3]outputLimit
 
 // clientClasses are the classes in client-output-buffer-limit. Only the limits of "pubsub" have an effect: the replies of
-// others wait on their side, and there are no replicas.
+// others count against Config.BacklogBytes, and there are no replicas.
 var clientClasses = []string{"normal", "slave", "pubsub"}
 
 const pubsubClass = 2

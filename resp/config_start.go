@@ -56,7 +56,7 @@ func (s *Server) storeStartParameters() {
 			}
 		}
 		select {
-		case <-s.stop:
+		case <-s.draining.Done():
 			return
 		case <-time.After(startRetry):
 		}

@@ -21,6 +21,7 @@ type input struct {
 	env      *environment
 	sock     *socket
 	waits    *waits // all reads go through it, because it may have read ahead
+	ahead    *readAhead
 	throttle *throttle
 	intake   *intake
 
@@ -141,11 +142,7 @@ func (in *input) buffered() int { return in.w - in.r }
 
 // unread returns a copy of all that has been taken from the socket and not parsed.
 func (in *input) unread() []byte {
-	rest := append([]byte(nil), in.buf[in.r:in.w]...)
-	for _, a := range in.waits.ahead {
-		rest = append(rest, a.input...)
-	}
-	return rest
+	return slices.Concat(in.buf[in.r:in.w], in.ahead.input.Bytes())
 }
 
 // makeRoom makes sure that buf has room to read into. The buffer grows with the bytes that
@@ -215,12 +212,17 @@ func (in *input) release() {
 	}
 }
 
+const (
+	lingerPause = 200 * time.Millisecond
+	maxLinger   = 5 * time.Second
+)
+
 // linger lets the client read the last reply before the connection is closed. If a socket is
 // closed while it has unread input, the kernel sends a reset, which can reach the client
-// before the reply. So linger closes only the sending side, and discards input for up to
-// 200 ms. A client that has not authenticated may send 1 MiB in that time; any other may finish the
-// oversized command that it has to read the error for.
-func (in *input) linger(authenticated bool) {
+// before the reply. So linger closes only the sending side, and discards input until the client
+// pauses for lingerPause, or for limit in all. That lets it finish the pipeline or the oversized command whose
+// replies it has yet to read. A client that has not authenticated may send only 1 MiB.
+func (in *input) linger(authenticated bool, limit time.Duration) {
 	in.sock.lingering.Store(true)
 	if secure, ok := in.sock.nc.(interface{ CloseWrite() error }); ok && in.sock.nc != in.sock.raw {
 		secure.CloseWrite()
@@ -229,15 +231,16 @@ func (in *input) linger(authenticated bool) {
 	if !ok {
 		return
 	}
-	if err := half.CloseWrite(); err != nil {
+	if in.sock.sender.Drained() == nil && half.CloseWrite() != nil { // a closing alert of TLS may still be queued
 		return
 	}
-	in.sock.nc.SetReadDeadline(time.Now().Add(200 * time.Millisecond))
+	end := time.Now().Add(limit)
 	scratch := in.buf
 	if authenticated && len(scratch) < freeBuffer && in.w > in.r {
 		scratch = make([]byte, freeBuffer)
 	}
 	for thrown := 0; thrown < 1<<20 || authenticated; {
+		in.sock.nc.SetReadDeadline(time.Now().Add(min(lingerPause, time.Until(end))))
 		n, err := in.sock.nc.Read(scratch)
 		if err != nil {
 			return

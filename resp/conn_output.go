@@ -1,8 +1,8 @@
 package resp
 
 import (
-	"errors"
 	"net"
+	"slices"
 	"sync"
 
 	"github.com/tidwall/redcon"
@@ -21,6 +21,7 @@ type output struct {
 	env     *environment
 	sock    *socket
 	profile *profile
+	ahead   *readAhead
 
 	buf     []byte // replies that are neither written nor queued
 	version int    // of the protocol: 2 or 3; the queue has the same
@@ -68,10 +69,9 @@ func (o *output) push(message fsm.Reply) {
 // flush writes or queues the replies so far. After an error the connection is closed.
 func (o *output) flush() error {
 	o.pulse.stop()
-	if o.queue != nil {
-		o.queue.send(o.buf)
-	} else if err := o.sock.write(o.buf); err != nil {
-		return o.broken(err)
+	if err := o.write(o.buf); err != nil {
+		o.buf = nil
+		return err
 	}
 	if cap(o.buf) > 2*outputChunk {
 		o.buf = nil
@@ -80,24 +80,34 @@ func (o *output) flush() error {
 	return nil
 }
 
-// drain waits until what was flushed has been written.
-func (o *output) drain() {
+// write passes replies on, and waits while the client is too far behind with reading them.
+func (o *output) write(replies []byte) error {
 	if o.queue != nil {
-		o.queue.drain()
+		if o.queue.isLong() {
+			o.ahead.during(o.queue.awaitShort)
+		}
+		o.queue.send(replies)
+		return nil
 	}
+	for chunk := range slices.Chunk(replies, outputChunk) {
+		if err := o.sock.send(chunk); err != nil {
+			return err
+		}
+		o.ahead.sent(len(chunk))
+	}
+	if o.sock.killed.Load() {
+		return net.ErrClosed
+	}
+	return nil
 }
 
-// broken ends a connection that cannot be written to. Commands that have arrived but not
-// begun are not run, because nobody would see their replies.
-func (o *output) broken(err error) error {
-	closedHere := errors.Is(err, net.ErrClosed) || o.sock.killed.Load()
-	if ne, ok := errors.AsType[net.Error](err); ok && ne.Timeout() && !closedHere {
-		o.env.limitedLog.Warn("client is not reading its replies", "client", o.sock.nc.RemoteAddr().String())
+// drain waits until all replies that were flushed have been written, and with messages also all messages.
+func (o *output) drain(messages bool) {
+	if o.queue != nil {
+		o.ahead.during(func() { o.queue.drain(messages) })
+	} else if drained := o.sock.sender.Drained(); drained != nil {
+		o.ahead.during(func() { <-drained })
 	}
-	o.buf = nil
-	o.sock.closeAfterReply()
-	o.sock.kill()
-	return err
 }
 
 func (o *output) setVersion(version int) {
@@ -117,6 +127,7 @@ func (o *output) startPulse() {
 // startQueue hands the writing over to a goroutine, which runs until close. It is called at most once.
 func (o *output) startQueue() *pushQueue {
 	o.pulse.stop()
+	o.drain(false) // from now on, drain knows only the queue
 	o.queue = &pushQueue{env: o.env, sock: o.sock, version: o.version}
 	o.queue.changed = sync.NewCond(&o.queue.mu)
 	o.env.wg.Go(o.queue.run)

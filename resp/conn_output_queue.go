@@ -22,6 +22,7 @@ type pushQueue struct {
 	pending       []byte    // what run has not taken yet; nil once closed is set
 	writing       int       // number of bytes that run is writing
 	written       int64     // number of bytes that it has written
+	lastReplyEnd  int64     // what written will be once the last reply is written
 	slowUntil     time.Time // until then, awaitWritten does not wait
 	overSoftSince time.Time // when the queue exceeded the soft limit; zero if it does not
 	closed        bool
@@ -68,17 +69,39 @@ func (q *pushQueue) add(m fsm.Reply, afterReplies bool) {
 	q.changed.Broadcast()
 }
 
-// send queues replies to the connection's own commands. It waits while the queue is long.
-func (q *pushQueue) send(out []byte) {
+// longQueue is the length in bytes above which the connection's own replies wait.
+const longQueue = 4 * outputChunk
+
+func (q *pushQueue) isLong() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for len(q.pending) > 4*outputChunk && !q.closed {
+	return len(q.pending) > longQueue
+}
+
+// awaitShort waits until the queue is not long, or the connection is closed.
+func (q *pushQueue) awaitShort() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for len(q.pending) > longQueue {
 		q.changed.Wait()
 	}
-	if !q.closed {
-		q.pending = append(q.pending, out...)
-		q.changed.Broadcast()
+}
+
+// send queues replies to the connection's own commands.
+func (q *pushQueue) send(replies []byte) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.addReplies(replies)
+}
+
+// addReplies is send with mu held.
+func (q *pushQueue) addReplies(replies []byte) {
+	if q.closed || len(replies) == 0 {
+		return
 	}
+	q.pending = append(q.pending, replies...)
+	q.lastReplyEnd = q.written + int64(q.writing+len(q.pending))
+	q.changed.Broadcast()
 }
 
 // run writes the queue until the connection ends.
@@ -107,7 +130,6 @@ func (q *pushQueue) run() {
 		q.mu.Unlock()
 		if q.sock.write(out) != nil {
 			q.close()
-			q.sock.kill()
 			return
 		}
 	}
@@ -129,8 +151,9 @@ func (q *pushQueue) endHold(replies []byte) (last bool) {
 	if q.holds > 0 {
 		return false
 	}
+	q.addReplies(replies)
 	if !q.closed {
-		q.pending = append(append(q.pending, replies...), q.held...)
+		q.pending = append(q.pending, q.held...)
 		q.changed.Broadcast()
 	}
 	q.holdsAll, q.held = false, nil
@@ -149,11 +172,11 @@ func (q *pushQueue) hardLimit() int64 {
 	return min(set.pubsubBytes, cmp.Or(set.output[pubsubClass].hard, set.pubsubBytes))
 }
 
-// drain waits until everything is written, or the connection is closed.
-func (q *pushQueue) drain() {
+// drain waits until the connection is closed or all replies are written, and with messages also the messages behind them.
+func (q *pushQueue) drain(messages bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for len(q.pending)+q.writing > 0 && !q.closed {
+	for !q.closed && (q.written < q.lastReplyEnd || messages && len(q.pending)+q.writing > 0) {
 		q.changed.Wait()
 	}
 }

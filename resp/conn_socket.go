@@ -7,9 +7,13 @@ import (
 	"errors"
 	"io"
 	"net"
+	"os"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"holdfast/resp/internal/backlog"
 )
 
 // socket is the network connection of a client, and the lowest part of a conn. Whoever has to name a client or to end its
@@ -25,10 +29,12 @@ type socket struct {
 	ctx    context.Context // ends with the connection
 	cancel context.CancelFunc
 
-	readBy  time.Time // the deadline that the reader has last set on nc
-	writeBy time.Time // likewise for the writer
+	readBy time.Time // the deadline that the reader has last set on nc
+	alarm  alarm
 
-	alarm alarm
+	account backlog.Account // for the replies in sender, and the input in readAhead
+	sender  backlog.Sender
+	writer  io.Writer // sender, or nc if sender is below TLS
 
 	// Each of these stays set once it is set.
 	closing   atomic.Bool // no further command runs, and the connection ends once the replies so far are written
@@ -39,11 +45,26 @@ type socket struct {
 func newSocket(ctx context.Context, env *environment, nc net.Conn, port portKind, id int64) *socket {
 	s := &socket{env: env, nc: nc, raw: nc, port: port, id: id, since: time.Now()}
 	s.ctx, s.cancel = context.WithCancel(ctx)
+	s.account.Pool = &env.backlogs
+	s.sender = backlog.Sender{Conn: nc, Queue: backlog.Queue{Account: &s.account}, Timeout: env.cfg.OutputTimeout, Done: s.queueEnded}
+	s.writer = &s.sender
 	if secure, ok := nc.(tlsConn); ok {
 		s.raw = secure.NetConn()
+		s.sender.Uninterruptible = true
+	}
+	if below, ok := s.raw.(redirectable); ok {
+		s.raw = below.RedirectWrites(&s.sender)
+		s.sender.Conn, s.sender.Uninterruptible = s.raw, false
+		s.writer = nc
 	}
 	s.fd = descriptor(s.raw)
 	return s
+}
+
+// redirectable is a connection below TLS that can send its writes to w instead, and returns the connection that they were meant for.
+// TLS cannot write without blocking, so above it every reply would have to be passed to another goroutine.
+type redirectable interface {
+	RedirectWrites(w io.Writer) net.Conn
 }
 
 // tlsConn is a connection that may use TLS, such as *tls.Conn. Handshake has to work before the
@@ -110,6 +131,12 @@ func (s *socket) kill() {
 	s.raw.Close() // nc.Close could wait for the client, to tell it that the session of TLS ends
 }
 
+// abort is kill for a connection whose replies cannot be delivered. Commands that have arrived but not begun are not run.
+func (s *socket) abort() {
+	s.closeAfterReply()
+	s.kill()
+}
+
 // isEndOfInput reports whether a read has failed because the client has closed its sending side, perhaps within a record of TLS.
 func isEndOfInput(err error) bool { return err == io.EOF || err == io.ErrUnexpectedEOF }
 
@@ -161,33 +188,49 @@ func (s *socket) interruptRead(done <-chan struct{}) {
 	s.readBy = time.Time{}
 }
 
-// write writes in pieces, each with its own deadline. A slow client has to read only one
-// piece within Config.OutputTimeout; the connection of one that reads nothing fails.
+// read reads from the client.
+func (s *socket) read(buf []byte) (int, error) {
+	n, err := s.nc.Read(buf)
+	if n > 0 {
+		s.sender.ClientSent()
+	}
+	return n, err
+}
+
+// send writes at most outputChunk bytes without waiting: what the client does not take is queued. After an error the connection is closed.
+func (s *socket) send(chunk []byte) error {
+	n, err := s.writer.Write(chunk)
+	s.env.stats.output.Add(int64(n))
+	s.env.stats.writes.Add(1)
+	if err != nil {
+		s.abort()
+	}
+	return err
+}
+
+// write returns when the kernel has taken all of out. After an error the connection is closed.
 func (s *socket) write(out []byte) error {
-	for len(out) > 0 {
-		if err := s.moveWriteDeadline(); err != nil {
+	for chunk := range slices.Chunk(out, outputChunk) {
+		if err := s.send(chunk); err != nil {
 			return err
 		}
-		n, err := s.nc.Write(out[:min(len(out), 4*outputChunk)])
-		s.env.stats.output.Add(int64(n))
-		s.env.stats.writes.Add(1)
-		if err != nil {
+		if err := s.sender.Flush(); err != nil {
 			return err
 		}
-		out = out[n:]
 	}
 	return nil
 }
 
-// moveWriteDeadline gives the client at least Config.OutputTimeout from now. Each change of
-// a deadline resets a timer, so the deadline is set later than needed and changed rarely.
-func (s *socket) moveWriteDeadline() error {
-	timeout := s.env.cfg.OutputTimeout
-	if time.Until(s.writeBy) >= timeout {
-		return nil
+// queueEnded is called when the sender has written all that was queued, or has failed.
+func (s *socket) queueEnded(err error) {
+	if err == nil {
+		s.wake() // the idle timeout begins now
+		return
 	}
-	s.writeBy = time.Now().Add(timeout + timeout/4)
-	return s.nc.SetWriteDeadline(s.writeBy)
+	if errors.Is(err, os.ErrDeadlineExceeded) && !s.killed.Load() {
+		s.env.limitedLog.Warn("client is not reading its replies", "client", s.address(), "output-timeout", s.env.cfg.OutputTimeout)
+	}
+	s.abort()
 }
 
 // address returns the client's address for CLIENT LIST and CLIENT KILL. Clients of a Unix

@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
-	"slices"
 	"sync/atomic"
 	"time"
 
+	"holdfast/resp/internal/backlog"
 	"holdfast/resp/internal/fair"
 )
 
@@ -21,6 +20,7 @@ type waits struct {
 	env     *environment
 	sock    *socket
 	profile *profile
+	ahead   *readAhead
 	bounded bool // the Store has deadlines of its own, so only waits without one are watched
 
 	ctx    context.Context // of the next wait; it is replaced only after it has ended
@@ -37,21 +37,12 @@ type waits struct {
 	over    chan struct{} // gets an element when watch has to return
 	watched chan struct{} // gets an element when watch returns
 	expiry  *time.Timer   // ends the wait at its deadline; nil unless watch has started it
-
-	ahead      []arrival // what watch has read, and read has yet to return
-	aheadBytes int       // the length of all input in ahead
-}
-
-type arrival struct {
-	input []byte
-	at    time.Time // at the earliest
 }
 
 // These limit the input that waits keep. The rest stays with the kernel, and counts as arriving later.
 const (
-	maxAhead   = 256 << 10
-	allAhead   = 16 << 20 // of all connections, after which each keeps only leastAhead
-	leastAhead = 8 << 10
+	maxAhead = 256 << 10
+	allAhead = 16 << 20 // of all connections, after which each keeps only backlog.Guaranteed
 )
 
 // probeInterval is how often a wait that reads no further checks whether the connection has broken.
@@ -178,7 +169,7 @@ func (w *waits) endsWithInput() bool {
 	case "wait", "waitaof":
 		return w.deadline.IsZero()
 	case "auth", "hello":
-		return !w.followed && w.aheadBytes == 0
+		return !w.followed && w.ahead.input.Len() == 0
 	}
 	return false
 }
@@ -187,13 +178,11 @@ func (w *waits) endsWithInput() bool {
 func (w *waits) readAhead() error {
 	buf := make([]byte, firstBuffer)
 	for len(w.over) == 0 && w.hasRoom() {
-		n, err := w.sock.nc.Read(buf)
-		if n > 0 {
-			w.keep(buf[:n], w.grace())
+		n, err := w.ahead.receive(buf)
+		if n > 0 { // it may have been there since the wait began
+			w.ahead.hold(buf[:n], time.Now().Add(-w.grace()), w.grace())
 		}
-		if errors.Is(err, os.ErrDeadlineExceeded) { // that of end, or one for silent clients, which does not count here
-			w.sock.nc.SetReadDeadline(time.Time{})
-		} else if err != nil {
+		if err != nil {
 			return err
 		}
 	}
@@ -201,40 +190,17 @@ func (w *waits) readAhead() error {
 }
 
 func (w *waits) hasRoom() bool {
-	return w.aheadBytes < leastAhead || w.aheadBytes < maxAhead && w.env.readAhead.Load() < allAhead
+	held := w.ahead.input.Len()
+	return held < backlog.Guaranteed || held < maxAhead && w.env.backlogs.Used() < allAhead
 }
 
-// release gives back the room of input that will not be read.
-func (w *waits) release() { w.env.readAhead.Add(int64(-w.aheadBytes)) }
-
-// keep adds input that may have been there for as long as grace. What comes within that time stays together.
-func (w *waits) keep(input []byte, grace time.Duration) {
-	at := time.Now().Add(-grace)
-	if n := len(w.ahead); n == 0 || at.Sub(w.ahead[n-1].at) > grace {
-		w.ahead = append(w.ahead, arrival{at: at})
-	}
-	last := &w.ahead[len(w.ahead)-1]
-	last.input = append(last.input, input...)
-	w.aheadBytes += len(input)
-	w.env.readAhead.Add(int64(len(input)))
-}
-
-// read reads from the client, beginning with what watch has kept.
+// read reads from the client. Input that has waited behind a command that timed out has used up as much of its own time.
 func (w *waits) read(buf []byte) (int, error) {
-	if len(w.ahead) == 0 {
+	n, arrived, err := w.ahead.read(buf)
+	if arrived.IsZero() {
 		w.spent = 0
-		return w.sock.nc.Read(buf)
+	} else if w.spent > 0 {
+		w.spent = time.Since(arrived)
 	}
-	first := &w.ahead[0]
-	if w.spent > 0 {
-		w.spent = time.Since(first.at)
-	}
-	n := copy(buf, first.input)
-	w.aheadBytes -= n
-	w.env.readAhead.Add(int64(-n))
-	first.input = first.input[n:]
-	if len(first.input) == 0 {
-		w.ahead = slices.Delete(w.ahead, 0, 1)
-	}
-	return n, nil
+	return n, err
 }

@@ -16,6 +16,7 @@
 //	batch_run.go             otherwise sends them to the Store, and waits
 //	store.go                 the Store interface
 //	conn_output.go           writes replies, which package internal/proto transcodes to the client's protocol version
+//	conn_read_ahead.go       keeps reading while the client does not, so that a long pipeline cannot deadlock
 //
 // A command of this package is a row in a file whose name ends in _commands, with its handler below or in a file of the same subject.
 // One that changes the cluster, such as ACL SETUSER, takes the steps in administration.go.

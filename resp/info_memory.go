@@ -45,6 +45,7 @@ func (s *Server) memory(status *Status) *memoryUse {
 		scripts:   uint64(status.Counts.ScriptBytes),
 		functions: uint64(status.Counts.FunctionBytes),
 	}
+	m.clients = uint64(s.backlogs.Used())
 	for _, c := range s.clients.all() {
 		info := c.profile.currentInfo()
 		m.clients += uint64(info.buffered + info.free + info.outCap)

@@ -129,7 +129,7 @@ func (s *Server) place() {
 	var seen map[string]*attendance
 	for interval := 0; ; interval++ {
 		select {
-		case <-s.stop:
+		case <-s.draining.Done():
 			return
 		case <-tick.Next(placementInterval):
 		}

@@ -110,7 +110,7 @@ func (r *nodeRole) dump(c *conn, position bool) error {
 	begun := time.Now()
 	n, err := c.sendDump(snapshot, position)
 	if err != nil {
-		c.out.broken(err)
+		c.abort()
 	} else {
 		c.server.lastDump.Store(&Dump{At: begun, Bytes: n, User: c.login.user.Name})
 	}
@@ -148,7 +148,7 @@ func (*agentRole) dump(c *conn, position bool) error {
 	}
 	c.closeAfterReply()
 	if _, err := io.Copy(dumpWriter{c.socket}, dump); err != nil {
-		c.out.broken(err)
+		c.abort()
 	}
 	return nil
 }

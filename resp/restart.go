@@ -53,7 +53,7 @@ func (s *Server) Detach(timeout time.Duration) ([]Detached, error) {
 	defer cancel()
 	done := make(chan error)
 	go func() { done <- s.Shutdown(ctx) }()
-	<-s.stop
+	<-s.draining.Done()
 	for _, c := range findSlow(s.clients.all(), nil, time.Now().Add(timeout)) { // all others are waiting for the successor
 		s.limitedLog.Warn("closing a client that delays the stop", "client", c.address(), "command", c.profile.lastName())
 		c.kill()
@@ -128,13 +128,14 @@ func (c *conn) passBarrier() error {
 		return nil
 	}
 	c.finishFlights()
+	c.out.drain(false)
 	if b != nil {
 		c.reached.Store(b)
 	}
 	if b != nil && c.isDetachable() {
 		select {
 		case <-b.lifted:
-		case <-c.server.stop:
+		case <-c.server.draining.Done():
 			return errStopping
 		}
 	}

@@ -49,7 +49,7 @@ func (c *conn) isDetachable() bool {
 
 // unfinishedBytes returns about how large Queued and Input would be.
 func (c *conn) unfinishedBytes() int64 {
-	size := int64(c.in.buffered() + c.waits.aheadBytes)
+	size := int64(c.in.buffered() + c.ahead.input.Len())
 	if c.multi != nil {
 		size += c.multi.bytes
 	}
@@ -89,7 +89,7 @@ func (c *conn) restoreState(state *connState) {
 		info.noEvict, info.noTouch = state.NoEvict, state.NoTouch
 	})
 	if len(state.Input) > 0 {
-		c.waits.keep(state.Input, 0) // first, because a wait for a node reads ahead
+		c.ahead.hold(state.Input, time.Now(), 0) // first, because a wait for a node reads ahead
 	}
 	if state.Multi {
 		c.multi = &transaction{env: c.env, user: state.User, aborted: state.Aborted}

@@ -14,7 +14,7 @@ import (
 // New state of a connection must not get lost in an agent's restart unnoticed.
 func TestRestartCoversConnection(t *testing.T) {
 	const (
-		saved    = "socket profile waits in out multi watch db readOnly usesScripts listener"
+		saved    = "socket profile ahead waits in out multi watch db readOnly usesScripts listener"
 		excluded = "login subs inbox replconf" // see isDetachable
 		empty    = "batch flights executing reached missedBarrier detached"
 		relearnt = "server throttle intake habits databases together"

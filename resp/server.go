@@ -17,6 +17,7 @@ import (
 	"holdfast/cluster/lograte"
 	"holdfast/cluster/tick"
 	"holdfast/fsm"
+	"holdfast/resp/internal/backlog"
 	"holdfast/resp/internal/grant"
 )
 
@@ -61,6 +62,7 @@ type Server struct {
 	moving           atomic.Int64  // number of the event in MOVING; 0 while no client has to move
 	shutdownAsked    chan struct{} // closed when a client sends SHUTDOWN
 	shutdownOnce     sync.Once
+	startDraining    context.CancelFunc
 	cancelBackground context.CancelFunc
 
 	mu        sync.Mutex // also held to set stopping, after which no listener is added, and no connection but for Detach
@@ -79,14 +81,14 @@ type environment struct {
 	kept        userQuota           // of blocked commands and queued transactions
 	largeQueued userQuota           // of transactions that exceed one log entry
 	admission   *admission          // nil at a node
-	readAhead   atomic.Int64        // bytes that all waits keep
+	backlogs    backlog.Pool        // of Config.BacklogBytes
 
 	stats      stats
 	log        *slog.Logger
 	limitedLog *slog.Logger // for what clients can cause without a password: see package lograte
 
 	stopping   atomic.Bool
-	stop       chan struct{}   // closed when stopping is set
+	draining   context.Context // ends when stopping is set
 	wg         sync.WaitGroup  // the goroutines that Close waits for
 	background context.Context // for work that outlives its connection; Close ends it
 }
@@ -102,6 +104,7 @@ func New(cfg Config, node Node, log *slog.Logger) *Server {
 // newServer returns a server that has yet to assume a role.
 func newServer(cfg Config, store Store, table *table, log *slog.Logger) *Server {
 	cfg.CommitTimeout = cmp.Or(cfg.CommitTimeout, DefaultConfig().CommitTimeout)
+	cfg.BacklogBytes = cmp.Or(cfg.BacklogBytes, DefaultConfig().BacklogBytes)
 	s := &Server{
 		environment: environment{
 			cfg:        cfg,
@@ -109,7 +112,7 @@ func newServer(cfg Config, store Store, table *table, log *slog.Logger) *Server 
 			inflight:   semaphore.NewWeighted(cfg.InflightBytes),
 			log:        log,
 			limitedLog: lograte.Limit(log),
-			stop:       make(chan struct{}),
+			backlogs:   backlog.Pool{Limit: int(cfg.BacklogBytes)},
 		},
 		store:         store,
 		sentinelTable: table.forSentinel(),
@@ -120,6 +123,7 @@ func newServer(cfg Config, store Store, table *table, log *slog.Logger) *Server 
 		start:         startParameters{known: make(chan struct{})},
 		shutdownAsked: make(chan struct{}),
 	}
+	s.draining, s.startDraining = context.WithCancel(context.Background())
 	s.background, s.cancelBackground = context.WithCancel(context.Background())
 	s.startupHeap, _, _ = heap()
 	return s
@@ -159,7 +163,7 @@ func (s *Server) tick() {
 	idleTimeout := s.cfg.IdleTimeout
 	for ticks := 0; ; ticks++ {
 		select {
-		case <-s.stop:
+		case <-s.draining.Done():
 			return
 		case now := <-tick.Next(100 * time.Millisecond):
 			set := s.loadSettings()
@@ -220,7 +224,7 @@ func (s *Server) serve(l net.Listener, port portKind) error {
 			s.log.Warn("accept", "address", address, "error", err, "retry", wait)
 			select {
 			case <-time.After(wait):
-			case <-s.stop:
+			case <-s.draining.Done():
 				return ErrServerClosed
 			}
 		}
@@ -313,7 +317,7 @@ func (s *Server) stopAccepting() {
 	if s.stopping.Swap(true) {
 		return
 	}
-	close(s.stop)
+	s.startDraining()
 	for _, l := range s.listeners {
 		l.Close()
 	}

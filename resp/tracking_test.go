@@ -102,7 +102,7 @@ func TestRedirectTargets(t *testing.T) {
 	for _, test := range []struct{ name, before, after, target, reader string }{
 		{"RESP3", "HELLO 3", "PING", invalidateA, pong},
 		{"RESP3 later", "PING", "HELLO 3", invalidateA, pong},
-		{"blocked", "HELLO 3\r\nBLPOP a 0", "PING", ">2\r\n$10\r\ninvalidate\r\n_\r\n", pong},
+		{"blocked", "HELLO 3\r\nBLPOP a 0", "PING", ">2\r\n$10\r\ninvalidate\r\n_\r\n" + pong, pong},
 		{"unsubscribed", "SUBSCRIBE c", "UNSUBSCRIBE", ":0\r\n", pong},
 		{"gone", "SUBSCRIBE c", "QUIT", "+OK\r\n", ">2\r\n$21\r\ntracking-redir-broken\r\n:1\r\n"},
 	} {

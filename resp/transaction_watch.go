@@ -69,7 +69,7 @@ func (w *watch) forget(store Store, number uint64) {
 			}
 			select {
 			case <-time.After(time.Second):
-			case <-env.stop:
+			case <-env.draining.Done():
 			}
 		}
 	})

@@ -141,13 +141,23 @@ func (a *agentCommand) serve(d *daemon, store *systemd.Store) error {
 	return err
 }
 
+const (
+	// agentBaseMemory, in bytes, is what a busy agent needs beside the backlogs of its clients.
+	agentBaseMemory = 128 << 20
+
+	// agentHeapTarget, in bytes, keeps an agent with full backlogs within 256 MB even if it has no memory limit.
+	agentHeapTarget = 160 << 20
+)
+
 // limitAgentMemory keeps garbage and unfinished commands within the memory that the process can use. The largest command still fits.
 func limitAgentMemory(c *resp.Config) {
 	memory := proc.Memory().Bytes
 	if memory > 0 {
 		c.InflightBytes = min(c.InflightBytes, max(memory/2, 2*c.QueryBufferBytes))
+		c.BacklogBytes = min(c.BacklogBytes, max(memory-agentBaseMemory, memory/8))
 	}
 	proc.LimitHeap(memory)
-	new(proc.GCTuner).Watch()
+	gc := &proc.GCTuner{Target: agentHeapTarget}
+	gc.Watch()
 	go proc.Trim()
 }

@@ -19,6 +19,7 @@ func fitMemory(c *resp.Config, memory int64) {
 	lower(&c.MaxBulkBytes, usual.MaxBulkBytes, 1<<20, 64)
 	lower(&c.QueryBufferBytes, usual.QueryBufferBytes, c.MaxBulkBytes, 32)
 	lower(&c.InflightBytes, usual.InflightBytes, c.QueryBufferBytes, 16)
+	lower(&c.BacklogBytes, usual.BacklogBytes, 1<<20, 8)
 	lower(&c.PubSubSoftBytes, usual.PubSubSoftBytes, 64<<10, 1024)
 	lower(&c.PubSubHardBytes, usual.PubSubHardBytes, c.PubSubSoftBytes, 256)
 }

@@ -56,6 +56,7 @@ func placeOf(pkg string) int {
 // allowed are the exceptions.
 var allowed = []struct{ from, to, why string }{
 	{"holdfast/resp", "holdfast/cluster/status", "plain data that cluster fills in and INFO prints"},
+	{"holdfast/resp", "holdfast/cluster/socket", "system calls that know nothing of clusters"},
 	{"holdfast/resp", "holdfast/cluster/tick", "a timer that knows nothing of clusters"},
 	{"holdfast/resp", "holdfast/cluster/lograte", "a tool for logs that knows nothing of clusters"},
 }

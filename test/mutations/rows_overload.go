@@ -44,8 +44,24 @@ var overloadMutations = []mutation{
 		pkg: "resp", test: "TestStalledCommandLetsOthersIn",
 	}, {
 		name: "overload: read ahead without a common limit",
-		file: "resp/conn_wait.go", old: " && w.env.readAhead.Load() < allAhead", new: "",
+		file: "resp/conn_wait.go", old: " && w.env.backlogs.Used() < allAhead", new: "",
 		pkg: "resp", test: "TestFloodStaysUnread",
+	}, {
+		name: "overload: fetch full batches for clients that do not read",
+		file: "resp/admission.go", old: " + t.all.unread.Load()/unreadPerShare", new: "",
+		pkg: "resp", test: "TestUnreadRepliesShrinkBatches",
+	}, {
+		name: "pipelines: stop reading while replies are unread",
+		file: "resp/conn_read_ahead.go", old: "return a.sock.account.HasRoom() &&", new: "return false &&",
+		pkg: "test/compat", test: "TestDifferentialPipelining",
+	}, {
+		name: "pipelines: hold backlogs without a common limit",
+		file: "resp/internal/backlog/pool.go", old: " && a.Pool.used < a.Pool.Limit", new: "",
+		pkg: "resp", test: "TestDeadlockedClientIsClosed",
+	}, {
+		name: "pipelines: take a slow reader for deadlocked",
+		file: "resp/conn_deadlock.go", old: "lastRead.After(d.settled)", new: "false",
+		pkg: "resp", test: "TestSlowReaderKeepsOutputTimeout",
 	}, {
 		name: "overload: go on with dropped reads",
 		file: "resp/overlap_flights.go", old: "fs.endReads()", new: "",

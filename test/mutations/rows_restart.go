@@ -4,11 +4,11 @@ package main
 var restartMutations = []mutation{
 	{
 		name: "agent restart: drop the unread input",
-		file: "resp/restart_state.go", old: "c.waits.keep(state.Input, 0)", new: "",
+		file: "resp/restart_state.go", old: "c.ahead.hold(state.Input, time.Now(), 0)", new: "",
 		pkg: "test/e2e", test: "TestAgentRestartsLikeNoRestart",
 	}, {
 		name: "agent restart: drop the input that was read ahead",
-		file: "resp/conn_input.go", old: "rest = append(rest, a.input...)", new: "_ = a",
+		file: "resp/conn_input.go", old: ", in.ahead.input.Bytes()", new: "",
 		pkg: "test/sim", test: "TestAgentRestartKeepsInputReadAhead",
 	}, {
 		name: "agent restart: forget that a transaction has failed",
@@ -40,8 +40,16 @@ var restartMutations = []mutation{
 		pkg: "test/sim", test: "TestAgentRestartBesideSlowClient",
 	}, {
 		name: "agent restart: wait for a command that blocks during the stop",
-		file: "resp/conn_input_blocked.go", old: "in.sock.nc.SetReadDeadline(time.Now().Add(lastCommandWait))", new: "",
+		file: "resp/conn_input_blocked.go", old: "func() { end(errStopping) }", new: "func() {}",
 		pkg: "test/sim", test: "TestAgentStopEndsLateBlockingCommand",
+	}, {
+		name: "planned close: abandon a blocking command that was sent",
+		file: "cluster/outbox/blocking.go", old: "end(io.EOF) // see Outbox.abandon", new: "end(nil)",
+		pkg: "test/sim", test: "TestPlannedEndLosesNoElement",
+	}, {
+		name: "planned close: drop the queued replies",
+		file: "resp/conn.go", old: "c.out.drain(false)", new: "",
+		pkg: "resp", test: "TestShutdownDeliversBacklog",
 	}, {
 		name: "agent restart: exempt a passed connection from the idle timeout",
 		file: "resp/server.go", old: "s.clients.wakeAll()", new: "",

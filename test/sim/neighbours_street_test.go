@@ -166,8 +166,11 @@ type respClient struct {
 }
 
 // dial connects on a host to its client port. If that fails, so does every command.
-func (s *street) dial(ip string) *respClient {
-	nc, err := s.network.Dial(ip, ip+clientPort, time.Second, func() bool { return true })
+func (s *street) dial(ip string) *respClient { return s.dialFrom(ip, ip) }
+
+// dialFrom is dial for a client on another host.
+func (s *street) dialFrom(from, ip string) *respClient {
+	nc, err := s.network.Dial(from, ip+clientPort, time.Second, func() bool { return true })
 	if err != nil {
 		nc, _ = net.Pipe()
 		nc.Close()

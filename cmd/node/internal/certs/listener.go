@@ -3,6 +3,7 @@ package certs
 import (
 	"context"
 	"crypto/tls"
+	"io"
 	"net"
 	"sync/atomic"
 	"time"
@@ -43,13 +44,28 @@ type tlsListener struct {
 // called.
 func (l tlsListener) Accept() (net.Conn, error) {
 	nc, err := l.Listener.Accept()
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case !l.plain:
-		return tls.Server(nc, l.config()), nil
 	}
-	return &eitherConn{rereadConn: rereadConn{Conn: nc}, config: l.config}, nil
+	below := &redirectConn{Conn: nc, writer: nc}
+	if !l.plain {
+		return tls.Server(below, l.config()), nil
+	}
+	return &eitherConn{rereadConn: rereadConn{Conn: below}, config: l.config}, nil
+}
+
+// redirectConn is the connection below TLS. It lets package resp queue the encrypted replies of a client that is not reading.
+type redirectConn struct {
+	net.Conn
+	writer io.Writer
+}
+
+func (c *redirectConn) Write(p []byte) (int, error) { return c.writer.Write(p) }
+
+// RedirectWrites sends all writes to w, and returns the connection that they were meant for. It has to precede the handshake.
+func (c *redirectConn) RedirectWrites(w io.Writer) net.Conn {
+	c.writer = w
+	return c.Conn
 }
 
 // eitherConn is a connection with or without TLS, as the client likes. The first byte tells:

@@ -26,12 +26,16 @@ const (
 	maxPercent = 400
 )
 
-// gcPercent returns by how many percent a heap with that many live bytes may grow.
-func gcPercent(live uint64) int {
+// gcPercent returns by how many percent a heap with that many live bytes may grow. See GCTuner.Target for target.
+func gcPercent(live, target uint64) int {
 	if live == 0 {
 		return maxPercent
 	}
-	return int(min(max(headroom*100/live, minPercent), maxPercent))
+	room := uint64(headroom)
+	if target > 0 {
+		room = min(room, target-min(live, target))
+	}
+	return int(min(max(room*100/live, minPercent), maxPercent))
 }
 
 // A collection takes a cache miss for each key, and in a large heap a TLB miss too. With minPercent, a keyspace that
@@ -47,6 +51,10 @@ func growing(before, live uint64) bool { return live >= largeHeap && live >= bef
 
 // GCTuner sets how far the heap grows between two collections, unless GOGC is set.
 type GCTuner struct {
+	// Target, in bytes, is a size beyond which the heap grows only by minPercent. Unlike LimitHeap, it never makes the collector
+	// run without a pause. 0 means none.
+	Target uint64
+
 	mu     sync.Mutex
 	paused bool
 	live   uint64    // after the last collection
@@ -94,7 +102,7 @@ func (t *GCTuner) adjust() {
 	case growing(before, t.live):
 		debug.SetGCPercent(growingPercent)
 	default:
-		debug.SetGCPercent(gcPercent(t.live))
+		debug.SetGCPercent(gcPercent(t.live, t.Target))
 	}
 }
 

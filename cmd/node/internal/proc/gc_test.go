@@ -8,8 +8,13 @@ import (
 
 func TestGCPercent(t *testing.T) {
 	for live, want := range map[uint64]int{1 << 20: maxPercent, 10 << 30: minPercent} {
-		if got := gcPercent(live); got != want {
+		if got := gcPercent(live, 0); got != want {
 			t.Errorf("%d bytes: %d, want %d", live, got, want)
+		}
+	}
+	for live, want := range map[uint64]int{40 << 20: 200, 100 << 20: 50, 140 << 20: minPercent, 1 << 30: minPercent} {
+		if got := gcPercent(live, 150<<20); got != want {
+			t.Errorf("%d bytes with a target: %d, want %d", live, got, want)
 		}
 	}
 }
