@@ -35,7 +35,7 @@ var fixtures = []fixture{
 	{"format3", 3, harness.Format3Release, "wal"},
 	{"format4", 4, harness.Format4Release, "wal"},
 	{"format5", 5, harness.Format5Release, "wal"},
-	{"format6", 6, "", "wal"},
+	{"format6", 6, harness.Format6Release, "wal"},
 }
 
 func (f fixture) path(suffix string) string {

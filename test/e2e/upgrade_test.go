@@ -33,9 +33,10 @@ var (
 	format2     = release{harness.Format2Release, 2}
 	format3     = release{harness.Format3Release, 3}
 	format4     = release{harness.Format4Release, 4}
-	lastRelease = release{harness.Format5Release, 5}
+	format5     = release{harness.Format5Release, 5}
+	lastRelease = release{harness.Format6Release, 6}
 
-	olderReleases = []release{format2, format3, format4}
+	olderReleases = []release{format2, format3, format4, format5}
 )
 
 func (r release) binary(t *testing.T) string {

@@ -15,6 +15,7 @@ const (
 	Format3Release = "f79ce91c8b5fd6c052777ecffdc55f33a7a7dfc8"
 	Format4Release = "f8d75051149c53357c4f2a0a2da1e86524824400"
 	Format5Release = "b01ad56a1771a96cec35ef36b2d533f3ae4f53eb"
+	Format6Release = "62670d8e4211718c66fff850618cf8c8a3f1d72a"
 )
 
 // ErrNoHistory means that this copy of the source lacks a release's commit, as an archive or a shallow clone does.
