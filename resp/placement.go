@@ -51,6 +51,9 @@ type places []place
 // find returns the node that a client belongs to (rendezvous hashing). If a node leaves the list, only its
 // own clients get another one. The result is empty if there are no nodes.
 func (p places) find(client string) (found place) {
+	if client == "::1" {
+		client = "127.0.0.1" // a client that has dialed localhost dials the other nodes at this address
+	}
 	var most [sha256.Size]byte
 	for _, candidate := range p {
 		weight := sha256.Sum256([]byte(client + " " + candidate.id))

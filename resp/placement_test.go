@@ -32,6 +32,11 @@ func TestFindPlace(t *testing.T) {
 			t.Errorf("%s has %d of 3000 clients", id, n)
 		}
 	}
+	for _, gone := range all {
+		if rest := all.without(gone.id); rest.find("::1") != rest.find("127.0.0.1") {
+			t.Errorf("without %s, the loopback addresses belong to different nodes", gone.id)
+		}
+	}
 	if found := (places{}).find("10.0.0.1"); found != (place{}) {
 		t.Errorf("without nodes: %v", found)
 	}

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"cmp"
+	"net"
 
 	"holdfast/cluster/status"
 	"holdfast/fsm/wire"
@@ -83,6 +84,9 @@ func (r *agentRole) Membership() Status { return r.upstream.Status() }
 func (r *agentRole) place(client *socket) place {
 	cfg := &r.server.cfg
 	address := client.nc.LocalAddr().String()
+	if host, port, _ := net.SplitHostPort(address); host == "::1" && cfg.Bind != "" && !net.ParseIP(cfg.Bind).IsUnspecified() {
+		address = net.JoinHostPort(cfg.Bind, port) // an agent at 127.0.0.1 also listens at ::1, which not every client can parse
+	}
 	if isUnix(client.nc) || client.port == sentinelPort {
 		address = client.route().Data(status.Ports{Data: status.Listeners{Plain: cfg.listener()}, Host: "127.0.0.1"})
 	}
