@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"fmt"
 	"os"
 	"runtime"
 	"strings"
@@ -23,7 +22,7 @@ type agentCommand struct {
 	// Not HOLDFAST_CONFIG, which in a shared environment names the file of a node.
 	cli.Reach `set:"configVariable=HOLDFAST_AGENT_CONFIG"`
 
-	Listen     string `help:"Listen for the application at this address. Default: ${default}." default:"127.0.0.1:6379" placeholder:"HOST:PORT"`
+	Listen     string `help:"Listen for the application at this address; 127.0.0.1 includes ::1. Default: ${default}." default:"127.0.0.1:6379" placeholder:"HOST:PORT"`
 	UnixSocket string `help:"Also listen at this Unix socket, which is open to every local user who can enter its directory." placeholder:"FILE"`
 	// Not HOLDFAST_ANNOUNCE: an agent that shares its environment with a node would send its clients there.
 	Announce    string `env:"HOLDFAST_AGENT_ANNOUNCE" help:"Announce this address to Sentinel and Cluster clients, as is needed behind NAT. Default: the address at which each client's connection arrives." placeholder:"HOST:PORT"`
@@ -93,7 +92,7 @@ func (a *agentCommand) serve(d *daemon, store *systemd.Store) error {
 		runtime.GOMAXPROCS(1)
 	}
 
-	ports, err := a.listen(store)
+	ports, err := a.listen(store, log)
 	if err != nil {
 		return err
 	}
@@ -120,18 +119,9 @@ func (a *agentCommand) serve(d *daemon, store *systemd.Store) error {
 	server := listener.NewServer(setup.resp, nodes, log)
 	awaitLimits(nodes, log)
 	attachClients(server, store, ports, log)
-	failed := make(chan error, len(ports.clients)+len(ports.sentinel)+len(ports.http))
-	for _, l := range ports.clients {
-		go func() { failed <- server.Serve(l) }()
-	}
-	for _, l := range ports.sentinel {
-		go func() { failed <- server.ServeSentinel(l) }()
-	}
-	for _, l := range ports.http {
-		httpServer := web.NewServer(web.AgentHandler(health, server), log, agentHTTPConns)
-		defer httpServer.Close()
-		go func() { failed <- fmt.Errorf("serve HTTP: %w", httpServer.Serve(l)) }()
-	}
+	httpServer := web.NewServer(web.AgentHandler(health, server), log, agentHTTPConns)
+	defer httpServer.Close()
+	failed := ports.serve(server, httpServer)
 	log.Info("serving", "version", version, "clients", ports.clients.String(), "nodes", strings.Join(setup.upstream.Nodes, ","))
 	err = d.wait(server.ShutdownAsked(), nil, failed)
 	if err := drainClients(server, store, log); err != nil {

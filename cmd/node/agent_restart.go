@@ -24,7 +24,7 @@ func awaitLimits(nodes *agent.Agent, log *slog.Logger) {
 }
 
 // attachClients serves the connections that the previous agent has passed.
-func attachClients(server *resp.Server, store *systemd.Store, ports agentPorts, log *slog.Logger) {
+func attachClients(server *resp.Server, store *systemd.Store, ports ports, log *slog.Logger) {
 	attached := 0
 	closed := map[string]int{}
 	store.Receive(func(d resp.Detached) {

@@ -4,47 +4,32 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net"
 	"os"
 	"syscall"
 
-	"holdfast/cluster/socket"
+	"holdfast/cmd/node/internal/localhost"
 	"holdfast/cmd/node/internal/systemd"
 )
 
-// agentPorts are the listeners of an agent. Only clients is never empty.
-type agentPorts struct{ clients, sentinel, http listeners }
-
-func (p *agentPorts) Close() {
-	p.clients.Close()
-	p.sentinel.Close()
-	p.http.Close()
-}
-
 // listen opens the ports of an agent, or takes them from the store.
-func (a *agentCommand) listen(store *systemd.Store) (ports agentPorts, err error) {
-	wanted := []struct {
-		purpose, network, address string
-		list                      *listeners
-	}{
-		{"listen for clients", "tcp", a.Listen, &ports.clients},
-		{"listen for clients", "unix", a.UnixSocket, &ports.clients},
-		{"sentinel-listen", "tcp", a.SentinelListen, &ports.sentinel},
-		{"listen for HTTP", "tcp", a.HTTP, &ports.http},
+func (a *agentCommand) listen(store *systemd.Store, log *slog.Logger) (ports, error) {
+	store.KeepOnly(a.Listen, a.UnixSocket, a.SentinelListen, a.HTTP,
+		localhost.IPv6(a.Listen), localhost.IPv6(a.SentinelListen), localhost.IPv6(a.HTTP))
+	kept := func(network, address string) (net.Listener, error) { return listenKept(store, network, address) }
+	var p ports
+	err := listenAll([]endpoint{
+		{"listen for clients", "tcp", a.Listen, &p.clients, nil},
+		{"listen for clients", "unix", a.UnixSocket, &p.clients, nil},
+		{"sentinel-listen", "tcp", a.SentinelListen, &p.sentinel, nil},
+		{"listen for HTTP", "tcp", a.HTTP, &p.http, nil},
+	}, kept, log)
+	if err != nil {
+		p.Close()
+		return ports{}, err
 	}
-	store.KeepOnly(a.Listen, a.UnixSocket, a.SentinelListen, a.HTTP)
-	for _, w := range wanted {
-		if w.address == "" {
-			continue
-		}
-		l, err := listenKept(store, w.network, w.address)
-		if err != nil {
-			ports.Close()
-			return agentPorts{}, fmt.Errorf("%s: %w", w.purpose, err)
-		}
-		*w.list = append(*w.list, socket.WrapListener(l))
-	}
-	return ports, nil
+	return p, nil
 }
 
 // listenKept returns a listener that is in the store.

@@ -5,7 +5,6 @@ import (
 	"net"
 
 	"holdfast/cluster/status"
-	"holdfast/cmd/node/internal/certs"
 	"holdfast/cmd/node/internal/cli"
 )
 
@@ -34,16 +33,4 @@ func checkSentinelListen(address string) error {
 		return fmt.Errorf("sentinel-listen %s: want a port from 1 to 65535", address)
 	}
 	return err
-}
-
-// listenAsSentinel opens the Sentinel port, if there is an address. c is nil without TLS.
-func listenAsSentinel(address string, c certs.Source, plain bool) (listeners, error) {
-	if address == "" {
-		return nil, nil
-	}
-	l, err := c.Listen(address, certs.Configs.ForClients, plain)
-	if err != nil {
-		return nil, fmt.Errorf("sentinel-listen: %w", err)
-	}
-	return listeners{l}, nil
 }

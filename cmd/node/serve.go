@@ -3,10 +3,8 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
-	"net"
 	"runtime/debug"
 	"strings"
 	"syscall"
@@ -68,24 +66,11 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 	setup.cluster.Wakeups = proc.Wakeups()
 
 	// The ports come first, so that a node which cannot have them neither joins a cluster nor reports a start.
-	clients, err := s.listenForClients(setup.certificates)
-	if err != nil {
-		return fmt.Errorf("listen for clients: %w", err)
-	}
-	defer clients.Close()
-	sentinel, err := listenAsSentinel(s.SentinelListen, setup.certificates, s.sentinelListeners().Plain != "")
+	ports, err := s.listen(setup.certificates, log)
 	if err != nil {
 		return err
 	}
-	defer sentinel.Close()
-	var httpPort net.Listener
-	if s.HTTP != "" {
-		httpPort, err = setup.certificates.Listen(s.HTTP, certs.Configs.ForHTTP, true)
-		if err != nil {
-			return fmt.Errorf("listen for HTTP: %w", err)
-		}
-		defer httpPort.Close()
-	}
+	defer ports.Close()
 
 	tuneMemory(&setup.cluster, log)
 	node, err := s.openNode(setup.cluster, log)
@@ -106,20 +91,11 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 	defer ui.Close()
 	node.Listen(broadcastRouter{server, ui})
 
-	failed := make(chan error, len(clients)+len(sentinel)+1)
-	for _, l := range clients {
-		go func() { failed <- server.Serve(l) }()
-	}
-	for _, l := range sentinel {
-		go func() { failed <- server.ServeSentinel(l) }()
-	}
-	if httpPort != nil {
-		routes := web.Handler(node, server, setup.certificates, setup.schedule, s.Pprof)
-		routes = web.WithConsole(routes, ui, setup.certificates)
-		httpServer := web.NewServer(web.AlsoUnder(setup.console.Path(), routes), log, files.HTTP)
-		defer httpServer.Close()
-		go func() { failed <- fmt.Errorf("serve HTTP: %w", httpServer.Serve(httpPort)) }()
-	}
+	routes := web.Handler(node, server, setup.certificates, setup.schedule, s.Pprof)
+	routes = web.WithConsole(routes, ui, setup.certificates)
+	httpServer := web.NewServer(web.AlsoUnder(setup.console.Path(), routes), log, files.HTTP)
+	defer httpServer.Close()
+	failed := ports.serve(server, httpServer)
 	if setup.fileUsers != nil {
 		go s.compareUsers(node, server, setup.fileUsers, log)
 	}
@@ -129,7 +105,7 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 		names := strings.TrimSuffix(s.TLSCert+" or "+s.TLSCA, " or ")
 		go certs.WarnOfExpiry(ctx, log, names, func() time.Time { return setup.certificates().Expiry })
 	}
-	log.Info("serving", "version", version, "clients", clients.String(), "tls", setup.certificates != nil, "dir", s.Dir)
+	log.Info("serving", "version", version, "clients", ports.clients.String(), "tls", setup.certificates != nil, "dir", s.Dir)
 
 	err = d.wait(server.ShutdownAsked(), node.Done(), failed)
 	stopBackups()

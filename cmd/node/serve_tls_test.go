@@ -89,22 +89,24 @@ func TestSeparatePorts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ports, err := s.listenForClients(current)
-	if err != nil || len(ports) != 2 {
-		t.Fatalf("%d ports, %v", len(ports), err)
+	ports, err := s.listen(current, slog.New(slog.DiscardHandler))
+	if err != nil || len(ports.clients) < 2 {
+		t.Fatalf("listens at %v, %v", ports.clients, err)
 	}
 	roots, err := pemfile.Pool(ca.File)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, l := range ports {
+	port := func(l net.Listener) int { return l.Addr().(*net.TCPAddr).Port }
+	for _, l := range ports.clients { // also at ::1
 		echo(t, l)
 		nc, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer nc.Close()
-		if i == 1 {
+		isTLS := port(l) == port(ports.clients[1])
+		if isTLS {
 			nc = tls.Client(nc, &tls.Config{RootCAs: roots, ServerName: "node"})
 		}
 		wantEcho(t, nc, "x\n")
@@ -114,7 +116,7 @@ func TestSeparatePorts(t *testing.T) {
 		}
 		defer other.Close()
 		other.SetDeadline(time.Now().Add(300 * time.Millisecond)) // wall time: each kind waits for more from the other, so the deadline is meant to pass
-		if i == 0 {
+		if !isTLS {
 			if err := tls.Client(other, &tls.Config{RootCAs: roots, ServerName: "node"}).Handshake(); err == nil {
 				t.Error("the port without TLS takes it")
 			}

@@ -87,10 +87,11 @@ func TestEitherKind(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := current.Listen("127.0.0.1:0", Configs.ForClients, true)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+	l = current.Wrap(l, Configs.ForClients, true)
 	echo(t, l)
 	address := l.Addr().String()
 	dial := func() net.Conn {

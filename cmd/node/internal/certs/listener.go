@@ -7,24 +7,12 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
-
-	"holdfast/cluster/socket"
 )
 
 // Source returns the present configurations for TLS. It is nil without TLS.
 type Source func() Configs
 
-// Listen listens for TLS. With plain, or if there are no certificates, it takes connections without
-// TLS, too.
-func (c Source) Listen(address string, choose func(Configs) *tls.Config, plain bool) (net.Listener, error) {
-	l, err := socket.Listen(address)
-	if err != nil {
-		return nil, err
-	}
-	return c.Wrap(l, choose, plain), nil
-}
-
-// Wrap is Listen for a listener that exists.
+// Wrap makes a listener accept TLS. With plain, or if there are no certificates, it also accepts connections without TLS.
 func (c Source) Wrap(l net.Listener, choose func(Configs) *tls.Config, plain bool) net.Listener {
 	if c == nil {
 		return l

@@ -14,6 +14,7 @@ import (
 	"syscall"
 
 	"holdfast/cluster/socket"
+	"holdfast/cmd/node/internal/localhost"
 )
 
 // Ports returns why a process could not listen at addresses, which are keyed by their settings and may be "". A port may be held
@@ -37,8 +38,21 @@ func Ports(addresses map[string]string, isOld func(Process) bool, log *slog.Logg
 			}
 		}
 		taken[name] = address
+		warnOfIPv6(address, isOld, log)
 	}
 	return nil
+}
+
+// warnOfIPv6 warns as the start would if another process has a port of 127.0.0.1 at ::1.
+func warnOfIPv6(address *net.TCPAddr, isOld func(Process) bool, log *slog.Logger) {
+	text := localhost.IPv6(address.String())
+	if text == "" {
+		return
+	}
+	ipv6, _ := net.ResolveTCPAddr("tcp", text)
+	if err := tryPort(ipv6, isOld, slog.New(slog.DiscardHandler)); errors.Is(err, syscall.EADDRINUSE) {
+		localhost.WarnInUse(log, text)
+	}
 }
 
 func overlap(a, b *net.TCPAddr) bool {
@@ -54,7 +68,7 @@ func tryPort(address *net.TCPAddr, isOld func(Process) bool, log *slog.Logger) e
 	if !errors.Is(err, syscall.EADDRINUSE) {
 		return err
 	}
-	sockets, users := listenersAt(address.Port)
+	sockets, users := listenersAt(address)
 	holders := holdersOf(sockets)
 	switch {
 	case slices.ContainsFunc(holders, isOld):
@@ -64,21 +78,25 @@ func tryPort(address *net.TCPAddr, isOld func(Process) bool, log *slog.Logger) e
 	case len(users) > 0 && os.Geteuid() != 0 && !slices.Contains(users, strconv.Itoa(os.Geteuid())):
 		return fmt.Errorf("%w, by a process of the user %s", err, users[0])
 	}
-	log.Warn("a port is in use, and this system does not tell whether by the process that is to restart", "address", address)
+	log.Warn("a port is in use by an unknown process; the start will fail unless that is the node or agent that you restart", "address", address)
 	return nil
 }
 
-// listenersAt returns the sockets that listen at a port, and the ids of their users. Only Linux tells them: see proc_net(5).
-func listenersAt(port int) (sockets, users []string) {
+// listenersAt returns the sockets that may be in the way of an address, and the ids of their users. Only Linux tells them: see proc_net(5).
+func listenersAt(address *net.TCPAddr) (sockets, users []string) {
 	const (
 		local, state, uid, inode = 1, 3, 7, 9 // columns
 		listening                = "0A"
 	)
-	for _, file := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
+	files := []string{"/proc/net/tcp", "/proc/net/tcp6"}
+	if address.IP.Equal(net.IPv6loopback) {
+		files = files[1:]
+	}
+	for _, file := range files {
 		table, _ := os.ReadFile(file)
 		for line := range strings.Lines(string(table)) {
 			row := strings.Fields(line)
-			if len(row) > inode && row[state] == listening && strings.HasSuffix(row[local], fmt.Sprintf(":%04X", port)) {
+			if len(row) > inode && row[state] == listening && strings.HasSuffix(row[local], fmt.Sprintf(":%04X", address.Port)) {
 				sockets = append(sockets, "socket:["+row[inode]+"]")
 				users = append(users, row[uid])
 			}

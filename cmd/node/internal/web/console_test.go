@@ -3,6 +3,7 @@ package web
 import (
 	"crypto/tls"
 	"log/slog"
+	"net"
 	"net/http"
 	"path/filepath"
 	"testing"
@@ -35,12 +36,12 @@ func TestConsoleNeedsMandatoryClientCertificate(t *testing.T) {
 	for _, files.Clients = range []tls.ClientAuthType{tls.VerifyClientCertIfGiven, tls.RequireAndVerifyClientCert} {
 		source, err := files.Open(log)
 		must(err)
-		l, err := source.Listen("127.0.0.1:0", certs.Configs.ForHTTP, true)
+		l, err := net.Listen("tcp", "127.0.0.1:0")
 		must(err)
 		ok := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
 		server := NewServer(WithConsole(ok, ok, source), log, 8)
 		server.ReadHeaderTimeout, server.ReadTimeout = 0, 0
-		go server.Serve(l)
+		go server.Serve(source.Wrap(l, certs.Configs.ForHTTP, true))
 		defer server.Close()
 		for name, pair := range pairs {
 			client := http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true,
