@@ -21,7 +21,7 @@ type settings struct {
 
 	ID         string   `group:"Node" help:"Give the node this id, which is permanent. Default: the id in the data directory, or a generated one." placeholder:"NAME"`
 	Dir        string   `group:"Node" help:"Keep the log and the snapshots in this directory. Default: ${default}." default:"holdfast-data" placeholder:"DIR"`
-	Listen     string   `group:"Node" help:"Listen for Redis clients at this address. Default: ${default}." default:"127.0.0.1:6379" placeholder:"HOST:PORT"`
+	Listen     string   `group:"Node" help:"Listen for Redis clients at this address; 127.0.0.1 includes ::1. Default: ${default}." default:"127.0.0.1:6379" placeholder:"HOST:PORT"`
 	Announce   string   `group:"Node" help:"Announce this address to clients and agents. Set it if they cannot reach --listen, as behind NAT or in a container. Default: --listen, with the host of --advertise if --listen has none." placeholder:"HOST:PORT"`
 	HTTP       string   `group:"Node" name:"http" help:"Serve the console, /healthz, /readyz, /status and /metrics at this address. Default: none." placeholder:"HOST:PORT"`
 	ConsoleURL string   `group:"Node" name:"console-url" help:"Expect browsers to reach the console at this URL, which may have a path. Set it if it differs from --http, as in a container, under a DNS name or behind a proxy." placeholder:"URL"`

@@ -37,7 +37,7 @@ type oneNode struct {
 // Help describes the settings.
 func (Command) Help() string {
 	return `Node I serves clients on port BASE+I, HTTP on BASE+1000+I, and the other nodes on BASE+10000+I. The
-agent has port BASE. All listen on 127.0.0.1 only. These variables change the defaults:
+agent has port BASE. All listen on loopback only. These variables change the defaults:
 
     HOLDFAST_BASE         the base of the ports (7000)
     HOLDFAST_DIR          the directory of data and logs (./data)
