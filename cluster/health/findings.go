@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"holdfast/internal/timetext"
 )
 
 // Cause names a kind of finding. Alerts and scripts match on it, so it never changes. docs/operate/monitor.md lists them all.
@@ -155,7 +157,7 @@ func (e *examination) checkWrites() {
 			"%s has no contact with the leader, which according to %s is %s.", e.Self, follower.ID, follower.Leader)
 	case !led && len(e.voters(hasReported)) < e.quorum():
 		e.critical(MemberCutOff, e.Self, checkNetwork+" Ask another node about the rest of the cluster.",
-			"%s knows no leader, and too few of the others have reported whether they have one.", e.Self)
+			"%s knows no leader, and too few other nodes have answered to tell whether the cluster has one.", e.Self)
 	case !led:
 		e.critical(NoLeader, "", "Commands wait meanwhile. If it lasts, check the nodes' logs, disks and network.",
 			"The nodes are electing a leader.")
@@ -196,7 +198,7 @@ func (e *examination) checkState(m Member) {
 	case Down, Silent, Unreachable:
 		e.checkAbsent(m)
 	case Quarantined:
-		e.critical(Diverged, m.ID, "It repairs itself. Keep its log and the snapshots for a bug report.",
+		e.critical(Diverged, m.ID, "The node repairs itself from the leader. Keep its log and the snapshots for a bug report.",
 			"%s is quarantined: its state differs from the majority's.", m.ID)
 	case Stopping:
 		e.warn(MemberStopping, m.ID, "Stop no other node until it is back.", "%s is stopping.", m.ID)
@@ -224,10 +226,10 @@ func (e *examination) checkDisk(m Member) {
 }
 
 func (e *examination) checkCertificates(m Member) {
-	const remedy = "Replace it, or drop a CA that signs nothing any more; the node reloads the files."
+	const remedy = "Renew the certificate, or remove it if it is a CA that is no longer used; the node reloads the files."
 	for _, why := range m.RefusedFiles {
 		e.warn(ReloadRefused, m.ID, "Fix the files before the node restarts, because it would not start with them.",
-			"%s does not use its changed files: %s.", m.ID, why)
+			"%s could not reload its changed files, and still uses the old ones: %s.", m.ID, why)
 	}
 	for _, c := range m.Certificates {
 		switch left := c.Expires.Sub(e.Now); {
@@ -250,7 +252,7 @@ func (e *examination) checkClock(m Member) {
 func (e *examination) checkMemory() {
 	switch m := e.Memory; {
 	case m.Refuses && m.Evicts:
-		e.critical(MemoryFull, "", "Add memory, delete keys, or let the eviction policy take more keys.",
+		e.critical(MemoryFull, "", "Add memory, delete keys, or choose a maxmemory-policy that may evict more keys.",
 			"Memory is full and no key may be evicted, so writes fail with OOM.")
 	case m.Refuses:
 		e.critical(MemoryFull, "", "Add memory, delete keys or enable eviction.", "Memory is full, so writes fail with OOM.")
@@ -268,14 +270,14 @@ func (e *examination) checkKeyspace() {
 	}
 	if e.LogAhead > 0 {
 		e.critical(LogClockAhead, "", "Check NTP on all hosts.",
-			"The log's clock is %v ahead of the nodes' clocks, so no key expires.", e.LogAhead.Round(time.Second))
+			"The log's clock is %s ahead of the nodes' clocks, so no key expires.", timetext.Duration(e.LogAhead))
 	}
 }
 
 func (e *examination) checkSessions() {
-	const detect = "A revoke by user can miss them. holdfast sessions detect --apply sets a policy that fits."
+	const detect = "Revoking a user's sessions can miss these. holdfast sessions detect --apply sets a policy that fits."
 	if e.Sessions.LastEvicted.After(e.Now.Add(-evictionTime)) {
-		e.warn(SessionsEvicted, "", "Add memory, or protect the sessions with the policy evict.",
+		e.warn(SessionsEvicted, "", "Add memory, or protect the sessions with POLICY SET PREFIX EVICT never.",
 			"Sessions were evicted in the last 10 minutes, which logs their users out.")
 	}
 	for _, m := range e.Sessions.Misfits {
@@ -291,7 +293,7 @@ func (e *examination) checkSessions() {
 	}
 	if e.Sessions.Unreadable > 0 {
 		e.warn(SessionsUnreadable, "", "SESSION STATS shows under which prefix they are, and SESSION EXPLAIN why.",
-			"A revoke by user can miss the unreadable sessions, of which the cluster has %d.", e.Sessions.Unreadable)
+			"Revoking a user's sessions can miss those whose user Holdfast cannot read. Unreadable sessions: %d.", e.Sessions.Unreadable)
 	}
 }
 

@@ -3,6 +3,8 @@ package health
 import (
 	"cmp"
 	"time"
+
+	"holdfast/internal/timetext"
 )
 
 const (
@@ -39,10 +41,10 @@ func (e *examination) checkSchedule(m Member) {
 		e.warn(BackupFailed, "", b.Error, "The last scheduled backup failed.")
 	}
 	if m.Uptime > backupTime && b.Last.Before(e.Now.Add(-3*b.Every/2-backupTime)) {
-		e.warn(BackupOverdue, "", "Check the leader's log and its backup settings.", "There is no verified backup of the last %v.", 3*b.Every/2)
+		e.warnOfOverdue(b)
 	}
 	if e.Now.Sub(b.Lost.At) < incidentTime {
-		e.warn(BackupMissing, "", "The leader replaces it. Check that all nodes share the destination, and that nothing else removes files there.",
+		e.warn(BackupMissing, "", "The leader makes a new one. Check that all nodes share the destination, and that nothing else removes files there.",
 			"The verified backup %s has vanished in the last hour.", b.Lost.What)
 	}
 	if b.Retention != "" {
@@ -50,13 +52,24 @@ func (e *examination) checkSchedule(m Member) {
 	}
 }
 
+// warnOfOverdue allows for a restored cluster, which has no record of its predecessor's backups.
+func (e *examination) warnOfOverdue(b *Backups) {
+	if b.Last.IsZero() {
+		e.warn(BackupOverdue, "", "After a restore or recovery, it first makes sure that the old cluster has stopped writing backups. "+
+			"If this lasts, check the leader's log and its backup settings.", "This cluster has not completed a backup of its own yet.")
+		return
+	}
+	e.warn(BackupOverdue, "", "Check the leader's log and its backup settings.",
+		"The last verified backup is %s old, although one is due every %s.", timetext.Duration(e.Now.Sub(b.Last)), timetext.Duration(b.Every))
+}
+
 func (e *examination) checkArchive(a *Archive) {
 	if a.Error != "" || a.Lag > 2*a.Every+segmentTime {
-		e.warn(ArchiveBehind, "", cmp.Or(a.Error, "The store is slow, or the archive waits for its first backup: see the leader's log."),
-			"The log archive is %v behind.", a.Lag.Round(time.Second))
+		e.warn(ArchiveBehind, "", cmp.Or(a.Error, "The backup destination is slow, or the archive waits for its first backup: see the leader's log."),
+			"The log archive is %s behind.", timetext.Duration(a.Lag))
 	}
 	if e.Now.Sub(a.Gap.At) < incidentTime {
-		e.warn(ArchiveGap, "", "It starts again from a new backup. holdfast backups list shows what can be restored.",
+		e.warn(ArchiveGap, "", "The archive starts again from a new backup. holdfast backups list shows what can be restored.",
 			"The log archive has had a gap in the last hour: %s.", a.Gap.What)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"holdfast/internal/timetext"
 )
 
 const checkNetwork = "Check the network between the two, in both directions."
@@ -68,9 +70,9 @@ func (f *Facts) limps() []Limp {
 func (e *examination) checkLimps() {
 	const network = "for delay, loss, bandwidth, firewall rules and the MTU"
 	for _, limp := range e.limps() {
-		figures := fmt.Sprintf("takes %v, and a commit without it %v", limp.Takes.Round(time.Millisecond), limp.Could.Round(100*time.Microsecond))
+		figures := fmt.Sprintf("takes %v, whereas a commit that avoids it takes %v", limp.Takes.Round(time.Millisecond), limp.Could.Round(100*time.Microsecond))
 		if limp.Stalled {
-			figures = fmt.Sprintf("has not been completed in %v", limp.Takes.Round(time.Second))
+			figures = "has been stalled for " + timetext.Duration(limp.Takes)
 		}
 		switch m, _ := e.Member(limp.Node); {
 		case m.Unfit, e.State(m) == Down && !m.OutOfReach: // another finding says more

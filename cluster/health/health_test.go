@@ -100,9 +100,12 @@ func TestJudge(t *testing.T) {
 		{func(f *Facts, a, b, c *Member) { f.Disputed = true }, "critical:disputed:", 1, "states differ"},
 
 		{func(f *Facts, a, b, c *Member) { a.Backups = &Backups{Last: f.Now, Error: "refused"} }, "warning:backup_failed:", 1, "backup failed"},
-		{func(f *Facts, a, b, c *Member) { a.Backups = &Backups{Every: time.Hour} }, "warning:backup_overdue:", 1, "1h30m"},
+		{func(f *Facts, a, b, c *Member) { a.Backups = &Backups{Every: time.Hour} }, "warning:backup_overdue:", 1, "a backup of its own yet"},
+		{func(f *Facts, a, b, c *Member) {
+			a.Backups = &Backups{Every: time.Hour, Last: f.Now.Add(-100 * time.Minute)}
+		}, "warning:backup_overdue:", 1, "is 1 h 40 min old, although one is due every 1 h."},
 		{func(f *Facts, a, b, c *Member) { a.Backups, a.Uptime = &Backups{Every: time.Hour}, time.Second }, "", 1, "Healthy"},
-		{func(f *Facts, a, b, c *Member) { c.Backups = &Backups{Every: time.Hour} }, "warning:backup_overdue:", 1, "1h30m"},
+		{func(f *Facts, a, b, c *Member) { c.Backups = &Backups{Every: time.Hour} }, "warning:backup_overdue:", 1, "a backup of its own yet"},
 		{func(f *Facts, a, b, c *Member) { b.Backups = &Backups{Last: f.Now, Unseen: "gone"} }, "warning:backup_missing:b", 1, "b cannot find"},
 		{func(f *Facts, a, b, c *Member) { a.Backups = &Backups{Last: f.Now, Lost: Incident{f.Now, "x.rdb"}} }, "warning:backup_missing:", 1, "x.rdb"},
 		{func(f *Facts, a, b, c *Member) {
@@ -114,7 +117,7 @@ func TestJudge(t *testing.T) {
 		}, "", 1, "Healthy"},
 		{func(f *Facts, a, b, c *Member) {
 			a.Backups = &Backups{Last: f.Now, Archive: &Archive{Lag: time.Minute}}
-		}, "warning:archive_behind:", 1, "1m0s"},
+		}, "warning:archive_behind:", 1, "1 min behind"},
 		{func(f *Facts, a, b, c *Member) {
 			a.Backups = &Backups{Last: f.Now, Archive: &Archive{Gap: Incident{f.Now, "at noon"}}}
 		}, "warning:archive_gap:", 1, "at noon"},

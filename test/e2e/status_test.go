@@ -88,7 +88,7 @@ func TestStatusNamesFilesAndSettings(t *testing.T) {
 	awaitAnswer(t, asked, "status", 0, "expires within 14 days: --tls-cert", "differ in --backup-to", "differ in --requirepass: ", odd.Name+" has value ")
 
 	must(t, os.WriteFile(key, []byte("half written"), 0o600))
-	awaitAnswer(t, asked, "status", 0, odd.Name+" does not use its changed files")
+	awaitAnswer(t, asked, "status", 0, odd.Name+" could not reload its changed files")
 }
 
 // Every node gives the hint, wherever the touches come in, and each of its commands ends it.

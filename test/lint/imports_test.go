@@ -55,6 +55,7 @@ func placeOf(pkg string) int {
 
 // allowed are the exceptions.
 var allowed = []struct{ from, to, why string }{
+	{"holdfast/cluster/health", "holdfast/internal/timetext", "pure functions that word the findings"},
 	{"holdfast/resp", "holdfast/cluster/status", "plain data that cluster fills in and INFO prints"},
 	{"holdfast/resp", "holdfast/cluster/socket", "system calls that know nothing of clusters"},
 	{"holdfast/resp", "holdfast/cluster/tick", "a timer that knows nothing of clusters"},

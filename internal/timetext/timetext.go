@@ -1,0 +1,28 @@
+// Package timetext writes durations for people.
+package timetext
+
+import (
+	"fmt"
+	"time"
+)
+
+// Duration writes a duration in at most two adjacent units, such as "45 s" or "1 h 30 min". It drops smaller ones.
+func Duration(d time.Duration) string {
+	switch {
+	case d >= time.Hour:
+		return twoUnits(int64(d/time.Minute), "h", "min")
+	case d >= time.Minute:
+		return twoUnits(int64(d/time.Second), "min", "s")
+	case d >= time.Second:
+		return fmt.Sprintf("%d s", d/time.Second)
+	}
+	return fmt.Sprintf("%d ms", d.Milliseconds())
+}
+
+// twoUnits writes a count of a small unit, of which 60 make a large one.
+func twoUnits(count int64, large, small string) string {
+	if count%60 == 0 {
+		return fmt.Sprintf("%d %s", count/60, large)
+	}
+	return fmt.Sprintf("%d %s %d %s", count/60, large, count%60, small)
+}
