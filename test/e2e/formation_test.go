@@ -47,7 +47,7 @@ func TestFormationInAnyOrder(t *testing.T) {
 				t.Fatal(err)
 			}
 			if round == 0 && i == 1 { // two of three nodes must not begin without the third
-				suite.WaitLog(t, c.Nodes[k], "see 2 of 3")
+				suite.WaitLog(t, c.Nodes[k], "found 2 of 3")
 				time.Sleep(time.Second)
 				wait.For(t, func() error { // the reason is that of the last probe, which may have timed out
 					err := c.Nodes[k].Ready()

@@ -326,7 +326,7 @@ func wantKept(t *testing.T, c *harness.Cluster, load *loadgen.Load, sets ...keys
 // join without a vote, and then get it back, in this order.
 func wantReadmitted(t *testing.T, c *harness.Cluster, emptied *harness.Node) {
 	t.Helper()
-	story := []string{"voter rejoined without its data", "node admitted as a non-voter", "membership: promote"}
+	story := []string{"voter rejoined without its data", "node admitted as a non-voter", "member promoted to voter"}
 	var at time.Time
 	for _, message := range story {
 		next := logged(c, message, emptied.Name, at)

@@ -183,7 +183,7 @@ func (f *Formation) try(found *discovery) (clusterID string, founder bool, err e
 	if why := f.unfollowed.Load(); why != nil && len(found.newNodes)+1 >= f.BootstrapExpect {
 		return "", false, found.waiting("%s", *why)
 	}
-	return "", false, found.waiting("waiting for new nodes to form a cluster: see %d of %d (%s)%s",
+	return "", false, found.waiting("waiting for new nodes to form a cluster: found %d of %d (%s)%s",
 		len(found.newNodes)+1, f.BootstrapExpect, strings.Join(found.names(), ", "), found.expectations(f.BootstrapExpect))
 }
 

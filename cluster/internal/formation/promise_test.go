@@ -51,7 +51,7 @@ func TestNoRestoreWithNodeThatTellsNoSettings(t *testing.T) {
 		hello []byte
 		seed  func(context.Context) (*fsm.Machine, error)
 		want  string
-	}{{earlier, emptySeed, "n1 runs an earlier release"}, {earlier, nil, "see 2 of 2"}, {present, emptySeed, "see 2 of 2"}} {
+	}{{earlier, emptySeed, "n1 runs an earlier release"}, {earlier, nil, "found 2 of 2"}, {present, emptySeed, "found 2 of 2"}} {
 		peer, err := bus.DecodeHello(c.hello)
 		if err != nil {
 			t.Fatal(err)

@@ -46,7 +46,7 @@ func (m *monitor) leaveIfLimping(r consensus.Raft, table pace.Table, reports map
 	if limp.Disk {
 		why = diskSlow
 	}
-	m.LimitedLog.Warn("this leader limps", "reason", why, "commit", limp.Takes, "possible", limp.Could)
+	m.LimitedLog.Warn("this leader is degraded", "reason", why, "commit", limp.Takes, "possible", limp.Could)
 	const transferTrips = 4 // for which raft allows an election timeout
 	isTooSlow := m.rounds.triedTransfer || transferTrips*max(limp.Takes, m.uncommittedFor(r)) > m.ElectionTimeout
 	if isTooSlow && m.rounds.allTry { // an earlier release knows no resignation

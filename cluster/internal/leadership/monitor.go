@@ -144,7 +144,7 @@ func (m *monitor) round(r consensus.Raft) {
 		err = m.leaveIfLimping(r, table, reports)
 	}
 	if err != nil {
-		m.LimitedLog.Warn("remaining leader although another node would do better", "error", err)
+		m.LimitedLog.Warn("could not hand leadership to a healthier node", "error", err)
 	}
 }
 

@@ -115,7 +115,7 @@ func (l *Limiter) setMemoryLimit(members []bus.Hello) error {
 	case reply.IsError():
 		return base.ReplyError(reply)
 	case limit != present:
-		l.Log.Info("maxmemory set", "bytes", limit, "before", present, "because-of", because)
+		l.Log.Info("maxmemory set to fit the node with the least memory", "bytes", limit, "before", present, "member", because)
 	}
 	return nil
 }

@@ -127,9 +127,19 @@ func (m *Manager) awaitChange(change raft.IndexFuture, kind, id, why string) err
 // awaitOwnChange is awaitChange for a change that nobody has asked for, so that only the log can tell its outcome.
 func (m *Manager) awaitOwnChange(change raft.IndexFuture, kind, id, why string) (done bool) {
 	if err := m.awaitChange(change, kind, id, why); err != nil {
-		m.Log.Warn("membership: "+kind, "member", id, "error", err)
+		m.Log.Warn("membership change failed", "change", kind, "member", id, "error", err)
 		return false
 	}
-	m.Log.Info("membership: "+kind, "member", id)
+	m.Log.Info(changeMessages[kind], "member", id)
 	return true
+}
+
+// updateRecord is the change that gives Raft's configuration a voter's current address and data directory.
+const updateRecord = "update"
+
+// changeMessages are the log's words for the changes that the leader makes by itself.
+var changeMessages = map[string]string{
+	updateRecord:   "member's address and data directory recorded",
+	status.Promote: "member promoted to voter",
+	status.Demote:  "member demoted to non-voter",
 }

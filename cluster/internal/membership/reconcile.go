@@ -106,7 +106,7 @@ func (m *Manager) reconcileMember(r consensus.Raft, server raft.Server, absent m
 	}
 	h.Bus = m.Peers.Address(id)
 	address := m.recordOf(h)
-	what, why := "move", ""
+	what, why := updateRecord, ""
 	if server.Suffrage != raft.Voter {
 		what, why = status.Promote, "caught up"
 		if l == nil || !m.hasCaughtUp(r, l) || !m.makeRoom(r, absent, id) {
