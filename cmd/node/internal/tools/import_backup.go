@@ -32,7 +32,7 @@ func (i *importBackup) Run() error {
 		return err
 	}
 	if state.IsCopy() && !i.AllowStale {
-		return errors.New("at that time a migration had made the old Redis the truth, and the cluster a stale copy. " +
+		return errors.New("at that time the old Redis of a migration was authoritative, and the cluster only held a stale copy. " +
 			"To import it all the same, pass --allow-stale")
 	}
 	fmt.Fprintf(os.Stderr, "Importing the keys as of %v.\n", state.Position)

@@ -116,7 +116,7 @@ func (r *liveImport) run(ctx context.Context, o keycopy.Options, named keycopy.D
 	}
 	err = r.verify(ctx)
 	if err != nil && r.wentBack {
-		return fmt.Errorf("%w. The target is the truth again all the same, and what the application has written to it since "+
+		return fmt.Errorf("%w. The target is nevertheless authoritative again, and what the application has written to it since "+
 			"also counts as a difference", err)
 	}
 	return err
@@ -142,7 +142,7 @@ func (r *liveImport) write(ctx context.Context, o keycopy.Options, named keycopy
 	case old == nil || !r.mirrorsAll(old.URL.DB, named):
 		return r.copy(ctx)
 	case r.DryRun:
-		r.say("note: this is the way back of a migration, so without --dry-run it runs as holdfast migrate back --force")
+		r.say("note: this rolls back a migration, so without --dry-run it runs as holdfast migrate back --force")
 		return r.copy(ctx)
 	}
 	return r.goBack(ctx, *old, o.Source)
@@ -155,7 +155,7 @@ func (r *liveImport) mirrorsAll(migrated int, named keycopy.DB) bool {
 }
 
 func (r *liveImport) goBack(ctx context.Context, old migrate.Source, cluster keycopy.Server) error {
-	r.say("note: this is the way back of a migration, so it runs as holdfast migrate back --force")
+	r.say("note: this rolls back a migration, so it runs as holdfast migrate back --force")
 	options := migrate.Options{Rate: r.Rate, Hold: time.Minute, Force: true}
 	migrator := migrate.Migrator{Source: old, Cluster: cluster, Out: r.out, Options: options}
 	err := migrator.Back(ctx)

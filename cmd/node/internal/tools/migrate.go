@@ -16,7 +16,7 @@ import (
 // migrateCommand drives a migration from Redis without downtime: see package migrate.
 type migrateCommand struct {
 	Check  migrateCheck  `cmd:"" help:"Report what would block a migration, and the fix. Run it before anything is deployed; it changes nothing."`
-	Start  migrateStart  `cmd:"" help:"Run the check, and copy the source into the empty cluster while the agents mark what they write."`
+	Start  migrateStart  `cmd:"" help:"Run the check, and copy the source into the empty cluster while the agents record which keys change."`
 	Status migrateStatus `cmd:"" help:"Print the phase, the authoritative side, and the agents. With --from, also look for lost data and forgotten writers."`
 	Switch migrateSwitch `cmd:"" help:"Hold commands for a moment, copy the rest, and switch all agents to the cluster."`
 	Back   migrateBack   `cmd:"" help:"Roll back: copy the cluster to the source, hold commands for a moment, and switch all agents back."`
