@@ -117,9 +117,9 @@ func TestSourceFallsBackToEarlierSwitch(t *testing.T) {
 	s.migrate("start").succeeds()
 	s.restart(s.redis)
 	for _, name := range []string{"status", "check", "start", "switch", "abort"} {
-		s.migrate(name).fails("as an earlier switch has left it", "--discard")
+		s.migrate(name).fails("returned to its state at an earlier switch", "--discard")
 	}
-	c.says("GET ended", "-as an earlier switch has left it")
+	c.says("GET ended", "-returned to its state at an earlier switch")
 	s.migrate("start", "--discard").succeeds("Copied 2 keys")
 	c.says("GET ended", "x")
 }
@@ -145,7 +145,7 @@ func TestAgentRemembersSwitch(t *testing.T) {
 	s.switchOver()
 	c.says("DEL ended", "1")
 	s.dial(s.redis).says("DEL holdfast:move", "1", "PING", "PONG")
-	s.migrate("status").fails("has lost the mark of the switch")
+	s.migrate("status").fails("which recorded the switch")
 
 	file := s.backUp()
 	node.Kill()

@@ -25,7 +25,7 @@ func (s *stage) switchOver() {
 
 func (s *stage) goBack(flags ...string) string {
 	s.Helper()
-	return s.migrate(append([]string{"back", "--hold", "1m"}, flags...)...).succeeds("Went back")
+	return s.migrate(append([]string{"back", "--hold", "1m"}, flags...)...).succeeds("Rolled back")
 }
 
 func hashOf(script string) string { return fmt.Sprintf("%x", sha1.Sum([]byte(script))) }
@@ -49,7 +49,7 @@ func TestBackClients(t *testing.T) {
 	watcher.says("WATCH n", "OK")
 	tracker.says("CLIENT TRACKING ON", "OK")
 
-	s.migrate("back", "--hold", "1m").succeeds("Went back", `POLICY SET "sess:"`)
+	s.migrate("back", "--hold", "1m").succeeds("Rolled back", `POLICY SET "sess:"`)
 	other.says("INCR n", "2", "PUBLISH news 1", "1", "RPUSH q x", "1", "XADD s 2-1 f w", "2-1", "EVALSHA "+hashOf(loaded)+" 0", "1", "EVALSHA "+hashOf(sent)+" 0", "2")
 	subscriber.gets("[message news 1]")
 	popper.gets("[q x]")
@@ -58,8 +58,8 @@ func TestBackClients(t *testing.T) {
 	tracker.gets("-") // it is disconnected
 	old.says("MGET out new n", "[<nil> x 2]", "SELECT 2", "OK", "DBSIZE", "0", "SELECT 3", "OK", "GET third", "x")
 	node.says("SET k x", "-this cluster a copy", "SESSION REVOKE USER ann", "-this cluster a copy", "POLICY PRESET express", "-this cluster a copy")
-	s.migrate("status").succeeds("returned", "Truth:  the source")
-	s.migrate("back").succeeds("already gone back")
+	s.migrate("status").succeeds("returned", "the source is authoritative")
+	s.migrate("back").succeeds("already been rolled back")
 	s.migrate("switch").fails("holdfast migrate start")
 
 	c.says("DEL new", "1")
@@ -187,7 +187,7 @@ func TestBackLastChanges(t *testing.T) {
 	}
 	c.says("LPOP long", "1")
 	close(copying.release)
-	back.succeeds("Went back", `libraries that the cluster lacks or has changed: "gone"`)
+	back.succeeds("Rolled back", `libraries that the cluster lacks or has changed: "gone"`)
 	old.says("XREADGROUP GROUP g c STREAMS s >", "<nil>", "LLEN long", "4999", "EVALSHA "+hashOf(script)+" 0", "1", "EXPIRE sess:1 1000 GT", "0")
 	s.holdfast("import", "redis", s.clusterURL(), "--to", "redis://"+suite.StartRedis(t).Addr, "--allow-stale").succeeds("3 taken")
 }
@@ -201,7 +201,7 @@ func TestBackWithoutSource(t *testing.T) {
 	dying, _ := s.stall(inCopyBack, "back")
 	dying.Process.Kill()
 	s.redis.Kill()
-	s.migrate("switch").fails("The way back is given up")
+	s.migrate("switch").fails("The rollback is canceled")
 	s.migrate("status").succeeds("Phase:  switched", "not examined")
 }
 

@@ -73,7 +73,7 @@ func TestHopelessSources(t *testing.T) {
 		{"redis://:pw@" + open, "is a Sentinel", "redis+sentinel://"},
 		{"redis://" + locked, "is a Sentinel", "redis+sentinel://"},
 		{"redis+sentinel://" + locked + "/app", "a password of its own", "?sentinel_password="},
-		{"redis+sentinel://" + s.redis.Addr + "/app", "is no Sentinel", "write redis://"},
+		{"redis+sentinel://" + s.redis.Addr + "/app", "is not a Sentinel", "write redis://"},
 		{"redis://:pw@" + s.redis.Addr, "has no password", "remove that from the URL"},
 		{"redis://" + s.redis.Addr + "/20", "lacks the database", "name the one"},
 		{"redis://" + redis("--requirepass", "pw"), "wants a password", "redis://:PASSWORD@"},

@@ -13,7 +13,7 @@ func TestMirrorBackIsVerified(t *testing.T) {
 	s.switchOver()
 	c.says("SET c 3", "OK")
 	mirror := []string{"import", "redis", s.clusterURL(), "--to", s.from[0], "--mirror"}
-	s.holdfast(append(mirror, "--verify")...).succeeds("Went back", "3 compared", "3 equal")
+	s.holdfast(append(mirror, "--verify")...).succeeds("Rolled back", "3 compared", "3 equal")
 
 	// A dry run predicts the refusal.
 	s.holdfast(append(mirror, "--dry-run")...).fails("stale copy")

@@ -151,7 +151,7 @@ func TestMigrateWrongSource(t *testing.T) {
 	c.says("SET k 1", "OK")
 	s.from = []string{"redis://" + suite.StartRedis(t).Addr}
 	s.migrate("start").succeeds("Copied 0 keys")
-	s.migrate("switch", "--hold", "1m").fails("relay to another address", "holdfast-agent@")
+	s.migrate("switch", "--hold", "1m").fails("relay to an address other than", "holdfast-agent@")
 	s.migrate("abort").succeeds()
 	s.from = right
 	s.migrate("start").succeeds()

@@ -299,12 +299,12 @@ func (o *operator) finish() {
 	case "none", "aborted":
 		suite.MustDo(o.T, o.cluster.Nodes[0], "FLUSHALL")
 	case "switched", "returning", "holding-back":
-		o.migrate("back", "--discard", "--hold", "1m").succeeds("Went back")
+		o.migrate("back", "--discard", "--hold", "1m").succeeds("Rolled back")
 	}
 	o.migrate("start", "--discard").succeeds("Copied")
 	o.migrate("switch", "--hold", "1m").succeeds("Switched")
 	o.load.progress(o.T)
-	o.migrate("back", "--hold", "1m").succeeds("Went back")
+	o.migrate("back", "--hold", "1m").succeeds("Rolled back")
 	o.load.pause(func() {
 		o.check()
 		acknowledged, uncertain := o.load.totals()

@@ -31,7 +31,7 @@ func TestBackRemembersWriters(t *testing.T) {
 	job.says("SET report x", "OK", "PING", "PONG")
 	release()
 	back.fails("changed at the source", `"report"`)
-	s.migrate("status").fails("an earlier way back", `"report"`)
-	s.migrate("back", "--hold", "1m").fails("an earlier way back", "--discard")
+	s.migrate("status").fails("an earlier rollback", `"report"`)
+	s.migrate("back", "--hold", "1m").fails("an earlier rollback", "--discard")
 	s.goBack("--discard")
 }

@@ -21,7 +21,7 @@ func (m *Migrator) Abort(ctx context.Context) error {
 			}
 		}
 		if !m.Source.isGiven() {
-			m.say("No migration is under way. Run this again with --from, or agents go on marking their writes at the source.")
+			m.say("No migration is under way. Run this again with --from, or the agents keep recording changed keys at the source.")
 			return nil
 		}
 		if _, err := m.guarded(ctx, []string{"DEL", gateKey, marksKey, takenKey, notesKey}); err != nil {
@@ -70,7 +70,7 @@ func (m *Migrator) probeGate(ctx context.Context) error {
 // checkUnused refuses to forget a switch on which somebody may still depend. That holds for an empty cluster too: it may have been
 // flushed by mistake, and the source has sessions that have ended.
 func (m *Migrator) checkUnused(ctx context.Context) error {
-	const switched = "the cluster has switched, so the source is out of date: go back with holdfast migrate back"
+	const switched = "the cluster has switched, so the source is out of date: roll back with holdfast migrate back"
 	if m.record.Truth() != status.Cluster {
 		return nil
 	}

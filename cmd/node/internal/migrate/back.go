@@ -30,13 +30,13 @@ func (m *Migrator) Back(ctx context.Context) error {
 	err := m.run(ctx, func() error {
 		switch {
 		case m.record.Phase == status.Returned && !m.gate.isBehind(m.record):
-			m.say("The migration has already gone back: the source is the truth.")
+			m.say("The migration has already been rolled back: the source is authoritative.")
 			return m.finishBack(ctx)
 		case m.record.UnderWay():
-			return refuse("there has been no switch, so the source is the truth and the cluster a stale copy, which would undo every write " +
-				"since it was made. To give the migration up, run holdfast migrate abort")
+			return refuse("there has been no switch, so the source is authoritative, and copying the cluster's stale keys to it would undo " +
+				"every write since the copy. To cancel the migration, run holdfast migrate abort")
 		case m.record.Truth() == "":
-			return refuse("the cluster has no record of a switch, so there is no way back")
+			return refuse("the cluster has no record of a switch, so there is nothing to roll back")
 		}
 		if err := m.checkBack(ctx); err != nil {
 			return err
@@ -84,7 +84,7 @@ func (m *Migrator) checkLimits(ctx context.Context) error {
 		}
 	}
 	if cures != nil {
-		return outsiders{refuse("the limits of policies would become TTLs that no use of a session extends, since Redis has no policies. "+
+		return outsiders{refuse("policies have shortened the sessions' TTLs, and Redis, which has no policies, would not extend them. "+
 			"First give the sessions their own TTLs back: %s", strings.Join(cures, "; "))}
 	}
 	return err
@@ -140,7 +140,7 @@ func (m *Migrator) awaitAgents(ctx context.Context) error {
 		}
 		if time.Since(since) > agentPatience {
 			return outsiders{refuse("these agents do not reach this Redis, are denied a client's subscription there, or are too old "+
-				"for the way back, so their clients would get errors: %s. See their logs", some(silent))}
+				"for a rollback, so their clients would get errors: %s. See their logs", some(silent))}
 		}
 	}
 	return ctx.Err()
@@ -224,11 +224,11 @@ func (m *Migrator) holdBack(ctx context.Context) error {
 	}
 	took := time.Since(begun).Round(time.Millisecond)
 	if m.record.Phase != status.Returned {
-		return refuse("gave up after %v, and the cluster is still the only truth: %w", took, cmp.Or(cause, errHoldEnded))
+		return refuse("gave up after %v, and the cluster is still authoritative: %w", took, cmp.Or(cause, errHoldEnded))
 	}
-	m.say("Went back: commands were held for %v. The source is the truth.", took)
+	m.say("Rolled back: commands were held for %v. The source is authoritative.", took)
 	if err := m.finishBack(ctx); err != nil {
-		return refuse("the source is the truth, but the clean-up has failed; run this again: %w", err)
+		return refuse("the source is authoritative, but the clean-up has failed; run this again: %w", err)
 	}
 	return nil
 }

@@ -324,8 +324,8 @@ func (m *Migrator) inspectSettings(ctx context.Context) (f finding, err error) {
 		}
 	}
 	if n := infoNumber(m.server.info, "number_of_cached_scripts"); n > 0 {
-		f.notes = append(f.notes, fmt.Sprintf("The source has %s, which it does not list. Scripts that clients send through an agent "+
-			"move; start and switch name others that clients call.", plural.Of(n, "cached script")))
+		f.notes = append(f.notes, fmt.Sprintf("The source has %s, which Redis cannot list. Scripts that clients send through an agent "+
+			"are copied; start and switch name any others that clients call.", plural.Of(n, "cached script")))
 	}
 	f.fine = "keyspace events and the eviction policy are the same on both sides"
 	return f, err
@@ -352,7 +352,7 @@ func (m *Migrator) inspectCluster(ctx context.Context) (f finding, err error) {
 		return f, err
 	}
 	if version < fsm.VersionStaleCopies {
-		f.notes = []string{fmt.Sprintf("The cluster runs version %d, so it has no way back, and accepts writes to its copy. "+
+		f.notes = []string{fmt.Sprintf("The cluster runs version %d, so it cannot roll a migration back, and does not refuse writes to its copy. "+
 			"Finish its upgrade first.", version)}
 	}
 	return f, m.checkPolicies(ctx)

@@ -104,13 +104,13 @@ func (m *Migrator) checkRoomForMarks(source footprint) (notes []string, err erro
 	if source.limit == 0 || source.free >= source.keys*markBytes {
 		return nil, nil
 	}
-	lack := fmt.Sprintf("has about %s left below maxmemory, and the set of changed keys takes about %d for each key that is written",
+	lack := fmt.Sprintf("has about %s left below maxmemory, and the set of changed keys takes about %d bytes for each key that is written",
 		plural.Of(int64(max(source.free, 0)), "byte"), markBytes)
 	if source.shared && !m.record.UnderWay() {
 		return nil, m.overfilling("the source %s, at the cost of the applications in its other databases: raise its maxmemory, "+
 			"or run start with --force and --follow, which keeps the set small", lack)
 	}
-	return []string{fmt.Sprintf("The source %s. Raise maxmemory, or run start with --follow, which keeps them few.", lack)}, nil
+	return []string{fmt.Sprintf("The source %s. Raise maxmemory, or run start with --follow, which keeps the set small.", lack)}, nil
 }
 
 // watchMemory returns a check for the way back to make before each pipeline of writes. It stops the copy before the source is full,

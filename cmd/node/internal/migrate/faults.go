@@ -101,7 +101,7 @@ func isNeeded(command string) bool {
 
 func describeUnknown(command string) string {
 	if command == "SENTINEL" {
-		return "it is no Sentinel: name the Sentinels, or write redis:// for a single server"
+		return "it is not a Sentinel: name the Sentinels, or write redis:// for a single server"
 	}
 	text := fmt.Sprintf("it does not know %s: remove any rename-command for that, and name the server itself rather than a proxy", command)
 	if slices.Contains([]string{"GET", "WATCH", "SELECT"}, command) { // the first that a connection sends

@@ -126,11 +126,11 @@ var (
 	errMayBeOutOfDate = refuse("the source may be out of date, because it is held by a switch that this cluster has no record of. %s",
 		afterRestore)
 	errBehind = refuse("the source has lost what holdfast migrate back has copied, as in a restart: run that again")
-	errLeft   = refuse("the source is as an earlier switch has left it, and so lacks every later write: bring its newest data back. " +
+	errLeft   = refuse("the source has returned to its state at an earlier switch, and so lacks every later write: restore its newest data. " +
 		"To go on with it as it is, which revives sessions that have ended since, pass --discard to holdfast migrate start or abort")
 )
 
-const afterRestore = "If this cluster was restored from a backup made after that switch, it is the truth: remove --migrate-from " +
+const afterRestore = "If this cluster was restored from a backup made after that switch, it is authoritative: remove --migrate-from " +
 	"from the agents. Otherwise name the cluster that took over, or see docs/guide/migrate.md#when-the-cluster-has-lost-its-data"
 
 // reopened returns the gate that follows a hold which has left the source as the truth.

@@ -43,7 +43,7 @@ func (i Import) Check(ctx context.Context) (wayBack *Source, err error) {
 		return nil, fmt.Errorf("target: %w", err)
 	}
 	if to.record.Truth() == status.Source {
-		return nil, fmt.Errorf("the target is a copy of %s, which is the truth (phase %s), so the imported keys would be lost: "+
+		return nil, fmt.Errorf("the target is a copy of %s, which is authoritative (phase %s), so the imported keys would be lost: "+
 			"import there, or first run holdfast migrate switch or holdfast migrate abort", to.record.Source, to.record.Phase)
 	}
 	var from standing
@@ -62,12 +62,12 @@ func (i Import) Check(ctx context.Context) (wayBack *Source, err error) {
 	}
 	switch {
 	case from.record.Truth() == status.Source && !i.AllowStale:
-		return nil, fmt.Errorf("the source is a stale copy of %s, which is the truth (phase %s). The import would bring back sessions "+
-			"that have ended since the last copy, and with --replace or --mirror undo all newer writes. To give the migration up, run "+
+		return nil, fmt.Errorf("the source is a stale copy of %s, which is authoritative (phase %s). The import would bring back sessions "+
+			"that have ended since the last copy, and with --replace or --mirror undo all newer writes. To cancel the migration, run "+
 			"holdfast migrate abort, which leaves that Redis as it is. To import the copy all the same, pass --allow-stale",
 			from.record.Source, from.record.Phase)
 	case relayed && !i.AllowStale:
-		return nil, errors.New("the agents of the source relay to the target, so the target is the truth. The import would bring back " +
+		return nil, errors.New("the agents of the source relay to the target, so the target is authoritative. The import would bring back " +
 			"sessions that have ended there, and with --replace or --mirror undo its writes. To import all the same, pass --allow-stale")
 	case (from.isShut() || to.hasLeft(i.Source, from, i.Databases)) && !i.AllowStale:
 		return nil, errors.New("the source has been out of date since holdfast migrate switch. The import would bring back sessions " +

@@ -226,7 +226,7 @@ func (m *Migrator) checkAll(ctx context.Context, checks ...func(context.Context)
 		case errors.As(err, new(outsiders)) && m.Force:
 			m.say("Ignored because of --force: %v", err)
 		case errors.As(err, new(outsiders)):
-			return fmt.Errorf("%w (--force goes on all the same)", err)
+			return fmt.Errorf("%w (--force overrides this check)", err)
 		case err != nil:
 			return err
 		}

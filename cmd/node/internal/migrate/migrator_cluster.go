@@ -212,7 +212,7 @@ func (m *Migrator) checkSources(ctx context.Context) error {
 		}
 	}
 	if names != nil {
-		return outsiders{refuse("these agents relay to another address than %s, which may be another Redis: %s",
+		return outsiders{refuse("these agents relay to an address other than %s, which may be another Redis: %s",
 			m.Source, some(names))}
 	}
 	return err

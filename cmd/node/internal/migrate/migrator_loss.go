@@ -148,7 +148,7 @@ func (m *Migrator) checkFlush(ctx context.Context, atSource map[int]int64) error
 		case atSource[db] == 1: // a lock, say; no marks tell whether it was deleted on purpose
 			continue
 		}
-		return refuse("%s. The way back would delete most or all of the %s in the source's database %d, which may be the only copy. "+
+		return refuse("%s. A rollback would delete most or all of the %s in the source's database %d, which may be the only copy. "+
 			"To undo a flush, first run holdfast import backup. To delete them, pass --discard", loss, plural.Of(atSource[db], "key"), db)
 	}
 	return nil
@@ -167,7 +167,7 @@ func (m *Migrator) checkOverwriting(ctx context.Context) error {
 	if err != nil || signs == nil {
 		return err
 	}
-	return refuse("somebody has used the source since the switch: %s. The way back would undo what was written there. "+
+	return refuse("somebody has used the source since the switch: %s. A rollback would undo what was written there. "+
 		"To overwrite it with the cluster's keys, pass --discard", strings.Join(signs, "; "))
 }
 
@@ -191,12 +191,12 @@ func (m *Migrator) backDatabases(ctx context.Context) ([]int, error) {
 			return nil, err
 		}
 		if atSource[db] > 0 && !m.Discard {
-			return nil, refuse("the source has %s in database %d, which is not known to have been moved and which the way back would "+
+			return nil, refuse("the source has %s in database %d, which is not known to have been moved and which a rollback would "+
 				"overwrite. If that database is out of date, pass --discard", plural.Of(atSource[db], "key"), db)
 		}
 		if db != m.Source.home() {
 			if err := tryDatabase(ctx, m.sourceServer(), db); err != nil {
-				return nil, fmt.Errorf("the cluster has %s that cannot go back: %w", plural.Of(atCluster[db], "key"), err)
+				return nil, fmt.Errorf("the cluster has %s that cannot be copied back: %w", plural.Of(atCluster[db], "key"), err)
 			}
 		}
 		m.notes.Databases = append(m.notes.Databases, db)

@@ -72,7 +72,7 @@ func (s setting) warning() string {
 	case s.unread != nil:
 		return fmt.Sprintf("%s could not be read (%v). If the application relies on it, give both sides the same value.", s.name, s.unread)
 	case !s.agrees():
-		return fmt.Sprintf("%s is %q at the source and %q at the cluster, and stays so.", s.name, s.atSource, s.atCluster)
+		return fmt.Sprintf("%s is %q at the source and %q at the cluster; the migration changes neither.", s.name, s.atSource, s.atCluster)
 	}
 	return ""
 }
@@ -136,7 +136,7 @@ func (m *Migrator) checkScripts(ctx context.Context, hashes map[string]bool) err
 		}
 	}
 	if unknown != nil {
-		m.say("Clients call scripts that no agent has seen the text of, and that the source does not show: %s. "+
+		m.say("Clients call scripts that cannot be copied, because no agent has seen their text and the source does not reveal it: %s. "+
 			"They get NOSCRIPT after the switch, unless you SCRIPT LOAD them at the cluster.", some(unknown))
 	}
 	return nil

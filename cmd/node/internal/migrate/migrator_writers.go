@@ -122,7 +122,7 @@ func (m *Migrator) sourceTime(ctx context.Context) (int64, error) {
 func (m *Migrator) signsOfUse(ctx context.Context) ([]string, error) {
 	signs, err := m.recentUse(ctx)
 	if m.notes.RefusedBack != "" {
-		signs = append(signs, "an earlier way back was refused because "+m.notes.RefusedBack)
+		signs = append(signs, "an earlier rollback was refused because "+m.notes.RefusedBack)
 	}
 	return signs, err
 }
@@ -181,7 +181,7 @@ func (m *Migrator) usedKeys(ctx context.Context, quiet int64) (signs []string, e
 	for _, db := range m.notes.Databases {
 		found, err := usedIn(c, db, quiet-idleSlack)
 		if keycopy.IsDenied(err) {
-			m.say("The source tells neither its own writes nor idle times (%v), so only connected writers are detected.", err)
+			m.say("The source reports neither command statistics nor idle times (%v), so only connected writers are detected.", err)
 			return nil, nil
 		}
 		if err != nil {

@@ -146,9 +146,9 @@ func (r *Relay) ask(ctx context.Context, endHoldOf string) (status.Migration, er
 	before := r.known.Swap(&record)
 	switch was := before != nil && before.Truth() == status.Cluster; {
 	case !was && record.Truth() == status.Cluster:
-		r.config.Log.Info("the cluster is the truth; --migrate-from is needed only for the way back", "source", r.config.Source.String())
+		r.config.Log.Info("the cluster is authoritative; --migrate-from is needed only for a rollback", "source", r.config.Source.String())
 	case was && record.Truth() == status.Source:
-		r.config.Log.Info("the source is the truth again", "source", r.config.Source.String())
+		r.config.Log.Info("the source is authoritative again", "source", r.config.Source.String())
 	}
 	return record, nil
 }
@@ -288,7 +288,7 @@ func (r *Relay) reopen(held gate, record status.Migration) error {
 			return err
 		}
 		if record.Phase != status.Returned {
-			r.config.Log.Warn("the switch was given up; commands go to the source again")
+			r.config.Log.Warn("the switch was abandoned; commands go to the source again")
 		}
 	}
 	r.put(c)

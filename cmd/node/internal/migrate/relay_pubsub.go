@@ -37,7 +37,7 @@ type pubsub struct {
 	closed  bool
 }
 
-var errNoTracking = fsm.NewError("ERR", "CLIENT TRACKING is refused while a migration has made the old Redis the truth, or is about to")
+var errNoTracking = fsm.NewError("ERR", "CLIENT TRACKING is refused while the old Redis of a migration is authoritative, or is about to be")
 
 func (u upstream) Subscribe(ctx context.Context, kind uint64, name string, clients int) error {
 	r, s := u.relay, subscription{kind, name}

@@ -71,6 +71,6 @@ func (m *Migrator) firstCopy(ctx context.Context) error {
 	if err := m.setRecord(ctx, next); err != nil {
 		return err
 	}
-	m.say("Copied %s. The source is still the only truth: run holdfast migrate switch.", plural.Of(keys, "key"))
+	m.say("Copied %s. The source is still authoritative: run holdfast migrate switch.", plural.Of(keys, "key"))
 	return nil
 }

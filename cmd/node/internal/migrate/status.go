@@ -42,7 +42,7 @@ func (m *Migrator) describeCluster(ctx context.Context) error {
 	r := m.record
 	m.say("Phase:  %s", cmp.Or(r.Phase, "none"))
 	if r.Truth() != "" {
-		m.say("Truth:  the %s", r.Truth())
+		m.say("Data:   the %s is authoritative", r.Truth())
 	}
 	if r.Phase != "" {
 		m.say("Since:  %s\nSource: %s\nKeys:   %d in the first copy", time.UnixMilli(r.At).UTC().Format(time.RFC3339), r.Source, r.Keys)
@@ -79,11 +79,12 @@ func (m *Migrator) describeSource(ctx context.Context) error {
 
 func (m *Migrator) describeWriters(ctx context.Context) error {
 	if m.record.Phase != status.Switched {
-		m.say("The way back is writing to the source. If it has died, run holdfast migrate back again, or holdfast migrate switch to stay.")
+		m.say("A rollback is writing to the source. If it was interrupted, run holdfast migrate back again, " +
+			"or holdfast migrate switch to stay with the cluster.")
 		return nil
 	}
 	if m.gate.isOpen() {
-		m.say("The source has lost the mark of the switch in its key %s. If the cluster is restored from a backup, agents that "+
+		m.say("The source has lost its key %s, which recorded the switch. If the cluster is restored from a backup, agents that "+
 			"start with --migrate-from will serve the source's stale keys.", gateKey)
 	}
 	if m.notes.At == 0 { // as far as is known

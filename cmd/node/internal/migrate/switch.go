@@ -47,7 +47,7 @@ func (m *Migrator) leaveWayBack(ctx context.Context) error {
 	}
 	err := m.claim(ctx, status.Switched)
 	if err == nil {
-		m.say("The way back is given up, and the cluster remains the truth.")
+		m.say("The rollback is canceled, and the cluster remains authoritative.")
 	}
 	return err
 }
@@ -55,7 +55,7 @@ func (m *Migrator) leaveWayBack(ctx context.Context) error {
 // staySwitched finishes a switch that was interrupted.
 func (m *Migrator) staySwitched(ctx context.Context) error {
 	if m.record.Phase != status.Switched {
-		return refuse("a way back has just begun")
+		return refuse("a rollback has just begun")
 	}
 	m.say("The cluster has already switched.")
 	if !m.hasGate() || m.gate.state == gateClosed && m.notes.At != 0 {
@@ -142,11 +142,11 @@ func (m *Migrator) hold(ctx context.Context) error {
 	m.gate = held
 	if m.record.Phase != status.Switched {
 		m.setGate(ctx, reopened(held, m.record)) // or else an agent does
-		return refuse("gave up after %v, and the source is still the only truth: %w", took, cmp.Or(cause, errHoldEnded))
+		return refuse("gave up after %v, and the source is still authoritative: %w", took, cmp.Or(cause, errHoldEnded))
 	}
-	m.say("Switched: commands were held for %v. The cluster is the truth.", took)
+	m.say("Switched: commands were held for %v. The cluster is authoritative.", took)
 	if err := m.closeGate(ctx); err != nil {
-		m.say("The source was not told (%v). Agents do not depend on that; run this again so that status can watch the source.", err)
+		m.say("The switch could not be recorded at the source (%v). Agents do not depend on that; run this again so that status can watch the source.", err)
 	}
 	return nil
 }
