@@ -127,7 +127,7 @@ func TestBackupCommands(t *testing.T) {
 
 	segments, _ := filepath.Glob(filepath.Join(shop, "log", "*"))
 	check(t, os.Remove(segments[len(segments)-1]))
-	wantOutput(t, false, with("backups", "verify"), "is missing", "The last time that can be reached is")
+	wantOutput(t, false, with("backups", "verify"), "is missing", "The latest restorable time is")
 	wantOutput(t, false, with("backups", "list"), "is missing")
 }
 

@@ -46,7 +46,7 @@ func TestImportUnderPolicies(t *testing.T) {
 	suite.MustDo(t, s.redis, "EVAL", "for i = 1, 5000 do redis.call('SET', 'sess:' .. i, '{}', 'PX', i) end", "0")
 	s.dial(s.redis).says("SET sess:stays {}", "OK", "SAVE", "OK")
 	s.holdfast("import", "rdb", dump, "--to", s.clusterURL()).succeeds()
-	s.holdfast("import", "rdb", dump, "--to", "redis://loader:pw@"+s.cluster.Nodes[0].Addr, "--replace").succeeds("count as taken")
+	s.holdfast("import", "rdb", dump, "--to", "redis://loader:pw@"+s.cluster.Nodes[0].Addr, "--replace").succeeds("are counted as imported")
 	node.says("GET sess:stays", "{}")
 }
 
@@ -68,7 +68,7 @@ func TestImportMiscountedStream(t *testing.T) {
 			t.Errorf("XLEN: got %v, want 5", length)
 		}
 	})
-	s.holdfast("import", "rdb", dump, "--to", s.clusterURL()).succeeds("1 taken", `another number of entries than the file says, and were imported with all of them: "s"`)
+	s.holdfast("import", "rdb", dump, "--to", s.clusterURL()).succeeds("1 taken", `a wrong length for these streams, which were imported with all their entries: "s"`)
 	s.dial(s.cluster.Nodes[0]).says("XLEN s", "2", "XRANGE s - +", "[[7-7 [f v]] [9-9 [f w]]]")
 }
 
@@ -85,7 +85,7 @@ func TestImportOntoSource(t *testing.T) {
 	s.dial(s.cluster.Nodes[0]).says("FLUSHALL", "OK")
 	s.switchOver()
 	c.says("DEL out", "1")
-	mirror().succeeds("Went back", "Comparing")
+	mirror().succeeds("Rolled back", "Comparing")
 	s.dial(s.redis).says("INCR k", "2")
 	c.says("MGET k out", "[2 <nil>]")
 	mirror().fails("stale copy")

@@ -92,7 +92,7 @@ func (h *handler) Handle(_ context.Context, r slog.Record) error {
 	if r.Message == "cluster version committed" && values["version"] == fmt.Sprint(fsm.LatestVersion) {
 		h.journal.latestVersion.Store(true)
 	}
-	if r.Message == "making a backup that the cluster cannot record" {
+	if r.Message == "the cluster cannot commit the record of this backup; making it anyway" {
 		h.journal.unrecorded.Store(true)
 	}
 	h.journal.add(h.node, b.String())

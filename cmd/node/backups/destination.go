@@ -15,13 +15,14 @@ import (
 
 	"holdfast/cmd/node/backups/store"
 	"holdfast/fsm"
+	"holdfast/internal/timetext"
 )
 
 // stallTimeout ends a transfer without progress, since an upload holds a snapshot in memory.
 const stallTimeout = 2 * time.Minute
 
 var (
-	errStalled   = fmt.Errorf("no progress for %v", stallTimeout)
+	errStalled   = errors.New("no progress for " + timetext.Duration(stallTimeout))
 	errEncrypted = errors.New("it is encrypted: set backup-key-file")
 	errWrongKey  = errors.New("no identity in backup-key-file decrypts it")
 )

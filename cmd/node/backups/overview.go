@@ -83,7 +83,7 @@ func (o *Overview) noteNewest(c *catalog, newest label) {
 		o.Faults = append(o.Faults, err.Error())
 	}
 	if c.awaitsArchive(newest) {
-		o.Notes = append(o.Notes, "the archive has not reached the newest backup yet, so the last windows are apart. "+
+		o.Notes = append(o.Notes, "the archive has not reached the newest backup yet, so there is a gap between the last two windows. "+
 			"If the cluster is idle, no write lies between them, and its next write joins them")
 	}
 }

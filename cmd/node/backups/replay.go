@@ -119,7 +119,7 @@ func (s *State) warn() {
 		s.Warnings = append(s.Warnings, fmt.Sprintf(flushed, plural.Of(f.Keys, "key"), f.Position, f.Index-1))
 	}
 	if s.IsCopy() {
-		s.Warnings = append(s.Warnings, "at that time a migration had made the old Redis the truth, and this cluster its copy")
+		s.Warnings = append(s.Warnings, "at that time the old Redis of a migration was authoritative, and this cluster only held a copy")
 	}
 }
 

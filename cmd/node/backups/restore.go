@@ -144,7 +144,7 @@ func (r *Restore) Read(ctx context.Context) (*State, error) {
 	switch {
 	case isBase && !labelled && r.name == "" && r.until.IsEnd():
 		return nil, finalf("the label of %s is missing, so its archive cannot be found; nothing was restored. "+
-			"The last time that can be reached is %v: name that file to restore it alone", r.destination.Address(name), state.Position)
+			"The latest restorable time is %v: name that file to restore it alone", r.destination.Address(name), state.Position)
 	case isBase && labelled:
 		state.follow(c, base)
 	case isBase:
@@ -211,12 +211,12 @@ func (r *Restore) choose(c *catalog) (string, error) {
 	}
 	chained := slices.DeleteFunc(slices.Clone(reaching), func(l label) bool { return l.chain == noChain })
 	if i := slices.IndexFunc(chained, func(l label) bool { return l.chain != chained[0].chain }); i >= 0 {
-		return "", finalf("%v lies in two histories, since a restored cluster counts on from its own last index: "+
+		return "", finalf("%v is ambiguous, because a restored cluster reuses the indexes after its restore point: "+
 			"give a time, or also name the backup, %s or %s",
 			r.until, r.destination.Address(chained[0].backup.name), r.destination.Address(chained[i].backup.name))
 	}
 	if len(earlier) == 0 {
-		return "", finalf("no backup is as old as %v: the earliest time that can be reached is %v", r.until, c.windows()[0].From)
+		return "", finalf("no backup is as old as %v: the earliest restorable time is %v", r.until, c.windows()[0].From)
 	}
 	return slices.Concat(chained, reaching, earlier)[0].backup.name, nil
 }
@@ -269,7 +269,7 @@ func (r *Restore) replay(ctx context.Context, state *State, c *catalog, base lab
 	if fault == nil {
 		return nil
 	}
-	return finalf("%w; nothing was restored. The last time that can be reached is %v: give that as the time to restore until", fault, reached)
+	return finalf("%w; nothing was restored. The latest restorable time is %v: give that as restore-until, or as --until", fault, reached)
 }
 
 // older tells the operator what to try after a backup.
@@ -290,7 +290,7 @@ func (r *Restore) older(ctx context.Context, name string) string {
 	}
 	advice := "The next older backup is " + r.destination.Address(c.backups[i].name) + ": set restore-from to it"
 	if l, _ := c.label(c.backups[i]); c.reach(l).Index > l.Index {
-		advice += fmt.Sprintf(". With restore-until, the last time that can be reached from it is %v", c.reach(l))
+		advice += fmt.Sprintf(". With restore-until, the latest time restorable from it is %v", c.reach(l))
 	}
 	return advice
 }

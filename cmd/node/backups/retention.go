@@ -15,8 +15,8 @@ import (
 
 // Why a backup is kept beyond Config.Keep.
 const (
-	keptForKeys   = "every later one has at most half its keys"
-	keptForWrites = "the cluster that took the series over may lack some of its writes"
+	keptForKeys   = "every later backup has at most half its keys"
+	keptForWrites = "the cluster that took over the destination may lack some of its writes"
 )
 
 // protection returns why retention never removes the ith backup, or "".

@@ -31,7 +31,7 @@ const (
 	maxSegmentBytes = 4 << 30 // far above segmentBytes and the longest entry
 )
 
-var errOtherHistory = errors.New("it is of another history: two copies of one cluster have written this archive")
+var errOtherHistory = errors.New("it does not continue this log: two copies of one cluster have written this archive")
 
 // markOf tells an entry from that of another history at the same index.
 func markOf(entry []byte) uint32 { return crc32.ChecksumIEEE(entry) }

@@ -52,7 +52,7 @@ func (t *term) archive(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastSegmentTime)
 	defer cancel()
 	if err := a.finish(ctx); err != nil {
-		t.log.Warn("the last entries of this leader are left to the next one to archive", "error", err)
+		t.log.Warn("could not archive this leader's last entries; the next leader will", "error", err)
 	}
 }
 

@@ -41,7 +41,7 @@ func TestRestoreToATimeAndToAnIndex(t *testing.T) {
 			wantState(t, dir, until, access, digest)
 		}
 		wantState(t, dir, "", access, c.digest())
-		for until, want := range map[any]string{"1999-12-31T00:00:00Z": "earliest time", 1: "earliest time", "2001-01-01T00:00:00Z": "does not reach", 1 << 30: "does not reach"} {
+		for until, want := range map[any]string{"1999-12-31T00:00:00Z": "earliest restorable time", 1: "earliest restorable time", "2001-01-01T00:00:00Z": "does not reach", 1 << 30: "does not reach"} {
 			_, err := loadUntil(t, dir, until, access)
 			wantError(t, err, want)
 		}
@@ -202,7 +202,7 @@ func TestStoppedLeaderArchivesItsLastWrites(t *testing.T) {
 	})
 }
 
-var lastReachable = regexp.MustCompile(`can be reached (from it )?is (\S+) \(index (\d+)\)`)
+var lastReachable = regexp.MustCompile(`restorable (?:time|(from it)) is (\S+) \(index (\d+)\)`)
 
 // Whichever file is lost or damaged, a restore has the newest state or refuses, and the time that it names can be restored.
 func TestNoSilentOlderState(t *testing.T) {
@@ -262,7 +262,7 @@ func TestChainWithoutItsBackupIsNotPassedOver(t *testing.T) {
 		stop()
 		os.Remove(glob(dir, "holdfast-*")[1])
 		_, err := load(t, dir, Access{})
-		wantError(t, err, "has been removed", "The last time that can be reached is")
+		wantError(t, err, "has been removed", "The latest restorable time is")
 	})
 }
 

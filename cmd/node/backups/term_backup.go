@@ -146,7 +146,7 @@ func (t *term) write(ctx context.Context, number int) error {
 		return err // the next leader makes it, and would take this one for another cluster's
 	}
 	if err != nil { // without a majority that can store entries, this node's memory may be the last copy
-		t.log.Warn("making a backup that the cluster cannot record", "error", err)
+		t.log.Warn("the cluster cannot commit the record of this backup; making it anyway", "error", err)
 	}
 	return t.destination.write(ctx, l.backup.name, content, recipient)
 }
@@ -206,7 +206,7 @@ func (t *term) prune(ctx context.Context) {
 		return
 	}
 	if err != nil {
-		t.log.Warn("retention failed", "error", err)
+		t.log.Warn("removing old backups failed", "error", err)
 	}
 	t.update(func(r *Record) {
 		r.Retention = errorText(err)

@@ -66,7 +66,7 @@ func (t *term) takeOver(ctx context.Context, insist bool) error {
 		r.Barred, r.Cloned = false, false
 	})
 	t.mayWrite.Store(true)
-	t.log.Info("series of backups taken over", "after", t.destination.Address(newest.backup.name), "keeps-it", lacks)
+	t.log.Info("took over the backup destination", "after", t.destination.Address(newest.backup.name), "exempt-from-retention", lacks)
 	return nil
 }
 
@@ -74,7 +74,7 @@ func (t *term) takeOver(ctx context.Context, insist bool) error {
 func (t *term) claim(ctx context.Context, newest label) (refused bool, err error) {
 	name := newClaim()
 	wait := 2*newest.watch + claimSlack
-	t.log.Info("the newest backup is not this cluster's; asking whether its writer lives",
+	t.log.Info("another cluster wrote the newest backup; waiting to see whether it still runs before taking over the destination",
 		"file", t.destination.Address(newest.backup.name), "wait", wait)
 	defer func() { // retention removes what is left
 		t.destination.remove(ctx, name)
@@ -108,7 +108,7 @@ func (t *term) refuseClaims(ctx context.Context, names []string) error {
 		if err := t.catchUp(ctx); err != nil || !t.leads() { // the claim may be that of this cluster's next leader
 			return cmp.Or(err, errDeposed)
 		}
-		t.log.Warn("another cluster has this one's backup-to; refusing its claim", "file", t.destination.Address(name))
+		t.log.Warn("another cluster has the same backup-to; refusing to let it take over the destination", "file", t.destination.Address(name))
 		if err := t.destination.touch(ctx, name+refusedSuffix); err != nil {
 			return err
 		}

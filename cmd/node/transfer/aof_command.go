@@ -79,7 +79,7 @@ func readLength(in *bufio.Reader, marker byte) (int, error) {
 	digits := line[1 : len(line)-2]
 	n, err := strconv.ParseUint(string(digits), 10, 31)
 	if err != nil {
-		return 0, fmt.Errorf("%.20q is no length below 2 GiB: %s", digits, aofDamaged)
+		return 0, fmt.Errorf("%.20q is not a length below 2 GiB: %s", digits, aofDamaged)
 	}
 	return int(n), nil
 }

@@ -116,7 +116,7 @@ func parseManifest(data []byte) (files []string, err error) {
 		case name == "" || err != nil || kind != "b" && kind != "i" && kind != "h":
 			return nil, fmt.Errorf(`line %d: want "file NAME seq N type b", or type i or h`, number)
 		case filepath.Base(name) != name || name == "-" || name == "." || !filepath.IsLocal(name):
-			return nil, fmt.Errorf("line %d: %q is no file name", number, name)
+			return nil, fmt.Errorf("line %d: %q is not a file name", number, name)
 		case kind == "b" && base != nil:
 			return nil, fmt.Errorf("line %d: a second base file", number)
 		case kind == "i" && seq <= last:

@@ -94,7 +94,7 @@ func fetch(c *respconn.Conn, u typed.URL, to io.Writer, options []string) error 
 	}
 	length, err := strconv.ParseInt(strings.TrimPrefix(header, "$"), 10, 64)
 	if err != nil || length < 0 {
-		return fmt.Errorf("no file, but %q", header)
+		return fmt.Errorf("the server sent %q instead of a dump", header)
 	}
 	_, err = io.CopyN(to, c, length)
 	return err

@@ -79,5 +79,5 @@ func (r *run) check(ctx context.Context, server keycopy.Server, p plan) (err err
 }
 
 func errTooLong(length, longest int) error {
-	return fmt.Errorf("%d bytes, %d are possible (proto-max-bulk-len)", length, longest)
+	return fmt.Errorf("%d bytes, above the limit of %d (proto-max-bulk-len)", length, longest)
 }

@@ -121,7 +121,7 @@ func (r *run) addNotes(source Source, whole bool) {
 		r.summary.Notes = n.notes()
 	}
 	if r.target.MissesFences() {
-		r.summary.Notes = append(r.summary.Notes, "the user may not use temporary keys, so sessions that a fence has dropped count as taken")
+		r.summary.Notes = append(r.summary.Notes, "the user may not use temporary keys, so sessions that a fence has dropped are counted as imported")
 	}
 	r.summary.Notes = append(r.summary.Notes, r.merger.notes()...)
 }

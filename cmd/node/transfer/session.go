@@ -90,7 +90,7 @@ func parseSession(text []byte) (session, error) {
 		return s, err
 	}
 	if _, err := in.Token(); err != io.EOF {
-		return s, fmt.Errorf("more behind the object, at byte %d", in.InputOffset())
+		return s, fmt.Errorf("unexpected data after the JSON object, at byte %d", in.InputOffset())
 	}
 	return s, nil
 }

@@ -74,7 +74,7 @@ func (f *fileStore) notes() []string {
 	case f.names == nil:
 		return []string{fmt.Sprintf("no session found in %s: check the store's path option", f.dir)}
 	case f.others != nil:
-		return []string{fmt.Sprintf("not read, as they are no files that end in %s (--extension): %s", f.extension, some(f.others))}
+		return []string{fmt.Sprintf("not read, because they are not files that end in %s (--extension): %s", f.extension, some(f.others))}
 	}
 	return nil
 }

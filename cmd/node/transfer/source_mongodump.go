@@ -17,6 +17,7 @@ import (
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 
+	"holdfast/internal/timetext"
 	"holdfast/resp/text"
 )
 
@@ -192,7 +193,7 @@ func (m *mongoDump) notes() (notes []string) {
 		notes = append(notes, fmt.Sprintf("no session found in %s: check the --db and --collection of the dump", m.name))
 	}
 	if m.undated > 0 {
-		notes = append(notes, fmt.Sprintf("sessions without an expiry date, which expire in %v (--ttl): %d", m.ttl, m.undated))
+		notes = append(notes, fmt.Sprintf("sessions without an expiry date, which expire in %s (--ttl): %d", timetext.Duration(m.ttl), m.undated))
 	}
 	if m.others != nil {
 		notes = append(notes, "collections not read (see --collection): "+some(m.others))

@@ -58,7 +58,7 @@ func TestReadMongoSession(t *testing.T) {
 		{"short", bson.D{{Key: "_id", Value: "a"}, {Key: "session", Value: "abc"}}, "a: unreadable: invalid character 'a' looking for beginning of value"},
 		{"no session", bson.D{{Key: "_id", Value: "a"}}, "a: unreadable: no session in it"},
 		{"no cookie", bson.D{{Key: "_id", Value: "a"}, {Key: "session", Value: "{}"}}, "a: unreadable: no cookie"},
-		{"another id", bson.D{{Key: "_id", Value: 7}, {Key: "session", Value: text}}, "document 3: unreadable: its _id is no string"},
+		{"another id", bson.D{{Key: "_id", Value: 7}, {Key: "session", Value: text}}, "document 3: unreadable: its _id is not a string"},
 		{"another end", bson.D{{Key: "_id", Value: "a"}, {Key: "expires", Value: "x"}, {Key: "session", Value: text}}, `a: unreadable: it expires at "x": ` + wantDate},
 		{"no JSON", bson.D{{Key: "_id", Value: "a"}, {Key: "session", Value: bson.D{{Key: "cookie", Value: cookie}, {Key: "x", Value: bson.Regex{Pattern: "y"}}}}},
 			"a: unreadable: x: a value of the type regex, which JSON does not have"},
@@ -94,7 +94,7 @@ func TestMongoDeadlines(t *testing.T) {
 	if at := items[3].Deadline; at < earliest || at > time.Now().Add(time.Hour).UnixMilli() {
 		t.Errorf("d ends at %d, want in an hour", at)
 	}
-	wantTold(t, "notes", strings.Join(source.(noter).notes(), "\n"), "sessions without an expiry date, which expire in 1h0m0s (--ttl): 1")
+	wantTold(t, "notes", strings.Join(source.(noter).notes(), "\n"), "sessions without an expiry date, which expire in 1 h (--ttl): 1")
 }
 
 // dumps are one collection in every form.
@@ -182,7 +182,7 @@ func TestMongoDumpDamaged(t *testing.T) {
 		"gzip":      {whole["bson.gz"][:len(whole["bson.gz"])-4], []string{`a {"cookie":{}}`, `a {"cookie":{}}`, "end: "}},
 		"json":      {whole["json"][:len(whole["json"])-10], []string{`a {"cookie":{}}`, "end: …the document on line 2: cut off"}},
 		"array":     {whole["array"][:len(whole["array"])-2], []string{`a {"cookie":{}}`, `a {"cookie":{}}`, "end: "}},
-		"no date":   {[]byte(`{"_id":"a","expires":{"$date":"x"}} {}`), []string{"the document on line 1: unreadable: ", "document 2: unreadable: its _id is no string"}},
+		"no date":   {[]byte(`{"_id":"a","expires":{"$date":"x"}} {}`), []string{"the document on line 1: unreadable: ", "document 2: unreadable: its _id is not a string"}},
 	} {
 		source, err := openDump(t, test.text)
 		if err != nil {

@@ -18,7 +18,7 @@ import (
 func readMongoSession(document bson.Raw, number int) (Item, error) {
 	id, ok := document.Lookup("_id").StringValueOK()
 	if !ok {
-		return Item{}, &Skip{fmt.Sprintf("document %d", number), Unreadable, errors.New("its _id is no string")}
+		return Item{}, &Skip{fmt.Sprintf("document %d", number), Unreadable, errors.New("its _id is not a string")}
 	}
 	deadline, err := mongoDeadline(document.Lookup("expires"))
 	if err != nil {

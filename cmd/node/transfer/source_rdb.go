@@ -222,7 +222,7 @@ func (r *redisKeys) notes() []string {
 		for _, key := range r.recounted {
 			names = append(names, fmt.Sprintf("%q", key))
 		}
-		const recounted = "these streams have another number of entries than the file says, and were imported with all of them: "
+		const recounted = "the file states a wrong length for these streams, which were imported with all their entries: "
 		return append(r.remarks, recounted+some(names))
 	}
 	if r.read == 0 && r.superseded == nil {

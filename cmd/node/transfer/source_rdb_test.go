@@ -150,7 +150,7 @@ func TestAppendOnlyDir(t *testing.T) {
 		{"the last file is cut", "aof", "aof/1.incr.aof", "*3\r", "a 12\nb 2\nnote: …1.incr.aof ends inside…"},
 		{"another file is cut", "aof", "aof/my 2.incr.aof", "*3\r", "refused: …my 2.incr.aof: byte 0: …not the last file"},
 		{"a file is missing", "aof", "aof/x.manifest", "file gone seq 1 type i", "refused: a file of the manifest: …gone: no such file or directory"},
-		{"a path", "aof", "aof/x.manifest", "file ../dump.rdb seq 1 type b", `refused: …line 1: "../dump.rdb" is no file name`},
+		{"a path", "aof", "aof/x.manifest", "file ../dump.rdb seq 1 type b", `refused: …line 1: "../dump.rdb" is not a file name`},
 		{"out of order", "aof", "aof/x.manifest", "file a seq 2 type i\nfile b seq 1 type i", "refused: …line 2: seq 1 after 2"},
 		{"a cut line", "aof", "aof/x.manifest", "\nfile a seq 2 type", "refused: …line 2: want …"},
 		{"a long manifest", "aof", "aof/x.manifest", strings.Repeat("x", maxManifest+1), "refused: …the limit of 1 MiB for a manifest"},
