@@ -62,7 +62,7 @@ func TestProgramCleansUpWhenInterrupted(t *testing.T) {
 	drills := []program{launch(t, []string{withoutCuts}), launch(t, []string{withoutCuts})}
 	for _, p := range drills {
 		p.says("leader killed")
-		p.interrupt().ends(0, "no node is cut off", "; interrupted")
+		p.interrupt().ends(0, "skipping the network partitions", "; interrupted")
 		p.leftNothing()
 	}
 }
@@ -137,7 +137,7 @@ func TestProgramAsksMayStop(t *testing.T) {
 	env, args := freezing(c)
 	must(t, c.Nodes[2].Kill())
 	p := launch(t, env, append(args, "--nodes", c.Nodes[0].Addr+","+c.Nodes[1].Addr)...)
-	p.ends(1, "has broken nothing: n. must not stop")
+	p.ends(1, "has injected no fault: n. must not stop")
 	if strings.Contains(p.Log(), "became the leader") {
 		t.Error(p.Log())
 	}

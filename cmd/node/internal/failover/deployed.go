@@ -13,6 +13,7 @@ import (
 
 	"holdfast/internal/ctxtime"
 	"holdfast/internal/drill"
+	"holdfast/internal/timetext"
 )
 
 const (
@@ -37,9 +38,10 @@ func (c *Command) drillDeployed() (*drill.Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	fmt.Printf("drill: %d clients at each of %s for %v, with keys under %s\n", deployedClients, strings.Join(s.addrs(), ", "), c.For, prefix)
+	fmt.Printf("drill: %d clients at each of %s for %s, with keys under %s\n",
+		deployedClients, strings.Join(s.addrs(), ", "), timetext.Duration(c.For), prefix)
 	if faults == nil {
-		fmt.Println("drill: it breaks nothing, so break the leader yourself and bring it back; Ctrl-C ends the drill early")
+		fmt.Println("drill: no fault is injected, so stop the leader yourself and bring it back; Ctrl-C ends the drill early")
 	}
 	if err := s.checkWhole(s.servers[0].addr); err != nil {
 		fmt.Println("drill: the cluster is not fully up yet, which it must be at the end:", drill.Printable(err.Error()))

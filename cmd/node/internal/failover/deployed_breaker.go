@@ -40,16 +40,16 @@ func (c *Command) newBreaker(s *store, cluster cli.Cluster) (*breaker, error) {
 	case s.kind == redisKind && c.Handover:
 		return nil, errors.New("--handover needs a Holdfast cluster: give --break and --mend instead")
 	case s.kind == redisKind:
-		fmt.Println("drill: this is not Holdfast, so nobody is asked whether the server may stop")
+		fmt.Println("drill: this server is not Holdfast, so --break runs without a may-stop check")
 		return b, nil
 	}
 	if len(s.nodes) == 0 {
-		return nil, errors.New("an agent cannot answer may-stop, so the drill breaks nothing through one: name the nodes too, or run a second drill at them")
+		return nil, errors.New("an agent cannot answer may-stop, so the drill injects no fault through one: name the nodes too, or run a second drill at them")
 	}
 	cluster.Nodes = s.nodes
 	b.operator = &tools.Operator{Cluster: cluster}
 	if _, err := b.operator.Members(context.Background()); err != nil {
-		return nil, fmt.Errorf("the drill breaks nothing unless it can ask may-stop: %w", err)
+		return nil, fmt.Errorf("the drill injects no fault without a may-stop check, which failed: %w", err)
 	}
 	return b, nil
 }
@@ -80,7 +80,7 @@ func (b *breaker) repeat(ctx context.Context, run *drill.Run, end time.Time) err
 		}
 	}
 	if made == 0 && refusal != nil {
-		return fmt.Errorf("the drill has broken nothing: %w", refusal)
+		return fmt.Errorf("the drill has injected no fault: %w", refusal)
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ var ownFaults = []ownFault{
 // drillOwn keeps the nodes' directory only if something has gone wrong.
 func (c *Command) drillOwn() (*drill.Report, error) {
 	if err := lan.Isolate(); err != nil {
-		fmt.Println("drill: no node is cut off, because", err)
+		fmt.Println("drill: skipping the network partitions, because", err)
 	}
 	ctx, stop := interruptible()
 	defer stop()

@@ -68,7 +68,7 @@ func (n *ownNode) awaitReady(ctx context.Context) error {
 		case <-n.ended:
 			log, _ := os.ReadFile(n.logFile())
 			log = bytes.TrimSpace(log)
-			return retry.Final(fmt.Errorf("%s has ended: %s", n.id, log[bytes.LastIndexByte(log, '\n')+1:]))
+			return retry.Final(fmt.Errorf("%s has exited: %s", n.id, log[bytes.LastIndexByte(log, '\n')+1:]))
 		default:
 		}
 		_, err := n.do("GET", "ready")
@@ -102,6 +102,6 @@ func (n *ownNode) end(signal syscall.Signal) error {
 	case <-n.ended:
 		return nil
 	case <-time.After(drill.Patience):
-		return fmt.Errorf("%s does not end", n.id)
+		return fmt.Errorf("%s does not exit", n.id)
 	}
 }
