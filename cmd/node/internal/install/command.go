@@ -64,7 +64,7 @@ func (c *Command) Run() error {
 		return fmt.Errorf("%w\nNothing was changed in %s", err, etc)
 	}
 	if err := files.commit(i.gid); err != nil {
-		return fmt.Errorf("%w; the service can still start, so remove the cause and run this again", err)
+		return fmt.Errorf("%w; the service can still start, so fix that error and run this again", err)
 	}
 	if isActive(i.name) {
 		i.sayWhatRemains(files.changed())
@@ -86,7 +86,7 @@ func (i installation) prepare() (fileSet, error) {
 	offered := i.settings(nil, func(name string) string { return filepath.Join(i.folder, name) })
 	isUpdate, err := i.admit(present, offered)
 	if err != nil {
-		return nil, fmt.Errorf("%w\nCopy no other folder over %s, because their files would get mixed", err, i.folder)
+		return nil, fmt.Errorf("%w\nBefore you copy another folder to %s, rename this one, or scp -r would merge the two", err, i.folder)
 	}
 	files, err := compareFiles(i.folder, isUpdate)
 	if err != nil {
@@ -103,7 +103,7 @@ func (i installation) prepare() (fileSet, error) {
 		return nil, err
 	}
 	if isUpdate && len(result.secrets()) > 0 && !cli.AcceptEachOther(present.secrets(), result.secrets()) {
-		fmt.Println("Warning: this host skips a step of a rotation, so it will not reach nodes that have its previous secret file.")
+		fmt.Println("Warning: the new cluster secret skips a step of a rotation, so this node will not reach nodes that still have the previous one.")
 	}
 	return files, i.allowBackups(result.values["backup-to"])
 }

@@ -39,7 +39,7 @@ func (i installation) admit(present, offered settings) (isUpdate bool, err error
 	case isUpdate:
 		return true, nil
 	case !i.isNode() && present.values["nodes"] != "":
-		return false, fmt.Errorf("this host's agent serves another cluster or application, as the user %s at %s. Its sessions would not follow. "+
+		return false, fmt.Errorf("this host's agent serves another cluster or application, as the user %s at %s. Its sessions would stay behind. "+
 			"To switch nevertheless, first rename %s", present.values["user"], present.values["nodes"], onHost(i.envFile))
 	case !i.isNode(), !hasData && !isActive(i.name):
 		return false, nil
@@ -53,7 +53,7 @@ func (i installation) admit(present, offered settings) (isUpdate bool, err error
 }
 
 func reuseAdvice(present settings) string {
-	return fmt.Sprintf("To give this host a new node instead, stop the service, and keep %s and %s under other names",
+	return fmt.Sprintf("To give this host a new node instead, stop the service, and rename %s and %s",
 		present.dir(), onHost(nodeService.settingsFile))
 }
 
