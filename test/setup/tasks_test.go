@@ -3,6 +3,7 @@
 package setup
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -30,10 +31,20 @@ func TestRestoreOnOtherHosts(t *testing.T) {
 	s.run("! holdfast init --out shop --hosts h4,h5,h6", "--restore-from")
 	s.follow("--out shop --hosts h4,h5,h6 --restore-from /mnt/backups", "h9")
 	s.await("ssh h9 redis-cli GET sess:1", "ada")
-	s.run("holdfast init --out shop --hosts h4,h5,h6 --restore-from /mnt/backups", "up to date", "to restore now")
+	s.restoreAgain("h4 h5 h6")
 	s.run("holdfast init --out shop --backup-to /mnt/other", "/mnt/backups -> /mnt/other", "--restore-from ''")
 	s.follow("--out shop --restore-from ''", "h9")
 	s.wantSession()
+}
+
+// restoreAgain follows the advice for hosts that have data.
+func (s *site) restoreAgain(hosts string) {
+	report := s.run("holdfast init --out shop --restore-from /mnt/backups", "up to date", "to restore now")
+	moveAside := regexp.MustCompile(`(?m)^  (sudo .* mv .*)$`).FindStringSubmatch(report)[1]
+	s.run("for host in " + hosts + "; do ssh $host '" + moveAside + " && test -f /var/lib/holdfast.before-restore/node.json'; done")
+	s.run(strings.Join(steps(report, "h9"), "\n"))
+	s.run("ssh h9 systemctl restart holdfast-agent")
+	s.await("ssh h9 redis-cli GET sess:1", "ada")
 }
 
 func TestSecondApplication(t *testing.T) {

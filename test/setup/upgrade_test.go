@@ -15,7 +15,7 @@ func TestFoldersAndHostsOfRelease030(t *testing.T) {
 	s.provide("holdfast", suite.Release(t, harness.Format5Release))
 	s.deploy("--backup-to /mnt/backups")
 	s.run("echo maxmemory 1gb >> " + etc("h2", "holdfast.conf"))
-	s.run("cp -r shop old; cp -r shop lost; next init --out other --hosts h1,h2,h3; next init --out shop", "up to date")
+	s.run("cp -r shop old; cp -r shop lost; next init --out other --hosts h1,h2,h3; next init --out shop", "install.sh: replaced")
 	s.wantRefusal("shop/h1", "h1", "upgrade the package")
 
 	s.provide("holdfast", suite.Binary)

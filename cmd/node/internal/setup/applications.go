@@ -32,6 +32,11 @@ func (p *plan) setApplications(names []string, inFile *fsm.Users, v *vault) erro
 	return nil
 }
 
+// IsConfined reports whether an application has only the keys and channels under its name.
+func (p *plan) IsConfined(application string) bool {
+	return slices.Contains(p.Applications, application)
+}
+
 // rightsOf confines a further application to the keys and channels under its name. ACL patterns do not restrict SCAN and
 // RANDOMKEY, which would show it the others' session ids.
 func rightsOf(application string) string {

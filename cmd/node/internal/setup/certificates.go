@@ -85,7 +85,7 @@ func (i *issuer) findCA() (err error) {
 		}
 		return err
 	case (i.certFile == "") != (i.keyFile == ""):
-		return errors.New("--ca-cert and --ca-key belong together")
+		return errors.New("give both --ca-cert and --ca-key, or neither")
 	case given == nil:
 		return i.makeCA()
 	}

@@ -25,7 +25,17 @@ type change struct {
 }
 
 func (c *change) String() string {
+	if c.folders == nil {
+		return c.text
+	}
 	return fmt.Sprintf("%s (in %s)", c.text, strings.Join(c.folders, " "))
+}
+
+// noteFolder notes what has become of a whole folder.
+func (r *report) noteFolder(text string) {
+	if !slices.ContainsFunc(r.Changes, func(c *change) bool { return c.text == text }) {
+		r.Changes = append(r.Changes, &change{text: text})
+	}
 }
 
 func (r *report) note(folder, text string) {

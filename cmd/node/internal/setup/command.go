@@ -101,7 +101,7 @@ func (c *Command) apply(d *deployment, now time.Time) error {
 	}
 	d.IsRestore = isRelocated || c.RestoreFrom != "" && c.RestoreFrom != d.Backups["restore-from"]
 	if c.RestoreFrom != "" && c.BackupKeyFile == "" && d.Backups["backup-key-file"] == "" {
-		d.warn("the nodes get a new key, so they can restore encrypted backups only if you add their key to %s", d.vault.path(backupKeyFile))
+		d.warn("the nodes get a new backup key; to restore encrypted backups, add the key that encrypted them to %s", d.vault.path(backupKeyFile))
 	}
 	before := maps.Clone(d.Backups)
 	if err := d.setBackups(c, d.vault); err != nil {

@@ -210,7 +210,7 @@ func TestWrongFlags(t *testing.T) {
 		"age-keygen":        {BackupTo: "/mnt/b", BackupAccess: cli.BackupAccess{BackupKeyFile: fileWith(t, "hush")}},
 		"need --backup-to":  {BackupAccess: cli.BackupAccess{BackupS3Region: "eu"}},
 		"needs --backup-to": {BackupAccess: cli.BackupAccess{BackupKeyFile: "key"}},
-		"belong together":   {CAKey: "key"},
+		"or neither":        {CAKey: "key"},
 		"not PEM":           {CACert: fileWith(t, "hush"), CAKey: "key"},
 	} {
 		c.Out, c.Hosts = t.TempDir(), three
@@ -225,7 +225,7 @@ func TestWrongSecondRun(t *testing.T) {
 	wantRefusal(t, Command{Out: out, Hosts: []string{"d"}}, "list those too")
 	wantRefusal(t, Command{Out: out, Hosts: []string{"x,y,z"}}, "its own --out")
 	wantRefusal(t, Command{Out: out, CACert: other + "/private/ca.crt"}, "trust another CA")
-	wantRefusal(t, Command{Out: out, BackupTo: "/mnt/b", BackupAccess: cli.BackupAccess{BackupKeyFile: other + "/private/backup.key"}}, "another one")
+	wantRefusal(t, Command{Out: out, BackupTo: "/mnt/b", BackupAccess: cli.BackupAccess{BackupKeyFile: other + "/private/backup.key"}}, "another backup key")
 	for name, want := range map[string]string{
 		planFile: "put that folder back", secretFile: "put it back", "operator.password": "put it back", caKeyFile: "give --ca-key",
 		caCertFile: caCertFile, usersFile: usersFile,

@@ -71,12 +71,15 @@ func (d *deployment) update(name string, data []byte) error {
 	case isAsBefore && (isCurrent || isEdited && !exists(path+".new")):
 		return nil
 	case isForInstaller(file), folder == ".": // no host needs to get that now
+		if file == installFile && !isCurrent && !d.isCreated(folder) {
+			d.describe(folder, file, present, data)
+		}
 		return writeFile(path, data)
 	case isEdited:
 		d.Unmerged = append(d.Unmerged, name)
 		path += ".new"
 	case d.isCreated(folder):
-		d.note(folder, "a new folder")
+		d.noteFolder("created the folder " + folder)
 	default:
 		d.describe(folder, file, present, data)
 	}
@@ -106,7 +109,7 @@ func (d *deployment) withdraw(name string) error {
 	case nodeSettingsFile:
 		d.Dropped = append(d.Dropped, filepath.Dir(name))
 	case installFile:
-		d.note(filepath.Dir(name), "the folder is removed, except for edited files")
+		d.noteFolder("removed the folder " + filepath.Dir(name) + ", except for files that you have edited")
 	}
 	present, err := os.ReadFile(path)
 	if err != nil {

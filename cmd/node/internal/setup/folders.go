@@ -9,6 +9,7 @@ import (
 	"text/template"
 
 	"holdfast/cmd/node/internal/install"
+	"holdfast/cmd/node/internal/precheck"
 	"holdfast/cmd/node/internal/typed"
 )
 
@@ -30,14 +31,18 @@ const (
 	nodeKeyFile      = "node.key"
 )
 
+// moveDataAside fails rather than move the data into the copy of an earlier restore.
+const moveDataAside = "sudo systemctl stop holdfast && sudo mv -T " + precheck.StateDir + " " + precheck.StateDir + ".before-restore"
+
 //go:embed templates
 var templateFiles embed.FS
 
 var templates = template.Must(template.New("").Funcs(template.FuncMap{
-	"value":        settingValue,
-	"word":         typed.ShellWord,
-	"restartNode":  func() string { return install.RestartNode },
-	"restartAgent": func() string { return install.RestartAgent },
+	"value":         settingValue,
+	"word":          typed.ShellWord,
+	"restartNode":   func() string { return install.RestartNode },
+	"moveDataAside": func() string { return moveDataAside },
+	"restartAgent":  func() string { return install.RestartAgent },
 }).ParseFS(templateFiles, "templates/*"))
 
 // folder is what one kind of host gets.

@@ -37,7 +37,7 @@ func TestReportOfLaterRun(t *testing.T) {
 		"restore":     {Command{Hosts: []string{"x,y,z"}, RestoreFrom: "s3://bucket", BackupTo: "s3://next"}, "s3://bucket -> s3://next", "member remove"},
 		"AWS":         {Command{named: []string{"backup-s3-endpoint"}}, "endpoint: https://s3.example -> (none)", "backup-to"},
 		"directory":   {Command{BackupTo: "/mnt/b"}, "s3://bucket -> /mnt/b|https://s3.example -> (none)", "HOST"},
-		"application": {Command{Application: []string{"wiki"}}, "user wiki: (none) -> on ~wiki:*|ACL LOAD|wiki/install.sh", "blog|restart|#"},
+		"application": {Command{Application: []string{"wiki"}}, "user wiki: (none) -> on ~wiki:*|ACL LOAD|wiki/install.sh|folder wiki\n|with \"wiki:\"", "blog|restart|#"},
 	} {
 		c.command.Out = withBucket(t)
 		said := mustRun(t, c.command)
@@ -126,6 +126,36 @@ func TestRebuild(t *testing.T) {
 	}
 }
 
+func TestAdviceOnLostFiles(t *testing.T) {
+	mistyped := filepath.Join(t.TempDir(), "shopp")
+	err := (&Command{Out: mistyped, Rebuild: true}).run(io.Discard, time.Now())
+	if err == nil || !strings.Contains(err.Error(), "shopp is missing or empty") || exists(mistyped) {
+		t.Errorf("got %v, want a refusal that creates no directory", err)
+	}
+
+	out := withBucket(t)
+	password := filepath.Join(out, vaultFolder, "blog.password")
+	must(t, os.WriteFile(password, nil, 0o600))
+	wantRefusal(t, Command{Out: out, Rebuild: true}, "is empty; put its content back, or delete it")
+	must(t, os.Remove(password))
+	wantRefusal(t, Command{Out: out}, "is missing; put it back, or give --rebuild")
+	must(t, os.RemoveAll(filepath.Join(out, "blog")))
+	wantRefusal(t, Command{Out: out, Rebuild: true}, "no other folder has a copy")
+
+	for _, folder := range []string{operatorFolder, applicationFolder, filepath.Join(vaultFolder, planFile)} {
+		must(t, os.RemoveAll(filepath.Join(out, folder)))
+	}
+	wantRefusal(t, Command{Out: out, Rebuild: true}, "cannot tell the cluster's hosts")
+}
+
+func TestReportOfReplacedInstaller(t *testing.T) {
+	out := withBucket(t)
+	must(t, os.WriteFile(filepath.Join(out, "b", installFile), []byte("# of an earlier release\n"), 0o600))
+	if said := mustRun(t, Command{Out: out}); !strings.Contains(said, "install.sh: replaced (in b)") || strings.Contains(said, "up to date") {
+		t.Error(said)
+	}
+}
+
 func TestWrongLaterFlags(t *testing.T) {
 	out := withBucket(t)
 	for name, want := range map[string]string{"../x": "lower-case", "a": "name of a host", "operator": "another folder", "default": "ACL user"} {
@@ -133,7 +163,6 @@ func TestWrongLaterFlags(t *testing.T) {
 	}
 	wantRefusal(t, Command{Out: out, Hosts: []string{"a,b,c,blog"}}, "name of a host")
 	wantRefusal(t, Command{Out: out, Rebuild: true, Renew: true}, "another run")
-	wantRefusal(t, Command{Out: t.TempDir(), Rebuild: true}, "want the hosts")
 	wantRefusal(t, Command{Out: out, RestoreFrom: "dump.rdb"}, "absolute path")
 	keys := fileWith(t, "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=hush\nHOLDFAST_BACKUP_S3_ENDPOINT=https://other.example\n")
 	wantRefusal(t, Command{Out: out, BackupAccess: cli.BackupAccess{BackupS3KeysFile: keys}}, "backup-s3-endpoint as a flag")

@@ -25,7 +25,8 @@ func (d *deployment) addManifests(files map[string][]byte, now time.Time) error 
 		name := filepath.Join(f.name, f.manifest)
 		present, _ := install.ReadManifest(filepath.Join(d.Out, name)) // a damaged one is replaced
 		if !d.manifestOf(f).Includes(present) {
-			return fmt.Errorf("%s is older than %s, or of another cluster; put the right one back, or keep only its %s there and give --rebuild",
+			return fmt.Errorf("%s is older than %s, or belongs to another cluster; put the current one back, "+
+				"or move everything but %s out of it and give --rebuild",
 				d.Path(vaultFolder), d.Path(f.name), caKeyFile)
 		}
 		if hasChanged[f.name] {

@@ -123,7 +123,7 @@ func parseHosts(lists []string, defaultPort int) (hosts []host, err error) {
 		case err != nil:
 			return nil, fmt.Errorf("address %d: %w", i+1, err)
 		case h.isAmong(hosts):
-			return nil, fmt.Errorf("%s is there twice; for several nodes on one machine, use holdfast local up", h.Name)
+			return nil, fmt.Errorf("%s is listed twice; for several nodes on one machine, use holdfast local up", h.Name)
 		case i > 0 && h.isLoopback() != hosts[0].isLoopback():
 			return nil, errors.New("other hosts cannot reach a loopback address; name each host as the others reach it")
 		}

@@ -3,7 +3,6 @@ package setup
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -36,7 +35,7 @@ func (d *deployment) rebuild(isOwnCA bool) error {
 			case err != nil:
 				continue
 			case !isOwnCA && !d.vault.has(original) && isOperatorsCertificate(path):
-				d.warn("the certificates of your own CA stay as edits. To have init renew them, move %s elsewhere, and give --rebuild with --ca-key", d.vault.dir)
+				d.warn("the certificates from your own CA are kept, but init will not renew them. To change that, move %s elsewhere, and give --rebuild with --ca-key", d.vault.dir)
 				continue
 			case !d.vault.has(original):
 				d.vault.put(original, data)
@@ -49,7 +48,7 @@ func (d *deployment) rebuild(isOwnCA bool) error {
 			if sources[original] != "" || bytes.HasSuffix(inVault, data) { // an interrupted run may have added a CA
 				d.Checksums[filepath.Join(f.name, name)] = checksum(data)
 			} else if d.Checksums[filepath.Join(f.name, name)] == "" {
-				d.warn("%s differs from its original, so it stays as an edit; to get the original, delete it and run init", path)
+				d.warn("%s differs from its original in private/, and is kept as your edit; to get the original, delete it and run init", path)
 			}
 		}
 	}
@@ -82,12 +81,13 @@ func (d *deployment) rebuildPlan() (err error) {
 	nodes := cmp.Or(d.settingsIn(operatorFolder, "cluster.conf")["nodes"], d.settingsIn(applicationFolder, "agent.conf")["nodes"])
 	d.Hosts, err = parseHosts([]string{nodes}, defaultPort)
 	if err != nil || len(d.Hosts) == 0 {
-		return errors.New("want the hosts in the line nodes of " + d.Path("operator/cluster.conf"))
+		return fmt.Errorf("cannot tell the cluster's hosts, because neither %s nor %s has a valid nodes setting; "+
+			"restore the latter's folder from %s on a host of that application", d.Path("operator/cluster.conf"), d.Path("application/agent.conf"), etc)
 	}
 	node := d.settingsIn(d.Contact().ID(), nodeSettingsFile)
 	d.Founders, err = strconv.Atoi(cmp.Or(node["bootstrap-expect"], "3"))
 	if err != nil || node["requirepass"] == "" {
-		return fmt.Errorf("want a node's settings in %s; copy them from %s on its host", d.Path(d.Contact().ID()), etc)
+		return fmt.Errorf("%s lacks a valid holdfast.conf; copy the files of %s on that node's host into it", d.Path(d.Contact().ID()), etc)
 	}
 	for _, name := range backupSettings {
 		d.setBackupSetting(name, node[name])

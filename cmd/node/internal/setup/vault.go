@@ -29,11 +29,12 @@ const (
 
 // vault is the folder with the original of every secret. Changes stay in memory until they are saved.
 type vault struct {
-	dir     string
-	lock    *os.File
-	plan    *plan
-	hadPlan bool
-	unsaved map[string][]byte // by name
+	dir       string
+	lock      *os.File
+	plan      *plan
+	hadPlan   bool
+	isRebuilt bool              // this run has --rebuild
+	unsaved   map[string][]byte // by name
 }
 
 // openVault locks the vault below --out, and creates it if that directory holds nothing else or it is to be rebuilt.
@@ -41,9 +42,12 @@ func openVault(out string, isRebuilt bool) (*vault, error) {
 	if out == "" {
 		return nil, errors.New("--out: want a directory")
 	}
-	v := &vault{dir: filepath.Join(out, vaultFolder), unsaved: map[string][]byte{}}
+	v := &vault{dir: filepath.Join(out, vaultFolder), isRebuilt: isRebuilt, unsaved: map[string][]byte{}}
 	v.plan = &plan{Backups: map[string]string{}, Versions: map[string][]string{}, Checksums: map[string]string{}}
 	entries, _ := os.ReadDir(out) // MkdirAll says what is wrong
+	if isRebuilt && len(entries) == 0 {
+		return nil, fmt.Errorf("--out: %s is missing or empty; --rebuild needs the directory with the cluster's remaining folders", out)
+	}
 	isOther := func(entry fs.DirEntry) bool { return entry.Name() != vaultFolder }
 	if !v.has(planFile) && slices.ContainsFunc(entries, isOther) && !isRebuilt {
 		return nil, fmt.Errorf("--out: %s is not empty, and lacks the %s/%s of an earlier run; put that folder back, "+
@@ -97,9 +101,14 @@ func (v *vault) get(name string) ([]byte, error) {
 		return data, nil
 	}
 	data, err := text.ReadFile(v.path(name))
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(bytes.TrimSpace(data)) == 0 {
-		return nil, fmt.Errorf("%s is missing or empty, and a new one would not fit the cluster; put it back, or delete it and give --rebuild. "+
-			"If no folder has it either, write a new one there, as in a rotation", v.path(name))
+	switch isMissing := errors.Is(err, fs.ErrNotExist); {
+	case isMissing && v.isRebuilt:
+		return nil, fmt.Errorf("%s is missing, and no other folder has a copy; write the lost value into that file, "+
+			"or a new one that you then rotate in as docs/operate/security.md describes", v.path(name))
+	case isMissing:
+		return nil, fmt.Errorf("%s is missing; put it back, or give --rebuild to recover it from the other folders", v.path(name))
+	case err == nil && len(bytes.TrimSpace(data)) == 0:
+		return nil, fmt.Errorf("%s is empty; put its content back, or delete it so that --rebuild recovers it from the other folders", v.path(name))
 	}
 	return data, err
 }
@@ -130,7 +139,7 @@ func (v *vault) adoptBackupKey(path string, isHandedOut bool) error {
 	case err != nil || bytes.Contains(present, given):
 		return err
 	case isHandedOut:
-		return fmt.Errorf("the cluster has another one; to use both, add yours at the top of %s", v.path(name))
+		return fmt.Errorf("the cluster already has another backup key; to use both, add yours at the top of %s", v.path(name))
 	}
 	v.put(name, append(given, present...))
 	return nil

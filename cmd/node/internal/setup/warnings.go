@@ -22,7 +22,8 @@ func (d *deployment) review(now time.Time) {
 		}
 	}
 	if from := d.Backups["restore-from"]; from != "" && from != d.Backups["backup-to"] {
-		d.warn("if all disks were lost, the nodes would restore %s, which gets no backups; after the restore, give --restore-from ''", from)
+		d.warn("restore-from names %s, which gets no new backups, so losing all disks would restore old data; "+
+			"once the restore is done, give --restore-from ''", from)
 	}
 }
 
@@ -53,7 +54,7 @@ func (d *deployment) reviewCertificate(h host, now time.Time) {
 		d.Expiry = leaf.NotAfter
 	}
 	if leaf.NotAfter.Before(now.Add(renewWithin)) {
-		d.warn("%s expires at %s, and is yours to replace", file, leaf.NotAfter.Format(time.RFC3339))
+		d.warn("%s expires at %s, and you must replace it yourself", file, leaf.NotAfter.Format(time.RFC3339))
 	}
 	chain, _ := pemfile.Pool(file) // readPair has read it
 	for _, client := range append(d.applications(), operatorFolder, monitoringFolder) {
