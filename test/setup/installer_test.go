@@ -112,7 +112,7 @@ func TestNodeMadeByHand(t *testing.T) {
 	} {
 		s.write(etc("h1", "holdfast.conf"), c.settings)
 		s.write("hosts/h1/etc/holdfast.properties", c.unit)
-		s.wantRefusal("shop/h1", "h1", "keep /var/lib/ssd/data")
+		s.wantRefusal("shop/h1", "h1", "rename /var/lib/ssd/data")
 	}
 	s.run("mv hosts/h1/lib/ssd unmounted")
 	s.wantRefusal("shop/h1", "h1", "would restart without it")
