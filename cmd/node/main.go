@@ -45,7 +45,7 @@ var tasks = kong.Groups{
 	"run":     "Run a process:",
 	"operate": "Operate a cluster:",
 	"data":    "Move, back up and recover data:",
-	"program": "Install the binary:",
+	"program": "Print the version, templates and shell completion:",
 }
 
 const description = `A highly available, Redis-compatible store, replicated with Raft.
@@ -59,17 +59,19 @@ A setting can also be an environment variable (HOLDFAST_ID=a) or a line of the -
 (id a). A flag overrides the variable, which overrides the file. Sizes are written as in Redis or
 Kubernetes (512mb, 2Gi), and durations as seconds or with a unit (500ms, 5m, 14d).`
 
-func main() {
+func main() { run() }
+
+// run runs the command that os.Args names. Tests pass options that change the parser's defaults.
+func run(options ...kong.Option) {
 	var c commands
-	parser := newParser(&c)
+	parser := newParser(&c, options...)
 	if len(os.Args) > 1 && os.Args[1] == cli.CompleteArgument {
 		fmt.Println(strings.Join(cli.Complete(parser.Model, os.Args[2:]), "\n"))
 		return
 	}
-	args := cli.WithHelpFlag(parser.Model, os.Args[1:])
-	context, err := parser.Parse(args)
+	context, err := cli.Parse(parser, cli.WithHelpFlag(parser.Model, os.Args[1:]))
 	if err != nil {
-		fail(wrongSetting{cli.UsageError(err, args, parser.Model)})
+		fail(wrongSetting{err})
 	}
 	switch context.Command() {
 	case "serve": // stays on the main thread, for daemon.restart

@@ -20,9 +20,9 @@ func parseAll(t *testing.T, args ...string) (*commands, error) {
 }
 
 func parseWith(parser *kong.Kong, c *commands, args []string) error {
-	ctx, err := parser.Parse(args)
+	ctx, err := cli.Parse(parser, args)
 	if err != nil {
-		return cli.UsageError(err, args, parser.Model)
+		return err
 	}
 	return resolve(ctx, c)
 }

@@ -10,10 +10,19 @@ import (
 
 func TestUsageErrors(t *testing.T) {
 	for line, want := range map[string]string{
-		"stauts":                  "argument 1 is no command of holdfast; did you mean status? (see holdfast --help)",
-		"--requirepass two words": "argument 3 is no command of holdfast; a value with spaces needs quotes (see holdfast --help)",
-		"--help nonsense":         "argument 2 is no command of holdfast (see holdfast --help)",
-		"member add":              "argument 2 is no command of holdfast member (see holdfast member --help)",
+		"stauts":                  "unknown command in argument 1; did you mean holdfast status? (see holdfast --help)",
+		"up":                      "unknown command in argument 1; did you mean holdfast local up? (see",
+		"list":                    "did you mean holdfast member list or holdfast backups list?",
+		"sess":                    "did you mean holdfast sessions?",
+		"--requirepass two words": "unknown command in argument 3; a value with spaces needs quotes (see holdfast --help)",
+		"--help nonsense":         "unknown command in argument 2; want local, drill, ",
+		"member add":              "unknown command in argument 2; want list, remove or handover (see holdfast member --help)",
+		"member --http a":         "member needs a command: list, remove or handover (see holdfast member --help)",
+		"--config a status":       "write --config after status",
+		"--nodes a status":        "unknown flag --nodes; write it after status",
+		"local up 1":              "unexpected argument 3: holdfast local up takes none",
+		"local kill":              "missing argument <node>: Act on this node: 1, 2 or 3 (see",
+		"completion sh":           "<shell>: want bash, zsh or fish (see",
 		"status db1:8080":         "holdfast status takes only flags; an address goes into --nodes or --http (see holdfast status --help)",
 		"backup my file":          "unexpected argument 3: holdfast backup takes only <file> and flags; a value with spaces needs quotes",
 		"migrate check redis://a": "an address goes into --from or --nodes or --to",

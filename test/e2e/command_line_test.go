@@ -47,7 +47,7 @@ func TestHelpIsACommand(t *testing.T) {
 	wantPrinted(t, true, "help", "Operate a cluster:")
 	wantPrinted(t, true, "help import rdb", "Usage: holdfast import rdb")
 	wantPrinted(t, true, "member help", "Usage: holdfast member")
-	wantPrinted(t, false, "help nonsense", "no command of holdfast")
+	wantPrinted(t, false, "help nonsense", "unknown command")
 	wantPrinted(t, false, "status db1:8080", "--http (see holdfast status --help)")
 }
 

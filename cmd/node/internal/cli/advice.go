@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alecthomas/kong"
-
 	"holdfast/resp"
 )
 
@@ -51,54 +49,4 @@ func redisCounterpart(name string) string {
 		}
 	}
 	return resp.ParameterAdvice(name)
-}
-
-// suggest returns "; did you mean NAME?" for the flag that a word resembles most, or "". It never repeats the word, which may be
-// a password.
-func suggest(word string, flags []*kong.Flag, dashes string) string {
-	var names []string
-	for _, flag := range flags {
-		if !flag.Hidden {
-			names = append(names, flag.Name)
-		}
-	}
-	return suggestName(word, names, dashes)
-}
-
-func suggestName(word string, names []string, dashes string) string {
-	word = strings.ReplaceAll(strings.ToLower(word), "_", "-")
-	word = strings.TrimPrefix(strings.Trim(word, `-"'`), "holdfast-")
-	best, least := "", 3
-	for _, name := range names {
-		d := editDistance(word, name)
-		if len(name) > 4 && strings.HasPrefix(word, name) {
-			d = min(d, 2)
-		}
-		if d < least && d < len(name)/2 {
-			best, least = name, d
-		}
-	}
-	if best == "" {
-		return ""
-	}
-	return "; did you mean " + dashes + best + "?"
-}
-
-// editDistance returns Levenshtein's distance between b and the first 64 bytes of a.
-func editDistance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range min(len(a), 64) {
-		diagonal := row[0]
-		row[0]++
-		for j := range len(b) {
-			if a[i] != b[j] {
-				diagonal++
-			}
-			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }

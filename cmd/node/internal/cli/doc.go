@@ -6,7 +6,8 @@
 //	sources, file, values  where a value comes from, and how its flag's type and placeholder decide its syntax
 //	reach*                 the flags with which the tools and the agent reach a cluster
 //	upgrade                the readings of earlier releases, which stay in force on their data
-//	usage, advice          what to say about a wrong command line or a redis.conf
+//	usage, suggest         what to say about a wrong command line
+//	advice                 what to say about a redis.conf
 //	completion, template   the commands that are derived from the flags, as man is
 //	flags*, secret         the groups of flags that the tools share with a node or an agent
 //

@@ -26,7 +26,7 @@ func takeOverValues(k *kong.Kong) *kong.Kong {
 	takeOverFlags(k.Model.Node)
 	kong.Visit(k.Model, func(node kong.Visitable, next kong.Next) error {
 		if v, ok := node.(*kong.Value); ok && v.Flag == nil && !slices.Contains(urlArguments, v.Name) {
-			v.Mapper = pathArgument{v.Mapper}
+			v.Mapper = checkedArgument{v.Mapper}
 		}
 		return next(nil)
 	})

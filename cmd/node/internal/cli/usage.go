@@ -46,24 +46,54 @@ func childNames(command *kong.Node) (names []string) {
 
 var (
 	strayArgument = regexp.MustCompile(`(?s)^(unknown flag|unexpected argument) (.*?)(, did you mean .*)?$`)
+	flagOfDefault = regexp.MustCompile(`^flag (\S+) applies to the default command .*, not "(.*)"$`)
 	plainFlag     = regexp.MustCompile(`^--[a-z]+(-[a-z]+)*$`)
 	mayBeSecret   = regexp.MustCompile(`(?i)pass|secret|auth|@`)
 )
 
-// UsageError says what is wrong with a command line that kong has refused, and where the help is. Kong quotes an argument that it
-// did not expect, which is often the second half of an unquoted password, so this error gives its position instead.
-func UsageError(err error, args []string, app *kong.Application) error {
-	command := namedCommand(err, args, app)
+// Parse parses a command line. Its error says what is wrong, and where the help is.
+func Parse(parser *kong.Kong, args []string) (*kong.Context, error) {
+	ctx, err := parser.Parse(args)
+	switch {
+	case err != nil:
+		command := namedCommand(err, args, parser.Model)
+		return nil, withHelp(command, usageError(err, command, args))
+	case len(ctx.Selected().Children) > 0: // kong accepts that if the command has a method Run
+		return nil, withHelp(ctx.Selected(), missingCommand(ctx.Selected()))
+	}
+	return ctx, nil
+}
+
+func withHelp(command *kong.Node, err error) error {
+	return fmt.Errorf("%w (see %s --help)", err, command.FullPath())
+}
+
+// usageError rewords kong's refusal. Kong quotes an argument that it did not expect, which is often the second half of an unquoted
+// password, so this error gives its position instead.
+func usageError(err error, command *kong.Node, args []string) error {
+	text := err.Error()
 	m := strayArgument.FindStringSubmatch(err.Error())
 	switch {
 	case m != nil && m[1] == "unknown flag":
-		err = unknownFlag(command, args, m[2])
+		return unknownFlag(command, args, m[2])
+	case m != nil && len(command.Children) > 0:
+		return unknownCommand(command, args, m[2])
 	case m != nil:
-		err = unexpectedArgument(command, args, m[2])
-	case strings.HasPrefix(err.Error(), "unexpected "):
-		err = errors.New("unexpected argument")
+		return unexpectedArgument(command, args, m[2])
+	case flagOfDefault.MatchString(text):
+		return errors.New(flagOfDefault.ReplaceAllString(text, "write $1 after $2"))
+	case strings.HasPrefix(text, "unexpected "):
+		return errors.New("unexpected argument")
+	case strings.HasPrefix(text, "expected ") && len(command.Children) > 0:
+		return missingCommand(command)
+	case strings.HasPrefix(text, "expected ") && len(command.Positional) > 0:
+		return fmt.Errorf("missing argument %s: %s", command.Positional[0].Summary(), strings.TrimSuffix(command.Positional[0].Help, "."))
 	}
-	return fmt.Errorf("%w (see %s --help)", err, command.FullPath())
+	return err
+}
+
+func missingCommand(parent *kong.Node) error {
+	return fmt.Errorf("%s needs a command: %s", parent.Name, either(childNames(parent)))
 }
 
 // namedCommand returns the command that the arguments have named before an error. That is the program itself, not its default
@@ -87,32 +117,51 @@ func unknownFlag(command *kong.Node, args []string, word string) error {
 	if counterpart := redisCounterpart(strings.TrimPrefix(word, "--")); counterpart != "" && runsNode {
 		advice = "; for Redis's " + word + ", " + counterpart
 	}
+	for _, later := range args[at+1:] {
+		if child := childOf(command, later); child != nil && settingNamed(word[min(2, len(word)):], flagsOf(child)) != nil {
+			advice = "; write it after " + child.Name
+		}
+	}
 	if !plainFlag.MatchString(word) || slices.ContainsFunc(args[max(at-2, 0):at+1], mayBeSecret.MatchString) {
 		return fmt.Errorf("unknown flag in argument %d%s", at+1, advice)
 	}
 	return fmt.Errorf("unknown flag %s%s", word, advice)
 }
 
-func unexpectedArgument(command *kong.Node, args []string, word string) error {
-	const unquoted = "; a value with spaces needs quotes"
+const unquoted = "; a value with spaces needs quotes"
+
+func unknownCommand(parent *kong.Node, args []string, word string) error {
 	position := slices.Index(args, word) + 1
-	if len(command.Children) > 0 {
-		advice := suggestName(word, childNames(command), "")
-		hasValue := func(arg string) bool { return isFlag(arg) && arg != "--help" }
-		if advice == "" && slices.ContainsFunc(args[:position], hasValue) {
-			advice = unquoted
-		}
-		return fmt.Errorf("argument %d is no command of %s%s", position, command.FullPath(), advice)
+	hasValue := func(arg string) bool { return isFlag(arg) && arg != "--help" }
+	advice := didYouMean(nearestCommands(word, parent))
+	switch {
+	case advice != "":
+	case slices.ContainsFunc(args[:position], hasValue):
+		advice = unquoted
+	default:
+		advice = "; want " + either(childNames(parent))
 	}
-	takes := ""
+	return fmt.Errorf("unknown command in argument %d%s", position, advice)
+}
+
+func unexpectedArgument(command *kong.Node, args []string, word string) error {
+	position := slices.Index(args, word) + 1
+	var takes []string
 	for _, argument := range command.Positional {
-		takes += "<" + argument.Name + "> and "
+		takes = append(takes, "<"+argument.Name+">")
+	}
+	hasFlags := len(VisibleFlags(command)) > 1 // every command has --help
+	if hasFlags {
+		takes = append(takes, "flags")
+	}
+	if takes == nil {
+		return fmt.Errorf("unexpected argument %d: %s takes none", position, command.FullPath())
 	}
 	advice := unquoted
 	if flags := addressFlags(command); len(flags) > 0 && strings.ContainsAny(word, ":.,") {
 		advice = "; an address goes into " + strings.Join(flags, " or ")
 	}
-	return fmt.Errorf("unexpected argument %d: %s takes only %sflags%s", position, command.FullPath(), takes, advice)
+	return fmt.Errorf("unexpected argument %d: %s takes only %s%s", position, command.FullPath(), strings.Join(takes, " and "), advice)
 }
 
 func isFlag(arg string) bool { return strings.HasPrefix(arg, "-") }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -155,11 +156,16 @@ func (m normalizing) Decode(ctx *kong.DecodeContext, target reflect.Value) error
 	return m.Mapper.Decode(ctx.WithScanner(scanValue(value)), target)
 }
 
-// pathArgument is a kong.Mapper that refuses a URL in the place of a file or a node's id, which a later error would quote.
-type pathArgument struct{ kong.Mapper }
+// checkedArgument is a kong.Mapper that refuses what a later error would quote: a word that is none of the argument's choices, and
+// a URL in the place of a file or a node's id.
+type checkedArgument struct{ kong.Mapper }
 
-func (m pathArgument) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
-	if strings.Contains(ctx.Scan.Peek().String(), "://") {
+func (m checkedArgument) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
+	word := ctx.Scan.Peek().String()
+	switch valid := choices(ctx.Value, ""); {
+	case len(valid) > 0 && !slices.Contains(valid, word):
+		return errors.New("want " + either(valid))
+	case strings.Contains(word, "://"):
 		return errors.New("a URL needs its flag before it")
 	}
 	return m.Mapper.Decode(ctx, target)
