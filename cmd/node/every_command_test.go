@@ -1,0 +1,97 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/alecthomas/kong"
+
+	"holdfast/cmd/node/internal/cli"
+	"holdfast/test/kit/need"
+)
+
+// shellWithoutNodes is a shell in which a command that would run for long ends at once: a node or an agent cannot have its default
+// address, and the nodes of local and drill refuse their flags.
+func shellWithoutNodes(t *testing.T) shell { return newShell(t).with("HOLDFAST_FLAGS=--no-such-flag") }
+
+func TestEveryCommandWithoutArguments(t *testing.T) {
+	t.Parallel()
+	s := shellWithoutNodes(t)
+	for _, command := range allCommands(newParser(new(commands)).Model.Node) {
+		o := s.run(t, strings.Fields(command.Path())...)
+		for _, verb := range command.Children {
+			if command.DefaultCmd == nil && (o.status == 0 || !strings.Contains(o.stderr, " "+verb.Name)) {
+				t.Errorf("%s does not list its verb %s: %s", command.FullPath(), verb.Name, o.stderr)
+			}
+		}
+	}
+}
+
+func TestEveryMistypedCommandIsSuggested(t *testing.T) {
+	c := new(commands)
+	parser := newParser(c)
+	want := func(command *kong.Node, args ...string) {
+		t.Helper()
+		_, advice, _ := strings.Cut(fmt.Sprint(parseWith(parser, c, args)), "did you mean ")
+		if !strings.Contains(advice, command.FullPath()) {
+			t.Errorf("%q: got %q, want %s", args, advice, command.FullPath())
+		}
+	}
+	for _, command := range allCommands(parser.Model.Node)[1:] {
+		name, parent := command.Name, strings.Fields(command.Parent.Path())
+		for _, typo := range []string{name[1:], name[:1] + name, name[1:2] + name[:1] + name[2:], strings.ToUpper(name)} {
+			want(command, append(parent, typo)...)
+		}
+		isAlsoFirstWord := slices.ContainsFunc(parser.Model.Children, func(first *kong.Node) bool { return first.Name == name })
+		if !isAlsoFirstWord {
+			want(command, name)
+		}
+	}
+}
+
+// malformedLines returns command lines with one fault each. No value is an address, so no command reaches another server with it.
+func malformedLines(command *kong.Node) (lines [][]string) {
+	const garbage = "[%:\x01"
+	path, whole := strings.Fields(command.Path()), shortestLine(command)
+	lines = append(lines, append(path, garbage), slices.Concat(path, []string{""}))
+	for _, extra := range [][]string{{garbage, garbage}, {"--" + garbage}, {"-"}, {"-z"}} {
+		lines = append(lines, slices.Concat(whole, extra))
+	}
+	for _, flag := range cli.VisibleFlags(command) {
+		values := []string{"", "=", "=" + garbage}
+		if flag.Target.CanInt() || flag.Target.CanUint() {
+			values = append(values, "=0", "=-1", "=9223372036854775807")
+		}
+		for _, value := range values {
+			lines = append(lines, slices.Concat(whole, []string{"--" + flag.Name + value}))
+		}
+	}
+	return lines
+}
+
+// The lines that the parser accepts take a process each, so make test runs only a sample of them.
+func TestEveryCommandWithMalformedArguments(t *testing.T) {
+	t.Parallel()
+	s := shellWithoutNodes(t)
+	c := new(commands)
+	parser := newParser(c)
+	for i, command := range parser.Model.Leaves(false) {
+		var accepted [][]string
+		for _, line := range malformedLines(command) {
+			if slices.Contains(line, "--help") { // it would end this process
+				continue
+			}
+			_, err := cli.Parse(parser, line)
+			if err == nil {
+				accepted = append(accepted, line)
+			} else if internalError.MatchString(err.Error()) || !strings.HasSuffix(err.Error(), " --help)") {
+				t.Errorf("%q: %v", line, err)
+			}
+		}
+		for j := range min(need.Count(1, len(accepted)), len(accepted)) {
+			s.run(t, accepted[(i+j)%len(accepted)]...)
+		}
+	}
+}
