@@ -14,7 +14,7 @@ import (
 )
 
 // ErrMalformed means that the peer does not speak RESP. The connection is of no use afterwards.
-var ErrMalformed = errors.New("malformed reply")
+var ErrMalformed = errors.New("the reply is not in the Redis protocol: is this a client port?")
 
 // Conn sends commands and receives replies. One goroutine may send while another receives. The caller sets deadlines on the
 // underlying connection, and closes it.

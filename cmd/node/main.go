@@ -94,7 +94,7 @@ func run(options ...kong.Option) {
 	if err := resolve(context, &c); err != nil {
 		fail(wrongSetting{err})
 	}
-	if err := context.Run(); err != nil {
+	if err := cli.Run(context); err != nil {
 		fail(err)
 	}
 }

@@ -153,7 +153,7 @@ func testInstalled(t *testing.T, program string) {
 	fails("member remove "+b.Name, "stop it first")
 	fails("member remove nobody", "Unknown node")
 	fails("member handover nobody", "not a reachable voter")
-	fails("status --http "+a.Addr, "must be a node's HTTP port")
+	fails("status --http "+a.Addr, "needs an HTTP port")
 
 	suite.MustDo(t, leader, "SET", "session", "ada", "EX", "3600")
 	noError(t, leader.Kill())

@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/alecthomas/kong"
+
 	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/cmd/node/internal/portkind"
 	"holdfast/cmd/node/internal/typed"
 	"holdfast/resp/text"
 )
@@ -24,6 +27,7 @@ type Reach struct {
 
 	sources map[string]source // of the command's flags, by name
 	local   localProcess
+	used    []portkind.Port // see WillUse
 }
 
 const (
@@ -150,8 +154,17 @@ func (r *Reach) AddsTLS(address string) bool {
 	return r.TLS && (r.sources["tls"] == commandLine || r.sources["tls"] == fileLine && !hasScheme)
 }
 
-// reacher is a command that embeds Reach.
-type reacher interface{ complete(*Readings) error }
+func (r *Reach) reach() *Reach { return r }
+
+// reachOf returns the Reach that the parsed command or one of its parents embeds, or nil.
+func reachOf(ctx *kong.Context) *Reach {
+	for command := ctx.Selected(); command != nil; command = command.Parent {
+		if r, ok := command.Target.Addr().Interface().(interface{ reach() *Reach }); ok {
+			return r.reach()
+		}
+	}
+	return nil
+}
 
 func (r *Reach) complete(rs *Readings) (err error) {
 	r.sources = map[string]source{}

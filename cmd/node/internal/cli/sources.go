@@ -189,10 +189,8 @@ func (rs *Readings) Apply() error {
 	if err := errors.Join(append(faults, rs.file.unknown)...); err != nil {
 		return err
 	}
-	for command := rs.ctx.Selected(); command != nil; command = command.Parent {
-		if r, ok := command.Target.Addr().Interface().(reacher); ok {
-			return r.complete(rs)
-		}
+	if r := reachOf(rs.ctx); r != nil {
+		return r.complete(rs)
 	}
 	return nil
 }

@@ -1,18 +1,17 @@
 package failover
 
 import (
-	"errors"
+	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/gomodule/redigo/redis"
 
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/plural"
+	"holdfast/cmd/node/internal/portkind"
 	"holdfast/internal/drill"
 )
 
@@ -41,7 +40,8 @@ func openStore(cluster cli.Cluster, prefix string) (*store, error) {
 		at := server{addr: addr, dialer: dialer}
 		count, err := at.tryCommands(s.probe)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w%s", addr, err, advice(err, cluster))
+			port := portkind.Port{Address: addr, Kind: portkind.Client, TLS: cluster.TLS != nil}
+			return nil, portkind.Explain(context.Background(), fmt.Errorf("%s: %w%s", addr, err, advice(err)), port)
 		}
 		defer at.do("DEL", s.probe)
 		s.add(at)
@@ -89,7 +89,7 @@ func (s server) tryCommands(key string) (count int64, err error) {
 	return count, nil
 }
 
-func advice(err error, cluster cli.Cluster) string {
+func advice(err error) string {
 	text := err.Error()
 	switch {
 	case strings.Contains(text, "NOAUTH"), strings.Contains(text, "WRONGPASS"):
@@ -98,8 +98,6 @@ func advice(err error, cluster cli.Cluster) string {
 		return " (the user needs GET, SET, INCR, EXPIRE and TTL on the keys under --prefix)"
 	case strings.Contains(text, "READONLY"):
 		return " (name only addresses that accept writes)"
-	case cluster.TLS == nil && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
-		return " (the server may need --tls)"
 	}
 	return ""
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/portkind"
 )
 
 // nodeAPI is a client of the console's API (docs/reference/api.md). Its flags have the names of a node's, so that a node's
@@ -123,7 +124,7 @@ func (a *nodeAPI) call(ctx context.Context, method, route string, form url.Value
 	transport := http.Transport{TLSClientConfig: a.at.tls, DisableKeepAlives: true} // an http.Client would follow a redirect
 	response, err := transport.RoundTrip(request)
 	if err != nil {
-		return unanswered(target.Host, err)
+		return unanswered(ctx, target, err)
 	}
 	defer response.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswerBytes))
@@ -139,12 +140,16 @@ func (a *nodeAPI) call(ctx context.Context, method, route string, form url.Value
 	return nil
 }
 
-// unanswered adds the usual cause to the error of a request that got no response.
-func unanswered(host string, err error) error {
-	if errors.Is(err, syscall.ECONNREFUSED) {
-		return fmt.Errorf("%w: is a node running with --http at that address?", err)
+// unanswered says why a request got no response.
+func unanswered(ctx context.Context, target url.URL, err error) error {
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return fmt.Errorf("%s refuses the connection: is a node running with --http at that address?", target.Host)
+	case portkind.IsTimeout(err):
+		return fmt.Errorf("%s has not answered in time", target.Host)
 	}
-	return fmt.Errorf("ask %s, which must be a node's HTTP port: %w", host, err)
+	port := portkind.Port{Address: target.Host, Kind: portkind.HTTP, TLS: target.Scheme == "https"}
+	return portkind.Explain(ctx, fmt.Errorf("ask %s: %w", target.Host, err), port)
 }
 
 // refusal returns the error for a response other than 200.

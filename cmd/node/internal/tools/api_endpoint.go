@@ -15,6 +15,7 @@ import (
 
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/cmd/node/internal/portkind"
 	"holdfast/internal/infotext"
 )
 
@@ -129,7 +130,7 @@ func askServerInfo(ctx context.Context, node keycopy.Server) (serverInfo, error)
 	}
 	conn, err := node.Connect(ctx)
 	if err != nil {
-		return info, err
+		return info, portkind.Explain(ctx, err, cli.ClientPorts(node)...)
 	}
 	defer conn.Close()
 	text, err := redis.String(redis.DoContext(conn, ctx, "INFO", "server"))
@@ -152,7 +153,7 @@ func (i serverInfo) httpAddress(client string) (string, error) {
 	case !tells:
 		return "", errors.New("runs an earlier release, which does not tell its HTTP port: give --http")
 	case listen == "":
-		return "", errors.New("is an agent, or a node without the setting http: this command needs a node's HTTP port")
+		return "", errors.New("is an agent, or a node without the setting http: this command needs a node that runs with --http HOST:PORT")
 	case (isMapped || isHidden) && i.fields["console_url"] != "":
 		return i.fields["console_url"], nil
 	case isMapped:

@@ -78,7 +78,7 @@ func (h *healthCommand) ask(at *endpoint) error {
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: at.tls, DialContext: h.dial}}
 	response, err := client.Get(target.String())
 	if err != nil {
-		return unanswered(target.Host, errors.Unwrap(err)) // the wrapper quotes the URL, which may hold a credential
+		return unanswered(context.Background(), target, errors.Unwrap(err)) // the wrapper quotes the URL, which may hold a credential
 	}
 	defer response.Body.Close()
 	body, _ := io.ReadAll(io.LimitReader(response.Body, 4096)) // what has arrived is judged

@@ -17,6 +17,7 @@ import (
 	"holdfast/cmd/node/internal/keycopy"
 	"holdfast/cmd/node/internal/migrate"
 	"holdfast/cmd/node/internal/plural"
+	"holdfast/cmd/node/internal/portkind"
 	"holdfast/cmd/node/internal/typed"
 	"holdfast/cmd/node/transfer"
 )
@@ -41,7 +42,8 @@ func (i *importRedis) Run() error {
 		return err
 	}
 	r := liveImport{importRedis: i, out: os.Stdout, messages: os.Stderr, terminal: isatty.IsTerminal(os.Stderr.Fd())}
-	return explainLogin(cli.ExplainCertificate(r.run(context.Background(), options, db)))
+	err = explainLogin(cli.ExplainCertificate(r.run(context.Background(), options, db)))
+	return portkind.Explain(context.Background(), err, cli.ClientPorts(options.Source)...)
 }
 
 // copies reports whether the command writes. With --verify alone, it only compares.

@@ -25,6 +25,7 @@ func servers(reach *cli.Reach, flag string, urls []string) (keycopy.Server, erro
 		return serversAt(reach, flag, urls)
 	}
 	nodes, err := reach.Resolve()
+	reach.WillUse(nodes.Server())
 	return nodes.Server(), err
 }
 
@@ -73,6 +74,7 @@ func serversAt(reach *cli.Reach, flag string, urls []string) (server keycopy.Ser
 			return server, err
 		}
 	}
+	reach.WillUse(server)
 	return server, lendLogin(reach, server)
 }
 

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"holdfast/cmd/node/internal/cli"
+	"holdfast/test/kit/harness"
+	"holdfast/test/kit/need"
+)
+
+// tool is a command that connects to a cluster and then exits.
+type tool struct {
+	name, line string // the line lacks only the cluster's address
+	usesHTTP   bool
+}
+
+// allTools derives the tools from the parser, and writes what they read into the shell's directory. It leaves out pre-stop, which
+// runs only in a pod. source is a node with backups in that directory.
+func allTools(t *testing.T, s shell, source *harness.Node) (all []tool) {
+	const session = `{"cookie":{"originalMaxAge":null},"passport":{"user":7}}`
+	_, err := source.Do("SET", "sess:1", session)
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(s.dir, "a.json"), []byte(session), 0o600))
+	must(t, os.WriteFile(filepath.Join(s.dir, "export"), fmt.Appendf(nil, `{"_id":"b","session":%q}`, session), 0o600))
+	s.want(t, "backup dump --nodes "+source.Addr, 0, "")
+	s.want(t, "backups now --nodes "+source.Addr, 0, "")
+	arguments := map[string]string{
+		"import rdb": "dump", "import mongo-dump": "export", "import backup": "backups", "import redis": source.Addr,
+	}
+	for _, command := range newParser(new(commands)).Model.Leaves(false) {
+		has := func(name string) bool {
+			return slices.ContainsFunc(cli.VisibleFlags(command), func(flag *kong.Flag) bool { return flag.Name == name })
+		}
+		name, line := command.Path(), strings.Join(shortestLine(command), " ")
+		switch {
+		case !has("nodes"), name == "agent", name == "pre-stop":
+			continue
+		case arguments[name] != "":
+			line = name + " " + arguments[name]
+		case command.Parent.Name == "migrate":
+			line += " --from " + source.Addr
+		}
+		all = append(all, tool{name, line, has("http") || name == "health"})
+	}
+	return all
+}
+
+// startSource starts a node for allTools.
+func startSource(t *testing.T, s shell, flags ...string) *harness.Node {
+	flags = append(flags, "--backup-to", filepath.Join(s.dir, "backups"), "--backup-every", "3650d")
+	return startNodes(t, harness.Config{Nodes: 1, Plain: true}, func(*harness.Node) []string { return flags }).Nodes[0]
+}
+
+// In make test, each tool meets one wrong port, and each wrong port at least one tool.
+func TestEveryToolAtEveryWrongPort(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	sentinel, onlyTLS := fmt.Sprint("127.0.0.1:", s.base+1), fmt.Sprint("127.0.0.1:", s.base+2)
+	plain := startSource(t, s, "--sentinel-listen", sentinel)
+	ca, err := harness.NewCA(s.dir, "ca")
+	must(t, err)
+	cert, key, err := ca.Issue(filepath.Join(s.dir, "node"), "db", 24*time.Hour)
+	must(t, err)
+	secure := startNodes(t, harness.Config{Nodes: 1}, func(*harness.Node) []string {
+		return []string{"--tls-cert", cert, "--tls-key", key, "--tls-listen", onlyTLS}
+	}).Nodes[0]
+
+	const withTLS = " --tls --tls-ca ca.crt"
+	type mistake struct{ address, want string }
+	everywhere := []mistake{
+		{plain.Bus, "is a bus port"}, {plain.Bus + withTLS, "is a bus port"},
+		{secure.Bus, "is a bus port"}, {secure.Bus + withTLS, "is a bus port"},
+	}
+	asClientPort := append([]mistake{
+		{plain.HTTP, "is an HTTP port, but this command needs a client port"},
+		{plain.HTTP + withTLS, "is an HTTP port"}, {secure.HTTP + withTLS, "is an HTTP port"},
+		{onlyTLS, "requires TLS: give --tls"}, {plain.Addr + withTLS, "does not offer TLS"}, {onlyTLS + " --tls", "--tls-ca"},
+	}, everywhere...)
+	asHTTPPort := append([]mistake{
+		{plain.Addr, "is a client port, but this command needs an HTTP port"},
+		{plain.Addr + withTLS, "is a client port"}, {onlyTLS, "is a client port"}, {onlyTLS + withTLS, "is a client port"},
+		{sentinel, "is a Sentinel port"}, {plain.HTTP + withTLS, "does not offer TLS"}, {secure.HTTP + " --tls", "--tls-ca"},
+	}, everywhere...)
+
+	try := func(line string, turn int, mistakes []mistake) {
+		t.Helper()
+		for i := range need.Count(1, len(mistakes)) {
+			m := mistakes[(turn+i)%len(mistakes)]
+			s.want(t, line+" "+m.address, 1, m.want)
+		}
+	}
+	for i, tool := range allTools(t, s, plain) {
+		try(tool.line+" --nodes", i, asClientPort)
+		switch {
+		case tool.name == "health":
+			try("health", i, asHTTPPort)
+		case tool.usesHTTP:
+			try(tool.line+" --http", i, asHTTPPort)
+		case need.IsLong || tool.name == "sessions detect": // for the others, a Sentinel tells the HTTP port as a client port does
+			s.want(t, tool.line+" --nodes "+sentinel, 1, "is a Sentinel port")
+		}
+	}
+	s.want(t, "import redis "+plain.HTTP+" --nodes "+plain.Addr, 1, plain.HTTP+" is an HTTP port")
+}

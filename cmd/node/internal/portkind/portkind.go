@@ -1,0 +1,88 @@
+// Package portkind tells an operator that an address names the wrong kind of port.
+//
+// A client library that meets another protocol reports whatever broke its parser. So after a failure, Explain probes the port
+// to learn what it is. A probe has no credentials and changes nothing, and a connection that works needs none.
+package portkind
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+)
+
+// Kind is what a port serves. Its text fits into "ADDRESS is ...".
+type Kind string
+
+// The kinds. Tools want Client or HTTP.
+const (
+	Client   Kind = "a client port"
+	HTTP     Kind = "an HTTP port"
+	sentinel Kind = "a Sentinel port"
+	bus      Kind = "a bus port, which is only for other nodes"
+	foreign  Kind = "a port that speaks neither the Redis protocol nor HTTP"
+	unknown  Kind = ""
+)
+
+// Port is what a tool expects at an address, or what a probe has found there.
+type Port struct {
+	Address string // HOST:PORT
+	Kind    Kind
+	TLS     bool
+}
+
+// Explain returns what is wrong with the ports that a tool has failed to use, and otherwise the failure itself. The ports are
+// alternatives, so if one of them is as expected, the failure has another cause.
+func Explain(ctx context.Context, failure error, expected ...Port) error {
+	if failure == nil || IsTimeout(failure) { // a probe would wait as well
+		return failure
+	}
+	var faults []error
+	for _, want := range expected {
+		got, answers := identify(ctx, want.Address, want.TLS)
+		if !answers {
+			continue
+		}
+		fault := mismatch(got, want)
+		if fault == nil {
+			return failure
+		}
+		faults = append(faults, fault)
+	}
+	if faults == nil {
+		return failure
+	}
+	return errors.Join(faults...)
+}
+
+// IsTimeout reports whether a deadline of a connection or of a context has caused an error.
+func IsTimeout(err error) bool {
+	cause, ok := errors.AsType[net.Error](err)
+	return ok && cause.Timeout()
+}
+
+// advice says, for the kinds that tools want, where such a port is set and how TLS is turned on and off.
+var advice = map[Kind]struct{ setting, withTLS, withoutTLS string }{
+	Client: {
+		"which a node sets with --listen (6379 by default)",
+		"give --tls with --nodes, or write rediss:// in a URL",
+		"leave out --tls, or write redis:// in a URL",
+	},
+	HTTP: {
+		"which a node sets with --http; a client port goes into --nodes",
+		"write https://HOST:PORT",
+		"leave out --tls and https://",
+	},
+}
+
+func mismatch(got, want Port) error {
+	switch {
+	case got.Kind != want.Kind && got.Kind != unknown:
+		return fmt.Errorf("%s is %s, but this command needs %s, %s", want.Address, got.Kind, want.Kind, advice[want.Kind].setting)
+	case got.TLS && !want.TLS:
+		return fmt.Errorf("%s requires TLS: %s", want.Address, advice[want.Kind].withTLS)
+	case !got.TLS && want.TLS:
+		return fmt.Errorf("%s does not offer TLS: %s", want.Address, advice[want.Kind].withoutTLS)
+	}
+	return nil
+}
