@@ -1,9 +1,11 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +16,7 @@ import (
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
+	"holdfast/test/kit/wait"
 )
 
 // tool is a command that connects to a cluster and then exits.
@@ -109,4 +112,66 @@ func TestEveryToolAtEveryWrongPort(t *testing.T) {
 		}
 	}
 	s.want(t, "import redis "+plain.HTTP+" --nodes "+plain.Addr, 1, plain.HTTP+" is an HTTP port")
+}
+
+const usingLocal = "using the local cluster"
+
+// upLocal starts a local cluster that ends with the test.
+func upLocal(t *testing.T, s shell, variables ...string) {
+	t.Cleanup(func() { s.want(t, "local down", 0, "") })
+	s.with(variables...).want(t, "local up", 0, "")
+}
+
+func TestEveryToolFindsTheLocalCluster(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	tools := allTools(t, s, startSource(t, s))
+	tools = slices.DeleteFunc(tools, func(tool tool) bool { return tool.name == "drill" }) // it has no default address
+	upLocal(t, s, "HOLDFAST_REQUIREPASS=hunter2")
+	s = s.with("HOLDFAST_BASE=") // the tools learn the ports and the password from the directory
+	for _, tool := range tools {
+		o := s.run(t, strings.Fields(tool.line)...)
+		givesVerdict := tool.name == "health" || tool.name == "may-stop"
+		switch {
+		case givesVerdict && (o.status == 0 || strings.Contains(o.stderr, usingLocal)):
+			t.Errorf("%s has used the local cluster: %+v", tool.name, o)
+		case givesVerdict:
+			line := tool.line + " --password hunter2 " + regexp.MustCompile(`--nodes 127\S+`).FindString(o.stderr)
+			wait.Until(t, line+" to succeed", func() bool { return s.run(t, strings.Fields(line)...).status == 0 })
+		case strings.Count(o.stderr, usingLocal) != 1, regexp.MustCompile(`NOAUTH|WRONGPASS|connect to|hunter2`).MatchString(o.stderr):
+			t.Errorf("%s has not reached the local cluster: %+v", tool.name, o)
+		}
+	}
+}
+
+func TestLocalClusterOnlyReplacesARefusingDefault(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s.want(t, "status", 1, "holdfast --http "+s.defaultAddress)
+	s.want(t, "backup dump", 1, "start one on this machine with: ")
+	upLocal(t, s)
+
+	wantNoFallback := func(s shell, line string, status int) {
+		t.Helper()
+		if o := s.want(t, line, status, ""); strings.Contains(o.stderr, "local cluster") {
+			t.Errorf("%s with %q: %s", line, s.env[len(s.env)-1], o.stderr)
+		}
+	}
+	file := tempFile(t, "nodes "+s.defaultAddress)
+	for _, line := range []string{"status --http " + s.defaultAddress, "status --config " + file, "backup dump --nodes=", "backup dump --config="} {
+		wantNoFallback(s, line, 1)
+	}
+	wantNoFallback(s.with("HOLDFAST_NODES="+s.defaultAddress), "status", 1)
+	wantNoFallback(s.with("HOLDFAST_FROM="+s.defaultAddress), "backup dump", 1)
+	wantNoFallback(s.with(fmt.Sprint(defaultVariable, "=127.0.0.1:", s.base+1)), "backup dump", 0)
+	wantNoFallback(s.with("HOLDFAST_DIR=other"), "status", 1)
+
+	s.want(t, "local kill 1", 0, "")
+	if o := s.want(t, "member list --json", 0, usingLocal); !json.Valid([]byte(o.stdout)) {
+		t.Errorf("the output is no JSON: %s", o.stdout)
+	}
+	s.want(t, "local kill 2", 0, "")
+	s.want(t, "local kill 3", 0, "")
+	_, up, _ := strings.Cut(s.want(t, "backup dump", 1, "start the stopped cluster").stderr, "with: ")
+	s.want(t, strings.Join(strings.Fields(up)[1:], " "), 0, "")
 }

@@ -56,6 +56,11 @@ func (c Cluster) Server() keycopy.Server {
 // NamesCluster reports whether there are nodes or a settings file. Without either, Resolve returns 127.0.0.1:6379.
 func (r *Reach) NamesCluster() bool { return len(r.Nodes) > 0 || r.Config != "" }
 
+// LacksAddress reports whether no source gives nodes, a settings file, or the tool's own flag for an address, not even an empty one.
+func (r *Reach) LacksAddress(flag string) bool {
+	return max(r.sources["nodes"], r.sources["config"], r.sources[flag]) == nowhere && !r.NamesCluster()
+}
+
 // Resolve reads the files that the flags name. A node's settings file stands for that node, unless the command line has --nodes.
 func (r *Reach) Resolve() (c Cluster, err error) {
 	c.User, c.Password, err = r.Login()

@@ -47,7 +47,10 @@ agent has port BASE. All listen on loopback only. These variables change the def
     HOLDFAST_REQUIREPASS  the password of clients
 
 The directory remembers base, flags and password; an empty variable clears the last two. Variables that
-name other files, addresses or secrets are ignored, because they may be those of production.`
+name other files, addresses or secrets are ignored, because they may be those of production.
+
+A tool such as holdfast status uses this cluster if it is given no address and nothing listens at its
+default one. It has to run in the same directory, or with the same HOLDFAST_DIR.`
 }
 
 var clusterVerbs = map[string]func(*cluster) error{

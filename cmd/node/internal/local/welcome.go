@@ -110,7 +110,7 @@ func (c *cluster) suggest() {
 		fmt.Println("clients need the password; an empty HOLDFAST_REQUIREPASS removes it at the next start")
 	}
 	fmt.Printf("the console is at http://%s\n", c.address(httpOffset+2))
-	fmt.Printf("holdfast status and the other tools need --nodes %s\n", c.address(2))
+	fmt.Printf("holdfast status and the other tools reach the cluster with --nodes %s\n", c.address(2))
 	fmt.Printf("data and logs are in %s\n", c.dir)
 	fmt.Println("try next:")
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)

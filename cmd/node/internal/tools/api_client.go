@@ -25,6 +25,8 @@ type nodeAPI struct {
 	Requirepass string        `hidden:"" placeholder:"PASSWORD"` // see cli.Reach.Login
 	Timeout     time.Duration `env:"-" help:"Give up when the node has not answered for this long." default:"40s"`
 
+	givesVerdict bool // scripts act on the exit status, so the local cluster must not stand in for the default address
+
 	nodes *cli.Cluster // once resolved, which reads files that may be pipes; nil with --http
 	at    *endpoint    // the node that is asked
 }
@@ -73,6 +75,9 @@ func (a *nodeAPI) namesSeveral() bool {
 }
 
 func (a *nodeAPI) find(ctx context.Context) (*endpoint, error) {
+	if err := a.replaceDefault(); err != nil {
+		return nil, err
+	}
 	uses, err := a.usesNodes()
 	if err != nil {
 		return nil, err

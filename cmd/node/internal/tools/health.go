@@ -14,6 +14,7 @@ import (
 
 	"holdfast/cluster/socket"
 	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/local"
 	"holdfast/cmd/node/internal/typed"
 )
 
@@ -48,7 +49,7 @@ func (h *healthCommand) Run() error {
 	case h.LocalHTTP() != "": // the probe needs no TLS, and an agent has none
 		return h.ask(&endpoint{base: url.URL{Scheme: "http", Host: cli.Dialable(h.LocalHTTP())}})
 	case !h.NamesCluster():
-		return errors.New("name the --http address of a node or an agent, or give --nodes or --config")
+		return fmt.Errorf("no address was given: the argument is the --http address of a node or an agent.\n%s", addressAdvice(local.Find()))
 	}
 	return h.askNodes()
 }

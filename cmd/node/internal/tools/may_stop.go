@@ -27,6 +27,7 @@ The answer reserves nothing, so stop one node at a time, and ask again before th
 const mayStopInterval = 500 * time.Millisecond
 
 func (c *mayStopCommand) Run() error {
+	c.givesVerdict = true
 	if c.ID == "" {
 		c.IgnoreNodesVariable()
 	}

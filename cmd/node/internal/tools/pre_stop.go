@@ -30,6 +30,7 @@ func (c *preStopCommand) Run() error {
 	if err != nil {
 		return err
 	}
+	c.givesVerdict = true
 	c.Timeout = min(c.Timeout, preStopTimeout)
 	return statefulset.Hold(c.ID, set.Pods, c.ask)
 }

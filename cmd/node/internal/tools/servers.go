@@ -12,22 +12,31 @@ import (
 
 	"holdfast/cmd/node/internal/cli"
 	"holdfast/cmd/node/internal/keycopy"
+	"holdfast/cmd/node/internal/local"
 	"holdfast/cmd/node/internal/typed"
 )
 
-// servers returns what a tool connects to: the URLs in its own flag, or else the nodes.
+// servers returns what a tool connects to: the URLs in its own flag, or else the nodes, or else the local cluster.
 func servers(reach *cli.Reach, flag string, urls []string) (keycopy.Server, error) {
 	prefersURLs, err := reach.Prefers(flag)
 	if err != nil {
 		return keycopy.Server{}, err
 	}
-	if prefersURLs || !reach.NamesCluster() {
+	var nodes cli.Cluster
+	switch {
+	case reach.LacksAddress(flag) && refuses(defaultAddress(urls)):
+		nodes, err = useLocal(reach, defaultAddress(urls), local.Find())
+	case prefersURLs || !reach.NamesCluster():
 		return serversAt(reach, flag, urls)
+	default:
+		nodes, err = reach.Resolve()
 	}
-	nodes, err := reach.Resolve()
 	reach.WillUse(nodes.Server())
 	return nodes.Server(), err
 }
+
+// defaultAddress returns the HOST:PORT in the default value of --to or --from.
+func defaultAddress(urls []string) string { return strings.TrimPrefix(urls[0], "redis://") }
 
 // oneServer is servers for a tool that reads from a single one, which its argument or --from may name.
 func oneServer(ctx context.Context, reach *cli.Reach, argument, from string, timeout time.Duration) (keycopy.Server, error) {

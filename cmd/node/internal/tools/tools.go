@@ -1,8 +1,8 @@
 // Package tools has the operator's commands, which ask a running cluster or work on files, and then exit.
 //
 // Commands lists them, and each has a file of its name. Those that use a node's HTTP port share api_client.go, and those that use its
-// client port servers.go. They read flags and print results; packages transfer, keycopy, migrate and backups do the work
-// of the larger ones.
+// client port servers.go. default_address.go finds the local cluster for both. They read flags and print results; packages transfer,
+// keycopy, migrate and backups do the work of the larger ones.
 package tools
 
 // Commands is the tools' part of the command line, in the order of the help.

@@ -1,0 +1,72 @@
+package tools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"holdfast/cluster/socket"
+	"holdfast/cmd/node/internal/cli"
+	"holdfast/cmd/node/internal/local"
+)
+
+// refuses reports whether nothing listens at a default address. After any other outcome, the tool tries that address itself.
+func refuses(address string) bool {
+	conn, err := socket.DialContext(context.Background(), address, time.Second)
+	if err == nil {
+		conn.Close()
+	}
+	return errors.Is(err, syscall.ECONNREFUSED)
+}
+
+// replaceDefault turns to the local cluster if no address is given and the default HTTP address refuses.
+func (a *nodeAPI) replaceDefault() error {
+	if a.nodes != nil || !a.LacksAddress("http") || !refuses(a.HTTP) {
+		return nil
+	}
+	found := local.Find()
+	if a.givesVerdict || len(found.Nodes) == 0 {
+		return fmt.Errorf("%w\nA node has an HTTP port only if it is started with one, as in: holdfast --http %s", noAddress(a.HTTP, found), a.HTTP)
+	}
+	nodes, err := useLocal(&a.Reach, a.HTTP, found)
+	if err == nil {
+		a.nodes = &nodes
+	}
+	return err
+}
+
+// useLocal returns the cluster of "holdfast local up" in place of a default address that refuses, and says so on standard error.
+// If none of its nodes runs, the error says what to type.
+func useLocal(reach *cli.Reach, refused string, found local.Found) (cli.Cluster, error) {
+	if len(found.Nodes) == 0 {
+		return cli.Cluster{}, noAddress(refused, found)
+	}
+	fmt.Fprintf(os.Stderr, "holdfast: nothing listens at %s, so using the local cluster in %s (--nodes %s)\n",
+		refused, found.Dir, strings.Join(found.Nodes, ","))
+	reach.Nodes = found.Nodes
+	c, err := reach.Resolve()
+	if c.User == "" && c.Password == "" {
+		c.Password = found.Password
+	}
+	return c, err
+}
+
+func noAddress(refused string, found local.Found) error {
+	return fmt.Errorf("no address was given, and nothing listens at the default, %s.\n%s", refused, addressAdvice(found))
+}
+
+// addressAdvice says how to name a cluster.
+func addressAdvice(found local.Found) string {
+	const name = "Name a cluster with --nodes HOST:PORT or --config FILE"
+	switch {
+	case len(found.Nodes) > 0:
+		return fmt.Sprintf("%s. For a node of the local cluster in %s, add: --nodes %s", name, found.Dir, found.Nodes[0])
+	case found.Dir != "":
+		return fmt.Sprintf("%s, or start the stopped cluster in %s with: %s", name, found.Dir, found.Up)
+	}
+	return fmt.Sprintf("%s, or start one on this machine with: %s", name, found.Up)
+}
