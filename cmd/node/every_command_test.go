@@ -52,14 +52,14 @@ func TestEveryMistypedCommandIsSuggested(t *testing.T) {
 }
 
 // malformedLines returns command lines with one fault each. No value is an address, so no command reaches another server with it.
-func malformedLines(command *kong.Node) (lines [][]string) {
+func malformedLines(command *kong.Node, flags []*kong.Flag) (lines [][]string) {
 	const garbage = "[%:\x01"
 	path, whole := strings.Fields(command.Path()), shortestLine(command)
 	lines = append(lines, append(path, garbage), slices.Concat(path, []string{""}))
 	for _, extra := range [][]string{{garbage, garbage}, {"--" + garbage}, {"-"}, {"-z"}} {
 		lines = append(lines, slices.Concat(whole, extra))
 	}
-	for _, flag := range cli.VisibleFlags(command) {
+	for _, flag := range flags {
 		values := []string{"", "=", "=" + garbage}
 		if flag.Target.CanInt() || flag.Target.CanUint() {
 			values = append(values, "=0", "=-1", "=9223372036854775807")
@@ -71,18 +71,22 @@ func malformedLines(command *kong.Node) (lines [][]string) {
 	return lines
 }
 
-// The lines that the parser accepts take a process each, so make test runs only a sample of them.
+// The lines that the parser accepts take a process each, so make test runs only a sample of them. It tries a flag that
+// several commands share in the first one.
 func TestEveryCommandWithMalformedArguments(t *testing.T) {
 	t.Parallel()
 	s := shellWithoutNodes(t)
 	c := new(commands)
 	parser := newParser(c)
-	for i, command := range parser.Model.Leaves(false) {
-		var accepted [][]string
-		for _, line := range malformedLines(command) {
-			if slices.Contains(line, "--help") { // it would end this process
-				continue
-			}
+	tried := map[string]bool{}
+	skips := func(flag *kong.Flag) bool {
+		isRepeated := tried[flag.Name]
+		tried[flag.Name] = true
+		return flag.Name == "help" || isRepeated && !need.IsLong // --help would end this process
+	}
+	var accepted [][]string
+	for _, command := range parser.Model.Leaves(false) {
+		for _, line := range malformedLines(command, slices.DeleteFunc(cli.VisibleFlags(command), skips)) {
 			_, err := cli.Parse(parser, line)
 			if err == nil {
 				accepted = append(accepted, line)
@@ -90,8 +94,8 @@ func TestEveryCommandWithMalformedArguments(t *testing.T) {
 				t.Errorf("%q: %v", line, err)
 			}
 		}
-		for j := range min(need.Count(1, len(accepted)), len(accepted)) {
-			s.run(t, accepted[(i+j)%len(accepted)]...)
-		}
+	}
+	for lines := range slices.Chunk(accepted, need.Count(25, 1)) {
+		s.run(t, lines[0]...)
 	}
 }

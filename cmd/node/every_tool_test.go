@@ -11,9 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alecthomas/kong"
-
-	"holdfast/cmd/node/internal/cli"
 	"holdfast/test/kit/harness"
 	"holdfast/test/kit/need"
 	"holdfast/test/kit/wait"
@@ -39,19 +36,16 @@ func allTools(t *testing.T, s shell, source *harness.Node) (all []tool) {
 		"import rdb": "dump", "import mongo-dump": "export", "import backup": "backups", "import redis": source.Addr,
 	}
 	for _, command := range newParser(new(commands)).Model.Leaves(false) {
-		has := func(name string) bool {
-			return slices.ContainsFunc(cli.VisibleFlags(command), func(flag *kong.Flag) bool { return flag.Name == name })
-		}
 		name, line := command.Path(), strings.Join(shortestLine(command), " ")
 		switch {
-		case !has("nodes"), name == "agent", name == "pre-stop":
+		case !hasFlag(command, "nodes"), name == "agent", name == "pre-stop":
 			continue
 		case arguments[name] != "":
 			line = name + " " + arguments[name]
 		case command.Parent.Name == "migrate":
 			line += " --from " + source.Addr
 		}
-		all = append(all, tool{name, line, has("http") || name == "health"})
+		all = append(all, tool{name, line, hasFlag(command, "http") || name == "health"})
 	}
 	return all
 }

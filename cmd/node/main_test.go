@@ -57,6 +57,14 @@ func allCommands(command *kong.Node) []*kong.Node {
 	return all
 }
 
+func commandNamed(app *kong.Application, name string) *kong.Node {
+	return app.Children[slices.IndexFunc(app.Children, func(command *kong.Node) bool { return command.Name == name })]
+}
+
+func hasFlag(command *kong.Node, name string) bool {
+	return slices.ContainsFunc(slices.Concat(command.AllFlags(false)...), func(flag *kong.Flag) bool { return flag.Name == name })
+}
+
 var programDir string
 
 // program is a copy of the test binary, not a symbolic link, because some commands start their own executable again.
