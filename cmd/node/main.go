@@ -2,8 +2,10 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
@@ -114,6 +116,7 @@ func resolve(ctx *kong.Context, c *commands) error {
 	switch ctx.Command() {
 	case "serve":
 		c.Serve.Upgrade = readings.HonourFormer()
+		c.Serve.given = slices.Sorted(maps.Keys(readings.Values()))
 	case "recover":
 		c.Recover.Upgrade = readings.HonourFormer()
 	case "agent":

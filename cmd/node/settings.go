@@ -89,6 +89,8 @@ type settings struct {
 	TLSAuthClientsUser string `group:"TLS for clients" name:"tls-auth-clients-user" help:"With CN, a client certificate logs in the ACL user named by its common name." enum:"off,CN" default:"off"`
 
 	backupSettings
+
+	given []string // the names of the flags that some source sets, even to their defaults
 }
 
 // defaults returns the default values of packages cluster and resp, for the tags above.
@@ -238,7 +240,7 @@ func (s *settings) respConfig(memory int64) (r resp.Config, err error) {
 	r.PubSubSoftTime = s.PubsubSoftTime
 	r.GroupCommands = s.GroupCommands
 	r.GroupBytes = int(s.GroupBytes)
-	fitMemory(&r, memory)
+	fitMemory(&r, memory, s.given)
 	if err := s.protect(&r); err != nil {
 		return r, err
 	}

@@ -2,26 +2,26 @@ package main
 
 import (
 	"log/slog"
+	"slices"
 
 	"holdfast/cmd/node/internal/proc"
 	"holdfast/resp"
 )
 
-// fitMemory lowers the limits for clients of a node that has little memory, unless the operator has changed them. With
+// fitMemory lowers the limits for clients of a node that has little memory, except those whose flags the operator has given. With
 // the defaults, a few long commands would take all memory of a small container.
-func fitMemory(c *resp.Config, memory int64) {
-	usual := resp.DefaultConfig()
-	lower := func(limit *int64, usual, least int64, part int64) {
-		if memory > 0 && *limit == usual {
-			*limit = max(min(usual, memory/part), least)
+func fitMemory(c *resp.Config, memory int64, given []string) {
+	lower := func(flag string, limit *int64, least, part int64) {
+		if memory > 0 && !slices.Contains(given, flag) {
+			*limit = max(min(*limit, memory/part), least)
 		}
 	}
-	lower(&c.MaxBulkBytes, usual.MaxBulkBytes, 1<<20, 64)
-	lower(&c.QueryBufferBytes, usual.QueryBufferBytes, c.MaxBulkBytes, 32)
-	lower(&c.InflightBytes, usual.InflightBytes, c.QueryBufferBytes, 16)
-	lower(&c.BacklogBytes, usual.BacklogBytes, 1<<20, 8)
-	lower(&c.PubSubSoftBytes, usual.PubSubSoftBytes, 64<<10, 1024)
-	lower(&c.PubSubHardBytes, usual.PubSubHardBytes, c.PubSubSoftBytes, 256)
+	lower("max-bulk-bytes", &c.MaxBulkBytes, 1<<20, 64)
+	lower("query-buffer-bytes", &c.QueryBufferBytes, c.MaxBulkBytes, 32)
+	lower("inflight-bytes", &c.InflightBytes, c.QueryBufferBytes, 16)
+	lower("", &c.BacklogBytes, 1<<20, 8) // it has no flag
+	lower("pubsub-soft-bytes", &c.PubSubSoftBytes, 64<<10, 1024)
+	lower("pubsub-hard-bytes", &c.PubSubHardBytes, c.PubSubSoftBytes, 256)
 }
 
 // ampleClients is enough for an operator who has not asked for a number.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"testing"
 
 	"holdfast/resp"
@@ -11,7 +12,7 @@ func TestFitMemory(t *testing.T) {
 	usual := resp.DefaultConfig()
 	for _, memory := range []int64{0, 64 << 20, 256 << 20, 1 << 30, 64 << 30} {
 		c := resp.DefaultConfig()
-		fitMemory(&c, memory)
+		fitMemory(&c, memory, nil)
 		if err := c.Validate(); err != nil {
 			t.Errorf("with %d bytes: %v", memory, err)
 		}
@@ -22,9 +23,22 @@ func TestFitMemory(t *testing.T) {
 			t.Errorf("with %d bytes the commands of all clients may have %d", memory, c.InflightBytes)
 		}
 	}
-	c := resp.DefaultConfig()
-	c.MaxBulkBytes = 20 << 20
-	if fitMemory(&c, 256<<20); c.MaxBulkBytes != 20<<20 || c.Validate() != nil {
-		t.Errorf("%d bytes instead of 20 MB: %v", c.MaxBulkBytes, c.Validate())
+}
+
+// The operator may ask for exactly the default, which is more than a small node would choose.
+func TestGivenLimitsStay(t *testing.T) {
+	limits := func(c resp.Config) map[string]int64 {
+		return map[string]int64{"max-bulk-bytes": c.MaxBulkBytes, "query-buffer-bytes": c.QueryBufferBytes, "inflight-bytes": c.InflightBytes,
+			"pubsub-soft-bytes": c.PubSubSoftBytes, "pubsub-hard-bytes": c.PubSubHardBytes}
+	}
+	for flag, usual := range limits(resp.DefaultConfig()) {
+		for _, want := range []int64{usual, usual / 2} {
+			s, err := parse(t, fmt.Sprint("--", flag, "=", want))
+			must(t, err)
+			c, err := s.respConfig(256 << 20)
+			if got := limits(c)[flag]; got != want || err != nil {
+				t.Errorf("%s: got %d, %v, want %d", flag, got, err, want)
+			}
+		}
 	}
 }

@@ -25,7 +25,7 @@ func TestSettingsFileInEveryForm(t *testing.T) {
 	}
 	for name, data := range texttest.Forms("MAX-CLIENTS\t500 \n\n  requirepass 'pä ss'\n# dir x\ndir ~/data\njoin a, b\njoin c\nmaxmemory 1.5 GB") {
 		got, err := parse(t, "--config", tempFile(t, string(data)))
-		if got.Config = ""; err != nil || !reflect.DeepEqual(got, want) {
+		if got.Config, got.given = "", want.given; err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, %v", name, got, err)
 		}
 	}
@@ -38,6 +38,7 @@ func TestEverySourceMeansTheSame(t *testing.T) {
 	parser := newParser(c)
 	parse := func(args ...string) (settings, error) {
 		err := parseWith(parser, c, args)
+		c.Serve.given = nil // only the values are compared
 		return c.Serve.settings, err
 	}
 	unset, _ := parse()

@@ -26,7 +26,7 @@ func TestNodeTemplate(t *testing.T) {
 		}
 	}
 	got, err := parse(t, "--config", tempFile(t, text))
-	got.Config = want.Config
+	got.Config, got.given = want.Config, want.given
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("with the defaults written out: %v\n got %+v\nwant %+v", err, got, want)
 	}
