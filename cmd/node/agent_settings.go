@@ -28,6 +28,9 @@ type agentSetup struct {
 // setUp checks the settings and reads their files. It opens no port, and its errors are those that no restart mends.
 func (a *agentCommand) setUp(log *slog.Logger) (setup agentSetup, err error) {
 	setup.upstream, setup.resp, err = a.configs(log)
+	if a.MigrateFrom == "" && a.SourceTLS != (cli.SourceTLS{}) {
+		log.Warn("the source-tls settings are ignored without migrate-from")
+	}
 	if err != nil || a.MigrateFrom == "" {
 		return setup, err
 	}
@@ -42,9 +45,6 @@ func (a *agentCommand) setUp(log *slog.Logger) (setup agentSetup, err error) {
 
 // configs returns valid configurations for the two halves of an agent.
 func (a *agentCommand) configs(log *slog.Logger) (agent.Config, resp.Config, error) {
-	if a.listenOfImage && a.ProtectedMode == "yes" {
-		a.Listen = "127.0.0.1:6379"
-	}
 	if a.CommitTimeout <= 0 {
 		return agent.Config{}, resp.Config{}, fmt.Errorf("commit-timeout %v: want more than 0", a.CommitTimeout)
 	}

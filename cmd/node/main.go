@@ -119,8 +119,6 @@ func resolve(ctx *kong.Context, c *commands) error {
 		c.Serve.given = slices.Sorted(maps.Keys(readings.Values()))
 	case "recover":
 		c.Recover.Upgrade = readings.HonourFormer()
-	case "agent":
-		c.Agent.listenOfImage = readings.Origin("listen") == cli.ImageListen
 	case "init":
 		c.Init.ChooseSources(readings)
 	case "install <folder>":

@@ -47,6 +47,12 @@ func (s *settings) setUp(log *slog.Logger) (setup *nodeSetup, err error) {
 		log.Info("console", "url", setup.console.URL)
 	}
 	s.Upgrade.Warn(log)
+	if s.Pprof && s.HTTP == "" {
+		log.Warn("pprof is ignored without http")
+	}
+	if s.LogStore != "" {
+		log.Warn("log-store is ignored, since the log is always a WAL")
+	}
 	warnOfPassword(log, s.Requirepass, "HOLDFAST_REQUIREPASS", "HOLDFAST_PASSWORD")
 	setup.fileUsers, err = s.firstUsers(log)
 	if err != nil {

@@ -123,6 +123,7 @@ func TestListenInTheImage(t *testing.T) {
 	want("127.0.0.1:6379")
 	want(":6379", "--protected-mode=no")
 	want(":7", "--listen=:7")
+	want("127.0.0.1:7", "--config", tempFile(t, "listen 127.0.0.1:7"))
 	t.Setenv("HOLDFAST_LISTEN", ":6379")
 	want(":6379")
 }

@@ -4,6 +4,7 @@
 // values. No message repeats a value, which may be a misplaced password.
 //
 //	sources, file, values  where a value comes from, and how its flag's type and placeholder decide its syntax
+//	ignored, image         the warnings of values that have no effect, and the variables that the Dockerfile sets
 //	reach*                 the flags with which the tools and the agent reach a cluster
 //	upgrade                the readings of earlier releases, which stay in force on their data
 //	usage, suggest         what to say about a wrong command line

@@ -112,6 +112,11 @@ func (f settingsFile) add(flag *kong.Flag, origin string, line conf.Line) {
 	f.lines[flag.Name] = l
 }
 
+func (f settingsFile) has(name string) bool {
+	_, ok := f.lines[name]
+	return ok
+}
+
 // value normalizes the value of a line.
 func (f settingsFile) value(flag *kong.Flag, line settingsLine) (string, error) {
 	value, err := normalize(flag, line.value)

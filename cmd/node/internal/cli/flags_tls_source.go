@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -41,6 +42,9 @@ func (s SourceTLS) SourceConfig(secure bool) (*tls.Config, error) {
 	case s.SourceTLSFingerprint != "" && !secure:
 		return nil, errors.New("--source-tls-fingerprint needs a source that begins with rediss://")
 	case !secure:
+		if s != (SourceTLS{}) {
+			fmt.Fprintln(os.Stderr, "holdfast: ignoring source-tls-ca, source-tls-cert and source-tls-key, because the source does not begin with rediss://")
+		}
 		return nil, nil
 	}
 	config, err := ClientTLS{s.SourceTLSCA, s.SourceTLSCert, s.SourceTLSKey}.TLSConfig()

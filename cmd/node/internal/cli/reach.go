@@ -25,9 +25,10 @@ type Reach struct {
 	TLS          bool     `name:"tls" help:"Connect to the nodes with TLS."`
 	ClientTLS
 
-	sources map[string]source // of the command's flags, by name
-	local   localProcess
-	used    []portkind.Port // see WillUse
+	readings *Readings
+	sources  map[string]source // of the command's flags, by name
+	local    localProcess
+	used     []portkind.Port // see WillUse
 }
 
 const (
@@ -68,6 +69,7 @@ func (r *Reach) Resolve() (c Cluster, err error) {
 		return c, err
 	}
 	if r.local.isNode && r.sources["nodes"] != commandLine {
+		r.readings.ignore("nodes", standsForNode)
 		return r.atLocalNode(c)
 	}
 	c.Nodes, err = r.Addresses()
@@ -84,6 +86,8 @@ func (r *Reach) Resolve() (c Cluster, err error) {
 		c.TLS, err = r.Secure()
 	case r.sources["tls-ca"] == commandLine && r.sources["tls"] == nowhere && len(r.Nodes) > 0:
 		err = errors.New("--tls-ca needs --tls: without it, the password would be sent in the clear")
+	default:
+		r.WithoutTLS()
 	}
 	return c, err
 }
@@ -134,12 +138,20 @@ func (r *Reach) Prefers(flag string) (bool, error) {
 		return false, fmt.Errorf("give --nodes or --%s, not both", flag)
 	}
 	namesNodes := nodes == commandLine || nodes != nowhere && !r.local.isNode && r.sources["config"] == commandLine
-	return own == commandLine || own != nowhere && !namesNodes, nil
+	prefersOwn := own == commandLine || own != nowhere && !namesNodes
+	switch {
+	case prefersOwn && nodes >= own:
+		r.readings.ignore("nodes", "the setting "+flag+" names a server; to use the nodes, give --nodes")
+	case !prefersOwn && own > nodes:
+		r.readings.ignore(flag, "the file of --config names nodes; to use this server, give --"+flag)
+	}
+	return prefersOwn, nil
 }
 
 // IgnoreNodesVariable is for a command about the node of this host, whose environment may list other nodes for an agent.
 func (r *Reach) IgnoreNodesVariable() {
 	if r.sources["nodes"] == variable {
+		r.readings.ignore("nodes", "without an id the command is about the node of this host")
 		r.Nodes, r.sources["nodes"] = nil, nowhere
 	}
 }
@@ -152,11 +164,18 @@ func (r *Reach) CheckArgument() error {
 	return nil
 }
 
+// OverrideByArgument warns if the command line has both a flag and the argument that takes its place.
+func (r *Reach) OverrideByArgument(flag string) {
+	if r.sources[flag] == commandLine {
+		r.readings.ignore(flag, "the argument takes its place")
+	}
+}
+
 // AddsTLS reports whether --tls applies to an address in a tool's own flag or argument. A scheme there overrides a file's line.
-// The variable never applies, because it may be meant for an agent in the same environment.
+// The variable applies only in place of such a line, because otherwise it may be meant for an agent in the same environment.
 func (r *Reach) AddsTLS(address string) bool {
 	hasScheme := strings.Contains(address, "://")
-	return r.TLS && (r.sources["tls"] == commandLine || r.sources["tls"] == fileLine && !hasScheme)
+	return r.TLS && (r.sources["tls"] == commandLine || r.readings.file.has("tls") && !hasScheme)
 }
 
 func (r *Reach) reach() *Reach { return r }
@@ -172,6 +191,7 @@ func reachOf(ctx *kong.Context) *Reach {
 }
 
 func (r *Reach) complete(rs *Readings) (err error) {
+	r.readings = rs
 	r.sources = map[string]source{}
 	for _, reading := range rs.all {
 		r.sources[reading.flag.Name] = reading.source

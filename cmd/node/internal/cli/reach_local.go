@@ -52,6 +52,9 @@ func (rs *Readings) localProcess() (p localProcess, err error) {
 	return p, err
 }
 
+// standsForNode is why a tool ignores HOLDFAST_NODES beside a node's file.
+const standsForNode = "a node's settings file stands for that node; to use the nodes, give --nodes"
+
 // atLocalNode adds the node's address to c. It does without TLS over loopback if the node allows that, so that a tool still works
 // when the certificate has expired.
 func (r *Reach) atLocalNode(c Cluster) (_ Cluster, err error) {
@@ -60,6 +63,8 @@ func (r *Reach) atLocalNode(c Cluster) (_ Cluster, err error) {
 	if r.TLS || r.local.certificate != "" && !allowsPlain {
 		address = Dialable(cmp.Or(r.local.tlsListen, r.local.listen))
 		c.TLS, err = r.secureLocally()
+	} else {
+		r.WithoutTLS()
 	}
 	c.Nodes = []string{address}
 	return c, err
@@ -69,6 +74,9 @@ func (r *Reach) atLocalNode(c Cluster) (_ Cluster, err error) {
 func (r *Reach) LocalHTTP() string {
 	if r.sources["nodes"] == commandLine {
 		return ""
+	}
+	if r.local.isNode {
+		r.readings.ignore("nodes", standsForNode)
 	}
 	return r.local.http
 }
@@ -90,6 +98,9 @@ func (r *Reach) Secure() (*tls.Config, error) {
 
 // secureLocally is Secure for the local node, whose certificate need not name the address that it listens at.
 func (r *Reach) secureLocally() (*tls.Config, error) {
+	if !r.TLS {
+		r.readings.ignore("tls", "the node's settings file asks for TLS")
+	}
 	config, own, err := r.trustLocal()
 	switch {
 	case own == nil:

@@ -85,6 +85,8 @@ type reading struct {
 	value  string // normalized
 	err    error
 
+	isIgnored bool // the operator has been told that the value has no effect
+
 	former    string // what the releases before cluster version 3 read: see Upgrade
 	hasFormer bool
 }
@@ -94,15 +96,16 @@ type Readings struct {
 	all  []*reading // one for each flag
 	ctx  *kong.Context
 	file settingsFile
+	warn func(string)
 }
 
 // Read consults the environment and the settings file for the command that kong has parsed. It fails only if the file cannot be
 // read, and leaves the other faults to Apply. warn gets whole lines.
 func Read(ctx *kong.Context, warn func(string)) (*Readings, error) {
-	rs := &Readings{ctx: ctx}
+	rs := &Readings{ctx: ctx, warn: warn}
 	flags := ctx.Flags()
 	if i := slices.IndexFunc(flags, func(flag *kong.Flag) bool { return flag.Name == "config" }); i >= 0 {
-		if err := rs.readFile(flags[i], warn); err != nil {
+		if err := rs.readFile(flags[i]); err != nil {
 			return nil, err
 		}
 		flags = slices.Delete(flags, i, i+1)
@@ -114,6 +117,9 @@ func Read(ctx *kong.Context, warn func(string)) (*Readings, error) {
 		}
 		rs.all = append(rs.all, read(ctx, flag, file))
 	}
+	rs.weighImageListen()
+	rs.warnOfOtherVariables()
+	rs.warnOfAgentLines()
 	return rs, nil
 }
 
@@ -121,7 +127,7 @@ func Read(ctx *kong.Context, warn func(string)) (*Readings, error) {
 const containerProbe = "health <address>"
 
 // readFile leaves a file to its command if the flag has the tag unread.
-func (rs *Readings) readFile(config *kong.Flag, warn func(string)) (err error) {
+func (rs *Readings) readFile(config *kong.Flag) (err error) {
 	r := read(rs.ctx, config, settingsFile{})
 	rs.all = append(rs.all, r)
 	staysUnread := config.Tag.Has("unread") || r.source == variable && rs.ctx.Command() == containerProbe
@@ -133,13 +139,10 @@ func (rs *Readings) readFile(config *kong.Flag, warn func(string)) (err error) {
 		return fmt.Errorf("%s: %w", r.origin, err)
 	}
 	if len(rs.file.lines) == 0 && rs.file.unknown == nil { // a failed template would silently leave no password
-		warn("holdfast: the settings file " + r.value + " has no settings\n")
+		rs.warn("holdfast: the settings file " + r.value + " has no settings\n")
 	}
 	return nil
 }
-
-// Origin returns the flag, variable or line that sets one of the command's flags, or "" if what kong has decoded stays.
-func (rs *Readings) Origin(name string) string { return rs.of(name).origin }
 
 // Values returns the normalized text of the flags that some source sets, by name. Those on the command line that are not text
 // have an empty value.
@@ -198,6 +201,11 @@ func (rs *Readings) Apply() error {
 // read looks for a flag's value on the command line, then in the environment, then in the file. An empty variable counts as
 // unset, and so does an empty credential on the command line, which is what a shell makes of one.
 func read(ctx *kong.Context, flag *kong.Flag, file settingsFile) *reading {
+	return readFrom(ctx, flag, variablesOf(flag), file)
+}
+
+// readFrom is read with a choice of variables.
+func readFrom(ctx *kong.Context, flag *kong.Flag, variables []string, file settingsFile) *reading {
 	r := &reading{flag: flag}
 	offer := func(from source, origin, value string, counts bool) {
 		if !r.hasFormer {
@@ -217,7 +225,7 @@ func read(ctx *kong.Context, flag *kong.Flag, file settingsFile) *reading {
 		offer(commandLine, "--"+flag.Name, value, !IsCredential(flag) || !isEmpty(value))
 		flag.Target.SetString("")
 	}
-	for _, name := range variablesOf(flag) {
+	for _, name := range variables {
 		if value, set := os.LookupEnv(name); set {
 			offer(variable, name, value, !isEmpty(value))
 		}
@@ -238,8 +246,10 @@ func read(ctx *kong.Context, flag *kong.Flag, file settingsFile) *reading {
 
 func isEmpty(value string) bool { return strings.Trim(value, "\r\n\ufeff") == "" }
 
-// ImageListen is the Dockerfile's --listen. It is not HOLDFAST_LISTEN, so that an agent can tell it from an operator's address.
-const ImageListen = "HOLDFAST_IMAGE_LISTEN"
+// variableOf returns the usual variable of a flag's name.
+func variableOf(name string) string {
+	return "HOLDFAST_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
+}
 
 // variablesOf lists the environment variables of a flag, followed by those that the help does not show.
 func variablesOf(flag *kong.Flag) []string {
@@ -248,7 +258,7 @@ func variablesOf(flag *kong.Flag) []string {
 	}
 	names := slices.Clone(flag.Envs)
 	for _, alias := range flag.Aliases {
-		names = append(names, "HOLDFAST_"+strings.ToUpper(strings.ReplaceAll(alias, "-", "_")))
+		names = append(names, variableOf(alias))
 	}
 	if flag.Name == "listen" {
 		names = append(names, ImageListen)

@@ -8,6 +8,7 @@ package failover
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"os/signal"
 	"runtime"
@@ -71,6 +72,9 @@ func (c *Command) AfterApply(ctx *kong.Context) error {
 	for _, entry := range os.Environ() {
 		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "HOLDFAST_") && name != flagsVariable {
 			os.Unsetenv(name)
+			if name == "HOLDFAST_NODES" || name == "HOLDFAST_CONFIG" {
+				fmt.Fprintf(os.Stderr, "holdfast: ignoring %s, because only --nodes or --config aims the drill at a deployed cluster\n", name)
+			}
 		}
 	}
 	return nil

@@ -54,6 +54,9 @@ func endpointAt(reach *cli.Reach, address string) (at *endpoint, err error) {
 	if err == nil && at.tls == nil && (at.base.Scheme == "https" || reach.AddsTLS(address)) {
 		at.tls, err = reach.Secure()
 	}
+	if err == nil && at.tls == nil {
+		reach.WithoutTLS()
+	}
 	return at, err
 }
 

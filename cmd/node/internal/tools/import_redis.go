@@ -51,6 +51,9 @@ func (i *importRedis) copies() bool { return i.Replace || i.Mirror || !i.Verify 
 
 // options also returns the databases that the command line names, or -1.
 func (i *importRedis) options() (o keycopy.Options, db keycopy.DB, err error) {
+	if i.URL != "" {
+		i.OverrideByArgument("from")
+	}
 	from := cmp.Or(i.URL, i.From)
 	switch {
 	case from == "":

@@ -44,6 +44,7 @@ func oneServer(ctx context.Context, reach *cli.Reach, argument, from string, tim
 		if err := reach.CheckArgument(); err != nil {
 			return keycopy.Server{}, err
 		}
+		reach.OverrideByArgument("from")
 		return serversAt(reach, "from", []string{argument})
 	}
 	all, err := servers(reach, "from", []string{from})
@@ -82,6 +83,8 @@ func serversAt(reach *cli.Reach, flag string, urls []string) (server keycopy.Ser
 		if err != nil {
 			return server, err
 		}
+	} else {
+		reach.WithoutTLS()
 	}
 	reach.WillUse(server)
 	return server, lendLogin(reach, server)
