@@ -41,8 +41,6 @@ type agentCommand struct {
 	MaxClients    int           `help:"Admit at most this many clients, or fewer if the limit of open files is too low." default:"${maxClients}"`
 	LogLevel      string        `help:"Log from this level up: debug, info, warn or error." default:"info" enum:"debug,info,warn,error"`
 	LogFormat     string        `help:"Write the log as text or as json. With auto, a terminal gets text and anything else json." default:"auto" enum:"auto,text,json"`
-
-	listenOfImage bool // Listen is not the operator's choice: see cli.ImageListen
 }
 
 func (agentCommand) Help() string {
