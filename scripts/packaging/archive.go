@@ -29,10 +29,11 @@ func (r *release) archive(p platform) error {
 	return r.write(r.name(p)+".tar.gz", compress(r.tar(below(r.name(p), files))))
 }
 
-// readManual reads the manual of a checkout, and the files that it links.
+// readManual reads the manual of a checkout, and the files that it links. The example in Go needs go.mod and go.sum.
 func readManual(checkout string) ([]file, error) {
-	return readFiles(checkout, "README.md", "docs", "examples", "docker-compose.yml", "test/README.md", ".github/CONTRIBUTING.md",
-		"scripts/monitoring", "scripts/chart", "scripts/packaging/holdfast.service", "scripts/packaging/holdfast-agent.service")
+	return readFiles(checkout, "README.md", "docs", "examples", "go.mod", "go.sum", "docker-compose.yml", "test/README.md",
+		".github/CONTRIBUTING.md", "scripts/monitoring", "scripts/chart",
+		"scripts/packaging/holdfast.service", "scripts/packaging/holdfast-agent.service")
 }
 
 var chartVersion = regexp.MustCompile(`(?m)^(version|appVersion): *"?([^"\s]*)`)

@@ -29,3 +29,21 @@ func TestManualHasWhatItLinks(t *testing.T) {
 		}
 	}
 }
+
+// The archive has neither the Makefile nor the scripts. TestExamplesFromArchive, in the part release, runs the commands.
+func TestExamplesNeedNoClone(t *testing.T) {
+	files, err := readManual("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	advice := regexp.MustCompile(`In a clone,[^.]*\.`)
+	ofClone := regexp.MustCompile("(?m)(^    |`).*\\b(make [a-z]+|scripts/\\w+|bin/holdfast)")
+	for _, page := range files {
+		if isExample, _ := path.Match("examples/*/README.md", page.name); !isExample {
+			continue
+		}
+		if command := ofClone.Find(advice.ReplaceAll(page.data, nil)); command != nil {
+			t.Errorf("%s has a command that needs a clone: %s", page.name, command)
+		}
+	}
+}
