@@ -9,6 +9,7 @@
 //	internal/cli       how flags are read from the command line, variables and the settings file
 //	internal/local     holdfast local
 //	internal/failover  holdfast drill, for which holdfast/internal/drill measures and judges
+//	internal/portkind  what a tool says at the wrong kind of port
 //	internal/setup     holdfast init
 //	internal/install   holdfast install
 //	internal/systemd   the sockets that systemd keeps while an agent restarts
