@@ -141,7 +141,7 @@ func TestEveryToolFindsTheLocalCluster(t *testing.T) {
 func TestLocalClusterOnlyReplacesARefusingDefault(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
-	s.want(t, "status", 1, "holdfast --http "+s.defaultAddress)
+	s.want(t, "backup missing/dump", 1, "missing: no such file")
 	s.want(t, "backup dump", 1, "start one on this machine with: ")
 	upLocal(t, s)
 
@@ -168,4 +168,18 @@ func TestLocalClusterOnlyReplacesARefusingDefault(t *testing.T) {
 	s.want(t, "local kill 3", 0, "")
 	_, up, _ := strings.Cut(s.want(t, "backup dump", 1, "start the stopped cluster").stderr, "with: ")
 	s.want(t, strings.Join(strings.Fields(up)[1:], " "), 0, "")
+}
+
+func TestStatusSaysHowANodeGetsItsHTTPPort(t *testing.T) {
+	t.Parallel()
+	s := newShell(t)
+	s = s.with(fmt.Sprint(defaultVariable, "=127.0.0.1:", s.base+1)) // reserved, but free
+	_, flags, _ := strings.Cut(s.want(t, "status", 1, "as in: holdfast --http").stderr, "as in: holdfast")
+	path, err := program()
+	must(t, err)
+	node := harness.NewProcess("node", "", s.dir, path, strings.Fields(flags)...)
+	node.Env = []string{"HOLDFAST_DIR=" + filepath.Join(s.dir, "node-data"), fmt.Sprint("HOLDFAST_LISTEN=127.0.0.1:", s.base+2)}
+	must(t, node.Start())
+	defer node.Kill()
+	wait.Until(t, "status to succeed", func() bool { return s.run(t, "status").status == 0 })
 }

@@ -22,6 +22,7 @@ func TestUsageErrors(t *testing.T) {
 		"--nodes a status":        "unknown flag --nodes; write it after status",
 		"local up 1":              "unexpected argument 3: holdfast local up takes none",
 		"local kill":              "missing argument <node>: Act on this node: 1, 2 or 3 (see",
+		"template":                "missing argument <role>: node, agent or man (see",
 		"completion sh":           "<shell>: want bash, zsh or fish (see",
 		"status db1:8080":         "holdfast status takes only flags; an address goes into --nodes or --http (see holdfast status --help)",
 		"backup my file":          "unexpected argument 3: holdfast backup takes only <file> and flags; a value with spaces needs quotes",

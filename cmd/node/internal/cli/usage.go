@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -87,13 +88,18 @@ func usageError(err error, command *kong.Node, args []string) error {
 	case strings.HasPrefix(text, "expected ") && len(command.Children) > 0:
 		return missingCommand(command)
 	case strings.HasPrefix(text, "expected ") && len(command.Positional) > 0:
-		return fmt.Errorf("missing argument %s: %s", command.Positional[0].Summary(), strings.TrimSuffix(command.Positional[0].Help, "."))
+		return missingArgument(command.Positional[0])
 	}
 	return err
 }
 
 func missingCommand(parent *kong.Node) error {
 	return fmt.Errorf("%s needs a command: %s", parent.Name, either(childNames(parent)))
+}
+
+func missingArgument(argument *kong.Value) error {
+	meaning := cmp.Or(either(choices(argument, "")), strings.TrimSuffix(argument.Help, "."))
+	return fmt.Errorf("missing argument %s: %s", argument.Summary(), meaning)
 }
 
 // namedCommand returns the command that the arguments have named before an error. That is the program itself, not its default

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -97,6 +98,9 @@ func (b *backupCommand) toPipe(ctx context.Context) (keys int, size int64, err e
 func (b *backupCommand) toFile(ctx context.Context) (keys int, size int64, err error) {
 	if old, err := os.Stat(b.File); err == nil && !old.Mode().IsRegular() {
 		return 0, 0, fmt.Errorf("%s is not a regular file: name one, or - for standard output", b.File)
+	}
+	if _, err := os.Stat(filepath.Dir(b.File)); err != nil { // Replace would name its temporary file
+		return 0, 0, fmt.Errorf("directory %s: %w", filepath.Dir(b.File), cli.WithoutPath(err))
 	}
 	err = atomicfile.Replace(b.File, func(temp *os.File) error {
 		if err := b.fetch(ctx, temp); err != nil {

@@ -56,7 +56,7 @@ func useLocal(reach *cli.Reach, refused string, found local.Found) (cli.Cluster,
 }
 
 func noAddress(refused string, found local.Found) error {
-	return fmt.Errorf("no address was given, and nothing listens at the default, %s.\n%s", refused, addressAdvice(found))
+	return fmt.Errorf("no cluster was named, and nothing listens at the default address %s.\n%s", refused, addressAdvice(found))
 }
 
 // addressAdvice says how to name a cluster.
