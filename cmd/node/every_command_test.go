@@ -16,14 +16,24 @@ import (
 // address, and the nodes of local and drill refuse their flags.
 func shellWithoutNodes(t *testing.T) shell { return newShell(t).with("HOLDFAST_FLAGS=--no-such-flag") }
 
+// A line that the parser refuses takes a process only in the long part.
 func TestEveryCommandWithoutArguments(t *testing.T) {
 	t.Parallel()
 	s := shellWithoutNodes(t)
-	for _, command := range allCommands(newParser(new(commands)).Model.Node) {
-		o := s.run(t, strings.Fields(command.Path())...)
+	parser := newParser(new(commands))
+	for _, command := range allCommands(parser.Model.Node) {
+		line := strings.Fields(command.Path())
+		_, err := cli.Parse(parser, line)
+		message := fmt.Sprint(err)
+		if err == nil || need.IsLong {
+			message = s.run(t, line...).stderr
+		}
+		if internalError.MatchString(message) {
+			t.Errorf("%s: %s", command.FullPath(), message)
+		}
 		for _, verb := range command.Children {
-			if command.DefaultCmd == nil && (o.status == 0 || !strings.Contains(o.stderr, " "+verb.Name)) {
-				t.Errorf("%s does not list its verb %s: %s", command.FullPath(), verb.Name, o.stderr)
+			if command.DefaultCmd == nil && !strings.Contains(message, " "+verb.Name) {
+				t.Errorf("%s does not list its verb %s: %s", command.FullPath(), verb.Name, message)
 			}
 		}
 	}

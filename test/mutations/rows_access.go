@@ -111,6 +111,10 @@ var accessMutations = []mutation{
 		file: "cmd/node/internal/cli/usage.go", old: "m := strayArgument.FindStringSubmatch(err.Error())", new: "var m []string",
 		pkg: "cmd/node", test: "TestNoPasswordInAnyMessage",
 	}, {
+		name: "let may-stop answer for the local cluster",
+		file: "cmd/node/internal/tools/may_stop.go", old: "c.givesVerdict = true", new: "",
+		pkg: "cmd/node", test: "TestEveryToolFindsTheLocalCluster",
+	}, {
 		name: "let nopass in the ACL file remove requirepass",
 		file: "cmd/node/acl_file.go", old: `inFile == nil || s.Requirepass == ""`, new: "true",
 		pkg: "cmd/node", test: "TestACLFileRemovesNoPassword",
