@@ -59,7 +59,7 @@ func sourcesOf(t *testing.T, app *kong.Application, command *kong.Node, flag *ko
 	return sources
 }
 
-// A value takes effect from each source alone, and over another value in each weaker source. Where commands share a flag, make test
+// A value takes effect from each source alone, and over another value in each weaker source. Where tools share a flag, make test
 // tries it in the first one.
 func TestEverySettingThroughEachPairOfSources(t *testing.T) {
 	t.Chdir(t.TempDir())
@@ -70,7 +70,7 @@ func TestEverySettingThroughEachPairOfSources(t *testing.T) {
 		for _, flag := range slices.Concat(command.AllFlags(false)...) {
 			sources := sourcesOf(t, parser.Model, command, flag)
 			isSetting := len(sources) > 1 && flag.Name != "config" && !slices.Contains(parser.Model.Flags, flag)
-			key := fmt.Sprint(flag.Name, len(sources))
+			key := fmt.Sprint(flag.Name, len(sources), command.Name == "serve", command.Name == "agent")
 			if !isSetting || tried[key] && !need.IsLong {
 				continue
 			}

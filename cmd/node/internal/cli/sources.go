@@ -181,6 +181,9 @@ func (rs *Readings) of(name string) *reading {
 func (rs *Readings) Apply() error {
 	var faults []error
 	for _, r := range rs.all {
+		if IsText(r.flag) && isOnCommandLine(rs.ctx, r.flag) {
+			r.flag.Target.SetZero() // it has the text as typed, which may be wrong or not count
+		}
 		if r.err == nil && r.origin != "" {
 			r.flag.Target.SetZero() // a list would be appended to its default
 			r.err = r.flag.Parse(scanValue(r.value), r.flag.Target)
@@ -216,14 +219,13 @@ func readFrom(ctx *kong.Context, flag *kong.Flag, variables []string, file setti
 			r.value, r.err = normalize(flag, value)
 		}
 	}
-	if slices.ContainsFunc(ctx.Path, func(p *kong.Path) bool { return p.Flag == flag }) {
+	if isOnCommandLine(ctx, flag) {
 		if !IsText(flag) {
 			r.source = commandLine
 			return r // kong has decoded it
 		}
 		value := flag.Target.String()
 		offer(commandLine, "--"+flag.Name, value, !IsCredential(flag) || !isEmpty(value))
-		flag.Target.SetString("")
 	}
 	for _, name := range variables {
 		if value, set := os.LookupEnv(name); set {
@@ -242,6 +244,10 @@ func readFrom(ctx *kong.Context, flag *kong.Flag, variables []string, file setti
 		}
 	}
 	return r
+}
+
+func isOnCommandLine(ctx *kong.Context, flag *kong.Flag) bool {
+	return slices.ContainsFunc(ctx.Path, func(p *kong.Path) bool { return p.Flag == flag })
 }
 
 func isEmpty(value string) bool { return strings.Trim(value, "\r\n\ufeff") == "" }
