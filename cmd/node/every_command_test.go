@@ -17,7 +17,7 @@ import (
 func shellWithoutNodes(t *testing.T) shell { return newShell(t).with("HOLDFAST_FLAGS=--no-such-flag") }
 
 // A line that the parser refuses takes a process only in the long part.
-func TestEveryCommandWithoutArguments(t *testing.T) {
+func TestEveryCommandWithoutArgumentsNoRace(t *testing.T) {
 	t.Parallel()
 	s := shellWithoutNodes(t)
 	parser := newParser(new(commands))
@@ -83,7 +83,7 @@ func malformedLines(command *kong.Node, flags []*kong.Flag) (lines [][]string) {
 
 // The lines that the parser accepts take a process each, so make test runs only a sample of them. It tries a flag that
 // several commands share in the first one.
-func TestEveryCommandWithMalformedArguments(t *testing.T) {
+func TestEveryCommandWithMalformedArgumentsNoRace(t *testing.T) {
 	t.Parallel()
 	s := shellWithoutNodes(t)
 	c := new(commands)

@@ -61,7 +61,7 @@ func sourcesOf(t *testing.T, app *kong.Application, command *kong.Node, flag *ko
 
 // A value takes effect from each source alone, and over another value in each weaker source. Where tools share a flag, make test
 // tries it in the first one.
-func TestEverySettingThroughEachPairOfSources(t *testing.T) {
+func TestEverySettingThroughEachPairOfSourcesNoRace(t *testing.T) {
 	t.Chdir(t.TempDir())
 	c := new(commands)
 	parser := newParser(c)
@@ -154,7 +154,7 @@ func plainFields(config any) (fields []any) {
 }
 
 // The tools connect to an address that refuses, after they have warned.
-func TestIgnoredSettingsAreNamed(t *testing.T) {
+func TestIgnoredSettingsAreNamedNoRace(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	replace := strings.NewReplacer("ADDRESS", s.defaultAddress,

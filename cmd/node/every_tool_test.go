@@ -56,8 +56,8 @@ func startSource(t *testing.T, s shell, flags ...string) *harness.Node {
 	return startNodes(t, harness.Config{Nodes: 1, Plain: true}, func(*harness.Node) []string { return flags }).Nodes[0]
 }
 
-// In make test, each tool meets one wrong port, and each wrong port at least one tool.
-func TestEveryToolAtEveryWrongPort(t *testing.T) {
+// In make test, each tool meets one of the wrong ports for each of its address flags.
+func TestEveryToolAtEveryWrongPortNoRace(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	sentinel, onlyTLS := fmt.Sprint("127.0.0.1:", s.base+1), fmt.Sprint("127.0.0.1:", s.base+2)
@@ -116,7 +116,7 @@ func upLocal(t *testing.T, s shell, variables ...string) {
 	s.with(variables...).want(t, "local up", 0, "")
 }
 
-func TestEveryToolFindsTheLocalCluster(t *testing.T) {
+func TestEveryToolFindsTheLocalClusterNoRace(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	tools := allTools(t, s, startSource(t, s))
@@ -138,7 +138,7 @@ func TestEveryToolFindsTheLocalCluster(t *testing.T) {
 	}
 }
 
-func TestLocalClusterOnlyReplacesARefusingDefault(t *testing.T) {
+func TestLocalClusterOnlyReplacesARefusingDefaultNoRace(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	s.want(t, "backup missing/dump", 1, "missing: no such file")
@@ -170,7 +170,7 @@ func TestLocalClusterOnlyReplacesARefusingDefault(t *testing.T) {
 	s.want(t, strings.Join(strings.Fields(up)[1:], " "), 0, "")
 }
 
-func TestStatusSaysHowANodeGetsItsHTTPPort(t *testing.T) {
+func TestStatusSaysHowANodeGetsItsHTTPPortNoRace(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
 	s = s.with(fmt.Sprint(defaultVariable, "=127.0.0.1:", s.base+1)) // reserved, but free

@@ -113,7 +113,7 @@ var accessMutations = []mutation{
 	}, {
 		name: "let may-stop answer for the local cluster",
 		file: "cmd/node/internal/tools/may_stop.go", old: "c.givesVerdict = true", new: "",
-		pkg: "cmd/node", test: "TestEveryToolFindsTheLocalCluster",
+		pkg: "cmd/node", test: "TestEveryToolFindsTheLocalClusterNoRace",
 	}, {
 		name: "let nopass in the ACL file remove requirepass",
 		file: "cmd/node/acl_file.go", old: `inFile == nil || s.Requirepass == ""`, new: "true",
