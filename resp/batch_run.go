@@ -143,10 +143,10 @@ func (c *conn) holdReplies(b *batch, replies []fsm.Reply) (release func()) {
 	unread := min(replyBytes(replies), readBudget) // a single longer reply must not use up the room for the commands behind it
 	held := int(unread) + len(b.rows)*commandCost + len(c.in.buf) + 2*outputChunk
 	c.env.admission.unread.Add(unread)
-	c.account.Add(held)
+	c.account.Charge(held)
 	return func() {
 		c.env.admission.unread.Add(-unread)
-		c.account.Add(-held)
+		c.account.Charge(-held)
 	}
 }
 

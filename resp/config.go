@@ -85,7 +85,7 @@ type Config struct {
 	OutputTimeout time.Duration
 
 	// BacklogBytes is the memory that all connections together may use for the pipelines of clients
-	// that are blocked, or that write before they read. One connection may use six sevenths of it.
+	// that are blocked, or that write before they read. The last seventh is kept for backlogs below 1 MiB.
 	// Default, also for 0: 112 MiB.
 	BacklogBytes int64
 

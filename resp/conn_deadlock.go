@@ -49,20 +49,16 @@ func (d *deadlockDetector) isCertain(lastRead time.Time, share float64) bool {
 
 // closeDeadlocked closes the connection, unless the closing of another one has just made room for it.
 func (a *readAhead) closeDeadlocked() bool {
-	pool := &a.env.backlogs
-	held := a.sock.account.Held()
-	limit, bytes := "backlog of all connections", pool.Limit
-	switch {
-	case !*a.authenticated:
-		limit, bytes = "backlog before authentication", backlog.Guaranteed
-	case !a.sock.account.CloseIfFull():
+	account := &a.sock.account
+	limit, held, total := account.Limit(), account.Held(), a.env.backlogs.Used()
+	if !*a.authenticated {
+		limit = backlog.Guaranteed
+	} else if closed := account.CloseIfFull(); !closed {
 		return false
-	case held >= pool.ConnectionLimit():
-		limit, bytes = "backlog of one connection", pool.ConnectionLimit()
 	}
 	a.env.stats.outputLimit.Add(1)
 	a.env.limitedLog.Warn("closing a client that exceeds the pipeline backlog limit; it must read replies before it sends more",
-		"client", a.sock.address(), "limit", limit, "limit_bytes", bytes, "held_bytes", held)
+		"client", a.sock.address(), "limit-bytes", limit, "client-bytes", held, "all-clients-bytes", total, "authenticated", *a.authenticated)
 	a.sock.abort()
 	return true
 }

@@ -2,10 +2,13 @@ package resp
 
 import (
 	"context"
+	"errors"
 	"math/bits"
+	"os"
 	"slices"
 	"time"
 
+	"holdfast/resp/internal/backlog"
 	"holdfast/resp/internal/proto"
 )
 
@@ -220,8 +223,8 @@ const (
 // linger lets the client read the last reply before the connection is closed. If a socket is
 // closed while it has unread input, the kernel sends a reset, which can reach the client
 // before the reply. So linger closes only the sending side, and discards input until the client
-// pauses for lingerPause, or for limit in all. That lets it finish the pipeline or the oversized command whose
-// replies it has yet to read. A client that has not authenticated may send only 1 MiB.
+// has received everything and pauses for lingerPause, or for limit in all. That lets it finish the pipeline or the
+// oversized command whose replies it has yet to read. A client that has not authenticated may send only 1 MiB.
 func (in *input) linger(authenticated bool, limit time.Duration) {
 	in.sock.lingering.Store(true)
 	if secure, ok := in.sock.nc.(interface{ CloseWrite() error }); ok && in.sock.nc != in.sock.raw {
@@ -242,7 +245,8 @@ func (in *input) linger(authenticated bool, limit time.Duration) {
 	for thrown := 0; thrown < 1<<20 || authenticated; {
 		in.sock.nc.SetReadDeadline(time.Now().Add(min(lingerPause, time.Until(end))))
 		n, err := in.sock.nc.Read(scratch)
-		if err != nil {
+		stillReading := errors.Is(err, os.ErrDeadlineExceeded) && time.Now().Before(end) && backlog.HasUnsent(in.sock.raw)
+		if err != nil && !stillReading {
 			return
 		}
 		thrown += n

@@ -101,13 +101,22 @@ func (o *output) write(replies []byte) error {
 	return nil
 }
 
-// drain waits until all replies that were flushed have been written, and with messages also all messages.
-func (o *output) drain(messages bool) {
+// drainReplies waits until the kernel has all replies that were flushed.
+func (o *output) drainReplies() {
 	if o.queue != nil {
-		o.ahead.during(func() { o.queue.drain(messages) })
+		o.ahead.during(o.queue.drainReplies)
 	} else if drained := o.sock.sender.Drained(); drained != nil {
 		o.ahead.during(func() { <-drained })
 	}
+}
+
+// drain is drainReplies, and also waits for a subscriber's messages.
+func (o *output) drain() {
+	if o.queue != nil {
+		o.ahead.during(o.queue.drain)
+		return
+	}
+	o.drainReplies()
 }
 
 func (o *output) setVersion(version int) {
@@ -127,7 +136,7 @@ func (o *output) startPulse() {
 // startQueue hands the writing over to a goroutine, which runs until close. It is called at most once.
 func (o *output) startQueue() *pushQueue {
 	o.pulse.stop()
-	o.drain(false) // from now on, drain knows only the queue
+	o.drainReplies() // from now on, that waits only for the queue
 	o.queue = &pushQueue{env: o.env, sock: o.sock, version: o.version}
 	o.queue.changed = sync.NewCond(&o.queue.mu)
 	o.env.wg.Go(o.queue.run)

@@ -172,11 +172,20 @@ func (q *pushQueue) hardLimit() int64 {
 	return min(set.pubsubBytes, cmp.Or(set.output[pubsubClass].hard, set.pubsubBytes))
 }
 
-// drain waits until the connection is closed or all replies are written, and with messages also the messages behind them.
-func (q *pushQueue) drain(messages bool) {
+// drain waits until everything is written, or the connection is closed.
+func (q *pushQueue) drain() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for !q.closed && (q.written < q.lastReplyEnd || messages && len(q.pending)+q.writing > 0) {
+	for len(q.pending)+q.writing > 0 && !q.closed {
+		q.changed.Wait()
+	}
+}
+
+// drainReplies is drain without the messages behind the last reply.
+func (q *pushQueue) drainReplies() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for q.written < q.lastReplyEnd && !q.closed {
 		q.changed.Wait()
 	}
 }

@@ -34,7 +34,7 @@ type readAhead struct {
 	running  bool             // between start and its stop
 	consumed int              // bytes that read has returned since the last call of sent
 	excess   int              // by how many bytes the queued replies are longer than their commands
-	deadlock deadlockDetector // is reset whenever the backlog is empty
+	deadlock deadlockDetector // is reset when input arrives at an empty backlog
 }
 
 // arrival is a run of input that came at about the same time.
@@ -60,6 +60,9 @@ const (
 func (a *readAhead) read(buf []byte) (n int, arrived time.Time, err error) {
 	if a.input.Len() == 0 {
 		n, err = a.sock.read(buf)
+		if !a.deadlock.since.IsZero() && a.sock.sender.Drained() == nil {
+			a.deadlock = deadlockDetector{}
+		}
 		a.consumed += n
 		return n, time.Time{}, err
 	}
@@ -97,16 +100,14 @@ func (a *readAhead) receive(buf []byte) (int, error) {
 	return n, err
 }
 
-// sent follows each write of so many bytes of replies. It returns when the connection may produce more.
+// sent has to be called after each write of replies, with their length. If the client is behind with its reading, sent reads ahead
+// until the connection may produce more replies.
 func (a *readAhead) sent(bytes int) {
 	consumed := a.consumed
 	a.consumed = 0
 	drained := a.sock.sender.Drained()
 	if drained == nil {
 		a.excess = 0
-		if a.input.Len() == 0 {
-			a.deadlock = deadlockDetector{}
-		}
 		return
 	}
 	a.excess = max(a.excess+bytes-consumed, 0)
@@ -136,7 +137,7 @@ func (a *readAhead) hasRoom() bool {
 
 // during reads ahead while wait runs, which waits for the client to read.
 func (a *readAhead) during(wait func()) {
-	if !a.running { // it is for a blocked client
+	if !a.running { // a blocked client is being read already
 		stop := a.start(never, func(error) {})
 		defer stop()
 	}

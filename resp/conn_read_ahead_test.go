@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-const testBacklog = 7 << 20 // so one connection may hold 6 MiB
+const testBacklog = 7 << 20 // so large backlogs may have 6 MiB
 
 // backlogServer is a server in virtual time whose connections have no buffers, so a client's write blocks while nothing is read.
 type backlogServer struct {
@@ -134,17 +134,18 @@ func TestBacklogHoldsSmallerSide(t *testing.T) {
 }
 
 func TestDeadlockedClientIsClosed(t *testing.T) {
+	const large = "limit-bytes=6291456"
 	for _, test := range []struct {
 		name, first string
 		clients     int
 		limit       string
 	}{
-		{"alone", "", 1, `limit="backlog of one connection" limit_bytes=6291456`},
-		{"among many", "", 100, `limit="backlog of all connections" limit_bytes=7340032`},
-		{"with tracking", "CLIENT TRACKING ON\r\n", 1, "backlog of one connection"},
-		{"while blocked", "BLPOP jobs 0\r\n", 1, "backlog of one connection"},
-		{"behind QUIT", gets(10_000) + "QUIT\r\n", 1, "backlog of one connection"},
-		{"without a login", "CONFIG SET requirepass secret\r\nRESET\r\n", 1, "backlog before authentication"},
+		{"alone", "", 1, large},
+		{"among many", "", 100, "limit-bytes=7340032"},
+		{"with tracking", "CLIENT TRACKING ON\r\n", 1, large},
+		{"while blocked", "BLPOP jobs 0\r\n", 1, large},
+		{"behind QUIT", gets(10_000) + "QUIT\r\n", 1, large},
+		{"without a login", "CONFIG SET requirepass secret\r\nRESET\r\n", 1, "limit-bytes=8192"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			withBacklogServer(t, func(s *backlogServer) {
@@ -191,6 +192,40 @@ func TestFullBacklogClosesLargestClient(t *testing.T) {
 			t.Errorf("the closed pipelines have %d bytes", closed.Load())
 		}
 	})
+}
+
+// Clients that have filled the pool and do not read leave room for short pipelines, also behind a blocking command.
+func TestLargeBacklogsLeaveRoom(t *testing.T) {
+	withBacklogServer(t, func(s *backlogServer) {
+		for range 3 {
+			go s.dial().sendForEver(gets(1 << 20))
+		}
+		time.Sleep(time.Second) // wall time: it runs in a bubble
+		c, begun := s.dial(), time.Now()
+		c.send("BLPOP none 6\r\n" + gets(300_000))
+		if took := time.Since(begun); took > time.Second { // wall time: it runs in a bubble
+			t.Errorf("the client had to wait for %v", took)
+		}
+		c.wantReplies("*-1\r\n", 1)
+		c.wantReplies(sessionReply, 300_000/len(getSession))
+	})
+}
+
+// To have been a slow reader does not protect a client's later pipelines.
+func TestDeadlockAfterSlowReading(t *testing.T) {
+	for _, first := range [][]string{{"SELECT", "0"}, {"CLIENT", "TRACKING", "ON"}} {
+		withBacklogServer(t, func(s *backlogServer) {
+			c := s.dial()
+			c.want("+OK\r\n", first...)
+			go io.WriteString(c, gets(7<<20))
+			time.Sleep(3 * time.Second) // wall time: it runs in a bubble
+			c.wantReplies(sessionReply, (7<<20)/len(getSession))
+			synctest.Wait()
+			if took := c.sendForEver(gets(1 << 20)); took > 5*time.Second { // wall time: it runs in a bubble
+				t.Errorf("after %q: closed after %v", first, took)
+			}
+		})
+	}
 }
 
 // A client has the output timeout if it has sent everything, or has shown at the limit that it reads.
@@ -284,6 +319,20 @@ func TestShutdownLetsClientFinishWriting(t *testing.T) {
 		}
 		if replies := c.rest(); replies != ":1\r\n" {
 			t.Errorf("got %q", replies)
+		}
+	})
+}
+
+// Nor does a blocked client with unread replies hold up the others in a restart.
+func TestDetachBesideBlockedBacklog(t *testing.T) {
+	withBacklogServer(t, func(s *backlogServer) {
+		s.dial().send("SET k v\r\nBLPOP none 0\r\n")
+		time.Sleep(time.Second) // wall time: it runs in a bubble
+		paused := make(chan time.Time, 1)
+		context.AfterFunc(s.draining, func() { paused <- time.Now() })
+		_, err := s.Detach(10 * time.Second)
+		if pause := time.Since(<-paused); err != nil || pause >= time.Second { // wall time: it runs in a bubble
+			t.Errorf("the pause was %v, and the error %v", pause, err)
 		}
 	})
 }

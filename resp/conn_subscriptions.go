@@ -19,6 +19,9 @@ func (s *subscriptions) isSubscribed() bool {
 	return s.sub != nil && s.sub.count(toChannel)+s.sub.count(toShard) > 0
 }
 
+// getsMessages reports whether the connection is subscribed or monitors, so that its output has no end.
+func (s *subscriptions) getsMessages() bool { return s.isSubscribed() || s.monitoring }
+
 // holdMessages keeps a subscriber's messages back until release, which first sends the replies so far. So a message that
 // the connection's own commands cause in RESP3 overtakes no reply to them, nor to those before them.
 func (s *subscriptions) holdMessages() (release func()) {

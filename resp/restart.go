@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"holdfast/resp/internal/backlog"
 )
 
 // Detached is a client's connection that an agent has stopped serving between two commands, so that its successor can take over.
@@ -88,18 +90,19 @@ func (s *Server) raiseBarrier() *barrier {
 	return b
 }
 
-// findSlow waits until each connection has ended, has reached the barrier if there is one, or has turned out to be slow. It ignores
-// blocked clients, which Shutdown closes. To wait for the nodes is not slow, because the other clients would have to wait too.
+// findSlow waits until each connection has ended, has reached the barrier if there is one, or has turned out to be slow. Blocked
+// clients need not reach the barrier, since Shutdown ends their waits. To wait for the nodes is not slow, because the other clients
+// would have to wait too.
 func findSlow(conns []*conn, b *barrier, deadline time.Time) []*conn {
 	polls := map[*conn]int{}
 	for {
 		conns = slices.DeleteFunc(conns, func(c *conn) bool {
 			hasEnded := c.lingering.Load() || c.ctx.Err() != nil
-			return hasEnded || b != nil && c.reached.Load() == b || c.profile.blocked.Load() != nil
+			return hasEnded || b != nil && (c.reached.Load() == b || c.isOnlyBlocked())
 		})
 		var slow []*conn
 		for _, c := range conns {
-			if !c.waits.timed.Load() {
+			if !c.waits.timed.Load() && !c.isOnlyBlocked() {
 				polls[c]++
 			}
 			if polls[c] >= slowPolls {
@@ -112,6 +115,11 @@ func findSlow(conns []*conn, b *barrier, deadline time.Time) []*conn {
 		time.Sleep(pollInterval)
 		runtime.Gosched() // a timer overtakes the connections that only wait for a processor
 	}
+}
+
+// isOnlyBlocked reports whether the client is blocked, and has no queued replies. It is safe for concurrent use.
+func (c *conn) isOnlyBlocked() bool {
+	return c.profile.blocked.Load() != nil && c.sender.Drained() == nil
 }
 
 // isDueAtBarrier reports whether a pipeline has to be interrupted. One whose rest would be lost gets some time to finish.
@@ -128,7 +136,10 @@ func (c *conn) passBarrier() error {
 		return nil
 	}
 	c.finishFlights()
-	c.out.drain(false)
+	c.out.drainReplies()
+	if !c.isDetachable() && !c.subs.getsMessages() {
+		c.ahead.during(c.awaitSent)
+	}
 	if b != nil {
 		c.reached.Store(b)
 	}
@@ -143,6 +154,14 @@ func (c *conn) passBarrier() error {
 		return errStopping
 	}
 	return nil
+}
+
+// awaitSent waits until the kernel has sent all replies, or the connection is closed. A connection that the restart closes has no time
+// to linger for that later.
+func (c *conn) awaitSent() {
+	for backlog.HasUnsent(c.raw) && !c.isBroken() {
+		time.Sleep(pollInterval)
+	}
 }
 
 // detach keeps the connection for Detach if it can, and reports whether it has. All its commands must have been answered.

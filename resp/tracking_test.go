@@ -368,11 +368,14 @@ func TestNoLoopDuringWrite(t *testing.T) {
 
 // An invalidation does not wait for the reply to a command that has nothing to do with the key, since another connection may
 // answer from the same cache meanwhile.
-func TestInvalidationOvertakesScript(t *testing.T) {
-	server, address := serve(t, DefaultConfig(), newMemoryStore())
-	client := dial(t, address)
+func TestInvalidationOvertakesScript(t *testing.T) { synctest.Test(t, testInvalidationOvertakesScript) }
+
+func testInvalidationOvertakesScript(t *testing.T) {
+	server, l := serveInMemory(t, DefaultConfig(), newMemoryStore())
+	client := l.dial(t)
 	client.do("HELLO", "3")
 	client.do("CLIENT", "TRACKING", "ON")
+	synctest.Wait() // the test takes the place of the connection's goroutine
 	script := callsOfLines("EVAL return 0")
 	eval, _ := server.table.lookup(script[0].Args)
 	for x := range server.tracking.clients {

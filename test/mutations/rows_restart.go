@@ -48,7 +48,7 @@ var restartMutations = []mutation{
 		pkg: "test/sim", test: "TestPlannedEndLosesNoElement",
 	}, {
 		name: "planned close: drop the queued replies",
-		file: "resp/conn.go", old: "c.out.drain(false)", new: "",
+		file: "resp/conn.go", old: "c.out.drainReplies()", new: "",
 		pkg: "resp", test: "TestShutdownDeliversBacklog",
 	}, {
 		name: "agent restart: exempt a passed connection from the idle timeout",

@@ -5,6 +5,15 @@ package backlog
 
 import "sync"
 
+const (
+	// Guaranteed is how many bytes a connection may queue even when the pool is full.
+	Guaranteed = 8 << 10
+
+	// Small, in bytes, is the size up to which a backlog may use the last seventh of the pool. A few clients with long pipelines
+	// therefore cannot starve all others.
+	Small = 1 << 20
+)
+
 // Pool is the memory for the backlogs of all connections. It is safe for concurrent use.
 type Pool struct {
 	Limit int // in bytes
@@ -13,9 +22,6 @@ type Pool struct {
 	used int
 }
 
-// ConnectionLimit returns how many bytes one connection may hold. It is below Limit, so that one client cannot starve the others.
-func (p *Pool) ConnectionLimit() int { return p.Limit - p.Limit/7 }
-
 // Used returns how many bytes all connections hold.
 func (p *Pool) Used() int {
 	p.mu.Lock()
@@ -23,17 +29,16 @@ func (p *Pool) Used() int {
 	return p.used
 }
 
-// Account is one connection's share of a Pool. Bytes are charged after they have arrived, so each connection can exceed the limits by
+// Account is one connection's share of a Pool. Bytes are charged after they have arrived, so each connection can exceed the limit by
 // one read or write. It is safe for concurrent use.
 type Account struct {
 	Pool *Pool
 
-	held   int  // guarded by Pool.mu
-	closed bool // guarded by Pool.mu
+	// Pool.mu guards these.
+	held   int // bytes
+	queued int // the part of held that is in queues
+	closed bool
 }
-
-// Guaranteed is how many bytes a connection may hold even when the pool is full.
-const Guaranteed = 8 << 10
 
 // Held returns how many bytes the connection holds.
 func (a *Account) Held() int {
@@ -45,24 +50,39 @@ func (a *Account) Held() int {
 // Share returns the fraction of the pool that the connection holds.
 func (a *Account) Share() float64 { return float64(a.Held()) / float64(a.Pool.Limit) }
 
-// HasRoom reports whether the connection may hold more than it does.
+// Limit returns how many bytes all connections may hold together before this one has no room.
+func (a *Account) Limit() int {
+	a.Pool.mu.Lock()
+	defer a.Pool.mu.Unlock()
+	return a.limit()
+}
+
+func (a *Account) limit() int {
+	if a.queued < Small {
+		return a.Pool.Limit
+	}
+	return a.Pool.Limit - a.Pool.Limit/7
+}
+
+// HasRoom reports whether the connection may queue more than it has.
 func (a *Account) HasRoom() bool {
 	a.Pool.mu.Lock()
 	defer a.Pool.mu.Unlock()
 	return a.hasRoom()
 }
 
-func (a *Account) hasRoom() bool {
-	return a.held < Guaranteed || a.held < a.Pool.ConnectionLimit() && a.Pool.used < a.Pool.Limit
-}
+func (a *Account) hasRoom() bool { return a.queued < Guaranteed || a.Pool.used < a.limit() }
 
-// Add charges bytes to the account, or refunds them if they are negative.
-func (a *Account) Add(bytes int) {
+// Charge accounts for bytes that the connection holds outside its queues, or refunds them if they are negative.
+func (a *Account) Charge(bytes int) { a.add(bytes, 0) }
+
+func (a *Account) add(held, queued int) {
 	a.Pool.mu.Lock()
 	defer a.Pool.mu.Unlock()
 	if !a.closed {
-		a.held += bytes
-		a.Pool.used += bytes
+		a.held += held
+		a.queued += queued
+		a.Pool.used += held
 	}
 }
 

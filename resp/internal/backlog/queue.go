@@ -20,7 +20,7 @@ func (q *Queue) Len() int { return q.length }
 // Append adds a copy of p to the end of the queue.
 func (q *Queue) Append(p []byte) {
 	q.length += len(p)
-	q.Account.Add(len(p))
+	q.Account.add(len(p), len(p))
 	for len(p) > 0 {
 		last := len(q.chunks) - 1
 		if last < 0 || len(q.chunks[last]) == cap(q.chunks[last]) {
@@ -44,7 +44,7 @@ func (q *Queue) Front() []byte {
 // Discard removes the first n bytes, which must be at most those of Front.
 func (q *Queue) Discard(n int) {
 	q.length -= n
-	q.Account.Add(-n)
+	q.Account.add(-n, -n)
 	q.chunks[0] = q.chunks[0][n:]
 	if len(q.chunks[0]) == 0 {
 		q.chunks[0] = nil
