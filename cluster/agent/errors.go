@@ -39,8 +39,8 @@ var (
 	errSlowLogin = errors.New("AUTH timed out: the node may be throttling failed logins")
 
 	errNoMember    = unfitError{errors.New("it is not a member of a cluster yet")}
-	errNotHoldfast = unfitError{errors.New("a plain Redis, or a Holdfast node too old for agents: " +
-		"list Holdfast nodes in --nodes, or connect the application to that server without an agent")}
+	errNotHoldfast = unfitError{errors.New("a plain Redis, a Sentinel port, or a Holdfast node too old for agents: " +
+		"list the client ports of Holdfast nodes in --nodes, or connect the application to a plain Redis without an agent")}
 	errLacksMessages = unfitError{errors.New("it lacks messages that subscribers have missed")}
 
 	errMaxClients = outbox.NewError("ERR", "max number of clients reached")

@@ -106,6 +106,9 @@ func TestEveryToolAtEveryWrongPortNoRace(t *testing.T) {
 		}
 	}
 	s.want(t, "import redis "+plain.HTTP+" --nodes "+plain.Addr, 1, plain.HTTP+" is an HTTP port")
+	for _, source := range []string{plain.HTTP, plain.Bus} {
+		s.want(t, "migrate check --from "+source+" --nodes "+plain.Addr, 1, "a client port")
+	}
 }
 
 const usingLocal = "using the local cluster"

@@ -104,7 +104,7 @@ func LoginError(u typed.URL, reply string) error {
 func ExplainHangUp(u typed.URL, err error) error {
 	hungUp := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
 	if hungUp && !u.TLS {
-		return fmt.Errorf("%w (if the port is for TLS, write rediss://, or give --tls with --nodes)", err)
+		return fmt.Errorf("%w (the address must name a client port; if the port is for TLS, write rediss://, or give --tls with --nodes)", err)
 	}
 	return err
 }

@@ -87,7 +87,7 @@ func describeFault(err error) string {
 	case command != "":
 		return describeUnknown(command)
 	case errors.Is(err, respconn.ErrMalformed):
-		return "it does not speak the protocol of Redis: correct the host or the port"
+		return "it does not speak the protocol of Redis: correct the host or the port, which must be a client port"
 	case strings.HasSuffix(text, "tls: certificate required"):
 		return "it wants a client certificate: give --source-tls-cert and --source-tls-key"
 	}
