@@ -145,7 +145,7 @@ func limitAgentMemory(c *resp.Config) {
 		c.BacklogBytes = min(c.BacklogBytes, max(memory-agentBaseMemory, memory/8))
 	}
 	proc.LimitHeap(memory)
-	gc := &proc.GCTuner{Target: agentHeapTarget}
-	gc.Watch()
+	proc.TargetHeap(agentHeapTarget)
+	new(proc.GCTuner).Watch()
 	go proc.Trim()
 }

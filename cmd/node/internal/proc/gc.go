@@ -26,16 +26,12 @@ const (
 	maxPercent = 400
 )
 
-// gcPercent returns by how many percent a heap with that many live bytes may grow. See GCTuner.Target for target.
-func gcPercent(live, target uint64) int {
+// gcPercent returns by how many percent a heap with that many live bytes may grow.
+func gcPercent(live uint64) int {
 	if live == 0 {
 		return maxPercent
 	}
-	room := uint64(headroom)
-	if target > 0 {
-		room = min(room, target-min(live, target))
-	}
-	return int(min(max(room*100/live, minPercent), maxPercent))
+	return int(min(max(headroom*100/live, minPercent), maxPercent))
 }
 
 // A collection takes a cache miss for each key, and in a large heap a TLB miss too. With minPercent, a keyspace that
@@ -51,10 +47,6 @@ func growing(before, live uint64) bool { return live >= largeHeap && live >= bef
 
 // GCTuner sets how far the heap grows between two collections, unless GOGC is set.
 type GCTuner struct {
-	// Target, in bytes, is a size beyond which the heap grows only by minPercent. Unlike LimitHeap, it never makes the collector
-	// run without a pause. 0 means none.
-	Target uint64
-
 	mu     sync.Mutex
 	paused bool
 	live   uint64    // after the last collection
@@ -102,7 +94,7 @@ func (t *GCTuner) adjust() {
 	case growing(before, t.live):
 		debug.SetGCPercent(growingPercent)
 	default:
-		debug.SetGCPercent(gcPercent(t.live, t.Target))
+		debug.SetGCPercent(gcPercent(t.live))
 	}
 }
 
@@ -112,6 +104,43 @@ func LimitHeap(memory int64) {
 	if memory > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(memory / 10 * 9)
 	}
+}
+
+// TargetHeap keeps the heap within target bytes for as long as that leaves minPercent for garbage, and within the limit of LimitHeap,
+// which has to be called first. GOGC and GOMEMLIMIT take precedence.
+//
+// A growth percentage would not do: when the live heap jumps, the percentage for a small heap applies until a busy process has run the
+// finalizer. So this sets the runtime's memory limit, and raises it with the live heap, so that the collector never runs without a pause.
+func TargetHeap(target uint64) {
+	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
+		followHeap(target, debug.SetMemoryLimit(-1))
+	}
+}
+
+func followHeap(target uint64, ceiling int64) {
+	debug.SetMemoryLimit(min(targetLimit(target, liveHeap(), outsideHeap()), ceiling))
+	runtime.SetFinalizer(&collection{}, func(*collection) { followHeap(target, ceiling) })
+}
+
+// targetLimit returns the memory limit for TargetHeap. All values are in bytes.
+func targetLimit(target, live, outside uint64) int64 {
+	return int64(outside + max(target, live+live*minPercent/100))
+}
+
+// outsideHeap returns how many bytes count against the memory limit beside the heap's objects, such as stacks and fragmentation.
+func outsideHeap() uint64 {
+	samples := []metrics.Sample{
+		{Name: "/memory/classes/total:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"},
+		{Name: "/memory/classes/heap/free:bytes"},
+		{Name: "/memory/classes/heap/released:bytes"},
+	}
+	metrics.Read(samples)
+	outside := samples[0].Value.Uint64()
+	for _, heap := range samples[1:] {
+		outside -= heap.Value.Uint64()
+	}
+	return outside
 }
 
 // MemoryShort reports whether what is in use leaves little room below the limit of LimitHeap.

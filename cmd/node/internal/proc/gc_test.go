@@ -8,13 +8,16 @@ import (
 
 func TestGCPercent(t *testing.T) {
 	for live, want := range map[uint64]int{1 << 20: maxPercent, 10 << 30: minPercent} {
-		if got := gcPercent(live, 0); got != want {
+		if got := gcPercent(live); got != want {
 			t.Errorf("%d bytes: %d, want %d", live, got, want)
 		}
 	}
-	for live, want := range map[uint64]int{40 << 20: 200, 100 << 20: 50, 140 << 20: minPercent, 1 << 30: minPercent} {
-		if got := gcPercent(live, 150<<20); got != want {
-			t.Errorf("%d bytes with a target: %d, want %d", live, got, want)
+}
+
+func TestTargetLimitLeavesRoomForGarbage(t *testing.T) {
+	for live, want := range map[uint64]int64{0: 170, 100: 170, 200: 250, 1000: 1210} {
+		if got := targetLimit(160, live, 10); got != want {
+			t.Errorf("%d bytes: %d, want %d", live, got, want)
 		}
 	}
 }
