@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holdfast/fsm"
+	"holdfast/resp/internal/backlog"
 	"holdfast/resp/internal/fair"
 )
 
@@ -18,6 +19,7 @@ type admission struct {
 	interactive, bulk class        // see throttle.noteRead
 	large             fair.Budget  // see intake
 	unread            atomic.Int64 // bytes of replies that are being written: see conn.holdReplies
+	backlogs          *backlog.Pool
 }
 
 // class has the budgets for one kind of connection. Each path has its own, because reads go on while writes are stuck, and stale
@@ -45,13 +47,16 @@ const (
 	// then grow only with the square root of their number.
 	unreadPerShare = 128 << 10
 
+	// backlogPerShare is the same for all backlogs. It keeps batches small while a flood has taken most of the agent's memory.
+	backlogPerShare = 2 << 20
+
 	smallRead      = firstBuffer / 2 // a shorter read earns one credit, which pays for this much of a backlog
 	maxCredit      = 2048
 	creditHalfLife = 4 * time.Second
 )
 
-func newAdmission() *admission {
-	a := &admission{large: fair.Budget{Limit: largeBudget}}
+func newAdmission(backlogs *backlog.Pool) *admission {
+	a := &admission{large: fair.Budget{Limit: largeBudget}, backlogs: backlogs}
 	for _, c := range []*class{&a.interactive, &a.bulk} {
 		c.writes.Limit = writeBudget
 		c.reads.Limit = readBudget
@@ -141,7 +146,7 @@ func (t *throttle) share() int {
 	case t.pause.on.Load(): // paused connections are not among the turns
 		return least
 	}
-	busy := t.class().turns.Load() + t.all.unread.Load()/unreadPerShare
+	busy := t.class().turns.Load() + t.all.unread.Load()/unreadPerShare + int64(t.all.backlogs.Used()/backlogPerShare)
 	return max(least, allShares/int(1+busy))
 }
 

@@ -138,7 +138,7 @@ func TestResetDropsWork(t *testing.T) {
 
 // Scripts become dear while the cluster defers them, and cheap again afterwards.
 func TestDeferredWritesCostMore(t *testing.T) {
-	client := throttle{all: newAdmission()}
+	client := throttle{all: newAdmission(new(backlog.Pool))}
 	costAfter := func(sends int) int {
 		for range 30 {
 			var request fsm.Request

@@ -60,5 +60,6 @@ func (a *readAhead) closeDeadlocked() bool {
 	a.env.limitedLog.Warn("closing a client that exceeds the pipeline backlog limit; it must read replies before it sends more",
 		"client", a.sock.address(), "limit-bytes", limit, "client-bytes", held, "all-clients-bytes", total, "authenticated", *a.authenticated)
 	a.sock.abort()
+	a.drop()
 	return true
 }

@@ -89,6 +89,13 @@ func (a *readAhead) hold(input []byte, at time.Time, precision time.Duration) {
 	a.input.Append(input)
 }
 
+// drop frees the input that is held, which will not run. Stopped timers keep a closed connection reachable for a while, and others
+// take its room at once.
+func (a *readAhead) drop() {
+	a.input.Clear()
+	a.arrivals = nil
+}
+
 // receive waits for input, or for the read deadline to be set. It returns no error in the second case, because a deadline for silent
 // clients does not apply to a wait. The caller has to check whether the wait is over before it calls again.
 func (a *readAhead) receive(buf []byte) (int, error) {

@@ -134,7 +134,7 @@ func (s *Server) assume(r role) {
 	env := &s.environment
 	s.role = r
 	if !r.boundsWaits() {
-		s.admission = newAdmission()
+		s.admission = newAdmission(&s.backlogs)
 	}
 	s.clients = newRoster(env)
 	s.accounts = accounts{env: env, store: s.store, role: r, defaultUser: fsm.DefaultUser("")}

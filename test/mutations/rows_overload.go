@@ -56,7 +56,7 @@ var overloadMutations = []mutation{
 		pkg: "test/compat", test: "TestDifferentialPipelining",
 	}, {
 		name: "pipelines: hold backlogs without a common limit",
-		file: "resp/internal/backlog/pool.go", old: "a.Pool.used < a.limit()", new: "a.held < a.limit()",
+		file: "resp/internal/backlog/pool.go", old: "a.Pool.Used() < a.limit()", new: "a.held < a.limit()",
 		pkg: "resp", test: "TestDeadlockedClientIsClosed",
 	}, {
 		name: "pipelines: take a slow reader for deadlocked",

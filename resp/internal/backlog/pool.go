@@ -3,7 +3,10 @@
 // what is buffered.
 package backlog
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+)
 
 const (
 	// Guaranteed is how many bytes a connection may queue even when the pool is full.
@@ -19,15 +22,11 @@ type Pool struct {
 	Limit int // in bytes
 
 	mu   sync.Mutex
-	used int
+	used atomic.Int64 // is changed under mu
 }
 
 // Used returns how many bytes all connections hold.
-func (p *Pool) Used() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.used
-}
+func (p *Pool) Used() int { return int(p.used.Load()) }
 
 // Account is one connection's share of a Pool. Bytes are charged after they have arrived, so each connection can exceed the limit by
 // one read or write. It is safe for concurrent use.
@@ -71,7 +70,7 @@ func (a *Account) HasRoom() bool {
 	return a.hasRoom()
 }
 
-func (a *Account) hasRoom() bool { return a.queued < Guaranteed || a.Pool.used < a.limit() }
+func (a *Account) hasRoom() bool { return a.queued < Guaranteed || a.Pool.Used() < a.limit() }
 
 // Charge accounts for bytes that the connection holds outside its queues, or refunds them if they are negative.
 func (a *Account) Charge(bytes int) { a.add(bytes, 0) }
@@ -82,7 +81,7 @@ func (a *Account) add(held, queued int) {
 	if !a.closed {
 		a.held += held
 		a.queued += queued
-		a.Pool.used += held
+		a.Pool.used.Add(int64(held))
 	}
 }
 
@@ -106,7 +105,7 @@ func (a *Account) CloseIfFull() bool {
 }
 
 func (a *Account) close() {
-	a.Pool.used -= a.held
+	a.Pool.used.Add(int64(-a.held))
 	a.held = 0
 	a.closed = true
 }

@@ -52,5 +52,12 @@ func (q *Queue) Discard(n int) {
 	}
 }
 
+// Clear removes all bytes.
+func (q *Queue) Clear() {
+	q.Account.add(-q.length, -q.length)
+	q.chunks = nil
+	q.length = 0
+}
+
 // Bytes returns a copy of all that is queued.
 func (q *Queue) Bytes() []byte { return slices.Concat(q.chunks...) }

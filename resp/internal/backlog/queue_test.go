@@ -39,4 +39,8 @@ func TestQueueAgreesWithBuffer(t *testing.T) {
 	if !bytes.Equal(q.Bytes(), want.Bytes()) {
 		t.Error("the rest of the queue has the wrong bytes")
 	}
+	q.Clear()
+	if q.Len() != 0 || pool.Used() != 0 {
+		t.Errorf("after Clear, %d bytes are queued and %d charged", q.Len(), pool.Used())
+	}
 }

@@ -113,6 +113,7 @@ func (s *Sender) next(last error) ([]byte, error) {
 	if s.err == nil && s.Queue.Len() > 0 {
 		return s.Queue.Front(), nil
 	}
+	s.Queue.Clear()
 	s.Conn.SetWriteDeadline(time.Time{}) // for socket.TryWrite
 	close(s.drained)
 	s.drained = nil
