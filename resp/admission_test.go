@@ -61,7 +61,7 @@ func TestUnreadRepliesShrinkBatches(t *testing.T) {
 			c.send(strings.Repeat("GET long\r\n", 200))
 			time.Sleep(time.Second)
 		}
-		if fetched := a.ran.Load() * int64(len(longReply)); fetched > 60<<20 {
+		if fetched := a.ran.Load() * int64(len(longReply)); fetched > 32<<20 {
 			t.Errorf("%d bytes of replies were fetched", fetched)
 		}
 	})

@@ -138,10 +138,10 @@ func (c *conn) answerBatch(b *batch, n int, replies []fsm.Reply, err error, took
 }
 
 // holdReplies accounts for an agent's replies while they are written, which lasts for as long as the client does not read. They count
-// as its backlog, together with the buffers that it keeps full meanwhile, and make the next batches of all clients smaller.
+// as its backlog, together with their commands, and make the next batches of all clients smaller.
 func (c *conn) holdReplies(b *batch, replies []fsm.Reply) (release func()) {
 	unread := min(replyBytes(replies), readBudget) // a single longer reply must not use up the room for the commands behind it
-	held := int(unread) + len(b.rows)*commandCost + len(c.in.buf) + 2*outputChunk
+	held := int(unread) + len(b.rows)*commandCost
 	c.env.admission.unread.Add(unread)
 	c.account.Charge(held)
 	return func() {

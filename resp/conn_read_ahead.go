@@ -51,6 +51,9 @@ const (
 	// pipeline would make the connection hold all the writes behind them.
 	inputPerExcess = 32
 
+	// stalledBuffers, in bytes, is the size of a busy connection's input and output buffers.
+	stalledBuffers = freeBuffer + 2*outputChunk
+
 	maxRoomPoll = 50 * time.Millisecond // the longest pause between two checks for room
 	minReadSize = 512                   // bytes; most clients that wait send nothing
 	maxReadSize = 16 << 10              // bytes
@@ -120,6 +123,10 @@ func (a *readAhead) sent(bytes int) {
 	a.excess = max(a.excess+bytes-consumed, 0)
 	if a.mayQueueReplies() {
 		return
+	}
+	if a.env.admission != nil { // an agent has too little memory to leave out the buffers that stay full meanwhile
+		a.sock.account.Charge(stalledBuffers)
+		defer a.sock.account.Charge(-stalledBuffers)
 	}
 	mayQueue := make(chan struct{})
 	stop := a.start(a.mayQueueReplies, func(err error) {

@@ -78,6 +78,9 @@ func (fs *flights) admits(b *batch, logged bool) bool {
 func (fs *flights) send(store overlapper, b *batch, logged bool, use grant.Use, turn turn) bool {
 	f := &flight{batch: b.clone(), begun: time.Now(), use: use, landed: make(chan struct{})}
 	land := func(replies []fsm.Reply, err error) {
+		if fs.env.admission != nil { // they may have to wait for a client that does not read
+			replies = detach(replies)
+		}
 		f.replies, f.err = replies, err
 		turn.end()
 		close(f.landed)
