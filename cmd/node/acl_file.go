@@ -13,8 +13,9 @@ import (
 	"holdfast/resp"
 )
 
-// firstUsers reads --acl-file, and returns nil if there is none to use. A faulty file stops only a node without data: any other
-// belongs to a cluster that has its users.
+// firstUsers reads the ACL users that a new cluster starts with from --acl-file. It returns nil if the flag is unset or
+// the file is missing. An invalid file is an error only on a node without data, because a node with data belongs to a
+// cluster that already has its users.
 func (s *settings) firstUsers(log *slog.Logger) (*fsm.Users, error) {
 	if s.ACLFile == "" {
 		return nil, nil
@@ -36,8 +37,8 @@ func (s *settings) firstUsers(log *slog.Logger) (*fsm.Users, error) {
 	return nil, nil
 }
 
-// keepPassword returns the file's users without a default user that needs no password, if --requirepass gives it one. Such a line
-// is in most sample files, and would open the cluster.
+// keepPassword returns the ACL file's users, minus an enabled "default" user with nopass if --requirepass is set. Most
+// sample ACL files have such a line, and it would open the cluster to clients without a password.
 func (s *settings) keepPassword(inFile *fsm.Users, log *slog.Logger) *fsm.Users {
 	if inFile == nil || s.Requirepass == "" {
 		return inFile
@@ -53,11 +54,12 @@ func (s *settings) keepPassword(inFile *fsm.Users, log *slog.Logger) *fsm.Users 
 			others = append(others, user.String())
 		}
 	}
-	users, _ := fsm.ParseUsers(others) // ReadACLFile has parsed the same lines
+	users, _ := fsm.ParseUsers(others) // cannot fail: ReadACLFile has parsed the same lines
 	return users
 }
 
-// compareUsers warns, once the node is ready, if the cluster's users are not those of the file. It returns early if the node ends.
+// compareUsers waits until the node is ready, and warns if the cluster's ACL users differ from inFile, the users of
+// --acl-file. It returns early if the node stops.
 func (s *settings) compareUsers(node *cluster.Node, server *resp.Server, inFile *fsm.Users, log *slog.Logger) {
 	for node.Ready() != nil {
 		select {

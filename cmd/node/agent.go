@@ -17,19 +17,24 @@ import (
 	"holdfast/resp"
 )
 
-// agentCommand runs an agent: see package agent.
+// agentCommand is "holdfast agent", which runs the sidecar proxy between an application and the nodes. See package
+// agent.
 type agentCommand struct {
-	// Not HOLDFAST_CONFIG, which in a shared environment names the file of a node.
+	// An agent takes --config from HOLDFAST_AGENT_CONFIG, because in a shared environment HOLDFAST_CONFIG names a
+	// node's file.
 	cli.Reach `set:"configVariable=HOLDFAST_AGENT_CONFIG"`
 
 	Listen     string `help:"Listen for the application at this address; 127.0.0.1 includes ::1. Default: ${default}." default:"127.0.0.1:6379" placeholder:"HOST:PORT"`
 	UnixSocket string `help:"Also listen at this Unix socket, which is open to every local user who can enter its directory." placeholder:"FILE"`
-	// Not HOLDFAST_ANNOUNCE: an agent that shares its environment with a node would send its clients there.
+	// Announce is not read from HOLDFAST_ANNOUNCE: an agent that shares its environment with a node would send its
+	// clients to that node.
 	Announce    string `env:"HOLDFAST_AGENT_ANNOUNCE" help:"Announce this address to Sentinel and Cluster clients, as is needed behind NAT. Default: the address at which each client's connection arrives." placeholder:"HOST:PORT"`
 	ClusterMode string `help:"With emulated, the agent looks like a Redis Cluster of one node, for clients in Cluster mode. The nodes need no setting. Default: ${default}." enum:"no,emulated" default:"no" placeholder:"no|emulated"`
-	// Not HOLDFAST_SENTINEL_LISTEN: an agent that shares its environment with a node would take that port.
+	// SentinelListen is not read from HOLDFAST_SENTINEL_LISTEN: an agent that shares its environment with a node would
+	// take the node's port.
 	SentinelListen string `env:"HOLDFAST_AGENT_SENTINEL_LISTEN" help:"Also listen at this address as a Sentinel and nothing else, as Redis does at port 26379. StackExchange.Redis needs that for its Sentinel mode. Default: none." placeholder:"HOST:PORT"`
-	// Not HOLDFAST_HTTP: the image sets that for nodes, and an agent shares its ports with the application.
+	// HTTP is not read from HOLDFAST_HTTP: the container image sets that variable for nodes, and an agent shares its
+	// port space with the application.
 	HTTP string `name:"http" env:"HOLDFAST_AGENT_HTTP" help:"Serve /healthz, /readyz and /metrics at this address. Default: none." placeholder:"HOST:PORT"`
 
 	MigrateFrom string `aliases:"move-from" help:"Send all commands to this Redis until holdfast migrate switch. Name it as for holdfast migrate --from. Prefer the variable if it has a password." placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
@@ -56,7 +61,8 @@ for nodes that are not up yet. If they require a password, set HOLDFAST_PASSWORD
 which is reread for every connection.`
 }
 
-// agentHTTPConns is small enough for the descriptors that proc.AgentDescriptors keeps back.
+// agentHTTPConns is the connection limit of an agent's HTTP server (see web.NewServer). It fits into the file
+// descriptors that proc.AgentDescriptors holds in reserve.
 const agentHTTPConns = 8
 
 func (a *agentCommand) Run() error {
@@ -66,7 +72,8 @@ func (a *agentCommand) Run() error {
 	err := a.serve(d, store)
 	if err != nil && systemd.IsManager() {
 		store.Clear()
-		// The unit restarts at once, for clients that wait. A start that fails must not use up its attempts at that pace.
+		// systemd restarts the agent almost at once, for the sake of waiting clients. A failed start therefore lasts at
+		// least a second, or repeated failures would quickly exhaust the unit's start limit.
 		time.Sleep(time.Until(d.started.Add(time.Second)))
 	}
 	return err
@@ -86,7 +93,8 @@ func (a *agentCommand) serve(d *daemon, store *systemd.Store) error {
 	setup.upstream.MaxConns = files.Upstream
 	limitAgentMemory(&setup.resp)
 	if os.Getenv("GOMAXPROCS") == "" {
-		// A request passes through several goroutines, and waking a thread for each costs more than their work.
+		// Use a single processor: a request passes through several goroutines, and waking a thread for each costs more
+		// than the goroutines' work.
 		runtime.GOMAXPROCS(1)
 	}
 
@@ -130,14 +138,17 @@ func (a *agentCommand) serve(d *daemon, store *systemd.Store) error {
 }
 
 const (
-	// agentBaseMemory, in bytes, is what a busy agent needs beside the backlogs of its clients.
+	// agentBaseMemory, in bytes, is what a busy agent needs in addition to its clients' backlogs
+	// (resp.Config.BacklogBytes).
 	agentBaseMemory = 128 << 20
 
-	// agentHeapTarget, in bytes, keeps an agent with full backlogs within 256 MB even if it has no memory limit.
+	// agentHeapTarget, in bytes, is the heap size that an agent's garbage collector aims for. It keeps an agent with
+	// full client backlogs within 256 MB even if the process has no memory limit.
 	agentHeapTarget = 160 << 20
 )
 
-// limitAgentMemory keeps garbage and unfinished commands within the memory that the process can use. The largest command still fits.
+// limitAgentMemory lowers c's limits for in-flight commands and backlogs, and tunes the garbage collector, so that the
+// agent stays within the memory that the process can use. The largest allowed command still fits.
 func limitAgentMemory(c *resp.Config) {
 	memory := proc.Memory().Bytes
 	if memory > 0 {

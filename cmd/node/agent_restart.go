@@ -11,19 +11,21 @@ import (
 	"holdfast/resp"
 )
 
-// limitsTime is how long a new agent waits for a node before it serves.
+// limitsTimeout is the longest that a starting agent waits for a node's client limits before it serves clients.
 const limitsTime = 500 * time.Millisecond
 
-// awaitLimits keeps the input that has waited for this agent from being parsed under the default limits instead of the node's.
+// awaitLimits waits up to limitsTimeout for a node to send its client limits. Without the wait, client input that
+// queued up during the agent's restart would be parsed under the default limits instead of the node's.
 func awaitLimits(nodes *agent.Agent, log *slog.Logger) {
 	ctx, cancel := context.WithTimeout(context.Background(), limitsTime)
 	defer cancel()
-	if _, err := nodes.LearnUsers(ctx); err != nil { // the limits come with the users
+	if _, err := nodes.LearnUsers(ctx); err != nil { // the node sends its limits together with the ACL users
 		log.Info("no node has answered yet; clients have the default limits until one does")
 	}
 }
 
-// attachClients serves the connections that the previous agent has passed.
+// attachClients resumes serving the client connections that the previous agent process left in systemd's file
+// descriptor store.
 func attachClients(server *resp.Server, store *systemd.Store, ports ports, log *slog.Logger) {
 	attached := 0
 	closed := map[string]int{}
@@ -43,8 +45,9 @@ func attachClients(server *resp.Server, store *systemd.Store, ports ports, log *
 	}
 }
 
-// drainClients returns when the agent has no clients. systemd does not say whether a successor will follow, so the agent passes
-// its connections at every stop. After `systemctl stop`, systemd closes them.
+// drainClients disconnects the agent from its clients at a stop, and returns when none is left. Under systemd it passes
+// the connections to the file descriptor store at every stop, because systemd does not say whether a successor will
+// follow. After `systemctl stop`, systemd closes those connections.
 func drainClients(server *resp.Server, store *systemd.Store, log *slog.Logger) error {
 	if !systemd.IsManager() {
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
@@ -57,10 +60,12 @@ func drainClients(server *resp.Server, store *systemd.Store, log *slog.Logger) e
 	return err
 }
 
-// leaveTime is how long clients wait for an agent to deregister. If a silent node delays that, the registration expires instead.
+// leaveTimeout is the longest that an agent under systemd waits to deregister from the cluster, while its clients wait
+// for the restart. If an unresponsive node takes longer, the registration expires instead.
 const leaveTime = 200 * time.Millisecond
 
-// leaveCluster is the agent's last step, so it may return before the nodes have answered.
+// leaveCluster deregisters the agent and closes its connections to the nodes. Under systemd it returns after
+// leaveTimeout even if the nodes have not answered, which is safe because the process exits next.
 func leaveCluster(nodes *agent.Agent) {
 	var late <-chan time.Time
 	if systemd.IsManager() {

@@ -18,14 +18,15 @@ import (
 	"holdfast/resp/text"
 )
 
-// agentSetup is what an agent's settings, and the files that they name, amount to.
+// agentSetup holds the validated configurations that result from an agent's settings and the files that they name.
 type agentSetup struct {
 	upstream agent.Config
 	resp     resp.Config
-	relay    migrate.RelayConfig // zero without --migrate-from
+	relay    migrate.RelayConfig // configures the migration proxy; zero without --migrate-from
 }
 
-// setUp checks the settings and reads their files. It opens no port, and its errors are those that no restart mends.
+// setUp validates the agent's settings and reads the files that they name. It opens no port, and returns only errors
+// that a restart would not fix.
 func (a *agentCommand) setUp(log *slog.Logger) (setup agentSetup, err error) {
 	setup.upstream, setup.resp, err = a.configs(log)
 	if a.MigrateFrom == "" && a.SourceTLS != (cli.SourceTLS{}) {
@@ -43,7 +44,8 @@ func (a *agentCommand) setUp(log *slog.Logger) (setup agentSetup, err error) {
 	return setup, nil
 }
 
-// configs returns valid configurations for the two halves of an agent.
+// configs returns validated configurations for the two halves of an agent: package agent, which talks to the nodes, and
+// package resp, which serves the clients.
 func (a *agentCommand) configs(log *slog.Logger) (agent.Config, resp.Config, error) {
 	if a.CommitTimeout <= 0 {
 		return agent.Config{}, resp.Config{}, fmt.Errorf("commit-timeout %v: want more than 0", a.CommitTimeout)
@@ -72,8 +74,9 @@ func (a *agentCommand) respConfig() (r resp.Config, err error) {
 	r.ProtectedMode = a.ProtectedMode == "yes"
 	r.MaxClients = a.MaxClients
 	r.CommitTimeout = a.CommitTimeout
-	r.AuthTimeout = min(r.AuthTimeout+a.CommitTimeout, time.Hour) // a login may wait for a node
-	// A node that does not say its limit has the usual one, which must also hold what the agent adds to a command.
+	r.AuthTimeout = min(r.AuthTimeout+a.CommitTimeout, time.Hour) // a client's login may have to wait for a node
+	// A node that does not report its query buffer limit is assumed to have the default. Leave 1 MiB of that limit for
+	// what the agent adds to a client's command.
 	r.QueryBufferBytes -= 1 << 20
 	return r, r.Validate()
 }
@@ -118,7 +121,8 @@ func (a *agentCommand) upstreamConfig(log *slog.Logger) (c agent.Config, err err
 	return c, nil
 }
 
-// checkPassword reads the password once at the start, and warns of what was probably not meant.
+// checkPassword reads the agent's password once at startup, and warns of likely mistakes, such as an empty password
+// file or quotes around the password.
 func (a *agentCommand) checkPassword(log *slog.Logger) error {
 	password, err := a.ReadPassword()
 	switch {
@@ -133,10 +137,11 @@ func (a *agentCommand) checkPassword(log *slog.Logger) error {
 	return nil
 }
 
-// password reads the file each time, because the password can be replaced while the agent runs.
+// password returns the password with which the agent logs in to the nodes. It rereads --password-file on every call,
+// because the password can be rotated while the agent runs.
 func (a *agentCommand) password() (string, error) {
 	password, err := a.ReadPassword()
-	if errors.As(err, new(*text.Error)) { // checkPassword has warned
+	if errors.As(err, new(*text.Error)) { // the file is not text; checkPassword warns of that at startup
 		return password, nil
 	}
 	return password, err

@@ -16,7 +16,8 @@ import (
 	"holdfast/resp/text"
 )
 
-// checkCommand goes through the start of a node or an agent as far as that changes nothing.
+// checkCommand is "holdfast check". It performs those steps of a node's or an agent's startup that change nothing, to
+// predict whether the start will succeed.
 type checkCommand struct {
 	Config string `unread:"" help:"Check this file: a node's settings, an agent's settings, or an agent's variables." placeholder:"FILE"`
 }
@@ -55,15 +56,16 @@ func (c *checkCommand) Run(ctx *kong.Context) error {
 	return nil
 }
 
-// rehearsal is one run of checkCommand.
+// startCheck holds the state of one run of "holdfast check".
 type rehearsal struct {
-	file    string // absolute
+	file    string // absolute path of the file that is checked
 	service precheck.Service
 	sandbox precheck.Sandbox
 	log     *slog.Logger
 }
 
-// commandLine returns the arguments that start a process with the file. A file of variables becomes the environment.
+// commandLine returns the arguments that would start a node or an agent with the checked file. If the file holds
+// environment variables rather than settings, they replace this process's environment.
 func (r rehearsal) commandLine(app *kong.Application) ([]string, error) {
 	if info, err := os.Stat(r.file); err == nil && !info.Mode().IsRegular() {
 		return nil, errors.New("want a regular file")
@@ -79,7 +81,8 @@ func (r rehearsal) commandLine(app *kong.Application) ([]string, error) {
 	return []string{string(cli.RoleOf(app, lines)), "--config", r.file}, err
 }
 
-// replaceEnvironment drops the operator's variables, which the service does not get.
+// replaceEnvironment replaces this process's whole environment with the variables in data, the contents of an env file,
+// because the service does not inherit the operator's variables.
 func (r rehearsal) replaceEnvironment(app *kong.Application, data []byte) error {
 	variables, ignored, err := precheck.ParseEnvFile(data)
 	if err != nil {
@@ -90,7 +93,7 @@ func (r rehearsal) replaceEnvironment(app *kong.Application, data []byte) error 
 	}
 	os.Clearenv()
 	for name, value := range variables {
-		os.Setenv(name, value) // ParseEnvFile lets through only what is valid
+		os.Setenv(name, value) // cannot fail: ParseEnvFile returns only valid names and values
 	}
 	for _, name := range cli.UnknownEnvironment(app, os.Environ()) {
 		r.log.Warn("ignoring an unknown variable", "name", name)
@@ -98,7 +101,8 @@ func (r rehearsal) replaceEnvironment(app *kong.Application, data []byte) error 
 	return nil
 }
 
-// run returns what would start. It reads the settings twice, because they tell as which user they have to be read.
+// run checks the start with the command line args, and returns the subject for the success message, such as "The
+// agent". It reads the settings twice: first to learn which user the service runs as, and again as that user.
 func (r rehearsal) run(args []string) (what string, err error) {
 	c, _, err := readCommandLine(args)
 	if err != nil {
@@ -128,7 +132,8 @@ func (r rehearsal) run(args []string) (what string, err error) {
 	return "A new node, without data,", r.node(&c.Serve.settings)
 }
 
-// findHidden fails on a file that the start needs, and that only the service cannot see.
+// checkFilesVisible returns an error if a flag names a file that the start needs but that the systemd sandbox hides
+// from the service.
 func (r rehearsal) findHidden(flags []*kong.Flag) error {
 	for _, flag := range flags {
 		mayBeMissing := flag.Name == "acl-file" || flag.Name == "unix-socket"
@@ -151,7 +156,8 @@ func readCommandLine(args []string) (*commands, []*kong.Flag, error) {
 	return c, ctx.Flags(), resolve(ctx, c)
 }
 
-// readValues is an install.Reader.
+// readValues parses a command line as a start would, and returns the values of its string and list flags by name. It
+// implements install.Reader.
 func readValues(args []string) map[string]string {
 	_, flags, _ := readCommandLine(args)
 	values := map[string]string{}

@@ -16,7 +16,7 @@ import (
 	"holdfast/cmd/node/internal/retry"
 )
 
-// node follows serveCommand.Run.
+// node checks whether a node could start with the settings s. It mirrors the steps of serveCommand.Run.
 func (r rehearsal) node(s *settings) error {
 	if err := r.supposeSecret(s); err != nil {
 		return err
@@ -43,7 +43,8 @@ func (r rehearsal) node(s *settings) error {
 	return tryRestore(setup.cluster)
 }
 
-// warnOfCertificates names those with which the node starts, but which clients or other nodes refuse.
+// warnOfCertificates warns of certificates that do not prevent the node's start, but that clients or other nodes will
+// refuse, or that expire soon.
 func (r rehearsal) warnOfCertificates(s *settings, setup *nodeSetup) {
 	warn := func(name string, expiry time.Time) {
 		warner := peertls.ExpiryWarner{Log: r.log.With("certificate", name), Soon: "certificate expires soon", Expired: "certificate has expired"}
@@ -64,7 +65,8 @@ func (r rehearsal) warnOfCertificates(s *settings, setup *nodeSetup) {
 	}
 }
 
-// supposeSecret keeps setUp from generating a missing secret file.
+// substituteSecret keeps the check from creating a missing --secret-file, as setUp would. It verifies that the service
+// could create the file, and puts a throwaway secret into s instead.
 func (r rehearsal) supposeSecret(s *settings) error {
 	if !s.generatesSecret() {
 		return nil
@@ -77,10 +79,12 @@ func (r rehearsal) supposeSecret(s *settings) error {
 	return nil
 }
 
-// restorePatience bounds the wait for a store that is down, which does not end a start either.
+// restoreTimeout bounds the check's wait for a backup store that is down. The timeout does not fail the check, because
+// an unreachable store does not abort a real start either.
 const restorePatience = time.Minute
 
-// tryRestore reads the backup of a node that is sure to found a cluster. With join, that depends on the other nodes.
+// tryRestore reads the backup of --restore-from if the node is certain to bootstrap a cluster from it, and returns only
+// errors that a retry would not fix. It skips a node with --join, where bootstrapping depends on the other nodes.
 func tryRestore(c cluster.Config) error {
 	if c.Seed == nil || len(c.Join) > 0 || cli.HoldsNode(c.Dir) {
 		return nil
@@ -93,7 +97,7 @@ func tryRestore(c cluster.Config) error {
 	return nil
 }
 
-// agent follows agentCommand.Run.
+// agent checks whether an agent could start with the settings a. It mirrors the steps of agentCommand.Run.
 func (r rehearsal) agent(a *agentCommand) error {
 	if _, err := a.setUp(r.log); err != nil {
 		return err

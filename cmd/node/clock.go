@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// wrongClock returns a clock for tests. It is wrong by the number of milliseconds in a file,
-// and right without the file.
+// skewedClock returns a clock, in Unix milliseconds, for tests. Each reading is offset by the number of milliseconds in
+// the file at path, or by 0 if the file is missing.
 func wrongClock(path string) func() int64 {
 	return func() int64 {
 		text, _ := os.ReadFile(path)

@@ -11,7 +11,9 @@ import (
 	"holdfast/cmd/node/internal/cli"
 )
 
-// credentials is Load for a node: it creates a missing secret file, and insists on credentials unless the bus is on loopback.
+// credentials returns a function that yields the node's current credentials for the bus (the connections between
+// nodes), or nil if the bus is unencrypted. Beyond cli.BusCredentials.Load, it generates a missing secret file, and
+// requires credentials unless the address bus is on loopback.
 func (s *settings) credentials(log *slog.Logger, bus string) (func() *peertls.Credentials, error) {
 	if s.generatesSecret() {
 		if err := cli.MakeSecret(log, s.SecretFile); err != nil {
@@ -36,7 +38,8 @@ Give all nodes the same secret. The first node makes it:
 Copy FILE to the other nodes, and start them with --secret-file as well`, bus)
 }
 
-// generatesSecret reports whether the secret file is missing, and is the only credential: Load refuses a mix.
+// generatesSecret reports whether the start would generate a cluster secret: --secret-file names a missing file, and no
+// other bus credential is set, a mix that BusCredentials.Load would refuse.
 func (s *settings) generatesSecret() bool {
 	_, err := os.Stat(s.SecretFile)
 	return s.SecretFile != "" && s.Secret+s.PeerCert+s.PeerKey+s.PeerCA+s.PeerName == "" && errors.Is(err, fs.ErrNotExist)

@@ -13,26 +13,28 @@ import (
 	"holdfast/cmd/node/internal/systemd"
 )
 
-// daemon is what a node and an agent share as processes: the log, and signals.
+// daemon holds the process-level state that a node and an agent have in common: logging and signal handling.
 type daemon struct {
-	log      *slog.Logger
-	queue    *proc.LogQueue
-	started  time.Time
-	signals  chan os.Signal  // SIGTERM and SIGINT
-	stopped  chan os.Signal  // the same, never received from: not empty once a stop was asked for
-	shutdown <-chan struct{} // closed by the command SHUTDOWN
+	log     *slog.Logger
+	queue   *proc.LogQueue
+	started time.Time
+	signals chan os.Signal // receives SIGTERM and SIGINT
+	// stopRequested also receives SIGTERM and SIGINT. Only restart reads it, so it is non-empty once a stop was
+	// requested.
+	stopped  chan os.Signal
+	shutdown <-chan struct{} // closed when a client sends SHUTDOWN
 }
 
 const (
-	stopTimeout = 10 * time.Second // bounds the drain of clients
-	exitWait    = time.Second      // bounds the wait of an exit for the log's reader
+	stopTimeout = 10 * time.Second // bounds the draining of clients at a stop
+	exitWait    = time.Second      // bounds the wait, at exit, for queued output to reach stderr
 )
 
-// ignoreSignals keeps SIGHUP and a closed log pipe from ending the process. Unlike a handler it survives exec, and
-// signal.Notify overrides it.
+// ignoreSignals keeps SIGHUP, and SIGPIPE from a closed log pipe, from terminating the process. Unlike a signal
+// handler, ignoring survives exec; a later signal.Notify overrides it.
 func ignoreSignals() { signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE) }
 
-// newDaemon starts logging and catching signals. The caller has to call flush before the process ends.
+// newDaemon sets up logging and starts catching signals. The caller must call flush before the process exits.
 func newDaemon(format, level string) *daemon {
 	d := &daemon{started: time.Now(), signals: make(chan os.Signal, 2), stopped: make(chan os.Signal, 1)}
 	d.log, d.queue = newLogger(os.Stderr, format, level)
@@ -41,7 +43,7 @@ func newDaemon(format, level string) *daemon {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	go func() {
-		for range hangups { // each certs.Reloaded gets the signal itself
+		for range hangups { // only log here: each certs.Reloaded subscribes to SIGHUP itself
 			d.log.Info("SIGHUP: reloading certificates and secrets; other settings need a restart")
 		}
 	}()
@@ -50,8 +52,9 @@ func newDaemon(format, level string) *daemon {
 
 func (d *daemon) flush() { d.queue.Flush(exitWait) }
 
-// wait reports the process as started, and returns when the process has to stop: at a signal, at SHUTDOWN, with an error from
-// failed, or when ended is closed. Another signal after that ends the process at once.
+// wait tells systemd that the process has started, and blocks until the process has to stop: on SIGTERM or SIGINT, when
+// shutdown or ended is closed, or when failed delivers an error, which wait returns. After that, another signal
+// terminates the process at once.
 func (d *daemon) wait(shutdown, ended <-chan struct{}, failed <-chan error) (err error) {
 	d.shutdown = shutdown
 	if err := systemd.Ready(); err != nil {
@@ -72,8 +75,8 @@ func (d *daemon) wait(shutdown, ended <-chan struct{}, failed <-chan error) (err
 	return err
 }
 
-// awaitInterrupt calls end at a second signal. One within a second counts as a copy of the first, because timeout(1) signals
-// both the process and its group.
+// awaitInterrupt calls end when another signal arrives during a stop. A signal within the first second counts as a
+// duplicate of the original one, because timeout(1) signals both the process and its group.
 func awaitInterrupt(signals <-chan os.Signal, end func()) {
 	begun := time.Now()
 	for {
@@ -85,15 +88,16 @@ func awaitInterrupt(signals <-chan os.Signal, end func()) {
 	}
 }
 
-// restart replaces the process with a new run of the program, under the same pid and at most once a second. It returns why
-// if a stop was asked for. Only the main thread may call it: see proc.SetTimerSlack.
+// restart re-executes the binary under the same pid, no sooner than a second after the last start. why is the error
+// that calls for the restart; restart returns it instead if a stop was requested or the exec fails. Only the main
+// thread may call restart: see proc.SetTimerSlack.
 func (d *daemon) restart(why error) error {
 	d.log.Warn("restarting", "reason", why)
 	d.flush()
 	time.Sleep(time.Until(d.started.Add(time.Second)))
 	ignoreSignals()
 	signal.Stop(d.signals)
-	signal.Stop(d.stopped) // from here on a signal ends the process, so none is lost to exec
+	signal.Stop(d.stopped) // from here on a signal terminates the process, so exec cannot swallow a stop request
 	select {
 	case <-d.stopped:
 		return why

@@ -14,7 +14,7 @@ import (
 	"holdfast/resp"
 )
 
-// listeners serve one purpose at several addresses.
+// listeners is a group of listeners that serve one purpose, such as HTTP, at several addresses.
 type listeners []net.Listener
 
 func (l listeners) Close() {
@@ -31,7 +31,8 @@ func (l listeners) String() string {
 	return strings.Join(addresses, ",")
 }
 
-// ports are the listeners of a node or an agent, apart from the bus. Only clients is never empty.
+// ports holds the listeners of a node or an agent, except for the bus between nodes. There is always a client listener;
+// the Sentinel and HTTP groups may be empty.
 type ports struct{ clients, sentinel, http listeners }
 
 func (p *ports) Close() {
@@ -40,7 +41,8 @@ func (p *ports) Close() {
 	p.http.Close()
 }
 
-// serve accepts connections in the background. The channel gets the error with which each listener ends.
+// serve accepts connections on all listeners in the background. The returned channel receives the error with which each
+// accept loop exits.
 func (p *ports) serve(server *resp.Server, httpServer *http.Server) <-chan error {
 	failed := make(chan error, len(p.clients)+len(p.sentinel)+len(p.http))
 	for _, l := range p.clients {
@@ -55,19 +57,20 @@ func (p *ports) serve(server *resp.Server, httpServer *http.Server) <-chan error
 	return failed
 }
 
-// endpoint is an address in the settings.
+// endpoint is an address from the settings at which to listen, and how to do so.
 type endpoint struct {
-	purpose          string // begins an error
+	purpose          string // prefix of the error message if listening fails
 	network, address string
-	list             *listeners                      // gets the listeners
-	withTLS          func(net.Listener) net.Listener // nil without TLS
+	list             *listeners                      // the group to which opened listeners are appended
+	withTLS          func(net.Listener) net.Listener // wraps a listener in TLS; nil without TLS
 }
 
-// listenFunc is net.Listen, or returns its listeners.
+// listenFunc opens a listener. It is net.Listen, or a function that returns listeners which net.Listen has created.
 type listenFunc func(network, address string) (net.Listener, error)
 
-// listenAll opens the endpoints that have an address. It then opens those at 127.0.0.1 at ::1 too, where it can. That comes last, so
-// that it takes no address from an endpoint that names ::1 itself. The caller closes the lists, also after an error.
+// listenAll opens each endpoint that has an address. Endpoints at 127.0.0.1 are then also opened at ::1, where
+// possible. That step comes last, so that it never takes the address of an endpoint that names ::1 explicitly. The
+// caller closes the endpoints' listener groups, also after an error.
 func listenAll(endpoints []endpoint, listen listenFunc, log *slog.Logger) error {
 	var optional []endpoint
 	for _, e := range endpoints {
@@ -81,7 +84,7 @@ func listenAll(endpoints []endpoint, listen listenFunc, log *slog.Logger) error 
 		if e.network != "tcp" {
 			continue
 		}
-		e.address = localhost.IPv6(bound.String()) // the setting may have port 0
+		e.address = localhost.IPv6(bound.String()) // use the bound address, because the setting may have port 0
 		if e.address != "" {
 			optional = append(optional, e)
 		}
@@ -90,7 +93,7 @@ func listenAll(endpoints []endpoint, listen listenFunc, log *slog.Logger) error 
 		_, err := e.open(listen)
 		if errors.Is(err, syscall.EADDRINUSE) {
 			localhost.WarnInUse(log, e.address)
-		} else if err != nil { // as on a host without IPv6, where localhost means 127.0.0.1
+		} else if err != nil { // for example on a host without IPv6, where localhost means 127.0.0.1
 			log.Debug("not listening at ::1", "error", err)
 		}
 	}

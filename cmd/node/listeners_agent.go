@@ -13,7 +13,7 @@ import (
 	"holdfast/cmd/node/internal/systemd"
 )
 
-// listen opens the ports of an agent, or takes them from the store.
+// listen opens an agent's ports, reusing the listeners that the previous agent left in systemd's file descriptor store.
 func (a *agentCommand) listen(store *systemd.Store, log *slog.Logger) (ports, error) {
 	store.KeepOnly(a.Listen, a.UnixSocket, a.SentinelListen, a.HTTP,
 		localhost.IPv6(a.Listen), localhost.IPv6(a.SentinelListen), localhost.IPv6(a.HTTP))
@@ -32,7 +32,8 @@ func (a *agentCommand) listen(store *systemd.Store, log *slog.Logger) (ports, er
 	return p, nil
 }
 
-// listenKept returns a listener that is in the store.
+// listenKept returns the listener for address from systemd's file descriptor store. If the store has none, it opens a
+// new listener and adds it to the store.
 func listenKept(store *systemd.Store, network, address string) (l net.Listener, err error) {
 	if inherited := store.Take(address); inherited != nil {
 		return inherited, nil
@@ -48,7 +49,8 @@ func listenKept(store *systemd.Store, network, address string) (l net.Listener, 
 	return l, err
 }
 
-// listenUnix replaces the socket of a process that was killed, and nothing else.
+// listenUnix listens at a Unix socket that all users may connect to. It replaces a stale socket file left by a killed
+// process, but neither a live socket nor any other kind of file.
 func listenUnix(path string) (net.Listener, error) {
 	if err := checkSocketPath(path); err != nil {
 		return nil, err

@@ -10,7 +10,7 @@ import (
 	"holdfast/cmd/node/internal/certs"
 )
 
-// dataListeners says which clients a node takes where.
+// dataListeners returns the addresses at which the node accepts Redis clients without and with TLS.
 func (s *settings) dataListeners() (l status.Listeners) {
 	if s.TLSListen != s.Listen {
 		l.Plain = s.Listen
@@ -21,7 +21,7 @@ func (s *settings) dataListeners() (l status.Listeners) {
 	return l
 }
 
-// listen opens the ports of a node. c is nil without TLS.
+// listen opens a node's client, Sentinel and HTTP ports. c supplies the certificates, and is nil without TLS.
 func (s *settings) listen(c certs.Source, log *slog.Logger) (ports, error) {
 	withTLS := func(choose func(certs.Configs) *tls.Config, plain bool) func(net.Listener) net.Listener {
 		return func(l net.Listener) net.Listener { return c.Wrap(l, choose, plain) }

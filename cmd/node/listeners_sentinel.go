@@ -8,8 +8,9 @@ import (
 	"holdfast/cmd/node/internal/cli"
 )
 
-// sentinelListeners says which clients a node's Sentinel port takes: those that its other ports take. Where --tls-listen keeps
-// plaintext to one address, such as loopback, the Sentinel port does not offer it at another.
+// sentinelListeners says whether the node's Sentinel port accepts plaintext clients, TLS clients or both, following the
+// Redis ports. If --tls-listen is set, plaintext is confined to the host of --listen, such as loopback, so a Sentinel
+// port on another host address does not offer it.
 func (s *settings) sentinelListeners() (l status.Listeners) {
 	data := s.dataListeners()
 	plainHost, _, _ := net.SplitHostPort(data.Plain)
@@ -23,7 +24,8 @@ func (s *settings) sentinelListeners() (l status.Listeners) {
 	return l
 }
 
-// checkSentinelListen refuses port 0 too, since clients are told the port of the setting.
+// checkSentinelListen validates --sentinel-listen, which may be empty. It refuses port 0, because clients are told the
+// configured port rather than the bound one.
 func checkSentinelListen(address string) error {
 	if address == "" {
 		return nil

@@ -13,11 +13,12 @@ import (
 	"holdfast/cmd/node/internal/proc"
 )
 
-// newLogger returns a logger that never blocks on out, and its queue. The format "auto" means text on a terminal, else JSON.
+// newLogger returns a logger that never blocks on out, and the queue that buffers its lines. The format "auto" means
+// text on a terminal and JSON elsewhere.
 func newLogger(out *os.File, format, level string) (*slog.Logger, *proc.LogQueue) {
 	var lowest slog.Level
 	if err := lowest.UnmarshalText([]byte(level)); err != nil {
-		panic(err) // the command line accepts only valid levels
+		panic(err) // unreachable: the flag parser accepts only valid levels
 	}
 	terminal := isatty.IsTerminal(out.Fd())
 	to := func(w io.Writer) *slog.Logger {
@@ -33,8 +34,8 @@ func newLogger(out *os.File, format, level string) (*slog.Logger, *proc.LogQueue
 	return to(queue), queue
 }
 
-// readable writes times with their unit, and addresses as HOST:PORT. In JSON they would be
-// nanoseconds and objects. It leaves out the error of what has succeeded.
+// formatLogAttr is slog's ReplaceAttr hook. It writes durations with their unit and addresses as HOST:PORT, which JSON
+// would show as nanoseconds and objects. It drops nil values, such as the error of a successful operation.
 func readable(_ []string, a slog.Attr) slog.Attr {
 	switch v := a.Value.Any().(type) {
 	case nil:

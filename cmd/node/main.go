@@ -19,10 +19,11 @@ import (
 	"holdfast/cmd/node/internal/tools"
 )
 
-// version is the release, which scripts/chart/Chart.yaml repeats.
+// version is the release number. scripts/chart/Chart.yaml must have the same number.
 var version = "0.4.0"
 
-// commands is the command line.
+// commands is the grammar of the whole command line, in the struct tags of the parser kong. Each field with the tag cmd
+// is a subcommand.
 type commands struct {
 	Local   local.Command    `cmd:"" group:"start" help:"Run three nodes on this machine, and kill, freeze or restart them."`
 	Drill   failover.Command `cmd:"" group:"start" help:"Test failover, on a temporary cluster or a deployed one."`
@@ -38,10 +39,10 @@ type commands struct {
 	Template   cli.TemplateCommand   `cmd:"" group:"program" help:"Print a commented settings file, or the man page."`
 	Completion cli.CompletionCommand `cmd:"" group:"program" help:"Print a shell completion script."`
 
-	VersionFlag kong.VersionFlag `name:"version" hidden:"" env:"-"` // many people try it first
+	VersionFlag kong.VersionFlag `name:"version" hidden:"" env:"-"` // --version, which many people try before the subcommand
 }
 
-// tasks are the headings of the commands in the help.
+// tasks maps each group of subcommands to its heading in --help.
 var tasks = kong.Groups{
 	"start":   "Try and set up a cluster:",
 	"run":     "Run a process:",
@@ -76,9 +77,9 @@ func run(options ...kong.Option) {
 		fail(wrongSetting{err})
 	}
 	switch context.Command() {
-	case "serve": // stays on the main thread, for daemon.restart
+	case "serve": // a node stays locked to the main thread, which daemon.restart requires
 		ignoreSignals()
-		proc.SetTimerSlack() // before anything is printed or read: it may start the program again
+		proc.SetTimerSlack() // must precede all input and output, because it may re-execute the binary
 	case "agent":
 		ignoreSignals()
 		proc.SetTimerSlack()
@@ -101,13 +102,14 @@ func run(options ...kong.Option) {
 	}
 }
 
-// newParser returns the parser of the command line. Its result is complete only after resolve.
+// newParser returns the command-line parser that fills c. Values from the environment and the settings file reach c
+// only in resolve.
 func newParser(c *commands, options ...kong.Option) *kong.Kong {
 	options = append(options, kong.Description(description), tasks, kong.Vars{"version": "holdfast " + version}, defaults())
 	return cli.NewParser(c, options...)
 }
 
-// resolve completes the flags that kong has parsed from the environment and the settings file.
+// resolve completes the parsed command line in c with values from the environment and the settings file.
 func resolve(ctx *kong.Context, c *commands) error {
 	readings, err := cli.Read(ctx, tell)
 	if err != nil {
@@ -127,13 +129,13 @@ func resolve(ctx *kong.Context, c *commands) error {
 	return readings.Apply()
 }
 
-// fail prints an error for the operator and ends the program.
+// fail prints an error for the operator and exits the process with a non-zero status.
 func fail(err error) {
 	tell("holdfast: " + strings.TrimSpace(err.Error()) + "\n")
 	os.Exit(exitStatus(err))
 }
 
-// tell writes to stderr, but waits only briefly for a pipe that is full.
+// printStderr writes text to stderr, but waits only about a second if stderr is a full pipe.
 func tell(text string) {
 	queue := proc.NewLogQueue(os.Stderr, func(int) {})
 	fmt.Fprint(queue, text)

@@ -1,4 +1,5 @@
 package main
 
-// The image has no CA bundle, and backups to S3 need one. Mozilla's roots count only where the system has none.
+// This import embeds Mozilla's root certificates, because the container image has no CA bundle and backups to S3 need
+// one. They are used only if the system has no roots.
 import _ "golang.org/x/crypto/x509roots/fallback"

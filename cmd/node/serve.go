@@ -20,10 +20,10 @@ import (
 	"holdfast/resp"
 )
 
-// serveCommand runs a node.
+// serveCommand is "holdfast serve", the default subcommand, which runs a node.
 type serveCommand struct{ settings }
 
-// Run runs a node, and restarts the process after a failure that only a new start mends.
+// Run runs a node, and re-executes the process after a failure that only a restart fixes.
 func (s *serveCommand) Run() error {
 	d := newDaemon(s.LogFormat, s.LogLevel)
 	defer d.flush()
@@ -36,13 +36,13 @@ func (s *serveCommand) Run() error {
 	switch {
 	case errors.Is(err, cluster.ErrRejoin), errors.Is(err, cluster.ErrTransferStuck):
 		return d.restart(err)
-	case retry.IsFinal(err): // the restore has failed, and would fail again
+	case retry.IsFinal(err): // the restore from a backup has failed, and would fail again after a restart
 		return wrongSetting{err}
 	}
 	return err
 }
 
-// Help has the examples for a node that is set up by hand.
+// Help returns the detailed text of --help, with examples for setting up a node by hand.
 func (*serveCommand) Help() string {
 	return `Without flags, this runs one durable node on 127.0.0.1:6379, with its data in ./holdfast-data. For three nodes on the hosts
 a, b and c, only the id differs:
@@ -53,7 +53,8 @@ The first node generates the secret; copy the file to the others before you star
 (HOLDFAST_REQUIREPASS), which must be the same on every node.`
 }
 
-// serve runs a node until a signal, SHUTDOWN or a failure ends it, and closes everything in the reverse order of opening.
+// serve runs a node until a signal, the command SHUTDOWN or a failure stops it, and closes everything in the reverse
+// order of opening.
 func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 	log := d.log
 	files, err := proc.NodeDescriptors()
@@ -65,7 +66,8 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 	setup.cluster.ProcessorUse = proc.ProcessorUse()
 	setup.cluster.Wakeups = proc.Wakeups()
 
-	// The ports come first, so that a node which cannot have them neither joins a cluster nor reports a start.
+	// Open the ports first, so that a node which cannot bind them neither joins a cluster nor reports a successful
+	// start.
 	ports, err := s.listen(setup.certificates, log)
 	if err != nil {
 		return err
@@ -112,7 +114,8 @@ func (s *serveCommand) serve(d *daemon, setup *nodeSetup) error {
 	return errors.Join(err, stop(node, server, log))
 }
 
-// tuneMemory lets the node steer the garbage collector, and starts the work that keeps the process small.
+// tuneMemory sets the callbacks in c through which the node controls the garbage collector. It also starts the
+// goroutines that return unused memory to the system and that defer its teardown at exit.
 func tuneMemory(c *cluster.Config, log *slog.Logger) {
 	gc := new(proc.GCTuner)
 	c.Restoring = gc.Pause
@@ -124,15 +127,15 @@ func tuneMemory(c *cluster.Config, log *slog.Logger) {
 }
 
 func (s *serveCommand) openNode(config cluster.Config, log *slog.Logger) (*cluster.Node, error) {
-	// A new directory is marked before Open, which can fail or be killed after it has made the directory a node's. Open
-	// reports what is wrong with the directory.
+	// Mark a new data directory as settled (see cli.Upgrade) before cluster.Open, which can fail or be killed after it
+	// has written the node's identity there. Errors are ignored, because Open reports what is wrong with the directory.
 	if !cli.HoldsNode(s.Dir) {
 		if err := config.FS.MkdirAll(s.Dir); err == nil {
 			s.Upgrade.Settle(s.Dir)
 		}
 	}
 	node, err := cluster.Open(context.Background(), config)
-	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) { // as for a dir outside the unit's ReadWritePaths
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) { // for example a --dir outside the systemd unit's ReadWritePaths
 		return nil, wrongSetting{err}
 	}
 	if err != nil {
@@ -141,13 +144,15 @@ func (s *serveCommand) openNode(config cluster.Config, log *slog.Logger) (*clust
 	if err := s.Upgrade.Settle(s.Dir); err != nil {
 		log.Warn("mark the data directory", "file", cli.SettledFile, "error", err)
 	}
-	// Open has read whole segments of the log. If a collection has seen one, the heap could grow to five times its size.
-	// After a kill, clients would wait until the kernel has freed all that.
+	// Collect garbage and return it to the system: cluster.Open has read whole log segments, and if a collection
+	// counted one as live, the heap could grow to five times that size. After a kill, clients would wait until the
+	// kernel has freed all that memory.
 	go debug.FreeOSMemory()
 	return node, nil
 }
 
-// stop hands leadership over first, so that the clients of the other nodes do not have to wait for an election.
+// stop shuts a node down gracefully: it transfers leadership, drains the clients and closes the node. The transfer
+// comes first, so that the other nodes' clients do not have to wait for an election.
 func stop(node *cluster.Node, server *resp.Server, log *slog.Logger) error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()

@@ -6,8 +6,8 @@ import (
 	"holdfast/resp"
 )
 
-// broadcastRouter is the node's cluster.Listener. The server hears all that the node reports, published messages included,
-// except the questions that the consoles of the nodes ask each other.
+// broadcastRouter is the node's cluster.Listener. It passes the broadcasts that the nodes' web consoles send each other
+// to the console, and all other events, including published messages, to the Redis server.
 type broadcastRouter struct {
 	*resp.Server
 	console *console.Console

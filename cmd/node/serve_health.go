@@ -17,7 +17,8 @@ import (
 	"holdfast/resp"
 )
 
-// describeHealth adds to a node's health reports what package cluster does not know. secure and schedule may be nil.
+// describeHealth registers a callback that adds to the node's health reports what package cluster does not know, such
+// as flags, client certificates and backups. secure and schedule may be nil.
 func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secure certs.Source, schedule *backups.Schedule) {
 	shared := s.sharedSettings()
 	node.Describe(func(r *health.Report) {
@@ -29,7 +30,7 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 			r.Certificates = append(r.Certificates, secure().Certificates...)
 			r.CertificateUnfit = certificateUnfit(node, secure())
 		}
-		r.RefusedFiles = s.Refusals.All() // after secure, which looks at the files
+		r.RefusedFiles = s.Refusals.All() // must follow secure(), which reloads changed certificate files
 		r.Ignored = slices.Concat(s.ignoredSettings(), s.ignoredRestore(node), server.IgnoredSettings())
 		for _, refusal := range server.Refusals() {
 			r.Refusals = append(r.Refusals, health.Refusal(refusal))
@@ -38,13 +39,14 @@ func (s *settings) describeHealth(node *cluster.Node, server *resp.Server, secur
 			return
 		}
 		r.Backups = schedule.Health()
-		if key := schedule.Key(); key != "" { // Settings tell whether there is one
+		if key := schedule.Key(); key != "" { // omit a missing key: r.Settings already says whether the node has one
 			r.Secrets["backup-key-file"] = key
 		}
 	})
 }
 
-// certificateUnfit judges the certificate by the address that agents are told for this node.
+// certificateUnfit returns why clients would refuse this node's TLS certificate at the address that is announced to
+// agents, or "" if they would accept it.
 func certificateUnfit(node *cluster.Node, configs certs.Configs) string {
 	for _, m := range node.Membership().Members {
 		if !m.Self {
@@ -58,8 +60,9 @@ func certificateUnfit(node *cluster.Node, configs certs.Configs) string {
 	return ""
 }
 
-// sharedSettings returns the flags whose difference shows only after a failover: the new leader writes other backups, or the
-// next node turns a client away. No value may be a secret; the backups' location and endpoint take no credentials.
+// sharedSettings returns, by name, the flags that should be equal on all nodes, for the health check to compare. A
+// difference would otherwise show only after a failover, when the new leader writes different backups or the next node
+// refuses a client. No value may be a secret; the backup location and endpoint cannot contain credentials.
 func (s *settings) sharedSettings() map[string]string {
 	shared := map[string]string{
 		"backup-to":    s.BackupTo,
@@ -84,7 +87,8 @@ func (s *settings) sharedSettings() map[string]string {
 	return shared
 }
 
-// given stands for a file, whose path may differ between hosts.
+// presenceOf returns "one" if a file flag is set, and "" if not. Nodes compare this result instead of the path, which
+// may differ between hosts.
 func given(file string) string {
 	if file == "" {
 		return ""
@@ -92,7 +96,8 @@ func given(file string) string {
 	return "one"
 }
 
-// fingerprint lets the nodes compare a secret without sending it. It goes no further than the hashes of the users' passwords.
+// fingerprint returns a salted SHA-256 of a secret, or "" for an empty secret, so that nodes can compare a secret
+// without sending it. The result is exposed no more widely than the hashes of the ACL users' passwords.
 func fingerprint(clusterID, secret string) string {
 	if secret == "" {
 		return ""

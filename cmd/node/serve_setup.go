@@ -11,17 +11,18 @@ import (
 	"holdfast/resp"
 )
 
-// nodeSetup is what a node's settings, and the files that they name, amount to.
+// nodeSetup holds the validated configurations that result from a node's settings and the files that they name.
 type nodeSetup struct {
 	cluster      cluster.Config
 	resp         resp.Config
-	console      console.Config    // it lacks the node and the server
-	certificates certs.Source      // nil without TLS
-	schedule     *backups.Schedule // nil without --backup-to
-	fileUsers    *fsm.Users        // nil without a usable --acl-file
+	console      console.Config    // its Node and Server are set later, once they exist
+	certificates certs.Source      // the TLS certificates for clients; nil without TLS
+	schedule     *backups.Schedule // the scheduled backups; nil without --backup-to
+	fileUsers    *fsm.Users        // the users in --acl-file; nil without a usable file
 }
 
-// setUp checks the settings and reads their files. It opens no port, and its errors are those that no restart mends.
+// setUp validates the node's settings and reads the files that they name. It opens no port, and returns only errors
+// that a restart would not fix.
 func (s *settings) setUp(log *slog.Logger) (setup *nodeSetup, err error) {
 	setup = new(nodeSetup)
 	setup.cluster, setup.resp, err = s.configs()

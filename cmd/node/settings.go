@@ -14,8 +14,9 @@ import (
 	"holdfast/resp"
 )
 
-// settings are the flags of a node; package cli reads them from elsewhere. A new one needs a field here, its default
-// value in defaults, and a line in clusterConfig or respConfig. Its placeholder decides how it is read: see normalize in cli.
+// settings holds a node's flags, which package cli also reads from the environment and the settings file. A new flag
+// needs a field here, its default value in the function defaults, and a line in clusterConfig or respConfig. A flag's
+// placeholder tag decides how its value is parsed: see normalize in package cli.
 type settings struct {
 	Config string `help:"Read settings from this file, which has one NAME VALUE per line, quoted as in redis.conf." placeholder:"FILE"`
 
@@ -90,10 +91,11 @@ type settings struct {
 
 	backupSettings
 
-	given []string // the names of the flags that some source sets, even to their defaults
+	given []string // names of the flags that were set explicitly, even if to their default values
 }
 
-// defaults returns the default values of packages cluster and resp, for the tags above.
+// defaults returns the default values of packages cluster and resp, which replace the ${name} references in the flags'
+// default tags.
 func defaults() cli.Defaults {
 	c, r := cluster.DefaultConfig(), resp.DefaultConfig()
 	return cli.Defaults{
@@ -126,7 +128,7 @@ func defaults() cli.Defaults {
 	}
 }
 
-// configs returns valid configurations for packages cluster and resp.
+// configs returns validated configurations for packages cluster and resp.
 func (s *settings) configs() (cluster.Config, resp.Config, error) {
 	c, err := s.clusterConfig()
 	if err != nil {
@@ -136,7 +138,8 @@ func (s *settings) configs() (cluster.Config, resp.Config, error) {
 	return c, r, err
 }
 
-// busAddress returns --bus, or its default.
+// busAddress returns the address at which the node listens for other nodes: --bus, or by default the port of --listen
+// plus 10000.
 func (s *settings) busAddress() (string, error) {
 	host, port, err := cli.SplitPort("listen", s.Listen)
 	switch {
@@ -147,7 +150,7 @@ func (s *settings) busAddress() (string, error) {
 	case port+10000 > 65535:
 		return "", fmt.Errorf("listen %s leaves no port 10000 above it for the bus: give --bus", s.Listen)
 	case strings.Join(s.Join, "") == "":
-		host = "127.0.0.1" // there are no other nodes
+		host = "127.0.0.1" // without --join there are no other nodes, so loopback suffices
 	}
 	return net.JoinHostPort(host, strconv.Itoa(port+10000)), nil
 }
@@ -197,11 +200,12 @@ func (s *settings) clusterConfig() (c cluster.Config, err error) {
 			return c, err
 		}
 	}
-	err = c.Validate() // it fills in defaults
+	err = c.Validate() // Validate also fills in defaults, so it has to run before c is returned
 	return c, err
 }
 
-// respConfig fits the limits that the operator has not set to the node's memory.
+// respConfig returns the validated configuration of the Redis server. Limits that the operator has not set are scaled
+// down to memory, the bytes that the node can use.
 func (s *settings) respConfig(memory int64) (r resp.Config, err error) {
 	r = resp.DefaultConfig()
 	r.Bind, r.Port, err = cli.SplitPort("listen", s.Listen)

@@ -16,8 +16,7 @@ import (
 	"holdfast/resp"
 )
 
-// protect sets the fields that decide who gets in: protected mode and TLS. The password is not
-// among them.
+// protect sets the fields of r that control client access, apart from the password: protected mode and TLS.
 func (s *settings) protect(r *resp.Config) error {
 	local, err := s.publishedLocally()
 	if err != nil {
@@ -36,7 +35,7 @@ func (s *settings) protect(r *resp.Config) error {
 	r.TLS = resp.TLSConfig{Port: port, CertFile: s.TLSCert, KeyFile: s.TLSKey, CAFile: s.TLSCA}
 	r.TLS.AuthClients = redisAuthClients[files.Clients]
 	if s.TLSListen == s.Listen {
-		r.Port = 0 // so Redis shows that there is no port without TLS
+		r.Port = 0 // Redis's way of showing that there is no plaintext port
 	}
 	return nil
 }
@@ -44,9 +43,9 @@ func (s *settings) protect(r *resp.Config) error {
 var redisAuthClients = map[tls.ClientAuthType]string{
 	tls.NoClientCert: "no", tls.VerifyClientCertIfGiven: "optional", tls.RequireAndVerifyClientCert: "yes"}
 
-// publishedLocally reports whether the node runs in a container whose ports only the host itself
-// can reach. A program in a container sees neither that nor where a client comes from, so --published-ip
-// says it.
+// publishedLocally reports whether the node runs in a container whose ports are published only on the host's loopback
+// address. A process in a container can see neither that nor a client's real address, so it relies on --published-ip.
+// It is an error to publish the ports elsewhere without a password, an ACL file or an explicit --protected-mode.
 func (s *settings) publishedLocally() (bool, error) {
 	if s.PublishedIP == "" {
 		return false, nil
@@ -64,7 +63,8 @@ func (s *settings) publishedLocally() (bool, error) {
 	return false, nil
 }
 
-// warnOfPassword warns if the password is in the wrong variable, or has characters that were probably not meant.
+// warnOfPassword warns if password is empty although the environment variable named mistaken is set, and suggests the
+// one named variable. It also warns if the password has quotes or white space around it.
 func warnOfPassword(log *slog.Logger, password, variable, mistaken string) {
 	if password == "" && os.Getenv(mistaken) != "" {
 		log.Warn("this command ignores a variable and has no password", "ignored", mistaken, "use", variable)
@@ -74,7 +74,8 @@ func warnOfPassword(log *slog.Logger, password, variable, mistaken string) {
 	}
 }
 
-// certificates reads the files for TLS. It returns nil without TLS.
+// certificates loads the TLS files for client connections, and keeps reloading them when they change. It returns nil
+// without TLS.
 func (s *settings) certificates(log *slog.Logger) (certs.Source, error) {
 	files, err := s.serverTLS()
 	if err != nil || files == nil {
@@ -86,7 +87,7 @@ func (s *settings) certificates(log *slog.Logger) (certs.Source, error) {
 	return files.Open(log)
 }
 
-// serverTLS returns the files for TLS, or nil without TLS.
+// serverTLS validates the TLS flags and returns the files that they name, or nil without TLS.
 func (s *settings) serverTLS() (*certs.Files, error) {
 	files := &certs.Files{Cert: s.TLSCert, Key: s.TLSKey, CA: s.TLSCA, Refusals: s.Refusals}
 	switch s.TLSAuthClients {

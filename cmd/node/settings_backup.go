@@ -27,13 +27,14 @@ type backupSettings struct {
 	RestoreSessions string `group:"Backups" help:"With yes, a restore includes the sessions, also those that were logged out later. With no, it leaves all sessions out. Default: yes." enum:"yes,no" default:"yes" placeholder:"yes|no"`
 }
 
-// These repeat the defaults in the tags above.
+// These constants repeat the default tags of backupSettings.BackupEvery and BackupKeep.
 const (
 	defaultBackupEvery = time.Hour
 	defaultBackupKeep  = 48
 )
 
-// backups gives a cluster's configuration its seed, and returns the schedule or nil.
+// backups validates the backup flags and returns the backup schedule, or nil without --backup-to. With --restore-from
+// it also sets c.Seed, from which a new cluster loads its first state.
 func (s *backupSettings) backups(c *cluster.Config, log *slog.Logger) (*backups.Schedule, error) {
 	until, err := backups.ParsePoint(s.RestoreUntil)
 	switch {
@@ -44,7 +45,7 @@ func (s *backupSettings) backups(c *cluster.Config, log *slog.Logger) (*backups.
 	case s.BackupLogEvery != 0 && s.BackupTo == "":
 		return nil, errors.New("backup-log-every needs backup-to")
 	}
-	s.RestoreUntil = until.String() // so that nodes compare it whatever its spelling
+	s.RestoreUntil = until.String() // normalize the spelling, because the nodes compare this setting as text
 	c.SeedSettings = backups.NoRestore()
 	c.SeedSettingsOf = func(m *fsm.Machine) map[string]string { return backups.SettingsOf(m) }
 	if s.RestoreFrom != "" {
@@ -79,7 +80,8 @@ func isInside(path, dir string) bool {
 	return err == nil && filepath.IsLocal(below)
 }
 
-// ignoredSettings has a sentence for each flag that is set without the one that it serves. Release 0.1.0 starts with those.
+// ignoredSettings returns a warning for each backup flag that has no effect because the flag that it depends on is
+// unset. These are not errors, because release 0.1.0 starts with such settings.
 func (s *backupSettings) ignoredSettings() (sentences []string) {
 	note := func(isSet bool, name, lacking string) {
 		if isSet {
@@ -107,8 +109,9 @@ func (s *backupSettings) ignoredSettings() (sentences []string) {
 	return sentences
 }
 
-// ignoredRestore returns a sentence if a cluster has another origin than restore-from names, or has long outlived the point that it
-// names. A restore-from that is simply backup-to stands ready for the loss of all disks.
+// ignoredRestore returns a warning if the cluster did not begin with the restore that the flags describe, or if the
+// flags still name a fixed restore point more than a day after that restore. There is no warning if restore-from simply
+// equals backup-to, which is the standing preparation for the loss of all disks.
 func (s *backupSettings) ignoredRestore(node *cluster.Node) []string {
 	from := store.Canonical(s.RestoreFrom)
 	standsReady := s.BackupTo != "" && from == store.Canonical(s.BackupTo) && s.RestoreUntil == ""
@@ -118,7 +121,7 @@ func (s *backupSettings) ignoredRestore(node *cluster.Node) []string {
 	began := backups.SettingsOf(node)
 	namesPoint := s.RestoreUntil != "" || backups.NamesOne(s.RestoreFrom)
 	switch {
-	case began == nil && s.RestoreUntil == "": // by release 0.1.0, which notes nothing
+	case began == nil && s.RestoreUntil == "": // release 0.1.0, which records no restore, may have created the cluster
 	case began["restore-from"] != from || began["restore-until"] != s.RestoreUntil:
 		return []string{"restore-from is ignored, since the cluster did not begin with that restore: one needs empty directories on all nodes"}
 	case began["restore-sessions"] != s.RestoreSessions:

@@ -13,7 +13,8 @@ import (
 	"holdfast/cmd/node/internal/web"
 )
 
-// consoleConfig returns all of the console's configuration but the node, its server and its backups.
+// consoleConfig returns the web console's configuration, except for the fields Node, Server and Backups, which the
+// caller sets later.
 func (s *settings) consoleConfig(certificates certs.Source, log *slog.Logger) (c console.Config, err error) {
 	c = console.Config{Log: log, Version: version, Authorized: web.Authorized}
 	scheme := "http://"

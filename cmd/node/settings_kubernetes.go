@@ -7,7 +7,8 @@ import (
 	"holdfast/cmd/node/internal/statefulset"
 )
 
-// followStatefulSet implements --stateful-set.
+// followStatefulSet implements --stateful-set: it makes the cluster's membership follow the replica count of this pod's
+// Kubernetes StatefulSet.
 func followStatefulSet(c *cluster.Config) error {
 	set, err := statefulset.OfPod(c.ID)
 	if err != nil {

@@ -8,8 +8,9 @@ import (
 	"holdfast/resp"
 )
 
-// fitMemory lowers the limits for clients of a node that has little memory, except those whose flags the operator has given. With
-// the defaults, a few long commands would take all memory of a small container.
+// fitMemory lowers the client limits in c to suit a node that can use only memory bytes. It leaves alone the limits
+// whose flag names are in given, which the operator has set. With the defaults, a few large commands would exhaust a
+// small container.
 func fitMemory(c *resp.Config, memory int64, given []string) {
 	lower := func(flag string, limit *int64, least, part int64) {
 		if memory > 0 && !slices.Contains(given, flag) {
@@ -19,15 +20,17 @@ func fitMemory(c *resp.Config, memory int64, given []string) {
 	lower("max-bulk-bytes", &c.MaxBulkBytes, 1<<20, 64)
 	lower("query-buffer-bytes", &c.QueryBufferBytes, c.MaxBulkBytes, 32)
 	lower("inflight-bytes", &c.InflightBytes, c.QueryBufferBytes, 16)
-	lower("", &c.BacklogBytes, 1<<20, 8) // it has no flag
+	lower("", &c.BacklogBytes, 1<<20, 8) // BacklogBytes has no flag, so it is always fitted
 	lower("pubsub-soft-bytes", &c.PubSubSoftBytes, 64<<10, 1024)
 	lower("pubsub-hard-bytes", &c.PubSubHardBytes, c.PubSubSoftBytes, 256)
 }
 
-// ampleClients is enough for an operator who has not asked for a number.
+// ampleClients is a client limit that is high enough for an operator who has not set --max-clients. If the limit of
+// open files allows at least this many, the reduction is logged as information rather than as a warning.
 const ampleClients = 1000
 
-// fitDescriptors caps the clients at what the limit of open files leaves for them, and says so if that is below --max-clients.
+// fitDescriptors caps client connections at their share of the limit of open files, and logs a message if that cap is
+// below --max-clients.
 func fitDescriptors(c *resp.Config, files proc.Descriptors, log *slog.Logger) {
 	c.MaxConnections = files.Clients
 	if c.MaxClients <= c.ClientCeiling() {

@@ -6,12 +6,13 @@ import (
 	"holdfast/cmd/node/internal/systemd"
 )
 
-// wrongSetting is an error that no restart mends.
+// configError marks an error that a restart would not fix, such as an invalid setting. See exitStatus.
 type wrongSetting struct{ error }
 
 func (w wrongSetting) Unwrap() error { return w.error }
 
-// exitStatus is 1, except for a wrong setting under systemd: the units do not restart after EX_CONFIG of sysexits.h.
+// exitStatus returns the process's exit status for err. It is 1, except for a configError under systemd: then it is 78
+// (EX_CONFIG of sysexits.h), after which the packaged units do not restart the service.
 func exitStatus(err error) int {
 	if errors.As(err, new(wrongSetting)) && systemd.IsManager() {
 		return 78

@@ -12,18 +12,21 @@ import (
 	"holdfast/resp"
 )
 
-// Link is the agent.Listener of an agent, and passes messages on to its server.
+// Link connects the two halves of an agent. It implements agent.Listener, and forwards the nodes' Pub/Sub messages and
+// subscription events to the resp.Server that serves the agent's clients.
 type Link struct {
-	Relay  Relay // nil without --migrate-from; set before NewServer
+	Relay  Relay // the migration proxy, or nil without --migrate-from; must be set before NewServer
 	server atomic.Pointer[resp.Server]
 }
 
-// Relay stands between an agent's clients and the cluster during a migration from Redis.
+// Relay is the proxy between an agent's clients and the cluster during a migration from Redis.
 type Relay interface {
-	// Wrap returns the keyspace that the clients of a user see. Equal arguments give equal results.
+	// Wrap returns the keyspace that an ACL user's clients see during the migration, given that user's view of the
+	// cluster. Equal arguments give equal results.
 	Wrap(cluster resp.Upstream) resp.Upstream
 
-	// Hides reports whether clients must not get a message of the cluster.
+	// Hides reports whether a message from the cluster, for a subscription of the given kind, must be withheld from
+	// clients.
 	Hides(kind uint64, message fsm.Reply) bool
 }
 
@@ -34,7 +37,7 @@ func (l *Link) NewServer(config resp.Config, nodes *agent.Agent, log *slog.Logge
 	return server
 }
 
-// Server returns what NewServer has returned.
+// Server returns the server that NewServer has created, or nil before that call.
 func (l *Link) Server() *resp.Server { return l.server.Load() }
 
 func (l *Link) keyspace(user *agent.User) resp.Upstream {
@@ -44,22 +47,25 @@ func (l *Link) keyspace(user *agent.User) resp.Upstream {
 	return Upstream(user)
 }
 
-// Message is part of agent.Listener.
+// Message implements agent.Listener. It delivers a node's message to the user's subscribed clients, unless the Relay
+// hides it.
 func (l *Link) Message(to *agent.User, s agent.Subscription, message fsm.Reply) {
 	if l.Relay == nil || !l.Relay.Hides(s.Kind, message) {
 		l.Server().Deliver(l.keyspace(to), s.Kind, s.Name, message)
 	}
 }
 
-// Ended is part of agent.Listener.
+// Ended implements agent.Listener. It cuts off the user's clients of subscription s, which have lost a message or their
+// right to it.
 func (l *Link) Ended(to *agent.User, s agent.Subscription) {
 	l.Server().CutOffFrom(l.keyspace(to), s.Kind, s.Name)
 }
 
-// Missed is part of agent.Listener.
+// Missed implements agent.Listener. It disconnects all subscribed clients of the user, because messages to them were
+// lost.
 func (l *Link) Missed(to *agent.User) { l.Server().CutOff(l.keyspace(to)) }
 
-// Upstream returns a user in the form that package resp needs.
+// Upstream adapts an agent.User, which is one ACL user's access to the cluster, to the interface resp.Upstream.
 func Upstream(user *agent.User) resp.Upstream { return upstream{user} }
 
 type upstream struct{ *agent.User }

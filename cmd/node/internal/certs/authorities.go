@@ -8,9 +8,10 @@ import (
 	"time"
 )
 
-// authorityExpiry returns when the first CA of a bundle ends that clients depend on, or zero if they depend on none. That is
-// the issuer of the node's own chain, and every CA if clients present certificates, since nobody can tell which has signed
-// theirs. A CA that was renewed under the same name counts with its later date.
+// authorityExpiry returns the earliest expiry among the CAs in bundle that clients depend on, or the zero time if they
+// depend on none. Clients depend on the CA whose raw subject is issuer, which has signed the node's own chain. With
+// signsClients they depend on every CA, since any of them may have signed a client certificate. A CA that was renewed
+// under the same name counts with its later date.
 func authorityExpiry(bundle []*x509.Certificate, issuer []byte, signsClients bool) time.Time {
 	byName := map[string]time.Time{}
 	for _, ca := range bundle {

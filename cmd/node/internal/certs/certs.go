@@ -19,26 +19,28 @@ import (
 
 // Files names the files for TLS between this node and its clients.
 type Files struct {
-	Cert, Key string // this node's certificate with its chain, and its private key
-	CA        string // certificates that sign those of clients; "" if clients need none
+	Cert, Key string // paths of this node's certificate with its chain, and of its private key
+	CA        string // path of the CA bundle that verifies client certificates; "" if clients need none
 	Clients   tls.ClientAuthType
-	Refusals  *Refusals // optional
+	Refusals  *Refusals // records failed reloads of these files; may be nil
 }
 
-// Configs has the configurations that Files.Open reads from the files.
+// Configs holds the TLS configurations that result from one load of the certificate files. See Files.Open.
 type Configs struct {
 	clients, http *tls.Config
-	Expiry        time.Time            // the earliest of Certificates
-	Certificates  []health.Certificate // the node's chain, and the CAs if clients depend on any
+	Expiry        time.Time            // the earliest expiry among Certificates
+	Certificates  []health.Certificate // expiry of the node's chain, and of the CAs if clients depend on any
 }
 
-// ForClients is for the Redis port.
+// ForClients returns the TLS configuration for the Redis port.
 func (c Configs) ForClients() *tls.Config { return c.clients }
 
-// ForHTTP completes the handshake with any certificate or none, because health checks have none. See CheckHTTPClient.
+// ForHTTP returns the TLS configuration for the HTTP port. It completes the handshake with any client certificate or
+// none, because health checks present none. Routes that need a certificate call CheckHTTPClient.
 func (c Configs) ForHTTP() *tls.Config { return c.http }
 
-// CheckServer returns why a client that dials a host refuses the certificate even if it trusts the CA. It leaves out Expiry.
+// CheckServer returns why a client that dials host would refuse the node's certificate even if it trusts the CA, or
+// nil. It does not report an expired certificate, for which there is Configs.Expiry.
 func (c Configs) CheckServer(host string) error {
 	leaf := c.clients.Certificates[0].Leaf
 	options := x509.VerifyOptions{DNSName: host, Roots: pemfile.PoolOf([]*x509.Certificate{leaf})}
@@ -49,7 +51,8 @@ func (c Configs) CheckServer(host string) error {
 	return err
 }
 
-// CheckHTTPClient applies the Redis port's demand for a certificate, if there is one, to a connection of ForHTTP.
+// CheckHTTPClient verifies the client certificate of a connection that was accepted with ForHTTP, if the Redis port
+// requires client certificates. Otherwise it returns nil.
 func (c Configs) CheckHTTPClient(state tls.ConnectionState) error {
 	if c.clients.ClientAuth != tls.RequireAndVerifyClientCert {
 		return nil
@@ -65,18 +68,18 @@ func (c Configs) CheckHTTPClient(state tls.ConnectionState) error {
 	return err
 }
 
-// Open reads the files, and follows their changes: see Reloaded.
+// Open loads the certificate files, and returns a Source that reloads them when they change. See Reloaded.
 func (s Files) Open(log *slog.Logger) (Source, error) {
 	return Reloaded(log, s.files(), Watched(s.Refusals, s.load))
 }
 
-// files lists the files to watch.
+// files lists the non-empty paths, which are watched for changes.
 func (s Files) files() []string {
 	return slices.DeleteFunc([]string{s.Cert, s.Key, s.CA}, func(file string) bool { return file == "" })
 }
 
-// load reads the files. It returns new configurations each time, so no session can be resumed
-// that began with a certificate which has been replaced since.
+// load reads the certificate files. It builds new tls.Configs each time, so that clients cannot resume a TLS session
+// that began under a replaced certificate.
 func (s Files) load() (Configs, error) {
 	pair, err := pemfile.KeyPair(s.Cert, s.Key)
 	if err != nil {
@@ -108,7 +111,8 @@ func (s Files) load() (Configs, error) {
 	return c, err
 }
 
-// loadAuthorities adds the CAs to c. issuer has signed the end of the node's own chain.
+// loadAuthorities adds the CA bundle and its expiry to c. issuer is the raw name of the CA that has signed the last
+// certificate in the node's own chain.
 func (s Files) loadAuthorities(c *Configs, issuer []byte) error {
 	bundle, err := pemfile.Bundle(s.CA)
 	if err != nil {
@@ -126,8 +130,8 @@ func (s Files) loadAuthorities(c *Configs, issuer []byte) error {
 	return nil
 }
 
-// WarnOfExpiry logs a line each day while a certificate is about to expire or has expired, and at
-// the moment when it expires. It returns when ctx ends.
+// WarnOfExpiry logs a warning each day while a certificate is about to expire or has expired, and at the moment when it
+// expires. It returns when ctx is done.
 func WarnOfExpiry(ctx context.Context, log *slog.Logger, certificate string, expiry func() time.Time) {
 	warner := peertls.ExpiryWarner{
 		Log:     log.With("certificate", certificate),

@@ -9,10 +9,11 @@ import (
 	"time"
 )
 
-// Source returns the present configurations for TLS. It is nil without TLS.
+// Source returns the current TLS configurations. A nil Source means that the node has no TLS.
 type Source func() Configs
 
-// Wrap makes a listener accept TLS. With plain, or if there are no certificates, it also accepts connections without TLS.
+// Wrap returns a listener that accepts TLS with the configuration that choose selects. With plain it also accepts
+// plaintext connections. A nil Source returns l unchanged.
 func (c Source) Wrap(l net.Listener, choose func(Configs) *tls.Config, plain bool) net.Listener {
 	if c == nil {
 		return l
@@ -20,16 +21,16 @@ func (c Source) Wrap(l net.Listener, choose func(Configs) *tls.Config, plain boo
 	return tlsListener{l, func() *tls.Config { return choose(c()) }, plain}
 }
 
-// tlsListener accepts connections with TLS. With plain, it accepts others as well. Each connection
-// uses the configuration that holds when it begins, so that new certificates are used at once.
+// tlsListener accepts TLS connections, and plaintext ones too if its field plain is set. Each connection uses the
+// configuration that is current when it begins, so that new certificates take effect at once.
 type tlsListener struct {
 	net.Listener
 	config func() *tls.Config
 	plain  bool
 }
 
-// Accept does not wait for the handshake. It begins with the first Read, or when Handshake is
-// called.
+// Accept returns the next connection without waiting for its TLS handshake, which runs on the first Read or when
+// Handshake is called.
 func (l tlsListener) Accept() (net.Conn, error) {
 	nc, err := l.Listener.Accept()
 	if err != nil {
@@ -42,7 +43,8 @@ func (l tlsListener) Accept() (net.Conn, error) {
 	return &eitherConn{rereadConn: rereadConn{Conn: below}, config: l.config}, nil
 }
 
-// redirectConn is the connection below TLS. It lets package resp queue the encrypted replies of a client that is not reading.
+// redirectConn is the raw connection underneath TLS, with writes that can be redirected. That lets package resp queue
+// the encrypted replies of a client that is not reading.
 type redirectConn struct {
 	net.Conn
 	writer io.Writer
@@ -50,30 +52,31 @@ type redirectConn struct {
 
 func (c *redirectConn) Write(p []byte) (int, error) { return c.writer.Write(p) }
 
-// RedirectWrites sends all writes to w, and returns the connection that they were meant for. It has to precede the handshake.
+// RedirectWrites sends all later writes to w, and returns the underlying connection that they were meant for. It must
+// be called before the TLS handshake.
 func (c *redirectConn) RedirectWrites(w io.Writer) net.Conn {
 	c.writer = w
 	return c.Conn
 }
 
-// eitherConn is a connection with or without TLS, as the client likes. The first byte tells:
-// handshakes of TLS begin with 0x16. Neither commands of Redis nor requests of HTTP do.
+// optionalTLSConn is a server connection that uses TLS or plaintext, whichever the client begins with. The first byte
+// decides: a TLS handshake begins with 0x16, which neither Redis commands nor HTTP requests do.
 type eitherConn struct {
 	rereadConn
 	config func() *tls.Config
-	begun  bool                     // the first byte has been read
-	tls    atomic.Pointer[tls.Conn] // nil without TLS
+	begun  bool                     // whether the client's first byte has been read
+	tls    atomic.Pointer[tls.Conn] // set once the client has begun a TLS handshake; nil for plaintext
 }
 
 const (
 	tlsHandshakeByte = 0x16
 
-	// tlsHandshakeTimeout is for clients that begin a handshake and do not finish it.
+	// tlsHandshakeTimeout bounds the TLS handshake, so that a client cannot begin one and never finish it.
 	tlsHandshakeTimeout = 5 * time.Second
 )
 
-// Handshake waits for the first byte from the client, and does the handshake if there is one. It
-// must not run at the same time as Read.
+// Handshake waits for the client's first byte, and performs the TLS handshake if that byte begins one. It must not run
+// concurrently with Read.
 func (c *eitherConn) Handshake() error {
 	if c.begun {
 		return nil
@@ -120,7 +123,7 @@ func (c *eitherConn) Close() error {
 	return c.Conn.Close()
 }
 
-// ConnectionState is empty without TLS.
+// ConnectionState returns the TLS state, or the zero value for a plaintext connection.
 func (c *eitherConn) ConnectionState() tls.ConnectionState {
 	if secure := c.tls.Load(); secure != nil {
 		return secure.ConnectionState()
@@ -128,7 +131,8 @@ func (c *eitherConn) ConnectionState() tls.ConnectionState {
 	return tls.ConnectionState{}
 }
 
-// CloseWrite tells a client with TLS that nothing follows. NetConn().CloseWrite tells the others.
+// CloseWrite sends a TLS client the alert that no more data follows. It does nothing on a plaintext connection, which
+// the caller half-closes through NetConn.
 func (c *eitherConn) CloseWrite() error {
 	if secure := c.tls.Load(); secure != nil {
 		return secure.CloseWrite()
@@ -136,10 +140,11 @@ func (c *eitherConn) CloseWrite() error {
 	return nil
 }
 
-// NetConn returns the connection below TLS, as that of tls.Conn does.
+// NetConn returns the underlying connection, like tls.Conn.NetConn.
 func (c *eitherConn) NetConn() net.Conn { return c.Conn }
 
-// rereadConn returns bytes again that have been read already.
+// rereadConn is a connection whose Read first returns bytes that were already consumed from it, such as the byte that
+// was read to detect TLS.
 type rereadConn struct {
 	net.Conn
 	again []byte

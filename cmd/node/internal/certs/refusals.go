@@ -5,13 +5,14 @@ import (
 	"sync"
 )
 
-// Refusals collects why changed files are not in use. A process goes on with the old ones, so without this only its next start
-// would show that they are broken. A nil *Refusals collects nothing.
+// ReloadErrors records why changed certificate or secret files could not be reloaded. The process keeps using the old
+// contents, so without this record only its next start would reveal that the files are broken. A nil *ReloadErrors
+// records nothing.
 type Refusals struct {
-	byLoader sync.Map // of strings
+	byLoader sync.Map // maps each watched load function to the text of its last error
 }
 
-// Watched returns load, which also keeps its last error in r. It is an argument for Reloaded.
+// Watched wraps a load function for Reloaded, so that a failure is recorded in r and a later success clears it.
 func Watched[T any](r *Refusals, load func() (T, error)) func() (T, error) {
 	if r == nil {
 		return load
@@ -27,7 +28,7 @@ func Watched[T any](r *Refusals, load func() (T, error)) func() (T, error) {
 	}
 }
 
-// All returns the errors that still hold, sorted.
+// All returns the sorted error messages of the loaders whose last attempt failed.
 func (r *Refusals) All() (reasons []string) {
 	for _, reason := range r.byLoader.Range {
 		reasons = append(reasons, reason.(string))

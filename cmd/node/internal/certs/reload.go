@@ -11,11 +11,13 @@ import (
 	"time"
 )
 
-// Reloaded calls load, and returns a function that returns its latest result. It calls load again at SIGHUP, and when that
-// function finds one of the files changed; it looks at most once a second. If load fails, the last good value stays, the
-// error is logged once, and each look tries again, because only one of several files may have been replaced so far.
+// Reloaded calls load, and returns a getter for its latest successful result. load runs again on SIGHUP, and when the
+// getter finds that one of the files has changed, which it checks at most once a second. If a reload fails, the last
+// good value stays in use, the error is logged once, and every check retries, because only one of several files may
+// have been replaced so far.
 //
-// The function is safe for concurrent use. While one caller looks, the others get the present value at once.
+// The getter is safe for concurrent use. While one caller checks the files, other callers get the current value without
+// waiting.
 func Reloaded[T any](log *slog.Logger, files []string, load func() (T, error)) (func() T, error) {
 	get, reload, err := reloaded(log, files, load)
 	if err != nil {
@@ -23,7 +25,7 @@ func Reloaded[T any](log *slog.Logger, files []string, load func() (T, error)) (
 	}
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
-	go func() { // for the life of the process, like the value
+	go func() { // this goroutine runs for the life of the process, as the loaded value does
 		for range hangups {
 			reload()
 		}
@@ -32,14 +34,14 @@ func Reloaded[T any](log *slog.Logger, files []string, load func() (T, error)) (
 }
 
 func reloaded[T any](log *slog.Logger, files []string, load func() (T, error)) (get func() T, reload func(), err error) {
-	seen := statAll(files) // before load, so that a change during load is noticed
+	seen := statAll(files) // stat before loading, so that a change during the load is noticed
 	first, err := load()
 	if err != nil {
 		return nil, nil, err
 	}
 	var value atomic.Pointer[T]
 	value.Store(&first)
-	var looking sync.Mutex // guards the variables below, and seen
+	var looking sync.Mutex // guards seen, looked and failure
 	looked, failure := time.Now(), ""
 	look := func(always bool) {
 		looked = time.Now()
@@ -75,7 +77,7 @@ func reloaded[T any](log *slog.Logger, files []string, load func() (T, error)) (
 	}, reload, nil
 }
 
-// statAll returns nil for a file that cannot be found.
+// statAll returns the FileInfo of each file, with a nil element for a file that cannot be found.
 func statAll(files []string) []os.FileInfo {
 	infos := make([]os.FileInfo, len(files))
 	for i, file := range files {
