@@ -7,7 +7,8 @@ import (
 	"holdfast/resp"
 )
 
-// counterparts has the directives of redis.conf that a setting or a command replaces, separated by spaces.
+// counterparts maps redis.conf directives to advice on what replaces them in Holdfast. A key may list several
+// directives, separated by spaces.
 var counterparts = map[string]string{
 	"port bind":                    "use listen HOST:PORT",
 	"tls-port":                     "use tls-listen HOST:PORT",
@@ -41,7 +42,8 @@ var counterparts = map[string]string{
 	"tls-key-file-pass tls-client-key-file-pass":        "remove the key's passphrase with openssl pkey",
 }
 
-// redisCounterpart says what to do about a directive of redis.conf, or returns "" if Redis has no such directive.
+// redisCounterpart returns advice on what to use instead of the redis.conf directive name, or "" if name is not a known
+// Redis directive.
 func redisCounterpart(name string) string {
 	for names, advice := range counterparts {
 		if slices.Contains(strings.Fields(names), name) {

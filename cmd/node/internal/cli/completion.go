@@ -9,7 +9,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// CompletionCommand prints a script that asks the program itself for candidates, so it follows the installed version.
+// CompletionCommand is "holdfast completion". It prints a shell script that asks the binary itself for candidates, so
+// completion always matches the installed version.
 type CompletionCommand struct {
 	Shell string `arg:"" enum:"bash,zsh,fish" help:"Print the script for this shell: bash, zsh or fish."`
 }
@@ -20,7 +21,8 @@ func (CompletionCommand) Help() string {
     source <(holdfast completion bash)`
 }
 
-// CompleteArgument precedes the words of a command line up to the cursor. Without candidates, the shell offers files.
+// CompleteArgument is the hidden first argument with which the completion scripts call the binary. The words of the
+// command line up to the cursor follow it. If the binary prints no candidates, the shell offers file names.
 const CompleteArgument = "__complete"
 
 func (c *CompletionCommand) Run() error {
@@ -47,17 +49,17 @@ complete -c holdfast -f -a '(__holdfast_complete)'
 	return err
 }
 
-// Complete returns the candidates for the last word.
+// Complete returns the shell completion candidates for the last of words, which are the arguments up to the cursor.
 func Complete(app *kong.Application, words []string) []string {
 	if len(words) == 0 {
 		return nil
 	}
 	command := app.Node
-	var pending *kong.Flag // it lacks its value
+	var pending *kong.Flag // a flag whose value has not been given yet
 	for _, word := range words[:len(words)-1] {
 		child := childOf(command, word)
 		switch {
-		case word == "=": // bash makes three words of --flag=value
+		case word == "=": // bash splits --flag=value into three words
 		case pending != nil:
 			pending = nil
 		case child != nil:
@@ -94,7 +96,7 @@ func VisibleFlags(command *kong.Node) []*kong.Flag {
 	return slices.Concat(cmp.Or(command.DefaultCmd, command).AllFlags(true)...)
 }
 
-// valueFlag returns the flag that a word names, if that takes a value.
+// valueFlag returns the flag of command that word names as --NAME, or nil if there is no such flag or it is boolean.
 func valueFlag(command *kong.Node, word string) *kong.Flag {
 	for _, flag := range VisibleFlags(command) {
 		if "--"+flag.Name == word && !flag.IsBool() {

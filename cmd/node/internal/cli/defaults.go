@@ -6,8 +6,9 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// Defaults is an option of NewParser with the values for tags such as default:"${name}". kong.Vars would do the same, but
-// kong expands every variable again for every flag, which would take a third of the time that the binary needs to start.
+// Defaults is an option of NewParser that supplies the values for tags such as default:"${name}". kong.Vars would do
+// the same, but kong expands every variable again for every flag, which would take a third of the binary's startup
+// time.
 type Defaults map[string]string
 
 // Apply implements kong.Option.
@@ -20,7 +21,8 @@ func (d Defaults) expand(k *kong.Kong) error {
 	return nil
 }
 
-// lookup leaves an unknown name to kong, which reports it.
+// lookup returns the value of a ${name} reference. An unknown reference is returned unexpanded, so that kong reports
+// it.
 func (d Defaults) lookup(name string) string {
 	if value, ok := d[name]; ok {
 		return value

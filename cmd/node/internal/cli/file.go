@@ -14,13 +14,16 @@ import (
 	"holdfast/resp/text"
 )
 
-// settingsFile is the file of --config, in the syntax of package conf.
+// settingsFile is the parsed file that --config names, in the syntax of package conf. The zero value stands for no
+// file.
 type settingsFile struct {
-	role    Role                    // "" without a file
-	path    string                  // relative paths begin beside it, but in a node's file at the working directory
-	lines   map[string]settingsLine // by the name of the flag
-	former  map[string]string       // see conf.Former
-	unknown error                   // about all lines that name no setting
+	role Role // whether the file is a node's or an agent's; "" without a file
+	// path is the file's location. Relative paths in an agent's file are resolved against its directory, and those in a
+	// node's file against the working directory.
+	path    string
+	lines   map[string]settingsLine // the settings in the file, by flag name
+	former  map[string]string       // the values as earlier releases parsed them, by name: see conf.Former
+	unknown error                   // the joined errors for all lines that name no known setting
 }
 
 type settingsLine struct {
@@ -28,7 +31,8 @@ type settingsLine struct {
 	err           error
 }
 
-// readSettingsFile reads the file for the command that kong has parsed. It fails only if the file cannot be read as text.
+// readSettingsFile reads and parses the settings file for the command that kong has parsed. It fails only if the file
+// as a whole is unusable, for example if it is not text. Errors in single lines are recorded in the result.
 func readSettingsFile(ctx *kong.Context, path string) (settingsFile, error) {
 	data, err := text.ReadFile(path)
 	if err != nil {
@@ -80,7 +84,8 @@ func parseSettings(ctx *kong.Context, path string, data []byte) (settingsFile, e
 	return f, nil
 }
 
-// settingNamed returns nil unless a name is that of a flag which a file can set.
+// settingNamed returns the flag with the given name or alias. It returns nil if there is none, and for config and help,
+// which a settings file cannot set.
 func settingNamed(name string, flags []*kong.Flag) *kong.Flag {
 	if name == "config" || name == "help" {
 		return nil
@@ -93,7 +98,8 @@ func settingNamed(name string, flags []*kong.Flag) *kong.Flag {
 	return nil
 }
 
-// add notes a line. Only a list may be repeated, and the first error about a setting stays.
+// add records a line of the file as the value of flag. Only list flags may be repeated. Once a setting has an error,
+// later lines for it are ignored.
 func (f settingsFile) add(flag *kong.Flag, origin string, line conf.Line) {
 	l := settingsLine{origin, strings.Join(line.Words, " "), line.Err}
 	earlier, twice := f.lines[flag.Name]
@@ -117,7 +123,8 @@ func (f settingsFile) has(name string) bool {
 	return ok
 }
 
-// value normalizes the value of a line.
+// value returns the normalized value of a line. In an agent's file it also resolves a relative path against the file's
+// directory.
 func (f settingsFile) value(flag *kong.Flag, line settingsLine) (string, error) {
 	value, err := normalize(flag, line.value)
 	if f.role == AgentRole && IsPath(flag) && value != "" && !filepath.IsAbs(value) {
@@ -126,7 +133,8 @@ func (f settingsFile) value(flag *kong.Flag, line settingsLine) (string, error) 
 	return value, err
 }
 
-// beside resolves a relative path. If the settings file is a symbolic link, what is not beside the link may be beside its target.
+// resolvePath resolves a relative path against the settings file's directory. If the settings file is a symbolic link
+// and the path exists only beside the link's target, it returns that location instead.
 func (f settingsFile) beside(relative string) string {
 	path := filepath.Join(filepath.Dir(f.path), relative)
 	target, err := filepath.EvalSymlinks(f.path)

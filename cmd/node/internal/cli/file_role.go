@@ -8,10 +8,12 @@ import (
 	"holdfast/cmd/node/internal/conf"
 )
 
-// Role is the kind of a settings file, named by the command that runs with it.
+// Role says whether a settings file is a node's or an agent's. Its value is the name of the subcommand that runs with
+// the file.
 type Role string
 
-// The roles. A client's file is an agent's that has only the settings of Reach.
+// The roles of settings files. A file meant only for the tools counts as an agent's file that has just the settings of
+// ClusterFlags.
 const (
 	NodeRole  Role = "serve"
 	AgentRole Role = "agent"
@@ -24,7 +26,8 @@ func flagsOfRole(app *kong.Application, role Role) []*kong.Flag {
 	return nil
 }
 
-// RoleOf judges a file by the role that knows more of its lines, so that a single wrong line is reported as such.
+// RoleOf guesses whether lines come from a node's or an agent's settings file. It picks the role that recognizes more
+// of the lines, so that a single wrong line is reported as such. In a tie, the setting nodes means an agent.
 func RoleOf(app *kong.Application, lines []conf.Line) Role {
 	known := func(role Role) (count int) {
 		for _, line := range lines {
@@ -43,10 +46,12 @@ func RoleOf(app *kong.Application, lines []conf.Line) Role {
 
 func isNodesLine(line conf.Line) bool { return line.Name == "nodes" }
 
-// reachSettings are the lines that a tool takes from an agent's file. Others, such as http, mean something else to a tool.
+// connectionSettings are the only settings that a tool takes from an agent's file. Other settings, such as http, mean
+// something different to a tool.
 var reachSettings = []string{"nodes", "user", "password", "password-file", "tls", "tls-ca", "tls-cert", "tls-key"}
 
-// serves reports whether a file's line counts for the flag of the same name of a command.
+// appliesTo reports whether the file's setting name applies to the flag of that name in the given subcommand. Tools
+// take only connectionSettings from an agent's file.
 func (f settingsFile) serves(command, name string) bool {
 	return f.role != AgentRole || command == string(AgentRole) || slices.Contains(reachSettings, name)
 }

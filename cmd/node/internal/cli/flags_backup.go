@@ -8,7 +8,8 @@ import (
 	"holdfast/cmd/node/backups/store"
 )
 
-// BackupAccess are the flags that reading or writing a destination needs.
+// BackupAccess holds the flags that are needed to read or write a backup destination: the encryption key and the S3
+// settings.
 type BackupAccess struct {
 	BackupKeyFile      string `group:"Backups" help:"Read keys of the encryption tool age from this file. The first one encrypts backups, and all of them decrypt." placeholder:"FILE"`
 	BackupS3Endpoint   string `group:"Backups" name:"backup-s3-endpoint" env:"HOLDFAST_BACKUP_S3_ENDPOINT" help:"Use this S3 server. Default: AWS." placeholder:"https://HOST[:PORT]"`
@@ -29,7 +30,9 @@ func (a *BackupAccess) Access() backups.Access {
 	}}
 }
 
-// CheckLocation reads a path, or a URL that package backups checks further. Logs show both, so it refuses credentials.
+// CheckLocation validates a backup location, and returns it with a leading ~ expanded. The location is a path, or a URL
+// that package backups checks further. Credentials are refused, because logs show the location. want describes the
+// expected form in the error.
 func CheckLocation(value, want string) (string, error) {
 	scheme, rest, isURL := strings.Cut(value, "://")
 	switch {

@@ -12,7 +12,8 @@ import (
 	"holdfast/resp/text"
 )
 
-// BusCredentials are the flags that authenticate a process on the bus. Commands embed it.
+// BusCredentials holds the flags that authenticate a process on the bus, the connections between nodes. Subcommands
+// embed it.
 type BusCredentials struct {
 	SecretFile string `group:"Between nodes" help:"Read the cluster's secret, which all nodes share, from this file. A node generates the file if it is missing." placeholder:"FILE"`
 	Secret     string `group:"Between nodes" help:"Use this as the cluster's secret. Prefer the variable or a file, because flags are visible in the process list." placeholder:"SECRET"`
@@ -21,11 +22,12 @@ type BusCredentials struct {
 	PeerCA     string `group:"Between nodes" name:"peer-ca" help:"Verify the certificates of the other nodes with this CA bundle." placeholder:"FILE"`
 	PeerName   string `group:"Between nodes" help:"Require this DNS name in the certificate of every node. Set it if the CA also signs for others." placeholder:"NAME"`
 
-	Upgrade  Upgrade         `kong:"-"` // the result of Readings.HonourFormer
-	Refusals *certs.Refusals `kong:"-"` // notes the files that could not be reloaded; may be nil
+	Upgrade  Upgrade         `kong:"-"` // the result of Readings.ApplyFormerRules
+	Refusals *certs.Refusals `kong:"-"` // records the files that could not be reloaded; may be nil
 }
 
-// Load returns the current credentials, following changes of their files, or nil if no flag names any. It creates no file.
+// Load returns a function that yields the current bus credentials, reloading their files when they change. It returns
+// nil if no flag names credentials. It never creates a file.
 func (s *BusCredentials) Load(log *slog.Logger) (func() *peertls.Credentials, error) {
 	files := peertls.Files{Certificate: s.PeerCert, Key: s.PeerKey, CA: s.PeerCA, Name: s.PeerName}
 	switch {
@@ -47,7 +49,7 @@ func (s *BusCredentials) Load(log *slog.Logger) (func() *peertls.Credentials, er
 		warnOfQuotes(log, []byte(s.Secret))
 		return func() *peertls.Credentials { return c }, nil
 	case s.SecretFile != "":
-		data, _ := text.ReadFile(s.SecretFile) // readSecret reports a failure
+		data, _ := text.ReadFile(s.SecretFile) // if this read fails, readSecret reports the error
 		warnOfQuotes(log, data)
 		return certs.Reloaded(log, []string{s.SecretFile}, certs.Watched(s.Refusals, s.readSecret))
 	}

@@ -8,7 +8,7 @@ import (
 	"holdfast/cmd/node/internal/pemfile"
 )
 
-// ClientTLS are the flags of subcommands that connect to a node.
+// ClientTLS holds the TLS flags of subcommands that connect to a node as clients.
 type ClientTLS struct {
 	TLSCA   string `name:"tls-ca" help:"Verify the nodes with this CA bundle when TLS is used. Default: the system's." placeholder:"FILE"`
 	TLSCert string `name:"tls-cert" help:"Present this client certificate to the node." placeholder:"FILE"`
@@ -20,7 +20,8 @@ func (c ClientTLS) TLSFiles() []string {
 	return slices.DeleteFunc([]string{c.TLSCA, c.TLSCert, c.TLSKey}, func(file string) bool { return file == "" })
 }
 
-// TLSConfig reads the files. Call it only if TLS is used, because a node's environment has these settings for the node itself.
+// TLSConfig loads the files that the flags name into a client configuration. Call it only if the connection uses TLS,
+// because in a node's environment the same variables are set for the node's own server side.
 func (c ClientTLS) TLSConfig() (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if (c.TLSCert == "") != (c.TLSKey == "") {

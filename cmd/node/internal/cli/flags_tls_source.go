@@ -14,7 +14,7 @@ import (
 	"holdfast/cmd/node/internal/migrate"
 )
 
-// SourceTLS are the flags for connections to the Redis that keys come from.
+// SourceTLS holds the TLS flags for connections to the source Redis of an import or a migration.
 type SourceTLS struct {
 	SourceTLSCA          string `name:"source-tls-ca" help:"Verify a rediss:// source with this CA bundle. Default: the system's." placeholder:"FILE"`
 	SourceTLSFingerprint string `name:"source-tls-fingerprint" help:"Trust the source's certificate if it has this SHA-256, whatever its issuer, names and dates. Separate several by commas." placeholder:"HEX"`
@@ -22,7 +22,8 @@ type SourceTLS struct {
 	SourceTLSKey         string `name:"source-tls-key" help:"Read the private key of --source-tls-cert from this file." placeholder:"FILE"`
 }
 
-// ParseSource returns the Redis at the URL of a flag.
+// ParseSource parses the URL of a migration's source Redis, and adds the TLS configuration. flag names the URL's flag
+// in error messages.
 func (s SourceTLS) ParseSource(flag, url string) (migrate.Source, error) {
 	source, err := migrate.ParseSource(url)
 	if err != nil {
@@ -32,7 +33,8 @@ func (s SourceTLS) ParseSource(flag, url string) (migrate.Source, error) {
 	return source, err
 }
 
-// SourceConfig returns nil for a source without TLS.
+// SourceConfig validates the flags and returns the TLS configuration for the source Redis. secure says whether the
+// source's URL asks for TLS; if not, the configuration is nil.
 func (s SourceTLS) SourceConfig(secure bool) (*tls.Config, error) {
 	switch {
 	case (s.SourceTLSCert == "") != (s.SourceTLSKey == ""):
@@ -55,7 +57,9 @@ func (s SourceTLS) SourceConfig(secure bool) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	config.InsecureSkipVerify = true // the handshake still proves that the server has the certificate's key
+	// InsecureSkipVerify is safe with a pinned fingerprint: the handshake still proves that the server holds the
+	// certificate's key.
+	config.InsecureSkipVerify = true
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		if shown := certificateSum(state.PeerCertificates[0]); !slices.Contains(pinned, shown) {
 			return fmt.Errorf("the source's certificate has the fingerprint %s, which --source-tls-fingerprint does not name", shown)
@@ -65,7 +69,8 @@ func (s SourceTLS) SourceConfig(secure bool) (*tls.Config, error) {
 	return config, nil
 }
 
-// parseFingerprints also takes what openssl x509 -fingerprint -sha256 prints.
+// parseFingerprints parses comma-separated SHA-256 certificate fingerprints into lower-case hex. It also accepts the
+// output of openssl x509 -fingerprint -sha256.
 func parseFingerprints(list string) (all []string, err error) {
 	for text := range strings.SplitSeq(strings.ToLower(list), ",") {
 		text = strings.TrimPrefix(text[strings.LastIndex(text, "=")+1:], "sha256:")
@@ -82,7 +87,8 @@ func certificateSum(certificate *x509.Certificate) string {
 	return fmt.Sprintf("%x", sha256.Sum256(certificate.Raw))
 }
 
-// ExplainCertificate adds the cures to the error about a certificate that could not be verified.
+// ExplainCertificate adds the possible fixes, and the certificate's fingerprint, to an error from certificate
+// verification. It returns other errors unchanged.
 func ExplainCertificate(err error) error {
 	failure, ok := errors.AsType[*tls.CertificateVerificationError](err)
 	if !ok || len(failure.UnverifiedCertificates) == 0 {

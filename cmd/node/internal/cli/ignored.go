@@ -9,9 +9,10 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// ignore warns that a flag's value has no effect. It is silent if no source sets the flag, and warns only once of each.
+// ignore warns that the value of the flag name has no effect, for the reason why. It does nothing if the flag is unset,
+// and warns only once per flag.
 func (rs *Readings) ignore(name, why string) {
-	if rs == nil { // the Reach of a caller that has no command line
+	if rs == nil { // a ClusterFlags that was built in code, not parsed, has no Readings
 		return
 	}
 	r := rs.of(name)
@@ -26,8 +27,8 @@ func (rs *Readings) warnIgnoring(origin, why string) {
 	rs.warn("holdfast: ignoring " + origin + ", because " + why + "\n")
 }
 
-// warnOfOtherVariables names the variables that set a flag of the same name in other commands, but not in this one. UnknownEnvironment
-// has those that no command reads.
+// warnOfOtherVariables warns of each environment variable that sets a flag of the same name in other subcommands, but
+// that this subcommand does not read. UnknownEnvironment covers the variables that no subcommand reads.
 func (rs *Readings) warnOfOtherVariables() {
 	for _, r := range rs.all {
 		name := variableOf(r.flag.Name)
@@ -42,8 +43,8 @@ func (rs *Readings) warnOfOtherVariables() {
 	}
 }
 
-// warnOfAgentLines names the lines of an agent's file that a tool does not take, although it has such a flag. The line http is left
-// out, because it is the agent's own address and no setting of the tool.
+// warnOfAgentLines warns of each line in an agent's settings file that a tool ignores although it has a flag of that
+// name. The line http gets no warning, because it is the agent's own address and not meant for the tool.
 func (rs *Readings) warnOfAgentLines() {
 	for _, r := range rs.all {
 		name := r.flag.Name
@@ -54,8 +55,8 @@ func (rs *Readings) warnOfAgentLines() {
 	}
 }
 
-// WithoutTLS warns of the settings for TLS, for a tool that connects without it. A node's file and variables are left out, since
-// they have these settings for the node itself.
+// WithoutTLS warns that the TLS settings have no effect; a tool calls it when it connects in plaintext. Certificate
+// settings from a node's file or environment get no warning, since they are meant for the node itself.
 func (r *Reach) WithoutTLS() {
 	if r.TLS && r.sources["tls"] == variable {
 		r.readings.ignore("tls", "it applies only to --nodes; for this address, give --tls")

@@ -5,11 +5,13 @@ import (
 	"os"
 )
 
-// ImageListen is the Dockerfile's --listen. It is not HOLDFAST_LISTEN, so that it can be told from an operator's address.
+// ImageListen is the environment variable through which the Dockerfile sets --listen. It differs from HOLDFAST_LISTEN
+// so that the image's default can be distinguished from an operator's choice.
 const ImageListen = "HOLDFAST_IMAGE_LISTEN"
 
-// weighImageListen settles --listen if it comes from ImageListen. An agent in protected mode does not use that variable, because
-// it admits only local clients. Elsewhere the variable overrides the file, with a warning, since the operator has not set it.
+// resolveImageListen decides what --listen is if its value comes from the container image's variable ImageListen. An
+// agent in protected mode ignores that variable, because it admits only local clients. Any other process lets the
+// variable override the settings file, but with a warning, since the operator has not set it.
 func (rs *Readings) weighImageListen() {
 	listen := rs.of("listen")
 	if listen == nil || listen.origin != ImageListen {
@@ -25,7 +27,8 @@ func (rs *Readings) weighImageListen() {
 	}
 }
 
-// isImageHTTP reports whether a variable is the Dockerfile's --http for nodes.
+// isImageHTTP reports whether variable is HOLDFAST_HTTP with the value that the Dockerfile sets for nodes, rather than
+// an operator's choice.
 func isImageHTTP(variable string) bool {
 	return variable == "HOLDFAST_HTTP" && os.Getenv(variable) == ":8080" && os.Getenv(ImageListen) != ""
 }

@@ -21,7 +21,7 @@ The alert rules for Prometheus, and the dashboard for Grafana.
 The manual begins at /usr/share/doc/holdfast/README.md.
 `
 
-// ManPage returns holdfast(1), with the help of every command.
+// ManPage returns the roff source of the man page holdfast(1), with the help of every subcommand.
 func ManPage(app *kong.Application) string {
 	var b strings.Builder
 	b.WriteString(".TH HOLDFAST 1\n.nh\n.ad l\n.SH NAME\nholdfast \\- highly available, Redis\\-compatible store\n")
@@ -34,7 +34,8 @@ func ManPage(app *kong.Application) string {
 	return b.String() + manEnd
 }
 
-// writeManCommand lists the flags that subcommands share once, at their parent.
+// writeManCommand writes the man page section of a command, followed by those of its subcommands. Flags that
+// subcommands share appear once, at their parent.
 func writeManCommand(b *strings.Builder, command *kong.Node) {
 	if command.Hidden {
 		return
@@ -56,7 +57,7 @@ func writeManCommand(b *strings.Builder, command *kong.Node) {
 	}
 }
 
-// manParagraphs keeps the lines of indented examples as they are.
+// manParagraphs converts a help text to roff paragraphs. Indented paragraphs are examples, and keep their line breaks.
 func manParagraphs(help string) string {
 	var paragraphs []string
 	for paragraph := range strings.SplitSeq(strings.TrimSpace(help), "\n\n") {
@@ -71,5 +72,6 @@ func manParagraphs(help string) string {
 
 var roffEscapes = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "~", `\(ti`, "\n", "\n\\&")
 
-// roff escapes a text, so that no line is a request and a copied command works.
+// roff escapes text for a man page, so that no line is taken for a roff request, and a command copied from the page
+// still works in a shell.
 func roff(text string) string { return `\&` + roffEscapes.Replace(text) }

@@ -14,8 +14,8 @@ import (
 	"holdfast/resp/text"
 )
 
-// Reach are the flags with which every tool, and the agent, reaches a cluster. A command embeds it without a field name, so that
-// Readings.Apply finds it, and calls Resolve.
+// ClusterFlags holds the flags with which every tool, and the agent, connects to a cluster. A subcommand embeds it as
+// an anonymous field, so that Readings.Apply finds it, and then calls Resolve.
 type Reach struct {
 	Config       string   `env:"${configVariable=HOLDFAST_CONFIG}" help:"Read settings from this file, which has one NAME VALUE per line. A tool also takes an agent's file, or on its host a node's." placeholder:"FILE"`
 	Nodes        []string `help:"Connect to the nodes at these client addresses. The port defaults to 6379." sep:"none" placeholder:"HOST[:PORT]"`
@@ -26,9 +26,9 @@ type Reach struct {
 	ClientTLS
 
 	readings *Readings
-	sources  map[string]source // of the command's flags, by name
+	sources  map[string]source // where each flag of the subcommand got its value, by flag name
 	local    localProcess
-	used     []portkind.Port // see WillUse
+	used     []portkind.Port // the ports that Run probes if the subcommand fails: see WillUse
 }
 
 const (
@@ -37,15 +37,16 @@ const (
 	defaultNode = "127.0.0.1:6379"
 )
 
-// Cluster is what the flags of Reach amount to.
+// Cluster holds the resolved addresses, credentials and TLS configuration for connecting to a cluster.
+// ClusterFlags.Resolve returns it.
 type Cluster struct {
-	Nodes    []string    // client addresses as HOST:PORT; at least one
-	User     string      // "" for the default user
-	Password string      // "" without one
-	TLS      *tls.Config // nil without TLS. Unless it has a ServerName, the dialer sets the node's host, as tls.Dial does.
+	Nodes    []string    // the nodes' client addresses as HOST:PORT; at least one
+	User     string      // the ACL user; "" for the default user
+	Password string      // "" if there is no password
+	TLS      *tls.Config // TLS is nil for plaintext. If it has no ServerName, the dialer uses the node's host name, as tls.Dial does.
 }
 
-// Server returns the nodes in the form that connects and logs in.
+// Server converts c to a keycopy.Server, which can connect to the nodes and log in.
 func (c Cluster) Server() keycopy.Server {
 	server := keycopy.Server{TLS: c.TLS}
 	for _, address := range c.Nodes {
@@ -54,15 +55,17 @@ func (c Cluster) Server() keycopy.Server {
 	return server
 }
 
-// NamesCluster reports whether there are nodes or a settings file. Without either, Resolve returns 127.0.0.1:6379.
+// NamesCluster reports whether --nodes or --config is set. Without either, Resolve returns 127.0.0.1:6379.
 func (r *Reach) NamesCluster() bool { return len(r.Nodes) > 0 || r.Config != "" }
 
-// LacksAddress reports whether no source gives nodes, a settings file, or the tool's own flag for an address, not even an empty one.
+// LacksAddress reports whether the user has named no server at all: no source sets --nodes, --config or the tool's own
+// address flag, whose name is flag, not even to an empty value.
 func (r *Reach) LacksAddress(flag string) bool {
 	return max(r.sources["nodes"], r.sources["config"], r.sources[flag]) == nowhere && !r.NamesCluster()
 }
 
-// Resolve reads the files that the flags name. A node's settings file stands for that node, unless the command line has --nodes.
+// Resolve returns the cluster that the flags describe, and reads the password and TLS files that they name. If --config
+// is a node's settings file, the result is that one node, unless the command line has --nodes.
 func (r *Reach) Resolve() (c Cluster, err error) {
 	c.User, c.Password, err = r.Login()
 	if err != nil {
@@ -76,7 +79,7 @@ func (r *Reach) Resolve() (c Cluster, err error) {
 	switch {
 	case err != nil:
 		return c, err
-	case len(c.Nodes) == 0 && r.sources["nodes"] != nowhere: // as from an unset variable of the shell
+	case len(c.Nodes) == 0 && r.sources["nodes"] != nowhere: // --nodes is empty, for example from an unset shell variable
 		return c, errors.New("nodes: want at least one address")
 	case len(c.Nodes) == 0:
 		c.Nodes = []string{defaultNode}
@@ -95,7 +98,8 @@ func (r *Reach) Resolve() (c Cluster, err error) {
 // Addresses returns --nodes as HOST:PORT.
 func (r *Reach) Addresses() ([]string, error) { return typed.Addresses(r.Nodes, defaultPort) }
 
-// Login returns a tool's credentials. The default user is "", and its password defaults to a node's setting requirepass.
+// Login returns the credentials with which a tool logs in. The default ACL user is returned as "", and its password
+// falls back to the local node's setting requirepass.
 func (r *Reach) Login() (user, password string, err error) {
 	password, err = r.ReadPassword()
 	if err != nil && !errors.As(err, new(*text.Error)) {
@@ -110,8 +114,8 @@ func (r *Reach) Login() (user, password string, err error) {
 	return "", password, nil
 }
 
-// ReadPassword returns --password or the contents of --password-file, whichever has the stronger source. If the file is not text,
-// it returns a *text.Error, and the bytes that the password then consists of.
+// ReadPassword returns --password or the contents of --password-file, whichever comes from the source with higher
+// precedence. If the file is not text, it returns the file's bytes as the password together with a *text.Error.
 func (r *Reach) ReadPassword() (password string, err error) {
 	lead := r.sources["password"] - r.sources["password-file"]
 	switch {
@@ -130,8 +134,9 @@ func (r *Reach) ReadPassword() (password string, err error) {
 	return password, err
 }
 
-// Prefers reports whether a tool's own flag for an address, such as --to, counts in place of --nodes. It does if it is set, unless
-// the command line names nodes, itself or through a file.
+// Prefers reports whether a tool should use its own address flag, such as --to, instead of --nodes. That is the case if
+// the flag is set, unless the command line names nodes, directly or through --config. Giving both flags on the command
+// line is an error.
 func (r *Reach) Prefers(flag string) (bool, error) {
 	own, nodes := r.sources[flag], r.sources["nodes"]
 	if own == commandLine && nodes == commandLine {
@@ -148,7 +153,8 @@ func (r *Reach) Prefers(flag string) (bool, error) {
 	return prefersOwn, nil
 }
 
-// IgnoreNodesVariable is for a command about the node of this host, whose environment may list other nodes for an agent.
+// IgnoreNodesVariable discards, with a warning, a --nodes value that comes from the environment. A subcommand calls it
+// when it is about this host's node, whose environment may list other nodes for an agent.
 func (r *Reach) IgnoreNodesVariable() {
 	if r.sources["nodes"] == variable {
 		r.readings.ignore("nodes", "without an id the command is about the node of this host")
@@ -156,7 +162,8 @@ func (r *Reach) IgnoreNodesVariable() {
 	}
 }
 
-// CheckArgument refuses --nodes beside an argument that names a server.
+// CheckArgument returns an error if the command line has --nodes. A tool calls it when a positional argument already
+// names a server.
 func (r *Reach) CheckArgument() error {
 	if r.sources["nodes"] == commandLine {
 		return errors.New("give --nodes or an address as the argument, not both")
@@ -164,15 +171,18 @@ func (r *Reach) CheckArgument() error {
 	return nil
 }
 
-// OverrideByArgument warns if the command line has both a flag and the argument that takes its place.
+// OverrideByArgument warns that flag is ignored if it is on the command line. A tool calls it when a positional
+// argument takes that flag's place.
 func (r *Reach) OverrideByArgument(flag string) {
 	if r.sources[flag] == commandLine {
 		r.readings.ignore(flag, "the argument takes its place")
 	}
 }
 
-// AddsTLS reports whether --tls applies to an address in a tool's own flag or argument. A scheme there overrides a file's line.
-// The variable applies only in place of such a line, because otherwise it may be meant for an agent in the same environment.
+// AddsTLS reports whether the setting tls also applies to address, which comes from a tool's own flag or argument
+// rather than from --nodes. --tls on the command line always applies. A tls line in the settings file applies unless
+// the address has a URL scheme. HOLDFAST_TLS counts only when it overrides such a line, because otherwise it may be
+// meant for an agent in the same environment.
 func (r *Reach) AddsTLS(address string) bool {
 	hasScheme := strings.Contains(address, "://")
 	return r.TLS && (r.sources["tls"] == commandLine || r.readings.file.has("tls") && !hasScheme)
@@ -180,7 +190,7 @@ func (r *Reach) AddsTLS(address string) bool {
 
 func (r *Reach) reach() *Reach { return r }
 
-// reachOf returns the Reach that the parsed command or one of its parents embeds, or nil.
+// clusterFlagsOf returns the ClusterFlags that the parsed subcommand or one of its parents embeds, or nil.
 func reachOf(ctx *kong.Context) *Reach {
 	for command := ctx.Selected(); command != nil; command = command.Parent {
 		if r, ok := command.Target.Addr().Interface().(interface{ reach() *Reach }); ok {

@@ -13,7 +13,7 @@ import (
 	"holdfast/cmd/node/internal/portkind"
 )
 
-// ClientPorts returns what a tool expects at a server's addresses.
+// ClientPorts describes each of a server's addresses as an expected Redis client port, for portkind.Explain.
 func ClientPorts(server keycopy.Server) (ports []portkind.Port) {
 	for _, u := range server.URLs {
 		ports = append(ports, portkind.Port{Address: u.Address, Kind: portkind.Client, TLS: u.TLS})
@@ -21,10 +21,12 @@ func ClientPorts(server keycopy.Server) (ports []portkind.Port) {
 	return ports
 }
 
-// WillUse names the server whose ports Run examines if the command fails.
+// WillUse records the server that the tool is about to connect to. If the subcommand fails, Run probes that server's
+// ports to explain the failure.
 func (r *Reach) WillUse(server keycopy.Server) { r.used = ClientPorts(server) }
 
-// Run runs the command that kong has parsed. If a tool fails because of how it was told to reach the cluster, the error says so.
+// Run runs the subcommand that kong has parsed. If a tool fails because of a wrong kind of port or wrong TLS settings,
+// the returned error says so.
 func Run(ctx *kong.Context) error {
 	err := ctx.Run()
 	if r := reachOf(ctx); r != nil && err != nil {
@@ -33,7 +35,8 @@ func Run(ctx *kong.Context) error {
 	return err
 }
 
-// explainTLS adds the flags that a failed handshake calls for, unless ExplainCertificate has.
+// explainTLS adds to a TLS handshake error the flags that would fix it, unless ExplainCertificate has already added
+// advice. It returns other errors unchanged.
 func explainTLS(err error) error {
 	switch text := err.Error(); {
 	case strings.Contains(text, "--source-tls-"):

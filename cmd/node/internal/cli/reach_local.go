@@ -13,13 +13,14 @@ import (
 	"holdfast/cmd/node/internal/pemfile"
 )
 
-// localProcess is what a tool learns about the node or agent whose settings it is given.
+// localProcess is what a tool learns about the node or agent on its own host, from that process's settings file or
+// environment.
 type localProcess struct {
-	isNode            bool   // the file is a node's
-	requirepass       string // also without a file, as in a node's container
+	isNode            bool   // whether --config is a node's settings file
+	requirepass       string // the node's password; also taken from the environment alone, as in a node's container
 	listen, tlsListen string
-	certificate       string // the file of a node's tls-cert
-	http              string // of a node or an agent
+	certificate       string // path of the node's tls-cert; "" without TLS
+	http              string // the node's or agent's HTTP address; "" if it has none
 }
 
 func (rs *Readings) localProcess() (p localProcess, err error) {
@@ -29,7 +30,7 @@ func (rs *Readings) localProcess() (p localProcess, err error) {
 			return ""
 		}
 		r := read(rs.ctx, flag, rs.file)
-		if r.err != nil && name != "http" { // for a tool, that variable may be a URL
+		if r.err != nil && name != "http" { // for a tool, HOLDFAST_HTTP may be a URL, which a node would refuse
 			err = fmt.Errorf("%s: %w", r.origin, r.err)
 		}
 		return cmp.Or(r.value, flag.Default)
@@ -52,11 +53,11 @@ func (rs *Readings) localProcess() (p localProcess, err error) {
 	return p, err
 }
 
-// standsForNode is why a tool ignores HOLDFAST_NODES beside a node's file.
+// standsForNode is the reason, in a warning, why a tool ignores HOLDFAST_NODES when --config is a node's settings file.
 const standsForNode = "a node's settings file stands for that node; to use the nodes, give --nodes"
 
-// atLocalNode adds the node's address to c. It does without TLS over loopback if the node allows that, so that a tool still works
-// when the certificate has expired.
+// atLocalNode completes c with the address and TLS configuration of the node whose settings file is --config. It
+// prefers plaintext over loopback if the node allows that, so that a tool still works when the certificate has expired.
 func (r *Reach) atLocalNode(c Cluster) (_ Cluster, err error) {
 	address := Dialable(r.local.listen)
 	allowsPlain := r.local.tlsListen != r.local.listen && IsLoopback(address)
@@ -70,7 +71,8 @@ func (r *Reach) atLocalNode(c Cluster) (_ Cluster, err error) {
 	return c, err
 }
 
-// LocalHTTP returns the HTTP address of the process whose file is --config, or "" if it has none or the command line has --nodes.
+// LocalHTTP returns the HTTP address of the node or agent whose settings file is --config. It returns "" if that
+// process has none, or if the command line has --nodes.
 func (r *Reach) LocalHTTP() string {
 	if r.sources["nodes"] == commandLine {
 		return ""
@@ -81,7 +83,8 @@ func (r *Reach) LocalHTTP() string {
 	return r.local.http
 }
 
-// LocalHTTPS returns the configuration for an address, if that is the local node's and its file asks for TLS. Otherwise it returns nil.
+// LocalHTTPS returns the TLS configuration for an HTTP address, if the address is the local node's and that node has a
+// certificate. It returns nil otherwise, and also for a loopback address unless tls or tls-ca is set.
 func (r *Reach) LocalHTTPS(address string) (*tls.Config, error) {
 	allowsPlain := IsLoopback(Dialable(address)) && r.TLSCA == "" && !r.TLS
 	if address != r.local.http || r.local.certificate == "" || allowsPlain {
@@ -90,13 +93,15 @@ func (r *Reach) LocalHTTPS(address string) (*tls.Config, error) {
 	return r.secureLocally()
 }
 
-// Secure returns the configuration for TLS. A node's file need not name the CA of its certificate, so that certificate is trusted.
+// Secure returns the TLS configuration for connecting to the nodes. If --config is a node's settings file, the
+// configuration also trusts that node's own certificate, because the file need not name its CA.
 func (r *Reach) Secure() (*tls.Config, error) {
 	config, _, err := r.trustLocal()
 	return config, err
 }
 
-// secureLocally is Secure for the local node, whose certificate need not name the address that it listens at.
+// secureLocally is like Secure, but for connecting to the local node. It takes the server name from the node's
+// certificate, which need not name the address that the node listens at.
 func (r *Reach) secureLocally() (*tls.Config, error) {
 	if !r.TLS {
 		r.readings.ignore("tls", "the node's settings file asks for TLS")
@@ -112,7 +117,8 @@ func (r *Reach) secureLocally() (*tls.Config, error) {
 	return config, err
 }
 
-// trustLocal also returns the local node's certificate, if there is one.
+// trustLocal returns the client TLS configuration with the local node's certificate among its roots, and that
+// certificate. The certificate is nil if --config names none.
 func (r *Reach) trustLocal() (*tls.Config, *x509.Certificate, error) {
 	config, err := r.TLSConfig()
 	if err != nil || r.local.certificate == "" {
@@ -123,14 +129,15 @@ func (r *Reach) trustLocal() (*tls.Config, *x509.Certificate, error) {
 		return nil, nil, err
 	}
 	if config.RootCAs == nil {
-		system, _ := x509.SystemCertPool() // a host may have none
+		system, _ := x509.SystemCertPool() // the error is ignored, because a host may have no system roots
 		config.RootCAs = cmp.Or(system, x509.NewCertPool())
 	}
 	config.RootCAs.AddCert(chain[0])
 	return config, chain[0], nil
 }
 
-// Dialable turns an address to listen at into one to connect to from the same host.
+// Dialable converts a listen address into one that can be dialed from the same host: an empty or unspecified host
+// becomes 127.0.0.1.
 func Dialable(address string) string {
 	host, port, _ := net.SplitHostPort(address)
 	if host == "" || net.ParseIP(host).IsUnspecified() {
@@ -139,7 +146,7 @@ func Dialable(address string) string {
 	return address
 }
 
-// IsLoopback reports whether only its own host can reach a HOST:PORT.
+// IsLoopback reports whether the host of a HOST:PORT is localhost or a loopback IP address.
 func IsLoopback(address string) bool {
 	host, _, _ := net.SplitHostPort(address)
 	return host == "localhost" || net.ParseIP(host).IsLoopback()

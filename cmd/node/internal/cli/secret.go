@@ -15,7 +15,8 @@ import (
 	"holdfast/resp/text"
 )
 
-// ParseSecrets returns the words of a secret file outside its comments.
+// ParseSecrets returns the cluster secrets in the contents of a secret file: its words outside comments. It fails if a
+// word is too short for a secret, or if a line could be either a secret or a comment.
 func ParseSecrets(data []byte) (secrets []string, err error) {
 	lines, err := text.Lines(data)
 	if err != nil {
@@ -41,12 +42,14 @@ func ParseSecrets(data []byte) (secrets []string, err error) {
 	return secrets, nil
 }
 
-// AcceptEachOther takes the secrets of two nodes. A node presents its first secret, and accepts all.
+// AcceptEachOther reports whether two nodes with the cluster secrets a and b can authenticate each other. A node
+// presents its first secret, and accepts any of its secrets.
 func AcceptEachOther(a, b []string) bool {
 	return len(a) > 0 && len(b) > 0 && slices.Contains(a, b[0]) && slices.Contains(b, a[0])
 }
 
-// warnOfQuotes names the usual cause of "a different secret". The quotes stay, because all nodes of a cluster may have them.
+// warnOfQuotes warns if a cluster secret in data begins with a quote, the usual reason why nodes report "a different
+// secret". The quotes are not stripped, because all nodes of a cluster may have them.
 func warnOfQuotes(log *slog.Logger, data []byte) {
 	secrets, _ := ParseSecrets(data)
 	if slices.ContainsFunc(secrets, func(secret string) bool { return strings.IndexAny(secret, `"'“„‘`) == 0 }) {
@@ -56,15 +59,19 @@ func warnOfQuotes(log *slog.Logger, data []byte) {
 
 func isShortSecret(word string) bool { return len(word) < peertls.MinSecret }
 
-// fromSecrets makes credentials of a secret file's contents. former is what the earlier releases read in its place.
+// fromSecrets builds bus credentials from data, the text of a secret file or of --secret. former is the same setting as
+// earlier releases read it; its secrets are added while those releases' rules are in force (see Upgrade).
 func (u Upgrade) fromSecrets(data, former []byte) (*peertls.Credentials, error) {
 	secrets, err := ParseSecrets(data)
-	for _, secret := range secrets { // an upgraded node may present it so, until its file is saved without the BOM
+	for _, secret := range secrets {
+		// Also accept each secret with a leading BOM, which an upgraded node may present until its file is saved
+		// without one.
 		secrets = append(secrets, "\ufeff"+secret)
 	}
 	if old := formerSecrets(former, data); len(u.differing) > 0 && len(old) > 0 {
-		secrets = append(old, secrets...) // they come first, because the nodes that are not upgraded accept no other
-		err = nil                         // the former reading is enough
+		// The former secrets come first and are thus presented, because nodes that are not upgraded accept no other.
+		secrets = append(old, secrets...)
+		err = nil // a parse error under the current rules is harmless, since the former secrets suffice
 	}
 	if err != nil {
 		return nil, err
@@ -72,7 +79,8 @@ func (u Upgrade) fromSecrets(data, former []byte) (*peertls.Credentials, error) 
 	return peertls.FromSecrets(strings.Join(secrets, "\n"))
 }
 
-// WithoutPath removes the path from an error of the file system, for a flag that is easily given the credential itself.
+// WithoutPath strips the path from a file system error. Use it for file flags into which an operator may mistakenly put
+// the credential itself.
 func WithoutPath(err error) error {
 	if pathError, ok := errors.AsType[*fs.PathError](err); ok {
 		return pathError.Err
@@ -80,13 +88,13 @@ func WithoutPath(err error) error {
 	return err
 }
 
-// MakeSecret writes a new secret, unless the file is there. Several nodes may do so at the same time
-// in a directory that they share: all of them then have the secret of the first.
+// MakeSecret writes a new cluster secret to file, unless the file exists. Several nodes may call it concurrently in a
+// shared directory, and all of them then have the first writer's secret.
 func MakeSecret(log *slog.Logger, file string) error {
 	if _, err := os.Stat(file); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	unfinished, err := os.CreateTemp(filepath.Dir(file), ".secret-*") // for its owner only
+	unfinished, err := os.CreateTemp(filepath.Dir(file), ".secret-*") // CreateTemp makes the file readable only by its owner
 	if err != nil {
 		return err
 	}
@@ -95,7 +103,7 @@ func MakeSecret(log *slog.Logger, file string) error {
 	if err := errors.Join(err, unfinished.Sync(), unfinished.Close()); err != nil {
 		return err
 	}
-	err = os.Link(unfinished.Name(), file) // fails if there is one meanwhile
+	err = os.Link(unfinished.Name(), file) // unlike a rename, a link fails if another node has created the file meanwhile
 	if errors.Is(err, fs.ErrExist) {
 		return nil
 	}
@@ -106,8 +114,8 @@ func MakeSecret(log *slog.Logger, file string) error {
 	return atomicfile.SyncDir(filepath.Dir(file))
 }
 
-// ParsePassword returns the password in a password file, without the white space around it. If the file is not text, it
-// returns a *text.Error, and the bytes that the password then consists of.
+// ParsePassword returns the password in the contents of a password file, without surrounding white space. If the file
+// is not text, it returns the file's bytes as the password together with a *text.Error.
 func ParsePassword(data []byte) (string, error) {
 	decoded, err := text.Decode(data)
 	if err != nil {

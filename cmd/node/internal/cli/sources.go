@@ -12,16 +12,16 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// NewParser returns the parser of a command line, which grammar describes with kong's tags. What it parses is complete only after
-// Read and Readings.Apply.
+// NewParser returns a command-line parser for grammar, a struct with kong's tags. After parsing, the struct's fields
+// are complete only once Read and Readings.Apply have run.
 func NewParser(grammar any, options ...kong.Option) *kong.Kong {
 	options = append(options, kong.Name("holdfast"), kong.DefaultEnvars("HOLDFAST"), kong.ValueFormatter(helpWithVariable),
 		kong.ConfigureHelp(kong.HelpOptions{NoExpandSubcommands: true, WrapUpperBound: 100}))
 	return takeOverValues(kong.Must(grammar, options...))
 }
 
-// takeOverValues leaves only the command line to kong, and variables to Read. Kong would take an empty variable for a value,
-// and quote a wrong one in its error.
+// takeOverValues restricts kong to the command line, and leaves environment variables to Read. Kong would treat an
+// empty variable as a value, and would quote an invalid value in its error.
 func takeOverValues(k *kong.Kong) *kong.Kong {
 	takeOverFlags(k.Model.Node)
 	kong.Visit(k.Model, func(node kong.Visitable, next kong.Next) error {
@@ -47,10 +47,12 @@ func takesArguments(command *kong.Node) bool {
 	return len(command.Positional) > 0 || slices.ContainsFunc(command.Children, takesArguments)
 }
 
-// urlArguments names the arguments that may be URLs. The id of a user is one under some providers of OpenID.
+// urlArguments names the positional arguments whose values may be URLs. user-id is among them because some OpenID
+// providers identify users by URL.
 var urlArguments = []string{"address", "url", "user-id"}
 
-// helpWithVariable is a kong.HelpValueFormatter.
+// helpWithVariable returns a flag's help text followed by the name of its environment variable. It is a
+// kong.HelpValueFormatter.
 func helpWithVariable(v *kong.Value) string {
 	if v.Flag == nil || len(v.Flag.Envs) == 0 {
 		return v.Help
@@ -67,7 +69,8 @@ func flagsOf(command *kong.Node) []*kong.Flag {
 	return flags
 }
 
-// source is a place that values come from. A later one overrides an earlier one.
+// source is where a flag's value comes from. The constants ascend in precedence: the command line overrides an
+// environment variable, which overrides a line of the settings file.
 type source int
 
 const (
@@ -77,30 +80,32 @@ const (
 	commandLine
 )
 
-// reading is the value of a flag from the source that counts.
+// reading is one flag's value, taken from the source with the highest precedence.
 type reading struct {
 	flag   *kong.Flag
 	source source
-	origin string // the flag, variable or line, for messages; "" if the default counts
-	value  string // normalized
+	origin string // the flag, variable or file line that gave the value, for messages; "" if the default or kong's value stands
+	value  string // the value after normalize
 	err    error
 
-	isIgnored bool // the operator has been told that the value has no effect
+	isIgnored bool // whether the operator has been warned that the value has no effect
 
-	former    string // what the releases before cluster version 3 read: see Upgrade
+	former    string // the value as the releases before cluster version 3 read it: see Upgrade
 	hasFormer bool
 }
 
-// Readings has the values that the sources give to the flags of one command.
+// Readings holds the values that the command line, the environment and the settings file give to the flags of one
+// subcommand.
 type Readings struct {
-	all  []*reading // one for each flag
+	all  []*reading // one element for each flag of the subcommand
 	ctx  *kong.Context
 	file settingsFile
 	warn func(string)
 }
 
-// Read consults the environment and the settings file for the command that kong has parsed. It fails only if the file cannot be
-// read, and leaves the other faults to Apply. warn gets whole lines.
+// Read collects the flag values from the environment and the settings file for the subcommand that kong has parsed. It
+// fails only if the settings file is unusable as a whole; Readings.Apply reports invalid values. warn receives each
+// warning as a complete line.
 func Read(ctx *kong.Context, warn func(string)) (*Readings, error) {
 	rs := &Readings{ctx: ctx, warn: warn}
 	flags := ctx.Flags()
@@ -123,10 +128,12 @@ func Read(ctx *kong.Context, warn func(string)) (*Readings, error) {
 	return rs, nil
 }
 
-// containerProbe runs in a node's environment, and must not fail because somebody is editing that node's file.
+// containerProbe is kong's name for the container's health check command. That command ignores HOLDFAST_CONFIG, because
+// it runs in a node's environment and must not fail while somebody edits the node's settings file.
 const containerProbe = "health <address>"
 
-// readFile leaves a file to its command if the flag has the tag unread.
+// readFile loads the settings file that the flag config names. If the flag has the struct tag unread, the subcommand
+// reads the file itself, so readFile only records the path.
 func (rs *Readings) readFile(config *kong.Flag) (err error) {
 	r := read(rs.ctx, config, settingsFile{})
 	rs.all = append(rs.all, r)
@@ -138,14 +145,15 @@ func (rs *Readings) readFile(config *kong.Flag) (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", r.origin, err)
 	}
-	if len(rs.file.lines) == 0 && rs.file.unknown == nil { // a failed template would silently leave no password
+	if len(rs.file.lines) == 0 && rs.file.unknown == nil {
+		// Warn of an empty file, because a failed templating step would silently leave no password.
 		rs.warn("holdfast: the settings file " + r.value + " has no settings\n")
 	}
 	return nil
 }
 
-// Values returns the normalized text of the flags that some source sets, by name. Those on the command line that are not text
-// have an empty value.
+// Values returns, by flag name, the normalized text of each flag that some source sets. A flag on the command line that
+// kong has decoded itself (see IsText) maps to "".
 func (rs *Readings) Values() map[string]string {
 	values := map[string]string{}
 	for _, r := range rs.all {
@@ -156,7 +164,7 @@ func (rs *Readings) Values() map[string]string {
 	return values
 }
 
-// IgnoreVariables withdraws the values that come from the environment, and returns the names of those variables.
+// IgnoreVariables discards the values that come from the environment, and returns the names of those variables.
 func (rs *Readings) IgnoreVariables() (names []string) {
 	for _, r := range rs.all {
 		if r.source == variable {
@@ -167,7 +175,7 @@ func (rs *Readings) IgnoreVariables() (names []string) {
 	return names
 }
 
-// of returns nil if the command has no such flag.
+// of returns the reading of the flag with this name, or nil if the subcommand has no such flag.
 func (rs *Readings) of(name string) *reading {
 	for _, r := range rs.all {
 		if r.flag.Name == name {
@@ -177,15 +185,15 @@ func (rs *Readings) of(name string) *reading {
 	return nil
 }
 
-// Apply stores the values in the command's fields, and reports all faults at once.
+// Apply stores the values in the subcommand's struct fields. Its error joins all invalid values and unknown settings.
 func (rs *Readings) Apply() error {
 	var faults []error
 	for _, r := range rs.all {
 		if IsText(r.flag) && isOnCommandLine(rs.ctx, r.flag) {
-			r.flag.Target.SetZero() // it has the text as typed, which may be wrong or not count
+			r.flag.Target.SetZero() // kong has stored the raw text, which may be invalid or overridden
 		}
 		if r.err == nil && r.origin != "" {
-			r.flag.Target.SetZero() // a list would be appended to its default
+			r.flag.Target.SetZero() // clear the field first, or a list would be appended to its default
 			r.err = r.flag.Parse(scanValue(r.value), r.flag.Target)
 		}
 		if r.err != nil {
@@ -201,13 +209,14 @@ func (rs *Readings) Apply() error {
 	return nil
 }
 
-// read looks for a flag's value on the command line, then in the environment, then in the file. An empty variable counts as
-// unset, and so does an empty credential on the command line, which is what a shell makes of one.
+// read looks for a flag's value on the command line, then in the environment, then in the settings file. An empty
+// variable counts as unset. So does an empty credential on the command line, which is what a shell makes of an unset
+// variable.
 func read(ctx *kong.Context, flag *kong.Flag, file settingsFile) *reading {
 	return readFrom(ctx, flag, variablesOf(flag), file)
 }
 
-// readFrom is read with a choice of variables.
+// readFrom is like read, but consults only the environment variables that are named in variables.
 func readFrom(ctx *kong.Context, flag *kong.Flag, variables []string, file settingsFile) *reading {
 	r := &reading{flag: flag}
 	offer := func(from source, origin, value string, counts bool) {
@@ -222,7 +231,7 @@ func readFrom(ctx *kong.Context, flag *kong.Flag, variables []string, file setti
 	if isOnCommandLine(ctx, flag) {
 		if !IsText(flag) {
 			r.source = commandLine
-			return r // kong has decoded it
+			return r // kong has already decoded this flag's value
 		}
 		value := flag.Target.String()
 		offer(commandLine, "--"+flag.Name, value, !IsCredential(flag) || !isEmpty(value))
@@ -236,7 +245,7 @@ func readFrom(ctx *kong.Context, flag *kong.Flag, variables []string, file setti
 		if !r.hasFormer {
 			r.former, r.hasFormer = file.former[flag.Name]
 		}
-		if line.err != nil && r.err == nil { // also if the line is overridden
+		if line.err != nil && r.err == nil { // a malformed line is an error even if another source overrides it
 			r.origin, r.err = line.origin, line.err
 		} else if r.origin == "" {
 			r.source, r.origin = fileLine, line.origin
@@ -252,12 +261,13 @@ func isOnCommandLine(ctx *kong.Context, flag *kong.Flag) bool {
 
 func isEmpty(value string) bool { return strings.Trim(value, "\r\n\ufeff") == "" }
 
-// variableOf returns the usual variable of a flag's name.
+// variableOf returns the default environment variable for a flag name, such as HOLDFAST_LOG_LEVEL for log-level.
 func variableOf(name string) string {
 	return "HOLDFAST_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
 
-// variablesOf lists the environment variables of a flag, followed by those that the help does not show.
+// variablesOf lists the environment variables that set a flag: first the documented ones, then those that the help does
+// not show, such as aliases.
 func variablesOf(flag *kong.Flag) []string {
 	if len(flag.Envs) == 0 {
 		return nil
@@ -274,8 +284,8 @@ func variablesOf(flag *kong.Flag) []string {
 
 var variableName = regexp.MustCompile(`^(?i)holdfast_\w*`)
 
-// UnknownEnvironment lists variables that look like settings but are not. It ignores the
-// variables of holdfast local, which have the same prefix.
+// UnknownEnvironment returns the sorted names of the HOLDFAST_ variables in environment that no flag reads. The
+// variables of "holdfast local", which have the same prefix, count as known.
 func UnknownEnvironment(app *kong.Application, environment []string) (unknown []string) {
 	known := []string{"HOLDFAST_BASE", "HOLDFAST_BIN", "HOLDFAST_FLAGS", "HOLDFAST_PATIENCE"}
 	for _, flag := range flagsOf(app.Node) {
@@ -291,5 +301,6 @@ func UnknownEnvironment(app *kong.Application, environment []string) (unknown []
 	return unknown
 }
 
-// gluedCredential matches a name up to where a password may follow without its separator.
+// gluedCredential matches a variable name up to the end of a word such as PASSWORD. Warnings cut the name there,
+// because the rest may be a password whose equals sign was forgotten.
 var gluedCredential = regexp.MustCompile(`^(?i).*?(requirepass|password|secret)`)

@@ -18,8 +18,8 @@ func suggest(word string, flags []*kong.Flag, dashes string) string {
 	return didYouMean(names)
 }
 
-// nearestCommands returns the commands below parent that a word resembles most, such as "local up" for "up". Of equally near ones,
-// it prefers the parent's own.
+// nearestCommands returns the subcommands, up to two levels below parent, whose names word resembles most, such as
+// "local up" for "up". Among equally close matches it prefers parent's direct children.
 func nearestCommands(word string, parent *kong.Node) (paths []string) {
 	candidates := slices.Clone(parent.Children)
 	for _, child := range parent.Children {
@@ -34,7 +34,7 @@ func nearestCommands(word string, parent *kong.Node) (paths []string) {
 	return paths
 }
 
-// nearest returns the candidates whose names a word resembles most, in their order, or none if it resembles none.
+// nearest returns the candidates whose names are closest to word, in their original order, or none if no name is close.
 func nearest[T any](word string, candidates []T, nameOf func(T) string) (best []T) {
 	word = strings.ReplaceAll(strings.ToLower(word), "_", "-")
 	word = strings.TrimPrefix(strings.Trim(word, `-"'`), "holdfast-")
@@ -83,7 +83,7 @@ func editDistance(a, b string) int {
 	return d[len(a)][len(b)]
 }
 
-// didYouMean returns "" without names.
+// didYouMean returns "; did you mean a, b or c?" for names, or "" if there are none.
 func didYouMean(names []string) string {
 	if len(names) == 0 {
 		return ""

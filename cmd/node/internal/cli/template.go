@@ -9,7 +9,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// TemplateCommand prints the settings files and the man page of the packages.
+// TemplateCommand is "holdfast template". It prints the sample settings files and the man page that the Linux packages
+// ship.
 type TemplateCommand struct {
 	Role string `arg:"" enum:"node,agent,man" help:"With node, print a file for --config. With agent, print a file of environment variables. With man, print the man page."`
 }
@@ -38,16 +39,19 @@ const agentPreface = `## The environment of a Holdfast agent: NAME=VALUE. A chan
 ## socket in /run/holdfast-agent.
 `
 
-// The settings that a deployment has to change, which come first.
+// nodeEssentials and agentEssentials name the settings that a deployment has to change. The sample settings files list
+// them first.
 var (
 	nodeEssentials  = []string{"id", "listen", "http", "join", "secret", "requirepass"}
 	agentEssentials = []string{"nodes", "user", "password", "tls", "tls-ca"}
 )
 
-// packaged has the settings of a node whose defaults do not suit a service.
+// packaged holds, by flag name, the values that a node's sample settings file sets because the flag's default does not
+// suit a system service.
 var packaged = map[string]string{"dir": "/var/lib/holdfast", "http": "127.0.0.1:8080"}
 
-// SettingsTemplate has every setting under its help, commented out with its default or placeholder.
+// SettingsTemplate returns the sample settings file for role, "node" or "agent". Each setting follows its help text,
+// and is commented out with its default or placeholder.
 func SettingsTemplate(app *kong.Application, role string) string {
 	if role == "agent" {
 		return agentPreface + listSettings(flagsOfRole(app, AgentRole), agentEssentials, agentLine)
@@ -96,7 +100,7 @@ func sampleValue(flag *kong.Flag) string {
 	return cmp.Or(flag.Default, flag.FormatPlaceHolder())
 }
 
-// comment wraps a text into lines of at most 100 columns.
+// comment wraps text into "##" comment lines of at most 100 columns, for a sample settings file.
 func comment(text string) (lines string) {
 	line := "##"
 	for word := range strings.FieldsSeq(text) {

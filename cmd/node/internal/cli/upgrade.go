@@ -12,17 +12,21 @@ import (
 	"holdfast/resp/text"
 )
 
-// Upgrade keeps an upgrade from locking anybody out or moving data. The releases before cluster version 3 took values literally:
-// quotes, comments, line ends, BOMs and ~ were part of them, and an empty variable overrode the settings file. On a directory of
-// such a release a node keeps to that reading, and also accepts the present one of a password or secret. That ends for good at the
-// first start at which both readings agree.
+// Upgrade keeps a change in how settings are parsed from locking anybody out, or moving a node's data, at an upgrade.
+//
+// The releases before cluster version 3 took values literally: quotes, comments, line ends, BOMs and ~ were part of a
+// value, and an empty variable overrode the settings file. On a data directory that such a release wrote, a node keeps
+// to those former rules, and also accepts a password or secret as the current rules read it. At the first start at
+// which both rules give the same values, the node marks the directory with SettledFile, and the former rules never
+// apply again.
 type Upgrade struct {
-	differing []string // where the settings are that the two releases read differently
-	Password  string   // the former reading, if it is accepted beside the present one
-	secret    string   // likewise
+	differing []string // the flags, variables or file lines that the former and the current rules read differently
+	Password  string   // requirepass under the former rules, if that is accepted beside the current value
+	secret    string   // --secret under the former rules, if that is accepted beside the current value
 }
 
-// SettledFile marks a data directory whose settings are read by the present rules alone.
+// SettledFile is an empty file in a data directory. It marks that the node's settings are parsed by the current rules
+// only, and not by those of earlier releases: see Upgrade.
 const SettledFile = "settings-settled"
 
 func exists(path ...string) bool {
@@ -35,7 +39,8 @@ func HoldsNode(dir string) bool { return dir != "" && exists(dir, "node.json") }
 
 func isUnsettled(dir string) bool { return HoldsNode(dir) && !exists(dir, SettledFile) }
 
-// HonourFormer changes the readings of a node's settings as Upgrade describes.
+// ApplyFormerRules restores the values that an earlier release would have read, if the node's data directory comes from
+// such a release and lacks SettledFile. See Upgrade.
 func (rs *Readings) HonourFormer() (u Upgrade) {
 	dir := rs.of("dir")
 	if !isUnsettled(dir.former) && !isUnsettled(cmp.Or(dir.value, dir.flag.Default)) {
@@ -53,9 +58,11 @@ func (rs *Readings) HonourFormer() (u Upgrade) {
 	return u
 }
 
-// honour reports whether a setting has a former reading that is different and was usable, and puts that into effect.
+// honour puts into effect the value that an earlier release read for r's flag, if that value differs from the current
+// one and was usable. It reports whether there is such a difference.
 func (u *Upgrade) honour(r *reading) bool {
-	if r.flag.Name == "requirepass" && r.origin == "" && r.former != "" { // only a line end or a BOM, which was a password
+	if r.flag.Name == "requirepass" && r.origin == "" && r.former != "" {
+		// The value is only a line end or a BOM, which earlier releases took for a password.
 		r.origin = r.flag.Name
 	}
 	agree := r.err == nil && r.former == r.value
@@ -87,14 +94,15 @@ func (u *Upgrade) honour(r *reading) bool {
 }
 
 func secretFileDiffers(file string) bool {
-	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
+	if info, err := os.Stat(file); err != nil || !info.Mode().IsRegular() { // skip a pipe, which can be read only once
 		return false
 	}
 	data, _ := text.ReadFile(file)
 	return formerSecrets(data, data) != nil
 }
 
-// formerSecrets returns the secrets that the earlier releases took from former, unless they refused it or present has the same.
+// formerSecrets returns the cluster secrets that earlier releases parsed from the text former. It returns nil if those
+// releases refused the text, or if the current rules parse the same secrets from the text present.
 func formerSecrets(former, present []byte) []string {
 	secrets := strings.Fields(string(former))
 	now, _ := ParseSecrets(present)
@@ -104,7 +112,7 @@ func formerSecrets(former, present []byte) []string {
 	return secrets
 }
 
-// Warn logs the settings whose former reading is in force.
+// Warn logs each setting that is still read by the rules of an earlier release.
 func (u Upgrade) Warn(log *slog.Logger) {
 	for _, origin := range u.differing {
 		log.Warn("the release that wrote this data read a setting differently, and its reading stays in force; see docs/operate/upgrade.md",
@@ -112,7 +120,7 @@ func (u Upgrade) Warn(log *slog.Logger) {
 	}
 }
 
-// Settle marks a data directory, unless a former reading is in force.
+// Settle creates SettledFile in the data directory, unless a setting still depends on the rules of an earlier release.
 func (u Upgrade) Settle(dir string) error {
 	if len(u.differing) > 0 || exists(dir, SettledFile) {
 		return nil

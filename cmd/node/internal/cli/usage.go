@@ -26,7 +26,7 @@ func WithHelpFlag(app *kong.Application, args []string) []string {
 	return args
 }
 
-// childOf returns nil if a command has no such subcommand.
+// childOf returns the subcommand of command with this name, or nil.
 func childOf(command *kong.Node, name string) *kong.Node {
 	for _, child := range command.Children {
 		if child.Name == name {
@@ -52,14 +52,14 @@ var (
 	mayBeSecret   = regexp.MustCompile(`(?i)pass|secret|auth|@`)
 )
 
-// Parse parses a command line. Its error says what is wrong, and where the help is.
+// Parse parses a command line. Its error says what is wrong, and names the --help to consult.
 func Parse(parser *kong.Kong, args []string) (*kong.Context, error) {
 	ctx, err := parser.Parse(args)
 	switch {
 	case err != nil:
 		command := namedCommand(err, args, parser.Model)
 		return nil, withHelp(command, usageError(err, command, args))
-	case len(ctx.Selected().Children) > 0: // kong accepts that if the command has a method Run
+	case len(ctx.Selected().Children) > 0: // the subcommand is missing, which kong accepts if the parent has a Run method
 		return nil, withHelp(ctx.Selected(), missingCommand(ctx.Selected()))
 	}
 	return ctx, nil
@@ -69,8 +69,8 @@ func withHelp(command *kong.Node, err error) error {
 	return fmt.Errorf("%w (see %s --help)", err, command.FullPath())
 }
 
-// usageError rewords kong's refusal. Kong quotes an argument that it did not expect, which is often the second half of an unquoted
-// password, so this error gives its position instead.
+// usageError rewords a parse error from kong. Kong quotes an unexpected argument, which is often the second half of an
+// unquoted password, so the new error gives the argument's position instead.
 func usageError(err error, command *kong.Node, args []string) error {
 	text := err.Error()
 	m := strayArgument.FindStringSubmatch(err.Error())
@@ -102,8 +102,8 @@ func missingArgument(argument *kong.Value) error {
 	return fmt.Errorf("missing argument %s: %s", argument.Summary(), meaning)
 }
 
-// namedCommand returns the command that the arguments have named before an error. That is the program itself, not its default
-// command, if they name none.
+// namedCommand returns the subcommand that args had selected before the parse error err. If args name no subcommand, it
+// returns the root command rather than the default subcommand.
 func namedCommand(err error, args []string, app *kong.Application) *kong.Node {
 	refusal, ok := errors.AsType[*kong.ParseError](err)
 	if !ok || refusal.Context == nil {
@@ -156,7 +156,7 @@ func unexpectedArgument(command *kong.Node, args []string, word string) error {
 	for _, argument := range command.Positional {
 		takes = append(takes, "<"+argument.Name+">")
 	}
-	hasFlags := len(VisibleFlags(command)) > 1 // every command has --help
+	hasFlags := len(VisibleFlags(command)) > 1 // --help, which every command has, does not count
 	if hasFlags {
 		takes = append(takes, "flags")
 	}

@@ -20,8 +20,9 @@ import (
 	"holdfast/cmd/node/internal/typed"
 )
 
-// normalize returns a value in the form that kong decodes. The value's kind follows from the flag's type and placeholder, and
-// is read alike from a flag, a variable and the settings file. An error never repeats the value, which may be a misplaced password.
+// normalize validates a flag's value and returns it in the form that kong decodes. The flag's type and placeholder
+// decide the syntax, which is the same on the command line, in a variable and in the settings file. An error never
+// repeats the value, which may be a misplaced password.
 func normalize(flag *kong.Flag, value string) (string, error) {
 	switch {
 	case IsCredential(flag):
@@ -45,12 +46,13 @@ func normalize(flag *kong.Flag, value string) (string, error) {
 	case flag.Group != nil && flag.Group.Key == "Backups" && strings.Contains(flag.PlaceHolder, "://"):
 		return CheckLocation(typed.Clean(value), flag.PlaceHolder)
 	case flag.PlaceHolder == "", strings.Contains(flag.PlaceHolder, "://"):
-		return value, nil // data, such as a prefix, or a URL that its command parses
+		return value, nil // keep verbatim: data such as a key prefix, or a URL that the subcommand parses
 	}
 	return normalizeText(flag, typed.Clean(value))
 }
 
-// otherSetting matches a URL, PEM (also in base64), or a value that has swallowed a credential by a missing line end or wrong quotes.
+// otherSetting matches text that does not belong in a plain value: a URL, PEM (also in base64), or a credential setting
+// that the value has swallowed because of a missing line end or wrong quotes.
 var otherSetting = regexp.MustCompile(`(?i)://|-----BEGIN|^LS0tLS1|\n|requirepass[\s=:]|--(password|secret)\s|(password|secret)=`)
 
 func normalizeText(flag *kong.Flag, value string) (string, error) {
@@ -58,7 +60,7 @@ func normalizeText(flag *kong.Flag, value string) (string, error) {
 	case value == "":
 		return "", nil
 	case flag.IsSlice() && strings.HasPrefix(flag.PlaceHolder, "HOST"):
-		_, err := typed.Addresses([]string{value}, 1) // the command knows the default port
+		_, err := typed.Addresses([]string{value}, 1) // only validate, since the subcommand knows the real default port
 		if errors.Is(err, typed.ErrCredentials) && flag.Name == "nodes" {
 			err = fmt.Errorf("%w: set --user, and HOLDFAST_PASSWORD or --password-file", err)
 		}
@@ -85,8 +87,8 @@ func IsCredential(flag *kong.Flag) bool {
 // IsPath reports whether a flag takes a file or a directory.
 func IsPath(flag *kong.Flag) bool { return flag.PlaceHolder == "FILE" || flag.PlaceHolder == "DIR" }
 
-// IsText reports whether kong takes any value for a flag. Those are normalized later than the others, by Read, which needs
-// them as they were typed.
+// IsText reports whether a flag is a free-form string, for which kong accepts any value. Such flags are normalized by
+// Read, which needs the value as it was typed, while other flags are normalized as kong parses them.
 func IsText(flag *kong.Flag) bool { return flag.Target.Kind() == reflect.String && flag.Enum == "" }
 
 func expandHome(path string) (string, error) {
@@ -102,7 +104,7 @@ func expandHome(path string) (string, error) {
 
 var synonyms = map[string]string{
 	"true": "yes", "on": "yes", "1": "yes", "false": "no", "off": "no", "0": "no",
-	"verbose": "debug", "notice": "info", "warning": "warn", // Redis's log levels
+	"verbose": "debug", "notice": "info", "warning": "warn", // Redis's names for log levels
 }
 
 func oneOf(choices []string, value string) (string, error) {
@@ -120,15 +122,16 @@ func oneOf(choices []string, value string) (string, error) {
 type normalizing struct {
 	kong.Mapper
 	flag            *kong.Flag
-	besideArguments bool // its command takes arguments
+	besideArguments bool // whether the flag's subcommand also takes positional arguments
 }
 
-// IsSwitch reports whether a flag takes yes or no. Alone, it means yes.
+// IsSwitch reports whether a flag takes yes or no. Given without a value, such a flag means yes.
 func IsSwitch(flag *kong.Flag) bool {
 	return flag.IsBool() || strings.TrimPrefix(flag.Enum, ",") == "yes,no"
 }
 
-// hasValue reports whether the token after a switch belongs to it. 0 and 1 are left to an argument, since they are common ids.
+// hasValue reports whether next, the token after a yes/no flag, is that flag's value. After a boolean flag, a separate
+// 0 or 1 is left to a positional argument if the subcommand has one, since those are common ids.
 func (m normalizing) hasValue(next kong.Token) bool {
 	if next.Type == kong.FlagValueToken || !m.flag.IsBool() {
 		return next.IsValue()
@@ -156,8 +159,9 @@ func (m normalizing) Decode(ctx *kong.DecodeContext, target reflect.Value) error
 	return m.Mapper.Decode(ctx.WithScanner(scanValue(value)), target)
 }
 
-// checkedArgument is a kong.Mapper that refuses what a later error would quote: a word that is none of the argument's choices, and
-// a URL in the place of a file or a node's id.
+// checkedArgument is a kong.Mapper for positional arguments. It refuses, without quoting them, values that a later
+// error would quote and that may contain a password: a word that is not among the argument's choices, and a URL in
+// place of a file or a node id.
 type checkedArgument struct{ kong.Mapper }
 
 func (m checkedArgument) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
@@ -175,7 +179,7 @@ func scanValue(value string) *kong.Scanner {
 	return kong.ScanFromTokens(kong.Token{Type: kong.FlagValueToken, Value: value})
 }
 
-// Size is a number of bytes. It is written as "64mb" if it is a multiple of a unit.
+// Size is a flag value in bytes. It prints with a unit, such as "64mb", if it is a multiple of that unit.
 type Size int64
 
 func (s Size) String() string {
@@ -193,7 +197,7 @@ func (s *Size) UnmarshalText(text []byte) error {
 	return err
 }
 
-// SplitPort splits the address of the flag with this name.
+// SplitPort splits address into its host and numeric port. name is the flag that the error message mentions.
 func SplitPort(name, address string) (host string, port int, err error) {
 	host, text, err := net.SplitHostPort(address)
 	if err == nil {

@@ -10,15 +10,16 @@ import (
 	"holdfast/resp/text"
 )
 
-// Line is a directive.
+// Line is one directive of a settings file: a name followed by its values.
 type Line struct {
 	Number int
-	Name   string   // in lower case; any text, perhaps a password, until the caller has recognised it
-	Words  []string // after the name, unquoted; at least one unless Err is set
-	Err    error    // why the words cannot be read
+	Name   string   // Name is in lower case. Until the caller has recognised it as a setting, it may be any text, even a password.
+	Words  []string // the unquoted values after the name; at least one unless Err is set
+	Err    error    // why the line's values could not be parsed
 }
 
-// Parse returns the directives of a file in any encoding of package text. It fails only if the file is not text.
+// Parse returns the directives of a file in any encoding that package text supports. It fails only if the file is not
+// text; a malformed line is reported in Line.Err.
 func Parse(data []byte) ([]Line, error) {
 	all, err := text.Lines(data)
 	var lines []Line
@@ -43,7 +44,8 @@ var (
 	variable  = regexp.MustCompile(`^\$\{.*\}$`)
 )
 
-// split splits what follows a name as redis-server does, but refuses what was probably meant otherwise.
+// split splits the rest of a line, after the setting's name, into words as redis-server does. It refuses likely
+// mistakes, such as NAME=VALUE, a trailing comment or typographic quotes.
 func split(rest string) (words []string, err error) {
 	if separator.MatchString(rest) {
 		return nil, errors.New("no colon or equals sign after the name: write NAME VALUE")
@@ -76,7 +78,8 @@ func split(rest string) (words []string, err error) {
 	return words, nil
 }
 
-// cutWord reads one word. As in Redis, a quote may open in the middle of a word, and closing it ends the word.
+// cutWord returns the first word of s, unquoted, and the text after it. As in Redis, a quote may open in the middle of
+// a word, and the closing quote ends the word.
 func cutWord(s string) (word, rest string, err error) {
 	i := strings.IndexFunc(s+" ", func(c rune) bool { return text.IsBlank(c) || c == '"' || c == '\'' })
 	if i == len(s) || s[i] != '"' && s[i] != '\'' {
@@ -98,7 +101,8 @@ func cutWord(s string) (word, rest string, err error) {
 	return "", "", errors.New("a quote is not closed; if it belongs to the value, put the value in quotes of the other kind")
 }
 
-// unescape returns the first byte of a quoted text, and how many bytes spell it.
+// unescape decodes the first byte of s, which is text inside the given kind of quote. It returns the byte and the
+// length of its escape sequence, or 1 for a literal byte.
 func unescape(s string, quote byte) (c byte, size int) {
 	if s[0] != '\\' || len(s) < 2 || quote == '\'' && s[1] != '\'' {
 		return s[0], 1
@@ -114,8 +118,8 @@ func unescape(s string, quote byte) (c byte, size int) {
 	return s[1], 2
 }
 
-// Former returns the values by name that the releases before cluster version 3 read: the rest of the line, without a pair of
-// double quotes around it. It leaves out the lines that they refused.
+// Former parses a settings file as the releases before cluster version 3 did, and returns the values by name. A value
+// is the rest of the line, without a pair of double quotes around it. Lines that those releases refused are left out.
 func Former(data []byte) map[string]string {
 	values := map[string]string{}
 	for line := range strings.Lines(string(data)) {
