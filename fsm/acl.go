@@ -10,7 +10,8 @@ import (
 // User is an ACL user: see acl.User. It is a type of its own, not an alias, so that Check can take a Command.
 type User acl.User
 
-// The parts of a User, and what its rules may name.
+// Aliases for the parts of a User, and for the interface that lists the commands and categories that ACL rules may
+// name.
 type (
 	Selector     = acl.Selector
 	KeyPattern   = acl.KeyPattern
@@ -26,11 +27,11 @@ func DefaultUser(hash string) *User { return (*User)(acl.DefaultUser(hash)) }
 // Unrestricted reports whether the user may do everything.
 func (u *User) Unrestricted() bool { return (*acl.User)(u).Unrestricted() }
 
-// String returns the user's line in ACL LIST. ParseUser reads it.
+// String returns the user's line in ACL LIST. ParseUser is its inverse.
 func (u *User) String() string { return (*acl.User)(u).String() }
 
-// With returns a copy of the user with rules applied. If err is not nil, bad is the rule that is wrong. Rules may only name
-// commands that names knows; if names is nil, they may name any.
+// With returns a copy of the user with the given ACL rules applied. If err is not nil, bad is the offending rule. Rules
+// may only name commands that names knows; if names is nil, they may name any command.
 func (u *User) With(rules []string, names CommandNames) (changed *User, bad string, err error) {
 	return u.with(rules, acl.Dialect{Names: names})
 }
@@ -43,13 +44,13 @@ func (u *User) with(rules []string, d acl.Dialect) (changed *User, bad string, e
 // PasswordRule replaces the password in a rule ">password" or "<password" by its hash, and leaves other rules unchanged.
 func PasswordRule(rule string) string { return acl.PasswordRule(rule) }
 
-// PasswordHash returns the form in which passwords are stored.
+// PasswordHash returns the form in which a password is stored: its SHA-256 in hexadecimal digits.
 func PasswordHash(password string) string { return acl.PasswordHash(password) }
 
 // MergeSelectors joins selectors that were sent as several arguments: see acl.MergeSelectors.
 func MergeSelectors(words []string) (rules []string, bad string) { return acl.MergeSelectors(words) }
 
-// ErrRule answers ACL SETUSER with a rule that is wrong.
+// ErrRule returns the error that ACL SETUSER reports for an invalid rule.
 func ErrRule(rule string, err error) error {
 	return NewError("ERR", "Error in ACL SETUSER modifier '"+rule+"': "+err.Error())
 }
@@ -76,10 +77,10 @@ func parseUser(line string, d acl.Dialect) (*User, error) {
 	return user, nil
 }
 
-// Users are the users that ACL SETUSER has made. Each change makes a new Users.
+// Users is the immutable set of users that ACL SETUSER has created. Each change produces a new Users.
 type Users struct{ list []*User }
 
-// ParseUsers reads lines of ACL LIST.
+// ParseUsers parses lines in the format of ACL LIST.
 func ParseUsers(lines []string) (*Users, error) { return parseUsers(lines, acl.Dialect{}) }
 
 func parseUsers(lines []string, d acl.Dialect) (*Users, error) {
@@ -97,7 +98,7 @@ func parseUsers(lines []string, d acl.Dialect) (*Users, error) {
 // All returns the users, sorted by name.
 func (u *Users) All() []*User { return u.list }
 
-// LoadCommand returns the internal command that replaces all users by these.
+// LoadCommand returns the internal command ACL LOAD that replaces all users of the state with the users in u.
 func (u *Users) LoadCommand() [][]byte {
 	args := [][]byte{[]byte("ACL"), []byte("LOAD")}
 	for _, user := range u.list {
@@ -106,7 +107,7 @@ func (u *Users) LoadCommand() [][]byte {
 	return args
 }
 
-// Get returns a user, or nil if there is none.
+// Get returns the user with the given name, or nil if there is none.
 func (u *Users) Get(name string) *User {
 	if i, found := u.find(name); found {
 		return u.list[i]
@@ -118,7 +119,7 @@ func (u *Users) find(name string) (int, bool) {
 	return slices.BinarySearchFunc(u.list, name, func(u *User, name string) int { return strings.Compare(u.Name, name) })
 }
 
-// with returns a copy in which user replaces the one with the same name.
+// with returns a copy of the set in which user is added, or replaces the user of the same name.
 func (u *Users) with(user *User) *Users {
 	i, found := u.find(user.Name)
 	list := slices.Clone(u.list)
@@ -138,5 +139,5 @@ func (u *Users) without(name string) *Users {
 	return &Users{slices.Delete(slices.Clone(u.list), i, i+1)}
 }
 
-// Users returns the users as of the last entry applied. Each change returns another pointer.
+// Users returns the ACL users as of the last applied entry. The pointer changes whenever the users do.
 func (m *Machine) Users() *Users { return m.users.Load() }

@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// Denial says why a user may not run a command line.
+// Denial says why an ACL user may not run a command line.
 type Denial struct {
-	Reason string // "command", "key" or "channel"
-	Object string // the full name of the command, the key or the channel
+	Reason string // what was denied: "command", "key" or "channel"
+	Object string // the full name of the denied command, or the denied key or channel
 
-	position int // of the key or channel among those of the command line
+	position int // index of the denied key or channel among the command line's keys or channels
 }
 
-// Code and Error make a denial the answer to the client.
+// Code returns the Redis error code. Together with Error, it lets a Denial serve as the error reply to the client.
 func (d *Denial) Code() string { return "NOPERM" }
 func (d *Denial) Error() string {
 	if d.Reason == "command" {
@@ -23,7 +23,7 @@ func (d *Denial) Error() string {
 	return fmt.Sprintf("this user has no permissions to access one of the %ss used as arguments", d.Reason)
 }
 
-// Explain returns the denial in the words of ACL DRYRUN.
+// Explain returns the denial as ACL DRYRUN words it.
 func (d *Denial) Explain() string {
 	if d.Reason == "command" {
 		return fmt.Sprintf("This user has no permissions to run the '%s' command", d.Object)
@@ -31,8 +31,8 @@ func (d *Denial) Explain() string {
 	return fmt.Sprintf("This user has no permissions to access the '%s' %s", d.Object, d.Reason)
 }
 
-// Check returns nil if the user may run a command line. Otherwise it returns the denial of the
-// selector that allows most of it.
+// Check returns nil if the user may run the command line. Otherwise it returns the denial from the selector that came
+// closest to allowing the line.
 func (u *User) Check(c *Command, args [][]byte) *Denial {
 	if u.Unrestricted() {
 		return nil
@@ -77,8 +77,7 @@ func checkSelector(s *Selector, c *Command, args [][]byte) *Denial {
 	return denial
 }
 
-// readsAllKeys reports whether a selector that allows a command line also allows reading every
-// key.
+// readsAllKeys reports whether the user has a selector that allows both the command line and reading every key.
 func (u *User) readsAllKeys(c *Command, args [][]byte) bool {
 	return u.Unrestricted() || slices.ContainsFunc(u.Selectors, func(s Selector) bool {
 		all := s.AllKeys || slices.ContainsFunc(s.Keys, func(k KeyPattern) bool { return k.Read && k.Pattern == "*" })
@@ -86,7 +85,7 @@ func (u *User) readsAllKeys(c *Command, args [][]byte) bool {
 	})
 }
 
-// allowsCommand reports whether the rules allow a command. The last rule that matches decides.
+// allowsCommand reports whether the selector's command rules allow the command. The last matching rule decides.
 func allowsCommand(s *Selector, c *Command, args [][]byte) bool {
 	full := c.FullName()
 	for _, rule := range slices.Backward(s.Commands) {

@@ -4,8 +4,8 @@ import (
 	"holdfast/fsm/internal/acl"
 )
 
-// aclCommands lets a connection change users. The connection has checked the rules and hashed
-// the passwords. Clients use the ACL of the connection's own table.
+// aclCommands holds the internal command with which a connection replicates changes to ACL users, after it has
+// validated the rules and hashed the passwords. The ACL command that clients call is in package resp.
 var aclCommands = []Command{
 	{Name: "ACL", Arity: -2, Flags: Write | Internal | Admin, Group: "server", Since: "6.0.0",
 		Summary: "Changes users.", Syntax: "SETUSER username [rule ...] | DELUSER username [username ...] | LOAD line [line ...]",

@@ -12,30 +12,33 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// A full backup is a snapshot without what belongs to the cluster that wrote it: request ids, watches, blocked clients, stages.
-// Its first field of its own is backupMark. That has no auxPrefix, so Restore reads the file as well.
+// fullBackupAux names the AUX field that identifies an RDB file as a full backup: a snapshot without the state that is
+// specific to the cluster that wrote it (request ids, watches, blocked clients, staged transactions). It is the first
+// of Holdfast's own fields. Its name lacks auxPrefix, so Restore ignores the field and can read the file too.
 const backupMark = "full-backup"
 
-// Settings that clients do not see.
+// Names of internal settings about backups, which are hidden from clients.
 const (
 	// BackupRecordSetting holds the outcome of the scheduled backups.
 	BackupRecordSetting = "backup-record"
 
-	// BackupRequestSetting holds the last request for a backup outside the schedule.
+	// BackupRequestSetting holds the latest request for an unscheduled backup.
 	BackupRequestSetting = "backup-request"
 
 	// RestoreNoteSetting says what this cluster was restored from.
 	RestoreNoteSetting = "restore-note"
 
-	// RestoredFromSetting is the id of the first cluster whose data has come here through backups.
+	// RestoredFromSetting holds the id of the original cluster whose data has reached this cluster through one or more
+	// restores.
 	RestoredFromSetting = "restored-from"
 )
 
-// backupParts lists the parts that a full backup has. A new part stays out until it is added, since it may hold a secret.
+// backupParts lists, by AUX name, the parts of the state that a full backup contains. It is an allowlist, because a new
+// part may hold a secret.
 var backupParts = []string{"holdfast-version", "holdfast-index", "holdfast-clock", "holdfast-clock-set-back", "holdfast-cluster",
 	settingAux, "holdfast-scripts", "holdfast-user", "holdfast-policies", "holdfast-functions", sessionsAux}
 
-// clusterSettings say something of the cluster that has them, and nothing of its data.
+// clusterSettings are the settings that describe the cluster rather than its data, so a full backup omits them.
 var clusterSettings = []string{NodeMemorySetting, BackupRecordSetting, BackupRequestSetting, RestoreNoteSetting, MigrationSetting}
 
 func inBackup(aux, suffix string) bool {
@@ -46,7 +49,7 @@ func inBackup(aux, suffix string) bool {
 }
 
 // WriteBackup writes a full backup: an RDB file that also has users, settings, policies, scripts and the session index.
-// Like WriteTo, it leaves the snapshot without keys.
+// Like WriteTo, it releases the snapshot's keys as it writes them.
 func (s *Snapshot) WriteBackup(w io.Writer) (int64, error) { return s.writeBackup(w, false) }
 
 func (s *Snapshot) writeBackup(w io.Writer, isBase bool) (int64, error) {
@@ -65,7 +68,7 @@ func (s *Snapshot) writeBackup(w io.Writer, isBase bool) (int64, error) {
 	})
 }
 
-// Keys returns the number of keys in all databases. Call it before the snapshot is written.
+// Keys returns the number of keys in all databases. Call it before writing the snapshot, which releases the keys.
 func (s *Snapshot) Keys() (keys int) {
 	for _, db := range s.dbs {
 		keys += db.keys
@@ -73,22 +76,24 @@ func (s *Snapshot) Keys() (keys int) {
 	return keys
 }
 
-// Why a backup is refused, beside ErrUnsupported and the errors of its reader.
+// Errors with which a backup is refused. Loading one can also fail with ErrUnsupported or with an error of the
+// io.Reader.
 var (
 	ErrDamagedBackup = errors.New("it is truncated or corrupt")
 	ErrNoFullBackup  = errors.New(`it is not a full backup: "holdfast import rdb" loads its keys`)
 	ErrNoSessions    = errors.New("it has no session policy, so its sessions cannot be told from other keys")
 )
 
-// CheckBackup reads a whole full backup without keeping its keys, and counts them.
+// CheckBackup verifies a full backup by reading it to the end, and returns its number of keys. It does not keep the
+// keys.
 func CheckBackup(r io.Reader) (keys int, err error) {
 	s := &restorer{Machine: New(), checksOnly: true}
 	err = readBackup(r, rdbVisitor{aux: s.aux, key: func(rdbKey) error { keys++; return nil }})
 	return keys, err
 }
 
-// LoadBackup returns the state of a full backup, as that of a cluster that has yet to form. Unless sessions is true, it
-// leaves out the sessions: the keys under session policies, except those of another type and numbers.
+// LoadBackup returns a machine with the state of a full backup, ready to bootstrap a new cluster. If sessions is false,
+// it omits the sessions: all keys under session policies, except bare numbers and keys whose type cannot be a session.
 func LoadBackup(r io.Reader, sessions bool) (*Machine, error) {
 	s := &restorer{Machine: New(), workers: startLoadWorkers(0, nil)}
 	defer s.workers.stop()
@@ -102,7 +107,7 @@ func LoadBackup(r io.Reader, sessions bool) (*Machine, error) {
 		}
 		var rules *session.Rules
 		visit.key = func(k rdbKey) error {
-			if rules == nil { // all fields precede the first key
+			if rules == nil { // all AUX fields precede the first key, so the policies are complete
 				rules = session.Compile(s.policies().ofSessions())
 			}
 			if rule := rules.Match(string(k.key)); rule != nil && !isStray(&s.sessions.scanner, rule, k) {
@@ -122,13 +127,13 @@ func LoadBackup(r io.Reader, sessions bool) (*Machine, error) {
 		return nil, err
 	}
 	if !sessions {
-		m.startPass(false) // which indexes the keys that were spared
+		m.startPass(false) // the reindexing pass indexes the keys under session policies that were kept
 	}
 	m.Detach("")
 	return m, nil
 }
 
-// finishBackup returns the machine after the end of the file.
+// finishBackup completes the restored state once the whole backup has been read, and returns it in a new machine.
 func (s *restorer) finishBackup() (*Machine, error) {
 	if err := s.finish(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDamagedBackup, err)
@@ -142,7 +147,7 @@ func isStray(scanner *scan.Scanner, rule *session.Rule, k rdbKey) bool {
 	return k.foreign == "" && findUser(scanner, rule, &slot{object: newObject(k.key, k.value)}).Reason == scan.Stray
 }
 
-// readBackup is readRDB for a full backup, which must end with its checksum. Its errors quote nothing of the file, because a
+// readBackup is readRDB for a full backup, which must end with its checksum. Its errors never quote the file, because a
 // key's name may be a session id.
 func readBackup(r io.Reader, visit rdbVisitor) error {
 	in, marked, aux := &backupReader{r: r}, false, visit.aux
@@ -152,13 +157,13 @@ func readBackup(r io.Reader, visit rdbVisitor) error {
 	}
 	key := visit.key
 	visit.key = func(k rdbKey) error {
-		if !marked { // a dump of Redis, whose types and databases would pass for damage
+		if !marked { // a plain Redis dump, whose unsupported types and databases would be reported as damage
 			return ErrNoFullBackup
 		}
 		return key(k)
 	}
 	err := readRDB(in, visit)
-	io.Copy(io.Discard, in) // only the checksum tells damage from a later format; in keeps the error
+	io.Copy(io.Discard, in) // only the checksum tells damage from a newer format; in.err keeps any read error
 	switch {
 	case in.err != nil:
 		return in.err
@@ -174,7 +179,7 @@ func readBackup(r io.Reader, visit rdbVisitor) error {
 	return nil
 }
 
-// backupReader sums what is read, and keeps the first error other than io.EOF.
+// backupReader computes the checksum of the bytes read through it, and remembers the first error other than io.EOF.
 type backupReader struct {
 	r     io.Reader
 	check SnapshotCheck

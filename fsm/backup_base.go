@@ -5,15 +5,18 @@ import (
 	"strings"
 )
 
-// A base is a full backup on which the log can be replayed. So it also has the parts that a full backup leaves out, under
-// names that begin with replayAux. Those have no auxPrefix, and whoever reads the file as a full backup ignores them.
+// replayAux prefixes the extra AUX fields of a base backup, which is a full backup on which the archived log can be
+// replayed. Those fields hold the parts of the state that a full backup omits. Their names do not begin with auxPrefix,
+// so code that reads the file as an ordinary full backup ignores them.
 const replayAux = "replay-"
 
-// WriteBase is WriteBackup for a base.
+// WriteBase is like WriteBackup, but writes a base backup: a full backup plus the rest of the state, so that the log
+// can be replayed on top of it.
 func (s *Snapshot) WriteBase(w io.Writer) (int64, error) { return s.writeBackup(w, true) }
 
-// LoadBase reads a full backup. If it is a base, the machine has the very state of the snapshot, and can apply the entries
-// that follow it. In either case Detach must precede its use in a new cluster.
+// LoadBase reads a full backup, and reports whether WriteBase wrote it. If so, the machine has the exact state of the
+// snapshot and can apply the entries that follow it. In either case, call Detach before using the machine in a new
+// cluster.
 func LoadBase(r io.Reader) (m *Machine, isBase bool, err error) {
 	s := &restorer{Machine: New(), workers: startLoadWorkers(0, nil)}
 	defer s.workers.stop()
@@ -29,8 +32,8 @@ func LoadBase(r io.Reader) (m *Machine, isBase bool, err error) {
 	return m, isBase, err
 }
 
-// Detach makes the state that of a cluster that has yet to form, by dropping what a full backup leaves out. note becomes the
-// value of RestoreNoteSetting.
+// Detach prepares the state for bootstrapping a new cluster, by dropping everything that a full backup omits. A
+// non-empty note becomes the value of RestoreNoteSetting.
 func (m *Machine) Detach(note string) {
 	empty := New()
 	for _, p := range parts {

@@ -9,35 +9,62 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// waiters are the clients that wait for an element, as with BLPOP, or for entries of a consumer group. They are part of the state, so every node
-// serves the same client with the same element, also after a change of leader. The client that has waited longest comes
-// first, at whichever node it is.
+// waiters holds the blocked clients: those waiting in BLPOP and its relatives, or in XREADGROUP.
+//
+// Serving such a client consumes an element, so it is a write, and the clients of all nodes compete for the same
+// elements. If each node kept its own waiters, nodes would disagree on who gets an element. Blocked clients are
+// therefore replicated state. A connection wraps the blocking command in the internal command AWAIT, with a number that
+// identifies its client. AWAIT runs the command, and if there is nothing to return, adds a waiter and replies Waiting.
+// The entry that later adds an element also pops it for the waiter, on every node. The answer is published by
+// Machine.Served, from which the client's node or agent picks it up. The invariants are:
+//
+//  1. Waiters are served only while an entry is applied: after each request, and at the start of each entry. At each
+//     key (for streams, in each consumer group) the client that has waited longest goes first, whatever its node. No
+//     decision depends on map order, or the nodes would diverge.
+//  2. Timeouts are deadlines on the steady clock (see state.steady), and expire only through an entry. A local timer
+//     could report a timeout while the log hands the same client an element.
+//  3. AWAIT is idempotent for one clientID: a waiting client keeps its place, and a served client gets the answer that
+//     is retained in served. A client can therefore ask again if it may have missed its answer, as after a failover or
+//     a snapshot restore, without losing an element or taking a second one. Retention is limited: see pruneServed. A
+//     reply that AWAIT returned without blocking is retained only by dedupTable.
+//  4. A client that is gone must be removed, or it would take an element that nobody receives. Its connection sends
+//     UNAWAIT, which returns the answer if the client was served first. The leader sends UNAWAIT for all clients of an
+//     absent node or agent, and any that are still connected get Dropped and ask again. The end of an incarnation
+//     removes its clients too.
+//  5. One entry does a bounded amount of serving (hasBudget). The keys that are left over stay in changed, which is
+//     part of the state, and Machine.NextDeadline asks for another entry at once.
+//  6. Waiters do not count as keys against maxmemory, so holderQuota bounds their memory.
+//
+// XREAD consumes nothing, so its clients wait at their own node and not here. TestWaitersInSnapshots,
+// TestOneEntryForManyGroups and TestBlockingThroughFailover (test/e2e) guard these rules. See
+// docs/internals/keyspace.md#blocking-commands.
 type waiters struct {
 	waiting   map[watchID]*waiter
-	byKey     map[awaitedKey]container.Sorted[*waiter] // in the order in which they came
-	byOrigin  map[uint64]int                           // their number
+	byKey     map[awaitedKey]container.Sorted[*waiter] // each key's waiters, by consumer group and then by arrival
+	byOrigin  map[uint64]int                           // number of waiters of each incarnation
 	deadlines container.Heap[*waiter]
 	arrivals  uint64
 	quota     originQuota
 
-	// served has the answers to those who wait no more, for a while: the node of a client may restore a
-	// snapshot, or an agent may have to ask another node.
+	// served retains the answers to clients that have stopped waiting, so that they can ask again: the client's node
+	// may have restored a snapshot, or its agent may have failed over. servedOrder has the same answers, oldest first,
+	// and servedBytes is their memory.
 	served      map[watchID]ServedWaiter
 	servedOrder []ServedWaiter
 	servedBytes int
 
-	// What has changed, and was not given to those who wait for it yet. After a request, this is nothing, unless the
-	// entry has used up its budget: see hasBudget.
-	changed    []awaitedKey // only those for which somebody waits
+	// changed, changedSet and changedDBs record the changes from which waiters have yet to be served. They are empty
+	// after each request, unless the entry has used up its budget: see hasBudget.
+	changed    []awaitedKey // queue of changed keys; only keys with a waiter are added
 	changedSet map[awaitedKey]struct{}
-	changedDBs []int // all of their keys may have changed
-	given      int   // bytes of the answers of the present entry
-	looked     int   // keys and groups that it has looked at in vain
+	changedDBs []int // databases in which any key may have changed, as after a flush or swap
+	given      int   // bytes of the answers that the current entry has given to waiters
+	looked     int   // keys and consumer groups that the current entry has examined without serving anyone
 
-	rollback *rollbackLog // of the machine
+	rollback *rollbackLog // the machine's rollback log
 }
 
-// awaitedKey is a key where somebody waits for a value of a type.
+// awaitedKey is a key together with the type of value that blocked clients are waiting for at that key.
 type awaitedKey struct {
 	watchedKey
 	kind awaitedKind
@@ -54,19 +81,19 @@ const (
 
 var awaitedGroups = map[string]awaitedKind{"list": awaitedList, "sorted-set": awaitedZset, "stream": awaitedStream}
 
-// waiter is a client, and the command that it waits for.
+// waiter is a blocked client together with its blocking command.
 type waiter struct {
 	id       watchID
-	holder   uint64 // see originQuota
+	holder   uint64 // whose quota the waiter's memory counts against: see holderQuota
 	arrival  uint64
 	call     Call
 	keys     []awaitedKey
-	group    string // of consumers, for streams
-	deadline Millis // 0: it waits for ever
+	group    string // the consumer group, if the command is XREADGROUP
+	deadline Millis // when the wait times out, on the steady clock; 0 means never
 	heapAt   int32
 }
 
-// Compare orders those who wait at a key. Those of a consumer group are together.
+// Compare orders the waiters of one key by consumer group, and within a group by arrival.
 func (x *waiter) Compare(y *waiter) int {
 	return cmp.Or(cmp.Compare(x.group, y.group), cmp.Compare(x.arrival, y.arrival))
 }
@@ -75,7 +102,7 @@ func (x *waiter) Before(y *waiter) bool {
 	return cmp.Or(cmp.Compare(x.deadline, y.deadline), cmp.Compare(x.arrival, y.arrival)) < 0
 }
 
-// bytes is about how much memory a waiter takes.
+// bytes estimates the waiter's memory, for its holder's quota.
 func (x *waiter) bytes() int {
 	bytes := 512 + lineBytes(x.call.Args) + 24*len(x.call.Args) + len(x.group)
 	for _, k := range x.keys {
@@ -84,35 +111,37 @@ func (x *waiter) bytes() int {
 	return bytes
 }
 
-// ServedWaiter is the answer to a client that has waited.
+// ServedWaiter is the answer to a client that was blocked.
 type ServedWaiter struct {
-	Origin, Number uint64 // as in WATCH
-	Reply          Reply  // an element, or null when the time is over
+	Origin, Number uint64 // the incarnation of the client's node or agent, and the client's number there
+	Reply          Reply  // the command's reply, a null on timeout, or Dropped
 	At             Millis
 }
 
 const (
-	// keepServed is how long an answer is kept.
+	// servedRetention is how long the answer to a blocked client is retained.
 	keepServed Millis = 30_000
 
-	servedOverhead = 256 // of each answer that is kept
+	servedOverhead = 256 // bytes counted for each retained answer, in addition to its reply
 
-	// An entry stops to serve clients when their answers have this many bytes, or when it has looked at so many keys and
-	// groups in vain. The next entry goes on, and comes at once. Otherwise a single XADD with a long value could hold
-	// up all nodes, if clients of a thousand groups wait for it.
+	// An entry stops serving blocked clients once their answers reach maxServeBytes, or once it has examined
+	// maxServeLookups keys and consumer groups without serving anyone. The next entry follows at once and continues.
+	// Without these limits, one XADD of a long value could stall all nodes if clients of a thousand groups were waiting
+	// for it.
 	maxGiven  = 8 << 20
 	maxLooked = 10_000
 )
 
 var (
-	// Waiting is the reply to AWAIT if the client has to wait. Later there is a ServedWaiter.
+	// Waiting is the reply to AWAIT if the client has to block. Its real answer comes later, as a ServedWaiter.
 	Waiting = Status("WAITING")
 
-	// Dropped is the answer to a client that was taken for gone. It may ask again.
+	// Dropped is the answer to a blocked client that was removed unserved, for example because it was presumed gone.
+	// The client may send AWAIT again.
 	Dropped = Status("DROPPED")
 )
 
-// ErrTooManyWaiters answers a command that would have to wait.
+// ErrTooManyWaiters refuses a command that would have to block when the memory quota for blocked clients is exhausted.
 var ErrTooManyWaiters = NewError("ERR", "too many clients wait already")
 
 func newWaiters(rollback *rollbackLog) *waiters {
@@ -126,7 +155,7 @@ func newWaiters(rollback *rollbackLog) *waiters {
 	}
 }
 
-// touch notes that a key has changed.
+// signalReady records that a key has changed, so that serveWaiters examines the clients blocked on it.
 func (w *waiters) touch(db int, key []byte) {
 	if len(w.byKey) == 0 {
 		return
@@ -148,7 +177,7 @@ func (w *waiters) note(k awaitedKey) {
 	})
 }
 
-// touchAll notes that all keys of a database may have changed.
+// signalAllReady is signalReady for every key of a database.
 func (w *waiters) touchAll(db int) {
 	if len(w.byKey) > 0 && !slices.Contains(w.changedDBs, db) {
 		w.changedDBs = append(w.changedDBs, db)
@@ -156,13 +185,15 @@ func (w *waiters) touchAll(db int) {
 	}
 }
 
-// hasBudget reports whether the present entry may go on to serve clients.
+// hasBudget reports whether the current entry may serve more blocked clients: see maxServeBytes.
 func (w *waiters) hasBudget() bool { return w.given < maxGiven && w.looked < maxLooked }
 
-// late reports whether there may be something for those who wait, which the last entry has left to the next one.
+// hasBacklog reports whether there are changed keys whose waiters have yet to be examined. Between entries, it means
+// that the last entry ran out of budget.
 func (w *waiters) late() bool { return len(w.changed)+len(w.changedDBs) > 0 }
 
-// nextChanged returns a key that has changed, and forgets the change.
+// nextChanged removes the next key from the queue of changed keys and returns it; ok is false if there is none. It
+// first expands changedDBs into their awaited keys, in sorted order.
 func (w *waiters) nextChanged() (k awaitedKey, ok bool) {
 	if len(w.changedDBs) > 0 {
 		w.looked += len(w.byKey)
@@ -201,7 +232,7 @@ func (w *waiters) add(x *waiter) {
 	}
 }
 
-// remove records its own inverse in the rollback log, unlike add.
+// remove unregisters a waiter. Unlike add, it records its own inverse in the rollback log.
 func (w *waiters) remove(x *waiter) {
 	w.rollback.add(func() { w.add(x) })
 	delete(w.waiting, x.id)
@@ -221,7 +252,7 @@ func (w *waiters) remove(x *waiter) {
 	}
 }
 
-// answer ends the waiting of a client.
+// answer unblocks a client with the given reply, and retains the answer in case the client asks again.
 func (w *waiters) answer(x *waiter, reply Reply, now Millis) ServedWaiter {
 	w.remove(x)
 	s := ServedWaiter{x.id.origin, x.id.number, reply, now}
@@ -236,8 +267,8 @@ func (w *waiters) keep(s ServedWaiter) {
 	w.servedBytes += len(s.Reply) + servedOverhead
 }
 
-// wasSilent is called with the time between two entries. If it is long, there was probably no majority, and nobody could
-// hear an answer. So most of it does not count.
+// extendRetention is called with the time between two consecutive entries. A long gap probably means that there was no
+// quorum, so no client could fetch its answer. Only the first 10 s of a gap therefore count towards servedRetention.
 func (w *waiters) wasSilent(time Millis) {
 	const counts = 10_000
 	if time <= counts {
@@ -248,8 +279,8 @@ func (w *waiters) wasSilent(time Millis) {
 	}
 }
 
-// forget drops the answers that have been kept for long enough, and the oldest of those that take more than most
-// bytes, but not the last one: its client may have to ask for it.
+// pruneServed drops the answers that are older than servedRetention, and then the oldest answers while the total
+// exceeds maxBytes. The byte limit spares the newest answer, because its client may still have to ask for it.
 func (w *waiters) forget(now Millis, most int) {
 	for len(w.servedOrder) > 0 {
 		s := &w.servedOrder[0]
@@ -265,12 +296,12 @@ func (w *waiters) forget(now Millis, most int) {
 	}
 }
 
-// sorted returns the waiters in the order in which they came.
+// sorted returns all waiters in order of arrival.
 func (w *waiters) sorted() []*waiter {
 	return slices.SortedFunc(maps.Values(w.waiting), func(a, b *waiter) int { return cmp.Compare(a.arrival, b.arrival) })
 }
 
-// drop ends the waiting of all clients of a node's incarnation, and returns them.
+// drop removes all blocked clients of an incarnation without answering them, and returns them.
 func (w *waiters) drop(origin uint64) (dropped []*waiter) {
 	if w.byOrigin[origin] == 0 {
 		return nil
@@ -284,7 +315,7 @@ func (w *waiters) drop(origin uint64) (dropped []*waiter) {
 	return dropped
 }
 
-// expire answers those whose time is over.
+// expire answers the waiters whose timeout has passed with a null, and returns these answers.
 func (w *waiters) expire(now Millis) (served []ServedWaiter) {
 	for x, ok := w.deadlines.First(); ok && x.deadline <= now; x, ok = w.deadlines.First() {
 		served = append(served, w.answer(x, NilArray, now))
@@ -292,7 +323,7 @@ func (w *waiters) expire(now Millis) (served []ServedWaiter) {
 	return served
 }
 
-// deadline returns when the time of the next client is over, or 0.
+// deadline returns the earliest timeout of any waiter on the steady clock, or 0 if no waiter has one.
 func (w *waiters) deadline() Millis {
 	if x, ok := w.deadlines.First(); ok {
 		return x.deadline
@@ -300,19 +331,20 @@ func (w *waiters) deadline() Millis {
 	return 0
 }
 
-// frozen returns a copy for encode. It shares the commands and the answers, which can be long, and do not change.
+// frozen returns a copy that encode can read while later entries are applied. It shares the commands and replies, which
+// can be long and never change.
 func (w *waiters) frozen() *waiters {
 	return &waiters{waiting: maps.Clone(w.waiting), servedOrder: slices.Clone(w.servedOrder),
 		changed: slices.Clone(w.changed), changedDBs: slices.Clone(w.changedDBs)}
 }
 
-// encode writes the waiters for an AUX field of the snapshot:
+// encode serializes the waiters for an AUX field of the snapshot:
 //
-//	count | { origin | number | deadline | call } | count | { origin | number | at | reply }
+//	count | { incarnation | number | deadline | call } | count | { incarnation | number | at | reply }
 //	[ count | { db | key | kind } | count | { db } ]
 //
-// The clients are in the order in which they came. The second line has what was changed, if the last entry could not serve
-// all clients.
+// The first line has the waiters in order of arrival, and the retained answers. The second has the changed keys and
+// databases, and is present only if the last entry could not serve all clients.
 func (w *waiters) encode() []byte {
 	var e wire.Encoder
 	e.Uint(uint64(len(w.waiting)))
@@ -386,10 +418,11 @@ func decodeWaiters(data []byte) (*waiters, error) {
 	return w, d.Err
 }
 
-// waitsInKeyspace reports whether AWAIT takes a command line. With XREAD, clients wait at their node.
+// waitsInKeyspace reports whether a command line blocks in the replicated state, by way of AWAIT. XREAD does not: its
+// clients wait at their own node.
 func (c *Command) waitsInKeyspace(args [][]byte) bool { return c.MayWait(args) && c.Writes(args) }
 
-// newWaiter copies the command of a client.
+// newWaiter returns a waiter with a deep copy of the call and the list of keys that the call blocks on.
 func newWaiter(id watchID, cmd *Command, call Call) *waiter {
 	x := &waiter{id: id, call: Call{DB: call.DB}}
 	for _, arg := range call.Args {
@@ -401,7 +434,7 @@ func newWaiter(id watchID, cmd *Command, call Call) *waiter {
 		x.group = string(o.group)
 	}
 	cmd.KeysIn(x.call.Args, func(key []byte, r KeyRange) {
-		if !slices.Contains(r.Use, "insert") { // the second key of BLMOVE is where the element goes
+		if !slices.Contains(r.Use, "insert") { // the second key of BLMOVE is the destination, and is not awaited
 			x.keys = append(x.keys, awaitedKey{watchedKey{int(call.DB), string(key)}, kind})
 		}
 	})
@@ -412,7 +445,7 @@ func newWaiter(id watchID, cmd *Command, call Call) *waiter {
 
 func moves(args [][]byte) bool { return is(args[0], "BLMOVE") || is(args[0], "BRPOPLPUSH") }
 
-// serveWaiters gives what the last request has left to those who wait for it.
+// serveWaiters serves the clients that are blocked on changed keys, as far as the entry's budget allows.
 func (m *Machine) serveWaiters(tx *Tx) {
 	for w := m.waiters; w.late() && w.hasBudget(); {
 		k, ok := w.nextChanged()
@@ -433,12 +466,12 @@ func (m *Machine) serveWaiters(tx *Tx) {
 			if isNull(reply) {
 				break
 			}
-			m.servedNow = append(m.servedNow, w.answer(x, reply, m.steady(m.clock))) // perhaps an error: BLMOVE to a string
+			m.servedNow = append(m.servedNow, w.answer(x, reply, m.steady(m.clock))) // may be an error, as for BLMOVE to a string
 		}
 	}
 }
 
-// holdsAwaited reports whether a key has a value of the type that its clients wait for.
+// holdsAwaited reports whether the key holds the type that its waiters need: a list or a sorted set.
 func (tx *Tx) holdsAwaited(k awaitedKey) bool {
 	s := tx.peek(k.db, []byte(k.key))
 	if s.missing() {
@@ -456,7 +489,8 @@ func isNull(reply Reply) bool {
 	return string(reply) == string(Nil) || string(reply) == string(NilArray)
 }
 
-// onlyKey returns the command for one of its keys: the others may have values of another type.
+// onlyKey rewrites a blocking command so that it names only the given key, because its other keys may hold values of
+// another type.
 func onlyKey(args [][]byte, key string) [][]byte {
 	switch {
 	case is(args[0], "BLMPOP"), is(args[0], "BZMPOP"):
@@ -471,11 +505,10 @@ func onlyKey(args [][]byte, key string) [][]byte {
 	return [][]byte{args[0], []byte(key), args[len(args)-1]}
 }
 
-// Served returns the answers to those who have waited until the last entry. They are valid until the next
-// Apply.
+// Served returns the answers that the last entry has given to blocked clients. They are valid until the next Apply.
 func (m *Machine) Served() []ServedWaiter { return m.servedNow }
 
-// EachServed visits the answers to the clients of an incarnation that have waited, as far as they are kept.
+// EachServed calls visit for each retained answer to a blocked client of the given incarnation.
 func (m *Machine) EachServed(origin uint64, visit func(number uint64, reply Reply)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -486,7 +519,7 @@ func (m *Machine) EachServed(origin uint64, visit func(number uint64, reply Repl
 	}
 }
 
-// Waiters counts the clients that wait, by the incarnation of their node.
+// Waiters returns the number of blocked clients of each incarnation of a node or agent.
 func (m *Machine) Waiters() map[uint64]int {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -7,7 +7,8 @@ import (
 	"strconv"
 )
 
-// waiterCommands let a connection wait for its client. number is the connection's own number for the client.
+// waiterCommands are the internal commands with which a connection blocks and unblocks its client: see waiters. Their
+// argument number identifies the client within its incarnation.
 var waiterCommands = []Command{
 	{Name: "AWAIT", Arity: -4, Flags: Write | Internal | LongReply, Group: "generic", Since: "2.0.0",
 		Summary: "Runs a command such as BLPOP, or blocks its client until it can be served.", Syntax: "number command [argument ...]", Cost: "O(1)", Run: awaitCommand},
@@ -15,7 +16,8 @@ var waiterCommands = []Command{
 		Summary: "Unblocks clients.", Syntax: "number [incarnation]", Cost: "O(1)", Run: unawaitCommand},
 }
 
-// blockingCommands do not wait here: in transactions and scripts they answer at once. See AWAIT.
+// blockingCommands are BLPOP and its relatives. Their handlers never block: they return a null if there is no element,
+// which is the reply in a transaction or script. To block, a connection wraps the command in AWAIT.
 var blockingCommands = []Command{
 	{Name: "BLMOVE", Arity: 6, Flags: Write | DenyOOM | NoScript | Blocking | Partial | LongReply, Keys: twoKeys, KeyFlags: "RW access delete, RW insert", Group: "list", Since: "6.2.0",
 		Summary: "Moves an element from an end of one list to an end of another, and returns it. Blocks until one is available.",
@@ -49,8 +51,9 @@ var (
 	timedKeys  = KeySpec{NumKeys: 2} // BLMPOP timeout numkeys key ...
 )
 
-// afterTimeout makes the handler of a command like LMPOP one for BLMPOP, which has its time before the keys. A wrong time is
-// the last error that Redis reports.
+// afterTimeout adapts the handler of LMPOP or ZMPOP for BLMPOP or BZMPOP, whose timeout precedes the keys. ends are the
+// valid direction words, such as LEFT. As in Redis, an invalid timeout is reported only if all other arguments are
+// valid.
 func afterTimeout(run Handler, ends ...string) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
 		_, wrongTime := WaitingTime(args)
@@ -71,7 +74,8 @@ func afterTimeout(run Handler, ends ...string) Handler {
 	}
 }
 
-// waitingFor checks the time of a command before it runs. As in Redis, a wrong side of BLMOVE is reported before a wrong time.
+// waitingFor wraps a handler so that it first validates the command's timeout. As in Redis, an invalid LEFT or RIGHT of
+// BLMOVE is reported before an invalid timeout.
 func waitingFor(run Handler) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
 		if _, err := WaitingTime(args); err != nil {
@@ -93,12 +97,13 @@ var (
 	errNegativeTimeout = NewError("ERR", "timeout is negative")
 )
 
-// Waits reports whether a command line is one of AWAIT, or one of UNAWAIT for a single client.
+// Waits reports whether a command line is an AWAIT, or an UNAWAIT for a single client.
 func Waits(args [][]byte) bool {
 	return is(args[0], "AWAIT") && len(args) > 3 || is(args[0], "UNAWAIT") && len(args) == 2
 }
 
-// TimeLeft returns the command line of a client that has waited for a while already.
+// TimeLeft returns a blocking command line with its timeout reduced by the time already waited, but to no less than 1
+// ms. A line that waits forever is returned unchanged.
 func TimeLeft(args [][]byte, waited Millis) [][]byte {
 	wait, err := WaitingTime(args)
 	if err != nil || wait == 0 || waited == 0 {
@@ -114,7 +119,8 @@ func TimeLeft(args [][]byte, waited Millis) [][]byte {
 	return args
 }
 
-// waitingTimeAt returns the index of the argument that says how long a command waits: in seconds, or in milliseconds.
+// waitingTimeAt returns the index of a blocking command's timeout argument, and whether its unit is milliseconds rather
+// than seconds.
 func waitingTimeAt(args [][]byte) (at int, inMillis bool) {
 	switch {
 	case is(args[0], "BLMPOP"), is(args[0], "BZMPOP"):
@@ -126,7 +132,7 @@ func waitingTimeAt(args [][]byte) (at int, inMillis bool) {
 	return len(args) - 1, false
 }
 
-// WaitingTime returns how long a command waits; 0 means for ever.
+// WaitingTime parses the timeout of a blocking command line; 0 means forever.
 func WaitingTime(args [][]byte) (Millis, error) {
 	at, inMillis := waitingTimeAt(args)
 	if inMillis {
@@ -136,7 +142,7 @@ func WaitingTime(args [][]byte) (Millis, error) {
 	switch {
 	case err != nil && !errors.Is(err, strconv.ErrRange) || math.IsNaN(seconds):
 		return 0, errTimeout
-	case seconds < 0 || seconds > math.MaxInt64/2000: // Redis computes a negative number
+	case seconds < 0 || seconds > math.MaxInt64/2000: // a huge timeout overflows to a negative one in Redis
 		return 0, errNegativeTimeout
 	}
 	return Millis(math.Ceil(seconds * 1000)), nil
@@ -200,7 +206,7 @@ func awaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 		return nil, ErrArity(cmd.FullName())
 	}
 	w := tx.m.waiters
-	if s, served := w.served[id]; served { // it asks again
+	if s, served := w.served[id]; served { // the client is asking again for an answer that it has missed
 		return s.Reply, nil
 	}
 	if w.waiting[id] != nil {
@@ -215,7 +221,7 @@ func awaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if tx.full && cmd.Flags&DenyOOM != 0 {
 		return nil, errOOM
 	}
-	tx.command = cmd // not AWAIT: the flags say what a command visits
+	tx.command = cmd // work is charged by the flags of the wrapped command, not by those of AWAIT
 	reply, err := cmd.Run(tx, call.Args)
 	if err != nil || !isNull(reply) {
 		return reply, err
@@ -238,8 +244,9 @@ func awaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Waiting, nil
 }
 
-// unawaitCommand ends the waiting of a client. If the client has been served, the reply is its answer, and otherwise OK.
-// With an incarnation the command ends the waiting of all its clients: their node is gone.
+// unawaitCommand unblocks one client. It replies with the client's answer if the client was already served, and
+// otherwise with OK. Given an incarnation, it instead drops all blocked clients of that incarnation, whose node or
+// agent is gone.
 func unawaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 	id, err := tx.watchID(args[1])
 	if err != nil {
@@ -265,8 +272,8 @@ func unawaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return OK, nil
 }
 
-// tellDropped answers a client that the command has removed from those who wait. If the command is undone, the client goes on
-// waiting, and so must not hear of it.
+// notifyDropped answers Dropped to a client that the current command has removed from the waiters. If the command is
+// rolled back, the client keeps waiting, so the answer is withdrawn too.
 func (tx *Tx) tellDropped(x *waiter) {
 	m, told := tx.m, len(tx.m.servedNow)
 	m.servedNow = append(m.servedNow, ServedWaiter{x.id.origin, x.id.number, Dropped, m.steady(tx.now)})

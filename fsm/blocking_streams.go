@@ -7,11 +7,11 @@ var (
 	errGroupGone  = NewError("NOGROUP", "the consumer group this client was blocked on no longer exists")
 )
 
-// serveGroups gives new entries of a stream to those who wait for them. In each consumer group, the client that has waited
-// longest comes first, and gets all entries unless it has set COUNT.
+// serveGroups delivers new entries of a stream to the clients blocked on it in XREADGROUP. In each consumer group, the
+// client that has waited longest goes first, and gets all new entries unless it has set COUNT.
 //
-// If the stream or the group is gone, its clients get an error, as in Redis 7.0. One thing differs from that version and is
-// as in later ones: a client goes on waiting if an entry was added and deleted again.
+// If the stream or the group is gone, its clients get an error, as in Redis 7.0. Unlike in 7.0, and as in later Redis
+// versions, a client keeps waiting if an entry was added and deleted again.
 func (m *Machine) serveGroups(tx *Tx, k awaitedKey) {
 	w := m.waiters
 	for at := 0; w.byKey[k] != nil && at < w.byKey[k].Len(); {
@@ -21,7 +21,7 @@ func (m *Machine) serveGroups(tx *Tx, k awaitedKey) {
 		}
 		x := w.byKey[k].At(at)
 		reply := tx.readForWaiter(x, k)
-		if isNull(reply) { // it is the same for all clients of the group
+		if isNull(reply) { // no new entries for this consumer group, so skip its other waiters too
 			w.looked++
 			at = w.byKey[k].Rank(&waiter{group: x.group, arrival: math.MaxUint64})
 			continue
@@ -30,7 +30,8 @@ func (m *Machine) serveGroups(tx *Tx, k awaitedKey) {
 	}
 }
 
-// readForWaiter returns what a client gets that waits for entries of a stream, or null.
+// readForWaiter runs the XREADGROUP of a blocked client on one stream. It returns the reply, or a null if there are no
+// new entries.
 func (tx *Tx) readForWaiter(x *waiter, k awaitedKey) Reply {
 	slot := tx.peek(k.db, []byte(k.key))
 	if slot.missing() {
@@ -48,6 +49,6 @@ func (tx *Tx) readForWaiter(x *waiter, k awaitedKey) Reply {
 		return NilArray
 	}
 	defer func(replied int) { tx.replied = replied }(tx.replied)
-	tx.replied = 0 // the client is not to blame for other replies of this entry
+	tx.replied = 0 // the entry's other replies must not count against this client's reply limit
 	return tx.run(Call{DB: x.call.DB, Args: onlyKey(x.call.Args, k.key)})
 }

@@ -5,12 +5,12 @@ import "strings"
 // Command is one row of the command table. Dispatch, arity checks, key routing,
 // COMMAND, ACL categories and docs/reference/commands.md are all derived from it.
 type Command struct {
-	Name    string  // upper case, as clients spell it; of a subcommand only its own word
+	Name    string  // upper case, as clients spell it; for a subcommand, without the container's name
 	Arity   int     // number of arguments including the name (and the container's); -n means at least n
-	Flags   Flags   // Write, ReadOnly, Fast, ...: the names of Redis COMMAND
+	Flags   Flags   // Write, ReadOnly, Fast, ...: named as in Redis's COMMAND
 	Keys    KeySpec // which arguments are keys
 	Group   string  // "string", "generic", "server", "connection", ...: as in COMMAND DOCS
-	Since   string  // the Redis version that brought the command, or notInRedis
+	Since   string  // the Redis version that introduced the command, or notInRedis
 	Summary string  // one sentence, shown by COMMAND DOCS
 	Syntax  string  // the arguments as on the Redis command page: "key value [NX | XX] [GET]"
 	Cost    string  // the complexity as on the Redis command page: "O(1)"
@@ -19,12 +19,13 @@ type Command struct {
 	// The default is "RW update" for a Write and "RO access" for other commands.
 	KeyFlags string
 
-	// Version is the first cluster version that has the command; 0 means all. A node keeps the command out of the log of
-	// an earlier version, and scripts of that version do not find it.
+	// Version is the first cluster version that has the command; 0 means every version. In a cluster at an earlier
+	// version, nodes keep the command out of the log, and scripts cannot call it.
 	Version Version
 
-	// OptionsVersion returns the first cluster version that has the options of a command line. Only rows whose options
-	// are newer than the command have it. Their handlers refuse such options as the earlier version did: see Tx.since.
+	// OptionsVersion returns the first cluster version that supports the options in a command line. It is set only in
+	// rows that have options newer than the command. Under an earlier version, their handlers refuse those options as
+	// that version did: see Tx.since.
 	OptionsVersion func(args [][]byte) Version
 
 	// Container is the name of the command that a subcommand belongs to. newCommandTable sets
@@ -37,26 +38,28 @@ type Command struct {
 
 	Run Handler // nil in containers, and in commands that a connection answers itself
 
-	// Touch answers the command without a log entry if the key already has the time that the command asks
-	// for, or the estimate of PFCOUNT. Otherwise it returns a nil reply, and the command goes through the log.
-	// Most rows have none.
+	// Touch tries to answer the command without a log entry. That is possible if the key's deadline is already as late
+	// as the command asks (see touchPolicy), or if PFCOUNT finds a cached estimate. Otherwise Touch returns a nil
+	// reply, and the command goes through the log. It is nil in most rows.
 	Touch Handler
 
-	prefetch prefetchHint // what Machine.prefetch loads besides the first key; most rows have none
-	use      keyUse       // for session policies; most rows have none, and either read or change their keys, as their flags say
+	prefetch prefetchHint // what Machine.prefetch loads besides the first key; unset in most rows
+	use      keyUse       // how session policies see the command; if unset, Flags say whether it reads or changes its keys
 
-	// returnsValue reports whether the options of a write make it read its key too. Only rows with such options have it.
+	// returnsValue reports whether the options of a write make it read its key too, as SET with GET does. It is nil in
+	// rows without such options.
 	returnsValue func(args [][]byte) bool
 
-	// isDryRun reports whether the options of a write make it a read. Only rows with such options have it.
+	// isDryRun reports whether the options of a write command turn it into a read. It is nil in rows without such
+	// options.
 	isDryRun func(args [][]byte) bool
 
-	ranges     []KeyRange // set by Complete
+	ranges     []KeyRange // the keys grouped by their use; set by Complete
 	categories []string
 }
 
-// Complete derives further columns from those above. isContainer means that the row has
-// subcommands, here or in another table. It must be called once before the row is used.
+// Complete derives the row's key ranges and ACL categories from its other columns. It must be called once before the
+// row is used. isContainer means that the row has subcommands, in this table or in that of package resp.
 func (c *Command) Complete(isContainer bool) {
 	c.ranges = c.keyRanges()
 	c.categories = []string{"@slow"}
@@ -73,8 +76,8 @@ func (c *Command) Accepts(n int) bool {
 	return n == c.Arity
 }
 
-// Writes reports whether a command line may change the keyspace. SORT has the flag Write, but
-// changes nothing without STORE. PFCOUNT does not have it, but keeps its estimate at a single key.
+// Writes reports whether a command line may change the keyspace. That can differ from the flag Write: SORT has the flag
+// but changes nothing without STORE, and PFCOUNT lacks it but caches its estimate when given a single key.
 func (c *Command) Writes(args [][]byte) bool {
 	if c.Flags&Write == 0 {
 		return c.Flags&(ReadOnly|MayReplicate) == ReadOnly|MayReplicate && len(args) == 2
@@ -85,18 +88,22 @@ func (c *Command) Writes(args [][]byte) bool {
 	return !(c.Keys.Store && storedAt(args) == 0)
 }
 
-// onlyReads reports whether a command line is a read for its client, even if it goes through the log as PFCOUNT may.
+// onlyReads reports whether a command line is a read from the client's point of view, even if it goes through the log,
+// as PFCOUNT may.
 func (c *Command) onlyReads(args [][]byte) bool { return c.Flags&ReadOnly != 0 || !c.Writes(args) }
 
-// obeysNoTouch reports whether Call.NoTouch applies to a command line. Writes and TOUCH use their keys regardless.
+// obeysNoTouch reports whether Call.NoTouch applies to a command line. Writes and TOUCH count as an access to their
+// keys regardless.
 func (c *Command) obeysNoTouch(args [][]byte) bool { return c.onlyReads(args) && c.Name != "TOUCH" }
 
-// ignoresUse reports whether a command line does not count as a use of its keys. noTouch is Call.NoTouch.
+// ignoresUse reports whether a command line does not count as an access to its keys, for eviction and session limits.
+// noTouch is Call.NoTouch.
 func (c *Command) ignoresUse(args [][]byte, noTouch bool) bool {
 	return c.Flags&NoTouch != 0 || noTouch && c.obeysNoTouch(args)
 }
 
-// MayWait reports whether a command line waits if there is nothing to return. XREAD and XREADGROUP do so only with BLOCK.
+// MayWait reports whether a command line blocks if there is nothing to return. XREAD and XREADGROUP do so only with
+// BLOCK.
 func (c *Command) MayWait(args [][]byte) bool {
 	if c.Flags&Blocking == 0 || c.Keys.Streams == 0 {
 		return c.Flags&Blocking != 0
@@ -105,8 +112,9 @@ func (c *Command) MayWait(args [][]byte) bool {
 	return block != 0
 }
 
-// Shown returns the flags as Redis shows them. For Redis, a command that runs a script neither writes nor reads: what
-// the script calls does. Nor do SCRIPT and the parts of FUNCTION that change nothing.
+// Shown returns the flags as Redis's COMMAND shows them. In Redis, a command that runs a script is not itself a write;
+// the commands that the script calls are. SCRIPT, and the subcommands of FUNCTION that change nothing, are shown as
+// neither writes nor reads.
 func (c *Command) Shown() Flags {
 	switch {
 	case c.Group != "scripting":
@@ -127,44 +135,44 @@ func (c *Command) FullName() string {
 	return strings.ToLower(c.Name)
 }
 
-// Handler runs one command inside tx. args[0] is the command name, and args[1] the name of the
-// subcommand if there is one. The number of args already satisfies Arity. An error is an
-// answer to the client and the same on every node. A handler that returns an error has not
-// changed the keyspace. args are valid only during the call, so copy what you keep.
+// Handler runs one command inside tx. args[0] is the command name, and args[1] the name of the subcommand if there is
+// one. The number of args already satisfies Arity. An error becomes the client's reply, and is the same on every node.
+// A handler that returns an error has not changed the keyspace. args are valid only during the call, so copy what you
+// keep.
 type Handler func(tx *Tx, args [][]byte) (Reply, error)
 
-// Flags describe a command. They have the names that COMMAND shows.
+// Flags describe a command. Those that Redis also has are named as in its COMMAND reply.
 type Flags uint32
 
 const (
 	Write           Flags = 1 << iota // may change the keyspace
 	ReadOnly                          // reads the keyspace and never changes it
 	DenyOOM                           // may grow memory
-	Admin                             // for operators
-	PubSub                            // concerns publish and subscribe
-	NoScript                          // scripts must not call it
-	Blocking                          // may wait for something
+	Admin                             // an administrative command
+	PubSub                            // belongs to publish/subscribe
+	NoScript                          // scripts must not call the command
+	Blocking                          // may block its client
 	Loading                           // answered while a node is loading
-	Stale                             // answered while a node is behind
+	Stale                             // answered while a node's copy is stale
 	NoAuth                            // answered before AUTH
 	Fast                              // constant or logarithmic time
 	NoMulti                           // not allowed inside MULTI
 	Dangerous                         // ACL category @dangerous
 	MayReplicate                      // may go through the log although it is not a Write
 	AllowBusy                         // answered while a script runs
-	SkipSlowlog                       // not in the slow log; the commands that it runs are
-	SkipMonitor                       // not shown to MONITOR; the commands that it runs are
+	SkipSlowlog                       // left out of the slow log, unlike the commands that it runs
+	SkipMonitor                       // not shown to MONITOR, unlike the commands that it runs
 	NoMandatoryKeys                   // can have keys, but does not need any
-	ScriptOnly                        // together with Internal: scripts may call it
-	Internal                          // only for connections, which send it for their clients
+	ScriptOnly                        // together with Internal: scripts may call the command
+	Internal                          // hidden from clients; connections send the command on their behalf
 	Partial                           // visits only a part of a large value: see Tx.visits
-	LongReply                         // the reply has values of keys, so a short command can get a long one
-	NoTouch                           // does not count as a use of its keys: see Tx.uses
+	LongReply                         // the reply contains stored values, so a short command can get a long reply
+	NoTouch                           // does not count as an access to its keys: see Tx.uses
 	LongValue                         // can leave a long value at a key although the command is short
-	ChecksReply                       // its reply is short, or it looks itself whether it is too long: see Tx.checkReply
+	ChecksReply                       // the reply is short, or the handler checks its length itself: see Tx.checkReply
 )
 
-// notInRedis is the column Since of Holdfast's own commands.
+// notInRedis is the value of Command.Since for Holdfast's own commands.
 const notInRedis = "Holdfast"
 
 // RedisVersion is the version of Redis that clients and scripts see.

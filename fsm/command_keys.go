@@ -23,7 +23,7 @@ type KeySpec struct {
 
 var (
 	firstKey   = KeySpec{First: 1, Last: 1, Step: 1}
-	secondKey  = KeySpec{First: 2, Last: 2, Step: 1} // of a subcommand
+	secondKey  = KeySpec{First: 2, Last: 2, Step: 1} // the first argument of a subcommand
 	twoKeys    = KeySpec{First: 1, Last: 2, Step: 1}
 	allKeys    = KeySpec{First: 1, Last: -1, Step: 1}
 	keyPairs   = KeySpec{First: 1, Last: -1, Step: 2} // MSET key value key value ...
@@ -34,19 +34,18 @@ var (
 // KeyRange is a group of arguments that are keys and are used in the same way.
 type KeyRange struct {
 	First, Last, Step int
-	NumKeys           int // if not 0, the index of the number of keys, which follow it
+	NumKeys           int // if not 0, the index of the argument that gives the number of keys, which follow it
 	Streams           int // if not 0, the keys follow the word STREAMS
 	Derived           bool
 	Store             bool
-	Word              string // with Store: the word before the key if there are several; "" otherwise
-	From              int    // the first index at which Word can stand
+	Word              string // with Store: the keyword before the key, if the command has several such keywords; otherwise ""
+	From              int    // the lowest argument index at which Word can appear
 
-	// Use are the flags of a key specification in Redis: first RO, RW, OW or RM, then access,
-	// update, insert or delete.
+	// Use holds the flags of a Redis key specification: first RO, RW, OW or RM, then access, update, insert or delete.
 	Use []string
 }
 
-// KeyRanges returns the keys of a command by their use: RENAME's two keys are two ranges.
+// KeyRanges returns the command's key arguments grouped by how they are used, so RENAME's two keys are two ranges.
 // Complete must have been called.
 func (c *Command) KeyRanges() []KeyRange { return c.ranges }
 
@@ -122,8 +121,8 @@ func (c *Command) KeysIn(args [][]byte, visit func(key []byte, r KeyRange)) bool
 	return true
 }
 
-// storedAt returns the index of the key after the last STORE of SORT, or 0 if there is none. GEORADIUS and
-// GEORADIUSBYMEMBER have STOREDIST as well.
+// storedAt returns the index of the destination key after the last STORE option of SORT, GEORADIUS or
+// GEORADIUSBYMEMBER, or 0 if there is none. For the two geo commands, STOREDIST counts too.
 func storedAt(args [][]byte) (at int) {
 	i, isSort := 2, is(args[0], "SORT")
 	if !isSort {
@@ -136,7 +135,7 @@ func storedAt(args [][]byte) (at int) {
 		case is(arg, "GET") || is(arg, "BY"):
 			i++
 		case (is(arg, "STORE") || !isSort && is(arg, "STOREDIST")) && i+1 < len(args):
-			i++ // the key can have the name of an option
+			i++ // skip the key, whose name may equal that of an option
 			at = i
 		}
 	}
@@ -149,7 +148,7 @@ func streamsAt(args [][]byte) (first, last int) {
 	return first, last
 }
 
-// streamWords also returns the index of the time after BLOCK, or 0.
+// streamWords is like streamsAt, and also returns the index of the timeout after BLOCK, or 0 if there is none.
 func streamWords(args [][]byte) (first, last, block int) {
 	for i := 1; i < len(args); i++ {
 		switch arg := args[i]; {
@@ -159,7 +158,7 @@ func streamWords(args [][]byte) (first, last, block int) {
 		case is(arg, "COUNT"):
 			i++
 		case is(arg, "GROUP"):
-			i += 2 // they can have the name of an option
+			i += 2 // skip the group and the consumer, whose names may equal that of an option
 		case is(arg, "NOACK"):
 		case is(arg, "STREAMS"):
 			if keys := (len(args) - 1 - i) / 2; keys > 0 {
@@ -173,9 +172,9 @@ func streamWords(args [][]byte) (first, last, block int) {
 	return 0, 0, 0
 }
 
-// UseIn returns the flags of a range for one command line. Only three commands have a choice: SET with GET or a
-// condition reads the value that it overwrites, DELEX reads only with a condition, and BITFIELD with only GET does
-// not write.
+// UseIn returns the range's Use flags for one command line. They vary for only three commands: SET with GET or a
+// condition reads the value that it overwrites, DELEX reads only with a condition, and BITFIELD with only GET does not
+// write.
 func (r KeyRange) UseIn(line [][]byte) []string {
 	if r.Use[len(r.Use)-1] != "variable_flags" {
 		return r.Use

@@ -6,20 +6,20 @@ import (
 	"holdfast/fsm/lua"
 )
 
-// Panic is a defect in the handler of a command. What the command had changed was undone.
+// Panic reports a bug: the handler of a command has panicked. The command's changes were rolled back.
 type Panic struct {
-	Command string // as errors spell it: "zadd"
-	Index   uint64 // of the entry; for a read, of the last one
+	Command string // the command's name as errors spell it: "zadd"
+	Index   uint64 // log index of the command's entry; for a read, of the last applied entry
 	Value   any    // what the handler panicked with
 	Stack   []byte
 }
 
-// refusal is the value that a handler panics with when it finds out only after some changes that it must refuse its command.
-// The changes are undone. A script that has called the command ends.
+// refusal is the value that a handler panics with to refuse its command when it may already have made changes. The
+// changes are rolled back, and a script that has called the command is aborted.
 type refusal struct{ err error }
 
-// explain returns the answer to a command that has panicked. Unless a script has exceeded a limit, it
-// raises the alarm.
+// panicError returns the error reply for a command whose handler has panicked with p. A refusal or an exceeded script
+// limit is expected; any other panic is a bug, which is counted and reported to Machine.OnPanic.
 func (tx *Tx) explain(cmd *Command, p any) error {
 	if tx.script != nil {
 		tx.endScript()

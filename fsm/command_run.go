@@ -1,6 +1,7 @@
 package fsm
 
-// answer runs a command whose reply is in memory together with those of others.
+// answer runs a command whose reply shares the memory budget of its entry or read-only transaction. Once that budget is
+// used up, a long reply is replaced by an error: see leavesOut.
 func (tx *Tx) answer(call Call) Reply {
 	reply := tx.run(call)
 	if tx.leavesOut(len(reply)) {
@@ -10,7 +11,8 @@ func (tx *Tx) answer(call Call) Reply {
 	return reply
 }
 
-// run checks one command and runs its handler. It returns nil only for a touch that needs the log: see Command.Touch.
+// run validates one command and runs its handler. It returns nil only for a touch that needs the log: see
+// Command.Touch.
 func (tx *Tx) run(call Call) Reply {
 	tx.fate = FateAnswered
 	cmd, err := Lookup(call.Args)
@@ -18,7 +20,7 @@ func (tx *Tx) run(call Call) Reply {
 	case err != nil: // the command is unknown
 	case !cmd.Accepts(len(call.Args)):
 		err = ErrArity(cmd.FullName())
-	case !tx.m.has(call.DB) && cmd.Name != "AWAIT": // AWAIT may ask again for an element that it has taken
+	case !tx.m.has(call.DB) && cmd.Name != "AWAIT": // a repeated AWAIT must still get an element that it has taken
 		err = ErrDBIndex
 	case tx.readOnly && !(tx.touches && cmd.Touch != nil) && cmd.Writes(call.Args):
 		err = NewError("ERR", "write command in a read")
@@ -41,18 +43,18 @@ func (tx *Tx) run(call Call) Reply {
 	return tx.errorReply(err)
 }
 
-// handle runs the handler of a command. If the handler panics, handle undoes everything that it has
-// changed, and the client gets an error. Without that, the command would end all nodes at the same
-// time, and again at every start, because it is in the log.
+// handle runs the handler of a command. If the handler panics, handle rolls back all its changes, and the client gets
+// an error. Otherwise the command would crash all nodes at once, and again at every restart, because it is in the log.
 //
-// A Go program cannot recover from the end of a stack, from the end of memory, and from maps that
-// are used by two goroutines at once. Handlers do not come to these:
-//   - Only scripts, and the data that they decode, can make a handler call itself without end. Package
-//     lua limits how deeply both are nested.
-//   - Scripts have a limit of memory. Everything else that a command allocates is limited by the
-//     lengths of requests and values.
-//   - Entries are applied one after the other, under a lock that excludes reads. Reads, which run at
-//     the same time, change nothing that others see.
+// Go cannot recover from a stack overflow, from running out of memory, or from concurrent use of a map. Handlers avoid
+// all three:
+//
+//   - Only scripts, and the data that they decode, can cause unbounded recursion. Package lua limits the nesting of
+//     both.
+//   - Scripts have a memory limit. Everything else that a command allocates is bounded by the lengths of requests and
+//     values.
+//   - Entries are applied one at a time, under a lock that excludes reads. Reads run concurrently, but change nothing
+//     that other reads see.
 func (tx *Tx) handle(cmd *Command, args [][]byte) (reply Reply, err error) {
 	before := tx.begin()
 	defer func() {
@@ -68,7 +70,7 @@ func (tx *Tx) handle(cmd *Command, args [][]byte) (reply Reply, err error) {
 	if tx.touches && cmd.Touch != nil {
 		hits, misses := tx.hits, tx.misses
 		reply, err = cmd.Touch(tx, args)
-		tx.hits, tx.misses = hits, misses // those of writes do not count
+		tx.hits, tx.misses = hits, misses // lookups by write commands do not count as keyspace hits or misses
 		if reply != nil {
 			tx.touched++
 		}
@@ -79,7 +81,7 @@ func (tx *Tx) handle(cmd *Command, args [][]byte) (reply Reply, err error) {
 	return reply, err
 }
 
-// before is what a rollback restores beside the state, which the rollback log records.
+// before holds the values that Tx.rollback restores itself, because the rollback log does not record them.
 type before struct {
 	rand                   Rand
 	events, changes        int
@@ -87,7 +89,8 @@ type before struct {
 	expired, expiredFields uint64
 }
 
-// begin starts to record the changes of a command. A read has none.
+// begin starts recording a command's changes in the rollback log, and returns the argument for Tx.rollback. A read
+// records nothing.
 func (tx *Tx) begin() before {
 	m := tx.m
 	if tx.readOnly {
@@ -97,7 +100,8 @@ func (tx *Tx) begin() before {
 	return before{tx.rand, len(m.events), len(m.changes), m.allChanged, m.expired, m.expiredFields}
 }
 
-// commit keeps the changes of a command. Those of a transaction can be undone until its last command has run.
+// commit keeps the changes of a command that has finished. Inside a transaction, they can still be rolled back until
+// the last command has run.
 func (tx *Tx) commit() {
 	switch {
 	case tx.atomic:
@@ -107,7 +111,7 @@ func (tx *Tx) commit() {
 	}
 }
 
-// rollback undoes all that has changed since begin.
+// rollback undoes all changes since the call of begin that returned b.
 func (tx *Tx) rollback(b before) {
 	tx.script = nil
 	tx.rand = b.rand

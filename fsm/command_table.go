@@ -28,7 +28,8 @@ var commandTable = newCommandTable(
 	from(VersionAgentRequests, refusalCommands),
 )
 
-// newCommandTable returns the rows by name, with their derived columns.
+// newCommandTable indexes the rows by name, fills in their derived columns, and wraps their handlers for session
+// policies and Undo.
 func newCommandTable(rows ...[]Command) map[string]*Command {
 	table := map[string]*Command{}
 	for _, cmd := range slices.Concat(rows...) {
@@ -49,7 +50,7 @@ func newCommandTable(rows ...[]Command) map[string]*Command {
 	return table
 }
 
-// Commands returns the rows that are for clients, sorted by name.
+// Commands returns the rows of all commands that clients can call, sorted by name.
 func Commands() []Command {
 	rows := make([]Command, 0, len(commandTable))
 	for _, cmd := range commandTable {
@@ -61,7 +62,8 @@ func Commands() []Command {
 	return rows
 }
 
-// CountCommands returns how many commands there are, with subcommands. A program with more of them is newer.
+// CountCommands returns the number of commands, including subcommands. A peer whose binary has more commands runs a
+// newer release.
 func CountCommands() (count int) {
 	for _, cmd := range commandTable {
 		count += 1 + len(cmd.Subcommands)
@@ -95,8 +97,8 @@ func Lookup(args [][]byte) (*Command, error) {
 	return nil, ErrUnknownSubcommand(cmd.Name, args[1])
 }
 
-// upperCase writes an ASCII name in upper case to buf. It returns false if the name does not
-// fit.
+// upperCase appends an ASCII name to the empty buf in upper case. It returns false if the name exceeds the capacity of
+// buf.
 func upperCase(buf, name []byte) ([]byte, bool) {
 	if len(name) > cap(buf) {
 		return nil, false

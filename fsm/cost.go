@@ -6,33 +6,34 @@ import (
 	"holdfast/fsm/lua"
 )
 
-// What a command does counts as work: by what it touches and not by how long it takes, so that it is the same on every
-// node.
+// This file measures the work of commands. Work counts what a command visits rather than the time it takes, so it is
+// the same on every node.
 //
-//   - A command that looks up a value is charged for the whole value before it runs through it. Fast and
-//     Partial commands are charged only for the elements that they visit: they call visits.
-//   - A command that stores a value is charged for its memory. One that makes a long string calls copies.
+//   - A command that looks up a value is charged for the whole value before it iterates over it. Fast and Partial
+//     commands are charged only for the elements that they visit, by calling Tx.visits.
+//   - A command that stores a value is charged for the value's memory. One that builds a long string calls Tx.copies.
 //
-// While an entry is applied, every client waits. So there are three limits:
+// All clients wait while an entry is applied, so there are three limits:
 //
-//   - maxEntryWork: the requests behind so much work are deferred. Their nodes send them again in a later entry.
-//   - maxRequestWork: what a command or a transaction may do. One that would do more is refused, and undone. If it only
-//     reads, maxReadingWork takes its place: it holds up the clients of one node.
+//   - maxEntryWork: once an entry has done this much work, its remaining requests are deferred, and their nodes
+//     resubmit them in a later entry.
+//   - maxRequestWork: a command or transaction that would do more is refused and rolled back. A request that only reads
+//     has the limit maxReadingWork instead, because it delays only the clients of one node.
 //   - Scripts have lower limits: see package lua.
 //
-// From version 3 on, the last two are settings: see requestLimits.
+// From cluster version 3 on, the last two limits are settings: see requestLimits.
 
-// Numbers of instructions, each for about 10 ns.
+// Charges and limits of work, in instructions. An instruction stands for about 10 ns.
 const (
-	callWork      = 100 // for a command
-	argumentWork  = 50  // for each of its arguments, which may be one to search or to insert
-	lookupWork    = 40  // for a key
-	elementWork   = 60  // for an element of a collection
-	searchWork    = 10  // for an element of a list that is only compared
-	scatteredWork = 500 // more for a write of a script that misses the processor's cache: a new or deleted key, a sorted set
-	pendingWork   = 100 // for an entry of a stream that a consumer gets or acknowledges
+	callWork      = 100 // per command
+	argumentWork  = 50  // per argument, since each may be an element to search for or to insert
+	lookupWork    = 40  // per key lookup
+	elementWork   = 60  // per visited element of a collection
+	searchWork    = 10  // per list element that is only compared
+	scatteredWork = 500 // extra for a script's write that misses the CPU cache: a new or deleted key, a sorted set
+	pendingWork   = 100 // per stream entry that a consumer receives or acknowledges
 
-	registersWork = 3000 // for a pass over the registers of a HyperLogLog
+	registersWork = 3000 // per pass over the registers of a HyperLogLog
 
 	maxEntryWork   = 5_000_000
 	maxRequestWork = 300_000_000
@@ -43,16 +44,18 @@ var (
 	errTooMuchWork = NewError("ERR", "the command would visit too many elements, and all clients would wait for it; it was undone")
 	errLongRead    = limitError("ERR", "the command would visit too many elements, and other clients would wait for it")
 
-	// ErrPutOff answers a request that has to be sent again: see maxEntryWork.
+	// ErrPutOff is the reply to a deferred request: one that did not run, and that its sender resubmits under a new id.
+	// See FateDeferred.
 	ErrPutOff     = NewError("TRYAGAIN", "the cluster was busy; the command did not run")
 	deferredReply = ErrorReply(ErrPutOff)
 )
 
-// Effort returns how long the last entry took, as the length of an entry of common commands that takes as long. Only the
-// caller of Apply may call it.
+// Effort returns the work of the last entry, expressed as the size in bytes of an entry of ordinary commands that takes
+// as long to apply. Only the caller of Apply may call it.
 func (m *Machine) Effort() (bytes int) { return m.work / 8 }
 
-// charge counts the work of a command.
+// charge adds work, in instructions, to the running script or else to the current request. It panics, which refuses the
+// command, if that exceeds a limit.
 func (tx *Tx) charge(work int) {
 	if tx.script != nil && tx.script.vm != nil {
 		tx.script.vm.Charge(work)
@@ -62,7 +65,8 @@ func (tx *Tx) charge(work int) {
 	tx.checkWork()
 }
 
-// surcharge is charge for what version 2 undercharges, from when scripts have the limits of version 3.
+// surcharge is charge for work that version 2 undercharges. It has an effect only once scripts run under the limits of
+// version 3: see ScriptLimitsSetting.
 func (tx *Tx) surcharge(work int) {
 	if tx.m.requestLimits.forScripts && tx.since(VersionLimitSettings) {
 		tx.charge(work)
@@ -76,22 +80,23 @@ func (tx *Tx) beginRequest() {
 	tx.compiled = compiled{}
 }
 
-// endScript adds the work of the script to that of its request.
+// endScript adds the work of the script that has just ended to the work of its request.
 func (tx *Tx) endScript() {
 	work := tx.script.vm.Work()
 	tx.work += work - tx.scriptWork
 	tx.scriptWork = work
 }
 
-// visits must be called by a Partial command before it visits many elements.
+// visits charges for visiting the given number of elements. A Partial command must call it before it visits many.
 func (tx *Tx) visits(elements int) {
 	tx.charge(elementWork * elements)
 	if tx.script != nil && tx.script.vm != nil {
-		tx.script.vm.Surcharge(elementWork / 3 * elements) // a script's instruction stands for less time
+		tx.script.vm.Surcharge(elementWork / 3 * elements) // scripts pay more, because their instructions stand for less time
 	}
 }
 
-// copies must be called before a command makes a string that is much longer than its arguments.
+// copies charges for building a string of the given length. A command must call it before it builds a string that is
+// much longer than its arguments.
 func (tx *Tx) copies(bytes int) {
 	if tx.script != nil && tx.script.vm != nil {
 		tx.script.vm.Allocate(bytes)
@@ -103,8 +108,9 @@ func (tx *Tx) copies(bytes int) {
 	}
 }
 
-// stores must be called before a command stores a value that takes so much memory. It must not depend on how the
-// value is stored: a node that is writing a snapshot copies more than the others.
+// stores charges for storing a key and a value of the given sizes in bytes, and must be called before they are stored.
+// The sizes must not depend on the value's internal representation, because a node that is writing a snapshot copies
+// more than other nodes.
 func (tx *Tx) stores(key, value int) {
 	if value > littleRoom && tx.since(freeMoves) && tx.command != nil && movesValue[tx.command.Name] {
 		value = 0
@@ -112,23 +118,24 @@ func (tx *Tx) stores(key, value int) {
 	tx.copies(key + value)
 }
 
-// movesValue are the commands that store a large value without copying it.
+// movesValue is the set of commands that store a large value without copying it.
 var movesValue = map[string]bool{"MOVE": true, "RENAME": true, "RENAMENX": true}
 
-// match is Match. Its time can grow with the product of the lengths.
+// match is Match with a charge for its worst case, which grows with the product of the two lengths.
 func (tx *Tx) match(pattern, s []byte) bool {
 	tx.charge(len(pattern) * len(s) / 4)
 	return Match(pattern, s)
 }
 
-// looksUp is called for each value that a command looks up.
+// looksUp charges for a value that the command has looked up. Unless the command is Fast or Partial, the charge covers
+// a visit of the whole value.
 func (tx *Tx) looksUp(v value) {
 	tx.charge(lookupWork)
 	if !tx.readOnly && tx.m.memory.tracksUse() {
-		tx.keeps(keptPerCall) // the use is undone, too
+		tx.keeps(keptPerCall) // the rollback log also records the key's access time
 	}
 	if l, ok := v.(*list); ok {
-		tx.charge(l.n / 2000) // to find an index, the list searches its chunks
+		tx.charge(l.n / 2000) // finding an index takes a search through the list's chunks
 	}
 	if tx.command == nil || tx.command.Flags&(Fast|Partial) != 0 {
 		return
@@ -140,19 +147,21 @@ func (tx *Tx) looksUp(v value) {
 	}
 	tx.visits(elements(v))
 	if tx.command.Flags&LongValue != 0 && tx.script != nil && tx.script.vm != nil {
-		tx.script.vm.Surcharge(elementWork / 2 * elements(v)) // it builds a collection of them
+		tx.script.vm.Surcharge(elementWork / 2 * elements(v)) // the command builds a new collection from the elements
 	}
 	tx.charge(v.memory() / 16)
 }
 
-// shape is the form of a hash, a set or a sorted set, and its size. The elements decide the form, so it is the same on every node.
+// shape is the internal representation (form) and the size of a hash, set or sorted set. The elements determine the
+// form, so it is the same on every node.
 type shape struct {
 	form     setForm
 	elements int
 }
 
-// chargeChange must be called after a change of such a collection, with its shapes. It charges for the search and for a
-// conversion: a new form is built from all elements, and a collection at the limit of its form can be converted by every change.
+// chargeChange must be called after a change to a hash, set or sorted set, with its shapes before and after. It charges
+// for the search, and for any conversion between forms: a new form is built from all elements, and a collection at the
+// size limit of its form can be converted by every change.
 func (tx *Tx) chargeChange(before, after shape) {
 	tx.chargeSearch(before)
 	if before.form != after.form && tx.since(chargedConversions) {
@@ -160,21 +169,23 @@ func (tx *Tx) chargeChange(before, after shape) {
 	}
 }
 
-// What is charged for each byte of a source that is compiled: for usual code, and for the densest.
+// Instructions charged per byte of script source that is compiled: for typical code, and for the densest code.
 const (
 	sourceWork      = 6
 	denseSourceWork = 30
 )
 
-// compiled are the latest scripts of a request, as many as the cache surely holds.
+// compiled lists the scripts that the current request has most recently been charged for compiling, but no more than
+// the program cache is sure to hold.
 type compiled struct {
 	hashes []string
 	bytes  int
 }
 
-// compileWork returns what a script is charged for being compiled. Which scripts a node has compiled already differs from
-// node to node. But if all scripts together fit into the cache, hardly any is compiled again.
-// From version 3 on, a transaction that repeats a few scripts pays for each once.
+// compileWork returns the charge for compiling a script. allBytes is the size of all stored scripts. The charge cannot
+// depend on the program cache, whose content differs between nodes. It is 0 if all scripts fit into that cache
+// together, because then hardly any is compiled twice. From version 3 on, a transaction that repeats a few scripts pays
+// for each only once.
 func (tx *Tx) compileWork(allBytes int, hash, source string) int {
 	const few = 16
 	c := &tx.compiled

@@ -4,17 +4,18 @@ import "holdfast/fsm/lua"
 
 // Names of the settings that limit one request, from version 3 on.
 const (
-	ScriptWorkSetting   = "script-max-instructions" // of all scripts of a request together
-	ScriptMemorySetting = "script-max-memory"       // bytes; requestLimits.memory caps it
-	WriteWorkSetting    = "write-max-instructions"  // of a command or transaction that writes
-	ReadWorkSetting     = "read-max-instructions"   // of one that only reads
+	ScriptWorkSetting   = "script-max-instructions" // instructions of all scripts of a request together
+	ScriptMemorySetting = "script-max-memory"       // bytes per script, capped by requestLimits.memory
+	WriteWorkSetting    = "write-max-instructions"  // instructions of a command or transaction that writes
+	ReadWorkSetting     = "read-max-instructions"   // instructions of a command or transaction that only reads
 )
 
-// ScriptLimitsSetting puts the two settings about scripts in force, as does setting either. The leader sets it together with
-// NodeMemorySetting, on which they depend. Scripts earlier in the log have the fixed limits of version 2.
+// ScriptLimitsSetting enables ScriptWorkSetting and ScriptMemorySetting, as does setting either of them. The leader
+// sets it together with NodeMemorySetting, on which those limits depend. Scripts earlier in the log have the fixed
+// limits of version 2.
 const ScriptLimitsSetting = "script-limits"
 
-// LimitSetting is one of these settings, with its default and its range.
+// LimitSetting describes a setting that limits one request: its name, default and range.
 type LimitSetting struct {
 	Name              string
 	Default, Min, Max int
@@ -22,14 +23,15 @@ type LimitSetting struct {
 
 const (
 	minWorkLimit = 100_000       // enough for the CONFIG SET that raises a limit again
-	maxWorkLimit = 2_000_000_000 // some twenty seconds, which an entry takes again whenever it is replayed
+	maxWorkLimit = 2_000_000_000 // about twenty seconds, which the entry takes again at every replay
 )
 
 var (
 	scriptWorkLimit   = LimitSetting{ScriptWorkSetting, 250_000_000, minWorkLimit, maxWorkLimit}
 	scriptMemoryLimit = LimitSetting{ScriptMemorySetting, 768 << 20, 1 << 20, 1 << 30}
-	writeWorkLimit    = LimitSetting{WriteWorkSetting, 330_000_000, minWorkLimit, maxWorkLimit} // scripts at their limit, and their calls
-	readWorkLimit     = LimitSetting{ReadWorkSetting, maxReadingWork, minWorkLimit, maxWorkLimit}
+	// covers scripts at their limit, and their calls
+	writeWorkLimit = LimitSetting{WriteWorkSetting, 330_000_000, minWorkLimit, maxWorkLimit}
+	readWorkLimit  = LimitSetting{ReadWorkSetting, maxReadingWork, minWorkLimit, maxWorkLimit}
 )
 
 // LimitSettings returns the settings that limit one request.
@@ -37,20 +39,21 @@ func LimitSettings() []LimitSetting {
 	return []LimitSetting{scriptWorkLimit, scriptMemoryLimit, writeWorkLimit, readWorkLimit}
 }
 
-// requestLimits are the values of those settings.
+// requestLimits holds the limits of one request, derived from the replicated settings.
 type requestLimits struct {
 	scriptWork, scriptMemory, writeWork, readWork int
-	forScripts                                    bool // see ScriptLimitsSetting
+	forScripts                                    bool // scriptWork and scriptMemory are in force: see ScriptLimitsSetting
 
-	// memory bounds what a script allocates together with what its transaction has kept: see Tx.keeps. A node reserves as
-	// much memory as the keys may take for everything else, and a request gets half of that. A maxmemory above what the
-	// smallest node has does not raise it.
+	// memory bounds, in bytes, what a script allocates plus what its transaction holds for a rollback: see Tx.keeps. A
+	// node reserves as much memory for other purposes as the keys may take, and one request gets half of that reserve.
+	// Setting maxmemory above the smallest node's capacity does not raise this bound.
 	memory int
 
-	staged int // see Machine.MaxStaged; the node that has queued them holds as much again
+	staged int // value of Machine.MaxStaged; the node that has queued the staged commands holds a second copy
 }
 
-// minRequestMemory fits into what each node reserves for the program.
+// minRequestMemory is the lower bound of requestLimits.memory, in bytes. It fits into the memory that each node
+// reserves for the process itself.
 const minRequestMemory = 48 << 20
 
 func (s settings) requestLimits() requestLimits {
@@ -70,8 +73,8 @@ func (s settings) requestLimits() requestLimits {
 	}
 }
 
-// scriptReply returns the length of a script's longest reply. On its way to the client it is copied several times, and a
-// link between nodes queues 256 MiB.
+// scriptReply returns the maximum length of a script's reply in bytes. The reply is copied several times before it
+// reaches the client, and a link between nodes queues at most 256 MiB.
 func (r *requestLimits) scriptReply() int { return min(max(r.memory/2, minRequestMemory), 200<<20) }
 
 // scriptLimits returns the limits of the next script of the request.
@@ -85,11 +88,11 @@ func (tx *Tx) scriptLimits() lua.Limits {
 	return l
 }
 
-// checkWork refuses the command if its request has done too much.
+// checkWork refuses the current command, by a panic with a refusal, if its request has exceeded the work limit.
 func (tx *Tx) checkWork() {
 	done := tx.work - tx.workBefore
 	if done <= minWorkLimit {
-		return // nearly always
+		return // the common case: below every possible limit
 	}
 	r := &tx.m.requestLimits
 	switch {
@@ -102,12 +105,14 @@ func (tx *Tx) checkWork() {
 	}
 }
 
-// naming adds the setting behind a limit to its error. The errors of version 2 name none, and replies are part of the state.
+// withSetting returns a copy of a limit's error that names the setting behind the limit. Errors under version 2 must
+// stay without that name, because replies are part of the replicated state.
 func naming(err *Error, setting string) *Error {
 	return &Error{err.code, err.text + " (" + setting + ")", err.fate}
 }
 
-// What the rollback log, the events and the keyspace take for a write, beside the bytes of its arguments.
+// Estimated bytes that the rollback log, the events and the keyspace take for each write and each argument, in addition
+// to the arguments' own bytes.
 const (
 	keptPerCall     = 128
 	keptPerArgument = 48
@@ -115,8 +120,9 @@ const (
 
 var errKeepsTooMuch = NewError("ERR", "the transaction would take too much memory until it ends")
 
-// keeps counts memory that the request cannot release before it ends, because it may have to be undone: what it stores
-// stays in the rollback log even if it deletes it again. redisCall charges a script for it.
+// keeps accounts for memory that the request cannot release before it ends, because it may be rolled back: a value that
+// it stores stays in the rollback log even if it deletes the value again. It refuses a transaction that exceeds
+// requestLimits.memory. For a script, redisCall makes the charge instead.
 func (tx *Tx) keeps(bytes int) {
 	tx.kept += bytes
 	if tx.atomic && tx.script == nil && tx.kept > tx.m.requestLimits.memory {

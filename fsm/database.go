@@ -5,19 +5,20 @@ import (
 	"holdfast/fsm/session"
 )
 
-// database holds the keys of one database (Redis: SELECT), and finds those that expire next.
+// database holds the keys of one database (Redis: SELECT), the heap of its hashes with expiring fields, and its session
+// index.
 type database struct {
 	keys        *keyspace
 	timedHashes container.Heap[timedHash]
 	sessions    session.Index
-	rollback    *rollbackLog // of the machine
+	rollback    *rollbackLog // the machine's rollback log
 }
 
 func newDatabase(rollback *rollbackLog) *database {
 	return &database{keys: newKeyspace(), rollback: rollback}
 }
 
-// put stores a key. It returns the slot that it replaces.
+// put stores a key. It returns the slot that it replaces, which is empty if the key is new.
 func (d *database) put(s slot, epoch uint32) (old slot) {
 	old = d.keys.put(s, epoch)
 	d.rollback.replaced(d, old, s)
@@ -26,7 +27,7 @@ func (d *database) put(s slot, epoch uint32) (old slot) {
 	return old
 }
 
-// delete removes a key and returns its slot, or an empty one if there was none.
+// delete removes a key and returns its slot, or an empty slot if the key did not exist.
 func (d *database) delete(hash uint64, key []byte, epoch uint32) (old slot) {
 	old = d.keys.delete(hash, key, epoch)
 	d.rollback.replaced(d, old, slot{hash: hash})
@@ -40,15 +41,17 @@ func (d *database) addTimed(s slot) {
 	}
 }
 
-// removeTimed takes a hash out of the heap. One whose command was ended before updateFieldDeadlines may not be in it yet.
+// removeTimed removes a hash from timedHashes. The hash may not be in that heap yet, if its command was aborted before
+// updateFieldDeadlines.
 func (d *database) removeTimed(s slot) {
 	if !s.missing() && fieldDeadlinesOf(s.object) != nil && fieldDeadlinesOf(s.object).heapPos >= 0 {
 		d.timedHashes.Remove(timedHash{s.hash, s.object})
 	}
 }
 
-// own returns the slot of a key whose object may be changed. If a snapshot or the rollback log may hold the object, it
-// is a copy. The slot is valid until the next change of the keyspace.
+// own returns the slot of an existing key, with an object that the caller may change in place. It first copies the
+// object if a snapshot or the rollback log may still refer to it. The slot is valid until the next change of the
+// keyspace.
 func (d *database) own(hash uint64, key []byte, epoch uint32) *slot {
 	b := d.keys.own(hash, epoch)
 	i, _ := b.find(hash, key)
@@ -71,11 +74,12 @@ func (d *database) share(s slot, epoch uint32) {
 		b := d.keys.own(s.hash, epoch)
 		i, _ := b.find(s.hash, s.keyBytes())
 		b.slots[i].shared = true
-		d.keys.recount(s.object) // the copy takes over what is counted for it
+		d.keys.recount(s.object) // the later copy inherits the object's memory count, so update it first
 	}
 }
 
-// putBack gives a key the slot that it had, which may be empty. Its object must not have changed: see share.
+// putBack restores a key to its earlier slot was, or deletes the key if was is empty. The object of was must not have
+// changed since: see share.
 func (d *database) putBack(hash uint64, key []byte, was slot, epoch uint32) {
 	if was.missing() {
 		d.delete(hash, key, epoch)
@@ -84,7 +88,7 @@ func (d *database) putBack(hash uint64, key []byte, was slot, epoch uint32) {
 	s := was
 	s.shared = true
 	if now := d.keys.get(hash, key); !now.missing() {
-		s.used, s.uses = now.used, now.uses // the rollback log expects only setUse to change them
+		s.used, s.uses = now.used, now.uses // the rollback log expects only setUse to change the access statistics
 	}
 	d.put(s, epoch)
 	d.setUse(&was, epoch)
@@ -97,7 +101,7 @@ func (d *database) setDeadline(hash uint64, key []byte, deadline Millis, epoch u
 	d.moveDeadline(b, &b.slots[i], deadline)
 }
 
-// moveDeadline is setDeadline for a slot of a bucket that may be changed.
+// moveDeadline is setDeadline for a slot whose bucket no snapshot shares.
 func (d *database) moveDeadline(b *bucket, s *slot, deadline Millis) {
 	old := *s
 	if old.deadline == deadline {
@@ -114,15 +118,15 @@ func (d *database) moveDeadline(b *bucket, s *slot, deadline Millis) {
 	d.keys.reschedule(b, old.deadline, deadline)
 }
 
-// restoreValue gives an object the value that it had before.
+// restoreValue gives the boxed object in s its earlier value v back, and updates timedHashes accordingly.
 func (d *database) restoreValue(s slot, v value) {
 	d.removeTimed(s)
 	s.object.box().value = v
 	d.addTimed(s)
 }
 
-// updateFieldDeadlines must be called after a change of a hash's fields. It updates the hash's place in the heap.
-// own must have returned the slot.
+// updateFieldDeadlines updates a hash's position in timedHashes, and must be called after its fields have changed. s
+// must come from database.own.
 func updateFieldDeadlines(d *database, s slot, h *hash) {
 	timed := timedHash{s.hash, s.object}
 	switch t := h.deadlines; {

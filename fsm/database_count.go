@@ -6,27 +6,28 @@ import (
 	"strconv"
 )
 
-// Databases is the number of databases (Redis: SELECT), unless DatabasesSetting raises it, to MaxDatabases at most.
+// Databases is the default and minimum number of databases (Redis: SELECT). DatabasesSetting can raise the number up to
+// MaxDatabases.
 const (
 	Databases        = 16
 	MaxDatabases     = 256
-	DatabasesSetting = "databases" // from version 4 on
+	DatabasesSetting = "databases" // has an effect from cluster version 4 on
 )
 
-// Databases returns the present number of databases.
+// Databases returns the current number of databases.
 func (m *Machine) Databases() int {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return len(m.dbs)
 }
 
-// has reports whether a database exists. A call may name any: it was made before the setting was lowered, or this copy of
-// the state has yet to learn that it was raised.
+// has reports whether a database exists. A call can name a missing database if it was made before DatabasesSetting was
+// lowered, or if this copy of the state has not yet applied a raise.
 func (m *Machine) has(db uint8) bool { return int(db) < len(m.dbs) }
 
-var noDatabase = newDatabase(nil) // never changed
+var noDatabase = newDatabase(nil) // stands in for a database that does not exist; never modified
 
-// lookInto returns a database for reading. One that does not exist is empty.
+// lookInto returns a database for reading only. For a database that does not exist, it returns an empty one.
 func (m *Machine) lookInto(db int) *database {
 	if db >= len(m.dbs) {
 		return noDatabase
@@ -34,7 +35,7 @@ func (m *Machine) lookInto(db int) *database {
 	return m.dbs[db]
 }
 
-// wantedDatabases returns the number of databases that the version and the setting call for.
+// wantedDatabases returns the number of databases that the cluster version and DatabasesSetting call for.
 func (m *Machine) wantedDatabases() int {
 	if !m.since(VersionDatabases) {
 		return Databases
@@ -49,7 +50,7 @@ func (m *Machine) resize(n int) {
 		return
 	}
 	m.rollback.add(func() { m.dbs = old })
-	m.allChanged = m.allChanged || n < len(old) // clients that wait for a stream there get an error
+	m.allChanged = m.allChanged || n < len(old) // so that clients blocked on a stream in a dropped database get an error
 	m.dbs = slices.Clone(old[:min(n, len(old))])
 	for len(m.dbs) < n {
 		m.dbs = append(m.dbs, newDatabase(&m.rollback))
@@ -69,7 +70,7 @@ func configVersion(args [][]byte) Version {
 	return 0
 }
 
-// checkDatabases returns why DatabasesSetting cannot have a value, or nil.
+// checkDatabases returns an error if DatabasesSetting cannot be set to value.
 func (m *Machine) checkDatabases(value []byte) error {
 	const failed = "CONFIG SET failed (possibly related to argument '" + DatabasesSetting + "') - "
 	n, ok := ParseInt(value)
@@ -82,8 +83,9 @@ func (m *Machine) checkDatabases(value []byte) error {
 	return nil
 }
 
-// lastInUse returns the highest database that must not vanish, and what it has. Fences and blocks are no reason: they belong
-// to a number, and hold again if that returns. A staged transaction fails like any other.
+// lastInUse returns the highest database that must not be dropped, and what it still holds, in words for an error
+// message. Fences and user blocks do not count: they belong to a database number, and apply again if that database
+// returns. Nor does a staged transaction, which then fails like any other transaction.
 func (m *Machine) lastInUse() (last int, what string) {
 	note := func(db int, thing string) {
 		if db > last {

@@ -11,23 +11,21 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// keyspace maps the keys of one database to their objects. It is an extendible hash table
-// (Fagin, Nievergelt, Pippenger, Strong, "Extendible Hashing", 1979): the top bits of a key's
-// hash are the index into a directory of buckets, and a full bucket is split in two. This has
-// three advantages:
+// keyspace maps the keys of one database to their objects. It is an extendible hash table (Fagin, Nievergelt,
+// Pippenger, Strong, "Extendible Hashing", 1979): the top bits of a key's hash are the index into a directory of
+// buckets, and a full bucket is split in two. This has three advantages:
 //
 //   - The table grows by one bucket at a time.
-//   - Every node visits the keys in the same order: buckets are sorted by hash and key.
-//   - A snapshot copies only the directory. Before a bucket changes that a snapshot may hold,
-//     it is copied.
+//   - Every node visits the keys in the same order, because buckets are sorted by hash and key.
+//   - A snapshot copies only the directory, and buckets are copy-on-write: see Snapshot.
 //
-// To find the key that expires next, the buckets are also in a heap, by the earliest deadline of their keys.
+// To find the key that expires next, the buckets are also in a heap, ordered by the earliest deadline of their keys.
 type keyspace struct {
-	directory []*bucket // 1 << depth
+	directory []*bucket // has 1 << depth elements, indexed by the top depth bits of a hash
 	depth     uint8
 	keys      int
-	expires   int // keys with a deadline
-	bytes     int // what all keys take: see object.memory
+	expires   int // number of keys with a deadline
+	bytes     int // accounted memory of all keys: see object.memory
 	deadlines container.Heap[*bucket]
 }
 
@@ -35,14 +33,14 @@ type keyspace struct {
 type bucket struct {
 	slots   []slot // sorted by hash, then by key
 	depth   uint8
-	epoch   uint32 // Invariant: a snapshot may hold the bucket iff epoch < the machine's.
-	next    Millis // the earliest deadline of its keys, or 0 if none has one
+	epoch   uint32 // Invariant: a snapshot may hold the bucket iff epoch < Machine.epoch.
+	next    Millis // the earliest deadline of the bucket's keys, or 0 if no key has one
 	heapPos int32  // index in keyspace.deadlines, if next is not 0
 }
 
 const (
 	bucketSlots = 32
-	bucketMerge = 12 // two halves are merged if they have no more slots together
+	bucketMerge = 12 // two sibling buckets are merged if together they have at most this many slots
 )
 
 func newKeyspace() *keyspace { return &keyspace{directory: []*bucket{{}}} }
@@ -51,10 +49,9 @@ func hashOf(key []byte) uint64 { return xxhash.Sum64(key) }
 
 func (k *keyspace) index(hash uint64) int { return int(hash >> (64 - k.depth)) }
 
-// find returns the index of a key in the bucket, or the index where it belongs. Hashes are
-// spread evenly, so the search starts at the index where this one is expected: most of the
-// cost is waiting for memory. A bucket is longer than bucketSlots only if many hashes are
-// equal. Then binary search is used.
+// find returns the index of a key in the bucket and true, or the index where it belongs and false. Hashes are spread
+// evenly and cache misses dominate the cost, so the search starts at expectedIndex. A bucket exceeds bucketSlots only
+// if many hashes are nearly equal, and then find uses binary search.
 func (b *bucket) find(hash uint64, key []byte) (int, bool) {
 	n := len(b.slots)
 	if n > bucketSlots {
@@ -77,13 +74,13 @@ func (b *bucket) find(hash uint64, key []byte) (int, bool) {
 	return i, false
 }
 
-// guess returns the index where a hash is expected.
+// expectedIndex interpolates the slot index at which a hash should lie if the bucket's hashes are spread evenly.
 func (b *bucket) guess(hash uint64) int {
 	i, _ := bits.Mul64(hash<<b.depth, uint64(len(b.slots)))
 	return int(i)
 }
 
-// first returns the index of the first slot whose hash is not lower.
+// first returns the index of the first slot whose hash is not lower than the given hash.
 func (b *bucket) first(hash uint64) int {
 	i := b.guess(hash)
 	for i > 0 && b.slots[i-1].hash >= hash {
@@ -95,7 +92,7 @@ func (b *bucket) first(hash uint64) int {
 	return i
 }
 
-// get returns a key, or an empty slot if there is none.
+// get returns the slot of a key, or an empty slot if the key does not exist.
 func (k *keyspace) get(hash uint64, key []byte) slot {
 	b := k.directory[k.index(hash)]
 	if i, ok := b.find(hash, key); ok {
@@ -104,7 +101,8 @@ func (k *keyspace) get(hash uint64, key []byte) slot {
 	return slot{}
 }
 
-// own returns the bucket for a hash, as a copy if a snapshot may hold it.
+// own returns the bucket for a hash, which the caller may change. If a snapshot may hold the bucket, own first replaces
+// it with a copy.
 func (k *keyspace) own(hash uint64, epoch uint32) *bucket {
 	b := k.directory[k.index(hash)]
 	if b.epoch == epoch {
@@ -119,13 +117,14 @@ func (k *keyspace) own(hash uint64, epoch uint32) *bucket {
 	return &mine
 }
 
-// fullSize returns a copy with room for a full bucket. If nearly all buckets have the same size, the memory that one
-// leaves behind is right for the next.
+// fullSize returns a copy of slots with the capacity of a full bucket. Since nearly all buckets then have the same
+// size, the memory of a freed bucket fits the next one.
 func fullSize(slots []slot) []slot {
 	return append(make([]slot, 0, max(bucketSlots, len(slots))), slots...)
 }
 
-// inPlace returns the slot of a key with its bucket, and nil if there is none or a snapshot may hold its object.
+// inPlace returns a key's bucket and slot if both the bucket and the object may be changed in place. It returns nil if
+// the key does not exist or a snapshot may hold it.
 func (k *keyspace) inPlace(hash uint64, key []byte, epoch uint32) (*bucket, *slot) {
 	b := k.directory[k.index(hash)]
 	if i, ok := b.find(hash, key); ok && b.epoch == epoch && !b.slots[i].shared {
@@ -134,7 +133,8 @@ func (k *keyspace) inPlace(hash uint64, key []byte, epoch uint32) (*bucket, *slo
 	return nil, nil
 }
 
-// sharedSlots returns a copy of the slots. If a snapshot may hold the bucket, it may hold the objects, too.
+// sharedSlots returns a copy of the bucket's slots. If a snapshot may hold the bucket, it may hold the objects too, so
+// the copies are flagged as shared.
 func (b *bucket) sharedSlots(epoch uint32) []slot {
 	slots := fullSize(b.slots)
 	for i := range slots {
@@ -159,7 +159,7 @@ func (k *keyspace) put(s slot, epoch uint32) (old slot) {
 	i, found := b.find(s.hash, key)
 	if found {
 		old = b.slots[i]
-		if s.used == 0 { // a new value of a key that was used before
+		if s.used == 0 { // an overwritten key keeps its access statistics
 			s.used, s.uses = old.used, old.uses
 		}
 		b.slots[i] = s
@@ -178,9 +178,9 @@ func (k *keyspace) put(s slot, epoch uint32) (old slot) {
 	return slot{}
 }
 
-// split splits a bucket in two. It returns false if the directory would get longer than the
-// number of keys. Then somebody has chosen keys with similar hashes, and the bucket gets long
-// instead.
+// split splits a bucket in two. It returns false instead if the directory would have to double although it is already
+// longer than the number of keys. That happens only if somebody has chosen keys with similar hashes, and the bucket
+// then grows beyond bucketSlots.
 func (k *keyspace) split(hash uint64, b *bucket, epoch uint32) bool {
 	if b.depth == k.depth && len(k.directory) > k.keys {
 		return false
@@ -203,7 +203,7 @@ func (k *keyspace) split(hash uint64, b *bucket, epoch uint32) bool {
 	return true
 }
 
-// delete removes a key and returns its slot, or an empty one if there was none.
+// delete removes a key and returns its slot, or an empty slot if the key did not exist.
 func (k *keyspace) delete(hash uint64, key []byte, epoch uint32) slot {
 	if _, found := k.directory[k.index(hash)].find(hash, key); !found {
 		return slot{}
@@ -221,7 +221,7 @@ func (k *keyspace) delete(hash uint64, key []byte, epoch uint32) slot {
 	return old
 }
 
-// merge merges a bucket with its other half as long as both are nearly empty.
+// merge repeatedly merges a bucket with its sibling, as long as both are nearly empty: see bucketMerge.
 func (k *keyspace) merge(hash uint64, b *bucket, epoch uint32) {
 	for b.depth > 0 {
 		bit := uint64(1) << (64 - b.depth)
@@ -239,7 +239,7 @@ func (k *keyspace) merge(hash uint64, b *bucket, epoch uint32) {
 	}
 }
 
-// count adds a key to the numbers of the keyspace, or removes it if by is -1.
+// count adds a key to the keyspace's counters of keys, deadlines and bytes if by is 1, and subtracts it if by is -1.
 func (k *keyspace) count(s *slot, by int) {
 	k.keys += by
 	if s.deadline != 0 {
@@ -256,12 +256,13 @@ func (b *bucket) Before(other *bucket) bool {
 	if b.next != other.next {
 		return b.next < other.next
 	}
-	return b.slots[0].hash < other.slots[0].hash // all hashes of one bucket are lower than those of the other
+	return b.slots[0].hash < other.slots[0].hash // buckets cover disjoint hash ranges, so any slot breaks the tie alike
 }
 
 func (b *bucket) HeapIndex() *int32 { return &b.heapPos }
 
-// reschedule updates the place of a bucket among the deadlines after one of its keys has got another deadline.
+// reschedule updates a bucket's position in the deadline heap after the deadline of one of its keys has changed from
+// old to deadline. 0 stands for no deadline.
 func (k *keyspace) reschedule(b *bucket, old, deadline Millis) {
 	before := b.next
 	switch {
@@ -290,7 +291,8 @@ func (b *bucket) earliest() (next Millis) {
 	return next
 }
 
-// exchange replaces buckets among the deadlines by others with the same keys.
+// exchange updates the deadline heap after a split or merge: it removes the old buckets, and adds the buckets in now,
+// which hold the same keys.
 func (k *keyspace) exchange(old []*bucket, now ...*bucket) {
 	for _, b := range old {
 		if b.next != 0 {
@@ -305,8 +307,8 @@ func (k *keyspace) exchange(old []*bucket, now ...*bucket) {
 	}
 }
 
-// first returns the key with the earliest deadline, or an empty slot if none has one. Of several, it is the one
-// that walk visits first.
+// first returns the key with the earliest deadline, or an empty slot if no key has a deadline. Ties go to the key that
+// walk visits first.
 func (k *keyspace) first() slot {
 	if b, ok := k.deadlines.First(); ok {
 		for _, s := range b.slots {
@@ -318,7 +320,7 @@ func (k *keyspace) first() slot {
 	return slot{}
 }
 
-// buckets visits the buckets from that of a hash to the last one.
+// buckets iterates over the buckets in hash order, starting with the bucket that covers the hash from.
 func (k *keyspace) buckets(from uint64) iter.Seq[*bucket] {
 	return func(yield func(*bucket) bool) {
 		for i := k.index(from); i < len(k.directory); {
@@ -327,7 +329,7 @@ func (k *keyspace) buckets(from uint64) iter.Seq[*bucket] {
 				return
 			}
 			span := 1 << (k.depth - b.depth)
-			i = i&^(span-1) + span // the first may be in the middle of the span
+			i = i&^(span-1) + span // the first i may lie in the middle of its bucket's directory entries
 		}
 	}
 }
@@ -343,7 +345,8 @@ func (k *keyspace) walk(from uint64, visit func(*slot) bool) {
 	}
 }
 
-// all visits all keys of a snapshot in order. If forget is set, it removes each bucket after the visit.
+// all visits all keys of a snapshot's keyspace in order. If forget is set, it releases each bucket after the visit,
+// which leaves the keyspace empty.
 func (k *keyspace) all(forget bool, visit func(*slot) bool) {
 	for i := 0; i < len(k.directory); {
 		b := k.directory[i]
@@ -364,8 +367,8 @@ func (k *keyspace) all(forget bool, visit func(*slot) bool) {
 	}
 }
 
-// around is like walk, but after the last key comes the first one. It ends at the hash where it began. If timed is
-// set, it visits only keys with a deadline.
+// around is like walk, but wraps around from the last key to the first, and ends at the hash where it began. If timed
+// is set, it visits only keys with a deadline.
 func (k *keyspace) around(from uint64, timed bool, visit func(*slot) bool) {
 	for round, start := range []uint64{from, 0} {
 		for b := range k.buckets(start) {
@@ -387,7 +390,7 @@ func (k *keyspace) around(from uint64, timed bool, visit func(*slot) bool) {
 // random returns a random key among those that alive accepts, or an empty slot. The result depends on r and the
 // keys, not on how the table stores them.
 func (k *keyspace) random(r *Rand, alive func(*slot) bool) slot {
-	var found []slot // the next ones after a random hash
+	var found []slot // up to 16 candidates that follow a random hash
 	k.around(r.Uint64(), false, func(s *slot) bool {
 		if alive(s) {
 			found = append(found, *s)
@@ -400,7 +403,8 @@ func (k *keyspace) random(r *Rand, alive func(*slot) bool) slot {
 	return found[r.IntN(len(found))]
 }
 
-// snapshot returns a copy that stays as it is.
+// snapshot returns a read-only copy of the keyspace that shares all buckets. The caller must then increment
+// Machine.epoch, so that later writes copy a bucket before they change it.
 func (k *keyspace) snapshot() *keyspace {
 	f := *k
 	f.directory, f.deadlines = slices.Clone(k.directory), container.Heap[*bucket]{}

@@ -1,19 +1,20 @@
 package fsm
 
-// A lookup follows a chain of addresses: directory, bucket, slots, object, key and value. With many keys,
-// each step waits for memory, and longer than the command itself takes. The processor can wait for many
-// addresses at once if it knows them. So prefetch takes one step for all calls, and then the next one.
+// This file prefetches keys into the CPU cache. A lookup chases a series of pointers: directory, bucket, slots, object,
+// key and value. In a large keyspace each step is a cache miss that takes longer than the command itself. The CPU can
+// overlap many misses if it knows the addresses, so Machine.prefetch takes one step for all calls before it takes the
+// next.
 
 const (
-	prefetchCalls = 64      // at a time: what more of them need would not fit into the cache
-	prefetchKeys  = 4 << 10 // the keys of a smaller database are in the cache anyway
-	prefetchBytes = 512     // of a value: the processor fetches the rest by itself when it is copied
+	prefetchCalls = 64      // calls prefetched at a time; the data of more would not fit into the CPU cache
+	prefetchKeys  = 4 << 10 // a database with fewer keys is not prefetched, because it is in the CPU cache anyway
+	prefetchBytes = 512     // bytes prefetched per value; the CPU fetches the rest by itself during the copy
 	cacheLine     = 64
 )
 
-// prefetch reads what some calls are about to use, as far as it belongs to their first keys. Then it is in the
-// processor's cache. It changes nothing. The sum has no meaning, but without it the compiler would leave out the reading.
-// With elements, prefetch also looks into lists and large sets.
+// prefetch loads the first key of each call, and its value, into the CPU cache. It changes nothing. The returned sum is
+// meaningless, but keeps the compiler from eliminating the loads. If elements is set, prefetch also loads elements of
+// lists and large sets.
 //
 //go:noinline
 func (m *Machine) prefetch(calls []Call, elements bool) (sum uint64) {
@@ -33,7 +34,7 @@ func (m *Machine) prefetch(calls []Call, elements bool) (sum uint64) {
 		sum += uint64(len(l.bucket.slots))
 	}
 	for _, l := range lookups {
-		if slots := l.bucket.slots; len(slots) > 0 { // the key is often a few slots away from the guess
+		if slots := l.bucket.slots; len(slots) > 0 { // the key is often a few slots away from its expected index
 			at := l.bucket.guess(l.hash)
 			sum += slots[max(at-2, 0)].hash + slots[at].hash + slots[min(at+2, len(slots)-1)].hash
 		}
@@ -41,7 +42,7 @@ func (m *Machine) prefetch(calls []Call, elements bool) (sum uint64) {
 	found := 0
 	for _, l := range lookups {
 		if len(l.bucket.slots) > bucketSlots {
-			continue // many hashes are equal: see find
+			continue // an oversized bucket, which needs a binary search: see bucket.find
 		}
 		if i := l.bucket.first(l.hash); i < len(l.bucket.slots) && l.bucket.slots[i].hash == l.hash {
 			lookups[found].call, lookups[found].object = l.call, l.bucket.slots[i].object
@@ -75,7 +76,7 @@ func (m *Machine) prefetch(calls []Call, elements bool) (sum uint64) {
 	return sum
 }
 
-// prefetched is what prefetch knows of the first key of a call.
+// prefetched holds what Machine.prefetch has found so far for the first key of a call.
 type prefetched struct {
 	call   *Call
 	hash   uint64
@@ -90,7 +91,8 @@ func prefetchValue(bytes []byte) (sum uint64) {
 	return sum
 }
 
-// prefetch is Machine.prefetch for the short strings of a bucket that a snapshot is about to write.
+// prefetch loads the bucket's objects and short strings into the CPU cache before a snapshot writes them: see
+// Machine.prefetch.
 //
 //go:noinline
 func (b *bucket) prefetch() (sum uint64) {
@@ -105,8 +107,8 @@ func (b *bucket) prefetch() (sum uint64) {
 	return sum
 }
 
-// likelyKey returns the first key of most commands that have one, and anything or nil of the others. It does
-// not look up the command, because that takes longer.
+// likelyKey returns the argument that is the first key in most commands. For other commands it returns an arbitrary
+// argument or nil. It does not look up the command, because that would take longer.
 func likelyKey(args [][]byte) []byte {
 	if len(args) == 0 {
 		return nil
@@ -121,7 +123,7 @@ func likelyKey(args [][]byte) []byte {
 	return args[at]
 }
 
-// prefetchGroup is prefetch for the first requests of a group.
+// prefetchGroup calls prefetch for the first call of each of the first prefetchCalls requests.
 func (m *Machine) prefetchGroup(requests []Request) {
 	var memory [prefetchCalls]Call
 	calls := memory[:0]

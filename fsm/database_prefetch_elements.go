@@ -2,12 +2,13 @@ package fsm
 
 import "holdfast/fsm/internal/container"
 
-// prefetchHint is the column of a command's row that names the part of a list that the command reads.
+// prefetchHint names the part of a list that a command reads, so that it can be prefetched. It is a column of the
+// command table.
 type prefetchHint uint8
 
 const (
-	listHead prefetchHint = iota + 1 // the whole first chunk
-	listTail                         // the whole last chunk; RPUSH only appends to it, and has no hint
+	listHead prefetchHint = iota + 1 // prefetch the list's whole first chunk
+	listTail                         // prefetch the list's whole last chunk; RPUSH only appends to it, and so has no hint
 )
 
 // prefetchHintOf returns the hint of the named command. Unlike Lookup, it allocates no error for an unknown name.
@@ -53,8 +54,8 @@ func prefetchListEnds(keys []prefetched) (sum uint64) {
 	return sum
 }
 
-// prefetchMembers continues Machine.prefetch for large sets. It takes the argument behind the key for a member. All
-// searches go down their trees together, level by level.
+// prefetchMembers continues Machine.prefetch for large sets. It assumes that the argument after the key is a member,
+// and descends the trees of all searches together, level by level.
 func prefetchMembers(keys []prefetched) (sum uint64) {
 	var memory [prefetchCalls]memberSearch
 	searches := memory[:0]
@@ -69,7 +70,7 @@ func prefetchMembers(keys []prefetched) (sum uint64) {
 		for _, s := range searches {
 			sum += uint64(len(s.node.Items()))
 		}
-		for _, s := range searches { // the member is often a few items away from the guess
+		for _, s := range searches { // the member is often a few items away from its interpolated position
 			items, at := s.node.Items(), s.guess()
 			sum += items[max(at-3, 0)].hash + items[min(at, len(items)-1)].hash + items[min(at+3, len(items)-1)].hash
 			if children := s.node.Children(); children != nil && children[at] != nil {
@@ -90,7 +91,7 @@ func prefetchMembers(keys []prefetched) (sum uint64) {
 	return sum
 }
 
-// prefetchOwner reads an owner, which every change of its list or tree consults.
+// prefetchOwner loads a container.Owner into the CPU cache, because every change of its list or tree consults it.
 func prefetchOwner(o *container.Owner) uint64 {
 	if o.Recording() {
 		return 1

@@ -1,14 +1,15 @@
 package fsm
 
-// slot is a key in the keyspace. What is looked at or changes often is here, and not in the object: so that it is
-// next to that of other keys in memory, and a snapshot need not copy the object because of it.
+// slot is a key's entry in a bucket. Fields that are often read or changed live here rather than in the object, so that
+// they are adjacent in memory for neighbouring keys, and so that changing them does not copy an object that a snapshot
+// holds.
 type slot struct {
 	hash     uint64
-	object   *object // nil if there is no key
-	deadline Millis  // 0 means never
-	used     uint32  // when the key was last used, in Unix seconds
-	uses     uint8   // how often, on the scale of Redis's LFU counter
-	shared   bool    // a snapshot may hold the object: it must be copied before it changes
+	object   *object // nil in an empty slot, which stands for a missing key
+	deadline Millis  // when the key expires; 0 means never
+	used     uint32  // time of the last access, in seconds of the steady clock (see state.steady); 0 if unknown
+	uses     uint8   // access frequency, on the scale of Redis's LFU counter
+	shared   bool    // a snapshot may hold the object, so the object must be copied before it is changed
 }
 
 func (s *slot) missing() bool { return s.object == nil }
@@ -27,8 +28,8 @@ func fieldDeadlinesOf(o *object) *fieldDeadlines {
 	return nil
 }
 
-// expiry returns when the key expires: at its deadline, or together with the last field of a hash. 0 means
-// never.
+// expiry returns when the key expires: at its own deadline, or, for a hash, when its last field expires if that is
+// earlier. 0 means never.
 func (s *slot) expiry() Millis {
 	if t := fieldDeadlinesOf(s.object); t != nil && t.latest != 0 && (s.deadline == 0 || t.latest < s.deadline) {
 		return t.latest
@@ -36,9 +37,10 @@ func (s *slot) expiry() Millis {
 	return s.deadline
 }
 
-// timedHash is a hash whose fields have deadlines. It is ordered by the earliest of them.
+// timedHash is an element of database.timedHashes: a Redis hash whose fields have deadlines. The heap is ordered by
+// each hash's earliest field deadline.
 type timedHash struct {
-	hash   uint64 // of the key
+	hash   uint64 // hashOf the key
 	object *object
 }
 

@@ -8,37 +8,66 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// dedupTable applies a request once, however often it is sent. It implements the client sessions of Ongaro, "Consensus:
-// Bridging Theory and Practice", section 6.3. The clients of the log are nodes and agents; each start of one registers a new origin.
+// dedupTable ensures that a request is applied at most once, however often it is sent.
+//
+// A node or agent (the sender) that gets no answer, as after a leader change, cannot know whether its request was
+// committed. It resubmits the request, so the log can hold several copies. The table, which is replicated state,
+// recognizes the later copies and answers them with the reply to the first. It implements the client sessions of
+// Ongaro, "Consensus: Bridging Theory and Practice", section 6.3, with nodes and agents as the clients.
+//
+// At each start, a sender registers in the log. The index of that entry is its incarnation, and a request's id is the
+// incarnation plus a sequence number that the sender assigns. Each batch (Section) also carries the sender's low-water
+// mark: the number up to which all its requests are answered or abandoned. Machine.applyOnce enforces these invariants:
+//
+//  1. A request runs only if its incarnation is registered, its number is above the low-water mark, and no reply is
+//     retained for that number.
+//  2. The entry that runs a request also retains its reply and outcome. A deferral is retained too: the sender
+//     resubmits a deferred request under a new number, so a late copy under the old number would apply it twice.
+//  3. A retained reply is dropped only by raising the low-water mark past it, and that mark never falls. A copy that
+//     arrives afterwards gets a nil reply, but does not run. The same rule keeps an abandoned request from running
+//     after its client has moved on.
+//  4. A sender has one registration at a time. A new one replaces the old by compare-and-set, so a delayed registration
+//     cannot displace a newer one. Incarnations are never reused, so a restarted sender can count from 1 again, and
+//     requests of its earlier incarnation get FateReplaced instead of running.
+//  5. The table is part of every snapshot. Otherwise a restored node would run a copy that the other nodes skip.
+//  6. Memory is bounded even if an agent never advances its low-water mark, and the bounds sacrifice replies but never
+//     rule 1. Beyond maxRetainedBytes, an error is retained in place of a long reply. Beyond a limit for all senders,
+//     the table raises the largest holder's low-water mark itself.
+//
+// TestRequestCountsOnce, TestDedup and TestRepliesThatNobodyTakes guard these rules. The sender's side is package
+// cluster/outbox. See docs/internals/replication.md#request-ids.
 type dedupTable struct {
-	list  []*origin // sorted by id, because each new one has a higher id
-	bytes int       // of all replies
+	list  []*origin // sorted by id; appending keeps the order, because ids are log indexes
+	bytes int       // memory of the retained replies of all registrations
 }
 
-// origin keeps the replies to a node's requests until the node has them. A request
-// that is sent again is answered from here.
+// registration is the dedup table's record of one incarnation of a node or agent. It retains the replies to that
+// sender's requests until the sender's low-water mark passes them, so that a resubmitted request is answered without
+// running again.
 type origin struct {
 	nodeID   string
-	id       uint64                       // of the node's incarnation: the index of the entry that registered it
-	nonce    uint64                       // chosen by the node at its start
-	lowWater uint64                       // the node has the replies to all requests up to this number
-	replies  []savedReply                 // by seq, all above lowWater
-	late     container.Sorted[savedReply] // those that belong far before the end of replies, or nil: see save
-	bytes    int                          // of replies
-	total    *int                         // dedupTable.bytes
+	id       uint64                       // the incarnation: the log index of the entry that registered it
+	nonce    uint64                       // chosen by a node at its start; the same for all agents of one ACL user
+	lowWater uint64                       // low-water mark: no request up to this number may run any more
+	replies  []savedReply                 // sorted by seq, all above lowWater
+	late     container.Sorted[savedReply] // replies that would sort far before the end of replies, or nil: see retain
+	bytes    int                          // memory of this registration's retained replies
+	total    *int                         // points to dedupTable.bytes
 }
 
-// savedOverhead is what a saved reply takes beside its bytes.
+// retainedOverhead is the memory counted for a retained reply in addition to its length, in bytes.
 const savedOverhead = 64
 
-// maxSavedBytes bounds the long replies that an origin saves. Beyond it, an error is saved in the place of
-// each. Saved replies are needed only if a node misses both the leader's answer and the entry.
+// maxRetainedBytes bounds the replies that one registration retains in full. Beyond it, an error is retained in place
+// of each long reply. That rarely matters: a node needs a retained reply only if it has missed both the leader's answer
+// and the entry.
 const maxSavedBytes = 64 << 20
 
+// retainedReply is the result of the request with the sequence number seq, kept for answering duplicates.
 type savedReply struct {
 	seq   uint64
 	reply Reply
-	fate  Fate // unstated if it was saved before savedFates
+	fate  Fate // FateUnstated if the reply was retained before the version retainedOutcomes
 }
 
 func (r savedReply) Compare(other savedReply) int { return cmp.Compare(r.seq, other.seq) }
@@ -60,7 +89,7 @@ func (c *dedupTable) byNode(nodeID string) *origin {
 	return nil
 }
 
-// nonceOf returns the nonce of an origin, or 0.
+// nonceOf returns the nonce of the registration with the given incarnation, or 0 if there is none.
 func (c *dedupTable) nonceOf(id uint64) uint64 {
 	if s := c.byID(id); s != nil {
 		return s.nonce
@@ -68,10 +97,12 @@ func (c *dedupTable) nonceOf(id uint64) uint64 {
 	return 0
 }
 
-// maxOrigins is for nodes and agents together. The origins with one nonce may be as many as they leave: see originQuota.
+// maxRegistrations bounds the registrations of nodes and agents together. As with holderQuota, the registrations with
+// one nonce may take no more of the table than they leave free.
 const maxOrigins = 8192
 
-// hasRoom reports whether there may be one more origin with a nonce: always if it is the first one.
+// hasRoom reports whether another registration with the given nonce fits under maxRegistrations. The first registration
+// of a nonce always fits.
 func (c *dedupTable) hasRoom(nonce uint64) bool {
 	same := 0
 	for _, s := range c.list {
@@ -82,9 +113,9 @@ func (c *dedupTable) hasRoom(nonce uint64) bool {
 	return same == 0 || same < maxOrigins-len(c.list)
 }
 
-// register replaces a node's origin by a new one and returns the id of the old one, or 0.
-// It does nothing if the node's present origin is not prev (0: none), if it already has
-// this nonce, or if there are too many.
+// register records a new incarnation of a node or agent, whose id is the entry's index, and returns the incarnation
+// that it replaces, or 0. It does nothing if the current incarnation is not prev (0 for none), if the current
+// incarnation already has this nonce, or if the table has no room for a new sender.
 func (c *dedupTable) register(index uint64, nodeID string, nonce, prev uint64) (replaced uint64) {
 	present := c.byNode(nodeID)
 	var presentID uint64
@@ -102,7 +133,7 @@ func (c *dedupTable) register(index uint64, nodeID string, nonce, prev uint64) (
 	return presentID
 }
 
-// drop ends a node's origin and returns its id, or 0 if there was none.
+// drop removes the registration of a node or agent and returns its incarnation, or 0 if there was none.
 func (c *dedupTable) drop(nodeID string) (dropped uint64) {
 	if s := c.byNode(nodeID); s != nil {
 		dropped = s.id
@@ -112,7 +143,8 @@ func (c *dedupTable) drop(nodeID string) (dropped uint64) {
 	return dropped
 }
 
-// raiseLowWater drops the replies up to lowWater.
+// raiseLowWater advances the low-water mark to lowWater, unless it is higher already, and drops the retained replies up
+// to it.
 func (s *origin) raiseLowWater(lowWater uint64) {
 	if lowWater <= s.lowWater {
 		return
@@ -142,7 +174,7 @@ func (s *origin) grow(bytes int) {
 	*s.total += bytes
 }
 
-// all returns all replies by seq.
+// all returns all retained replies, sorted by sequence number.
 func (s *origin) all() []savedReply {
 	if s.late == nil {
 		return s.replies
@@ -152,16 +184,16 @@ func (s *origin) all() []savedReply {
 	return all
 }
 
-// find returns the position of a reply, or the position where it belongs.
+// find returns the index of a sequence number in s.replies and true, or the index where it belongs and false.
 func (s *origin) find(seq uint64) (int, bool) {
 	if n := len(s.replies); n == 0 || s.replies[n-1].seq < seq {
-		return n, false // the common case: numbers rise
+		return n, false // the common case: sequence numbers arrive in ascending order
 	}
 	return slices.BinarySearchFunc(s.replies, seq, func(r savedReply, seq uint64) int { return cmp.Compare(r.seq, seq) })
 }
 
-// answered reports whether a request was applied before, and returns its reply. The reply is
-// nil if the node already has it.
+// answered reports whether the request with this number must not run, because it has a retained reply or lies at or
+// below the low-water mark. In the second case the returned reply is nil.
 func (s *origin) answered(seq uint64) (savedReply, bool) {
 	if seq <= s.lowWater {
 		return savedReply{}, true
@@ -175,8 +207,9 @@ func (s *origin) answered(seq uint64) (savedReply, bool) {
 	return savedReply{}, false
 }
 
-// save keeps the reply to a request. Numbers usually rise. An agent may send any, and to make room in a long list for each
-// would take long.
+// retain stores the reply to a request. Sequence numbers usually ascend, but an agent may send them in any order. A
+// reply that sorts far before the end therefore goes into the tree outOfOrder, because inserting each into a long slice
+// would be slow.
 func (s *origin) save(r savedReply) {
 	const near = 64
 	if s.bytes >= maxSavedBytes {
@@ -194,7 +227,8 @@ func (s *origin) save(r savedReply) {
 	s.replies = slices.Insert(s.replies, i, r)
 }
 
-// shorten drops the oldest replies, until half of the bytes are left. A request whose reply was dropped does not run again.
+// dropOldestHalf drops the oldest retained replies until at most half of their bytes are left. It does so by raising
+// the low-water mark, so those requests cannot run again.
 func (s *origin) shorten() {
 	s.replies, s.late = s.all(), nil
 	low, left := s.lowWater, s.bytes
@@ -208,8 +242,8 @@ func (s *origin) shorten() {
 	s.raiseLowWater(low)
 }
 
-// limit drops replies if all origins together have more than most bytes: from the origin that has most. That happens only
-// if an origin never confirms that it has them.
+// limit drops old replies of the registration that retains the most, until all registrations together retain at most
+// maxBytes. That is needed only if a sender fails to advance its low-water mark.
 func (c *dedupTable) limit(most int) {
 	for c.bytes > most {
 		slices.MaxFunc(c.list, func(a, b *origin) int { return cmp.Compare(a.bytes, b.bytes) }).shorten()
@@ -226,11 +260,11 @@ func (c *dedupTable) clone() *dedupTable {
 	return copied
 }
 
-// encode writes the origins for an AUX field of the snapshot:
+// encode serializes the table for an AUX field of the snapshot:
 //
-//	count | { node id | id | nonce | low water | count | { seq | reply } } | [fates]
+//	count | { node id | id | nonce | low-water mark | count | { seq | reply } } | [outcomes]
 //
-// The fates are those of all replies, and are left out unless one is stated.
+// The outcomes are those of all replies, in order. They are omitted if all are FateUnstated.
 func (c *dedupTable) encode() []byte {
 	var e wire.Encoder
 	var fates Fates

@@ -7,19 +7,20 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// TimeOf returns the leader's time stamp of an entry.
+// TimeOf returns the timestamp that the leader has given an entry.
 func TimeOf(entry []byte) Millis {
 	d := wire.Decoder{Buf: entry}
 	d.Fixed(2)
 	return Millis(d.Uint())
 }
 
-// Probe returns a write that needs memory but changes nothing: its options contradict each other, and the keyspace looks at
-// them only after it has checked the limit. All releases treat it alike.
+// Probe returns a write for health checks, which is refused at maxmemory but never changes anything: its options
+// contradict each other, and the keyspace parses them only after it has checked the memory limit. All releases treat it
+// alike.
 func Probe() Call { return Call{Args: bytes.Fields([]byte("SET holdfast:health 1 NX XX"))} }
 
-// IsHousekeeping reports whether an entry holds no write of a client. Such entries arise in an idle cluster too: they reap
-// keys, keep nodes and agents registered, record reads for eviction and probe the cluster's health.
+// IsHousekeeping reports whether an entry holds no write of a client. Even an idle cluster produces such entries: they
+// reap keys, keep nodes and agents registered, record reads for eviction and probe the cluster's health.
 func IsHousekeeping(entry []byte) bool {
 	d := wire.Decoder{Buf: entry}
 	d.Byte()
@@ -48,5 +49,6 @@ func isHousekeeping(args [][]byte) bool {
 	case is(args[0], "SET"):
 		return len(args) == 5 && slices.EqualFunc(args, Probe().Args, bytes.Equal)
 	}
-	return is(args[0], "USED") || is(args[0], "UNAWAIT") || is(args[0], "UNWATCH") || is(args[0], "REFUSE") // but not SEEN, which extends sessions
+	// but not SEEN, which extends sessions
+	return is(args[0], "USED") || is(args[0], "UNAWAIT") || is(args[0], "UNWATCH") || is(args[0], "REFUSE")
 }

@@ -2,8 +2,8 @@ package fsm
 
 import "holdfast/fsm/wire"
 
-// IsQuick reports whether the time to apply a section is bounded by its length, so that further requests can be sent behind it
-// before its cost is known. A script, a SORT or a blocking command is not.
+// IsQuick reports whether the time to apply the section is bounded by its length, so that further requests can be sent
+// before its cost is known. A section with a script, a SORT or a blocking command is not quick.
 func (s Section) IsQuick() bool {
 	d, memory := wire.Decoder{Buf: s.Requests}, scratch{}
 	for range s.Count {
@@ -13,7 +13,7 @@ func (s Section) IsQuick() bool {
 			return false
 		}
 		if request.Behind != 0 {
-			continue // it runs only if it is quick
+			continue // a chained request is deferred unless it is quick: see breaksChain
 		}
 		for _, call := range request.Calls {
 			cmd, err := Lookup(call.Args)
@@ -27,5 +27,5 @@ func (s Section) IsQuick() bool {
 
 func (c *Command) isQuick() bool { return c.Flags&Fast != 0 || quickCommands[c.Name] }
 
-// quickCommands are those of sessions that are quick although they lack the flag Fast.
+// quickCommands are the commands, typical of session stores, that count as quick although they lack the flag Fast.
 var quickCommands = map[string]bool{"SET": true, "SETEX": true, "PSETEX": true, "MSET": true, "DEL": true, "RENAME": true, "SEEN": true, "USED": true}

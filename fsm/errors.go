@@ -9,7 +9,7 @@ import (
 // NOAUTH, ...
 type Error struct {
 	code, text string
-	fate       Fate // unstated in most: see FateOf
+	fate       Fate // FateUnstated in most errors, which FateOf reports as FateAnswered
 }
 
 // NewError returns an error that clients see as "-code text".
@@ -18,7 +18,7 @@ func NewError(code, text string) *Error { return &Error{code: code, text: text} 
 func (e *Error) Code() string  { return e.code }
 func (e *Error) Error() string { return e.code + " " + e.text }
 
-// Errors that clients recognize by their text, which is that of Redis 7.
+// Errors that clients recognize by their text, which is the same as in Redis 7.
 var (
 	ErrSyntax     = NewError("ERR", "syntax error")
 	ErrWrongType  = NewError("WRONGTYPE", "Operation against a key holding the wrong kind of value")
@@ -58,7 +58,7 @@ func ErrUnknownSubcommand(container string, sub []byte) error {
 	return NewError("ERR", fmt.Sprintf("unknown subcommand '%.128s'. Try %s HELP.", sub, container))
 }
 
-// ErrSubcommandSyntax is for arguments of a subcommand that the arity in the table lets pass.
+// ErrSubcommandSyntax answers a subcommand whose arguments are invalid although their number satisfies Command.Arity.
 func ErrSubcommandSyntax(container string, sub []byte) error {
 	return NewError("ERR", fmt.Sprintf("unknown subcommand or wrong number of arguments for '%.128s'. Try %s HELP.", sub, container))
 }

@@ -3,18 +3,18 @@ package fsm
 import "math"
 
 const (
-	maxEvictions = 4096 // keys that are deleted to make room in one entry. If that is not enough, the next ones go on.
+	maxEvictions = 4096 // keys that one entry evicts at most; if that is not enough, the following entries continue
 
-	// As many keys are looked at for each one of maxmemory-samples. Redis looks at one, because there each is somewhere
-	// else in memory.
+	// keysPerSample is how many adjacent keys are examined for each unit of maxmemory-samples. Redis examines only one,
+	// because its keys are scattered in memory.
 	neighbours = 4
 
-	firstLooks = 256  // how many keys are looked at to find one that a policy "evict" lets go first
-	maxLooks   = 4096 // and to find any that may be deleted
+	firstLooks = 256  // keys examined at most in search of one that has the policy EVICT first
+	maxLooks   = 4096 // keys examined at most in search of any evictable key
 )
 
-// makeRoom deletes keys until the others fit into the limit. It returns false if commands that take memory have to be
-// refused, because no key may be deleted, or because what is deleted is not enough by far.
+// makeRoom evicts keys until the used memory is within the limit. It returns false if commands that take memory must be
+// refused, because no key may be evicted, or because the memory is still far above the limit after maxEvictions.
 func (tx *Tx) makeRoom() bool {
 	m, limit := tx.m, tx.m.memory.limit
 	m.evictable = false
@@ -36,7 +36,7 @@ func (tx *Tx) makeRoom() bool {
 	return true
 }
 
-// evict deletes one key. It returns false if none may be deleted.
+// evict evicts one key. It returns false if no key may be evicted.
 func (m *Machine) evict(dice *Rand) bool {
 	db, s := m.victim(dice)
 	if s.missing() {
@@ -53,7 +53,7 @@ func (m *Machine) evict(dice *Rand) bool {
 	return true
 }
 
-// victim returns the key that is to be deleted next, or an empty slot if none may be.
+// victim returns the key to evict next and its database, or an empty slot if no key may be evicted.
 func (m *Machine) victim(dice *Rand) (db int, best slot) {
 	if m.memory.eviction.first == anyKey {
 		db = m.randomDatabase(dice)
@@ -74,7 +74,7 @@ func (m *Machine) victim(dice *Rand) (db int, best slot) {
 	return db, best
 }
 
-// randomDatabase chooses a database by its number of keys that may be deleted.
+// randomDatabase chooses a database at random, weighted by its number of keys that the eviction policy covers.
 func (m *Machine) randomDatabase(dice *Rand) (db int) {
 	count := func(k *keyspace) int {
 		if m.memory.eviction.timed {
@@ -97,7 +97,7 @@ func (m *Machine) randomDatabase(dice *Rand) (db int) {
 	return db
 }
 
-// urgency says how soon a key should be deleted.
+// evictionPriority orders the candidates for eviction by class and then by rank. The greatest is evicted first.
 type urgency struct {
 	class evictionClass
 	rank  uint64
@@ -107,8 +107,8 @@ func (u urgency) less(other urgency) bool {
 	return u.class < other.class || u.class == other.class && u.rank < other.rank
 }
 
-// victimIn returns the key of a database that should be deleted first, among some that follow a random hash. The
-// choice depends only on the keys, and not on how the table stores them.
+// victimIn samples the keys of a database that follow a random hash, and returns the best candidate for eviction with
+// its priority. The choice depends only on the keys, and not on how the table stores them.
 func (m *Machine) victimIn(db int, dice *Rand) (best slot, most urgency) {
 	all, classes := m.policies(), m.policies().has(evictPolicy)
 	looks, left := 0, max(1, m.memory.samples*neighbours)
@@ -129,7 +129,7 @@ func (m *Machine) victimIn(db int, dice *Rand) (best slot, most urgency) {
 	return best, most
 }
 
-// rank returns a higher number for keys that should be deleted earlier.
+// rank scores a key under the maxmemory-policy. Keys with a higher score are evicted earlier.
 func (m *Machine) rank(s *slot, dice *Rand) uint64 {
 	now := m.steady(m.clock).seconds()
 	idle := uint64(now - min(now, m.memory.usedAt(s)))
@@ -141,10 +141,10 @@ func (m *Machine) rank(s *slot, dice *Rand) uint64 {
 	case nextToExpire:
 		return math.MaxUint64 - uint64(s.deadline)
 	}
-	return dice.Uint64() // the first key after a random hash would be one with few neighbours
+	return dice.Uint64() // simply taking the first key after a random hash would favour keys that follow a wide gap
 }
 
-// evictPolicy says which keys are deleted before others, and which never.
+// evictPolicy is the kind of key policy (POLICY SET ... EVICT) that makes keys be evicted before all others, or never.
 const evictPolicy = "evict"
 
 type evictionClass int64

@@ -6,20 +6,20 @@ import (
 	"sync/atomic"
 )
 
-// The policies "lru" and "lfu" have to know when, or how often, each key was used. This is part of the state, so that
-// all nodes delete the same keys, and nothing is lost when a node dies:
+// This file tracks accesses to keys. LRU and LFU eviction must know when, or how often, each key was used. These
+// statistics are replicated state, so that all nodes evict the same keys and nothing is lost when a node dies:
 //
-//   - A write marks its keys when it is applied.
-//   - A read runs on one node, which notes the hash of the key. Several times a second, the nodes write what they
-//     have noted into the log: see Machine.TakeReads.
+//   - A write updates the statistics of its keys when it is applied.
+//   - A read runs on one node, which notes the key's hash. Several times a second, each node writes its noted hashes to
+//     the log: see Machine.TakeReads.
 
-// tracksUse reports whether the policy needs to know how keys are used.
+// tracksUse reports whether the eviction policy needs access statistics, as LRU and LFU do.
 func (r *memoryRules) tracksUse() bool {
 	return r.eviction.first == leastRecent || r.eviction.first == leastFrequent
 }
 
-// usedAt returns when a key was last used, in seconds of the steady clock. If that was before anybody wanted to know it, it is when
-// the policy was set.
+// usedAt returns when a key was last accessed, in seconds of the steady clock. For a key without a recorded access, it
+// returns when the eviction policy was set.
 func (r *memoryRules) usedAt(s *slot) uint32 {
 	if s.used == 0 {
 		return r.since
@@ -27,14 +27,15 @@ func (r *memoryRules) usedAt(s *slot) uint32 {
 	return s.used
 }
 
-// The scale of slot.uses is that of Redis: 5 for a new key, and at most 255. The higher it is, the more uses it takes
-// to raise it by one.
+// The counter slot.uses has the scale of Redis's LFU counter: 5 for a new key, and at most 255. The higher it is, the
+// more accesses it takes to raise it by one.
 const (
 	firstUses = 5
 	mostUses  = 255
 )
 
-// frequency returns the present value of slot.uses. It falls by one in each period without use.
+// frequency returns a key's LFU counter at the time now: slot.uses, less one for each lfu-decay-time that has passed
+// since the last access.
 func (r *memoryRules) frequency(s *slot, now uint32) int {
 	uses := int(s.uses)
 	if s.used == 0 {
@@ -46,15 +47,15 @@ func (r *memoryRules) frequency(s *slot, now uint32) int {
 	return max(uses, 0)
 }
 
-// raises decides at random whether one more use raises a frequency.
+// raises decides at random whether an access increments an LFU counter that has the value frequency.
 func (r *memoryRules) raises(frequency int, dice *Rand) bool {
 	return frequency < mostUses && dice.IntN(max(frequency-firstUses, 0)*r.lfuFactor+1) == 0
 }
 
 func (m Millis) seconds() uint32 { return uint32(m / 1000) }
 
-// uses marks the key of a slot as used, once for each command. The command is in the log, so every node does the
-// same.
+// uses records an access to the key in s, unless the current command has just recorded one for that key. It is for
+// commands in the log, so every node records the same.
 func (tx *Tx) uses(db int, s slot) {
 	r, now := &tx.m.memory, tx.useTime()
 	switch {
@@ -71,7 +72,8 @@ func (tx *Tx) uses(db int, s slot) {
 	tx.m.dbs[db].setUse(&s, tx.m.epoch)
 }
 
-// usesNew marks a key as used that has just been put in the place of old.
+// usesNew records an access to the key in s, which has just been stored in place of old. If old is empty, the key
+// starts with fresh statistics.
 func (tx *Tx) usesNew(db int, s, old slot) {
 	s.used, s.uses = old.used, old.uses
 	if !old.missing() {
@@ -82,13 +84,13 @@ func (tx *Tx) usesNew(db int, s, old slot) {
 	tx.m.dbs[db].setUse(&s, tx.m.epoch)
 }
 
-// restoreUse stores what RESTORE says of the use of a key.
+// restoreUse applies the option IDLETIME or FREQ of RESTORE to a key's access statistics.
 func (tx *Tx) restoreUse(key []byte, o restoreOptions) {
 	r, now := &tx.m.memory, tx.useTime()
 	s := tx.m.dbs[tx.db].keys.get(hashOf(key), key)
 	switch {
 	case r.eviction.first == leastRecent && o.idle >= 0:
-		s.used = max(1, now-uint32(min(o.idle, int64(now)))) // 0 would mean that nobody knows it
+		s.used = max(1, now-uint32(min(o.idle, int64(now)))) // 0 would mean that the access time is unknown
 	case r.eviction.first == leastFrequent && o.freq >= 0:
 		s.used, s.uses = now, uint8(o.freq)
 	default:
@@ -97,7 +99,8 @@ func (tx *Tx) restoreUse(key []byte, o restoreOptions) {
 	tx.m.dbs[tx.db].setUse(&s, tx.m.epoch)
 }
 
-// setUse stores when and how often a key was used. It finds the key by its hash only.
+// setUse copies the access statistics of s, used and uses, into the keyspace. It matches by hash only, so keys with the
+// same hash get the same statistics.
 func (d *database) setUse(s *slot, epoch uint32) {
 	b := d.keys.own(s.hash, epoch)
 	for i := b.first(s.hash); i < len(b.slots) && b.slots[i].hash == s.hash; i++ {
@@ -106,9 +109,9 @@ func (d *database) setUse(s *slot, epoch uint32) {
 	}
 }
 
-// readNotes are the keys that clients of this node have read recently.
+// readNotes collects the hashes of the keys that this node's clients have read since the last take.
 type readNotes struct {
-	noted chan struct{} // has an element if there is something to take
+	noted chan struct{} // signalled when there are hashes to take
 	seen  [4096]atomic.Uint64
 	round atomic.Uint64
 
@@ -117,7 +120,8 @@ type readNotes struct {
 	bytes  int
 }
 
-// keyHashes has the hashes of some keys, by database. It ends with the last database that has any.
+// keyHashes holds, for each database number, a concatenation of 8-byte key hashes. It ends with the last database that
+// has any.
 type keyHashes [][]byte
 
 func (h *keyHashes) add(db int, hash uint64) {
@@ -127,10 +131,12 @@ func (h *keyHashes) add(db int, hash uint64) {
 	(*h)[db] = binary.BigEndian.AppendUint64((*h)[db], hash)
 }
 
-// maxNotes limits the notes between two calls of TakeReads. If there are more reads, only some count.
+// maxNotes limits the bytes of hashes that a readNotes collects between two calls of TakeReads. Further reads are not
+// recorded.
 const maxNotes = 64 << 10
 
-// notesRead notes that a read has used a key, if that makes a difference.
+// notesRead notes for TakeReads that a read has accessed a key, unless the access would not change the key's
+// statistics.
 func (tx *Tx) notesRead(db int, s *slot) {
 	r, now := &tx.m.memory, tx.useTime()
 	switch {
@@ -159,10 +165,11 @@ func (n *readNotes) add(db int, hash uint64, noted chan<- struct{}) {
 	}
 }
 
-// ReadsNoted returns a channel that has an element when TakeReads has something to return.
+// ReadsNoted returns a channel that is signalled when TakeReads has something to return.
 func (m *Machine) ReadsNoted() <-chan struct{} { return m.reads.noted }
 
-// TakeReads returns commands that tell the other nodes which keys clients of this node have read.
+// TakeReads returns the internal commands, USED and SEEN, that replicate which keys this node's clients have read since
+// the last call.
 func (m *Machine) TakeReads() []Call {
 	return append(hashCalls("USED", m.reads.take()), hashCalls("SEEN", m.stillUnseen(m.sessions.reads.take()))...)
 }
@@ -176,7 +183,7 @@ func (n *readNotes) take() keyHashes {
 	return hashes
 }
 
-// hashCalls returns a call of a command for each database that has hashes.
+// hashCalls returns one call of the named command for each database that has hashes, with those hashes as its argument.
 func hashCalls(command string, all keyHashes) (calls []Call) {
 	for db, hashes := range all {
 		if len(hashes) > 0 {
@@ -186,7 +193,7 @@ func hashCalls(command string, all keyHashes) (calls []Call) {
 	return calls
 }
 
-// usedCommand marks keys as used that a node has noted.
+// usedCommand handles USED: it updates the access statistics of the keys whose hashes a node has noted for its reads.
 func usedCommand(tx *Tx, args [][]byte) (Reply, error) {
 	r, d, now := &tx.m.memory, tx.m.dbs[tx.db], tx.useTime()
 	for hashes := args[1]; len(hashes) >= 8 && r.tracksUse(); hashes = hashes[8:] {

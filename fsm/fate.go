@@ -2,21 +2,23 @@ package fsm
 
 import "holdfast/fsm/wire"
 
-// Fate says what has become of a request or a read. It travels beside the reply, because a script can answer with any text:
-// whoever may send a request again, or fail a transaction, must go by the fate. Snapshots and messages hold these numbers.
+// Fate is the outcome of a request or a read: whether it ran, and if not, why. It travels beside the reply, because a
+// script can answer with any text. Code that resubmits a request or fails a transaction must therefore decide by the
+// Fate, never by the reply. The numeric values are stored in snapshots and sent in messages.
 type Fate uint8
 
 const (
-	FateUnstated  Fate = iota // the reply comes from a release, or from a Store, that states no fates: see Or
-	FateAnswered              // the reply is for the client, whatever it says
-	FateDeferred              // it did not run and never will under its number, so it is sent again: see maxEntryWork
-	FateReplaced              // it did not run this time, because its incarnation is not registered
-	FateStale                 // it did not run, because the keyspace is only a copy: see ErrStale
-	FateOverLimit             // a command has met a limit that Redis does not have, which fails its transaction
-	FateRefused               // it did not run and never will, because a Refusal has taken its number
+	FateUnstated  Fate = iota // the reply comes from a release or a Store that reports no outcomes: see Or
+	FateAnswered              // the reply is final and goes to the client, even if it is an error
+	FateDeferred              // the request did not run and never will under this id, so it is resubmitted: see maxEntryWork
+	FateReplaced              // this copy of the request did not run, because its incarnation is not registered
+	FateStale                 // the request did not run, because a migration has made the keyspace a copy: see ErrStale
+	FateOverLimit             // a command has hit a limit that Redis does not have, which fails its transaction
+	FateRefused               // the request did not run and never will, because a Refusal has taken its id
 )
 
-// Or returns f if it is stated, and otherwise what the reply means to a release that states no fates.
+// Or returns f unless it is FateUnstated. In that case it infers the outcome from the reply's text, as releases that
+// report no outcomes do.
 func (f Fate) Or(reply Reply) Fate {
 	if f == FateUnstated {
 		return fateByText(reply)
@@ -24,14 +26,14 @@ func (f Fate) Or(reply Reply) Fate {
 	return f
 }
 
-// Set states a fate for whoever has asked for it. f is nil if nobody has.
+// Set stores an outcome in *f. It does nothing if f is nil, which means that nobody has asked for the outcome.
 func (f *Fate) Set(to Fate) {
 	if f != nil {
 		*f = to
 	}
 }
 
-// FateOf returns the fate of a command that has failed with an error. An error that a script raises has FateAnswered.
+// FateOf returns the outcome of a command that has failed with err. An error that a script raises has FateAnswered.
 func FateOf(err error) Fate {
 	switch err := err.(type) {
 	case *Error:
@@ -42,13 +44,14 @@ func FateOf(err error) Fate {
 	return FateAnswered
 }
 
-// limitError returns an error about a limit that Redis does not have.
+// limitError returns an error with FateOverLimit, for a limit that Redis does not have.
 func limitError(code, text string) *Error { return &Error{code, text, FateOverLimit} }
 
-// Fates are those of a list of replies, in the same order.
+// Fates holds the outcomes of a list of replies, in the same order.
 type Fates []Fate
 
-// AskFates makes a Store state the fates of calls in the result.
+// AskFates points each call's Fate at an element of the returned slice, so that a Store reports the calls' outcomes
+// there.
 func AskFates(calls []Call) Fates {
 	fates := make(Fates, len(calls))
 	for i := range calls {
@@ -57,7 +60,7 @@ func AskFates(calls []Call) Fates {
 	return fates
 }
 
-// At returns the fate of a reply, which is unstated if the list is too short.
+// At returns the outcome of reply i, or FateUnstated if the list is too short.
 func (f Fates) At(i int) Fate {
 	if i >= len(f) {
 		return FateUnstated
@@ -65,14 +68,15 @@ func (f Fates) At(i int) Fate {
 	return f[i]
 }
 
-// Tell states the fates of those calls that ask for it.
+// Tell stores each outcome in the Fate of the corresponding call, unless that pointer is nil.
 func (f Fates) Tell(calls []Call) {
 	for i := range calls {
 		calls[i].Fate.Set(f.At(i))
 	}
 }
 
-// AppendFates ends a message with: count | { fate u8 }. Releases before cluster version 5 ignore it.
+// AppendFates appends outcomes at the end of a message: count | { outcome u8 }. Releases before cluster version 5
+// ignore them.
 func AppendFates(e *wire.Encoder, fates Fates) {
 	e.Uint(uint64(len(fates)))
 	for _, fate := range fates {
@@ -80,7 +84,7 @@ func AppendFates(e *wire.Encoder, fates Fates) {
 	}
 }
 
-// ReadFates decodes what AppendFates has written, and returns nil at the end of a message without it.
+// ReadFates decodes what AppendFates has written. It returns nil if the message ends without outcomes.
 func ReadFates(d *wire.Decoder) Fates {
 	if d.Left() == 0 {
 		return nil

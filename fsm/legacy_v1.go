@@ -1,6 +1,7 @@
 package fsm
 
-// setInAnyVersion is setCommand, which before setConditions does not know those options.
+// setInAnyVersion wraps setCommand. Before the version setConditions, it rejects IFEQ and the related options as a
+// syntax error.
 func setInAnyVersion(tx *Tx, args [][]byte) (Reply, error) {
 	if !tx.since(setConditions) && conditionVersion(args) == setConditions {
 		return nil, ErrSyntax
@@ -8,7 +9,8 @@ func setInAnyVersion(tx *Tx, args [][]byte) (Reply, error) {
 	return setCommand(tx, args)
 }
 
-// encodingV1 returns what an encoding is called before listpackNames.
+// encodingV1 translates the name of a value's encoding to what OBJECT ENCODING reports before the version
+// listpackNames.
 func encodingV1(v value, name string) string {
 	if name == "listpack" {
 		switch v.(type) {

@@ -9,10 +9,10 @@ import (
 // scriptV1 is a script in an entry of version 1, and the luav1.Host that runs its commands.
 type scriptV1 struct {
 	*scriptRun
-	defect any // what a command has panicked with; the interpreter would turn it into an error of the script
+	defect any // the panic value of a called command, kept here because the interpreter would turn it into a script error
 }
 
-// compile returns the error that a script gets if it cannot be compiled.
+// compile compiles a script with the interpreter of the entry's version, and returns the compile error, if any.
 func (tx *Tx) compile(hash, source string) (err error) {
 	if tx.since(ownInterpreter) {
 		_, err = tx.m.programs.Compile(hash, source)
@@ -22,8 +22,8 @@ func (tx *Tx) compile(hash, source string) (err error) {
 	return err
 }
 
-// runScriptV1 is runScript for version 1. At a limit, that version undoes only the script's changes of keys: the script
-// stays cached, watched keys stay touched, and random numbers stay drawn.
+// runScriptV1 is runScript for version 1. When a script exceeds a limit, that version rolls back only its changes to
+// keys: the script stays cached, watching clients stay dirty, and random numbers stay drawn.
 func (tx *Tx) runScriptV1(hash, source string, keys, args [][]byte, readOnly bool) (Reply, error) {
 	m := tx.m
 	program, err := m.scriptsV1.Compile(hash, source)

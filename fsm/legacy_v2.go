@@ -1,6 +1,7 @@
 package fsm
 
-// execV2 is exec before atomicTransactions: a limit fails only its own command.
+// execV2 is Tx.exec before the version atomicTransactions: an exceeded limit fails only its own command, not the
+// transaction.
 func (tx *Tx) execV2(calls []Call) Reply {
 	var b Builder
 	b.Array(len(calls))
@@ -10,7 +11,7 @@ func (tx *Tx) execV2(calls []Call) Reply {
 	return b.Reply()
 }
 
-// checkWorkV2 is checkWork before VersionLimitSettings: the limits are fixed.
+// checkWorkV2 is checkWork before VersionLimitSettings, with fixed limits. done is the request's work so far.
 func (tx *Tx) checkWorkV2(done int) {
 	switch {
 	case tx.readOnly && done > maxReadingWork:

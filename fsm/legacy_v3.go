@@ -8,8 +8,8 @@ import (
 	"holdfast/fsm/session"
 )
 
-// aclVersion is the column OptionsVersion of ACL. A name or a rule needs version 4 if a release of an earlier version would misread
-// it, in the entry or in its own snapshot.
+// aclVersion is the OptionsVersion of ACL. A user name or a rule needs version 4 if a release of an earlier version
+// would misread it, in the entry or in its own snapshot.
 func aclVersion(args [][]byte) Version {
 	misread := false
 	switch {
@@ -27,7 +27,8 @@ func aclVersion(args [][]byte) Version {
 	return 0
 }
 
-// misreadsRule reports whether version 3 fails to give a user what a valid rule means, or to restore the result.
+// misreadsRule reports whether version 3 would apply a valid ACL rule to the user incorrectly, or would misread the
+// resulting user in a snapshot.
 func misreadsRule(user *User, rule string) bool {
 	meant, _, err := user.With([]string{rule}, nil)
 	if err != nil {
@@ -37,7 +38,7 @@ func misreadsRule(user *User, rule string) bool {
 	return err != nil || got.String() != meant.String() || misreadsLine(meant.String())
 }
 
-// misreadsLine reports whether version 3 fails to read a valid line of ACL LIST.
+// misreadsLine reports whether version 3 would reject or misread a valid line of ACL LIST.
 func misreadsLine(line string) bool {
 	meant, err := ParseUser(line)
 	if err != nil {
@@ -47,7 +48,7 @@ func misreadsLine(line string) bool {
 	return err != nil || got.String() != meant.String()
 }
 
-// checkPolicyV3 is Tx.checkPolicy before checkedPolicies. It refuses the options that came with version 4.
+// checkPolicyV3 is Tx.checkPolicy before the version checkedPolicies. It refuses the options that version 4 introduced.
 func checkPolicyV3(kind, value string) error {
 	_, local := cutLocal(value)
 	_, observes := session.CutObserve(value)

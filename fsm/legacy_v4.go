@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Up to cluster version 4, the text of a reply is all that tells its fate, although a script can answer with any of these texts.
-
+// outcomeByText infers an outcome from the text of a reply. Up to cluster version 4 that is the only source, although a
+// script can answer with any of these texts.
 func fateByText(reply Reply) Fate {
 	switch {
 	case !reply.IsError():
@@ -36,9 +36,9 @@ func IsStale(reply Reply) bool {
 	return string(reply) == string(staleReply) || string(reply) == string(staleAbort)
 }
 
-// limitErrors are the beginnings of the errors about limits that Redis does not have.
+// limitErrors holds the prefixes of the error texts about limits that Redis does not have.
 var limitErrors = []string{
-	errOOM.Error() + "\r\n", // with more text it is a script's, which Redis has
+	errOOM.Error() + "\r\n", // must match whole: a longer text is a script's OOM error, which Redis has too
 	errLongReply.Error(),
 	errLongRead.Error(),
 	errScriptsFull.Error(),
@@ -54,5 +54,6 @@ func ExceedsLimit(reply Reply) bool {
 	return reply.IsError() && slices.ContainsFunc(limitErrors, func(text string) bool { return bytes.HasPrefix(reply[1:], []byte(text)) })
 }
 
-// WorthCutting reports whether a part is at least two thirds of a pipeline. It remains for programs built on 0.2.0.
+// WorthCutting reports whether part is at least two thirds of all, the length of a pipeline. It is kept for programs
+// built against release 0.2.0.
 func WorthCutting(part, all int) bool { return 3*part >= 2*all }

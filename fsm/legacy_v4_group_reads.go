@@ -7,24 +7,22 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// GroupReads are the reads between the writes of a group, as a follower of 0.2.0 sends them to its leader. Only the
-// writes are in the log. Each read has to see the writes before it, and none behind it. So the reads run
-// while the writes are applied: see Machine.ApplyWithReads.
+// GroupReads holds the reads between the writes of a group, as a follower of release 0.2.0 sends them to its leader.
+// Only the writes are in the log. Each read must see the writes before it and none after it, so the reads run while the
+// writes are applied: see Machine.ApplyWithReads.
 //
-// A group can be in the log twice, because it is sent again when the leader changes. The reads run
-// only where it is applied for the first time. Later states have writes that the reads must not
-// see.
+// A group can be in the log twice, because it is resubmitted after a leader change. The reads run only when the group
+// is first applied, since later states contain writes that the reads must not see.
 type GroupReads struct {
-	Incarnation uint64 // with First: the id of the group's first write
+	Incarnation uint64 // Incarnation and First together are the id of the group's first write
 	First       uint64
-	Encoded     []byte // each read written by AppendRead
+	Encoded     []byte // the concatenated reads, each encoded by AppendRead
 
-	Applied bool    // the writes have been applied: a read without a reply gets none any more
-	Replies []Reply // to the first reads, usually to all
+	Applied bool    // the writes have been applied, so a read that has no reply will never get one
+	Replies []Reply // replies to the first reads, usually to all of them
 }
 
-// AppendRead encodes a read of a group. writes is the number of writes between it and the read before
-// it:
+// AppendRead encodes one read of a group. writes is the number of writes between this read and the previous one:
 //
 //	read: writes | db u8 | count | { argument }
 func AppendRead(buf []byte, writes int, call Call) []byte {
@@ -34,8 +32,8 @@ func AppendRead(buf []byte, writes int, call Call) []byte {
 	return e.Buf
 }
 
-// EncodeGroup encodes the writes of a group, with numbers from first on, and the reads between them as in
-// GroupReads. The writes are appended to buf.
+// EncodeGroup encodes a group's writes, numbered from first on, and separately the reads between them, as for
+// GroupReads.Encoded. The writes are appended to buf.
 func EncodeGroup(buf []byte, group []Request, first uint64) (writes, reads []byte) {
 	writes = buf
 	between := 0
@@ -52,8 +50,8 @@ func EncodeGroup(buf []byte, group []Request, first uint64) (writes, reads []byt
 	return writes, reads
 }
 
-// GroupReplies puts the replies to the writes and to the reads of a group in the order of its requests. A
-// read that has none has nil.
+// GroupReplies merges the replies to a group's writes and reads into the order of its requests. A read without a reply
+// gets nil.
 func GroupReplies(group []Request, writes, reads []Reply) []Reply {
 	if len(writes) == len(group) {
 		return writes
@@ -62,7 +60,7 @@ func GroupReplies(group []Request, writes, reads []Reply) []Reply {
 	for i, r := range group {
 		switch {
 		case !r.Read && len(writes) == 0:
-			return all[:i] // the others have not run
+			return all[:i] // the remaining requests have not run
 		case !r.Read:
 			all[i], writes = writes[0], writes[1:]
 		case len(reads) > 0:
@@ -72,28 +70,28 @@ func GroupReplies(group []Request, writes, reads []Reply) []Reply {
 	return all
 }
 
-// The replies to the reads of one group, and to those of all groups in an entry, have about this many
-// bytes at most. GroupLength keeps groups far below that, unless a value becomes much longer while the
-// group is on its way.
+// Approximate limits for the reads in GroupReads: the reply bytes of one group, and the reply bytes and the work of all
+// groups in an entry. GroupLength keeps groups far below these limits, unless a value grows a lot while the group is in
+// flight.
 const (
 	maxGroupReadBytes = 16 << 20
 	maxEntryReadBytes = 128 << 20
 	maxEntryReadWork  = 4 * maxEntryWork
 )
 
-// betweenWrites runs the reads of groups while an entry is applied.
+// betweenWrites runs the reads in GroupReads at their positions among the writes, while an entry is applied.
 type betweenWrites struct {
-	groups  []*GroupReads // sorted by id
-	tx      Tx            // with its own dice: those of the writes must be the same on every node
+	groups  []*GroupReads // sorted by the id of their first write
+	tx      Tx            // has its own random generator, because that of the writes must advance alike on every node
 	scratch scratch
-	bytes   int // of all replies
+	bytes   int // total length of the read replies of all groups
 
-	// The group whose writes are being applied.
-	group      *GroupReads // nil if it has no reads left
-	next       uint64      // number of its next write
+	// The following fields describe the group whose writes are being applied.
+	group      *GroupReads // nil if the current group has no reads left
+	next       uint64      // sequence number of the group's next write
 	left       wire.Decoder
 	skip       uint64 // the number of writes before the next read
-	groupBytes int    // of replies
+	groupBytes int    // total length of the group's read replies
 }
 
 func newBetweenWrites(m *Machine, seed uint64, groups []*GroupReads) *betweenWrites {
@@ -108,7 +106,8 @@ func (g *GroupReads) compare(incarnation, first uint64) int {
 	return cmp.Or(cmp.Compare(g.Incarnation, incarnation), cmp.Compare(g.First, first))
 }
 
-// before is called before each write is applied. from is the incarnation's origin, or nil.
+// before must be called before each write is applied. If the write is the first of a group, it runs the group's leading
+// reads. from is the incarnation's registration, or nil if it has none.
 func (b *betweenWrites) before(from *origin, incarnation, seq uint64) {
 	if b == nil || b.group != nil && incarnation == b.group.Incarnation && seq == b.next {
 		return
@@ -134,7 +133,7 @@ func (b *betweenWrites) before(from *origin, incarnation, seq uint64) {
 	b.run()
 }
 
-// after is called after each write has been applied.
+// after must be called after each write has been applied. It runs the reads that directly follow the write.
 func (b *betweenWrites) after() {
 	if b != nil && b.group != nil {
 		b.next++
@@ -143,8 +142,8 @@ func (b *betweenWrites) after() {
 	}
 }
 
-// run runs the reads that come before the next write. The encoded reads may come from another node. If
-// they are malformed, the rest of them gets no reply.
+// run runs the current group's reads that precede its next write. The encoded reads may come from another node; if one
+// is malformed, it and the remaining reads get no reply.
 func (b *betweenWrites) run() {
 	for b.skip == 0 {
 		b.scratch.args = b.scratch.args[:0]
@@ -165,7 +164,7 @@ func (b *betweenWrites) run() {
 	}
 }
 
-// end adds the keys that the reads have looked up to the counters of INFO.
+// end adds the reads' keyspace hits and misses to the counters of INFO.
 func (b *betweenWrites) end() {
 	if b != nil {
 		b.tx.m.hits.Add(b.tx.hits)

@@ -8,71 +8,71 @@ import (
 	"holdfast/fsm/luav1"
 )
 
-// Machine is the replicated state: log entries go in, replies come out. Machines that have
-// applied the same entries are equal. Apply, Restore, Snapshot and Adopt must not run at the
-// same time. All other methods may run at any time.
+// Machine is the replicated state machine: log entries go in, replies come out. Machines that have applied the same
+// entries are equal. Apply, Restore, Snapshot and Adopt must not run concurrently with each other. All other methods
+// may run at any time.
 type Machine struct {
 	// OnPanic is called when the handler of a command has panicked. It must not call the machine.
 	OnPanic func(Panic)
 
-	// OnScript returns a watcher for each script, or nil. origin is the incarnation of the node that has received the
-	// script, or 0 for a script that only reads. OnScript must not call the machine.
+	// OnScript returns a watcher for a script that is about to run, or nil. incarnation is that of the node that has
+	// received the script, or 0 for a script that runs as a read. OnScript must not call the machine.
 	OnScript func(origin uint64) ScriptWatcher
 
-	// ReceivedHere, if not nil, reports whether the requests of an incarnation have come in at this node. Every node runs the reads
-	// among them, and only that one counts their hits and misses.
+	// ReceivedHere, if not nil, reports whether an incarnation's requests were received by this node. Every node runs
+	// the reads that are in the log, but only the receiving node counts their keyspace hits and misses.
 	ReceivedHere func(incarnation uint64) bool
 
-	// OnChange is called for each key that is written, deleted or reaped, but not for those of a flush. A key that a command
-	// wants deleted counts even if it is missing. OnChange must not call the machine.
+	// OnChange is called for each key that is written, deleted or reaped, but not for keys removed by a flush. It is
+	// also called if a command tries to delete a missing key. OnChange must not call the machine.
 	OnChange func(db int, key []byte)
 
 	mu sync.RWMutex
 
 	state
 
-	// What scripts need. It is not part of the state.
+	// Caches of compiled scripts, and other support for running scripts. None of it is replicated state.
 	programs      lua.Programs
-	libraries     lua.Programs                          // of functions
-	scriptsV1     luav1.Engine                          // only for entries, so the lock protects it
-	readingScript sync.Mutex                            // held by a read with a script
+	libraries     lua.Programs                          // compiled function libraries
+	scriptsV1     luav1.Engine                          // runs scripts of version 1; used only by Apply, so guarded by mu
+	readingScript sync.Mutex                            // lets only one read at a time run a script
 	lookupCommand func(args [][]byte) (*Command, error) // set to Lookup: a direct call would be an initialization cycle
 
 	rollback     rollbackLog
-	wantedEvents EventClass // from the setting notify-keyspace-events
+	wantedEvents EventClass // derived from the setting notify-keyspace-events
 	events       []Event
 	servedNow    []ServedWaiter
 
 	tracksChanges atomic.Bool
 	changes       []string  // names of keys that the last entry has changed
-	authors       Authors   // of changes
-	author        RequestID // of the changes that are made now
-	allChanged    bool      // a database was flushed, or exchanged with another one
+	authors       Authors   // the request that made each element of changes
+	author        RequestID // the request that is running, to which changes are attributed; zero if there is none
+	allChanged    bool      // the last entry has flushed, swapped or dropped a database
 	flushes       []Flush
-	undo          *Undo  // nil in a node
-	epoch         uint32 // incremented by every snapshot
+	undo          *Undo  // set by BeginUndo; always nil in a running node
+	epoch         uint32 // copy-on-write generation, raised by every Snapshot and Adopt: see Snapshot
 	results       []Result
 	scratch       scratch
 
-	limits    encodingLimits // from the settings
-	memory    memoryRules    // the same
-	evictable bool           // the keys exceed the limit, and more of them may be deleted
+	limits    encodingLimits // derived from the settings by applySettings
+	memory    memoryRules    // derived from the settings by applySettings
+	evictable bool           // used memory exceeds the limit, and more keys may be evicted
 	evicted   uint64
 	reads     readNotes
 	sample    writeSample
 
-	sessionEvicted Millis // see Memory
+	sessionEvicted Millis // value of Memory.SessionEvicted
 
-	requestLimits requestLimits  // from the settings
-	migration     migrationRules // the same
+	requestLimits requestLimits  // derived from the settings by applySettings
+	migration     migrationRules // derived from the settings by applySettings
 
 	expired, expiredFields uint64
-	reapsCut               uint64 // entries that reached reapBudget
-	work                   int    // of the last entry: see Tx.charge
+	reapsCut               uint64 // number of entries that have exhausted reapBudget
+	work                   int    // work of the last entry, in instructions: see Tx.charge
 	hits, misses, touched  atomic.Uint64
 	panics                 atomic.Uint64
 
-	// Copies of parts of the state, for readers that do not take the lock.
+	// progress holds atomic copies of parts of the state, for readers that do not take mu.
 	progress struct {
 		index   atomic.Uint64
 		clock   atomic.Int64
@@ -101,7 +101,7 @@ func New() *Machine {
 	return m
 }
 
-// publishProgress updates the copies for readers without the lock. A reader that sees the new index and
+// publishProgress updates Machine.progress for readers that do not take the lock. A reader that sees the new index and
 // then takes the lock finds the entry applied.
 func (m *Machine) publishProgress() {
 	m.progress.version.Store(uint64(m.version))

@@ -1,15 +1,15 @@
 package fsm
 
-// RequestID identifies a request in the whole cluster. The zero value is that of no request.
+// RequestID identifies a request across the whole cluster. The zero value stands for no request.
 type RequestID struct {
-	Incarnation uint64 // of the node or agent that received the request
-	Seq         uint64 // the request's number there
+	Incarnation uint64 // incarnation of the node or agent that sent the request
+	Seq         uint64 // the request's sequence number within that incarnation
 }
 
-// Authors has the request that made each of a list of changes, in the same order.
+// Authors holds, for each element of a list of changed keys, the id of the request that changed the key.
 type Authors []RequestID
 
-// At returns the author of a change, which is no request if the list is too short.
+// At returns the id of the request that made change i, or the zero RequestID if the list is too short.
 func (a Authors) At(i int) RequestID {
 	if i >= len(a) {
 		return RequestID{}
@@ -17,11 +17,13 @@ func (a Authors) At(i int) RequestID {
 	return a[i]
 }
 
-// Authors returns those of the keys of Changes. Expiry, eviction, the ending of sessions and the serving of blocked clients are the
-// work of no request. The list is valid until the next Apply.
+// Authors returns the request that changed each key of Changes. The id is zero for changes made by expiry, eviction,
+// the ending of sessions and the serving of blocked clients. The list is valid until the next Apply.
 func (m *Machine) Authors() Authors { return m.authors }
 
-// touchUnasked is touch for a change that the client of the present request may not know of, so that NOLOOP must not hide it.
+// signalModifiedByStore is signalModified for a change that the store makes on its own, such as an expiry. It
+// attributes the change to no request, because the current request's client may not know of it, and so NOLOOP must not
+// suppress its invalidation.
 func (m *Machine) touchUnasked(db int, key []byte) {
 	first := len(m.authors)
 	m.touch(db, key)

@@ -2,24 +2,38 @@ package fsm
 
 import "holdfast/fsm/wire"
 
-// A chain has the requests of one connection that are on their way together. Each names its predecessor, and is deferred unless
-// that has run or never can. See docs/internals/replication.md#chains.
+// This file holds the state machine's rule for chains. A chain is a connection's in-flight requests, each of which
+// names its predecessor in Request.Behind. A chained request runs only if both of these hold, and is deferred
+// otherwise:
+//
+//  1. Its predecessor has a retained reply other than a deferral, or lies at or below the low-water mark of the
+//     request's own batch, which means that the sender has answered or abandoned it. A request therefore never
+//     overtakes a predecessor that could still run.
+//  2. Its command is quick (MayChain), and its reply will be short (chainedReplyRoom).
+//
+// A deferral is retained like any reply, so it spreads to the request's successors. TestRequestFollowsPredecessor and
+// TestOnlyQuickRequestsRunInChain guard the rule. For the design, see resp/overlap.go and
+// docs/internals/replication.md#chains.
 
-// maxChainedReply bounds the values in the reply to a chained request. Many are in flight before their sender knows any reply's
-// length, so one that would be longer is deferred, and its connection runs it in the ordinary way.
+// maxChainedReply bounds the bytes of values in the reply to a chained request. Many such requests are in flight before
+// their sender knows the length of any reply. A request whose reply would be longer is deferred, and its connection
+// then runs it outside a chain.
 const maxChainedReply = 64 << 10
 
-// maxChainedReplies is how many bytes of replies an entry or an origin may have before the same holds for all but short replies.
+// maxChainedReplies is the number of reply bytes, in one entry or retained for one sender, beyond which chained
+// requests are deferred unless their replies are very short: see chainedReplyRoom.
 const maxChainedReplies = 8 << 20
 
-// MayChain reports whether a command is so quick that others can be sent behind it before it is answered. Whether a collection is
-// small enough to be returned whole is decided when the command runs.
+// MayChain reports whether a command is quick enough to be part of a chain, in which later commands are sent before it
+// is answered. For HGETALL and SMEMBERS, whether the collection is small enough is decided when the entry is applied.
 func (c *Command) MayChain() bool {
 	return c.isQuick() || c.Name == "HGETALL" || c.Name == "SMEMBERS"
 }
 
-// mayFollow reports whether a request can run behind another. lowWater is the mark of its section, by which the sender says that
-// it has given the other one up or has its reply. The stored mark would not do, because it also passes deferred requests.
+// mayFollow reports whether a chained request may run, given the sequence number of its predecessor. lowWater is the
+// low-water mark of the request's own section, by which the sender declares the predecessor answered or abandoned. The
+// stored s.lowWater would not do: a later batch may have raised it past a deferred predecessor, and a late copy of the
+// request would then run out of order.
 func (s *origin) mayFollow(predecessor, lowWater uint64) bool {
 	if predecessor <= lowWater {
 		return true
@@ -28,7 +42,8 @@ func (s *origin) mayFollow(predecessor, lowWater uint64) bool {
 	return saved.reply != nil && saved.fate != FateDeferred
 }
 
-// breaksChain reports whether a request is in a chain, and cannot run there.
+// breaksChain reports whether a request is part of a chain and must be deferred, because its predecessor has not run,
+// its command is not quick, or its reply would be too long.
 func (tx *Tx) breaksChain(from *origin, r *numbered, lowWater uint64) bool {
 	if r.request.Behind == 0 {
 		return false
@@ -45,7 +60,8 @@ func (tx *Tx) breaksChain(from *origin, r *numbered, lowWater uint64) bool {
 	return returnsValues && tx.m.valueBytes(cmd, call) > tx.chainedReplyRoom(from)
 }
 
-// chainedReplyRoom keeps a chain far from the limits at which replies are left out.
+// chainedReplyRoom returns how many bytes of values the reply to a chained request may have. It keeps a chain far from
+// the limits at which replies are replaced by errors: see Tx.leavesOut and maxRetainedBytes.
 func (tx *Tx) chainedReplyRoom(from *origin) int {
 	if max(tx.replied, from.bytes) >= min(tx.m.maxReplies()/2, maxChainedReplies) {
 		return shortReplyBytes / 2
@@ -53,9 +69,9 @@ func (tx *Tx) chainedReplyRoom(from *origin) int {
 	return maxChainedReply
 }
 
-// BeginsInChain reports whether the first request of a section is chained.
+// BeginsInChain reports whether the section's first request is part of a chain: see Request.Behind.
 func (s Section) BeginsInChain() bool {
 	d := wire.Decoder{Buf: s.Requests}
-	d.Uint() // its number
+	d.Uint() // skip the sequence number
 	return d.Byte()&behindFlag != 0
 }

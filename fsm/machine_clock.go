@@ -1,10 +1,10 @@
 package fsm
 
-// AppendClockCorrection encodes an entry that sets the clock of the log back to at. It needs version 3.
+// AppendClockCorrection encodes an entry that sets the log's clock back to at. It needs cluster version 3.
 //
-// It has no effect while a key or a field has expired but is not reaped, because that would come back. Like every
-// entry it reaps some, so the leader repeats it until the clock has moved. Deadlines of keys and fields, ids of streams
-// and times of delivery are points in time, and stay as they are.
+// The entry has no effect while a key or field has expired but is not reaped yet, because that key or field would come
+// back to life. Like every entry it reaps some, so the leader repeats it until the clock has moved. Deadlines of keys
+// and fields, stream ids and delivery times are absolute, and stay unchanged.
 func AppendClockCorrection(buf []byte, at Millis) []byte {
 	return Stamp(entryHeader(buf, clockEntry, at).Buf, VersionClockCorrections)
 }
@@ -17,12 +17,13 @@ func (m *Machine) correctClock(to Millis) {
 	}
 }
 
-// ClockSetBack returns the sum of all corrections of the clock in the cluster's history.
+// ClockSetBack returns the total time by which clock corrections have set the log's clock back in the cluster's
+// history.
 func (m *Machine) ClockSetBack() Millis { return Millis(m.progress.setBack.Load()) }
 
-// steady converts a time of the log to a scale that corrections do not set back. What measures a duration uses it:
-// timeouts of blocked clients, and idle times of keys.
+// steady converts a time of the log's clock to the steady clock, which clock corrections do not set back. Durations are
+// measured on the steady clock: timeouts of blocked clients, idle times of keys, and the durations of fences.
 func (s *state) steady(at Millis) Millis { return at + s.setBack }
 
-// useTime returns the time that slot.used gets for a use by this command.
+// useTime returns the current command's time in the unit of slot.used: seconds of the steady clock.
 func (tx *Tx) useTime() uint32 { return tx.m.steady(tx.now).seconds() }

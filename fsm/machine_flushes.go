@@ -1,13 +1,14 @@
 package fsm
 
-// Flush says that an entry has emptied a database that had keys, by FLUSHALL or FLUSHDB.
+// Flush records that FLUSHALL or FLUSHDB, in the entry at Index, has emptied the database DB, which had Keys keys.
 type Flush struct {
 	Index uint64
 	DB    int
 	Keys  int
 }
 
-// maxFlushes is how many flushes a machine remembers. They are not part of the state, so a restore does not bring them.
+// maxFlushes is how many flushes a machine remembers. They are not replicated state, so a snapshot does not contain
+// them.
 const maxFlushes = 4096
 
 func (m *Machine) noteFlush(db int) {
@@ -21,7 +22,8 @@ func (m *Machine) noteFlush(db int) {
 	}
 }
 
-// Flushes returns the flushes of the entries after an index that this machine has applied itself, the oldest first.
+// Flushes returns the flushes in entries after the given index, oldest first. It knows only of entries that this
+// machine has applied itself.
 func (m *Machine) Flushes(after uint64) []Flush {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -5,28 +5,28 @@ import (
 	"slices"
 )
 
-// GroupLength returns how many of the requests of a pipeline should be sent together, as one group, and
-// about how many bytes their replies have. It is at least one request. The group ends
+// GroupLength returns how many of a pipeline's first requests should be submitted together as one group, and the
+// estimated bytes of their replies. The group has at least one request, and ends
 //
-//   - after the command with which the replies have limit bytes, as things are now
-//   - before a command whose reply may have become long by a write of the same group
-//   - before a slow read, because all clients would wait for it
+//   - after the command with which the replies reach limit bytes, estimated from the current state,
+//   - before a command whose reply an earlier write of the same group may have made long, or
+//   - before a slow read, because all clients would wait for it.
 //
-// If a slow read comes before the first write, the group has only reads.
+// If a slow read comes before the first write, the group consists of the leading reads.
 //
-// Looking at the values costs almost nothing, because it brings into the processor's cache what the group
-// needs when it is applied. But GroupLength has to wait if an entry is being applied. Without look it does
-// not wait, and guesses that each value has a sixteenth of limit.
+// If look is set, GroupLength inspects the values. That is almost free, because it loads into the CPU cache what the
+// group needs when it is applied, but it has to wait while an entry is being applied. If look is not set, it never
+// waits, and assumes that each value has a sixteenth of limit.
 func (m *Machine) GroupLength(requests []Request, limit int, look bool) (n, replyBytes int) {
 	var (
 		locked  bool
-		grown   bool // an earlier command may have made a value long
-		longest int  // bytes of the longest earlier write
-		fetched int  // requests whose keys are in the processor's cache
+		grown   bool // an earlier command of the group may have made a value long
+		longest int  // argument bytes of the longest write so far
+		fetched int  // number of requests whose keys have been prefetched
 	)
 	for i, r := range requests {
 		if r.Behind != 0 {
-			continue // it runs only if its reply is short
+			continue // a chained request is deferred unless its reply is short
 		}
 		for _, call := range r.Calls {
 			cmd, err := Lookup(call.Args)
@@ -83,8 +83,8 @@ func IsSlowRead(args [][]byte) bool {
 
 func (c *Command) isSlowRead(args [][]byte) bool { return c.Flags&Fast == 0 && !c.Writes(args) }
 
-// hasLongReply reports whether the reply to a command line has values of keys. SET has the flag
-// LongReply for its option GET.
+// hasLongReply reports whether the reply to a command line contains stored values. SET has the flag LongReply, but
+// counts only with its option GET.
 func (c *Command) hasLongReply(args [][]byte) bool {
 	return c.Flags&LongReply != 0 &&
 		(c.Name != "SET" || slices.ContainsFunc(args[min(3, len(args)):], func(arg []byte) bool { return is(arg, "GET") }))
@@ -97,14 +97,14 @@ func lineBytes(args [][]byte) (bytes int) {
 	return bytes
 }
 
-// valueBytes estimates how many bytes of values the reply to a command has.
+// valueBytes estimates how many bytes of stored values the reply to a call would contain.
 func (m *Machine) valueBytes(cmd *Command, call Call) (bytes int) {
-	const few = 16 // arguments. A script may have fields among them, but many are too slow to look up in many hashes.
+	const few = 16 // fewer arguments may be a script's hash fields; more would be too slow to look up in many hashes
 	selected := selection{args: call.Args, hasFields: cmd.Group == "hash" || len(call.Args) < few}
 	cmd.KeysIn(call.Args, func(key []byte, _ KeyRange) {
 		if s := m.lookInto(int(call.DB)).keys.get(hashOf(key), key); !s.missing() {
 			if cmd.isSlowRead(call.Args) {
-				bytes += s.value().memory() // it may return all of it
+				bytes += s.value().memory() // a slow read may return the whole value
 			} else {
 				bytes += selected.bytes(s.value())
 			}
@@ -113,11 +113,11 @@ func (m *Machine) valueBytes(cmd *Command, call Call) (bytes int) {
 	return bytes
 }
 
-// selection is what a command line selects of its values.
+// selection describes which parts of its keys' values a command line returns, for estimating the length of its reply.
 type selection struct {
 	args      [][]byte
 	hasFields bool  // the arguments may name fields of a hash
-	entries   int64 // of each stream; 0 until there is one
+	entries   int64 // how many entries of each stream the command may return; 0 until the first stream is met
 }
 
 // bytes estimates how many bytes of a value a command line selects: a whole string, the fields of
@@ -178,7 +178,7 @@ func elements(v value) int {
 	return 0
 }
 
-// elementBytes returns about how much an element of a collection takes, and 0 if there is no key.
+// elementBytes returns the average memory of an element of the slot's collection, or 0 if the slot is empty.
 func (s *slot) elementBytes() int {
 	if s.missing() {
 		return 0

@@ -2,9 +2,9 @@ package fsm
 
 import "slices"
 
-// SplitReads decides how the first requests of a pipeline run at a cluster version: it returns reads that need no entry, or else
-// requests for the log. Reads between writes enter the log with them, because each has to see the writes before it and none
-// behind it, and only the log keeps that state's replies through a failover.
+// SplitReads decides how the first requests of a group run under cluster version v. It returns either reads that need
+// no log entry, or requests for the log. Reads between writes enter the log with the writes, because each must see the
+// writes before it and none after it, and only the log preserves such a reply through a failover.
 func SplitReads(group []Request, v Version) (reads []Call, logged []Request) {
 	loggable := 0
 	for loggable < len(group) && group[loggable].mayLog(v) {
@@ -26,7 +26,8 @@ func SplitReads(group []Request, v Version) (reads []Call, logged []Request) {
 	return nil, logged
 }
 
-// mayLog is false for a read that all nodes would spend long on, or that the log of a version cannot hold.
+// mayLog reports whether a request may enter the log. It is false for a read that is not Fast, because all nodes would
+// have to run it, and for a read that the log of version v cannot hold.
 func (r *Request) mayLog(v Version) bool {
 	if !r.Read {
 		return true
@@ -39,7 +40,7 @@ func (r *Request) mayLog(v Version) bool {
 	return cmd.Version <= v && (!call.NoTouch || v >= VersionNoTouch)
 }
 
-// onlyReads is Request.Read for a request from the log, which does not hold that.
+// onlyReads recomputes Request.Read for a request decoded from the log, which does not encode that field.
 func (r *Request) onlyReads() bool {
 	if r.Multi {
 		return false
@@ -48,12 +49,14 @@ func (r *Request) onlyReads() bool {
 	return err == nil && cmd.Flags&ReadOnly != 0
 }
 
-// waitsForRoom reports whether a read should run in a later entry, because this one may have to leave its reply out.
+// waitsForRoom reports whether a read in the log should be deferred, because the current entry's replies are so long
+// that the read's reply might be replaced by an error.
 func (tx *Tx) waitsForRoom(r *Request) bool {
 	return tx.replied >= tx.m.maxReplies()/2 && tx.since(roomForReads) && r.onlyReads()
 }
 
-// countLookups adds the keys that a read in the log has looked up to the counters of INFO.
+// countLookups adds the keyspace hits and misses of a request in the log to the counters of INFO, if the request is a
+// read.
 func (tx *Tx) countLookups(r *Request) {
 	if tx.hits+tx.misses > 0 && r.onlyReads() {
 		tx.m.hits.Add(tx.hits)

@@ -5,36 +5,34 @@ import (
 	"slices"
 )
 
-// Read runs read-only calls on the present state. now is the time for which deadlines are
-// checked: the leader's clock, or this node's own under READONLY. seed is the source of random
-// numbers, for example for RANDOMKEY.
+// Read runs read-only calls on the current state. now is the time against which deadlines are checked: the leader's
+// clock, or this node's own under READONLY. seed seeds the random numbers, for example for RANDOMKEY.
 //
-// If a call finds a key that has expired at now, but not yet by the clock of the log, Read
-// returns its deadline as due. Then the replies must not be used: the caller has to wait until
-// Clock() has reached due and read again.
+// If a call finds a key that has expired at now, but not yet by the log's clock, Read returns that key's deadline as
+// due. The replies must then be discarded: the caller has to wait until Clock() has reached due, and read again.
 func (m *Machine) Read(now Millis, seed uint64, calls []Call) (replies []Reply, due Millis) {
 	replies, _, due = m.read(now, seed, calls, ReadScope{Transaction: true}, nil)
 	return replies, due
 }
 
-// maxReadWork is the work after which a read lets others have the machine: about 30 ms.
+// maxReadWork is the work, about 30 ms, after which ReadSome stops and releases the machine's lock.
 const maxReadWork = 3_000_000
 
-// ReadSome is like Read, but stops after the call at which the replies have limit bytes
-// together, or after much work. Among the calls there may be touches: see
-// AnswersTouches. ReadSome stops before one that needs the log. limit is a ReadScope.Limit.
+// ReadSome is like Read, but may answer only the first calls: it stops once the replies total limit bytes, or after
+// about 30 ms of work. limit is a ReadScope.Limit. The calls may include touches (see AnswersTouches), and ReadSome
+// stops before a touch that needs the log.
 func (m *Machine) ReadSome(now Millis, seed uint64, calls []Call, limit int) (replies []Reply, due Millis) {
 	replies, _, due = m.read(now, seed, calls, ScopeOf(limit), nil)
 	return replies, due
 }
 
-// ReadIndexed is ReadSome, and also returns the index of the state that the calls have seen.
+// ReadIndexed is like ReadSome, and also returns the log index of the state that the calls have seen.
 func (m *Machine) ReadIndexed(now Millis, seed uint64, calls []Call, scope ReadScope) (replies []Reply, index uint64, due Millis) {
 	return m.read(now, seed, calls, scope, nil)
 }
 
-// ReadOrRefuse is ReadSome for a caller that cannot wait for the clock of the log. Each call that
-// would have to wait gets the refusal as its reply, and the other replies may be used.
+// ReadOrRefuse is ReadSome for a caller that cannot wait for the log's clock. Each call that would have to wait gets
+// refusal as its reply, and the other replies are valid.
 func (m *Machine) ReadOrRefuse(now Millis, seed uint64, calls []Call, limit int, refusal Reply) []Reply {
 	replies, _, _ := m.read(now, seed, calls, ScopeOf(limit), refusal)
 	return replies
@@ -43,7 +41,7 @@ func (m *Machine) ReadOrRefuse(now Millis, seed uint64, calls []Call, limit int,
 func (m *Machine) read(now Millis, seed uint64, calls []Call, scope ReadScope, refusal Reply) (replies []Reply, index uint64, due Millis) {
 	replies = make([]Reply, 0, len(calls))
 	if slices.ContainsFunc(calls, isScript) {
-		// A node has memory for one script at its limit.
+		// Reads run their scripts one at a time, because a node has memory for only one script at its limit.
 		m.readingScript.Lock()
 		defer m.readingScript.Unlock()
 	}

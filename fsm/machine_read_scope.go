@@ -2,19 +2,22 @@ package fsm
 
 import "math"
 
-// ReadScope says how many of the calls of a read run.
+// ReadScope says how many of a read's calls Machine.ReadIndexed runs.
 type ReadScope struct {
-	// Transaction means all of them, on one state. They share the limits of one request, as in the log.
+	// Transaction means that all calls run, on one state. They share the limits of one request, as a transaction in the
+	// log does.
 	Transaction bool
 
-	// Bytes ends any other read after the call at which the replies are that long together.
+	// Bytes, unless Transaction is set, ends the read after the call with which the replies reach this total length.
 	Bytes int
 }
 
-// transactionLimit stands for a transaction in released signatures and messages, which have only a number for the scope.
+// transactionLimit is the limit that stands for ReadScope.Transaction in released function signatures and in messages,
+// which express the scope as one number.
 const transactionLimit = math.MaxInt
 
-// ScopeOf decodes the limit of such a signature or message.
+// ScopeOf decodes a scope that ReadScope.Limit has encoded as one number, as in messages and in the limit parameter of
+// ReadSome.
 func ScopeOf(limit int) ReadScope {
 	if limit == transactionLimit {
 		return ReadScope{Transaction: true}
@@ -22,7 +25,8 @@ func ScopeOf(limit int) ReadScope {
 	return ReadScope{Bytes: limit}
 }
 
-// Limit is the reverse of ScopeOf. No number of bytes comes out as a transaction.
+// Limit encodes the scope as one number, and is the inverse of ScopeOf. No value of Bytes is ever encoded as a
+// transaction.
 func (s ReadScope) Limit() int {
 	if s.Transaction {
 		return transactionLimit

@@ -1,11 +1,12 @@
 package fsm
 
-// reapBudget is the largest number of keys and fields that one entry reaps, so that a million
-// keys with the same deadline do not hold up other work. The remaining ones are reaped with
-// the next entries. No command sees them, because they have expired by the clock.
+// reapBudget is the maximum number of expired keys and fields that one entry reaps (deletes), so that a million keys
+// with the same deadline do not hold up other work. The following entries reap the rest, which commands already treat
+// as expired.
 const reapBudget = 2048
 
-// reap deletes the keys and fields whose deadline is not after the clock, after what is due for sessions.
+// reap runs the session maintenance that is due, and then deletes up to reapBudget keys and fields whose deadline is
+// not after the log's clock.
 func (m *Machine) reap() {
 	m.tendSessions()
 	for budget := reapBudget; budget > 0; {
@@ -37,7 +38,7 @@ func (m *Machine) nextDeadline() (db int, next Millis) {
 	return db, next
 }
 
-// nextKey returns the earliest deadline of all keys, and 0 without one.
+// nextKey returns the earliest deadline of the database's keys, or 0 if no key has one.
 func (d *database) nextKey() Millis {
 	if b, ok := d.keys.deadlines.First(); ok {
 		return b.next
@@ -45,7 +46,7 @@ func (d *database) nextKey() Millis {
 	return 0
 }
 
-// nextField returns the earliest deadline of all fields, and 0 without one.
+// nextField returns the earliest deadline of the database's hash fields, or 0 if no field has one.
 func (d *database) nextField() Millis {
 	if h, ok := d.timedHashes.First(); ok {
 		return fieldDeadlinesOf(h.object).earliest
@@ -53,8 +54,8 @@ func (d *database) nextField() Millis {
 	return 0
 }
 
-// reapFields deletes expired fields of a hash, but no more than most, and returns how many. It
-// deletes the key if no field is left.
+// reapFields deletes up to limit expired fields of a hash, and returns their number. It deletes the key if no field is
+// left.
 func (m *Machine) reapFields(db int, first timedHash, most int) int {
 	d := m.dbs[db]
 	s := *d.own(first.hash, first.object.keyBytes(), m.epoch)
@@ -73,8 +74,8 @@ func (m *Machine) reapFields(db int, first timedHash, most int) int {
 	return reaped
 }
 
-// reportExpiredKey counts a key that was deleted because it had expired, or because its last
-// field had, and sends the events.
+// reportExpiredKey updates the counters and the session index, and emits the events, for a key that was deleted because
+// it or its last field had expired.
 func (m *Machine) reportExpiredKey(db int, s slot) {
 	m.sessionLost(db, s)
 	if s.deadline != 0 && s.deadline <= m.clock {
@@ -88,15 +89,15 @@ func (m *Machine) reportExpiredKey(db int, s slot) {
 	m.emit(db, genericEvent, "del", s.key())
 }
 
-// reportExpiredFields reports that fields of a hash have expired.
+// reportExpiredFields signals the change and emits the event hexpired for a hash whose fields have expired.
 func (m *Machine) reportExpiredFields(db int, key string) {
 	m.touchUnasked(db, []byte(key))
 	m.emit(db, hashEvent, "hexpired", key)
 }
 
-// NextDeadline returns when an entry without requests would have something to do: at the earliest deadline of all
-// keys, fields, fences and caps, or at once if memory is full and keys may be deleted, or if clients have to wait for the next entry. It
-// returns false if there is none.
+// NextDeadline returns the time, on the log's clock, at which an entry without requests would have work to do: the
+// earliest deadline of a key, field or blocked client, or the next session maintenance. It returns the current clock if
+// keys must be evicted or blocked clients are waiting for the next entry. ok is false if nothing is scheduled.
 func (m *Machine) NextDeadline() (deadline Millis, ok bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -7,31 +7,33 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Stage makes a request a step of a transaction that is too large for one log entry. From version 3 on, its commands are
-// replicated in parts, which have no effect, and a last request without commands runs them all atomically. A step that does
-// not follow the parts staged so far discards them, so a step without commands and parts is a discard.
+// Stage makes a request one step of a staged transaction, which is a transaction too large for one log entry. Its
+// commands are replicated in parts, which are only stored, and a final step without commands runs them all atomically.
+// A step whose Parts differs from the number of parts stored so far discards those parts, so a step with no commands
+// and Parts 0 discards the transaction. Staging needs cluster version 3.
 type Stage struct {
-	Number uint64 // of the transaction, chosen by its node or agent; 0 in any other request
-	Parts  uint64 // staged before this step
+	Number uint64 // identifies the transaction within its node or agent; 0 if the request is not staged
+	Parts  uint64 // number of parts staged before this step
 }
 
-// stagedPart is immutable. The state has all of them in the order of the log.
+// stagedPart is one stored part of a staged transaction. It is immutable, and state.staged has all parts in log order.
 type stagedPart struct {
 	origin, number uint64
-	at             Millis // by Machine.steady
-	bytes          uint64 // counted against Machine.MaxStaged
-	request        []byte // encoded
-	user           string // of the request
+	at             Millis // when the part was staged, on the steady clock
+	bytes          uint64 // the part's size as counted against Machine.MaxStaged
+	request        []byte // the part's commands, encoded by AppendRequest
+	user           string // Request.User of the part
 }
 
 const (
 	maxStagedBytes = 512 << 20
-	minPartBytes   = 64 << 10 // bounds the number of parts
+	minPartBytes   = 64 << 10 // each part counts as at least this size, which bounds the number of parts
 
-	// stagedCallWork is for decoding a command, and for its share of a rollback log that has outgrown the caches.
+	// stagedCallWork is the extra charge for each command of a staged transaction. It covers decoding the command, and
+	// its share of a rollback log that has outgrown the CPU caches.
 	stagedCallWork = 400
 
-	// stagedLifetime frees the parts of a transaction whose discard was lost.
+	// stagedLifetime is how long a staged part is kept. Expiry frees the parts of a transaction whose discard was lost.
 	stagedLifetime Millis = 120_000
 )
 
@@ -40,11 +42,11 @@ var (
 	errStagedFull = NewError("ERR", "large transactions would take too much memory together ("+MaxMemorySetting+")")
 )
 
-// QueuedBytes returns the memory that a command of a transaction takes until EXEC has ended, on each node.
+// QueuedBytes estimates the memory that one queued command of a transaction takes on each node until EXEC has finished.
 func QueuedBytes(args [][]byte) int { return 256 + 64*len(args) + lineBytes(args) }
 
-// MaxStaged returns the QueuedBytes that the staged transactions of one user may have together: 0 before version 3.
-// It does not wait for the lock.
+// MaxStaged returns the limit on the total QueuedBytes of one ACL user's staged transactions, or 0 before cluster
+// version 3. It takes no lock.
 func (m *Machine) MaxStaged() int64 {
 	if m.Version() < stagedTransactions {
 		return 0
@@ -52,11 +54,11 @@ func (m *Machine) MaxStaged() int64 {
 	return m.progress.maxStaged.Load()
 }
 
-// StagedPool returns what the staged transactions of all users may have together, if those of one may have most. So none can take
-// it all. Before version 4 they share most.
+// StagedPool returns the limit on the staged transactions of all ACL users: 1.5 times perUser, so that one user cannot
+// starve the others. Before cluster version 4, all users share perUser.
 func StagedPool(most int64) int64 { return most + most/2 }
 
-// mayStage reports whether a user may stage a part of some bytes.
+// mayStage reports whether a further part of the given size fits into both the ACL user's limit and StagedPool.
 func (tx *Tx) mayStage(user string, bytes uint64) bool {
 	total, own := bytes, bytes
 	most := int64(tx.m.requestLimits.staged)
@@ -69,7 +71,8 @@ func (tx *Tx) mayStage(user string, bytes uint64) bool {
 	return own <= uint64(most) && total <= uint64(StagedPool(most))
 }
 
-// stage takes a step. It returns the reply, or nil if it has made r the whole transaction.
+// stage processes one step of a staged transaction, and returns the step's reply. For the final step it returns nil,
+// after filling r with the commands of all parts for the caller to run.
 func (tx *Tx) stage(r *Request) Reply {
 	m := tx.m
 	isOwn := func(p stagedPart) bool { return p.origin == tx.origin && p.number == r.Stage.Number }
@@ -93,7 +96,7 @@ func (tx *Tx) stage(r *Request) Reply {
 			r.Calls = append(r.Calls, part.Calls...)
 			r.User = cmp.Or(r.User, part.User)
 		}
-		tx.work += stagedCallWork * len(r.Calls) // the first command checks it
+		tx.work += stagedCallWork * len(r.Calls) // the first command's charge checks this against the limit
 	case !tx.mayStage(r.User, bytes):
 		err = errStagedFull
 	default:
@@ -114,7 +117,8 @@ func (tx *Tx) stage(r *Request) Reply {
 	return nil
 }
 
-// dropStaged leaves the old list to the snapshots that have it.
+// dropStaged removes the staged parts for which drop is true. It builds a new slice, because snapshots may share the
+// old one.
 func (m *Machine) dropStaged(drop func(stagedPart) bool) {
 	m.staged = slices.DeleteFunc(slices.Clone(m.staged), drop)
 }
@@ -125,7 +129,8 @@ func (m *Machine) expireStaged() {
 	}
 }
 
-// stagedParts writes one field for each part: origin | number | at | bytes | request.
+// stagedParts is the row of parts for staged transactions. It writes one AUX field per stagedPart: incarnation | number
+// | at | bytes | request.
 var stagedParts = part{
 	aux: "holdfast-staged",
 	freeze: func(s *state) frozenPart {

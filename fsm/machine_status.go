@@ -3,10 +3,10 @@ package fsm
 // Index returns the index of the last entry applied.
 func (m *Machine) Index() uint64 { return m.progress.index.Load() }
 
-// Clock returns the clock of the log: the latest time stamp of the entries applied since its last correction.
+// Clock returns the log's clock: the latest timestamp of the entries applied since the last clock correction.
 func (m *Machine) Clock() Millis { return Millis(m.progress.clock.Load()) }
 
-// Formed returns the cluster id of AppendFormed, or "" if the cluster is not formed yet.
+// Formed returns the cluster id that AppendFormed has recorded, or "" if the cluster's bootstrap is not complete.
 func (m *Machine) Formed() string {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -23,8 +23,8 @@ func (m *Machine) Setting(name string) (string, bool) {
 	return m.settings.get(name)
 }
 
-// TrackChanges turns Changes on or off. After it has turned it on, Changes reports every change that a read which begins then
-// does not see.
+// TrackChanges turns the recording for Changes on or off. Once a call that turns it on has returned, Changes reports
+// every change that a read starting at that moment does not see.
 func (m *Machine) TrackChanges(on bool) {
 	was := m.tracksChanges.Swap(on)
 	if on && !was {
@@ -33,24 +33,24 @@ func (m *Machine) TrackChanges(on bool) {
 	}
 }
 
-// Changes returns the names of the keys that the last entry has changed, in any database. all means every key. They are
-// valid until the next Apply.
+// Changes returns the names of the keys that the last entry has changed, in any database. If all is true, any key may
+// have changed. The names are valid until the next Apply.
 func (m *Machine) Changes() (keys []string, all bool) { return m.changes, m.allChanged }
 
-// Registration identifies a node's present incarnation.
+// Registration identifies the current incarnation (run) of a node or agent.
 type Registration struct {
-	Incarnation uint64 // the index of the entry that registered it
-	Nonce       uint64 // chosen by the node at its start
+	Incarnation uint64 // the log index of the entry that registered the incarnation
+	Nonce       uint64 // chosen by a node at its start; the same for all agents of one ACL user
 }
 
-// MayRegister reports whether there is room for one more incarnation with a nonce.
+// MayRegister reports whether the dedup table has room for another registration with the given nonce.
 func (m *Machine) MayRegister(nonce uint64) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.dedup.hasRoom(nonce)
 }
 
-// Registered returns the present incarnation of a node, or false if it has none.
+// Registered returns the current incarnation of a node or agent, or false if it is not registered.
 func (m *Machine) Registered(nodeID string) (Registration, bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -60,7 +60,8 @@ func (m *Machine) Registered(nodeID string) (Registration, bool) {
 	return Registration{}, false
 }
 
-// RegisteredAs returns the node that has an incarnation, or "".
+// RegisteredAs returns the id of the node or agent with the given incarnation, or "" if that incarnation is not
+// registered.
 func (m *Machine) RegisteredAs(incarnation uint64) (nodeID string) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -70,7 +71,7 @@ func (m *Machine) RegisteredAs(incarnation uint64) (nodeID string) {
 	return ""
 }
 
-// RegisteredNodes returns the nodes that have an incarnation, and which one.
+// RegisteredNodes returns the current incarnation of each registered node and agent, by its id.
 func (m *Machine) RegisteredNodes() map[string]uint64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -96,8 +97,7 @@ func (m *Machine) FieldExpires(db int) int {
 	return len(m.lookInto(db).timedHashes.Items())
 }
 
-// MeanTTL estimates the average time that the keys of a database have left at now. It uses a
-// sample of the keys with a deadline.
+// MeanTTL estimates the average TTL of a database's keys at the time now, from a sample of the keys with a deadline.
 func (m *Machine) MeanTTL(db int, now Millis) Millis {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -115,20 +115,20 @@ func (m *Machine) MeanTTL(db int, now Millis) Millis {
 	return sum / max(n, 1)
 }
 
-// Counts are counters since the process started. They are not part of the state.
+// Counts holds a machine's statistics. The counts of events start with the process, and are not replicated state.
 type Counts struct {
 	Expired, ExpiredFields uint64 // keys and fields that were reaped
-	ReapsCut               uint64 // entries that reached the limit of reaping
+	ReapsCut               uint64 // entries that hit the limit on how many keys and fields one entry reaps
 	Hits, Misses           uint64 // keys that reads found, and keys that they did not find
 	Touches                uint64 // commands that were answered without the log: see Command.Touch
 	Scripts, ScriptBytes   int    // number of cached scripts, and the bytes of their sources
 	Libraries, Functions   int    // number of function libraries, and of the functions in them
-	FunctionBytes          int    // what the libraries take
+	FunctionBytes          int    // memory of the function libraries
 	Panics                 uint64 // commands whose handler has panicked: see Panic
 	Sessions               SessionCounts
 }
 
-// Counts returns the present counters.
+// Counts returns the machine's current statistics.
 func (m *Machine) Counts() Counts {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// exec runs the commands of a transaction. As in Redis, an error of a command is that command's reply. But Redis would have
-// run a command that exceeds one of our limits, and its clients do not expect half a transaction. So one
-// rollback spans all commands, and such a limit undoes them and fails the EXEC.
+// exec runs the commands of a transaction, and returns the reply to EXEC. As in Redis, a command's error is just that
+// command's reply. A limit that only Holdfast has is different: Redis would have run the command, and its clients do
+// not expect half a transaction. Such a limit therefore rolls back all commands and fails the EXEC.
 func (tx *Tx) exec(calls []Call, staged bool) Reply {
 	if slices.ContainsFunc(calls, func(call Call) bool { return !tx.m.has(call.DB) }) {
-		return Aborted(ErrorReply(ErrDBIndex)) // its client was told that SELECT has worked
+		return Aborted(ErrorReply(ErrDBIndex)) // abort all commands, because the client's SELECT has already succeeded
 	}
 	tx.multi = true
 	defer func() { tx.multi, tx.atomic = false, false }()
@@ -25,7 +25,7 @@ func (tx *Tx) exec(calls []Call, staged bool) Reply {
 	wasFull := tx.full
 	others := tx.replied
 	tx.replied = 0                                 // the outcome must not depend on the replies to other clients
-	shortLeft := tx.m.maxReplies() + 16*len(calls) // Tx.leavesOut does not bound short replies, and staging admits millions
+	shortLeft := tx.m.maxReplies() + 16*len(calls) // Tx.leavesOut ignores short replies, and staging admits millions
 	for _, call := range calls {
 		var reply Reply
 		if !wasFull && tx.m.room() < 0 && mayGrow(call) {
@@ -51,7 +51,7 @@ func (tx *Tx) exec(calls []Call, staged bool) Reply {
 	return b.Reply()
 }
 
-// metLimit reports whether the command that has just got a reply must fail its transaction.
+// metLimit reports whether the command that has just returned reply has hit a limit that fails its whole transaction.
 func (tx *Tx) metLimit(reply Reply) bool {
 	if !tx.since(typedLimits) {
 		return ExceedsLimit(reply)
@@ -65,7 +65,7 @@ func mayGrow(call Call) bool {
 	return err == nil && (cmd.Flags&DenyOOM != 0 || cmd.Group == "scripting" && cmd.Flags&LongReply != 0 && cmd.Writes(call.Args))
 }
 
-// Aborted returns the reply to an EXEC that has changed nothing because of the error of one of its commands.
+// Aborted returns the EXECABORT reply to a transaction that has changed nothing because of the error reply cause.
 func Aborted(cause Reply) Reply {
 	if bytes.HasPrefix(cause, []byte("-EXECABORT ")) {
 		return cause
@@ -77,7 +77,8 @@ func errAborted(cause string) error {
 	return NewError("EXECABORT", "Transaction discarded because of: "+cause)
 }
 
-// refuse returns the answer to a request with a command that is refused for a reason, or nil if it has none.
+// refuse returns the error reply with the given reason if refused is true for any of the request's commands, and nil
+// otherwise. For a transaction, the reply is an EXECABORT.
 func (r *Request) refuse(reason error, refused func(*Command) bool) Reply {
 	for _, call := range r.Calls {
 		cmd, err := Lookup(call.Args)

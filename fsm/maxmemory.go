@@ -8,28 +8,28 @@ import (
 
 // Names of settings about memory.
 const (
-	MaxMemorySetting       = "maxmemory"        // bytes; 0: as much as the nodes have
-	MaxMemoryPolicySetting = "maxmemory-policy" // what is deleted when memory is full: "noeviction", "allkeys-lru", ...
-	NodeMemorySetting      = "node-memory"      // bytes that the smallest node has for keys; the leader sets it
+	MaxMemorySetting       = "maxmemory"        // limit in bytes; 0 means that NodeMemorySetting is the limit
+	MaxMemoryPolicySetting = "maxmemory-policy" // the eviction policy: "noeviction", "allkeys-lru", ...
+	NodeMemorySetting      = "node-memory"      // bytes that the smallest node has for keys; set by the leader
 
 	samplesSetting   = "maxmemory-samples"
 	lfuFactorSetting = "lfu-log-factor"
 	lfuDecaySetting  = "lfu-decay-time"
-	usedSinceSetting = "maxmemory-policy-since" // see memoryRules.since
+	usedSinceSetting = "maxmemory-policy-since" // stores memoryRules.since
 )
 
-// Memory is what the keys, the function libraries and the session index take, and how much they may take. All nodes count alike, from the content of the
-// keys. So every node refuses the same commands, and deletes the same keys.
+// Memory reports the bytes that the keys, the function libraries and the session index use, and their limit. All nodes
+// compute the same figure from the content, so every node refuses the same commands and evicts the same keys.
 type Memory struct {
 	Used    int64
-	Limit   int64 // 0: none
+	Limit   int64 // in bytes; 0 if there is no limit
 	Policy  string
-	Evicted uint64 // keys that were deleted for others since this node started
+	Evicted uint64 // keys evicted since this node started
 
-	SessionEvicted Millis // when the last of them with a session policy was, by the log's clock; 0 if none was
+	SessionEvicted Millis // when a key under a session policy was last evicted, by the log's clock; 0 if never
 }
 
-// Memory returns the present use of memory.
+// Memory returns the current memory use and limit.
 func (m *Machine) Memory() Memory {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -44,9 +44,9 @@ func (m *Machine) usedMemory() (bytes int) {
 	return bytes + m.functions.Load().bytes + m.sessionBytes()
 }
 
-// evictionPolicy says which keys are deleted when memory is full.
+// evictionPolicy is the parsed maxmemory-policy, which says which keys are evicted when memory is full.
 type evictionPolicy struct {
-	timed bool // only keys with a deadline
+	timed bool // only keys with a deadline are evicted, as in the volatile-* policies
 	first evictionOrder
 }
 
@@ -80,18 +80,18 @@ func parseEvictionPolicy(text string) evictionPolicy {
 	return p
 }
 
-// memoryRules are the settings about memory.
+// memoryRules holds the parsed settings about maxmemory and eviction.
 type memoryRules struct {
-	limit    int // 0: none
+	limit    int // memory limit in bytes; 0 if there is none
 	eviction evictionPolicy
-	samples  int // how many keys are compared before one of them is deleted
+	samples  int // maxmemory-samples, which scales how many keys are compared for each eviction
 
 	lfuFactor, lfuDecay int
 
-	since uint32 // when the policy was set, in Unix seconds
+	since uint32 // when the eviction policy was set, in seconds of the steady clock
 }
 
-// memoryRules reads the rules from the settings. The limit is that of CONFIG SET maxmemory, or else that of the
+// memoryRules parses the memory settings. The limit is maxmemory if that is set, and otherwise the capacity of the
 // smallest node.
 func (s settings) memoryRules() memoryRules {
 	r := memoryRules{
@@ -113,19 +113,20 @@ func (s settings) memoryRules() memoryRules {
 
 var errOOM = limitError("OOM", "command not allowed when used memory > 'maxmemory'.")
 
-// overrun is how much of the limit one command may exceed it by. Redis has no such rule: there a short command such as
-// SETBIT or SUNIONSTORE can take any amount of memory if it comes just before the limit. Here this would end
-// every node, and again at every start, because the command is in the log.
-const overrun = 8 // an eighth
+// overshootDivisor bounds how far one command may exceed the memory limit: by limit/overshootDivisor. Redis has no such
+// bound, so a short command such as SETBIT or SUNIONSTORE can allocate any amount just below the limit. Here that would
+// crash every node, and again at every restart, because the command is in the log.
+const overrun = 8
 
-// hasRoom reports whether a command may take so many bytes more.
+// hasRoom reports whether a command may allocate the given number of bytes: see overshootDivisor.
 func (m *Machine) hasRoom(bytes int) bool {
 	return bytes <= littleRoom || bytes <= m.room()
 }
 
-const littleRoom = 64 << 10 // that every command has
+const littleRoom = 64 << 10 // a command may allocate this much however full the memory is
 
-// room returns how many bytes more a command may take. It is negative if the keys take far more than they may.
+// room returns how many more bytes a command may allocate, including the overshoot that overshootDivisor allows. It is
+// negative if the used memory is beyond even that.
 func (m *Machine) room() int {
 	if m.memory.limit == 0 {
 		return math.MaxInt
@@ -133,10 +134,11 @@ func (m *Machine) room() int {
 	return m.memory.limit + m.memory.limit/overrun - m.usedMemory()
 }
 
-// hasRoomFor reports whether there is room for what a command stores that combines the values of several keys.
+// hasRoomFor reports whether memory allows a call to run. It checks the commands of a transaction, and commands that
+// store a combination of several keys' values, whose result it estimates as the sum of those values.
 func (tx *Tx) hasRoomFor(cmd *Command, call Call) bool {
 	const combines = Write | DenyOOM | LongValue
-	if tx.multi && tx.m.room() < 0 { // a long transaction is checked on its way, too
+	if tx.multi && tx.m.room() < 0 { // a long transaction can fill the memory while it runs
 		tx.full = true
 		if cmd.Flags&DenyOOM != 0 {
 			return false

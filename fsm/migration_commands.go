@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// MigrationSetting holds the record of a migration from Redis. The keyspace knows only that it is a list of words, of which the first
-// names its owner and the second its phase.
+// MigrationSetting holds the record of a migration from Redis. The keyspace knows only that the record is a list of
+// words, of which the first names the migration's owner and the second its phase.
 const MigrationSetting = "move-state"
 
-// migrationCommands are what MIGRATION of package resp sends.
+// migrationCommands are the internal commands behind the command MIGRATION of package resp.
 var migrationCommands = []Command{
 	{Name: "FENCED", Arity: -3, Flags: Write | Internal | LongReply, Group: "server", Since: notInRedis,
 		Summary: "Runs a command unless the migration has another owner.", Syntax: "owner command [argument ...]", Cost: "That of the command", Run: fencedCommand},
@@ -24,17 +24,19 @@ var migrationCommands = []Command{
 
 var errFenced = NewError("FENCED", "the migration has another owner")
 
-// ErrStale answers a request that has not run, because the keyspace is only a copy of the old Redis, or is about to become one.
+// ErrStale refuses a request because a migration has made the old Redis the authoritative side, so that this keyspace
+// is only a copy or is about to become one. The request has not run.
 var ErrStale = &Error{fate: FateStale, code: "ERR", text: "a migration has made the old Redis the truth, and this cluster a copy: " +
 	"use an agent with --migrate-from, and see holdfast migrate status"}
 
-// StalePhases are those in which the keyspace takes only the writes of the migration's owner, from version 4 on.
+// StalePhases are the migration phases in which the keyspace is only a copy. From cluster version 4 on, it then accepts
+// only the writes of the migration's owner.
 var StalePhases = []string{"copying", "copied", "holding", "holding-back", "returned"}
 
-// migrationRules follow from the phase of a migration.
+// migrationRules holds the behaviour that follows from the current migration phase.
 type migrationRules struct {
-	stale     bool // see StalePhases
-	returning bool // see noteEdit
+	stale     bool // the phase is one of StalePhases
+	returning bool // the data is being migrated back to Redis: see noteEdit
 }
 
 func (s settings) migrationRules() migrationRules {
@@ -47,20 +49,22 @@ func (s settings) migrationRules() migrationRules {
 
 func (tx *Tx) isStale() bool { return tx.m.migration.stale && tx.since(VersionStaleCopies) }
 
-// noteEdit adds a key to Changes during the way back, which has to copy even what clients that watch or cache the key do not hear of:
-// the state of consumer groups, and the deadlines of policies.
+// noteEdit adds a key to Changes while the data is being migrated back to Redis. That migration must also copy changes
+// of which watching and caching clients are not told: the state of consumer groups, and deadlines set by policies.
 func (m *Machine) noteEdit(key []byte) {
 	if m.migration.returning {
 		m.noteChange(key)
 	}
 }
 
-// RunsOnCopy reports whether a command does no harm in a stale keyspace: it neither reads nor writes keys for a client.
+// RunsOnCopy reports whether a command may run while a migration has made the keyspace a copy, because it neither reads
+// nor writes keys for a client.
 func (c *Command) RunsOnCopy() bool {
 	return c.Flags&Internal != 0 || c.Container == "SCRIPT" || c.Container == "POLICY" && c.Name != "SET"
 }
 
-// dropWaiters makes all blocked clients ask again, so that none is served from a copy.
+// dropWaiters removes all blocked clients and answers them Dropped, so that they ask again and none is served from a
+// keyspace that is only a copy.
 func (tx *Tx) dropWaiters() {
 	for _, x := range tx.m.waiters.sorted() {
 		tx.m.waiters.remove(x)
@@ -75,7 +79,8 @@ func (s settings) migration() string {
 	return ""
 }
 
-// beginsWith reports whether a record begins with some words. Only the empty record begins with none.
+// beginsWith reports whether a migration record begins with the given whole words. Empty words match only the empty
+// record.
 func beginsWith(record string, words []byte) bool {
 	return strings.HasPrefix(record+" ", string(words)+" ")
 }
@@ -119,6 +124,6 @@ func fencedCommand(tx *Tx, args [][]byte) (Reply, error) {
 	case cmd.Flags&DenyOOM != 0 && (tx.full || tx.m.room() < 0):
 		return nil, errOOM
 	}
-	tx.command = cmd // the flags say what a command visits
+	tx.command = cmd // work is charged by the flags of the wrapped command, not by those of FENCED
 	return cmd.Run(tx, line)
 }

@@ -2,32 +2,32 @@ package fsm
 
 import "strings"
 
-// EventClass is a set of classes of events, and of the channels they are sent to. Each bit is
-// a letter of notify-keyspace-events (Redis, "Keyspace notifications").
+// EventClass is a bit set of classes of keyspace events, and of the channels that they are sent to. Each bit is a
+// letter of notify-keyspace-events (Redis, "Keyspace notifications").
 type EventClass uint16
 
 const (
 	KeyspaceEvents EventClass = 1 << iota // K: on the channel of the key
 	KeyeventEvents                        // E: on the channel of the event
-	genericEvent                          // g
-	stringEvent                           // $
-	listEvent                             // l
-	setEvent                              // s
-	hashEvent                             // h
-	zsetEvent                             // z
-	expiredEvent                          // x
-	evictedEvent                          // e
-	streamEvent                           // t
-	missEvent                             // m
-	moduleEvent                           // d
-	newEvent                              // n
+	genericEvent                          // g: commands for any type, such as DEL and EXPIRE
+	stringEvent                           // $: string commands
+	listEvent                             // l: list commands
+	setEvent                              // s: set commands
+	hashEvent                             // h: hash commands
+	zsetEvent                             // z: sorted set commands
+	expiredEvent                          // x: expiry of a key
+	evictedEvent                          // e: eviction of a key
+	streamEvent                           // t: stream commands
+	missEvent                             // m: key misses
+	moduleEvent                           // d: module events
+	newEvent                              // n: creation of a key
 )
 
-// allEvents is the meaning of the letter A.
+// allEvents is the set of classes that the letter A of notify-keyspace-events stands for.
 const allEvents = genericEvent | stringEvent | listEvent | setEvent | hashEvent | zsetEvent |
 	expiredEvent | evictedEvent | streamEvent | moduleEvent
 
-// eventLetters are in the order in which Redis writes them.
+// eventLetters maps the letters of notify-keyspace-events to classes, in the order in which Redis writes them.
 var eventLetters = []struct {
 	letter byte
 	class  EventClass
@@ -76,37 +76,38 @@ func (c EventClass) String() string {
 // node has the same events.
 const NotifySetting = "notify-keyspace-events"
 
-// Event is something that happened to a key, or a message that a script has published.
+// Event is a keyspace event, or a pub/sub message that a script has published.
 type Event struct {
 	DB    int
-	Name  string // "set", "expired", ...
+	Name  string // the event's name: "set", "expired", ...
 	Key   string
-	Where EventClass // KeyspaceEvents, KeyeventEvents or both
+	Where EventClass // the channels to notify: KeyspaceEvents, KeyeventEvents or both
 
-	Message bool // if set, only the fields below are used
+	Message bool // the event is a published message, and only Channel, Payload and Shard are used
 	Channel string
 	Payload []byte
-	Shard   bool // the channel is one of SSUBSCRIBE
+	Shard   bool // Channel is a shard channel, as for SSUBSCRIBE
 }
 
 // Events returns the events of the last entry applied, in order. They are valid until the next
 // Apply.
 func (m *Machine) Events() []Event { return m.events }
 
-// emit records an event if its class is wanted.
+// emit records a keyspace event if notify-keyspace-events selects its class.
 func (m *Machine) emit(db int, class EventClass, name, key string) {
 	if m.wantedEvents&class != 0 && m.wantedEvents&(KeyspaceEvents|KeyeventEvents) != 0 {
 		m.events = append(m.events, Event{DB: db, Name: name, Key: key, Where: m.wantedEvents & (KeyspaceEvents | KeyeventEvents)})
 	}
 }
 
-// changed must be called by every handler that has changed a key of its database, with the
-// event that Redis sends. It marks the clients that watch the key, and records the event.
+// changed must be called by every handler that has changed a key of its database, with the event that Redis sends. It
+// calls signalModified and records the event.
 func (tx *Tx) changed(class EventClass, event string, key []byte) {
 	tx.changedIn(tx.db, class, event, key)
 }
 
-// touch tells the clients that watch a key, or wait for an element of it.
+// signalModified announces the change of a key to the clients that watch it, are blocked on it or cache it, and to
+// OnChange.
 func (m *Machine) touch(db int, key []byte) {
 	m.watches.touch(db, key)
 	m.waiters.touch(db, key)
@@ -114,7 +115,8 @@ func (m *Machine) touch(db int, key []byte) {
 	m.noteChange(key)
 }
 
-// noteChange tells the clients that cache a key. Unlike touch, it has no influence on the state.
+// noteChange adds a key to Changes, from which client-side caches are invalidated. Unlike signalModified, it does not
+// affect the replicated state.
 func (m *Machine) noteChange(key []byte) {
 	if m.tracksChanges.Load() {
 		m.changes = append(m.changes, string(key))

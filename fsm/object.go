@@ -7,30 +7,31 @@ import (
 	"holdfast/fsm/internal/rdbenc"
 )
 
-// object is a key with its value. Most values are short strings, such as sessions. Then the key and the string
-// are in the same piece of memory, right behind the object. This memory has no pointers, so the garbage
-// collector does not look into it. Every other object is the beginning of a boxed.
+// object is a key with its value. Most values are short strings, such as sessions. Their key and string follow the
+// object directly, in the same allocation, which has no pointers and so is not scanned by the garbage collector. For
+// any other value, the object is the first field of a boxed.
 type object struct {
 	isBoxed      bool
-	keyLen, text uint16 // bytes of a short string and its key
-	room         uint16 // the longest string that fits into this memory
+	keyLen, text uint16 // for a short string: the lengths of the key and of the string, in bytes
+	room         uint16 // for a short string: the longest string that fits into the allocation
 }
 
 // boxed is an object whose value is a collection or a long string.
 type boxed struct {
 	object
-	bytes int // what the keyspace counts for it; 0 while it is in none
+	bytes int // the memory that the keyspace has counted for the object; 0 while it is not in a keyspace
 	key   string
 	value value
 }
 
 const (
 	headerBytes = int(unsafe.Sizeof(object{}))
-	maxShort    = 1 << 10 // bytes of a short string with its key
-	minBlock    = 16      // Go puts smaller pieces of memory at any address
+	maxShort    = 1 << 10 // maximum bytes of a short string and its key together
+	minBlock    = 16      // minimum allocation in bytes, because Go does not align smaller ones
 )
 
-// newObject returns a new object. It copies a short string, and keeps any other value.
+// newObject returns an object for a key and a value. It copies a short string, and keeps a reference to any other
+// value.
 func newObject(key []byte, v value) *object {
 	if s, ok := bytesOf(v); ok && len(key)+len(s) <= maxShort {
 		return newShort(key, s)
@@ -48,14 +49,15 @@ func newShort(key, s []byte) *object {
 	return o
 }
 
-// behind returns the address of a byte behind the object.
+// byteAt returns the address of the byte at offset at after the object's header, where a short string's key and text
+// are stored.
 func (o *object) behind(at int) *byte {
 	return (*byte)(unsafe.Add(unsafe.Pointer(o), headerBytes+at))
 }
 
 func (o *object) box() *boxed { return (*boxed)(unsafe.Pointer(o)) }
 
-// key returns the key. It never changes.
+// key returns the object's key, which never changes.
 func (o *object) key() string {
 	if o.isBoxed {
 		return o.box().key
@@ -63,7 +65,7 @@ func (o *object) key() string {
 	return unsafe.String(o.behind(0), int(o.keyLen))
 }
 
-// keyBytes returns the key without copying it. It must not be changed.
+// keyBytes returns the key without copying it. The caller must not modify the bytes.
 func (o *object) keyBytes() []byte {
 	key := o.key()
 	return unsafe.Slice(unsafe.StringData(key), len(key))
@@ -76,20 +78,20 @@ func (o *object) value() value {
 	return short{o}
 }
 
-// shortBytes returns a short string. It is valid until the string changes.
+// shortBytes returns the text of a short string without copying it. The bytes are valid until the string changes.
 func (o *object) shortBytes() []byte {
 	start := headerBytes + int(o.keyLen)
 	end := start + int(o.text)
 	return unsafe.Slice((*byte)(unsafe.Pointer(o)), start+int(o.room))[start:end:end]
 }
 
-// setText replaces a short string by one that is not longer than room.
+// setText overwrites the text of a short string in place. s must not be longer than o.room.
 func (o *object) setText(s []byte) {
 	o.text = uint16(len(s))
 	copy(o.shortBytes(), s)
 }
 
-// clone returns a copy of an object that must not be changed any more.
+// clone returns a copy of the object for the caller to change. The original must not be changed afterwards.
 func (o *object) clone() *object {
 	if !o.isBoxed {
 		return newShort(o.keyBytes(), o.shortBytes())
@@ -98,16 +100,16 @@ func (o *object) clone() *object {
 	return &(&boxed{object: b.object, bytes: b.bytes, key: b.key, value: b.value.clone()}).object
 }
 
-// short is a short string as a value.
+// short adapts an object that holds a short string to the interface value.
 type short struct{ *object }
 
 func (s short) kind() string              { return "string" }
-func (s short) clone() value              { return s } // newObject copies it
+func (s short) clone() value              { return s } // no copy is needed, because newObject copies a short string
 func (s short) memory() int               { return stringMemory(s.shortBytes()) }
 func (s short) rdbType() byte             { return rdbString }
 func (s short) writeRDB(w *rdbenc.Writer) { w.String(s.shortBytes()) }
 
-// bytesOf returns the bytes of a string, and false for any other value.
+// bytesOf returns the bytes of a string value, or false if v has another type.
 func bytesOf(v value) ([]byte, bool) {
 	switch v := v.(type) {
 	case short:
