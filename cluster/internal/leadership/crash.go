@@ -16,12 +16,10 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// A dead leader is noticed in two ways. One is silence: see silenceDetector. The other is
-// certainty, here: when a process ends, the kernel closes its connections and refuses new ones. The
-// other nodes can then start an election at once.
-//
-// Only a refused connection, or a new process at the same address, proves that the leader is dead.
-// A connection that the same process answers, or that times out, proves nothing.
+// Limits of provenDead, which dials the leader after its link has broken. When a process exits, the kernel closes its
+// connections and refuses new ones, so the followers can start an election at once instead of waiting for
+// silenceDetector. Only a refused connection, or a new process at the same address, proves the leader dead. An answer
+// from the same process, or a timeout, proves nothing.
 const (
 	proofAttempts = 20
 	proofDial     = 100 * time.Millisecond
@@ -33,9 +31,9 @@ func (el *elector) linkDown(l *bus.Link) {
 	}
 }
 
-// replaceCrashedLeader is called when a link to the leader has broken. It has another node elected if the leader's process has
-// ended. One attempt is not enough: the process may end before the link is back, and the link to another voter may be down for a
-// moment. After an election timeout, the silence detector has taken over.
+// replaceCrashedLeader is called when the link to the leader has broken. If the leader's process has exited, it has
+// another node elected. It retries, because the process may exit before the link is back, and the link to another voter
+// may be down for a moment. It gives up after an election timeout, when the silence detector has taken over.
 func (el *elector) replaceCrashedLeader(broken *bus.Link) {
 	leader := broken.Peer.NodeID
 	r := el.Group.Raft()
@@ -62,6 +60,8 @@ func (el *elector) replaceCrashedLeader(broken *bus.Link) {
 	}
 }
 
+// electByFinalLogs replaces a dead leader, comparing the voters' logs once each has stored the last entries from that
+// leader.
 func (el *elector) electByFinalLogs(dead bus.Hello, term uint64) error {
 	mine, err := el.finalLog(dead.Boot)
 	if err != nil {
@@ -72,9 +72,10 @@ func (el *elector) electByFinalLogs(dead bus.Hello, term uint64) error {
 	return el.replaceLeader(dead.NodeID, term, mine, logQuery{rpc.FinalLog, e.Buf, el.ElectionTimeout})
 }
 
-// disconnectIfDead reports whether a process has ended, and closes its connections if so. Its kernel does not close them all: one
-// that the process gave up during a partition stays half-open here until TCP's keepalive, and finalLog would wait for it. What is
-// still unread was never acknowledged, so to raft it is a lost message.
+// disconnectIfDead reports whether a process has exited, and if so closes Raft's connections from it. The peer's kernel
+// does not close them all: a connection that the process abandoned during a partition stays half-open here until TCP's
+// keepalive expires, and finalLog would wait for it. Unread data on such a connection was never acknowledged, so Raft
+// sees only a lost message.
 func (el *elector) disconnectIfDead(process bus.Hello, address string) bool {
 	if !el.provenDead(process, address) {
 		return false
@@ -83,8 +84,9 @@ func (el *elector) disconnectIfDead(process bus.Hello, address string) bool {
 	return true
 }
 
-// provenDead reports whether a process has ended. It dials the address of its link and not the
-// node's name: a lookup takes time, and the name of a container ends with the container.
+// provenDead reports whether a process has certainly exited: its address refuses connections, or another process of the
+// same node answers there. It dials the IP address of the process's link and not the node's name, because a lookup
+// takes time and a container's name disappears with the container.
 func (el *elector) provenDead(process bus.Hello, address string) bool {
 	for attempt := range proofAttempts {
 		l, err := el.Bus.DialLink(address, process.NodeID, proofDial)
@@ -98,7 +100,8 @@ func (el *elector) provenDead(process bus.Hello, address string) bool {
 		case errors.As(err, &refused):
 			return false
 		case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-			// The process is ending, and its listener will close. Usually it has just done so.
+			// A connection that is accepted and then dropped suggests that the process is exiting, and its listener
+			// will close. Usually it has just done so, so the first retry is immediate.
 			if attempt > 0 {
 				time.Sleep(time.Millisecond)
 			}
@@ -109,8 +112,9 @@ func (el *elector) provenDead(process bus.Hello, address string) bool {
 	return false
 }
 
-// finalLog returns the state of this node's log once a dead process can add nothing to it. An entry
-// may still be on its way from the connection into the log.
+// finalLog returns the state of this node's log once the dead process with the given boot id can add nothing to it. It
+// waits up to an election timeout for Raft to drain that process's connections, because an entry may still be in flight
+// from a connection into the log.
 func (el *elector) finalLog(boot uint64) (standing.LogState, error) {
 	timeout := time.NewTimer(el.ElectionTimeout)
 	defer timeout.Stop()
@@ -122,8 +126,9 @@ func (el *elector) finalLog(boot uint64) (standing.LogState, error) {
 	}
 }
 
-// handleFinalLog looks for its own proof. This node may have had no link that could break, and the other node's word is not enough,
-// because a firewall may refuse only that one.
+// handleFinalLog answers another voter that believes the leader dead with this node's final log state. It seeks its own
+// proof of the death: this node may have had no link that could break, and the other voter's word is not enough,
+// because a firewall may be refusing only that voter's connections.
 func (el *elector) handleFinalLog(fields *wire.Decoder) bus.RespondFunc {
 	boot := fields.Uint()
 	return standing.Response(func() (standing.LogState, error) {

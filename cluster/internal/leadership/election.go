@@ -16,35 +16,64 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// elector starts an election when a majority has lost its leader.
+// elector replaces a lost leader sooner than Raft's timers would. Those need two consecutive election timeouts, because
+// followers that still wait for the leader refuse their vote to the first candidate, and a split vote costs another
+// timeout.
+//
+// Two detectors trigger the elector:
+//
+//   - Crash. When the link to the leader breaks, the follower redials. A refused connection, or a new process at the
+//     address, proves the leader dead (replaceCrashedLeader).
+//   - Silence. A follower that has not heard the leader for between three quarters of an election timeout and a whole
+//     one asks the other voters whether they hear it (silenceDetector).
+//
+// A degraded leader can also ask to be replaced (handleResign). In every case the follower collects the log states of
+// the other voters, picks the best log, and has that voter campaign immediately, by giving its Raft a TimeoutNow. The
+// election itself is ordinary Raft, so safety does not depend on the elector, and Raft's timers remain the fallback.
+// The rules below are about availability:
+//
+//  1. A majority of the voters, not counting the leader, must confirm the loss. After a crash or silence, a voter
+//     answers only on its own evidence. Otherwise one bad link or firewall rule would depose a healthy leader.
+//  2. All voters rank the logs alike, with node ids breaking ties, and the elector starts at most one campaign per term
+//     at a node. Otherwise several candidates would split the vote.
+//  3. After a crash, a voter reports its log only when Raft has read all that the dead leader sent (finalLog).
+//     Otherwise a late entry could make a voter refuse the chosen candidate. A leader that is still alive can deliver
+//     such an entry anyway, and passCandidacy then has the better log campaign.
+//  4. Only a fit voter that is still a follower in the lost leader's term campaigns (campaign). Raft obeys TimeoutNow
+//     in any state, so a new leader would depose itself, and a non-voter would raise everybody's term.
+//
+// TestSilenceNeedsMajority, TestWhoMayStand and, in package cluster, TestLastEntryOfCrashedLeader guard these rules.
+// See docs/internals/replication.md#elections.
 type elector struct {
 	*Deps
 
 	silence    silenceDetector
-	campaigned atomic.Uint64 // the last term in which campaign started an election
+	campaigned atomic.Uint64 // the last term whose leader campaign has tried to replace; prevents a second attempt
 }
 
-// lateLogsTimeout bounds the wait for further logs after those of a majority have come.
+// lateLogsTimeout bounds the wait for further voters' log states once those of a majority have arrived.
 const lateLogsTimeout = 30 * time.Millisecond
 
-// logQuery is an RPC about the logs of the other voters. A node that answers with an error does
-// not count.
+// logQuery is an RPC that asks the other voters for their log states before an election. A voter that answers with an
+// error does not count towards the majority.
 type logQuery struct {
 	kind    byte
 	payload []byte
 	timeout time.Duration
 }
 
-// replaceLeader has the voter with the best log stand for election in place of the leader.
+// replaceLeader has the voter with the best log campaign in place of the leader of the given term. mine is this node's
+// log state, and question collects those of the other voters. It returns an error if no majority answers, or if an
+// election is already in progress.
 func (el *elector) replaceLeader(leader string, term uint64, mine standing.LogState, question logQuery) error {
 	best, err := el.bestLog(leader, term, mine, question)
 	if err != nil {
 		return err
 	}
 	if best != nil {
-		// That node may not have noticed that the leader is gone. If it says that it stands for
-		// election, nothing is left to do here. Two candidates would split the votes, and raft
-		// would wait an election timeout before the next try.
+		// The voter with the best log may not have noticed that the leader is gone, so ask it to campaign. If it
+		// agrees, this node must not campaign too: two candidates would split the vote, and Raft would wait an election
+		// timeout before the next attempt.
 		answer, err := best.Call(rpc.Campaign, consensus.Leadership{Leader: leader, Term: term}.Encode(), el.ElectionTimeout/2)
 		if d := (wire.Decoder{Buf: answer}); err == nil && d.Bool() {
 			return nil
@@ -54,11 +83,10 @@ func (el *elector) replaceLeader(leader string, term uint64, mine standing.LogSt
 	return nil
 }
 
-// bestLog returns the link to the voter whose log should win the election, or nil if that is this
-// node's own log, mine. The nodes' ids decide between equal logs, so that all voters choose the
-// same one. Nobody wins without a majority, so bestLog waits for the logs of one. It returns an
-// error if they do not come, or if another node already leads or stands for election in a later
-// term.
+// bestLog returns the link to the voter whose log should win the election, or nil if that is this node's own log, mine.
+// gone is the lost leader, which is not asked. Node ids break ties, so that all voters choose the same candidate.
+// Nobody wins without a majority, so bestLog waits for a majority's log states. It returns an error if they do not
+// arrive, or if another voter is already a candidate, the leader, or in a later term.
 func (el *elector) bestLog(gone string, term uint64, mine standing.LogState, question logQuery) (*bus.Link, error) {
 	others, need := el.Group.OtherVoters()
 	ctx, cancel := context.WithTimeout(el.Ctx, question.timeout)
@@ -73,8 +101,8 @@ func (el *elector) bestLog(gone string, term uint64, mine standing.LogState, que
 			continue
 		}
 		id := l.Peer.NodeID
-		// Do not trust the leader's name that raft reports: a heartbeat that crosses a vote can
-		// leave the old leader's name in the new term.
+		// Decide by the voter's term and role, and not by the leader's name that Raft reports: a heartbeat that crosses
+		// a vote can leave the old leader's name in the new term.
 		if state.Term > term || state.Campaigning {
 			return nil, fmt.Errorf("%s is leader or candidate in term %d", id, state.Term)
 		}
@@ -93,10 +121,10 @@ func (el *elector) bestLog(gone string, term uint64, mine standing.LogState, que
 	return best, nil
 }
 
-// campaign starts an election at once, by sending raft's TimeoutNow to this node itself. Raft obeys
-// that in any state: a leader would depose itself, and a non-voter would raise everybody's term. So
-// campaign first checks whether an election makes sense. It returns true if this node stands for
-// election, or if no election is needed any more.
+// campaign starts an election at once to replace dead, the leader of the given term, by sending Raft's TimeoutNow to
+// this node itself. Raft obeys TimeoutNow in any state: a leader would depose itself, and a non-voter would raise
+// everybody's term. campaign therefore first checks that an election makes sense. It returns true if this node
+// campaigns, or if no election is needed any more.
 func (el *elector) campaign(dead string, term uint64) bool {
 	r := el.Group.Raft()
 	if r == nil {
@@ -114,7 +142,7 @@ func (el *elector) campaign(dead string, term uint64) bool {
 		return true
 	}
 	if el.campaigned.Swap(term) == term {
-		return true // only once a term
+		return true // this node has already campaigned to replace this term's leader
 	}
 	if r.State() == raft.Follower {
 		el.Log.Debug("standing for election", "term", term+1)
@@ -126,8 +154,9 @@ func (el *elector) campaign(dead string, term uint64) bool {
 	return true
 }
 
-// passOn has another voter stand if this candidate's log turns out to be behind. A leader that limps can deliver an entry after the
-// logs were compared. Raft would then wait an election timeout, and might elect that leader again.
+// passCandidacy has another voter campaign if this candidate's log turns out to be behind that voter's. A degraded
+// leader can deliver an entry after the logs were compared. Raft would then wait an election timeout, and might elect
+// the degraded leader again. failed names the leader being replaced, and the term of this node's candidacy.
 func (el *elector) passOn(r consensus.Raft, failed consensus.Leadership) {
 	ctx, cancel := context.WithTimeout(el.Ctx, el.ElectionTimeout/2)
 	defer cancel()
@@ -154,6 +183,8 @@ func (el *elector) handleCampaign(fields *wire.Decoder) bus.RespondFunc {
 	}
 }
 
+// handleResign answers a leader that asks to be replaced (see monitor.resign): a fit voter in the leader's term
+// compares the other voters' logs and has the best one campaign.
 func (el *elector) handleResign(fields *wire.Decoder) bus.RespondFunc {
 	leader, term := fields.String(), fields.Uint()
 	return func() ([]byte, error) {

@@ -2,12 +2,12 @@ package leadership
 
 import "time"
 
-// handOverPause is the least time between two tries of a node to hand leadership over because its clock is off. Nodes may
-// disagree on which clock is off: leadership then moves no faster than this.
+// handOverPause is the minimum time between a node's attempts to hand leadership over because its clock is skewed.
+// Nodes may disagree about whose clock is skewed, and the pause limits how fast leadership then moves.
 const handOverPause = 5 * time.Second
 
-// leaveToBetterClock hands leadership over if this node's clock is off and its successor's is
-// right.
+// handOverForClockSkew transfers leadership if this node leads with a skewed clock, and the best successor has a
+// correct clock and is not degraded.
 func (t *Transfer) leaveToBetterClock() {
 	by, off, _ := t.Clocks.Skew(t.NodeID)
 	justTried := time.Since(t.leftForClock) < handOverPause
@@ -17,7 +17,7 @@ func (t *Transfer) leaveToBetterClock() {
 	others, _ := t.Group.OtherVoters()
 	id := t.successor(others)
 	if !t.wouldStay(id) {
-		return // that node would be no better
+		return // the successor would only hand over again
 	}
 	t.leftForClock = time.Now()
 	t.Log.Warn("this node's clock is skewed; transferring leadership", "by", by, "to", id)
@@ -26,7 +26,8 @@ func (t *Transfer) leaveToBetterClock() {
 	}
 }
 
-// leaveQuarantined gives leadership to a node that is fit to lead. It does not wait for the result.
+// handOverForQuarantine starts transferring leadership from this quarantined node to a fit one, unless such a transfer
+// is already running. It does not wait for the result.
 func (t *Transfer) leaveQuarantined() {
 	select {
 	case t.leaving <- struct{}{}:

@@ -16,7 +16,7 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// The reasons for the handovers of this file, as the timeline shows them.
+// The reasons for which a degraded or unreachable leader hands over, as the timeline of events shows them.
 const (
 	diskStalled  = "disk stalled"
 	linksStalled = "links stalled"
@@ -25,8 +25,10 @@ const (
 	appealed     = "out of an agent's reach"
 )
 
-// leaveIfLimping has another node lead if a majority without this one would commit several times as fast. A slow leader hands over.
-// That needs its whole log to be replicated in time, so a very slow or stalled one resigns instead.
+// handOverIfDegraded has another node lead if a majority without this leader would commit several times as fast. A slow
+// leader transfers leadership. Raft completes a transfer only if the successor receives the whole log within an
+// election timeout, so a leader that is very slow or stalled, or whose transfer has already failed, resigns instead.
+// Nothing happens during the backoff from earlier handovers. Package degradation describes the whole mechanism.
 func (m *monitor) leaveIfLimping(r consensus.Raft, table pace.Table, reports map[string]trial.Report) error {
 	limp, stalled, slow := m.rounds.judge.Of(m.NodeID, m.Scaled(pace.Standstill))
 	write, _ := m.Dir.Health.Stalled()
@@ -47,9 +49,9 @@ func (m *monitor) leaveIfLimping(r consensus.Raft, table pace.Table, reports map
 		why = diskSlow
 	}
 	m.LimitedLog.Warn("this leader is degraded", "reason", why, "commit", limp.Takes, "possible", limp.Could)
-	const transferTrips = 4 // for which raft allows an election timeout
+	const transferTrips = 4 // round trips of a leadership transfer, for all of which Raft allows one election timeout
 	isTooSlow := m.rounds.triedTransfer || transferTrips*max(limp.Takes, m.uncommittedFor(r)) > m.ElectionTimeout
-	if isTooSlow && m.rounds.allTry { // an earlier release knows no resignation
+	if isTooSlow && m.rounds.allTry { // voters of an earlier release do not understand rpc.Resign
 		m.resign(links, why, m.uncommittedFor(r))
 		return nil
 	}
@@ -57,8 +59,9 @@ func (m *monitor) leaveIfLimping(r consensus.Raft, table pace.Table, reports map
 	return m.transfer.transferTo(m.transfer.successor(table.Successors(m.NodeID)), why)
 }
 
-// resign has the others replace this leader as if it had died. They compare their logs among themselves, so it is enough that one
-// message gets through on any link. Writes have waited for some time already.
+// resign asks the other voters to replace this leader as if it had died. They compare their logs among themselves, so
+// it is enough that one message gets through on any link, including the side links in sides. why and waited, the time
+// for which writes have already been stuck, go into the timeline of events.
 func (m *monitor) resign(sides []*bus.Link, why string, waited time.Duration) {
 	m.History.HandingOver(why, waited, sides...)
 	for _, l := range append(m.Peers.AllLinks(), sides...) {
@@ -66,7 +69,7 @@ func (m *monitor) resign(sides []*bus.Link, why string, waited time.Duration) {
 	}
 }
 
-// uncommittedFor returns the age of the oldest entry that is not committed, or 0.
+// uncommittedFor returns the age of the oldest uncommitted entry, or 0 if there is none or it is from another term.
 func (m *monitor) uncommittedFor(r consensus.Raft) time.Duration {
 	var oldest raft.Log
 	if m.Dir.Storage.Log.GetLog(r.CommitIndex()+1, &oldest) != nil || oldest.Term != m.rounds.term {
@@ -75,21 +78,27 @@ func (m *monitor) uncommittedFor(r consensus.Raft) time.Duration {
 	return time.Since(oldest.AppendedAt)
 }
 
-// The least time between the first two handovers. It doubles with each further one, so that a cause which follows the leadership
-// cannot keep moving it. Without any commits, it stays below the default commit timeout.
+// The backoff between handovers of degraded leaders. slowBackoff, or stalledBackoff for a leader that commits nothing,
+// is the minimum time between the first two handovers. It doubles with each further handover, up to maxDoublings times,
+// so that a cause which follows the leadership cannot keep moving it. The longest stalledBackoff stays below the
+// default commit timeout.
 const (
 	restIfSlow    = 10 * time.Second
 	restIfStalled = 250 * time.Millisecond
 	maxDoublings  = 5
-	provenAfter   = time.Minute // for which a leader has stayed beyond that time; the doubling then starts afresh
+	provenAfter   = time.Minute // a leader that outlasts the slow backoff by this long resets the doubling
 )
 
+// backoffElapsed reports whether enough time has passed since the last handover for degradation. first is the backoff
+// before any doubling.
 func (m *monitor) hasRested(first time.Duration) bool {
 	now := time.Now()
 	return !now.Before(restsUntil(m.History.Events(), first, now))
 }
 
-// restsUntil goes by the timeline, because that is shared: each handover is decided by another node.
+// backoffUntil returns the earliest time for the next handover of a degraded leader. first is the backoff before any
+// doubling. It counts earlier handovers in the timeline of events, which all nodes share, because each handover is
+// decided by a different leader.
 func restsUntil(events []status.Event, first time.Duration, now time.Time) time.Time {
 	var last time.Time
 	doublings := 0
@@ -108,7 +117,7 @@ func restsUntil(events []status.Event, first time.Duration, now time.Time) time.
 	return last.Add(first << doublings)
 }
 
-// linksOf returns the links to the other voters whose disks have not stalled.
+// linksOf returns the side links on which the other voters' reports arrived, omitting voters whose disks have stalled.
 func linksOf(reports map[string]trial.Report) (links []*bus.Link) {
 	for _, report := range reports {
 		if report.Link != nil && !report.Stalled {
@@ -120,14 +129,16 @@ func linksOf(reports map[string]trial.Report) (links []*bus.Link) {
 
 var errTurnedDown = errors.New("leadership has moved too recently, or that node would lead badly")
 
-// handleYield hands over to a voter that reaches a node which this leader does not: see trial.Runner.TryPath.
+// handleYield hands leadership to a voter that asks for it on behalf of a node which cannot use this leader: see
+// probe.Runner.ProbePath. It refuses right after an election, during the backoff, and if the voter would be a bad
+// leader.
 func (m *monitor) handleYield(fields *wire.Decoder) bus.RespondFunc {
 	id, rest := fields.String(), restIfSlow
 	if isUrgent := fields.Bool(); isUrgent {
 		rest = restIfStalled
 	}
 	return func() ([]byte, error) {
-		// Right after an election, the node behind the appeal may just not have heard of it.
+		// Right after an election, the node that has appealed may simply not have heard of the new leader yet.
 		isFresh := func(e status.Event) bool {
 			return e.Kind == status.Election && time.Since(e.At).Abs() < m.DeliveryTimeout()
 		}

@@ -19,28 +19,30 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// monitor replaces a leader that still sends heartbeats, but does its work badly. In each round the leader collects a report from
-// every voter, and lets another one lead if that helps:
+// monitor replaces a leader that still sends heartbeats but does its work badly. In each round (degradation.Round) the
+// leader collects a report from every voter, and lets another voter lead if that helps:
 //
-//   - Its disk is full: it hands over leadership. If no majority has room, it keeps leadership and
-//     refuses writes, so that reads go on.
-//   - Its data directory is gone: the same, so that the keys in memory can still be backed up.
-//   - It limps, for whatever reason: see leaveIfLimping.
+//   - If the leader's disk is full, it hands over. If no majority has room, it keeps leadership and refuses writes, so
+//     that reads continue.
+//   - If its data directory is gone, it does the same, so that the keys in memory can still be backed up.
+//   - If it is degraded or stalled, for whatever reason, it hands over or resigns: see handOverIfDegraded.
 type monitor struct {
 	*Deps
 	transfer *Transfer
 
-	otherLeader atomic.Pointer[consensus.Leadership] // the leader according to other nodes, while this node's raft waits for its disk
-	asking      atomic.Bool                          // a round runs; only watch sets it
-	rounds      *rounds                              // of the last term in which this node led; only a round uses it
+	// otherLeader is the newer leader that other nodes report while this node's Raft is blocked on its disk, or nil.
+	otherLeader atomic.Pointer[consensus.Leadership]
+	asking      atomic.Bool // a round is running; only watch sets it to true
+	rounds      *rounds     // probing state of the last term in which this node led; used only within a round
 }
 
 const (
-	StallTimeouts = 2 // election timeouts; on a busy disk some writes take that long
-	diskChecks    = 5 // checks of the disk per round
+	StallTimeouts = 2 // election timeouts after which a log write counts as stalled; on a busy disk some writes take that long
+	diskChecks    = 5 // how many times per round the monitor checks this node's disk
 )
 
-// watch checks the disk and begins the rounds for as long as the node runs.
+// watch checks this node's disk until the node closes. It starts a round of reports at regular intervals while the node
+// leads, or its disk is unfit or was full.
 func (m *monitor) watch(r consensus.Raft) {
 	m.Dir.Storage.CheckRoom()
 	go m.watchPresence()
@@ -65,7 +67,7 @@ func (m *monitor) watch(r consensus.Raft) {
 			}
 		}
 		if known := m.otherLeader.Load(); known != nil && r.CurrentTerm() >= known.Term {
-			m.otherLeader.Store(nil) // raft has learned of the new leader, which may take several writes
+			m.otherLeader.Store(nil) // Raft has learned of the new leader, which may take several disk writes
 		}
 		leads := r.State() == raft.Leader
 		if !leads {
@@ -76,7 +78,7 @@ func (m *monitor) watch(r consensus.Raft) {
 		wanted := leads || unfit != nil || m.Dir.Storage.HadNoRoom()
 		due := time.Since(asked) >= pace.Round-period/2
 		if !wanted {
-			asked = time.Now() // a new leader has more urgent work than to open side links
+			asked = time.Now() // delays a new leader's first round: it has more urgent work than opening side links
 		} else if due && !m.asking.Load() {
 			m.asking.Store(true)
 			asked = time.Now()
@@ -88,8 +90,8 @@ func (m *monitor) watch(r consensus.Raft) {
 	}
 }
 
-// watchPresence checks that the data directory is still there. It has its own goroutine because the
-// check blocks while the file system does.
+// watchPresence periodically checks that the data directory still exists. It has its own goroutine because the check
+// blocks while the file system hangs.
 func (m *monitor) watchPresence() {
 	for {
 		select {
@@ -101,7 +103,8 @@ func (m *monitor) watchPresence() {
 	}
 }
 
-// round asks the other voters for their reports, and acts on them.
+// round collects the voters' reports once. Any node may learn of a newer leader from them. The leader also evaluates
+// them, refuses writes if no majority has disk space, and hands over if it is degraded or its own disk is full.
 func (m *monitor) round(r consensus.Raft) {
 	m.Dir.Storage.RecheckRoom()
 	others, need := m.Group.OtherVoters()
@@ -128,13 +131,13 @@ func (m *monitor) round(r consensus.Raft) {
 		load.Processors = m.ProcessorUse()
 	}
 	table := m.rounds.add(reports, need, load)
-	if m.rounds.waits && m.rounds.allTry && order.Exchanges == 0 { // the trials must not wait for the next round
+	if m.rounds.waits && m.rounds.allTry && order.Exchanges == 0 { // a link is late: probe at once, not in the next round
 		m.round(r)
 		return
 	}
 	refusal := lackOfRoom(need, reports)
 	if refusal != nil && !m.rounds.allTry {
-		refusal = outbox.ErrDiskFull // an earlier release knows no other
+		refusal = outbox.ErrDiskFull // the only refusal that an earlier release understands
 	}
 	m.Proposer.SetRefusal(refusal)
 	var err error
@@ -148,7 +151,9 @@ func (m *monitor) round(r consensus.Raft) {
 	}
 }
 
-// lackOfRoom returns the error for writes if no majority can store them. need others make a majority with the leader.
+// lackOfRoom returns the error with which to refuse writes if the reports show that full or missing disks leave no
+// majority that can store them, and otherwise nil. need is the number of other voters that form a majority with the
+// leader.
 func lackOfRoom(need int, reports map[string]trial.Report) (refusal error) {
 	room := 0
 	for _, report := range reports {
@@ -167,7 +172,9 @@ func lackOfRoom(need int, reports map[string]trial.Report) (refusal error) {
 	return refusal
 }
 
-// leaveFullDisk first has the others check their directories, which may have gone together with this node's. They could not vote then.
+// handOverForFullDisk transfers leadership away from a leader whose disk is full or whose data directory is gone, if a
+// majority without it has room. It first has the other voters check their directories, which may have vanished together
+// with this node's, so that they could not vote.
 func (m *monitor) leaveFullDisk(others []string, need int) error {
 	ctx, cancel := context.WithTimeout(m.Ctx, m.ElectionTimeout)
 	defer cancel()
@@ -187,8 +194,8 @@ func (m *monitor) leaveFullDisk(others []string, need int) error {
 	return nil
 }
 
-// updateQuorumWrite stores how long a write takes on the slowest disk of the fastest quorum, if that is known. need others make a
-// majority with the leader.
+// updateQuorumWrite tells route.Distance how long a log write takes on the slowest disk of the fastest quorum, if
+// enough voters have reported their disks. need is the number of other voters that form a majority with the leader.
 func (m *monitor) updateQuorumWrite(need int, reports map[string]trial.Report) {
 	var known []time.Duration
 	for id, report := range reports {

@@ -9,21 +9,22 @@ import (
 	"holdfast/cluster/internal/trial"
 )
 
-// rounds decides in one term when the voters run trials and with how much ballast, and has their reports judged. Trials cost
-// traffic, so they are rare until there is a reason for doubt.
+// rounds is a leader's probing state for one term. It decides when the voters run probes and with how much padding, and
+// passes their reports to the degradation detector. Probes cost traffic, so they are rare until something looks
+// suspicious.
 type rounds struct {
 	term          uint64
-	latest        map[string]datedReport // by voter
+	latest        map[string]datedReport // most recent report of each voter, by node id
 	judge         *pace.Judge
-	triedTransfer bool // by leaveIfLimping
+	triedTransfer bool // handOverIfDegraded has tried a leadership transfer in this term, so it resigns next time
 
-	tried     time.Time // when the last trials were ordered
-	ballast   int       // of those
-	longest   int       // message of any voter since then
-	wrote     int       // rounds since then in which the log has grown
-	lastIndex uint64    // at the last round
-	waits     bool      // a link between two voters that report is late
-	allTry    bool      // no voter runs an earlier release
+	tried     time.Time // when probes were last requested
+	ballast   int       // bytes of padding in the last requested probes
+	longest   int       // size in bytes of the longest message that any voter has sent since the last probes
+	wrote     int       // number of rounds since the last probes in which the log has grown
+	lastIndex uint64    // the leader's last log index at the previous round
+	waits     bool      // a periodic reply is overdue on a link between two voters that both report
+	allTry    bool      // every reporting voter runs a release that supports probes
 }
 
 type datedReport struct {
@@ -32,8 +33,8 @@ type datedReport struct {
 }
 
 const (
-	reportLasts = 4 * time.Second // a lossy link delays many reports beyond their round
-	busyTrials  = 2 * time.Second // between two trials without a doubt
+	reportLasts = 4 * time.Second // how long a voter's report stays in use; a lossy link delays many beyond their round
+	busyTrials  = 2 * time.Second // time between probes while the log grows and nothing is suspicious
 	idleTrials  = 4 * time.Second
 )
 
@@ -41,7 +42,9 @@ func newRounds(term uint64, known []pace.Case) *rounds {
 	return &rounds{term: term, latest: map[string]datedReport{}, judge: pace.NewJudge(known)}
 }
 
-// next returns the order for a round.
+// next returns the plan for the coming round, given the leader's last and committed log indexes. It requests probes in
+// every round while something is suspicious: an entry has stayed uncommitted for a round, a link is late, or a verdict
+// may be about to change.
 func (s *rounds) next(lastIndex, commitIndex uint64) trial.Order {
 	doubt := commitIndex < s.lastIndex || s.waits || !s.judge.IsSettled()
 	if lastIndex > s.lastIndex {
@@ -59,7 +62,7 @@ func (s *rounds) next(lastIndex, commitIndex uint64) trial.Order {
 	default:
 		return order
 	}
-	if !doubt && s.judge.IsCalm() { // otherwise the ballast stays, because it may be what a link drops
+	if !doubt && s.judge.IsCalm() { // under suspicion the padding stays, because it may be what a link drops
 		s.ballast = 0
 	}
 	s.ballast = min(max(s.ballast, s.longest), pace.MaxBallast)
@@ -68,7 +71,9 @@ func (s *rounds) next(lastIndex, commitIndex uint64) trial.Order {
 	return order
 }
 
-// add judges the reports of a round. Beside an earlier release only the disks count, and only by the measure that it knows too.
+// add passes the reports of a round to the detector, and returns the table that it has built from each voter's latest
+// report. While any voter runs an earlier release, only the disks are compared, and only by TypicalWrite, which that
+// release reports too.
 func (s *rounds) add(reports map[string]trial.Report, need int, load pace.Load) pace.Table {
 	s.waits, s.allTry = false, true
 	for id, report := range reports {
@@ -83,7 +88,7 @@ func (s *rounds) add(reports map[string]trial.Report, need int, load pace.Load) 
 	table := pace.Table{Rows: map[string]pace.Row{}, Need: need}
 	for id, report := range s.latest {
 		switch {
-		case report.Full: // it acknowledges nothing
+		case report.Full: // a voter with a full disk acknowledges nothing, so it gets no row
 		case s.allTry:
 			table.Rows[id] = report.Row
 		case report.TypicalWrite > 0:

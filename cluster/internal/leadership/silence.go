@@ -18,14 +18,13 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// silenceDetector notices that this node no longer hears its leader: the leader is paused or cut off,
-// or its machine is gone. Raft's own timers take two rounds for this, because followers that still
-// wait for the leader refuse their vote to the first candidate. So here the followers ask each
-// other. When a majority of the voters has heard nothing for too long, the one with the best log
-// stands for election at once. Each node measures what is too long, because the usual delays depend
-// on the network and on how busy the machine is.
+// silenceDetector notices that this node has stopped hearing its leader, because the leader is paused or cut off, or
+// its machine is gone. Raft's own timers need two timeouts to replace such a leader, because followers that still wait
+// for it refuse their vote to the first candidate. Here the followers ask each other instead: when a majority of the
+// voters has heard nothing for too long, the voter with the best log campaigns at once (see elector). Each node adapts
+// its threshold to the gaps that it observes, because the usual delays depend on the network and on the machine's load.
 //
-// If only one follower does not hear the leader, the others do not agree. So an unreliable link
+// If only one follower does not hear the leader, the other voters do not confirm the silence, so one unreliable link
 // deposes nobody.
 type silenceDetector struct {
 	timeout time.Duration // the election timeout
@@ -34,28 +33,29 @@ type silenceDetector struct {
 	leader     string
 	contact    time.Time     // when this node last heard the leader
 	checked    time.Time     // when update was last called
-	skipped    time.Duration // checks left out since then: see wait
-	gap        time.Duration // time since contact in which this process ran
-	longestGap time.Duration // recently, between two contacts
-	roundTrip  time.Duration // of an RPC to the leader
+	skipped    time.Duration // how much longer than the short check period wait has chosen to sleep since the last update
+	gap        time.Duration // time since the last contact with the leader, counting only time in which this process ran
+	longestGap time.Duration // longest recent gap between two contacts with the leader; it decays over time
+	roundTrip  time.Duration // round-trip time of an RPC to the leader
 }
 
 const (
 	silenceChecks = 20   // checks per election timeout while a heartbeat is overdue
-	calmChecks    = 5    // otherwise
-	gapDecay      = 1024 // checks until a long gap counts for a third
+	calmChecks    = 5    // checks per election timeout while heartbeats arrive on time
+	gapDecay      = 1024 // number of short check periods in which longestGap decays to about a third
 )
 
-// limit returns how long the leader may be silent: twice the longest recent gap, but at least three
-// quarters of the election timeout and a round trip, and at most the election timeout. Raft sends a
-// heartbeat up to a fifth of the election timeout after the answer to the last one. With a limit of
-// half the election timeout, followers on a busy machine wrongly agreed once in twenty minutes.
+// limit returns how long the leader may be silent: twice the longest recent gap, but at least three quarters of the
+// election timeout plus a round trip, and at most the election timeout. Raft sends a heartbeat up to a fifth of the
+// election timeout after the answer to the previous one. The lower bound is that high because at half the election
+// timeout, followers on a busy machine wrongly agree on a silence about once in twenty minutes.
 func (s *silenceDetector) limit() time.Duration {
 	return min(max(2*s.longestGap, 3*s.timeout/4+s.roundTrip), s.timeout)
 }
 
-// update records when the leader was last heard, and reports whether that is too long ago. Time in
-// which this process did not run hardly counts: messages of the leader may be waiting to be read.
+// update records when the leader was last heard, and reports whether it has been silent for too long. leader is "" if
+// this node leads or knows no leader. Time in which this process did not run hardly counts, because the leader's
+// messages may be waiting to be read.
 func (s *silenceDetector) update(leader string, contact, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,7 +63,7 @@ func (s *silenceDetector) update(leader string, contact, now time.Time) bool {
 	s.longestGap -= s.longestGap / gapDecay * (1 + s.skipped*silenceChecks/s.timeout)
 	s.checked, s.skipped = now, 0
 	switch {
-	case leader == "" || leader != s.leader: // this node leads, or follows another leader than before
+	case leader == "" || leader != s.leader: // there is no leader to watch, or a new one: start measuring afresh
 		s.leader, s.contact, s.gap = leader, contact, 0
 	case contact.After(s.contact):
 		s.longestGap = max(s.longestGap, s.gap)
@@ -74,8 +74,8 @@ func (s *silenceDetector) update(leader string, contact, now time.Time) bool {
 	return leader != "" && s.gap >= s.limit()
 }
 
-// wait returns the period of the next check. It is long while no heartbeat is overdue, since the limit is then more
-// than two such periods away.
+// wait returns the time until the next check. The period is long while no heartbeat is overdue, because the silence
+// limit is then more than two long periods away.
 func (s *silenceDetector) wait() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,7 +87,8 @@ func (s *silenceDetector) wait() time.Duration {
 	return long
 }
 
-// isSilent reports whether this node has not heard the leader for too long.
+// isSilent reports whether the last update found the given leader silent for too long, and contact, Raft's time of the
+// last contact, shows no message since.
 func (s *silenceDetector) isSilent(leader string, contact time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,7 +102,8 @@ func (s *silenceDetector) setRoundTrip(trip time.Duration) {
 	s.mu.Unlock()
 }
 
-// watchSilence checks the leader for as long as the node runs.
+// watchSilence checks periodically whether the leader has fallen silent, and if so tries to replace it. It runs until
+// the node closes.
 func (el *elector) watchSilence(r consensus.Raft) {
 	for {
 		leader, changed := el.Leader.Current()
@@ -144,8 +146,9 @@ func (el *elector) replaceSilentLeader(r consensus.Raft, leader string) {
 	el.Log.Debug("leader is silent", "leader", leader, "term", term)
 }
 
-// electAtStart spares a cluster that was stopped as a whole the wait for raft's first timeout. A majority that has heard no
-// leader since its start deposes nobody who could commit.
+// electAtStart holds an election as soon as a majority of the voters has started and heard no leader, so that a cluster
+// that was stopped as a whole need not wait for Raft's first timeout. Such a majority cannot depose a leader that is
+// able to commit.
 func (el *elector) electAtStart(r consensus.Raft) {
 	for r.State() == raft.Follower && r.LastContact().IsZero() && r.ReloadableConfig().HeartbeatTimeout != consensus.Never && el.Group.IsVoter() {
 		term := r.CurrentTerm()
@@ -161,9 +164,9 @@ func (el *elector) electAtStart(r consensus.Raft) {
 	}
 }
 
-// forgetLeader makes raft forget a silent leader while this node is a candidate. If raft was told
-// to stand for election, it can remember a leader of its own term. When that leader dies, raft
-// would refuse its vote to all others for ever. Only TimeoutNow makes it forget.
+// forgetLeader makes Raft forget a silent leader while this node is a candidate. After a forced election, Raft can
+// remember a leader of its own term while it campaigns. If that leader dies, Raft would refuse its vote to all other
+// candidates forever. Only TimeoutNow makes it forget.
 func (el *elector) forgetLeader(leader string) {
 	el.Log.Debug("leader is silent; forcing an election timeout", "leader", leader)
 	if err := el.Transport.ForceElection(); err != nil {
@@ -178,12 +181,13 @@ func (el *elector) handleSilent(fields *wire.Decoder) bus.RespondFunc {
 
 var errNotSilent = errors.New("the leader of the term is not silent")
 
-// silentLog returns the state of this node's log if this node does not hear the leader of the term
-// either. The leader "" is silent if this node has heard none since its start.
+// silentLog returns the state of this node's log if this node does not hear the given leader either, and otherwise
+// errNotSilent. The leader "" counts as silent if this node has heard no leader since it started. A node that is
+// campaigning, leading or in a later term always returns its state.
 func (el *elector) silentLog(leader string, term uint64) (standing.LogState, error) {
 	state, err := el.Standings.Own()
 	if err != nil || state.Term > term || state.Campaigning {
-		return state, err // no election is needed: see bestLog
+		return state, err // this state tells the asker's bestLog that no further election is needed
 	}
 	contact := el.Group.Raft().LastContact()
 	heardNone := leader == "" && contact.IsZero()

@@ -13,8 +13,8 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// leaveStalledDisk has another node elected while a write to this node's log is stalled. The others may then have nothing to
-// write, so only a probe shows whether their disks are better.
+// handOverForStalledDisk has another voter campaign while a write to this leader's log is stalled. The other voters may
+// then receive no entries to write, so they are asked for a test write, which shows whether their disks are any better.
 func (m *monitor) leaveStalledDisk(r consensus.Raft, voters []*bus.Link, need int) error {
 	write, _ := m.Dir.Health.Stalled()
 	successor := m.bestCandidate(voters, need)
@@ -28,8 +28,9 @@ func (m *monitor) leaveStalledDisk(r consensus.Raft, voters []*bus.Link, need in
 	return err
 }
 
-// bestCandidate returns the link to the node with the best log among those whose disks have just completed a write. It returns nil
-// unless these are a majority, because raft on this node may be unable to vote.
+// bestCandidate asks the voters behind links for a test write, and returns the link to the one with the best log among
+// those that complete it and are fit. It returns nil unless they form a majority without this node, whose Raft may be
+// unable to vote. need is the number of other voters that form a majority with this node.
 func (m *monitor) bestCandidate(links []*bus.Link, need int) (best *bus.Link) {
 	ctx, cancel := context.WithTimeout(m.Ctx, m.ElectionTimeout)
 	defer cancel()

@@ -11,23 +11,18 @@ import (
 	"holdfast/cluster/internal/standing"
 )
 
-// Which voter should lead next? There are two cases:
+// The choice of the next leader depends on how leadership changes:
 //
-//   - An election is needed, because the leader is gone or has stalled. A voter refuses
-//     its vote to a node whose log is behind its own. So the node with the best log has to stand:
-//     see standing.LogState.BetterThan.
-//   - The leader hands over. Raft waits until the next leader has the whole log, so other criteria
-//     come first: see successor.
+//   - In an election, because the leader is gone or has stalled, a voter refuses its vote to a node whose log is behind
+//     its own. The node with the best log therefore has to campaign: see peerstatus.LogState.BetterThan.
+//   - In a leadership transfer, Raft waits until the next leader has the whole log, so other criteria come first: see
+//     Transfer.successor.
 
-// successorTimeout bounds the wait for further answers once a voter that is fit has answered.
+// successorTimeout bounds the wait for further voters' log states once one fit voter has answered.
 const successorTimeout = 100 * time.Millisecond
 
-// successor returns which of these voters should take over from this node, or "" if none can. The
-// criteria are, in this order:
-//
-//   - It is fit to lead.
-//   - It would not hand over again.
-//   - It has the longest log.
+// successor returns which of the given voters should take over from this leader, or "" if none answers and is fit to
+// lead. Among the fit voters it prefers those that would not hand over again (see wouldStay), and then the best log.
 func (t *Transfer) successor(ids []string) string {
 	ctx, cancel := context.WithTimeout(t.Ctx, t.ElectionTimeout)
 	defer cancel()
@@ -56,12 +51,14 @@ func (t *Transfer) successor(ids []string) string {
 	return bestID
 }
 
-// wouldStay reports whether a voter's clock is right, and it does not limp.
+// wouldStay reports whether a voter would keep leadership if it got it: its clock is known to be correct, and it is not
+// degraded.
 func (t *Transfer) wouldStay(id string) bool {
 	return t.Clocks.IsRight(id) && !t.Trials.IsLimping(pace.Subject{Node: id})
 }
 
-// lastingSuccessor is successor, except that one extra node avoids another, which may be stopping too.
+// lastingSuccessor chooses a successor like Transfer.successor. But a node that a scale-down can remove
+// (member.Scale.IsExtra) prefers a voter that it cannot, because the other extra nodes may be stopping too.
 func (t *Transfer) lastingSuccessor(voters []string) string {
 	if t.Scale.IsExtra(t.NodeID) {
 		if id := t.successor(slices.DeleteFunc(slices.Clone(voters), t.Scale.IsExtra)); id != "" {

@@ -19,17 +19,17 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// Transfer moves leadership from this node to another, or asks the leader for it.
+// Transfer moves leadership from this node to another voter, or asks the leader to move it to this node.
 type Transfer struct {
 	*Deps
 
-	transferring base.Mutex // locked while raft hands over, and for good after Stop
-	leaving      base.Mutex // locked while the goroutine of leaveQuarantined runs
-	leftForClock time.Time  // the last try of leaveToBetterClock, which alone uses it
+	transferring base.Mutex // held while Raft transfers leadership, and forever after Stop
+	leaving      base.Mutex // held while the goroutine of handOverForQuarantine runs
+	leftForClock time.Time  // time of the last attempt of handOverForClockSkew, the only user of this field
 }
 
-// ToBest hands leadership to the voter that is the best successor, if this node leads.
-// Requests wait meanwhile. It returns when ctx ends even if raft has not answered, which it does not while its disk hangs.
+// ToBest hands leadership to the voter that is the best successor, if this node leads. Client requests wait during the
+// transfer. ToBest returns when ctx ends even if Raft has not answered, as happens while the disk hangs.
 func (t *Transfer) ToBest(ctx context.Context) error {
 	outcome := make(chan error, 1)
 	go func() { outcome <- t.toBest(ctx) }()
@@ -41,7 +41,8 @@ func (t *Transfer) ToBest(ctx context.Context) error {
 	}
 }
 
-// toBest begins no attempt after ctx has ended.
+// toBest retries the transfer to the best successor until this node has stopped leading or no successor is reachable.
+// It starts no retry after ctx has ended, but does not interrupt a running attempt.
 func (t *Transfer) toBest(ctx context.Context) error {
 	why := "shutdown"
 	if t.Replica.Quarantined() {
@@ -68,7 +69,8 @@ func (t *Transfer) toBest(ctx context.Context) error {
 	}
 }
 
-// Within is like ToBest with a time limit, but waits for the end of its last attempt.
+// Within hands leadership to the best successor like ToBest, and retries for the duration d. Unlike ToBest, it waits
+// for its last attempt to finish.
 func (t *Transfer) Within(d time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	defer cancel()
@@ -76,24 +78,25 @@ func (t *Transfer) Within(d time.Duration) error {
 }
 
 var (
-	// ErrLeads is the answer of Lead at the leader, in Redis's words.
+	// ErrLeads is returned by Transfer.Lead at a node that already leads. The text is Redis's.
 	ErrLeads = outbox.NewError("ERR", "You should send CLUSTER FAILOVER to a replica")
 
-	// ErrNotVoter is the answer of Lead at a node that is not a voter, or not yet.
+	// ErrNotVoter is returned by Transfer.Lead at a node that is not a voter, or not yet.
 	ErrNotVoter = outbox.NewError("ERR", "this node is not a voter, and cannot lead")
 
-	// ErrUnfit is the answer of Lead at a node whose disk is full or has stalled.
+	// ErrUnfit is returned by Transfer.Lead at a node whose disk is full or has stalled.
 	ErrUnfit = outbox.NewError("ERR", "this node's disk is full or has stalled, and it cannot lead")
 
 	errGone = outbox.NewError("ERR", "this node's data directory was deleted or moved, and it cannot lead")
 )
 
-// Lead makes the leader hand over to this node. It returns when this node leads, or after the
-// commit timeout. Requests wait meanwhile.
+// Lead asks the leader to hand leadership to this node, for CLUSTER FAILOVER. It returns nil once this node leads, and
+// gives up after the commit timeout. A failure after a request was sent is outbox.ErrUncertain, because the transfer
+// may still happen. Client requests wait during the transfer.
 func (t *Transfer) Lead(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, t.CommitTimeout)
 	defer cancel()
-	asked := false // a leader may have got the request, and may still hand over
+	asked := false // set once a leader may have received the request, and so may still hand over
 	for first := true; ; first = false {
 		leader, changed := t.Leader.Current()
 		err := t.checkCandidate(ctx, leader)
@@ -142,14 +145,15 @@ func (t *Transfer) handleLead(fields *wire.Decoder) bus.RespondFunc {
 	return func() ([]byte, error) { return nil, t.transferTo(id, "requested") }
 }
 
-// transferTo hands leadership to another voter, and returns when raft has done so or has given up.
+// transferTo hands leadership to the voter id, and returns when Raft has done so or has given up. why is the reason for
+// the log and the timeline of events.
 //
-// While raft shuts down it may accept a transfer and never answer. So Stop locks transferring
-// first, and never unlocks it.
+// While Raft shuts down, it may accept a transfer and never answer. Stop therefore locks the mutex transferring first,
+// and never unlocks it.
 //
-// During a transfer raft takes no entries until the next leader's log has all of them. If two
-// transfers in a row time out in this wait, raft may never take entries again. So keepsUp waits for
-// that log first.
+// During a transfer Raft accepts no entries until the successor's log is complete. If two transfers in a row time out
+// in this wait, Raft may never accept entries again. transferTo therefore waits for the successor's log itself
+// (keepsUp) before it calls Raft.
 func (t *Transfer) transferTo(id, why string) error {
 	select {
 	case t.transferring <- struct{}{}:
@@ -176,16 +180,18 @@ func (t *Transfer) transferTo(id, why string) error {
 	return err
 }
 
-// ErrTransferStuck ends a leader that cannot finish a leadership transfer. The node is sound, and can be opened again at once.
+// ErrTransferStuck is the failure that stops a leader whose leadership transfer never finishes. The node's data is
+// intact, and the node can be opened again at once.
 var ErrTransferStuck = errors.New("a leadership transfer is stuck and blocks all writes")
 
-// watchTransfer ends the node if raft never finishes a transfer that it has answered for (hashicorp/raft#696). Its goroutine
-// can block for good on the channel of a replication that has ended. Raft then refuses every entry and every further transfer,
-// in later terms too, and offers no way to reset that. So the watch lasts until this node, as leader, gets an entry accepted.
+// watchTransfer stops the node if Raft never finishes a transfer whose result it has already returned
+// (hashicorp/raft#696). Raft's transfer goroutine can block forever on the channel of a replication that has ended.
+// Raft then refuses every entry and every further transfer, in later terms too, and offers no way to reset that. The
+// watch therefore lasts until this node, as leader, gets an entry accepted.
 func (t *Transfer) watchTransfer(r consensus.Raft) {
-	var refused time.Time // since when, without a break
+	var refused time.Time // start of the current unbroken run of refused entries; zero if there is none
 	for ctxtime.Sleep(t.Ctx, t.ElectionTimeout) {
-		select { // a later transfer refuses entries too, so the probe waits for its end
+		select { // wait for any later transfer to end, because Raft rightly refuses entries during it
 		case t.transferring <- struct{}{}:
 			t.transferring.Unlock()
 		case <-t.Ctx.Done():
@@ -203,7 +209,7 @@ func (t *Transfer) watchTransfer(r consensus.Raft) {
 			refused = time.Time{}
 		case refused.IsZero():
 			refused = time.Now()
-		case time.Since(refused) > 2*t.DeliveryTimeout(): // a TimeoutNow to a silent node takes one
+		case time.Since(refused) > 2*t.DeliveryTimeout(): // a TimeoutNow to a silent node legitimately takes one delivery timeout
 			t.Fail(ErrTransferStuck)
 			return
 		}
@@ -212,8 +218,8 @@ func (t *Transfer) watchTransfer(r consensus.Raft) {
 
 var errBehind = errors.New("its log is behind the leader's")
 
-// keepsUp waits until a node's log has everything that this leader's log has now. It gives up after
-// an election timeout.
+// keepsUp waits until the log of the node id has every entry that this leader's log has at the time of the call. It
+// returns false after an election timeout, or if this node stops leading.
 func (t *Transfer) keepsUp(r consensus.Raft, id string) bool {
 	term, last := r.CurrentTerm(), r.LastIndex()
 	ctx, cancel := context.WithTimeout(t.Ctx, t.ElectionTimeout)
@@ -232,5 +238,5 @@ func (t *Transfer) keepsUp(r consensus.Raft, id string) bool {
 	}
 }
 
-// Stop waits for a running transfer, and allows no other. It must precede the shutdown of raft.
+// Stop waits for a running transfer to finish, and blocks all later ones. It must be called before Raft shuts down.
 func (t *Transfer) Stop() { t.transferring.Lock() }

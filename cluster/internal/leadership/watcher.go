@@ -1,6 +1,6 @@
-// Package leadership follows raft's changes of leader, and causes one sooner than raft would. The elector replaces a
-// leader that has crashed or fallen silent, Transfer hands leadership over, and the monitor does so when the
-// leader limps or its disk is full. See docs/internals/replication.md#elections.
+// Package leadership tracks Raft's changes of leader, and causes a change sooner than Raft would. The elector replaces
+// a leader that has crashed or fallen silent, Transfer hands leadership over on request, and the monitor hands it over
+// when the leader is degraded or its disk is full. See docs/internals/replication.md#elections.
 package leadership
 
 import (
@@ -33,7 +33,7 @@ type Watcher struct {
 	monitor  *monitor
 }
 
-// Deps is what a Watcher is given.
+// Deps lists the dependencies of a Watcher and its parts.
 type Deps struct {
 	*base.Env
 	Dir       *datadir.Dir
@@ -51,12 +51,12 @@ type Deps struct {
 	Transport Transport
 	Proposer  Proposer
 	Writer    Writer
-	Scale     member.Scale // the zero value without an orchestrator
+	Scale     member.Scale // names the orchestrator's set of replicas; the zero value without an orchestrator
 
-	ProcessorUse func() float64 // see cluster.Config
+	ProcessorUse func() float64 // returns the fraction of its CPUs that the process has used since the last call; may be nil
 }
 
-// Clock knows whose clock is off, and how long an RPC takes.
+// Clock reports which nodes have skewed clocks, and the round-trip time to each node. clock.Clock implements it.
 type Clock interface {
 	AfterRound(f func())
 	IsRight(id string) bool
@@ -64,7 +64,7 @@ type Clock interface {
 	Skew(id string) (by time.Duration, off, ok bool)
 }
 
-// Transport is what elections need from raft's transport.
+// Transport is what elections and leadership transfers need from Raft's transport.
 type Transport interface {
 	Disconnect(boot uint64)
 	Drained(boot uint64) <-chan struct{}
@@ -72,14 +72,15 @@ type Transport interface {
 	ForceElection() error
 }
 
-// Proposer refuses writes while too many disks are full, and knows the load.
+// Proposer is what the monitor needs from the leader's proposer: refusing writes while no majority has disk space, and
+// the number of proposed bytes as a measure of load.
 type Proposer interface {
 	RefuseWaiting()
 	SetRefusal(why error)
 	TakeProposedBytes() int64
 }
 
-// Writer is woken when the disk has recovered.
+// Writer is the part that submits this node's writes. The monitor wakes it when the disk has recovered.
 type Writer interface {
 	Wake()
 }
@@ -102,7 +103,7 @@ func New(deps Deps) *Watcher {
 	return w
 }
 
-// Start begins to watch the leader. Raft must run.
+// Start launches the goroutines that track, monitor and replace the leader. Raft must be running.
 func (w *Watcher) Start() {
 	r := w.Group.Raft()
 	observations := make(chan raft.Observation, 64)
@@ -119,12 +120,12 @@ func (w *Watcher) Start() {
 	go w.monitor.watch(r)
 }
 
-// watchLeader follows the changes of leader for as long as the node runs.
+// watchLeader calls FollowLeader whenever Raft's leader or state may have changed, until the node closes.
 func (w *Watcher) watchLeader(r consensus.Raft, observations <-chan raft.Observation) {
 	for {
 		select {
 		case <-observations:
-		case <-tick.Next(100 * time.Millisecond): // an observation may have been dropped
+		case <-tick.Next(100 * time.Millisecond): // also poll, because Raft may drop an observation
 		case <-w.Ctx.Done():
 			return
 		}
@@ -132,7 +133,8 @@ func (w *Watcher) watchLeader(r consensus.Raft, observations <-chan raft.Observa
 	}
 }
 
-// FollowLeader looks who leads. A quarantined node does not count as the leader, and hands over.
+// FollowLeader publishes the current leader to route.Leader, and records a change in the timeline of events. If this
+// node leads while quarantined, it publishes no leader and starts a handover.
 func (w *Watcher) FollowLeader(r consensus.Raft) {
 	known := w.knownLeader(r)
 	if known.Leader == w.NodeID && w.Replica.Quarantined() {
@@ -147,7 +149,8 @@ func (w *Watcher) FollowLeader(r consensus.Raft) {
 	w.logLeader(known, elected)
 }
 
-// logLeader writes the one line of a failover. The loss of a leader gets a line only if no other follows soon.
+// logLeader logs a change of leader, with one line per failover. The loss of a leader is logged only if no new leader
+// follows within the delivery timeout.
 func (w *Watcher) logLeader(known consensus.Leadership, elected []status.Event) {
 	if known.Leader == "" {
 		_, changed := w.Leader.Current()
@@ -170,15 +173,15 @@ func (w *Watcher) logLeader(known consensus.Leadership, elected []status.Event) 
 	w.Log.Info("leader", attrs...)
 }
 
-// knownLeader returns the leader according to raft. While raft waits for a stalled disk, it returns
-// the leader that other nodes have reported.
+// knownLeader returns the leader and term according to Raft, with no leader if the fork guard refuses it. While Raft is
+// blocked on a stalled disk, it returns the newer leader that other nodes have reported.
 func (w *Watcher) knownLeader(r consensus.Raft) consensus.Leadership {
 	if other := w.monitor.otherLeader.Load(); other != nil && other.Term >= r.CurrentTerm() {
 		return *other
 	}
 	_, leader := r.LeaderWithID()
 	if w.Forks.Refuses(string(leader)) {
-		leader = "" // raft remembers it until its heartbeats are overdue
+		leader = "" // Raft remembers a refused leader until its heartbeats are overdue
 	}
 	return consensus.Leadership{Leader: string(leader), Term: r.CurrentTerm()}
 }

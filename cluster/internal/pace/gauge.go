@@ -8,33 +8,41 @@ import (
 )
 
 const (
-	// JumboBytes of ballast fill the largest packet of any Ethernet, and still fit into TCP's first window.
+	// JumboBytes is an amount of probe padding that fills the largest packet of any Ethernet, and still fits into TCP's
+	// initial congestion window.
 	JumboBytes = 12 << 10
 
-	// MaxBallast bounds what a trial adds to the traffic.
+	// MaxPadding is the most padding, in bytes, that a probe carries. It bounds the traffic that probes add.
 	MaxBallast = 64 << 10
 
-	// Exchanges make a thorough trial. One alone would mostly miss the losses of a link, and the pauses of a throttled process.
+	// Exchanges is the number of round trips in a thorough probe. A single round trip would usually miss the packet
+	// loss of a link and the pauses of a throttled process.
 	Exchanges = 4
 
-	longestPause = 50 * time.Millisecond // before an exchange; random, so that trials do not keep step with a CPU quota
-	resultLasts  = 6 * time.Second
+	// maxJitter bounds the random pause before each exchange, which keeps probes from running in step with a CPU
+	// quota's period.
+	longestPause = 50 * time.Millisecond
+	// resultTTL is how long a ProbeTimer keeps its result after the last probe has ended.
+	resultLasts = 6 * time.Second
 )
 
-// Gauge times the trials of one path. It is safe for concurrent use.
+// ProbeTimer runs the probes of one network path, one at a time, and remembers the path's latency. It is safe for
+// concurrent use.
 type Gauge struct {
 	mu      sync.Mutex
 	running bool
-	owes    time.Time     // since when an answer is due; it stays after a failure
-	took    time.Duration // in the last trial that succeeded
-	ended   time.Time     // when the last trial did
+	owes    time.Time     // when the wait for an outstanding reply began, or zero; a failed exchange leaves it set
+	took    time.Duration // latest probe result; the exchanges of a running probe can raise it early
+	ended   time.Time     // when the last probe ended
 }
 
-// Exchange sends a message with some bytes of ballast, and waits for the answer.
+// Exchange performs one round trip of a probe: it sends a message with the given number of padding bytes, and waits for
+// the reply.
 type Exchange func(ballast int) error
 
-// Try runs a trial, unless one is running. Only the first exchange carries the ballast. The result is its time, or the mean of all
-// if that is longer.
+// Run runs a probe of the given number of round trips, or returns nil at once if a probe is already running. Only the
+// first exchange carries the padding. The result, which Latency returns, is the duration of the first exchange or the
+// mean of all exchanges, whichever is longer.
 func (g *Gauge) Try(ctx context.Context, exchanges, ballast int, exchange Exchange) error {
 	if !g.begin() {
 		return nil
@@ -84,7 +92,8 @@ func (g *Gauge) expire() {
 	}
 }
 
-// answered takes the least that the trial's result can still be.
+// answered records a reply. atLeast is a lower bound of the running probe's result, and is the result itself if final
+// is set. Until then it can only raise the previous result.
 func (g *Gauge) answered(atLeast time.Duration, final bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -94,7 +103,7 @@ func (g *Gauge) answered(atLeast time.Duration, final bool) {
 	}
 }
 
-// Owe notes that an answer is due from now on, unless one is already.
+// ExpectReply starts the wait for a reply, which Latency counts. It does nothing if a reply is already outstanding.
 func (g *Gauge) Owe() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -103,15 +112,15 @@ func (g *Gauge) Owe() {
 	}
 }
 
-// Owes reports whether an answer is due.
+// AwaitsReply reports whether a reply is outstanding, which it remains after a failed exchange.
 func (g *Gauge) Owes() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return !g.owes.IsZero()
 }
 
-// Read returns the last result, or for how long an answer has been due if that is longer. So a dead path is only one that gets ever
-// slower. It is 0 if nothing is known.
+// Latency returns the last probe's result, or the age of the outstanding reply if that is longer. A dead path therefore
+// needs no special case: it appears ever slower. Latency returns 0 if there is no recent probe.
 func (g *Gauge) Read() time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -7,21 +7,25 @@ import (
 	"time"
 )
 
-// Judge keeps a record of each node and link of a cluster, from one Table in each round.
+// Detector decides at the leader which nodes and links are degraded. It evaluates one Table per round, and keeps a
+// Record for each node or link that was recently slow. The package comment has the rules. It is not safe for concurrent
+// use.
 type Judge struct {
-	cases   map[Subject]Case // without the clean ones
-	excused time.Time        // until when the load explains slowness
+	cases   map[Subject]Case // recently slow nodes and links; an entry is deleted when its Record is clean
+	excused time.Time        // until this time, the leader's load exempts the leader and its links from counting as slow
 }
 
-// Case is the record of a subject, with its last slow round.
+// Suspect is a node or link that was recently slow: its Record of rounds, and the Slowdown measured in its last slow
+// round.
 type Case struct {
 	Record
 	Limp
-	twice  bool // it is slow in this round, and that is not the first
-	absent int  // rounds in a row without a row of its node
+	twice  bool // slow in the latest round, and in at least one of the five rounds before
+	absent int  // consecutive rounds whose Table had no row for the subject's Node
 }
 
-// NewJudge returns a judge that goes on with the cases of an earlier leader.
+// NewDetector returns a Detector that continues with the suspects of the previous leader, so that an election resets no
+// verdict.
 func NewJudge(known []Case) *Judge {
 	j := &Judge{cases: map[Subject]Case{}}
 	for _, c := range known {
@@ -30,22 +34,32 @@ func NewJudge(known []Case) *Judge {
 	return j
 }
 
-// longestAbsence is for how many rounds the verdict on a node stands while that limps too badly to report.
+// maxAbsentRounds is the number of rounds for which a degraded node keeps its verdict while it sends no reports, since
+// it may be too degraded to report.
 const longestAbsence = 20
 
-// longestExcuse keeps one huge entry from hiding a limp for long.
+// maxExemption caps the time for which load exempts the leader, so that one huge entry cannot hide a real degradation
+// for long.
 const longestExcuse = 10 * time.Second
 
-// Load is the leader's work since the last round. A leader is always the busiest node, and its trials queue behind that work. The
-// next leader would get the same, so a loaded leader is not slow. That excuses neither its disk nor a standstill.
+// Load is the leader's work since the last round. The leader is always the busiest node, and its probes queue behind
+// that work. A successor would get the same load, so a loaded leader does not count as slow. The exemption covers
+// neither a slow disk nor a latency that reaches StallThreshold.
 type Load struct {
-	Leader     string
-	Proposed   int64   // bytes; they are a load if they come near to what the best link has carried in a trial
-	Processors float64 // the part of its processors that its process has used; a throttled or waiting one uses little
+	Leader string
+	// Proposed is the number of bytes that the leader has proposed. It counts as load if it approaches what the best
+	// link could carry in a round, going by that link's probes.
+	Proposed int64
+	// Processors is the fraction of its CPUs, from 0 to 1, that the leader's process has used. A throttled or blocked
+	// process uses little, and so gets no exemption.
+	Processors float64
 }
 
 const busyProcessors = 0.25
 
+// extendExemption prolongs the leader's exemption by as much as its load explains. The proposed bytes are worth
+// slowFactor times their transfer time on the best link, busy CPUs are worth two rounds, and the round that has just
+// passed is subtracted.
 func (j *Judge) weigh(t Table, load Load, now time.Time) {
 	worth := time.Duration(slowTimes * float64(t.bestLink()) * float64(load.Proposed) / MaxBallast)
 	if load.Processors >= busyProcessors {
@@ -56,7 +70,8 @@ func (j *Judge) weigh(t Table, load Load, now time.Time) {
 	}
 }
 
-// Add takes a round.
+// Add evaluates the measurements of one round, and updates the Record of every node and link that is slow or was
+// recently.
 func (j *Judge) Add(t Table, load Load, now time.Time) {
 	j.weigh(t, load, now)
 	slow := t.Slow()
@@ -87,10 +102,11 @@ func (j *Judge) Add(t Table, load Load, now time.Time) {
 	}
 }
 
-// IsCalm reports whether nothing has been slow lately.
+// IsCalm reports whether no node or link has been slow recently.
 func (j *Judge) IsCalm() bool { return len(j.cases) == 0 }
 
-// IsSettled reports whether the last round has agreed with every verdict, so that further trials are in no hurry.
+// IsSettled reports whether every suspect is already degraded and was slow again in the last round. No verdict is about
+// to change then, so further probes are not urgent.
 func (j *Judge) IsSettled() bool {
 	for _, c := range j.cases {
 		if !c.Limps || !c.wasSlow() {
@@ -100,18 +116,21 @@ func (j *Judge) IsSettled() bool {
 	return true
 }
 
-// Of returns how a node has done in the last round, and whether that is a reason to replace it as the leader.
+// Of returns a node's latest Slowdown, and two reasons to replace the node as leader. Both require that the node was
+// slow in the last round and shortly before. stalled means that its latency satisfies Stalled with the given threshold,
+// and slow that its Record is degraded.
 func (j *Judge) Of(id string, standstill time.Duration) (limp Limp, stalled, slow bool) {
 	c := j.cases[Subject{Node: id}]
 	return c.Limp, c.twice && Stalled(c.Takes, c.Could, standstill), c.twice && c.Limps
 }
 
-// Cases returns all that has been slow lately, the nodes first.
+// Suspects returns every node and link that was recently slow, the nodes first.
 func (j *Judge) Cases() []Case {
 	return slices.SortedFunc(maps.Values(j.cases), func(a, b Case) int { return cmp.Or(cmp.Compare(a.Peer, b.Peer), cmp.Compare(a.Node, b.Node)) })
 }
 
-// Verdict returns what limps, given the result of Cases. It leaves out the links of a node that limps.
+// Verdict returns the degraded nodes and links among suspects, which must be in the order of Detector.Suspects. It
+// omits the links of a degraded node, because the node explains them.
 func Verdict(cases []Case) (limps []Limp) {
 	nodes := map[string]bool{}
 	for _, c := range cases {

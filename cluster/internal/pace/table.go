@@ -5,22 +5,23 @@ import (
 	"time"
 )
 
-// Row is what one voter has measured. What is unknown is 0.
+// Row holds the latencies that one voter has measured. An unknown latency is 0.
 type Row struct {
-	Disk  time.Duration            // a write to its log
-	Links map[string]time.Duration // a trial with each other voter
+	Disk  time.Duration            // duration of a write to the voter's log
+	Links map[string]time.Duration // latency of the voter's probes to each other voter, by node id
 }
 
-// Table has the rows of the voters that take part in a round.
+// Table holds the measurements of one round: a Row for each participating voter, by node id.
 type Table struct {
 	Rows map[string]Row
-	Need int // followers that make a majority with a leader
+	Need int // number of followers that form a majority together with a leader
 }
 
-// link returns the worse of the two directions, because entries go one way and forwarded writes the other.
+// link returns the latency between two voters. It takes the worse direction, because entries travel one way and
+// forwarded writes the other.
 func (t Table) link(a, b string) time.Duration { return max(t.Rows[a].Links[b], t.Rows[b].Links[a]) }
 
-// bestLink returns 0 if none is known.
+// bestLink returns the lowest latency between any two voters, or 0 if no link has been measured.
 func (t Table) bestLink() (best time.Duration) {
 	for a := range t.Rows {
 		for b := range t.Rows {
@@ -32,7 +33,8 @@ func (t Table) bestLink() (best time.Duration) {
 	return best
 }
 
-// commit returns how long a commit takes under a leader and without one voter, or false if no majority is left.
+// commit estimates the latency of a commit under the given leader if the voter named by without ("" for none) takes no
+// part. It returns false if that voter is the leader, or if no majority is left.
 func (t Table) commit(leader, without string) (time.Duration, bool) {
 	acknowledged := []time.Duration{0}
 	for id, row := range t.Rows {
@@ -47,7 +49,8 @@ func (t Table) commit(leader, without string) (time.Duration, bool) {
 	return max(t.Rows[leader].Disk, acknowledged[t.Need]), true
 }
 
-// best is commit under the best leader.
+// best returns the lowest commit latency that any leader achieves if the voter named by without ("" for none) takes no
+// part. found is false if no majority is left.
 func (t Table) best(without string) (best time.Duration, found bool) {
 	for id := range t.Rows {
 		if takes, ok := t.commit(id, without); ok && (!found || takes < best) {
@@ -57,7 +60,8 @@ func (t Table) best(without string) (best time.Duration, found bool) {
 	return best, found
 }
 
-// Successors returns the voters under which a commit would not be slow without the present leader.
+// Successors returns the voters that would make good leaders without the present leader: those whose estimated commit
+// latency is not Slow compared with the best.
 func (t Table) Successors(leader string) (ids []string) {
 	best, _ := t.best(leader)
 	for id := range t.Rows {
@@ -68,20 +72,23 @@ func (t Table) Successors(leader string) (ids []string) {
 	return ids
 }
 
-// Subject is a node, or with a Peer the link between the two.
+// Subject identifies what a verdict is about: the node Node or, if Peer is set, the link between Node and Peer.
 type Subject struct{ Node, Peer string }
 
-// Between returns the subject for a link.
+// Between returns the Subject for the link between two nodes. The order of the ids does not matter.
 func Between(a, b string) Subject { return Subject{min(a, b), max(a, b)} }
 
-// Limp says by how much a subject is slow.
+// Slowdown says how much slower a node or link is than the best alternative.
 type Limp struct {
 	Subject
-	Takes, Could time.Duration // a commit with the subject, and one without it
-	Disk         bool          // the node's disk explains it
+	// Latency is the estimated commit latency with the node as leader, or the link's probe latency. Baseline is the
+	// best commit latency without the node or, for a link, of the whole cluster.
+	Takes, Could time.Duration
+	Disk         bool // the node's own disk, and not its links, determines Latency
 }
 
-// Slow returns the nodes and links that are slow in this round. A node is slow if it would be a slow leader.
+// Slow returns the nodes and links that are slow in this round. A node is slow if it would be a slow leader compared
+// with the best majority without it. A link is slow compared with the cluster's best commit latency.
 func (t Table) Slow() map[Subject]Limp {
 	slow := map[Subject]Limp{}
 	overall, hasMajority := t.best("")

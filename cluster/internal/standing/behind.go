@@ -9,18 +9,25 @@ import (
 )
 
 const (
-	stillFor   = 1500 * time.Millisecond // without applying anything; with Interval, less than three seconds
-	longestLag = 5 * time.Second         // of a node that does apply entries, but too slowly
+	// maxStandstill is how long a node that lacks entries may apply nothing, or hear no majority, before it counts as
+	// left behind. Together with the polling Interval it stays below three seconds.
+	stillFor = 1500 * time.Millisecond
+	// maxLag is how far, in time, a node that does apply entries may trail its peers before it counts as left behind.
+	longestLag = 5 * time.Second
 	maxGoals   = 64
 )
 
-// LeftBehind reports whether the cluster moves on without this node, so that its copy must vouch for nothing. A node that hears
-// nothing of a whole majority has to assume that. One that knows those nodes to be down does not.
+// LeftBehind reports whether the cluster is making progress without this node, so that nothing may be answered on the
+// authority of the local keyspace. That is so if the node has stopped applying entries that a peer has applied, or
+// applies them too slowly. A node that hears nothing from a whole majority must assume the same, unless it knows that
+// those nodes are down.
 func (t *Tracker) LeftBehind() bool {
 	still, lag := t.chase.behind(t.Machine.Index())
 	return still > t.Scaled(stillFor) || lag > t.Scaled(longestLag) || t.isCutOff()
 }
 
+// isCutOff reports whether this node has lost its leader, and the voters that are unreachable or silent, but not known
+// to be down, could form a majority without it.
 func (t *Tracker) isCutOff() bool {
 	r := t.Group.Raft()
 	if r == nil || r.State() == raft.Leader || min(time.Since(r.LastContact()), time.Since(t.Started)) < t.Scaled(stillFor) {
@@ -36,7 +43,7 @@ func (t *Tracker) isCutOff() bool {
 	return unknown > need
 }
 
-// furthest returns the highest index that a linked member has applied.
+// furthest returns the highest log index that any connected member has reported as applied.
 func (t *Tracker) furthest() (applied uint64) {
 	for _, l := range t.Peers.AllLinks() {
 		applied = max(applied, Of(l).Applied())
@@ -44,15 +51,16 @@ func (t *Tracker) furthest() (applied uint64) {
 	return applied
 }
 
-// chase follows this node's way to the indexes that others have applied.
+// lagTracker measures for how long this node has trailed the log indexes that other members have applied.
 type chase struct {
 	mu      sync.Mutex
-	goals   []Milestone // not reached yet, in ascending order
+	goals   []Milestone // indexes that a peer has applied and this node has not, ascending, each with the time first seen
 	applied uint64
-	moved   time.Time // when applied was seen to change
+	moved   time.Time // when this node's applied index was last seen to change
 }
 
-// saw takes the highest index that the others have applied. A goal beyond it lapses, since it may belong to another history.
+// saw records the highest index that other members have applied, theirs, and this node's own applied index. It drops
+// targets beyond theirs, because they may belong to another log history.
 func (c *chase) saw(theirs, own uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -74,7 +82,8 @@ func (c *chase) advance(own uint64) {
 	}
 }
 
-// behind returns for how long this node has lacked an entry that another has applied, and has applied none itself.
+// behind takes this node's applied index. lag is how long the node has lacked an entry that a peer has applied, and
+// still is the part of that time since the node last applied anything. Both are 0 if it lacks nothing.
 func (c *chase) behind(own uint64) (still, lag time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,14 +10,14 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// LogState says how far a node's log and machine have come, and whether the node can lead.
+// LogState says how far a node's log and state machine have come, and whether the node can lead.
 type LogState struct {
 	Term, LastTerm, LastIndex, Applied uint64
 
-	Campaigning bool // the node stands for election in this term, or leads
+	Campaigning bool // the node is a candidate or the leader in Term
 	Unfit       bool // the node should not lead: see Tracker.Unfit
 
-	committed epoch.Position // zero from a release before cluster version 4
+	committed epoch.Position // last log position that the node knows to be committed; zero from a release before cluster version 4
 }
 
 // Before reports whether a voter with the log t would refuse its vote to a node with the log s
@@ -29,9 +29,9 @@ func (s LogState) Before(t LogState) bool {
 	return s.LastIndex < t.LastIndex
 }
 
-// BetterThan reports whether a node with the log s should stand for election rather than one with
-// the log t. If they are equal, the node counts that has applied more of it. If both have applied
-// nearly the same, BetterThan returns first.
+// BetterThan reports whether the node with state s is a better candidate for an election than the node with state t. A
+// fit node beats an unfit one; next the more up-to-date log wins, and then the clearly smaller backlog of unapplied
+// entries. On a tie, BetterThan returns first.
 func (s LogState) BetterThan(t LogState, first bool) bool {
 	if s.Unfit != t.Unfit {
 		return t.Unfit
@@ -40,12 +40,13 @@ func (s LogState) BetterThan(t LogState, first bool) bool {
 		return t.Before(s)
 	}
 	if a, b := s.backlog(), t.backlog(); a != b {
-		return a < b // a leader that is behind keeps all clients waiting
+		return a < b // a leader with unapplied entries keeps all clients waiting
 	}
 	return first
 }
 
-// backlog returns how much of its log a node has yet to apply. A few entries count as nothing.
+// backlog returns how many entries of its log a node has yet to apply, in coarse steps: up to replica.BehindEntries
+// count as 0.
 func (s LogState) backlog() uint64 {
 	return (s.LastIndex - min(s.Applied, s.LastIndex)) / (replica.BehindEntries + 1)
 }
@@ -59,7 +60,7 @@ func Ask(l *bus.Link, timeout time.Duration) (LogState, error) {
 	return Decode(answer)
 }
 
-// Response answers an RPC with the result of get.
+// Response returns an RPC responder that calls get and answers with the encoded LogState.
 func Response(get func() (LogState, error)) bus.RespondFunc {
 	return func() ([]byte, error) {
 		s, err := get()
@@ -67,7 +68,7 @@ func Response(get func() (LogState, error)) bus.RespondFunc {
 	}
 }
 
-// Encode returns the answer to an RPC.
+// Encode returns the wire form of the state, in which it answers rpc.LogState and similar RPCs.
 func (s LogState) Encode() []byte {
 	var e wire.Encoder
 	e.Uint(s.Term)
@@ -80,7 +81,7 @@ func (s LogState) Encode() []byte {
 	return e.Buf
 }
 
-// Decode reads the answer of any release.
+// Decode parses the result of LogState.Encode, also in the shorter form of earlier releases.
 func Decode(b []byte) (LogState, error) {
 	d := wire.Decoder{Buf: b}
 	s := readLogState(&d)

@@ -11,48 +11,52 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Member is the work that a member's process has shown to this node. An open connection shows nothing: a process that
-// hangs keeps it, and one whose disk has stalled even answers heartbeats. So a member counts only while it answers rpc.LogState,
-// and its log has what was committed a moment before.
+// Member is this node's evidence that another member's process does its work. An open connection is no evidence: a hung
+// process keeps it, and a process whose disk has stalled even answers heartbeats. A member therefore counts as working
+// only while it answers rpc.LogState, and its log contains what was committed a moment earlier (a Milestone).
 //
-// The answers are those that askPositions gets every second anyway, so an idle cluster pays nothing. But it also has no
-// entries that would expose a stalled disk: Health writes one.
+// The answers come from the poll that askPositions runs every second anyway, so an idle cluster pays nothing extra. But
+// an idle cluster also has no new entries that would expose a stalled disk, so healthcheck.Checker.Health commits one.
 type Member struct {
 	mu       sync.Mutex
-	answered time.Time // the last time; before the first, when the link was opened
+	answered time.Time // when the member last answered; before its first answer, when the link was opened
 	answer   workAnswer
-	lag      uint64    // committed entries that it had not applied at the time
-	owes     Milestone // the oldest one that it has not been seen to reach
-	reached  time.Time // of the latest milestone that it has reached
+	lag      uint64    // number of committed entries that the member had not applied at its last answer
+	owes     Milestone // oldest milestone that the member has not been seen to reach; zero if there is none
+	reached  time.Time // time of the latest milestone that the member has reached
 }
 
-// Of returns the standing of the process at the other end of a link. Its hello counts as its first answer.
+// Of returns the peer status of the process at the other end of a link. The process's hello counts as its first answer.
 func Of(l *bus.Link) *Member {
 	return bus.Slot(&l.Slots, func(s *Member) { s.answered = l.Opened })
 }
 
 const (
-	answerLasts    = 3 * Interval // so one late answer changes nothing
-	milestoneLasts = 5 * Interval // under load, a member shows it in the following answer
+	answerLasts = 3 * Interval // how long an answer shows that a member is alive; one late answer changes nothing
+	// milestoneTTL is how long a reached milestone shows that a member stores entries. Under load, a member shows that
+	// it has reached a milestone only in the following answer.
+	milestoneLasts = 5 * Interval
 )
 
-// Milestone is an index that was committed at some moment.
+// Milestone is a log index that was known to be committed at a certain time. A working member reaches it soon
+// afterwards.
 type Milestone struct {
 	at          time.Time
 	term, index uint64
 }
 
-// ReachedBy reports whether a log has the entry. Its length says so only if it ends in the term of the milestone or later,
-// because an earlier leader's entries may be others (Raft's log matching property).
+// ReachedBy reports whether a node with the log state s has stored or applied the milestone's entry. The length of the
+// log proves that only if the log ends in the milestone's term or a later one, because an earlier leader may have
+// written other entries at those indexes (Raft's log matching property).
 func (m Milestone) ReachedBy(s LogState) bool {
 	stored := s.LastTerm >= m.term && s.LastIndex >= m.index
 	return stored || s.Applied >= m.index
 }
 
-// workAnswer is the answer to rpc.LogState.
+// statusAnswer is the full answer to rpc.LogState: a node's LogState, and which members it cannot hear.
 type workAnswer struct {
 	LogState
-	unheard []string // the members that do not answer the node; earlier releases neither send nor read them
+	unheard []string // ids of the members that do not answer the node; earlier releases neither send nor read the list
 }
 
 func decodeWorkAnswer(b []byte) (workAnswer, error) {
@@ -66,7 +70,8 @@ func decodeWorkAnswer(b []byte) (workAnswer, error) {
 	return a, d.Err
 }
 
-// Saw records an answer to rpc.LogState, and reports whether the member has reached a milestone.
+// Saw records the member's answer to rpc.LogState, and reports whether the answer shows that the member has reached the
+// milestone latest.
 func (s *Member) Saw(answer []byte, latest Milestone) bool {
 	a, err := decodeWorkAnswer(answer)
 	if err != nil {
@@ -88,7 +93,8 @@ func (s *Member) Saw(answer []byte, latest Milestone) bool {
 	return false
 }
 
-// Missed records that the member has had its time for a milestone, so that its earlier work no longer counts.
+// Missed records that the member did not reach a milestone in the time allowed. Its answers and progress from before
+// the milestone then stop counting as evidence that it works.
 func (s *Member) Missed(m Milestone) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,7 +112,8 @@ func (s *Member) answers(env *base.Env) bool {
 	return time.Since(s.answered) < env.Scaled(answerLasts)
 }
 
-// Overdue reports whether the member is known not to do its work, rather than just new.
+// Overdue reports whether the member has stopped answering or storing entries. A newly connected member that has yet to
+// show any progress is not overdue.
 func (s *Member) Overdue(env *base.Env) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -123,14 +130,16 @@ func (s *Member) Applied() uint64 {
 	return s.answer.Applied
 }
 
-// Impaired reports whether the member was unfit or far behind at its last answer.
+// Impaired reports whether, at its last answer, the member was unfit to lead or had more than replica.BehindEntries
+// committed entries left to apply.
 func (s *Member) Impaired() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.answer.Unfit || s.lag > replica.BehindEntries
 }
 
-// Describe fills in what the member has shown.
+// Describe fills in the fields of m that follow from the member's answers: whether it answers, stores entries, is unfit
+// or lags, and whom it cannot hear.
 func (s *Member) Describe(env *base.Env, m *health.Member) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -18,7 +18,8 @@ func (t *Tracker) Unfit() error {
 	return cmp.Or(t.Dir.Health.Unfit(), t.Forks.Forked())
 }
 
-// Own returns that of this node, or an error before its raft runs.
+// Own returns this node's LogState, whose LastIndex counts only entries that are on disk. It returns an error until
+// Raft has started.
 func (t *Tracker) Own() (LogState, error) {
 	r := t.Group.Raft()
 	if r == nil {

@@ -1,5 +1,6 @@
-// Package standing tells other nodes how far this node's log has come and whether it is fit to lead, and asks them the
-// same every second. Elections, promotions, health and the witness of old copies all go by these answers.
+// Package peerstatus tells other nodes how far this node's log has come and whether the node is fit to lead, and polls
+// the other members for the same every second. Elections, promotions, health checks and the detection of old copies of
+// data directories (member.CopyDetector) all rely on these answers.
 package standing
 
 import (
@@ -19,15 +20,15 @@ import (
 	"holdfast/fsm"
 )
 
-// Tracker answers for this node, and keeps the other members' answers.
+// Tracker answers other nodes' queries about this node's log, and polls and records the status of the other members.
 type Tracker struct {
 	Deps
 
 	chase    chase
-	watching sync.WaitGroup // for the goroutines, which use the storage
+	watching sync.WaitGroup // tracks the polling and saving goroutines, which must end before the storage closes
 }
 
-// Deps is what a Tracker is given.
+// Deps lists the dependencies of a Tracker.
 type Deps struct {
 	*base.Env
 	Dir     *datadir.Dir
@@ -48,7 +49,8 @@ func New(deps Deps) *Tracker {
 	return t
 }
 
-// Load gives the witness the marks that a member has stored. It must precede every connection.
+// Load restores the peers' high-water marks from disk into the CopyDetector. It must be called before any connection to
+// another node is opened.
 func (t *Tracker) Load() {
 	var marks map[string]member.Mark
 	if err := t.Dir.Storage.LoadPeers(&marks); err != nil {
@@ -57,13 +59,15 @@ func (t *Tracker) Load() {
 	t.Witness.Load(marks)
 }
 
-// Start begins to ask the other members. Saving has a goroutine of its own, because a node whose disk hangs must go on asking.
+// Start begins to poll the other members and to save their log positions. Saving has its own goroutine, because a node
+// whose disk hangs must keep polling.
 func (t *Tracker) Start() {
 	t.watching.Go(func() { t.repeat(Interval, t.askPositions) })
 	t.watching.Go(func() { t.repeat(witnessSaves*Interval, t.savePositions) })
 }
 
-// Close stores the last positions. The node must be closing, and its storage still open.
+// Close waits for the Tracker's goroutines and saves the log positions a last time. The node must be closing, and its
+// storage still open.
 func (t *Tracker) Close() {
 	t.watching.Wait()
 	if t.Group.Raft() != nil {
@@ -72,8 +76,8 @@ func (t *Tracker) Close() {
 }
 
 const (
-	Interval     = time.Second // between two RPCs to each member
-	witnessSaves = 5           // intervals between two writes of the marks
+	Interval     = time.Second // time between two status polls of each member
+	witnessSaves = 5           // the peers' high-water marks are written to disk once in this many Intervals
 )
 
 func (t *Tracker) repeat(period time.Duration, do func()) {
@@ -87,7 +91,8 @@ func (t *Tracker) repeat(period time.Duration, do func()) {
 	}
 }
 
-// savePositions stores the witness's marks, and this node's own committed position.
+// savePositions writes this node's committed log position and the peers' high-water marks to disk, unless the disk is
+// unfit.
 func (t *Tracker) savePositions() {
 	if t.Dir.Health.Unfit() != nil {
 		return
@@ -104,12 +109,12 @@ func (t *Tracker) savePositions() {
 	}
 }
 
-// askPositions keeps the witness's marks current. The leader also raises them with each acknowledgement: see
-// transport.Transport.AppendEntries.
+// askPositions polls all connected members for their log state, and updates their peer status and high-water marks. The
+// leader also raises the high-water marks with each acknowledged entry: see transport.Transport.AppendEntries.
 func (t *Tracker) askPositions() {
 	ctx, cancel := context.WithTimeout(t.Ctx, t.Scaled(bus.ProbeTimeout))
 	defer cancel()
-	t.chase.saw(t.furthest(), t.Machine.Index()) // in case nobody answers
+	t.chase.saw(t.furthest(), t.Machine.Index()) // updates the lag even if no member answers this poll
 	for l, answer := range bus.CallAll(ctx, t.Peers.AllLinks(), rpc.LogState, nil) {
 		state, err := Decode(answer)
 		if err != nil {
@@ -117,14 +122,15 @@ func (t *Tracker) askPositions() {
 		}
 		Of(l).Saw(answer, t.Milestone())
 		t.chase.saw(t.furthest(), t.Machine.Index())
-		// What a copy commits in another history must not count against the right directory, should that return.
+		// A member with a conflicting log history runs from an old copy. What it commits there must not raise its
+		// high-water mark, or its right directory would be refused if the operator brought that back.
 		if own, _ := t.Dir.Storage.History(); !own.Contradicts(state.committed) {
 			t.Witness.Saw(l.Peer.NodeID, l.Peer.Directory, member.Progress{Term: state.Term, Applied: state.Applied, Committed: state.committed})
 		}
 	}
 }
 
-// Milestone returns the latest one that this node knows.
+// Milestone returns the highest log index that this node knows to be committed, with the current time and term.
 func (t *Tracker) Milestone() Milestone {
 	m := Milestone{at: time.Now(), index: max(t.Machine.Index(), t.Group.CommitIndex(), t.Replica.Answered())}
 	if r := t.Group.Raft(); r != nil {
@@ -133,7 +139,7 @@ func (t *Tracker) Milestone() Milestone {
 	return m
 }
 
-// Unheard returns the members that do not answer this node.
+// Unheard returns the ids of the members that have no link to this node, or have not answered its recent polls.
 func (t *Tracker) Unheard() (ids []string) {
 	for _, server := range t.Group.Members() {
 		id := string(server.ID)

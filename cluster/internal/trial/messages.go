@@ -10,13 +10,14 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Order is the leader's message of a round:
+// Plan is the message that the leader sends to every voter in each round. It says which probes to run, distributes the
+// leader's verdicts, and is answered with a Report. Its encoding is:
 //
-//	term | exchanges | ballast | count | { node | peer | nanoseconds taken | nanoseconds possible | disk | rounds | limps }
+//	term | exchanges | padding | count | { node | peer | latency ns | baseline ns | disk | rounds | degraded }
 type Order struct {
-	Term      uint64 // 0 if the sender does not lead, and only wants the report
-	Exchanges int    // of a trial with each other voter; 0 for none
-	Ballast   int    // bytes
+	Term      uint64 // the leader's term; 0 if the sender does not lead and only wants the report
+	Exchanges int    // round trips in the probe of each other voter; 0 requests no probes
+	Ballast   int    // bytes of padding in the first exchange of each probe
 	Cases     []pace.Case
 }
 
@@ -48,17 +49,18 @@ func readOrder(d *wire.Decoder) Order {
 	return o
 }
 
-// Report is a voter's answer. That of an earlier release ends after the disk report, and its Links are nil.
+// Report is a voter's answer to a Plan: the state of its disk and its latest probe results. The report of an earlier
+// release ends after the disk report, and its Links are nil. The encoding is:
 //
-//	disk report | gone | longest | nanoseconds of the disk | count | { voter | nanoseconds | late }
+//	disk report | gone | longest | disk ns | count | { voter | latency ns | late }
 type Report struct {
 	rpc.DiskReport
 	pace.Row
-	Gone    bool     // its data directory is
-	Late    []string // the voters to which its ordinary link is
-	Longest int      // bytes of a message that it has sent since the last round
+	Gone    bool     // the voter's data directory was deleted, moved or replaced
+	Late    []string // the voters whose periodic reply on the reporting voter's main link is overdue
+	Longest int      // size in bytes of the longest message that the voter has sent since the last round
 
-	Link *bus.Link // on which the report came
+	Link *bus.Link // the side link on which the report arrived; nil in this node's own report
 }
 
 func (r Report) encode() []byte {
@@ -95,5 +97,5 @@ func readReport(d *wire.Decoder) Report {
 
 func readBytes(d *wire.Decoder) int { return int(min(d.Uint(), pace.MaxBallast)) }
 
-// readTime is bounded, so that no multiple overflows.
+// readTime decodes a duration and caps it at an hour, so that multiplying it cannot overflow.
 func readTime(d *wire.Decoder) time.Duration { return time.Duration(min(d.Uint(), uint64(time.Hour))) }

@@ -15,8 +15,13 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// TryPath sends a message the way that a command takes from this node, and back: to the leader, or from there to a quorum. It
-// leaves the keyspace alone, so a long script does not delay it. With onlyNode, the agent that asks has no other node to go to.
+// ProbePath probes, for an agent, the path that a command takes from this node: a round trip to the leader or, at the
+// leader, to a quorum. It bypasses the keyspace, so a long script does not delay it. It returns outbox.ErrNoLeader if
+// the path does not answer within the stall threshold.
+//
+// With padding, the messages are large enough to expose a link that drops big packets. onlyNode means that the agent
+// has no other node to fail over to; if the link to the leader is degraded or slow to answer, this node then asks
+// another voter to take over leadership (see appeal).
 func (r *Runner) TryPath(ctx context.Context, ballast, onlyNode bool) error {
 	ctx, cancel := context.WithTimeout(ctx, r.Scaled(pace.Standstill))
 	defer cancel()
@@ -37,6 +42,8 @@ func (r *Runner) TryPath(ctx context.Context, ballast, onlyNode bool) error {
 	return nil
 }
 
+// reaches reports whether one round trip succeeds to the leader or, if this node leads, to enough voters for a quorum.
+// It gives up when the leader changes or ctx ends.
 func (r *Runner) reaches(ctx context.Context, leader string, changed <-chan struct{}, ballast bool) bool {
 	ids, need := r.Group.OtherVoters()
 	if leader != r.NodeID {
@@ -61,10 +68,12 @@ func (r *Runner) reaches(ctx context.Context, leader string, changed <-chan stru
 	return need == 0
 }
 
-// maxEchoes bounds the exchanges with one member, since those with a silent one outlast their trials.
+// maxEchoes bounds the concurrent exchanges with one member on behalf of agents, because exchanges with a silent member
+// outlast the probes that started them.
 const maxEchoes = 256
 
-// echo lets all agents share the ballast that is on its way, so that their trials cannot fill a link.
+// echo performs one round trip to a member on behalf of an agent. Concurrent padded probes share a single exchange, so
+// that the probes of many agents cannot saturate a link.
 func (r *Runner) echo(ctx context.Context, id string, ballast bool) error {
 	known, _ := r.echoes.LoadOrStore(id, semaphore.NewWeighted(maxEchoes))
 	places := known.(*semaphore.Weighted)
@@ -79,8 +88,9 @@ func (r *Runner) echo(ctx context.Context, id string, ballast bool) error {
 	return err
 }
 
-// appeal asks the other voters in turn to take over from a leader that this node cannot use. The ballast keeps out a voter whose
-// link is no better. An appeal is urgent if the leader has not answered at all.
+// appeal asks the other voters, one after the other, to take over from a leader that this node cannot use. The request
+// is padded, so that it does not reach a voter whose link to this node is no better. An appeal is urgent if the leader
+// has not answered at all.
 func (r *Runner) appeal(leader string, urgent bool) {
 	if leader == r.NodeID || r.appealing.Swap(true) {
 		return
@@ -102,6 +112,8 @@ func (r *Runner) appeal(leader string, urgent bool) {
 
 var errNoBetter = errors.New("this node leads, or its way to the leader is not clearly better")
 
+// handleAppeal answers another node's appeal: if this node's own padded round trip to the leader is clearly faster than
+// a stall, it asks the leader to hand leadership to this node.
 func (r *Runner) handleAppeal(fields *wire.Decoder) bus.RespondFunc {
 	urgent := fields.Bool()
 	return func() ([]byte, error) {

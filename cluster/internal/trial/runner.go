@@ -1,5 +1,6 @@
-// Package trial measures what package pace judges. In each round the leader sends every voter an Order, and gets its Report. For an
-// agent, a node tries its own way to the leader.
+// Package probe takes the measurements that package degradation evaluates. In each round the leader sends every voter a
+// Plan, and the voter returns a Report and probes its links to the other voters. A node also probes its own path to the
+// leader on behalf of agents. Package degradation describes the whole mechanism.
 package trial
 
 import (
@@ -22,25 +23,27 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Runner runs this node's trials, and remembers the leader's verdict.
+// Runner runs this node's probes, and remembers which nodes and links the leader last reported as slow or degraded.
 type Runner struct {
 	Deps
 
-	// Ballast can stop a link for good, so no other use shares one with it.
+	// Separate connections for plans and reports, for the probes between voters, and for the probes on behalf of
+	// agents. A padded message that the network drops can block its connection for good, so these uses must not share
+	// one.
 	forRounds, forOrders, forAgents *bus.SideLinks
 
-	checking  atomic.Bool // the presence of the directory; a hung file system must hold only one thread
-	echoes    sync.Map    // a semaphore for each member
+	checking  atomic.Bool // a check that the data directory exists is running; a hung file system must block only one thread
+	echoes    sync.Map    // member id -> *semaphore.Weighted that bounds the exchanges on behalf of agents
 	appealing atomic.Bool
-	ballasted singleflight.Group // by member
+	ballasted singleflight.Group // merges concurrent padded exchanges with the same member, keyed by its id
 
 	mu      sync.Mutex
-	gauges  map[string]*pace.Gauge // by voter
+	gauges  map[string]*pace.Gauge // probe timer of the link to each other voter, by node id
 	cases   []pace.Case
-	ordered time.Time // when they came
+	ordered time.Time // when the last plan arrived, and with it the suspects
 }
 
-// Deps is what a Runner is given.
+// Deps lists the dependencies of a Runner.
 type Deps struct {
 	*base.Env
 	Dir    *datadir.Dir
@@ -60,7 +63,8 @@ func New(deps Deps) *Runner {
 	return r
 }
 
-// Round sends an order to some voters, and returns by id the reports that come within an election timeout, with this node's own.
+// Round sends a plan to the voters in others, and executes it at this node too. It returns, by node id, this node's
+// report and the reports that arrive within an election timeout.
 func (r *Runner) Round(order Order, others []string) map[string]Report {
 	reports := map[string]Report{r.NodeID: r.follow(order)}
 	answers := make(chan Report, len(others))
@@ -82,7 +86,7 @@ func (r *Runner) Round(order Order, others []string) map[string]Report {
 	return reports
 }
 
-// ask returns a report without a link if there is no answer.
+// ask sends a plan to one voter and returns its report. The report's Link is nil if no valid answer arrives.
 func (r *Runner) ask(id string, order Order) Report {
 	l, err := r.forRounds.Open(id)
 	if err != nil {
@@ -106,7 +110,8 @@ func (r *Runner) handleRound(fields *wire.Decoder) bus.RespondFunc {
 	return func() ([]byte, error) { return r.follow(order).encode(), nil }
 }
 
-// follow reports the results so far, and begins the trials of an order unless that comes from a deposed leader.
+// execute returns this node's report with the results of earlier probes. Unless the plan's term is outdated, it also
+// stores the plan's suspects and starts its probes in the background.
 func (r *Runner) follow(order Order) Report {
 	report := Report{DiskReport: r.diskReport(), Gone: r.Dir.Health.Gone() != nil}
 	report.Row = pace.Row{Disk: r.Dir.Health.LatestWrites(), Links: map[string]time.Duration{}}
@@ -138,7 +143,8 @@ func (r *Runner) follow(order Order) Report {
 	return report
 }
 
-// exchange sends some bytes to a member, and has it send some back. Work needs the ordinary link, so a trial fails without that.
+// exchange performs one round trip to a member, with there bytes of padding in the request and back bytes in the reply.
+// It fails if the main link to the member is down, because real work needs that link.
 func (r *Runner) exchange(links *bus.SideLinks, id string, there, back int) error {
 	if r.Peers.Link(id) == nil {
 		return bus.ErrLinkDown
@@ -157,7 +163,7 @@ func handleTrial(fields *wire.Decoder) bus.RespondFunc {
 func (r *Runner) handleDisk(*wire.Decoder) bus.RespondFunc {
 	return func() ([]byte, error) {
 		if r.Group.Raft() != nil && !r.checking.Swap(true) {
-			r.Dir.Storage.CheckPresence() // a leader must not hand over to nodes that cannot vote
+			r.Dir.Storage.CheckPresence() // refreshes the report: a leader must not hand over to nodes that cannot vote
 			r.checking.Store(false)
 		}
 		var e wire.Encoder
@@ -175,10 +181,12 @@ func (r *Runner) diskReport() rpc.DiskReport {
 	return report
 }
 
-// verdictLasts spans an election.
+// verdictTTL is how long a node trusts the suspects in the leader's last plan. It is long enough to outlast an
+// election.
 const verdictLasts = 5 * time.Second
 
-// Cases returns those of the leader, or none if this node has not heard them lately. The caller must not change them.
+// Suspects returns the recently slow nodes and links according to the leader, or nil if no plan has arrived within
+// verdictTTL. The caller must not modify the result.
 func (r *Runner) Cases() []pace.Case {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -188,10 +196,10 @@ func (r *Runner) Cases() []pace.Case {
 	return r.cases
 }
 
-// Limps returns the leader's verdict.
+// Degraded returns the nodes and links that the leader considers degraded.
 func (r *Runner) Limps() []pace.Limp { return pace.Verdict(r.Cases()) }
 
-// IsLimping reports whether Limps has a subject.
+// IsDegraded reports whether the leader considers a node or link degraded.
 func (r *Runner) IsLimping(subject pace.Subject) bool {
 	return slices.ContainsFunc(r.Limps(), func(limp pace.Limp) bool { return limp.Subject == subject })
 }
