@@ -7,24 +7,27 @@ import (
 	"holdfast/fsm"
 )
 
-// Batch is a number of groups that are sent to the leader together.
+// Batch is the groups of requests that one node or agent sends to the leader in one message. The embedded Section holds
+// the encoded requests, in the form in which they enter the log.
 type Batch struct {
 	fsm.Section
-	ID         uint64            // 0 if there was nothing to send
-	Reads      []*fsm.GroupReads // only in a batch from a follower of 0.2.0
-	ReplyBytes int               // expected
-	Again      bool              // some of the requests were in another batch before
-	numbers    []span            // of the requests, in their order
+	ID         uint64            // identifies the batch within its outbox; 0 if Take had nothing to send
+	Reads      []*fsm.GroupReads // reads sent beside the log; set only in a batch from a follower of release 0.2.0
+	ReplyBytes int               // estimated total size of the replies
+	Again      bool              // whether an earlier batch, which may have been applied, carried some of the requests
+	numbers    []span            // sequence numbers of the requests: one span per group, in batch order
 	senders    int
 }
 
-// Groups returns how many groups the batch has.
+// Groups returns the number of groups in a batch from Take. A group is the requests that one connection submitted
+// together.
 func (b *Batch) Groups() int { return len(b.numbers) }
 
-// Senders returns how many connections wait for the batch. A chain counts once, however many groups it has there.
+// Senders returns how many client connections wait for the batch. A connection with several groups in it (see Chain)
+// counts at most once.
 func (b *Batch) Senders() int { return b.senders }
 
-// Numbers returns those of the requests in a batch from Take, in their order.
+// Numbers returns the sequence numbers of the batch's requests, in order. It is valid only for a batch from Take.
 func (b *Batch) Numbers() []uint64 {
 	numbers := make([]uint64, 0, b.Count)
 	for _, s := range b.numbers {
@@ -35,22 +38,23 @@ func (b *Batch) Numbers() []uint64 {
 	return numbers
 }
 
-// Answer is the leader's answer to a batch.
+// Answer is the result of applying a batch, as the leader or an agent's node reports it.
 type Answer struct {
-	Replies []fsm.Reply   // to the requests
-	Fates   fsm.Fates     // of the requests
-	Index   uint64        // of the entry; 0 from a leader of cluster version 1
-	Reads   [][]fsm.Reply // for each of Batch.Reads: the replies to the first reads, usually to all
+	Replies []fsm.Reply   // one reply per request, in batch order
+	Fates   fsm.Fates     // typed outcome of each request, parallel to Replies
+	Index   uint64        // log index of the entry that holds the batch; 0 from a leader of cluster version 1
+	Reads   [][]fsm.Reply // for each element of Batch.Reads, the replies to its first reads (usually to all)
 }
 
-// Fate returns the fate of the write that has Replies[i].
+// Fate returns the typed outcome of the i-th request. If the sender of the answer stated none, it is derived from the
+// reply's text.
 func (a *Answer) Fate(i int) fsm.Fate { return a.Fates.At(i).Or(a.Replies[i]) }
 
-// EntryWeight is the part of an entry's size that a number of requests takes. Long replies count as well,
-// because every node has all replies of an entry in memory.
+// EntryWeight returns how many bytes some requests count toward the size limit of a log entry. Their expected replies
+// count with a sixteenth of their size, because every node holds all replies of an entry in memory.
 func EntryWeight(requestBytes, replyBytes int) int { return requestBytes + replyBytes/16 }
 
-// span is a range of request numbers.
+// span is a range of consecutive request sequence numbers.
 type span struct {
 	first uint64
 	count int
@@ -58,8 +62,8 @@ type span struct {
 
 func (s span) last() uint64 { return s.first + uint64(s.count) - 1 }
 
-// WakeAt returns how many groups wait. Until the next take, wake is called only when at least count
-// of them wait.
+// WakeAt returns how many groups are waiting to be sent. Until the next Take, Write calls the outbox's wake callback
+// only when at least count groups are waiting.
 func (o *Outbox) WakeAt(count int) int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -67,8 +71,11 @@ func (o *Outbox) WakeAt(count int) int {
 	return len(o.waiting)
 }
 
-// Take puts waiting groups into a batch: up to a weight of max, but at least one group. The requests are
-// copied into memory, which is replaced if it is too small.
+// Take moves waiting groups into a new batch, and counts them as sent. It takes groups up to an EntryWeight of max, but
+// at least one. The batch has ID 0 if nothing may be sent.
+//
+// The encoded requests are copied into the caller's reusable buffer *memory, which is replaced if it is too small. The
+// batch's Requests are therefore valid only until the next Take with that buffer.
 func (o *Outbox) Take(max int, memory *[]byte) (b Batch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -106,15 +113,17 @@ func (o *Outbox) Take(max int, memory *[]byte) (b Batch) {
 			g.onSend(fsm.RequestID{Incarnation: o.incarnation, Seq: g.first}, g.count)
 		}
 	}
-	if cap(b.Requests) <= 2*max { // do not keep the memory of one huge request
+	if cap(b.Requests) <= 2*max { // do not retain a buffer that one huge request has inflated
 		*memory = b.Requests
 	}
 	o.waiting = slices.Delete(o.waiting, 0, taken)
 	return b
 }
 
-// ready returns the first waiting groups, which may be sent. Nothing follows a request that has timed out until the low-water mark
-// bars that, or it could run after its client's next one. The older requests that hold the mark down are about to end too.
+// sendable returns the leading waiting groups that may be sent now. After a request has timed out, newer requests are
+// held back until the low-water mark has passed it; otherwise it could still run after its client's next request. The
+// delay is short, because the older requests that hold the low-water mark down are about to time out too. The caller
+// holds mu.
 func (o *Outbox) ready() []*group {
 	if o.lowWater() >= o.timedOut {
 		return o.waiting
@@ -124,8 +133,8 @@ func (o *Outbox) ready() []*group {
 	return o.waiting[:older]
 }
 
-// Resend makes the groups of a batch wait again, or those of all batches if id is 0. The leader
-// that they were sent to may never answer.
+// Resend queues the unanswered groups of batch id for sending again, or those of all batches if id is 0. The requests
+// keep their ids. Call it when the leader that received them may never answer.
 func (o *Outbox) Resend(id uint64) {
 	o.mu.Lock()
 	for _, g := range o.groups {
@@ -138,7 +147,8 @@ func (o *Outbox) Resend(id uint64) {
 	o.wake()
 }
 
-// collectWaiting puts all groups that are not on their way into waiting, in their order.
+// collectWaiting rebuilds the send queue from all groups that are encoded, not ended and not in flight, in the order of
+// their sequence numbers. The caller holds mu.
 func (o *Outbox) collectWaiting() {
 	o.waiting = o.waiting[:0]
 	for _, g := range o.groups {
@@ -148,12 +158,12 @@ func (o *Outbox) collectWaiting() {
 	}
 }
 
-// Answered takes the answer to a batch. If there are fewer replies than requests, the others have not run: a
-// node may shorten an agent's batch.
+// Answered delivers the replies to a batch to its groups. If there are fewer replies than requests, the remaining
+// requests have not run, because a node may run only the beginning of an agent's batch.
 func (o *Outbox) Answered(b Batch, answer Answer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	next := 0 // in answer.Replies
+	next := 0 // index of the next unused element of answer.Replies
 	for _, s := range b.numbers {
 		n := min(s.count, len(answer.Replies)-next)
 		for i, reply := range answer.Replies[next:][:n] {

@@ -13,24 +13,27 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// Awaiting are the clients that wait for an element, as with BLPOP. Each has a number. The keyspace knows them, and
-// somebody has to call Hear with its answers.
+// Awaiting tracks the clients of one node or agent that are blocked in a command such as BLPOP. Each blocked command
+// has a number, under which the internal command AWAIT registers it in the replicated state machine. The owner must
+// pass the state machine's replies for blocked clients to Hear.
 type Awaiting struct {
-	// Write has the keyspace run a command.
+	// Write replicates one command through the log, and returns its reply.
 	Write func(ctx context.Context, call fsm.Call) (fsm.Reply, error)
 
 	mu      sync.Mutex
 	clients map[uint64]chan fsm.Reply
 }
 
-// checkWaiting is how often a client asks again. It loses neither its place nor an element by that: the keyspace keeps
-// the answers for longer. An answer only gets lost if this node restores a snapshot.
+// recheckInterval is how often a blocked client repeats its AWAIT, in case its reply was lost. Repeating loses neither
+// its place in the queue nor an element, because the state machine retains replies for longer than this. A reply is
+// lost only if this node restores a snapshot.
 const checkWaiting = 10 * time.Second
 
-// leaveAgain is the time between two attempts to say that a client has gone.
+// leaveRetryInterval is the pause between attempts to remove a departed blocked client from the state machine.
 const leaveAgain = 100 * time.Millisecond
 
-// Hear takes an answer. It may come twice, and for a client that has gone.
+// Hear delivers a reply to the blocked client with the given number. It does not block, and tolerates duplicates and
+// clients that have gone.
 func (a *Awaiting) Hear(number uint64, reply fsm.Reply) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -42,7 +45,7 @@ func (a *Awaiting) Hear(number uint64, reply fsm.Reply) {
 	}
 }
 
-// Again makes all clients ask again.
+// Again makes every blocked client repeat its AWAIT at once. Call it when their replies may have been missed.
 func (a *Awaiting) Again() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -54,9 +57,9 @@ func (a *Awaiting) Again() {
 	}
 }
 
-// Await runs a command such as BLPOP, and returns when it has something to return, or when its time is over. If ctx ends
-// first, Await returns the element that the command has already taken, or else the cause of ctx, or ErrUncertain if it cannot learn
-// which applies. number is new for each call.
+// Await runs a blocking command such as BLPOP, and returns its reply once it is served or its timeout expires. If ctx
+// ends first, Await returns the element that the command has already taken, or else the cause of ctx, or ErrUncertain
+// if it cannot learn which applies. number identifies the blocked command, and must be new for each call.
 func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.Reply, error) {
 	answer := make(chan fsm.Reply, 1)
 	a.mu.Lock()
@@ -75,12 +78,14 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 	sending, endSending := untilSent(graceful)
 	defer endSending()
 	id := strconv.AppendUint(nil, number, 10)
-	begun, waits := time.Now(), false // waits: the keyspace may know the client
+	begun, waits := time.Now(), false // waits is true once the client may be registered in the state machine
 	for {
 		waited := fsm.Millis(time.Since(begun).Milliseconds())
 		command := append([][]byte{[]byte("AWAIT"), id}, fsm.TimeLeft(call.Args, waited)...)
 		reply, err := a.Write(sending, fsm.Call{DB: call.DB, Args: command})
-		if waits && reply.IsError() { // a node may have refused the question, and then the keyspace still knows the client
+		if waits && reply.IsError() {
+			// A node may have refused the repeated AWAIT, which leaves the client registered as blocked, so it must be
+			// removed.
 			served, err := a.leave(ctx, id)
 			if served != nil || err != nil {
 				return served, err
@@ -96,7 +101,7 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 			return a.leaveInTime(ctx, id)
 		case waits:
 			go a.leave(ctx, id)
-			return nil, asUncertain(err) // it may have been served before
+			return nil, asUncertain(err) // an earlier AWAIT may already have taken an element
 		default:
 			return nil, cmp.Or(context.Cause(ctx), err)
 		}
@@ -112,8 +117,9 @@ func (a *Awaiting) Await(ctx context.Context, number uint64, call fsm.Call) (fsm
 	}
 }
 
-// untilSent returns the context for the write of a blocking command. When ctx ends, a write that was not sent is dropped. One that was
-// sent is awaited unless the client has gone, because its reply is the only record of an element that the command took at once.
+// untilSent returns the context for replicating a blocking command. When ctx ends, a write that was not sent yet is
+// dropped. A write that was sent is awaited unless the client has disconnected, because its reply is the only record of
+// an element that the command took at once.
 func untilSent(ctx context.Context) (_ context.Context, stop func()) {
 	sending, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	unwatch := context.AfterFunc(ctx, func() {
@@ -121,7 +127,7 @@ func untilSent(ctx context.Context) (_ context.Context, stop func()) {
 			end(context.Cause(ctx))
 			return
 		}
-		end(io.EOF) // see Outbox.abandon
+		end(io.EOF) // the cause io.EOF makes Outbox.abandon keep a write that was already sent
 	})
 	return sending, func() {
 		unwatch()
@@ -129,16 +135,17 @@ func untilSent(ctx context.Context) (_ context.Context, stop func()) {
 	}
 }
 
-// hasGone reports whether ctx has ended because its client's connection has, at least on the sending side.
+// hasGone reports whether ctx ended because its client closed the connection, or at least its sending side.
 func hasGone(ctx context.Context) bool {
 	cause := context.Cause(ctx)
 	return cause == context.Canceled || errors.Is(cause, io.EOF)
 }
 
-// overdue is how long after its timeout a client asks again, in case the answer was lost.
+// timeoutGrace is how long after its command's timeout a blocked client repeats its AWAIT, in case the timeout reply
+// was lost.
 const overdue = 250 * time.Millisecond
 
-// nextCheck returns when a client asks again that has waited so far.
+// nextCheck returns the delay until a blocked client repeats its AWAIT, given how long it has already waited.
 func nextCheck(call fsm.Call, waited time.Duration) time.Duration {
 	timeout, err := fsm.WaitingTime(call.Args)
 	left := int64(timeout) - waited.Milliseconds()
@@ -148,10 +155,13 @@ func nextCheck(call fsm.Call, waited time.Duration) time.Duration {
 	return time.Duration(max(left, 0))*time.Millisecond + overdue
 }
 
-// leaveTime is how long a client that has disconnected holds its place at the server while the keyspace is told.
+// leaveTimeout is how long a disconnected blocked client keeps its connection slot at the server while its removal is
+// replicated.
 const leaveTime = time.Second
 
-// leaveInTime is leave. If the cause of ctx is io.EOF, the client may have gone, so it does not wait long for the answer.
+// leaveAfterCancel calls leave for a blocked client whose ctx has ended. It returns the reply if the client was served
+// just before, and otherwise an error. If the cause of ctx is io.EOF, the client may have disconnected, so it waits at
+// most leaveTimeout.
 func (a *Awaiting) leaveInTime(ctx context.Context, id []byte) (fsm.Reply, error) {
 	if !errors.Is(context.Cause(ctx), io.EOF) {
 		served, err := a.leave(ctx, id)
@@ -175,8 +185,9 @@ func (a *Awaiting) leaveInTime(ctx context.Context, id []byte) (fsm.Reply, error
 	return nil, context.Cause(ctx)
 }
 
-// leave ends the waiting of a client. It returns the answer if the client was served just before, and ErrUncertain if that is unknown.
-// While the cluster takes no writes, the keyspace hears of it later: otherwise the next element would go to a client that is not there.
+// leave removes a blocked client from the state machine with UNAWAIT. It returns the reply if the client was served
+// just before, and ErrUncertain if that is unknown. While the cluster accepts no writes, leave keeps retrying in the
+// background; otherwise the next element would go to a client that has gone.
 func (a *Awaiting) leave(ctx context.Context, id []byte) (served fsm.Reply, err error) {
 	reply, err := a.Write(context.WithoutCancel(ctx), fsm.Call{Args: [][]byte{[]byte("UNAWAIT"), id}})
 	if err == ErrNoLeader || err == ErrUncertain || err == ErrDiskFull {

@@ -5,50 +5,51 @@ import (
 	"time"
 )
 
-// Delay decides how long requests wait for others, to share a log entry with them. Clients
-// that have just been answered are likely to send again at once. One entry for all of them costs
-// hardly more than one for the first: an fsync on every node, and a dozen wakeups. So the next entry
-// waits until those who were just answered are back, or until no more come. Without this, the
-// clients would form two halves: one waits for its entry while the other one sends. A request that
-// comes when nobody has just been answered never waits.
+// Delay decides how long requests wait for others so that they share one batch or log entry (group commit).
+//
+// Clients that have just been answered are likely to send again at once, and one entry for all of them costs hardly
+// more than an entry for the first: an fsync on every node, and a dozen thread wakeups. The next entry therefore waits
+// until those senders have returned, or until no more arrive. Without the delay, the clients would split into two
+// halves, one waiting for its entry while the other sends. A request never waits if nobody has just been answered.
 type Delay struct {
-	senders int           // that the next entry may have: connections of this node, and other nodes
-	took    time.Duration // from the start of their entry until they were answered
-	at      time.Time     // when they were answered; after that, when the first sender was waiting
-	back    bool          // a sender has been waiting since they were answered
+	senders int           // senders expected for the next entry: local connections and other nodes
+	took    time.Duration // latency of the previous entry, from its start to its answer; capped
+	at      time.Time     // start of the wait: the previous answer, and later the arrival of the first sender
+	back    bool          // whether a sender has arrived since the previous answer
 }
 
-// Answered is called after an entry. senders are those that it had, and those that wait already.
+// Answered records that the entry or batch begun at start has been answered. senders counts the senders that it carried
+// plus those that are already waiting.
 func (d *Delay) Answered(senders int, start time.Time) {
-	const longest = 20 * time.Millisecond // a slower entry was an exception, and says nothing about the next
+	const longest = 20 * time.Millisecond // a slower entry is an outlier, and does not predict the next one
 	d.senders, d.at, d.back = senders, time.Now(), false
 	d.took = min(d.at.Sub(start), longest)
 }
 
-// Wait returns when it is time to send. waiting returns how many senders wait, and has wake
-// signalled as soon as they are count.
+// Wait blocks until the next batch should be sent. The callback waiting must return how many senders are waiting, and
+// arrange for wake to be signalled once there are count of them.
 func (d *Delay) Wait(waiting func(count int) int, wake <-chan struct{}) {
 	d.WaitAtMost(math.MaxInt64, waiting, wake)
 }
 
-// WaitAtMost is Wait with a bound on the time since the first sender was back.
+// WaitAtMost is like Wait, but waits no longer than longest after the first sender has returned.
 func (d *Delay) WaitAtMost(longest time.Duration, waiting func(count int) int, wake <-chan struct{}) {
 	longest = min(longest, 2*d.took)
 	if d.senders <= 1 {
-		return // there are no others to wait for
+		return // a single sender has nobody to share an entry with
 	}
 	for before := -1; time.Since(d.at) < longest; {
 		now := waiting(d.senders)
 		if now >= d.senders || now == before {
 			return
 		}
-		if now > 0 && !d.back { // to write many replies takes time, too
+		if now > 0 && !d.back { // restart the clock at the first sender, since writing many replies takes time too
 			d.at, d.back = time.Now(), true
 		}
 		before = now
 		timer := time.NewTimer(min(d.patience(), longest-time.Since(d.at)))
 		select {
-		case <-wake: // enough senders wait, or another node has sent
+		case <-wake: // enough senders are waiting, or another node has sent a batch
 			before = -1
 		case <-timer.C:
 		}
@@ -56,8 +57,8 @@ func (d *Delay) WaitAtMost(longest time.Duration, waiting func(count int) int, w
 	}
 }
 
-// patience returns how long Wait waits for the next sender. Many senders come with longer gaps,
-// because the first are back while the last still wait for their replies.
+// arrivalTimeout returns how long Wait waits for one more sender. With many senders the gaps are longer, because the
+// first have returned while the last still wait for their replies.
 func (d *Delay) patience() time.Duration {
 	const many = 16
 	if d.senders > many {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// watch makes sure that a group is given up when its context ends. A connection has one context for all its groups. To
-// watch that once costs less than a select for each group.
+// watch arranges for group g to be given up when ctx ends. A connection uses one context for all its groups, so each
+// context is watched only once, which is cheaper than a select per group. The caller holds mu.
 func (o *Outbox) watch(ctx context.Context, g *group) {
 	gone := ctx.Done()
 	g.gone = gone
@@ -17,7 +17,8 @@ func (o *Outbox) watch(ctx context.Context, g *group) {
 	}
 }
 
-// abandon gives up the groups of a client that has gone, or whose time is over.
+// abandon gives up the groups that were submitted with ctx, after their client has disconnected or the deadline of ctx
+// has passed.
 func (o *Outbox) abandon(ctx context.Context) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -26,7 +27,8 @@ func (o *Outbox) abandon(ctx context.Context) {
 	for _, g := range o.groups {
 		switch {
 		case g.gone != gone || g.ended:
-		case context.Cause(ctx) == io.EOF && g.sent > 0: // its client has only closed its sending side, and is owed the replies
+		case context.Cause(ctx) == io.EOF && g.sent > 0:
+			// The client has only closed its sending side, and is still owed the replies to what was sent.
 		case context.Cause(ctx) == context.DeadlineExceeded:
 			o.timeOut(g)
 		default:
@@ -36,15 +38,17 @@ func (o *Outbox) abandon(ctx context.Context) {
 	o.trim()
 }
 
-// timeOut gives up a group whose client goes on to its next commands.
+// timeOut gives up a group whose client may continue with further commands, and holds those back until the group can no
+// longer run: see sendable. The caller holds mu.
 func (o *Outbox) timeOut(g *group) {
 	o.timedOut = max(o.timedOut, g.last())
 	g.end(g.outcomeError())
 }
 
-// NotRun takes the news that a batch was refused. The reason ends its groups; without one they can be sent
-// again. If id is 0, it ends the groups that wait. A group that was also in another batch does not end: it has
-// to be sent again, to learn whether it ran.
+// NotRun records that batch id was refused without being applied. Its groups end with the error why; if why is nil they
+// stay pending, and Resend can queue them again. With id 0, NotRun applies to the groups that are waiting to be sent.
+//
+// A group that an earlier batch has carried does not end: it must be sent again to learn whether it ran.
 func (o *Outbox) NotRun(id uint64, why error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -62,8 +66,8 @@ func (o *Outbox) NotRun(id uint64, why error) {
 	o.trim()
 }
 
-// GiveUp ends the groups of a batch that no node would take, or those that wait if id is 0. A group that was also in another
-// batch ends as uncertain.
+// GiveUp ends the groups of batch id, which no node would accept, with the error why. With id 0, it ends the groups
+// that are waiting to be sent. A group that an earlier batch has carried ends with ErrUncertain instead.
 func (o *Outbox) GiveUp(id uint64, why error) {
 	o.NotRun(id, why)
 	o.mu.Lock()
@@ -77,7 +81,8 @@ func (o *Outbox) GiveUp(id uint64, why error) {
 	o.collectWaiting()
 }
 
-// Refuse ends the groups that have waited since a time without being sent. Later ones get an attempt of their own.
+// Refuse ends, with the error why, the unsent groups that were submitted at or before since. It is for a failed attempt
+// that began at since, such as a registration; groups submitted later get an attempt of their own.
 func (o *Outbox) Refuse(since time.Time, why error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -89,9 +94,8 @@ func (o *Outbox) Refuse(since time.Time, why error) {
 	o.trim()
 }
 
-// Expire gives up every group that is older than the timeout. The next batch has a low-water mark
-// above their numbers, so that they cannot run after that. It reports whether one of them had been
-// sent.
+// Expire gives up every group that is older than the outbox's timeout. The next batch carries a low-water mark above
+// their sequence numbers, so they cannot run after it. Expire reports whether any of the expired groups had been sent.
 func (o *Outbox) Expire(now time.Time) (sent bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -102,20 +106,20 @@ func (o *Outbox) Expire(now time.Time) (sent bool) {
 		}
 	}
 	o.trim()
-	if len(o.waiting) > len(o.groups) { // while no batch is taken, ended groups would pile up
+	if len(o.waiting) > len(o.groups) { // Ended groups would pile up in the send queue while nobody calls Take.
 		o.collectWaiting()
 	}
 	return sent
 }
 
-// Close refuses further requests.
+// Close makes the outbox refuse new requests. Pending requests can still be sent and answered.
 func (o *Outbox) Close() {
 	o.mu.Lock()
 	o.closed = true
 	o.mu.Unlock()
 }
 
-// Abort ends all groups that are left.
+// Abort ends all pending groups: with ErrUncertain if they were sent, and otherwise with ErrNoLeader.
 func (o *Outbox) Abort() {
 	o.mu.Lock()
 	defer o.mu.Unlock()

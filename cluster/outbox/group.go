@@ -7,25 +7,26 @@ import (
 	"holdfast/fsm"
 )
 
-// group is what one connection hands in at a time. Its requests stand together in one log entry.
+// group is the requests that one connection submits together. They have consecutive sequence numbers, and are always
+// sent in the same batch. A group ends when it is answered or given up. Its fields are guarded by Outbox.mu.
 type group struct {
-	span              // the numbers of the requests in encoded
-	encoded    []byte // nil until they can be sent, and not valid after the end
-	replyBytes int    // expected
+	span              // sequence numbers of the group's requests
+	encoded    []byte // the encoded requests; nil until encoding is done, and invalid once the group has ended
+	replyBytes int    // estimated total size of the replies
 
-	replies []fsm.Reply // one for each request that has run or still may
-	fates   []*fsm.Fate // the Request.Fate of each; nil if none has one
-	missing int         // how many of replies are nil
+	replies []fsm.Reply // one element per request that has run or still may; nil until its reply arrives
+	fates   []*fsm.Fate // where to store each request's outcome (fsm.Request.Fate); nil if no request asks
+	missing int         // number of replies that have not arrived yet
 
-	batch uint64          // id of the batch in which it is on its way; 0 while it waits
-	sent  int             // number of batches that carried it and may have been applied
-	since time.Time       // when it was handed in
-	gone  <-chan struct{} // closed when its client has gone
-	done  func(error)     // is called once, and does not block
-	ended bool            // done has been called
+	batch uint64          // id of the in-flight batch that carries the group; 0 while it waits to be sent
+	sent  int             // number of batches that carried the group and may have been applied
+	since time.Time       // when the client first submitted the requests; the timeout counts from here
+	gone  <-chan struct{} // Done channel of the client's context
+	done  func(error)     // completion callback; called once, and must not block
+	ended bool            // whether the completion callback has been called
 
-	chain  *Chain                   // nil unless the group is in one
-	onSend func(fsm.RequestID, int) // see Request.OnSend; may be nil
+	chain  *Chain                   // the chain that the group belongs to; nil if there is none
+	onSend func(fsm.RequestID, int) // the first request's fsm.Request.OnSend callback; may be nil
 }
 
 func newGroup(requests []fsm.Request, replyBytes int, since time.Time) *group {
@@ -42,7 +43,8 @@ func newGroup(requests []fsm.Request, replyBytes int, since time.Time) *group {
 	return g
 }
 
-// answer takes the reply to a request.
+// answer records the reply to the request with sequence number seq, and ends the group once all replies are there. It
+// ignores duplicates. A deferred request truncates the group.
 func (g *group) answer(seq uint64, reply fsm.Reply, fate fsm.Fate) {
 	k := seq - g.first
 	if g.ended || k >= uint64(len(g.replies)) || g.replies[k] != nil {
@@ -60,8 +62,8 @@ func (g *group) answer(seq uint64, reply fsm.Reply, fate fsm.Fate) {
 	g.endIfAnswered()
 }
 
-// shorten takes the news that only the first n requests of the group have run. If there are none, the group can
-// be sent again.
+// shorten records that a node ran only the first n requests of the group. If n is 0, the group can be sent again
+// unchanged; otherwise it is truncated.
 func (g *group) shorten(n int) {
 	switch {
 	case g.ended:
@@ -73,7 +75,8 @@ func (g *group) shorten(n int) {
 	}
 }
 
-// cut ends the group after the first n requests. The others never run under their numbers, and are sent again as a new group.
+// truncate drops all but the first n requests from the group, and withdraws its successors if it is in a chain. The
+// dropped requests never run under their sequence numbers, and must be submitted again as a new group.
 func (g *group) cut(n int) {
 	for _, reply := range g.replies[n:] {
 		if reply == nil {
@@ -87,7 +90,8 @@ func (g *group) cut(n int) {
 	}
 }
 
-// refuse ends a group that has not run. One of a chain ends without the reason, since its reads may still be possible.
+// refuse ends a group that has not run with the error why. A chained group ends without replies and without the error,
+// so that its connection runs the commands again unchained, where the reads among them may still succeed.
 func (g *group) refuse(why error) {
 	if g.chain != nil {
 		g.cut(0)
@@ -107,7 +111,8 @@ func (g *group) end(err error) {
 	g.done(err)
 }
 
-// outcomeError returns what is known of a group that is given up.
+// outcomeError returns the error for a group that is given up: ErrUncertain if it may have been applied, and otherwise
+// ErrNoLeader.
 func (g *group) outcomeError() error {
 	if g.sent > 0 {
 		return ErrUncertain

@@ -2,18 +2,19 @@ package outbox
 
 import "slices"
 
-// groupMemory is what a group needs only until it has ended. Then another group uses it. Batches have their own copy of
-// the writes, so a batch may still be on its way.
+// groupMemory holds the buffer and channel that a group needs until it ends; then another group reuses them. That is
+// safe even while a batch with the group is in flight, because a batch has its own copy of the requests.
 type groupMemory struct {
-	encoded []byte      // empty
-	done    chan error  // empty
-	end     func(error) // sends to done
+	encoded []byte      // buffer for the encoded requests; its length stays 0
+	done    chan error  // receives the group's result; empty while in the pool
+	end     func(error) // the group's completion callback, which sends to done
 }
 
-// maxSpareBytes keeps short requests from holding the memory of long ones.
+// maxSpareBytes is the largest buffer that the pool keeps, so that short requests do not retain the memory of long
+// ones.
 const maxSpareBytes = 16 << 10
 
-// takeMemory returns memory for writes of size bytes.
+// takeMemory returns a pooled groupMemory whose buffer has room for size bytes of encoded requests.
 func (o *Outbox) takeMemory(size int) *groupMemory {
 	m, ok := o.spare.Get().(*groupMemory)
 	if !ok {

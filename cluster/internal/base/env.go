@@ -1,5 +1,5 @@
-// Package base has what all parts of a node share: the facts of the process, the errors that cross parts, and three
-// small tools for goroutines.
+// Package base holds what all parts of a node (the packages in cluster/internal) share: the process environment, the
+// errors that pass between parts, and three small synchronization types.
 package base
 
 import (
@@ -10,38 +10,40 @@ import (
 	"holdfast/internal/routes"
 )
 
-// Env is what every part knows of the process that it runs in. Only its counters change, and it leads to no other part.
+// Env is the process-wide environment that every part of a node receives: identity, loggers, lifetime and timeouts.
+// Only its counters change, and it gives no access to other parts.
 type Env struct {
 	NodeID  string
-	Boot    uint64 // random and never 0: tells this process from others of the same node
+	Boot    uint64 // random, nonzero id of this process; distinguishes restarts of the same node
 	Started time.Time
 
 	Log        *slog.Logger
-	LimitedLog *slog.Logger // for what anybody on the network can cause, and for what repeats
+	LimitedLog *slog.Logger // rate-limited logger, for messages that repeat or that anybody on the network can trigger
 
 	Routes routes.Counter
 
-	Ctx      context.Context // ends when the node closes, and so does every goroutine of a part
-	Stopping func() bool     // reports whether the node has begun to close; it hands over and drains before Ctx ends
-	Fail     func(error)     // ends the node for a reason that the operator has to know; it does not wait
+	Ctx      context.Context // cancelled when the node closes, which stops all goroutines of its parts
+	Stopping func() bool     // reports whether the node has begun to close; handover and draining precede the end of Ctx
+	Fail     func(error)     // shuts the node down with an error for the operator; does not wait
 
-	// Settings, which cluster.Config describes.
+	// The fields below are settings that cluster.Config documents.
 	ElectionTimeout time.Duration
 	CommitTimeout   time.Duration
 }
 
-// IsClosing reports whether Ctx has ended.
+// IsClosing reports whether the node's context, Env.Ctx, has been cancelled.
 func (e *Env) IsClosing() bool { return e.Ctx.Err() != nil }
 
-// DeliveryTimeout is how long a connection may deliver nothing before another one is opened.
+// DeliveryTimeout returns how long a connection between nodes may make no progress before it is closed and redialled.
 func (e *Env) DeliveryTimeout() time.Duration { return e.Scaled(2 * time.Second) }
 
-// Scaled returns a timeout that suits the default election timeout, stretched in proportion to a longer one. Every wait for
-// another node goes through it, so that one setting adapts a cluster to a slow network.
+// Scaled adapts a timeout chosen for the default election timeout of 500 ms, by stretching it in proportion to a longer
+// one. Every wait for another node uses it, so that one setting adapts a cluster to a slow network.
 func (e *Env) Scaled(timeout time.Duration) time.Duration {
 	const usual = 500 * time.Millisecond
 	return time.Duration(float64(timeout) * max(1, float64(e.ElectionTimeout)/float64(usual)))
 }
 
-// AgentPrefix stands before the name of an agent in the keyspace's registrations, where nodes have their ids.
+// AgentPrefix precedes an agent's name in the state machine's table of registered senders, where nodes appear under
+// their plain ids.
 const AgentPrefix = "agent:"

@@ -2,10 +2,10 @@ package base
 
 import "sync/atomic"
 
-// HighWater is an index or a term that several goroutines report, in any order.
+// HighWater holds the maximum of the values, such as log indexes or terms, that several goroutines report in any order.
 type HighWater struct{ atomic.Uint64 }
 
-// Raise stores a number unless a higher one is there.
+// Raise atomically sets the value to the given number, unless it is already at least as high.
 func (h *HighWater) Raise(to uint64) {
 	for {
 		present := h.Load()

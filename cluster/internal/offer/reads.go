@@ -13,7 +13,8 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Offers are the latest ones of a term to each recipient. A value never changes, so its term and its indexes belong together.
+// Offers is a snapshot of the latest commit offer to each recipient in one term. A published value is immutable, so its
+// term and its indexes are consistent.
 type Offers struct {
 	term uint64
 	to   []recipient
@@ -21,19 +22,19 @@ type Offers struct {
 
 type recipient struct {
 	id, directory string
-	index         uint64 // it may have answered entries up to this one
+	index         uint64 // highest index offered; the recipient may have answered clients from entries up to it
 }
 
 func (r recipient) isSame(other recipient) bool {
 	return r.id == other.id && r.directory == other.directory
 }
 
-// above returns a copy of the recipients that may have answered entries behind an index.
+// above returns a copy of the recipients that were offered an entry after index.
 func (o Offers) above(index uint64) []recipient {
 	return slices.DeleteFunc(slices.Clone(o.to), func(r recipient) bool { return r.index <= index })
 }
 
-// Last returns the highest offered index, or 0.
+// Last returns the highest log index that was offered to any recipient, or 0 if there are no offers.
 func (o Offers) Last() (index uint64) {
 	for _, r := range o.to {
 		index = max(index, r.index)
@@ -41,13 +42,14 @@ func (o Offers) Last() (index uint64) {
 	return index
 }
 
-// Reach reports whether a node was offered an index, or a later one.
+// Covers reports whether the node id was offered the entry at index or a later one.
 func (o Offers) Reach(id string, index uint64) bool {
 	return slices.ContainsFunc(o.to, func(r recipient) bool { return r.id == id && r.index >= index })
 }
 
-// Made returns the offers that a read has to include. It must be called before leadership is confirmed for that read: then
-// the offers of a past term are covered by the confirmed one.
+// Made returns the current term's commit offers, which a read index must include. It must be called before leadership
+// is confirmed for the read: the offers of a past term, which it omits, are then covered by the commit index of the
+// confirmed term.
 func (l *Ledger) Made() Offers {
 	made := *l.made.Load()
 	if r := l.Group.Raft(); r == nil || r.CurrentTerm() != made.term {
@@ -56,11 +58,14 @@ func (l *Ledger) Made() Offers {
 	return made
 }
 
-// lateBy is how much longer than a round trip an offered entry may take before its recipients are asked about it.
+// commitGrace is how much longer than a round trip an offered entry may take to commit, before Resolve asks its
+// recipients whether they have stored it.
 const lateBy = 5 * time.Millisecond
 
-// Settle returns nil when raft's commit index covers all that the recipients of offers had answered before the call. Usually the
-// entries commit within a moment. With full or stalled disks they do not, and then the recipients say that they lack them.
+// Resolve waits until raft's commit index covers every entry from which a recipient of the open offers may have
+// answered clients before the call. Usually the offered entries commit within a moment. If they do not, as with full or
+// stalled disks, it asks the recipients where their logs end, and ignores what they have not stored. It returns an
+// error if this node's leadership in the offers' term ends, or ctx does.
 func (l *Ledger) Settle(ctx context.Context, open Offers) error {
 	r := l.Group.Raft()
 	for open.Last() > r.CommitIndex() {
@@ -82,12 +87,13 @@ func (l *Ledger) Settle(ctx context.Context, open Offers) error {
 	return nil
 }
 
-// lowerToStored lowers the index of each recipient that answers to the end of its log. Its commit index would not do, because a
-// restart forgets that, and another directory cannot speak for the one that got the offer.
+// lowerToStored asks the recipients for their last log index, and lowers the offered index of each that answers to it,
+// in place. A recipient's commit index would not do, because a restart forgets that. An answer counts only if it comes
+// from the data directory that received the offer.
 func (l *Ledger) lowerToStored(ctx context.Context, recipients []recipient) {
 	ctx, cancel := context.WithTimeout(ctx, l.Scaled(bus.ProbeTimeout))
 	defer cancel()
-	go func(last uint64) { // a dead recipient must not hold up a read whose entry commits meanwhile
+	go func(last uint64) { // stop asking once the entry is applied, so that a dead recipient does not hold up the read
 		l.Replica.Wait(ctx, last, 0)
 		cancel()
 	}(Offers{to: recipients}.Last())
@@ -97,7 +103,7 @@ func (l *Ledger) lowerToStored(ctx context.Context, recipients []recipient) {
 	}
 	for link, answer := range bus.CallAll(ctx, l.Peers.Links(ids), rpc.Term, nil) {
 		d := wire.Decoder{Buf: answer}
-		d.Uint() // the term
+		d.Uint() // skip the response's term
 		stored := recipient{link.Peer.NodeID, link.Peer.Directory, d.Uint()}
 		if i := slices.IndexFunc(recipients, stored.isSame); i >= 0 && d.Err == nil {
 			recipients[i].index = min(recipients[i].index, stored.index)

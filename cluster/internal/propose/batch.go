@@ -9,16 +9,18 @@ import (
 	"holdfast/internal/overlap"
 )
 
-// batch is an outbox.Batch at the leader.
+// pendingBatch is a batch of requests at the leader that has not been answered yet, with the callback for its answer.
 type batch struct {
 	outbox.Batch
-	answer func(outbox.Answer, error) // is called exactly once
+	answer func(outbox.Answer, error) // called exactly once, with the batch's results or an error
 }
 
-// maxBatches bounds the batches of other nodes and of agents that wait at the leader. Each has at most overlap.MaxWrites in flight.
+// maxBatches limits how many batches of other nodes and of agents may be queued at the leader. Each sender has at most
+// overlap.MaxWrites in flight.
 const maxBatches = 256 * overlap.MaxWrites
 
-// Submit takes a batch of another node or of an agent. answer is called once, and must not block.
+// Submit queues a batch of another node or of an agent for a later log entry. answer is called once, and must not
+// block. It gets base.ErrNotLeader at once if this node does not lead or the queue is full.
 func (p *Proposer) Submit(b outbox.Batch, answer func(outbox.Answer, error)) {
 	p.mu.Lock()
 	full := len(p.batches) >= maxBatches
@@ -45,7 +47,8 @@ func (p *Proposer) handlePropose(fields *wire.Decoder, respond func([]byte, erro
 	})
 }
 
-// ownBatch ignores the replies, because the outbox gets them when this node applies the entry.
+// ownBatch wraps a batch from the leader's own outbox. Its callback only resends the batch after an error, because the
+// outbox gets the replies directly when this node applies the entry.
 func (p *Proposer) ownBatch(own outbox.Batch) batch {
 	resendIfLost := func(_ outbox.Answer, err error) {
 		if err != nil {
@@ -55,7 +58,8 @@ func (p *Proposer) ownBatch(own outbox.Batch) batch {
 	return batch{own, resendIfLost}
 }
 
-// turnOf returns 0 for a batch that has to be before others in the next entry, and 1 for others.
+// rankOf returns a batch's sort key within the next entry: 0 if its sender had a whole batch deferred and so goes
+// first, and otherwise 1.
 func (p *Proposer) turnOf(b batch) int {
 	if p.deferred[b.Section.Incarnation] {
 		return 0
@@ -63,8 +67,11 @@ func (p *Proposer) turnOf(b batch) int {
 	return 1
 }
 
+// noteDeferred gives the sender of b priority in the next entry, if the state machine has deferred b from its first
+// request on.
 func (p *Proposer) noteTurn(b batch, fates fsm.Fates) {
-	if fates.At(0) != fsm.FateDeferred || b.BeginsInChain() { // a broken chain is no sign of a full entry
+	if fates.At(0) != fsm.FateDeferred || b.BeginsInChain() {
+		// A chained request may be deferred because of its predecessor, which is no sign of a full entry.
 		return
 	}
 	if p.deferred == nil {
@@ -73,12 +80,13 @@ func (p *Proposer) noteTurn(b batch, fates fsm.Fates) {
 	p.deferred[b.Section.Incarnation] = true
 }
 
-// maxRequestsBytes is how long the requests in an entry may be together. The log would write an entry that is too long, but
-// could not read it any more.
+// maxRequestsBytes is the hard limit on the total size of the requests in one entry. The log would write a longer
+// entry, but could not read it back.
 const maxRequestsBytes = storage.MaxEntryBytes - 1<<20
 
-// takeRequests returns the requests for the next entry. It also returns whether an entry is wanted even without any. What was
-// deferred comes without that of other nodes, if possible, because it may be their requests that take long.
+// takeRequests returns the batches for the next entry: one from the leader's own outbox, and those that others have
+// submitted. reap reports whether an entry is wanted even without requests. If possible, the leader's own requests and
+// those of others get separate entries after a deferral, because the other side's requests may be the slow ones.
 func (p *Proposer) takeRequests() (own outbox.Batch, others []batch, reap bool) {
 	ownDeferred := p.deferred[p.Outbox.Incarnation()]
 	onlyOthersDeferred := len(p.deferred) > 0 && !ownDeferred
@@ -96,8 +104,9 @@ func (p *Proposer) takeRequests() (own outbox.Batch, others []batch, reap bool) 
 	return own, others, reap
 }
 
-// takeSubmitted returns batches of other nodes: up to a weight of room, but at least one if the entry can hold it beside the
-// present bytes.
+// takeSubmitted dequeues batches of other nodes and agents for an entry that already holds present bytes of requests.
+// It takes batches up to an outbox.EntryWeight of room, but at least one unless that would exceed maxRequestsBytes,
+// which noRoom reports. It also returns and clears the WantReap flag.
 func (p *Proposer) takeSubmitted(room, present int) (taken []batch, noRoom, reap bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

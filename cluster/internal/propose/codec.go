@@ -7,8 +7,8 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// readSection also checks the requests: no node could apply an entry with malformed ones, and every node would
-// stop at an unknown command.
+// readSection decodes a section and validates its requests, failing d if they are invalid. No node could apply an entry
+// with a malformed request, and every node would stop at an unknown command.
 func readSection(d *wire.Decoder) fsm.Section {
 	s := fsm.ReadSection(d)
 	if s.Check(fsm.LatestVersion) != nil {
@@ -17,7 +17,7 @@ func readSection(d *wire.Decoder) fsm.Section {
 	return s
 }
 
-// AppendBatch encodes a batch on its way to the leader:
+// AppendBatch encodes a batch as the payload of the Propose RPC to the leader:
 //
 //	section | expected bytes of replies | 0
 //
@@ -25,21 +25,21 @@ func readSection(d *wire.Decoder) fsm.Section {
 func AppendBatch(e *wire.Encoder, b outbox.Batch) {
 	fsm.AppendSection(e, b.Section)
 	e.Uint(uint64(b.ReplyBytes))
-	e.Uint(0) // groups with reads beside the log
+	e.Uint(0) // number of groups with reads beside the log, which only release 0.2.0 sends
 }
 
 func readBatch(d *wire.Decoder) outbox.Batch {
 	b := outbox.Batch{Section: readSection(d)}
 	if d.Left() == 0 {
-		return b // from a node of an older version
+		return b // a node of an older version sends only the section
 	}
 	b.ReplyBytes = int(min(d.Uint(), bus.MaxFrameBytes))
 	b.Reads = readGroupReads(d, b.Incarnation)
 	return b
 }
 
-// appendAnswer encodes the answer to a batch: replies | index | { replies } | fates. There is a list of replies
-// for each group with reads.
+// appendAnswer encodes the leader's answer to a batch: replies | log index | { replies } | outcomes. The repeated part
+// has one list of replies for each element of outbox.Batch.Reads.
 func appendAnswer(e *wire.Encoder, answer outbox.Answer) {
 	fsm.AppendReplies(e, answer.Replies)
 	e.Uint(answer.Index)
@@ -49,11 +49,11 @@ func appendAnswer(e *wire.Encoder, answer outbox.Answer) {
 	fsm.AppendFates(e, answer.Fates)
 }
 
-// ReadAnswer decodes the answer to a batch from AppendBatch.
+// ReadAnswer decodes the leader's answer to a batch that was encoded with AppendBatch.
 func ReadAnswer(d *wire.Decoder) outbox.Answer {
 	answer := outbox.Answer{Replies: fsm.ReadReplies(d)}
 	if d.Left() == 0 {
-		return answer // from a leader of an older version
+		return answer // a leader of an older version sends only the replies
 	}
 	answer.Index = d.Uint()
 	answer.Fates = fsm.ReadFates(d)

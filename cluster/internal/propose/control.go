@@ -8,15 +8,16 @@ import (
 	"holdfast/fsm"
 )
 
-// control is an entry without requests: a registration, a departure, or the end of formation.
+// control is a queued control entry: a log entry without client requests, such as the registration or departure of a
+// node or agent, or the end of bootstrap.
 type control struct {
 	encode func(at fsm.Millis) []byte
-	done   chan<- error // has room for the one outcome
-	shares bool         // it changes neither the clock nor the version, so others need not wait for its outcome
+	done   chan<- error // receives the result of the commit; buffered, so the send never blocks
+	shares bool         // may commit together with similar entries, since it changes neither clock nor cluster version
 }
 
-// ProposeAndWait commits an entry without requests. It returns when the entry has been applied here, when it turns out that this
-// node does not lead, or when the node closes.
+// ProposeAndWait commits a control entry (one without client requests), which encode builds from the leader's time. It
+// returns nil once this node has applied the entry, and an error if this node does not lead, refuses writes or closes.
 func (p *Proposer) ProposeAndWait(encode func(at fsm.Millis) []byte) error {
 	return p.proposeControl(encode, false)
 }
@@ -35,12 +36,15 @@ func (p *Proposer) proposeControl(encode func(at fsm.Millis) []byte, shares bool
 	}
 }
 
-// Register enters an incarnation of a node or an agent in place of another.
+// Register commits a new incarnation (run of a process) for the node or agent name. It is a compare-and-set, which
+// takes effect only if replaces is the incarnation registered at present. nonce lets the process recognize its own
+// registration.
 func (p *Proposer) Register(name string, nonce, replaces uint64) error {
 	return p.proposeControl(func(at fsm.Millis) []byte { return fsm.AppendRegistration(nil, at, name, nonce, replaces) }, true)
 }
 
-// Depart removes the registration of a node or an agent, and with it the replies to its last requests.
+// Depart removes the registration of a node or an agent from the state machine, and with it the saved replies to its
+// last requests.
 func (p *Proposer) Depart(name string) error {
 	return p.proposeControl(func(at fsm.Millis) []byte { return fsm.AppendDeparture(nil, at, name) }, true)
 }
@@ -51,7 +55,8 @@ func (p *Proposer) hasControl() bool {
 	return len(p.control) > 0
 }
 
-// takeControls returns the next control entry, with those behind it that may share its round trip.
+// takeControls dequeues the next control entry. If that may commit concurrently, it also takes the directly following
+// ones that may too, as many as fit into one AppendEntries request.
 func (p *Proposer) takeControls() []control {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -64,7 +69,8 @@ func (p *Proposer) takeControls() []control {
 	return taken
 }
 
-// commitControls uses a goroutine for each entry, because raft gives one fsync to all that are waiting for it.
+// commitControls commits control entries and reports each result. It uses a goroutine per entry, because raft covers
+// all entries that are waiting for it with one fsync.
 func (p *Proposer) commitControls(controls []control) {
 	at := p.Clocks.Now()
 	var committing sync.WaitGroup

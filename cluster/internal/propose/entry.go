@@ -14,17 +14,18 @@ import (
 	"holdfast/internal/routes"
 )
 
-// entry is a log entry from the time when the proposer gives it to raft until its batches are answered.
+// inflightEntry tracks a log entry from when the proposer hands it to raft until its batches are answered.
 type entry struct {
-	batches  []batch // none in a control entry
-	requests int     // in all batches together
-	senders  int     // connections of this node, and batches of others
+	batches  []batch // the batches in the entry; none in a control entry
+	requests int     // total number of requests in the entry
+	senders  int     // local connections plus batches of other nodes and agents, for outbox.Delay
 	began    time.Time
-	future   raft.ApplyFuture // nil if raft has not started
-	applied  chan struct{}    // closed when the future has its outcome; nil if the proposer waits for that at once
+	future   raft.ApplyFuture // raft's result for the entry; nil if raft has not started
+	applied  chan struct{}    // closed when future has completed; nil if the proposer waits for it synchronously
 }
 
-// proposeEntry returns when the next entry may follow, which with a window of 1 is after this one has been applied.
+// proposeEntry encodes batches as one log entry and hands it to raft. It returns when the next entry may be proposed;
+// if only one may be in flight, that is after this one has been applied and answered.
 func (p *Proposer) proposeEntry(batches []batch, senders int) {
 	data, requests := p.encodeEntry(batches)
 	e := &entry{batches: batches, requests: requests, senders: senders}
@@ -46,7 +47,8 @@ func (p *Proposer) proposeEntry(batches []batch, senders int) {
 	p.awaitEntries(room)
 }
 
-// roomBehind is outbox.Batch.Room for an entry.
+// allowedInFlight returns how many entries may still be in flight when the entry after one with these batches is
+// proposed. It is 0 if any batch is large or may be slow: see outbox.Batch.Room.
 func roomBehind(batches []batch, window int) int {
 	room := window - 1
 	for _, b := range batches {
@@ -56,7 +58,8 @@ func roomBehind(batches []batch, window int) int {
 	return room
 }
 
-// oldestApplied returns a channel that is closed when the oldest entry in flight has its outcome, or nil without one.
+// oldestApplied returns a channel that is closed when the oldest in-flight entry has been applied or has failed. It
+// returns nil if no entry is in flight.
 func (p *Proposer) oldestApplied() <-chan struct{} {
 	if len(p.inFlight) == 0 {
 		return nil
@@ -64,12 +67,13 @@ func (p *Proposer) oldestApplied() <-chan struct{} {
 	return p.inFlight[0].applied
 }
 
-// awaitEntries waits for the oldest entries in flight and answers their batches, until at most so many are left.
+// awaitEntries waits for the oldest in-flight entries and answers their batches, until at most left entries remain in
+// flight.
 func (p *Proposer) awaitEntries(left int) {
 	for len(p.inFlight) > left {
 		e := p.inFlight[0]
 		if e.applied != nil {
-			<-e.applied // a future must not be used by two goroutines at once
+			<-e.applied // wait for the watching goroutine, since two goroutines must not use a raft future at once
 		}
 		index, results, err := p.outcome(e)
 		p.inFlight = slices.Delete(p.inFlight, 0, 1)
@@ -87,7 +91,7 @@ func (p *Proposer) awaitEntries(left int) {
 	}
 }
 
-// answer gives each batch its part of an entry's results.
+// answer splits the results of the entry at index among its batches, and calls each batch's callback.
 func (p *Proposer) answer(batches []batch, index uint64, results []fsm.Result) {
 	for _, b := range batches {
 		answer := AnswerOf(index, results[:b.Section.Count])
@@ -99,7 +103,7 @@ func (p *Proposer) answer(batches []batch, index uint64, results []fsm.Result) {
 	}
 }
 
-// AnswerOf returns the answer to a batch whose requests have these results in the entry at index.
+// AnswerOf builds the answer to a batch from the results of its requests in the log entry at index.
 func AnswerOf(index uint64, results []fsm.Result) outbox.Answer {
 	answer := outbox.Answer{Replies: make([]fsm.Reply, len(results)), Fates: make(fsm.Fates, len(results)), Index: index}
 	for i, result := range results {
@@ -109,7 +113,7 @@ func AnswerOf(index uint64, results []fsm.Result) outbox.Answer {
 	return answer
 }
 
-// Answered counts the requests of an answer that were not deferred.
+// CountAnswered returns how many requests of an answer were not deferred by the state machine.
 func Answered(answer outbox.Answer) (count int) {
 	for i := range answer.Replies {
 		if answer.Fates.At(i) != fsm.FateDeferred {
@@ -119,7 +123,8 @@ func Answered(answer outbox.Answer) (count int) {
 	return count
 }
 
-// Commit replicates an encoded entry with so many requests, and returns its outcome.
+// Commit replicates an encoded entry that holds the given number of requests, bypassing the proposer's queues. It waits
+// until this node has applied the entry, and returns its log index and results.
 func (p *Proposer) Commit(data []byte, requests int) (index uint64, results []fsm.Result, err error) {
 	e := &entry{requests: requests}
 	p.giveToRaft(e, data)
@@ -134,8 +139,8 @@ func (p *Proposer) giveToRaft(e *entry, data []byte) {
 	}
 }
 
-// outcome waits until an entry has been applied, and returns its index and the results of its requests. After an error the entry may
-// still be applied. It is safe to send its requests again, because they have ids.
+// awaitResults waits until an entry has been applied, and returns its log index and the results of its requests. After
+// an error the entry may still be applied. Resending its requests is safe, because they have ids.
 func (p *Proposer) outcome(e *entry) (index uint64, results []fsm.Result, err error) {
 	future := e.future
 	if future == nil {
@@ -143,7 +148,8 @@ func (p *Proposer) outcome(e *entry) (index uint64, results []fsm.Result, err er
 	}
 	if err := future.Error(); err != nil {
 		if errors.Is(err, raft.ErrLeadershipTransferInProgress) {
-			// Leadership is being handed over. What waits goes to the new leader in a moment.
+			// Leadership is being transferred. Pause briefly, since the queued requests will go to the new leader in a
+			// moment.
 			_, changed := p.Leader.Current()
 			p.Leader.WaitChange(p.Ctx, changed, 5*time.Millisecond)
 		}
@@ -152,15 +158,16 @@ func (p *Proposer) outcome(e *entry) (index uint64, results []fsm.Result, err er
 	p.commits.Add(time.Since(e.began))
 	results, applied := future.Response().([]fsm.Result)
 	if !applied || len(results) != e.requests {
-		// The entry was applied just after this node had learned that it leads no longer. Such a
-		// node keeps no results. The next leader has them in its state, under the ids. Or the entry was
-		// not applied, because this node's disk has failed.
+		// Raft has returned no results. Either the entry was applied just after this node learned that it had lost
+		// leadership, in which case the next leader has the results saved under the request ids, or it was not applied
+		// because this node's disk has failed.
 		return 0, nil, base.ErrNotLeader
 	}
 	return future.Index(), results, nil
 }
 
-// encodeEntry returns an entry with these requests, and how many they are.
+// encodeEntry encodes a log entry with one section per batch, the cluster's time and a random seed. count is the total
+// number of requests.
 func (p *Proposer) encodeEntry(batches []batch) (data []byte, count int) {
 	sections := append(make([]fsm.Section, 0, 1+len(batches)), fsm.Marks(p.Versions.Current())...)
 	for _, b := range batches {

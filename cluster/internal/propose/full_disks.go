@@ -4,7 +4,8 @@ import (
 	"cmp"
 )
 
-// SetRefusal stops the proposals because no majority can store them, or with nil resumes them. Reads go on meanwhile.
+// SetRefusal stops all proposals because no majority can store them; why is the error for clients. A nil error resumes
+// proposals. Reads continue meanwhile.
 func (p *Proposer) SetRefusal(why error) {
 	if p.Refusal() == why {
 		return
@@ -18,7 +19,8 @@ func (p *Proposer) SetRefusal(why error) {
 	}
 }
 
-// Refusal returns an error if this node leads, and too few nodes can store an entry: see base.IsUnstorable.
+// Refusal returns the error with which this leader refuses writes because too few nodes can store an entry, or nil. See
+// base.IsUnstorable.
 func (p *Proposer) Refusal() error {
 	if why := p.refusal.Load(); why != nil {
 		return *why
@@ -26,7 +28,8 @@ func (p *Proposer) Refusal() error {
 	return nil
 }
 
-// RefuseWaiting ends all writes that wait at this node with the refusal, if there is one.
+// RefuseWaiting fails all writes queued at this node with the error from Refusal. It does nothing if writes are not
+// being refused.
 func (p *Proposer) RefuseWaiting() {
 	if why := p.Refusal(); why != nil {
 		p.refuse(why)

@@ -6,8 +6,10 @@ import (
 	"holdfast/fsm"
 )
 
-// knowsVersion waits until this leader can tell version 1 from version 2: an entry of an earlier term that it has not
-// applied yet may decide that. From version 3 on, the state overrides the stamp of a leader that is behind.
+// knowsVersion waits until this leader can tell whether the cluster runs version 1 or 2, which an unapplied entry of an
+// earlier term may decide. It returns false if the barrier that it waits for fails, or the node closes. From version 3
+// on no wait is needed, because the version recorded in the state overrides an outdated one that a leader stamps on an
+// entry.
 func (p *Proposer) knowsVersion() bool {
 	r := p.Group.Raft()
 	term := r.CurrentTerm()

@@ -7,9 +7,11 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// A follower of 0.2.0 keeps the reads between its writes out of the log, and sends them beside its batch: see fsm.GroupReads.
+// This file serves followers of release 0.2.0, which keep the reads between their writes out of the log and send them
+// beside the batch: see fsm.GroupReads.
 
-// publishReads keeps the reads of all entries in flight for the time when these are applied.
+// publishReads makes the out-of-log reads of all in-flight entries available to ReadsInFlight, so that they run when
+// their entry is applied.
 func (p *Proposer) publishReads() {
 	var all []*fsm.GroupReads
 	for _, e := range p.inFlight {
@@ -20,15 +22,17 @@ func (p *Proposer) publishReads() {
 	p.reads.Store(&all)
 }
 
-// ReadsInFlight returns the reads of other nodes that belong to the entries in flight.
+// ReadsInFlight returns the reads that followers of release 0.2.0 have sent beside the batches of the in-flight
+// entries.
 func (p *Proposer) ReadsInFlight() []*fsm.GroupReads {
 	if reads := p.reads.Load(); reads != nil {
-		return slices.Clone(*reads) // the machine sorts them
+		return slices.Clone(*reads) // a copy, because the state machine sorts the slice
 	}
 	return nil
 }
 
-// readGroupReads decodes count | { first write | reads }.
+// readGroupReads decodes the reads that accompany a batch from release 0.2.0: count | { sequence number of the group's
+// first write | encoded reads }.
 func readGroupReads(d *wire.Decoder, incarnation uint64) []*fsm.GroupReads {
 	groups := make([]*fsm.GroupReads, d.Count())
 	for i := range groups {

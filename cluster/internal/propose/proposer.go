@@ -1,8 +1,21 @@
-// Package propose is the leader's half of a write: it packs batches into log entries, gives these to raft, and answers
-// each batch.
+// Package propose is the leader's half of a write: it packs batches into log entries, hands these to raft, and answers
+// each batch. Package write is the half at the client's node.
 //
-// A write has three forms. A request is one command or transaction with its id. A batch has the requests that one node
-// or agent sends together. An entry has the batches that the leader commits together.
+// On its way to the log, a write is wrapped in these forms:
+//
+//   - A request (fsm.Request) is one command or transaction. It gets an id, under which it is applied at most once.
+//   - A group is the requests that one connection submits together. Only the sender's outbox knows where groups begin
+//     and end.
+//   - A batch (outbox.Batch) is the groups that one node or agent sends in one message. It is the unit that the leader
+//     answers.
+//   - A section (fsm.Section) is the part of a batch that enters the log: the encoded requests, with their sender's
+//     incarnation (the id of this run of the process) and low-water mark (the sequence number up to which the sender
+//     needs no more replies).
+//   - An entry is a Raft log entry with one section per batch, the leader's time and a random seed.
+//
+// An agent's batch takes one more step. The node that receives it decodes the section into an fsm.AgentGroup (a whole
+// batch, despite the name), checks the requests, and encodes them again as one or more batches. These keep the agent's
+// ids and bypass the node's outbox: see package agents.
 package propose
 
 import (
@@ -26,42 +39,65 @@ import (
 	"holdfast/internal/overlap"
 )
 
-// Proposer packs all requests that wait at the leader, its own and those of other nodes, into one
-// log entry at a time (group commit). Requests that arrive while an entry is on its way go into the
-// next one. So the load sets the size of an entry, and an idle cluster commits a single command at
-// once. Package overlap decides whether several entries are in flight: they are smaller then, and each costs every node an fsync.
+// Proposer turns the requests that wait at the leader, its own and those of other nodes and agents, into log entries.
+//
+// Every entry costs each node an fsync, so an entry per request would limit throughput to the disk's fsync rate. The
+// proposer uses group commit instead: requests that arrive while an entry is in flight go into the next one. The load
+// thus sets the size of an entry, and an idle cluster commits a single command at once.
+//
+// One goroutine, run, waits briefly for the senders that were just answered (outbox.Delay), takes one batch from the
+// leader's own outbox and the batches queued by Submit, and proposes them as one entry. When the entry has been
+// applied, it gives each batch its share of the results. Package overlap decides whether several smaller entries may be
+// in flight. Control entries, which hold no client requests, wait until no other entry is in flight. The proposer keeps
+// these rules:
+//
+//  1. A batch in an entry is answered with results only after this node has applied the entry. Otherwise it gets an
+//     error, which does not mean that it did not run. The sender resends it, and the request ids prevent a second
+//     application.
+//  2. The batches of one sender enter the log in the order of their submission. Otherwise the state machine would defer
+//     requests that name a predecessor (outbox.Chain), which costs a round trip.
+//  3. Nothing is proposed behind an entry that may be slow, such as one with a script, until it is applied. Otherwise
+//     one client could queue many slow entries ahead of all others.
+//  4. Every node must be able to read and apply an entry. Batches from other nodes are therefore validated, and an
+//     entry's requests never exceed maxRequestsBytes.
+//  5. Whoever was left out of an entry, or had a whole batch deferred by the state machine's work limit, goes first in
+//     the next one, and control entries alternate with requests. Otherwise a busy sender could starve the others.
+//
+// In package cluster, TestCountersThroughLeaderChanges, TestScriptsDoNotOverlap and TestLongCommandsTogetherNoRace
+// guard rules 1, 3 and 4. See docs/internals/replication.md#writes.
 type Proposer struct {
 	Deps
 	reaper *reaper
 
 	wake          base.Signal
-	ended         chan struct{}            // closed when run has returned
-	onBatch       func(incarnation uint64) // never nil; does not change after Start
-	refusal       atomic.Pointer[error]    // see Refusal
+	ended         chan struct{}            // closed when the run goroutine has returned
+	onBatch       func(incarnation uint64) // callback set by WatchBatches; never nil, and fixed after Start
+	refusal       atomic.Pointer[error]    // why writes are refused, if they are: see SetRefusal
 	proposedBytes atomic.Int64
 	commits       status.Recorder
 
 	mu      sync.Mutex
-	batches []batch   // submitted, and in no entry yet; at most maxBatches
-	control []control // in the order of their arrival
-	reap    bool      // an entry is wanted even without requests: see WantReap
+	batches []batch   // queue of submitted batches that are in no entry yet; at most maxBatches
+	control []control // queue of control entries, in arrival order
+	reap    bool      // whether an entry is wanted even without requests: see WantReap
 
-	// Used only by run.
-	inFlight []*entry // given to raft and not answered, in the order of the log
+	// Only the run goroutine uses the fields below.
+	inFlight []*entry // entries handed to raft and not answered yet, in log order
 	spacer   overlap.Spacer
-	spaced   *time.Timer // ends the wait for spacer
+	spaced   *time.Timer // fires when spacer allows the next entry
 	delay    outbox.Delay
-	memory   []byte // reused for this node's requests in each entry
+	memory   []byte // buffer that is reused for the leader's own requests in each entry
 
-	// So that nobody starves, whoever was left out of the last entry comes first in the next. Only run uses these.
-	lastWasControl bool            // the last entry had no requests
-	othersLeftOut  bool            // this node's own batch has left no room for any submitted one
-	deferred       map[uint64]bool // the incarnations whose whole batch the keyspace has deferred
+	// The fields below prevent starvation: whoever was left out of the last entry goes first in the next. Only the run
+	// goroutine uses them.
+	lastWasControl bool            // whether the last entry was a control entry
+	othersLeftOut  bool            // whether the leader's own batch left no room for any submitted batch
+	deferred       map[uint64]bool // senders, by incarnation, whose whole batch the state machine has deferred
 
-	reads atomic.Pointer[[]*fsm.GroupReads] // those of all submitted batches in inFlight
+	reads atomic.Pointer[[]*fsm.GroupReads] // out-of-log reads (release 0.2.0) of the in-flight entries
 }
 
-// Deps is what a Proposer is given.
+// Deps holds the dependencies and settings of a Proposer.
 type Deps struct {
 	*base.Env
 	Dir      *datadir.Dir
@@ -75,46 +111,49 @@ type Deps struct {
 	Machine  *fsm.Machine
 	Outbox   *outbox.Outbox
 
-	// Settings, which cluster.Config describes.
+	// MaxEntryBytes is the setting of the same name in cluster.Config.
 	MaxEntryBytes int
 }
 
-// New returns a Proposer, and registers its messages with the bus.
+// New returns a Proposer, and registers its RPC handler with the bus.
 func New(deps Deps) *Proposer {
 	p := &Proposer{Deps: deps, wake: base.NewSignal(), ended: make(chan struct{}), onBatch: func(uint64) {}}
 	p.reaper = &reaper{Deps: &p.Deps, wake: base.NewSignal(), wantReap: p.WantReap}
 	p.Clocks.OnKnown(p.Notify)
-	p.Clocks.AfterRound(p.reaper.schedule) // a clock may have been moved
+	p.Clocks.AfterRound(p.reaper.schedule) // comparing the nodes' clocks may have moved the cluster's time
 	p.Leader.OnChange(p.reaper.schedule)
 	p.Bus.RegisterAsync(rpc.Propose, p.handlePropose)
 	return p
 }
 
-// Start begins to propose whenever this node leads.
+// Start starts the goroutines that propose entries whenever this node leads.
 func (p *Proposer) Start() {
 	go p.run()
 	go p.reaper.run()
 }
 
-// Done is closed when the node closes and no entry is in flight any more.
+// Done returns a channel that is closed once the node is closing and no entry is in flight any more.
 func (p *Proposer) Done() <-chan struct{} { return p.ended }
 
-// Notify makes the proposer look for work. After a change of leader, package write calls it once the outbox is ready.
+// Notify wakes the proposer to look for work. After a change of leader, package write calls it once the outbox has
+// requeued its requests.
 func (p *Proposer) Notify() { p.wake.Send() }
 
-// NoteApplied is called after each entry, which may have set an earlier deadline.
+// NoteApplied must be called after each applied entry, because the entry may have set a key to expire earlier than all
+// others.
 func (p *Proposer) NoteApplied() { p.reaper.schedule() }
 
-// WatchBatches has f called with the origin of each submitted batch that enters an entry. It must precede Start.
+// WatchBatches registers f to be called for each submitted batch that enters an entry, with the incarnation that
+// identifies its sender. It must be called before Start.
 func (p *Proposer) WatchBatches(f func(incarnation uint64)) { p.onBatch = f }
 
-// CommitTimes returns how long entries have taken from their proposal until they were applied.
+// CommitTimes returns a histogram of the time from proposing an entry until it was applied.
 func (p *Proposer) CommitTimes() status.Histogram { return p.commits.Histogram() }
 
-// TakeProposedBytes returns the length of the entries since the last call.
+// TakeProposedBytes returns the total size of the entries proposed since the last call.
 func (p *Proposer) TakeProposedBytes() int64 { return p.proposedBytes.Swap(0) }
 
-// WantReap asks for an entry even if no request waits. Applying its timestamp removes expired keys.
+// WantReap requests an entry even if no request is waiting, because applying an entry's timestamp removes expired keys.
 func (p *Proposer) WantReap() {
 	p.mu.Lock()
 	p.reap = true
@@ -122,7 +161,7 @@ func (p *Proposer) WantReap() {
 	p.wake.Send()
 }
 
-// run proposes until the node closes.
+// run proposes entries and answers their batches until the node closes.
 func (p *Proposer) run() {
 	defer close(p.ended)
 	p.spaced = time.NewTimer(0)
@@ -146,7 +185,7 @@ func (p *Proposer) run() {
 	}
 }
 
-// refuse returns what waits here to its senders.
+// refuse fails all queued batches and control entries with the error why. In-flight entries are not affected.
 func (p *Proposer) refuse(why error) {
 	p.mu.Lock()
 	batches, controls := p.batches, p.control
@@ -160,13 +199,14 @@ func (p *Proposer) refuse(why error) {
 	}
 }
 
-// proposeNext proposes one entry and waits until another may follow. It returns false if there is nothing to propose yet.
+// proposeNext proposes one entry and waits until another may follow. It returns true if the caller should call it again
+// at once, and false if there is nothing to propose yet.
 func (p *Proposer) proposeNext() bool {
 	if p.Dir.Health.IsFull() || p.Refusal() != nil {
-		return false // another node is to lead, or writes are refused: see package leadership
+		return false // package leadership transfers leadership or refuses the queued writes
 	}
 	if !p.Clocks.Known() {
-		return false // nobody can say what time it is
+		return false // an entry needs a timestamp, and the cluster's time is not known yet
 	}
 	requestsFirst := p.lastWasControl && p.Replica.Formed() && p.waiting(1) > 0
 	if !requestsFirst {
@@ -179,11 +219,11 @@ func (p *Proposer) proposeNext() bool {
 	}
 	p.lastWasControl = false
 	if !p.Replica.Formed() {
-		return false // clients have to wait until the cluster is complete
+		return false // client requests wait until the cluster has finished bootstrapping
 	}
 
 	if !p.knowsVersion() {
-		return true // leadership was lost, or is being handed over
+		return true // leadership was lost or is being transferred, which the caller checks
 	}
 	p.delay.WaitAtMost(p.Distance.Plan().Entries().Linger, p.waiting, p.wake)
 	if wait := p.spacer.Wait(); wait > 0 && len(p.inFlight) > 0 {
@@ -191,11 +231,11 @@ func (p *Proposer) proposeNext() bool {
 		return false
 	}
 	if len(p.deferred) > 0 {
-		time.Sleep(2 * time.Millisecond) // what was deferred comes again
+		time.Sleep(2 * time.Millisecond) // give the senders of deferred requests time to resubmit them
 	}
 	own, others, reap := p.takeRequests()
 	if own.ID == 0 && len(others) == 0 && !reap {
-		return p.hasControl() // the delay may have taken its signal
+		return p.hasControl() // the batching delay may have consumed the wake signal of a control entry
 	}
 	for _, b := range others {
 		p.onBatch(b.Section.Incarnation)
@@ -210,7 +250,8 @@ func (p *Proposer) proposeNext() bool {
 	return true
 }
 
-// waiting returns how many groups and batches wait: see outbox.Delay.Wait.
+// waiting returns how many local groups and submitted batches are queued, and has the outbox wake the proposer once
+// there are count in all. It is the callback for outbox.Delay.Wait.
 func (p *Proposer) waiting(count int) int {
 	p.mu.Lock()
 	batches := len(p.batches)

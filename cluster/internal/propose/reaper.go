@@ -6,8 +6,8 @@ import (
 	"holdfast/cluster/internal/base"
 )
 
-// reaper makes the leader propose an entry whenever a deadline passes. So keys vanish on time, and
-// at the same index on every node, even if no client asks for them.
+// reaper makes the leader propose an entry whenever a deadline in the keyspace passes. Keys thus expire on time, and at
+// the same log index on every node, even if no client accesses them.
 type reaper struct {
 	*Deps
 
@@ -15,11 +15,11 @@ type reaper struct {
 	wantReap func()
 }
 
-// reapInterval is the least time between two entries that only remove expired keys. It limits a
-// stream of expiring keys to a hundred entries a second.
+// reapInterval is the minimum time between two entries that only remove expired keys. It limits a stream of expiring
+// keys to a hundred entries a second.
 const reapInterval = 10 * time.Millisecond
 
-// schedule makes the reaper look at the earliest deadline again.
+// schedule makes the reaper recompute its timer from the earliest deadline, if this node leads.
 func (r *reaper) schedule() {
 	if r.Leader.IsSelf() {
 		r.wake.Send()
@@ -49,6 +49,6 @@ func (r *reaper) run() {
 		}
 		last = time.Now()
 		r.wantReap()
-		timer.Reset(reapInterval) // the entry may fail: look again
+		timer.Reset(reapInterval) // check again soon, because the entry may fail to commit
 	}
 }

@@ -9,9 +9,10 @@ import (
 	"holdfast/internal/overlap"
 )
 
-// lanes lets the RPCs of several batchers overlap, so that on a long path a read does not wait for the RPC before its own.
+// batchers spreads reads over several batcher values so that their RPCs overlap. Between distant nodes, a read then
+// need not wait for the previous RPC to return before its own is sent.
 type lanes struct {
-	window func() int // how many lanes are in use
+	window func() int // returns how many RPCs may be in flight, which is the number of batchers in use
 	lanes  [overlap.MaxReads]batcher
 }
 
@@ -23,7 +24,8 @@ func newLanes(window func() int, start func(done func(Point, error))) *lanes {
 	return l
 }
 
-// confirm uses the lane that is free, or likely to be so first.
+// confirm returns a read point from an RPC that is sent after the call. It uses an idle batcher, or else the one whose
+// RPC has been in flight longest.
 func (l *lanes) confirm(ctx context.Context) (Point, error) {
 	best := &l.lanes[0]
 	for i := 1; i < l.window(); i++ {
@@ -40,19 +42,19 @@ func (l *lanes) abort(sentBefore time.Time, err error) {
 	}
 }
 
-// batcher shares one RPC among all reads that arrived before it was sent. Invariant:
-// at most one RPC is on its way, and the reads in waiting arrived after it was sent.
+// batcher shares one read index RPC among all reads that arrived before it was sent. At most one RPC is in flight.
+// Reads that arrive meanwhile wait for the next one, because an RPC sent before a read proves nothing about it.
 type batcher struct {
-	// start sends an RPC. It calls done at least once, from any goroutine.
+	// start sends one RPC. It must call done at least once, from any goroutine; only the first call counts.
 	start func(done func(Point, error))
 
-	channels sync.Pool // of chan result
+	channels sync.Pool // reusable channels of type chan result
 
 	mu      sync.Mutex
 	waiting []chan result
-	spare   []chan result      // reused for waiting
-	done    func(Point, error) // answers the RPC on its way; nil without one
-	asked   time.Time          // when it was sent
+	spare   []chan result      // empty slice whose memory is reused for waiting
+	done    func(Point, error) // completes the in-flight RPC; nil if there is none
+	asked   time.Time          // when the in-flight RPC was sent
 }
 
 type result struct {
@@ -60,7 +62,7 @@ type result struct {
 	err   error
 }
 
-// confirm returns the answer to an RPC that is sent after the call.
+// confirm returns a read point from an RPC that is sent after the call, or the error of that RPC or of ctx.
 func (b *batcher) confirm(ctx context.Context) (Point, error) {
 	ch, _ := b.channels.Get().(chan result)
 	if ch == nil {
@@ -78,11 +80,11 @@ func (b *batcher) confirm(ctx context.Context) (Point, error) {
 		b.channels.Put(ch)
 		return r.point, r.err
 	case <-ctx.Done():
-		return Point{}, ctx.Err() // ch is not reused: its answer may still come
+		return Point{}, ctx.Err() // the channel is not pooled again, because its result may still arrive
 	}
 }
 
-// send sends an RPC for all reads that wait. The caller holds mu, and send unlocks it.
+// send sends one RPC for all waiting reads, if there are any. The caller holds mu, and send unlocks it.
 func (b *batcher) send() {
 	batch := b.waiting
 	if len(batch) == 0 {
@@ -105,9 +107,9 @@ func (b *batcher) send() {
 	b.start(done)
 }
 
-// sendNext sends the next RPC after a batch has been answered. An RPC costs this node and
-// another a few system calls and wakeups, so under load many reads should share it. The clients
-// that have just been answered therefore run first, and may send another read before the RPC leaves.
+// sendNext sends the next RPC after the reads in batch have been answered. An RPC costs both nodes several system calls
+// and wakeups, so under load many reads should share it. sendNext therefore yields first, which lets the clients that
+// were just answered add another read.
 func (b *batcher) sendNext(batch []chan result) {
 	runtime.Gosched()
 	clear(batch)
@@ -116,7 +118,7 @@ func (b *batcher) sendNext(batch []chan result) {
 	b.send()
 }
 
-// busySince returns when the RPC on its way was sent, or the zero time without one.
+// busySince returns when the in-flight RPC was sent, or the zero time if there is none.
 func (b *batcher) busySince() time.Time {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -126,7 +128,7 @@ func (b *batcher) busySince() time.Time {
 	return b.asked
 }
 
-// abort answers the RPC on its way with an error, if it was sent before sentBefore.
+// abort fails the reads of the in-flight RPC with err, unless that RPC was sent after sentBefore.
 func (b *batcher) abort(sentBefore time.Time, err error) {
 	b.mu.Lock()
 	done := b.done

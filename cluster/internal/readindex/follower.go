@@ -10,17 +10,19 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// FromLeader asks the leader once, on behalf of all reads that wait at this follower.
+// FromLeader obtains a read point from the leader, with one RPC that concurrent reads at this follower share. It does
+// not retry.
 func (x *Index) FromLeader(ctx context.Context) (Point, error) { return x.readIndexes.confirm(ctx) }
 
-// Nudge makes the leader send this follower each entry at once for a while, as every question for a read index does.
+// Nudge makes the leader send entries to this follower without pacing delay for a short time. It sends a read index
+// request, which has that side effect, and ignores the response.
 func (x *Index) Nudge() { x.requestReadIndex(func(Point, error) {}) }
 
-// Timeout bounds a follower's wait for a read index.
+// Timeout bounds a follower's wait for the leader's response to a read index request.
 const Timeout = time.Second
 
-// requestReadIndex asks the leader for a read index. If the leader has died
-// without an answer, the change of leader or expire ends the RPC.
+// requestReadIndex sends the ReadIndex RPC to the leader, and calls done with the result. If the leader dies without
+// responding, the waiting reads are failed by the change of leader or by expire.
 func (x *Index) requestReadIndex(done func(Point, error)) {
 	leader, _ := x.Leader.Current()
 	l := x.Peers.Link(leader)
@@ -40,15 +42,16 @@ func (x *Index) requestReadIndex(done func(Point, error)) {
 	})
 }
 
-// Asker is a follower that asks the leader on behalf of reads, with its term after they had arrived. It is empty for
-// the leader's own reads, and for a node of an older version.
+// Requester identifies a follower that asks the leader for a read index, with the follower's term as of after its reads
+// arrived. It is zero for the leader's own reads, and for a node of an older version.
 type Asker struct {
 	id      string
 	term    uint64
-	Applied uint64 // its index, if it would rather run the reads itself; otherwise 0
+	Applied uint64 // the follower's applied index, if it prefers to run the reads itself; otherwise 0
 }
 
-// AppendAsker appends this node as an Asker, unless its raft has not started.
+// AppendRequester appends this node's id and current term to e, for ReadRequester. It appends nothing and returns false
+// if raft has not started.
 func (x *Index) AppendAsker(e *wire.Encoder) (appended bool) {
 	r := x.Group.Raft()
 	if r != nil {
@@ -58,7 +61,8 @@ func (x *Index) AppendAsker(e *wire.Encoder) (appended bool) {
 	return r != nil
 }
 
-// ReadAsker reads what AppendAsker may have appended.
+// ReadRequester decodes what AppendRequester has written, and returns the zero Requester if the message has no more
+// fields.
 func ReadAsker(fields *wire.Decoder) Asker {
 	if fields.Left() == 0 {
 		return Asker{}
@@ -66,14 +70,17 @@ func ReadAsker(fields *wire.Decoder) Asker {
 	return Asker{id: fields.String(), term: fields.Uint()}
 }
 
-// AtLeader returns a read index at the leader. It is committed, unless the asker would rather run the reads itself.
+// AtLeader returns a read point at the leader, on behalf of from. Its index is committed, unless from.Applied is set:
+// see ForRequester.
 func (x *Index) AtLeader(ctx context.Context, from Asker) (Point, error) {
 	point, _, err := x.ForAsker(ctx, from)
 	return point, err
 }
 
-// ForAsker is AtLeader, and reports whether the asker has the index or is about to, so that it can run the reads itself. Only then
-// may the index be one that is merely offered, and that never commits.
+// ForRequester confirms this node's leadership and returns a read point that covers all commit offers made before the
+// call (see package offer). readsLocally reports that the requester has applied the point's index or is about to, and
+// should run the reads itself. Only then may the index be one that was merely offered and never commits; otherwise
+// ForRequester waits until the offers are resolved.
 func (x *Index) ForAsker(ctx context.Context, from Asker) (point Point, reaches bool, err error) {
 	offers := x.Offers.Made()
 	point, err = x.confirmed(ctx, from)
@@ -99,10 +106,12 @@ func (x *Index) ForAsker(ctx context.Context, from Asker) (point Point, reaches 
 	return point, false, nil
 }
 
-// usualLag is how many committed entries a follower with a sound disk may not have applied when it asks.
+// usualLag is by how many committed entries a follower with a healthy disk may trail when it asks for a read index, and
+// still count as keeping up.
 const usualLag = 3
 
-// confirmed returns the last command that this node knows to be committed, once it is sure that it still leads.
+// confirmed confirms that this node still leads, and returns a read point at the last command that it knows to be
+// committed. It asks a quorum, unless the requester's term already proves leadership.
 func (x *Index) confirmed(ctx context.Context, from Asker) (Point, error) {
 	if r := x.Group.Raft(); from.id != "" && x.isQuorumWith(r, from.id, from.term) {
 		return Point{x.Replica.LastCommand(r), x.Clocks.Now()}, nil
@@ -119,7 +128,7 @@ func (x *Index) handleReadIndex(fields *wire.Decoder) bus.RespondFunc {
 		ctx, cancel := context.WithTimeout(context.Background(), x.CommitTimeout)
 		defer cancel()
 		if x.Group.IsMember(from.id) {
-			x.Transport.Hurry(from.id) // it can answer reads only if it has the latest entries
+			x.Transport.Hurry(from.id) // stop pacing the follower, which can serve reads only with the latest entries
 		}
 		point, err := x.AtLeader(ctx, from)
 		var e wire.Encoder

@@ -1,6 +1,29 @@
-// Package readindex finds the point in the log from which a read is linearizable (Ongaro, "Consensus: Bridging Theory
-// and Practice", section 6.4). The leader asks a quorum whether it still leads, and a follower asks the leader. There
-// is no lease.
+// Package readindex finds the point in the log from which a read is linearizable.
+//
+// Reads do not go through the log, yet a node's copy may be stale, and a leader may have been deposed without knowing
+// it. The package implements Raft's ReadIndex protocol (Ongaro, "Consensus: Bridging Theory and Practice", section
+// 6.4), without a lease. A follower asks the leader. The leader confirms that it still leads by asking other voters for
+// their term, and returns a Point: a log index and its time. Any state that has applied that index may answer the read;
+// package read does that. Concurrent reads share one RPC. These rules keep reads from being stale or stuck:
+//
+//  1. The confirming RPC is sent after the read has arrived (see batcher). An earlier response says nothing about an
+//     election in between.
+//  2. A majority, including the leader, must be in exactly the leader's term. A lower term does not count, since that
+//     node may have lost its state. A follower sends its term with its request, so with at most three voters the leader
+//     need not ask anybody else.
+//  3. A new leader first waits for a barrier, because it does not know the commit index until an entry of its own term
+//     has committed.
+//  4. The index is that of the last committed command. No-ops, barriers and configuration entries never reach the state
+//     machine, so a wait for their index would not end.
+//  5. The index also covers offered entries, which a follower may have committed and acknowledged before the leader
+//     (see package offer). The offers are loaded before leadership is confirmed; otherwise the end of the term could
+//     hide them.
+//  6. An offered entry may never commit, so its index goes only to a follower that has applied it or is keeping up with
+//     the offers, and whose wait for it is bounded. Other reads wait at the leader until the entry commits, or until
+//     its recipients report that they have not stored it.
+//
+// TestBatcherAsksAfterwards, TestQuorumDecides and TestIndexIncludesOffers guard rules 1, 2, 5 and 6. See
+// docs/internals/replication.md#reads and #offered-entries.
 package readindex
 
 import (
@@ -21,17 +44,17 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Index obtains read indexes. Reads that wait at the same time share one.
+// Index obtains read indexes, at the leader and at followers. Concurrent reads share one RPC.
 type Index struct {
 	Deps
 
-	quorumReads  *lanes        // at the leader: asks a quorum whether this node still leads
-	readIndexes  *lanes        // at a follower: asks the leader for a read index
-	roundNumber  atomic.Uint64 // of the last RPC to a quorum
-	knowsCommits atomic.Bool   // this node has caught up since its start, so raft's commit index is of use
+	quorumReads  *lanes        // used at the leader: batches the rounds that confirm its leadership
+	readIndexes  *lanes        // used at a follower: batches the read index requests to the leader
+	roundNumber  atomic.Uint64 // counts the quorum rounds, to rotate which voters are asked first
+	knowsCommits atomic.Bool   // whether this node has caught up since its start, so raft's commit index is usable
 }
 
-// Deps is what an Index is given.
+// Deps holds the dependencies and settings of an Index.
 type Deps struct {
 	*base.Env
 	Bus       *bus.Bus
@@ -45,21 +68,22 @@ type Deps struct {
 	Transport Pacer
 	Machine   *fsm.Machine
 
-	// Settings, which cluster.Config describes.
+	// UnsafeLocalReads is the test-only setting of the same name in cluster.Config.
 	UnsafeLocalReads bool
 }
 
-// Clock tells the cluster's time.
+// Clock provides the cluster's time, in Unix milliseconds.
 type Clock interface {
 	Now() fsm.Millis
 }
 
-// Pacer is the transport, which delays the followers that a majority does not need.
+// Pacer is the Raft transport, which delays entries to followers that a majority does not need. Hurry suspends that
+// delay for the given nodes.
 type Pacer interface {
 	Hurry(ids ...string)
 }
 
-// New returns an Index, and registers its messages with the bus.
+// New returns an Index, and registers its RPC handler with the bus.
 func New(deps Deps) *Index {
 	x := &Index{Deps: deps}
 	window := func() int { return x.Distance.Plan().Reads() }
@@ -73,7 +97,7 @@ func New(deps Deps) *Index {
 	return x
 }
 
-// Start begins to give up the RPCs that wait too long.
+// Start starts the goroutine that fails read index RPCs that have been in flight for too long.
 func (x *Index) Start() { go x.expire() }
 
 func (x *Index) expire() {
@@ -88,23 +112,24 @@ func (x *Index) expire() {
 	}
 }
 
-// Point says when a read is current: if it sees a state that includes the entry at index, at
-// the leader's clock now.
+// Point is a read point. A read is linearizable if it runs on a state that has applied the entry at Index, and
+// evaluates key expiry at the leader's time Now.
 type Point struct {
 	Index uint64
 	Now   fsm.Millis
 }
 
-// Encode appends index | now.
+// Encode appends the point to e: index | time.
 func (p Point) Encode(e *wire.Encoder) {
 	e.Uint(p.Index)
 	e.Uint(uint64(p.Now))
 }
 
-// DecodePoint reads what Encode has appended.
+// DecodePoint decodes a point that Point.Encode has written.
 func DecodePoint(d *wire.Decoder) Point { return Point{d.Uint(), fsm.Millis(d.Uint())} }
 
-// Current returns the point at which a read is current.
+// Current returns a read point that covers every write acknowledged before the call. It works at any node, and retries
+// across leader changes. It returns outbox.ErrNoLeader after the commit timeout, or when ctx ends.
 func (x *Index) Current(ctx context.Context) (Point, error) {
 	ctx, cancel := context.WithTimeout(ctx, x.CommitTimeout)
 	defer cancel()
@@ -140,7 +165,7 @@ func (x *Index) CatchUp(ctx context.Context) error {
 	return nil
 }
 
-// ConfirmLeadership returns nil if a quorum still follows this node.
+// ConfirmLeadership returns nil if a quorum confirms, within an election timeout, that this node still leads.
 func (x *Index) ConfirmLeadership() error {
 	ctx, cancel := context.WithTimeout(x.Ctx, x.ElectionTimeout)
 	defer cancel()
@@ -148,9 +173,9 @@ func (x *Index) ConfirmLeadership() error {
 	return err
 }
 
-// Committed returns the index of an entry that is committed, or 0. Every later Read sees its changes, and those of all
-// entries before it. Raft does not know enough until this node has caught up after its start. Until then, the leader is
-// asked.
+// Committed returns the index of a committed entry, or 0 if none is known. Every later read sees the changes of all
+// entries up to it. It uses local knowledge once this node has caught up after its start. Until then raft's commit
+// index is too low to be useful, so it asks the leader.
 func (x *Index) Committed(ctx context.Context) uint64 {
 	if x.knowsCommits.Load() {
 		return max(x.Group.Raft().CommitIndex(), x.Replica.Answered())

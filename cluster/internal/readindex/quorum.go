@@ -15,12 +15,12 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// secondPeerAfter is how long a round waits for the nodes that it asked first. Then it asks the
-// others too.
+// secondPeerAfter is how long a quorum round waits for the voters that it asked first, before it also asks the
+// remaining ones.
 const secondPeerAfter = 2 * time.Millisecond
 
-// startQuorumRound asks a quorum whether a later term has begun. The answer
-// is valid only for reads that arrived before the RPC.
+// startQuorumRound confirms this node's leadership with a quorum, and calls done with a read point or an error. The
+// result is valid only for reads that arrived before the call.
 func (x *Index) startQuorumRound(done func(Point, error)) {
 	r := x.Group.Raft()
 	if r == nil || r.State() != raft.Leader {
@@ -29,7 +29,7 @@ func (x *Index) startQuorumRound(done func(Point, error)) {
 	}
 	term := r.CurrentTerm()
 	if x.Replica.AppliedTerm() != term {
-		// A leader does not know what is committed before an entry of its own term is.
+		// A leader does not know the commit index until an entry of its own term has committed.
 		x.Replica.AfterBarrier(r, term, func(err error) {
 			if err != nil {
 				done(Point{}, err)
@@ -42,8 +42,8 @@ func (x *Index) startQuorumRound(done func(Point, error)) {
 	x.askQuorum(r, term, done)
 }
 
-// askQuorum asks other voters for their term. If enough of them for a majority with the leader are
-// still in its term, no other node was elected before the RPC.
+// askQuorum asks other voters for their term, and calls done with a read point or an error. If enough of them to form a
+// majority with the leader are still in its term, no other node was elected before the call.
 func (x *Index) askQuorum(r consensus.Raft, term uint64, done func(Point, error)) {
 	finish := func(err error) {
 		stillLeads := r.State() == raft.Leader && r.CurrentTerm() == term
@@ -66,19 +66,19 @@ func (x *Index) askQuorum(r consensus.Raft, term uint64, done func(Point, error)
 		finish(outbox.ErrNoLeader)
 		return
 	}
-	// Ask only as many as are needed, and other nodes each time.
+	// Ask only as many voters as a majority needs, and rotate among them from round to round.
 	first := int(x.roundNumber.Add(1)) % len(links)
 	links = slices.Concat(links[first:], links[:first])
 	round := quorumRound{term: term, timeout: x.Scaled(bus.ProbeTimeout), finish: finish, missing: need}
 	if x.Distance.Plan().Distant {
-		need = len(links) // on long paths it pays to take the fastest answer
+		need = len(links) // between distant nodes, ask all voters and take the fastest responses
 	}
 	round.start(links, need)
 }
 
-// isQuorumWith reports whether this node still led when another one asked it for a read index. The asker sends
-// its term after its reads have arrived. If both nodes are in that term, and are a majority, no other node had
-// been elected by then. So this node does not have to ask anybody.
+// isQuorumWith reports whether a follower's read index request alone proves this node's leadership, so that no quorum
+// round is needed. The requester sends its term after its reads have arrived. If both nodes are in that term and
+// together a majority, no other node had been elected by then.
 func (x *Index) isQuorumWith(r consensus.Raft, asker string, term uint64) bool {
 	others, need := x.Group.OtherVoters()
 	isMajority := need == 1 && slices.Contains(others, asker)
@@ -86,19 +86,20 @@ func (x *Index) isQuorumWith(r consensus.Raft, asker string, term uint64) bool {
 	return isMajority && leadsTerm && x.Replica.AppliedTerm() == term
 }
 
-// quorumRound is one RPC to a quorum.
+// quorumRound is one attempt to confirm leadership, by sending the Term RPC to other voters.
 type quorumRound struct {
 	term    uint64
-	timeout time.Duration // ends a round without a quorum; the reads then start another one
-	finish  func(error)   // called once
+	timeout time.Duration // how long to wait for a quorum before the round fails; the reads then retry
+	finish  func(error)   // called once, with nil if a quorum has confirmed the term
 
 	mu      sync.Mutex
-	missing int // answers that are still needed
+	missing int // number of confirmations still needed for a quorum
 	over    bool
 	timer   *time.Timer
 }
 
-// start asks the first few nodes at once, and the others if that has not been enough.
+// start sends the Term RPC on the first few links at once, and on the remaining links if there is no result after
+// secondPeerAfter.
 func (q *quorumRound) start(links []*bus.Link, few int) {
 	q.mu.Lock()
 	q.timer = time.AfterFunc(secondPeerAfter, func() {
@@ -124,9 +125,9 @@ func (q *quorumRound) answered(answer []byte, err error) {
 	term := fields.Uint()
 	switch {
 	case err != nil || fields.Err != nil:
-		// The other nodes or the timeout decide.
+		// Ignore a failed RPC: the other voters or the timeout decide the round.
 	case term < q.term:
-		// It has lost its data, or has not heard of this term yet.
+		// A lower term does not count: the voter has lost its data, or has not heard of this term yet.
 	case term > q.term:
 		q.end(base.ErrNotLeader)
 	default:
@@ -140,7 +141,7 @@ func (q *quorumRound) answered(answer []byte, err error) {
 	}
 }
 
-// end finishes the round, unless it is over.
+// end completes the round with err, which is nil for success. Only the first call has an effect.
 func (q *quorumRound) end(err error) {
 	q.mu.Lock()
 	over := q.over

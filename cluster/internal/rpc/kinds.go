@@ -1,52 +1,52 @@
-// Package rpc numbers the messages between nodes, so that no two parts choose the same number. The part that sends a
-// message also encodes it, and registers its handler with the bus.
+// Package rpc assigns the numbers of all messages between nodes, so that no two packages choose the same number. The
+// package that sends a message also encodes it, and registers its handler with the bus.
 package rpc
 
-// These are the kinds of RPCs, each with its request and response.
-// Releases mix during an upgrade, so kind numbers and field order never change. A new kind goes last.
+// These are the kinds of RPCs between nodes. Each comment gives the purpose, and then the payloads as request ->
+// response. Releases mix during an upgrade, so kind numbers and field order never change. A new kind goes last.
 const (
-	Propose            byte = iota + 1 // batch -> replies: see propose.AppendBatch, propose.appendAnswer
-	Read                               // limit, calls -> replies
-	ReadIndex                          // -> index, now
-	Term                               // -> term, last index
-	LogState                           // -> log state: term, last term, last index, applied, campaigning, unfit | unheard members
-	FinalLog                           // boot of a dead process -> log state, with all that the process has sent
-	Silent                             // leader, term -> log state, if the leader is silent
-	Registered                         // node id -> incarnation, nonce
-	Register                           // node id, nonce, incarnation to replace -> nothing
-	Join                               // hello -> cluster id
-	Promise                            // node id -> whether the promise is given
-	Campaign                           // leader that is gone, term -> whether the node stands for election
-	Lead                               // node id -> nothing, once that node has been given leadership
-	Forget                             // node id -> nothing, once that node is no member
-	Disk                               // -> full, stalled, microseconds of a typical write, term if the node leads
-	LogAfterProbe                      // -> log state, once a write has reached the disk
-	Broadcast                          // message for the listener -> the listener's answer
-	Digest                             // index of a check entry -> digest
-	Verdict                            // check -> nothing
-	Clock                              // -> the node's own clock
-	Users                              // -> index | lines of ACL LIST as of this index
-	Broadcasts                         // messages for the listener -> the listener's answer to each
-	ForgetAgent                        // name of an agent -> nothing
-	NumberedBroadcasts                 // positions and messages for the listener -> the listener's answer to each
-	Served                             // answer to a client that has waited: incarnation, number, reply -> nothing
-	Listening                          // -> incarnations whose clients would hear such an answer here
-	Events                             // events for the timeline -> nothing
-	HandingOver                        // leader, why, nanoseconds since it has taken no writes -> nothing
-	Leave                              // node id, replicas -> nothing, once that node is no member
-	HealthReport                       // [members that the asker does not reach] -> health.Report as JSON
-	ReadOrIndex                        // applied index, and as Read -> as Read, or no replies and as ReadIndex
-	Snapshotting                       // -> whether the node takes a snapshot, or is about to
-	Round                              // trial.Order -> trial.Report
-	Trial                              // bytes wanted, ballast -> so many bytes
-	Appeal                             // ballast -> nothing, once the node has asked to lead for the sake of the sender's agents
-	Yield                              // node id -> nothing: Lead on such an appeal, which the leader may turn down
-	Resign                             // leader, term -> nothing, once another voter stands for election
+	Propose            byte = iota + 1 // forward writes to the leader: propose.AppendBatch -> propose.appendAnswer
+	Read                               // run reads at the leader: reply size limit, commands, requester -> replies, outcomes, index
+	ReadIndex                          // get a read index from the leader: requester -> log index, leader's time
+	Term                               // ask for a node's Raft term: nothing -> term, last log index
+	LogState                           // poll a node's status: nothing -> peerstatus.LogState, members it has not heard from
+	FinalLog                           // ask after a leader's crash: its boot id -> log state, once all that it sent is stored
+	Silent                             // confirm a leader's silence: leader, term -> log state, if silent here too
+	Registered                         // look up a registration: node id or agent name -> incarnation, nonce
+	Register                           // register a process: node id or agent name, nonce, incarnation to replace -> nothing
+	Join                               // ask for admission to the cluster: bus.Hello -> cluster id
+	Promise                            // ask a new node to back the sender's bootstrap: node id -> whether it promises to
+	Campaign                           // ask a node to stand for election: lost leader, term -> whether it does
+	Lead                               // request a leadership transfer: node id -> nothing, once that node has been given leadership
+	Forget                             // remove a member: node id -> nothing, once that node is no member
+	Disk                               // ask for the condition of a node's disk: nothing -> DiskReport
+	LogAfterProbe                      // test a node's disk: nothing -> log state, once a test write has reached the disk
+	Broadcast                          // broadcast one message (legacy): message -> the cluster.Listener's answer
+	Digest                             // ask for a hash of the node's state: log index of a check entry -> digest
+	Verdict                            // announce the result of comparing the nodes' digests: the check -> nothing
+	Clock                              // read a node's own clock: nothing -> Unix milliseconds
+	Users                              // fetch the current ACL users: nothing -> log index, lines of ACL LIST as of that index
+	Broadcasts                         // broadcast unnumbered messages (legacy): messages -> the cluster.Listener's answer to each
+	ForgetAgent                        // remove an agent's registration at the leader: agent name -> nothing
+	NumberedBroadcasts                 // broadcast messages: each with its source and number -> the cluster.Listener's answer to each
+	Served                             // deliver blocked clients' replies: incarnation, client number, reply for each -> nothing
+	Listening                          // ask whose blocked clients get their replies through a node: nothing -> incarnations
+	Events                             // share events for the cluster's timeline: events -> nothing
+	HandingOver                        // announce a leadership transfer: leader, reason, nanoseconds since writes paused -> nothing
+	Leave                              // remove a node after scaling down: node id, replica count -> nothing, once it is no member
+	HealthReport                       // collect health data: members that the sender cannot reach, if any -> health.Report as JSON
+	ReadOrIndex                        // Read that may return a read index in place of replies: applied index, then as Read
+	Snapshotting                       // stagger snapshots: nothing -> whether the node is taking a snapshot, or is about to
+	Round                              // run a round of latency probes: probe.Plan -> probe.Report
+	Trial                              // one exchange of a latency probe: response length, padding -> that many bytes
+	Appeal                             // ask a voter to seek leadership for the sender's agents: urgency -> nothing, once it has asked
+	Yield                              // like Lead, after an Appeal, but the leader may refuse: node id, urgency -> nothing
+	Resign                             // ask for a resigning leader's replacement: leader, term -> nothing, once a voter campaigns
 )
 
-// These are the kinds of connections beside links.
+// These are the kinds of bus connections other than links, which carry the RPCs.
 const (
-	RaftConn    byte = 'R' // raft's own protocol follows the first hello at once, so that an election waits for no round trip
-	StateConn   byte = 'S' // after the hellos come the leader's state, an RDB file, and the end
-	EntriesConn byte = 'E' // see transport.entrySender
+	RaftConn    byte = 'R' // hashicorp/raft's protocol; it follows the dialler's hello at once, saving elections a round trip
+	StateConn   byte = 'S' // transfers the leader's state as an RDB file after the hellos, and then closes
+	EntriesConn byte = 'E' // carries AppendEntries requests and commit offers: see transport.entrySender
 )

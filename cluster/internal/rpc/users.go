@@ -5,7 +5,7 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// EncodeUsers appends a count, and the line of ACL LIST for each user.
+// EncodeUsers appends the number of users to e, followed by each user's line as ACL LIST prints it.
 func EncodeUsers(e *wire.Encoder, users []*fsm.User) {
 	e.Uint(uint64(len(users)))
 	for _, user := range users {
@@ -13,7 +13,7 @@ func EncodeUsers(e *wire.Encoder, users []*fsm.User) {
 	}
 }
 
-// DecodeUsers reads what EncodeUsers has appended.
+// DecodeUsers decodes and parses the ACL users that EncodeUsers has written.
 func DecodeUsers(d *wire.Decoder) (*fsm.Users, error) {
 	lines := make([]string, d.Count())
 	for i := range lines {

@@ -7,11 +7,11 @@ import (
 	"holdfast/fsm"
 )
 
-// accessInterval is the least time between two messages about the keys that were read.
+// accessInterval is the minimum time between two writes that replicate which keys were read.
 const accessInterval = 100 * time.Millisecond
 
-// writeAccessTimes writes into the log which keys clients of this node have read, if the policy for a full memory or a
-// session policy needs to know it. Reads are not in the log, and all nodes have to delete the same keys.
+// writeAccessTimes replicates which keys this node's clients have read, if the eviction policy or a session policy
+// depends on that. Reads are not in the log, yet all nodes must delete the same keys. It runs until the node closes.
 func (w *Writer) writeAccessTimes() {
 	for {
 		select {
@@ -19,7 +19,7 @@ func (w *Writer) writeAccessTimes() {
 		case <-w.Ctx.Done():
 			return
 		}
-		time.Sleep(accessInterval) // others follow
+		time.Sleep(accessInterval) // let further reads accumulate, so that they share one write
 		var requests []fsm.Request
 		for _, call := range w.Machine.TakeReads() {
 			requests = append(requests, fsm.Request{Calls: []fsm.Call{call}})
@@ -28,7 +28,7 @@ func (w *Writer) writeAccessTimes() {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(w.Ctx, w.CommitTimeout)
-		w.Outbox.Write(ctx, requests, 0) // if it fails, some keys seem to be used less than they are
+		w.Outbox.Write(ctx, requests, 0) // errors are ignored: some keys then merely look less used than they are
 		cancel()
 	}
 }

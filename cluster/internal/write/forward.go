@@ -8,25 +8,25 @@ import (
 	"holdfast/cluster/outbox"
 )
 
-// forwarder sends what is in the outbox to the leader, if that is another node. Unless the overlap rule pipelines them, one batch is
-// on its way at a time, and the next takes everything that has arrived meanwhile.
+// forwarder sends the requests in a follower's outbox to the leader. One batch is in flight at a time, and the next
+// takes everything that has arrived meanwhile, unless package overlap allows several.
 type forwarder struct {
 	*Deps
 
 	relay *relay
 	wake  base.Signal
 
-	memory []byte // reused for the requests of each batch
+	memory []byte // buffer that is reused for the encoded requests of each batch
 
 	mu       sync.Mutex
-	epoch    uint64 // raised by reset
-	inFlight int    // batches of this epoch that are not answered
-	room     int    // how many of them there may be when the next is sent: see outbox.Batch.Room
+	epoch    uint64 // incremented by reset, so that late answers do not change inFlight
+	inFlight int    // number of unanswered batches of the current generation
+	room     int    // the next batch is sent only while inFlight is at most this: see outbox.Batch.Room
 	delay    outbox.Delay
 }
 
-// reset stops waiting for the batches on their way, because another node leads or their requests have
-// been given up. If their answers come after all, they still count.
+// reset stops counting the in-flight batches, so that the next one can be sent at once. It is called when the leader
+// changes or requests have timed out. Answers that still arrive are delivered to the outbox.
 func (f *forwarder) reset() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -55,7 +55,7 @@ func (f *forwarder) send() {
 	}
 	l := f.Peers.Link(leader)
 	if l == nil {
-		return // a new link wakes it
+		return // the forwarder is woken again when a link comes up
 	}
 	limit := f.Distance.Plan().Batches()
 	last.WaitAtMost(limit.Linger, f.Outbox.WakeAt, f.wake)
@@ -67,7 +67,8 @@ func (f *forwarder) send() {
 	f.relay.send(l, b, b.Numbers(), func(answer outbox.Answer, err error) { f.answered(b, epoch, start, answer, err) })
 }
 
-// take returns the next batch, and counts it as on its way. It returns none if the forwarder has been reset since the epoch.
+// take returns the next batch from the outbox, and counts it as in flight. It returns a batch with ID 0 if there is
+// nothing to send, or if the forwarder has been reset since the given generation.
 func (f *forwarder) take(epoch uint64, window int) outbox.Batch {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -84,7 +85,8 @@ func (f *forwarder) take(epoch uint64, window int) outbox.Batch {
 	return b
 }
 
-// noteEnded counts a batch that was sent in an epoch as no longer on its way.
+// noteEnded counts a batch as no longer in flight, unless the forwarder has been reset since the generation in which it
+// was sent.
 func (f *forwarder) noteEnded(epoch uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -93,7 +95,8 @@ func (f *forwarder) noteEnded(epoch uint64) {
 	}
 }
 
-// answered takes the answer to a batch that was sent at start.
+// answered handles the result of a batch that was sent at start: it delivers the replies to the outbox, or schedules a
+// resend after an error.
 func (f *forwarder) answered(b outbox.Batch, epoch uint64, start time.Time, answer outbox.Answer, err error) {
 	if err == nil {
 		f.Replica.NoteAnswered(answer.Index)
@@ -109,9 +112,9 @@ func (f *forwarder) answered(b outbox.Batch, epoch uint64, start time.Time, answ
 	if base.IsUnstorable(err) {
 		f.Outbox.NotRun(b.ID, err)
 	}
-	// The batch may have been applied. It is safe to send it again, because its requests keep their
-	// ids. A node that has just lost leadership, or does not know yet that it has won an election,
-	// refuses a batch. So give the news a moment to arrive.
+	// The batch may have been applied, but resending is safe because its requests keep their ids. A node refuses
+	// batches if it has just lost leadership or does not know yet that it has won an election, so pause briefly for
+	// that news to arrive.
 	time.AfterFunc(2*time.Millisecond, func() { f.Outbox.Resend(b.ID) })
 	f.noteEnded(epoch)
 }

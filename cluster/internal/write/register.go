@@ -11,8 +11,8 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// register enters this process's incarnation in the log, so that requests can carry its number. It
-// returns when that is done, or when the node closes.
+// register records this run of the process (its incarnation) in the log, which the outbox needs for its request ids. It
+// retries until it succeeds or the node closes.
 func (w *Writer) register() {
 	nonce := rand.Uint64() | 1
 	for !w.IsClosing() {
@@ -26,9 +26,9 @@ func (w *Writer) register() {
 	}
 }
 
-// RegisterAs asks the leader which incarnation of a node or an agent is registered, and then to replace
-// exactly that one. So a delayed request has no effect if a later process of this node has
-// registered since.
+// RegisterAs registers a run of the node or agent id in the log, and returns its incarnation number. It asks the leader
+// which incarnation is registered, and then to replace exactly that one, so a delayed request has no effect if a later
+// process has registered since. If the present registration already has this nonce, RegisterAs returns it unchanged.
 func (w *Writer) RegisterAs(id string, nonce uint64) (incarnation uint64, err error) {
 	known, err := w.askRegistered(id)
 	if err != nil || known.Nonce == nonce {
@@ -43,7 +43,7 @@ func (w *Writer) RegisterAs(id string, nonce uint64) (incarnation uint64, err er
 	}
 	known, err = w.askRegistered(id)
 	if err == nil && known.Nonce != nonce {
-		err = base.ErrNotLeader // another process of this node was faster: try again
+		err = base.ErrNotLeader // another process registered under this id first, so the caller must retry
 	}
 	return known.Incarnation, err
 }

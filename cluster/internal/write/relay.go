@@ -14,25 +14,27 @@ import (
 	"holdfast/internal/routes"
 )
 
-// relay takes a follower's batches to the leader, its own and those of its agents. A batch has its answer from the leader or from
-// this node's own results, whichever comes first: see package offer.
+// batchSender forwards a follower's batches, its own and those of its agents, to the leader. It answers each batch from
+// the leader's response or from the follower's own results of applying the entry, whichever comes first. The follower
+// can be first after a commit offer: see package offer.
 type relay struct {
 	routes *routes.Counter
 
 	mu      sync.Mutex
-	waiting map[requestID]*relayed // by their first request, until the leader answers or the link breaks
+	waiting map[requestID]*relayed // batches by the id of their first request, until answered or the link breaks
 }
 
 type requestID struct{ incarnation, seq uint64 }
 
-// relayed is a batch on its way.
+// inflightBatch is a batch that has been forwarded to the leader and awaits its answer.
 type relayed struct {
-	numbers []uint64 // of its requests
+	numbers []uint64 // sequence numbers of the batch's requests, in order
 	once    sync.Once
 	done    func(outbox.Answer, error)
 }
 
-// send has done called once, which must not block.
+// send forwards batch b, whose requests have the given sequence numbers, over the link to the leader. done is called
+// once with the answer or an error, and must not block.
 func (r *relay) send(leader *bus.Link, b outbox.Batch, numbers []uint64, done func(outbox.Answer, error)) {
 	id, sent := requestID{b.Incarnation, numbers[0]}, &relayed{numbers: numbers, done: done}
 	r.mu.Lock()
@@ -57,7 +59,7 @@ func (r *relay) send(leader *bus.Link, b outbox.Batch, numbers []uint64, done fu
 
 var messages = sync.Pool{New: func() any { return new(wire.Encoder) }}
 
-// forget removes a batch, unless it has been sent again since.
+// forget stops tracking the in-flight batch sent, unless a resent copy has replaced it under the same id.
 func (r *relay) forget(id requestID, sent *relayed) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -66,7 +68,8 @@ func (r *relay) forget(id requestID, sent *relayed) {
 	}
 }
 
-// applied answers the batches whose requests are all among the results of an entry.
+// applied completes each in-flight batch whose requests all appear, consecutively, in the results of the entry that
+// this node has applied at index.
 func (r *relay) applied(index uint64, results []fsm.Result) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -80,7 +83,9 @@ func (r *relay) applied(index uint64, results []fsm.Result) {
 		isResultOf := func(result fsm.Result, seq uint64) bool {
 			return result.Incarnation == id.incarnation && result.Seq == seq
 		}
-		if slices.EqualFunc(own, sent.numbers, isResultOf) { // an earlier copy may have had other requests behind the first
+		if slices.EqualFunc(own, sent.numbers, isResultOf) {
+			// Compare all ids, because an earlier copy of the batch may have had the same first request but different
+			// later ones.
 			delete(r.waiting, id)
 			sent.once.Do(func() {
 				answer := propose.AnswerOf(index, own)

@@ -1,6 +1,6 @@
 // Package write is the half of a write that runs at the client's node. It puts requests into the outbox, which gives
-// them ids and keeps them until they are answered, and forwards them to the leader in batches. Package propose is the
-// leader's half.
+// them ids and keeps them until they are answered, and at a follower it forwards them to the leader in batches. Package
+// propose is the leader's half, and explains the terms request, group and batch.
 package write
 
 import (
@@ -29,7 +29,7 @@ type Writer struct {
 	forwarder *forwarder
 }
 
-// Deps is what a Writer is given.
+// Deps holds the dependencies and settings of a Writer.
 type Deps struct {
 	*base.Env
 	Bus      *bus.Bus
@@ -45,23 +45,23 @@ type Deps struct {
 	Machine  *fsm.Machine
 	Outbox   *outbox.Outbox
 
-	// Settings, which cluster.Config describes.
+	// MaxEntryBytes is the setting of the same name in cluster.Config.
 	MaxEntryBytes int
 }
 
-// Reader answers the requests that need no entry.
+// Reader runs the requests that need no log entry, as linearizable reads. It is implemented by read.Reader.
 type Reader interface {
 	Read(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope) ([]fsm.Reply, error)
 	ReadGroup(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error)
 }
 
-// New returns a Writer, and registers its messages with the bus.
+// New returns a Writer, registers its RPC handlers with the bus, and starts timing out pending requests.
 func New(deps Deps) *Writer {
 	w := &Writer{Deps: deps, relay: &relay{routes: &deps.Routes, waiting: map[requestID]*relayed{}}}
 	w.forwarder = &forwarder{Deps: &w.Deps, relay: w.relay, wake: base.NewSignal()}
 	w.Peers.OnLinkUp(func(*bus.Link) { w.forwarder.wake.Send() })
 	w.Leader.OnChange(w.resend)
-	go w.expireRequests() // also before this node is a member
+	go w.expireRequests() // requests must time out even before this node is a member
 	w.Bus.Register(rpc.Registered, bus.Queued, w.handleRegistered)
 	w.Bus.Register(rpc.Register, bus.Waits, w.handleRegister)
 	return w
@@ -74,21 +74,22 @@ func (w *Writer) Start() {
 	go w.register()
 }
 
-// resend gives a new leader all requests that have no answer. They keep their ids, so each is still applied once.
+// resend requeues all unanswered requests after a change of leader. They keep their ids, so each is still applied once.
 func (w *Writer) resend() {
 	w.forwarder.reset()
 	w.Outbox.Resend(0)
-	w.Proposer.Notify() // also at a former leader, which refuses the batches that wait
+	w.Proposer.Notify() // needed at a former leader too, whose proposer must refuse its queued batches
 	w.forwarder.wake.Send()
 }
 
-// Write replicates a group of requests in one log entry, and returns one reply to each, in order. Reads may
-// stand between the writes. Each sees the writes before it, and none behind it.
+// Write replicates a group of requests in one log entry, and returns their replies in order. The group may have reads
+// between its writes; each read sees the writes before it and none after it. Leading requests that change nothing may
+// be answered without the log.
 //
-// If the replies would have more than limit bytes, Write runs only the first requests, at least one. It
-// may do so for other reasons as well: see fsm.SplitReads. An error holds for the whole group: after
-// ErrUncertain, each request may or may not have run; after any other error, none has run. Write keeps
-// no reference to the group.
+// Write may run only the first requests, at least one, and then returns fewer replies. It does so if the replies would
+// exceed limit bytes, and for the reasons in fsm.SplitReads, among others. An error applies to the whole group: after
+// outbox.ErrUncertain each request may or may not have run, and after any other error none has. Write keeps no
+// reference to the group.
 func (w *Writer) Write(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
 	replies, err := w.AnswerWithoutLog(ctx, group, limit)
 	if err != nil || len(replies) > 0 {
@@ -101,10 +102,11 @@ func (w *Writer) Write(ctx context.Context, group []fsm.Request, limit int) ([]f
 	if count == 0 {
 		return []fsm.Reply{refusal}, nil
 	}
-	// While this node catches up, a thread of low priority has the lock of the machine most of the time.
+	// Reply sizes are only guessed while this node catches up, because a low-priority thread then holds the state
+	// machine's lock most of the time.
 	length, replyBytes := w.Machine.GroupLength(group[:count], limit, !w.Replica.Behind(w.Machine.Index()))
 	if length > 1 && replyBytes > 2*limit && group[length-1].Read {
-		length-- // every node would hold its long reply
+		length-- // keep the last read out of the log, or every node would hold its long reply
 	}
 	reads, logged := fsm.SplitReads(group[:length], w.Versions.Current())
 	if len(reads) > 0 {
@@ -117,8 +119,9 @@ func (w *Writer) Write(ctx context.Context, group []fsm.Request, limit int) ([]f
 	return replies, err
 }
 
-// Submit passes a batch of an agent to a leader, behind all that it has passed before. numbers are those of its requests. done is
-// called once, and must not block.
+// Submit passes an agent's batch to the node leader, which may be this node, after all batches submitted earlier.
+// numbers are the sequence numbers of its requests. done is called once, and must not block; it gets outbox.ErrNoLeader
+// if there is no link to the leader.
 func (w *Writer) Submit(leader string, batch outbox.Batch, numbers []uint64, done func(outbox.Answer, error)) {
 	if leader == w.NodeID {
 		w.Proposer.Submit(batch, done)
@@ -129,16 +132,18 @@ func (w *Writer) Submit(leader string, batch outbox.Batch, numbers []uint64, don
 	}
 }
 
-// Applied answers the requests that wait at this node from the results of an entry.
+// Applied answers this node's pending requests, and the batches that it has forwarded, from the results of the log
+// entry that it has applied at index.
 func (w *Writer) Applied(index uint64, results []fsm.Result) {
 	w.Outbox.Applied(index, results, nil)
 	w.relay.applied(index, results)
 	w.Distance.NoteApplied(len(results))
 }
 
-// AnswerWithoutLog answers the first requests of a group as reads: as many as only read, or give a key time that it has already
-// by the policy touch. The order of the requests stays, because the others run after them. If this node's copy says that one
-// of them needs the log, as an ordinary SET does, it answers none.
+// AnswerWithoutLog answers the leading requests of a group as linearizable reads, as far as they are reads or redundant
+// touches. A touch is a command that extends a TTL; under a touch policy it is redundant if the key already lives long
+// enough. Order is preserved, because the caller runs the remaining requests afterwards. It returns no replies if this
+// node's copy shows that a request needs the log, as an ordinary SET does.
 func (w *Writer) AnswerWithoutLog(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
 	if !w.Machine.AnswersTouches(w.Clocks.Now, group, limit) {
 		return nil, nil
@@ -148,15 +153,19 @@ func (w *Writer) AnswerWithoutLog(ctx context.Context, group []fsm.Request, limi
 	return replies, err
 }
 
-// SplitTouches returns how many of the first requests of a client's pipeline belong together, at least one, and whether they
-// need the log according to this node's copy. If not, Read answers them.
+// SplitTouches returns how many leading requests of a client's pipeline should run together, at least one, and whether
+// this node's copy shows that they need the log. If they do not, they are reads and redundant TTL extensions (touches),
+// which Read can answer.
 func (w *Writer) SplitTouches(group []fsm.Request, limit int) (count int, logged bool) {
 	return w.Machine.SplitTouches(w.Clocks.Now, group, limit)
 }
 
-// Screen keeps commands that are too new for the cluster version out of the log. It returns how many of the first requests may
-// enter it, or else the reply to the first. logsReads says whether those that only read would enter it too. The error is
-// ErrNoLeader if this node cannot tell. That must not become a reply, because a request that is sent again may have run.
+// ScreenVersion keeps commands that are too new for the cluster version out of the log. It returns how many leading
+// requests of the group may enter the log; if none may, refusal is the error reply to the first. Read-only requests are
+// checked only if logsReads is set.
+//
+// The error is outbox.ErrNoLeader if this node cannot learn the current cluster version. It must not be turned into a
+// reply, because a resent request may already have run.
 func (w *Writer) Screen(ctx context.Context, group []fsm.Request, logsReads bool) (count int, refusal fsm.Reply, err error) {
 	v := w.Versions.Current()
 	for i, r := range group {
@@ -167,7 +176,8 @@ func (w *Writer) Screen(ctx context.Context, group []fsm.Request, logsReads bool
 		if err != nil && i > 0 {
 			return i, nil, nil
 		}
-		if err != nil && fsm.CheckRequest(r, fsm.LatestVersion) == nil { // this node may not have applied the rise yet
+		if err != nil && fsm.CheckRequest(r, fsm.LatestVersion) == nil {
+			// The cluster version may have risen in an entry that this node has not applied yet.
 			if err := w.Index.CatchUp(ctx); err != nil {
 				return 0, nil, outbox.ErrNoLeader
 			}
@@ -181,7 +191,8 @@ func (w *Writer) Screen(ctx context.Context, group []fsm.Request, logsReads bool
 	return len(group), nil, nil
 }
 
-// WriteCommand has the keyspace run one command of this node, and states its fate if the call asks for it.
+// WriteCommand replicates one command that the node itself issues, and returns its reply. It stores the typed outcome
+// in call.Fate, unless that is nil.
 func (w *Writer) WriteCommand(ctx context.Context, call fsm.Call) (fsm.Reply, error) {
 	replies, err := w.Outbox.Write(ctx, []fsm.Request{{Calls: []fsm.Call{call}, Fate: call.Fate}}, 0)
 	if err != nil {
@@ -190,8 +201,7 @@ func (w *Writer) WriteCommand(ctx context.Context, call fsm.Call) (fsm.Reply, er
 	return replies[0], nil
 }
 
-// Wake wakes the goroutine that sends what is in the outbox: at the leader the proposer,
-// elsewhere the forwarder.
+// Wake wakes the goroutine that sends the outbox's requests: the proposer at the leader, and the forwarder elsewhere.
 func (w *Writer) Wake() {
 	if w.Leader.IsSelf() {
 		w.Proposer.Notify()
@@ -200,7 +210,8 @@ func (w *Writer) Wake() {
 	}
 }
 
-// expireRequests gives up requests that have waited too long.
+// expireRequests periodically gives up requests that have been pending for longer than the commit timeout. It runs
+// until the node closes.
 func (w *Writer) expireRequests() {
 	for {
 		select {
