@@ -8,8 +8,8 @@ import (
 	"holdfast/cluster/internal/base"
 )
 
-// agentUse is what the leader knows of the agents: when each incarnation has last written. It is not part of
-// the state. So a new leader gives every agent a whole lifetime.
+// agentUse records at the leader when each agent, identified by its incarnation, last wrote. It is not replicated, so a
+// new leader gives every agent a full agentLifetime.
 type agentUse struct {
 	mu   sync.Mutex
 	last map[uint64]time.Time
@@ -24,14 +24,16 @@ func (u *agentUse) wrote(incarnation uint64) {
 	u.last[incarnation] = time.Now()
 }
 
-// reset is for a node that has proposed nothing for a while. It has missed the agents' writes, and would take them for idle.
+// reset forgets all recorded times. It is for a node that has proposed nothing for a while, which has missed the
+// agents' writes and would take them for idle.
 func (u *agentUse) reset() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	clear(u.last)
 }
 
-// waited notes the agents whose clients wait. They do not write meanwhile.
+// waited counts the agents that have blocked clients as active, since those clients do not write while they wait.
+// waiters is keyed by incarnation.
 func (u *agentUse) waited(waiters map[uint64]int) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -42,8 +44,8 @@ func (u *agentUse) waited(waiters map[uint64]int) {
 	}
 }
 
-// forgetOne removes an agent that has not written for its lifetime. It removes one at a time, because writes
-// have to wait meanwhile.
+// forgetOne removes the registration of one agent that has not written for agentLifetime. It removes only one per call,
+// because writes wait while the removal commits.
 func (a *Service) forgetOne() {
 	if a.Dir.Health.IsFull() {
 		a.agentUse.reset()
@@ -52,11 +54,12 @@ func (a *Service) forgetOne() {
 	a.agentUse.waited(a.Machine.Waiters())
 	name := a.agentUse.idle(a.Machine.RegisteredNodes(), time.Now())
 	if name != "" {
-		a.Proposer.Depart(name) // if it fails, the next round tries again
+		a.Proposer.Depart(name) // on failure, the next sweep tries again
 	}
 }
 
-// idle returns an agent that has not written for its lifetime, or "".
+// idle returns the name of a registered agent that has not written for agentLifetime, or "" if there is none. It also
+// starts the clock for new agents, and drops the times of unregistered ones.
 func (u *agentUse) idle(registered map[string]uint64, now time.Time) (idle string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -9,13 +9,15 @@ import (
 	"holdfast/internal/overlap"
 )
 
-// order holds back a batch of an agent that has overtaken another, as they come on different connections. That only saves time: the
-// keyspace would defer a request that reaches it before its predecessor, which costs the whole chain a round trip.
+// order restores the order of one agent's batches, which arrive on different connections and may overtake each other.
+// It holds a batch back until the batches with its requests' predecessors (see outbox.Chain) have been submitted to the
+// leader. This is only an optimization: the state machine would defer a request that arrives before its predecessor,
+// which costs the whole chain a round trip.
 type order struct {
 	mu      sync.Mutex
-	passed  [4 * overlap.MaxWrites]numberRange // of the latest batches that went to a leader
-	next    int                                // the oldest place in passed
-	changed chan struct{}                      // closed by notePassed; nil while nobody waits
+	passed  [4 * overlap.MaxWrites]numberRange // ring buffer: sequence numbers of the latest batches submitted to a leader
+	next    int                                // index of the ring buffer's oldest element, which is overwritten next
+	changed chan struct{}                      // closed by noteSubmitted to wake held batches; nil while none is held
 }
 
 type numberRange struct{ first, last uint64 }
@@ -26,10 +28,12 @@ func rangeOf(numbers []uint64) numberRange {
 
 func (r numberRange) has(number uint64) bool { return r.first <= number && number <= r.last }
 
-// longestHold ends the wait for a predecessor that was refused, was lost, or went through another node.
+// maxHoldTime bounds how long a batch is held for a predecessor, which may have been refused or lost, or may have gone
+// through another node.
 const longestHold = 20 * time.Millisecond
 
-// awaitPredecessors returns when the requests that those of a group follow have gone to the leader.
+// awaitPredecessors waits until the predecessors of an agent's chained requests have been submitted to the leader, but
+// at most for maxHoldTime.
 func (o *order) awaitPredecessors(group *fsm.AgentGroup) {
 	var tooLong <-chan time.Time
 	for changed := o.lacks(group); changed != nil; changed = o.lacks(group) {
@@ -44,7 +48,8 @@ func (o *order) awaitPredecessors(group *fsm.AgentGroup) {
 	}
 }
 
-// lacks returns nil if no predecessor is missing, and otherwise a channel that the next batch closes.
+// missingPredecessor returns nil if every request that the group's requests must follow has been submitted or is
+// settled. Otherwise it returns a channel that is closed when the next batch is submitted.
 func (o *order) lacks(group *fsm.AgentGroup) <-chan struct{} {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -62,7 +67,8 @@ func (o *order) lacks(group *fsm.AgentGroup) <-chan struct{} {
 	return nil
 }
 
-// notePassed records that the requests with some numbers have gone to the leader.
+// noteSubmitted records that the requests with these sequence numbers have been submitted to the leader, and wakes the
+// batches held for them.
 func (o *order) notePassed(numbers []uint64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

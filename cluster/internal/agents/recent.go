@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// recentAgents has the incarnations of the agents that have lately written through this node, whose scripts it therefore
-// watches. A follower may apply a write after the agent has had its reply, so the writes in flight would not do.
+// recentAgents tracks, by incarnation, the agents that have recently written through this node, so that the node can
+// watch their scripts as it does those of its own clients. Tracking only in-flight writes would not do, because a
+// follower may apply a write after the agent has received its reply.
 type recentAgents struct {
 	mu      sync.Mutex
 	written map[uint64]*recentAgent
@@ -15,13 +16,14 @@ type recentAgents struct {
 }
 
 type recentAgent struct {
-	at    time.Time // of its last batch
+	at    time.Time // when the agent's last batch arrived
 	order order
 }
 
 const recentAgentTime = 10 * time.Second
 
-// add notes a batch of an agent, and returns the order of its batches.
+// add records that a batch of an agent has arrived, and returns the state that keeps this agent's batches in order. It
+// also drops agents that have not written for recentAgentTime.
 func (r *recentAgents) add(incarnation uint64, now time.Time) *order {
 	r.mu.Lock()
 	defer r.mu.Unlock()

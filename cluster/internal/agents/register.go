@@ -15,20 +15,23 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Agents have incarnations like nodes, and send requests under their own ids (package agent). So the next
-// node can go on where one has died. They are not members: they come and go, and what is kept of them in
-// the keyspace goes when they have not written for agentLifetime.
+// agentLifetime is how long the state machine keeps the registration and saved replies of an agent that does not write.
+// Like a node, an agent registers an incarnation and sends requests under its own ids (see package cluster/agent), so
+// another node can continue where one has died. Unlike nodes, agents are not members and come and go, so their
+// registrations must expire.
 const agentLifetime = time.Minute
 
 var (
-	// ErrForgotten: the requests did not run, because the keyspace does not know the agent.
+	// ErrForgotten means that an agent's requests did not run, because the agent is not registered in the state
+	// machine.
 	ErrForgotten = outbox.NewError("FORGOTTEN", "this agent is no longer registered with the cluster; the command did not run")
 
 	errTooManyAgents = outbox.NewError("CLUSTERDOWN", "this user has too many agents; the command did not run")
 )
 
-// RegisterAgent enters the incarnation of a user's agent in the log. If the agent has one already, it keeps it: it may
-// have asked several nodes, because the first did not answer in time.
+// RegisterAgent registers the agent name, which is logged in as the ACL user user, in the log, and returns the
+// incarnation for its request ids. An agent that is already registered keeps its incarnation, because it may have asked
+// several nodes after the first did not answer in time.
 func (a *Service) RegisterAgent(ctx context.Context, name, user string) (incarnation uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, a.CommitTimeout)
 	defer cancel()
@@ -48,8 +51,9 @@ func (a *Service) RegisterAgent(ctx context.Context, name, user string) (incarna
 	}
 }
 
-// agentNonce returns the nonce of all agents of a user. No two agents have the same name, so it need not tell them apart. The
-// keyspace gives the agents of a user a share of its places and its memory.
+// agentNonce returns the registration nonce that all agents of an ACL user share. Agent names are unique, so the nonce
+// need not tell agents apart. The state machine uses it instead to apply one quota of registrations and memory to all
+// agents of a user.
 func agentNonce(user string) uint64 {
 	h := fnv.New64a()
 	io.WriteString(h, user)
@@ -66,7 +70,8 @@ func (a *Service) Count() (agents int) {
 	return agents
 }
 
-// CheckAgent checks that an incarnation belongs to the agent with a name.
+// CheckAgent returns nil if incarnation is the present registration of the agent name, and ErrForgotten if not. It
+// returns outbox.ErrNoLeader if this node is behind and cannot catch up to find out.
 func (a *Service) CheckAgent(ctx context.Context, name string, incarnation uint64) error {
 	if a.Machine.Index() < incarnation && a.awaitRegistration(ctx, incarnation) != nil {
 		return outbox.ErrNoLeader
@@ -77,8 +82,8 @@ func (a *Service) CheckAgent(ctx context.Context, name string, incarnation uint6
 	return nil
 }
 
-// awaitRegistration waits until this node has applied the entry of a registration, which usually is about to come. If the log was
-// restored or rolled back, it never comes, and the leader's index shows that.
+// awaitRegistration waits until this node has applied the registration entry at index, which is usually imminent. If
+// the log was restored or rolled back, the entry never comes, so after a short wait it only catches up with the leader.
 func (a *Service) awaitRegistration(ctx context.Context, index uint64) error {
 	soon, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 	defer cancel()
@@ -88,7 +93,7 @@ func (a *Service) awaitRegistration(ctx context.Context, index uint64) error {
 	return a.Index.CatchUp(ctx)
 }
 
-// ForgetAgent removes an agent's incarnation.
+// ForgetAgent has the leader remove the registration of the agent name, and with it the agent's saved replies.
 func (a *Service) ForgetAgent(ctx context.Context, name string) error {
 	var e wire.Encoder
 	e.String(base.AgentPrefix + name)
@@ -103,13 +108,14 @@ func (a *Service) handleForgetAgent(fields *wire.Decoder) bus.RespondFunc {
 		}
 		err := a.removeAgent(name)
 		if err != nil && !base.IsUnstorable(err) {
-			err = base.ErrNotLeader // route.Leader.Tell asks again
+			err = base.ErrNotLeader // this error makes route.Leader.CallWithRetry try again
 		}
 		return nil, err
 	}
 }
 
-// removeAgent is ForgetAgent at the leader. It catches up first, because a new leader may not have applied the registration.
+// removeAgent carries out ForgetAgent at the leader. It catches up first, because a new leader may not have applied the
+// registration yet.
 func (a *Service) removeAgent(name string) error {
 	ctx, cancel := context.WithTimeout(a.Ctx, a.CommitTimeout)
 	defer cancel()

@@ -1,5 +1,6 @@
-// Package agents is a node's side of the agents (package cluster/agent): their registrations and tickets, and the
-// writes that carry their ids. See docs/internals/replication.md#agents.
+// Package agents is a node's side of the sidecar agents (package cluster/agent). It manages their registrations and
+// their reconnection tickets, and replicates their writes under the agents' own request ids. See
+// docs/internals/replication.md#agents.
 package agents
 
 import (
@@ -16,16 +17,17 @@ import (
 	"holdfast/fsm"
 )
 
-// Service serves the agents at this node. At the leader it also forgets those that have gone.
+// Service serves the agents that are connected to this node. At the leader it also removes the registrations of idle
+// agents.
 type Service struct {
 	Deps
 
 	agentUse     agentUse
 	recentAgents recentAgents
-	agentsIndex  base.HighWater // the latest entry whose replies an agent has got here
+	agentsIndex  base.HighWater // log index of the latest entry whose replies this node has passed to an agent
 }
 
-// Deps is what a Service is given.
+// Deps holds the dependencies of a Service.
 type Deps struct {
 	*base.Env
 	Dir      *datadir.Dir
@@ -39,23 +41,24 @@ type Deps struct {
 	Machine  *fsm.Machine
 }
 
-// Proposer commits entries while this node leads.
+// Proposer is the part of propose.Proposer with which the leader removes registrations and learns which agents are
+// writing.
 type Proposer interface {
 	Depart(name string) error
 	WatchBatches(f func(incarnation uint64))
 }
 
-// Index is the read index: see package readindex.
+// Index lets a node wait until it has applied every acknowledged write: see readindex.Index.
 type Index interface {
 	CatchUp(ctx context.Context) error
 }
 
-// Settler waits for the other nodes.
+// Settler waits until the other reachable nodes have applied every acknowledged write: see read.Reader.Settle.
 type Settler interface {
 	Settle(ctx context.Context) error
 }
 
-// New returns a Service, and registers its messages with the bus.
+// New returns a Service, and registers its RPC handler with the bus.
 func New(deps Deps) *Service {
 	a := &Service{Deps: deps}
 	a.Proposer.WatchBatches(a.agentUse.wrote)
@@ -64,14 +67,14 @@ func New(deps Deps) *Service {
 	return a
 }
 
-// sweepInterval is how often the leader looks for an agent that has gone.
+// sweepInterval is how often the leader looks for an idle agent whose registration has expired.
 const sweepInterval = 100 * time.Millisecond
 
-// Start begins to forget idle agents whenever this node leads.
+// Start starts the goroutine that removes the registrations of idle agents whenever this node leads.
 func (a *Service) Start() { go a.Leader.WhileLeading(sweepInterval, a.forgetOne) }
 
-// Answered returns the latest entry whose replies an agent has got here.
+// Answered returns the log index of the latest entry whose replies this node has passed to an agent.
 func (a *Service) Answered() uint64 { return a.agentsIndex.Load() }
 
-// WritesHere reports whether an agent has lately written through this node.
+// WritesHere reports whether the agent with this incarnation has written through this node within recentAgentTime.
 func (a *Service) WritesHere(incarnation uint64) bool { return a.recentAgents.has(incarnation) }

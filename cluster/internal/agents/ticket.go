@@ -13,11 +13,13 @@ import (
 	"holdfast/fsm"
 )
 
-// A ticket lets an agent open further connections for a user that has logged in, at any node and after the password has
-// changed. It is a registration under a name that only nodes can choose, so it is replicated and expires like an agent's.
+// ticketPrefix begins the name under which a ticket is registered. A ticket lets an agent open further connections for
+// an ACL user that has logged in, at any node and even after the password has changed. It is stored as a registration
+// under a name that only nodes can choose, so it is replicated and expires like an agent's.
 const ticketPrefix = "ticket:"
 
-// maxTicketOrigins is the number of registrations beyond which no ticket is issued. Writers need the places more.
+// maxTicketOrigins is the total number of registrations from which no more tickets are issued. The remaining slots are
+// kept for nodes and agents, which need them to write.
 const maxTicketOrigins = 2048
 
 func ticketsOf(user string) string {
@@ -25,8 +27,8 @@ func ticketsOf(user string) string {
 	return ticketPrefix + hex.EncodeToString(sum[:16]) + ":"
 }
 
-// RenewTicket prolongs the ticket of an agent with a name for a user, and returns its number, or 0 if it has none. With issue, it
-// creates a missing one.
+// RenewTicket extends the ticket with which the agent name may reconnect as the ACL user user. It returns the ticket's
+// number, or 0 if the agent has none. With issue, it creates a missing ticket if there is room.
 func (a *Service) RenewTicket(ctx context.Context, name, user string, issue bool) (ticket uint64, err error) {
 	name = ticketsOf(user) + name
 	if err := a.Index.CatchUp(ctx); err != nil {
@@ -39,32 +41,35 @@ func (a *Service) RenewTicket(ctx context.Context, name, user string, issue bool
 	case !ok:
 		return 0, nil
 	}
-	// The leader keeps what writes. This request is always the same one, so it runs once and leaves a single reply.
+	// The leader keeps a registration as long as it writes, so send a no-op under the ticket's. The request always has
+	// the same id, so it runs once and leaves a single saved reply.
 	nothing := fsm.Request{Calls: []fsm.Call{{Args: [][]byte{[]byte("UNWATCH"), []byte("0")}}}}
 	group := fsm.AgentGroup{Agent: name, Incarnation: known.Incarnation, Again: true, Requests: []fsm.Request{nothing}, Numbers: []uint64{1}}
 	_, err = a.WriteForAgent(ctx, group, 1)
 	return known.Incarnation, err
 }
 
-// HasTicket reports whether this node's state has the ticket of an agent for a user.
+// HasTicket reports whether, in this node's copy of the state, ticket is the valid reconnection ticket of the agent
+// name for the ACL user user.
 func (a *Service) HasTicket(name, user string, ticket uint64) bool {
 	return a.Machine.RegisteredAs(ticket) == base.AgentPrefix+ticketsOf(user)+name
 }
 
-// RevokeTickets ends the ticket of an agent for a user, or those of all agents if name is "". In the latter case it returns when
-// every node that can be reached knows that. Every error is ErrUncertain, because the command that asks for this has already had
-// other effects.
+// RevokeTickets revokes the reconnection ticket of the agent name for an ACL user, or that user's tickets of all agents
+// if name is "". In the latter case it returns when every reachable node has applied the revocation. Every error is
+// outbox.ErrUncertain, because the command that asks for this has already had other effects.
 func (a *Service) RevokeTickets(ctx context.Context, name, user string) error {
 	bounded, cancel := context.WithTimeout(ctx, a.CommitTimeout)
 	defer cancel()
-	if a.Index.CatchUp(bounded) != nil { // otherwise this node would miss the tickets that it has not applied
+	if a.Index.CatchUp(bounded) != nil { // catch up, or this node would miss tickets that it has not applied yet
 		return outbox.ErrUncertain
 	}
 	return a.RevokeAppliedTickets(ctx, name, user)
 }
 
-// RevokeAppliedTickets is RevokeTickets for the tickets in this node's state. A node that replays the deletion of a user must spare
-// the later ones, which belong to a new user of the same name.
+// RevokeAppliedTickets is like RevokeTickets, but does not catch up first, so it revokes only the tickets in this
+// node's present state. A node that replays the deletion of a user must spare later tickets, which belong to a new user
+// of the same name.
 func (a *Service) RevokeAppliedTickets(ctx context.Context, name, user string) error {
 	var all errgroup.Group
 	all.SetLimit(64)
@@ -79,7 +84,7 @@ func (a *Service) RevokeAppliedTickets(ctx context.Context, name, user string) e
 	if err := all.Wait(); err != nil {
 		return outbox.ErrUncertain
 	}
-	if !found || name != "" { // an agent that ends its own ticket will not use it again
+	if !found || name != "" { // No need to wait for other nodes: an agent that revokes its own ticket will not use it again.
 		return nil
 	}
 	return a.Reader.Settle(ctx)

@@ -10,11 +10,14 @@ import (
 	"holdfast/fsm"
 )
 
-// WriteForAgent is like Write for requests that have the ids of an agent. It sends them to each new leader
-// until one has answered. If that takes too long, the error says whether they may have run.
+// WriteForAgent replicates a batch of an agent's requests under the agent's own ids, bypassing this node's outbox, and
+// returns their replies. It resends them to each new leader until one answers. After the commit timeout, the error says
+// whether they may have run. limit bounds, in bytes, the requests and the expected replies that it submits to the
+// leader at a time.
 //
-// It may answer only the first requests. But if the agent has sent them before, more of them may have run already. Then
-// all of them run, in several entries if they would hold the nodes for long.
+// It may run and answer only the first requests. But if the agent has sent them before (group.Again), more of them may
+// already have run. It then runs all of them up to the first deferral, in several entries if one would occupy the nodes
+// for too long.
 func (a *Service) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit int) (replies []fsm.Reply, err error) {
 	ctx, cancel := context.WithTimeout(ctx, a.CommitTimeout)
 	defer cancel()
@@ -31,21 +34,22 @@ func (a *Service) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit
 			return replies, err
 		}
 	}
-	sent := false // a leader may have got some of the requests
-	bytes := 0    // of the replies
-	needed := 1   // replies
+	sent := false // whether a leader may have received some of the requests
+	bytes := 0    // total size of the replies so far
+	needed := 1   // minimum number of replies to return
 	if group.Again {
 		needed = max(len(group.Requests), 1)
 	}
 	for len(replies) < needed {
-		count, refusal, err := a.Writer.Screen(ctx, group.Requests[len(replies):], true) // keeps what is too new for the cluster out of the log
+		// Keep commands that are too new for the cluster version out of the log.
+		count, refusal, err := a.Writer.Screen(ctx, group.Requests[len(replies):], true)
 		if err != nil && sent {
 			return nil, outbox.ErrUncertain
 		}
 		if err != nil {
 			return nil, err
 		}
-		if count == 0 && group.Again { // an earlier copy may still run, once the version has risen
+		if count == 0 && group.Again { // an earlier copy may still run once the cluster version has risen
 			refusal = fsm.ErrorReply(outbox.NewError("UNCERTAIN", "the resent command was refused: "+base.ReplyError(refusal).Error()))
 		}
 		if count == 0 {
@@ -75,23 +79,24 @@ func (a *Service) WriteForAgent(ctx context.Context, group fsm.AgentGroup, limit
 			bytes += len(reply)
 		}
 		if next.Fate(batch.Count-1) == fsm.FateDeferred {
-			break // the agent sends the rest again, under new numbers
+			break // the agent resubmits the deferred requests under new sequence numbers
 		}
 	}
 	return replies, nil
 }
 
 const (
-	maxAgentReads   = 1024     // of an agent's requests, that run together
-	maxAgentReplies = 32 << 20 // bytes of the replies to an agent's requests, after which long ones are left out
+	maxAgentReads   = 1024     // maximum number of an agent's requests that run together as one read
+	maxAgentReplies = 32 << 20 // total reply bytes for an agent's batch, beyond which long replies are left out
 )
 
-// nextForAgent returns the next requests of a group that may share an entry, at least one. A slow read has one of its own:
-// agents do not send any in this way, unless what their user may do has just changed.
+// nextForAgent encodes as a batch the agent's requests from position from on that may share a log entry, at least one.
+// A slow read gets a batch of its own; agents send one among their writes only if their user's permissions have just
+// changed.
 func (a *Service) nextForAgent(group *fsm.AgentGroup, from, limit int) outbox.Batch {
 	usual := min(len(group.Requests)-from, maxAgentReads)
 	s := fsm.Section{Incarnation: group.Incarnation, LowWater: group.LowWater, Requests: make([]byte, 0, 96*usual)}
-	ends := make([]int, 0, usual) // of the encoded requests
+	ends := make([]int, 0, usual) // end offset of each encoded request in s.Requests
 	for i, r := range group.Requests[from:] {
 		slow := r.Read && r.Behind == 0 && fsm.IsSlowRead(r.Calls[0].Args)
 		encoded := fsm.AppendRequest(s.Requests, group.Numbers[from+i], r)
@@ -109,14 +114,15 @@ func (a *Service) nextForAgent(group *fsm.AgentGroup, from, limit int) outbox.Ba
 	return outbox.Batch{Section: s, ReplyBytes: replyBytes}
 }
 
-// numberedBatch is a batch of an agent, ready for the leader.
+// numberedBatch is an encoded batch of an agent, with what is needed to submit it to the leader.
 type numberedBatch struct {
 	outbox.Batch
-	numbers []uint64 // of its requests
-	order   *order   // of its agent
+	numbers []uint64 // sequence numbers of the batch's requests
+	order   *order   // keeps the batches of the sending agent in order
 }
 
-// submit has a leader propose a batch. It gives up when changed is closed: then another node leads.
+// submit passes an agent's batch to the node leader once, and waits for the answer. It gives up with base.ErrNotLeader
+// when ctx ends or changed is closed, which signals a change of leader.
 func (a *Service) submit(ctx context.Context, leader string, changed <-chan struct{}, batch numberedBatch) (outbox.Answer, error) {
 	type outcome struct {
 		answer outbox.Answer
@@ -134,7 +140,9 @@ func (a *Service) submit(ctx context.Context, leader string, changed <-chan stru
 	return outbox.Answer{}, base.ErrNotLeader
 }
 
-// writeBatch has the leader run requests of an agent. sent says whether a leader may have got some of the same group.
+// writeBatch submits an agent's batch to each successive leader until one answers or ctx ends. *sent says, and is
+// updated to say, whether a leader may have received any request of the agent's message; if so, a failure is
+// outbox.ErrUncertain.
 func (a *Service) writeBatch(ctx context.Context, batch numberedBatch, sent *bool) (outbox.Answer, error) {
 	for {
 		leader, changed := a.Leader.Current()
@@ -150,7 +158,7 @@ func (a *Service) writeBatch(ctx context.Context, batch numberedBatch, sent *boo
 		case base.IsUnstorable(err) && !*sent:
 			return outbox.Answer{}, err
 		case err != outbox.ErrNoLeader:
-			*sent = true // a leader may have got them
+			*sent = true // a leader may have received the batch despite the error
 		}
 		if a.Leader.WaitChange(ctx, changed, 2*time.Millisecond) != nil {
 			if *sent {

@@ -1,5 +1,5 @@
-// Package apply is what raft sees of the keyspace. It applies committed entries to the machine, and tells the parts
-// that wait for their results.
+// Package apply connects raft to the state machine. It applies committed entries to the node's fsm.Machine, and passes
+// the results to the parts of the node that wait for them.
 package apply
 
 import (
@@ -27,12 +27,12 @@ import (
 type FSM struct {
 	Deps
 
-	// Only raft's goroutine for the FSM uses these.
-	applyThread priority.Thread // applies entries while this node catches up
-	behindSince time.Time       // zero while this node is not behind
+	// Only raft's FSM goroutine uses the fields below.
+	applyThread priority.Thread // low-priority thread that applies entries while this node catches up
+	behindSince time.Time       // when this node fell behind the leader; zero while it is not behind
 }
 
-// Deps is what an FSM is given.
+// Deps holds the dependencies and settings of an FSM.
 type Deps struct {
 	*base.Env
 	Listener   Listener
@@ -48,11 +48,11 @@ type Deps struct {
 	Quarantine Checker
 	Machine    *fsm.Machine
 
-	// Settings, which cluster.Config describes.
+	// Restoring is the callback of the same name in cluster.Config.
 	Restoring func() (ended func())
 }
 
-// Listener hears what entries do to keys: see cluster.Listener.
+// Listener is notified of the key changes and keyspace events that entries cause: see cluster.Listener.
 type Listener interface {
 	ChangedBy(index uint64, keys []string, authors fsm.Authors, all bool)
 	Events(index uint64, events []fsm.Event)
@@ -60,52 +60,56 @@ type Listener interface {
 	TookSince(event string, since time.Time)
 }
 
-// Snapshots counts the entries since the last snapshot, and takes the next.
+// Snapshots is the part of snapshot.Scheduler that counts applied entries, creates snapshots, and pauses applying while
+// a snapshot makes memory short.
 type Snapshots interface {
 	AwaitMemory()
 	Begin() raft.FSMSnapshot
 	NoteApplied(effort int)
 }
 
-// Proposer has the leader's entries in flight.
+// Proposer is the part of propose.Proposer that is notified of applied entries, and supplies the out-of-log reads of
+// the leader's in-flight entries.
 type Proposer interface {
 	NoteApplied()
 	ReadsInFlight() []*fsm.GroupReads
 }
 
-// Writer has the requests that wait at this node.
+// Writer receives the results of each applied entry, to answer the requests that are pending at this node: see
+// write.Writer.
 type Writer interface {
 	Applied(index uint64, results []fsm.Result)
 }
 
-// Waiters are the blocked clients.
+// Waiters delivers replies to clients that are blocked in commands such as BLPOP: see blocking.Waiters.
 type Waiters interface {
 	Restored()
 	TellServed(served []fsm.ServedWaiter, leads bool)
 }
 
-// Checker computes the digests of the state.
+// Checker is notified when a check entry has been applied, at which all nodes compute a digest of their state to detect
+// divergence.
 type Checker interface {
 	NoteCheck(index uint64)
 }
 
-// New returns an FSM, which from then on reports the panics of commands.
+// New returns an FSM, and makes the state machine log the panics of commands through it.
 func New(deps Deps) *FSM {
 	a := &FSM{Deps: deps}
 	a.Machine.OnPanic = a.reportPanic
 	return a
 }
 
-// Close is called when raft has shut down.
+// Close ends the low-priority apply thread. It must be called after raft has shut down.
 func (a *FSM) Close() { a.applyThread.End() }
 
-// Apply is ApplyBatch for one entry. Raft does not call it.
+// Apply implements raft.FSM as ApplyBatch for one entry. Raft calls only ApplyBatch.
 func (a *FSM) Apply(l *raft.Log) any { return a.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch applies entries in the order of the log. It makes this a raft.BatchingFSM: after a start, a node has very
-// many short entries to apply, and would change threads for each of them.
+// ApplyBatch implements raft.BatchingFSM, and applies entries in log order. Batching matters after a restart, when a
+// node has very many short entries to apply, and would otherwise switch to the low-priority thread for each.
 //
-// On the leader, the results of an entry are its []fsm.Result. The leader forwards them to the nodes that have sent the
+// At the leader, the result of an entry is its []fsm.Result, which the proposer passes on to the senders of the
 // requests.
 func (a *FSM) ApplyBatch(entries []*raft.Log) []any {
 	results := make([]any, len(entries))
@@ -125,10 +129,11 @@ func (a *FSM) ApplyBatch(entries []*raft.Log) []any {
 	return results
 }
 
-// applyEntry applies one entry. Raft may have committed it although the leader's own disk does not have it yet.
+// applyEntry applies one entry, or skips it and returns nil. It first waits until the entry is on this node's disk,
+// because raft may have committed it before the leader's own fsync has finished.
 func (a *FSM) applyEntry(l *raft.Log) any {
 	if l.Type != raft.LogCommand || a.Dir.Storage.WaitDurable(l.Index) != nil {
-		return nil // a change of the members, which raft has made itself; or the node ends
+		return nil // a membership change, which raft handles itself, or a disk failure, which stops the node
 	}
 	if !a.Versions.MayApply(l) {
 		return nil
@@ -140,10 +145,10 @@ func (a *FSM) applyEntry(l *raft.Log) any {
 // Snapshot implements raft.FSM.
 func (a *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	if a.Versions.Halted() {
-		return nil, outbox.ErrClosed // raft takes the entries that were left out for applied
+		return nil, outbox.ErrClosed // raft counts the skipped entries as applied, so a snapshot would lack them
 	}
 	if err := a.Dir.Storage.WaitDurable(math.MaxUint64); err != nil {
-		return nil, err // Apply may have left out an entry
+		return nil, err // after a failed fsync, applyEntry may have skipped an entry
 	}
 	a.Replica.Lock()
 	defer a.Replica.Unlock()
@@ -154,7 +159,8 @@ func (a *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	return a.Snapshots.Begin(), nil
 }
 
-// maxRestoreHelpers is more than the one goroutine that parses a snapshot can keep busy.
+// maxRestoreHelpers limits the helper goroutines that restore a snapshot. The single goroutine that parses the snapshot
+// cannot keep even that many busy.
 const maxRestoreHelpers = 7
 
 // Restore implements raft.FSM.
@@ -162,7 +168,7 @@ func (a *FSM) Restore(r io.ReadCloser) (err error) {
 	defer r.Close()
 	a.Replica.Lock()
 	defer a.Replica.Unlock()
-	helpers := 0 // a running node needs its other processors to answer peers and clients
+	helpers := 0 // no helper goroutines at a running node, which needs its processors for peers and clients
 	if a.Group.Raft() == nil {
 		helpers = min(runtime.GOMAXPROCS(0)-1, maxRestoreHelpers)
 	}
@@ -185,10 +191,11 @@ func (a *FSM) Restore(r io.ReadCloser) (err error) {
 	return nil
 }
 
-// entryEffort is what each entry costs at a start, beside its bytes: as much as that many more.
+// entryEffort is the fixed cost of replaying an entry after a restart, expressed as additional bytes of entry data.
 const entryEffort = 512
 
-// apply applies an entry. Raft calls it for each entry, in the order of the log.
+// apply applies one command entry to the state machine, and notifies the parts of the node that wait for it. It must be
+// called in log order. At the leader it returns the entry's []fsm.Result.
 func (a *FSM) apply(l *raft.Log) any {
 	a.Replica.Lock()
 	setBack := a.Machine.ClockSetBack()
@@ -198,7 +205,7 @@ func (a *FSM) apply(l *raft.Log) any {
 	}
 	effort := entryEffort + max(len(l.Data), a.Machine.Effort())
 	if a.Replica.Quarantined() {
-		results = nil // the replies come from the leader
+		results = nil // this node's state is not trusted, so its clients get their replies from the leader
 	}
 	a.Writer.Applied(l.Index, results)
 	served := slices.Clone(a.Machine.Served())

@@ -2,13 +2,13 @@ package apply
 
 import "time"
 
-// longestWay is for how long a node gives way to others while it is behind. On a machine whose processors
-// are all busy, low priority is a thirtieth of one of them, and clients that write all the time
-// could keep the node behind for good.
+// maxLowPriorityTime is how long a node that is behind applies entries at low priority. On a machine whose processors
+// are all busy, low priority gets a thirtieth of one, so clients that write continuously could otherwise keep the node
+// behind forever.
 const longestWay = time.Second
 
-// givesWay reports whether the entry at index is to be applied with low priority. Only the goroutine that applies entries
-// may call it.
+// useLowPriority reports whether the entry at index should be applied on the low-priority thread, because this node has
+// recently fallen behind. Only the goroutine that applies entries may call it.
 func (a *FSM) givesWay(index uint64) bool {
 	if !a.Replica.Behind(index) {
 		a.behindSince = time.Time{}

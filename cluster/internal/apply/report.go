@@ -6,7 +6,7 @@ import (
 	"holdfast/fsm"
 )
 
-// tellEvents reports what the last entry has done to the listener.
+// reportEvents passes the key changes and keyspace events of the last applied entry to the Listener.
 func (a *FSM) tellEvents() {
 	if keys, all := a.Machine.Changes(); len(keys) > 0 || all {
 		a.Listener.ChangedBy(a.Machine.Index(), keys, a.Machine.Authors(), all)
@@ -16,13 +16,13 @@ func (a *FSM) tellEvents() {
 	}
 }
 
-// reportPanic is the alarm for a command that had to be undone. INFO raft and /metrics count them.
+// reportPanic logs an error for a command that panicked and was rolled back. INFO raft and /metrics count such panics.
 func (a *FSM) reportPanic(p fsm.Panic) {
 	a.Log.Error("command panicked and was rolled back; please report this bug",
 		"command", p.Command, "entry", p.Index, "panic", p.Value, "stack", string(p.Stack))
 }
 
-// reportCorrection is the alarm for an entry that has set the clock of the log back.
+// reportCorrection logs an error for the entry at index, which has set the log's clock back by the given milliseconds.
 func (a *FSM) reportCorrection(index uint64, by fsm.Millis) {
 	a.Log.Error("the log's clock was ahead and has been set back: keys that expired early stay deleted, and TTLs set meanwhile end late by up to this much",
 		"by", time.Duration(by)*time.Millisecond, "to", time.UnixMilli(int64(a.Machine.Clock())).UTC(), "entry", index)

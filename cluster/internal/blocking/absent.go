@@ -12,14 +12,14 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// absence is how long nobody may be there for the clients of an incarnation before the leader ends their waiting. An
-// agent needs part of it to go on at another node.
+// absenceTimeout is how long a node or agent may be unreachable before the leader cancels its blocked clients. An agent
+// needs part of that time to fail over to another node.
 const absence = 1500 * time.Millisecond
 
 const waiterInterval = 100 * time.Millisecond
 
-// checkWaiters ends the waiting of clients that nobody would hear, because their node or agent is gone. Otherwise they
-// would take elements with them.
+// checkWaiters runs at the leader, and cancels the blocked clients whose node or agent is gone. Otherwise they would be
+// served elements that nobody receives.
 func (w *Waiters) checkWaiters() {
 	if w.Dir.Health.IsFull() {
 		return
@@ -33,20 +33,20 @@ func (w *Waiters) checkWaiters() {
 		w.mu.Unlock()
 		return
 	}
-	if w.heard == nil || now.Sub(w.asked) > absence { // another node has led meanwhile
+	if w.heard == nil || now.Sub(w.asked) > absence { // the recorded times are stale, as after another node's leadership
 		w.heard = map[uint64]time.Time{}
 	}
 	var gone []uint64
 	for incarnation := range counts {
 		last, known := w.heard[incarnation]
 		id := w.Machine.RegisteredAs(incarnation)
-		unlinked := w.Peers.Knows(id) && w.Peers.Link(id) == nil // its node has probably ended
+		unlinked := w.Peers.Knows(id) && w.Peers.Link(id) == nil // a known node without a link has probably exited
 		switch {
 		case !known || incarnation == own || w.listeners[incarnation] != nil:
 			w.heard[incarnation] = now
 		case now.Sub(last) > absence, unlinked && now.Sub(last) > absence/10:
 			gone = append(gone, incarnation)
-			w.heard[incarnation] = now // it may fail
+			w.heard[incarnation] = now // restart the timeout, so that a failed cancellation is retried
 		}
 	}
 	ask := now.Sub(w.asked) > absence/8
@@ -64,11 +64,13 @@ func (w *Waiters) checkWaiters() {
 	}
 }
 
-// comeback is how long an agent whose connection for answers has closed has to open the next one.
+// reconnectGrace is how long an agent has to reopen the connection on which it receives its blocked clients' replies,
+// before those clients are cancelled.
 const comeback = 50 * time.Millisecond
 
-// endOrphans ends the waiting of an agent's clients unless the agent listens at some node. Its process has probably ended, and
-// checkWaiters would let its clients take elements for another second.
+// endOrphans cancels an agent's blocked clients, unless the agent listens for their replies at some node. It runs after
+// the agent's connection has closed: its process has probably exited, and checkWaiters alone would let its clients take
+// elements for another second.
 func (w *Waiters) endOrphans(incarnation uint64) {
 	if w.Ctx.Err() != nil || w.Machine.Waiters()[incarnation] == 0 {
 		return
@@ -88,7 +90,8 @@ func (w *Waiters) endOrphans(incarnation uint64) {
 	w.endWaiters(incarnation)
 }
 
-// endWaiters cancels the blocked clients of an incarnation. Those that are still there register again.
+// endWaiters cancels the blocked clients of the node or agent with this incarnation. Clients that are still connected
+// register again.
 func (w *Waiters) endWaiters(incarnation uint64) {
 	w.Writer.WriteCommand(w.Ctx, fsm.Call{Args: [][]byte{[]byte("UNAWAIT"), []byte("0"), strconv.AppendUint(nil, incarnation, 10)}})
 }
@@ -108,7 +111,8 @@ func (w *Waiters) handleListening(*wire.Decoder) bus.RespondFunc {
 	return func() ([]byte, error) { return w.listening(), nil }
 }
 
-// listening encodes the incarnations whose clients would hear an answer here.
+// listening encodes the response to the Listening RPC: the incarnations of this node and of the agents that receive
+// their blocked clients' replies through it.
 func (w *Waiters) listening() []byte {
 	var e wire.Encoder
 	e.Uint(w.Outbox.Incarnation())

@@ -1,7 +1,8 @@
-// Package blocking delivers the answers to clients that wait for an element, as with BLPOP.
+// Package blocking delivers replies to clients that are blocked in commands such as BLPOP.
 //
-// These clients are part of the state: see fsm.ServedWaiter. So the entry that adds the element also says who gets it.
-// A node hears of that when it applies the entry. The leader applies it first, and tells the client's node at once.
+// Blocked clients are part of the replicated state (see fsm.ServedWaiter), so applying the entry that adds an element
+// also decides who gets it. Every node learns the result when it applies that entry. The leader usually applies it
+// first, and sends the reply to the client's node at once.
 package blocking
 
 import (
@@ -23,19 +24,20 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Waiters knows who hears the answers to clients that wait.
+// Waiters routes the replies for blocked clients to this node's connections and to its agents. At the leader it also
+// cancels blocked clients whose node or agent is gone.
 type Waiters struct {
 	Deps
 
-	own outbox.Awaiting // the clients of this node
+	own outbox.Awaiting // this node's own blocked clients
 
 	mu        sync.Mutex
-	listeners map[uint64]*listener // of agents, by incarnation
-	heard     map[uint64]time.Time // at the leader: when somebody was last there for the clients of an incarnation
-	asked     time.Time            // when it last asked the other nodes for that
+	listeners map[uint64]*listener // reply callbacks of the connected agents, by incarnation
+	heard     map[uint64]time.Time // at the leader: when each node or agent with blocked clients was last seen, by incarnation
+	asked     time.Time            // at the leader: when it last sent the Listening RPC to the other nodes
 }
 
-// Deps is what a Waiters is given.
+// Deps holds the dependencies of a Waiters.
 type Deps struct {
 	*base.Env
 	Dir      *datadir.Dir
@@ -49,12 +51,12 @@ type Deps struct {
 	Outbox   *outbox.Outbox
 }
 
-// Writer replicates this node's own commands.
+// Writer replicates the commands that this node issues itself: see write.Writer.
 type Writer interface {
 	WriteCommand(ctx context.Context, call fsm.Call) (fsm.Reply, error)
 }
 
-// New returns a Waiters, and registers its messages with the bus.
+// New returns a Waiters, and registers its RPC handlers with the bus.
 func New(deps Deps) *Waiters {
 	w := &Waiters{Deps: deps}
 	w.own.Write = w.Writer.WriteCommand
@@ -63,19 +65,21 @@ func New(deps Deps) *Waiters {
 	return w
 }
 
-// Start begins to look for absent clients whenever this node leads. Nothing else may delay that, such as a member that hangs.
+// Start starts cancelling, whenever this node leads, the blocked clients whose node or agent is gone. That has a
+// goroutine of its own, so that nothing else, such as a hung member, can delay it.
 func (w *Waiters) Start() { go w.Leader.WhileLeading(waiterInterval, w.checkWaiters) }
 
-// Restored makes this node's clients ask again, because a snapshot may have skipped their answers.
+// Restored makes this node's blocked clients ask for their replies again, because a restored snapshot may have skipped
+// the entries that served them.
 func (w *Waiters) Restored() { w.own.Again() }
 
 type listener struct {
 	hear func(number uint64, reply fsm.Reply)
 }
 
-// AnswersFor calls hear with the answers to the clients of an agent's incarnation that have waited: first with those of the
-// last seconds, and then with each new one, perhaps twice. Whoever asked for them here before gets no more. hear must not
-// block.
+// AnswersFor subscribes onReply to the replies for the blocked clients of the agent with this incarnation, until stop
+// is called. It first replays the replies of the last seconds, and then delivers each new one, possibly twice. It
+// replaces an earlier subscription for the same agent at this node. onReply must not block.
 func (w *Waiters) AnswersFor(incarnation uint64, hear func(number uint64, reply fsm.Reply)) (stop func()) {
 	a := &listener{hear}
 	w.mu.Lock()
@@ -95,7 +99,7 @@ func (w *Waiters) AnswersFor(incarnation uint64, hear func(number uint64, reply 
 	}
 }
 
-// passOn tells those who wait for an answer here.
+// deliver passes a reply to its blocked client, if that belongs to this node or to an agent that listens here.
 func (w *Waiters) passOn(s fsm.ServedWaiter) {
 	if s.Origin == w.Outbox.Incarnation() {
 		w.own.Hear(s.Number, s.Reply)
@@ -108,8 +112,8 @@ func (w *Waiters) passOn(s fsm.ServedWaiter) {
 	}
 }
 
-// TellServed passes on what the last entry has given to clients that waited. At the leader it also tells their nodes, unless
-// it is long.
+// TellServed delivers the replies that the last applied entry has produced for blocked clients. If leads is set, it
+// also sends them to the clients' nodes, except for long replies.
 func (w *Waiters) TellServed(served []fsm.ServedWaiter, leads bool) {
 	for _, s := range served {
 		w.passOn(s)
@@ -123,14 +127,16 @@ func (w *Waiters) TellServed(served []fsm.ServedWaiter, leads bool) {
 			names[s.Origin] = w.Machine.RegisteredAs(s.Origin)
 		}
 	}
-	const most = 256 << 10 // bytes in a message, if it has several answers
+	const most = 256 << 10 // largest reply that is sent, and the size at which a message is flushed
 	for _, l := range w.Peers.AllLinks() {
 		var e wire.Encoder
 		for _, s := range served {
-			if name := names[s.Origin]; l.Peer.NodeID != name && !strings.HasPrefix(name, base.AgentPrefix) { // an agent can be at any node
+			if name := names[s.Origin]; l.Peer.NodeID != name && !strings.HasPrefix(name, base.AgentPrefix) {
+				// Skip the clients of other nodes. Replies for agents go to every node, because an agent can be
+				// connected to any.
 				continue
 			}
-			if len(s.Reply) > most { // the node finds it when it applies the entry
+			if len(s.Reply) > most { // too long to send; the node gets the reply when it applies the entry
 				continue
 			}
 			e.Uint(s.Origin)
@@ -160,7 +166,8 @@ func (w *Waiters) handleServed(fields *wire.Decoder) bus.RespondFunc {
 	}
 }
 
-// Await runs a command such as BLPOP: see outbox.Awaiting.
+// Await runs a blocking command such as BLPOP for a client of this node, and waits for its reply: see
+// outbox.Awaiting.Await.
 func (w *Waiters) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.Reply, error) {
 	if err := w.CheckBlocking(); err != nil {
 		return nil, err
@@ -168,8 +175,8 @@ func (w *Waiters) Await(ctx context.Context, number uint64, call fsm.Call) (fsm.
 	return w.own.Await(ctx, number, call)
 }
 
-// CheckBlocking returns an error if a member does not know commands such as BLPOP, because it has an older version. It
-// would not take the elements that the others take.
+// CheckBlocking returns an error if the cluster version is too old for blocking commands such as BLPOP. A member of an
+// older release would not remove the elements that the other nodes give to blocked clients.
 func (w *Waiters) CheckBlocking() error {
 	if w.Versions.Current() < fsm.VersionBlocking {
 		return errOldNodes

@@ -1,4 +1,4 @@
-// Package broadcast sends messages to all nodes beside the log, for pub/sub and client-side caching. See
+// Package broadcast sends messages to all nodes outside the log, for pub/sub and client-side caching. See
 // docs/internals/keyspace.md#pubsub.
 package broadcast
 
@@ -17,20 +17,21 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Broadcaster sends one RPC at a time. Messages that arrive meanwhile share the next one: an
-// RPC costs every node some system calls, however many messages it has.
+// Broadcaster sends messages to all nodes, with one round of RPCs in flight at a time. Messages that arrive meanwhile
+// share the next round, because an RPC costs every node several system calls regardless of how many messages it
+// carries.
 type Broadcaster struct {
 	Deps
 
-	source string // of this process's messages: see status.Position
+	source string // identifies this process as the source of its messages: see status.Position
 
 	mu      sync.Mutex
-	last    uint64 // number of the last message of this node's own
+	last    uint64 // sequence number of the last message that this node has numbered itself
 	waiting []*broadcast
-	sending bool // a goroutine runs sendBroadcasts; true whenever a message waits
+	sending bool // whether a goroutine is running sendBroadcasts; always true while a message is queued
 }
 
-// Deps is what a Broadcaster is given.
+// Deps holds the dependencies of a Broadcaster.
 type Deps struct {
 	*base.Env
 	Listener Listener
@@ -38,12 +39,12 @@ type Deps struct {
 	Peers    *bus.Peers
 }
 
-// Listener answers the messages of all nodes.
+// Listener receives and answers the messages that any node, including this one, broadcasts.
 type Listener interface {
 	Receive(message []byte, at status.Position) []byte
 }
 
-// New returns a Broadcaster, and registers its messages with the bus.
+// New returns a Broadcaster, and registers its RPC handlers with the bus.
 func New(deps Deps) *Broadcaster {
 	b := &Broadcaster{Deps: deps, source: strconv.FormatUint(deps.Boot, 36)}
 	b.Bus.Register(rpc.Broadcast, bus.Queued|bus.Large, b.handleBroadcast)
@@ -53,42 +54,40 @@ func New(deps Deps) *Broadcaster {
 }
 
 const (
-	// broadcastTimeout bounds the wait for the answers to a broadcast. If a node is too slow, later
-	// broadcasts do not wait for it until it has answered one.
+	// broadcastTimeout bounds the wait for the answers to a broadcast. If a node misses it, later broadcasts do not
+	// wait for that node until it has answered one.
 	broadcastTimeout = 200 * time.Millisecond
 
-	// maxUnanswered bounds the RPCs with broadcasts that are on their way to such a node. Further
-	// broadcasts are not sent to it.
+	// maxUnanswered limits the broadcast RPCs in flight to a slow node. Further broadcasts are not sent to that node.
 	maxUnanswered = 1024
 )
 
-// broadcast is a message on its way to all nodes.
+// broadcast is a message that is queued or in flight to all nodes, with the answers collected so far.
 type broadcast struct {
 	message []byte
 	at      status.Position
 	answers [][]byte
-	done    chan struct{} // closed when answers is complete; nil if the sender waits for a later message
+	done    chan struct{} // closed when answers is complete; nil if the caller waits on a later message instead
 }
 
 const (
-	// maxSharedBytes is how long the messages in one RPC may be together. A longer message has an
-	// RPC of its own.
+	// maxSharedBytes limits the total size of the messages that share one RPC. A longer message gets an RPC of its own.
 	maxSharedBytes = 256 << 10
 
-	// maxSharedResponses is how long the answers to them may be together. What is longer is left out, like
-	// the answer of a node that is too slow.
+	// maxSharedResponses limits the total size of the answers in one RPC's response. Answers beyond it are dropped,
+	// like those of a node that is too slow.
 	maxSharedResponses = 64 << 20
 )
 
-// backlog is how well the node at the other end of a link keeps up with broadcasts.
+// backlog tracks how well the node at the other end of a link keeps up with broadcasts.
 type backlog struct {
-	unanswered atomic.Int32 // RPCs; at most maxUnanswered
-	slow       atomic.Bool  // a broadcast has waited for it too long, and it has answered none since
+	unanswered atomic.Int32 // number of broadcast RPCs in flight to the node; at most maxUnanswered
+	slow       atomic.Bool  // whether the node has missed broadcastTimeout, and has answered no broadcast since
 }
 
 func backlogOf(l *bus.Link) *backlog { return bus.Slot[backlog](&l.Slots, nil) }
 
-// take returns the next messages. Without any, the goroutine that sends has to end.
+// take dequeues the messages for the next round of RPCs. If it returns none, the sending goroutine must exit.
 func (b *Broadcaster) take() (next []*broadcast) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -104,15 +103,15 @@ func (b *Broadcaster) take() (next []*broadcast) {
 	return next
 }
 
-// Broadcast hands a message to the listeners of all nodes, including this one, and returns the
-// answers that come in time. A node receives the messages of one goroutine in their order. A node
-// that cannot be reached never gets the message.
+// Broadcast passes a message to the Listener of every node, including this one, and returns the answers that arrive in
+// time. Each node receives the messages of one goroutine in order. A node that is unreachable never gets the message.
 func (b *Broadcaster) Broadcast(ctx context.Context, message []byte) (answers [][]byte) {
 	return b.BroadcastEach(ctx, status.Position{}, [][]byte{message})[0]
 }
 
-// BroadcastEach is like Broadcast for several messages. An agent has numbered its messages itself, from first
-// on. For all others, first is zero.
+// BroadcastEach is like Broadcast for several messages, and returns the answers to each. first is the source and
+// sequence number of the first message if an agent has numbered the messages itself. Other callers pass the zero value,
+// and this node numbers them.
 func (b *Broadcaster) BroadcastEach(ctx context.Context, first status.Position, messages [][]byte) (answers [][][]byte) {
 	answers = make([][][]byte, len(messages))
 	if len(messages) == 0 {
@@ -158,7 +157,7 @@ func (b *Broadcaster) sendBroadcasts() {
 	}
 }
 
-// broadcastTogether sends messages in one RPC to each node, and waits for the answers.
+// broadcastTogether sends messages in one RPC to each node, and collects the answers until broadcastTimeout.
 func (b *Broadcaster) broadcastTogether(all []*broadcast) {
 	var e wire.Encoder
 	for _, m := range all {
@@ -215,8 +214,8 @@ func (b *Broadcaster) broadcastTogether(all []*broadcast) {
 	}
 }
 
-// sendMessages sends messages to one node. together has all of them, encoded for the present version. then gets
-// an answer to each, or nil if there was none.
+// sendMessages sends the messages in all to one node. together is their encoding for the NumberedBroadcasts RPC. The
+// callback then gets one answer per message, which is nil where there was none.
 func sendMessages(l *bus.Link, all []*broadcast, together []byte, then func(answers [][]byte)) {
 	if l.Peer.Supports() < fsm.VersionFullBus {
 		sendSingly(l, all, then)
@@ -236,7 +235,8 @@ func (b *Broadcaster) handleNumberedBroadcasts(fields *wire.Decoder) bus.Respond
 	return b.answerEach(fields, func() status.Position { return status.Position{Source: fields.String(), Number: fields.Uint()} })
 }
 
-// answerEach answers messages. position reads what is before each of them.
+// answerEach returns a handler that passes each message of an RPC to the Listener, and encodes the answers. position
+// decodes the source and sequence number that precede each message, if the RPC has them.
 func (b *Broadcaster) answerEach(fields *wire.Decoder, position func() status.Position) bus.RespondFunc {
 	return func() ([]byte, error) {
 		var e wire.Encoder

@@ -9,7 +9,7 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// sendSingly is sendMessages for a node of version 1, which takes one message in each RPC.
+// sendSingly implements sendMessages for a node that supports only cluster version 1, which takes one message per RPC.
 func sendSingly(l *bus.Link, all []*broadcast, then func(answers [][]byte)) {
 	answers := make([][]byte, len(all))
 	var left atomic.Int32

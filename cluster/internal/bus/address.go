@@ -10,24 +10,24 @@ import (
 	"holdfast/cluster/status"
 )
 
-// Address works out the addresses at which nodes and clients reach this node.
+// Address determines the addresses at which other nodes and clients can reach this node.
 type Address struct {
 	AddressDeps
 
-	onlyLocal sync.Once // has warned: see checkClientAddress
+	onlyLocal sync.Once // limits the warning of checkClientAddress to once
 
 	mu       sync.Mutex
-	self     string   // this node's entry in --join; "" while unknown, and never one of shared
-	shared   []string // names that have led to another node as well
-	outbound string   // this node's address in connections with others; "" while unknown
+	self     string   // this node's own entry in --join; "" while unknown, and never a name in shared
+	shared   []string // names that have also resolved to another node, and so must not be advertised
+	outbound string   // this node's local IP address in connections with other nodes; "" while unknown
 }
 
-// AddressDeps is what an Address is given.
+// AddressDeps holds the dependencies and settings of an Address.
 type AddressDeps struct {
 	*base.Env
-	Listening net.Addr // of the bus's listener
+	Listening net.Addr // local address of the bus's listener
 
-	// Settings, which cluster.Config describes.
+	// The fields below are settings that cluster.Config documents. Listen and ListenTLS are Client and ClientTLS there.
 	Bus             string
 	Announce        string
 	Listen          string
@@ -39,7 +39,7 @@ type AddressDeps struct {
 	DataListeners, SentinelListeners status.Listeners
 }
 
-// NewAddress returns an Address.
+// NewAddress returns an Address that has learned nothing from connections or name lookups yet.
 func NewAddress(deps AddressDeps) *Address {
 	return &Address{AddressDeps: deps}
 }
@@ -56,12 +56,12 @@ func (a *Address) Advertised() string {
 		return net.JoinHostPort(host, port)
 	}
 	if outbound == "" {
-		outbound = "127.0.0.1" // there was no connection with another node yet
+		outbound = "127.0.0.1" // fallback until there has been a connection with another node
 	}
 	return net.JoinHostPort(outbound, port)
 }
 
-// Client returns the address for clients that this node tells the others.
+// Client returns this node's client address, as it is announced to the other nodes.
 func (a *Address) Client() string {
 	if a.Announce != "" {
 		return a.Announce
@@ -69,7 +69,8 @@ func (a *Address) Client() string {
 	return a.reachable(a.Listen)
 }
 
-// ClientTLS is client for a second port with TLS, or "".
+// ClientTLS is like Client for the second client port, which uses TLS. It returns "" if there is no such port, or if
+// Announce is set.
 func (a *Address) ClientTLS() string {
 	if a.Announce != "" {
 		return ""
@@ -77,13 +78,14 @@ func (a *Address) ClientTLS() string {
 	return a.reachable(a.ListenTLS)
 }
 
-// Ports returns what any node needs to tell a client where it reaches this one.
+// Ports returns this node's listeners and host, from which any node can tell a client where to reach this one.
 func (a *Address) Ports() status.Ports {
 	host, _, _ := net.SplitHostPort(a.Advertised())
 	return status.Ports{Data: a.DataListeners, Sentinel: a.SentinelListeners, Announce: a.Announce, Host: host}
 }
 
-// reachable gives a listen address that stands for every address the host of advertised.
+// reachable turns a listen address into one that others can dial, by replacing a wildcard host with the host of
+// Advertised.
 func (a *Address) reachable(listen string) string {
 	host, port, err := net.SplitHostPort(listen)
 	if err != nil || !Unspecified(host) {
@@ -111,21 +113,21 @@ func loopback(host string) bool {
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
-// otherHost reports whether a connection leads to another host. Both ends on one host have the same
-// address, or loopback addresses.
+// otherHost reports whether a connection with these two ends leads to another host. On a single host, both ends have
+// the same IP address, or loopback addresses.
 func otherHost(local, remote net.Addr) bool {
 	l, err := netip.ParseAddrPort(local.String())
 	r, remoteErr := netip.ParseAddrPort(remote.String())
 	return err == nil && remoteErr == nil && l.Addr() != r.Addr() && !r.Addr().IsLoopback()
 }
 
-// Unspecified reports whether a host to listen on means every address.
+// Unspecified reports whether the host of a listen address is empty or a wildcard such as 0.0.0.0.
 func Unspecified(host string) bool {
 	return host == "" || net.ParseIP(host).IsUnspecified()
 }
 
-// addresses returns the name by which others can dial this node, from --advertise or --join, and its
-// address in connections with other nodes. Both are "" while unknown.
+// addresses returns the name by which others can dial this node, from --advertise or --join, and its local IP address
+// in connections with other nodes. Each is "" while unknown.
 func (a *Address) addresses() (self, outbound string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -135,9 +137,10 @@ func (a *Address) addresses() (self, outbound string) {
 	return a.self, a.outbound
 }
 
-// NoteName records what a discovery has shown of an entry of --join. The others can dial this node by
-// that entry if it leads to this node alone, and never has led to another one. A list with fewer
-// entries than nodes may name a service, whose other nodes are just not in DNS yet.
+// NoteName records what discovery has found behind an entry of --join: self says that it leads to this node, and alone
+// that it leads to only one node. This node advertises the entry if it leads to this node alone, and has never led to
+// another. It does not if --join has fewer entries than expected nodes, because the entry may then name a service whose
+// other nodes are not in DNS yet.
 func (a *Address) NoteName(name string, self, alone bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -152,7 +155,8 @@ func (a *Address) NoteName(name string, self, alone bool) {
 	}
 }
 
-// noteAddressOf notices that another node advertises the same name as this one.
+// noteAddressOf stops this node from advertising its name if the hello h shows that another node advertises the same
+// one.
 func (a *Address) noteAddressOf(h Hello) {
 	host, _, _ := net.SplitHostPort(h.Bus)
 	if h.NodeID == a.NodeID || net.ParseIP(host) != nil || h.Bus != a.Advertised() {
@@ -163,7 +167,8 @@ func (a *Address) noteAddressOf(h Hello) {
 	a.share(h.Bus)
 }
 
-// share stops this node from advertising a name. The caller holds mu.
+// markShared records that a name leads to several nodes, which stops this node from advertising it. The caller holds
+// mu.
 func (a *Address) share(name string) {
 	if slices.Contains(a.shared, name) {
 		return
@@ -175,8 +180,8 @@ func (a *Address) share(name string) {
 	}
 }
 
-// noteLocalAddress records the address that this node has in a connection with another. It keeps
-// the first one, unless that is a loopback address: those mean nothing on other machines.
+// noteLocalAddress records this node's local IP address in a connection with another node. It keeps the first address,
+// unless that is a loopback address, which is useless on other machines.
 func (a *Address) noteLocalAddress(conn net.Conn) {
 	host, _, err := net.SplitHostPort(conn.LocalAddr().String())
 	a.mu.Lock()

@@ -1,8 +1,8 @@
-// Package bus connects the nodes of a cluster. It knows no feature: parts register their RPCs and their kinds of
-// connections, and a Gate decides who is let in.
+// Package bus connects the nodes of a cluster. It knows nothing of the features that use it: other packages register
+// their RPCs and their kinds of connections, and a PeerFilter decides which nodes are accepted.
 //
-// Bus accepts and dials connections, Peers keeps a Link to each other node, and Address knows where others reach this
-// one.
+// Bus accepts and dials connections, each of which begins with an exchange of Hello messages. Peers keeps a Link, the
+// connection for RPCs, to each other node. Address determines where others reach this node.
 package bus
 
 import (
@@ -19,38 +19,39 @@ import (
 	"holdfast/cluster/peertls"
 )
 
-// Bus is the one port at which other nodes reach this one. The preamble of a connection says which kind it is.
+// Bus accepts connections from other nodes on a single port, and dials theirs. Each connection begins with a preamble
+// that states its kind, which selects the handler.
 type Bus struct {
 	Deps
 
-	// These are set before Start, and only read after it.
+	// The three fields below are set before the bus accepts connections, and are read-only afterwards.
 	gate      Gate
-	handlers  [256]handler        // by kind of RPC
-	acceptors map[byte]AcceptFunc // by kind of connection
+	handlers  [256]handler        // RPC handlers, indexed by the kind of RPC
+	acceptors map[byte]AcceptFunc // connection handlers, keyed by the kind of connection
 
-	credentials     atomic.Pointer[peertls.Credentials] // nil: connections are not encrypted
-	unauthenticated unauthenticated                     // connections that have not proven yet that they are from a node
-	longest         base.HighWater                      // see TakeLongest
+	credentials     atomic.Pointer[peertls.Credentials] // current TLS credentials; nil if connections are not encrypted
+	unauthenticated unauthenticated                     // accepted connections that have not completed the handshake yet
+	longest         base.HighWater                      // size in bytes of the longest message sent since the last TakeLongest
 
 	mu     sync.Mutex
-	conns  map[net.Conn]struct{}     // accepted, and not handed on; empty once closed
-	links  map[*inboundLink]struct{} // those of conns that are links
+	conns  map[net.Conn]struct{}     // accepted connections whose handler has not returned; empty after Close
+	links  map[*inboundLink]struct{} // accepted links, on which this node is serving RPCs
 	closed bool
 }
 
-// Deps is what a Bus is given.
+// Deps holds the dependencies and settings of a Bus.
 type Deps struct {
 	*base.Env
 	Address *Address
 	Socket  net.Listener
 
-	// Settings, which cluster.Config describes.
+	// The fields below are the settings Credentials, MaxHandshakes and Dial of cluster.Config.
 	LoadCredentials func() *peertls.Credentials
 	MaxHandshakes   int
 	Connect         func(address string, timeout time.Duration) (net.Conn, error)
 }
 
-// New returns a Bus.
+// New returns a Bus, which accepts no connections until Start.
 func New(deps Deps) *Bus {
 	b := &Bus{Deps: deps, conns: map[net.Conn]struct{}{}, links: map[*inboundLink]struct{}{}}
 	b.acceptors = map[byte]AcceptFunc{LinkConn: b.acceptLink, sideConn: b.acceptSide}
@@ -60,14 +61,14 @@ func New(deps Deps) *Bus {
 	return b
 }
 
-// AcceptFunc takes over a connection after the hello of the node that has dialled, and sees to it that it is closed. refused is the
-// gate's reason to refuse that node, or nil.
+// AcceptFunc takes ownership of an accepted connection after the dialling node's hello has been read, and must ensure
+// that it gets closed. refused is the PeerFilter's reason to refuse that node, or nil.
 type AcceptFunc func(conn *Conn, theirs Hello, refused error) error
 
-// RegisterConn sets who accepts a kind of connection. It must precede Start.
+// RegisterConn sets the handler for accepted connections of a kind. It must be called before Start.
 func (b *Bus) RegisterConn(kind byte, accept AcceptFunc) { b.acceptors[kind] = accept }
 
-// Start accepts connections until Close. Nobody may dial before it.
+// Start begins to accept connections, subject to the filter, until Close. Nothing may be dialled before Start.
 func (b *Bus) Start(gate Gate) {
 	b.gate = gate
 	go b.run()
@@ -90,7 +91,8 @@ func (b *Bus) run() {
 		if !b.track(conn) {
 			return
 		}
-		// Counted before the next accept, or a burst would take the descriptors before any goroutine runs.
+		// Count the connection before the next Accept, or a burst would exhaust the file descriptors before any
+		// goroutine runs.
 		greeted := b.unauthenticated.add(conn, cmp.Or(b.MaxHandshakes, MaxUnauthenticated))
 		go func() {
 			defer b.untrack(conn)
@@ -118,7 +120,7 @@ func (b *Bus) untrack(conn net.Conn) {
 	b.mu.Unlock()
 }
 
-// Close stops listening, and ends the accepted connections.
+// Close stops listening, and closes the accepted connections.
 func (b *Bus) Close() {
 	b.mu.Lock()
 	b.closed = true
@@ -153,7 +155,7 @@ func (b *Bus) accept(raw net.Conn, greeted func()) error {
 	return refused
 }
 
-// greet does the handshakes of a new connection, and returns who has connected.
+// greet performs the TLS handshake on an accepted connection, and reads its kind and the dialling node's hello.
 func (b *Bus) greet(raw net.Conn) (conn *Conn, kind byte, theirs Hello, err error) {
 	flow.SetDeliveryTimeout(raw, b.DeliveryTimeout())
 	raw.SetDeadline(time.Now().Add(b.Scaled(HelloTimeout)))
@@ -167,7 +169,7 @@ func (b *Bus) greet(raw net.Conn) (conn *Conn, kind byte, theirs Hello, err erro
 	}
 	if errors.Is(err, peertls.ErrPlain) {
 		insecure = true
-		io.WriteString(raw, preamble) // the other node sees that this is no TLS, and can say so
+		io.WriteString(raw, preamble) // a plaintext reply lets the other node report that this one does not use TLS
 	}
 	if insecure {
 		b.LimitedLog.Warn("cluster bus connection refused", "from", raw.RemoteAddr(), "error", err)
@@ -177,7 +179,7 @@ func (b *Bus) greet(raw net.Conn) (conn *Conn, kind byte, theirs Hello, err erro
 	return conn, kind, theirs, err
 }
 
-// acceptLink answers the other node's RPCs until the link breaks.
+// acceptLink answers the hello on an accepted link, and then serves the other node's RPCs until the link breaks.
 func (b *Bus) acceptLink(conn *Conn, theirs Hello, refused error) error {
 	defer conn.Close()
 	if theirs.Boot != b.Boot {
@@ -202,8 +204,8 @@ func (b *Bus) acceptLink(conn *Conn, theirs Hello, refused error) error {
 	return b.serve(in)
 }
 
-// EndLinks ends the links from some processes. One that still runs has to introduce itself again, and
-// learns that it was replaced.
+// EndLinks closes the accepted links from the processes whose hello satisfies from. A process that is still running has
+// to dial again, and then learns that it was replaced.
 func (b *Bus) EndLinks(from func(Hello) bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -214,7 +216,8 @@ func (b *Bus) EndLinks(from func(Hello) bool) {
 	}
 }
 
-// AnswerHello returns an error if the other node was refused, or could not be answered.
+// AnswerHello sends this node's hello in reply to theirs, with the reason refused unless that is nil. It returns an
+// error if the other node was refused, or if the write failed.
 func (b *Bus) AnswerHello(conn net.Conn, theirs Hello, refused error) error {
 	mine := b.gate.Hello(theirs.NodeID)
 	if refused != nil {

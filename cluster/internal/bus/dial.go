@@ -9,10 +9,11 @@ import (
 	"holdfast/cluster/peertls"
 )
 
-// ProbeTimeout is how long a part waits for the answer to a question that it will ask again.
+// QueryTimeout is how long to wait for the response to an RPC that the caller will repeat anyway, such as a poll.
 const ProbeTimeout = 500 * time.Millisecond
 
-// Dial connects to a node and exchanges hellos. If the other node refuses in a way that binds this one, the error is a *Refusal.
+// Dial opens a connection of a kind to the node to ("" for any) at address, and exchanges hellos. If the other node
+// refuses, and the PeerFilter accepts its authority to do so, the error is a *Refusal.
 func (b *Bus) Dial(kind byte, address, to string, timeout time.Duration) (*Conn, Hello, error) {
 	var theirs Hello
 	judge := b.gate.Expect(address, to)
@@ -25,7 +26,7 @@ func (b *Bus) Dial(kind byte, address, to string, timeout time.Duration) (*Conn,
 			return err
 		}
 		if theirs.Refusal != "" {
-			conn.Close() // before the gate dials that node again
+			conn.Close() // close first, because the filter's check may dial that node again
 		}
 		return judge(theirs)
 	})
@@ -36,7 +37,8 @@ func (b *Bus) Dial(kind byte, address, to string, timeout time.Duration) (*Conn,
 	return conn, theirs, err
 }
 
-// DialProcess connects to one process, and does not wait for its hello. Any other process refuses the connection.
+// DialProcess opens a connection of a kind to one specific process, without waiting for its hello. Any other process at
+// that address refuses the connection.
 func (b *Bus) DialProcess(kind byte, to *Process, timeout time.Duration) (*Conn, error) {
 	return b.connect(to.address, timeout, func(conn net.Conn) error {
 		h := b.gate.Hello(to.NodeID)
@@ -45,7 +47,8 @@ func (b *Bus) DialProcess(kind byte, to *Process, timeout time.Duration) (*Conn,
 	})
 }
 
-// Refuse ends the links from a process, and dials it to say why. The process may not hear it.
+// Refuse closes the links from the process other, and dials it at address to tell it why. Delivery of the reason is not
+// guaranteed.
 func (b *Bus) Refuse(address string, other Hello, why error) {
 	b.EndLinks(func(from Hello) bool { return from.Boot == other.Boot })
 	h := b.gate.Hello(other.NodeID)
@@ -71,14 +74,15 @@ func (b *Bus) DialLink(address, to string, timeout time.Duration) (*Link, error)
 	return newLink(conn, theirs), nil
 }
 
-// connect opens a connection, with TLS if the node has credentials, and lets greet begin it.
+// connect opens a connection, with TLS if this node has credentials, and calls greet to send the first messages within
+// the timeout.
 func (b *Bus) connect(address string, timeout time.Duration, greet func(net.Conn) error) (*Conn, error) {
 	raw, err := b.Connect(address, timeout)
 	if err != nil {
 		return nil, err
 	}
 	flow.SetDeliveryTimeout(raw, b.DeliveryTimeout())
-	b.Address.noteLocalAddress(raw) // before the hello, which may contain this address
+	b.Address.noteLocalAddress(raw) // must precede the hello, which may advertise this address
 	raw.SetDeadline(time.Now().Add(max(timeout, 100*time.Millisecond)))
 	conn, err := b.secure(raw, false)
 	if err == nil {

@@ -6,17 +6,19 @@ import (
 	"time"
 )
 
-// distance is the round trip of a link: the shortest of the last half minute, so that a busy node does not seem far away.
+// distance estimates the round-trip time of a link. It uses the shortest sample of the last half minute, so that a busy
+// node does not seem far away.
 type distance struct {
-	shortest atomic.Int64 // a time.Duration; 0 until there are enough samples
-	noted    atomic.Int64 // the age of the link at the last sample
+	shortest atomic.Int64 // the estimate, as a time.Duration; 0 until there are fewestSamples samples
+	noted    atomic.Int64 // age of the link, as a time.Duration, at the last NoteRoundTrip
 
-	// Only the goroutine that reads the link uses these.
+	// Only the goroutine that reads the link uses the fields below.
 	samples [30 * time.Second / RoundTripInterval]time.Duration
 	count   int
 }
 
-// fewestSamples keeps the slow answers of a node that has just started from counting alone.
+// fewestSamples is how many round trips an estimate needs, so that the first slow responses of a node that has just
+// started do not decide it alone.
 const fewestSamples = 3
 
 func (d *distance) add(roundTrip time.Duration) {
@@ -27,17 +29,18 @@ func (d *distance) add(roundTrip time.Duration) {
 	}
 }
 
-// RoundTripInterval is how often a link expects NoteRoundTrip.
+// RoundTripInterval is how often Link.NoteRoundTrip is expected to be called for each link.
 const RoundTripInterval = 500 * time.Millisecond
 
-// NoteRoundTrip records how long an RPC has taken. Only the function that receives its answer may call it.
+// NoteRoundTrip records how long a periodic RPC on the link has taken. Only that RPC's response callback may call it.
 func (l *Link) NoteRoundTrip(took time.Duration) {
 	l.distance.add(took)
 	l.distance.noted.Store(int64(time.Since(l.Opened)))
 }
 
-// Remeasure repeats an RPC without a payload a few times in a row, if the link has few samples yet. Those may all have met a busy
-// node, since periodic work falls due together. Only a function that receives an answer may call it.
+// Remeasure takes up to times more round-trip samples in a row, with an RPC of a kind that needs no payload, if the
+// link has few samples so far. The periodic samples may all have met a busy node, because periodic work falls due at
+// the same moments. Only a response callback may call it.
 func (l *Link) Remeasure(kind byte, times int) {
 	if times == 0 || l.distance.count >= len(l.distance.samples) {
 		return
@@ -51,10 +54,11 @@ func (l *Link) Remeasure(kind byte, times int) {
 	})
 }
 
-// IsLate reports whether the next NoteRoundTrip is overdue by some time.
+// IsLate reports whether the response to the link's periodic RPC (see NoteRoundTrip) is overdue by more than the given
+// duration.
 func (l *Link) IsLate(by time.Duration) bool {
 	return time.Since(l.Opened)-time.Duration(l.distance.noted.Load()) > RoundTripInterval+by
 }
 
-// ShortestRoundTrip returns that of the last half minute, or 0 while it is not known.
+// ShortestRoundTrip returns the link's shortest round-trip time of the last half minute, or 0 while it is unknown.
 func (l *Link) ShortestRoundTrip() time.Duration { return time.Duration(l.distance.shortest.Load()) }

@@ -10,15 +10,16 @@ import (
 	"sync"
 )
 
-// A link is a connection on which one node sends RPC requests and the other responds. Any number may be
-// outstanding, and responses come in any order:
+// These constants define the framing of a link, a connection on which one node sends RPC requests and the other
+// responds. Any number of requests may be in flight, and responses come in any order:
 //
 //	frame: length u32 | kind u8 | id u64 | payload
 //
-// A response has the id of its request. Its kind is ResponseOK, or ResponseError with the error's text.
-// Two nodes keep two links, one for the requests of each.
+// A response has the id of its request. Its kind is ResponseOK, or ResponseError with the error's text as its payload.
+// Each pair of nodes keeps two links, one for the requests of each.
 const (
-	// The kinds of responses have fixed numbers. Requests may use the same ones: no frame can be both.
+	// ResponseOK and ResponseError are the frame kinds of responses. RPC kinds may use the same numbers, because
+	// requests and responses travel in opposite directions.
 	ResponseOK    byte = 21
 	ResponseError byte = 22
 
@@ -26,8 +27,8 @@ const (
 	MaxFrameBytes = 1 << 30
 )
 
-// sendFrame does not wait: see queuedConn. If it fails, the goroutine that reads from the connection
-// notices.
+// sendFrame writes one frame to a link's connection without blocking: see queuedConn. It returns no error, because the
+// goroutine that reads from the connection notices a failure.
 func sendFrame(conn net.Conn, kind byte, id uint64, payload []byte) {
 	buf, _ := frameBuffers.Get().(*[]byte)
 	if buf == nil {
@@ -41,13 +42,13 @@ func sendFrame(conn net.Conn, kind byte, id uint64, payload []byte) {
 	}
 }
 
-// Large messages are most of what a busy node allocates. So their memory is used again.
-var frameBuffers sync.Pool // of *[]byte
+// frameBuffers pools the buffers of outgoing frames, because large messages are most of what a busy node allocates.
+var frameBuffers sync.Pool // holds *[]byte values
 
-// MaxSpareBytes is the largest buffer that is kept for the next message.
+// MaxSpareBytes is the capacity of the largest buffer that is kept for reuse by a later message.
 const MaxSpareBytes = 2 << 20
 
-// AppendFrame appends a frame to buf.
+// AppendFrame appends one frame to buf: length u32 | kind u8 | id u64 | payload.
 func AppendFrame(buf []byte, kind byte, id uint64, payload []byte) []byte {
 	buf = binary.BigEndian.AppendUint32(buf, uint32(len(payload)))
 	buf = append(buf, kind)
@@ -55,8 +56,8 @@ func AppendFrame(buf []byte, kind byte, id uint64, payload []byte) []byte {
 	return append(buf, payload...)
 }
 
-// readPayload reads size bytes. It takes memory for a large payload only as its bytes arrive,
-// because the size may have come from anybody.
+// readPayload reads size bytes, reusing memory if it is large enough. It allocates for a large payload only as the
+// bytes arrive, because size comes from the network and is not trusted.
 func readPayload(r io.Reader, memory []byte, size int) (payload []byte, err error) {
 	const part = 1 << 20
 	payload = memory[:0]
@@ -70,7 +71,8 @@ func readPayload(r io.Reader, memory []byte, size int) (payload []byte, err erro
 
 func maxResponseBytes(byte) uint32 { return MaxFrameBytes }
 
-// ReadFrame puts the payload into memory if it fits there.
+// ReadFrame reads one frame, and stores the payload in memory if it fits there. It fails if the payload is longer than
+// most returns for the frame's kind.
 func ReadFrame(r *bufio.Reader, memory []byte, most func(kind byte) uint32) (kind byte, id uint64, payload []byte, err error) {
 	var header [FrameHeader]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {

@@ -2,24 +2,28 @@ package bus
 
 import "log/slog"
 
-// Gate decides whom this node talks to, and what it makes of being refused.
+// PeerFilter decides which nodes this node talks to, and how it reacts when another node refuses it. Package peerfilter
+// implements it.
 type Gate interface {
-	// Hello returns what this node says of itself to the node with an id, or "" if that is not known.
+	// Hello returns this node's hello for the node with the id to, which is "" if it is not known yet.
 	Hello(to string) Hello
 
 	// CheckHello returns the reason to refuse a node that has dialled this one, or nil.
 	CheckHello(theirs Hello) error
-	// Introduced is called when the link of such a node has been accepted.
+	// Introduced is called when a link that another node has dialled has been accepted.
 	Introduced(theirs Hello)
-	// HeedVerdict is called when a node has dialled this one only to refuse it: see Bus.Refuse.
+	// HandleExclusion is called when a node has dialled this one only to refuse it: see Bus.Refuse.
 	HeedVerdict(by Hello)
 
-	// Expect is called before each dial. Its result judges the answer, which may be a refusal.
+	// Expect is called before each dial. It returns a function that checks the other node's hello, which may be a
+	// refusal.
 	Expect(address, id string) func(theirs Hello) error
-	// ExpectMember is called before Peers dials. Its result says why the node that has answered is not that member.
+	// ExpectMember is called before Peers dials the member id. It returns a function that fails if the answering
+	// process is not that member.
 	ExpectMember(id string) func(theirs Hello) error
-	// Rejected is called with such a reason, once nothing of that node counts any more.
+	// Rejected is called when the check from ExpectMember has failed, after the link is closed and the member's process
+	// is no longer trusted.
 	Rejected(address string, theirs Hello, why error)
-	// DialFailed is called whenever Peers gets no link. log is limited for that member.
+	// DialFailed is called whenever Peers fails to open a link to the member id. log is rate-limited for that member.
 	DialFailed(id string, err error, log *slog.Logger)
 }

@@ -15,8 +15,8 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// Every connection on the bus begins with a preamble and a hello of the node that dials. The other
-// node answers with its hello, unless the kind of connection says otherwise:
+// These constants define the start of every bus connection. The dialling node sends a preamble and its hello. The other
+// node answers with its own hello, unless the kind of connection says otherwise:
 //
 //	preamble: "HOLDFAST" | version u8 | kind u8
 //	hello:    length u32 | fields of hello
@@ -28,51 +28,51 @@ const (
 	HelloTimeout  = 2 * time.Second
 )
 
-// Hello is what two nodes tell each other first.
+// Hello is the first message in each direction of a bus connection. It describes the sending node.
 type Hello struct {
 	NodeID    string
-	ClusterID string // "" in a node that is not a member yet
-	Boot      uint64 // random, of this process: tells a restart from a broken connection
-	Bus       string // where the node can be dialled
-	Client    string // where its clients connect
-	Leader    string // bus address of the leader that it knows; "" without one
-	To        string // id of the node that is dialled; "" while unknown
-	Refusal   string // why the other node is refused; the connection then ends
-	Version   uint64 // what the node understands: see Version
+	ClusterID string // id of the sender's cluster; "" if the sender is not a member yet
+	Boot      uint64 // random id of the sender's process; distinguishes a restart from a broken connection
+	Bus       string // address at which other nodes can dial the sender
+	Client    string // address at which clients connect to the sender
+	Leader    string // bus address of the leader that the sender knows; "" if it knows none
+	To        string // id of the node that is being dialled; "" if unknown
+	Refusal   string // why the sender refuses the other node, after which the connection ends; "" if it does not
+	Version   uint64 // protocol level, for releases without MaxSupported: see the constant Version
 	Memory    Memory
 
-	// Cluster versions. All are 0 in the hello of a release that has none.
-	MaxSupported uint64 // the highest one that the node's program can run
-	MaxAllowed   uint64 // the highest one that the node lets the cluster rise to: see Config.MaxClusterVersion
-	Runs         uint64 // the one that the node knows its cluster to have reached
+	// The next three fields are cluster versions. All are 0 in the hello of a release that does not have them.
+	MaxSupported uint64 // highest cluster version that the sender's binary can run
+	MaxAllowed   uint64 // highest version that the sender lets the cluster rise to: see cluster.Config.MaxClusterVersion
+	Runs         uint64 // cluster version that the sender knows its cluster to have reached
 
-	// All are zero in the hello of a release before cluster version 3.
-	ToBoot          uint64 // the process that is dialled; 0 for any
-	Directory       string // the identity of the node's data directory
-	Term, LastIndex uint64 // how far that directory has come: see member.Witness
-	Expect          uint64 // Config.BootstrapExpect
-	Rejoins         bool   // the node has superseded data of a cluster, and founds no other
+	// The fields from ToBoot to Rejoins are zero in the hello of a release before cluster version 3.
+	ToBoot          uint64 // Boot of the process that is being dialled; 0 if any process will do
+	Directory       string // id of the sender's data directory
+	Term, LastIndex uint64 // the sender's term and last log index, which expose old copies: see member.CopyDetector
+	Expect          uint64 // the sender's cluster.Config.BootstrapExpect
+	Rejoins         bool   // whether the sender has superseded data of a cluster, and so bootstraps no other
 
-	ClientTLS string // see status.Member
+	ClientTLS string // address of the sender's TLS port for clients: see status.Member
 
-	// All are zero in the hello of a release before cluster version 4.
-	AdmittedAt uint64 // see member.Claim
-	History    string // of the node's log: an encoded epoch.History
+	// The next three fields are zero in the hello of a release before cluster version 4.
+	AdmittedAt uint64 // the leader's last index before the sender's directory was admitted; 0 if unknown
+	History    string // encoded history.History of the sender's log: see LogHistory
 	Committed  epoch.Position
 
-	// Both are zero in the hello of release 0.2.0 and earlier.
-	Seed  string // see SeedSettings
+	// Seed and Ports are zero in the hello of release 0.2.0 and earlier.
+	Seed  string // the sender's encoded cluster.Config.SeedSettings: see EncodeSeed
 	Ports status.Ports
 }
 
-// Memory is the memory that a node can use, as in cluster.Memory.
+// Memory describes the memory that a node can use. Its fields are those of cluster.Memory.
 type Memory struct {
 	Bytes int64
 	Host  string
 	Keys  int64
 }
 
-// LogHistory returns nil if the node has sent none.
+// LogHistory decodes the history of the sender's log. It returns nil if the sender has sent none.
 func (h Hello) LogHistory() *epoch.History {
 	d := wire.Decoder{Buf: []byte(h.History)}
 	history := epoch.Decode(&d)
@@ -82,7 +82,8 @@ func (h Hello) LogHistory() *epoch.History {
 	return &history
 }
 
-// EncodeSeed returns a Hello.Seed, which is not empty even without settings.
+// EncodeSeed encodes cluster.Config.SeedSettings for Hello.Seed. The result is never empty, even without settings,
+// unlike the field of a release that does not send them.
 func EncodeSeed(settings map[string]string) string {
 	var e wire.Encoder
 	e.Uint(uint64(len(settings)))
@@ -93,7 +94,7 @@ func EncodeSeed(settings map[string]string) string {
 	return string(e.Buf)
 }
 
-// SeedSettings returns the node's Config.SeedSettings, or nil if its release does not send them.
+// SeedSettings returns the sender's cluster.Config.SeedSettings, or nil if its release does not send them.
 func (h Hello) SeedSettings() map[string]string {
 	d := wire.Decoder{Buf: []byte(h.Seed)}
 	settings := map[string]string{}
@@ -107,7 +108,7 @@ func (h Hello) SeedSettings() map[string]string {
 	return settings
 }
 
-// Lacks reports whether the node's log is known not to contain a position.
+// Lacks reports whether the sender's log is known not to contain the entry at position p.
 func (h Hello) Lacks(p epoch.Position) bool {
 	if history := h.LogHistory(); history != nil {
 		return history.Lacks(p)
@@ -115,10 +116,10 @@ func (h Hello) Lacks(p epoch.Position) bool {
 	return h.Directory != "" && h.LastIndex < p.Index
 }
 
-// Leads reports whether the node leads, as far as it knows.
+// Leads reports whether the sender believed itself to be the leader.
 func (h Hello) Leads() bool { return h.Leader != "" && h.Leader == h.Bus }
 
-// Encode returns the fields of the hello. New ones go last, where earlier releases ignore them.
+// Encode returns the hello's fields in wire format. New fields go last, where earlier releases ignore them.
 func (h Hello) Encode() []byte {
 	var e wire.Encoder
 	e.String(h.NodeID)
@@ -156,14 +157,14 @@ func (h Hello) Encode() []byte {
 	return e.Buf
 }
 
-// DecodeHello reads the hello of any release.
+// DecodeHello decodes the hello of any release. Fields that the release did not send are zero.
 func DecodeHello(b []byte) (Hello, error) {
 	d := wire.Decoder{Buf: b}
 	h := Hello{
 		NodeID: d.String(), ClusterID: d.String(), Boot: d.Uint(), Bus: d.String(),
 		Client: d.String(), Leader: d.String(), To: d.String(), Refusal: d.String(),
 	}
-	if d.Left() > 0 { // otherwise the version is 0
+	if d.Left() > 0 { // the oldest releases send no Version, which then stays 0
 		h.Version = d.Uint()
 	}
 	if d.Left() > 0 {
@@ -192,15 +193,16 @@ func DecodeHello(b []byte) (Hello, error) {
 	return h, d.Err
 }
 
-// Refusal is an error that another node has answered with.
+// Refusal is an error with which another node has answered a hello or an RPC.
 type Refusal struct {
 	Text string
-	By   Hello // of that node; zero in the answer to an RPC
+	By   Hello // hello of the refusing node; zero if the error answers an RPC
 }
 
 func (r *Refusal) Error() string { return r.Text }
 
-// WriteHello sends a preamble, unless kind is 0, and a hello.
+// WriteHello sends the preamble for a kind of connection, followed by a hello. With kind 0 it sends only the hello, as
+// the accepting node does.
 func WriteHello(conn net.Conn, kind byte, h Hello) error {
 	var buf []byte
 	if kind != 0 {
@@ -212,7 +214,7 @@ func WriteHello(conn net.Conn, kind byte, h Hello) error {
 	return err
 }
 
-// ReadHello reads a hello that has no preamble before it.
+// ReadHello reads one length-prefixed hello. The caller must already have consumed the preamble, if there is one.
 func ReadHello(conn net.Conn) (Hello, error) {
 	var size [4]byte
 	if _, err := io.ReadFull(conn, size[:]); err != nil {
@@ -246,10 +248,12 @@ func readPreamble(conn net.Conn) (kind byte, err error) {
 	return buf[len(preamble)], nil
 }
 
-// Version is what Hello.Version has from cluster version 2 on. Releases without Hello.MaxSupported go by it.
+// Version is the value of Hello.Version in every release that supports cluster version 2 or later. Releases without
+// Hello.MaxSupported rely on it.
 const Version = 7
 
-// Supports returns the highest cluster version that a node's program can run. It also selects the dialect of a link.
+// Supports returns the highest cluster version that the sender's binary can run. It also determines which RPCs may be
+// sent on a link to that node.
 func (h Hello) Supports() fsm.Version {
 	switch {
 	case h.MaxSupported != 0:
@@ -260,7 +264,7 @@ func (h Hello) Supports() fsm.Version {
 	return fsm.Version1
 }
 
-// Allows returns the highest version that a node lets the cluster rise to.
+// Allows returns the highest cluster version that the sender both supports and lets the cluster rise to.
 func (h Hello) Allows() fsm.Version {
 	if h.MaxAllowed != 0 {
 		return min(fsm.Version(h.MaxAllowed), h.Supports())

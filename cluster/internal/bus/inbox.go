@@ -5,16 +5,19 @@ import (
 	"sync"
 )
 
-// inbox answers the RPCs of one kind from one link, one after the other. The goroutine that reads the link must not do that,
-// because the RPCs of reads and writes would wait behind them. A goroutine for each RPC would not do either:
+// inbox queues the RPCs of one kind from one link, and handles them in order on a separate goroutine. The goroutine
+// that reads the link must not handle them, because the RPCs of reads and writes would wait behind them. A goroutine
+// per RPC would not do either:
 //
-//   - Broadcasts must keep their order. Each can take long, since the listener compares it with the patterns of its clients.
-//   - A system call on a hung disk holds a thread, and a script holds the keyspace, while the other nodes keep asking.
+//   - Broadcasts must keep their order. Each can take long, since the listener matches it against its clients'
+//     patterns.
+//   - Goroutines would pile up while a system call hangs on a disk or a script holds the keyspace, because the other
+//     nodes keep asking.
 type inbox struct {
 	mu      sync.Mutex
-	waiting []inboxRPC // in the order in which they came
-	bytes   int        // of those that wait
-	running bool       // a goroutine answers them
+	waiting []inboxRPC // queued RPCs, in arrival order
+	bytes   int        // memory accounted to the queued RPCs
+	running bool       // whether a goroutine is handling the queue
 }
 
 type inboxRPC struct {
@@ -22,13 +25,13 @@ type inboxRPC struct {
 	answer func()
 }
 
-// rpcBytes is what an RPC takes in the inbox beside its payload.
+// rpcBytes is the memory accounted to a queued RPC in addition to its payload.
 const rpcBytes = 256
 
 var errInboxFull = errors.New("this node's queue of messages is full")
 
-// add queues an RPC, and does not block. Another goroutine calls answer, in the order of the queue. The limit is
-// the same as that of the sender's queue: see queuedConn.
+// add queues an RPC without blocking; another goroutine calls answer in queue order. It fails if the inbox holds more
+// than maxQueueBytes, the same limit as for the sender's queue: see queuedConn.
 func (b *inbox) add(payloadBytes int, answer func()) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -14,35 +14,35 @@ import (
 	"holdfast/cluster/internal/base"
 )
 
-// ErrLinkDown ends an RPC that the other node may or may not have got.
+// ErrLinkDown fails an RPC because there is no working link. The other node may or may not have received the request.
 var ErrLinkDown = errors.New("the link broke before the response arrived")
 
 var errNoResponse = errors.New("no response")
 
-// Link is the side that asks.
+// Link is the client side of an RPC connection to another node: it sends requests, and matches the responses to them.
 type Link struct {
 	conn net.Conn
-	Peer Hello // what the other side has said of itself
+	Peer Hello // the hello that the other node has sent
 
 	Opened time.Time
 	Slots  Slots
 
 	distance distance
-	down     chan struct{} // closed when run has returned
+	down     chan struct{} // closed when Run has returned
 
 	mu      sync.Mutex
-	next    uint64                                    // the id of the last request
-	pending map[uint64]func(answer []byte, err error) // nil once the link is down
+	next    uint64                                    // id of the last request sent
+	pending map[uint64]func(answer []byte, err error) // callbacks of the in-flight RPCs, by id; nil once the link is down
 }
 
-// newLink takes over a connection on which hellos have been exchanged. The caller has to call run.
+// newLink takes over a connection on which hellos have been exchanged. The caller must call Run.
 func newLink(conn *Conn, peer Hello) *Link {
 	conn.queue.start()
 	return &Link{conn: conn, Peer: peer, Opened: time.Now(), down: make(chan struct{}), pending: map[uint64]func([]byte, error){}}
 }
 
-// Send sends an RPC. then is called once, with the answer or with the reason why there is none.
-// That may be in another goroutine, or before send returns. then must not block.
+// Send sends an RPC without waiting for the response. The callback then is called once, with the response or an error,
+// either on another goroutine or before Send returns. It must not block.
 func (l *Link) Send(kind byte, payload []byte, then func(answer []byte, err error)) {
 	l.mu.Lock()
 	if l.pending == nil {
@@ -55,15 +55,15 @@ func (l *Link) Send(kind byte, payload []byte, then func(answer []byte, err erro
 	l.pending[id] = then
 	l.mu.Unlock()
 
-	sendFrame(l.conn, kind, id, payload) // if this fails, run ends, and then all pending RPCs fail
+	sendFrame(l.conn, kind, id, payload) // if the write fails, Run returns and fails all pending RPCs
 }
 
-// Call is send for a goroutine that waits, at most for timeout.
+// Call sends an RPC and waits for its response, at most for timeout.
 func (l *Link) Call(kind byte, payload []byte, timeout time.Duration) ([]byte, error) {
 	return l.CallUntil(nil, kind, payload, timeout)
 }
 
-// CallUntil is a Call that also gives up when stop is closed.
+// CallUntil is like Call, but also gives up when stop is closed.
 func (l *Link) CallUntil(stop <-chan struct{}, kind byte, payload []byte, timeout time.Duration) ([]byte, error) {
 	type result struct {
 		answer []byte
@@ -83,7 +83,7 @@ func (l *Link) CallUntil(stop <-chan struct{}, kind byte, payload []byte, timeou
 	}
 }
 
-// Run reads answers until the link breaks. Then all pending RPCs fail, and run returns the
+// Run reads responses and runs their callbacks until the link breaks. It then fails all pending RPCs, and returns the
 // reason.
 func (l *Link) Run() error {
 	defer close(l.down)
@@ -111,7 +111,7 @@ func (l *Link) Run() error {
 	}
 }
 
-// failPending ends the RPCs that have no answer, and makes later ones fail at once.
+// failPending fails all unanswered RPCs with ErrLinkDown, and makes later ones fail at once.
 func (l *Link) failPending() {
 	l.mu.Lock()
 	pending := l.pending
@@ -122,10 +122,10 @@ func (l *Link) failPending() {
 	}
 }
 
-// Close breaks the link.
+// Close closes the link's connection, which makes Run return and fail the pending RPCs.
 func (l *Link) Close() { l.conn.Close() }
 
-// Done is closed when the link has broken.
+// Done returns a channel that is closed when the link has broken and Run has returned.
 func (l *Link) Done() <-chan struct{} { return l.down }
 
 func (l *Link) isDown() bool {
@@ -134,7 +134,7 @@ func (l *Link) isDown() bool {
 	return l.pending == nil
 }
 
-// Address returns where the link leads: the address behind the node's name when it was dialled.
+// Address returns the link's remote address, which is what the node's name resolved to when it was dialled.
 func (l *Link) Address() string { return l.conn.RemoteAddr().String() }
 
 // CallAll sends the same RPC to several nodes concurrently. It yields the responses in the order

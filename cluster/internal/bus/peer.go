@@ -10,37 +10,38 @@ import (
 	"holdfast/cluster/internal/base"
 )
 
-// peer is another node. While it is known, its link is dialled again whenever it breaks.
+// peer maintains the link to one other node. It redials whenever the link breaks, until Peers drops the node.
 type peer struct {
 	peers *Peers
 	id    string
 
-	log *slog.Logger // limited, because a node that is down is dialled again and again
+	log *slog.Logger // rate-limited, because a node that is down is dialled repeatedly
 
-	verified atomic.Pointer[Process] // nil until a link has reached the member
+	verified atomic.Pointer[Process] // the process last verified to be this member; nil if there is none
 
-	faded atomic.Bool // the last link was silent before it broke, which the end of a process is not
+	faded atomic.Bool // whether the last link went silent before it broke, which suggests a network fault and not an exit
 
-	redial base.Signal // dial now: the node may be back, or at another address
+	redial base.Signal // skips the redial backoff, because the node may be back or have a new address
 	stop   chan struct{}
 
 	mu      sync.Mutex
-	address string // where to dial
-	said    Hello  // what the node has said of itself last; empty until then
-	link    *Link  // nil while it is down
+	address string // bus address to dial
+	said    Hello  // the node's most recent hello; zero until there is one
+	link    *Link  // the current link; nil while it is down
 	refused error  // why the last dial failed; nil while there is a link
 }
 
-// Process is the process that a link has last shown to be a member. It stays while the link is down.
+// Process is the process that a link has most recently verified to be a given member. It remains valid while the link
+// is down.
 type Process struct {
 	Hello
-	address string          // where the link led: an election must not wait for a name lookup
-	Current context.Context // ends when another process takes its place
+	address string          // resolved address of the link, so that an election need not wait for a name lookup
+	Current context.Context // cancelled when the process is replaced or no longer trusted
 	end     context.CancelFunc
 	Slots   Slots
 }
 
-// Address returns where the link to the process led.
+// Address returns the resolved address at which the link reached the process.
 func (p *Process) Address() string { return p.address }
 
 func (p *peer) current() *Link {
@@ -68,14 +69,15 @@ func (p *peer) set(l *Link) {
 	p.verified.Store(next)
 }
 
-// distrust ends raft's connections to the verified process.
+// clearVerified forgets the member's verified process, and cancels its Current context, which closes raft's connections
+// to it.
 func (p *peer) distrust() {
 	if before := p.verified.Swap(nil); before != nil {
 		before.end()
 	}
 }
 
-// A node that is down is dialled again and again, at growing intervals.
+// These constants bound one dial, and the exponential backoff with which a node that is down is redialled.
 const (
 	DialTimeout   = time.Second
 	MinRedialWait = 20 * time.Millisecond
@@ -107,7 +109,8 @@ func (p *peer) run() {
 	}
 }
 
-// dial opens a link to the member, and to nobody who only has its address or its id.
+// dial opens a link to the member. It rejects a process that merely has the member's address or id: see
+// PeerFilter.ExpectMember.
 func (p *peer) dial() (*Link, error) {
 	p.mu.Lock()
 	address := p.address
@@ -127,7 +130,7 @@ func (p *peer) dial() (*Link, error) {
 	return l, nil
 }
 
-// noteFailure keeps the reason for Failure, and tells the gate.
+// noteFailure stores the error of a failed dial for Peers.Failure, and reports it to the PeerFilter.
 func (p *peer) noteFailure(err error) {
 	p.mu.Lock()
 	isNews := p.refused == nil && p.verified.Load() != nil
@@ -139,7 +142,7 @@ func (p *peer) noteFailure(err error) {
 	p.peers.Bus.gate.DialFailed(p.id, err, p.log)
 }
 
-// useLink keeps a link until it breaks or the node is dropped.
+// useLink publishes and runs a new link until it breaks or Peers drops the node.
 func (p *peer) useLink(l *Link) {
 	p.set(l)
 	p.peers.Bus.Address.checkClientAddress(l.conn.LocalAddr(), l.conn.RemoteAddr())

@@ -20,39 +20,42 @@ type Peers struct {
 
 	mu     sync.Mutex
 	byID   map[string]*peer
-	closed bool // no node is added any more
+	closed bool // whether Close has been called, after which no node is added
 
-	up, down []func(*Link) // do not change once the bus runs
+	up, down []func(*Link) // callbacks of OnLinkUp and OnLinkDown; fixed once the bus runs
 }
 
-// PeersDeps is what a Peers is given.
+// PeersDeps holds the dependencies of a Peers.
 type PeersDeps struct {
 	*base.Env
 	Bus *Bus
 }
 
-// NewPeers returns a Peers.
+// NewPeers returns a Peers that knows no other node yet.
 func NewPeers(deps PeersDeps) *Peers {
 	return &Peers{PeersDeps: deps, byID: map[string]*peer{}}
 }
 
-// OnLinkUp has f called with each new link, before any answer is read from it. It must precede Bus.Start, and f must not block.
+// OnLinkUp registers f to be called with each new link, before any response is read from it. It must be called before
+// Bus.Start, and f must not block.
 func (ps *Peers) OnLinkUp(f func(*Link)) { ps.up = append(ps.up, f) }
 
-// OnLinkDown is OnLinkUp for a link that has broken while its node is still known.
+// OnLinkDown registers f to be called with each link that breaks while its node is still known. It must be called
+// before Bus.Start, and f must not block.
 func (ps *Peers) OnLinkDown(f func(*Link)) { ps.down = append(ps.down, f) }
 
-// Reach begins to keep a link to a node. An address that the node has told by itself takes precedence over this one.
+// Reach begins to maintain a link to the node id at address. An address from the node's own hello takes precedence.
 func (ps *Peers) Reach(id, address string) {
 	if ps.Said(id).NodeID == "" {
 		ps.add(id, address)
 	}
 }
 
-// Knows reports whether a link to a node is kept, even if it is down.
+// Knows reports whether Peers maintains a link to the node id, even if that link is down at present.
 func (ps *Peers) Knows(id string) bool { return ps.get(id) != nil }
 
-// Said returns what a node has said of itself last. It is empty if this node has not heard of it since its start.
+// LastHello returns the most recent hello of the node id. It is zero if this node has not heard from that one since it
+// started.
 func (ps *Peers) Said(id string) Hello {
 	p := ps.get(id)
 	if p == nil {
@@ -63,7 +66,7 @@ func (ps *Peers) Said(id string) Hello {
 	return p.said
 }
 
-// Verified returns the process that a link has last shown to be a member, or nil.
+// Verified returns the process that a link has most recently verified to be the member id, or nil.
 func (ps *Peers) Verified(id string) *Process {
 	if p := ps.get(id); p != nil {
 		return p.verified.Load()
@@ -71,8 +74,7 @@ func (ps *Peers) Verified(id string) *Process {
 	return nil
 }
 
-// add begins to keep a link to a node. If the node is known already, a new address replaces the old
-// one.
+// add begins to maintain a link to the node id. If the node is already known, a new address replaces the old one.
 func (ps *Peers) add(id, address string) *peer {
 	if id == ps.NodeID || id == "" {
 		return nil
@@ -101,8 +103,8 @@ func (ps *Peers) add(id, address string) *peer {
 	return p
 }
 
-// Replace makes the process in h the one of its node. The links to and from earlier processes end: these are
-// gone, or they hang and do not answer, or the new one would have been refused.
+// Replace makes the process that sent hello h the current one for its node, and closes the links to and from that
+// node's earlier processes. Those have exited or hang, or else the new process would have been refused.
 func (ps *Peers) Replace(h Hello) {
 	p := ps.add(h.NodeID, h.Bus)
 	if p == nil {
@@ -119,7 +121,7 @@ func (ps *Peers) Replace(h Hello) {
 	p.redial.Send()
 }
 
-// Keep drops all nodes that are not members.
+// Keep drops all nodes whose id is not in members, and closes their links.
 func (ps *Peers) Keep(members map[string]bool) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -172,7 +174,7 @@ func (ps *Peers) Links(ids []string) []*Link {
 	return links
 }
 
-// Address returns where a node can be dialled, or "" while that is unknown.
+// Address returns the bus address of the node id, which may be this node, or "" while it is unknown.
 func (ps *Peers) Address(id string) string {
 	if id == ps.NodeID {
 		return ps.Bus.Address.Advertised()
@@ -186,7 +188,7 @@ func (ps *Peers) Address(id string) string {
 	return p.address
 }
 
-// Close drops all nodes for good.
+// Close drops all nodes, and prevents new ones from being added.
 func (ps *Peers) Close() {
 	ps.mu.Lock()
 	ps.closed = true
@@ -194,7 +196,8 @@ func (ps *Peers) Close() {
 	ps.Keep(nil)
 }
 
-// Failure returns why there is no link to a node, or nil if there is one or none was tried yet.
+// Failure returns why the last dial to the node id failed. It returns nil if there is a link, or if no dial has failed
+// yet.
 func (ps *Peers) Failure(id string) error {
 	p := ps.get(id)
 	if p == nil {
@@ -205,19 +208,20 @@ func (ps *Peers) Failure(id string) error {
 	return p.refused
 }
 
-// IsOutOfReach reports whether the network keeps this node from a member without a link. If so, the member may well be running.
+// IsOutOfReach reports, for a member without a link, whether the network seems to be the cause. If so, the member may
+// well be running.
 func (ps *Peers) IsOutOfReach(id string) bool {
 	err := ps.Failure(id)
-	if name, ok := errors.AsType[*net.DNSError](err); ok && name.IsNotFound { // the name of a container ends with it
+	if name, ok := errors.AsType[*net.DNSError](err); ok && name.IsNotFound { // a container's DNS name disappears when it exits
 		return false
 	}
 	if p := ps.get(id); p != nil && errors.Is(err, syscall.ECONNREFUSED) {
-		return p.faded.Load() // a firewall can refuse too
+		return p.faded.Load() // a refused connection usually means an exit, but after silence it may be a firewall
 	}
 	return err == nil || errors.As(err, new(net.Error))
 }
 
-// Refusal returns why TLS to a node came to nothing, or nil.
+// Refusal returns the TLS error of any node whose last dial failed in the handshake, or nil if there is none.
 func (ps *Peers) Refusal() error {
 	for _, p := range ps.all() {
 		if err := ps.Failure(p.id); errors.As(err, new(*peertls.Error)) {

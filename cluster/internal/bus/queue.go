@@ -10,27 +10,27 @@ import (
 	"holdfast/cluster/socket"
 )
 
-// queuedConn is a connection whose Write does not wait for a peer that does not read. Small pieces
-// are written at once. While the connection is busy, everything goes into a queue. It is busy while
-// the queue is written, which begins when a piece is large or the socket is full.
+// queuedConn is a connection whose Write does not block on a peer that is not reading. Small writes go straight to the
+// socket. A large write, or one that finds the socket full, goes into a queue that a goroutine flushes, and so do all
+// writes until that queue is empty.
 //
-// TLS is on top of it, not below: a TLS connection cannot go on after a write that took too long.
+// TLS is layered on top of queuedConn, not below it, because a TLS connection is unusable after a write has timed out.
 type queuedConn struct {
 	net.Conn
-	watched flow.Conn // the same connection, for reads and direct writes: see Conn.Expect
+	watched flow.Conn // the same connection with an idle timeout, for reads and blocking writes: see Conn.SetIdleTimeout
 
 	mu      sync.Mutex
-	direct  bool // before start: Write waits
+	direct  bool // true until start is called; Write then blocks instead of queueing
 	queue   []byte
-	spare   []byte // empty, to be used for queue again
-	busy    bool   // a goroutine is writing the queue
+	spare   []byte // empty buffer that is reused as the next queue
+	busy    bool   // whether a goroutine is flushing the queue
 	failure error
 }
 
 const (
 	directWriteBytes = maxJoinedBytes
-	maxQueueBytes    = 256 << 20        // with more, the peer is given up
-	WriteTimeout     = 10 * time.Second // without any progress
+	maxQueueBytes    = 256 << 20        // queue size beyond which the connection is closed
+	WriteTimeout     = 10 * time.Second // how long flushing the queue may make no progress
 )
 
 func newQueuedConn(conn net.Conn) *queuedConn {
@@ -39,7 +39,8 @@ func newQueuedConn(conn net.Conn) *queuedConn {
 
 func (c *queuedConn) Read(b []byte) (int, error) { return c.watched.Read(b) }
 
-// start ends the time in which Write waits as usual. It is for links; raft has its own timeouts.
+// start switches Write from blocking to queueing. It is used only for links, because raft's connections have their own
+// timeouts.
 func (c *queuedConn) start() {
 	c.mu.Lock()
 	c.direct = false
@@ -60,8 +61,8 @@ func (c *queuedConn) Write(b []byte) (int, error) {
 	return len(b), c.failure
 }
 
-// send is called with mu held. So the next RPC to this peer waits for it, and so may RPCs
-// to other nodes that are asked together with this one.
+// send writes b to the socket without blocking, or queues it. The caller holds mu, so any delay here holds up the next
+// RPC to this peer, and possibly RPCs to other nodes that are asked together with it.
 func (c *queuedConn) send(b []byte) {
 	if !c.busy && len(b) <= directWriteBytes {
 		n, err := socket.TryWrite(c.Conn, b)
@@ -107,7 +108,8 @@ func (c *queuedConn) flush() {
 	c.busy = false
 }
 
-// fail closes the connection. The goroutine that reads from it then does the rest.
+// fail records a write error and closes the connection. The goroutine that reads from the connection then notices, and
+// cleans up.
 func (c *queuedConn) fail(err error) {
 	c.failure, c.queue = err, nil
 	c.Conn.Close()

@@ -7,13 +7,13 @@ import (
 	"sync"
 )
 
-// recordJoiner is the connection below TLS. crypto/tls writes each record of 16 KB by itself, and each
-// write is a system call that wakes the other node. recordJoiner writes several records of a message at once.
+// recordJoiner sits below TLS, and joins the records of a long message into fewer writes. crypto/tls writes each 16 KB
+// record separately, and each write is a system call that wakes the other node.
 type recordJoiner struct {
 	net.Conn
 	mu       sync.Mutex
-	messages int     // long ones that are being written
-	records  *[]byte // not written yet; nil without any
+	messages int     // number of multi-record messages being written
+	records  *[]byte // buffered TLS records that are not written yet; nil if there are none
 }
 
 const (
@@ -23,7 +23,8 @@ const (
 
 var recordBuffers = sync.Pool{New: func() any { return new(make([]byte, 0, maxJoinedBytes)) }}
 
-// writeMessage writes a message to secure, which writes its records to j.
+// writeMessage writes a message to the TLS connection secure, whose records come back through j.Write, and then flushes
+// the buffered records.
 func (j *recordJoiner) writeMessage(secure io.Writer, message []byte) (int, error) {
 	if len(message) <= recordBytes {
 		return secure.Write(message)

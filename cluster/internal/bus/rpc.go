@@ -10,40 +10,43 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// ReadFunc decodes a request, and returns the function that responds to it. That function is not called if a field is malformed.
-// The goroutine that reads the link calls a ReadFunc, so it must not block.
+// ReadFunc decodes an RPC request, and returns the function that carries it out. That function is not called if a field
+// is malformed. A ReadFunc runs on the goroutine that reads the link, so it must not block.
 type ReadFunc func(fields *wire.Decoder) RespondFunc
 
-// RespondFunc carries out an RPC.
+// RespondFunc carries out a decoded RPC, and returns the payload of the response or an error.
 type RespondFunc func() (answer []byte, err error)
 
-// AsyncFunc decodes a request, and has respond called once, from any goroutine. It must not block.
+// AsyncFunc decodes an RPC request, and arranges for respond to be called once, from any goroutine. It must not block.
 type AsyncFunc func(fields *wire.Decoder, respond func(answer []byte, err error))
 
-// Mode says where a RespondFunc runs, and how long its request may be.
+// Mode says on which goroutine an RPC's RespondFunc runs, and how large its request may be.
 type Mode uint8
 
-// A mode is one of the first three, with or without Large.
+// A Mode is one of Inline, Waits and Queued, optionally combined with Large.
 const (
-	Inline Mode = 1 << iota // it never blocks, so the goroutine that reads the link runs it
-	Waits                   // it waits for a timer, the log or other nodes, so it gets a goroutine
-	Queued                  // it waits behind the earlier ones of its kind and link: see inbox
-	Large                   // the request has what clients send, and may exceed a megabyte
+	Inline Mode = 1 << iota // the handler never blocks, so it runs on the goroutine that reads the link
+	Waits                   // the handler waits for a timer, the log or other nodes, so it gets its own goroutine
+	Queued                  // the handler runs after the earlier RPCs of the same kind and link: see inbox
+	Large                   // the request carries client data, and may exceed a megabyte
 )
 
-// handler has either read or async, or neither for a kind that nobody has registered.
+// handler is the registration for one kind of RPC. Either read or async is set, or neither if the kind is not
+// registered.
 type handler struct {
 	mode  Mode
 	read  ReadFunc
 	async AsyncFunc
 }
 
-// Register sets the handler of a kind of RPC. It must precede Start.
+// Register sets the handler for a kind of RPC. It must be called before Start, and panics if the kind already has a
+// handler.
 func (b *Bus) Register(kind byte, mode Mode, read ReadFunc) {
 	b.setHandler(kind, handler{mode: mode, read: read})
 }
 
-// RegisterAsync is Register for a large RPC that is answered later, without a goroutine of its own.
+// RegisterAsync is like Register for an RPC that may be large, and is answered later through a callback instead of by a
+// goroutine of its own.
 func (b *Bus) RegisterAsync(kind byte, async AsyncFunc) {
 	b.setHandler(kind, handler{mode: Large, async: async})
 }
@@ -55,12 +58,13 @@ func (b *Bus) setHandler(kind byte, h handler) {
 	b.handlers[kind] = h
 }
 
-// CallSelf carries out an RPC of Register at this node.
+// CallSelf runs this node's own handler for an RPC on the calling goroutine. The handler must have been set with
+// Register, not RegisterAsync.
 func (b *Bus) CallSelf(kind byte, payload []byte) ([]byte, error) {
 	return b.handlers[kind].read(&wire.Decoder{Buf: payload})()
 }
 
-// maxRPCBytes bounds the request of a kind of RPC.
+// maxRPCBytes returns the maximum payload size of a request of this kind of RPC.
 func (b *Bus) maxRPCBytes(kind byte) uint32 {
 	if b.handlers[kind].mode&Large != 0 {
 		return MaxFrameBytes
@@ -80,7 +84,7 @@ func (b *Bus) serve(from *inboundLink) error {
 	}
 }
 
-// handle has another node's RPC answered, and does not block.
+// handle dispatches an RPC from another node according to its handler's Mode. It does not block.
 func (b *Bus) handle(from *inboundLink, kind byte, id uint64, payload []byte) {
 	h := b.handlers[kind]
 	fields := wire.Decoder{Buf: payload}
@@ -113,11 +117,11 @@ func (b *Bus) handle(from *inboundLink, kind byte, id uint64, payload []byte) {
 	}
 }
 
-// inboundLink is the side that answers.
+// inboundLink is the server side of an RPC connection that another node has dialled.
 type inboundLink struct {
 	conn    net.Conn
 	peer    Hello
-	inboxes map[byte]*inbox // by kind; only the goroutine that reads the link uses the map
+	inboxes map[byte]*inbox // queues by kind of RPC; only the goroutine that reads the link uses the map
 }
 
 func (a *inboundLink) inbox(kind byte) *inbox {

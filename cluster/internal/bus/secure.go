@@ -12,17 +12,17 @@ import (
 	"holdfast/cluster/tick"
 )
 
-// Conn is a connection to another node: TLS on top of a queue, or only the queue if the node has
-// no credentials.
+// Conn is a connection to another node: TLS on top of a queuedConn, or only the queuedConn if this node has no
+// credentials.
 type Conn struct {
 	net.Conn
-	joiner recordJoiner // between TLS and the queue
+	joiner recordJoiner // layer between TLS and the queue that joins TLS records
 	queue  *queuedConn
 
 	bus      *Bus
-	side     bool // it belongs to SideLinks; set before the first frame
+	side     bool // whether the connection is a side link (see SideLinks); set before the first frame
 	began    time.Time
-	accepted atomic.Pointer[peertls.Credentials] // the last ones that accepted the other node
+	accepted atomic.Pointer[peertls.Credentials] // this node's credentials that last verified the other node
 }
 
 func (c *Conn) Read(b []byte) (int, error) {
@@ -43,12 +43,12 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return c.joiner.writeMessage(c.Conn, b)
 }
 
-// Expect replaces deadlines by a limit on how long the connection may stand still. It is not for links.
+// SetIdleTimeout replaces the connection's deadlines with a limit on how long it may make no progress. It must not be
+// used on links.
 func (c *Conn) Expect(within time.Duration) { c.queue.watched.Expect(within) }
 
-// verify ends the connection if this node has new credentials that do not accept the other node: its
-// secret or its CA was removed. A certificate that has expired since the connection began does not
-// end it.
+// verify closes the connection if this node's credentials have been reloaded and no longer accept the other node,
+// because its secret or CA was removed. A certificate that has expired since the connection began does not close it.
 func (c *Conn) verify() error {
 	present := c.bus.credentials.Load()
 	if present == c.accepted.Load() {
@@ -63,10 +63,11 @@ func (c *Conn) verify() error {
 	return nil
 }
 
-// Close does not send the closing message of TLS, because that could block.
+// Close closes the underlying connection. It does not send TLS's closing alert, because that could block.
 func (c *Conn) Close() error { return c.queue.Conn.Close() }
 
-// secure does the handshake of TLS on a new connection. Its caller has set a deadline.
+// secure wraps a new connection, and performs the TLS handshake if this node has credentials; accepted selects the
+// server side. The caller must have set a deadline.
 func (b *Bus) secure(raw net.Conn, accepted bool) (*Conn, error) {
 	queue := newQueuedConn(raw)
 	conn := &Conn{Conn: queue, joiner: recordJoiner{Conn: queue}, queue: queue, bus: b, began: time.Now()}
@@ -80,11 +81,11 @@ func (b *Bus) secure(raw net.Conn, accepted bool) (*Conn, error) {
 	return conn, err
 }
 
-// hearOut reads the little that a refused node may have sent already. The kernel would reset the
-// connection otherwise, and the other node would not learn why it is refused.
+// drainRefused reads and discards what a refused node has already sent. Otherwise closing would make the kernel reset
+// the connection, and the other node would not learn why it was refused.
 func hearOut(raw net.Conn) {
 	if half, ok := raw.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
-		io.CopyN(io.Discard, raw, maxHelloBytes) // until the deadline of the greeting
+		io.CopyN(io.Discard, raw, maxHelloBytes) // bounded by the handshake deadline that greet has set
 	}
 }
 
@@ -112,7 +113,8 @@ func (b *Bus) watchCredentials() {
 
 var errExpired = errors.New("this node's cluster bus certificate has expired: open connections continue, new ones are refused until it is replaced")
 
-// CertificateExpired returns errExpired, or nil if the other nodes accept this one's certificate.
+// CertificateExpired returns an error if this node's certificate has expired, so that other nodes refuse new
+// connections with it.
 func (b *Bus) CertificateExpired() error {
 	if expires := b.CertificateExpires(); !expires.IsZero() && time.Now().After(expires) {
 		return errExpired
@@ -128,5 +130,5 @@ func (b *Bus) CertificateExpires() time.Time {
 	return time.Time{}
 }
 
-// Encrypted reports whether connections begin with a handshake of TLS.
+// Encrypted reports whether bus connections use TLS.
 func (b *Bus) Encrypted() bool { return b.credentials.Load() != nil }

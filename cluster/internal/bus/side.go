@@ -10,26 +10,27 @@ import (
 	"holdfast/fsm"
 )
 
-// sideConn is a link beside the one that Peers keeps.
+// sideConn is the kind of connection of a side link: an additional RPC link beside the one that Peers maintains.
 const sideConn byte = 'T'
 
-// SideLinks has one more link to each member, opened at its first use. It is for RPCs that must neither wait behind clients'
-// messages nor hold those up, since one packet that a path drops stops its whole connection.
+// SideLinks maintains an additional link to each member, opened on first use. It is for RPCs that must neither wait
+// behind client traffic nor hold it up, since one dropped packet stalls its whole TCP connection.
 type SideLinks struct {
 	peers *Peers
-	byID  sync.Map // of *sideLink
+	byID  sync.Map // maps a node id to its *sideLink
 }
 
 type sideLink struct {
-	mu     base.Mutex // held during a dial
+	mu     base.Mutex // guards the other fields, and is held for the whole of a dial
 	link   *Link
-	failed time.Time // when the last dial did
+	failed time.Time // when the last dial failed
 }
 
-// Side returns a new set of side links.
+// Side returns a new, empty set of side links, which shares no connection with any other set.
 func (ps *Peers) Side() *SideLinks { return &SideLinks{peers: ps} }
 
-// Call is Link.Call. A link that misses the timeout is replaced. An earlier release is asked on the ordinary link.
+// Call sends an RPC on the side link to the member id, and waits for the response. A side link that misses the timeout
+// is closed, so that the next call dials a new one. A release without side links is asked on the ordinary link.
 func (s *SideLinks) Call(id string, kind byte, payload []byte, timeout time.Duration) ([]byte, error) {
 	l, err := s.Open(id)
 	if err != nil {
@@ -43,7 +44,8 @@ func (s *SideLinks) Call(id string, kind byte, payload []byte, timeout time.Dura
 	return answer, err
 }
 
-// Open returns the link to the verified process of a member. It waits for at most two dials.
+// Open returns the side link to the verified process of the member id, and dials it if necessary. It waits for at most
+// two dials: another caller's and its own. For a release without side links it returns the ordinary link.
 func (s *SideLinks) Open(id string) (*Link, error) {
 	process := s.peers.Verified(id)
 	if process == nil {
@@ -66,7 +68,8 @@ func (s *SideLinks) Open(id string) (*Link, error) {
 	if side.link != nil && !side.link.isDown() {
 		return side.link, nil
 	}
-	if s.peers.Link(id) == nil || time.Since(side.failed) < MaxRedialWait/2 { // Peers dials a member that is down often enough
+	if s.peers.Link(id) == nil || time.Since(side.failed) < MaxRedialWait/2 {
+		// Do not dial a member that is down or has just failed; Peers already redials it often enough.
 		return nil, ErrLinkDown
 	}
 	var err error
@@ -100,5 +103,6 @@ func (b *Bus) acceptSide(conn *Conn, theirs Hello, refused error) error {
 	return b.acceptLink(conn, theirs, refused)
 }
 
-// TakeLongest returns the length of the longest message that this node has sent since the last call, except on side links.
+// TakeLongest returns the size in bytes of the longest message that this node has sent since the last call, except on
+// side links.
 func (b *Bus) TakeLongest() int { return int(b.longest.Swap(0)) }

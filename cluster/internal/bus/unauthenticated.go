@@ -6,17 +6,19 @@ import (
 	"sync"
 )
 
-// MaxUnauthenticated is the default of Config.MaxHandshakes.
+// MaxUnauthenticated is the default limit on bus connections that have not completed the handshake: see
+// cluster.Config.MaxHandshakes.
 const MaxUnauthenticated = 256
 
-// unauthenticated holds the connections that have not proven yet that they come from a node. Anybody can open those, so their
-// number is limited.
+// unauthenticated holds the accepted connections that have not yet proven that they come from a node. Anybody can open
+// such a connection, so their number is limited.
 type unauthenticated struct {
 	mu    sync.Mutex
-	conns []net.Conn // from old to new
+	conns []net.Conn // connections in the handshake, oldest first
 }
 
-// add closes the oldest connection if there are too many, and returns the function that removes the new one.
+// add tracks a new connection, first closing the oldest one if there are already limit. It returns a function that
+// stops tracking the new connection.
 func (s *unauthenticated) add(conn net.Conn, limit int) (remove func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -2,18 +2,18 @@ package consensus
 
 import "time"
 
-// CaughtUp is how many entries a non-voter may be behind the leader when it becomes a voter.
+// CaughtUp is the maximum number of entries by which a non-voter may trail the leader when it is promoted to a voter.
 const CaughtUp = 64
 
-// Never is a timeout that does not pass.
+// Never is a timeout so long that it never expires. A new member's raft starts with it as its election timeout.
 //
-// A node that catches up reads the configurations from before its admission. If the cluster has grown
-// from this node, one of them has it as the only voter, and raft would win an election there without
-// asking anybody. So a new member's raft starts with timeouts that never pass.
+// A node that catches up replays the configurations from before its admission. If the cluster once grew from this node,
+// one of them lists it as the only voter, and raft would win an election there without asking anybody.
 const Never = 100 * 365 * 24 * time.Hour
 
-// beforeAdmission reports whether this node's configuration may be such an old one. It ends before the
-// leader can promote the node, because a follower that never times out also refuses to vote.
+// beforeAdmission reports whether raft's configuration at this node may be an obsolete one from before the node's
+// admission. It turns false before the leader can promote the node, because a follower that never times out also
+// refuses to vote.
 func (g *Group) beforeAdmission() bool {
 	r := g.Raft()
 	if r == nil {
@@ -24,7 +24,8 @@ func (g *Group) beforeAdmission() bool {
 	return last < admitted && (farBehind || len(g.Members()) <= 1)
 }
 
-// AllowElections gives raft its timeouts once the node is past its admission.
+// AllowElections replaces raft's timeouts of Never with the real election timeout, once the node's log has caught up to
+// about the point of its admission.
 func (g *Group) AllowElections(r Raft) {
 	c := r.ReloadableConfig()
 	if c.HeartbeatTimeout != Never || g.beforeAdmission() {

@@ -1,5 +1,5 @@
-// Package consensus gives the other parts the running instance of hashicorp/raft, and reads the members from its
-// configuration.
+// Package consensus gives the other parts of a node access to the running instance of hashicorp/raft, and reads the
+// cluster's members from its configuration.
 package consensus
 
 import (
@@ -15,24 +15,25 @@ import (
 type Group struct {
 	Deps
 
-	running atomic.Pointer[Raft] // set once
+	running atomic.Pointer[Raft] // the running raft instance; nil until Publish sets it, once
 }
 
-// Deps is what a Group is given.
+// Deps holds the dependencies of a Group.
 type Deps struct {
 	*base.Env
 	Dir *datadir.Dir
 }
 
-// New returns a Group.
+// New returns a Group without a raft instance: see Publish.
 func New(deps Deps) *Group {
 	return &Group{Deps: deps}
 }
 
-// Publish is called once raft runs. Whoever gets it from Raft may use the directory's storage too.
+// Publish makes the started raft instance available through Raft. A caller that gets it from there may also use the
+// data directory's storage, which is open by then.
 func (g *Group) Publish(r Raft) { g.running.Store(&r) }
 
-// Raft returns nil until the node is a member.
+// Raft returns the running raft instance, or nil until the node is a member and raft has started.
 func (g *Group) Raft() Raft {
 	if r := g.running.Load(); r != nil {
 		return *r
@@ -48,7 +49,8 @@ func (g *Group) CommitIndex() uint64 {
 	return 0
 }
 
-// LogHistory returns the history of this node's log, and the last position that it knows to be committed.
+// LogHistory returns the history that identifies this node's log (see package history), and the last position that the
+// node knows to be committed.
 func (g *Group) LogHistory() (epoch.History, epoch.Position) {
 	if g.Raft() == nil {
 		return g.Dir.AtStart.History, g.Dir.AtStart.Committed
@@ -56,13 +58,13 @@ func (g *Group) LogHistory() (epoch.History, epoch.Position) {
 	return g.Dir.Storage.History()
 }
 
-// Leadership names the leader of a term.
+// Leadership identifies a leader by its node id and its term.
 type Leadership struct {
 	Leader string
 	Term   uint64
 }
 
-// Encode returns leader | term.
+// Encode returns the RPC payload leader id | term.
 func (l Leadership) Encode() []byte {
 	var e wire.Encoder
 	e.String(l.Leader)

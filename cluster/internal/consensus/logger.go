@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Logger passes on raft's messages of level Warn and above. At level Info raft has a dozen
-// lines about every election, which the node logs itself.
+// Logger returns a logger for raft that forwards messages of level Warn and above to the given one. At level Info raft
+// writes a dozen lines about every election, which the node already logs itself.
 func Logger(to *slog.Logger) hclog.Logger {
 	return hclog.New(&hclog.LoggerOptions{
 		Level:      hclog.Warn,
@@ -24,8 +24,8 @@ func Logger(to *slog.Logger) hclog.Logger {
 	})
 }
 
-// fragments are the beginnings of the messages that come with every election, and whenever a node leaves, joins or returns. They
-// are for debugging, because the node logs each such event in one line.
+// routineMessages are the prefixes of raft messages that accompany every election, and every node that leaves, joins or
+// returns. They are logged at level Debug, because the node logs each such event in one line.
 var fragments = []string{
 	"appendEntries rejected", "clearing log suffix", "duplicate requestVote", "Election timeout reached",
 	"failed to appendEntries to", "failed to contact", "failed to decode incoming command", "failed to flush response",
@@ -38,7 +38,7 @@ func levelOf(message string, isError bool) slog.Level {
 	switch {
 	case slices.ContainsFunc(fragments, func(begin string) bool { return strings.HasPrefix(message, begin) }):
 		return slog.LevelDebug
-	case message == "failed to get log": // the node gets a snapshot in its place
+	case message == "failed to get log": // harmless: the follower gets a snapshot instead of the missing entry
 		return slog.LevelInfo
 	case isError:
 		return slog.LevelError
@@ -56,10 +56,10 @@ func (w *raftLog) Write(line []byte) (int, error) {
 		return len(line), nil
 	}
 	if fields["error"] == raft.ErrTransportShutdown.Error() {
-		return len(line), nil // this node is stopping
+		return len(line), nil // drop the message, because this node is shutting down
 	}
 	if fields["error"] == ErrPipelineEnded.Error() {
-		return len(line), nil // raft goes on without it, and reports what fails then
+		return len(line), nil // raft continues without a pipeline, and logs any real failure then
 	}
 	message, _ := fields["@message"].(string)
 	level := levelOf(message, fields["@level"] == "error")
@@ -73,7 +73,8 @@ func (w *raftLog) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// plainField returns the id of a node in place of all that raft knows of it, and times with a unit.
+// plainField simplifies a field of a raft log message. It reduces a server description to its id, and converts the time
+// fields to durations, which print with a unit.
 func plainField(name string, value any) any {
 	switch v := value.(type) {
 	case map[string]any:
@@ -88,5 +89,6 @@ func plainField(name string, value any) any {
 	return value
 }
 
-// ErrPipelineEnded makes raft leave a pipeline. It is no fault, so Logger leaves it out.
+// ErrPipelineEnded makes raft stop pipelining entries to a follower. It is not a fault, so Logger drops the messages
+// that contain it.
 var ErrPipelineEnded = errors.New("the pipeline has ended")

@@ -15,10 +15,10 @@ func (g *Group) Members() []raft.Server {
 	if r == nil {
 		return nil
 	}
-	return r.GetConfiguration().Configuration().Servers // it cannot fail
+	return r.GetConfiguration().Configuration().Servers // raft's GetConfiguration cannot fail
 }
 
-// Member returns the member with an id.
+// Member returns the member with the given node id from raft's latest configuration, and false if there is none.
 func (g *Group) Member(id string) (raft.Server, bool) {
 	for _, server := range g.Members() {
 		if string(server.ID) == id {
@@ -42,15 +42,15 @@ func (g *Group) IsMember(id string) bool {
 	return found
 }
 
-// IsVoter reports whether this node is a voter. While it catches up after a readmission, it reads old
-// configurations, in which its former directory is one.
+// IsVoter reports whether this node is a voter. It is false while a readmitted node catches up through old
+// configurations, in which its former data directory is a voter.
 func (g *Group) IsVoter() bool {
 	server, member := g.Member(g.NodeID)
 	return member && server.Suffrage == raft.Voter && !g.beforeAdmission() && AllowsDirectory(server, g.Dir.ID)
 }
 
-// OtherVoters returns the voters except this node, and how many of them make a majority together
-// with it.
+// OtherVoters returns the ids of all voters except this node, and how many of them form a majority together with this
+// node.
 func (g *Group) OtherVoters() (others []string, need int) {
 	voters := 0
 	for _, server := range g.Members() {
@@ -65,15 +65,13 @@ func (g *Group) OtherVoters() (others []string, need int) {
 	return others, voters / 2
 }
 
-// MemberAddress returns what the configuration records.
-// From cluster version 3 on, a member's address in the Raft configuration also records the identity
-// of its data directory:
+// MemberAddress returns a member's address as the Raft configuration records it. From cluster version 3 on, that
+// includes the identity of the member's data directory:
 //
 //	host:port#directory
 //
-// Raft reads the latest configuration at start, before any entry is applied, so a node knows whose
-// votes count before it counts one. The suffix also keeps the addresses distinct, as Raft demands,
-// while members swap hosts.
+// Raft reads the latest configuration at start, before any entry is applied, so a node knows whose votes count before
+// it counts one. The suffix also keeps the addresses distinct, as Raft demands, while members swap hosts.
 func MemberAddress(bus, directory string) raft.ServerAddress {
 	if directory == "" {
 		return raft.ServerAddress(bus)
@@ -81,25 +79,28 @@ func MemberAddress(bus, directory string) raft.ServerAddress {
 	return raft.ServerAddress(bus + "#" + directory)
 }
 
-// DirectoryOf returns the directory that the configuration records for a member, or "".
+// DirectoryOf returns the id of the data directory that the Raft configuration records for a member, or "" if it
+// records none.
 func DirectoryOf(server raft.Server) string {
 	_, directory, _ := strings.Cut(string(server.Address), "#")
 	return directory
 }
 
-// AllowsDirectory reports whether the configuration records this directory for a member, or none.
+// AllowsDirectory reports whether a member may run on the data directory with this id: the Raft configuration records
+// either that directory for it, or none.
 func AllowsDirectory(server raft.Server, directory string) bool {
 	recorded := DirectoryOf(server)
 	return recorded == "" || recorded == directory
 }
 
-// BusOf returns the host:port that the configuration records for a member.
+// BusOf returns the bus address, host:port, that the Raft configuration records for a member.
 func BusOf(server raft.Server) string {
 	bus, _, _ := strings.Cut(string(server.Address), "#")
 	return bus
 }
 
-// IsRecorded reports whether the configuration has no other directory for a node than that in h.
+// IsRecorded reports whether the process that sent hello h runs on the data directory that the Raft configuration
+// records for its node. It is also true if none is recorded.
 func (g *Group) IsRecorded(h *bus.Hello) bool {
 	server, _ := g.Member(h.NodeID)
 	return AllowsDirectory(server, h.Directory)

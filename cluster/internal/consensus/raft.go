@@ -6,7 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft has the methods of *raft.Raft that a node uses. The tests of a part put a scripted one in its place.
+// Raft is the subset of the methods of *raft.Raft that a node uses. Tests substitute a scripted implementation: see
+// package parttest.
 type Raft interface {
 	State() raft.RaftState
 	CurrentTerm() uint64

@@ -14,12 +14,13 @@ import (
 	"holdfast/internal/routes"
 )
 
-// readFollowing runs commands here if this node has applied the leader's read index, and at the leader otherwise.
+// readAsFollower runs read-only commands on this node's copy if it has applied the leader's read index, and at the
+// leader otherwise. It gives up when changed is closed, which signals a change of leader.
 func (r *Reader) readFollowing(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, scope fsm.ReadScope) (outcome, error) {
 	var got outcome
 	var ran bool
 	switch {
-	case r.Distance.Plan().Distant: // a second round trip would cost more than sending the commands with the first
+	case r.Distance.Plan().Distant: // Send the commands with the index request, which is cheaper than a second round trip.
 		answer, err := r.readAtLeader(ctx, leader, changed, calls, scope, true)
 		if err != nil || answer.runAt == (readindex.Point{}) {
 			r.Routes.Add(routes.ForwardedRead, len(calls), len(answer.replies))
@@ -28,7 +29,8 @@ func (r *Reader) readFollowing(ctx context.Context, leader string, changed <-cha
 		r.awaitOffered(ctx, answer.runAt.Index)
 		got, ran = r.readHere(answer.runAt, calls, scope)
 		r.Routes.Add(routes.ReadOrIndex, len(calls), len(got.replies))
-	case r.Machine.Index() >= r.Replica.Answered(): // otherwise a read index would only show that this node is behind
+	case r.Machine.Index() >= r.Replica.Answered():
+		// Ask for an index only if this node has applied its own clients' writes; otherwise it is known to be behind.
 		point, err := r.Index.FromLeader(ctx)
 		if err != nil {
 			r.Routes.Add(routes.ReadIndex, len(calls), 0)
@@ -40,14 +42,15 @@ func (r *Reader) readFollowing(ctx context.Context, leader string, changed <-cha
 	if ran {
 		return got, nil
 	}
-	// Followers learn late what has been committed if no other entry follows. The leader knows it.
-	// It also has the right state if this node is quarantined.
+	// Fall back to the leader. A follower learns of a commit late if no other entry follows, whereas the leader knows
+	// it at once. The leader also has the correct state if this node is quarantined.
 	got, err := r.readAtLeader(ctx, leader, changed, calls, scope, false)
 	r.Routes.Add(routes.ForwardedRead, len(calls), len(got.replies))
 	return got, err
 }
 
-// readHere runs commands on this follower's copy, if that is current at a point and they meet no expired key.
+// readHere runs read-only commands on this follower's copy. ran is false if the copy has not reached the read point or
+// is quarantined, or if a command meets an expired key that no entry has removed yet.
 func (r *Reader) readHere(point readindex.Point, calls []fsm.Call, scope fsm.ReadScope) (got outcome, ran bool) {
 	if r.Machine.Index() >= point.Index && !r.Replica.Quarantined() {
 		replies, index, due := r.Machine.ReadIndexed(point.Now, rand.Uint64(), calls, scope)
@@ -58,7 +61,8 @@ func (r *Reader) readHere(point readindex.Point, calls []fsm.Call, scope fsm.Rea
 	return outcome{}, false
 }
 
-// awaitOffered waits for an entry whose commit the leader has offered, but no longer than it would take to ask the leader again.
+// awaitOffered waits until this node has applied index, an entry whose commit the leader has offered (see package
+// offer). It waits at most one round trip, which is what asking the leader again would take.
 func (r *Reader) awaitOffered(ctx context.Context, index uint64) {
 	if r.Machine.Index() >= index {
 		return
@@ -68,8 +72,9 @@ func (r *Reader) awaitOffered(ctx context.Context, index uint64) {
 	r.Replica.Wait(ctx, index, 0)
 }
 
-// readAtLeader has the leader run the commands. With orIndex, the leader answers with a read index instead if this node reaches
-// that. readAtLeader gives up when changed is closed: then another node leads.
+// readAtLeader sends read-only commands to the leader to run. With orIndex, the leader returns only a read point if
+// this node has applied that index or is about to. readAtLeader gives up when changed is closed, which signals a change
+// of leader.
 func (r *Reader) readAtLeader(ctx context.Context, leader string, changed <-chan struct{}, calls []fsm.Call, scope fsm.ReadScope,
 	orIndex bool) (outcome, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.CommitTimeout)

@@ -1,5 +1,5 @@
-// Package read runs commands that change nothing, on a state that includes every acknowledged write. They run on this
-// node's copy if that has reached the read index, and at the leader otherwise.
+// Package read runs read-only commands on a state that includes every acknowledged write. They run on this node's copy
+// if it has applied the read index (see package readindex), and at the leader otherwise.
 package read
 
 import (
@@ -23,14 +23,14 @@ import (
 	"holdfast/internal/routes"
 )
 
-// Reader answers the reads of clients, and at the leader those of followers.
+// Reader answers the reads of this node's clients and agents, and at the leader also those that followers forward.
 type Reader struct {
 	Deps
 
-	leaderUsers atomic.Pointer[leaderUsers] // nil once this node has applied them
+	leaderUsers atomic.Pointer[leaderUsers] // ACL users fetched ahead of this node's log; nil once it has caught up
 }
 
-// Deps is what a Reader is given.
+// Deps holds the dependencies and settings of a Reader.
 type Deps struct {
 	*base.Env
 	Bus       *bus.Bus
@@ -46,29 +46,31 @@ type Deps struct {
 	Index     *readindex.Index
 	Machine   *fsm.Machine
 	Outbox    *outbox.Outbox
-	Seeded    bool // a new cluster begins with a backup
+	Seeded    bool // whether a new cluster starts from a backup: see cluster.Config.Seed
 
-	// Settings, which cluster.Config describes.
+	// FirstUsers is the setting of the same name in cluster.Config.
 	FirstUsers *fsm.Users
 }
 
-// Clock tells the cluster's time.
+// Clock provides the cluster's time, in Unix milliseconds.
 type Clock interface {
 	Now() fsm.Millis
 }
 
-// Pacer is the transport, which delays the followers that a majority does not need.
+// Pacer is the Raft transport, which delays entries to followers that a majority does not need. Hurry suspends that
+// delay for the given nodes.
 type Pacer interface {
 	Hurry(ids ...string)
 }
 
-// Proposer removes expired keys, which a read must not judge by itself.
+// Proposer is the part of propose.Proposer that reads need to have expired keys removed through the log. A read must
+// not treat a key as expired on its own, because the next leader's clock may be behind.
 type Proposer interface {
 	Refusal() error
 	WantReap()
 }
 
-// New returns a Reader, and registers its messages with the bus.
+// New returns a Reader, and registers its RPC handlers with the bus.
 func New(deps Deps) *Reader {
 	r := &Reader{Deps: deps}
 	r.Bus.Register(rpc.Read, bus.Waits|bus.Large, r.handleRead)
@@ -77,24 +79,24 @@ func New(deps Deps) *Reader {
 	return r
 }
 
-// Read runs commands on a state that includes every write acknowledged before the call. For that
-// the leader has asked a quorum, after the call, whether it still leads (Ongaro, "Consensus:
-// Bridging Theory and Practice", section 6.4). Read returns one reply to each command, all from the
-// same state. When the replies have reached scope.Bytes, it leaves out the rest. The caller owns
-// the replies.
+// Read runs read-only commands on a state that includes every write acknowledged before the call. To ensure that, the
+// leader confirms with a quorum, after the call, that it still leads (Ongaro, "Consensus: Bridging Theory and
+// Practice", section 6.4). Read returns one reply per command, all from the same state, but omits the remaining
+// commands once the replies have reached scope.Bytes. The caller owns the replies.
 func (r *Reader) Read(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope) ([]fsm.Reply, error) {
 	replies, _, err := r.ReadIndexed(ctx, calls, scope)
 	return replies, err
 }
 
-// outcome is what a read has seen, or else the read index at which a follower can run it.
+// readResult holds either the replies of a read, or the read point at which a follower should run the read itself.
 type outcome struct {
 	replies []fsm.Reply
-	index   uint64          // of the state that the replies come from; 0 if unknown
-	runAt   readindex.Point // zero if the read has run
+	index   uint64          // log index of the state that the replies come from; 0 if unknown
+	runAt   readindex.Point // read point at which the follower should run the read; zero if the read has run
 }
 
-// ReadIndexed is Read, and also returns the index of the state that the commands have seen, or 0 if that is unknown.
+// ReadIndexed is like Read, and also returns the log index of the state that the commands have seen, or 0 if that is
+// unknown.
 func (r *Reader) ReadIndexed(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope) ([]fsm.Reply, uint64, error) {
 	if err := r.commitSessionReads(ctx, calls); err != nil {
 		return nil, 0, err
@@ -116,7 +118,7 @@ func (r *Reader) ReadIndexed(ctx context.Context, calls []fsm.Call, scope fsm.Re
 		if err == nil || base.IsUnstorable(err) {
 			return got.replies, got.index, err
 		}
-		// Reads have no effect, so it is always right to try again.
+		// Reads have no effect, so retrying is always safe.
 		if time.Since(start) <= r.CommitTimeout {
 			ended := r.Leader.WaitChange(ctx, changed, 5*time.Millisecond)
 			if ended == nil && !r.IsClosing() {
@@ -130,10 +132,10 @@ func (r *Reader) ReadIndexed(ctx context.Context, calls []fsm.Call, scope fsm.Re
 	}
 }
 
-// ReadLocal runs commands on this node's copy as it is, at this node's clock. On a quarantined node
-// it does the same as Read.
+// ReadLocal runs read-only commands on this node's copy, which may be stale, without asking another node. A node that
+// is quarantined because its state has diverged does a linearizable Read instead.
 func (r *Reader) ReadLocal(ctx context.Context, calls []fsm.Call, scope fsm.ReadScope) ([]fsm.Reply, error) {
-	if r.awaitsSeed() { // it must not wait: the caller may have checked its client's rights without the seed's users
+	if r.awaitsSeed() { // Fail instead of waiting, because the caller may have checked permissions without the backup's ACL users.
 		return nil, base.ErrNotFormed
 	}
 	if r.Replica.Quarantined() {
@@ -144,7 +146,8 @@ func (r *Reader) ReadLocal(ctx context.Context, calls []fsm.Call, scope fsm.Read
 	return replies, nil
 }
 
-// readLeading returns the replies, or only the read index if the asker reaches that.
+// readAsLeader runs read-only commands at the leader, for itself or for the follower from. It returns only the read
+// point if that follower can run the commands itself.
 func (r *Reader) readLeading(ctx context.Context, from readindex.Asker, calls []fsm.Call, scope fsm.ReadScope) (outcome, error) {
 	for {
 		point, reaches, err := r.Index.ForAsker(ctx, from)
@@ -161,13 +164,14 @@ func (r *Reader) readLeading(ctx context.Context, from readindex.Asker, calls []
 		if due == 0 {
 			return outcome{replies: replies, index: index}, nil
 		}
-		// The key's deadline has passed, but no entry has removed the key yet.
+		// A command met a key whose deadline has passed, but which no entry has removed yet.
 		if refusal := r.Proposer.Refusal(); refusal != nil {
 			replies, err = r.readWithFullDisks(point.Now, calls, scope, refusal)
 			return outcome{replies: replies}, err
 		}
 		r.Proposer.WantReap()
-		reaped, cancel := context.WithTimeout(ctx, clock.Interval) // if the clocks are set back, it is no longer due
+		// Bound the wait, because the key is no longer expired if the clocks are set back.
+		reaped, cancel := context.WithTimeout(ctx, clock.Interval)
 		err = r.waitApplied(reaped, 0, due)
 		cancel()
 		if err != nil {
@@ -176,9 +180,10 @@ func (r *Reader) readLeading(ctx context.Context, from readindex.Asker, calls []
 	}
 }
 
-// readWithFullDisks answers calls of which some meet an expired key, while no entry can remove it. Those
-// are refused: to answer that the key is gone would be wrong, because the next leader's clock may be
-// behind. The others may come from other clients of an agent, so they get their replies, unless all are one transaction.
+// readWithFullDisks answers calls of which some meet an expired key while no entry can be stored to remove it. Those
+// calls are refused with why: answering that the key is gone would be wrong, because the next leader's clock may be
+// behind. The remaining calls may come from other clients of an agent, so they get their replies, unless all calls form
+// one transaction.
 func (r *Reader) readWithFullDisks(now fsm.Millis, calls []fsm.Call, scope fsm.ReadScope, why error) ([]fsm.Reply, error) {
 	if scope.Transaction {
 		return nil, why
@@ -187,7 +192,8 @@ func (r *Reader) readWithFullDisks(now fsm.Millis, calls []fsm.Call, scope fsm.R
 	return r.Machine.ReadOrRefuse(now, rand.Uint64(), calls, scope.Limit(), refusal), nil
 }
 
-// waitApplied is Replica.Wait for the leader.
+// waitApplied waits at the leader until the state machine has applied index and its clock has reached clock. It gives
+// up after the commit timeout, or when the leader changes.
 func (r *Reader) waitApplied(ctx context.Context, index uint64, clock fsm.Millis) error {
 	if r.Machine.Index() >= index && r.Machine.Clock() >= clock {
 		return nil
@@ -197,7 +203,8 @@ func (r *Reader) waitApplied(ctx context.Context, index uint64, clock fsm.Millis
 	return r.Replica.Wait(ctx, index, clock)
 }
 
-// ReadGroup is Read for requests that have one command each.
+// ReadGroup is like Read for a group of requests that have one command each. limit is the reply size in bytes after
+// which it stops.
 func (r *Reader) ReadGroup(ctx context.Context, group []fsm.Request, limit int) ([]fsm.Reply, error) {
 	calls := make([]fsm.Call, len(group))
 	for i, request := range group {
@@ -206,5 +213,5 @@ func (r *Reader) ReadGroup(ctx context.Context, group []fsm.Request, limit int) 
 	return r.Read(ctx, calls, fsm.ReadScope{Bytes: limit})
 }
 
-// awaitsSeed reports whether this node's own state may lack the seed.
+// awaitsSeed reports whether the cluster starts from a backup (the seed) that this node's state may not contain yet.
 func (r *Reader) awaitsSeed() bool { return r.Seeded && !r.Replica.Formed() }

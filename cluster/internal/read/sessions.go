@@ -8,8 +8,9 @@ import (
 	"holdfast/fsm"
 )
 
-// commitSessionReads commits the reads among calls that postpone the end of a session. It comes before their answer, so a crash
-// cannot lose a read that a client has seen. Most reads need none: see fsm.Machine.Unseen.
+// commitSessionReads commits a log entry for those calls that, by reading a session, extend its lifetime under a
+// session policy. It runs before the calls are answered, so a crash cannot lose an extension by a read that a client
+// has seen. Most reads need no entry: see fsm.Machine.Unseen.
 func (r *Reader) commitSessionReads(ctx context.Context, calls []fsm.Call) error {
 	if !r.Machine.CountsReads() {
 		return nil
@@ -19,12 +20,12 @@ func (r *Reader) commitSessionReads(ctx context.Context, calls []fsm.Call) error
 	for len(requests) > 0 {
 		replies, err := r.Outbox.Write(ctx, requests, 0)
 		if base.IsUnstorable(err) {
-			return nil // reads go on while nothing can be written
+			return nil // reads must keep working while no writes can be stored
 		}
 		if err != nil {
-			return outbox.ErrNoLeader // the client's command has not run
+			return outbox.ErrNoLeader // never ErrUncertain, because the client's own command has not run
 		}
-		requests = requests[len(replies):] // the others were deferred
+		requests = requests[len(replies):] // resubmit the remaining requests, which were deferred
 	}
 	return nil
 }

@@ -14,14 +14,15 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// leaderUsers are the users that the leader had at an index that this node has not applied yet.
+// leaderUsers holds the ACL users as of a log index that this node has not applied yet, fetched from another node by
+// LearnUsers.
 type leaderUsers struct {
 	index uint64
 	users *fsm.Users
 }
 
-// Users returns the users that ACL SETUSER has made. The pointer changes with every change to them. Until its
-// cluster has formed, a new node goes by FirstUsers.
+// Users returns the current ACL users, as defined by ACL SETUSER. Every change to them yields a new pointer. A new node
+// returns FirstUsers until its cluster has finished bootstrapping.
 func (r *Reader) Users() *fsm.Users {
 	if ahead := r.leaderUsers.Load(); ahead != nil {
 		if r.Machine.Index() < ahead.index {
@@ -35,10 +36,9 @@ func (r *Reader) Users() *fsm.Users {
 	return r.Machine.Users()
 }
 
-// LearnUsers asks the leader for the users. From then on Users knows every change that was
-// acknowledged before the call. A node that has just started may need a minute to apply what it has
-// missed, and its clients cannot wait for that. caughtUp is false for such a node: it does not learn
-// of later changes before it has applied them, or before the next call.
+// LearnUsers fetches the ACL users from the leader, so that Users reflects every change acknowledged before the call. A
+// node that has just started may need a minute to apply what it has missed, and its clients cannot wait that long to
+// log in. caughtUp is false for such a node: it learns of later changes only by applying them, or by another call.
 func (r *Reader) LearnUsers(ctx context.Context) (caughtUp bool, err error) {
 	for {
 		if r.Leader.IsSelf() || r.Leader.Supports() < fsm.VersionFullBus {
@@ -56,7 +56,8 @@ func (r *Reader) LearnUsers(ctx context.Context) (caughtUp bool, err error) {
 	}
 }
 
-// askUsers asks the leader. A node that is left behind asks all others, since its way to the leader may be the reason.
+// askUsers sends the Users RPC to the leader, and returns the response. A node that is lagging behind the cluster asks
+// all other nodes instead, because its link to the leader may be the cause.
 func (r *Reader) askUsers() ([]byte, error) {
 	timeout := r.Scaled(readindex.Timeout)
 	if !r.Standings.LeftBehind() {
@@ -71,7 +72,8 @@ func (r *Reader) askUsers() ([]byte, error) {
 	return nil, outbox.ErrNoLeader
 }
 
-// catchUpFormed also waits for the cluster to form, because its users are not decided before: see package membership.
+// catchUpFormed waits until this node has applied every acknowledged write, and the cluster has finished bootstrapping.
+// The ACL users are not decided before that: see package membership.
 func (r *Reader) catchUpFormed(ctx context.Context) error {
 	for {
 		_, changed := r.Leader.Current()

@@ -13,16 +13,17 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// Wait returns on which disks every write is that was acknowledged before the call: here is 1 if it is on that of this node,
-// and others is the number of other voters. It returns when there are as many as wanted, or when ctx ends.
+// Wait counts the disks that hold every write acknowledged before the call: here is 1 if this node's disk does, and
+// others is the number of other voters whose disks do. It returns when the counts reach wantHere and wantOthers, or
+// when ctx ends.
 func (r *Reader) Wait(ctx context.Context, wantHere, wantOthers int) (here, others int, err error) {
 	point, err := r.Index.Current(ctx)
 	if err != nil {
 		return 0, 0, err
 	}
 	has := func(s standing.LogState) bool {
-		// If a log's last entry is of the current term and not before the read point, the log
-		// has the entry (Raft's log matching property).
+		// If a log's last entry is of the current term and not before the read index, the log contains the entry at the
+		// read index (Raft's log matching property).
 		stored := s.LastTerm == r.Group.Raft().CurrentTerm() && s.LastIndex >= point.Index
 		return stored || s.Applied >= point.Index
 	}
@@ -50,12 +51,12 @@ func (r *Reader) Wait(ctx context.Context, wantHere, wantOthers int) (here, othe
 	}
 }
 
-// settleTimeout is how long Settle waits for one node.
+// settleTimeout is how long Settle waits for each other node to apply the latest writes.
 const settleTimeout = time.Second
 
-// Settle returns when every node that this one has a link to has applied all writes acknowledged
-// before the call. It leaves out nodes that do not answer for settleTimeout. Its error is ErrUncertain,
-// because it follows a command that has run.
+// Settle waits until every node that this one has a link to has applied all writes acknowledged before the call. It
+// skips nodes that take longer than settleTimeout. Its only error is outbox.ErrUncertain, because it follows a command
+// that has already run.
 func (r *Reader) Settle(ctx context.Context) error {
 	point, err := r.Index.Current(ctx)
 	if err != nil {
@@ -72,7 +73,8 @@ func (r *Reader) Settle(ctx context.Context) error {
 	return nil
 }
 
-// awaitApplied returns when a node has applied an index, has no link, or has taken settleTimeout.
+// awaitApplied polls the node id until it has applied index. It gives up if the link is down, the node does not
+// respond, or settleTimeout passes.
 func (r *Reader) awaitApplied(ctx context.Context, id string, index uint64) {
 	deadline := time.Now().Add(r.Scaled(settleTimeout))
 	for ctx.Err() == nil && time.Now().Before(deadline) {
@@ -88,9 +90,10 @@ func (r *Reader) awaitApplied(ctx context.Context, id string, index uint64) {
 	}
 }
 
-// AwaitChanged returns when the listener has heard of the changes of every write that this node has answered. A node answers before
-// that: the leader a moment, and a follower for as long as it takes to apply the entry itself. It fails at once on a node whose
-// state cannot be trusted or lies far behind. forAgents is the latest entry whose replies an agent has got here.
+// AwaitChanged waits until the cluster.Listener has been told of the key changes of every write that this node has
+// answered. Replies are sent before that: at the leader by a moment, and at a follower by as long as it takes to apply
+// the entry. forAgents is the index of the latest entry whose replies this node has passed to an agent. AwaitChanged
+// fails at once on a node that is quarantined or far behind.
 func (r *Reader) AwaitChanged(ctx context.Context, forAgents uint64) error {
 	applied := r.Machine.Index()
 	if r.Replica.Quarantined() || r.Replica.Behind(applied) {
@@ -103,8 +106,8 @@ func (r *Reader) AwaitChanged(ctx context.Context, forAgents uint64) error {
 	return r.Replica.WaitSettled(ctx, index)
 }
 
-// hurryCommit makes a follower learn what is committed. Raft says so only with the next entry, or after 50 ms and more, so this
-// writes an empty transaction.
+// hurryCommit makes this follower learn the leader's commit index promptly, by writing an empty transaction. Raft would
+// otherwise send the commit index only with the next entry, or after 50 ms or more.
 func (r *Reader) hurryCommit(ctx context.Context) {
 	r.Index.Nudge()
 	r.Outbox.Write(ctx, []fsm.Request{{Multi: true}}, 0)

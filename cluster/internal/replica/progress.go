@@ -9,9 +9,9 @@ import (
 	"holdfast/fsm"
 )
 
-// progress wakes readers when the machine has applied what they wait for.
+// progress lets goroutines wait until the state machine has reached a log index or a time.
 type progress struct {
-	waiting atomic.Int32 // number of waiters: without any, apply takes no lock
+	waiting atomic.Int32 // length of waiters, so that advance takes no lock when nobody waits
 
 	mu      sync.Mutex
 	waiters []*waiter
@@ -23,8 +23,8 @@ type waiter struct {
 	done  chan struct{}
 }
 
-// wait returns when m has applied index and its clock has reached clock. If ctx ends first, it
-// returns the error of ctx.
+// wait returns nil when m has applied index and its clock has reached clock. If ctx ends first, it returns the error of
+// ctx.
 func (p *progress) wait(ctx context.Context, m *fsm.Machine, index uint64, clock fsm.Millis) error {
 	if m.Index() >= index && m.Clock() >= clock {
 		return nil
@@ -34,7 +34,7 @@ func (p *progress) wait(ctx context.Context, m *fsm.Machine, index uint64, clock
 	p.waiters = append(p.waiters, w)
 	p.waiting.Add(1)
 	p.mu.Unlock()
-	p.advance(m) // m may have come that far before the waiter was in the list
+	p.advance(m) // the state machine may have reached the target before the waiter was in the list
 
 	select {
 	case <-w.done:
@@ -50,7 +50,7 @@ func (p *progress) wait(ctx context.Context, m *fsm.Machine, index uint64, clock
 	}
 }
 
-// advance releases the waiters for which m has come far enough.
+// advance releases the waiters whose log index and time m has reached.
 func (p *progress) advance(m *fsm.Machine) {
 	if p.waiting.Load() == 0 {
 		return

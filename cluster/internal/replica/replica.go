@@ -1,5 +1,5 @@
-// Package replica knows the condition of this node's copy of the keyspace: how far it has come, how far behind it is,
-// and whether it can be trusted. Package apply changes the copy.
+// Package replica tracks the condition of this node's copy of the keyspace: how much of the log it has applied, how far
+// behind the leader it is, and whether it can be trusted. Package apply changes the copy.
 package replica
 
 import (
@@ -16,21 +16,21 @@ import (
 	"holdfast/fsm"
 )
 
-// Replica guards this node's fsm.Machine.
+// Replica serializes changes to this node's fsm.Machine, and tracks its progress and health.
 type Replica struct {
 	Deps
 
-	mu            sync.Mutex    // held while the machine changes, or a snapshot of it begins
-	settled       atomic.Uint64 // the machine's index when mu was last unlocked
+	mu            sync.Mutex    // held while the state machine changes, or while a snapshot of it is begun
+	settled       atomic.Uint64 // the state machine's applied index when mu was last unlocked
 	progress      progress
-	trust         atomic.Int32   // healthy, diverged or repaired
-	wasFormed     atomic.Bool    // never returns to false
-	term          base.HighWater // the latest term of which an entry or a barrier has been applied
-	leaderCommit  atomic.Uint64  // the commit index that a leader has sent last
-	answeredIndex base.HighWater // the latest entry whose replies a leader has sent; it may exceed the machine's index
+	trust         atomic.Int32   // one of the constants healthy, diverged and repaired
+	wasFormed     atomic.Bool    // caches a true result of Formed
+	term          base.HighWater // latest term of which an entry or a barrier has been applied
+	leaderCommit  atomic.Uint64  // commit index that a leader has most recently sent
+	answeredIndex base.HighWater // index of the latest entry whose replies a leader has sent; may exceed the applied index
 }
 
-// Deps is what a Replica is given.
+// Deps holds the dependencies of a Replica.
 type Deps struct {
 	*base.Env
 	Dir     *datadir.Dir
@@ -38,33 +38,36 @@ type Deps struct {
 	Machine *fsm.Machine
 }
 
-// New returns a Replica.
+// New returns a Replica for the state machine in deps, which it initially trusts.
 func New(deps Deps) *Replica {
 	return &Replica{Deps: deps}
 }
 
-// Lock keeps others from changing the machine, and from beginning a snapshot of it. Reads need no lock.
+// Lock keeps other goroutines from changing the state machine, and from beginning a snapshot of it. Reads do not need
+// this lock.
 func (c *Replica) Lock() { c.mu.Lock() }
 
-// Unlock ends Lock.
+// Unlock releases the lock taken by Lock, and records the applied index for WaitSettled.
 func (c *Replica) Unlock() {
 	c.settled.Store(c.Machine.Index())
 	c.mu.Unlock()
 }
 
-// Frozen returns a snapshot of the machine as it is. The caller releases it.
+// Frozen returns a snapshot of the state machine's present state. The caller must release it.
 func (c *Replica) Frozen() *fsm.Snapshot {
 	c.Lock()
 	defer c.Unlock()
 	return c.Machine.Snapshot()
 }
 
-// Wait returns when the machine has applied index and its clock has reached clock, or with the error of ctx.
+// Wait returns nil when the state machine has applied index and its clock has reached clock, or the error of ctx if
+// that ends first.
 func (c *Replica) Wait(ctx context.Context, index uint64, clock fsm.Millis) error {
 	return c.progress.wait(ctx, c.Machine, index, clock)
 }
 
-// WaitSettled is Wait for an entry and for all that is done under the same lock, such as telling the listener.
+// WaitSettled waits until the entry at index has been applied, and the work done with it under Lock, such as notifying
+// the cluster.Listener, has finished too.
 func (c *Replica) WaitSettled(ctx context.Context, index uint64) error {
 	if err := c.Wait(ctx, index, 0); err != nil {
 		return err
@@ -76,36 +79,40 @@ func (c *Replica) WaitSettled(ctx context.Context, index uint64) error {
 	return nil
 }
 
-// Advance wakes those who wait. It is called after each change of the machine.
+// Advance wakes the callers of Wait whose target has been reached. It must be called after each change of the state
+// machine.
 func (c *Replica) Advance() { c.progress.advance(c.Machine) }
 
 // AppliedTerm returns the latest term of which an entry or a barrier has been applied.
 func (c *Replica) AppliedTerm() uint64 { return c.term.Load() }
 
-// NoteTerm records that an entry of a term has been applied.
+// NoteTerm records that an entry of the given term has been applied.
 func (c *Replica) NoteTerm(term uint64) { c.term.Raise(term) }
 
-// Answered returns the latest entry whose replies this node has got from a leader.
+// Answered returns the log index of the latest entry whose replies this node has received from a leader. This node may
+// not have applied it yet.
 func (c *Replica) Answered() uint64 { return c.answeredIndex.Load() }
 
-// NoteAnswered records such an entry. The answer of a former leader may come after that of its successor.
+// NoteAnswered records that this node has received the replies of the entry at index. It keeps the highest index,
+// because a former leader's answer may arrive after its successor's.
 func (c *Replica) NoteAnswered(index uint64) { c.answeredIndex.Raise(index) }
 
-// NoteLeaderCommit records the commit index in a leader's request.
+// NoteLeaderCommit records the commit index from a leader's AppendEntries request, for Behind.
 func (c *Replica) NoteLeaderCommit(index uint64) { c.leaderCommit.Store(index) }
 
-// BehindEntries is how many committed entries a node may have left to apply before it counts as
-// behind. One request of the leader can bring about as many.
+// BehindEntries is how many committed entries a node may have left to apply before it counts as behind. A single
+// request from the leader can commit about as many.
 const BehindEntries = 256
 
-// Behind reports whether many committed entries follow the one at index. A leader is never behind:
-// clients wait for what it applies. Raft's own commit index cannot answer this: see transport.boundCommit.
+// Behind reports whether the leader has committed more than BehindEntries entries after index. A leader never counts as
+// behind, because clients wait for what it applies. Raft's own commit index cannot answer this, since the transport
+// caps it: see transport.boundCommit.
 func (c *Replica) Behind(index uint64) bool {
 	return c.leaderCommit.Load() > index+BehindEntries && !c.Leader.IsSelf()
 }
 
-// Formed reports whether the cluster has ever been complete. From then on it accepts requests of
-// clients, whatever happens to its members.
+// Formed reports whether the cluster has finished bootstrapping, which means that it once had all its initial members.
+// From then on it accepts client requests, whatever happens to its members.
 func (c *Replica) Formed() bool {
 	if c.wasFormed.Load() {
 		return true
@@ -117,13 +124,14 @@ func (c *Replica) Formed() bool {
 	return true
 }
 
-// Forming reports whether the cluster may never have been complete. A node that was a member before does not know
-// until it has applied its log, and for that it needs a leader. Then the missing leader is what the operator has to know.
+// Forming reports whether this is a new node whose cluster has not finished bootstrapping. It is false for a restarted
+// member. Such a node cannot know until it has applied its log, for which it needs a leader, so the missing leader is
+// the error that the operator should see.
 func (c *Replica) Forming() bool { return !c.Dir.Returned() && !c.Formed() }
 
-// LastCommand returns the index that a current read at the leader has to include: that of the last
-// committed command. Raft's commit index may be that of a no-op, a barrier or a configuration.
-// Those never reach the machine, so that waiting for one would never end.
+// LastCommand returns the index of the last committed command, which a linearizable read at the leader must include.
+// Raft's commit index may be that of a no-op, a barrier or a configuration entry. Those never reach the state machine,
+// so a wait for one would never end.
 func (c *Replica) LastCommand(r consensus.Raft) uint64 {
 	applied := c.Machine.Index()
 	var l raft.Log
@@ -135,7 +143,8 @@ func (c *Replica) LastCommand(r consensus.Raft) uint64 {
 	return applied
 }
 
-// AfterBarrier calls then when all entries from before the leader's term have been applied.
+// AfterBarrier issues a raft barrier in the background, and passes its result to the callback then. After success, all
+// entries from before the leader's term have been applied.
 func (c *Replica) AfterBarrier(r consensus.Raft, term uint64, then func(error)) {
 	go func() {
 		err := r.Barrier(0).Error()

@@ -10,17 +10,18 @@ import (
 	"holdfast/cluster/outbox"
 )
 
-// Retry is the pause before the same leader is asked again.
+// RetryInterval is the pause before a failed RPC is sent to the same leader again.
 const Retry = 20 * time.Millisecond
 
-// Call asks the leader. If this node leads, it answers itself. It gives up when the leader changes, because a frozen one neither
-// answers nor closes its link.
+// Call sends an RPC to the leader and waits for the response; if this node leads, it runs the handler directly. Call
+// gives up when the leader changes, because a frozen leader neither responds nor closes its link.
 func (r *Leader) Call(kind byte, payload []byte, timeout time.Duration) ([]byte, error) {
 	leader, changed := r.Current()
 	return r.call(leader, changed, kind, payload, timeout)
 }
 
-// CallForChange is Call for an RPC that changes the leader, and is answered after that.
+// CallForChange is like Call, but keeps waiting when the leader changes. It is for RPCs that cause a change of leader,
+// and are answered afterwards.
 func (r *Leader) CallForChange(kind byte, payload []byte, timeout time.Duration) ([]byte, error) {
 	leader, _ := r.Current()
 	return r.call(leader, nil, kind, payload, timeout)
@@ -37,8 +38,8 @@ func (r *Leader) call(leader string, stop <-chan struct{}, kind byte, payload []
 	return l.CallUntil(stop, kind, payload, timeout)
 }
 
-// Tell has the leader carry out an RPC that is safe to repeat, and goes on with each new leader until the commit timeout.
-// Its errors are for clients.
+// CallWithRetry has the leader carry out an idempotent RPC, and retries with each new leader until the commit timeout.
+// Its errors are fit for clients: a refusal becomes an ERR, and a timeout outbox.ErrUncertain.
 func (r *Leader) Tell(ctx context.Context, kind byte, payload []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, r.CommitTimeout)
 	defer cancel()

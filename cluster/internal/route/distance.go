@@ -13,30 +13,31 @@ import (
 	"holdfast/internal/overlap"
 )
 
-// Distance measures the path that this node's requests depend on, and keeps the overlap rule's plan for it.
+// Distance measures the path that this node's requests depend on (round-trip time, fsync time and load), and maintains
+// the overlap.Plan that follows from it.
 type Distance struct {
 	DistanceDeps
 
-	plan        atomic.Pointer[overlap.Plan] // never nil
-	quorumWrite atomic.Int64                 // a time.Duration; 0 until it is known
+	plan        atomic.Pointer[overlap.Plan] // the current plan; never nil
+	quorumWrite atomic.Int64                 // time.Duration from SetQuorumWrite; 0 if unknown or this node does not lead
 
-	mu    sync.Mutex // also serializes the changes of plan
+	mu    sync.Mutex // guards path and meter, and serializes updates of plan
 	path  overlap.Path
 	meter overlap.Meter
 }
 
-// DistanceDeps is what a Distance is given.
+// DistanceDeps holds the dependencies of a Distance.
 type DistanceDeps struct {
 	*base.Env
 	Peers  *bus.Peers
 	Group  *consensus.Group
 	Leader *Leader
 
-	OwnWrite func() time.Duration                        // of this node's log; 0 if unknown
-	Wakeups  func() (count int, run, wait time.Duration) // see cluster.Config
+	OwnWrite func() time.Duration                        // returns the typical duration of a write to this node's log; 0 if unknown
+	Wakeups  func() (count int, run, wait time.Duration) // returns thread scheduling statistics: see cluster.Config.Wakeups
 }
 
-// NewDistance returns a Distance.
+// NewDistance returns a Distance whose plan overlaps nothing until the path has been measured.
 func NewDistance(deps DistanceDeps) *Distance {
 	if deps.Wakeups == nil {
 		deps.Wakeups = func() (int, time.Duration, time.Duration) { return 0, 0, 0 }
@@ -46,7 +47,8 @@ func NewDistance(deps DistanceDeps) *Distance {
 	return d
 }
 
-// Update measures the path again. What cannot be measured at present keeps its last value. One goroutine calls it.
+// Update refreshes the measurements of the path, and the plan with them. A value that cannot be measured at present
+// stays as it was. Only one goroutine may call Update.
 func (d *Distance) Update() {
 	if trip, known := d.measureTrip(); known {
 		d.Set(trip)
@@ -63,17 +65,17 @@ func (d *Distance) Update() {
 	})
 }
 
-// NoteApplied counts the requests of an entry.
+// NoteApplied adds the number of requests in an applied entry to the measured request rate.
 func (d *Distance) NoteApplied(requests int) {
 	d.change(func(path *overlap.Path) { path.Rate = d.meter.Rate(requests, time.Now()) })
 }
 
-// Set records the distance.
+// Set records the round-trip time of the path, and updates the plan.
 func (d *Distance) Set(trip time.Duration) {
 	d.change(func(path *overlap.Path) { path.Trip = trip })
 }
 
-// change edits the path, and applies the rule to it.
+// change applies edit to the measured path, and recomputes the plan if the path has changed.
 func (d *Distance) change(edit func(*overlap.Path)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -83,13 +85,14 @@ func (d *Distance) change(edit func(*overlap.Path)) {
 	}
 }
 
-// measureTrip returns the round trip to the leader, or from there to the nearest quorum, if there are the links for it.
+// measureTrip returns the round-trip time to the leader, or at the leader that to the nearest quorum. It returns false
+// if too few links have been measured.
 func (d *Distance) measureTrip() (time.Duration, bool) {
 	ids, need := d.Group.OtherVoters()
 	if leader, _ := d.Leader.Current(); leader != d.NodeID {
 		ids, need = []string{leader}, 1
 	}
-	known := []time.Duration{0} // this node
+	known := []time.Duration{0} // this node, which counts toward the quorum with a round trip of 0
 	for _, l := range d.Peers.Links(ids) {
 		if shortest := l.ShortestRoundTrip(); shortest > 0 {
 			known = append(known, shortest)
@@ -102,11 +105,12 @@ func (d *Distance) measureTrip() (time.Duration, bool) {
 	return known[need], true
 }
 
-// Plan returns how much overlaps at present.
+// Plan returns the current decision on how many messages may be in flight.
 func (d *Distance) Plan() overlap.Plan { return *d.plan.Load() }
 
-// RoundTrip returns the distance.
+// RoundTrip returns the round-trip time to the leader, or at the leader that to the nearest quorum. It is 0 while
+// unknown.
 func (d *Distance) RoundTrip() time.Duration { return d.Plan().Trip }
 
-// SetQuorumWrite records how long a write takes on the slowest disk of the fastest quorum.
+// SetQuorumWrite records, at the leader, how long a log write takes on the slowest disk of the fastest quorum.
 func (d *Distance) SetQuorumWrite(took time.Duration) { d.quorumWrite.Store(int64(took)) }

@@ -1,5 +1,5 @@
-// Package route knows where this node's requests go: which node leads, and how far away it is. Package leadership keeps
-// that current.
+// Package route knows where this node's requests go: which node leads, and how far away it is. Package leadership
+// reports the changes of leader to it.
 package route
 
 import (
@@ -14,37 +14,38 @@ import (
 	"holdfast/fsm"
 )
 
-// Leader knows which node leads, according to raft. Requests go there.
+// Leader tracks which node leads according to raft, notifies other parts of changes, and sends RPCs to that node.
 type Leader struct {
 	LeaderDeps
 
-	watchers []func() // do not change once raft runs
+	watchers []func() // callbacks registered with OnChange; fixed once raft runs
 
 	mu     sync.Mutex
-	leader string          // "" while there is none
-	tenure context.Context // ends at the next change
+	leader string          // id of the leader; "" while there is none
+	tenure context.Context // cancelled at the next change of leader
 	end    context.CancelFunc
-	leads  atomic.Bool // leader == NodeID
+	leads  atomic.Bool // whether this node is the leader; readable without mu
 }
 
-// LeaderDeps is what a Leader is given.
+// LeaderDeps holds the dependencies of a Leader.
 type LeaderDeps struct {
 	*base.Env
 	Bus   *bus.Bus
 	Peers *bus.Peers
 }
 
-// NewLeader returns a Leader.
+// NewLeader returns a Leader that knows no leader yet.
 func NewLeader(deps LeaderDeps) *Leader {
 	tenure, end := context.WithCancel(context.Background())
 	return &Leader{LeaderDeps: deps, tenure: tenure, end: end}
 }
 
-// OnChange has f called after each change of leader, by the goroutine that has noticed it, in the order of registration.
-// It must precede the start of raft, and f must not block.
+// OnChange registers f to be called after each change of leader. Callbacks run in the order of registration, on the
+// goroutine that calls Set, and must not block. OnChange must be called before raft starts.
 func (r *Leader) OnChange(f func()) { r.watchers = append(r.watchers, f) }
 
-// Set records the leader, and reports whether it is another one.
+// Set records the id of the leader, or "" for none. If that is a change, it runs the OnChange callbacks and returns
+// true.
 func (r *Leader) Set(leader string) bool {
 	if !r.replace(leader) {
 		return false
@@ -71,15 +72,16 @@ func (r *Leader) replace(leader string) bool {
 // IsSelf reports whether this node leads, as far as it knows.
 func (r *Leader) IsSelf() bool { return r.leads.Load() }
 
-// Current returns the leader, and a channel that is closed when the leader changes.
+// Current returns the id of the leader ("" if there is none), and a channel that is closed when the leader changes.
 func (r *Leader) Current() (leader string, changed <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.leader, r.tenure.Done()
 }
 
-// UntilChange bounds a wait for the present leader's work by the commit timeout and by the next change. A leader whose disk hangs
-// never finishes that work, and its raft does not even learn that it was replaced.
+// UntilChange returns a context for waiting on the present leader's work, which ends at the commit timeout or at the
+// next change of leader. A leader whose disk hangs never finishes that work, and its raft does not even learn that it
+// was replaced.
 func (r *Leader) UntilChange(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(ctx, r.CommitTimeout)
 	r.mu.Lock()
@@ -91,8 +93,8 @@ func (r *Leader) UntilChange(ctx context.Context) (context.Context, context.Canc
 	}
 }
 
-// WaitChange returns when changed is closed, which comes from Current, or after d. It returns an
-// error if ctx ends first.
+// WaitChange waits until changed, a channel from Current, is closed, but at most for d. It returns an error only if ctx
+// ends first.
 func (r *Leader) WaitChange(ctx context.Context, changed <-chan struct{}, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -105,16 +107,17 @@ func (r *Leader) WaitChange(ctx context.Context, changed <-chan struct{}, d time
 	return nil
 }
 
-// Supports returns the highest cluster version that the leader's program can run.
+// Supports returns the highest cluster version that the leader's binary can run, or this binary's if there is no link
+// to the leader.
 func (r *Leader) Supports() fsm.Version {
 	leader, _ := r.Current()
 	if l := r.Peers.Link(leader); l != nil {
 		return l.Peer.Supports()
 	}
-	return fsm.LatestVersion // this node leads, or the leader is not known
+	return fsm.LatestVersion // this node leads, or there is no link to a leader
 }
 
-// WhileLeading calls f at an interval whenever this node leads. It returns when the node closes.
+// WhileLeading calls f once per interval whenever this node leads. It returns when the node closes.
 func (r *Leader) WhileLeading(interval time.Duration, f func()) {
 	for {
 		_, changed := r.Current()
