@@ -16,9 +16,12 @@ import (
 	"holdfast/internal/errcode"
 )
 
-// checkOrigin refuses what a foreign web page can make a browser send. DNS rebinding needs a name of the attacker's in
-// Host, and a forged request has a foreign Origin or Sec-Fetch-Site. Only the API needs the second check: the page and its
-// assets are the same for everybody, and must load to show why the API refuses.
+// checkOrigin refuses requests that a foreign web page can make a browser send. own is the console's URL, and names are
+// this node's host names.
+//
+// Against DNS rebinding, the Host header must be an IP address, localhost or one of the node's names. Against
+// cross-site request forgery, Origin and Sec-Fetch-Site must not be foreign. Only the API needs the second check: the
+// page and its assets are the same for everybody, and must load to show why the API refuses.
 func checkOrigin(r *http.Request, own string, names []string) error {
 	host := (&url.URL{Host: r.Host}).Hostname()
 	origins := []string{"http://" + r.Host, "https://" + r.Host}
@@ -44,10 +47,11 @@ func checkOrigin(r *http.Request, own string, names []string) error {
 	return nil
 }
 
-// credentials are empty for the default user without a password.
+// credentials are an ACL user's name and password. The zero value stands for the default user without a password.
 type credentials struct{ name, password string }
 
-// admit reads the parameters and applies protected mode, which refuses a client whatever user it names.
+// admit applies protected mode, which refuses a remote client whatever user it names, and then parses the request's
+// parameters.
 func (r *request) admit() error {
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {
@@ -63,21 +67,23 @@ func (r *request) admit() error {
 	return nil
 }
 
-// may checks the user's right to a command.
+// may returns nil if the request's ACL user may run a Redis command, such as "info" or "session|list", and otherwise
+// the refusal.
 func (r *request) may(command string) error {
 	return r.console.Server.Authorize(r.Context(), r.client, r.name, r.password, command)
 }
 
 func (r *request) userName() string { return cmp.Or(r.name, "default") }
 
-// identified serves a handler to users. It checks the password on each request, so a login ends when that is changed or the
-// user is disabled or deleted.
+// authenticated restricts a handler to ACL users, identified by HTTP basic authentication or by the login cookie. It
+// checks the password on every request, so a login ends when the password is changed or the user is disabled or
+// deleted.
 func identified(h handler) handler {
 	return func(r *request) (any, error) {
 		token := r.token()
 		if name, password, ok := r.BasicAuth(); ok {
 			r.credentials = credentials{name, password}
-			token = "" // a wrong password does not end the login of the cookie
+			token = "" // a wrong basic-auth password must not end the cookie's login
 		} else {
 			r.credentials = r.console.logins.find(token, time.Now())
 		}
@@ -97,7 +103,8 @@ func (r *request) token() string {
 	return ""
 }
 
-// setCookie sets no Path, so that the browser takes the directory of the request: api/v1, below whatever a proxy has stripped.
+// setCookie sets the login cookie. It omits Path, so that the browser scopes the cookie to the request's directory,
+// api/v1, including any path prefix that a proxy has stripped.
 func (r *request) setCookie(token string, maxAge int) {
 	http.SetCookie(r.w, &http.Cookie{Name: r.console.cookie, Value: token, MaxAge: maxAge,
 		HttpOnly: true, SameSite: http.SameSiteStrictMode, Secure: strings.HasPrefix(r.Header.Get("Origin"), "https:")})
@@ -108,7 +115,7 @@ func login(r *request) (any, error) {
 	if len(r.password) > maxPasswordBytes {
 		return nil, badRequest("the password is longer than %d bytes", maxPasswordBytes)
 	}
-	if _, err := r.connect(); err != nil { // by AUTH, for the ACL log
+	if _, err := r.connect(); err != nil { // log in with a real AUTH, so that a failure appears in the ACL log
 		return nil, err
 	}
 	r.console.logins.remove(r.token())
@@ -124,7 +131,7 @@ func logout(r *request) (any, error) {
 	return object{}, nil
 }
 
-// me tells the page what to offer.
+// me returns the current user and the commands that this user may run, from which the web page decides what to offer.
 func me(r *request) (any, error) {
 	may := []string{}
 	for _, command := range strings.Fields(`info scan slowlog|get sync cluster|failover cluster|forget
@@ -141,14 +148,14 @@ func me(r *request) (any, error) {
 
 const (
 	loginLifetime    = 12 * time.Hour
-	maxLoginsPerUser = 32 // the oldest gives way, so no user can end another's
+	maxLoginsPerUser = 32 // beyond this, the user's own oldest login is evicted, never another user's
 	maxPasswordBytes = 16 << 10
 )
 
-// logins are the browsers that have logged in at this node since it started.
+// logins holds the browser logins at this node. It is kept in memory only, so a restart ends them.
 type logins struct {
 	mu      sync.Mutex
-	byToken map[[sha256.Size]byte]loggedIn // hashed, so that the time of a lookup says nothing about a token
+	byToken map[[sha256.Size]byte]loggedIn // keyed by the token's hash, so that lookup timing reveals nothing about a token
 }
 
 type loggedIn struct {
@@ -174,7 +181,8 @@ func (l *logins) add(user credentials, now time.Time) (token string) {
 		delete(l.byToken, slices.MinFunc(own, func(a, b [sha256.Size]byte) int { return l.byToken[a].ends.Compare(l.byToken[b].ends) }))
 	}
 	token = rand.Text()
-	user = credentials{strings.Clone(user.name), strings.Clone(user.password)} // not the request's body with them
+	// Clone the strings, or they would keep the whole request body in memory.
+	user = credentials{strings.Clone(user.name), strings.Clone(user.password)}
 	l.byToken[sha256.Sum256([]byte(token))] = loggedIn{user, now.Add(loginLifetime)}
 	return token
 }

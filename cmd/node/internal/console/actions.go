@@ -23,10 +23,11 @@ import (
 
 const (
 	leadTimeout = 30 * time.Second
-	leadRetry   = 5 * time.Second // a broadcast can be lost, and a transfer can time out
+	leadRetry   = 5 * time.Second // interval for repeating the request to lead: a broadcast can be lost, and a transfer can time out
 )
 
-// moveLeader has a member do what CLUSTER FAILOVER does there.
+// moveLeader transfers leadership to the member in the parameter id, as CLUSTER FAILOVER at that member would, and
+// waits until it leads.
 func moveLeader(r *request) (any, error) {
 	if err := r.may("cluster|failover"); err != nil {
 		return nil, err
@@ -65,7 +66,9 @@ func forgetMember(r *request) (any, error) {
 	return object{}, err
 }
 
-// onTruth refuses an action on sessions while the cluster is a copy. From cluster version 4 on, the keyspace does so too.
+// ifAuthoritative wraps an action on sessions so that it is refused while a migration makes the old Redis the
+// authoritative side, and the cluster only a copy. From cluster version 4 on, the state machine also refuses such
+// actions itself.
 func onTruth(h handler) handler {
 	return func(r *request) (any, error) {
 		if r.console.isCopy() {
@@ -98,7 +101,8 @@ func setPreset(r *request) (any, error) {
 	return object{}, err
 }
 
-// setShapedPreset sets a preset with a SHAPE, in one step if the cluster can.
+// setShapedPreset sets the policies of a framework preset together with a SHAPE, the form of the session ids. It uses a
+// single atomic command if the cluster version supports that.
 func setShapedPreset(r *request, p preset.Preset) error {
 	if err := r.may("policy|preset"); err != nil {
 		return err
@@ -134,7 +138,8 @@ func liftFence(r *request) (any, error) {
 	return object{"lifted": lifted}, err
 }
 
-// sendBackup streams the reply to SYNC. It has a Content-Length, so a browser does not take a cut-off file for a whole one.
+// sendBackup streams a backup, the reply to SYNC, as a download. It sets Content-Length, so that a browser does not
+// mistake a truncated file for a complete one.
 func sendBackup(r *request) (any, error) {
 	if _, err := r.connect(); err != nil {
 		return nil, err

@@ -2,24 +2,25 @@ package console
 
 import "time"
 
-// scheduled is the last scheduled backup, and the error of a later attempt.
+// scheduled is the API's view of the scheduled backups: the last successful backup, and the error of any later attempt.
 type scheduled struct {
 	At    int64  `json:"at"`
 	Bytes int64  `json:"bytes"`
 	Name  string `json:"name"`
 	Error string `json:"error"`
 
-	Answered uint64   `json:"answered"` // the last request that Name or Error is the outcome of
-	Busy     bool     `json:"busy"`     // an attempt is under way
-	Claims   bool     `json:"claims"`   // it waits to see whether another cluster writes the series
-	Archive  *archive `json:"archive"`  // nil without one
+	Answered uint64   `json:"answered"` // number of the last on-demand backup request that Name or Error answers
+	Busy     bool     `json:"busy"`     // whether a backup attempt is in progress
+	Claims   bool     `json:"claims"`   // whether the leader is waiting to see if another cluster still writes to the destination
+	Archive  *archive `json:"archive"`  // the state of the log archive; nil if there is none
 }
 
-// archive is the window that can be restored. Only the leader knows the lag.
+// archive is the API's view of the log archive. Since and Until, in Unix milliseconds, bound the period that can be
+// restored.
 type archive struct {
 	Since int64  `json:"since"`
 	Until int64  `json:"until"`
-	Lag   int64  `json:"lag"` // milliseconds
+	Lag   int64  `json:"lag"` // age of the oldest unarchived write, in milliseconds; only the leader knows it
 	Error string `json:"error"`
 }
 
@@ -35,7 +36,8 @@ func (c *Console) scheduled() *scheduled {
 	return s
 }
 
-// withSchedule refuses an action unless the user may run a command, and this node has scheduled backups.
+// withSchedule wraps a handler so that it runs only if the user may run the Redis command, and this node has scheduled
+// backups.
 func withSchedule(command string, h handler) handler {
 	return func(r *request) (any, error) {
 		if err := r.may(command); err != nil {

@@ -10,18 +10,18 @@ import (
 	"holdfast/fsm"
 )
 
-// member is a node as the console's node sees it.
+// member is the API's view of a cluster member, as seen from the node that serves the console.
 type member struct {
 	ID       string  `json:"id"`
 	Address  string  `json:"address"`
 	Self     bool    `json:"self"`
-	Up       bool    `json:"up"` // it answers
+	Up       bool    `json:"up"` // whether the member answers the health check
 	Leader   bool    `json:"leader"`
 	Voter    bool    `json:"voter"`
 	Diverged bool    `json:"diverged"`
 	Lag      uint64  `json:"lag"`
-	Skew     *int64  `json:"skew"`   // milliseconds
-	Report   *report `json:"report"` // nil if it has never answered, as an earlier release does not
+	Skew     *int64  `json:"skew"`   // its clock minus the voters' median, in milliseconds; nil if unknown
+	Report   *report `json:"report"` // the member's last report; nil if it has never sent one, as with an earlier release
 
 	State        health.State `json:"state"`
 	Acknowledges bool         `json:"acknowledges"`
@@ -33,7 +33,8 @@ type mayStop struct {
 	Reason string `json:"reason"`
 }
 
-// judged adds the judgement of a member. One that has joined since the facts were collected is down in them.
+// withHealth returns m with its state and its may-stop verdict filled in from the health check's facts. A member that
+// has joined since the facts were collected counts as down.
 func (m member) judged(facts *health.Facts) member {
 	known, _ := facts.Member(m.ID)
 	m.Up = known.Answers
@@ -51,7 +52,7 @@ type event struct {
 	Previous string  `json:"previous"`
 	Cause    string  `json:"cause"`
 	Detail   string  `json:"detail"`
-	Waited   float64 `json:"waited"` // milliseconds
+	Waited   float64 `json:"waited"` // status.Event.Waited, in milliseconds
 }
 
 func describeCluster(r *request) (any, error) {
@@ -59,10 +60,11 @@ func describeCluster(r *request) (any, error) {
 		return nil, err
 	}
 	checked := make(chan *health.Facts, 1)
-	go func() { checked <- r.console.Node.Health(r.Context()) }() // each of the two may wait for a node that hangs
+	// Run the health check concurrently with collectReports, because each may wait for a hung node.
+	go func() { checked <- r.console.Node.Health(r.Context()) }()
 	reports, traffic := r.console.ask(r.console.Node.Membership().Members)
 	facts := <-checked
-	s := r.console.Node.Membership() // again: a node may have died meanwhile
+	s := r.console.Node.Membership() // read the membership again, because a node may have died meanwhile
 	members, events := []member{}, []event{}
 	for _, m := range s.Members {
 		shown := member{ID: m.ID, Address: m.Client, Self: m.Self, Leader: m.Leader, Voter: m.Voter, Diverged: m.Diverged}
@@ -71,7 +73,8 @@ func describeCluster(r *request) (any, error) {
 		}
 		if own, ok := reports[m.ID]; ok {
 			own.Latency = status.Histogram{}
-			unknown := max(reports[s.LeaderID].Commit, own.Commit) - own.Commit // entries whose commit it has not heard of
+			// committed entries that this member does not yet know to be committed
+			unknown := max(reports[s.LeaderID].Commit, own.Commit) - own.Commit
 			shown.Report = &own
 			shown.Lag = own.Lag + unknown
 		}
@@ -99,5 +102,5 @@ func (c *Console) migration() status.Migration {
 	return record
 }
 
-// isCopy reports whether a migration has made the old Redis the truth.
+// isCopy reports whether the cluster is only a copy, because a migration makes the old Redis the authoritative side.
 func (c *Console) isCopy() bool { return c.migration().Truth() == status.Source }

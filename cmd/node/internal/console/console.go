@@ -28,27 +28,28 @@ type Config struct {
 	Node    *cluster.Node
 	Server  *resp.Server
 	Log     *slog.Logger
-	Version string   // of the program
-	URL     string   // at which browsers reach this node's console; "" without an HTTP port
-	Hosts   []string // names of this node, which the Host header may carry
+	Version string   // the release number of this binary
+	URL     string   // where browsers reach this node's console; "" without an HTTP port
+	Hosts   []string // this node's host names, which are accepted in the Host header
 
-	Backups     *backups.Schedule   // nil without one
-	Certificate func() time.Time    // when the one for clients expires; nil without one
-	Authorized  func(*http.Request) // called for each request of a known user
+	Backups     *backups.Schedule   // the scheduled backups; nil if there are none
+	Certificate func() time.Time    // returns the expiry of the TLS certificate for clients; nil without TLS
+	Authorized  func(*http.Request) // called for each request of an authenticated user
 }
 
-// Console is an http.Handler. It also answers the consoles of other nodes, so a node without an HTTP port has one too.
+// Console is the http.Handler of the web console and its API. It also answers the broadcasts of other nodes' consoles,
+// so even a node without an HTTP port has a Console.
 type Console struct {
 	Config
 	mux        *http.ServeMux
-	limitedLog *slog.Logger // for what strangers can cause
-	cookie     string       // its name: browsers share cookies between the ports of a host
-	refs       cipher.AEAD  // see seal
+	limitedLog *slog.Logger // rate-limited logger for events that any remote client can trigger
+	cookie     string       // name of the login cookie; unique per node, because browsers share cookies between a host's ports
+	refs       cipher.AEAD  // encrypts key names into opaque references: see seal
 	pipes      *pipeListener
 	logins     logins
 	survey     survey
 	minutes    minutes
-	own        atomic.Pointer[report] // see refresh
+	own        atomic.Pointer[report] // this node's prepared report for the other consoles: see refresh
 	refreshing atomic.Bool
 
 	ctx     context.Context
@@ -56,7 +57,7 @@ type Console struct {
 	running sync.WaitGroup
 }
 
-// New returns a console. The caller has to pass it the broadcasts of consoles: see Answer.
+// New returns a console and starts its background goroutines. The caller must pass the consoles' broadcasts to Answer.
 func New(cfg Config) *Console {
 	c := &Console{Config: cfg, mux: http.NewServeMux(), limitedLog: lograte.Limit(cfg.Log), refs: newSealer(), pipes: newPipeListener()}
 	c.cookie = fmt.Sprintf("holdfast-login-%x", cfg.Node.Membership().NodeID)
@@ -67,7 +68,7 @@ func New(cfg Config) *Console {
 	return c
 }
 
-// Close ends the background work.
+// Close stops the console's background goroutines and waits for them.
 func (c *Console) Close() {
 	c.cancel()
 	c.pipes.Close()
@@ -83,8 +84,10 @@ func (c *Console) routes() {
 	c.mux.Handle("POST /api/v1/login", c.open(login))
 	c.mux.Handle("POST /api/v1/logout", c.open(logout))
 	for pattern, h := range map[string]handler{
-		"GET /api/v1/me":                me,
-		"POST /api/v1/me":               me, // a browser sends Origin with it, so the page learns at once whether actions pass
+		"GET /api/v1/me": me,
+		// Browsers send Origin with a POST, so the page uses this route to learn early whether its actions will pass
+		// checkOrigin.
+		"POST /api/v1/me":               me,
 		"GET /api/v1/cluster":           describeCluster,
 		"GET /api/v1/sessions":          countSessions,
 		"GET /api/v1/sessions/list":     listSessions,
@@ -112,7 +115,7 @@ func (c *Console) routes() {
 	}
 }
 
-// inlineScript is the hash of the script in index.html.
+// inlineScript is the hash of the inline script in index.html, by which the Content-Security-Policy allows that script.
 const inlineScript = "'sha256-eFjo5ftaWEv3LYzE1uN6na1+Yev7i8ntgVmj9vpAXBo='"
 
 const contentSecurityPolicy = "default-src 'none'; script-src 'self' " + inlineScript + "; style-src 'self'; img-src 'self'; " +
@@ -123,7 +126,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Security-Policy", contentSecurityPolicy)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
-	h.Set("Referrer-Policy", "same-origin") // under no-referrer, a form is posted with Origin: null
+	h.Set("Referrer-Policy", "same-origin") // with no-referrer, browsers would post forms with Origin: null
 	h.Set("Cache-Control", "no-store")
 	err := checkOrigin(r, c.URL, c.Hosts)
 	if err == nil {
@@ -134,13 +137,14 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if isAPI(r) {
 		respond(w, nil, err)
 	} else {
-		http.Error(w, err.Error(), http.StatusForbidden) // for a person to read
+		http.Error(w, err.Error(), http.StatusForbidden) // plain text rather than JSON, because a person reads it
 	}
 }
 
 func isAPI(r *http.Request) bool { return strings.HasPrefix(r.URL.Path, "/api/") }
 
-// handler returns what to send as JSON; nil if it has answered by itself.
+// handler serves an API route, and returns the value to send as JSON. It returns nil if it has written the response
+// itself.
 type handler func(r *request) (any, error)
 
 // object is a JSON object.
@@ -148,7 +152,7 @@ type object = map[string]any
 
 const maxBodyBytes = 1 << 20
 
-// open serves a handler to everybody whom protected mode lets in.
+// public adapts a handler to HTTP without requiring a login: it serves every client that protected mode admits.
 func (c *Console) open(h handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, httpRequest *http.Request) {
 		httpRequest.Body = http.MaxBytesReader(w, httpRequest.Body, maxBodyBytes)
@@ -163,7 +167,7 @@ func (c *Console) open(h handler) http.Handler {
 	})
 }
 
-// audited logs an action with its user, the named parameters and its outcome.
+// audited wraps a handler so that each call is logged with its user, the named request parameters and its outcome.
 func audited(h handler, parameters ...string) handler {
 	return func(r *request) (_ any, err error) {
 		for _, name := range parameters {
@@ -171,7 +175,7 @@ func audited(h handler, parameters ...string) handler {
 				r.audit = append(r.audit, slog.String(name, clip(r.Form.Get(name), 256)))
 			}
 		}
-		defer func() { // also when a download is aborted
+		defer func() { // deferred, so that an aborted download is logged too
 			r.console.Log.Info("console action", "action", strings.TrimPrefix(r.URL.Path, "/api/v1/"), "user", r.userName(),
 				"client", r.RemoteAddr, slog.GroupAttrs("with", r.audit...), "error", cmp.Or(err, r.aborted))
 		}()

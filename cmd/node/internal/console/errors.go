@@ -11,7 +11,8 @@ import (
 	"holdfast/internal/errcode"
 )
 
-// apiError is a refusal. Like an error reply, its text begins with a code.
+// apiError is an error response of the API, with its HTTP status. Like a Redis error reply, its text begins with a code
+// such as ERR.
 type apiError struct {
 	status int
 	text   string
@@ -23,13 +24,13 @@ func badRequest(format string, args ...any) error {
 	return &apiError{http.StatusBadRequest, "ERR " + fmt.Sprintf(format, args...)}
 }
 
-// explain gives an error of the server, or an error reply, its HTTP status.
+// toAPIError converts an error, such as a Redis error reply, to an apiError whose HTTP status matches the error's code.
 func explain(err error) *apiError {
 	if known, ok := errors.AsType[*apiError](err); ok {
 		return known
 	}
 	text := err.Error()
-	if reply, ok := errors.AsType[redis.Error](err); ok { // what wraps it would hide its code
+	if reply, ok := errors.AsType[redis.Error](err); ok { // use the bare reply, because a wrapper's text would hide the leading code
 		text = reply.Error()
 	}
 	if c, ok := errors.AsType[errcode.Error](err); ok && !strings.HasPrefix(text, c.Code()+" ") {
@@ -46,5 +47,6 @@ func explain(err error) *apiError {
 	case "CLUSTERDOWN", "UNCERTAIN", "TRYAGAIN", "OOM":
 		return &apiError{http.StatusServiceUnavailable, text}
 	}
-	return &apiError{http.StatusServiceUnavailable, "UNCERTAIN " + text} // the connection broke
+	// An error without a known code is taken for a broken connection, so the outcome is unknown.
+	return &apiError{http.StatusServiceUnavailable, "UNCERTAIN " + text}
 }

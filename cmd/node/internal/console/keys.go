@@ -17,23 +17,24 @@ import (
 	"holdfast/fsm/session/preset"
 )
 
-// A page of a search ends after pageKeys matches or maxScans short SCANs, between which other clients have their turn.
+// Limits of a key search. One page of results ends after pageKeys matches or maxScans short SCANs, with pauses between
+// them so that other clients are served.
 const (
 	pageKeys     = 50
 	maxScans     = 100
 	maxScanCount = 500
 	scanPause    = time.Millisecond
-	maxRefBytes  = 64 << 10 // longer keys are listed but cannot be opened
+	maxRefBytes  = 64 << 10 // keys with longer names are listed, but their values cannot be opened
 )
 
-// key is a row of a search.
+// key is one row in the results of a key search.
 type key struct {
 	Name   string `json:"name"`
 	Masked bool   `json:"masked"`
 	Ref    string `json:"ref"`
-	Type   string `json:"type"`  // "" if the user may not read it
-	Bytes  *int64 `json:"bytes"` // likewise nil
-	TTL    *int64 `json:"ttl"`   // milliseconds; -1: none
+	Type   string `json:"type"`  // the Redis type; "" if the user may not read the key
+	Bytes  *int64 `json:"bytes"` // the reply to MEMORY USAGE; nil if the user may not read the key
+	TTL    *int64 `json:"ttl"`   // in milliseconds; -1 if the key does not expire
 }
 
 func searchKeys(r *request) (any, error) {
@@ -67,7 +68,7 @@ func (r *request) describeKeys(names []string) ([]key, error) {
 	}
 	keys := []key{}
 	for batch := range slices.Chunk(names, pageKeys) {
-		for _, name := range batch { // if Send fails, so does Do
+		for _, name := range batch { // errors of Send are ignored, because the Do below returns them too
 			conn.Send("TYPE", name)
 			conn.Send("MEMORY", "USAGE", name)
 			conn.Send("PTTL", name)
@@ -90,8 +91,9 @@ func (r *request) describeKeys(names []string) ([]key, error) {
 	return keys, nil
 }
 
-// mask replaces the id in a session's key, which is often its cookie, by its handle. policies is the reply to POLICY TEST.
-// A key is taken for a session if it has a session policy or a framework's prefix, or if the user may not ask.
+// mask returns a key's name for display. In a session's key it replaces the id, which is often the session cookie, by
+// the session's handle, which is safe to show. policies is the reply to POLICY TEST for the key. A key counts as a
+// session if it has a session policy or a known framework's prefix, or if the user may not run POLICY TEST.
 func mask(name string, policies any) (shown string, masked bool) {
 	all, known := policies.([]any)
 	prefix := ""
@@ -122,12 +124,13 @@ func mask(name string, policies any) (shown string, masked bool) {
 func newSealer() cipher.AEAD {
 	secret := make([]byte, 32)
 	rand.Read(secret)
-	block, _ := aes.NewCipher(secret) // the size is valid
+	block, _ := aes.NewCipher(secret) // cannot fail: 32 bytes is a valid key size
 	sealer, _ := cipher.NewGCMWithRandomNonce(block)
 	return sealer
 }
 
-// seal returns a reference by which the page names a masked or binary key. It grants no rights.
+// seal encrypts a key's name into an opaque reference, by which the web page can name a masked or binary key. The
+// reference grants no permissions. It is "" for a name above maxRefBytes.
 func (c *Console) seal(name string) string {
 	if len(name) > maxRefBytes {
 		return ""
@@ -176,7 +179,8 @@ const slowEntries = 128
 func slowLog(r *request) (any, error)       { return r.readSlowLog(false) }
 func revealSlowLog(r *request) (any, error) { return r.readSlowLog(true) }
 
-// readSlowLog withholds arguments until they are asked for, since sessions are among them.
+// readSlowLog returns the node's slow log. It omits the commands' arguments unless reveal is set, because they may
+// contain session ids and data.
 func (r *request) readSlowLog(reveal bool) (any, error) {
 	all, err := redis.Values(r.do("SLOWLOG", "GET", slowEntries))
 	entries := []object{}

@@ -12,15 +12,15 @@ import (
 	"github.com/gomodule/redigo/redis"
 )
 
-// request is a call of the API, with the client connection that it opens on demand.
+// request is one call of the API, with the in-process Redis connection that it opens on demand.
 type request struct {
 	*http.Request
 	credentials
 	w       http.ResponseWriter
 	console *Console
 	client  net.Addr
-	audit   []slog.Attr // see audited
-	aborted error       // why a response that has begun was cut off
+	audit   []slog.Attr // attributes for the action's log line: see audited
+	aborted error       // why a response was cut off after it had begun; nil if it was not
 
 	pipe *clientEnd
 	conn redis.Conn
@@ -28,10 +28,11 @@ type request struct {
 
 const (
 	replyTimeout  = time.Minute
-	maxReplyBytes = 80 << 20 // of all replies to a request together; a sample for detection takes up to 64 MiB
+	maxReplyBytes = 80 << 20 // limit on all Redis replies to one API call; a sample for framework detection takes up to 64 MiB
 )
 
-// connect returns the request's connection, logged in and in the database of the parameter db.
+// connect returns the request's in-process Redis connection, and opens it on first use: logged in as the request's
+// user, and in the database that the parameter db names.
 func (r *request) connect() (redis.Conn, error) {
 	if r.conn != nil {
 		return r.conn, nil
@@ -47,7 +48,8 @@ func (r *request) connect() (redis.Conn, error) {
 			return nil, err
 		}
 	}
-	r.conn.Do("CLIENT", "NO-TOUCH", "ON") // looking at a session is no use of it, if the user may say so
+	// Viewing a session must not count as using it. The error is ignored, because the user may lack this permission.
+	r.conn.Do("CLIENT", "NO-TOUCH", "ON")
 	if db := r.Form.Get("db"); db != "" && db != "0" {
 		if _, err := r.conn.Do("SELECT", db); err != nil {
 			return nil, err
@@ -70,7 +72,7 @@ func (r *request) do(command string, args ...any) (any, error) {
 	return conn.Do(command, args...)
 }
 
-// need returns an error if a parameter is missing. It may be empty.
+// need returns an error if one of the named request parameters is missing. An empty value counts as present.
 func (r *request) need(names ...string) error {
 	for _, name := range names {
 		if !r.Form.Has(name) {
@@ -80,7 +82,7 @@ func (r *request) need(names ...string) error {
 	return nil
 }
 
-// pipeListener hands in-process connections to the server.
+// pipeListener is a net.Listener that hands the console's in-process connections to the Redis server.
 type pipeListener struct {
 	accepted chan net.Conn
 	closed   chan struct{}
@@ -107,7 +109,8 @@ func (l *pipeListener) Close() error {
 	return nil
 }
 
-// dial returns a connection that the server takes for one from client. It ends with ctx.
+// dial returns an in-process connection to the Redis server, which sees client as its remote address. The connection is
+// closed when ctx is done.
 func (l *pipeListener) dial(ctx context.Context, client net.Addr) (*clientEnd, error) {
 	ours, theirs := net.Pipe()
 	select {
@@ -126,12 +129,12 @@ type serverEnd struct {
 
 func (e serverEnd) RemoteAddr() net.Addr { return e.client }
 
-// clientEnd sends its commands only while it reads. A pipe has no buffer, so both ends of a pipeline would otherwise block
-// in a write.
+// clientEnd is the console's end of an in-process connection. It buffers writes, and sends them in the background at
+// the next Read. A net.Pipe has no buffer, so with pipelined commands both ends would otherwise block in a write.
 type clientEnd struct {
 	net.Conn
 	unsent []byte
-	left   int // bytes that may still be read
+	left   int // reply bytes that may still be read before Read fails
 }
 
 func (e *clientEnd) Write(p []byte) (int, error) {
@@ -144,7 +147,7 @@ func (e *clientEnd) Read(p []byte) (int, error) {
 		return 0, &apiError{http.StatusBadRequest, "ERR the reply exceeds " + strconv.Itoa(maxReplyBytes>>20) + " MiB: use a Redis client"}
 	}
 	if len(e.unsent) > 0 {
-		go e.Conn.Write(e.unsent) // it ends with the pipe at the latest; the read reports a failure
+		go e.Conn.Write(e.unsent) // the goroutine exits when the pipe closes, at the latest; the Read below reports a failure
 		e.unsent = nil
 	}
 	n, err := e.Conn.Read(p)

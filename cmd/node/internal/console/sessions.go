@@ -13,15 +13,15 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// tally counts what happened to sessions.
+// tally counts logins, ended sessions and dropped late writes, either as running totals or for one minute.
 type tally struct {
-	At      int64 `json:"at"` // Unix milliseconds
+	At      int64 `json:"at"` // when the totals were read, or the minute began, in Unix milliseconds
 	Logins  int64 `json:"logins"`
 	Endings int64 `json:"endings"`
 	Dropped int64 `json:"dropped"`
 }
 
-// minutes has the node's counters at the start of each of the last minutes.
+// minutes holds the node's running session totals as of the start of each of the last keptMinutes minutes.
 type minutes struct {
 	mu     sync.Mutex
 	totals []tally
@@ -35,7 +35,8 @@ func (m *minutes) add(total tally) {
 	m.totals = append(m.totals[max(0, len(m.totals)-keptMinutes+1):], total)
 }
 
-// until returns what happened in each minute. The last one ends at now.
+// until returns the counts for each recorded minute, oldest first. now has the current totals, which end the last,
+// partial minute.
 func (m *minutes) until(now tally) []tally {
 	m.mu.Lock()
 	all := append(slices.Clone(m.totals), now)
@@ -54,7 +55,8 @@ func (c *Console) tally() tally {
 	return tally{time.Now().UnixMilli(), int64(s.Logins), int64(s.Endings), int64(s.Dropped)}
 }
 
-// countMinutes begins when the node has caught up, or the log that it replays would count as logins of the first minute.
+// countMinutes records the session totals once a minute, until the console is closed. It begins only when the node has
+// caught up, or the replayed log would count as logins of the first minute.
 func (c *Console) countMinutes() {
 	for c.Node.Ready() != nil {
 		if !ctxtime.Sleep(c.ctx, 200*time.Millisecond) {
@@ -63,7 +65,8 @@ func (c *Console) countMinutes() {
 	}
 	for {
 		c.minutes.add(c.tally())
-		next := time.Now().Add(time.Second).Truncate(time.Minute).Add(time.Minute) // the second allows for a timer that fires early
+		// The extra second allows for a timer that fires just before the full minute.
+		next := time.Now().Add(time.Second).Truncate(time.Minute).Add(time.Minute)
 		if !ctxtime.Sleep(c.ctx, time.Until(next)) {
 			return
 		}
@@ -79,7 +82,7 @@ func countSessions(r *request) (any, error) {
 		"dropped": s.Dropped, "indexing": s.Indexing > 0, "minutes": r.console.minutes.until(r.console.tally())}, nil
 }
 
-// objectOf converts a reply that is a map.
+// objectOf converts a Redis reply of alternating names and values to a JSON object.
 func objectOf(reply any) object {
 	fields, _ := reply.([]any)
 	converted := object{}
@@ -101,7 +104,8 @@ func objectsOf(list any) []object {
 	return all
 }
 
-// listMaps answers with the list that a subcommand of SESSION returns.
+// listMaps returns a handler that runs a subcommand of SESSION, and responds with the reply, a list of maps, in the
+// JSON field name.
 func listMaps(name, subcommand string) handler {
 	return func(r *request) (any, error) {
 		all, err := r.do("SESSION", subcommand)
@@ -109,7 +113,8 @@ func listMaps(name, subcommand string) handler {
 	}
 }
 
-// explainSession is a POST, because a key may be a cookie, which does not belong in a URL.
+// explainSession returns the result of SESSION EXPLAIN for the parameter key. Its route is a POST, because a key may
+// contain a session cookie, which does not belong in a URL.
 func explainSession(r *request) (any, error) {
 	if err := r.need("key"); err != nil {
 		return nil, err

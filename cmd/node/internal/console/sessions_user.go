@@ -25,7 +25,9 @@ func listSessions(r *request) (any, error) {
 	return answer, nil
 }
 
-// revokeSessions takes a prefix in place of all=1. An earlier release refuses that request, and so cannot revoke too much.
+// revokeSessions revokes one session of a user (parameter handle), those under a key prefix (prefix), or all of them
+// (all=1). prefix replaces all=1 rather than narrowing it, so that an earlier release, which does not know prefix,
+// refuses the request instead of revoking too much.
 func revokeSessions(r *request) (any, error) {
 	user, handle := r.Form.Get("user"), r.Form.Get("handle")
 	all := r.Form.Get("all") == "1" || r.Form.Has("prefix") && !r.Form.Has("handle")
@@ -33,8 +35,8 @@ func revokeSessions(r *request) (any, error) {
 		return nil, badRequest("want user, and one of handle, prefix and all=1")
 	}
 	args, answer := r.inScope("REVOKE", "USER", user), object{"unreadable": 0}
-	if all { // before the revoke, which deletes the evidence that several people share the id
-		applications := r.applicationsOf(user) // this read also brings a follower's copy up to date
+	if all { // list the applications first: the revoke deletes the evidence that several people share this user id
+		applications := r.applicationsOf(user) // this read also brings a follower's local state up to date for coverage
 		answer = r.coverage()
 		answer["applications"] = applications
 	} else {
@@ -48,7 +50,8 @@ func revokeSessions(r *request) (any, error) {
 	return answer, err
 }
 
-// inScope adds the request's prefix, which may be empty, to the arguments of SESSION.
+// inScope appends the PREFIX option to the arguments of SESSION if the request has the parameter prefix, even an empty
+// one.
 func (r *request) inScope(args ...any) redis.Args {
 	if r.Form.Has("prefix") {
 		return append(args, "PREFIX", r.Form.Get("prefix"))
@@ -56,13 +59,14 @@ func (r *request) inScope(args ...any) redis.Args {
 	return args
 }
 
-// applicationsOf names the places of a user's sessions, if the ACL allows that.
+// applicationsOf describes each key prefix and database in which a user has sessions. The list is empty if the ACL
+// forbids SESSION LIST.
 func (r *request) applicationsOf(user string) []string {
 	all := []string{}
 	if r.may("session|list") != nil {
 		return all
 	}
-	listed, _ := r.do("SESSION", r.inScope("LIST", user)...) // the revoke fails for the same reasons
+	listed, _ := r.do("SESSION", r.inScope("LIST", user)...) // the error is ignored, because the revoke that follows fails likewise
 	for _, s := range objectsOf(listed) {
 		all = append(all, fmt.Sprintf("prefix %q in database %d", s["prefix"], s["db"]))
 	}
@@ -70,10 +74,11 @@ func (r *request) applicationsOf(user string) []string {
 	return slices.Compact(all)
 }
 
-// coverage returns the fields of an answer that say why the index may not have exactly the sessions of the request's user.
+// coverage returns the response fields that warn why the session index may not have exactly the sessions of the
+// request's parameter user: unreadable sessions, gaps in the policies, and exempt prefixes.
 func (r *request) coverage() object {
 	scope, user := r.Form.Get("prefix"), r.Form.Get("user")
-	if r.may("session|stats") != nil { // the sample has the sessions of all applications
+	if r.may("session|stats") != nil { // auditing a user needs this permission, since the sample spans all applications' sessions
 		user = ""
 	}
 	audit := r.console.Node.AuditSessions(user)
@@ -96,7 +101,7 @@ func (r *request) coverage() object {
 		}
 	}
 	answer := object{"unreadable": max(0, unreadable)}
-	if r.may("info") == nil { // as for the health check
+	if r.may("info") == nil { // these details need the same permission as the health check
 		answer["gaps"], answer["exempt"] = gaps, exempt
 	}
 	switch {

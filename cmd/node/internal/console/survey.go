@@ -10,20 +10,21 @@ import (
 	"holdfast/resp"
 )
 
-// FirstQuestion is the lowest kind of broadcast that consoles send. The kind is a message's first byte. Package resp counts its
-// own up from 1, and every release ignores a kind that it does not know.
+// FirstBroadcastKind is the lowest kind of broadcast that consoles send; a broadcast's kind is its first byte. Package
+// resp numbers its own kinds from 1, and every release ignores a kind that it does not know.
 const FirstQuestion byte = 0x80
 
 const (
-	askReport = FirstQuestion + iota // the answer is a report as JSON
-	askLead                          // the id of the member that shall lead follows
+	askReport = FirstQuestion + iota // asks each node for its report, which it returns as JSON
+	askLead                          // asks the member whose id follows to take over leadership
 )
 
-// Answer answers the broadcast of a console, perhaps of this one. It does not wait, because published messages queue behind it.
+// Answer handles a broadcast from any node's console, including this one's, and returns the reply. It never blocks,
+// because published messages queue behind it.
 func (c *Console) Answer(kind byte, body []byte) (answer []byte) {
 	switch kind {
 	case askReport:
-		answer, _ = json.Marshal(c.own.Load()) // a report has nothing that JSON cannot express
+		answer, _ = json.Marshal(c.own.Load()) // cannot fail: a report has only types that JSON can encode
 		c.refresh()
 	case askLead:
 		if string(body) == c.Node.Membership().NodeID {
@@ -33,13 +34,14 @@ func (c *Console) Answer(kind byte, body []byte) (answer []byte) {
 	return answer
 }
 
-// report is what only a node itself knows. Times are Unix milliseconds, and 0 means none.
+// report is the part of a node's status that only the node itself knows, and sends to the other nodes' consoles. Times
+// are Unix milliseconds, and 0 means none.
 type report struct {
 	ID          string  `json:"id"`
 	At          int64   `json:"at"`
 	URL         string  `json:"url"`
 	Version     string  `json:"version"`
-	Lag         uint64  `json:"lag"` // entries that it knows to be committed and has not applied
+	Lag         uint64  `json:"lag"` // log entries that the node knows to be committed but has not applied
 	Commit      uint64  `json:"commit"`
 	Memory      int64   `json:"memory"`
 	MemoryLimit int64   `json:"memoryLimit"`
@@ -47,20 +49,20 @@ type report struct {
 	DiskFree    uint64  `json:"diskFree"`
 	DiskSize    uint64  `json:"diskSize"`
 	DiskError   string  `json:"diskError"`
-	Certificate int64   `json:"certificate"` // the earlier expiry of the two
+	Certificate int64   `json:"certificate"` // the earlier expiry of the node's certificates for clients and for peers
 	Agents      []agent `json:"agents"`
-	Backup      *backup `json:"backup"` // the last download from this node
+	Backup      *backup `json:"backup"` // the last backup downloaded from this node; nil if there is none
 
-	Scheduled *scheduled `json:"scheduled"` // nil without a schedule
+	Scheduled *scheduled `json:"scheduled"` // the state of the scheduled backups; nil without a schedule
 
-	Latency status.Histogram `json:"latency,omitzero"` // only between nodes
+	Latency status.Histogram `json:"latency,omitzero"` // command latencies; sent between nodes, but removed from API responses
 }
 
 type agent struct {
 	Host        string  `json:"host"`
 	User        string  `json:"user"`
 	Connections int     `json:"connections"`
-	Distance    float64 `json:"distance"` // milliseconds of a round trip; 0 if unknown
+	Distance    float64 `json:"distance"` // round-trip time between agent and node, in milliseconds; 0 if unknown
 }
 
 type backup struct {
@@ -69,8 +71,9 @@ type backup struct {
 	User  string `json:"user"`
 }
 
-// refresh prepares the report for the next question. Status can wait for a script, and published messages must not queue
-// behind that.
+// refresh rebuilds this node's report in the background, for the next askReport broadcast. Answer cannot build the
+// report itself, because Node.Status can wait for a running script, and published messages must not queue behind that
+// wait.
 func (c *Console) refresh() {
 	if c.refreshing.CompareAndSwap(false, true) {
 		go func() {
@@ -122,30 +125,32 @@ func (c *Console) report() *report {
 	return r
 }
 
-// survey asks all nodes for their reports, at a rate that does not depend on the number of open pages.
+// reportCache caches the reports of all nodes, so that the rate of broadcasts does not depend on the number of open
+// console pages.
 type survey struct {
 	mu      sync.Mutex
 	at      time.Time
-	reports map[string]report // the last of each member, also of one that is down
-	answers int               // to the last question
+	reports map[string]report // the last report of each member by id, even of a member that is down
+	answers int               // how many nodes answered the last broadcast
 	traffic *traffic
 }
 
-// traffic is the whole cluster's, between the last two reports.
+// traffic is the whole cluster's command rate and latency between the nodes' last two reports.
 type traffic struct {
 	At   int64   `json:"at"`
 	Rate float64 `json:"rate"` // commands per second
-	P50  float64 `json:"p50"`  // milliseconds
+	P50  float64 `json:"p50"`  // median latency in milliseconds, the unit of P99 too
 	P99  float64 `json:"p99"`
 }
 
 const (
 	surveyInterval = 400 * time.Millisecond
-	surveyTimeout  = 200 * time.Millisecond // a node that hangs must not hold up the page that shows it
-	maxTrafficGap  = 5000                   // milliseconds between two reports that are still compared
+	surveyTimeout  = 200 * time.Millisecond // bounds the wait for reports, so that a hung node does not stall the page
+	maxTrafficGap  = 5000                   // two reports this many milliseconds or more apart give no traffic figures
 )
 
-// ask returns the last report of each member, and the traffic since the reports before those.
+// collectReports returns the last report of each member by id, and the cluster's traffic since the previous reports, or
+// nil if that is unknown. It asks the nodes at most once per reportInterval.
 func (c *Console) ask(members []status.Member) (map[string]report, *traffic) {
 	s := &c.survey
 	s.mu.Lock()
@@ -153,7 +158,7 @@ func (c *Console) ask(members []status.Member) (map[string]report, *traffic) {
 	if time.Since(s.at) < surveyInterval {
 		return s.reports, s.traffic
 	}
-	if time.Since(s.at) > 2*time.Second { // the prepared reports are old, and a question makes the nodes refresh them
+	if time.Since(s.at) > 2*time.Second { // the nodes' prepared reports are stale, and an extra broadcast refreshes them
 		c.gather()
 		time.Sleep(50 * time.Millisecond)
 	}
@@ -168,14 +173,15 @@ func (c *Console) ask(members []status.Member) (map[string]report, *traffic) {
 		}
 	}
 	s.traffic = trafficBetween(s.reports, reports, s.at)
-	if len(answers) < s.answers { // a node took its last commands with it, which would look like an outage
+	if len(answers) < s.answers { // a lost node's last commands are missing, which would look like an outage
 		s.traffic = nil
 	}
 	s.reports, s.answers = reports, len(answers)
 	return s.reports, s.traffic
 }
 
-// trafficBetween sums up the nodes that have two recent reports. It returns nil if none has.
+// trafficBetween sums the traffic of the nodes that have a report in both before and after, less than maxTrafficGap
+// apart. It returns nil if no node has.
 func trafficBetween(before, after map[string]report, at time.Time) *traffic {
 	var t *traffic
 	var latency status.Histogram

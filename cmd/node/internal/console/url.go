@@ -11,11 +11,12 @@ import (
 var (
 	plainPath = regexp.MustCompile(`^(/[\w.~-]+)*$`)
 
-	// A proxy may strip the path or not, so a node could not tell one of these from its own routes.
+	// routePath matches the paths that the console's URL must not have. A proxy may or may not strip the path, so a
+	// node could not distinguish these paths from its own routes.
 	routePath = regexp.MustCompile(`^/((api|assets|debug)(/.*)?|healthz|readyz|status|metrics)$`)
 )
 
-// ParseURL checks the address of a console, and returns it without a trailing slash.
+// ParseURL validates the value of --console-url, and returns it with a lower-case host and without a trailing slash.
 func ParseURL(text string) (string, error) {
 	text = strings.TrimSuffix(text, "/")
 	u, err := url.Parse(text)
@@ -31,7 +32,7 @@ func ParseURL(text string) (string, error) {
 	return u.Scheme + "://" + strings.ToLower(u.Host) + u.Path, nil
 }
 
-// Path returns the path of URL: "" or one like /holdfast.
+// Path returns the path part of c.URL, such as "/holdfast", or "" if there is none.
 func (c Config) Path() string {
 	u, err := url.Parse(c.URL)
 	if err != nil {

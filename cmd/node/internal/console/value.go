@@ -12,26 +12,27 @@ import (
 	"github.com/gomodule/redigo/redis"
 )
 
-// How much of a value is shown.
+// Limits on how much of a key's value the console shows.
 const (
 	maxTextBytes = 64 << 10
 	maxHexBytes  = 4 << 10
 	maxElements  = 100
-	maxDepth     = 32 // of JSON; what nests deeper is shown as text
+	maxDepth     = 32 // nesting limit for JSON; a deeper value is shown as text
 
-	maxValueBytes   = 256 << 10 // of all elements together
-	minElementBytes = 64        // of each element beyond that
+	maxValueBytes   = 256 << 10 // budget for all elements of a container together
+	minElementBytes = 64        // still shown of each element once maxValueBytes is used up
 )
 
-// tree is a decoded value: a leaf with a text, or a container.
+// tree is a key's value, or a part of it, decoded for display: either a leaf with a Text, or a container with Children.
 type tree struct {
 	Name     string `json:"name"`
-	Kind     string `json:"kind"` // text, binary, string, literal, object, array, or a type of Redis
+	Kind     string `json:"kind"` // text, binary, string, literal, object, array, or a Redis type such as hash
 	Text     string `json:"text,omitempty"`
 	Children []tree `json:"children,omitempty"`
 }
 
-// readValue returns the start of a value, and whether there is more.
+// readValue reads and decodes the beginning of the value of the key name, whose Redis type is kind. partial reports
+// whether more was left out.
 func (r *request) readValue(name, kind string) (value tree, partial bool, err error) {
 	var reply any
 	switch kind {
@@ -58,7 +59,8 @@ func (r *request) readValue(name, kind string) (value tree, partial bool, err er
 	return tree{Kind: kind, Children: all[:min(len(all), maxElements)]}, partial || len(all) > maxElements, err
 }
 
-// elements decodes a container, and deducts what it shows from the bytes that are left.
+// elements decodes the reply that lists the elements of a container of the Redis type kind. It deducts the bytes that
+// it shows from the budget *left.
 func elements(kind string, reply any, left *int) (all []tree) {
 	add := func(name, text string) {
 		most := min(max(*left, minElementBytes), maxTextBytes)
@@ -86,12 +88,12 @@ func elements(kind string, reply any, left *int) (all []tree) {
 	return all
 }
 
-// decode shows at most that many bytes of a string as JSON, as text or as a hex dump.
+// decode renders a string value as a JSON tree, as text or as a hex dump, using no more than its first most bytes.
 func decode(name, text string, most int) tree {
 	name = printable(clip(name, 1024))
 	if start := strings.TrimSpace(text); len(text) <= most && strings.IndexAny(start, "{[") == 0 && json.Valid([]byte(text)) {
 		d := json.NewDecoder(strings.NewReader(text))
-		d.UseNumber() // ids keep all their digits
+		d.UseNumber() // keep numbers as text, so that long ids lose no digits
 		if value, ok := decodeJSON(d, name, 0); ok && utf8.ValidString(text) {
 			return value
 		}
@@ -107,7 +109,8 @@ func decode(name, text string, most int) tree {
 	return tree{Name: name, Kind: "binary", Text: dump}
 }
 
-// decodeJSON reads a valid value, keeping the order and the duplicates of its members.
+// decodeJSON reads one value from valid JSON, keeping the order and any duplicates of object members. ok is false if
+// the value nests deeper than maxDepth.
 func decodeJSON(d *json.Decoder, name string, depth int) (t tree, ok bool) {
 	t = tree{Name: name, Kind: "literal", Text: "null"}
 	token, err := d.Token()
@@ -148,7 +151,8 @@ func isText(s string) bool {
 	return utf8.ValidString(s) && !strings.ContainsFunc(s, isInvisible)
 }
 
-// printable quotes a name that has invalid UTF-8 or invisible characters, such as those that reverse the text's direction.
+// printable returns s, quoted if it has invalid UTF-8 or invisible characters, such as those that reverse the text
+// direction.
 func printable(s string) string {
 	if isText(s) && !strings.ContainsAny(s, "\n\r\t") {
 		return s
@@ -156,7 +160,7 @@ func printable(s string) string {
 	return strconv.QuoteToGraphic(s)
 }
 
-// clip cuts a text after about most bytes, between characters, and marks the cut.
+// clip truncates s to no more than most bytes, at a character boundary, and appends an ellipsis if it has cut anything.
 func clip(s string, most int) string {
 	if len(s) <= most {
 		return s
