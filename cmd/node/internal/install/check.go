@@ -15,11 +15,12 @@ import (
 	"holdfast/cmd/node/internal/precheck"
 )
 
-// stagingDir is open only to root, because an agent on this host has the node's user. The check inherits a descriptor of a
-// directory inside it.
+// stagingDir holds a trial copy of the files that are about to be installed. Only root may enter it, because an agent
+// on this host runs as the node's user. The "holdfast check" process inherits a descriptor of a directory inside it.
 const stagingDir = etc + "/.staging"
 
-// check runs "holdfast check" on a copy of the result. That needs a process of its own, since it becomes the service's user.
+// check runs "holdfast check" on a staged copy of /etc/holdfast as it will be after the installation. The check needs
+// its own process, because it switches to the service's user.
 func (i installation) check(files fileSet, result settings) error {
 	var toStaged, toSource []string
 	for _, f := range files {
@@ -32,7 +33,7 @@ func (i installation) check(files fileSet, result settings) error {
 			toStaged = append(toStaged, onHost(f.name), staged)
 		}
 	}
-	os.RemoveAll(stagingDir) // of an interrupted run
+	os.RemoveAll(stagingDir) // remove what an interrupted run has left
 	defer os.RemoveAll(stagingDir)
 	redirect := strings.NewReplacer(toStaged...)
 	dir, err := stage(files, redirect)
@@ -55,7 +56,9 @@ func (i installation) check(files fileSet, result settings) error {
 	return nil
 }
 
-// refuseHarmful finds what would not keep the service from starting, but would do harm.
+// refuseHarmful returns an error for a new file that would let the service start but do harm: a certificate that
+// clients would refuse at the address announce although they accept the installed one, or an env file with a line that
+// systemd would ignore.
 func (f file) refuseHarmful(announce string) error {
 	switch {
 	case !f.changes():
@@ -75,7 +78,7 @@ func (f file) refuseHarmful(announce string) error {
 	return nil
 }
 
-// checkCertificate judges as a client does that trusts the CA.
+// checkCertificate verifies the certificate file at path for the host of address, as a client that trusts its CA would.
 func checkCertificate(path, address string) error {
 	chain, err := pemfile.Bundle(path)
 	if err != nil {
@@ -86,7 +89,8 @@ func checkCertificate(path, address string) error {
 	return err
 }
 
-// stage returns a directory like /etc/holdfast after the installation, in whose settings the paths are redirected.
+// stage builds a directory that looks like /etc/holdfast after the installation, and returns it opened. redirect
+// rewrites the paths in the settings files to point at the staged copies.
 func stage(files fileSet, redirect *strings.Replacer) (*os.File, error) {
 	dir := filepath.Join(stagingDir, "files")
 	if err := cmp.Or(os.Mkdir(stagingDir, 0o700), os.Mkdir(dir, 0o755)); err != nil {
@@ -106,7 +110,7 @@ func stage(files fileSet, redirect *strings.Replacer) (*os.File, error) {
 	}
 	others, _ := filepath.Glob(etc + "/*")
 	for _, path := range others {
-		os.Symlink(path, filepath.Join(dir, filepath.Base(path))) // fails for the files above
+		os.Symlink(path, filepath.Join(dir, filepath.Base(path))) // fails harmlessly for the files that were staged above
 	}
 	return os.Open(dir)
 }

@@ -16,32 +16,33 @@ import (
 
 const etc = precheck.PackagedSettings
 
-// Command is "holdfast install".
+// Command is "holdfast install", which installs one folder from "holdfast init" on this host.
 type Command struct {
 	Folder string `arg:"" help:"The folder of this host's node or application."`
 
 	Read Reader `kong:"-"`
 }
 
-// Help is the text above the flags.
+// Help returns the detailed text that --help prints above the flags.
 func (*Command) Help() string {
 	return `The command checks that the folder belongs on this host and that the service can start with it. It then copies the changed files to /etc/holdfast, and starts the service if it is stopped. It restarts nothing, and keeps files that were edited on this host.`
 }
 
-// installation is one run.
+// installation holds the state of one run of "holdfast install".
 type installation struct {
 	service
-	folder string // absolute
+	folder string // absolute path of the folder to install
 	read   Reader
 }
 
-// Run changes no file of the service until all checks have passed.
+// Run installs the folder, enables its service, and starts the service if it is stopped. It changes none of the
+// service's files until all checks have passed.
 func (c *Command) Run() error {
 	if os.Geteuid() != 0 {
 		return errors.New("run this with sudo")
 	}
 	syscall.Umask(0o022)
-	setVariables(nil) // the service does not get the operator's
+	setVariables(nil) // clear the operator's variables, which the service does not inherit
 	folder, err := filepath.Abs(c.Folder)
 	if err != nil {
 		return err
@@ -51,13 +52,14 @@ func (c *Command) Run() error {
 	if err != nil {
 		return err
 	}
-	os.Mkdir(etc, 0o755) // Open says what is wrong
+	os.Mkdir(etc, 0o755) // if this fails, the Open below reports why
 	lock, err := os.Open(etc)
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
-	syscall.Flock(int(lock.Fd()), syscall.LOCK_EX) // waits for another run; some file systems have no locks
+	// Wait for any concurrent run. The error is ignored, because some file systems have no locks.
+	syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
 
 	files, err := i.prepare()
 	if err != nil {
@@ -80,7 +82,7 @@ func (c *Command) Run() error {
 	return nil
 }
 
-// prepare decides what becomes of each file, and checks the result.
+// prepare decides for each file whether it is replaced or kept, and checks that the service can start with the result.
 func (i installation) prepare() (fileSet, error) {
 	present := i.settings(i.unit, onHost)
 	offered := i.settings(nil, func(name string) string { return filepath.Join(i.folder, name) })

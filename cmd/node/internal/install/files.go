@@ -15,22 +15,23 @@ import (
 	"holdfast/resp/text"
 )
 
-// recordDir has the checksum of each file as the last folder had it. The installers of release 0.3.0 use it too, so it has the
-// format of sha256sum.
+// recordDir holds, for each installed file, the checksum of the version in the last installed folder, which reveals
+// later edits on the host. The installers of release 0.3.0 use it too, so the checksums have the format of sha256sum.
 const recordDir = etc + "/.installed"
 
-// extensions are those of the files that get installed, in that order. The manifest comes first, so that an interrupted
-// installation refuses an older folder. Settings come last, because they name the other files.
+// extensions lists the extensions of the files that get installed, in the order of installation. The manifest comes
+// first, so that an older folder is refused even after an interrupted installation. Settings come last, because they
+// name the other files.
 var extensions = []string{manifestExtension, ".acl", ".secret", ".password", ".key", ".crt", ".env", ".conf"}
 
 const manifestExtension = ".manifest"
 
-// file is one file of the folder.
+// file is one file of the folder that is being installed, together with its counterpart in /etc/holdfast.
 type file struct {
 	name, path       string
-	offered, present []byte // present is nil if the host lacks the file
-	record           []byte // nil if the host's file is not from this folder
-	isEdited         bool   // on the host, so it stays
+	offered, present []byte // the contents in the folder and on the host; present is nil if the host lacks the file
+	record           []byte // the checksums in recordDir; nil unless an earlier version of this folder installed the file
+	isEdited         bool   // whether the file was edited on the host, in which case it is not replaced
 }
 
 type fileSet []file
@@ -41,7 +42,9 @@ func isSettings(name string) bool {
 
 func checksum(data []byte) []byte { return fmt.Appendf(nil, "%x  -\n", sha256.Sum256(data)) }
 
-// compareFiles honours edits only in an update, because those of another node's files would mix two identities.
+// compareFiles reads each installable file of folder and its counterpart on the host. Edits on the host are preserved
+// only if isUpdate, that is, if the host has an earlier version of the same folder: keeping another node's edited files
+// would mix two identities.
 func compareFiles(folder string, isUpdate bool) (files fileSet, err error) {
 	for _, extension := range extensions {
 		names, _ := fs.Glob(os.DirFS(folder), "[^.]*"+extension)
@@ -70,7 +73,7 @@ func (f file) changes() bool {
 	return !f.isEdited && (f.present == nil || !bytes.Equal(f.present, f.offered))
 }
 
-// changed names the files of the service that get replaced or created.
+// changed returns the names of the files that get replaced or created, except for manifests.
 func (files fileSet) changed() (names []string) {
 	for _, f := range files {
 		if f.changes() && filepath.Ext(f.name) != manifestExtension {
@@ -80,7 +83,8 @@ func (files fileSet) changed() (names []string) {
 	return names
 }
 
-// source is the view of the result.
+// source returns the path of the contents that the file name will have after the installation: in the folder if it gets
+// replaced, and otherwise on the host. It is a fileLocator.
 func (files fileSet) source(name string) string {
 	for _, f := range files {
 		if f.name == name && f.changes() {
@@ -90,7 +94,8 @@ func (files fileSet) source(name string) string {
 	return onHost(name)
 }
 
-// commit keeps a copy of each version that does not end up in force, which only root may read, and replaces the files.
+// commit installs the files with the group gid. It first saves a version that would otherwise be lost as NAME.old or
+// NAME.new, which only root may read.
 func (files fileSet) commit(gid int) error {
 	if err := os.MkdirAll(recordDir, 0o700); err != nil {
 		return err
@@ -105,12 +110,12 @@ func (files fileSet) commit(gid int) error {
 
 func (f file) keepOtherVersion() error {
 	path := onHost(f.name)
-	os.Chmod(path+".old", 0o600) // release 0.3.0 let the group read it
+	os.Chmod(path+".old", 0o600) // release 0.3.0 left this copy readable by the group
 	if f.isEdited && (exists(path+".new") || !bytes.Equal(f.record, checksum(f.offered))) {
 		fmt.Printf("Warning: %s was edited on this host, so it lacks the folder's changes. Merge them from %[1]s.new, and delete that.\n", path)
 		return atomicfile.Write(path+".new", f.offered)
 	}
-	losesKey := f.name == "backup.key" && !bytes.Contains(f.offered, f.present) // which older backups need
+	losesKey := f.name == "backup.key" && !bytes.Contains(f.offered, f.present) // older backups still need the previous key
 	if f.changes() && f.present != nil && (len(f.record) == 0 || losesKey) {
 		fmt.Printf("The previous %s is kept as %[1]s.old.\n", path)
 		return atomicfile.Write(path+".old", f.present)
@@ -118,9 +123,10 @@ func (f file) keepOtherVersion() error {
 	return nil
 }
 
-// replace lets the service start after each step. While a certificate is replaced, the key file therefore has both keys.
+// replace installs the changed files in such a way that the service could start after each step. While a certificate is
+// replaced, its key file therefore holds both the old and the new private key.
 func (files fileSet) replace(gid int) error {
-	defer hideFromAgent(files.changed()) // also after a failure, which may have replaced some
+	defer hideFromAgent(files.changed()) // also after a failure, by which time some files may have been replaced
 	var keys fileSet
 	for _, f := range files {
 		if f.changes() && hasPrivateKey(f.present) && filepath.Ext(f.name) == ".key" {
@@ -141,7 +147,8 @@ func (files fileSet) replace(gid int) error {
 	return nil
 }
 
-// replace records both checksums first, so that no interruption makes the file look edited.
+// replace atomically installs the file, unless it was edited on the host, and updates its checksum in recordDir. It
+// first records both the old and the new checksum, so that no interruption makes the file look edited.
 func (f file) replace(gid int) (err error) {
 	path, record := onHost(f.name), filepath.Join(recordDir, f.name)
 	mode := fs.FileMode(0o640)
@@ -167,7 +174,7 @@ func (f file) replace(gid int) (err error) {
 	return atomicfile.Write(record, checksum(f.offered))
 }
 
-// revert puts back the files that commit has replaced.
+// revert restores the previous contents of the files that commit has replaced.
 func (files fileSet) revert(gid int) error {
 	var previous fileSet
 	for _, f := range files {
@@ -180,7 +187,7 @@ func (files fileSet) revert(gid int) error {
 
 func hasPrivateKey(data []byte) bool { return bytes.Contains(plain(data), []byte("PRIVATE KEY")) }
 
-// plain returns a file as UTF-8, or as it is if it is not text.
+// asUTF8 converts the contents of a text file to UTF-8. It returns data unchanged if it is not text.
 func plain(data []byte) []byte {
 	decoded, err := text.Decode(data)
 	if err != nil {

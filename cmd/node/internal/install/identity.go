@@ -17,8 +17,9 @@ import (
 	"holdfast/cmd/node/internal/typed"
 )
 
-// admit refuses a folder that would take a service out of its cluster, or back to old secrets. It reports whether the host has
-// an earlier version of this folder.
+// checkIdentity refuses a folder that would take the host's service out of its cluster, or back to outdated secrets.
+// present and offered are the settings on the host and in the folder. isUpdate reports whether the host has an earlier
+// version of the same folder.
 func (i installation) admit(present, offered settings) (isUpdate bool, err error) {
 	ours, ourErr := ReadManifest(onHost(i.manifest))
 	theirs, theirErr := ReadManifest(offered.locate(onHost(i.manifest)))
@@ -28,7 +29,8 @@ func (i installation) admit(present, offered settings) (isUpdate bool, err error
 	isSameCluster := ours.Cluster != "" && ours.Cluster == theirs.Cluster || overlap(i.credentials(present), i.credentials(offered))
 	if ours.Cluster == "" || theirs.Cluster == "" {
 		theirs.Name = offered.values[i.nameSetting]
-		ours.Name = cmp.Or(present.values[i.nameSetting], theirs.Name) // the check compares a node's id with its data
+		// "holdfast check" later compares a node's id with its data directory
+		ours.Name = cmp.Or(present.values[i.nameSetting], theirs.Name)
 	}
 	isUpdate = isSameCluster && ours.Name == theirs.Name
 	hasData := cli.HoldsNode(present.dir()) || cli.HoldsNode(offered.dir())
@@ -57,7 +59,8 @@ func reuseAdvice(present settings) string {
 		present.dir(), onHost(nodeService.settingsFile))
 }
 
-// credentials lists values of which the files of two clusters share none. They identify a cluster where a manifest is missing.
+// credentials returns the secret values in s that two different clusters never share. They identify a cluster when a
+// manifest is missing.
 func (i installation) credentials(s settings) []string {
 	if i.isNode() {
 		if randomPassword.MatchString(s.values["requirepass"]) {
@@ -69,21 +72,24 @@ func (i installation) credentials(s settings) []string {
 	all := []string{cmp.Or(s.values["password"], password)}
 	authorities, _ := pemfile.Bundle(s.locate(s.values["tls-ca"]))
 	for _, ca := range authorities {
-		for node := range strings.SplitSeq(s.values["nodes"], ",") { // a company's CA may sign for several clusters
+		for node := range strings.SplitSeq(s.values["nodes"], ",") {
+			// pair the CA with each node address, because a company's CA may sign for several clusters
 			all = append(all, node+string(ca.Raw))
 		}
 	}
 	return all
 }
 
-// randomPassword is one that init has made, so that no person has chosen it for two clusters.
+// randomPassword matches a password that "holdfast init" has generated. Unlike a password that a person chose, it is
+// not reused for another cluster.
 var randomPassword = regexp.MustCompile(`^[A-Z2-7]{26}$`)
 
 func overlap(a, b []string) bool {
 	return slices.ContainsFunc(a, func(value string) bool { return value != "" && slices.Contains(b, value) })
 }
 
-// refuseOtherDir keeps a node with its data. A directory that is missing may be on a disk that is not mounted.
+// refuseOtherDir returns an error if the new settings would move the node's data directory away from its existing data.
+// A current directory that is missing is also protected, because it may be on a disk that is not mounted.
 func refuseOtherDir(present, result settings) error {
 	from, to := present.dir(), result.dir()
 	fromInfo, missing := os.Stat(from)
@@ -96,7 +102,8 @@ func refuseOtherDir(present, result settings) error {
 		from, to, nodeService.settingsFile, reuseAdvice(present))
 }
 
-// refuseEmptyStart keeps settings that were edited, in the folder or on the host, from turning a restore into an empty cluster.
+// refuseEmptyStart returns an error if a node without data is meant to restore a backup, but would start an empty
+// cluster or another restore, because its settings file was edited in the folder or on the host.
 func (i installation) refuseEmptyStart(offered, result settings) error {
 	if cli.HoldsNode(result.dir()) {
 		return nil
@@ -111,7 +118,9 @@ func (i installation) refuseEmptyStart(offered, result settings) error {
 	return nil
 }
 
-// refuseOtherHost keeps a node from telling the others to reach it at the wrong host. Behind NAT, a host cannot know that.
+// refuseOtherHost returns an error if the folder evidently belongs to another host, so that the node would advertise a
+// wrong address: this host is in the join list, but is not the one that the folder names. Behind NAT a host may not
+// recognize its own address, and then any folder passes.
 func refuseOtherHost(offered settings) error {
 	if isThisHost(offered.values["advertise"]) || isThisHost(offered.values["id"]+":") {
 		return nil

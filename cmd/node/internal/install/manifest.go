@@ -10,25 +10,30 @@ import (
 	"holdfast/resp/text"
 )
 
-// The manifests are installed like the other files, and one host may have both.
+// The file names of a node's and an agent's Manifest. They are installed like the other files, and one host may have
+// both.
 const (
 	NodeManifest  = "node.manifest"
 	AgentManifest = "agent.manifest"
 )
 
-// Manifest identifies a folder. No other file can, because any secret may have been rotated since a host's last installation.
+// Manifest identifies a folder from "holdfast init": its cluster, its node or application, and its version. No other
+// file can do that, because any secret may have been rotated since a host's last installation.
 type Manifest struct {
-	Cluster string   `json:"cluster"` // not the id that the nodes choose, so it survives a restore
-	Name    string   `json:"name"`    // the node's id, or the application's ACL user
-	Changes []string `json:"changes"` // the times of all its versions, so that an outdated copy stays known when init changes it
+	Cluster string `json:"cluster"` // a random id from init; unlike the cluster id that the nodes choose, it survives a restore
+	Name    string `json:"name"`    // the node's id, or the application's ACL user
+	// Changes has the time of each version of the folder, oldest first. The whole history is kept so that an outdated
+	// copy is still recognized after init has changed it.
+	Changes []string `json:"changes"`
 }
 
-// Includes reports whether a folder has all changes of another.
+// Includes reports whether m's folder is the same version as other's, or a later version derived from it.
 func (m Manifest) Includes(other Manifest) bool {
 	return len(m.Changes) >= len(other.Changes) && slices.Equal(m.Changes[:len(other.Changes)], other.Changes)
 }
 
-// ReadManifest returns the zero value for a missing file, as in the folders and on the hosts of release 0.3.0.
+// ReadManifest reads a manifest file. It returns the zero value if the file is missing, as in the folders and on the
+// hosts of release 0.3.0.
 func ReadManifest(path string) (m Manifest, err error) {
 	data, err := text.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -37,7 +42,7 @@ func ReadManifest(path string) (m Manifest, err error) {
 	if err != nil {
 		return m, err
 	}
-	decoded, _ := text.Decode(data) // what is not text is no JSON either
+	decoded, _ := text.Decode(data) // the error is ignored, because a file that is not text fails as JSON below
 	if json.Unmarshal([]byte(decoded), &m) != nil {
 		return m, fmt.Errorf("%s is damaged: delete it, and take it from the next run of holdfast init", path)
 	}

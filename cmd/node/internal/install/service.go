@@ -15,20 +15,21 @@ import (
 	"holdfast/internal/atomicfile"
 )
 
-// These commands restart a service on its host.
+// RestartNode and RestartAgent are the shell commands with which an operator restarts a service on its host.
 const (
 	RestartNode  = "sudo holdfast may-stop --config " + etc + "/holdfast.conf --wait 5m && sudo systemctl restart holdfast"
 	RestartAgent = "sudo systemctl restart holdfast-agent"
 )
 
-// service repeats a unit in scripts/packaging.
+// service describes the systemd service of a node or an agent. Its constants must match the unit files in
+// scripts/packaging.
 type service struct {
 	name, restart                   string
 	arguments                       []string
 	settingsFile, envFile, manifest string
-	nameSetting                     string // which has the Name of the manifest
+	nameSetting                     string // the setting whose value corresponds to Manifest.Name
 
-	unit     precheck.Unit // as this host has it
+	unit     precheck.Unit // the unit's properties on this host, including drop-ins
 	uid, gid int
 }
 
@@ -70,9 +71,10 @@ func systemctl(args ...string) error {
 
 func isActive(name string) bool { return systemctl("is-active", "--quiet", name) == nil }
 
-// start leaves a service stopped if it fails, because systemd would keep trying.
+// start starts the service. If that fails, it stops the service, because systemd would keep retrying, and returns the
+// end of its journal in the error.
 func (s service) start() error {
-	systemctl("reset-failed", s.name) // fails for a unit that has never run
+	systemctl("reset-failed", s.name) // the error is ignored: this fails for a unit that has never run
 	if systemctl("start", s.name) == nil {
 		return nil
 	}
@@ -83,24 +85,25 @@ func (s service) start() error {
 
 const backupsDropIn = "/etc/systemd/system/holdfast.service.d/backups.conf"
 
-// allowBackups lets the node write to a destination, if that is a directory which it did not have.
+// allowBackups lets the node's sandbox write to the backup destination to, through a systemd drop-in. It does nothing
+// if to is not an absolute directory path, or is allowed already.
 func (s service) allowBackups(to string) error {
 	dir := filepath.Clean(to)
 	allowed := strings.Fields(s.unit["ReadWritePaths"])
 	if !filepath.IsAbs(dir) || strings.ContainsAny(dir, " \t\"'\\%") || slices.Contains(allowed, "-"+dir) {
-		return nil // init writes no path that needs quotes, so such a one is the operator's to allow
+		return nil // init writes no path that needs quoting, so the operator has to allow such a path by hand
 	}
 	if !exists(filepath.Dir(dir)) {
 		return fmt.Errorf("the backups go to %s; mount its file system first", dir)
 	}
 	if os.Mkdir(dir, 0o700) == nil {
-		os.Chown(dir, s.uid, s.gid) // the test below covers a failure
+		os.Chown(dir, s.uid, s.gid) // if this fails, the write test below reports it
 	}
 	test := exec.Command("setpriv", "--reuid", strconv.Itoa(s.uid), "--regid", strconv.Itoa(s.gid), "--init-groups", "test", "-w", dir)
 	if err := test.Run(); err != nil {
 		return fmt.Errorf("the user holdfast cannot write to %s (%w); it needs that right, and the same uid on all nodes", dir, err)
 	}
-	os.MkdirAll(filepath.Dir(backupsDropIn), 0o755) // Replace says what is wrong
+	os.MkdirAll(filepath.Dir(backupsDropIn), 0o755) // if this fails, the Replace below reports why
 	err := atomicfile.Replace(backupsDropIn, func(f *os.File) error {
 		_, err := fmt.Fprintf(f, "# A destination of backups that is missing must not keep the node from serving.\n"+
 			"[Unit]\nAfter=remote-fs.target\n\n[Service]\nReadWritePaths=-%s\n", dir)
@@ -109,8 +112,8 @@ func (s service) allowBackups(to string) error {
 	return cmp.Or(err, systemctl("daemon-reload"))
 }
 
-// hideFromAgent repeats a running agent's InaccessiblePaths for changed files. Those are mounts, which Linux drops when a file is
-// replaced: see mount_namespaces(7).
+// hideFromAgent reapplies a running agent's InaccessiblePaths to the changed files. systemd hides those files with
+// mounts, which Linux drops when a file is replaced: see mount_namespaces(7).
 func hideFromAgent(changed []string) {
 	if !isActive(agentService.name) {
 		return
@@ -119,7 +122,8 @@ func hideFromAgent(changed []string) {
 	for _, name := range changed {
 		path := onHost(name)
 		isHidden := slices.Contains(hidden, path) || slices.Contains(hidden, "-"+path)
-		if isHidden && systemctl("bind", "--read-only", agentService.name, "/run/systemd/inaccessible/reg", path) != nil { // before systemd 248
+		if isHidden && systemctl("bind", "--read-only", agentService.name, "/run/systemd/inaccessible/reg", path) != nil {
+			// systemctl bind needs systemd 248 or later.
 			fmt.Printf("Warning: the agent on this host can read %s until it restarts: %s\n", path, RestartAgent)
 		}
 	}

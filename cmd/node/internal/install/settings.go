@@ -14,29 +14,32 @@ import (
 	"holdfast/resp/text"
 )
 
-// Reader returns the values, by the names of their flags, that a start with these arguments would read in this environment.
-// It leaves out what is faulty.
+// Reader returns the flag values, by name, that a start with the arguments args would read in the current environment.
+// It omits invalid values.
 type Reader func(args []string) map[string]string
 
-// view returns the path of what stands for the file with this name in /etc/holdfast.
+// fileLocator maps the name of a file in /etc/holdfast to the path from which to read it: the installed file, or a
+// version that is about to replace it.
 type view func(name string) string
 
 func onHost(name string) string { return filepath.Join(etc, name) }
 
-// settings are what the service would read with some version of its files.
+// settings holds the values that the service would read from one version of its files, such as those on the host or
+// those in the folder.
 type settings struct {
 	values    map[string]string
-	variables map[string]string // of the service
+	variables map[string]string // the service's HOLDFAST_ environment variables
 	locate    func(path string) string
 }
 
 var (
-	// These match how systemctl shows ExecStart and Environment.
+	// These patterns parse the properties ExecStart and Environment in the output of systemctl show.
 	shownArguments = regexp.MustCompile(`argv\[\]=.*? ((?:serve|agent|--)[^;]*);`)
 	shownVariable  = regexp.MustCompile(`"(\w+)=([^"]*)"|(\w+)=(\S*)`)
 )
 
-// settings honours the arguments and variables that an operator has given the unit. A nil unit is the package's.
+// settings returns the values that the service would read if its files were where files locates them. It includes the
+// arguments and variables that an operator has added to the systemd unit; a nil unit stands for the packaged one.
 func (i installation) settings(unit precheck.Unit, files view) settings {
 	s := settings{variables: map[string]string{}}
 	s.locate = func(path string) string {
@@ -49,7 +52,7 @@ func (i installation) settings(unit precheck.Unit, files view) settings {
 		s.variables[m[1]+m[3]] = m[2] + m[4]
 	}
 	for path := range strings.FieldsSeq(onHost(i.envFile) + " " + unit["EnvironmentFiles"]) {
-		data, _ := text.ReadFile(s.locate(path)) // the list also has words that are no files
+		data, _ := text.ReadFile(s.locate(path)) // errors are ignored, because systemd's list also has words that are not paths
 		inFile, _, _ := precheck.ParseEnvFile(data)
 		maps.Copy(s.variables, inFile)
 	}
@@ -71,7 +74,7 @@ func (i installation) settings(unit precheck.Unit, files view) settings {
 
 const agentConfig = "HOLDFAST_AGENT_CONFIG"
 
-// setVariables replaces this process's variables that hold settings or credentials.
+// setVariables removes all settings and credentials from this process's environment, and then sets variables.
 func setVariables(variables map[string]string) {
 	for _, entry := range os.Environ() {
 		name, _, _ := strings.Cut(entry, "=")
@@ -84,13 +87,14 @@ func setVariables(variables map[string]string) {
 	}
 }
 
-// content returns nil for a file that cannot be read.
+// content returns this version's contents of the file at path, or nil if it cannot be read.
 func (s settings) content(path string) []byte {
 	data, _ := text.ReadFile(s.locate(path))
 	return data
 }
 
-// dir returns a node's data directory, which may be relative to the unit's working directory.
+// dir returns the absolute path of a node's data directory. A relative setting is resolved against the unit's working
+// directory.
 func (s settings) dir() string {
 	if filepath.IsAbs(s.values["dir"]) {
 		return filepath.Clean(s.values["dir"])
@@ -98,7 +102,8 @@ func (s settings) dir() string {
 	return filepath.Join(precheck.StateDir, s.values["dir"])
 }
 
-// secrets falls back on the usual file, so that a node which has lost its settings is still recognized.
+// secrets returns the node's cluster secrets. If the settings name none, it reads cluster.secret, so that a node which
+// has lost its settings file is still recognized.
 func (s settings) secrets() []string {
 	data := []byte(s.values["secret"])
 	if len(data) == 0 {

@@ -12,7 +12,7 @@ import (
 	"holdfast/cmd/node/internal/retry"
 )
 
-// cluster has the processes of one directory, whether they run or not.
+// cluster describes the three nodes and the agent that belong to one directory, whether they are running or not.
 type cluster struct {
 	settings
 	nodes []*process
@@ -34,7 +34,9 @@ func newCluster(s settings) *cluster {
 
 var agentArguments = regexp.MustCompile(` agent --listen 127\.0\.0\.1:(\d+) --nodes 127\.0\.0\.1:`)
 
-// isOwnAgent goes by the record, if there is one, because an agent's command line names no directory. A copy of a directory has no agent.
+// isOwnAgent reports whether a command line is that of this directory's agent. An agent's command line names no
+// directory, so its port is compared with the directory's saved settings, if there are any. A copy of a directory never
+// owns an agent.
 func (s settings) isOwnAgent(commandLine string) bool {
 	port := agentArguments.FindStringSubmatch(commandLine)
 	return port != nil && (s.last.dir == "" || isSameFile(s.last.dir, s.dir) && port[1] == strconv.Itoa(s.last.base))
@@ -46,7 +48,8 @@ func running(processes ...*process) []*process {
 	return slices.DeleteFunc(slices.Clone(processes), func(p *process) bool { return !p.isRunning() })
 }
 
-// runningBase returns 0 if nothing runs. It reads the command lines, because release 0.3.0 keeps no record.
+// runningBase returns the base port of the running processes, or 0 if none is running. It reads their command lines,
+// because release 0.3.0 does not save its settings in the directory.
 func (c *cluster) runningBase() int {
 	for _, p := range c.all() {
 		_, commandLine := p.find()
@@ -75,7 +78,8 @@ func (c *cluster) up() error {
 
 func (c *cluster) wait() error { return c.awaitReady(running(c.nodes...)) }
 
-// awaitReady asks all nodes each time, because one may be waiting for another that has ended.
+// awaitReady polls until all nodes are ready. Each round asks every node, because one that is not ready may be waiting
+// for another that has exited.
 func (c *cluster) awaitReady(nodes []*process) error {
 	return c.poll(func() (problem error) {
 		for _, n := range nodes {
@@ -108,7 +112,7 @@ func (c *cluster) startAgent() error {
 	return err
 }
 
-// down ends the agent first, so that its clients get their last replies.
+// down stops all processes. The agent stops first, so that its clients get their last replies.
 func (c *cluster) down() error {
 	if len(running(c.all()...)) == 0 {
 		fmt.Println("nothing runs in", c.dir)
@@ -116,7 +120,8 @@ func (c *cluster) down() error {
 	return errors.Join(stopTogether(running(c.agent)), stopTogether(running(c.nodes...)))
 }
 
-// stopTogether is concurrent, because a node that stops alone first hands its work to the others.
+// stopTogether stops processes concurrently, because a node that stops alone would first hand its work over to the
+// other nodes.
 func stopTogether(processes []*process) error {
 	faults := make([]error, len(processes))
 	var stops sync.WaitGroup

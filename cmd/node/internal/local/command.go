@@ -1,6 +1,8 @@
-// Package local runs three nodes and an agent in the background on this machine, to try things out on.
+// Package local is the command "holdfast local", which runs three nodes and an agent in the background on this machine,
+// for experiments.
 //
-// A directory is all its state: NAME.pid and NAME.log for each process, the nodes' data, their secret, and a record of the settings.
+// All its state is in one directory: NAME.pid and NAME.log for each process, the nodes' data, their secret, and a
+// record of the settings.
 package local
 
 import (
@@ -14,7 +16,7 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// Command is "holdfast local".
+// Command is "holdfast local". Each field is one of its subcommands.
 type Command struct {
 	Up     struct{} `cmd:"" help:"Start any stopped nodes, and show that a write at one is read at the others."`
 	Agent  struct{} `cmd:"" help:"Start an agent, whose clients do not notice when a node dies."`
@@ -34,7 +36,7 @@ type oneNode struct {
 	Node string `arg:"" help:"Act on this node: 1, 2 or 3."`
 }
 
-// Help describes the settings.
+// Help returns the detailed text of --help, which describes the ports and the environment variables.
 func (Command) Help() string {
 	return `Node I serves clients on port BASE+I, HTTP on BASE+1000+I, and the other nodes on BASE+10000+I. The
 agent has port BASE. All listen on loopback only. These variables change the defaults:
@@ -71,7 +73,7 @@ var nodeVerbs = map[string]func(*process) error{
 	"pid":    printPID,
 }
 
-// Run runs the verb that kong has selected.
+// Run runs the subcommand of "holdfast local" that the parser has selected.
 func (Command) Run(ctx *kong.Context) error {
 	s, err := readSettings()
 	if err != nil {
@@ -85,7 +87,8 @@ func (Command) Run(ctx *kong.Context) error {
 	}
 	starts := slices.Contains([]string{"up", "start", "agent"}, verb.Name)
 	if starts {
-		// Of two commands at once, the loser would overwrite the pid files. Not every file system has locks, so errors are ignored.
+		// Lock the directory, or the slower of two concurrent commands would overwrite the pid files. Errors are
+		// ignored, because not every file system has locks.
 		lock, _ := os.Open(s.dir)
 		defer lock.Close()
 		syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
@@ -110,10 +113,11 @@ func (Command) Run(ctx *kong.Context) error {
 	return c.run(verb)
 }
 
-// runOrUndo runs a verb that starts processes. If it fails, the same processes run as before, and the record is the old one.
+// runOrUndo runs a subcommand that starts processes. If it fails, it kills the processes that it has started, and
+// restores the saved settings. isFirst means that no process was running before.
 func (c *cluster) runOrUndo(verb *kong.Node, isFirst bool) error {
 	c.explainSettings()
-	if isFirst { // before the start, because the nodes outlive Ctrl-C
+	if isFirst { // save the settings before starting the nodes, which survive a Ctrl-C of this command
 		if err := c.save(c.dir); err != nil {
 			return err
 		}
@@ -124,7 +128,7 @@ func (c *cluster) runOrUndo(verb *kong.Node, isFirst bool) error {
 	}
 	for _, p := range c.all() {
 		if p.child != nil {
-			syscall.Kill(-p.child.Pid, syscall.SIGKILL) // the group, because HOLDFAST_BIN may be a script
+			syscall.Kill(-p.child.Pid, syscall.SIGKILL) // kill the whole process group, because HOLDFAST_BIN may be a wrapper script
 			p.child.Wait()
 		}
 	}

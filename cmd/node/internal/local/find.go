@@ -2,15 +2,16 @@ package local
 
 import "slices"
 
-// Found is what the tools need to know of the cluster in the directory that "holdfast local" would use.
+// Found describes, for the other tools, the cluster in the directory that "holdfast local" would use.
 type Found struct {
-	Dir      string   // "" if no cluster was started there
-	Nodes    []string // the client addresses of the nodes that run, with frozen ones last
-	Password string   // of the default user
+	Dir      string   // the cluster's directory; "" if no cluster was started there
+	Nodes    []string // client addresses of the running nodes, with frozen nodes last
+	Password string   // the default ACL user's password
 	Up       string   // the command line that starts the cluster
 }
 
-// Find changes nothing. It finds no cluster if the directory's record or the variables cannot be read, which Found.Up reports.
+// Find looks for the cluster of "holdfast local", and changes nothing. If the saved settings or the variables are
+// invalid, it finds no cluster; running the command in Found.Up then reports the error.
 func Find() Found {
 	f := Found{Up: invocation() + " up"}
 	s, err := readSettings()
@@ -29,7 +30,7 @@ func Find() Found {
 		}
 	}
 	f.Nodes = slices.Concat(f.Nodes, frozen)
-	if s.last.dir != "" || len(f.Nodes) > 0 { // release 0.3.0 keeps no record
+	if s.last.dir != "" || len(f.Nodes) > 0 { // release 0.3.0 saves no settings, so running nodes count as well
 		f.Dir, f.Password = s.dir, s.last.password
 	}
 	return f

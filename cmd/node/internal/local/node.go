@@ -39,12 +39,14 @@ func isSameFile(a, b string) bool {
 	return errFirst == nil && errSecond == nil && os.SameFile(first, second)
 }
 
-// answerTimeout is short, because a frozen node accepts connections and sends nothing.
+// answerTimeout bounds one request to a local process. It is short, because a frozen node accepts connections but never
+// answers.
 const answerTimeout = 2 * time.Second
 
 var errNoAnswer = errors.New("no answer")
 
-// get returns the node's answer, as an error unless its status is 200.
+// get requests an HTTP path from the node, and returns the response body. If the status is not 200, the body is
+// returned as the error.
 func (p *process) get(path string) (string, error) {
 	request, err := http.NewRequest(http.MethodGet, "http://"+p.address(httpOffset+p.number)+path, nil)
 	if err != nil {
@@ -83,7 +85,8 @@ func (p *process) ready() error {
 	return nil
 }
 
-// startNode waits for any answer, because a node cannot become ready without a majority.
+// startNode starts one node and waits until it answers HTTP requests. It does not wait for readiness, which a node
+// cannot reach without a majority.
 func (p *process) startNode() error {
 	if err := start(p); err != nil {
 		return err
@@ -96,7 +99,7 @@ func (p *process) startNode() error {
 	})
 }
 
-// status returns the fields of /status.
+// status returns the name:value fields of the node's HTTP route /status.
 func (p *process) status() (map[string]string, error) {
 	text, err := p.get("/status")
 	return infotext.Fields(text), err

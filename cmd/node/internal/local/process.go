@@ -17,18 +17,19 @@ import (
 	"holdfast/cmd/node/internal/retry"
 )
 
-// process is a node or the agent. It outlives the command that starts it, and later commands find it by its pid file.
+// process is a local node or the local agent. It outlives the command that starts it, and later commands find it by its
+// pid file.
 type process struct {
 	settings
-	number int    // its client port less the base: 0 for the agent
-	name   string // of its files
-	title  string // in messages
+	number int    // its client port minus the base port: 1 to 3 for a node, 0 for the agent
+	name   string // base name of its pid and log files, such as "n1"
+	title  string // how messages name it, such as "node 1"
 	args   []string
-	env    []string    // beside the harmless variables
-	child  *os.Process // if this command has started it
+	env    []string    // variables that it gets in addition to the inherited ones
+	child  *os.Process // set only if the current command has started the process
 
-	// isOwn recognizes its command line, because the system may have given the pid to another process since. A start time
-	// would not do: it changes when the clock is set.
+	// isOwn reports whether a command line is this process's. It guards against the reuse of the recorded pid by
+	// another process. Comparing start times would not work, because they change when the clock is set.
 	isOwn func(commandLine string) bool
 }
 
@@ -38,7 +39,7 @@ func (s settings) poll(check func() error) error {
 
 func (p *process) file(suffix string) string { return filepath.Join(p.dir, p.name+suffix) }
 
-// find returns 0 and "" unless the process runs.
+// find returns the pid and command line of the process, or 0 and "" if it is not running.
 func (p *process) find() (pid int, commandLine string) {
 	text, _ := os.ReadFile(p.file(".pid"))
 	pid, _ = strconv.Atoi(strings.TrimSpace(string(text)))
@@ -63,7 +64,8 @@ func (p *process) isRunning() bool {
 	return err == nil
 }
 
-// start checks all ports before it launches anything, because the answers of a port's owner would pass for those of the process.
+// start launches processes, but first checks that all their ports are free. Answers from another owner of a port would
+// otherwise be mistaken for those of the new process.
 func start(processes ...*process) error {
 	for _, p := range processes {
 		if p.isRunning() {
@@ -90,7 +92,7 @@ func (p *process) launch() error {
 	cmd := exec.Command(p.program, p.args...)
 	cmd.Env = slices.Concat(inherited(harmless), inherited(tuning), p.env)
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // neither Ctrl-C nor the end of the terminal reaches it
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // A new session shields the process from Ctrl-C and from the terminal's hangup.
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -98,7 +100,7 @@ func (p *process) launch() error {
 	return os.WriteFile(p.file(".pid"), fmt.Appendln(nil, p.child.Pid), 0o666)
 }
 
-// lastWords shows the end of the log of a process that has ended, and returns a final error.
+// reportExit prints the last log lines of a process that has exited, and returns a retry.Final error that says so.
 func (p *process) lastWords() error {
 	const shownLines = 3
 	text, _ := os.ReadFile(p.file(".log"))
@@ -123,13 +125,14 @@ func (p *process) resume() error { return p.signal(syscall.SIGCONT) }
 func (p *process) stop() error   { return p.end(syscall.SIGTERM) }
 func (p *process) kill() error   { return p.end(syscall.SIGKILL) }
 
-// end waits for the ports too, because a dying process loses its command line first and its sockets last.
+// end sends a signal and waits until the process has exited and its ports are free. The ports need their own check,
+// because a dying process loses its command line first and its sockets last.
 func (p *process) end(signal syscall.Signal) error {
 	_, commandLine := p.find()
 	if err := p.signal(signal); err != nil {
 		return err
 	}
-	p.resume() // a frozen process would not act on SIGTERM
+	p.resume() // send SIGCONT too, because a frozen process would not act on SIGTERM
 	return p.poll(func() error {
 		if p.isRunning() {
 			return fmt.Errorf("%s does not end", p.title)
@@ -138,7 +141,8 @@ func (p *process) end(signal syscall.Signal) error {
 	})
 }
 
-// pause waits for the signal's effect, because a process that waits for the disk stops only after that.
+// pause freezes the process with SIGSTOP and waits until it has stopped, which a process that is blocked on disk I/O
+// does only afterwards.
 func (p *process) pause() error {
 	if err := p.signal(syscall.SIGSTOP); err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// entry is what the system knows of a process. It is zero if there is none.
+// entry is a process's row in the operating system's process table. The zero value means that there is no such process.
 type entry struct {
 	state       byte
 	commandLine string
@@ -23,10 +23,11 @@ const (
 	longestExec = 2 * time.Second
 )
 
-// inspect looks a process up. During an exec, and a node makes a second one, there is no command line, so it waits for that.
+// inspect returns the process table entry for pid, or the zero entry for a missing or zombie process. A process has no
+// command line during an exec, and a node re-executes itself at startup, so inspect waits up to longestExec for one.
 func inspect(pid int) entry {
 	lookUp := askPS
-	if _, err := os.Stat("/proc/self/stat"); err == nil { // small Linux systems have no ps
+	if _, err := os.Stat("/proc/self/stat"); err == nil { // prefer /proc, because minimal Linux systems have no ps
 		lookUp = readProc
 	}
 	deadline := time.Now().Add(longestExec)
@@ -52,17 +53,17 @@ func readProc(pid int) entry {
 	return entry{afterName[0], strings.ReplaceAll(string(args), "\x00", " ")}
 }
 
-// askPS keeps to the options that ps has on Linux, macOS and FreeBSD.
+// askPS looks a process up with ps, using only options that exist on Linux, macOS and FreeBSD.
 func askPS(pid int) entry {
 	ps := exec.Command("ps", "-ww", "-o", "state=", "-o", "args=", "-p", strconv.Itoa(pid))
-	ps.Env = append(inherited(harmless), "LC_ALL=en_US.UTF-8") // in an ASCII locale, ps escapes the other letters of a path
+	ps.Env = append(inherited(harmless), "LC_ALL=en_US.UTF-8") // in an ASCII locale, ps would escape a path's non-ASCII letters
 	out, _ := ps.Output()
 	state, line, found := strings.Cut(strings.TrimSpace(string(out)), " ")
 	if !found {
 		return entry{}
 	}
 	line = strings.TrimSpace(line)
-	if strings.ContainsAny(line[:1], "[(") { // only the name, for want of a command line
+	if strings.ContainsAny(line[:1], "[(") { // ps shows only a bracketed name when the process has no command line
 		line = ""
 	}
 	return entry{state[0], line}

@@ -25,17 +25,19 @@ const (
 	maxBase     = math.MaxUint16 - busOffset - nodeCount
 )
 
-// settings are the variables of Command.Help.
+// settings holds the configuration of "holdfast local", from the environment variables that Command.Help lists and from
+// the directory's saved record.
 type settings struct {
-	record          // with the variables applied
-	last     record // as the directory has it; without a dir if there is none
+	record          // the effective values: the saved record, overridden by the variables
+	last     record // the record as saved in the directory; its dir is "" if none is saved
 	program  string
 	patience time.Duration
 }
 
-// record is what a directory remembers of the command that started its cluster.
+// record holds the settings with which a directory's cluster was started. It is saved in that directory for later
+// commands.
 type record struct {
-	dir      string // absolute
+	dir      string // absolute path of the cluster's directory
 	base     int
 	flags    string
 	password string
@@ -52,7 +54,8 @@ func (r record) save(dir string) error {
 
 var passwordFlag = regexp.MustCompile(`--requirepass(?:=|\s+)(\S+)`)
 
-// recall completes the settings from the directory's record, and from the variables that override it.
+// loadRecord completes s with the base port, flags and password that the directory has saved, unless environment
+// variables override them.
 func (s *settings) recall() error {
 	s.last.base = defaultBase
 	data, err := os.ReadFile(s.dir + recordFile)
@@ -64,7 +67,8 @@ func (s *settings) recall() error {
 	}
 	s.flags = variable("HOLDFAST_FLAGS", s.last.flags)
 	s.password = variable("HOLDFAST_REQUIREPASS", s.last.password)
-	for _, flag := range passwordFlag.FindAllStringSubmatch(s.flags, -1) { // every user can read a command line
+	for _, flag := range passwordFlag.FindAllStringSubmatch(s.flags, -1) {
+		// Move a password out of the flags, because every local user can read a command line.
 		s.password = flag[1]
 	}
 	s.flags = passwordFlag.ReplaceAllString(s.flags, "")
@@ -75,7 +79,8 @@ func (s *settings) recall() error {
 	return nil
 }
 
-// checkAgainstRunning refuses settings with which a new process would not fit those that run.
+// checkAgainstRunning refuses settings with which a new process would not match the running processes, whose base port
+// is base. Different flags only cause a warning.
 func (s settings) checkAgainstRunning(base int) error {
 	switch {
 	case s.base != base && os.Getenv("HOLDFAST_BASE") != "":
@@ -95,7 +100,7 @@ func variable(name, remembered string) string {
 	return remembered
 }
 
-// readSettings reads those that no directory remembers.
+// readSettings reads the settings that are never saved in the directory: its path, the timeout and the binary.
 func readSettings() (s settings, err error) {
 	s.patience, err = typed.Duration(cmp.Or(os.Getenv("HOLDFAST_PATIENCE"), "60"))
 	if err != nil {
@@ -103,7 +108,7 @@ func readSettings() (s settings, err error) {
 	}
 	s.dir = cmp.Or(os.Getenv("HOLDFAST_DIR"), "data")
 	if !filepath.IsAbs(s.dir) {
-		here, err := syscall.Getwd() // without symbolic links, so that ".." means what it does to the kernel
+		here, err := syscall.Getwd() // resolves symbolic links, so that ".." means what it does to the kernel
 		if err != nil {
 			return s, fmt.Errorf("find the working directory: %w", err)
 		}
@@ -116,11 +121,13 @@ func readSettings() (s settings, err error) {
 	return s, err
 }
 
-// A process inherits only what it needs, because an operator's shell has the settings and secrets of production.
+// These patterns select the environment variables that a local process inherits. It gets only what it needs, because an
+// operator's shell may hold the settings and secrets of production.
 var (
 	harmless = regexp.MustCompile(`^(PATH|HOME|TMPDIR|TZ|SSL_CERT_(FILE|DIR)|GO(GC|MEMLIMIT|MAXPROCS|DEBUG|TRACEBACK|RACE|COVERDIR))=`)
 	tuning   = regexp.MustCompile(`^HOLDFAST_((MAX|LOG_|SNAPSHOT_|PUBSUB_|GROUP_)\w+|\w+_(TIMEOUT|BYTES)|CLUSTER_MODE|DATABASES|` +
-		`SENTINEL_NAMES|TRAILING_LOGS|DIGEST_INTERVAL|KEEP_ALIVE|NEAREST|PPROF)=`) // no file, address or secret
+		// tuning matches no setting that names a file, an address or a secret
+		`SENTINEL_NAMES|TRAILING_LOGS|DIGEST_INTERVAL|KEEP_ALIVE|NEAREST|PPROF)=`)
 	forS3 = regexp.MustCompile(`^(AWS_\w+|(?i:https?|no)_(?i:proxy))=`)
 )
 
@@ -130,7 +137,8 @@ func inherited(names *regexp.Regexp) []string {
 
 func (s settings) address(offset int) string { return fmt.Sprint("127.0.0.1:", s.base+offset) }
 
-// addresses lists one port of each node, as --join and --nodes take them.
+// addresses returns the comma-separated addresses of all nodes, as --join and --nodes take them. offset selects the
+// kind of port: 0 for clients, or busOffset.
 func (s settings) addresses(offset int) string {
 	var all []string
 	for i := 1; i <= nodeCount; i++ {

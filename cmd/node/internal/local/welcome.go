@@ -17,8 +17,8 @@ import (
 
 const nilReply = "(nil)"
 
-// demonstrate writes a key at one node, reads it at the others and deletes it. Sound nodes may refuse that because of their
-// settings, such as TLS, ACL users or maxmemory.
+// demonstrate writes a key at one node, reads it at the other two and deletes it. A refusal is not always an error,
+// because healthy nodes may refuse the test because of settings such as TLS, ACL users or maxmemory.
 func (c *cluster) demonstrate() error {
 	key := fmt.Sprint("holdfast:up:", os.Getpid())
 	reply := c.show(1, "SET "+key+" hello EX 600")
@@ -40,7 +40,7 @@ func (c *cluster) demonstrate() error {
 	return nil
 }
 
-// show prints a command with the reply of node i, and returns that reply.
+// show sends a Redis command to node i, prints the command with its reply, and returns the reply.
 func (c *cluster) show(i int, command string) string {
 	reply, err := redis.String(send(c.address(i), c.password, c.patience, command))
 	switch {
@@ -65,10 +65,11 @@ func send(address, password string, timeout time.Duration, command string) (any,
 	return conn.Do(words[0], redis.Args{}.AddFlat(words[1:])...)
 }
 
-// script is the name under which scripts/cluster calls the program.
+// script is the value of os.Args[0] when the wrapper scripts/cluster runs this binary.
 const script = "scripts/cluster"
 
-// invocation returns "holdfast local" as the user has to type it, since the binary may not be in the PATH, nor the variable exported.
+// invocation returns "holdfast local" as the user has to type it: with the binary's path, which may not be in PATH, and
+// with HOLDFAST_DIR, which may not be exported.
 func invocation() string {
 	command := script
 	if os.Args[0] != script {
@@ -85,7 +86,8 @@ var (
 	ownSetting = regexp.MustCompile(`^HOLDFAST_(BASE|DIR|FLAGS|BIN|PATIENCE|REQUIREPASS)`)
 )
 
-// explainSettings says where the processes get other settings than the environment suggests.
+// explainSettings warns where the processes' settings differ from what the environment suggests: about ignored
+// HOLDFAST_ variables, and about flags that come from the saved record.
 func (c *cluster) explainSettings() {
 	for _, entry := range inherited(anySetting) {
 		if ownSetting.MatchString(entry) || tuning.MatchString(entry) {
@@ -99,7 +101,8 @@ func (c *cluster) explainSettings() {
 	}
 }
 
-// suggest prints commands that work in this order. The console is that of a node which they leave running.
+// suggest prints commands for the user to try next, which work in the printed order. The console address is that of
+// node 2, which those commands leave running.
 func (c *cluster) suggest() {
 	local, drill, client := invocation(), typed.ShellWord(os.Args[0])+" drill", "redis-cli"
 	if os.Args[0] == script {

@@ -1,4 +1,5 @@
-// Package pemfile reads certificates and keys from PEM files in any encoding of package text, also indented or concatenated.
+// Package pemfile reads certificates and keys from PEM files. It tolerates any encoding that package text supports,
+// indentation, and concatenated files.
 package pemfile
 
 import (
@@ -15,7 +16,8 @@ import (
 
 var errPassphrase = errors.New("the key has a passphrase: remove it with openssl pkey")
 
-// KeyPair is tls.LoadX509KeyPair, but the key file may have several keys, so that the two files can be replaced one at a time.
+// KeyPair is like tls.LoadX509KeyPair, but the key file may hold several keys, so that the two files can be replaced
+// one at a time.
 func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
 	pair, err := keyPair(certFile, keyFile)
 	if err != nil {
@@ -63,7 +65,8 @@ func PoolOf(bundle []*x509.Certificate) *x509.CertPool {
 	return pool
 }
 
-// Bundle returns the certificates of a file, at least one. Like AppendCertsFromPEM, it skips what it cannot read.
+// Bundle returns the certificates in a PEM file, and fails if there are none. Like x509.CertPool.AppendCertsFromPEM, it
+// skips blocks that it cannot parse.
 func Bundle(file string) (bundle []*x509.Certificate, err error) {
 	data, err := read(file)
 	if err != nil {
@@ -80,10 +83,12 @@ func Bundle(file string) (bundle []*x509.Certificate, err error) {
 	return bundle, nil
 }
 
-// boundaries puts each BEGIN and END on its own line, where line ends were lost or escaped.
+// boundaries puts each PEM BEGIN and END marker on its own line, which repairs files whose line ends were lost or
+// escaped.
 var boundaries = strings.NewReplacer("-----BEGIN ", "\n-----BEGIN ", "-----END ", "\n-----END ", "-----", "-----\n", `\r`, "", `\n`, "\n")
 
-// read returns a file in the form that package pem needs, with at least one block.
+// read returns a PEM file's contents, cleaned up for encoding/pem. It fails, with advice, unless they have at least one
+// PEM block.
 func read(file string) ([]byte, error) {
 	data, err := text.ReadFile(file)
 	if err != nil {
@@ -108,9 +113,11 @@ func read(file string) ([]byte, error) {
 	switch {
 	case block != nil:
 		return data, nil
-	case bytes.Contains(data, []byte("4,ENCRYPTED")): // a header of the traditional form, which boundaries separates from its BEGIN
+	case bytes.Contains(data, []byte("4,ENCRYPTED")):
+		// This header marks a traditional encrypted key, which does not decode because boundaries has separated the
+		// header from its BEGIN line.
 		return nil, fmt.Errorf("%s: %w", file, errPassphrase)
-	case bytes.HasPrefix(data, []byte{0x30}): // an ASN.1 SEQUENCE
+	case bytes.HasPrefix(data, []byte{0x30}): // DER and PKCS #12 files begin with an ASN.1 SEQUENCE
 		return nil, fmt.Errorf("%s is not PEM: convert DER with openssl x509 or pkey, and PKCS #12 with openssl pkcs12", file)
 	case notText != nil:
 		return nil, fmt.Errorf("%s: %w", file, notText)

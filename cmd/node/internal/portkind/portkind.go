@@ -1,7 +1,9 @@
-// Package portkind tells an operator that an address names the wrong kind of port.
+// Package portkind tells an operator that an address names the wrong kind of port, such as an HTTP port where a Redis
+// port is needed.
 //
-// A client library that meets another protocol reports whatever broke its parser. So after a failure, Explain probes the port
-// to learn what it is. A probe has no credentials and changes nothing, and a connection that works needs none.
+// A client library that meets another protocol reports only whatever broke its parser. After such a failure, Explain
+// probes the port to learn what it serves. A probe sends no credentials and changes nothing, and a connection that
+// works is never probed.
 package portkind
 
 import (
@@ -11,10 +13,10 @@ import (
 	"net"
 )
 
-// Kind is what a port serves. Its text fits into "ADDRESS is ...".
+// Kind is the protocol that a port serves. Its text completes the sentence "ADDRESS is ...".
 type Kind string
 
-// The kinds. Tools want Client or HTTP.
+// The kinds of port. Tools expect only Client or HTTP.
 const (
 	Client   Kind = "a client port"
 	HTTP     Kind = "an HTTP port"
@@ -31,10 +33,11 @@ type Port struct {
 	TLS     bool
 }
 
-// Explain returns what is wrong with the ports that a tool has failed to use, and otherwise the failure itself. The ports are
-// alternatives, so if one of them is as expected, the failure has another cause.
+// Explain probes the ports that a tool has failed to use, and returns an error that says how they differ from what was
+// expected. The ports are alternatives, so if one of them is as expected, or none answers, Explain returns failure
+// unchanged.
 func Explain(ctx context.Context, failure error, expected ...Port) error {
-	if failure == nil || IsTimeout(failure) { // a probe would wait as well
+	if failure == nil || IsTimeout(failure) { // after a timeout, a probe would only time out too
 		return failure
 	}
 	var faults []error
@@ -55,13 +58,14 @@ func Explain(ctx context.Context, failure error, expected ...Port) error {
 	return errors.Join(faults...)
 }
 
-// IsTimeout reports whether a deadline of a connection or of a context has caused an error.
+// IsTimeout reports whether err was caused by the deadline of a connection or a context.
 func IsTimeout(err error) bool {
 	cause, ok := errors.AsType[net.Error](err)
 	return ok && cause.Timeout()
 }
 
-// advice says, for the kinds that tools want, where such a port is set and how TLS is turned on and off.
+// advice holds, for each kind of port that tools expect, the message fragments that say which setting opens such a
+// port, and how to turn TLS on and off.
 var advice = map[Kind]struct{ setting, withTLS, withoutTLS string }{
 	Client: {
 		"which a node sets with --listen (6379 by default)",

@@ -12,20 +12,22 @@ import (
 	"holdfast/cluster/socket"
 )
 
-// request is valid in both protocols. To a client port it is the inline command GET with too many arguments, and a Sentinel does not
-// know that command. It has no Host line, which Redis and Holdfast would log as an attack.
+// request is the probe, which both HTTP and Redis servers answer. A client port takes it for the inline command GET
+// with too many arguments, while a Sentinel does not know that command. It has no Host line, which Redis and Holdfast
+// would log as an attack.
 const request = "GET /healthz HTTP/1.0\r\n\r\n"
 
 // probeTimeout bounds the identification of one port.
 const probeTimeout = 5 * time.Second
 
-// A bus answers a connection in the other mode with one of these.
+// These are the first bytes with which a node's bus port answers a connection whose use of TLS differs from its own.
 const (
-	busWithTLS    = "\x15\x03\x03\x00\x02\x02\x46" // the TLS alert "protocol version"
-	busWithoutTLS = "HOLDF"                        // as much of its preamble as fits the header of a TLS record
+	busWithTLS    = "\x15\x03\x03\x00\x02\x02\x46" // a TLS bus sends the TLS alert "protocol version"
+	busWithoutTLS = "HOLDF"                        // a plaintext bus sends its preamble, of which this much fills a TLS record header
 )
 
-// identify probes a port with and without TLS. If the port takes both, the result has the preferred mode.
+// identify probes a port with and without TLS, and returns what it serves. If the port accepts both, the result's TLS
+// is prefersTLS. answers is false if the probes have revealed nothing.
 func identify(ctx context.Context, address string, prefersTLS bool) (p Port, answers bool) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -40,7 +42,7 @@ func identify(ctx context.Context, address string, prefersTLS bool) (p Port, ans
 	switch {
 	case secure.header == busWithoutTLS, secure.isTLS && plain.line == busWithTLS:
 		return Port{Address: address, Kind: bus}, true
-	case secure.isTLS: // it wants a client certificate
+	case secure.isTLS: // TLS without a reply: the server requires a client certificate
 		return Port{address, unknown, true}, true
 	case plain.line != "" && plain.line[0] != busWithTLS[0]:
 		return Port{Address: address, Kind: foreign}, true
@@ -60,11 +62,11 @@ func kindOf(line string) Kind {
 	return unknown
 }
 
-// reply is what one connection has shown. It is zero if the server has sent nothing.
+// reply is what one probe connection has received. It is zero if the server has sent nothing.
 type reply struct {
-	line   string // the beginning of the answer to request
-	isTLS  bool   // the server has begun a TLS handshake
-	header string // what came in place of the handshake
+	line   string // the first line of the server's answer to the probe
+	isTLS  bool   // whether the server took part in a TLS handshake
+	header string // the first bytes that the server sent instead of a TLS handshake
 }
 
 func probe(ctx context.Context, address string, secure bool) (r reply) {
@@ -77,7 +79,7 @@ func probe(ctx context.Context, address string, secure bool) (r reply) {
 	conn := raw
 	if secure {
 		conn = tls.Client(raw, &tls.Config{
-			InsecureSkipVerify: true, // the probe sends no secret, and its result only chooses a message
+			InsecureSkipVerify: true, // safe, because the probe sends no secret and its result only selects a message
 			VerifyConnection: func(tls.ConnectionState) error {
 				r.isTLS = true
 				return nil
@@ -88,7 +90,7 @@ func probe(ctx context.Context, address string, secure bool) (r reply) {
 	if notTLS, ok := errors.AsType[tls.RecordHeaderError](err); ok {
 		r.header = string(notTLS.RecordHeader[:])
 	}
-	line, _ := bufio.NewReader(conn).ReadSlice('\n') // at most one buffer
+	line, _ := bufio.NewReader(conn).ReadSlice('\n') // ReadSlice stops at a full buffer, which bounds the read
 	r.line = string(line)
 	return r
 }

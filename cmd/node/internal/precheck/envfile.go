@@ -12,25 +12,29 @@ var (
 	ownVariable  = regexp.MustCompile(`(?m)^[ \t\x{feff}]*(export )?HOLDFAST_\w+\s*=`)
 	variableName = regexp.MustCompile(`^[A-Za-z_]\w*$`)
 
-	// Quotes count only at the start of a value, and right behind other quotes.
+	// These patterns parse a value in an env file. As in systemd, a quote opens a quoted part only at the start of the
+	// value, or right after another quoted part.
 	quotedPart   = regexp.MustCompile(`(?s)^(?:'([^']*)'?|"((?:[^"\\]|\\.)*)"?)[ \t]*`)
 	quotedEscape = regexp.MustCompile("\\\\(?:\n|([\"\\\\`$]))")
 	barePart     = regexp.MustCompile(`(?s)^(?:[ \t]*(?:[^ \t\n\\]|\\.))*`)
 	bareEscape   = regexp.MustCompile(`\\(?:\n|(.))`)
 )
 
-// MayBeSecret reports whether an entry of the environment is a setting, or a credential for a cluster or its backups.
+// MayBeSecret reports whether a NAME=VALUE environment entry is a Holdfast setting, or a credential for a cluster or
+// its backups.
 func MayBeSecret(entry string) bool {
 	return strings.HasPrefix(entry, "HOLDFAST_") || strings.HasPrefix(entry, "AWS_") || strings.HasPrefix(entry, "REDISCLI_AUTH=")
 }
 
-// IsEnvFile tells a file of variables from a settings file.
+// IsEnvFile reports whether a file holds environment variables rather than settings, judging by its extension and its
+// contents.
 func IsEnvFile(path string, data []byte) bool {
 	return filepath.Ext(path) == ".env" || ownVariable.Match(data)
 }
 
-// ParseEnvFile reads variables as systemd's EnvironmentFile does. It is no more lenient, because systemd is what will read the
-// file. ignored has the numbers of the lines that set nothing, such as those that begin with export or a BOM.
+// ParseEnvFile parses variables as systemd's EnvironmentFile does, and is deliberately no more lenient, because systemd
+// is what will read the file. ignored has the numbers of the lines that set nothing, such as those that begin with
+// export or a BOM.
 func ParseEnvFile(data []byte) (variables map[string]string, ignored []int, err error) {
 	whole := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(data))
 	if strings.Contains(whole, "\x00") {

@@ -17,8 +17,9 @@ import (
 	"holdfast/cmd/node/internal/localhost"
 )
 
-// Ports returns why a process could not listen at addresses, which are keyed by their settings and may be "". A port may be held
-// by the old process, which isOld recognises.
+// Ports returns why a process could not listen at the given addresses, or nil. The map's keys are the names of the
+// settings, and empty addresses are skipped. A port may be held by the process that is about to be restarted, which
+// isOld recognises.
 func Ports(addresses map[string]string, isOld func(Process) bool, log *slog.Logger) error {
 	taken := map[string]*net.TCPAddr{}
 	for _, name := range slices.Sorted(maps.Keys(addresses)) {
@@ -43,7 +44,8 @@ func Ports(addresses map[string]string, isOld func(Process) bool, log *slog.Logg
 	return nil
 }
 
-// warnOfIPv6 warns as the start would if another process has a port of 127.0.0.1 at ::1.
+// warnOfIPv6 warns, as a real start would, if address is on 127.0.0.1 and another process listens at the same port of
+// ::1.
 func warnOfIPv6(address *net.TCPAddr, isOld func(Process) bool, log *slog.Logger) {
 	text := localhost.IPv6(address.String())
 	if text == "" {
@@ -74,7 +76,8 @@ func tryPort(address *net.TCPAddr, isOld func(Process) bool, log *slog.Logger) e
 	case slices.ContainsFunc(holders, isOld):
 		return nil
 	case len(holders) > 0:
-		return fmt.Errorf("%w, by process %s", err, filepath.Base(string(holders[len(holders)-1]))) // the first may be systemd
+		// Name the last holder of the socket, because the first may be systemd.
+		return fmt.Errorf("%w, by process %s", err, filepath.Base(string(holders[len(holders)-1])))
 	case len(users) > 0 && os.Geteuid() != 0 && !slices.Contains(users, strconv.Itoa(os.Geteuid())):
 		return fmt.Errorf("%w, by a process of the user %s", err, users[0])
 	}
@@ -82,10 +85,11 @@ func tryPort(address *net.TCPAddr, isOld func(Process) bool, log *slog.Logger) e
 	return nil
 }
 
-// listenersAt returns the sockets that may be in the way of an address, and the ids of their users. Only Linux tells them: see proc_net(5).
+// listenersAt returns the listening sockets on the port of address, and the uids of their owners. It finds them only on
+// Linux: see proc_net(5).
 func listenersAt(address *net.TCPAddr) (sockets, users []string) {
 	const (
-		local, state, uid, inode = 1, 3, 7, 9 // columns
+		local, state, uid, inode = 1, 3, 7, 9 // column indexes in /proc/net/tcp
 		listening                = "0A"
 	)
 	files := []string{"/proc/net/tcp", "/proc/net/tcp6"}
@@ -105,7 +109,8 @@ func listenersAt(address *net.TCPAddr) (sockets, users []string) {
 	return sockets, users
 }
 
-// holdersOf finds only the processes that this one may look into.
+// holdersOf returns the processes that have one of the sockets open, among those whose descriptors this process may
+// inspect.
 func holdersOf(sockets []string) (holders []Process) {
 	descriptors, _ := filepath.Glob("/proc/[0-9]*/fd/*")
 	for _, descriptor := range descriptors {
@@ -116,18 +121,18 @@ func holdersOf(sockets []string) (holders []Process) {
 	return holders
 }
 
-// Process is a directory of /proc.
+// Process is a running process, identified by its directory /proc/PID.
 type Process string
 
-// HasArgument reports whether a word is on the command line, alone or as the value of a flag.
+// HasArgument reports whether word is on the process's command line, as an argument or as the value in --flag=word.
 func (p Process) HasArgument(word string) bool {
 	line, _ := os.ReadFile(string(p) + "/cmdline")
 	return strings.Contains(string(line), "\x00"+word+"\x00") || strings.Contains(string(line), "="+word+"\x00")
 }
 
-// HasOpen reports whether the process has a file open.
+// HasOpen reports whether the process has the given file open.
 func (p Process) HasOpen(file string) bool {
-	want, _ := os.Stat(file) // SameFile is false for nil
+	want, _ := os.Stat(file) // the error is ignored, because os.SameFile is false for a nil FileInfo
 	descriptors, _ := filepath.Glob(string(p) + "/fd/*")
 	return slices.ContainsFunc(descriptors, func(descriptor string) bool {
 		open, _ := os.Stat(descriptor)

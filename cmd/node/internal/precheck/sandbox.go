@@ -9,10 +9,11 @@ import (
 	"strings"
 )
 
-// Unit has the properties of a systemd unit, its drop-ins included. Spaces separate the values of one that is repeated.
+// Unit holds the properties of a systemd unit by name, including its drop-ins. The values of a repeated property are
+// joined with spaces.
 type Unit map[string]string
 
-// ShowUnit returns no properties without systemd.
+// ShowUnit returns a unit's properties from systemctl show. The result is empty on a host without systemd.
 func ShowUnit(name string) Unit {
 	show := exec.Command("systemctl", "show", name)
 	show.Env = slices.DeleteFunc(os.Environ(), MayBeSecret)
@@ -25,10 +26,11 @@ func ShowUnit(name string) Unit {
 	return unit
 }
 
-// Sandbox tells how systemd restricts the files of a unit. A nil one restricts nothing.
+// Sandbox describes how systemd restricts a unit's access to files. A nil Sandbox restricts nothing.
 type Sandbox Unit
 
-// Sandbox returns nil unless systemd runs the service.
+// Sandbox returns the file restrictions of the node's or the agent's packaged systemd unit. It returns nil if no such
+// unit runs the service, or if the unit has bind mounts.
 func (s Service) Sandbox(isAgent bool) Sandbox {
 	if s.packaged == nil {
 		return nil
@@ -38,13 +40,13 @@ func (s Service) Sandbox(isAgent bool) Sandbox {
 		unit = "holdfast-agent.service"
 	}
 	box := Sandbox(ShowUnit(unit))
-	if box["BindPaths"]+box["BindReadOnlyPaths"] != "" { // they can make anything appear anywhere
+	if box["BindPaths"]+box["BindReadOnlyPaths"] != "" { // bind mounts can make any file appear anywhere, so nothing can be predicted
 		return nil
 	}
 	return box
 }
 
-// CanSee returns why the service would not find a file that this process can read.
+// CanSee returns an error if the sandbox hides path from the service, although this process can read it.
 func (b Sandbox) CanSee(path string) error {
 	hidden := strings.Fields(b["InaccessiblePaths"])
 	if b["ProtectHome"] == "yes" {
@@ -59,7 +61,7 @@ func (b Sandbox) CanSee(path string) error {
 	return nil
 }
 
-// CanWrite returns why the service could not write to a directory, whatever its mode.
+// CanWrite returns an error if the sandbox keeps the service from writing to dir, whatever the directory's permissions.
 func (b Sandbox) CanWrite(dir string) error {
 	writable := append(strings.Fields(b["ReadWritePaths"]), "/tmp", "/var/tmp")
 	for name := range strings.FieldsSeq(b["StateDirectory"]) {
@@ -71,7 +73,8 @@ func (b Sandbox) CanWrite(dir string) error {
 	return nil
 }
 
-// isBelow takes the roots as systemd lists them.
+// isBelow reports whether path is at or below one of roots, after resolving symbolic links. A root may have systemd's
+// prefixes - and +.
 func isBelow(path string, roots []string) bool {
 	return slices.ContainsFunc(roots, func(root string) bool {
 		below, err := filepath.Rel(realPath(strings.TrimLeft(root, "-+")), realPath(path))

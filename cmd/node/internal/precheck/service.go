@@ -1,8 +1,9 @@
-// Package precheck looks at a host as a node or an agent would at its start, but changes nothing and lets the old process run.
+// Package precheck inspects a host as a node or an agent would at startup, but changes nothing and lets the old process
+// keep running.
 //
 //	service  the user and the directories that the process gets
-//	sandbox  what its systemd unit keeps from it
-//	envfile  its environment
+//	sandbox  the files that its systemd unit hides or makes read-only
+//	envfile  its environment variables
 //	ports    whether it can listen once the old process has stopped
 package precheck
 
@@ -20,7 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// These repeat the units in scripts/packaging.
+// The user and directories of the packaged services. They must match the systemd units in scripts/packaging.
 const (
 	PackagedUser     = "holdfast"
 	PackagedSettings = "/etc/holdfast"
@@ -28,24 +29,27 @@ const (
 	runtimeDir       = "/run/holdfast-agent"
 )
 
-// StagedSettings stands for PackagedSettings in a check of files that are not installed yet. It is an inherited descriptor.
+// StagedSettings replaces PackagedSettings when "holdfast install" checks files that are not installed yet. It is a
+// directory that the check process inherits as descriptor 3.
 const StagedSettings = "/proc/self/fd/3"
 
-// Service is what runs with a settings file.
+// Service describes how the node or agent with a given settings file is run: by a packaged systemd unit, or in some
+// other way.
 type Service struct {
-	packaged *user.User // nil unless a unit of the packages starts it
+	packaged *user.User // the service's user; nil unless a packaged systemd unit runs the service
 }
 
-// ServiceOf takes an absolute path.
+// ServiceOf returns the service that runs with a settings file, whose path must be absolute.
 func ServiceOf(file string) (s Service) {
 	if dir := filepath.Dir(file); dir == PackagedSettings || dir == StagedSettings {
-		s.packaged, _ = user.Lookup(PackagedUser) // without the packages there is none
+		s.packaged, _ = user.Lookup(PackagedUser) // stays nil on a host without the packages, which lacks this user
 	}
 	return s
 }
 
-// Enter gives this process the service's working directory and, if it is root's, the service's user, since root can read files that
-// the service cannot. Without the packages, that user is the owner of a node's data. dataDir is "" for an agent.
+// Enter switches this process to the service's working directory and, if the process runs as root, to the service's
+// user, since root can read files that the service cannot. Without the packages, that user is the owner of a node's
+// data. dataDir is "" for an agent.
 func (s Service) Enter(dataDir string) error {
 	account := s.packaged
 	if account == nil && dataDir != "" {
@@ -65,7 +69,7 @@ func (s Service) Enter(dataDir string) error {
 	return os.Chdir(StateDir)
 }
 
-// ownerOf returns nil for a file that cannot be found.
+// ownerOf returns the owner of a file, or nil if the file cannot be found.
 func ownerOf(path string) *user.User {
 	var info unix.Stat_t
 	if unix.Stat(path, &info) != nil {
@@ -83,7 +87,7 @@ func become(account *user.User) error {
 		return err
 	}
 	var groups []int
-	ids, _ := account.GroupIds() // a user without a name has none
+	ids, _ := account.GroupIds() // the error is ignored: a uid without an account has no supplementary groups
 	for _, id := range ids {
 		if group, err := strconv.Atoi(id); err == nil {
 			groups = append(groups, group)
@@ -92,7 +96,7 @@ func become(account *user.User) error {
 	return cmp.Or(syscall.Setgroups(groups), syscall.Setgid(gid), syscall.Setuid(uid), os.Setenv("HOME", account.HomeDir))
 }
 
-// UserName names the user of this process.
+// UserName returns the name of this process's effective user, or its uid if it has no name.
 func UserName() string {
 	id := strconv.Itoa(os.Geteuid())
 	if account, err := user.LookupId(id); err == nil {
@@ -106,12 +110,12 @@ func isMissing(path string) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// willGet reports whether systemd has yet to create a directory for the service.
+// willBeCreated reports whether dir is missing, but systemd will create it when it starts the service.
 func (s Service) willGet(dir string) bool {
 	return s.packaged != nil && (dir == StateDir || dir == runtimeDir) && isMissing(dir)
 }
 
-// CanCreateIn returns why the service could not create a file in a directory.
+// CanCreateIn returns an error if the service could not create a file in dir.
 func (s Service) CanCreateIn(dir string) error {
 	if s.willGet(dir) {
 		return nil
@@ -119,7 +123,8 @@ func (s Service) CanCreateIn(dir string) error {
 	return access(dir+"/", unix.W_OK|unix.X_OK)
 }
 
-// CanMake is CanCreateIn for a directory that the service makes if it is missing.
+// CanMake is like CanCreateIn, but for a directory that the service creates if it is missing. It then checks the
+// nearest existing parent.
 func (s Service) CanMake(dir string) error {
 	dir = filepath.Clean(dir)
 	for isMissing(dir) && !s.willGet(dir) && dir != filepath.Dir(dir) {
@@ -128,7 +133,8 @@ func (s Service) CanMake(dir string) error {
 	return s.CanCreateIn(dir)
 }
 
-// CanChange returns why this process could not read and write all that is at or below a path. Files may vanish meanwhile.
+// CanChange returns an error unless this process can read and write everything at or below root. Files that are
+// missing, or vanish during the walk, are ignored.
 func CanChange(root string) error {
 	return filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
 		err = cmp.Or(err, access(path, unix.R_OK|unix.W_OK))

@@ -16,13 +16,14 @@ import (
 	"holdfast/resp"
 )
 
-// Memory returns the memory that this process can use: the least of the machine's, its cgroups' limits and GOMEMLIMIT. It
-// has to be called before LimitHeap.
+// Memory returns the memory that this process can use: the least of the machine's memory, the limits of its cgroups,
+// and GOMEMLIMIT. Call it before LimitHeap, whose limit it would mistake for GOMEMLIMIT.
 func Memory() cluster.Memory { return memoryOf("/", debug.SetMemoryLimit(-1)) }
 
 func memoryOf(root string, goLimit int64) cluster.Memory {
 	name, _ := os.Hostname()
-	boot, _ := os.ReadFile(filepath.Join(root, "proc/sys/kernel/random/boot_id")) // the same in all containers
+	// identifies the machine, and is the same in all its containers
+	boot, _ := os.ReadFile(filepath.Join(root, "proc/sys/kernel/random/boot_id"))
 	machine := cmp.Or(strings.TrimSpace(string(boot)), name)
 	memory := cluster.Memory{Bytes: int64(resp.TotalMemory()), Host: machine}
 	for _, limit := range cgroupLimits(root) {
@@ -31,23 +32,23 @@ func memoryOf(root string, goLimit int64) cluster.Memory {
 		}
 	}
 	if 0 < goLimit && goLimit < memory.Bytes {
-		memory = cluster.Memory{Bytes: goLimit, Host: machine + "/" + rand.Text()} // shared with no other node
+		memory = cluster.Memory{Bytes: goLimit, Host: machine + "/" + rand.Text()} // a random Host, because no other node shares this limit
 	}
 	return memory
 }
 
-// cgroupLimit is a limit for all processes in a cgroup, and in those below it.
+// cgroupLimit is a memory limit that all processes in a cgroup and its descendants share.
 type cgroupLimit struct {
 	bytes int64
-	group string // tells the cgroups of a machine apart
+	group string // distinguishes the cgroup from others on the same machine
 }
 
-// cgroupLimits returns the limits that hold for this process, from the innermost cgroup to the
-// outermost. A container may see its own cgroup as the outermost one, while /proc has the whole path.
-// So some directories of the path may not exist.
+// cgroupLimits returns the memory limits that apply to this process, from the innermost cgroup to the outermost. root
+// is the file system's root. Missing directories are skipped, because a container may see its own cgroup as the
+// outermost one while /proc shows the whole path.
 func cgroupLimits(root string) (limits []cgroupLimit) {
 	data, _ := os.ReadFile(filepath.Join(root, "proc/self/cgroup"))
-	for line := range strings.Lines(string(data)) { // id:controllers:path
+	for line := range strings.Lines(string(data)) { // each line is id:controllers:path
 		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
 		if len(fields) < 3 {
 			continue
@@ -56,9 +57,10 @@ func cgroupLimits(root string) (limits []cgroupLimit) {
 		var files []string
 		switch {
 		case fields[1] == "":
-			mount, files = "sys/fs/cgroup", []string{"memory.max", "memory.high"} // version 2; above high the kernel throttles
+			// cgroup v2; above memory.high the kernel throttles the process
+			mount, files = "sys/fs/cgroup", []string{"memory.max", "memory.high"}
 		case slices.Contains(strings.Split(fields[1], ","), "memory"):
-			mount, files = "sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"} // version 1
+			mount, files = "sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"} // cgroup v1
 		default:
 			continue
 		}
@@ -70,7 +72,8 @@ func cgroupLimits(root string) (limits []cgroupLimit) {
 				}
 			}
 			if limit, ok := inheritedLimit(dir); ok {
-				limits = slices.Insert(limits, 0, limit) // first, so that a visible cgroup with the same limit wins
+				// insert at the front, so that a visible cgroup with the same limit wins in memoryOf
+				limits = slices.Insert(limits, 0, limit)
 			}
 			if path == "/" {
 				break
@@ -80,14 +83,15 @@ func cgroupLimits(root string) (limits []cgroupLimit) {
 	return limits
 }
 
-// readLimit returns false if a cgroup has no limit.
+// readLimit reads a memory limit from a file in the cgroup directory dir. It returns false if the file is missing or
+// sets no limit.
 func readLimit(dir, file string) (cgroupLimit, bool) {
 	text, err := os.ReadFile(filepath.Join(dir, file))
 	if err != nil {
 		return cgroupLimit{}, false
 	}
 	bytes, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-	if err != nil { // "max"
+	if err != nil { // the file says "max", which means no limit
 		return cgroupLimit{}, false
 	}
 	info, err := os.Stat(dir)
@@ -97,8 +101,8 @@ func readLimit(dir, file string) (cgroupLimit, bool) {
 	return cgroupLimit{bytes, fmt.Sprint(info.Sys().(*syscall.Stat_t).Ino)}, true
 }
 
-// inheritedLimit returns the least limit of a version 1 cgroup and its parents, which a container cannot see. Nothing
-// identifies such a parent, so the nodes of a machine that inherit the same amount are taken to share it.
+// inheritedLimit returns the lowest memory limit of a v1 cgroup and its ancestors, which a container cannot see.
+// Nothing identifies such an ancestor, so nodes on one machine that inherit the same amount are assumed to share it.
 func inheritedLimit(dir string) (cgroupLimit, bool) {
 	stat, _ := os.ReadFile(filepath.Join(dir, "memory.stat"))
 	for line := range strings.Lines(string(stat)) {

@@ -5,27 +5,29 @@ import (
 	"syscall"
 )
 
-// Descriptors divides the process's limit of open files among those who can open connections to it. What it does not hand
-// out is kept for the log, snapshots, peers and name lookups.
+// Descriptors divides the process's limit of open files among the kinds of connection. The remainder is reserved for
+// the Raft log, snapshots, connections to peers and name lookups.
 type Descriptors struct {
-	Limit      int // of the process
+	Limit      int // the process's limit of open files
 	Clients    int // connections to the Redis ports, authenticated or not
-	Handshakes int // bus connections that have not authenticated
-	HTTP       int // connections of users, and as many again of others
+	Handshakes int // connections from other nodes that have not authenticated yet
+	HTTP       int // HTTP connections of authenticated users; as many again are allowed for other clients
 	Upstream   int // an agent's connections to its node
 }
 
-// minClients is the least that is worth starting for.
+// minClients is the fewest client connections with which starting the process is worthwhile.
 const minClients = 16
 
-// NodeDescriptors returns the budget of a node.
+// NodeDescriptors returns a node's budget of file descriptors. It fails if the limit of open files leaves too few for
+// clients.
 func NodeDescriptors() (Descriptors, error) { return budget(forNode) }
 
-// AgentDescriptors returns the budget of an agent.
+// AgentDescriptors returns an agent's budget of file descriptors. It fails if the limit of open files leaves too few
+// for clients.
 func AgentDescriptors() (Descriptors, error) { return budget(forAgent) }
 
 func budget(divide func(limit int) Descriptors) (Descriptors, error) {
-	var limit syscall.Rlimit // Go has raised the soft limit to the hard one
+	var limit syscall.Rlimit // the Go runtime has already raised the soft limit to the hard one
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		return Descriptors{}, fmt.Errorf("read the limit of open files: %w", err)
 	}
@@ -36,14 +38,16 @@ func budget(divide func(limit int) Descriptors) (Descriptors, error) {
 	return d, nil
 }
 
-// forNode keeps more for a node with a higher limit, because a large log has many segments open.
+// forNode divides a node's limit of open files. The reserve grows with the limit, because a large Raft log has many
+// segments open.
 func forNode(limit int) Descriptors {
 	d := Descriptors{Limit: limit, Handshakes: min(limit/16, 256), HTTP: min(limit/32, 200)}
 	d.Clients = limit - (96 + min(limit/16, 1024)) - d.Handshakes - 2*d.HTTP
 	return d
 }
 
-// forAgent splits evenly, because each client's slow command takes a connection to the node.
+// forAgent divides an agent's limit of open files evenly between clients and connections to the node, because each
+// client's slow command takes its own connection to the node.
 func forAgent(limit int) Descriptors {
 	half := (limit - 64) / 2
 	return Descriptors{Limit: limit, Clients: half, Upstream: half}

@@ -11,9 +11,9 @@ import (
 	"holdfast/cluster/tick"
 )
 
-// By default Go lets the heap double between two garbage collections. Then a keyspace of 1 GB
-// would take 2 GB, and one of 10 MB would be collected ten times a second under load. So here
-// the heap grows by headroom, but by at least minPercent and at most maxPercent.
+// These constants set how far the heap grows between two garbage collections: by headroom bytes, but by at least
+// minPercent and at most maxPercent. With Go's default of doubling, a keyspace of 1 GB would take 2 GB, and one of 10
+// MB would be collected ten times a second under load.
 //
 // Measured with a million sessions and pipelines of 16 SETs:
 //
@@ -26,7 +26,7 @@ const (
 	maxPercent = 400
 )
 
-// gcPercent returns by how many percent a heap with that many live bytes may grow.
+// gcPercent returns the GOGC percentage for a heap with the given number of live bytes.
 func gcPercent(live uint64) int {
 	if live == 0 {
 		return maxPercent
@@ -34,26 +34,28 @@ func gcPercent(live uint64) int {
 	return int(min(max(headroom*100/live, minPercent), maxPercent))
 }
 
-// A collection takes a cache miss for each key, and in a large heap a TLB miss too. With minPercent, a keyspace that
-// is being filled is marked six times over, which is more than a third of a write's processor time. So a large heap
-// gets more room while it grows: the keys are about to need that memory anyway.
+// A heap of at least largeHeap bytes that is growing gets growingPercent of room between collections, since the keys
+// are about to need that memory anyway. A collection takes a cache miss for each key, and in a large heap a TLB miss
+// too. With only minPercent, a keyspace that is being filled is marked six times over, which is more than a third of a
+// write's processor time.
 const (
 	largeHeap      = 512 << 20
 	growingPercent = 50
 )
 
-// growing reports whether a large heap has grown by a twentieth between two collections.
+// growing reports whether the live heap is large and has grown by at least 5% between two collections, from before to
+// live bytes.
 func growing(before, live uint64) bool { return live >= largeHeap && live >= before+before/20 }
 
 // GCTuner sets how far the heap grows between two collections, unless GOGC is set.
 type GCTuner struct {
 	mu     sync.Mutex
 	paused bool
-	live   uint64    // after the last collection
-	looked time.Time // when MemoryShort last collected
+	live   uint64    // live heap bytes after the last collection
+	looked time.Time // when MemoryShort last forced a collection
 }
 
-// Watch adjusts the growth after each collection.
+// Watch makes the tuner adjust the GOGC percentage after every collection from here on. It does not block.
 func (t *GCTuner) Watch() {
 	if os.Getenv("GOGC") == "" {
 		runtime.SetFinalizer(&collection{}, func(*collection) {
@@ -63,7 +65,7 @@ func (t *GCTuner) Watch() {
 	}
 }
 
-// collection is an unreachable object. Its finalizer runs after the next collection.
+// collection is allocated only to become garbage, so that its finalizer runs after the next garbage collection.
 type collection struct{ _ [16]byte }
 
 // Pause stops garbage collection until resume is called or the limit of LimitHeap is reached. A node uses
@@ -98,19 +100,20 @@ func (t *GCTuner) adjust() {
 	}
 }
 
-// LimitHeap makes the collector work harder when this process has taken 90 % of the memory that it can
-// use. The rest is for what Go does not manage, such as mapped files. GOMEMLIMIT comes first.
+// LimitHeap sets Go's soft memory limit to 90 % of memory, the bytes that this process can use. The rest is for what Go
+// does not manage, such as mapped files. It does nothing if GOMEMLIMIT is set or memory is 0.
 func LimitHeap(memory int64) {
 	if memory > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(memory / 10 * 9)
 	}
 }
 
-// TargetHeap keeps the heap within target bytes for as long as that leaves minPercent for garbage, and within the limit of LimitHeap,
-// which has to be called first. GOGC and GOMEMLIMIT take precedence.
+// TargetHeap keeps the heap within target bytes for as long as that leaves minPercent for garbage, and within the limit
+// of LimitHeap, which has to be called first. GOGC and GOMEMLIMIT take precedence.
 //
-// A growth percentage would not do: when the live heap jumps, the percentage for a small heap applies until a busy process has run the
-// finalizer. So this sets the runtime's memory limit, and raises it with the live heap, so that the collector never runs without a pause.
+// A growth percentage would not do: when the live heap jumps, the percentage for a small heap applies until a busy
+// process has run the tuner's finalizer. TargetHeap therefore sets the runtime's memory limit, and raises it with the
+// live heap, so that the collector never runs continuously.
 func TargetHeap(target uint64) {
 	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
 		followHeap(target, debug.SetMemoryLimit(-1))
@@ -122,7 +125,8 @@ func followHeap(target uint64, ceiling int64) {
 	runtime.SetFinalizer(&collection{}, func(*collection) { followHeap(target, ceiling) })
 }
 
-// targetLimit returns the memory limit for TargetHeap. All values are in bytes.
+// targetLimit returns the runtime memory limit for TargetHeap: the memory outside the heap, plus the larger of target
+// and the live heap with minPercent of room. All values are in bytes.
 func targetLimit(target, live, outside uint64) int64 {
 	return int64(outside + max(target, live+live*minPercent/100))
 }
@@ -143,13 +147,14 @@ func outsideHeap() uint64 {
 	return outside
 }
 
-// MemoryShort reports whether what is in use leaves little room below the limit of LimitHeap.
+// MemoryShort reports whether the live heap exceeds 80 % of the limit that LimitHeap has set.
 func (t *GCTuner) MemoryShort() bool {
 	short := func() bool { return liveHeap() > uint64(debug.SetMemoryLimit(-1))/5*4 }
 	if !short() {
 		return false
 	}
-	// While the node waits for memory, hardly anything is allocated. So there may be no collection that finds it.
+	// Force a collection at this interval. While the node waits for memory it allocates almost nothing, so no
+	// collection might otherwise notice that memory has become free.
 	const interval = 250 * time.Millisecond
 	t.mu.Lock()
 	look := time.Since(t.looked) > interval
@@ -163,12 +168,13 @@ func (t *GCTuner) MemoryShort() bool {
 	return short()
 }
 
-// Trim returns the garbage of a busy time to the system once the node has had little to do for ten seconds. It waits that long
-// because taking memory again costs time, and work often comes in bursts.
+// Trim returns the garbage of a busy period to the operating system once the process has been nearly idle for ten
+// seconds. It waits that long because taking memory back costs time, and work often comes in bursts. Trim never
+// returns, so run it in a goroutine.
 func Trim() {
 	const (
-		quiet = 4 << 20  // bytes that a quiet node allocates in a second, at most
-		worth = 16 << 20 // bytes by which the heap has grown since the last time
+		quiet = 4 << 20  // a second with fewer allocated bytes than this counts as idle
+		worth = 16 << 20 // growth of resident memory, in bytes, that makes another trim worthwhile
 	)
 	samples := []metrics.Sample{
 		{Name: "/gc/heap/allocs:bytes"},
@@ -180,7 +186,7 @@ func Trim() {
 		return samples[0].Value.Uint64(), samples[1].Value.Uint64() - samples[2].Value.Uint64()
 	}
 	before, trimmed := read()
-	seconds := 0 // that were quiet
+	seconds := 0 // consecutive idle seconds
 	for {
 		<-tick.Next(time.Second)
 		allocated, resident := read()

@@ -10,7 +10,8 @@ import (
 const (
 	maxQueuedBytes = 1 << 20
 
-	// lineWait is how long a Write waits for its line, so that a crash right after it does not lose it.
+	// lineWait is the longest that LogQueue.Write waits for its line to be written out. The wait keeps a crash right
+	// after the Write from losing the line.
 	lineWait = 10 * time.Millisecond
 )
 
@@ -27,13 +28,14 @@ type LogQueue struct {
 	drained chan struct{} // closed when the queue is empty again; nil while it is empty
 }
 
-// NewLogQueue returns a queue in front of out. When out takes lines again after some were dropped, the queue calls report,
-// which has to write to out directly.
+// NewLogQueue returns a queue in front of out. When out accepts lines again after some were dropped, the queue calls
+// report with their number. report must write to out directly, not through the queue.
 func NewLogQueue(out io.Writer, report func(dropped int)) *LogQueue {
 	return &LogQueue{out: out, report: report}
 }
 
-// Write queues one line. Only a line that finds the queue empty waits, so a stall costs one lineWait.
+// Write queues one line, or drops it if the queue is full, and never fails. Only a line that finds the queue empty
+// waits to be written, so a stalled destination delays callers by one lineWait in total.
 func (q *LogQueue) Write(line []byte) (int, error) {
 	q.mu.Lock()
 	if q.bytes > 0 && q.bytes+len(line) > maxQueuedBytes {
@@ -76,8 +78,8 @@ func (q *LogQueue) drain() {
 		q.lines, q.dropped = nil, 0
 		q.mu.Unlock()
 		written := 0
-		works := false               // the last write has succeeded
-		for _, line := range lines { // one by one: a pipe keeps short writes of several processes apart
+		works := false               // whether the last write succeeded
+		for _, line := range lines { // write line by line, since a pipe never interleaves short writes of several processes
 			_, err := q.out.Write(line)
 			works = err == nil
 			if !works {

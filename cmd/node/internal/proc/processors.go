@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// ProcessorUse returns a function for cluster.Config.ProcessorUse.
+// ProcessorUse returns a function for cluster.Config.ProcessorUse. Each call of that function returns the fraction of
+// GOMAXPROCS processors that this process has used since the previous call.
 func ProcessorUse() func() float64 {
 	since, before := time.Now(), processorTime()
 	return func() float64 {
@@ -20,6 +21,6 @@ func ProcessorUse() func() float64 {
 
 func processorTime() time.Duration {
 	var usage syscall.Rusage
-	syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it fails only for wrong arguments
+	syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // the error is ignored, because Getrusage fails only for invalid arguments
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

@@ -7,15 +7,17 @@ import (
 	"holdfast/cluster/tick"
 )
 
-// slowTeardown is the memory from which freeing it takes longer than an election.
+// slowTeardown is the process size, in bytes, from which the kernel takes longer to free the memory than an election
+// takes.
 const slowTeardown = 256 << 20
 
-// DeferTeardown waits until this process is large, and then makes its sockets close before its memory is freed, however
-// it ends.
+// DeferTeardown blocks until this process is large, and then arranges that its sockets close before its memory is
+// freed, however the process dies.
 //
 // Linux tears down the address space of a dying process first, at about 100 ms per gigabyte, and only then closes the
-// sockets by which peers and clients notice. It skips that step while another process shares the address space. So a
-// second process does, which runs no Go code, holds no file of this one, and exits once the failover is over.
+// sockets by which peers and clients notice the death. It skips the teardown while another process shares the address
+// space. DeferTeardown therefore starts such a process, which runs no Go code, holds none of this process's files, and
+// exits once the failover is over.
 func DeferTeardown(log *slog.Logger) {
 	for readMetric("/memory/classes/total:bytes") < slowTeardown {
 		<-tick.Next(time.Second)

@@ -10,10 +10,10 @@ import (
 
 // keepAddressSpace starts a process that shares this one's memory and exits shortly after it.
 func keepAddressSpace() error {
-	if err := unix.CloseRange(math.MaxUint32, math.MaxUint32, 0); err != nil { // Linux 5.9
+	if err := unix.CloseRange(math.MaxUint32, math.MaxUint32, 0); err != nil { // test for close_range, which needs Linux 5.9
 		return fmt.Errorf("close_range: %w", err)
 	}
-	var pipe [2]int // the writing end stays open until this process ends, or starts again in place
+	var pipe [2]int // the write end stays open until this process exits or re-executes, which the child sees as EOF
 	if err := unix.Pipe2(pipe[:], unix.O_CLOEXEC); err != nil {
 		return fmt.Errorf("pipe: %w", err)
 	}
@@ -25,6 +25,6 @@ func keepAddressSpace() error {
 	return nil
 }
 
-// cloneKeeper returns the pid of the new process, or a negated errno. The process closes every descriptor but fd, and
-// exits 100 ms after fd has reached its end.
+// cloneKeeper, written in assembly, starts a process that shares this process's address space. It returns the child's
+// pid, or a negated errno. The child closes every descriptor but fd, and exits 100 ms after it reads EOF from fd.
 func cloneKeeper(fd int) (pid int)

@@ -7,12 +7,15 @@ import (
 	"time"
 )
 
-// Wakeups returns a function for cluster.Config.Wakeups. Without Linux's scheduler statistics, that counts none.
+// Wakeups returns a function for cluster.Config.Wakeups. Each call of that function returns how often this process's
+// threads were scheduled since the previous call, and how long in total they ran and waited for a processor. Without
+// Linux's scheduler statistics, all three are 0.
 func Wakeups() func() (count int, run, wait time.Duration) {
 	return wakeupsIn(os.DirFS("/proc/self/task"))
 }
 
-// schedstat is a thread's file of that name: see Documentation/scheduler/sched-stats.rst in Linux.
+// schedstat holds the counters in a thread's /proc file schedstat: see Documentation/scheduler/sched-stats.rst in
+// Linux.
 type schedstat struct {
 	run, wait time.Duration
 	count     int
@@ -32,7 +35,8 @@ func wakeupsIn(tasks fs.FS) func() (int, time.Duration, time.Duration) {
 	}
 }
 
-// readSchedstats leaves out what it cannot read, such as a thread that has just ended.
+// readSchedstats returns the scheduler statistics of each thread in tasks, by thread id. It skips a thread that it
+// cannot read, such as one that has just exited.
 func readSchedstats(tasks fs.FS) map[string]schedstat {
 	all := map[string]schedstat{}
 	threads, _ := fs.ReadDir(tasks, ".")

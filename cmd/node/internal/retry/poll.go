@@ -9,7 +9,8 @@ import (
 
 const pollInterval = 25 * time.Millisecond
 
-// Poll calls check until it succeeds or fails with a Final error. When the limit passes or ctx ends, it returns the last error.
+// Poll calls check repeatedly until it succeeds or returns a Final error. When the time limit passes or ctx is done,
+// Poll returns check's last error.
 func Poll(ctx context.Context, limit time.Duration, check func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

@@ -1,9 +1,9 @@
-// Package retry has what loops that try again share: polling, and the mark of an error that ends them.
+// Package retry has helpers for retry loops: polling, and a wrapper for errors that must not be retried.
 package retry
 
 import "errors"
 
-// Final marks an error as one that another attempt would repeat.
+// Final marks an error as permanent: another attempt would fail in the same way.
 func Final(err error) error { return finalError{err} }
 
 // IsFinal reports whether an error, or one that it wraps, comes from Final.
