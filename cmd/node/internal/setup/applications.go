@@ -9,13 +9,16 @@ import (
 	"holdfast/fsm"
 )
 
-// applicationName is fit for a folder, an ACL user and a pattern of keys.
+// applicationName matches the valid values of --application, which are safe as a folder name, as an ACL user and in a
+// key pattern.
 var applicationName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,63}$`)
 
-// applications lists the ACL users that have a folder for agents.
+// applications lists the ACL users of all applications, beginning with the built-in one. Each has a folder for its
+// agents.
 func (p *plan) applications() []string { return append([]string{applicationUser}, p.Applications...) }
 
-// setApplications adds those of --application, and drops one whose password and ACL user the operator has deleted.
+// setApplications adds names, the values of --application, to the plan. It drops an application if the operator has
+// deleted both its password file in private/ and its user in the ACL file, whose users are inFile.
 func (p *plan) setApplications(names []string, inFile *fsm.Users, v *vault) error {
 	p.Applications = slices.DeleteFunc(p.Applications, func(name string) bool { return !v.has(passwordFile(name)) && inFile.Get(name) == nil })
 	for _, name := range names {
@@ -32,13 +35,15 @@ func (p *plan) setApplications(names []string, inFile *fsm.Users, v *vault) erro
 	return nil
 }
 
-// IsConfined reports whether an application has only the keys and channels under its name.
+// IsConfined reports whether an application's ACL user is restricted to the keys and channels that begin with its name.
+// That holds for those added with --application.
 func (p *plan) IsConfined(application string) bool {
 	return slices.Contains(p.Applications, application)
 }
 
-// rightsOf confines a further application to the keys and channels under its name. ACL patterns do not restrict SCAN and
-// RANDOMKEY, which would show it the others' session ids.
+// rightsOf returns the ACL rules for an application added with --application, which confine it to the keys and channels
+// under its name. SCAN and RANDOMKEY are denied, because key patterns do not restrict them, and they would reveal other
+// applications' session ids.
 func rightsOf(application string) string {
 	return fmt.Sprintf("~%s:* &%[1]s:* %s -scan -randomkey", application, applicationCommands)
 }

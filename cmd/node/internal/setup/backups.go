@@ -17,18 +17,20 @@ import (
 )
 
 var (
-	// plainPath needs no quotes in a unit of systemd.
+	// plainPath matches an absolute path that needs no quotes in a systemd unit.
 	plainPath = regexp.MustCompile(`^/[\w./+-]+$`)
 
-	// unfitPath is hidden from the service by its unit, or is lost with the node's data.
+	// unfitPath matches the directories that cannot hold backups, because the systemd unit hides them from the service,
+	// or because they would be lost with the node's data.
 	unfitPath = regexp.MustCompile(`^/(home|root|tmp|var/tmp|var/lib/holdfast)(/|$)`)
 )
 
-// backupSettings are those of a node's settings that plan.Backups may have.
+// backupSettings names the node settings that plan.Backups may contain.
 var backupSettings = []string{"backup-to", "backup-log-every", "backup-key-file", "restore-from",
 	"backup-s3-endpoint", "backup-s3-region", "backup-s3-addressing", "backup-s3-keys-file", "backup-s3-iam"}
 
-// setBackups changes the settings that the command names, and keeps the others.
+// setBackups updates the plan's backup settings from the flags that this run gives, and keeps the other settings. It
+// copies the key files that the flags name into the private folder v.
 func (p *plan) setBackups(c *Command, v *vault) error {
 	hadKey := p.Backups["backup-key-file"] != ""
 	namesS3 := false
@@ -61,7 +63,8 @@ func (p *plan) setBackups(c *Command, v *vault) error {
 	return nil
 }
 
-// backupSettings returns those that the command names. An empty one returns to a node's default.
+// backupSettings returns, by name, the backup settings that this run's flags change. An empty value resets a setting to
+// the node's default.
 func (c *Command) backupSettings() map[string]string {
 	settings := map[string]string{"restore-from": c.RestoreFrom, "backup-s3-endpoint": c.BackupS3Endpoint, "backup-s3-region": c.BackupS3Region,
 		"backup-s3-addressing": strings.TrimPrefix(c.BackupS3Addressing, "auto"), "backup-s3-iam": ""}
@@ -71,7 +74,7 @@ func (c *Command) backupSettings() map[string]string {
 	}
 	if c.BackupS3IAM {
 		settings["backup-s3-iam"] = "yes"
-		settings["backup-s3-keys-file"] = "" // a node would prefer the keys
+		settings["backup-s3-keys-file"] = "" // remove any keys file, which a node would prefer to IAM
 	}
 	if c.BackupS3KeysFile != "" {
 		settings["backup-s3-keys-file"] = path.Join(etc, s3KeysFile)
@@ -92,7 +95,9 @@ func (p *plan) usesS3() bool {
 	return store.IsS3(p.Backups["backup-to"]) || store.IsS3(p.Backups["restore-from"])
 }
 
-// BackupSettings leaves out those that a node would ignore. The plan keeps them, so that a return to a bucket does not mean AWS.
+// BackupSettings returns the backup settings for the nodes' files, without those that a node would ignore, such as S3
+// settings when no location is in S3. The plan keeps the omitted settings, so that switching back to a bucket later
+// does not fall back to AWS's endpoint.
 func (p *plan) BackupSettings() map[string]string {
 	if p.Backups["backup-to"]+p.Backups["restore-from"] == "" {
 		return nil
@@ -102,10 +107,12 @@ func (p *plan) BackupSettings() map[string]string {
 	return settings
 }
 
-// checkBackups refuses what a node would, without touching a location.
+// checkBackups returns an error for backup settings that a node would refuse or could not use. It does not access the
+// backup locations.
 func (p *plan) checkBackups(c *Command) error {
 	if p.usesS3() && p.Backups["backup-s3-keys-file"]+p.Backups["backup-s3-iam"] == "" {
-		// The variables of this shell are probably the operator's own keys, which do not belong on the nodes.
+		// Do not fall back on the AWS variables of this shell. They are probably the operator's own keys, which do not
+		// belong on the nodes.
 		return errors.New("a bucket needs --backup-s3-keys-file, with the lines AWS_ACCESS_KEY_ID=... and " +
 			"AWS_SECRET_ACCESS_KEY=... for the nodes, or --backup-s3-iam")
 	}
@@ -129,11 +136,12 @@ func (p *plan) checkBackups(c *Command) error {
 	return nil
 }
 
-// s3Variable matches the variables with which a node reaches a bucket.
+// s3Variable matches the names of the environment variables that a node needs to reach a bucket.
 var s3Variable = regexp.MustCompile(`^(AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN|REGION)|(HTTPS?|NO)_PROXY|SSL_CERT_(FILE|DIR))$`)
 
-// s3Environment returns what a node needs of the operator's file of keys, which may have unrelated secrets. It has only plain
-// assignments, because systemd reads it too, and logs any other line in full.
+// s3Environment extracts the variables that a node needs from keys, the operator's S3 keys file, which may have
+// unrelated secrets. leftOut counts the omitted variables. The result has only plain assignments, because systemd reads
+// it too, and logs any other line in full.
 func (p *plan) s3Environment(keys []byte) (lines []byte, leftOut int, err error) {
 	variables, err := typed.Variables(keys)
 	for _, name := range slices.Sorted(maps.Keys(variables)) {

@@ -22,29 +22,30 @@ import (
 const (
 	day          = 24 * time.Hour
 	caLifetime   = 3650 * day
-	nodeLifetime = 730 * day // Apple's systems refuse more than 825 days
-	renewWithin  = 30 * day  // from then on, nodes warn
-	backdated    = day       // for hosts whose clocks are behind
+	nodeLifetime = 730 * day // Apple's systems refuse certificates that are valid for more than 825 days
+	renewWithin  = 30 * day  // a certificate is renewed this long before its expiry, which is when nodes begin to warn
+	backdated    = day       // how far NotBefore lies in the past, for hosts whose clocks are behind
 )
 
-// caName begins the name of a generated CA.
+// caName is the prefix of the common name of a CA that init has generated.
 const caName = "Holdfast CA "
 
-// issuer keeps a valid certificate for each node in the vault.
+// issuer issues and renews the nodes' TLS certificates, and stores them in the folder private/.
 type issuer struct {
 	vault             *vault
-	certFile, keyFile string // of the user's own CA
+	certFile, keyFile string // paths of the operator's own CA, from --ca-cert and --ca-key; may be ""
 	now               time.Time
-	replacesLostKey   bool // by a new CA, beside which clients still trust the old one
+	replacesLostKey   bool // with --rebuild: replace a lost CA key by a new CA, while clients still trust the old CA
 
-	trusted []*x509.Certificate // by clients; the first one signs
-	key     crypto.Signer       // nil until it is needed, so that it may be kept offline
+	trusted []*x509.Certificate // the CA certificates that clients trust; the first signs new certificates
+	key     crypto.Signer       // the signing CA's key; nil until it is needed, so that it can be kept offline
 }
 
 func certFileOf(h host) string { return "node-" + h.ID() + ".crt" }
 func keyFileOf(h host) string  { return "node-" + h.ID() + ".key" }
 
-// certify issues the certificates that are missing, lack a name or expire soon, or with renew all.
+// certify issues a certificate for each host whose certificate is missing, lacks a host's name or expires soon. With
+// renew it reissues all certificates.
 func (i *issuer) certify(hosts []host, renew bool) error {
 	if err := i.findCA(); err != nil {
 		return err
@@ -61,7 +62,8 @@ func (i *issuer) certify(hosts []host, renew bool) error {
 	return nil
 }
 
-// findCA takes the CA of an earlier run, else the user's, else a new one.
+// findCA selects the CA that signs the nodes' certificates: that of an earlier run, else the operator's from --ca-cert,
+// else a newly generated one.
 func (i *issuer) findCA() (err error) {
 	var given []*x509.Certificate
 	if i.certFile != "" {
@@ -72,7 +74,7 @@ func (i *issuer) findCA() (err error) {
 	}
 	switch {
 	case i.replacesLostKey && i.keyFile == "" && (!i.vault.has(caKeyFile) || !i.vault.has(caCertFile)) && !isOperatorsCertificate(i.vault.path(caCertFile)):
-		i.trusted, _ = pemfile.Bundle(i.vault.path(caCertFile)) // missing if the folders have the operator's own
+		i.trusted, _ = pemfile.Bundle(i.vault.path(caCertFile)) // the file is missing if the folders had the operator's own CA
 		return i.makeCA()
 	case !i.vault.isNew():
 		i.trusted, err = pemfile.Bundle(i.vault.path(caCertFile))
@@ -104,7 +106,8 @@ func (i *issuer) makeCA() (err error) {
 		return err
 	}
 	template := &x509.Certificate{
-		Subject:               pkix.Name{CommonName: caName + rand.Text()[:8]}, // a client may trust several
+		// A random suffix keeps names distinct, because a client may trust several such CAs.
+		Subject:               pkix.Name{CommonName: caName + rand.Text()[:8]},
 		NotAfter:              i.now.Add(caLifetime),
 		KeyUsage:              x509.KeyUsageCertSign,
 		BasicConstraintsValid: true,
@@ -128,8 +131,8 @@ func (i *issuer) makeKey(name string) (crypto.Signer, error) {
 	return key, err
 }
 
-// present returns a node's certificate and key, or only a new key. A renewal keeps the key, so that a node which reloads the two
-// files never finds that they do not match.
+// present returns a node's existing certificate and key. For a node without a key, it returns a nil certificate and a
+// new key. A renewal keeps the key, so that a node which reloads the two files never finds that they do not match.
 func (i *issuer) present(h host) (*x509.Certificate, crypto.Signer, error) {
 	if !i.vault.has(keyFileOf(h)) {
 		key, err := i.makeKey(keyFileOf(h))
@@ -157,7 +160,8 @@ func (i *issuer) loadKey() (err error) {
 	return err
 }
 
-// issue names all hosts, because some clients check each node that they discover against the name that they were given.
+// issue creates the certificate of the node at h. The certificate names all hosts, because some clients verify every
+// node that they discover against the host name that they were configured with.
 func (i *issuer) issue(h host, key crypto.Signer, hosts []host) error {
 	if err := i.loadKey(); err != nil {
 		return err
@@ -170,10 +174,11 @@ func (i *issuer) issue(h host, key crypto.Signer, hosts []host) error {
 		return fmt.Errorf("the CA is valid only until %s, and no certificate outlasts it; replace the CA", ca.NotAfter.Format(time.RFC3339))
 	}
 	template := &x509.Certificate{
-		Subject:               pkix.Name{CommonName: h.ID()},
-		NotAfter:              slices.MinFunc([]time.Time{i.now.Add(nodeLifetime), ca.NotAfter}, time.Time.Compare),
-		KeyUsage:              x509.KeyUsageDigitalSignature,
-		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}, // tools present it under tls-ca
+		Subject:  pkix.Name{CommonName: h.ID()},
+		NotAfter: slices.MinFunc([]time.Time{i.now.Add(nodeLifetime), ca.NotAfter}, time.Time.Compare),
+		KeyUsage: x509.KeyUsageDigitalSignature,
+		// ClientAuth is included because the tools present this certificate to a node that has tls-ca.
+		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		BasicConstraintsValid: true,
 	}
 	for _, named := range hosts {
@@ -206,7 +211,7 @@ func (i *issuer) sign(template, ca *x509.Certificate, public crypto.PublicKey) (
 	return x509.ParseCertificate(der)
 }
 
-// verify checks a certificate as an agent would, today and when the next renewal is due.
+// verify checks a node's certificate as an agent would, for the name of every host, both now and renewWithin from now.
 func (i *issuer) verify(leaf *x509.Certificate, hosts []host) error {
 	for _, h := range hosts {
 		for _, at := range []time.Time{i.now, i.now.Add(renewWithin)} {

@@ -18,7 +18,8 @@ import (
 	"holdfast/resp/text"
 )
 
-// change is one line of the report. It comes from comparing the files, so it cannot differ from what the hosts get.
+// change is one line of init's report, with the folders that it concerns. It is derived by comparing file contents, so
+// it cannot differ from what the hosts get.
 type change struct {
 	text    string
 	folders []string
@@ -31,7 +32,8 @@ func (c *change) String() string {
 	return fmt.Sprintf("%s (in %s)", c.text, strings.Join(c.folders, " "))
 }
 
-// noteFolder notes what has become of a whole folder.
+// noteFolder adds a line about a whole folder, such as its creation, to the report, unless the report has that line
+// already.
 func (r *report) noteFolder(text string) {
 	if !slices.ContainsFunc(r.Changes, func(c *change) bool { return c.text == text }) {
 		r.Changes = append(r.Changes, &change{text: text})
@@ -48,10 +50,10 @@ func (r *report) note(folder, text string) {
 	r.Changes = append(r.Changes, &change{text, []string{folder}})
 }
 
-// secretValue matches the names of the values that are never shown.
+// secretValue matches the names, as valuesOf returns them, of the values that the report must hide.
 var secretValue = regexp.MustCompile(`^(requirepass|password of |variable )`)
 
-// describe notes how a file changes.
+// describe adds lines to the report that say how a file's contents change. from is nil if the file is new.
 func (r *report) describe(folder, file string, from, to []byte) {
 	old, now := valuesOf(file, from), valuesOf(file, to)
 	switch {
@@ -76,7 +78,8 @@ func (r *report) describeValues(folder, file string, old, now map[string]string)
 	}
 }
 
-// affect notes that a host which is set up has to get another version of a file.
+// affect records that a host which is already set up needs a new version of a file, and which settings in the file
+// change. It warns of risky changes to the cluster secret and the backup key.
 func (r *report) affect(folder, file string, from, to []byte) {
 	if file == secretFile && from != nil && !acceptEachOther(from, to) {
 		r.warn("nodes with the old and the new %s refuse each other until all have the new one; the manual shows a rotation without that", file)
@@ -84,13 +87,13 @@ func (r *report) affect(folder, file string, from, to []byte) {
 	if file == backupKeyFile && !bytes.Contains(to, bytes.TrimSpace(from)) {
 		r.warn("%s may have lost a key, without which older backups cannot be read; the nodes' hosts still have it", file)
 	}
-	if bytes.Equal(from, to) { // an interrupted run has written it, so any setting may have changed
+	if bytes.Equal(from, to) { // an interrupted run has already written the file, so assume that every setting has changed
 		from = nil
 	}
 	r.affected[folder] = slices.Concat(r.affected[folder], []string{file}, differing(valuesOf(file, from), valuesOf(file, to)))
 }
 
-// differing returns the sorted names whose values differ.
+// differing returns the sorted keys whose values differ between two maps.
 func differing(old, now map[string]string) []string {
 	all := maps.Clone(old)
 	maps.Copy(all, now)
@@ -99,7 +102,8 @@ func differing(old, now map[string]string) []string {
 
 var aclPassword = regexp.MustCompile(`\s+[#<>!]\S*`)
 
-// valuesOf returns what a file says, by name. It returns no values for a file that is one secret.
+// valuesOf parses a settings, env, ACL or certificate file into named values, for comparing two versions. It returns no
+// values for other files, such as one that holds a single secret.
 func valuesOf(file string, data []byte) map[string]string {
 	values := map[string]string{}
 	switch filepath.Ext(file) {
@@ -111,7 +115,7 @@ func valuesOf(file string, data []byte) map[string]string {
 	case ".env":
 		variables, _ := typed.Variables(data)
 		for name, value := range variables {
-			if s3Variable.MatchString(name) { // any other name may be a secret on a line of its own
+			if s3Variable.MatchString(name) { // skip other names, which may be a secret on a line of its own
 				values["variable "+name] = value
 			}
 		}

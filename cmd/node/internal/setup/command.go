@@ -14,7 +14,7 @@ import (
 	"holdfast/cmd/node/internal/cli"
 )
 
-// Command is "holdfast init".
+// Command is "holdfast init", which writes the settings, certificates and secrets for each host of a cluster.
 type Command struct {
 	Hosts  []string `env:"-" help:"Run nodes on these hosts, named as the other nodes and the agents reach them. The port defaults to the host's last one, or to 6379. Default: the hosts of the last run." sep:"none" placeholder:"HOST[:PORT]"`
 	Out    string   `env:"-" required:"" help:"Write the folders into this directory, which must be new, empty or that of an earlier run." placeholder:"DIR"`
@@ -29,11 +29,11 @@ type Command struct {
 	BackupTo    string `group:"Backups" help:"Have the cluster write encrypted backups and its log to this destination. A directory must be shared by all nodes. Default: that of the last run, or none." placeholder:"DIR|s3://BUCKET/PREFIX"`
 	cli.BackupAccess
 
-	named   []string // the flags that count, even if they are empty
-	ignored []string // variables
+	named   []string // names of the flags that are set, even to an empty value
+	ignored []string // names of the environment variables that this run ignores: see ChooseSources
 }
 
-// Help is the text above the flags.
+// Help returns the detailed text that --help prints above the flags.
 func (*Command) Help() string {
 	return `The command writes a folder for each node, and one each for application hosts, the operator and Prometheus. It contacts no host.
 
@@ -42,7 +42,8 @@ func (*Command) Help() string {
 Keep the directory, and run the command again to add a host, to schedule backups or to renew the certificates. Such a run changes only what its flags name, and ignores variables. It replaces no secret, and no file that you have edited.`
 }
 
-// ChooseSources lets only a first run read variables, because a shell may have those of another cluster.
+// ChooseSources discards the flag values that come from environment variables, unless this is the first run for the
+// output directory, because the shell may hold another cluster's variables. It also records which flags are set.
 func (c *Command) ChooseSources(readings *cli.Readings) {
 	if c.Rebuild || exists(filepath.Join(readings.Values()["out"], vaultFolder, planFile)) {
 		c.ignored = readings.IgnoreVariables()
@@ -53,7 +54,8 @@ func (c *Command) ChooseSources(readings *cli.Readings) {
 // Run writes the folders, and prints what remains to be done.
 func (c *Command) Run() error { return c.run(os.Stdout, time.Now()) }
 
-// run makes everything in memory first, so that a refusal changes no file.
+// run implements Run, with the report going to out. It builds all files in memory before writing them, so that a
+// validation error changes no file.
 func (c *Command) run(out io.Writer, now time.Time) error {
 	if c.Rebuild && (c.Renew || c.CACert+c.BackupKeyFile != "" || len(c.Hosts)+len(c.Application)+len(c.backupSettings()) > 0) {
 		return errors.New("--rebuild takes only --out and --ca-key; make other changes in another run")
@@ -88,12 +90,13 @@ func (c *Command) run(out io.Writer, now time.Time) error {
 	if err := d.write(files); err != nil {
 		return err
 	}
-	d.IsRestore = d.IsRestore || c.RestoreFrom != "" && len(d.Changed) == 0 // the setting may stand from an earlier restore
+	// An unchanged --restore-from also means a restore, since the setting may remain from an earlier one.
+	d.IsRestore = d.IsRestore || c.RestoreFrom != "" && len(d.Changed) == 0
 	d.review(now)
 	return templates.ExecuteTemplate(out, "report", d)
 }
 
-// apply brings the plan and the vault up to date with the flags.
+// apply updates the plan, the secrets and the certificates from the flags, in memory only.
 func (c *Command) apply(d *deployment, now time.Time) error {
 	isRelocated, err := d.setHosts(c.Hosts, c.RestoreFrom != "")
 	if err != nil {
@@ -107,7 +110,7 @@ func (c *Command) apply(d *deployment, now time.Time) error {
 	if err := d.setBackups(c, d.vault); err != nil {
 		return err
 	}
-	if isRelocated { // no node's file may be left to compare
+	if isRelocated { // report the changed backup settings here, since no old node's file may be left to compare
 		d.describeValues("the new folders", nodeSettingsFile, before, d.Backups)
 	}
 	if err := d.vault.makeSecrets(c.Application); err != nil {
@@ -121,7 +124,7 @@ func (c *Command) apply(d *deployment, now time.Time) error {
 	return err
 }
 
-// deployment is one run. The templates read its exported fields.
+// deployment holds the state of one run of "holdfast init". The templates use its exported fields and methods by name.
 type deployment struct {
 	*plan
 	report

@@ -17,7 +17,8 @@ import (
 
 const folderMode = 0o700
 
-// write saves the vault first, so that the next run completes one that was interrupted, and then brings the folders up to date.
+// write saves the folder private/ with its plan, and then brings the other folders in line with files, which maps paths
+// below --out to contents. In that order, the next run can complete an interrupted one.
 func (d *deployment) write(files map[string][]byte) error {
 	d.IsNew = len(d.Checksums) == 0
 	d.affected = map[string][]string{}
@@ -52,8 +53,8 @@ func (d *deployment) write(files map[string][]byte) error {
 	return d.vault.savePlan()
 }
 
-// update treats an edited file as dpkg treats a conffile: that stays, and if its content would have changed, the new one goes
-// beside it.
+// update writes one generated file, at the path name below --out. Like dpkg with a conffile, it keeps a file that the
+// operator has edited, and if the generated contents have changed, writes them beside it as NAME.new.
 func (d *deployment) update(name string, data []byte) error {
 	path, folder, file := filepath.Join(d.Out, name), filepath.Dir(name), filepath.Base(name)
 	present, err := os.ReadFile(path)
@@ -65,12 +66,12 @@ func (d *deployment) update(name string, data []byte) error {
 	if isEdited {
 		d.warnOfEdit(name)
 	} else if other, _ := os.ReadFile(path + ".new"); checksum(other) == d.Checksums[name] {
-		os.Remove(path + ".new") // it would become outdated
+		os.Remove(path + ".new") // the file is not edited any more, so a leftover .new file would only become outdated
 	}
 	switch {
 	case isAsBefore && (isCurrent || isEdited && !exists(path+".new")):
 		return nil
-	case isForInstaller(file), folder == ".": // no host needs to get that now
+	case isForInstaller(file), folder == ".": // a change to these files alone does not need to reach any host
 		if file == installFile && !isCurrent && !d.isCreated(folder) {
 			d.describe(folder, file, present, data)
 		}
@@ -90,18 +91,20 @@ func (d *deployment) update(name string, data []byte) error {
 	return writeFile(path, data)
 }
 
-// isForInstaller reports whether a file is not the operator's to edit.
+// isForInstaller reports whether a file name is that of install.sh or a manifest, which init overwrites even if the
+// operator has edited them.
 func isForInstaller(file string) bool {
 	return file == installFile || file == install.NodeManifest || file == install.AgentManifest
 }
 
-// isEdited reports whether a file has a content that neither this run nor an earlier one has made.
+// isEdited reports whether the operator has edited the file name: its contents on disk, present, match neither data,
+// which this run generates, nor what an earlier run has written.
 func (p *plan) isEdited(name string, present, data []byte) bool {
 	isMade := bytes.Equal(present, data) || checksum(present) == p.Checksums[name] || slices.Contains(p.Pending, name+checksum(present))
 	return present != nil && !isMade && !isForInstaller(filepath.Base(name))
 }
 
-// withdraw removes a file that no host needs any more, unless it was edited.
+// removeObsolete deletes a generated file that no host needs any more, unless the operator has edited it.
 func (d *deployment) withdraw(name string) error {
 	path, written := filepath.Join(d.Out, name), d.Checksums[name]
 	delete(d.Checksums, name)
@@ -119,7 +122,7 @@ func (d *deployment) withdraw(name string) error {
 		d.warnOfEdit(name)
 		return nil
 	}
-	defer os.Remove(filepath.Dir(path)) // fails unless it is empty
+	defer os.Remove(filepath.Dir(path)) // also remove the folder; this fails harmlessly unless it is empty
 	return os.Remove(path)
 }
 
@@ -130,7 +133,8 @@ func exists(path string) bool {
 
 func checksum(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
 
-// writeFile replaces a file at once and durably. Only its owner may read it.
+// writeFile replaces a file atomically and durably, creating its directory if necessary. Only the owner may read the
+// file.
 func writeFile(path string, data []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), folderMode); err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 	"holdfast/cmd/node/internal/typed"
 )
 
-// The folders beside those of the nodes.
+// The names of the fixed folders below --out. In addition, each node and each added application has a folder.
 const (
 	vaultFolder       = "private"
 	applicationFolder = "application"
@@ -31,7 +31,8 @@ const (
 	nodeKeyFile      = "node.key"
 )
 
-// moveDataAside fails rather than move the data into the copy of an earlier restore.
+// moveDataAside is the shell command, shown to the operator before a restore, that stops a node and renames its data
+// directory. With mv -T it fails rather than move the data into the directory left by an earlier restore.
 const moveDataAside = "sudo systemctl stop holdfast && sudo mv -T " + precheck.StateDir + " " + precheck.StateDir + ".before-restore"
 
 //go:embed templates
@@ -45,13 +46,13 @@ var templates = template.Must(template.New("").Funcs(template.FuncMap{
 	"restartAgent":  func() string { return install.RestartAgent },
 }).ParseFS(templateFiles, "templates/*"))
 
-// folder is what one kind of host gets.
+// folder describes one folder below --out: the files for a node, an application's agents, the operator or Prometheus.
 type folder struct {
 	name     string
-	host     host              // of a node
-	manifest string            // "" without an installer
-	rendered []string          // files from the templates of the same names
-	copied   map[string]string // files from the vault: the name there, by the name here
+	host     host              // the node's host; zero unless this is a node's folder
+	manifest string            // file name of the folder's manifest; "" if the folder has no installer
+	rendered []string          // the files that are rendered from the templates of the same names
+	copied   map[string]string // the files copied from private/: maps the name in this folder to the name in private/
 }
 
 func (d *deployment) folders() (folders []folder) {
@@ -75,12 +76,14 @@ func (d *deployment) nodeFolder(h host) folder {
 	if d.BackupSettings()["backup-s3-keys-file"] != "" {
 		f.copied[s3KeysFile] = s3KeysFile
 	} else if exists(filepath.Join(d.Out, f.name, s3KeysFile)) {
-		f.rendered = append(f.rendered, s3KeysFile) // an empty one, because the unit would go on giving the node the old keys
+		// Render an empty file over the old one, because the unit would otherwise keep giving the node the old keys.
+		f.rendered = append(f.rendered, s3KeysFile)
 	}
 	return f
 }
 
-// clientFolder is named after its ACL user.
+// clientFolder describes the folder for the clients of an ACL user, which is named after that user. It has the CA
+// certificate, the user's password and the rendered files.
 func clientFolder(user string, rendered ...string) folder {
 	return folder{name: user, rendered: rendered, copied: map[string]string{caCertFile: caCertFile, passwordFile(user): passwordFile(user)}}
 }
@@ -110,7 +113,8 @@ func (d *deployment) files() (map[string][]byte, error) {
 	return files, nil
 }
 
-// copyOf returns a file of the vault as a host gets it.
+// copyOf returns the contents of the file original in private/ as a host should get them. It filters the S3 keys file,
+// and refuses a CA file that contains a private key.
 func (d *deployment) copyOf(original string) ([]byte, error) {
 	data, err := d.vault.get(original)
 	if original == caCertFile && bytes.Contains(data, []byte("PRIVATE KEY")) {
@@ -129,15 +133,15 @@ func (d *deployment) copyOf(original string) ([]byte, error) {
 	return lines, nil
 }
 
-// page is what the template of a file sees.
+// templateData is the data with which the template of a host's file is executed.
 type page struct {
 	*plan
 	Host     host
-	User     string // of a client
-	Password string // of the default user
+	User     string // the ACL user, in a client's folder
+	Password string // the default ACL user's password
 }
 
-// plainWord needs no quotes in a settings file.
+// plainWord matches a value that needs no quotes in a settings file.
 var plainWord = regexp.MustCompile(`^[\w./+-][\w./:+-]*$`)
 
 // settingValue quotes a value for a settings file.

@@ -14,7 +14,8 @@ import (
 	"holdfast/cmd/node/internal/install"
 )
 
-// addManifests gives each folder that has changed a later version.
+// addManifests adds the manifest of each installable folder to files, with a new version if the folder has changed. It
+// fails if a folder on disk is newer than the plan in private/, or belongs to another cluster.
 func (d *deployment) addManifests(files map[string][]byte, now time.Time) error {
 	d.Cluster = cmp.Or(d.Cluster, rand.Text())
 	hasChanged := d.changedFolders(files)
@@ -23,7 +24,8 @@ func (d *deployment) addManifests(files map[string][]byte, now time.Time) error 
 			continue
 		}
 		name := filepath.Join(f.name, f.manifest)
-		present, _ := install.ReadManifest(filepath.Join(d.Out, name)) // a damaged one is replaced
+		// the error is ignored, because a damaged manifest is simply replaced
+		present, _ := install.ReadManifest(filepath.Join(d.Out, name))
 		if !d.manifestOf(f).Includes(present) {
 			return fmt.Errorf("%s is older than %s, or belongs to another cluster; put the current one back, "+
 				"or move everything but %s out of it and give --rebuild",
@@ -45,12 +47,13 @@ func (p *plan) manifestOf(f folder) install.Manifest {
 	return install.Manifest{Cluster: p.Cluster, Name: f.name, Changes: p.Versions[f.name]}
 }
 
-// changedFolders includes those that the operator has edited since the last run.
+// changedFolders reports, by name, whether each folder has changed since the last run, either in its generated files or
+// through the operator's edits.
 func (d *deployment) changedFolders(files map[string][]byte) map[string]bool {
 	hasChanged, edits := map[string]bool{}, map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		folder := filepath.Dir(name)
-		present, _ := os.ReadFile(filepath.Join(d.Out, name)) // update reports a failure
+		present, _ := os.ReadFile(filepath.Join(d.Out, name)) // if this read fails, deployment.update reports the error
 		if d.isEdited(name, present, files[name]) {
 			edits[name] = checksum(present)
 		}

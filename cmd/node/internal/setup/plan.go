@@ -18,37 +18,39 @@ import (
 const (
 	defaultPort = 6379
 	httpPort    = 8080
-	busOffset   = 10000 // from a node's client port
+	busOffset   = 10000 // a node's bus port is its client port plus this offset
 	fewestHosts = 3
 
-	// The service has no right to bind a lower port, and the bus has to fit above.
+	// The range of client ports. The service has no right to bind a lower port, and a higher one would leave no room
+	// for the bus port.
 	lowestPort  = 1024
 	highestPort = 65535 - busOffset
 )
 
-// plan is what a run needs to know of the earlier ones. The vault stores it as JSON.
+// plan is the state that "holdfast init" carries from one run to the next. It is stored as JSON in the folder private/.
 type plan struct {
 	Hosts    []host            `json:"hosts"`
-	Founders int               `json:"founders"`          // the nodes' bootstrap-expect, which an added host must not change
-	Backups  map[string]string `json:"backups,omitempty"` // the nodes' settings, by name
+	Founders int               `json:"founders"`          // the nodes' bootstrap-expect, which adding a host must not change
+	Backups  map[string]string `json:"backups,omitempty"` // the nodes' backup settings, by name
 
-	Applications []string `json:"applications,omitempty"` // beside the first
+	Applications []string `json:"applications,omitempty"` // those added with --application, beside the built-in one
 
-	Cluster  string              `json:"cluster,omitempty"`  // for the manifests
-	Versions map[string][]string `json:"versions,omitempty"` // likewise, by folder
+	Cluster  string              `json:"cluster,omitempty"`  // the cluster's random id in the manifests
+	Versions map[string][]string `json:"versions,omitempty"` // each folder's Manifest.Changes, by folder name
 
-	Checksums map[string]string `json:"checksums,omitempty"` // of each derived file as the last run made it, by path
-	Edits     map[string]string `json:"edits,omitempty"`     // of those that it found edited
-	Pending   []string          `json:"pending,omitempty"`   // the path and checksum of what interrupted runs may have written since
+	Checksums map[string]string `json:"checksums,omitempty"` // SHA-256 of each file as the last run generated it, by path
+	Edits     map[string]string `json:"edits,omitempty"`     // SHA-256 of each file that the last run found edited, by path
+	Pending   []string          `json:"pending,omitempty"`   // path plus SHA-256 of each file that an interrupted run may have written
 }
 
-// host is where a node runs.
+// host is a machine that runs a node.
 type host struct {
-	Name string `json:"name"` // or an IP address
-	Port int    `json:"port"` // for clients
+	Name string `json:"name"` // a DNS name or an IP address
+	Port int    `json:"port"` // the node's port for Redis clients
 }
 
-// ID names the node and its folder.
+// ID returns the node's id, which is also the name of its folder: the host name, with dashes for the colons of an IPv6
+// address.
 func (h host) ID() string { return strings.ReplaceAll(strings.TrimLeft(h.Name, ":"), ":", "-") }
 
 func (h host) Address() string { return hostPort(h.Name, h.Port) }
@@ -58,11 +60,12 @@ func (h host) HTTP() string    { return hostPort(h.Name, httpPort) }
 func (h host) Listen() string     { return hostPort(h.bind(), h.Port) }
 func (h host) ListenHTTP() string { return hostPort(h.bind(), httpPort) }
 
-// Remote is the host in the syntax of scp.
+// Remote returns the host as an scp destination, "HOST:", quoted for a shell.
 func (h host) Remote() string { return typed.ShellWord(net.JoinHostPort(h.Name, "")) }
 
-// bind is empty, for all interfaces, because a host behind NAT lacks the address at which it is reached. Only nodes on loopback
-// addresses share a machine.
+// bind returns the host part of the node's listen addresses. That is "", for all interfaces, because a host behind NAT
+// does not own the address at which it is reached. Only a loopback host binds its own address, since such nodes share a
+// machine.
 func (h host) bind() string {
 	if h.isLoopback() {
 		return h.Name
@@ -74,7 +77,9 @@ func (h host) isLoopback() bool { return h.Name == "localhost" || net.ParseIP(h.
 
 func hostPort(name string, port int) string { return net.JoinHostPort(name, strconv.Itoa(port)) }
 
-// setHosts takes --hosts. It reports whether those replace so many that the cluster has to be restored.
+// setHosts updates the plan's hosts from lists, the values of --hosts. isRelocated reports that at most half of the
+// previous hosts remain, so that the cluster has to be restored from a backup; that is an error unless mayRelocate is
+// set.
 func (p *plan) setHosts(lists []string, mayRelocate bool) (isRelocated bool, err error) {
 	if len(lists) == 0 && len(p.Hosts) > 0 {
 		return false, nil
@@ -83,7 +88,7 @@ func (p *plan) setHosts(lists []string, mayRelocate bool) (isRelocated bool, err
 	if err != nil {
 		return false, fmt.Errorf("--hosts: %w", err)
 	}
-	var kept []host // in their order, and with their ports unless others are named
+	var kept []host // the previous hosts that remain, in their old order, and with their old ports unless --hosts gives new ones
 	for _, h := range p.Hosts {
 		withPort, _ := parseHosts(lists, h.Port)
 		if at := slices.IndexFunc(withPort, func(other host) bool { return other.ID() == h.ID() }); at >= 0 {
@@ -132,7 +137,8 @@ func parseHosts(lists []string, defaultPort int) (hosts []host, err error) {
 	return hosts, nil
 }
 
-// dnsName has a last label that is no number, since that would be a mistyped IP address.
+// dnsName matches a lower-case host name. Its last label must contain a letter, since a number there would be a
+// mistyped IP address.
 var dnsName = regexp.MustCompile(`^(\w[\w-]*\.)*(\w[\w-]*)?[a-z][\w-]*$`)
 
 func parseHost(address string) (host, error) {
@@ -159,10 +165,10 @@ func parseHost(address string) (host, error) {
 	return h, nil
 }
 
-// Nodes lists the client addresses.
+// Nodes returns the nodes' client addresses, separated by commas, for the setting nodes.
 func (p *plan) Nodes() string { return p.list(host.Address) }
 
-// Join lists the bus addresses.
+// Join returns the nodes' bus addresses, separated by commas, for the setting join.
 func (p *plan) Join() string { return p.list(host.Bus) }
 
 func (p *plan) list(address func(host) string) string {
@@ -173,5 +179,5 @@ func (p *plan) list(address func(host) string) string {
 	return strings.Join(addresses, ",")
 }
 
-// IsEven reports whether one of the hosts adds nothing to the failures that the cluster survives.
+// IsEven reports whether the number of hosts is even, in which case one host fewer would tolerate as many failures.
 func (p *plan) IsEven() bool { return len(p.Hosts)%2 == 0 }

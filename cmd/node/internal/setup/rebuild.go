@@ -16,17 +16,19 @@ import (
 	"holdfast/resp/text"
 )
 
-// rebuild gives the vault what it lacks from the other folders. It stores those files at once, because the issuer reads paths.
-// With isOwnCA, the operator has the key of the CA, which no folder has.
+// rebuild implements --rebuild: it recovers the files that are missing in private/ from their copies in the other
+// folders. It writes them to disk at once, because the certificate issuer reads them by path. isOwnCA means that the
+// operator supplies the CA's key, which no other folder has.
 func (d *deployment) rebuild(isOwnCA bool) error {
 	if !d.vault.hadPlan {
 		if err := d.rebuildPlan(); err != nil {
 			return err
 		}
 	}
-	sources := map[string]string{} // the paths, by the names in the vault
+	sources := map[string]string{} // maps each recovered file's name in private/ to the path that it came from
 	for _, f := range d.folders() {
-		f.copied[backupKeyFile] = backupKeyFile // whatever the settings say, because no new one would open the backups
+		// Recover the backup key whatever the settings say, because a new key could not decrypt existing backups.
+		f.copied[backupKeyFile] = backupKeyFile
 		for _, name := range slices.Sorted(maps.Keys(f.copied)) {
 			original := f.copied[name]
 			path := filepath.Join(d.Out, f.name, name)
@@ -44,8 +46,8 @@ func (d *deployment) rebuild(isOwnCA bool) error {
 			case sources[original] != "" && !bytes.Equal(data, d.vault.unsaved[original]):
 				return fmt.Errorf("%s and %s differ; copy the right one to %s", sources[original], path, d.vault.path(original))
 			}
-			inVault, _ := d.copyOf(original)                               // files reports a failure
-			if sources[original] != "" || bytes.HasSuffix(inVault, data) { // an interrupted run may have added a CA
+			inVault, _ := d.copyOf(original)                               // if this fails, deployment.files reports the error
+			if sources[original] != "" || bytes.HasSuffix(inVault, data) { // compare by suffix: an interrupted run may have prepended a CA
 				d.Checksums[filepath.Join(f.name, name)] = checksum(data)
 			} else if d.Checksums[filepath.Join(f.name, name)] == "" {
 				d.warn("%s differs from its original in private/, and is kept as your edit; to get the original, delete it and run init", path)
@@ -58,8 +60,8 @@ func (d *deployment) rebuild(isOwnCA bool) error {
 	return d.vault.saveFiles()
 }
 
-// isOperatorsCertificate reports whether a file is a certificate, or the key of one, that the operator has put in the place of
-// the generated one. It stays an edit.
+// isOperatorsCertificate reports whether path is a certificate, or a node certificate's key, that the operator has put
+// in place of the generated one. A rebuild keeps such a file as an edit.
 func isOperatorsCertificate(path string) bool {
 	if filepath.Base(path) == nodeKeyFile {
 		path = filepath.Join(filepath.Dir(path), nodeCertFile)
@@ -68,11 +70,12 @@ func isOperatorsCertificate(path string) bool {
 	return err == nil && !strings.HasPrefix(chain[0].Issuer.CommonName, caName)
 }
 
-// settingsIn prefers a version that has yet to be merged, because that has the last run's changes.
+// settingsIn returns the values in a folder's settings file. It prefers an unmerged FILE.new, because that has the last
+// run's changes.
 func (d *deployment) settingsIn(folder, file string) map[string]string {
 	data, err := text.ReadFile(filepath.Join(d.Out, folder, file+".new"))
 	if err != nil {
-		data, _ = text.ReadFile(filepath.Join(d.Out, folder, file)) // the caller misses the values
+		data, _ = text.ReadFile(filepath.Join(d.Out, folder, file)) // on an error, the caller finds its values missing
 	}
 	return valuesOf(file, data)
 }
@@ -92,7 +95,7 @@ func (d *deployment) rebuildPlan() (err error) {
 	for _, name := range backupSettings {
 		d.setBackupSetting(name, node[name])
 	}
-	entries, _ := os.ReadDir(d.Out) // openVault has read it
+	entries, _ := os.ReadDir(d.Out) // the error is ignored, because openVault has already read this directory
 	for _, entry := range entries {
 		name := entry.Name()
 		if d.settingsIn(name, "agent.conf")["user"] == name && !slices.Contains(d.applications(), name) {
@@ -100,7 +103,8 @@ func (d *deployment) rebuildPlan() (err error) {
 		}
 	}
 	for _, f := range d.folders() {
-		manifest, _ := install.ReadManifest(filepath.Join(d.Out, f.name, f.manifest)) // some folders have none
+		// the error is ignored, because some folders have no manifest
+		manifest, _ := install.ReadManifest(filepath.Join(d.Out, f.name, f.manifest))
 		d.Cluster = cmp.Or(d.Cluster, manifest.Cluster)
 		d.Versions[f.name] = manifest.Changes
 	}
@@ -108,7 +112,8 @@ func (d *deployment) rebuildPlan() (err error) {
 	return nil
 }
 
-// assumeUnchanged completes the checksums of a rebuilt plan, so that whatever else differs in a folder counts as an edit.
+// assumeUnchanged fills in the checksums that a rebuilt plan lacks, as if the last run had generated files. Any file on
+// disk that differs then counts as the operator's edit.
 func (d *deployment) assumeUnchanged(files map[string][]byte) {
 	for name, data := range files {
 		d.Checksums[name] = cmp.Or(d.Checksums[name], checksum(data))

@@ -10,18 +10,19 @@ import (
 	"holdfast/cmd/node/internal/typed"
 )
 
-// report is what a run has done to the folders. The template of that name derives the operator's steps from it.
+// report records what a run of init has done to the folders. The template "report" derives the operator's next steps
+// from it.
 type report struct {
 	IsNew, IsRestore bool
-	Changed          []string // the folders that have to reach their hosts
-	created          []string // those of them that are new
-	Dropped          []string // the ids of nodes
-	Unmerged         []string // edited files that have another version beside them
+	Changed          []string // the folders that have to be copied to their hosts
+	created          []string // the folders that this run has created
+	Dropped          []string // ids of the nodes that this run has removed
+	Unmerged         []string // paths of edited files that have a generated version beside them, as NAME.new
 	Changes          []*change
 	Warnings         []string
-	Expiry           time.Time // of the first certificate to expire
+	Expiry           time.Time // the earliest expiry among the nodes' certificates
 
-	affected map[string][]string // by folder, the names of the files and settings that its host has in another version
+	affected map[string][]string // by folder, the names of the files and settings that change for a host that is already set up
 }
 
 func (r *report) warn(format string, args ...any) {
@@ -35,10 +36,10 @@ func appendOnce(list []string, item string) []string {
 	return append(list, item)
 }
 
-// HasChanged reports whether a folder has to reach its hosts.
+// HasChanged reports whether a folder has changed, and so has to be copied to its hosts.
 func (r *report) HasChanged(folder string) bool { return slices.Contains(r.Changed, folder) }
 
-// Affects reports whether a file or a setting changes for any host that is already set up.
+// Affects reports whether the file or setting with this name changes for any host that is already set up.
 func (r *report) Affects(name string) bool {
 	for _, names := range r.affected {
 		if slices.Contains(names, name) {
@@ -54,15 +55,16 @@ func (d *deployment) hostsWhere(holds func(id string) bool) []host {
 
 func (r *report) isCreated(folder string) bool { return slices.Contains(r.created, folder) }
 
-// Added lists the new hosts.
+// Added lists the hosts whose folders this run has created.
 func (d *deployment) Added() []host { return d.hostsWhere(d.isCreated) }
 
-// ToInstall lists the hosts whose folders have changed, or all in a restore.
+// ToInstall lists the hosts whose folders have changed, or all hosts if the run prepares a restore.
 func (d *deployment) ToInstall() []host {
 	return d.hostsWhere(func(id string) bool { return d.IsRestore || d.HasChanged(id) })
 }
 
-// ToRestart lists the hosts with a change that a node reads only at its start. A member learns of the others without join.
+// ToRestart lists the hosts with a changed setting that a node reads only at startup. A change of join does not count,
+// because a member learns of the other members through the cluster.
 func (d *deployment) ToRestart() []host {
 	needsRestart := func(name string) bool {
 		return slices.Contains([]string{s3KeysFile, "announce", "requirepass"}, name) || slices.Contains(backupSettings, name)
@@ -70,8 +72,9 @@ func (d *deployment) ToRestart() []host {
 	return d.hostsWhere(func(id string) bool { return !d.IsRestore && slices.ContainsFunc(d.affected[id], needsRestart) })
 }
 
-// Agents returns the paths, by name, of the applications' folders that are new, or of those that have changed. A new
-// issuer counts for all, because an agent that has missed its CA would be locked out.
+// Agents returns the shell-quoted paths of the applications' folders that have to be installed, by application. With
+// isCreated it returns the new folders, and otherwise the changed ones. A new certificate issuer counts as a change of
+// every folder, because an agent that has missed the new CA would be locked out.
 func (d *deployment) Agents(isCreated bool) map[string]string {
 	paths := map[string]string{}
 	for _, name := range d.applications() {
@@ -82,34 +85,36 @@ func (d *deployment) Agents(isCreated bool) map[string]string {
 	return paths
 }
 
-// Contact is the node for the operator's commands. It is the oldest, so it runs already.
+// Contact returns the node that the commands in the report connect to. It is the oldest host, so it is already running.
 func (d *deployment) Contact() host { return d.Hosts[0] }
 
-// NewPasswords lists the users whose clients get another password.
+// NewPasswords lists the applications' ACL users whose passwords change in this run.
 func (d *deployment) NewPasswords() []string {
 	return slices.DeleteFunc(d.applications(), func(user string) bool { return !d.Affects(passwordFile(user)) })
 }
 
-// Password returns a command that prints a user's password.
+// Password returns a shell command that prints an ACL user's password.
 func (d *deployment) Password(user string) string {
 	return `tr -d '\r\n' < ` + d.Path(filepath.Join(vaultFolder, passwordFile(user)))
 }
 
-// RedisCLI returns the beginning of a command line, without the password.
+// RedisCLI returns the beginning of a redis-cli command line that connects to the cluster as user, without the
+// password.
 func (d *deployment) RedisCLI(user string) string {
 	ca := d.Path(filepath.Join(operatorFolder, caCertFile))
 	return fmt.Sprintf("redis-cli -e -h %s -p %d --user %s --tls --cacert %s", d.Contact().Name, d.Contact().Port, user, ca)
 }
 
-// As is RedisCLI with the user's password.
+// As returns the beginning of a redis-cli command line like RedisCLI, but with the user's password supplied through
+// REDISCLI_AUTH.
 func (d *deployment) As(user string) string {
 	return fmt.Sprintf("REDISCLI_AUTH=$(%s) %s", d.Password(user), d.RedisCLI(user))
 }
 
-// Path returns a path below --out as a word for a shell.
+// Path returns the path of a file or folder below --out, quoted for a shell.
 func (d *deployment) Path(below string) string {
 	path := filepath.Join(d.Out, below)
-	if !filepath.IsAbs(path) && (path[0] == '-' || strings.Contains(path, ":")) { // scp would take it for a flag or a host
+	if !filepath.IsAbs(path) && (path[0] == '-' || strings.Contains(path, ":")) { // scp would mistake such a path for a flag or a host
 		path = "./" + path
 	}
 	return typed.ShellWord(path)

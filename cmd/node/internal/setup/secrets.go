@@ -12,7 +12,8 @@ import (
 	"holdfast/resp"
 )
 
-// The ACL users. The tools log in as the default user with a node's own settings file.
+// The names of the ACL users that init sets up. The tools log in as the default user when they are given a node's own
+// settings file.
 const (
 	defaultUser     = "default"
 	applicationUser = "application"
@@ -20,7 +21,8 @@ const (
 	monitoringUser  = "monitoring"
 )
 
-// applicationCommands has INFO and ROLE because many client libraries send the first when they connect, and both in Sentinel mode.
+// applicationCommands is the ACL rule for the commands that applications may run. It includes INFO, which many client
+// libraries send when they connect, and ROLE, which they also send in Sentinel mode.
 const applicationCommands = "+@all -@dangerous +info +role"
 
 type user struct{ name, rights string }
@@ -33,7 +35,8 @@ var users = []user{
 
 func passwordFile(user string) string { return user + ".password" }
 
-// makeSecrets fills a new vault, except for what TLS needs, and adds applications.
+// makeSecrets generates the cluster secret, the passwords and the backup key on a first run, but not the TLS files. On
+// any run it adds ACL users for new applications, and validates the existing secrets.
 func (v *vault) makeSecrets(applications []string) error {
 	if v.isNew() {
 		v.makeRandom(secretFile)
@@ -74,7 +77,8 @@ func (v *vault) password(user string) (string, error) {
 	return password, nil
 }
 
-// makeUsers adds the new ACL users, and checks the others.
+// makeUsers adds new ACL users to users.acl, and checks that each existing user's password file still matches that
+// file. applications are the values of --application.
 func (v *vault) makeUsers(applications []string) error {
 	isNew := v.isNew() && !v.has(usersFile)
 	inFile, err := resp.ReadACLFile(v.path(usersFile))
@@ -104,19 +108,21 @@ func (v *vault) makeUsers(applications []string) error {
 	return nil
 }
 
-// addUser writes only a hash, so that no node's host learns the password.
+// addUser generates a password for u if it has none, and appends u to users.acl. That file gets only the password's
+// hash, so that no node's host learns the password.
 func (v *vault) addUser(u user) error {
 	v.makeRandom(passwordFile(u.name))
 	password, err := v.password(u.name)
 	lines := v.unsaved[usersFile]
 	if lines == nil {
-		lines, _ = readText(v.path(usersFile)) // it is new, or makeUsers has read it
+		lines, _ = readText(v.path(usersFile)) // the error is ignored: the file is new, or makeUsers has read it
 	}
 	v.put(usersFile, fmt.Appendf(lines, "user %s on #%s %s\n", u.name, checksum([]byte(password)), u.rights))
 	return err
 }
 
-// checkUser makes sure that the password in a folder will work, because the operator may have edited either side.
+// checkUser returns an error unless inFile, the user's entry in users.acl, accepts the password in that user's password
+// file. The operator may have edited either file.
 func (v *vault) checkUser(name string, inFile *fsm.User) error {
 	password, err := v.password(name)
 	if err != nil {

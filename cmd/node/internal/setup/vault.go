@@ -16,7 +16,7 @@ import (
 	"holdfast/resp/text"
 )
 
-// The files of the vault. Those that a host gets keep their names there.
+// The names of the files in the folder private/. Their copies in the hosts' folders have the same names.
 const (
 	planFile      = "plan.json"
 	secretFile    = "cluster.secret"
@@ -27,24 +27,26 @@ const (
 	caKeyFile     = "ca.key"
 )
 
-// vault is the folder with the original of every secret. Changes stay in memory until they are saved.
+// vault is the folder private/ below --out, which has the original of every secret. Changes stay in memory until they
+// are saved.
 type vault struct {
 	dir       string
 	lock      *os.File
 	plan      *plan
 	hadPlan   bool
-	isRebuilt bool              // this run has --rebuild
-	unsaved   map[string][]byte // by name
+	isRebuilt bool              // whether this run has --rebuild
+	unsaved   map[string][]byte // contents that are not yet written to disk, by file name
 }
 
-// openVault locks the vault below --out, and creates it if that directory holds nothing else or it is to be rebuilt.
+// openVault locks the folder private/ below the directory out, and reads its plan. It creates the folder if out holds
+// nothing else, or if isRebuilt (--rebuild) is set.
 func openVault(out string, isRebuilt bool) (*vault, error) {
 	if out == "" {
 		return nil, errors.New("--out: want a directory")
 	}
 	v := &vault{dir: filepath.Join(out, vaultFolder), isRebuilt: isRebuilt, unsaved: map[string][]byte{}}
 	v.plan = &plan{Backups: map[string]string{}, Versions: map[string][]string{}, Checksums: map[string]string{}}
-	entries, _ := os.ReadDir(out) // MkdirAll says what is wrong
+	entries, _ := os.ReadDir(out) // the error is ignored, because the MkdirAll below reports what is wrong
 	if isRebuilt && len(entries) == 0 {
 		return nil, fmt.Errorf("--out: %s is missing or empty; --rebuild needs the directory with the cluster's remaining folders", out)
 	}
@@ -61,7 +63,8 @@ func openVault(out string, isRebuilt bool) (*vault, error) {
 	if err != nil {
 		return nil, err
 	}
-	syscall.Flock(int(v.lock.Fd()), syscall.LOCK_EX) // waits for another run; some file systems have no locks
+	// Wait for any concurrent run. The error is ignored, because some file systems have no locks.
+	syscall.Flock(int(v.lock.Fd()), syscall.LOCK_EX)
 	if err := v.readPlan(); err != nil {
 		v.close()
 		return nil, fmt.Errorf("read %s: %w; if it is damaged, delete it and give --rebuild", v.path(planFile), err)
@@ -81,13 +84,14 @@ func (v *vault) readPlan() error {
 	if err := json.Unmarshal(data, v.plan); err != nil {
 		return err
 	}
-	v.plan.Hosts, err = parseHosts([]string{v.plan.Nodes()}, defaultPort) // they become paths and commands
+	// Validate the stored hosts again, because they become paths and shell commands.
+	v.plan.Hosts, err = parseHosts([]string{v.plan.Nodes()}, defaultPort)
 	return err
 }
 
 func (v *vault) close() { v.lock.Close() }
 
-// isNew reports whether no run has handed out the vault's secrets yet.
+// isNew reports whether this is the first run, so that no secret has been copied to a host's folder yet.
 func (v *vault) isNew() bool { return !v.hadPlan }
 
 func (v *vault) path(name string) string { return filepath.Join(v.dir, name) }
@@ -113,7 +117,7 @@ func (v *vault) get(name string) ([]byte, error) {
 	return data, err
 }
 
-// copyIn takes a user's file, unless its path is empty.
+// copyIn copies the operator's file at path into private/ under name. It does nothing if path is empty.
 func (v *vault) copyIn(name, path string) error {
 	if path == "" {
 		return nil
@@ -123,8 +127,9 @@ func (v *vault) copyIn(name, path string) error {
 	return cli.WithoutPath(err)
 }
 
-// adoptBackupKey is copyIn for a key that never replaces another, since backups may need that. It goes first, so that it
-// encrypts, only if no node has had a key.
+// adoptBackupKey adds the operator's backup key at path to backup.key. It never replaces an existing key, which backups
+// may need. The new key is put first, where it is the one that encrypts; that is refused if isHandedOut says that the
+// nodes already have a key.
 func (v *vault) adoptBackupKey(path string, isHandedOut bool) error {
 	const name = backupKeyFile
 	if path == "" || !v.has(name) {
@@ -145,7 +150,7 @@ func (v *vault) adoptBackupKey(path string, isHandedOut bool) error {
 	return nil
 }
 
-// readText returns a file as UTF-8 with Unix line ends, however it was saved.
+// readText returns a file's contents as UTF-8 with Unix line ends, however the file was saved.
 func readText(path string) (plain []byte, err error) {
 	data, err := text.ReadFile(path)
 	if err != nil {

@@ -11,7 +11,9 @@ import (
 	"holdfast/resp/text"
 )
 
-// review warns if the hosts would not accept each other. It reads the folders, which may have been edited, and not the vault.
+// review warns if the nodes would refuse each other's secrets, if clients would refuse a node's certificate, or if
+// restore-from is stale. It reads the hosts' folders, which may have been edited, rather than the originals in
+// private/.
 func (d *deployment) review(now time.Time) {
 	first, _ := text.ReadFile(filepath.Join(d.Out, d.Contact().ID(), secretFile))
 	for _, h := range d.Hosts {
@@ -27,7 +29,8 @@ func (d *deployment) review(now time.Time) {
 	}
 }
 
-// warnOfEdit is for a node's file, whose edit a new node probably needs too.
+// warnOfEdit warns if the edited file name is in a node's folder and this run adds a node, which probably needs the
+// same edit.
 func (d *deployment) warnOfEdit(name string) {
 	folder := filepath.Dir(name)
 	isOfNode := folder != "." && !slices.Contains(fixedFolders, folder) && !slices.Contains(d.Applications, folder)
@@ -36,7 +39,7 @@ func (d *deployment) warnOfEdit(name string) {
 	}
 }
 
-// acceptEachOther takes two secret files.
+// acceptEachOther reports whether two nodes whose secret files have these contents can authenticate each other.
 func acceptEachOther(fileA, fileB []byte) bool {
 	a, _ := cli.ParseSecrets(fileA)
 	b, _ := cli.ParseSecrets(fileB)
@@ -56,10 +59,10 @@ func (d *deployment) reviewCertificate(h host, now time.Time) {
 	if leaf.NotAfter.Before(now.Add(renewWithin)) {
 		d.warn("%s expires at %s, and you must replace it yourself", file, leaf.NotAfter.Format(time.RFC3339))
 	}
-	chain, _ := pemfile.Pool(file) // readPair has read it
+	chain, _ := pemfile.Pool(file) // the error is ignored, because readPair has just read this file
 	for _, client := range append(d.applications(), operatorFolder, monitoringFolder) {
 		caFile := filepath.Join(d.Out, client, caCertFile)
-		trusted, _ := pemfile.Bundle(caFile) // a damaged one trusts nobody
+		trusted, _ := pemfile.Bundle(caFile) // a damaged file yields no CAs, so the verification below fails
 		_, err := leaf.Verify(x509.VerifyOptions{DNSName: h.Name, Roots: pemfile.PoolOf(trusted), Intermediates: chain, CurrentTime: now})
 		if err != nil {
 			d.warn("a client with %s would refuse %s: %v", caFile, file, err)
@@ -68,7 +71,7 @@ func (d *deployment) reviewCertificate(h host, now time.Time) {
 	}
 }
 
-// reviewAuthorities warns of what agents accept, but OpenSSL does not.
+// reviewAuthorities warns of CA certificates that agents accept, but that clients built on OpenSSL refuse.
 func (r *report) reviewAuthorities(trusted []*x509.Certificate) {
 	for _, ca := range trusted {
 		if ca.KeyUsage == 0 {

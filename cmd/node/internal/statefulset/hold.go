@@ -9,28 +9,32 @@ import (
 	"time"
 )
 
-// Answer is what a node that has a majority says about its own stop.
+// Answer is a node's verdict on whether it may stop. Only a node that is in contact with a majority gives one.
 type Answer struct {
 	MayStop bool
-	Working []string // the voters that acknowledge entries
+	Working []string // ids of the voters that currently acknowledge log entries
 }
 
 const (
-	holdInterval = time.Second      // also the resolution of Pod.Deadline
-	podsTimeout  = 5 * time.Second  // to read all pods
-	patience     = 10 * time.Second // with a node that gives no Answer; an election is shorter
-	stopTime     = time.Minute      // of the grace period, for the node to drain and to leave the cluster
+	holdInterval = time.Second      // time between two polls in Hold; also the resolution of Pod.Deadline
+	podsTimeout  = 5 * time.Second  // bounds one reading of all pods from the API server
+	patience     = 10 * time.Second // how long Hold waits for a node that gives no Answer; longer than an election
+	stopTime     = time.Minute      // end of the grace period that is reserved for the node to drain and leave the cluster
 )
 
-// Hold returns nil when the pod self can stop without taking the majority away, or when its user has asked for more than a
-// restart. Kubernetes stops the pod whatever the result, so an error only says that Hold has given up: the grace period is
+// Hold blocks until the pod named self can stop without costing the cluster its majority, or until it is clear that the
+// stop is not a mere restart (see isRestart). It polls readPods for the StatefulSet's pods, and ask for the node's
+// verdict.
+//
+// Kubernetes stops the pod whatever the result, so an error only says that Hold has given up: the grace period is
 // running out, or ask keeps failing, as it must when there is no majority to protect.
 func Hold(self string, readPods func(context.Context) ([]Pod, error), ask func() (Answer, error)) error {
-	var pods []Pod // the last that were read
+	var pods []Pod // the result of the last successful readPods
 	var own Pod
 	begun := time.Now()
 	for answered := begun; ; time.Sleep(holdInterval) {
-		// Of two pods that are deleted in the same second, the first must see the second before it decides who goes first.
+		// Wait at least one interval: of two pods that are deleted in the same second, each must see the other's
+		// deletion before they decide which stops first.
 		settled := time.Since(begun) >= holdInterval
 
 		ctx, cancel := context.WithTimeout(context.Background(), podsTimeout)
@@ -69,14 +73,15 @@ func find(pods []Pod, name string) Pod {
 	return Pod{}
 }
 
-// isRestart reports whether a pod was deleted from a cluster that is meant to go on with it. That is not so after a failed
-// probe, if the pod is scaled away, or if all pods stop.
+// isRestart reports whether the pod own was deleted in order to be recreated, in a cluster that keeps running. That is
+// not the case if a failed Kubernetes probe stops it, if a scale-down removes it, or if all pods are stopping.
 func isRestart(own Pod, pods []Pod) bool {
 	return own.isDeleted() && slices.ContainsFunc(pods, func(p Pod) bool { return !p.isDeleted() })
 }
 
-// waitsInLine reports whether another pod stops first. Two nodes that ask at once both hear that they may stop. A node that
-// does no work is not in the line, because those ahead of it may be waiting for its replacement.
+// waitsInLine reports whether the pod own has to wait for another deleted pod to stop first. Pods stop in the order of
+// their deadlines, then names, because two nodes that ask at the same time are both told that they may stop. Only nodes
+// in working take part, because the other pods may be waiting for a broken node's replacement.
 func waitsInLine(own Pod, pods []Pod, working []string) bool {
 	isAhead := func(p Pod) bool {
 		order := cmp.Or(p.Deadline.Compare(own.Deadline), cmp.Compare(p.Name, own.Name))

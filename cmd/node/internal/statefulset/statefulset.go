@@ -1,6 +1,7 @@
-// Package statefulset reads a Kubernetes StatefulSet from inside one of its pods, and holds that pod while the cluster needs it.
+// Package statefulset reads a Kubernetes StatefulSet from inside one of its pods, and delays that pod's termination
+// while the cluster needs its node.
 //
-// It makes only GET requests, for which client-go would double the size of the program.
+// It makes only a few GET requests, so it does without client-go, which would double the size of the binary.
 package statefulset
 
 import (
@@ -27,7 +28,8 @@ const Account = "/var/run/secrets/kubernetes.io/serviceaccount"
 // Set is a StatefulSet in the pod's namespace.
 type Set struct{ server, namespace, name, account string }
 
-// Open finds the API server and the service account, without a request.
+// Open returns the StatefulSet with the given name, without making a request. It finds the API server in the
+// environment, and the namespace in account, the service account's directory.
 func Open(name, account string) (Set, error) {
 	host, port := os.Getenv("KUBERNETES_SERVICE_HOST"), os.Getenv("KUBERNETES_SERVICE_PORT")
 	if host == "" || port == "" {
@@ -40,7 +42,8 @@ func Open(name, account string) (Set, error) {
 	return Set{"https://" + net.JoinHostPort(host, port), strings.TrimSpace(string(namespace)), name, account}, nil
 }
 
-// OfPod opens the set of the pod that this process runs in, given the id of its node.
+// OfPod returns the StatefulSet of the pod that this process runs in. id is the node's id, which must be the pod's
+// name.
 func OfPod(id string) (Set, error) {
 	name, _, ok := cluster.SplitOrdinal(id)
 	if !ok {
@@ -49,23 +52,23 @@ func OfPod(id string) (Set, error) {
 	return Open(name, Account)
 }
 
-// Replicas returns spec.replicas.
+// Replicas returns the StatefulSet's desired number of pods, spec.replicas.
 func (s Set) Replicas(ctx context.Context) (int, error) {
 	scale, _, err := s.scale(ctx)
 	return scale.Spec.Replicas, err
 }
 
-// Pod is a pod of the set.
+// Pod is a pod of a StatefulSet, with the state of its deletion.
 type Pod struct {
 	Name     string
-	Deadline time.Time     // when Kubernetes kills it; zero unless it was deleted
-	Grace    time.Duration // from its deletion to the deadline
+	Deadline time.Time     // when Kubernetes will kill the pod; zero unless the pod was deleted
+	Grace    time.Duration // the grace period, from the pod's deletion to Deadline
 }
 
 func (p Pod) isDeleted() bool { return !p.Deadline.IsZero() }
 
-// Pods returns the existing pods that the replica count has room for. It returns none after an uninstall, which may remove the
-// account or its rights before the set.
+// Pods returns the existing pods whose ordinals are below the replica count. It returns no pods and no error after an
+// uninstall, which may remove the service account or its permissions before the StatefulSet.
 func (s Set) Pods(ctx context.Context) (pods []Pod, err error) {
 	scale, status, err := s.scale(ctx)
 	if status == http.StatusNotFound || status == http.StatusUnauthorized || status == http.StatusForbidden {
@@ -74,7 +77,7 @@ func (s Set) Pods(ctx context.Context) (pods []Pod, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for ordinal := range scale.Spec.Replicas { // one by one, because the right to list cannot be limited to these pods
+	for ordinal := range scale.Spec.Replicas { // get each pod by name, because the permission to list cannot be limited to these pods
 		name := fmt.Sprintf("%s-%d", s.name, ordinal)
 		pod, status, err := s.get(ctx, "Pod", "/api/v1/namespaces/"+s.namespace+"/pods/"+name)
 		if status == http.StatusNotFound {
@@ -88,10 +91,10 @@ func (s Set) Pods(ctx context.Context) (pods []Pod, err error) {
 	return pods, nil
 }
 
-// object has the fields of a Scale, a Pod and a refusal that matter here.
+// object has the fields that this package needs from the Kubernetes API's Scale, Pod and error responses.
 type object struct {
 	Kind, Message string
-	Spec          struct{ Replicas int } // omitted if 0
+	Spec          struct{ Replicas int } // the API omits replicas if it is 0
 	Metadata      struct {
 		DeletionTimestamp          time.Time
 		DeletionGracePeriodSeconds int
@@ -102,7 +105,8 @@ func (s Set) scale(ctx context.Context) (scale object, status int, err error) {
 	return s.get(ctx, "Scale", "/apis/apps/v1/namespaces/"+s.namespace+"/statefulsets/"+s.name+"/scale")
 }
 
-// get returns an object of a kind, and the HTTP status if there is one. It rereads the token and the CA, which Kubernetes rotates.
+// get fetches the API object at path, which must be of the given kind. status is the HTTP status, or 0 without a
+// response. get rereads the token and the CA each time, because Kubernetes rotates them.
 func (s Set) get(ctx context.Context, kind, path string) (answer object, status int, err error) {
 	url := s.server + path
 	token, tokenErr := os.ReadFile(filepath.Join(s.account, "token"))

@@ -12,14 +12,17 @@ import (
 	"holdfast/resp"
 )
 
-// perMessage leaves room for one file among the 253 descriptors that Linux allows in a message.
+// connsPerMessage is the most connections that one Unix socket message carries. Linux allows 253 descriptors in a
+// message, and one of them is the file with the connections' states.
 const perMessage = 252
 
-// Pass leaves connections to the next process, closes them in this one, and returns how many it has left.
+// Pass hands client connections over to the next agent process through systemd, closes them in this process, and
+// returns how many it has handed over.
 //
-// The store gets a single datagram socket, in whose receive queue the connections wait. Each message has a file with the states, as a
-// gob of [][]byte, and then the connections. A message can be received only once, so no input runs twice if a successor crashes.
-// systemd would also take quadratic time for the connections themselves, because it compares each descriptor with all others.
+// The file descriptor store gets a single datagram socket, in whose receive queue the connections wait. Each message
+// carries a file with the connections' states, as a gob of [][]byte, followed by their descriptors. A message can be
+// received only once, so no client input runs twice if a successor crashes. Storing each connection directly would also
+// take quadratic time, because systemd compares each descriptor with all others.
 func (s *Store) Pass(all []resp.Detached) (passed int) {
 	all = slices.DeleteFunc(all, func(d resp.Detached) bool { return descriptor(d.Conn) < 0 })
 	defer func() {
@@ -27,7 +30,8 @@ func (s *Store) Pass(all []resp.Detached) (passed int) {
 			d.Conn.Close()
 		}
 	}()
-	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_DGRAM, 0) // systemd would drop a stream when its peer closes
+	// Use a datagram socket, because systemd would drop a stream socket when its peer closes.
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_DGRAM, 0)
 	if err != nil {
 		s.report(err)
 		return 0
@@ -66,7 +70,8 @@ func send(queue int, conns []resp.Detached) error {
 	return syscall.Sendmsg(queue, []byte{0}, syscall.UnixRights(fds...), nil, syscall.MSG_DONTWAIT)
 }
 
-// Receive calls attach with each connection that an earlier process has passed, unless its client has reset it meanwhile.
+// Receive calls attach for each connection that an earlier process has handed over with Pass, unless its client has
+// reset it meanwhile.
 func (s *Store) Receive(attach func(resp.Detached)) {
 	for _, queue := range s.queues {
 		for {
@@ -83,7 +88,7 @@ func (s *Store) Receive(attach func(resp.Detached)) {
 	s.queues = nil
 }
 
-// receive returns the descriptors of the next message, or none if the queue is empty.
+// receive returns the descriptors in the next message on the socket queue, or none if no message is waiting.
 func receive(queue int) ([]int, error) {
 	control := make([]byte, syscall.CmsgSpace(4*(perMessage+1)))
 	_, length, _, _, err := syscall.Recvmsg(queue, make([]byte, 1), control, syscall.MSG_DONTWAIT)
@@ -100,7 +105,8 @@ func receive(queue int) ([]int, error) {
 	return syscall.ParseUnixRights(&messages[0])
 }
 
-// unpack closes all descriptors of a message. The last ones are missing if the limit of open files was reached.
+// unpack calls attach for each connection in one message from Pass, and closes all of fds, since attach gets
+// duplicates. The message's last descriptors are missing from fds if the limit of open files was reached.
 func unpack(fds []int, attach func(resp.Detached)) error {
 	var states [][]byte
 	file := os.NewFile(uintptr(fds[0]), "states")

@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// memoryFile returns a file that is on no disk, for input that may contain sessions.
+// memoryFile returns an anonymous in-memory file, so that buffered client input, which may contain sessions, is never
+// written to a disk.
 func memoryFile() (*os.File, error) {
 	fd, err := unix.MemfdCreate(queueName, unix.MFD_CLOEXEC)
 	if err != nil {

@@ -13,21 +13,24 @@ import (
 	"github.com/coreos/go-systemd/v22/activation"
 )
 
-// These begin the names in the store. Other releases read them.
+// The names of entries in the file descriptor store: a prefix for listeners, and the name of the socket that carries
+// client connections. They must not change, because other releases read them.
 const (
 	listenerName = "holdfast-listener-"
 	queueName    = "holdfast-connections"
 )
 
-// Store is this service's part of the file descriptor store. It logs its failures, because an agent works without it.
+// Store is this service's part of systemd's file descriptor store. Its methods log failures rather than return them,
+// because an agent works without the store.
 type Store struct {
 	log       *slog.Logger
-	inherited map[net.Listener]string // those that nobody has taken, with their names
-	queues    []*os.File              // see Pass
-	names     []string                // of all that has been in the store
+	inherited map[net.Listener]string // listeners from earlier processes that Take has not claimed, with their store names
+	queues    []*os.File              // sockets that carry the client connections of earlier processes: see Pass
+	names     []string                // the name of every entry that this process has inherited or added as a listener, for Clear
 }
 
-// Open takes what earlier processes have left, and drops what this release does not know.
+// Open takes over the descriptors that earlier processes have left in the store, and removes those that this release
+// does not recognize.
 func Open(log *slog.Logger) *Store {
 	s := &Store{log: log, inherited: map[net.Listener]string{}}
 	for _, f := range activation.Files(true) {
@@ -47,15 +50,17 @@ func Open(log *slog.Logger) *Store {
 	return s
 }
 
-// KeepOnly closes the inherited listeners that have none of these addresses, each of which is HOST:PORT or a path.
+// KeepOnly closes the inherited listeners that listen at none of the addresses, and removes them from the store. Each
+// address is a HOST:PORT or a Unix socket's path.
 func (s *Store) KeepOnly(addresses ...string) {
 	for l, name := range s.inherited {
 		if slices.ContainsFunc(addresses, func(address string) bool { return listensAt(l, address) }) {
 			continue
 		}
 		s.log.Info("closing a listener of the previous agent", "address", l.Addr().String())
-		if strings.HasPrefix(name, listenerName) { // and not of a socket unit
-			// systemd closes its copy only later, and a new listener may need the port at once.
+		if strings.HasPrefix(name, listenerName) { // a listener that an agent has stored, not one of a systemd socket unit
+			// Shut the socket down, because systemd closes its copy only later, and a new listener may need the port at
+			// once.
 			syscall.Shutdown(descriptor(l), syscall.SHUT_RDWR)
 		}
 		l.Close()
@@ -64,7 +69,7 @@ func (s *Store) KeepOnly(addresses ...string) {
 	}
 }
 
-// Take returns the inherited listener at an address, or nil.
+// Take claims and returns the inherited listener at an address, or nil if there is none.
 func (s *Store) Take(address string) net.Listener {
 	for l := range s.inherited {
 		if listensAt(l, address) {
@@ -78,20 +83,21 @@ func (s *Store) Take(address string) net.Listener {
 func listensAt(l net.Listener, address string) bool {
 	have, isTCP := l.Addr().(*net.TCPAddr)
 	if !isTCP {
-		info, err := os.Lstat(address) // somebody may have deleted the file
+		info, err := os.Lstat(address) // somebody may have deleted the socket's file, which makes the listener unreachable
 		return l.Addr().String() == address && err == nil && info.Mode().Type() == fs.ModeSocket
 	}
 	want, err := net.ResolveTCPAddr("tcp", address)
 	if err != nil || have.Port != want.Port {
 		return false
 	}
-	if want.IP == nil || want.IP.IsUnspecified() { // net listens at [::] for 0.0.0.0 too
+	if want.IP == nil || want.IP.IsUnspecified() { // package net listens at [::] even when asked for 0.0.0.0
 		return have.IP.IsUnspecified()
 	}
 	return have.IP.Equal(want.IP)
 }
 
-// Keep makes a listener of package net outlive this process however that ends, so that clients wait in its backlog for the next one.
+// Keep adds a listener of package net to the store, so that it outlives this process however the process exits. Clients
+// then wait in the listen backlog for the next process.
 func (s *Store) Keep(l net.Listener) {
 	if unix, ok := l.(*net.UnixListener); ok && IsManager() {
 		unix.SetUnlinkOnClose(false)
@@ -101,8 +107,8 @@ func (s *Store) Keep(l net.Listener) {
 	s.report(keep(name, descriptor(l)))
 }
 
-// Clear empties the store, and closes what nobody has taken or received. A process that cannot start calls it, or clients would
-// wait for as long as systemd tries again.
+// Clear empties the store, and closes the inherited listeners and connections that nobody has claimed. A process that
+// cannot start calls it, or clients would wait for as long as systemd keeps retrying.
 func (s *Store) Clear() {
 	s.KeepOnly()
 	for _, queue := range s.queues {
