@@ -1,4 +1,5 @@
-// A login with Go's net/http. docker-compose.yml runs it beside an agent.
+// Go-login is an example of a web login with Go's net/http that keeps its sessions in Holdfast. docker-compose.yml runs
+// it beside an agent.
 package main
 
 import (
@@ -18,7 +19,7 @@ import (
 func main() {
 	sessions := scs.New()
 	sessions.Store = goredisstore.New(redis.NewClient(&redis.Options{
-		Addr:        cmp.Or(os.Getenv("AGENT_ADDRESS"), "127.0.0.1:6379"), // or the path of the agent's Unix socket
+		Addr:        cmp.Or(os.Getenv("AGENT_ADDRESS"), "127.0.0.1:6379"), // the address may also be the path of the agent's Unix socket
 		ReadTimeout: 12 * time.Second,
 		MaxRetries:  -1,
 	}))
@@ -35,7 +36,7 @@ func main() {
 		fmt.Fprintf(w, "<!doctype html><h1>Hello %s</h1><p>Visits since you logged in: <b>%d</b></p>", html.EscapeString(user), visits)
 	})
 	mux.HandleFunc("POST /{$}", func(w http.ResponseWriter, r *http.Request) {
-		if err := sessions.RenewToken(r.Context()); err != nil { // so that nobody can log in with the old one
+		if err := sessions.RenewToken(r.Context()); err != nil { // issue a new session token, so that nobody is logged in with the old one
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
 		}

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 )
 
-// Write replaces or creates a file, which only its owner may read.
+// Write atomically and durably replaces or creates the file at path. Only the file's owner may read it.
 func Write(path string, data []byte) error {
 	return Replace(path, func(f *os.File) error {
 		_, err := f.Write(data)
@@ -16,7 +16,8 @@ func Write(path string, data []byte) error {
 	})
 }
 
-// Replace is Write for content that fill writes to a hidden file beside path. If fill fails, the old file stays.
+// Replace is like Write, but fill writes the content, to a hidden temporary file beside path. If fill fails, the old
+// file stays.
 func Replace(path string, fill func(*os.File) error) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
 	if err != nil {
@@ -25,8 +26,9 @@ func Replace(path string, fill func(*os.File) error) error {
 	return Finish(System{}, f, f.Name(), path, fill(f))
 }
 
-// Finish is the second half of Replace, for callers that choose the file system or the temporary name. It closes f, which is
-// open under the name temp in the directory of path. If writeErr is nil, f replaces path; otherwise f is removed.
+// Finish completes an atomic replacement, for callers that choose their own file system or temporary name. It closes f,
+// which is open under the name temp in the directory of path. If writeErr is nil, f is synced and replaces path;
+// otherwise f is removed.
 func Finish(disk FS, f File, temp, path string, writeErr error) error {
 	err := writeErr
 	if err == nil {
@@ -43,27 +45,27 @@ func Finish(disk FS, f File, temp, path string, writeErr error) error {
 	return disk.SyncDir(filepath.Dir(path))
 }
 
-// File is an open temporary file.
+// File is the open temporary file that Finish syncs and closes.
 type File interface {
 	Sync() error
 	Close() error
 }
 
-// FS is a real or a simulated file system.
+// FS has the operations that Finish needs from a real or a simulated file system.
 type FS interface {
 	Rename(from, to string) error
 	Remove(path string) error
 	SyncDir(dir string) error
 }
 
-// System is the operating system's FS.
+// System implements FS with the operating system's file system.
 type System struct{}
 
 func (System) Rename(from, to string) error { return os.Rename(from, to) }
 func (System) Remove(path string) error     { return os.Remove(path) }
 func (System) SyncDir(dir string) error     { return SyncDir(dir) }
 
-// SyncDir makes the names in a directory durable.
+// SyncDir fsyncs a directory, which makes the creation, renaming and removal of its entries durable.
 func SyncDir(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {

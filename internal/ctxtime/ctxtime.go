@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Sleep waits for a time or until ctx ends, and reports whether ctx is still alive.
+// Sleep waits for the duration d or until ctx is done. It returns false if ctx is done.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):

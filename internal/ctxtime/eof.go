@@ -6,11 +6,13 @@ import (
 	"time"
 )
 
-// eofGrace covers a failover, which is the longest that a sound cluster takes for a command.
+// eofGrace is the minimum lifetime of a context from WithEOFGrace after an EOF. It covers a failover, which is the
+// longest that a healthy cluster takes for a command.
 const eofGrace = time.Second
 
-// WithEOFGrace returns a context that ends with ctx and with its cause, but lasts at least eofGrace if that cause is io.EOF. The first
-// attempt of a blocking command uses it: as in Redis, a client that has closed only its sending side gets what is there already.
+// WithEOFGrace returns a context that is cancelled with ctx and with the same cause. If that cause is io.EOF, the
+// context lasts until at least eofGrace after this call. The first attempt of a blocking command uses it, so that, as
+// in Redis, a client that has closed only its sending side still gets data that is already available.
 func WithEOFGrace(ctx context.Context) (_ context.Context, stop func()) {
 	graceful, end := context.WithCancelCause(context.WithoutCancel(ctx))
 	earliest := time.Now().Add(eofGrace)

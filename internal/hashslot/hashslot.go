@@ -6,7 +6,8 @@ import "strings"
 // Count is the number of hash slots.
 const Count = 16384
 
-// Of returns the slot of a key: its CRC-16/XMODEM modulo Count. If there is text between the first braces, only that text counts.
+// Of returns the hash slot of a key: its CRC-16/XMODEM modulo Count. If the key has a hash tag, which is non-empty text
+// between its first braces, only the tag is hashed.
 func Of(key string) int {
 	if _, rest, ok := strings.Cut(key, "{"); ok {
 		if tag, _, ok := strings.Cut(rest, "}"); ok && tag != "" {

@@ -1,4 +1,4 @@
-// Package infotext reads the name:value lines of INFO, CLUSTER INFO and the route /status.
+// Package infotext parses the name:value lines in the replies to INFO and CLUSTER INFO, and in the HTTP route /status.
 package infotext
 
 import (
@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// Fields returns all values by name.
+// Fields returns the values of all name:value lines in text, by name.
 func Fields(text string) map[string]string { return maps.Collect(all(text)) }
 
-// Field returns one value, or "" if it is missing.
+// Field returns the value of the name:value line with this name in text, or "" if there is none.
 func Field(text, name string) string {
 	for found, value := range all(text) {
 		if found == name {
@@ -20,7 +20,7 @@ func Field(text, name string) string {
 	return ""
 }
 
-// all skips the lines without a colon, such as headings.
+// all iterates over the name:value lines in text. It skips lines without a colon, such as headings.
 func all(text string) iter.Seq2[string, string] {
 	return func(yield func(name, value string) bool) {
 		for line := range strings.Lines(text) {

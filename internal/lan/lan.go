@@ -1,4 +1,5 @@
-// Package lan gives a process on Linux a private network whose cables it can cut.
+// Package lan gives a process on Linux a private virtual network, in which it can disconnect single nodes to simulate a
+// network partition.
 package lan
 
 import (
@@ -15,17 +16,17 @@ import (
 	"syscall"
 )
 
-// LAN is a network inside this process: a bridge, and a network namespace for each node with a
-// cable to the bridge. A cable can be cut. Then every packet is lost in both directions. No side
-// gets a reset or a refusal, and the node's interface stays up.
+// LAN is a virtual network that belongs to this process: a bridge, and for each node a network namespace with a virtual
+// cable (a veth pair) to the bridge. When a cable is cut, every packet is lost in both directions. Neither side gets a
+// reset or a refusal, and the node's interface stays up.
 //
-// If the kernel allows user namespaces, this does not need root: see Isolate.
+// If the kernel allows user namespaces, a LAN does not need root: see Isolate.
 type LAN struct{ Places []*Place }
 
-// Place is a namespace, and the thread that is in it.
+// Place is one host of a LAN: a network namespace, and a dedicated thread that runs functions inside it.
 type Place struct {
 	IP   string
-	port string // the end of the cable at the bridge
+	port string // name of the veth interface that connects this namespace to the bridge
 	jobs chan job
 }
 
@@ -34,13 +35,15 @@ type job struct {
 	err chan error
 }
 
-// insideVariable has the pid, so that an inherited value cannot make a process change the machine's real network.
+// insideVariable is the environment variable that marks a process which Isolate has re-executed. Its value is that
+// process's pid, so that a value inherited by another process cannot make it change the machine's real network.
 const insideVariable = "DRILL_INSIDE"
 
 // Inside reports whether this process has moved to its own network namespace.
 func Inside() bool { return os.Getenv(insideVariable) == strconv.Itoa(os.Getpid()) }
 
-// Isolate starts the program again, as the same process, in its own network namespace. There it returns nil.
+// Isolate re-executes the binary, under the same pid, in a new network namespace. It returns nil only in the
+// re-executed process, and otherwise an error if isolation is unavailable.
 func Isolate() error {
 	if Inside() {
 		return nil
@@ -54,9 +57,9 @@ func Isolate() error {
 		return err
 	}
 	var out []byte
-	for _, flags := range []string{"-n", "-rn"} { // in a user namespace, root would lose its access to the files of others
+	for _, flags := range []string{"-n", "-rn"} { // try without a user namespace first: in one, root loses access to other users' files
 		probe := exec.Command(unshare, flags, ipProgram(), "-batch", "-")
-		probe.Env = []string{} // the user's variables may hold secrets
+		probe.Env = []string{} // pass no environment, because the user's variables may hold secrets
 		probe.Stdin = strings.NewReader("link add type bridge\nlink add type veth\n")
 		out, err = probe.CombinedOutput()
 		if err == nil {
@@ -69,7 +72,7 @@ func Isolate() error {
 	return fmt.Errorf("a private network is not available here: %s", cmp.Or(strings.TrimSpace(string(out)), err.Error()))
 }
 
-// New makes the network. Isolate has to succeed first.
+// New creates a network with the given number of hosts. Isolate must have succeeded first.
 func New(places int) (*LAN, error) {
 	l := &LAN{}
 	for _, args := range []string{"link set lo up", "link add lan type bridge", "link set lan up"} {
@@ -88,8 +91,8 @@ func New(places int) (*LAN, error) {
 	return l, nil
 }
 
-// start starts the place's thread and connects the cable. The goroutine never unlocks the thread,
-// so Go ends the thread with the goroutine.
+// start creates the place's network namespace on a dedicated thread, and connects it to the bridge. The goroutine never
+// unlocks its thread, so Go terminates the thread when the goroutine exits.
 func (p *Place) start() error {
 	thread := make(chan int)
 	failed := make(chan error)
@@ -117,14 +120,15 @@ func (p *Place) start() error {
 	})
 }
 
-// Enter runs a function at the place: its sockets and processes belong to the place.
+// Enter runs do inside the place's network namespace, so that the sockets and processes that do creates belong to that
+// namespace.
 func (p *Place) Enter(do func() error) error {
 	j := job{do, make(chan error, 1)}
 	p.jobs <- j
 	return <-j.err
 }
 
-// DialContext connects a client that is at the place.
+// DialContext opens a connection from inside the place's network namespace.
 func (p *Place) DialContext(ctx context.Context, network, addr string) (c net.Conn, err error) {
 	err = p.Enter(func() (err error) {
 		c, err = new(net.Dialer).DialContext(ctx, network, addr)
@@ -133,7 +137,7 @@ func (p *Place) DialContext(ctx context.Context, network, addr string) (c net.Co
 	return c, err
 }
 
-// Cut cuts the cable, or mends it.
+// Cut disconnects the place from the bridge if cut is true, and reconnects it if cut is false.
 func (p *Place) Cut(cut bool) error {
 	if cut {
 		return ip("link set " + p.port + " nomaster")
@@ -141,7 +145,7 @@ func (p *Place) Cut(cut bool) error {
 	return ip("link set " + p.port + " master lan")
 }
 
-// At returns the place of the node with an address.
+// At returns the place whose IP address is the host of addr, a HOST:PORT. It panics if there is none.
 func (l *LAN) At(addr string) *Place {
 	for _, p := range l.Places {
 		if strings.HasPrefix(addr, p.IP+":") {
@@ -151,17 +155,17 @@ func (l *LAN) At(addr string) *Place {
 	panic("lan: nobody is at " + addr)
 }
 
-// Close ends the threads of the places.
+// Close stops the threads that run the places' network namespaces.
 func (l *LAN) Close() {
 	for _, p := range l.Places {
 		close(p.jobs)
 	}
 }
 
-// ip runs the program ip in the namespace of the calling thread.
+// ip runs ip(8) with the space-separated args, in the network namespace of the calling thread.
 func ip(args string) error {
 	cmd := exec.Command(ipProgram(), strings.Fields(args)...)
-	cmd.Env = []string{} // the user's variables may hold secrets
+	cmd.Env = []string{} // pass no environment, because the user's variables may hold secrets
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("ip %s: %w: %s", args, err, strings.TrimSpace(string(out)))
@@ -173,5 +177,5 @@ func ipProgram() string {
 	if path, err := exec.LookPath("ip"); err == nil {
 		return path
 	}
-	return "/usr/sbin/ip" // not every user has it in PATH
+	return "/usr/sbin/ip" // the usual location, which is not in every user's PATH
 }

@@ -1,4 +1,4 @@
-// Package timetext writes durations for people.
+// Package timetext formats durations for people to read.
 package timetext
 
 import (
@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Duration writes a duration in at most two adjacent units, such as "45 s" or "1 h 30 min". It drops smaller ones.
+// Duration formats d in at most two adjacent units, such as "45 s" or "1 h 30 min". It truncates smaller units.
 func Duration(d time.Duration) string {
 	switch {
 	case d >= time.Hour:
@@ -19,7 +19,7 @@ func Duration(d time.Duration) string {
 	return fmt.Sprintf("%d ms", d.Milliseconds())
 }
 
-// twoUnits writes a count of a small unit, of which 60 make a large one.
+// twoUnits formats count, a number of small units, as large and small units, where 60 small units make a large one.
 func twoUnits(count int64, large, small string) string {
 	if count%60 == 0 {
 		return fmt.Sprintf("%d %s", count/60, large)

@@ -8,7 +8,7 @@ import (
 	"regexp"
 )
 
-// archive writes the program with the manual, for hosts without packages.
+// archive writes a .tar.gz with the binary for platform p and the manual, for hosts without packages.
 func (r *release) archive(p platform) error {
 	program, err := r.program(p)
 	if err != nil {
@@ -29,7 +29,8 @@ func (r *release) archive(p platform) error {
 	return r.write(r.name(p)+".tar.gz", compress(r.tar(below(r.name(p), files))))
 }
 
-// readManual reads the manual of a checkout, and the files that it links. The example in Go needs go.mod and go.sum.
+// readManual reads the manual from a checkout, and the files that it links to. go.mod and go.sum are included because
+// the Go example needs them.
 func readManual(checkout string) ([]file, error) {
 	return readFiles(checkout, "README.md", "docs", "examples", "go.mod", "go.sum", "docker-compose.yml", "test/README.md",
 		".github/CONTRIBUTING.md", "scripts/monitoring", "scripts/chart",
@@ -56,8 +57,9 @@ func (r *release) chart() error {
 	return r.write("holdfast-"+r.version+".tgz", compress(r.tar(below("holdfast", files))))
 }
 
-// readFiles reads files and whole trees, and names them relative to dir. It follows symbolic links to files. It leaves out what
-// running an example leaves behind, such as an .env with secrets.
+// readFiles reads the files and directory trees roots below dir, and names them relative to dir. It follows symbolic
+// links to files. It skips node_modules and hidden files inside the trees, which running an example leaves behind, such
+// as an .env with secrets.
 func readFiles(dir string, roots ...string) (files []file, err error) {
 	tree := os.DirFS(dir)
 	for _, root := range roots {

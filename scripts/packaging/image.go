@@ -12,7 +12,8 @@ type object = map[string]any
 
 const imageUser = 65532
 
-// imageConfig says what the Dockerfile says; TestRelease compares the two.
+// imageConfig returns the container image's runtime configuration. It must match the Dockerfile; TestRelease compares
+// the two.
 func imageConfig() object {
 	return object{
 		"User":         fmt.Sprintf("%d:%d", imageUser, imageUser),
@@ -54,12 +55,13 @@ func (r *release) image(p platform) error {
 
 	tag := "holdfast:" + r.version
 	manifest["platform"] = object{"os": system, "architecture": arch}
-	// containerd stores an image under the name that a kubelet expands the bare tag to.
+	// containerd stores an image under this annotation, so it has to be the full name to which a kubelet expands the
+	// bare tag.
 	manifest["annotations"] = object{"io.containerd.image.name": "docker.io/library/" + tag, "org.opencontainers.image.ref.name": r.version}
 	return r.write(r.name(p)+".oci.tar", r.tar(append(files,
 		file{name: "oci-layout", mode: 0o644, data: encode(object{"imageLayoutVersion": "1.0.0"})},
 		file{name: "index.json", mode: 0o644, data: encode(object{"schemaVersion": 2, "manifests": []object{manifest}})},
-		// Docker's classic image store reads only this index.
+		// Docker's classic image store reads only manifest.json, not the OCI index.
 		file{name: "manifest.json", mode: 0o644, data: encode([]object{{"Config": configPath, "RepoTags": []string{tag}, "Layers": []string{layerPath}}})},
 	)))
 }

@@ -23,7 +23,7 @@ import (
 	"time"
 )
 
-// platform is GOOS/GOARCH.
+// platform is a build target in the form GOOS/GOARCH.
 type platform string
 
 const host = platform(runtime.GOOS + "/" + runtime.GOARCH)
@@ -38,13 +38,13 @@ func (p platform) environment() []string {
 	return []string{"CGO_ENABLED=0", "GOOS=" + system, "GOARCH=" + arch}
 }
 
-// release is one run.
+// release holds the state of one packaging run.
 type release struct {
-	out, work string    // directories; work is temporary
-	version   string    // as the program prints it
-	date      time.Time // of every file, so that one commit gives the same bytes
+	out, work string    // the output directory, and a temporary directory for intermediate files
+	version   string    // the release number, as "holdfast version" prints it
+	date      time.Time // the timestamp of every packaged file, so that one commit always gives the same bytes
 	notices   []byte
-	sums      map[string][sha256.Size]byte // of the files in out, by name
+	sums      map[string][sha256.Size]byte // checksums of the files in the output directory, by name
 }
 
 func main() {
@@ -136,7 +136,8 @@ func (r *release) makeKind(kind string, platforms []platform) (err error) {
 	return nil
 }
 
-// releaseDate is SOURCE_DATE_EPOCH, or else the time of the commit, or outside a repository the present.
+// releaseDate returns the timestamp for the packaged files: SOURCE_DATE_EPOCH, or else the time of the last commit, or
+// outside a repository the current time.
 func releaseDate() (time.Time, error) {
 	commit, _ := run(nil, "git", "log", "-1", "--format=%ct")
 	text := cmp.Or(os.Getenv("SOURCE_DATE_EPOCH"), strings.TrimSpace(string(commit)), strconv.FormatInt(time.Now().Unix(), 10))
@@ -147,7 +148,7 @@ func releaseDate() (time.Time, error) {
 	return time.Unix(seconds, 0).UTC(), nil
 }
 
-// build compiles the program, once for each platform, and returns its path.
+// build compiles the holdfast binary for p, unless this run has already done so, and returns its path.
 func (r *release) build(p platform) (string, error) {
 	path := filepath.Join(r.work, string(p), "holdfast")
 	if _, err := os.Stat(path); err == nil {
@@ -165,7 +166,7 @@ func (r *release) program(p platform) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// ask returns what the program prints.
+// runBinary runs the holdfast binary, built for this machine, with args, and returns its standard output.
 func (r *release) ask(args ...string) ([]byte, error) {
 	path, err := r.build(host)
 	if err != nil {
@@ -174,7 +175,7 @@ func (r *release) ask(args ...string) ([]byte, error) {
 	return run(nil, path, args...)
 }
 
-// name returns the name of a platform's file without its extension.
+// name returns the name of the release files for platform p, without an extension.
 func (r *release) name(p platform) string {
 	system, arch := p.split()
 	return "holdfast_" + r.version + "_" + system + "_" + arch

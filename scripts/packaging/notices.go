@@ -21,11 +21,11 @@ including those under the Mozilla Public License.
 
 var licenceName = regexp.MustCompile(`(?i)^((un)?licen[cs]e|copying|notice|patents)([-_][-\w.]*|\.(txt|md|mit|bsd))?$`)
 
-// goPackage is a part of the output of go list.
+// goPackage has the fields of the output of go list -json that are needed to find a package's licences.
 type goPackage struct {
 	Dir, Root  string
 	EmbedFiles []string
-	Module     *goModule // nil in the standard library
+	Module     *goModule // nil for a package of the standard library
 }
 
 type goModule struct {
@@ -34,9 +34,9 @@ type goModule struct {
 	Replace            *goModule
 }
 
-// notices returns the licences of everything that is linked into the program or embedded in it on any of the platforms.
+// notices returns the licences of everything that is linked into the binary or embedded in it on any of the platforms.
 func notices(platforms []platform) ([]byte, error) {
-	found := map[string][]string{} // the files of each component
+	found := map[string][]string{} // paths of the licence files, by component
 	for _, p := range platforms {
 		list, err := run(p.environment(), "go", "list", "-deps", "-json=Dir,Root,EmbedFiles,Module", "./cmd/node")
 		if err != nil {
@@ -57,7 +57,7 @@ func (pkg goPackage) addLicences(found map[string][]string) {
 	name, root := "The Go runtime and standard library", pkg.Root
 	switch m := pkg.Module; {
 	case m == nil:
-	case m.Main: // copied assets lie in a directory of their own, with their licence
+	case m.Main: // in Holdfast's own module, each embedded third-party asset has its own directory with its licence
 		for _, embedded := range pkg.EmbedFiles {
 			if licenceName.MatchString(filepath.Base(embedded)) {
 				name := filepath.Base(filepath.Dir(embedded)) + " (embedded)"

@@ -35,7 +35,8 @@ func (r *release) linuxPackage(p platform, format string) error {
 	return r.write(name, data)
 }
 
-// generate writes the packaged files that are not in the checkout as they are.
+// generate writes into the work directory the package files that nfpm cannot take straight from the checkout: the
+// manual, the sample settings, the man page and the completion scripts.
 func (r *release) generate() error {
 	files, err := readManual(".")
 	if err != nil {
@@ -55,7 +56,7 @@ func (r *release) generate() error {
 		}
 		files = append(files, file{name: name, data: data})
 	}
-	defer syscall.Umask(syscall.Umask(0o022)) // nfpm copies the modes of a tree
+	defer syscall.Umask(syscall.Umask(0o022)) // fix the umask, because nfpm copies a tree's file modes into the package
 	for _, f := range files {
 		path := filepath.Join(r.work, f.name)
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, f.data, 0o644)); err != nil {

@@ -8,15 +8,16 @@ import (
 	"strings"
 )
 
-// file is an entry of an archive. A directory's name ends with a slash.
+// file is an entry of a tar archive. A directory's name ends with a slash.
 type file struct {
 	name  string
 	mode  int64
 	data  []byte
-	owner int // user and group
+	owner int // both the uid and the gid
 }
 
-// tar packs files in the given order. Writing to memory fails only for a header that tar cannot express.
+// tar packs files into a tar archive in the given order. It panics on a header that tar cannot express, the only way in
+// which writing to memory can fail.
 func (r *release) tar(files []file) []byte {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)

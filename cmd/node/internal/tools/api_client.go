@@ -17,18 +17,20 @@ import (
 	"holdfast/cmd/node/internal/portkind"
 )
 
-// nodeAPI is a client of the console's API (docs/reference/api.md). Its flags have the names of a node's, so that a node's
-// environment and settings file serve it too.
+// nodeAPI is a client of a node's HTTP API (docs/reference/api.md), with its flags. Subcommands embed it. The flags
+// have the same names as a node's, so that a node's environment and settings file configure the tool too.
 type nodeAPI struct {
 	cli.Reach
 	HTTP        string        `name:"http" help:"Ask the node that has this --http address, instead of finding one through --nodes. Default: ${default}." default:"127.0.0.1:8080" placeholder:"[https://]HOST:PORT"`
-	Requirepass string        `hidden:"" placeholder:"PASSWORD"` // see cli.Reach.Login
+	Requirepass string        `hidden:"" placeholder:"PASSWORD"` // the fallback password: see cli.ClusterFlags.Login
 	Timeout     time.Duration `env:"-" help:"Give up when the node has not answered for this long." default:"40s"`
 
-	givesVerdict bool // scripts act on the exit status, so the local cluster must not stand in for the default address
+	// givesVerdict is set by subcommands whose exit status scripts act on. They never fall back from the default
+	// address to the cluster of "holdfast local".
+	givesVerdict bool
 
-	nodes *cli.Cluster // once resolved, which reads files that may be pipes; nil with --http
-	at    *endpoint    // the node that is asked
+	nodes *cli.Cluster // --nodes, resolved only once because that reads files that may be pipes; nil with --http
+	at    *endpoint    // the node that requests go to; nil until one is found
 }
 
 const maxAnswerBytes = 16 << 20
@@ -46,7 +48,8 @@ func (a *nodeAPI) cluster(ctx context.Context) (*clusterView, error) {
 	return view, nil
 }
 
-// get turns to another of the nodes if the one that has answered before is gone.
+// get sends a GET for an API route, and decodes the JSON response into answer. If the node that answered before fails,
+// get looks for another one among --nodes.
 func (a *nodeAPI) get(ctx context.Context, route string, answer any) (err error) {
 	if a.at != nil {
 		err = a.call(ctx, http.MethodGet, route, nil, answer)
@@ -61,15 +64,17 @@ func (a *nodeAPI) get(ctx context.Context, route string, answer any) (err error)
 	return a.call(ctx, http.MethodGet, route, nil, answer)
 }
 
-// usesNodes reports whether the HTTP port has to be found through client addresses.
+// usesNodes reports whether the HTTP address has to be discovered through the client addresses in --nodes, rather than
+// taken from --http.
 func (a *nodeAPI) usesNodes() (bool, error) {
 	prefersHTTP, err := a.Prefers("http")
 	return err == nil && !prefersHTTP && (len(a.Nodes) > 0 || a.nodes != nil), err
 }
 
-// namesSeveral reports whether chance decides which node is asked.
+// namesSeveral reports whether --nodes is used and lists several nodes, so that it is unpredictable which of them
+// answers.
 func (a *nodeAPI) namesSeveral() bool {
-	uses, _ := a.usesNodes() // find reports both errors
+	uses, _ := a.usesNodes() // this error and the next are ignored, because find reports them
 	addresses, _ := a.Addresses()
 	return uses && len(addresses) > 1
 }
@@ -97,14 +102,15 @@ func (a *nodeAPI) find(ctx context.Context) (*endpoint, error) {
 	return firstAnswer(ctx, a.nodes.Server(), findEndpoint)
 }
 
-// post asks a node for an action. It first makes sure that a node is there: the answer to most actions is an empty object,
-// which any web application might send, and the default port is a common one. The action is sent only once.
+// post sends an action to a node's API, at most once, and decodes the JSON response into answer. It first verifies that
+// the server is a Holdfast node: most actions return an empty object, which any web application might send, and the
+// default port is a common one.
 func (a *nodeAPI) post(ctx context.Context, route string, form url.Values, answer any) error {
 	var me struct {
 		User string
 		May  []string
 	}
-	if err := a.get(ctx, "me", &me); err != nil { // it needs no right
+	if err := a.get(ctx, "me", &me); err != nil { // the route "me" needs no ACL permission
 		return err
 	}
 	if me.User == "" || me.May == nil {
@@ -113,7 +119,7 @@ func (a *nodeAPI) post(ctx context.Context, route string, form url.Values, answe
 	return a.call(ctx, http.MethodPost, route, form, answer)
 }
 
-// call decodes the JSON of a successful response into answer.
+// call sends one request to the chosen node's API, and decodes the JSON of a successful response into answer.
 func (a *nodeAPI) call(ctx context.Context, method, route string, form url.Values, answer any) error {
 	target := a.at.url("api/v1/" + route)
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
@@ -126,7 +132,8 @@ func (a *nodeAPI) call(ctx context.Context, method, route string, form url.Value
 	if a.at.user != "" || a.at.password != "" {
 		request.SetBasicAuth(cmp.Or(a.at.user, "default"), a.at.password)
 	}
-	transport := http.Transport{TLSClientConfig: a.at.tls, DisableKeepAlives: true} // an http.Client would follow a redirect
+	// Use the transport directly, because an http.Client would follow redirects.
+	transport := http.Transport{TLSClientConfig: a.at.tls, DisableKeepAlives: true}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
 		return unanswered(ctx, target, err)
@@ -145,7 +152,7 @@ func (a *nodeAPI) call(ctx context.Context, method, route string, form url.Value
 	return nil
 }
 
-// unanswered says why a request got no response.
+// noResponseError turns err, the failure of an HTTP request that got no response, into advice for the operator.
 func unanswered(ctx context.Context, target url.URL, err error) error {
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
@@ -157,7 +164,7 @@ func unanswered(ctx context.Context, target url.URL, err error) error {
 	return portkind.Explain(ctx, fmt.Errorf("ask %s: %w", target.Host, err), port)
 }
 
-// refusal returns the error for a response other than 200.
+// refusal returns the error for an API response whose status is not 200, with advice for the common causes.
 func refusal(status int, body []byte) error {
 	var answer struct{ Code, Error string }
 	err := json.Unmarshal(body, &answer)
@@ -179,7 +186,7 @@ func refusal(status int, body []byte) error {
 	return errors.New(text)
 }
 
-// excerpt shows a response of which nothing is known.
+// excerpt formats the status and the beginning of an unrecognized HTTP response, for an error message.
 func excerpt(status int, body []byte) string {
 	return inert(fmt.Sprintf("HTTP %d %.200s", status, strings.TrimSpace(string(body))))
 }

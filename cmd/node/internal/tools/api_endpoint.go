@@ -19,10 +19,10 @@ import (
 	"holdfast/internal/infotext"
 )
 
-// endpoint is an HTTP port.
+// endpoint is the HTTP port of a node or an agent, with the TLS configuration and the credentials for it.
 type endpoint struct {
-	base           url.URL     // its path is what a proxy puts before the routes
-	tls            *tls.Config // nil leaves TLS to the scheme of base
+	base           url.URL     // root URL of the routes; its path is any prefix that a proxy requires
+	tls            *tls.Config // forces HTTPS if set; if nil, the scheme of base decides
 	user, password string
 }
 
@@ -35,7 +35,7 @@ func (e *endpoint) url(route string) url.URL {
 	return u
 }
 
-// baseURL returns the root of the routes at an address, which may be one to listen at.
+// baseURL returns the root URL of the HTTP routes at address, which may also be a listen address such as ":8080".
 func baseURL(address string) (url.URL, error) {
 	u, err := readyURL(address)
 	u.Host = cli.Dialable(u.Host)
@@ -60,7 +60,7 @@ func endpointAt(reach *cli.Reach, address string) (at *endpoint, err error) {
 	return at, err
 }
 
-// namedEndpoint returns the endpoint of --http.
+// namedEndpoint returns the endpoint at address, the value of --http, with the tool's credentials.
 func namedEndpoint(ctx context.Context, reach *cli.Reach, address string) (*endpoint, error) {
 	at, err := endpointAt(reach, address)
 	if err != nil {
@@ -80,7 +80,8 @@ func namedEndpoint(ctx context.Context, reach *cli.Reach, address string) (*endp
 	return at, nil
 }
 
-// servesPlain asks without a password. Before a restart, a node's file may have TLS settings that its process lacks.
+// servesPlain reports whether the node's API accepts plain HTTP, and sends no password to find out. It is needed
+// because a node's settings file may have TLS settings that the running process lacks until its restart.
 func servesPlain(ctx context.Context, base url.URL) bool {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base.JoinPath("api/v1/me").String(), nil)
 	if err != nil {
@@ -95,7 +96,7 @@ func servesPlain(ctx context.Context, base url.URL) bool {
 	return response.StatusCode != http.StatusForbidden
 }
 
-// findEndpoint asks one node, at its client address, where it serves HTTP.
+// findEndpoint discovers a node's HTTP endpoint by sending INFO to its client address.
 func findEndpoint(ctx context.Context, node keycopy.Server) (*endpoint, error) {
 	client := node.URLs[0]
 	info, err := askServerInfo(ctx, node)
@@ -107,7 +108,8 @@ func findEndpoint(ctx context.Context, node keycopy.Server) (*endpoint, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", client.Address, err)
 	}
-	if at.tls != nil && address == info.fields["http_address"] { // the certificate need not name that interface
+	if at.tls != nil && address == info.fields["http_address"] {
+		// verify the client address's host: the certificate need not name the HTTP interface
 		host, _, _ := net.SplitHostPort(client.Address)
 		at.tls.ServerName = cmp.Or(at.tls.ServerName, host)
 	}
@@ -115,10 +117,10 @@ func findEndpoint(ctx context.Context, node keycopy.Server) (*endpoint, error) {
 	return at, err
 }
 
-// serverInfo is the reply to INFO server.
+// serverInfo is a node's parsed reply to INFO server.
 type serverInfo struct {
 	fields   map[string]string
-	sameHost bool // the server runs where this process does
+	sameHost bool // whether the node runs on the same host as this process
 }
 
 func askServerInfo(ctx context.Context, node keycopy.Server) (serverInfo, error) {
@@ -144,7 +146,8 @@ func askServerInfo(ctx context.Context, node keycopy.Server) (serverInfo, error)
 	return info, nil
 }
 
-// httpAddress never guesses, because whatever listens at a guessed port would get the password.
+// httpAddress returns the address at which this process can reach the HTTP port of the node with the given client
+// address. It fails rather than guess, because whatever listens at a guessed port would receive the password.
 func (i serverInfo) httpAddress(client string) (string, error) {
 	host, port, _ := net.SplitHostPort(client)
 	listen, tells := i.fields["http_address"]

@@ -23,7 +23,7 @@ import (
 	"holdfast/internal/atomicfile"
 )
 
-// backupCommand writes a backup to a file or to standard output.
+// backupCommand is "holdfast backup", which writes a backup to a file or to standard output.
 type backupCommand struct {
 	File string `arg:"" help:"Write to this file, or with - to standard output. An existing file is replaced only once the backup is complete."`
 	cli.Reach
@@ -62,7 +62,8 @@ func (b *backupCommand) Run(command *kong.Context) error {
 	return nil
 }
 
-// checkFile refuses a verb of the command backups, which would leave an unencrypted dump where a check was meant.
+// checkFile refuses a file name that is a subcommand of "holdfast backups", such as verify, because that typo would
+// write an unencrypted dump where a check was meant. It makes any other file name absolute.
 func (b *backupCommand) checkFile(app *kong.Application) error {
 	for _, verb := range app.Leaves(false) {
 		if verb.Parent.Name == "backups" && strings.EqualFold(verb.Name, b.File) {
@@ -75,7 +76,8 @@ func (b *backupCommand) checkFile(app *kong.Application) error {
 	return nil
 }
 
-// toPipe checks the backup while it passes. Only the exit status tells the reader whether it is whole.
+// toPipe streams a backup to standard output, and verifies it along the way. Only the exit status tells the consumer
+// whether the backup is complete.
 func (b *backupCommand) toPipe(ctx context.Context) (keys int, size int64, err error) {
 	if isatty.IsTerminal(os.Stdout.Fd()) {
 		return 0, 0, errors.New("standard output is a terminal: redirect it, or name a file")
@@ -94,12 +96,12 @@ func (b *backupCommand) toPipe(ctx context.Context) (keys int, size int64, err e
 	return keys, size, err
 }
 
-// toFile writes a temporary file, checks it and gives it its name.
+// toFile downloads a backup into a temporary file, verifies it, and then renames it to b.File.
 func (b *backupCommand) toFile(ctx context.Context) (keys int, size int64, err error) {
 	if old, err := os.Stat(b.File); err == nil && !old.Mode().IsRegular() {
 		return 0, 0, fmt.Errorf("%s is not a regular file: name one, or - for standard output", b.File)
 	}
-	if _, err := os.Stat(filepath.Dir(b.File)); err != nil { // Replace would name its temporary file
+	if _, err := os.Stat(filepath.Dir(b.File)); err != nil { // check first, because the error from Replace would name its temporary file
 		return 0, 0, fmt.Errorf("directory %s: %w", filepath.Dir(b.File), cli.WithoutPath(err))
 	}
 	err = atomicfile.Replace(b.File, func(temp *os.File) error {
@@ -119,7 +121,7 @@ func (b *backupCommand) fetch(ctx context.Context, out io.Writer) error {
 	if isatty.IsTerminal(os.Stderr.Fd()) {
 		bar := newBar(-1, asBytes)
 		defer bar.Finish()
-		out = io.MultiWriter(out, bar.ProgressBar) // it counts what is written to it
+		out = io.MultiWriter(out, bar.ProgressBar) // the progress bar counts the bytes that are written to it
 	}
 	from, err := oneServer(ctx, &b.Reach, "", b.From, b.Timeout)
 	if err != nil {
@@ -159,7 +161,7 @@ func countKeys(dump io.Reader) (keys int, err error) {
 	return keys, nil
 }
 
-// countingReader also fails once ctx has ended.
+// countingReader counts the bytes that are read through it, and fails once its context is done.
 type countingReader struct {
 	ctx   context.Context
 	r     io.Reader

@@ -18,7 +18,7 @@ import (
 	"holdfast/cmd/node/internal/plural"
 )
 
-// backupsCommand works with the scheduled backups and the archive of the log.
+// backupsCommand is "holdfast backups", which lists, triggers and verifies the scheduled backups and the log archive.
 type backupsCommand struct {
 	List   backupsList   `cmd:"" help:"Show the backups, the times that can be restored, and each flush."`
 	Now    backupsNow    `cmd:"" help:"Have the leader make a backup, and wait until it is verified."`
@@ -35,15 +35,15 @@ address, the key and the S3 settings from a node's variables or settings file, o
 Both exit with status 1 if there is no backup, or if a piece is missing.`
 }
 
-// backupSource is a destination to read. Its flags have the names of a node's, so that a node's environment and settings file
-// serve it too.
+// backupSource holds the argument and flags that name a backup destination to read. The flags have the same names as a
+// node's, so that a node's environment and settings file configure the tool too.
 type backupSource struct {
 	Location string `arg:"" optional:"" name:"url" help:"Read this directory, this s3://BUCKET/PREFIX, or one backup in either. Default: the backup-to setting."`
 	BackupTo string `group:"Backups" help:"Read this destination, if no argument names one." placeholder:"DIR|s3://BUCKET/PREFIX"`
 	cli.BackupAccess
 }
 
-// backupConfig is --config for the commands that reach no cluster.
+// backupConfig holds the flag --config for the backup subcommands that do not connect to a cluster.
 type backupConfig struct {
 	Config string `help:"Take the backup settings from a node's settings file." placeholder:"FILE"`
 }
@@ -55,7 +55,7 @@ func (s *backupSource) location() (string, error) {
 	return cli.CheckLocation(cmp.Or(s.Location, s.BackupTo), "a directory or s3://BUCKET/PREFIX")
 }
 
-// restore reads the state as of a point into memory.
+// restore restores the backups into memory, up to until, which is a time, a log index, or "" for the end.
 func (s *backupSource) restore(until string) (*backups.State, error) {
 	point, err := backups.ParsePoint(until)
 	if err != nil {
@@ -72,7 +72,8 @@ func (s *backupSource) restore(until string) (*backups.State, error) {
 	return restore.Read(context.Background())
 }
 
-// overview fails without a backup.
+// overview lists the destination's backups and restorable periods, and with flushes also the flush commands in its log
+// archive. It fails if there is no backup.
 func (s *backupSource) overview(ctx context.Context, flushes bool) (*backups.Overview, error) {
 	from, err := s.location()
 	if err != nil {
@@ -155,7 +156,8 @@ type backupsVerify struct {
 	Until string `env:"-" help:"Stop at this time (RFC 3339) or after this index. Default: the end." placeholder:"TIME|INDEX"`
 }
 
-// Run also looks for holes in the older part of the archive, which a restore to the end does not read.
+// Run restores the backups into memory and prints a summary. Without --until it also looks for gaps in the older part
+// of the log archive, which a restore to the end does not read.
 func (v *backupsVerify) Run() error {
 	begun := time.Now()
 	state, err := v.restore(v.Until)
@@ -196,8 +198,8 @@ func (n *backupsNow) Run() error {
 	return n.await(asked.Request)
 }
 
-// await polls until the leader has answered a request. The timeout counts only while the leader is not at work, because a large
-// backup may take any time.
+// await polls until the leader has finished the backup request with this number. The timeout runs only while the leader
+// is not working on a backup, because a large backup may take arbitrarily long.
 func (n *backupsNow) await(request uint64) error {
 	lastBusy, toldOfClaim := time.Now(), false
 	for time.Since(lastBusy) < n.Timeout {

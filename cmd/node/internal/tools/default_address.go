@@ -14,7 +14,8 @@ import (
 	"holdfast/cmd/node/internal/local"
 )
 
-// refuses reports whether nothing listens at a default address. After any other outcome, the tool tries that address itself.
+// refusesConnection reports whether connecting to address is refused, which means that nothing listens there. After any
+// other outcome, such as a timeout, the tool keeps its default address.
 func refuses(address string) bool {
 	conn, err := socket.DialContext(context.Background(), address, time.Second)
 	if err == nil {
@@ -23,7 +24,8 @@ func refuses(address string) bool {
 	return errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// replaceDefault turns to the local cluster if no address is given and the default HTTP address refuses.
+// replaceDefault falls back to the cluster of "holdfast local" if the user gave no address and nothing listens at the
+// default HTTP address. If that fallback is not allowed or no such cluster runs, it returns an error with advice.
 func (a *nodeAPI) replaceDefault() error {
 	if a.nodes != nil || !a.LacksAddress("http") || !refuses(a.HTTP) {
 		return nil
@@ -39,8 +41,8 @@ func (a *nodeAPI) replaceDefault() error {
 	return err
 }
 
-// useLocal returns the cluster of "holdfast local up" in place of a default address that refuses, and says so on standard error.
-// If none of its nodes runs, the error says what to type.
+// useLocal returns the cluster of "holdfast local up" in place of refused, a default address at which nothing listens,
+// and says so on standard error. If none of that cluster's nodes is running, the error says what to type.
 func useLocal(reach *cli.Reach, refused string, found local.Found) (cli.Cluster, error) {
 	if len(found.Nodes) == 0 {
 		return cli.Cluster{}, noAddress(refused, found)
@@ -59,7 +61,7 @@ func noAddress(refused string, found local.Found) error {
 	return fmt.Errorf("no cluster was named, and nothing listens at the default address %s.\n%s", refused, addressAdvice(found))
 }
 
-// addressAdvice says how to name a cluster.
+// addressAdvice returns a sentence that tells the user how to name a cluster, or how to start or reach the local one.
 func addressAdvice(found local.Found) string {
 	const name = "Name a cluster with --nodes HOST:PORT or --config FILE"
 	switch {

@@ -18,7 +18,7 @@ import (
 	"holdfast/cmd/node/internal/typed"
 )
 
-// healthCommand is the health check of containers that have no shell and no curl.
+// healthCommand is "holdfast health", the readiness check for containers that have no shell and no curl.
 type healthCommand struct {
 	Address string `arg:"" optional:"" help:"Ask the node or agent that has this --http address. Write https://HOST:PORT for TLS." placeholder:"HOST:PORT"`
 	cli.Reach
@@ -46,7 +46,7 @@ func (h *healthCommand) Run() error {
 			return fmt.Errorf("<address>: %w", err)
 		}
 		return h.ask(at)
-	case h.LocalHTTP() != "": // the probe needs no TLS, and an agent has none
+	case h.LocalHTTP() != "": // use plain HTTP: /readyz needs no TLS, and an agent offers none
 		return h.ask(&endpoint{base: url.URL{Scheme: "http", Host: cli.Dialable(h.LocalHTTP())}})
 	case !h.NamesCluster():
 		return fmt.Errorf("no address was given: the argument is the --http address of a node or an agent.\n%s", addressAdvice(local.Find()))
@@ -54,7 +54,8 @@ func (h *healthCommand) Run() error {
 	return h.askNodes()
 }
 
-// askNodes lets no node stand in for another, since readiness is a fact about one process.
+// askNodes checks that every node in --nodes is ready. No node stands in for another, since readiness is a property of
+// one process.
 func (h *healthCommand) askNodes() error {
 	nodes, err := h.Resolve()
 	if err != nil {
@@ -79,14 +80,16 @@ func (h *healthCommand) ask(at *endpoint) error {
 	client := http.Client{Transport: &http.Transport{TLSClientConfig: at.tls, DialContext: h.dial}}
 	response, err := client.Get(target.String())
 	if err != nil {
-		return unanswered(context.Background(), target, errors.Unwrap(err)) // the wrapper quotes the URL, which may hold a credential
+		// Unwrap the error, because its wrapper quotes the URL, which may hold a credential.
+		return unanswered(context.Background(), target, errors.Unwrap(err))
 	}
 	defer response.Body.Close()
-	body, _ := io.ReadAll(io.LimitReader(response.Body, 4096)) // what has arrived is judged
+	body, _ := io.ReadAll(io.LimitReader(response.Body, 4096)) // after a read error, evaluate whatever has arrived
 	return readiness(response.StatusCode, body)
 }
 
-// readiness judges a response to /readyz. The status alone is not enough, because many web applications answer every path with 200.
+// readiness returns nil if a response from /readyz says that the process is ready. It checks the body as well as the
+// status, because many web applications answer every path with 200.
 func readiness(status int, body []byte) error {
 	text := strings.TrimSpace(string(body))
 	switch {
@@ -110,7 +113,7 @@ func readyURL(address string) (u url.URL, err error) {
 	if port == 0 {
 		return u, errors.New("want the node's --http address, or https://HOST:PORT")
 	}
-	if at := strings.LastIndexByte(address, '@'); at >= 0 { // for a proxy before the node
+	if at := strings.LastIndexByte(address, '@'); at >= 0 { // the credentials are for a proxy in front of the node
 		user, password, _ := strings.Cut(address[:at], ":")
 		if plain, err := url.PathUnescape(password); err == nil {
 			password = plain
@@ -124,7 +127,8 @@ func readyURL(address string) (u url.URL, err error) {
 	return u, err
 }
 
-// dial starts the timeout after the name lookup, so that a slow name server does not fail the check.
+// dial connects to address, and gives the connection a deadline of --timeout. The timeout starts only after the name
+// lookup, so that a slow DNS server does not fail the check.
 func (h *healthCommand) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	c, err := socket.DialContext(ctx, address, h.Timeout)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"holdfast/cmd/node/transfer"
 )
 
-// importCommand copies keys from another store. Each source is a subcommand.
+// importCommand is "holdfast import", which copies keys from another store. Each kind of source is a subcommand.
 type importCommand struct {
 	FileStore importFileStore `cmd:"" set:"prefix=sess:" help:"Import sessions from a session-file-store directory."`
 	MongoDump importMongoDump `cmd:"" set:"prefix=sess:" help:"Import connect-mongo sessions from a dump of their collection."`
@@ -41,7 +41,7 @@ HOLDFAST_FROM for the URL of a source.
 The exit status is 0 if only expired keys, existing keys and ended sessions were skipped.`
 }
 
-// importFlags are the flags that all sources have.
+// importFlags holds the flags that all subcommands of "holdfast import" share.
 type importFlags struct {
 	cli.Reach
 	To         []string      `help:"Connect to this URL, instead of --nodes. Write rediss:// for TLS. Repeat the flag to add nodes to fail over to. Default: ${default}." sep:"none" default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
@@ -54,7 +54,8 @@ type importFlags struct {
 	Timeout    time.Duration `env:"-" aliases:"patience" help:"Give up when a server has been unavailable for this long." default:"1m"`
 }
 
-// run copies a source, shows its progress on a terminal, and prints a summary.
+// run imports the keys of source into the cluster, shows its progress on a terminal, and prints a summary. It closes
+// source.
 func (f *importFlags) run(source transfer.Source) error {
 	defer source.Close()
 	if f.Batch < 1 {

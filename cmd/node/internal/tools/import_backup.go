@@ -9,7 +9,8 @@ import (
 	"holdfast/cmd/node/transfer"
 )
 
-// importBackup restores a backup and its archive into memory, and imports the keys of that state.
+// importBackup is "holdfast import backup". It restores a backup and its log archive into memory, and imports the keys
+// of that state.
 type importBackup struct {
 	importFlags
 	backupSource

@@ -22,7 +22,7 @@ import (
 	"holdfast/cmd/node/transfer"
 )
 
-// importRedis copies keys from a running server, or compares them with it.
+// importRedis is "holdfast import redis", which copies keys from a running server, or compares the target with it.
 type importRedis struct {
 	importFlags
 	URL  string `arg:"" optional:"" name:"url" help:"Read from redis://[USER:PASSWORD@]HOST:PORT[/DB], or rediss:// for TLS. Any node of a Redis Cluster will do. Without DB, all databases are read."`
@@ -46,10 +46,11 @@ func (i *importRedis) Run() error {
 	return portkind.Explain(context.Background(), err, cli.ClientPorts(options.Source)...)
 }
 
-// copies reports whether the command writes. With --verify alone, it only compares.
+// copies reports whether the command copies keys. With --verify alone, it only compares them.
 func (i *importRedis) copies() bool { return i.Replace || i.Mirror || !i.Verify }
 
-// options also returns the databases that the command line names, or -1.
+// options validates the flags and returns the options for the copy. db has the source and target databases that the
+// command line names, each -1 if it names none.
 func (i *importRedis) options() (o keycopy.Options, db keycopy.DB, err error) {
 	if i.URL != "" {
 		i.OverrideByArgument("from")
@@ -83,20 +84,20 @@ func (i *importRedis) options() (o keycopy.Options, db keycopy.DB, err error) {
 	return o, db, err
 }
 
-// liveImport is one run of importRedis.
+// liveImport holds the state of one run of "holdfast import redis".
 type liveImport struct {
 	*importRedis
 	out, messages io.Writer
 	terminal      bool
 
 	copier    *keycopy.Copier
-	wentBack  bool // the copy has run as the way back of a migration
+	wentBack  bool // whether the copy was run as the rollback of a migration
 	databases []keycopy.DB
-	total     int64 // keys in them at the source; -1 if the pattern leaves that open
+	total     int64 // number of source keys in those databases; -1 if unknown, as with --match
 
-	counts    map[keycopy.Outcome]int // of the present phase
-	done, end int64                   // of the bar; end is -1 if unknown
-	bar       *bar                    // nil between phases, and without a terminal
+	counts    map[keycopy.Outcome]int // keys by outcome in the current phase
+	done, end int64                   // the progress bar's position and total; end is -1 if unknown
+	bar       *bar                    // the progress bar; nil between phases, and without a terminal
 }
 
 func (r *liveImport) run(ctx context.Context, o keycopy.Options, named keycopy.DB) error {
@@ -127,11 +128,12 @@ func (r *liveImport) run(ctx context.Context, o keycopy.Options, named keycopy.D
 	return err
 }
 
-// write copies, unless that would fail halfway or lead from the stale side of a migration. A mirror of a whole cluster onto the Redis
-// that it has switched from is the way back, and so has to be recorded.
+// write copies the keys, unless the copy would fail halfway or its source is the stale side of a migration. Mirroring a
+// whole cluster onto the Redis that it migrated from amounts to a rollback, so write runs that case as "migrate back",
+// which records it.
 func (r *liveImport) write(ctx context.Context, o keycopy.Options, named keycopy.DB) error {
 	check := migrate.Import{Source: o.Source, Target: o.Target, AllowStale: r.AllowStale, Patience: r.Timeout}
-	for _, db := range slices.Backward(r.databases) { // the highest tells how many are needed
+	for _, db := range slices.Backward(r.databases) { // check the highest database first, so that an error says how many the target needs
 		if err := r.copier.CheckDatabase(ctx, db.To); err != nil {
 			return err
 		}
@@ -153,7 +155,8 @@ func (r *liveImport) write(ctx context.Context, o keycopy.Options, named keycopy
 	return r.goBack(ctx, *old, o.Source)
 }
 
-// mirrorsAll reports whether the command mirrors all that a migration of a database has moved. The database is -1 for all.
+// mirrorsAll reports whether the command mirrors every key that a migration has moved. migrated is the migration's
+// database, and named has the databases on the command line; -1 means all databases.
 func (r *liveImport) mirrorsAll(migrated int, named keycopy.DB) bool {
 	covers := func(db int) bool { return db < 0 || db == migrated }
 	return r.Mirror && r.Match == "" && r.Prefix == "" && covers(named.From) && covers(named.To)
@@ -215,7 +218,7 @@ func (r *liveImport) chooseDatabases(ctx context.Context, named keycopy.DB) erro
 	case len(numbers) > 1 && named.To >= 0:
 		return fmt.Errorf("--mirror and --verify cannot merge the source's databases %v into one: name one in its URL", numbers)
 	case named.From < 0 && named.To < 0:
-		others, _ := r.copier.TargetDatabases(ctx) // only for the note
+		others, _ := r.copier.TargetDatabases(ctx) // the error is ignored, because the result only serves a note
 		for _, db := range slices.Sorted(maps.Keys(others)) {
 			if !slices.Contains(numbers, db) {
 				r.say("note: database %d is left out, since only the target has keys in it", db)
@@ -225,7 +228,8 @@ func (r *liveImport) chooseDatabases(ctx context.Context, named keycopy.DB) erro
 	return nil
 }
 
-// phase runs a method on each database, with a progress bar.
+// phase runs one phase of the import, such as the copy or the comparison, by calling method for each database. It shows
+// a progress bar for total keys, or -1 if unknown.
 func (r *liveImport) phase(ctx context.Context, total int64, method func(context.Context, keycopy.DB) error) error {
 	r.done, r.end = 0, total
 	if r.terminal {
@@ -286,7 +290,7 @@ func (r *liveImport) verify(ctx context.Context) error {
 	if err != nil && all == 0 {
 		return err
 	}
-	if all == 0 && r.Match != "" && !r.copies() { // a copy has said so
+	if all == 0 && r.Match != "" && !r.copies() { // if keys were to be copied, the copy phase has printed this note
 		r.say("note: no key matches %q", r.Match)
 	}
 	fmt.Fprintf(r.out, "%8d compared, in %v\n", all, time.Since(begun).Round(time.Millisecond))
@@ -301,7 +305,7 @@ func (r *liveImport) verify(ctx context.Context) error {
 	return err
 }
 
-// findings are the outcomes for which each key is named.
+// findings maps the outcomes for which each key is printed by name to their labels.
 var findings = map[keycopy.Outcome]string{
 	keycopy.Failed: "failed", keycopy.Differs: "different", keycopy.Missing: "only at the source", keycopy.Extra: "only at the target",
 }
@@ -310,7 +314,7 @@ func (r *liveImport) count(e keycopy.Event) {
 	r.counts[e.Outcome]++
 	r.done++
 	if r.bar != nil {
-		if r.end >= 0 && r.done > r.end { // the source has grown
+		if r.end >= 0 && r.done > r.end { // the source has gained keys since they were counted
 			r.end = r.done + r.done/100
 			r.bar.ChangeMax64(r.end)
 		}

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// mayStopCommand is the check before each step of a rolling restart.
+// mayStopCommand is "holdfast may-stop", the check before each step of a rolling restart that writes can continue
+// without a node.
 type mayStopCommand struct {
 	nodeAPI
 	ID   string        `arg:"" optional:"" help:"Ask about the node with this id. Default: the node that is asked."`
@@ -48,7 +49,8 @@ func (c *mayStopCommand) Run() error {
 	}
 }
 
-// mayStop returns why a node may stop, or as an error why it may not.
+// mayStop asks whether the member id may stop; "" means the node that answers. It returns the reason if so, and an
+// error if the member must not stop or the answer is unknown.
 func (a *nodeAPI) mayStop(ctx context.Context, id string) (string, error) {
 	view, err := a.cluster(ctx)
 	if err != nil {

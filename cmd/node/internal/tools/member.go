@@ -11,7 +11,8 @@ import (
 	"slices"
 )
 
-// memberCommand changes the membership without a Redis client, which the image lacks.
+// memberCommand is "holdfast member", which lists and changes the membership without a Redis client, since the
+// container image has none.
 type memberCommand struct {
 	nodeAPI
 	List     memberList     `cmd:"" help:"List the members."`

@@ -13,7 +13,7 @@ import (
 	"holdfast/cmd/node/internal/migrate"
 )
 
-// migrateCommand drives a migration from Redis without downtime: see package migrate.
+// migrateCommand is "holdfast migrate", which drives a migration from Redis without downtime. See package migrate.
 type migrateCommand struct {
 	Check  migrateCheck  `cmd:"" help:"Report what would block a migration, and the fix. Run it before anything is deployed; it changes nothing."`
 	Start  migrateStart  `cmd:"" help:"Run the check, and copy the source into the empty cluster while the agents record which keys change."`
@@ -42,7 +42,7 @@ interrupted and repeated. To keep passwords out of the command line, use the var
 and HOLDFAST_PASSWORD. The source gets only the password in its URL.`
 }
 
-// migrateFlags name both ends of a migration.
+// migrateFlags holds the flags that name both ends of a migration: the old Redis and the cluster.
 type migrateFlags struct {
 	From string `help:"Name the old Redis as the agents' --migrate-from does. Write rediss:// for TLS, and redis+sentinel://HOST,HOST/NAME under Sentinel. With DB, only that database moves." placeholder:"redis://[USER:PASSWORD@]HOST:PORT[/DB]"`
 	cli.SourceTLS
@@ -50,10 +50,10 @@ type migrateFlags struct {
 	To []string `help:"Connect to this URL, instead of --nodes. Write rediss:// for TLS. Repeat the flag to add nodes to fail over to. Default: ${default}." sep:"none" default:"redis://127.0.0.1:6379" placeholder:"redis://[USER:PASSWORD@]HOST:PORT"`
 }
 
-// subcommand is a method of migrate.Migrator.
+// subcommand is the method of migrate.Migrator that implements a subcommand of "holdfast migrate".
 type subcommand func(*migrate.Migrator, context.Context) error
 
-// drive runs a subcommand that needs the source.
+// drive is like driveCluster, but for a subcommand that requires the source Redis in --from.
 func (f *migrateFlags) drive(name string, method subcommand, o migrate.Options) error {
 	if f.From == "" {
 		return errors.New("no source: give --from, or set HOLDFAST_FROM")
@@ -61,7 +61,7 @@ func (f *migrateFlags) drive(name string, method subcommand, o migrate.Options) 
 	return f.driveCluster(name, method, o)
 }
 
-// driveCluster runs a subcommand until a signal comes.
+// driveCluster runs a subcommand of "holdfast migrate", for which --from is optional. SIGINT or SIGTERM cancels it.
 func (f *migrateFlags) driveCluster(name string, method subcommand, o migrate.Options) error {
 	if o.Rate < 0 {
 		return fmt.Errorf("rate %d: want keys per second, or 0 for no limit", o.Rate)
@@ -72,7 +72,7 @@ func (f *migrateFlags) driveCluster(name string, method subcommand, o migrate.Op
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	context.AfterFunc(ctx, stop) // a second signal ends the process
+	context.AfterFunc(ctx, stop) // restore the default signal handling, so that a second signal kills the process
 	err = method(m, ctx)
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("interrupted, and nothing is lost: run holdfast migrate %s again", name)
@@ -112,7 +112,7 @@ func (s *migrateStatus) Run() error {
 	return s.driveCluster("status", (*migrate.Migrator).Status, migrate.Options{})
 }
 
-// discardFlag overrides the refusal to delete what may be the only copy.
+// discardFlag holds --discard, which overrides the refusal to delete keys that may be the only copy.
 type discardFlag struct {
 	Discard bool `env:"-" help:"Delete or overwrite keys although they may be the only copy. The refusal without this flag names them."`
 }
@@ -139,7 +139,8 @@ func (s *migrateStart) Run() error {
 	return s.drive("start", (*migrate.Migrator).Start, o)
 }
 
-// holdFlags belong to the subcommands that change sides.
+// holdFlags holds the flags of the subcommands switch and back, which briefly hold client commands while the
+// authoritative side changes.
 type holdFlags struct {
 	Hold  time.Duration `env:"-" help:"Give up if commands would be held for longer." default:"750ms"`
 	Force bool          `env:"-" help:"Switch although a client or an agent is not participating or, in a rollback, the keys may not fit into the source."`

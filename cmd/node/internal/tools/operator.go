@@ -7,31 +7,34 @@ import (
 	"holdfast/cmd/node/internal/cli"
 )
 
-// Operator does for other packages what the commands may-stop and member do. Each call asks the first of the nodes that answers.
+// Operator gives other packages the functions of "holdfast may-stop" and "holdfast member". Each call goes to the first
+// node of Cluster that answers.
 type Operator struct{ Cluster cli.Cluster }
 
-// operatorTimeout is the default of those commands' --timeout.
+// operatorTimeout bounds each request of an Operator. It equals the default of the tools' --timeout.
 const operatorTimeout = 40 * time.Second
 
 func (o Operator) api() *nodeAPI { return &nodeAPI{nodes: &o.Cluster, Timeout: operatorTimeout} }
 
-// MayStop returns why the node with an id may stop, or as an error why it may not or nobody can tell.
+// MayStop asks whether the node with this id may stop. It returns the reason if so, and an error if the node must not
+// stop or the answer is unknown.
 func (o Operator) MayStop(ctx context.Context, id string) (why string, err error) {
 	return o.api().mayStop(ctx, id)
 }
 
-// Handover makes the voter with an id the leader, or with "" the follower with the least lag, and waits until it leads.
+// Handover transfers leadership to the voter with this id, waits until it leads, and returns its id. An empty id
+// selects the follower with the least lag.
 func (o Operator) Handover(ctx context.Context, id string) (leader string, err error) {
 	return o.api().handover(ctx, id)
 }
 
-// Member is a row of holdfast member list.
+// Member describes a cluster member, like a row of "holdfast member list".
 type Member struct {
 	ID, Address       string
 	Up, Leader, Voter bool
 }
 
-// Members lists the members.
+// Members returns the cluster's members, as seen by the first node that answers.
 func (o Operator) Members(ctx context.Context) (members []Member, err error) {
 	view, err := o.api().cluster(ctx)
 	if err != nil {

@@ -9,7 +9,8 @@ import (
 	"holdfast/cmd/node/internal/statefulset"
 )
 
-// preStopCommand is may-stop as the preStop hook of a StatefulSet's pod.
+// preStopCommand is "holdfast pre-stop", the preStop hook of a StatefulSet's pod. It delays the pod's termination until
+// its node may stop.
 type preStopCommand struct {
 	nodeAPI
 	ID string `help:"Hold the node with this id, which is its pod's name." placeholder:"ID"`
@@ -22,7 +23,8 @@ if a scale-down removes the pod or all pods are stopping. It waits 10 s at most 
 or does not answer. The exit status is 1 if it has given up.`
 }
 
-// preStopTimeout keeps a node that hangs from using up its grace period. Its answer takes 2.4 s at most.
+// preStopTimeout bounds each request of pre-stop, so that a hung node does not use up the pod's grace period. A working
+// node answers within 2.4 s.
 const preStopTimeout = 5 * time.Second
 
 func (c *preStopCommand) Run() error {

@@ -10,13 +10,13 @@ import (
 // bar is a progress bar. Lines that are written to it appear above it.
 type bar struct{ *progressbar.ProgressBar }
 
-// The units of a bar.
+// The values for newBar's parameter unit: a bar shows either a count or bytes.
 var (
 	asCount = progressbar.OptionShowCount()
 	asBytes = progressbar.OptionShowBytes(true)
 )
 
-// newBar takes -1 for an unknown total.
+// newBar returns a progress bar on standard error. total is -1 if it is unknown.
 func newBar(total int64, unit progressbar.Option) bar {
 	return bar{progressbar.NewOptions64(total, unit, progressbar.OptionSetWriter(os.Stderr), progressbar.OptionClearOnFinish(),
 		progressbar.OptionFullWidth(), progressbar.OptionThrottle(100*time.Millisecond))}

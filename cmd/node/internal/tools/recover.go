@@ -21,7 +21,8 @@ import (
 	"holdfast/internal/atomicfile"
 )
 
-// recoverCommand makes a new cluster of a stopped node that is left of a lost one.
+// recoverCommand is "holdfast recover". It turns a stopped, surviving node of a cluster that has lost its majority into
+// a new one-node cluster.
 type recoverCommand struct {
 	Config  string   `help:"Take the node's settings from this file." placeholder:"FILE"`
 	Dir     string   `help:"Recover the node that has this data directory. Default: ${default}." default:"holdfast-data" placeholder:"DIR"`
@@ -31,7 +32,7 @@ type recoverCommand struct {
 
 	BackupTo string `group:"Backups" help:"Compare the node with the scheduled backups in this destination." placeholder:"DIR|s3://BUCKET/PREFIX"`
 	cli.BackupAccess
-	cli.BusCredentials // a secret file also gets a new secret
+	cli.BusCredentials // used to ask the old members; the recovery also writes a new secret to --secret-file
 }
 
 func (recoverCommand) Help() string {
@@ -84,7 +85,8 @@ func (r *recoverCommand) Run() error {
 	return r.recover(node)
 }
 
-// checkLost asks the old members. An entry of --join without a port gets that of this node's bus.
+// checkLost asks the old members, and returns an error unless the old cluster is really lost. An address in --join
+// without a port gets the port of this node's bus.
 func (r *recoverCommand) checkLost(node *cluster.Remains) error {
 	_, port, _ := cli.SplitPort("bus", node.Bus())
 	join, joinErr := typed.Addresses(r.Join, port)
@@ -103,7 +105,8 @@ func (r *recoverCommand) checkLost(node *cluster.Remains) error {
 	return node.CheckLost(context.Background(), survey)
 }
 
-// checkSecret makes sure that replaceSecret can succeed: until it has, the node does not start.
+// checkSecret verifies in advance that replaceSecret can succeed, because a node whose recovery has begun does not
+// start until the secret is replaced.
 func (r *recoverCommand) checkSecret() error {
 	if r.SecretFile == "" {
 		return nil
@@ -118,11 +121,12 @@ func (r *recoverCommand) checkSecret() error {
 	return nil
 }
 
-// checkUser makes sure that the node can read what this command writes.
+// checkUser returns an error unless this process runs as the owner of the node's data, so that the node can read the
+// files that the recovery writes.
 func (r *recoverCommand) checkUser() error {
 	info, err := os.Stat(filepath.Join(r.Dir, "node.json"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // OpenRemains says so
+		return nil // cluster.OpenRemains reports that the directory holds no node
 	}
 	if err != nil {
 		return err
@@ -134,7 +138,8 @@ func (r *recoverCommand) checkUser() error {
 	return nil
 }
 
-// confirmed returns the command line that does it, without a --secret: that is never printed.
+// confirmCommand returns the command line that performs the recovery: the current flags plus --confirm. It omits
+// --secret, which is never printed.
 func (r *recoverCommand) confirmed(node *cluster.Remains) string {
 	line := "    holdfast recover"
 	for _, flag := range [][2]string{
@@ -215,11 +220,11 @@ Keep them, and the other nodes' directories, until the new cluster is complete a
 	return nil
 }
 
-// oldSecret returns the name under which the secret of the lost cluster is kept.
+// oldSecret returns the path under which the lost cluster's secret file is kept after a recovery.
 func oldSecret(file string, node *cluster.Remains) string { return file + ".lost-" + node.ClusterID }
 
-// replaceSecret renames a file to old, and writes a new secret to it. After an interruption it can
-// be called again.
+// replaceSecret moves the secret file to the path old, and writes a new secret to file. It is safe to call again after
+// an interruption.
 func replaceSecret(file, old string) error {
 	err := os.Link(file, old)
 	if err != nil && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist) {

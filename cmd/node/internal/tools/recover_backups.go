@@ -10,10 +10,11 @@ import (
 	"holdfast/cmd/node/internal/typed"
 )
 
-// listTimeout keeps a store that hangs from delaying a recovery.
+// listTimeout bounds the listing of the backups, so that a hung backup store does not delay a recovery.
 const listTimeout = 20 * time.Second
 
-// compareBackups returns a paragraph on whether the scheduled backups have more than a node, or "" if it knows of none.
+// compareBackups returns a paragraph for the operator on whether the scheduled backups are newer than the surviving
+// node. It returns "" if neither --backup-to nor the node's data indicates any scheduled backups.
 func (r *recoverCommand) compareBackups(node *cluster.Remains) string {
 	record := backups.RecordOf(node)
 	switch {

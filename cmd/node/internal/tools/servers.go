@@ -16,7 +16,9 @@ import (
 	"holdfast/cmd/node/internal/typed"
 )
 
-// servers returns what a tool connects to: the URLs in its own flag, or else the nodes, or else the local cluster.
+// servers returns the servers that a tool connects to: urls, the value of its own flag (such as "to"), or else --nodes
+// or --config. If the user named none and nothing listens at the default address, it returns the cluster of "holdfast
+// local".
 func servers(reach *cli.Reach, flag string, urls []string) (keycopy.Server, error) {
 	prefersURLs, err := reach.Prefers(flag)
 	if err != nil {
@@ -38,7 +40,8 @@ func servers(reach *cli.Reach, flag string, urls []string) (keycopy.Server, erro
 // defaultAddress returns the HOST:PORT in the default value of --to or --from.
 func defaultAddress(urls []string) string { return strings.TrimPrefix(urls[0], "redis://") }
 
-// oneServer is servers for a tool that reads from a single one, which its argument or --from may name.
+// oneServer is like servers, for a tool that reads from a single server. A positional argument overrides from, the
+// value of --from. Among several nodes it picks the first that can serve a read.
 func oneServer(ctx context.Context, reach *cli.Reach, argument, from string, timeout time.Duration) (keycopy.Server, error) {
 	if argument != "" {
 		if err := reach.CheckArgument(); err != nil {
@@ -55,7 +58,8 @@ func oneServer(ctx context.Context, reach *cli.Reach, argument, from string, tim
 	return firstAnswer(ctx, all, ifReads)
 }
 
-// ifReads returns its node unless that is dead or has no majority.
+// ifReadable returns node, and an error unless the node can serve a read, which it cannot if it is down or has no
+// majority.
 func ifReads(ctx context.Context, node keycopy.Server) (keycopy.Server, error) {
 	conn, err := node.Connect(ctx)
 	if err != nil {
@@ -90,8 +94,8 @@ func serversAt(reach *cli.Reach, flag string, urls []string) (server keycopy.Ser
 	return server, lendLogin(reach, server)
 }
 
-// lendLogin gives the cluster's credentials to URLs that have none. A URL may name any Redis, so the server first has to show that
-// it is Holdfast. Credentials that are meant for TLS are not sent without it.
+// addClusterLogin fills the cluster's credentials into the URLs of server, if none has its own. A URL may name any
+// Redis, so the server first has to show that it is Holdfast. If tls is set, URLs without TLS get no credentials.
 func lendLogin(reach *cli.Reach, server keycopy.Server) error {
 	isUnfit := func(u typed.URL) bool { return u.User != "" || u.Password != "" || reach.TLS && !u.TLS }
 	if slices.ContainsFunc(server.URLs, isUnfit) {
@@ -101,7 +105,8 @@ func lendLogin(reach *cli.Reach, server keycopy.Server) error {
 	if err != nil || user+password == "" {
 		return err
 	}
-	greeting, _ := firstAnswer(context.Background(), server, greet) // the tool itself reports a server that is down
+	// The error is ignored, because the tool itself reports a server that is down.
+	greeting, _ := firstAnswer(context.Background(), server, greet)
 	if greeting.isHoldfast && (greeting.needsLogin || user != "") {
 		for i := range server.URLs {
 			server.URLs[i].User, server.URLs[i].Password = user, password
@@ -110,10 +115,12 @@ func lendLogin(reach *cli.Reach, server keycopy.Server) error {
 	return nil
 }
 
-// greeting is what a server tells before a login.
+// serverTraits is what can be learned about a server without logging in.
 type greeting struct{ isHoldfast, needsLogin bool }
 
-// greet relies on the order in which Redis and Holdfast check a command: its name, its arity, and only then the login.
+// probeServer finds out, without logging in, whether a server is Holdfast and whether it requires a login. It sends
+// Holdfast's command POLICY without arguments, and relies on the order in which Redis and Holdfast check a command: its
+// name, its arity, and only then the login.
 func greet(ctx context.Context, server keycopy.Server) (g greeting, err error) {
 	conn, err := server.Connect(ctx)
 	if err != nil {
@@ -129,7 +136,7 @@ func greet(ctx context.Context, server keycopy.Server) (g greeting, err error) {
 
 const loginAdvice = "set HOLDFAST_PASSWORD, or give --password-file or --config"
 
-// explainLogin says where a missing password goes.
+// explainLogin adds to a NOAUTH error how to supply the password. It returns other errors unchanged.
 func explainLogin(err error) error {
 	if err == nil || !strings.Contains(err.Error(), "NOAUTH") {
 		return err
@@ -144,7 +151,7 @@ func wholeURLs(server keycopy.Server) (urls []string) {
 	return urls
 }
 
-// each splits a list of servers into lists of one.
+// splitServers returns one keycopy.Server for each URL of all.
 func each(all keycopy.Server) (single []keycopy.Server) {
 	for _, u := range all.URLs {
 		one := all
@@ -154,10 +161,13 @@ func each(all keycopy.Server) (single []keycopy.Server) {
 	return single
 }
 
-// headStart is how long a node is asked alone. One that has lost power or hangs would otherwise cost a whole timeout.
+// hedgeDelay is how long firstAnswer waits for one node before it also asks the next. A node that hangs or has lost
+// power would otherwise cost a whole timeout.
 const headStart = 500 * time.Millisecond
 
-// firstAnswer asks the servers in turn, and returns the first success, or all errors. ask must change nothing, and end with ctx.
+// firstAnswer calls ask for each server in turn, starting the next call after a failure or after hedgeDelay. It returns
+// the first success, or all errors joined. Because calls overlap, ask must have no side effects, and must return when
+// its context is done.
 func firstAnswer[T any](ctx context.Context, all keycopy.Server, ask func(context.Context, keycopy.Server) (T, error)) (none T, _ error) {
 	type answer struct {
 		value T

@@ -16,13 +16,14 @@ import (
 	"holdfast/fsm/session/preset"
 )
 
-// sessionsCommand has the tools for session policies.
+// sessionsCommand is "holdfast sessions", whose subcommands set up session policies and revoke sessions.
 type sessionsCommand struct {
 	Detect detectCommand `cmd:"" help:"Sample the keys, name the web framework that wrote them, and print or apply the policies that protect its sessions."`
 	Revoke revokeCommand `cmd:"" help:"End a user's sessions, and say if some may have been missed."`
 }
 
-// detectCommand proposes a preset, or sets it.
+// detectCommand is "holdfast sessions detect". It samples keys to recognize the web framework that wrote them, and
+// proposes or applies that framework's preset of session policies.
 type detectCommand struct {
 	URL string `arg:"" optional:"" name:"url" help:"Sample this store, instead of the one in --from."`
 	cli.Reach
@@ -54,7 +55,7 @@ func (d *detectCommand) Run() error {
 	}
 	source := from.URLs[0]
 	if d.Apply {
-		source.DB = -1 // a policy applies in all databases
+		source.DB = -1 // sample all databases, because a policy applies in all of them
 	}
 	options := transfer.SampleOptions{From: source.Whole(), TLS: from.TLS, Patience: d.Timeout, Prefix: d.Prefix, Keys: d.Samples}
 	sampled, err := transfer.Sample(options)
@@ -73,7 +74,8 @@ func (d *detectCommand) Run() error {
 	return d.apply(os.Stdout, conn, sampled, from.URLs[0].DB)
 }
 
-// detect returns the findings, or an error if there are none.
+// detect prints a summary of the sample to w, and returns a finding for each framework and key prefix whose sessions it
+// recognizes. It returns an error if there are none.
 func (d *detectCommand) detect(w io.Writer, sampled transfer.Sampled) ([]preset.Finding, error) {
 	if sampled.Keys == 0 {
 		return nil, errors.New("no keys to sample: log in to the application first, and check --from and --prefix")
@@ -105,7 +107,7 @@ func printFinding(w io.Writer, f preset.Finding) {
 	}
 }
 
-// cliLine returns a command as redis-cli's prompt takes it.
+// cliLine formats a Redis command, with quotes, for pasting at the redis-cli prompt.
 func cliLine(words []string) string {
 	var quoted []string
 	for _, word := range words {

@@ -13,7 +13,8 @@ import (
 	"holdfast/fsm/session/preset"
 )
 
-// report prints the findings with the commands that would protect their sessions.
+// report prints each framework found in the sample, with the commands that would protect its sessions. It changes
+// nothing.
 func (d *detectCommand) report(w io.Writer, sampled transfer.Sampled) error {
 	findings, err := d.detect(w, sampled)
 	for _, f := range findings {
@@ -32,7 +33,8 @@ func (d *detectCommand) report(w io.Writer, sampled transfer.Sampled) error {
 	return err
 }
 
-// isExempt reports whether the operator leaves the sessions of a finding unprotected, and if so, says that.
+// isExempt reports whether the operator has deliberately left the sessions of f unprotected, with FENCE off. If so, it
+// prints a note to w.
 func isExempt(w io.Writer, f preset.Finding, sampled transfer.Sampled) bool {
 	exempt := f.IsExempt(session.Compile(sampled.Policies))
 	if exempt {
@@ -41,7 +43,8 @@ func isExempt(w io.Writer, f preset.Finding, sampled transfer.Sampled) bool {
 	return exempt
 }
 
-// advise prints the command for a finding with users, unless the policies in force do as well.
+// advise prints the commands that would protect the sessions of f, a finding in which users were identified. If the
+// policies in force do as well, it says so instead.
 func advise(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	s := newSituation(f, sampled)
 	rule, tried := s.rule, s.tried
@@ -74,7 +77,8 @@ func advise(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	fmt.Fprintf(w, "Paste into redis-cli:\n\n%s", presetLines(f, sampled))
 }
 
-// printCaveats says what only the operator can judge about a rule that works.
+// printCaveats prints the doubts about a working session policy that only the operator can resolve: an ambiguous path
+// to the user id, or a missing SHAPE.
 func (s *situation) printCaveats(w io.Writer) {
 	if s.works() && s.found.Choices != nil {
 		fmt.Fprintf(w, "The session policy has USER %s. Check that unless you chose it yourself, because %s.\n", preset.Quote(s.rule.User), s.found.Doubt)
@@ -86,7 +90,7 @@ func (s *situation) printCaveats(w io.Writer) {
 	}
 }
 
-// adviseByHand says what an operator can do about a finding that is not ready to be applied.
+// adviseByHand prints what the operator can do about detected sessions whose policies cannot be applied automatically.
 func adviseByHand(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	switch {
 	case len(f.Choices) > 1:
@@ -106,7 +110,8 @@ func adviseByHand(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	fmt.Fprintf(w, "\n%s", presetLines(f, sampled))
 }
 
-// presetLines returns the commands of a finding for pasting, or those of each of its choices.
+// presetLines returns the commands that set the policies for f, formatted for pasting into redis-cli. If f has several
+// candidate paths to the user id, it returns the commands for each.
 func presetLines(f preset.Finding, sampled transfer.Sampled) string {
 	if f.Choices == nil {
 		return commandLines(f, sampled)
@@ -126,7 +131,8 @@ func presetLines(f preset.Finding, sampled transfer.Sampled) string {
 
 func commandLines(f preset.Finding, sampled transfer.Sampled) (lines string) {
 	commands := f.Commands()
-	if f.Preset.MarksLogins && f.HasNeighbours(sampled.Samples) { // the preset alone would write its mark into them
+	if f.Preset.MarksLogins && f.HasNeighbours(sampled.Samples) {
+		// without a SHAPE, the preset's login MARK would also be written into other keys
 		commands = [][]string{newSituation(f, transfer.Sampled{}).amendment()}
 	}
 	for _, command := range commands {
@@ -135,7 +141,7 @@ func commandLines(f preset.Finding, sampled transfer.Sampled) (lines string) {
 	return lines
 }
 
-// adviseTouch prints the policy TOUCH as a choice, with what it gives up.
+// adviseTouch prints the optional TOUCH policy for f's sessions, with its drawback, if that policy would save writes.
 func adviseTouch(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	touch, ok := sampled.ProposeTouch(f)
 	if ok {
@@ -144,7 +150,8 @@ func adviseTouch(w io.Writer, f preset.Finding, sampled transfer.Sampled) {
 	}
 }
 
-// shortcomings says in what the rule is worse than the preset of the finding.
+// shortcomings lists the ways in which the session rule in force is worse than the detected framework's preset. Each
+// item completes the sentence "The policy in force ...".
 func (s *situation) shortcomings() (faults []string) {
 	rule, f := s.rule, s.found
 	switch {
@@ -168,7 +175,8 @@ func (s *situation) shortcomings() (faults []string) {
 	return faults
 }
 
-// reportPolicies describes the policies in force that no finding is about. A wrong prefix shows here.
+// reportPolicies describes the session policies in force that match none of the findings, which is how a policy with a
+// wrong prefix gets noticed.
 func (d *detectCommand) reportPolicies(w io.Writer, sampled transfer.Sampled, findings []preset.Finding) {
 	for _, rule := range session.Compile(sampled.Policies).All() {
 		advised := slices.ContainsFunc(findings, func(f preset.Finding) bool { return f.Prefix == rule.Prefix && f.Users > 0 })

@@ -18,8 +18,9 @@ import (
 	"holdfast/fsm/session/preset"
 )
 
-// apply sets the policies of the findings that leave no doubt. It succeeds if the cluster then knows the users of all findings.
-// Unless db is negative, it leaves out the applications that have no session in that database.
+// apply implements --apply: it sets the policies for each detected framework about which the sample leaves no doubt. It
+// succeeds only if the cluster then identifies the users of all detected applications. Unless db is negative, it skips
+// the applications that have no session in that database.
 func (d *detectCommand) apply(w io.Writer, conn redis.Conn, sampled transfer.Sampled, db int) error {
 	if err := checkApplicable(sampled); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
@@ -41,7 +42,8 @@ func (d *detectCommand) apply(w io.Writer, conn redis.Conn, sampled transfer.Sam
 	if len(findings) == 0 {
 		return fmt.Errorf("nothing was changed: the sampled sessions lie outside database %d", db)
 	}
-	// What is probably other data must not fail the set-up of an application.
+	// If there are clear findings, drop the faint ones. They are probably other data, and must not fail the setup of a
+	// real application.
 	if plain := slices.DeleteFunc(slices.Clone(findings), preset.Finding.IsFaint); len(plain) > 0 {
 		findings = plain
 	}
@@ -68,7 +70,9 @@ func checkApplicable(sampled transfer.Sampled) error {
 	return nil
 }
 
-// protect sets the policies of one application, as far as neither an objection nor a doubt stands in the way.
+// protect sets the policies of one application. objection and doubt are the results of the assessment's methods of
+// those names: a non-empty objection prevents all changes, and a non-empty doubt all but the TOUCH policy. Either makes
+// protect print advice and return an error.
 func (d *detectCommand) protect(w io.Writer, conn redis.Conn, s *situation, objection, doubt string) error {
 	prefix := preset.Quote(s.found.Prefix)
 	undecided := fmt.Errorf("the sessions under the prefix %s need your decision", prefix)
@@ -89,7 +93,9 @@ func (d *detectCommand) protect(w io.Writer, conn redis.Conn, s *situation, obje
 	return nil
 }
 
-// setTouch sets the touch policy where it saves writes. Since it ignores shapes, it only proposes it for a general prefix.
+// setTouch sets the TOUCH policy for the assessed sessions if that saves writes. TOUCH ignores a SHAPE and so affects
+// every key under the prefix. If the prefix is not clearly reserved for sessions, setTouch therefore at most proposes
+// the policy.
 func setTouch(w io.Writer, conn redis.Conn, s *situation) error {
 	touch, ok := s.sampled.ProposeTouch(s.found)
 	if !ok || s.rule.Prefix != s.found.Prefix {
@@ -127,7 +133,8 @@ func (d *detectCommand) carryOut(w io.Writer, conn redis.Conn, s *situation) err
 	return err
 }
 
-// reportIndex prints what the cluster knows under a prefix, and fails if a revoke can miss sessions there.
+// reportIndex prints how many sessions and users the cluster has indexed under a prefix. It returns an error if a
+// revoke could miss sessions there.
 func (d *detectCommand) reportIndex(w io.Writer, conn redis.Conn, prefix string) error {
 	stats, err := d.awaitIndex(conn)
 	if err != nil {
@@ -168,10 +175,12 @@ type prefixStats struct {
 	Warning    string `redis:"warning"`
 }
 
-// hasFoundUsers relies on the warning about a policy that has three keys and has never found a user.
+// hasFoundUsers reports whether the prefix's policy has ever identified a user. Without current sessions, it infers
+// that from the absence of the warning that a policy gets once it has three keys and has never found a user.
 func (s prefixStats) hasFoundUsers() bool { return s.Sessions > 0 || s.Keys > 2 && s.Warning == "" }
 
-// awaitIndex returns SESSION STATS by prefix, when the policies have reached every key.
+// awaitIndex waits until the cluster has indexed every key under the current policies, and returns SESSION STATS by
+// prefix.
 func (d *detectCommand) awaitIndex(conn redis.Conn) (all map[string]prefixStats, err error) {
 	err = retry.Poll(context.Background(), cmp.Or(d.Timeout, time.Hour), func() error {
 		var indexing bool

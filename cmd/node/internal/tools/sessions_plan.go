@@ -12,13 +12,14 @@ import (
 	"holdfast/fsm/session/preset"
 )
 
-// situation is a finding beside the policies in force. --apply adds what is missing, and replaces only what does not work.
+// assessment compares one framework's detected sessions with the session policies in force, to decide what --apply
+// changes. --apply adds the policies that are missing, and replaces only those that do not work.
 type situation struct {
 	found   preset.Finding
 	sampled transfer.Sampled
 	rules   *session.Rules
-	rule    *session.Rule  // that is meant for the sessions; an empty one if there is none
-	tried   preset.Finding // what that rule finds in them
+	rule    *session.Rule  // the combined policies in force for these sessions; an empty rule if there are none
+	tried   preset.Finding // the result of applying rule to the sampled sessions
 	gaps    []preset.Gap
 }
 
@@ -30,10 +31,12 @@ func newSituation(f preset.Finding, sampled transfer.Sampled) *situation {
 	return s
 }
 
-// works reports whether the rule finds users, and misses none.
+// works reports whether the rule in force identifies users in the sampled sessions, and has no gap through which a
+// revoke would miss any.
 func (s *situation) works() bool { return s.tried.Users > 0 && len(s.gaps) == 0 }
 
-// isSet reports whether the rule has a kind of policy. An inherited one counts only if the rule works, because a new USER ends that.
+// isSet reports whether the rule in force has a policy of the given kind, such as "fence". A policy inherited from a
+// shorter prefix counts only if the rule works, because otherwise a new USER policy will end that inheritance.
 func (s *situation) isSet(kind string) bool {
 	return slices.ContainsFunc(s.sampled.Policies, func(p session.Policy) bool {
 		inherited := s.works() && strings.HasPrefix(s.rule.Prefix, p.Prefix) && len(p.Prefix) >= len(s.rule.App)
@@ -41,7 +44,8 @@ func (s *situation) isSet(kind string) bool {
 	})
 }
 
-// guest returns the id that needs the policy GUEST, or "".
+// guest returns the user id that the application seems to store for anonymous visitors, and that still needs a GUEST
+// policy. It returns "" if there is none.
 func (s *situation) guest() string {
 	f := s.found
 	if s.works() {
@@ -53,7 +57,8 @@ func (s *situation) guest() string {
 	return ""
 }
 
-// objection says why no policy may be set, as the end of a sentence, or returns "". db is the database that the operator has named.
+// objection returns why --apply must set no policy at all for these sessions, as a clause that follows "because", or
+// "". db is the database that the operator has named, or negative.
 func (s *situation) objection(db int) string {
 	switch {
 	case db >= 0 && len(s.found.Databases()) > 1 && !s.works():
@@ -66,7 +71,8 @@ func (s *situation) objection(db int) string {
 	return ""
 }
 
-// doubt is objection for the session policies alone.
+// doubt returns why --apply must not set the session policies, although it may set TOUCH, as a clause that follows
+// "because", or "". stats describes the prefix of the rule in force.
 func (s *situation) doubt(stats prefixStats) string {
 	outer := s.rules.Match(s.found.Prefix)
 	switch {
@@ -86,18 +92,20 @@ func (s *situation) doubt(stats prefixStats) string {
 	return ""
 }
 
-// change returns the command that sets the session policies, or nil, and the commands that describe it to the operator.
+// change returns the Redis command that sets the session policies, or nil if none is needed. shown has the equivalent
+// commands to print for the operator.
 func (s *situation) change() (command []string, shown [][]string) {
-	chosen := slices.ContainsFunc([]string{"user", "shape", "guest", "fence", "mark"}, s.isSet) // a preset would replace that
+	// A whole preset would overwrite policies that the operator has chosen.
+	chosen := slices.ContainsFunc([]string{"user", "shape", "guest", "fence", "mark"}, s.isSet)
 	switch f := s.found; {
-	case f.Doubt != "": // the operator has decided, by a policy that works
+	case f.Doubt != "": // the sample is ambiguous, but the operator has settled it with a policy that works
 		if s.mayNarrow() {
 			command = []string{"POLICY", "SET", f.Prefix, "SHAPE", f.Shape}
 		}
 	case !chosen && f.Shape == "":
 		return f.Commands()[0], f.Commands()
 	case !chosen && s.sampled.Version >= fsm.VersionLastingTrials:
-		command, _ = f.Command() // the path has found users, so it is valid
+		command, _ = f.Command() // cannot fail: the path to the user id has matched sessions, so it is valid
 		return command, f.Commands()
 	default:
 		command = s.amendment()
@@ -105,7 +113,8 @@ func (s *situation) change() (command []string, shown [][]string) {
 	return command, [][]string{command}
 }
 
-// amendment returns a POLICY SET of the preset's options that the rule needs, or nil.
+// amendment returns a POLICY SET command with only those options of the framework's preset that the rule in force
+// needs, or nil if it needs none.
 func (s *situation) amendment() []string {
 	p := s.found.Preset
 	p.Shape = cmp.Or(s.found.Shape, p.Shape)
@@ -128,11 +137,12 @@ func (s *situation) amendment() []string {
 	return append([]string{"POLICY", "SET", s.rule.Prefix}, options...)
 }
 
-// needs reports whether the rule has to get an option of the preset.
+// needs reports whether the rule in force has to get the preset's policy of the given kind and value.
 func (s *situation) needs(kind, value string) bool {
 	switch p := s.found.Preset; {
 	case kind == "fence":
-		return !s.isSet(kind) || !s.works() && s.rule.FenceAll != (p.Fence == preset.FenceAll) // that mode must suit the framework
+		// A rule that does not work also gets the fence mode that suits the framework.
+		return !s.isSet(kind) || !s.works() && s.rule.FenceAll != (p.Fence == preset.FenceAll)
 	case kind == "mark":
 		return !s.isSet(kind) || p.MarksLogins && s.rule.Marks == session.MarkLogout
 	case kind == "shape" && s.works():
@@ -141,17 +151,19 @@ func (s *situation) needs(kind, value string) bool {
 	return !s.works() && (value != "" || s.isSet(kind))
 }
 
-// lacksShape reports whether the rule works, but would also apply to other keys than the SHAPE of the finding does.
+// lacksShape reports whether the rule in force works, but lacks the detected SHAPE (the form of the session ids), and
+// so also applies to other keys under its prefix.
 func (s *situation) lacksShape() bool {
 	isChosen := s.rule.Shape.String() != "" && s.rule.Shape.String() != s.found.Preset.Shape
 	return s.works() && !isChosen && s.found.Shape != "" && s.found.Recognized > 0 && s.rule.Prefix == s.found.Prefix
 }
 
-// mayNarrow reports whether the rule lacks that SHAPE, and is sure to lose no session by it.
+// mayNarrow reports whether the rule in force lacks the detected SHAPE (see lacksShape), and adding it is certain to
+// exclude no session.
 func (s *situation) mayNarrow() bool {
 	inherits := func(r *session.Rule) bool { return r != s.rule && r.App == s.rule.App }
 	own := slices.DeleteFunc(slices.Clone(s.sampled.Samples), func(sample preset.Sample) bool { return s.rules.Match(sample.Key) != s.rule })
-	hasMore := keysOf(preset.Try(s.rule, own)) > keysOf(s.tried) // it also has the sessions of a longer prefix
+	hasMore := keysOf(preset.Try(s.rule, own)) > keysOf(s.tried) // the rule also covers sessions under a longer prefix
 	return s.lacksShape() && !s.sampled.Partial && !hasMore && !slices.ContainsFunc(s.rules.All(), inherits)
 }
 

@@ -10,7 +10,8 @@ import (
 	"holdfast/cmd/node/internal/typed"
 )
 
-// revokeCommand is SESSION REVOKE USER, with the warning for which that reply has no room.
+// revokeCommand is "holdfast sessions revoke". It runs SESSION REVOKE USER, and also warns if sessions may have been
+// missed, which that command's reply cannot express.
 type revokeCommand struct {
 	nodeAPI
 	ID     string  `arg:"" name:"user-id" help:"End the sessions of the user with this id. Write it exactly as the application stores it in the session."`
@@ -26,7 +27,8 @@ no policy has ever found a user, or a sample of the keys has sessions that the p
 }
 
 func (r *revokeCommand) Run() error {
-	if strings.HasPrefix(r.ID, "redis://") || strings.HasPrefix(r.ID, "rediss://") { // the node would log it with its password
+	if strings.HasPrefix(r.ID, "redis://") || strings.HasPrefix(r.ID, "rediss://") {
+		// Refuse a server URL given by mistake, which the node would log with its password.
 		return errors.New("<user-id>: want the id of a user; the address of the node goes into --nodes")
 	}
 	form := url.Values{"user": {r.ID}, "all": {"1"}}
@@ -60,7 +62,7 @@ func (r *revokeCommand) Run() error {
 	return nil
 }
 
-// revocation is the answer of the route sessions/revoke.
+// revocation is the response of the API route sessions/revoke.
 type revocation struct {
 	Revoked    int
 	Unreadable *int

@@ -13,7 +13,7 @@ import (
 	"text/tabwriter"
 )
 
-// statusCommand prints what the console's overview shows.
+// statusCommand is "holdfast status", which prints the cluster's health and members, like the web console's overview.
 type statusCommand struct {
 	nodeAPI
 	JSON bool `name:"json" env:"-" help:"Print the node's whole answer as JSON."`
@@ -53,13 +53,13 @@ type clusterView struct {
 	}
 	Hints             []string
 	Members           []memberView
-	FailuresTolerated int // negative without a majority
+	FailuresTolerated int // how many more voters may fail; negative without a majority
 	raw               json.RawMessage
 }
 
 type memberView struct {
 	ID, Address, State                string
-	MayStop                           *stopVerdict // nil from release 0.1.0, which sends no State either
+	MayStop                           *stopVerdict // nil if the answering node is of release 0.1.0, which sends no State either
 	Self, Up, Leader, Voter, Diverged bool
 	Lag                               uint64
 	Report                            *struct {
@@ -79,7 +79,7 @@ func (v *clusterView) print(out io.Writer) error {
 	if v.Health.Remedy != "" {
 		fmt.Fprintln(out, inert(v.Health.Remedy))
 	}
-	for _, f := range v.Health.Findings[min(1, len(v.Health.Findings)):] { // the first is the summary
+	for _, f := range v.Health.Findings[min(1, len(v.Health.Findings)):] { // skip the first finding, which the summary above repeats
 		fmt.Fprintf(out, "Also (%s): %s %s\n", inert(f.Level), inert(f.Summary), inert(f.Remedy))
 	}
 	for _, hint := range v.Hints {
@@ -93,7 +93,7 @@ func printMembers(out io.Writer, members []memberView) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ID\tADDRESS\tROLE\tSTATE\tLAG\tMEMORY\tAGENTS\tVERSION")
 	for _, m := range members {
-		figures := "-\t-\t-\t-" // those of a node that is down are stale
+		figures := "-\t-\t-\t-" // placeholders for a node that is down, whose last figures are stale
 		if r := m.Report; r != nil && m.Up {
 			memory := fmt.Sprint(r.Memory >> 20)
 			if r.MemoryLimit > 0 {
@@ -137,7 +137,8 @@ func printJSON(value any) error {
 	return err
 }
 
-// inert quotes a text from the network if it could control the terminal or break the table.
+// terminalSafe returns text from the network, quoted if it has unprintable characters that could control the terminal
+// or break a table.
 func inert(text string) string {
 	if strings.ContainsFunc(text, func(r rune) bool { return !strconv.IsPrint(r) }) {
 		return strconv.Quote(text)

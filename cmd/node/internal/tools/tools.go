@@ -1,11 +1,13 @@
-// Package tools has the operator's commands, which ask a running cluster or work on files, and then exit.
+// Package tools has the operator's subcommands, which query a running cluster or work on files, and then exit.
 //
-// Commands lists them, and each has a file of its name. Those that use a node's HTTP port share api_client.go, and those that use its
-// client port servers.go. default_address.go finds the local cluster for both. They read flags and print results; packages transfer,
-// keycopy, migrate and backups do the work of the larger ones.
+// Commands lists the subcommands, and each has a file of its name. Those that use a node's HTTP port share
+// api_client.go, and those that use its Redis port share servers.go. For both, default_address.go falls back to the
+// cluster of "holdfast local". This package reads flags and prints results; packages transfer, keycopy, migrate and
+// backups do the work of the larger subcommands.
 package tools
 
-// Commands is the tools' part of the command line, in the order of the help.
+// Commands is the part of the command-line grammar that has the operator's tools, in the order in which --help lists
+// them.
 type Commands struct {
 	Health   healthCommand   `cmd:"" group:"operate" help:"Check whether a node or an agent is ready; exit with status 1 if not."`
 	Status   statusCommand   `cmd:"" group:"operate" help:"Show the cluster's health and members."`

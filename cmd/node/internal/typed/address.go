@@ -17,8 +17,8 @@ var ErrCredentials = errors.New("an address takes no user or password")
 
 var hostPattern = regexp.MustCompile(`^[\w.-]*$`)
 
-// Address parses HOST:PORT, also behind redis://, tcp:// or http://, into the form of net.Dial. The host may be empty or "*" for
-// all interfaces. The port may be left out unless defaultPort is 0.
+// Address parses HOST:PORT, optionally after redis://, tcp:// or http://, into the form that net.Dial takes. The host
+// may be empty or "*" for all interfaces. The port may be left out unless defaultPort is 0.
 func Address(value string, defaultPort int) (string, error) {
 	value = Clean(value)
 	if strings.Contains(value, "@") {
@@ -61,10 +61,10 @@ func hostPort(value string, defaultPort int) (string, error) {
 	return net.JoinHostPort(host, port), nil
 }
 
-// Addresses parses lists of addresses. Commas, semicolons or white space separate them, and a list may be in the brackets of
-// JSON or YAML.
+// Addresses parses lists of addresses, each as Address does, into one slice. Commas, semicolons or white space separate
+// the addresses, and a list may be in the brackets of JSON or YAML.
 func Addresses(lists []string, defaultPort int) ([]string, error) {
-	if strings.Contains(strings.Join(lists, ""), "@") { // before a password is split into what looks like hosts
+	if strings.Contains(strings.Join(lists, ""), "@") { // check before splitting, which could make parts of a password look like hosts
 		return nil, ErrCredentials
 	}
 	var addresses []string
@@ -80,7 +80,7 @@ func Addresses(lists []string, defaultPort int) ([]string, error) {
 	return addresses, nil
 }
 
-// unbracket removes the brackets around a list, but not those of a first IPv6 address.
+// unbracket removes the brackets around a list, but not the brackets of an IPv6 address at its start.
 func unbracket(list string) string {
 	inner, open := strings.CutPrefix(list, "[")
 	first, _, _ := strings.Cut(inner, "]")

@@ -1,5 +1,6 @@
-// Package typed parses the values that people type into flags, variables and settings files, as Redis, Kubernetes and Go write
-// them. No error repeats its input, which may be a password in the wrong place; the caller names the setting.
+// Package flagvalue parses the values that people type into flags, environment variables and settings files, in the
+// notations of Redis, Kubernetes and Go. No error repeats its input, which may be a password in the wrong place; the
+// caller names the setting.
 package typed
 
 import (
@@ -23,8 +24,9 @@ func Clean(value string) string {
 
 var sizePattern = regexp.MustCompile(`^\+?(\d{1,30}(?:\.\d{1,30})?|\.\d{1,30})(e\+?\d{1,2})?[\s\p{Zs}]*(?:([kmgt])(i|b|ib)?|b|bytes?)?$`)
 
-// Size parses a number of bytes. As in Redis, k, m, g and t are powers of 1000, kb, mb, gb and tb are powers of 1024, and case
-// does not matter. Ki and KiB and their kin are powers of 1024. A fraction needs a unit or an exponent, and is rounded down.
+// Size parses a number of bytes. As in Redis, k, m, g and t are powers of 1000, kb, mb, gb and tb are powers of 1024,
+// and case does not matter. The binary units, such as Ki and KiB, are powers of 1024. A fraction needs a unit or an
+// exponent, and is rounded down.
 func Size(value string) (int64, error) {
 	m := sizePattern.FindStringSubmatch(strings.ToLower(Clean(value)))
 	if m == nil || m[2]+m[3] == "" && strings.Contains(m[1], ".") {
@@ -46,7 +48,7 @@ func Size(value string) (int64, error) {
 	return bytes, nil
 }
 
-// scale multiplies a decimal number exactly and rounds down. It fails above 1<<62.
+// scale multiplies the decimal number by unit exactly, and rounds down. It returns false if the result exceeds 1<<62.
 func scale(number string, unit int64) (int64, bool) {
 	r, _ := new(big.Rat).SetString(number)
 	r.Mul(r, big.NewRat(unit, 1))
@@ -66,8 +68,8 @@ var (
 	}
 )
 
-// Duration parses what time.ParseDuration does, and also a bare number of seconds, days, weeks and spelt units: 86400, 14d,
-// 1d12h, "5 min".
+// Duration parses everything that time.ParseDuration does, and also a bare number of seconds, days, weeks and spelt-out
+// units: 86400, 14d, 1d12h, "5 min".
 func Duration(value string) (time.Duration, error) {
 	value = Clean(value)
 	if d, err := time.ParseDuration(value); err == nil {

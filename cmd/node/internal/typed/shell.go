@@ -7,7 +7,7 @@ import (
 
 var plainWord = regexp.MustCompile(`^[\w./:,+-]+$`)
 
-// ShellWord returns a text as a user has to type it in a shell.
+// ShellWord quotes word, if necessary, so that a POSIX shell reads it as one literal argument.
 func ShellWord(word string) string {
 	if plainWord.MatchString(word) {
 		return word

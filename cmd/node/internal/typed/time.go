@@ -6,20 +6,22 @@ import (
 	"time"
 )
 
-// timeLayouts are the forms in which the program prints a time. Each also takes a fraction of a second.
+// timeLayouts lists the formats in which holdfast prints times, so that Time accepts them all. Each also accepts
+// fractional seconds.
 var timeLayouts = []string{
 	time.RFC3339,
 	"2006-01-02 15:04:05Z07:00",
 	"2006-01-02 15:04:05 UTC",
 	"2006-01-02 15:04:05 -0700",
-	"20060102T150405Z", // in the names of scheduled backups
-	"20060102-150405",  // in the name of the console's download, in UTC
+	"20060102T150405Z", // the format in the names of scheduled backups
+	"20060102-150405",  // the format, in UTC, in the name of a backup downloaded from the console
 }
 
-// Time parses a moment, and returns it in UTC. It refuses one without a zone, which differs between the hosts that read it.
+// Time parses a timestamp, and returns it in UTC. It refuses a timestamp without a time zone, which different hosts
+// would read differently.
 func Time(value string) (time.Time, error) {
 	words := strings.Fields(strings.ToUpper(Clean(value)))
-	if len(words) == 4 && strings.ContainsAny(words[2], "+-") { // Go names the zone behind its offset
+	if len(words) == 4 && strings.ContainsAny(words[2], "+-") { // drop the zone name that Go's Time.String prints after the offset
 		words = words[:3]
 	}
 	for _, layout := range timeLayouts {

@@ -9,16 +9,16 @@ import (
 	"strings"
 )
 
-// URL says how to reach a Redis server.
+// URL is a parsed redis:// or rediss:// URL: a server's address, credentials and database.
 type URL struct {
 	Address  string // host:port
 	TLS      bool
-	User     string // "" for the default user
+	User     string // the ACL user; "" for the default user
 	Password string
-	DB       int // -1 if the URL names none
+	DB       int // the database number; -1 if the URL names none
 }
 
-// String leaves out the password, and also the user in case the two were swapped.
+// String formats the URL for messages. It leaves out the password, and also the user in case the two were swapped.
 func (u URL) String() string {
 	s := "redis://" + u.Address
 	if u.TLS {
@@ -30,7 +30,7 @@ func (u URL) String() string {
 	return s
 }
 
-// Whole includes the credentials, so that ParseURL reads the same.
+// Whole formats the URL with its credentials, so that ParseURL returns the same URL again.
 func (u URL) Whole() string {
 	scheme, rest, _ := strings.Cut(u.String(), "://")
 	return scheme + "://" + escape(u.User) + ":" + escape(u.Password) + "@" + strings.Replace(rest, "%", "%25", 1)
@@ -70,7 +70,7 @@ func ParseURL(value string) (URL, error) {
 	}
 	rest, query, _ := strings.Cut(rest, "?")
 	address, db, _ := strings.Cut(rest, "/")
-	address, err := hostPort(strings.Replace(address, "%25", "%", 1), 6379) // %25 precedes an IPv6 zone
+	address, err := hostPort(strings.Replace(address, "%25", "%", 1), 6379) // in a URL, %25 introduces an IPv6 zone
 	if err != nil {
 		return URL{}, err
 	}
@@ -92,7 +92,7 @@ func (u *URL) setCredentials(credentials string) error {
 		return errors.New("in the parameter password, write %40 for @")
 	}
 	user, password, ok := strings.Cut(credentials, ":")
-	if !ok { // as redis-cli reads it
+	if !ok { // without a colon, the text is the password, as in redis-cli
 		user, password = "", credentials
 	}
 	u.User, u.Password = unescape(user), unescape(password)
@@ -102,7 +102,7 @@ func (u *URL) setCredentials(credentials string) error {
 	return nil
 }
 
-// unescape takes a text literally if it is not validly escaped.
+// unescape decodes the %-escapes in s, or returns s unchanged if they are not valid.
 func unescape(s string) string {
 	if plain, err := url.PathUnescape(s); err == nil {
 		return plain

@@ -7,7 +7,8 @@ import (
 	"holdfast/resp/text"
 )
 
-// Variables reads lines of NAME=VALUE, as an env file or one profile of ~/.aws/credentials has them. The names are in upper case.
+// Variables parses lines of NAME=VALUE, as in an env file or one profile of ~/.aws/credentials. It converts the names
+// to upper case.
 func Variables(data []byte) (map[string]string, error) {
 	lines, err := text.Lines(data)
 	values := map[string]string{}
@@ -17,7 +18,7 @@ func Variables(data []byte) (map[string]string, error) {
 		if _, twice := values[name]; twice && strings.HasPrefix(name, "AWS_") {
 			return nil, fmt.Errorf("line %d repeats a name: keep one set of keys", line.Number)
 		}
-		value, _, _ = strings.Cut(value, " #") // no key has a space
+		value, _, _ = strings.Cut(value, " #") // cut off a trailing comment; no S3 key contains a space
 		values[name] = Clean(value)
 	}
 	return values, err

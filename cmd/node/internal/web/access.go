@@ -17,8 +17,9 @@ import (
 	"holdfast/resp"
 )
 
-// NewServer returns a server that clients cannot keep busy, and whose log they cannot flood. It keeps at most maxConns
-// connections of users and as many others, so that neither kind locks the other out.
+// NewServer returns an HTTP server with timeouts and a rate-limited error log, so that clients can neither tie it up
+// nor flood its log. It keeps at most maxConns connections of authenticated users and as many other connections, so
+// that neither kind locks the other out.
 func NewServer(handler http.Handler, logger *slog.Logger, maxConns int) *http.Server {
 	conns := &conns{users: connPool{max: maxConns}, others: connPool{max: maxConns}}
 	return &http.Server{
@@ -35,7 +36,7 @@ func NewServer(handler http.Handler, logger *slog.Logger, maxConns int) *http.Se
 	}
 }
 
-// errorLog logs what package net/http has to say.
+// errorLog is an io.Writer that passes the error messages of net/http to a slog.Logger.
 type errorLog struct{ log *slog.Logger }
 
 func (e errorLog) Write(line []byte) (int, error) {
@@ -43,7 +44,7 @@ func (e errorLog) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// peer is in the context of each request.
+// peer is the client connection of an HTTP request, stored in the request's context.
 type peer struct {
 	net.Conn
 	conns *conns
@@ -51,7 +52,7 @@ type peer struct {
 
 func peerOf(r *http.Request) *peer { return r.Context().Value(peer{}).(*peer) }
 
-// conns tracks the open connections.
+// conns tracks an HTTP server's open connections, in separate pools for authenticated users and for other clients.
 type conns struct {
 	mu            sync.Mutex
 	users, others connPool
@@ -70,7 +71,7 @@ func (s *conns) update(c net.Conn, state http.ConnState) {
 	}
 }
 
-// authorized counts a connection as that of a user, and as the one that was used last.
+// authorized moves c to the pool of authenticated users, as its most recently used connection.
 func (s *conns) authorized(c net.Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -79,10 +80,10 @@ func (s *conns) authorized(c net.Conn) {
 	s.users.add(c)
 }
 
-// connPool closes its oldest connection when it has more than max.
+// connPool is a bounded set of connections. Adding one beyond max closes the oldest.
 type connPool struct {
 	max   int
-	conns []net.Conn // the oldest first
+	conns []net.Conn // in the order of adding, oldest first
 }
 
 func (p *connPool) add(c net.Conn) {
@@ -93,7 +94,7 @@ func (p *connPool) add(c net.Conn) {
 	oldest := p.conns[0]
 	p.remove(oldest)
 	if secure, ok := oldest.(interface{ NetConn() net.Conn }); ok {
-		oldest = secure.NetConn() // closing TLS could wait for the client
+		oldest = secure.NetConn() // close the raw connection, because a TLS close could block on the client
 	}
 	oldest.Close()
 }
@@ -104,9 +105,9 @@ func (p *connPool) remove(c net.Conn) {
 	}
 }
 
-// restricted serves users that may run a command. They send their name and password with HTTP's
-// basic authentication. While there is no password, it serves the clients that protected mode lets
-// in. If the node has a certificate, passwords from other machines have to come with TLS.
+// restricted wraps serve so that only ACL users who may run the Redis command reach it. They log in with HTTP basic
+// authentication. While no password is set, it serves the clients that protected mode admits. secure says that the node
+// has a certificate; requests from other machines must then use TLS.
 func restricted(server *resp.Server, secure bool, command string, serve http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if refusePlain(w, r, secure) {
@@ -128,13 +129,15 @@ func restricted(server *resp.Server, secure bool, command string, serve http.Han
 	})
 }
 
-// Authorized counts the connection of a request as a user's: see NewServer.
+// Authorized counts a request's connection as an authenticated user's, so that anonymous connections cannot evict it.
+// See NewServer.
 func Authorized(r *http.Request) {
 	client := peerOf(r)
 	client.conns.authorized(client.Conn)
 }
 
-// refusePlain answers a request from another machine that lacks TLS although the node has a certificate.
+// refusePlain responds with 403 and returns true if a request from another machine lacks TLS although the node has a
+// certificate, which secure says.
 func refusePlain(w http.ResponseWriter, r *http.Request, secure bool) (refused bool) {
 	client := peerOf(r)
 	tcp, ok := client.RemoteAddr().(*net.TCPAddr)
@@ -148,7 +151,7 @@ func refusePlain(w http.ResponseWriter, r *http.Request, secure bool) (refused b
 // secure reports whether the client uses TLS.
 func (c *peer) secure() bool { return c.tlsState().HandshakeComplete }
 
-// tlsState is empty without TLS.
+// tlsState returns the connection's TLS state, or the zero value for plaintext.
 func (c *peer) tlsState() (state tls.ConnectionState) {
 	if conn, ok := c.Conn.(interface{ ConnectionState() tls.ConnectionState }); ok {
 		state = conn.ConnectionState()

@@ -6,8 +6,8 @@ import (
 	"holdfast/cmd/node/internal/certs"
 )
 
-// WithConsole adds a console to the routes of Handler. If the node has a certificate, other machines need TLS.
-// If the Redis port demands a client certificate, so does the console, which reaches the same data.
+// WithConsole adds the web console's routes to handler. If the node has a certificate, other machines must use TLS for
+// them. If the Redis port requires a client certificate, so does the console, which gives access to the same data.
 func WithConsole(handler, console http.Handler, secure certs.Source) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", handler)
@@ -28,7 +28,8 @@ func WithConsole(handler, console http.Handler, secure certs.Source) http.Handle
 	return mux
 }
 
-// AlsoUnder serves all routes below a path too, for a proxy that does not strip it. The path may be "".
+// AlsoUnder serves routes both at the root and below path, for a reverse proxy that does not strip that prefix. With an
+// empty path it returns routes unchanged.
 func AlsoUnder(path string, routes http.Handler) http.Handler {
 	if path == "" {
 		return routes

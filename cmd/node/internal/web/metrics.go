@@ -14,14 +14,14 @@ import (
 	"holdfast/resp"
 )
 
-// Metrics serves the node's status, how much clients use it, and what the client library of Prometheus measures
-// about the process. schedule may be nil.
+// Metrics returns the handler of a node's Prometheus metrics: its status, its client traffic, and the standard Go and
+// process metrics. schedule may be nil.
 func Metrics(node *cluster.Node, server *resp.Server, secure certs.Source, schedule *backups.Schedule) http.Handler {
 	return collector{"holdfast_", func(m samples) {
 		facts := node.Health(context.Background())
 		m.verdict(facts.Judge())
 		s := node.Status()
-		s.Spare = facts.FailuresTolerated() // which also knows the members' reports
+		s.Spare = facts.FailuresTolerated() // prefer the health check's figure, which also considers the other members' reports
 		for _, n := range s.Numbers() {
 			m.gauge(n.Name, n.Help, n.Value)
 		}
@@ -36,7 +36,7 @@ func Metrics(node *cluster.Node, server *resp.Server, secure certs.Source, sched
 			m.backups(schedule.Health(), schedule.Record().Bytes)
 		}
 
-		// Released under these names, so they stay beside their counters.
+		// These gauges duplicate counters, but stay because they were released under these names.
 		t := server.Traffic()
 		m.gauge("evicted_keys", "Keys evicted at maxmemory.", float64(s.Memory.Evicted))
 		m.gauge("total_connections_received", "Connections that clients have opened.", float64(t.ConnectionsReceived))
@@ -45,7 +45,8 @@ func Metrics(node *cluster.Node, server *resp.Server, secure certs.Source, sched
 	}}.handler()
 }
 
-// verdict gives one series to findings that differ only in their words.
+// verdict emits the metric health, with a series for each finding of the health check. Findings that differ only in
+// their text share a series.
 func (m samples) verdict(v health.Verdict) {
 	series := map[[3]string]bool{}
 	for _, f := range v.Findings {

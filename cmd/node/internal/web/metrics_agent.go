@@ -8,7 +8,8 @@ import (
 	"holdfast/resp"
 )
 
-// AgentMetrics is Metrics for an agent. Its prefix differs, because the node counts the same commands again.
+// AgentMetrics returns the handler of an agent's Prometheus metrics. Their prefix is holdfast_agent_ rather than
+// holdfast_, because the node counts the same commands again.
 func AgentMetrics(health func() agent.Health, server *resp.Server) http.Handler {
 	return collector{"holdfast_agent_", func(m samples) {
 		h := health()

@@ -13,25 +13,26 @@ import (
 	"holdfast/resp"
 )
 
-// collector reads its source once for each scrape.
+// collector is a prometheus.Collector that calls its collect function once for each scrape.
 type collector struct {
 	prefix  string
 	collect func(samples)
 }
 
-// handler serves the collector's metrics, and what the client library of Prometheus measures about the process.
+// handler serves the collector's metrics, together with the standard Go and process metrics.
 func (c collector) handler() http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(c, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{})
 }
 
-// Describe names no metrics beforehand, because members and databases come and go.
+// Describe implements prometheus.Collector. It declares no metrics in advance, because members and databases come and
+// go.
 func (c collector) Describe(chan<- *prometheus.Desc) {}
 
 func (c collector) Collect(ch chan<- prometheus.Metric) { c.collect(samples{c.prefix, ch}) }
 
-// samples takes the values of one scrape. Labels are given as their names, followed by their values.
+// samples receives the metrics of one scrape. Its methods take labels as all the names, followed by all the values.
 type samples struct {
 	prefix string
 	ch     chan<- prometheus.Metric
@@ -61,7 +62,7 @@ func (m samples) histogram(name, help string, h status.Histogram, labels ...stri
 	m.ch <- prometheus.MustNewConstHistogram(desc, uint64(h.Count()), h.Sum.Seconds(), buckets, values...)
 }
 
-// server adds what nodes and agents have in common.
+// server emits the metrics of the Redis server, which nodes and agents have in common.
 func (m samples) server(s *resp.Server) {
 	m.gauge("build_info", "Always 1; the labels give the release.", 1, "version", "goversion", s.Build(), runtime.Version())
 	t, l := s.Traffic(), s.CommandLatency()

@@ -20,14 +20,14 @@ var (
 	errAgentStopping = errors.New("the agent is about to stop")
 )
 
-// Handler serves:
-//   - /healthz: the process runs
-//   - /readyz: the node has a leader and has caught up; if not, the answer says why
-//   - /status: lines "name:value" for holdfast local
+// Handler serves a node's HTTP routes:
+//   - /healthz: the process is running
+//   - /readyz: the node has a leader and has caught up; if not, the response says why
+//   - /status: lines of "name:value" for holdfast local
 //   - /metrics: the status for Prometheus
 //   - /debug/pprof/, if profiling is on
 //
-// The first two answer everybody. The others are for users: see restricted.
+// The first two routes are open to everybody. The rest require an ACL user: see restricted.
 func Handler(node *cluster.Node, server *resp.Server, secure certs.Source, schedule *backups.Schedule, profiling bool) http.Handler {
 	users := func(command string, serve http.HandlerFunc) http.Handler {
 		return restricted(server, secure != nil, command, serve)
@@ -61,7 +61,8 @@ func AgentHandler(health func() agent.Health, server *resp.Server) http.Handler 
 	return mux
 }
 
-// newProbeMux serves /healthz and /readyz. While the server leaves, /readyz fails with stopping.
+// newProbeMux returns a mux that serves /healthz and /readyz. /readyz fails with the error from ready, or with stopping
+// while the server is shutting down.
 func newProbeMux(ready func() error, server *resp.Server, stopping error) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { answerProbe(w, nil) })
@@ -75,7 +76,7 @@ func newProbeMux(ready func() error, server *resp.Server, stopping error) *http.
 	return mux
 }
 
-// answerProbe answers "ok", or says why a node or an agent is not ready.
+// answerProbe responds to a health probe with "ok" if notReady is nil, and otherwise with 503 and the reason.
 func answerProbe(w http.ResponseWriter, notReady error) {
 	if notReady == nil {
 		fmt.Fprintln(w, "ok")
