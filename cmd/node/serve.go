@@ -135,7 +135,8 @@ func (s *serveCommand) openNode(config cluster.Config, log *slog.Logger) (*clust
 		}
 	}
 	node, err := cluster.Open(context.Background(), config)
-	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) { // for example a --dir outside the systemd unit's ReadWritePaths
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) {
+		// a configuration error, such as a --dir outside the unit's ReadWritePaths
 		return nil, wrongSetting{err}
 	}
 	if err != nil {

@@ -13,7 +13,7 @@ type broadcastRouter struct {
 	console *console.Console
 }
 
-// Receive routes a broadcast by its kind, which is its first byte.
+// Receive passes a broadcast to the web console or to the Redis server, depending on its kind, which is its first byte.
 func (r broadcastRouter) Receive(message []byte, at status.Position) (answer []byte) {
 	if len(message) > 0 && message[0] >= console.FirstQuestion {
 		return r.console.Answer(message[0], message[1:])

@@ -15,7 +15,7 @@ import (
 type nodeSetup struct {
 	cluster      cluster.Config
 	resp         resp.Config
-	console      console.Config    // its Node and Server are set later, once they exist
+	console      console.Config    // the web console's configuration; Node and Server are set once they exist
 	certificates certs.Source      // the TLS certificates for clients; nil without TLS
 	schedule     *backups.Schedule // the scheduled backups; nil without --backup-to
 	fileUsers    *fsm.Users        // the users in --acl-file; nil without a usable file

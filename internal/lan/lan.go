@@ -39,7 +39,7 @@ type job struct {
 // process's pid, so that a value inherited by another process cannot make it change the machine's real network.
 const insideVariable = "DRILL_INSIDE"
 
-// Inside reports whether this process has moved to its own network namespace.
+// Inside reports whether Isolate has moved this process to its own network namespace.
 func Inside() bool { return os.Getenv(insideVariable) == strconv.Itoa(os.Getpid()) }
 
 // Isolate re-executes the binary, under the same pid, in a new network namespace. It returns nil only in the

@@ -11,7 +11,7 @@ import (
 // time.
 type Defaults map[string]string
 
-// Apply implements kong.Option.
+// Apply implements kong.Option. It expands the ${name} references in the flags' defaults once kong has built its model.
 func (d Defaults) Apply(k *kong.Kong) error { return kong.PostBuild(d.expand).Apply(k) }
 
 func (d Defaults) expand(k *kong.Kong) error {

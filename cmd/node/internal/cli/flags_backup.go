@@ -19,7 +19,7 @@ type BackupAccess struct {
 	BackupS3IAM        bool   `group:"Backups" name:"backup-s3-iam" env:"HOLDFAST_BACKUP_S3_IAM" help:"Get S3 credentials from STS or a metadata service."`
 }
 
-// Access returns the flags in the form that package backups takes.
+// Access converts the flags for the backup key and for S3 to a backups.Access.
 func (a *BackupAccess) Access() backups.Access {
 	return backups.Access{KeyFile: a.BackupKeyFile, S3: store.S3{
 		Endpoint:   a.BackupS3Endpoint,

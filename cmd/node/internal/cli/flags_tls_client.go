@@ -15,7 +15,7 @@ type ClientTLS struct {
 	TLSKey  string `name:"tls-key" help:"Read the private key of --tls-cert from this file." placeholder:"FILE"`
 }
 
-// TLSFiles lists the files that the flags name.
+// TLSFiles returns the paths in --tls-ca, --tls-cert and --tls-key, without the unset ones.
 func (c ClientTLS) TLSFiles() []string {
 	return slices.DeleteFunc([]string{c.TLSCA, c.TLSCert, c.TLSKey}, func(file string) bool { return file == "" })
 }

@@ -95,7 +95,7 @@ func (r *Reach) Resolve() (c Cluster, err error) {
 	return c, err
 }
 
-// Addresses returns --nodes as HOST:PORT.
+// Addresses returns the entries of --nodes as HOST:PORT, with 6379 as the default port.
 func (r *Reach) Addresses() ([]string, error) { return typed.Addresses(r.Nodes, defaultPort) }
 
 // Login returns the credentials with which a tool logs in. The default ACL user is returned as "", and its password

@@ -20,7 +20,7 @@ type member struct {
 	Voter    bool    `json:"voter"`
 	Diverged bool    `json:"diverged"`
 	Lag      uint64  `json:"lag"`
-	Skew     *int64  `json:"skew"`   // its clock minus the voters' median, in milliseconds; nil if unknown
+	Skew     *int64  `json:"skew"`   // the member's clock minus the voters' median, in milliseconds; nil if unknown
 	Report   *report `json:"report"` // the member's last report; nil if it has never sent one, as with an earlier release
 
 	State        health.State `json:"state"`
@@ -52,7 +52,7 @@ type event struct {
 	Previous string  `json:"previous"`
 	Cause    string  `json:"cause"`
 	Detail   string  `json:"detail"`
-	Waited   float64 `json:"waited"` // status.Event.Waited, in milliseconds
+	Waited   float64 `json:"waited"` // milliseconds from the loss of the leader until its successor was known
 }
 
 func describeCluster(r *request) (any, error) {

@@ -23,7 +23,7 @@ import (
 //go:embed assets
 var assets embed.FS
 
-// Config connects a console to its node.
+// Config holds the parts of a node that its web console needs.
 type Config struct {
 	Node    *cluster.Node
 	Server  *resp.Server

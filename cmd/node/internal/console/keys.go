@@ -34,7 +34,7 @@ type key struct {
 	Ref    string `json:"ref"`
 	Type   string `json:"type"`  // the Redis type; "" if the user may not read the key
 	Bytes  *int64 `json:"bytes"` // the reply to MEMORY USAGE; nil if the user may not read the key
-	TTL    *int64 `json:"ttl"`   // in milliseconds; -1 if the key does not expire
+	TTL    *int64 `json:"ttl"`   // remaining lifetime in milliseconds; -1 if the key does not expire
 }
 
 func searchKeys(r *request) (any, error) {

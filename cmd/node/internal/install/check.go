@@ -15,8 +15,9 @@ import (
 	"holdfast/cmd/node/internal/precheck"
 )
 
-// stagingDir holds a trial copy of the files that are about to be installed. Only root may enter it, because an agent
-// on this host runs as the node's user. The "holdfast check" process inherits a descriptor of a directory inside it.
+// stagingDir holds a temporary copy of the files that are about to be installed, for "holdfast check". Only root may
+// enter it, because an agent on this host runs as the same user as the node. The check inherits a descriptor of a
+// directory inside it.
 const stagingDir = etc + "/.staging"
 
 // check runs "holdfast check" on a staged copy of /etc/holdfast as it will be after the installation. The check needs

@@ -94,8 +94,9 @@ func (files fileSet) source(name string) string {
 	return onHost(name)
 }
 
-// commit installs the files with the group gid. It first saves a version that would otherwise be lost as NAME.old or
-// NAME.new, which only root may read.
+// commit installs the files with the group gid. It first saves copies that only root may read: NAME.new for the
+// folder's version of a file that was edited on the host, and NAME.old for a replaced file that came from elsewhere or
+// has a backup key that would be lost.
 func (files fileSet) commit(gid int) error {
 	if err := os.MkdirAll(recordDir, 0o700); err != nil {
 		return err

@@ -59,8 +59,8 @@ func reuseAdvice(present settings) string {
 		present.dir(), onHost(nodeService.settingsFile))
 }
 
-// credentials returns the secret values in s that two different clusters never share. They identify a cluster when a
-// manifest is missing.
+// credentials returns values from s, such as secrets and passwords, that two different clusters never share. They
+// identify a cluster when a manifest is missing.
 func (i installation) credentials(s settings) []string {
 	if i.isNode() {
 		if randomPassword.MatchString(s.values["requirepass"]) {

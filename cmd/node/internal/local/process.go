@@ -21,11 +21,11 @@ import (
 // pid file.
 type process struct {
 	settings
-	number int    // its client port minus the base port: 1 to 3 for a node, 0 for the agent
-	name   string // base name of its pid and log files, such as "n1"
-	title  string // how messages name it, such as "node 1"
+	number int    // the client port minus the base port: 1 to 3 for a node, 0 for the agent
+	name   string // base name of the pid and log files, such as "n1"
+	title  string // the name of the process in messages, such as "node 1"
 	args   []string
-	env    []string    // variables that it gets in addition to the inherited ones
+	env    []string    // environment variables in addition to the inherited ones
 	child  *os.Process // set only if the current command has started the process
 
 	// isOwn reports whether a command line is this process's. It guards against the reuse of the recorded pid by

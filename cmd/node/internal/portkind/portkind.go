@@ -26,7 +26,7 @@ const (
 	unknown  Kind = ""
 )
 
-// Port is what a tool expects at an address, or what a probe has found there.
+// Port describes the protocol at an address: either what a tool expects there, or what a probe has found.
 type Port struct {
 	Address string // HOST:PORT
 	Kind    Kind

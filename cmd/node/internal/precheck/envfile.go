@@ -26,8 +26,8 @@ func MayBeSecret(entry string) bool {
 	return strings.HasPrefix(entry, "HOLDFAST_") || strings.HasPrefix(entry, "AWS_") || strings.HasPrefix(entry, "REDISCLI_AUTH=")
 }
 
-// IsEnvFile reports whether a file holds environment variables rather than settings, judging by its extension and its
-// contents.
+// IsEnvFile reports whether a file holds environment variables rather than settings: its extension is .env, or data
+// assigns a HOLDFAST_ variable.
 func IsEnvFile(path string, data []byte) bool {
 	return filepath.Ext(path) == ".env" || ownVariable.Match(data)
 }

@@ -47,7 +47,7 @@ const (
 // live bytes.
 func growing(before, live uint64) bool { return live >= largeHeap && live >= before+before/20 }
 
-// GCTuner sets how far the heap grows between two collections, unless GOGC is set.
+// GCTuner sets how far the heap grows between two garbage collections, unless GOGC is set.
 type GCTuner struct {
 	mu     sync.Mutex
 	paused bool

@@ -2,5 +2,5 @@
 
 package proc
 
-// SetTimerSlack does nothing, because only Linux has the setting.
+// SetTimerSlack does nothing on this system, because only Linux has timer slack.
 func SetTimerSlack() {}

@@ -51,7 +51,7 @@ func (c *Command) ChooseSources(readings *cli.Readings) {
 	c.named = slices.Collect(maps.Keys(readings.Values()))
 }
 
-// Run writes the folders, and prints what remains to be done.
+// Run writes a folder of files for each host below --out, and prints the operator's next steps.
 func (c *Command) Run() error { return c.run(os.Stdout, time.Now()) }
 
 // run implements Run, with the report going to out. It builds all files in memory before writing them, so that a

@@ -33,7 +33,7 @@ type plan struct {
 	Founders int               `json:"founders"`          // the nodes' bootstrap-expect, which adding a host must not change
 	Backups  map[string]string `json:"backups,omitempty"` // the nodes' backup settings, by name
 
-	Applications []string `json:"applications,omitempty"` // those added with --application, beside the built-in one
+	Applications []string `json:"applications,omitempty"` // applications added with --application, beside the built-in one
 
 	Cluster  string              `json:"cluster,omitempty"`  // the cluster's random id in the manifests
 	Versions map[string][]string `json:"versions,omitempty"` // each folder's Manifest.Changes, by folder name

@@ -22,7 +22,7 @@ type report struct {
 	Warnings         []string
 	Expiry           time.Time // the earliest expiry among the nodes' certificates
 
-	affected map[string][]string // by folder, the names of the files and settings that change for a host that is already set up
+	affected map[string][]string // names of the files and settings that change on already installed hosts, by folder
 }
 
 func (r *report) warn(format string, args ...any) {

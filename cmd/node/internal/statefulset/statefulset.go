@@ -67,8 +67,9 @@ type Pod struct {
 
 func (p Pod) isDeleted() bool { return !p.Deadline.IsZero() }
 
-// Pods returns the existing pods whose ordinals are below the replica count. It returns no pods and no error after an
-// uninstall, which may remove the service account or its permissions before the StatefulSet.
+// Pods returns the existing pods whose ordinals are below the replica count. If the StatefulSet is missing or access to
+// it is denied, it returns no pods and no error, because an uninstall may remove the service account or its permissions
+// before the StatefulSet.
 func (s Set) Pods(ctx context.Context) (pods []Pod, err error) {
 	scale, status, err := s.scale(ctx)
 	if status == http.StatusNotFound || status == http.StatusUnauthorized || status == http.StatusForbidden {

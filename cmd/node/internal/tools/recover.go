@@ -138,8 +138,8 @@ func (r *recoverCommand) checkUser() error {
 	return nil
 }
 
-// confirmCommand returns the command line that performs the recovery: the current flags plus --confirm. It omits
-// --secret, which is never printed.
+// confirmCommand returns the command line that performs the recovery: this run's flags for the node and the bus, plus
+// --confirm. It omits --secret, which is never printed.
 func (r *recoverCommand) confirmed(node *cluster.Remains) string {
 	line := "    holdfast recover"
 	for _, flag := range [][2]string{

@@ -163,7 +163,7 @@ func setPolicy(w io.Writer, conn redis.Conn, command []string, shown ...[]string
 	return nil
 }
 
-// prefixStats is an element of the reply to SESSION STATS.
+// prefixStats is one element of the reply to SESSION STATS: the session counts under one key prefix.
 type prefixStats struct {
 	Prefix     string `redis:"prefix"`
 	Keys       int    `redis:"keys"`

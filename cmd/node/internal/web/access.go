@@ -58,7 +58,8 @@ type conns struct {
 	users, others connPool
 }
 
-// update is the ConnState hook of the server. It must not block.
+// update adds new connections to the pool of unauthenticated clients, and forgets closed ones. It is the http.Server's
+// ConnState hook, and must not block.
 func (s *conns) update(c net.Conn, state http.ConnState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -83,7 +84,7 @@ func (s *conns) authorized(c net.Conn) {
 // connPool is a bounded set of connections. Adding one beyond max closes the oldest.
 type connPool struct {
 	max   int
-	conns []net.Conn // in the order of adding, oldest first
+	conns []net.Conn // the open connections, least recently added first
 }
 
 func (p *connPool) add(c net.Conn) {
