@@ -11,10 +11,10 @@ func is(arg []byte, keyword string) bool {
 	return len(arg) == len(keyword) && strings.EqualFold(string(arg), keyword)
 }
 
-// view returns bytes as a string that is valid while they do not change.
+// view converts b to a string without copying. The string is valid only while b is unchanged.
 func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
-// intArg reads an integer.
+// intArg parses a 64-bit integer argument by the rules of ParseInt, or returns ErrNotInteger.
 func intArg(b []byte) (int64, error) {
 	if n, ok := ParseInt(b); ok {
 		return n, nil
@@ -22,7 +22,7 @@ func intArg(b []byte) (int64, error) {
 	return 0, ErrNotInteger
 }
 
-// int32Arg reads an integer that Redis keeps in an int of C.
+// int32Arg parses an integer argument that must fit in 32 bits, because Redis stores it in a C int.
 func int32Arg(b []byte) (int64, error) {
 	n, err := intArg(b)
 	if err == nil && int64(int32(n)) != n {
@@ -31,7 +31,7 @@ func int32Arg(b []byte) (int64, error) {
 	return n, err
 }
 
-// doubleArg reads a floating-point number.
+// doubleArg parses a floating-point argument by the rules of parseDouble, or returns ErrNotFloat.
 func doubleArg(b []byte) (float64, error) {
 	if f, ok := parseDouble(b); ok {
 		return f, nil
@@ -39,8 +39,8 @@ func doubleArg(b []byte) (float64, error) {
 	return 0, ErrNotFloat
 }
 
-// deadlineArg converts an expiry argument to a deadline: n units of so many milliseconds after
-// base. base is 0 for absolute times. name is the command's name, for the error.
+// deadlineArg converts an expiry argument to the deadline base + n*unit, and fails on overflow. unit is in milliseconds
+// (1000 for seconds), and base is 0 for absolute times. name is the command's name, for the error.
 func deadlineArg(n int64, unit, base Millis, name string) (Millis, error) {
 	if n > math.MaxInt64/int64(unit) || n < math.MinInt64/int64(unit) {
 		return 0, ErrInvalidExpire(name)
@@ -65,7 +65,7 @@ func positiveDeadlineArg(arg []byte, unit, base Millis, name string) (Millis, er
 	return deadlineArg(n, unit, base, name)
 }
 
-// databaseArg reads the number of a database.
+// databaseArg parses a database number, and returns ErrDBIndex if no such database exists.
 func (tx *Tx) databaseArg(arg []byte) (int, error) {
 	n, err := int32Arg(arg)
 	if err != nil {
@@ -86,7 +86,8 @@ func countArg(arg []byte) (int64, error) {
 	return n, nil
 }
 
-// optionalCount reads the count of "key [count]", or returns -1 if there is none.
+// optionalCount parses the count in a command line of the form "COMMAND key [count]", or returns -1 if the count is
+// absent.
 func optionalCount(args [][]byte) (int64, error) {
 	if len(args) < 3 {
 		return -1, nil
@@ -94,7 +95,8 @@ func optionalCount(args [][]byte) (int64, error) {
 	return countArg(args[2])
 }
 
-// maxRepeated is how many members that may repeat a reply can have: it must fit into memory.
+// maxRepeated limits the negative count of SRANDMEMBER and similar commands. A negative count allows repeated members,
+// so the size of the collection does not bound the reply, which must fit in memory.
 const maxRepeated = 1 << 24
 
 // randomCountArg reads the count of SRANDMEMBER and similar commands. A negative count allows
@@ -114,8 +116,7 @@ func randomCountArg(arg []byte) (int64, error) {
 
 var errTooMany = NewError("ERR", "value is out of range")
 
-// countedKeys reads a number of keys and the keys after it. It returns the remaining arguments
-// as rest.
+// countedKeys parses "numkeys key [key ...]" at the start of args. It returns the remaining arguments as rest.
 func countedKeys(args [][]byte) (keys, rest [][]byte, err error) {
 	n, err := intArg(args[0])
 	if err != nil || n <= 0 {
@@ -155,8 +156,8 @@ func rangeArgs(first, last []byte) (start, stop int64, err error) {
 	return start, stop, err
 }
 
-// clip limits a range to the indexes of n elements. If no element is in it, first is greater
-// than last.
+// clip resolves the inclusive range from start to stop, where negative indexes count from the end, to valid indexes of
+// a collection of n elements. If the range is empty, first is greater than last.
 func clip(start, stop int64, n int) (first, last int) {
 	if start < 0 {
 		start = max(start+int64(n), 0)

@@ -5,10 +5,10 @@ import (
 	"strconv"
 )
 
-// bitField is an integer inside a string: width bits from offset on, the highest bit first.
+// bitField is an integer stored inside a string: width bits from the bit offset on, most significant bit first.
 type bitField struct {
 	signed bool
-	width  int // in bits: 1 to 64 if signed, otherwise 1 to 63
+	width  int // size in bits: 1 to 64 if signed, otherwise 1 to 63
 	offset int64
 }
 
@@ -34,7 +34,7 @@ const (
 const (
 	overflowWraps bitFieldOverflow = iota
 	overflowSaturates
-	overflowFails // changes nothing and answers nil
+	overflowFails // OVERFLOW FAIL: an overflowing operation changes nothing and replies nil
 )
 
 var errFieldType = NewError("ERR", "Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.")
@@ -89,8 +89,8 @@ func parseBitfield(args [][]byte, readOnly bool) (ops []bitFieldOp, err error) {
 	return ops, nil
 }
 
-// parse reads a type such as "i16" or "u8", and an offset. The offset counts bits, or fields
-// if it begins with "#".
+// parse sets f from a BITFIELD type such as "i16" or "u8", and an offset. The offset counts bits, or multiples of the
+// field's width if it begins with "#".
 func (f *bitField) parse(kind, offset []byte) error {
 	if len(kind) < 2 || kind[0] != 'i' && kind[0] != 'u' {
 		return errFieldType
@@ -141,7 +141,7 @@ func (f bitField) write(b []byte, v int64) {
 	}
 }
 
-// bounds returns the smallest and the greatest integer that fit.
+// bounds returns the smallest and the greatest integer that the field can hold.
 func (f bitField) bounds() (least, greatest int64) {
 	if f.signed {
 		return -1 << (f.width - 1), 1<<(f.width-1) - 1
@@ -149,12 +149,12 @@ func (f bitField) bounds() (least, greatest int64) {
 	return 0, 1<<f.width - 1
 }
 
-// fit returns base+by as the overflow mode makes it fit into the field. It returns false if
-// the mode is overflowFails and the sum does not fit.
+// fit returns base+by, wrapped or saturated to the field's range according to the operation's overflow mode. It returns
+// false if the mode is overflowFails and the sum is out of range.
 func (op bitFieldOp) fit(base, by int64) (int64, bool) {
 	least, greatest := op.bounds()
-	// If base is far out of range, these differences wrap around, as they do in Redis. So SET
-	// of the smallest int64 counts as too large for an i8.
+	// If base is far out of range, the distances to the bounds wrap around, as they do in Redis. A SET of the smallest
+	// int64 therefore counts as too large for an i8.
 	up, down := greatest-base, least-base
 	var above, below bool
 	if op.signed {
@@ -174,7 +174,7 @@ func (op bitFieldOp) fit(base, by int64) (int64, bool) {
 	case op.overflow == overflowSaturates:
 		return least, true
 	}
-	v := uint64(base) + uint64(by) // wraps around
+	v := uint64(base) + uint64(by) // OVERFLOW WRAP: add modulo 2^64, then truncate to the field's width
 	if op.width < 64 {
 		v &= 1<<op.width - 1
 		if op.signed && v>>(op.width-1) == 1 {
@@ -194,7 +194,7 @@ func bitfieldCommand(readOnly bool) Handler {
 		if err != nil {
 			return nil, err
 		}
-		length := 0 // that the string needs
+		length := 0 // bytes that the string needs to hold every field that is written
 		for _, op := range ops {
 			if op.kind != bitFieldGet {
 				length = max(length, op.bytes())

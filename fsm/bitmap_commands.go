@@ -29,7 +29,7 @@ var (
 	errBit       = NewError("ERR", "bit is not an integer or out of range")
 )
 
-// bitOffsetArg reads the number of a bit. Bit 0 is the highest bit of the first byte.
+// bitOffsetArg parses a bit offset into a string. Bit 0 is the most significant bit of the first byte.
 func bitOffsetArg(arg []byte) (int64, error) {
 	n, ok := ParseInt(arg)
 	if !ok || n < 0 || n>>3 >= maxStringBytes {
@@ -76,7 +76,8 @@ func setbitCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(old), nil
 }
 
-// stringLength returns 0 for a key that has no string. It is neither charged nor counted as a use of the key.
+// stringLength returns the length of the string at a key, or 0 if the key is missing or has another type. The lookup is
+// not charged as work, and does not count as an access for eviction.
 func (tx *Tx) stringLength(key []byte) int {
 	s := tx.peek(tx.db, key)
 	if s.missing() {
@@ -86,7 +87,7 @@ func (tx *Tx) stringLength(key []byte) int {
 	return len(b)
 }
 
-// bitUnitArg reads BYTE or BIT.
+// bitUnitArg parses the option BYTE or BIT, the unit of a range in BITCOUNT and BITPOS.
 func bitUnitArg(arg []byte) (inBits bool, err error) {
 	switch {
 	case is(arg, "BIT"):
@@ -115,7 +116,7 @@ func bitcountCommand(tx *Tx, args [][]byte) (Reply, error) {
 		if err != nil {
 			return nil, err
 		}
-		if start < 0 && end < 0 && start > end { // BITPOS does not have this rule
+		if start < 0 && end < 0 && start > end { // an inverted negative range is empty for BITCOUNT, but not for BITPOS
 			return Int(0), nil
 		}
 	}
@@ -171,7 +172,7 @@ func bitposCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if at := r.find(b, bit); at >= 0 {
 		return Int(at), nil
 	}
-	if bit == 0 && len(args) < 5 { // without an end argument, all bits after the string are 0
+	if bit == 0 && len(args) < 5 { // without an end argument, the string counts as padded with 0 bits
 		return Int(int64(len(b)) * 8), nil
 	}
 	return Int(-1), nil

@@ -7,22 +7,25 @@ import (
 	"holdfast/fsm/internal/rdbenc"
 )
 
-// Redis holds a small collection in a compact encoding, and a larger one in another. OBJECT ENCODING names it. The
-// limits are settings. Here the encoding is only a name: it follows from the content and the present limits, as in a
-// Redis that has just loaded the value. The forms that collections have in memory have limits of their own, which
-// never change, so that a change of a setting costs nothing.
+// encodingLimits holds the settings, such as hash-max-listpack-entries, up to which Redis keeps a collection in a
+// compact encoding.
 //
-// Two limits do change values: those of the blocks of streams, and of sparse HyperLogLogs.
+// In Holdfast the encoding is only the name that OBJECT ENCODING reports. It follows from the content and the current
+// limits, as in a Redis that has just loaded the value. The in-memory forms of collections have fixed limits of their
+// own, so changing a setting converts no data.
+//
+// The exceptions are the limits for stream blocks and for sparse HyperLogLogs, which do affect the stored values.
 type encodingLimits struct {
-	hashEntries, hashValue        int // fields; bytes of a name or a value
+	hashEntries, hashValue        int // most fields of a listpack hash; most bytes of a field's name or value
 	setInts, setEntries, setValue int
 	zsetEntries, zsetValue        int
-	listSize                      int // elements; or negative for a number of bytes: see listpackBytes
-	streamEntries, streamBytes    int // of a block
-	sparseBytes                   int // of a HyperLogLog
+	listSize                      int // most elements of a listpack list; -1 to -5 limit its bytes instead, from 4 to 64 KiB
+	streamEntries, streamBytes    int // most entries and most bytes of one stream block
+	sparseBytes                   int // most bytes of a HyperLogLog in the sparse form
 }
 
-// encodingSettings are the settings with the limits, the values that Redis begins with, and where the limits are.
+// encodingSettings lists the encoding limits: each setting's name, its default in Redis, and its field in
+// encodingLimits.
 var encodingSettings = []struct {
 	name     string
 	standard int
@@ -41,7 +44,8 @@ var encodingSettings = []struct {
 	{"zset-max-listpack-value", 64, func(l *encodingLimits) *int { return &l.zsetValue }},
 }
 
-// EncodingSetting returns the value that a setting about encodings has before any CONFIG SET. ok is false for other settings.
+// EncodingSetting returns the default value of an encoding limit such as hash-max-listpack-entries. ok is false if name
+// is not such a setting.
 func EncodingSetting(name string) (standard string, ok bool) {
 	for _, s := range encodingSettings {
 		if s.name == name {
@@ -51,8 +55,8 @@ func EncodingSetting(name string) (standard string, ok bool) {
 	return "", false
 }
 
-// maxStreamBlockBytes is the longest block of a stream that a setting can allow. To find an entry, its block is read
-// from the beginning.
+// maxStreamBlockBytes caps the setting stream-node-max-bytes, because finding an entry scans its block from the
+// beginning.
 const maxStreamBlockBytes = 64 << 10
 
 func (s settings) encodingLimits() (l encodingLimits) {
@@ -88,7 +92,7 @@ func (h *hash) encoding(l *encodingLimits) string {
 	case h.len() > l.hashEntries || h.hasLonger(l.hashValue):
 		return "hashtable"
 	case h.deadlines != nil:
-		return "listpackex" // of Redis 7.4
+		return "listpackex" // Redis 7.4's encoding of a small hash with field deadlines
 	}
 	return "listpack"
 }
@@ -106,9 +110,9 @@ func (s *set) encoding(l *encodingLimits) string {
 	switch {
 	case s.notInts == 0 && s.n <= l.setInts:
 		return "intset"
-	case s.notInts == 0: // Redis makes no listpack of many integers
+	case s.notInts == 0: // Redis converts an intset that is too large straight to a hashtable
 	case s.n <= l.setEntries && !s.hasLonger(l.setValue):
-		return "listpack" // of Redis 7.2
+		return "listpack" // Redis has this encoding for sets from 7.2 on
 	}
 	return "hashtable"
 }
@@ -134,7 +138,7 @@ func (z *zset) encoding(l *encodingLimits) string {
 }
 
 func (l *list) encoding(limits *encodingLimits) string {
-	const safeBytes = 8 << 10 // with a limit for the elements
+	const safeBytes = 8 << 10 // byte limit of a listpack when the setting limits the number of elements
 	elements, bytes := max(1, limits.listSize), safeBytes
 	if limits.listSize < 0 {
 		elements, bytes = math.MaxInt, 2<<10<<min(-limits.listSize, 5)
@@ -142,10 +146,10 @@ func (l *list) encoding(limits *encodingLimits) string {
 	if l.n > elements || l.bytes/3 > bytes || l.listpackBytes() > bytes {
 		return "quicklist"
 	}
-	return "listpack" // of Redis 7.2
+	return "listpack" // Redis has this encoding for lists from 7.2 on
 }
 
-// listpackBytes returns how long the list is as one listpack.
+// listpackBytes returns the size that the list would have if it were encoded as one listpack.
 func (l *list) listpackBytes() int {
 	const frame = 6 + 1
 	size, buf := frame, []byte(nil)
@@ -162,7 +166,8 @@ func (s *stream) encoding(*encodingLimits) string { return "stream" }
 func (s *str) encoding(*encodingLimits) string  { return stringEncoding(s.b) }
 func (s short) encoding(*encodingLimits) string { return stringEncoding(s.shortBytes()) }
 
-// stringEncoding depends only on the present bytes. Redis also answers "raw" after APPEND.
+// stringEncoding returns what OBJECT ENCODING reports for a string. The result depends only on the content, whereas
+// Redis also reports "raw" for a short string after APPEND.
 func stringEncoding(b []byte) string {
 	switch {
 	case len(b) <= 20 && isInt(b):

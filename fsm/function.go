@@ -9,27 +9,27 @@ import (
 	"holdfast/fsm/lua"
 )
 
-// functions are the function libraries of the cluster (Redis: FUNCTION). They are part of the state. A change
-// makes a new value, so a snapshot only keeps the old one.
+// functions is the set of function libraries (FUNCTION LOAD), which is part of the replicated state. It is immutable:
+// every change builds a new value, so a snapshot only has to keep a pointer to the old one.
 //
-// The state has the source of a library and the names that it registers, but no value of Lua. Each FCALL runs
-// the library anew before it calls the function. In Redis, a library runs once, and a variable such as
-// "local calls = 0" keeps its value from call to call. Here a node that has just started from a snapshot would then
-// answer otherwise than the others.
+// The state holds each library's source and the names that it registers, but no Lua values. Every FCALL runs the
+// library again before it calls the function. Redis runs a library once, so that a variable such as "local calls = 0"
+// keeps its value between calls. In Holdfast, such a variable would differ on a node that has just been restored from a
+// snapshot.
 type functions struct {
-	libraries []*library  // sorted by name
-	all       []*function // of all libraries, sorted by lower-case name
-	bytes     int         // see library.memory
+	libraries []*library  // all libraries, sorted by name
+	all       []*function // the functions of all libraries, sorted by lower-case name
+	bytes     int         // estimated memory of all libraries: the sum of library.memory
 }
 
 type library struct {
 	name, source string
-	hash         string // of the source
+	hash         string // SHA-1 of the source in hex, the key in the cache of compiled libraries
 	functions    []*function
 }
 
 type function struct {
-	name, lower string // FCALL ignores case
+	name, lower string // the name as registered, and in lower case because FCALL ignores case
 	description string
 	described   bool
 	flags       lua.Flags
@@ -37,13 +37,15 @@ type function struct {
 }
 
 const (
-	// maxFunctionBytes limits what all libraries take together. A library can be as long as a script.
+	// maxFunctionBytes limits the estimated memory of all libraries together. A single library has the same length
+	// limit as a script.
 	maxFunctionBytes = 4 << 20
 
-	// maxLoadWork limits the instructions with which a library loads, because every FCALL needs them again.
+	// maxLoadWork limits the instructions that a library's top-level code may take, because every FCALL runs that code
+	// again.
 	maxLoadWork = 1_000_000
 
-	// What a library and a function take beside their texts.
+	// Estimated memory of a library and of a function in bytes, without their names, source and description.
 	libraryBytes  = 320
 	functionBytes = 240
 )
@@ -58,8 +60,9 @@ func (l *library) memory() int {
 	return bytes
 }
 
-// newFunctions returns the libraries with their functions. If two functions have the same name, the error names
-// that of the later library.
+// newFunctions builds the set of the given libraries, and indexes their functions by name. It fails if the libraries
+// exceed maxFunctionBytes, or if two function names are equal ignoring case; the error then has the spelling of the
+// later library.
 func newFunctions(libraries []*library) (*functions, error) {
 	f := &functions{libraries: libraries}
 	for _, l := range libraries {
@@ -79,7 +82,7 @@ func newFunctions(libraries []*library) (*functions, error) {
 	return f, nil
 }
 
-// with returns the functions with further libraries. They take the places of those with the same names.
+// with returns a copy of the set with more libraries added. Each replaces an existing library of the same name.
 func (f *functions) with(more ...*library) (*functions, error) {
 	replaced := map[string]bool{}
 	for _, l := range more {
@@ -89,7 +92,7 @@ func (f *functions) with(more ...*library) (*functions, error) {
 	return newFunctions(append(kept, more...))
 }
 
-// without returns the functions without a library.
+// without returns a copy of the set without the deleted library and its functions.
 func (f *functions) without(deleted *library) *functions {
 	return &functions{
 		libraries: slices.DeleteFunc(slices.Clone(f.libraries), func(l *library) bool { return l == deleted }),
@@ -115,7 +118,8 @@ func (f *functions) find(name []byte) *function {
 	return f.all[i]
 }
 
-// isFunctionName reports whether a library or a function may have a name.
+// isFunctionName reports whether name is valid for a library or a function: one or more ASCII letters, digits or
+// underscores.
 func isFunctionName(name string) bool {
 	return name != "" && !strings.ContainsFunc(name, func(c rune) bool {
 		return c != '_' && (c < '0' || c > '9') && (c < 'a' || c > 'z') && (c < 'A' || c > 'Z')

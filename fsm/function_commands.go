@@ -80,8 +80,9 @@ func errLibraryExists(name string) error {
 	return NewError("ERR", fmt.Sprintf("Library %s already exists", name))
 }
 
-// loadLibrary loads a library. It panics with a lua.LimitError if this exceeds a limit. The limits are the fixed ones
-// and not the settings, because a snapshot must be able to load the library again.
+// loadLibrary compiles and runs a library's source to learn which functions it registers; it does not store the
+// library. It panics with a lua.LimitError if the run exceeds a limit. The interpreter's fixed limits apply instead of
+// the configurable ones, because a snapshot must be able to load the library again.
 func (tx *Tx) loadLibrary(name, source string) (*library, error) {
 	run := &scriptRun{tx: tx, name: name, vm: functionEnvironment.NewVM(nil), db: tx.db}
 	run.vm.Host, tx.script = run, run
@@ -91,7 +92,8 @@ func (tx *Tx) loadLibrary(name, source string) (*library, error) {
 	return l, err
 }
 
-// setFunctions replaces the libraries, if there is room and no error.
+// setFunctions installs f as the set of libraries, or returns errOOM if memory has no room for the growth. A non-nil
+// err is returned unchanged, so that callers can pass the results of functions.with directly.
 func (tx *Tx) setFunctions(f *functions, err error) error {
 	if err == nil && !tx.m.hasRoom(f.bytes-tx.m.functions.Load().bytes) {
 		err = errOOM
@@ -191,7 +193,8 @@ func (l *library) describe(b *Builder, withCode bool) {
 	}
 }
 
-// functionStatsCommand shows no running function: other commands wait until it has ended.
+// functionStatsCommand implements FUNCTION STATS. It never reports a running function, because other commands wait
+// until a function has finished.
 func functionStatsCommand(tx *Tx, _ [][]byte) (Reply, error) {
 	f := tx.m.functions.Load()
 	var b Builder

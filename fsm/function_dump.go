@@ -12,7 +12,8 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// writeFunctions writes the libraries as Redis does in an RDB file and in FUNCTION DUMP: { FUNCTION2 source }.
+// writeFunctions writes the libraries as Redis does in an RDB file and in FUNCTION DUMP: for each library, the opcode
+// FUNCTION2 and the source.
 func writeFunctions(w *rdbenc.Writer, f *functions) {
 	for _, l := range f.libraries {
 		w.Buf = rdbenc.AppendString(append(w.Buf, rdbenc.OpFunction2), l.source)
@@ -20,7 +21,8 @@ func writeFunctions(w *rdbenc.Writer, f *functions) {
 	}
 }
 
-// functionDumpCommand returns the libraries, the RDB version, and the checksum of both: see dumpFooter.
+// functionDumpCommand implements FUNCTION DUMP. The payload holds the libraries, the RDB version and a checksum of
+// both: see dumpFooter.
 func functionDumpCommand(tx *Tx, _ [][]byte) (Reply, error) {
 	var dump bytes.Buffer
 	w := &rdbenc.Writer{To: &dump}
@@ -61,7 +63,8 @@ func functionRestoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return OK, nil
 }
 
-// readFunctions loads the libraries of a FUNCTION DUMP.
+// readFunctions decodes a FUNCTION DUMP payload, and runs each library in it with Tx.loadLibrary. It does not store the
+// libraries.
 func (tx *Tx) readFunctions(dump []byte) (libraries []*library, err error) {
 	body, _, err := dumpBody(dump, tx.since(currentPayloads))
 	if err != nil {
@@ -97,14 +100,15 @@ func (tx *Tx) readFunctions(dump []byte) (libraries []*library, err error) {
 		names[name] = true
 		libraries = append(libraries, l)
 	}
-	_, err = newFunctions(slices.Clone(libraries)) // two of them may have the same function
+	_, err = newFunctions(slices.Clone(libraries)) // only a check: two libraries may register the same function name
 	return libraries, err
 }
 
 var errOldFunctions = errors.New("it holds functions in a form that Redis 7.0 had before its release")
 
-// encode writes what the libraries have registered for an AUX field of the snapshot. So a node that starts
-// does not run them, and has what the others have even if a new version would refuse a library:
+// encode serializes the functions that the libraries have registered, for an AUX field of the snapshot. A node that
+// restores the snapshot then need not run the libraries, and gets the same state as the other nodes even if a later
+// release would refuse one of the libraries:
 //
 //	count | { name | count | { name | described u8 | description | flags u8 } }
 func (f *functions) encode() []byte {
@@ -123,7 +127,7 @@ func (f *functions) encode() []byte {
 	return e.Buf
 }
 
-// decodeFunctions returns the libraries that encode has written, without their sources.
+// decodeFunctions decodes the output of functions.encode, and returns the libraries by name. Their sources are not set.
 func decodeFunctions(data []byte) (map[string]*library, error) {
 	libraries := map[string]*library{}
 	d := wire.Decoder{Buf: data}
@@ -142,16 +146,17 @@ func decodeFunctions(data []byte) (map[string]*library, error) {
 	return libraries, d.Err
 }
 
-// functionReader collects the libraries of a file.
+// functionReader collects the function libraries of an RDB file while the file is loaded.
 type functionReader struct {
-	registered map[string]*library // from the AUX field
+	registered map[string]*library // libraries from the snapshot's AUX field, by name: see decodeFunctions
 	libraries  []*library
-	names      map[string]bool // of the functions
+	names      map[string]bool // lower-case names of the functions so far, to detect duplicates
 	bytes      int
-	work       int // instructions of the libraries that had to run
+	work       int // instructions used so far by the libraries that had to be run
 }
 
-// add adds a library. One that is not in the AUX field comes from Redis, and has to run.
+// add adds the library with the given source. A library that the snapshot's AUX field does not describe comes from a
+// file of Redis, and is run to learn its functions.
 func (r *functionReader) add(source []byte) error {
 	name, err := libraryName(string(source))
 	l := r.registered[name]
@@ -195,7 +200,7 @@ func (r *functionReader) load(name, source string) (l *library, err error) {
 	}()
 	run := &scriptRun{name: name, vm: functionEnvironment.NewVM(nil)}
 	run.vm.Host = run
-	run.vm.Charge(r.work) // they share the limit of one script
+	run.vm.Charge(r.work) // all libraries of a file share the instruction limit of one script
 	l, err = run.loadLibrary(&lua.Programs{Environment: functionEnvironment}, name, source)
 	r.work = run.vm.Work()
 	return l, err

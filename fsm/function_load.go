@@ -81,8 +81,8 @@ func (r *scriptRun) loadLibrary(programs *lua.Programs, name, source string) (*l
 	return l, nil
 }
 
-// registerFunction is redis.register_function. While a library is loaded for FUNCTION LOAD, it adds a function to the
-// library. For FCALL, it only finds the function that is to be called.
+// registerFunction implements redis.register_function. When a library runs for FUNCTION LOAD, it adds a function to the
+// library. When the library runs again for an FCALL, it only captures the callback of the function that FCALL names.
 func registerFunction(vm *lua.VM, args []lua.Value) []lua.Value {
 	run := vm.Host.(*scriptRun)
 	if !vm.Loading() {
@@ -106,18 +106,19 @@ func registerFunction(vm *lua.VM, args []lua.Value) []lua.Value {
 	if !isFunctionName(f.name) {
 		return raise(vm, errFunctionName)
 	}
-	if run.registered[f.lower] { // Redis accepts "a" beside "A", and crashes when the library is deleted
+	if run.registered[f.lower] { // compared ignoring case: Redis accepts "a" and "A", but crashes on deleting the library
 		return raise(vm, "Function already exists in the library")
 	}
 	vm.Allocate(functionBytes + len(f.name) + len(f.description))
 	run.registered[f.lower] = true
-	f.description = strings.Clone(f.description) // it may be part of a longer string
+	f.description = strings.Clone(f.description) // a substring would keep a longer Lua string in memory
 	l.functions = append(l.functions, f)
 	return nil
 }
 
-// isAnother reports whether a library registers another function than the one that FCALL looks for. It is quick, because
-// each call registers all functions of the library.
+// registersOtherFunction reports whether args, the arguments of redis.register_function, name a function other than the
+// one that FCALL calls. It is a fast path that skips validation, because every FCALL registers all functions of the
+// library again.
 func (r *scriptRun) isAnother(args []lua.Value) bool {
 	if len(args) == 0 {
 		return false
@@ -130,8 +131,8 @@ func (r *scriptRun) isAnother(args []lua.Value) bool {
 	return ok && text != r.name
 }
 
-// functionOf reads the arguments of redis.register_function: a name and a function, or a table. problem is "" unless
-// they are wrong.
+// functionOf parses the arguments of redis.register_function: a name and a callback, or one table of named arguments.
+// problem is the error message for invalid arguments, and "" otherwise.
 func functionOf(vm *lua.VM, args []lua.Value) (f *function, callback *lua.Function, problem string) {
 	f = &function{}
 	var ok bool
@@ -156,7 +157,8 @@ func functionOf(vm *lua.VM, args []lua.Value) (f *function, callback *lua.Functi
 	return nil, nil, "wrong number of arguments to redis.register_function"
 }
 
-// namedFunction reads {function_name=..., callback=..., flags={...}, description=...}.
+// namedFunction parses the table form of redis.register_function's arguments: {function_name=..., callback=...,
+// flags={...}, description=...}. The results are those of functionOf.
 func namedFunction(vm *lua.VM, t *lua.Table) (f *function, callback *lua.Function, problem string) {
 	f = &function{}
 	named := false
@@ -205,7 +207,8 @@ func namedFunction(vm *lua.VM, t *lua.Table) (f *function, callback *lua.Functio
 	return f, callback, problem
 }
 
-// flagsOf reads a list of flags. As in Redis, it ends at the first nil.
+// flagsOf parses a Lua list of flag names such as "no-writes". As in Redis, the list ends at the first nil. problem is
+// the error message for an unknown flag, and "" otherwise.
 func flagsOf(vm *lua.VM, t *lua.Table) (flags lua.Flags, problem string) {
 	for i := 1; t.At(i) != nil; i++ {
 		vm.Charge(10)

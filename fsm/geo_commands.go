@@ -112,7 +112,7 @@ func writePoint(b *Builder, p geo.Point) {
 	}
 }
 
-// formatDistance writes a distance with four digits after the point.
+// formatDistance formats a distance with four decimal places.
 func formatDistance(distance float64) string {
 	n := int64(math.RoundToEven(distance * 10_000))
 	return fmt.Sprintf("%d.%04d", n/10_000, n%10_000)

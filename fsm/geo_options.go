@@ -12,30 +12,30 @@ import (
 type geoSearch struct {
 	center        geo.Point
 	isBox         bool
-	radius        float64 // in the unit of the command, like the next two
+	radius        float64 // radius, width and height are in the unit that the command names
 	width, height float64
-	unit          float64 // in meters
+	unit          float64 // meters per unit of the command, such as 1000 for KM
 
 	withDistance, withHash, withPosition bool
 
-	order int   // 1: the nearest first, -1: the farthest first, 0: as they are found
-	count int64 // 0: all
-	any   bool  // the first that are found will do
+	order int   // sort order: 1 for nearest first, -1 for farthest first, 0 if neither was requested
+	count int64 // COUNT: the most members to return; 0 for no limit
+	any   bool  // ANY: stop the search after count matches, which need not be the nearest
 
-	store         []byte // the key for the result, or nil
+	store         []byte // destination key of the result; nil if the result is not stored
 	storeDistance bool
 }
 
-// geoForm says how a command gives the area.
+// geoForm is the syntax with which a command specifies the search area.
 type geoForm byte
 
 const (
-	byOptions  geoForm = iota // GEOSEARCH
+	byOptions  geoForm = iota // GEOSEARCH: options such as FROMMEMBER and BYRADIUS
 	byPosition                // GEORADIUS key longitude latitude radius unit
 	byMember                  // GEORADIUSBYMEMBER key member radius unit
 )
 
-// geoStore says whether a command stores the result.
+// geoStore says whether a geo search command stores its result: never, only with a STORE option, or always.
 type geoStore byte
 
 const (
@@ -44,15 +44,17 @@ const (
 	always
 )
 
-// geoParser reads a command line. As in Redis, this needs the members: one of them can be the center.
+// geoParser parses a command line into a geoSearch. As in Redis, parsing needs the sorted set, because a member can be
+// the center of the search.
 type geoParser struct {
 	geoSearch
 	form     geoForm
 	stores   geoStore
-	from, by string // the option that has given the center, and that for the area
+	from, by string // options seen so far for the center (such as FROMMEMBER) and the area (such as BYBOX)
 }
 
-// parse reads the arguments after the key that is searched. z is nil if there is no key.
+// parse parses the arguments that follow the source key. z is the sorted set at that key, or nil if the key does not
+// exist.
 func (p *geoParser) parse(args [][]byte, z *zset) (err error) {
 	switch p.form {
 	case byPosition:
@@ -76,7 +78,8 @@ func (p *geoParser) parse(args [][]byte, z *zset) (err error) {
 	return err
 }
 
-// option reads the first option, and returns the arguments after it.
+// option parses the option at the start of args, and returns the arguments after it. z is the sorted set to search, or
+// nil.
 func (p *geoParser) option(args [][]byte, z *zset) (rest [][]byte, err error) {
 	more, used := len(args)-1, 0
 	switch arg := args[0]; {
@@ -123,8 +126,9 @@ func (p *geoParser) option(args [][]byte, z *zset) (rest [][]byte, err error) {
 	return args[1+used:], err
 }
 
-// takes reports whether an argument is an option that excludes another one. chosen is the one that was there
-// before. The same option may be repeated.
+// takes reports whether arg is the given GEOSEARCH option, which is one of a mutually exclusive pair, and records it in
+// *chosen. It returns false if *chosen already holds the other option of the pair. Repeating the same option is
+// allowed.
 func (p *geoParser) takes(arg []byte, option string, chosen *string) bool {
 	if p.form != byOptions || !is(arg, option) || *chosen != "" && *chosen != option {
 		return false
@@ -133,7 +137,7 @@ func (p *geoParser) takes(arg []byte, option string, chosen *string) bool {
 	return true
 }
 
-// check refuses options that do not go together. name is the command as the client has spelled it.
+// check rejects invalid combinations of options. name is the command as the client spelled it, for the error.
 func (p *geoParser) check(name []byte) error {
 	needsOne := func(options string) error {
 		return NewError("ERR", fmt.Sprintf("exactly one of %s can be specified for %s", options, name))
@@ -155,7 +159,7 @@ func (p *geoParser) check(name []byte) error {
 	return nil
 }
 
-// memberArg makes a member the center.
+// memberArg sets the center of the search to the position of a member of z.
 func (p *geoParser) memberArg(member []byte, z *zset) error {
 	score, there := z.score(string(member))
 	if !there {
@@ -199,7 +203,7 @@ func (p *geoParser) boxArgs(args [][]byte) (err error) {
 	return err
 }
 
-// unitArg returns the meters in a unit.
+// unitArg parses a distance unit (M, KM, FT or MI), and returns its length in meters.
 func unitArg(arg []byte) (float64, error) {
 	switch {
 	case is(arg, "M"):
@@ -230,7 +234,7 @@ func pointArg(longitude, latitude []byte) (p geo.Point, err error) {
 	return p, err
 }
 
-// sixDigits writes a number as C's "%f".
+// sixDigits formats a number with six decimal places, like C's "%f".
 func sixDigits(f float64) string {
 	return strings.ToLower(strings.TrimPrefix(strconv.FormatFloat(f, 'f', 6, 64), "+"))
 }

@@ -31,7 +31,7 @@ func searchCommand(form geoForm, stores geoStore) Handler {
 		if ok {
 			found = p.run(tx, z)
 		}
-		tx.supplement(2 * elementWork * len(found)) // for their distances and positions
+		tx.supplement(2 * elementWork * len(found)) // charge a script for computing each result's distance and position
 		if p.store == nil {
 			return p.reply(found), nil
 		}
@@ -46,14 +46,14 @@ func searchCommand(form geoForm, stores geoStore) Handler {
 	}
 }
 
-// located is a member that a search has found.
+// located is a sorted-set member that a geo search has found.
 type located struct {
 	scored
-	about float64 // its distance from the center: see geo.Point.ApproxDistance
-	at    int     // its place in the order in which the members were found
+	about float64 // approximate distance from the center in meters: see geo.Point.ApproxDistance
+	at    int     // index in the order in which the search found the members; breaks ties in sorting
 }
 
-// run returns what a search finds, in order.
+// run returns the members of z that lie in the search area, sorted and limited as the options require.
 func (s *geoSearch) run(tx *Tx, z *zset) (found []located) {
 	tx.supplement(geoSearchWork)
 	membersFrom := z.searcher()
@@ -71,7 +71,9 @@ func (s *geoSearch) run(tx *Tx, z *zset) (found []located) {
 	}
 	if s.order != 0 || s.count > 0 && !s.any {
 		tx.surcharge(2 * elementWork * len(found))
-		distances := make([]float64, len(found)) // by place: each takes long, and close members need theirs many times
+		// Exact distances are cached by located.at, because they are slow to compute and nearly equidistant members are
+		// compared many times.
+		distances := make([]float64, len(found))
 		distance := func(l located) float64 {
 			if distances[l.at] == 0 {
 				distances[l.at] = s.distance(l)
@@ -95,7 +97,7 @@ func (s *geoSearch) run(tx *Tx, z *zset) (found []located) {
 	return found
 }
 
-// cells returns the cells of the map that have the area.
+// cells returns the geohash cells that together cover the search area.
 func (s *geoSearch) cells() []geo.Cell {
 	if s.isBox {
 		width, height := s.width/2, s.height/2
@@ -109,11 +111,12 @@ func (s *geoSearch) cells() []geo.Cell {
 // distance returns the distance of a member from the center, in meters.
 func (s *geoSearch) distance(l located) float64 { return s.center.Distance(geo.PointOf(l.score)) }
 
-// covers reports whether a point is in the area, and returns about its distance from the center.
+// covers reports whether p lies in the search area. If so, approx is its approximate distance from the center in
+// meters.
 func (s *geoSearch) covers(p geo.Point) (about float64, ok bool) {
 	if !s.isBox {
 		radius := s.unit * s.radius
-		if p.LatitudeDistance(s.center) > radius*1.000001 { // no way is shorter, and this is computed quickly
+		if p.LatitudeDistance(s.center) > radius*1.000001 { // the distance in latitude is a cheap lower bound
 			return 0, false
 		}
 		about = s.center.ApproxDistance(p)
@@ -126,7 +129,8 @@ func (s *geoSearch) covers(p geo.Point) (about float64, ok bool) {
 	return s.center.ApproxDistance(p), true
 }
 
-// isWithin reports whether the distance of two points is at most most. It computes it only if about does not decide.
+// isWithin reports whether p and q are no more than most meters apart. approx is their approximate distance; the slow
+// exact distance is computed only if approx is too close to the limit to decide.
 func isWithin(most, about float64, p, q geo.Point) bool {
 	order := geo.CompareApprox(about, most)
 	return order < 0 || order == 0 && p.Distance(q) <= most

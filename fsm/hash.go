@@ -6,18 +6,18 @@ import (
 	"holdfast/fsm/internal/container"
 )
 
-// hash maps fields to values, some of them with deadlines. It has two forms:
+// hash is the value of a Redis hash: it maps fields to values, and a field may have a deadline. It has two forms:
 //
-//   - A small hash is packed, and its fields are in the order in which they were added. The
-//     limits are those that Redis begins with.
-//   - A larger one is a tree in the order of the hashes of the field names. If it becomes small
-//     again, it is packed in this order.
+//   - A small hash is packed into one allocation, with its fields in insertion order. The size limits are Redis's
+//     defaults: see maxPackedFields and maxPackedBytes.
+//   - A large hash is a tree, ordered by the 64-bit hashes of the field names. If it becomes small again, it is packed
+//     in that order.
 type hash struct {
-	packed    container.Packed             // records of a small hash: see appendRecord
-	tree      *container.Tree[fieldByHash] // nil while the hash is small
-	long      int                          // how many names and values are too long for a small hash
-	bytes     int                          // of the records of a large hash, as Go allocates them
-	deadlines *fieldDeadlines              // nil if no field has a deadline
+	packed    container.Packed             // the fields of a small hash, one record each: see appendRecord
+	tree      *container.Tree[fieldByHash] // the fields of a large hash; nil while the hash is small
+	long      int                          // number of names and values longer than maxPackedBytes
+	bytes     int                          // memory of a large hash's records, rounded up to Go's size classes
+	deadlines *fieldDeadlines              // index of the fields' deadlines; nil if no field has one
 }
 
 // maxPackedFields is the largest number of fields of a small hash (Redis:
@@ -51,7 +51,8 @@ func (h *hash) shape() shape {
 	return shape{packedForm, h.len()}
 }
 
-// find returns a field of a small hash and its offset, or the end if there is none.
+// find looks up a field in a small hash, and returns the byte offset of its record in h.packed. If the field is
+// missing, the offset is the end of h.packed.
 func (h *hash) find(name []byte) (at int, f hashField, ok bool) {
 	for at < len(h.packed.Bytes()) {
 		record, next := h.packed.At(at)
@@ -63,7 +64,7 @@ func (h *hash) find(name []byte) (at int, f hashField, ok bool) {
 	return at, hashField{}, false
 }
 
-// get returns the field with a name.
+// get returns the field with the given name, even if it has expired.
 func (h *hash) get(name []byte) (f hashField, ok bool) {
 	if h.tree == nil {
 		_, f, ok = h.find(name)
@@ -76,8 +77,8 @@ func (h *hash) get(name []byte) (f hashField, ok bool) {
 	return found.field(), true
 }
 
-// set adds a field, or replaces the one with the same name. f is copied and must not come from
-// this hash. updateDeadlines must be called before the deadlines are read again.
+// set adds a field, or replaces the field of the same name and returns that field's deadline as old. f is copied, and
+// must not point into this hash's memory. The caller must call updateDeadlines before h.deadlines is read again.
 func (h *hash) set(f hashField) (old Millis, replaced bool) {
 	if f.deadline != 0 && h.deadlines == nil {
 		h.deadlines = newFieldDeadlines(h)
@@ -130,8 +131,8 @@ func (h *hash) delete(name []byte) (old Millis, ok bool) {
 	return old, ok
 }
 
-// forget updates the counters after a large hash has lost a field, and returns the field's
-// deadline.
+// noteRemoved updates the counters and the deadline index of a large hash after a field has been deleted or replaced in
+// its tree. It returns that field's deadline.
 func (h *hash) forget(was fieldByHash) Millis {
 	f := was.field()
 	h.long -= f.long()
@@ -142,7 +143,7 @@ func (h *hash) forget(was fieldByHash) Millis {
 	return f.deadline
 }
 
-// toTree turns a small hash into a large one.
+// toTree converts a small (packed) hash to the tree form.
 func (h *hash) toTree() {
 	large := container.NewTree[fieldByHash]()
 	for f := range h.all() {
@@ -156,7 +157,7 @@ func (h *hash) toTree() {
 	}
 }
 
-// packIfSmall turns a large hash into a small one if it fits.
+// packIfSmall converts a hash from the tree form to the packed form, if it is within the limits of a small hash.
 func (h *hash) packIfSmall() {
 	if h.long > 0 || h.tree.Len() > maxPackedFields {
 		return
@@ -172,7 +173,7 @@ func (h *hash) packIfSmall() {
 	}
 }
 
-// all visits the fields in order.
+// all iterates over the fields in the hash's order, including those that have expired.
 func (h *hash) all() iter.Seq[hashField] {
 	return func(yield func(hashField) bool) {
 		if h.tree != nil {
@@ -193,7 +194,7 @@ func (h *hash) all() iter.Seq[hashField] {
 	}
 }
 
-// at returns the field with a rank in this order.
+// at returns the field at a zero-based position in the order of hash.all.
 func (h *hash) at(rank int) hashField {
 	if h.tree != nil {
 		return h.tree.At(rank).field()
@@ -202,7 +203,8 @@ func (h *hash) at(rank int) hashField {
 	return readRecord(record)
 }
 
-// byRank returns a function like at that is fast for many calls.
+// byRank returns a function equivalent to hash.at for repeated calls. For a small hash it decodes all fields once,
+// instead of scanning for each call.
 func (h *hash) byRank() func(rank int) hashField {
 	if h.tree != nil {
 		return h.at
@@ -214,7 +216,8 @@ func (h *hash) byRank() func(rank int) hashField {
 	return func(rank int) hashField { return fields[rank] }
 }
 
-// scan is like Tx.scan, for fields. As in Redis, one call visits all fields of a small hash.
+// scan implements one step of HSCAN, with cursors like those of Tx.scan. As in Redis, one call visits all fields of a
+// small hash.
 func (h *hash) scan(cursor uint64, count int, visit func(hashField)) (next uint64) {
 	if h.tree != nil {
 		return scanTree(h.tree, cursor, count, func(item fieldByHash) { visit(item.field()) })

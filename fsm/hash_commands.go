@@ -104,7 +104,8 @@ func hmsetCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return OK, nil
 }
 
-// hset sets the fields of "key field value [field value ...]" and counts the new ones.
+// hset sets the fields of an HSET or HMSET command line, and returns how many of them are new. name is the command's
+// name, for the arity error.
 func hset(tx *Tx, args [][]byte, name string) (added int, err error) {
 	if len(args)%2 != 0 {
 		return 0, ErrArity(name)
@@ -134,7 +135,7 @@ func hsetnxCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(1), hput(tx, args[1], hashField{name: args[2], value: args[3]}, "hset")
 }
 
-// hget returns a field of the hash at a key.
+// hget returns a field of the hash at a key. ok is false if the key or the field is missing or has expired.
 func hget(tx *Tx, key, name []byte) (f hashField, ok bool, err error) {
 	h, ok, err := get[*hash](tx, key)
 	if err != nil || !ok {
@@ -144,7 +145,7 @@ func hget(tx *Tx, key, name []byte) (f hashField, ok bool, err error) {
 	return f, ok, nil
 }
 
-// hput sets a field of the hash at a key, which it creates if necessary, and sends the event.
+// hput sets a field of the hash at a key, creating the hash if necessary, and emits the given keyspace event.
 func hput(tx *Tx, key []byte, f hashField, event string) error {
 	h, err := getOrCreate(tx, key, newHash)
 	if err != nil {
@@ -282,7 +283,7 @@ func hincrbyCommand(tx *Tx, args [][]byte) (Reply, error) {
 }
 
 func hincrbyfloatCommand(tx *Tx, args [][]byte) (Reply, error) {
-	tx.visits(10) // long doubles are slow
+	tx.visits(10) // extra charge: long double arithmetic is slow
 	tx.chargeLongDouble(args[3])
 	n, err := parseFloat(args[3])
 	if err != nil {
@@ -315,8 +316,8 @@ func hincrbyfloatCommand(tx *Tx, args [][]byte) (Reply, error) {
 }
 
 type hrandfieldOptions struct {
-	count      int64 // if negative, fields may repeat
-	counted    bool  // the reply is an array
+	count      int64 // number of fields to return; if negative, -count fields that may repeat
+	counted    bool  // a count was given, so the reply is an array
 	withValues bool
 }
 
@@ -374,7 +375,7 @@ func hrandfieldCommand(tx *Tx, args [][]byte) (Reply, error) {
 }
 
 func hscanCommand(tx *Tx, args [][]byte) (Reply, error) {
-	// Redis looks at the key before it looks at the options.
+	// Check only the cursor here, because Redis looks up the key before it parses the options.
 	if _, err := parseScan(args[1:3]); err != nil {
 		return nil, err
 	}
@@ -393,7 +394,7 @@ func hscanCommand(tx *Tx, args [][]byte) (Reply, error) {
 	count := 0
 	visited := min(o.count, h.len())
 	tx.visits(visited)
-	if h.tree == nil { // a compact hash is returned whole
+	if h.tree == nil { // HSCAN returns a small hash whole, whatever COUNT says
 		tx.supplement(elementWork * (h.len() - visited))
 	}
 	next := h.scan(o.cursor, o.count, func(f hashField) {

@@ -7,14 +7,14 @@ import (
 	"holdfast/fsm/internal/container"
 )
 
-// fieldDeadlines are the deadlines of a hash's fields. Like keys, fields expire by the clock
-// of the log: an entry reaps those whose deadline is not after it. Until then commands ignore
-// expired fields: see liveFields.
+// fieldDeadlines tracks the deadlines of a hash's fields. Like keys, fields expire by the clock of the log: a log entry
+// deletes (reaps) the fields whose deadline is not after that clock. Until then an expired field stays in the hash, and
+// commands ignore it: see hash.liveFields.
 type fieldDeadlines struct {
-	earliest Millis                       // the database orders hashes by it
-	latest   Millis                       // when the last field expires, or 0 if one never does
-	byTime   *container.Tree[fieldByTime] // only in a large hash
-	heapPos  int32                        // index in database.timedHashes, or -1
+	earliest Millis                       // earliest deadline of any field; orders the hashes in database.timedHashes
+	latest   Millis                       // latest deadline of any field; 0 if some field has no deadline
+	byTime   *container.Tree[fieldByTime] // the fields that have a deadline, earliest first; nil in a small hash
+	heapPos  int32                        // index in the heap database.timedHashes; -1 if not in it
 }
 
 func newFieldDeadlines(h *hash) *fieldDeadlines {
@@ -46,7 +46,8 @@ func orderByDeadline(fields *container.Tree[fieldByHash]) *container.Tree[fieldB
 	return order
 }
 
-// updateDeadlines recomputes earliest and latest. It returns false if no field has a deadline.
+// updateDeadlines recomputes the earliest and the latest deadline in h.deadlines, which must not be nil. It returns
+// false if no field has a deadline.
 func (h *hash) updateDeadlines() bool {
 	t := h.deadlines
 	count := 0
@@ -74,8 +75,8 @@ func (h *hash) updateDeadlines() bool {
 	return count > 0
 }
 
-// deleteExpired deletes fields whose deadline is not after now, the earliest first, but no
-// more than most. It returns how many.
+// deleteExpired deletes up to most fields whose deadline is not after now, earliest first, and returns how many it
+// deleted.
 func (h *hash) deleteExpired(now Millis, most int) (reaped int) {
 	var names [][]byte
 	if h.tree != nil {
@@ -141,8 +142,8 @@ func (h *hash) liveCount(tx *Tx) int {
 	return h.len() - dead
 }
 
-// liveByRank returns the number n of fields that have not expired, and a function that returns
-// them by rank from 0 to n-1. often makes the function fast for many calls.
+// liveByRank returns the number n of fields that have not expired, and a function that returns those fields by
+// position, from 0 to n-1. Set often if the function will be called many times.
 func (h *hash) liveByRank(tx *Tx, often bool) (byRank func(rank int) hashField, n int) {
 	n = h.liveCount(tx)
 	switch {
@@ -170,7 +171,8 @@ func (h *hash) deleteField(tx *Tx, key, name []byte) bool {
 	return ok && !tx.wasExpired(key, old)
 }
 
-// removeField is hash.delete for a command.
+// removeField deletes a field like hash.delete, and charges the command for the work. Unlike deleteField, it does not
+// check whether the field had expired.
 func (h *hash) removeField(tx *Tx, name []byte) (old Millis, ok bool) {
 	before := h.shape()
 	old, ok = h.delete(name)
@@ -178,8 +180,8 @@ func (h *hash) removeField(tx *Tx, name []byte) (old Millis, ok bool) {
 	return old, ok
 }
 
-// wasExpired is called with the deadline of a field that was just deleted or replaced. If the
-// field had expired, it reports that to clients and returns true.
+// wasExpired reports whether a hash field that was just deleted or replaced had already expired, given its deadline. If
+// so, it also counts the expiry and notifies clients of it.
 func (tx *Tx) wasExpired(key []byte, deadline Millis) bool {
 	if !tx.passed(deadline) {
 		return false
@@ -189,8 +191,8 @@ func (tx *Tx) wasExpired(key []byte, deadline Millis) bool {
 	return true
 }
 
-// finish must be called after a command has changed a hash. It updates the hash's place
-// among the deadlines and deletes the key if no field is left.
+// finish must be called after a command has changed a hash. It updates the hash's position in the database's heap of
+// field deadlines, and deletes the key if no field is left.
 func (h *hash) finish(tx *Tx, key []byte) {
 	if h.deadlines != nil {
 		tx.chargeSearch(h.shape())
@@ -200,7 +202,7 @@ func (h *hash) finish(tx *Tx, key []byte) {
 	tx.deleteIfEmpty(key, h.len())
 }
 
-// live returns a hash of only the fields that have not expired.
+// live returns a copy of the hash without its expired fields.
 func (h *hash) live(tx *Tx) *hash {
 	live := newHash()
 	for f := range h.liveFields(tx) {

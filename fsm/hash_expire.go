@@ -1,10 +1,10 @@
 package fsm
 
-// What the commands answer for each field.
+// The per-field result codes of HEXPIRE, HTTL, HPERSIST and similar commands.
 const (
 	noSuchField        = -2
 	fieldHasNoDeadline = -1
-	fieldUnchanged     = 0 // the condition does not hold
+	fieldUnchanged     = 0 // the NX, XX, GT or LT condition does not hold
 	fieldChanged       = 1
 	fieldHasExpired    = 2 // the new deadline has passed, so the field was deleted
 )
@@ -12,8 +12,8 @@ const (
 // maxFieldDeadline is the latest deadline of a field that Redis accepts.
 const maxFieldDeadline Millis = 1<<46 - 1
 
-// fieldDeadlineArg reads the deadline of fields in units of so many milliseconds after base.
-// name is the command's name, for the error.
+// fieldDeadlineArg parses the expiry argument n of a command on hash fields, and returns the deadline base + n*unit.
+// unit is in milliseconds, and base is 0 for absolute times. name is the command's name, for the error.
 func fieldDeadlineArg(arg []byte, unit, base Millis, name string) (Millis, error) {
 	n, err := intArg(arg)
 	switch {
@@ -27,7 +27,8 @@ func fieldDeadlineArg(arg []byte, unit, base Millis, name string) (Millis, error
 	return Millis(n)*unit + base, nil
 }
 
-// askedDeadline returns the deadline for a time that a command names. It must not be 0, which means never.
+// askedDeadline returns the field deadline to store for a time that a command asks for. It maps 0, which would mean
+// "never", to 1, which has passed. Cluster version 1 keeps the 0.
 func (tx *Tx) askedDeadline(at Millis) Millis {
 	if tx.since(fieldsExpireAtZero) {
 		return max(at, 1)
@@ -56,7 +57,7 @@ func fieldsArg(args [][]byte, badCount string) ([][]byte, error) {
 
 const badFieldCount = "Number of fields must be a positive integer"
 
-// fieldReplies answers an array with one integer for each field.
+// fieldReplies returns an array reply with one integer for each field name, computed by answer.
 func fieldReplies(names [][]byte, answer func(name []byte) int) Reply {
 	var b Builder
 	b.Array(len(names))
@@ -70,7 +71,7 @@ func noFields(names [][]byte) Reply {
 	return fieldReplies(names, func([]byte) int { return noSuchField })
 }
 
-// parseHexpire reads the optional condition and the fields.
+// parseHexpire parses the optional condition (NX, XX, GT or LT) and the field names of an HEXPIRE command line.
 func parseHexpire(args [][]byte) (o expireOptions, names [][]byte, err error) {
 	for _, condition := range []struct {
 		word string
@@ -86,13 +87,13 @@ func parseHexpire(args [][]byte) (o expireOptions, names [][]byte, err error) {
 	return o, names, err
 }
 
-// hexpireCommand returns the handler of HEXPIRE or a similar command. The parameters are those
-// of expireCommand.
+// hexpireCommand returns the handler of HEXPIRE or a similar command. name is the command's name for errors, unit is
+// the unit of its time argument in milliseconds, and absolute means that the argument is a Unix time.
 func hexpireCommand(name string, unit Millis, absolute bool) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
 		_, ok, err := get[*hash](tx, args[1])
 		if err != nil {
-			return nil, err // as in Redis, this error comes first
+			return nil, err // as in Redis, WRONGTYPE takes precedence over errors in the arguments
 		}
 		base := tx.Now()
 		if absolute {
@@ -130,8 +131,8 @@ func hexpireCommand(name string, unit Millis, absolute bool) Handler {
 // deleted.
 type fieldChanges struct{ changed, deleted int }
 
-// setDeadline changes the deadline of an existing field. 0 means never. If the new deadline
-// has passed, the field is deleted.
+// setDeadline sets the deadline of an existing field, where 0 means never, or deletes the field if the deadline has
+// passed. It counts the change, and returns the result code fieldChanged or fieldHasExpired.
 func (c *fieldChanges) setDeadline(tx *Tx, h *hash, name, value []byte, deadline Millis) int {
 	if deadline != 0 && deadline <= tx.horizon() {
 		h.removeField(tx, name)
@@ -144,7 +145,8 @@ func (c *fieldChanges) setDeadline(tx *Tx, h *hash, name, value []byte, deadline
 	return fieldChanged
 }
 
-// finish ends a command that changed deadlines. event is sent if no field was deleted.
+// finish completes a command that changed field deadlines, and calls hash.finish. It emits the keyspace event "hdel" if
+// a field was deleted, and otherwise the given event if a deadline changed.
 func (c *fieldChanges) finish(tx *Tx, key []byte, h *hash, event string) {
 	switch {
 	case c.deleted > 0:

@@ -9,11 +9,11 @@ import (
 	"holdfast/fsm/internal/container"
 )
 
-// hashField is a field of a hash. If it comes from a hash, it must not be changed, and is
-// valid until the hash changes.
+// hashField is a field of a hash, with its value and deadline. If it was read from a hash, name and value point into
+// the hash's memory: they must not be modified, and are valid only until the hash changes.
 type hashField struct {
 	name, value []byte
-	deadline    Millis // 0 means never
+	deadline    Millis // 0 if the field never expires
 }
 
 // appendRecord writes a field as a record, the form in which hashes store it:
@@ -51,8 +51,8 @@ func readRecord(record []byte) (f hashField) {
 	return f
 }
 
-// isRecordOf reports whether a record is that of a field. The first byte is enough to exclude
-// most records.
+// isRecordOf reports whether record is the encoded hash field with the given name. The record's first byte, which holds
+// the name's length, rules out most mismatches.
 func isRecordOf(record, name []byte) bool {
 	if header := int(record[0]); header < 0x80 {
 		from := 1 + header&1*8
@@ -61,7 +61,8 @@ func isRecordOf(record, name []byte) bool {
 	return bytes.Equal(readRecord(record).name, name)
 }
 
-// long returns how many of name and value are too long for a small hash.
+// long returns how many of the field's name and value (0, 1 or 2) are longer than maxPackedBytes, the limit for a small
+// hash.
 func (f hashField) long() (n int) {
 	if len(f.name) > maxPackedBytes {
 		n++
@@ -74,7 +75,7 @@ func (f hashField) long() (n int) {
 
 // fieldByHash is a field in a large hash. It is ordered by the hash of its name.
 type fieldByHash struct {
-	hash   uint64 // of the name
+	hash   uint64 // 64-bit hash of the field's name
 	record string
 }
 
@@ -96,14 +97,16 @@ func (a fieldByHash) Compare(b fieldByHash) int {
 
 func (a fieldByHash) hashOf() uint64 { return a.hash }
 
-// fieldByTime orders a field by its deadline.
+// fieldByTime is an item in a hash's index of field deadlines. It is ordered by deadline, then by the hash of the
+// field's name, then by the name.
 type fieldByTime struct {
 	deadline Millis
 	hash     uint64
 	name     string
 }
 
-// byTime requires a deadline. The name in the result shares memory with the record.
+// byTime returns the field's item for the deadline index. The field must have a deadline. The name in the result shares
+// memory with the field's record.
 func (a fieldByHash) byTime() fieldByTime {
 	f := a.field()
 	from := len(a.record) - len(f.value) - len(f.name)

@@ -9,7 +9,8 @@ func isExpiry(option []byte) bool {
 	return is(option, "EX") || is(option, "PX") || is(option, "EXAT") || is(option, "PXAT")
 }
 
-// fieldExpiry reads a deadline like fieldDeadlineArg. option is EX, PX, EXAT or PXAT.
+// fieldExpiry parses the expiry option of HGETEX or HSETEX (EX, PX, EXAT or PXAT) and its argument, and returns the
+// deadline. name is the command's name, for the error.
 func fieldExpiry(option, arg []byte, now Millis, name string) (Millis, error) {
 	unit, base := Millis(1), Millis(0)
 	if is(option, "EX") || is(option, "EXAT") {
@@ -41,8 +42,9 @@ func hgetdelCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return reply, nil
 }
 
-// fieldValues answers the values of fields. It calls visit for each field that exists, after
-// reading its value.
+// fieldValues returns an array reply with the values of the named fields, and nil for missing ones. there is false if
+// the key does not exist. For each field that exists, it calls visit after copying the value to the reply, so visit may
+// change the hash.
 func fieldValues(tx *Tx, h *hash, there bool, names [][]byte, visit func(f hashField)) Reply {
 	var b Builder
 	b.Array(len(names))
@@ -56,7 +58,7 @@ func fieldValues(tx *Tx, h *hash, there bool, names [][]byte, visit func(f hashF
 			continue
 		}
 		b.Bulk(f.value)
-		f.name = name // a name from the hash would not survive a change
+		f.name = name // f.name points into the hash's memory, which visit may change
 		visit(f)
 	}
 	return b.Reply()
@@ -113,7 +115,7 @@ func hgetexCommand(tx *Tx, args [][]byte) (Reply, error) {
 type hsetexOptions struct {
 	fnx, fxx, keepTTL, hasExpiry bool
 	deadline                     Millis
-	pairs                        [][]byte // names and values
+	pairs                        [][]byte // alternating field names and values
 }
 
 func parseHsetex(args [][]byte, now Millis) (o hsetexOptions, err error) {
@@ -149,7 +151,7 @@ func parseHsetex(args [][]byte, now Millis) (o hsetexOptions, err error) {
 			return o, NewError("ERR", fmt.Sprintf("unknown argument: %s", args[i]))
 		}
 	}
-	return o, ErrArity("hsetex") // no FIELDS
+	return o, ErrArity("hsetex") // the keyword FIELDS is missing
 }
 
 // fieldPairsArg reads "numfields field value [field value ...]".

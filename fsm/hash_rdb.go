@@ -14,13 +14,13 @@ func (h *hash) rdbType() byte {
 	return rdbHash
 }
 
-// writeRDB writes the number of fields, then names and values. If a field has a deadline, it
-// writes:
+// writeRDB writes the hash in RDB format: the number of fields, then names and values. If any field has a deadline, the
+// layout is:
 //
 //	earliest deadline u64 | count | { deadline | name | value }
 //
-// Here the deadline of a field is 0 for never. Otherwise it is 1 plus the difference to the
-// earliest one.
+// There, a field's deadline is 0 for never, and otherwise 1 plus its distance from the earliest deadline in
+// milliseconds.
 func (h *hash) writeRDB(w *rdbenc.Writer) {
 	if h.deadlines != nil {
 		w.Buf = binary.LittleEndian.AppendUint64(w.Buf, uint64(h.deadlines.earliest))
@@ -51,13 +51,13 @@ func loadHashMetadata(r *rdbReader) (value, error) {
 	return r.hash(&earliest)
 }
 
-// loadHashMetadataPre reads a hash with absolute deadlines.
+// loadHashMetadataPre reads a hash as pre-releases of Redis 7.4 wrote it, with an absolute deadline before each field.
 func loadHashMetadataPre(r *rdbReader) (value, error) {
 	earliest := Millis(1)
 	return r.hash(&earliest)
 }
 
-// loadValkeyHash reads a hash of Valkey 9. Deadline -1 means never.
+// loadValkeyHash reads a hash with field deadlines as Valkey 9 writes it. The deadline -1 means never.
 //
 //	count | { name | value | deadline i64 }
 func loadValkeyHash(r *rdbReader) (value, error) {
@@ -77,7 +77,7 @@ func loadValkeyHash(r *rdbReader) (value, error) {
 			return err
 		}
 		if deadline := Millis(binary.LittleEndian.Uint64(at)); deadline != -1 {
-			f.deadline = min(max(deadline, 1), maxFieldDeadline) // Valkey has no upper bound
+			f.deadline = min(max(deadline, 1), maxFieldDeadline) // Valkey has no upper bound for field deadlines
 		}
 		return b.add(f)
 	})
@@ -87,7 +87,8 @@ func loadValkeyHash(r *rdbReader) (value, error) {
 	return b.hash()
 }
 
-// loadHashOf returns the loader of hashes that are one packed string.
+// loadHashOf returns the loader for hashes that are serialized as one string (a zipmap, ziplist or listpack), which
+// unpack decodes.
 func loadHashOf(unpack rdbenc.Unpacker) func(r *rdbReader) (value, error) {
 	return func(r *rdbReader) (value, error) {
 		b := newHashBuilder()
@@ -102,13 +103,13 @@ func loadHashOf(unpack rdbenc.Unpacker) func(r *rdbReader) (value, error) {
 }
 
 func loadHashListpackEx(r *rdbReader) (value, error) {
-	if _, err := r.Fixed(8); err != nil { // the earliest deadline
+	if _, err := r.Fixed(8); err != nil { // skip the earliest deadline, which is recomputed from the fields
 		return nil, err
 	}
 	return loadHashListpackPre(r)
 }
 
-// loadHashListpackPre reads a hash of names, values and absolute deadlines. Deadline 0 means
+// loadHashListpackPre reads a hash from a listpack of triples: name, value and absolute deadline. The deadline 0 means
 // never.
 func loadHashListpackPre(r *rdbReader) (value, error) {
 	b := newHashBuilder()
@@ -125,8 +126,8 @@ func loadHashListpackPre(r *rdbReader) (value, error) {
 	return b.hash()
 }
 
-// hash reads the fields. If earliest is not nil, there is a deadline before each field,
-// relative to earliest.
+// hash reads a hash in the plain RDB encoding: a count, then names and values. If earliest is not nil, each field is
+// preceded by its deadline, relative to *earliest: see hash.writeRDB.
 func (r *rdbReader) hash(earliest *Millis) (value, error) {
 	n, err := r.Length()
 	if err != nil {
@@ -162,12 +163,12 @@ func (r *rdbReader) hash(earliest *Millis) (value, error) {
 	return b.hash()
 }
 
-// hashBuilder makes a hash from fields of a file.
+// hashBuilder builds a hash from the fields in an RDB file or a DUMP payload, and validates them.
 type hashBuilder struct{ h *hash }
 
 func newHashBuilder() *hashBuilder { return &hashBuilder{newHash()} }
 
-// add adds a copy of a field.
+// add adds a copy of a field. It rejects a duplicate name and a deadline that is out of range.
 func (b *hashBuilder) add(f hashField) error {
 	if f.deadline < 0 || f.deadline > maxFieldDeadline {
 		return fmt.Errorf("field %q has invalid deadline %d", f.name, f.deadline)
@@ -178,7 +179,7 @@ func (b *hashBuilder) add(f hashField) error {
 	return nil
 }
 
-// hash returns the hash of all added fields.
+// hash returns the finished hash, or errEmpty if no field was added.
 func (b *hashBuilder) hash() (*hash, error) {
 	if b.h.deadlines != nil {
 		b.h.updateDeadlines()

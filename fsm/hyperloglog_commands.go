@@ -23,8 +23,8 @@ var (
 	errDamagedHyperloglog = NewError("INVALIDOBJ", "Corrupted HLL object detected")
 )
 
-// hyperloglogAt returns the HyperLogLog at a key. The bytes must not be changed. ok is false if there is no
-// key.
+// hyperloglogAt returns the HyperLogLog at a key. The caller must not modify its bytes. ok is false if the key does not
+// exist.
 func hyperloglogAt(tx *Tx, key []byte) (h hll.Sketch, ok bool, err error) {
 	b, ok, err := getString(tx, key)
 	h = b
@@ -46,7 +46,7 @@ func pfaddCommand(tx *Tx, args [][]byte) (Reply, error) {
 	for _, element := range args[2:] {
 		register, rank := hll.RankOf(element)
 		if h.Has(register, rank) {
-			continue // most elements change nothing, and copy nothing
+			continue // most elements raise no register, so the sketch is not copied for them
 		}
 		changes = true
 		if !copied && h.IsDense() {
@@ -74,8 +74,8 @@ func pfaddCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Bool(changes), nil
 }
 
-// raiseInPlace raises a register of the dense HyperLogLog at a key. It names the few bytes that change, so that
-// the others are not copied.
+// raiseInPlace raises a register of the dense HyperLogLog at a key. It passes Tx.openString only the few bytes that
+// change, so that the rollback log need not copy the whole string.
 func (tx *Tx) raiseInPlace(key []byte, register int, rank byte) error {
 	if _, err := tx.openString(key, hll.EstimateOffset, hll.HeaderBytes); err != nil {
 		return err
@@ -88,7 +88,8 @@ func (tx *Tx) raiseInPlace(key []byte, register int, rank byte) error {
 	return err
 }
 
-// pfcountCommand keeps the estimate for one key there. So it needs the log, unless pfcountTouch can answer.
+// pfcountCommand implements PFCOUNT. With a single key it caches the estimate in the HyperLogLog's header, which is a
+// write. The command therefore goes through the log unless pfcountTouch can answer it.
 func pfcountCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if reply, err := pfcountTouch(tx, args); reply != nil || err != nil {
 		return reply, err
@@ -107,7 +108,8 @@ func pfcountCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(estimate), nil
 }
 
-// pfcountTouch answers if nothing has to change: there are several keys or none, or the key has its estimate.
+// pfcountTouch answers a PFCOUNT that needs no write: one with several keys, with a missing key, or whose key has a
+// valid cached estimate. Otherwise it returns a nil reply.
 func pfcountTouch(tx *Tx, args [][]byte) (Reply, error) {
 	if len(args) > 2 {
 		r, err := mergedRegisters(tx, args[1:])
@@ -126,7 +128,7 @@ func pfcountTouch(tx *Tx, args [][]byte) (Reply, error) {
 	return nil, nil
 }
 
-// mergedRegisters returns the highest rank of each register in the HyperLogLogs at the keys.
+// mergedRegisters returns the union of the HyperLogLogs at the keys: the maximum of each register.
 func mergedRegisters(tx *Tx, keys [][]byte) (*hll.Registers, error) {
 	r := new(hll.Registers)
 	tx.surcharge(registersWork * (2 + len(keys)))

@@ -144,7 +144,7 @@ func rename(tx *Tx, s slot, from, to []byte) {
 	}
 	v, deadline := s.value().clone(), s.deadline
 	tx.del(from)
-	tx.del(to) // as in Redis, the key is created anew
+	tx.del(to) // as in Redis, the destination counts as a new key even if it existed
 	tx.put(to, v, deadline)
 	tx.changed(genericEvent, "rename_from", from)
 	tx.changed(genericEvent, "rename_to", to)
@@ -214,7 +214,7 @@ func objectEncodingCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if s.missing() {
 		return Nil, nil
 	}
-	tx.supplement(2 * searchWork * min(elements(s.value()), maxPackedFields)) // the encoding depends on the longest
+	tx.supplement(2 * searchWork * min(elements(s.value()), maxPackedFields)) // finding the encoding scans for the longest element
 	name := s.value().encoding(&tx.m.limits)
 	if !tx.since(listpackNames) {
 		name = encodingV1(s.value(), name)

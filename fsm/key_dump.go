@@ -9,7 +9,8 @@ import (
 	"holdfast/fsm/internal/rdbenc"
 )
 
-// What DUMP returns, here and in Redis:
+// dumpFooter is the length in bytes of the version and the checksum that end a DUMP payload. The layout is that of
+// Redis:
 //
 //	type u8 | value | RDB version u16 | CRC-64 of everything before it u64
 const dumpFooter = 2 + 8
@@ -32,7 +33,8 @@ func dumpCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Bulk(dumpOf(v)), nil
 }
 
-// dumpOf returns a value as DUMP does. The RDB version is the oldest one that has its type.
+// dumpOf returns the DUMP payload of a value. The payload declares the RDB version of Redis 7.0, or that of 7.4 for a
+// hash with field deadlines, whose type needs it.
 func dumpOf(v value) []byte {
 	version := uint16(rdbenc.Version)
 	if v.rdbType() == rdbHashMetadata {
@@ -45,8 +47,8 @@ func dumpOf(v value) []byte {
 	return dump.Bytes()
 }
 
-// dumpBody returns what comes before version and checksum, if those are right, and the version. current means that the
-// cluster has currentPayloads: see payloadVersion.
+// dumpBody checks the footer of a DUMP payload, and returns the bytes before the footer and the RDB version. current
+// says that the cluster version has the rule currentPayloads, which also admits the RDB versions of isCurrentDump.
 func dumpBody(dump []byte, current bool) (body []byte, version int, err error) {
 	at := len(dump) - dumpFooter
 	if at < 0 {
@@ -60,14 +62,15 @@ func dumpBody(dump []byte, current bool) (body []byte, version int, err error) {
 	return dump[:at], version, nil
 }
 
-// isCurrentDump reports whether currentPayloads has added a version of payloads: those of Redis 8.6 to 8.10 and of Valkey 9. Before,
-// RESTORE took what Redis 7.4 takes. It runs from the log, so these numbers do not follow what files may have.
+// isCurrentDump reports whether an RDB version is one of those that the rule currentPayloads added to RESTORE: Redis
+// 8.6 to 8.10, and Valkey 9. Earlier cluster versions accept what Redis 7.4 accepts. RESTORE is replayed from the log,
+// so this list must not grow with the versions that RDB files may have.
 func isCurrentDump(version int) bool {
 	return 13 <= version && version <= 15 || version == 80 || version == 81
 }
 
-// readDump reads what DUMP has written. Compressed strings in it may have most bytes together. current stands for
-// currentPayloads.
+// readDump decodes the value in a DUMP payload. most limits the total size in bytes to which its compressed strings may
+// expand. current says that the cluster version has the rule currentPayloads: see dumpBody.
 func readDump(dump []byte, most int, current bool) (value, error) {
 	body, version, err := dumpBody(dump, current)
 	if err != nil {
@@ -92,7 +95,7 @@ func readDump(dump []byte, most int, current bool) (value, error) {
 // restoreOptions are the options of RESTORE.
 type restoreOptions struct {
 	replace, absolute bool
-	idle, freq        int64 // IDLETIME and FREQ, or -1
+	idle, freq        int64 // values of IDLETIME (seconds) and FREQ; -1 if the option is absent
 }
 
 func parseRestore(args [][]byte) (o restoreOptions, err error) {
@@ -172,10 +175,11 @@ func restoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return OK, nil
 }
 
-// loadPayload is readDump for a command, which pays for it.
+// loadPayload decodes the payload of a RESTORE with readDump, and charges a calling script for the work. Compressed
+// strings may expand to the free memory, but always to 1 MiB.
 func (tx *Tx) loadPayload(payload []byte) (value, error) {
-	tx.supplement(4 * len(payload)) // also for one that is damaged at its end
-	most := 1 << 20                 // for a read, of which many run at once
+	tx.supplement(4 * len(payload)) // charged first, because a payload may turn out to be corrupt only at its end
+	most := 1 << 20                 // reads get only this fixed limit in bytes, because many run concurrently
 	if !tx.readOnly {
 		most = max(tx.m.room(), most)
 	}
@@ -187,8 +191,8 @@ func (tx *Tx) loadPayload(payload []byte) (value, error) {
 	return v, nil
 }
 
-// reapRestored deletes the expired fields of a hash. It returns false if nothing is left of
-// the value.
+// reapRestored deletes the expired fields of v, if v is a hash that RESTORE has decoded. It returns false if no field
+// is left.
 func (tx *Tx) reapRestored(v value) bool {
 	h, ok := v.(*hash)
 	if !ok || h.deadlines == nil {
@@ -201,7 +205,8 @@ func (tx *Tx) reapRestored(v value) bool {
 	return h.len() > 0
 }
 
-// payloadVersion is the column OptionsVersion of RESTORE.
+// payloadVersion is the Command.OptionsVersion of RESTORE. It returns the first cluster version that accepts the
+// payload's RDB version and value type, or 0 if the payload needs no particular one.
 func payloadVersion(args [][]byte) Version {
 	if len(args) > 3 && len(args[3]) > 0 {
 		if at := len(args[3]) - dumpFooter; at >= 0 && isCurrentDump(int(binary.LittleEndian.Uint16(args[3][at:]))) {

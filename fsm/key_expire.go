@@ -41,8 +41,8 @@ func (o expireOptions) allow(old, deadline Millis) bool {
 	return true
 }
 
-// expireCommand returns the handler of EXPIRE or a similar command. Its argument is in units
-// of so many milliseconds. It counts from now, or from 1970 if absolute is set.
+// expireCommand returns the handler of EXPIRE or a similar command. name is the command's name for errors, and unit is
+// the unit of its time argument in milliseconds. The argument is a TTL, or a Unix time if absolute is set.
 func expireCommand(name string, unit Millis, absolute bool) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
 		o, err := parseExpire(args)
@@ -65,7 +65,8 @@ func expireCommand(name string, unit Millis, absolute bool) Handler {
 	}
 }
 
-// expireArg reads the deadline that a command asks for. The other parameters are those of expireCommand.
+// expireArg parses the time argument of EXPIRE or a similar command, and returns the deadline. unit is the argument's
+// unit in milliseconds, absolute means that it is a Unix time, and name is the command's name for errors.
 func (tx *Tx) expireArg(arg []byte, name string, unit Millis, absolute bool) (Millis, error) {
 	n, err := intArg(arg)
 	if err != nil {
@@ -78,8 +79,8 @@ func (tx *Tx) expireArg(arg []byte, name string, unit Millis, absolute bool) (Mi
 	return deadlineArg(n, unit, base, name)
 }
 
-// expireAndNotify sets the deadline of an existing key. If the deadline has passed, it deletes
-// the key.
+// expireAndNotify sets the deadline of an existing key and emits the keyspace event "expire". If the deadline has
+// passed, it deletes the key and emits "del" instead.
 func (tx *Tx) expireAndNotify(key []byte, deadline Millis) {
 	if deadline <= tx.horizon() {
 		tx.del(key)
@@ -90,8 +91,8 @@ func (tx *Tx) expireAndNotify(key []byte, deadline Millis) {
 	tx.changed(genericEvent, "expire", key)
 }
 
-// ttlCommand returns the handler of TTL or a similar command. The parameters are those of
-// expireCommand.
+// ttlCommand returns the handler of TTL or a similar command. unit is the unit of the reply in milliseconds. The reply
+// is the time left, or a Unix time if absolute is set.
 func ttlCommand(unit Millis, absolute bool) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
 		s := tx.lookup(args[1])
@@ -105,7 +106,8 @@ func ttlCommand(unit Millis, absolute bool) Handler {
 		if !absolute {
 			n = max(n-tx.Now(), 0)
 		}
-		return Int(int64((uint64(n) + uint64(unit)/2) / uint64(unit))), nil // uint64: the sum may exceed an int64
+		// Round to the nearest unit. The sum is a uint64 because it may overflow an int64.
+		return Int(int64((uint64(n) + uint64(unit)/2) / uint64(unit))), nil
 	}
 }
 

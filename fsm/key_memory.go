@@ -1,6 +1,7 @@
 package fsm
 
-// checkMemoryUsage checks the option SAMPLES. It makes no difference, because the elements need not be visited.
+// checkMemoryUsage validates the SAMPLES option of MEMORY USAGE. The option has no effect, because the estimate does
+// not visit the elements.
 func checkMemoryUsage(args [][]byte) error {
 	for i := 3; i < len(args); i += 2 {
 		if !is(args[i], "SAMPLES") || i+1 == len(args) {
@@ -17,8 +18,9 @@ func checkMemoryUsage(args [][]byte) error {
 	return nil
 }
 
-// memoryUsageCommand estimates what a key takes, as it counts for maxmemory. The estimate comes only from the content,
-// so that every node gives the same answer. It is within a third of the real memory: see TestMemoryUsage.
+// memoryUsageCommand implements MEMORY USAGE: it replies with the bytes that a key counts against maxmemory. The
+// estimate depends only on the content, so that every node gives the same answer. It is within a third of the real
+// memory: see TestMemoryUsage.
 func memoryUsageCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err := checkMemoryUsage(args); err != nil {
 		return nil, err

@@ -8,18 +8,18 @@ import (
 
 type scanOptions struct {
 	cursor  uint64
-	pattern []byte // nil: all
+	pattern []byte // glob pattern of MATCH; nil matches everything
 	count   int
-	kind    []byte // the wanted type; nil: all
+	kind    []byte // type name of the TYPE option; nil matches every type
 
 	noValues bool
 }
 
-// parseScan reads the cursor, args[1], and the options after it.
+// parseScan parses the cursor in args[1], and the options MATCH, COUNT and TYPE after it.
 func parseScan(args [][]byte) (o scanOptions, err error) { return parseScanWith(args, "TYPE") }
 
-// parseScanWith is parseScan for a command that has one more option than MATCH and COUNT. own
-// is TYPE, NOVALUES or "".
+// parseScanWith is like parseScan, but own names the option that the command accepts besides MATCH and COUNT: "TYPE",
+// "NOVALUES", or "" for none.
 func parseScanWith(args [][]byte, own string) (o scanOptions, err error) {
 	o.count = 10
 	o.cursor, err = cursorArg(args[1])
@@ -56,7 +56,7 @@ func parseScanWith(args [][]byte, own string) (o scanOptions, err error) {
 	return o, nil
 }
 
-// cursorArg reads a cursor as C's strtoul does: an empty one is 0, and -1 is the largest.
+// cursorArg parses a scan cursor as C's strtoul does: an empty argument is 0, and -1 is the largest uint64.
 func cursorArg(arg []byte) (uint64, error) {
 	if len(arg) == 0 {
 		return 0, nil
@@ -75,8 +75,8 @@ func cursorArg(arg []byte) (uint64, error) {
 	return n, nil
 }
 
-// cursorBits is how many bits of a hash a cursor has. Some clients read cursors as float64, so
-// they must fit into its 53 bits.
+// cursorBits is the width of a scan cursor, which consists of the leading bits of the hash of the next key or element.
+// Some clients parse cursors as float64, so a cursor must fit in 53 bits.
 const cursorBits = 48
 
 func scanCommand(tx *Tx, args [][]byte) (Reply, error) {
@@ -113,9 +113,10 @@ func keysCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return reply.Reply(), nil
 }
 
-// scan visits at least count keys in the order of their hashes. It starts at cursor (0: the
-// beginning) and returns the cursor for the next call (0: the end). Cursors are the same on
-// every node. Every key that exists from the first call to the last is visited.
+// scan implements one step of SCAN. It covers at least count keys in the order of their hashes, unless it reaches the
+// end, and calls visit for those that have not expired. It starts at cursor (0 for the beginning) and returns the
+// cursor for the next call (0 at the end). Cursors are valid on every node, and every key that exists from the first
+// call to the last is visited.
 func (tx *Tx) scan(cursor uint64, count int, visit func(*slot)) (next uint64) {
 	if cursor >= 1<<cursorBits {
 		return 0
@@ -138,13 +139,14 @@ func (tx *Tx) scan(cursor uint64, count int, visit func(*slot)) (next uint64) {
 	return next
 }
 
-// hashed is an item of a tree that is ordered by hash first.
+// hashed is an item of a tree that is ordered primarily by a 64-bit hash, which lets scanTree use the hash as a cursor.
 type hashed[T any] interface {
 	container.Ordered[T]
 	hashOf() uint64
 }
 
-// scanTree visits at least count items of a tree. Cursors are like those of Tx.scan.
+// scanTree implements one step of HSCAN, SSCAN or ZSCAN on a tree: it visits at least count items, unless it reaches
+// the end. Cursors are like those of Tx.scan.
 func scanTree[T hashed[T]](t *container.Tree[T], cursor uint64, count int, visit func(T)) (next uint64) {
 	if cursor >= 1<<cursorBits {
 		return 0
@@ -163,7 +165,8 @@ func scanTree[T hashed[T]](t *container.Tree[T], cursor uint64, count int, visit
 	return 0
 }
 
-// scanReply answers SCAN and similar commands. found holds count elements.
+// scanReply builds the reply to SCAN or a similar command from the next cursor and found, which holds count encoded
+// elements without an array header.
 func scanReply(next uint64, count int, found Reply) Reply {
 	var b Builder
 	b.Array(2)

@@ -10,13 +10,13 @@ import (
 )
 
 type sortOptions struct {
-	by            []byte // the pattern of the keys whose values are compared; nil: compare the elements
-	unsorted      bool   // BY has a pattern without '*'
-	offset, count int64  // a negative count means all
+	by            []byte // pattern of BY, which names the keys to sort by; nil to sort by the elements
+	unsorted      bool   // skip the sorting, because the pattern of BY has no '*'
+	offset, count int64  // arguments of LIMIT; a negative count means no limit
 	gets          [][]byte
 	descending    bool
 	alpha         bool
-	store         []byte // nil without STORE
+	store         []byte // destination key of STORE; nil without that option
 }
 
 // parseSort reads the options of SORT. BY and GET read keys that are not in the command line,
@@ -114,9 +114,9 @@ func (tx *Tx) mayReadAll(args [][]byte) bool {
 	return err == nil && tx.user.readsAllKeys(cmd, args)
 }
 
-// elements returns the elements to sort. If SORT does not sort, it keeps this order. The order
-// of a set has no meaning to clients. So a set is sorted as strings even then, if the result
-// is stored or goes to a script.
+// elements returns the elements of the list, set or sorted set v, in the order that the result has if SORT skips the
+// sorting. A set has no order that clients can rely on, so if the result is stored or goes to a script, elements
+// changes o to sort the set lexicographically even then.
 func (o *sortOptions) elements(v value, script bool) (elements [][]byte, err error) {
 	switch v := v.(type) {
 	case *list:
@@ -146,7 +146,7 @@ func (o *sortOptions) elements(v value, script bool) (elements [][]byte, err err
 	return elements, nil
 }
 
-// limit applies LIMIT to n elements: those from first up to but not including end are left.
+// limit applies LIMIT to a result of n elements, and returns the half-open range of indexes that remains.
 func (o *sortOptions) limit(n int) (first, end int) {
 	first = int(min(max(o.offset, 0), int64(n)))
 	if o.count < 0 || o.count > int64(n-first) {
@@ -155,14 +155,14 @@ func (o *sortOptions) limit(n int) (first, end int) {
 	return first, first + int(o.count)
 }
 
-// weighted is an element with the value that it is sorted by.
+// weighted is an element of SORT's input with the weight that it is sorted by.
 type weighted struct {
-	element, text []byte // text is for ALPHA; it is nil if the key of the value does not exist
+	element, text []byte // text is the weight with ALPHA; nil if the key that BY names does not exist
 	number        float64
 }
 
-// sort sorts the elements. Equal ones keep their order. Strings are compared byte by byte,
-// while Redis uses the locale.
+// sort sorts the elements in place as SORT's options require. The sort is stable. With ALPHA it compares strings
+// bytewise, whereas Redis uses the locale.
 func (tx *Tx) sort(elements [][]byte, o sortOptions) error {
 	tx.visits(5 * len(elements))
 	items := make([]weighted, len(elements))
@@ -228,7 +228,7 @@ func sortNumber(b []byte) (float64, bool) {
 		return 0, true
 	}
 	f, ok := parseDouble(bytes.TrimLeft(b, " \t\n\v\f\r"))
-	return f, ok && (f == 0 || math.Abs(f) >= 0x1p-1022) // strtod reports smaller numbers as out of range
+	return f, ok && (f == 0 || math.Abs(f) >= 0x1p-1022) // C's strtod reports subnormal numbers as out of range
 }
 
 // resolvePattern returns what a pattern of BY or GET means for an element:
@@ -265,8 +265,8 @@ func (tx *Tx) resolvePattern(pattern, element []byte) (v []byte, ok bool) {
 	return f.value, ok
 }
 
-// sortResults visits the results for each element, as GET asks for them. ok is false if a
-// result does not exist.
+// sortResults calls visit with each output value of SORT: for every element, the element itself, or one value for each
+// GET pattern. ok is false if a pattern names a missing key or field.
 func (tx *Tx) sortResults(o sortOptions, elements [][]byte, visit func(s []byte, ok bool)) {
 	for _, element := range elements {
 		if len(o.gets) == 0 {
@@ -278,13 +278,14 @@ func (tx *Tx) sortResults(o sortOptions, elements [][]byte, visit func(s []byte,
 	}
 }
 
-// storeSorted stores the results as a list. Results that do not exist become empty strings.
+// storeSorted implements SORT's STORE option: it stores the output values as a list, with empty strings for missing
+// ones. An empty result deletes the destination key.
 func (tx *Tx) storeSorted(o sortOptions, elements [][]byte) (Reply, error) {
 	result := newList()
 	fits := true
 	tx.sortResults(o, elements, func(s []byte, _ bool) {
 		fits = fits && tx.m.hasRoom(result.bytes+len(s))
-		if fits { // GET may return a long string for each element
+		if fits { // memory is checked for each value, because a GET pattern may yield a long string for every element
 			result.push(right, s)
 		}
 	})

@@ -6,14 +6,14 @@ import (
 	"holdfast/fsm/internal/container"
 )
 
-// list is a sequence of strings in chunks, like Redis's quicklist. Each chunk knows the list
-// that owns it. Before a list changes a chunk of another owner, it copies the chunk.
+// list is the value of a Redis list: a sequence of strings in packed chunks, like Redis's quicklist. The chunks are
+// copy-on-write. Each records its owner, and a list copies a chunk of another owner before changing it.
 type list struct {
-	chunks []*chunk // none of them is empty
+	chunks []*chunk // the elements in order; no chunk is empty
 	n      int      // number of elements
-	bytes  int      // of all elements with their lengths
+	bytes  int      // encoded size of all elements, including their length prefixes
 	owner  *container.Owner
-	shared bool // another list uses the same slice: copy it before changing it
+	shared bool // the chunks slice is shared with another list, and must be copied before a change
 }
 
 type chunk struct {
@@ -21,7 +21,8 @@ type chunk struct {
 	container.Packed
 }
 
-// A chunk is split if it exceeds one of these limits. A single element may be longer.
+// Limits of a list chunk, in elements and in bytes. A full chunk is split or gets a new neighbor. A chunk with a single
+// element may exceed chunkBytes.
 const (
 	chunkElements = 128
 	chunkBytes    = 4 << 10
@@ -35,7 +36,7 @@ func (l *list) clone() value {
 	return &list{chunks: l.chunks, n: l.n, bytes: l.bytes, owner: new(container.Owner), shared: true}
 }
 
-// own returns the i-th chunk to be changed, after copying it if necessary.
+// own returns the i-th chunk for modification, after copying it if another list owns it.
 func (l *list) own(i int) *chunk {
 	l.ownSlice()
 	c := l.chunks[i]
@@ -52,10 +53,10 @@ func (l *list) ownSlice() {
 	}
 }
 
-// locate returns the chunk that holds an index, and the index within the chunk. Index n is
-// after the last element of the last chunk.
+// locate returns the number i of the chunk that holds an element index, and the element's index within that chunk. The
+// index l.n stands for the position after the last element of the last chunk.
 func (l *list) locate(index int) (i, within int) {
-	if index > l.n/2 { // search from the end
+	if index > l.n/2 { // the element is in the second half, so search from the tail
 		end := l.n
 		for i := len(l.chunks) - 1; i >= 0; i-- {
 			end -= l.chunks[i].Len()
@@ -81,7 +82,9 @@ func (l *list) at(index int) []byte {
 	return element
 }
 
-// records reports whether changes have to record their inverse: see rollbackLog.
+// recordsInverse announces a number of changes, and reports whether the caller must record their inverses for a
+// rollback. After many changes it saves the whole list and continues copy-on-write instead: see container.Owner.Plan
+// and rollbackLog.
 func (l *list) records(changes int) bool {
 	inverse, fork := l.owner.Plan(changes)
 	if fork {
@@ -92,7 +95,7 @@ func (l *list) records(changes int) bool {
 	return inverse
 }
 
-// insert inserts an element before the one at an index, or at the end.
+// insert inserts a copy of element at an index, which may be l.n to append.
 func (l *list) insert(index int, element []byte) {
 	if l.records(1) {
 		l.owner.Record(func() { l.remove(index, 1) })
@@ -113,7 +116,7 @@ func (l *list) insert(index int, element []byte) {
 			l.chunks = slices.Insert(l.chunks, i, &chunk{owner: l.owner})
 		}
 	default:
-		if within > 0 { // after the last element of the chunk
+		if within > 0 { // the position is after the chunk's last element, so the new chunk follows that chunk
 			i, within = i+1, 0
 		}
 		l.chunks = slices.Insert(l.chunks, i, &chunk{owner: l.owner})
@@ -126,7 +129,7 @@ func (c *chunk) hasRoom(element []byte) bool {
 	return c.Len() == 0 || c.Len() < chunkElements && len(c.Bytes())+len(element) < chunkBytes
 }
 
-// divide splits a chunk in two, before one of its elements.
+// divide splits the i-th chunk in two, before its element with the index within.
 func (l *list) divide(i, within int) {
 	first, rest := l.chunks[i].Split(within)
 	l.chunks[i] = &chunk{l.owner, first}
@@ -175,7 +178,8 @@ func (l *list) remove(index, count int) {
 	}
 }
 
-// recordRemoval records how to put back n elements at an index. They are in a chunk, from an offset on.
+// recordRemoval records, for a rollback, how to reinsert n elements that are about to be removed at a list index. The
+// elements begin at a byte offset in chunk c.
 func (l *list) recordRemoval(index int, c *chunk, offset, n int) {
 	for range n {
 		element, next := c.At(offset)
@@ -185,7 +189,8 @@ func (l *list) recordRemoval(index int, c *chunk, offset, n int) {
 	}
 }
 
-// merge merges a chunk with the next one if both are small.
+// merge merges the i-th chunk with its successor (the last chunk with its predecessor) if together they fill at most
+// half a chunk.
 func (l *list) merge(i int) {
 	if i+1 == len(l.chunks) {
 		i--
@@ -223,7 +228,7 @@ func (l *list) backward(index int, visit func(index int, element []byte) bool) {
 		return
 	}
 	i, within := l.locate(min(index, l.n-1))
-	offsets := make([]int, 0, chunkElements) // of the elements of a chunk
+	offsets := make([]int, 0, chunkElements) // byte offsets of the current chunk's elements, which decode only forwards
 	for index = min(index, l.n-1); i >= 0; i-- {
 		c := l.chunks[i]
 		offsets = offsets[:0]
@@ -244,7 +249,8 @@ func (l *list) backward(index int, visit func(index int, element []byte) bool) {
 	}
 }
 
-// append appends a copy of an element.
+// append appends a copy of an element. The error is always nil; it lets the method serve as a visitor for the RDB
+// loaders.
 func (l *list) append(element []byte) error {
 	l.insert(l.n, element)
 	return nil

@@ -68,7 +68,7 @@ func (l *list) push(s side, element []byte) {
 	}
 }
 
-// index returns the index of the last element on a side.
+// index returns the index of the element at one end of the list: the head for left, the tail for right.
 func (l *list) index(s side) int {
 	if s == left {
 		return 0
@@ -124,7 +124,8 @@ func popCommand(event string, s side) Handler {
 	}
 }
 
-// popElements removes up to count elements from one end of an existing list and returns them.
+// popElements removes up to count elements from one end of the existing list at a key, and returns them as an array
+// reply.
 func (tx *Tx) popElements(key []byte, s side, count int64) Reply {
 	if count == 0 {
 		return EmptyArray
@@ -149,7 +150,8 @@ func (tx *Tx) popElements(key []byte, s side, count int64) Reply {
 	return b.Reply()
 }
 
-// dropElements removes n elements from one end of a list that the command is changing.
+// dropElements removes n elements from one end of l, the editable list at key. It emits the pop event, and deletes the
+// key if the list becomes empty.
 func (tx *Tx) dropElements(key []byte, l *list, s side, n int) {
 	if s == left {
 		l.remove(0, n)
@@ -217,8 +219,7 @@ func (tx *Tx) moveElement(source, destination []byte, from, to side) (Reply, err
 		return nil, err
 	}
 	element := bytes.Clone(l.at(l.index(from)))
-	// Source and destination may be the same list. The order of changes and events is that of
-	// Redis.
+	// The source and the destination may be the same list, so the changes and events follow the same order as in Redis.
 	l, _, _ = edit[*list](tx, source)
 	l.remove(l.index(from), 1)
 	target, _ := getOrCreate(tx, destination, newList)
@@ -367,7 +368,7 @@ func lremCommand(tx *Tx, args [][]byte) (Reply, error) {
 		limit = max(-count, 0)
 	}
 	tx.charge(searchWork * l.n)
-	var found []int // in the order of the search
+	var found []int // indexes of the matching elements, in search order
 	look := func(index int, element []byte) bool {
 		if bytes.Equal(element, args[3]) {
 			found = append(found, index)
@@ -398,9 +399,9 @@ func lremCommand(tx *Tx, args [][]byte) (Reply, error) {
 
 // lposOptions are the options of LPOS.
 type lposOptions struct {
-	rank   int64 // the first match to return; negative: search from the end
-	count  int64 // number of matches to return, 0: all; -1: one, not in an array
-	maxlen int64 // number of elements to compare, 0: all
+	rank   int64 // RANK: which match to return first, from 1; negative to search from the tail
+	count  int64 // COUNT: matches to return, 0 for all; -1 without the option, for a single reply
+	maxlen int64 // MAXLEN: the most elements to compare; 0 for no limit
 }
 
 func parseLpos(args [][]byte) (o lposOptions, err error) {

@@ -6,7 +6,8 @@ import (
 	"holdfast/fsm/internal/rdbenc"
 )
 
-// Redis writes a list as a sequence of ziplists or listpacks.
+// Redis writes a list as a sequence of ziplists or listpacks, which the loaders in this file read. Holdfast writes the
+// plain encoding: a count, and then the elements.
 
 func loadListZiplist(r *rdbReader) (value, error) {
 	l := newList()
@@ -20,8 +21,8 @@ func loadQuicklist(r *rdbReader) (value, error) {
 	return r.list(func(l *list) error { return r.Packed(rdbenc.UnpackZiplist, l.append) })
 }
 
-// loadQuicklist2 reads a list of nodes. The number before a node is 1 if the node is a single
-// long element, and 2 if it is a listpack.
+// loadQuicklist2 reads a list that is stored as a sequence of quicklist nodes. Each node is preceded by 1 if it is a
+// single long element, or by 2 if it is a listpack.
 func loadQuicklist2(r *rdbReader) (value, error) {
 	return r.list(func(l *list) error {
 		form, err := r.Length()
@@ -41,8 +42,8 @@ func loadQuicklist2(r *rdbReader) (value, error) {
 	})
 }
 
-// list reads the number of parts of a list and then calls part for each. A part adds its
-// elements to the list. Some versions of Redis have written empty parts.
+// list reads a count, and calls part that many times; each call reads one part of the list and appends its elements.
+// Empty parts are allowed, because some versions of Redis have written them.
 func (r *rdbReader) list(part func(*list) error) (value, error) {
 	l := newList()
 	if err := r.Repeat(func() error { return part(l) }); err != nil {

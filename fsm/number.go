@@ -13,26 +13,25 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// ParseInt reads a number as Redis does: decimal, within 64 bits, without a plus sign, leading
-// zeros or blanks.
+// ParseInt parses an integer as Redis does: decimal, within 64 bits, without a plus sign, leading zeros or blanks.
 func ParseInt(b []byte) (int64, bool) { return wire.ParseInt(b) }
 
-// longDouble is the number of bits with which INCRBYFLOAT calculates. Redis uses C's long
-// double, which has 64 on x86. So 0.1 plus 0.2 is 0.3.
+// longDouble is the precision of INCRBYFLOAT in mantissa bits. Redis uses C's long double, whose 64 bits on x86 make
+// 0.1 plus 0.2 print as 0.3.
 const longDouble = 64
 
-// floatSyntax matches what C's strtold reads, without infinity and NaN. The groups are
-// mantissa and exponent, first of decimal and then of hexadecimal numbers.
+// floatSyntax matches the numbers that C's strtold accepts, except infinity and NaN. Groups 1 and 2 capture the
+// mantissa and the exponent of a decimal number, and groups 3 and 4 those of a hexadecimal one.
 var floatSyntax = regexp.MustCompile(`^[+-]?(?:` +
 	`(\d+\.?\d*|\.\d+)(?:[eE]([+-]?\d+))?|` +
 	`0[xX]([0-9a-fA-F]+\.?[0-9a-fA-F]*|\.[0-9a-fA-F]+)(?:[pP]([+-]?\d+))?)$`)
 
 const (
-	maxFloatBytes    = 5<<10 - 1 // longer numbers are refused
-	maxFloatExponent = 100_000   // with a larger exponent, every mantissa of that length is out of range
+	maxFloatBytes    = 5<<10 - 1 // longest text that parseFloat accepts
+	maxFloatExponent = 100_000   // beyond this exponent, any mantissa of maxFloatBytes overflows or underflows
 )
 
-// parseFloat reads a number as C's strtold does. All of b must be part of it.
+// parseFloat parses a long double as C's strtold does, and fails unless the number spans all of b.
 func parseFloat(b []byte) (*big.Float, error) {
 	if len(b) > maxFloatBytes {
 		return nil, ErrNotFloat
@@ -57,7 +56,7 @@ func parseFloat(b []byte) (*big.Float, error) {
 	}
 	base := 10
 	if parts[3] != nil {
-		base = 0 // the prefix decides
+		base = 0 // hexadecimal: Parse takes the base from the "0x" prefix
 	}
 	if _, _, err := f.Parse(string(b), base); err != nil || tooBig(f) || tooSmall(f) {
 		return nil, ErrNotFloat
@@ -68,15 +67,14 @@ func parseFloat(b []byte) (*big.Float, error) {
 // tooBig reports whether a number is too large for a long double.
 func tooBig(f *big.Float) bool { return f.IsInf() || f.MantExp(nil) > 16384 }
 
-// tooSmall reports whether a long double would round a number to 0: it is at most half of the
-// smallest one, 1<<-16445.
+// tooSmall reports whether a long double would round f to 0, that is, whether |f| is at most half of the smallest long
+// double, 2^-16445.
 func tooSmall(f *big.Float) bool {
 	half := new(big.Float).SetMantExp(big.NewFloat(1), -16446)
 	return new(big.Float).Abs(f).Cmp(half) <= 0
 }
 
-// formatLongDouble writes a number with at most 17 digits after the point, without zeros at
-// the end.
+// formatLongDouble formats a number with at most 17 decimal places, and without trailing zeros.
 func formatLongDouble(f *big.Float) string {
 	s := f.Text('f', 17)
 	if strings.ContainsRune(s, '.') {
@@ -88,8 +86,8 @@ func formatLongDouble(f *big.Float) string {
 	return s
 }
 
-// parseDouble reads a number as C's strtod does, but without blanks before it. All of b must
-// be part of it. Numbers out of the range of a float64 and NaN are refused.
+// parseDouble parses a number as C's strtod does, but allows no leading blanks, and the number must span all of b. It
+// rejects NaN, and numbers that overflow or underflow a float64.
 func parseDouble(b []byte) (float64, bool) {
 	if isShortDecimal(b) {
 		if f, err := strconv.ParseFloat(string(b), 64); err == nil {
@@ -106,7 +104,8 @@ func parseDouble(b []byte) (float64, bool) {
 	return f, true
 }
 
-// isShortDecimal reports whether a number is written like most are: "-12.5".
+// isShortDecimal reports whether b has only digits, points and minus signs, as in "-12.5", and is too short to
+// overflow. Most numbers are like that, and take parseDouble's fast path.
 func isShortDecimal(b []byte) bool {
 	const tooShortToOverflow = 24
 	for _, c := range b {
@@ -117,7 +116,7 @@ func isShortDecimal(b []byte) bool {
 	return len(b) <= tooShortToOverflow
 }
 
-// mantissa returns a number without its exponent.
+// mantissa returns the text of a decimal or hexadecimal number without its exponent.
 func mantissa(s string) string {
 	marks := "eE"
 	if isHex(s) {
@@ -134,14 +133,14 @@ func isHex(s string) bool {
 	return strings.HasPrefix(s, "0x")
 }
 
-// strtod reads a number as C does. It returns false if s has further characters, or for NaN.
-// Numbers that are too large become infinite, and those that are too small become 0.
+// strtod parses a number like C's strtod. It returns false if s has trailing characters, or is NaN. A number that
+// overflows becomes infinite, and one that underflows becomes 0.
 func strtod(s string) (float64, bool) {
 	if strings.ContainsRune(s, '_') {
-		return 0, false // Go allows it, C does not
+		return 0, false // Go accepts underscores between digits, and C does not
 	}
 	if isHex(s) && !strings.ContainsAny(s, "pP") {
-		s += "p0" // Go needs the exponent, C does not
+		s += "p0" // Go requires an exponent in a hexadecimal float, and C does not
 	}
 	f, err := strconv.ParseFloat(s, 64)
 	if err != nil && !errors.Is(err, strconv.ErrRange) {
@@ -160,5 +159,5 @@ func addInts(a, b int64) (int64, bool) {
 
 func isInt(b []byte) bool { _, ok := ParseInt(b); return ok }
 
-// FormatDouble writes a number as Redis 7.0 does, with "%.17g". So 0.1 is 0.10000000000000001.
+// FormatDouble formats a number as Redis 7.0 does, with "%.17g". For example, 0.1 becomes 0.10000000000000001.
 func FormatDouble(f float64) string { return lua.FormatNumber(f, 17) }

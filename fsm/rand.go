@@ -22,9 +22,8 @@ func (r *Rand) IntN(n int) int {
 	return int(hi)
 }
 
-// randomIndexes returns count random indexes of n elements, without repetition. If count is at
-// least n, it returns all indexes in order. If count is negative, it returns -count indexes
-// that may repeat.
+// randomIndexes returns count distinct random indexes into a collection of n elements. If count is at least n, it
+// returns all indexes in order. If count is negative, it returns -count indexes that may repeat.
 func (tx *Tx) randomIndexes(n int, count int64) []int {
 	r := tx.Rand()
 	tx.visits(2 * int(max(-count, min(count, int64(n)))))
@@ -43,7 +42,7 @@ func (tx *Tx) randomIndexes(n int, count int64) []int {
 		}
 		return indexes
 	}
-	chosen := make(map[int]int, k) // a shuffle of all n indexes, as far as it differs from the order
+	chosen := make(map[int]int, k) // a partial Fisher-Yates shuffle of 0 to n-1; holds only the positions that have changed
 	indexes := make([]int, k)
 	for i := range k {
 		j := i + r.IntN(n-i)

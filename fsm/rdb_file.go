@@ -15,43 +15,46 @@ import (
 type rdbReader struct {
 	rdbenc.Reader
 
-	valkey bool // the types from 22 on, and the opcode 0xf3, are those of Valkey 9
+	valkey bool // the input is from Valkey 9, where types from 22 on and the opcode 0xf3 have other meanings
 
-	recounts  bool // take a stream by its entries if its stored length differs, as Redis does
-	recounted bool // that has happened to the last value
+	recounts  bool // as in Redis, accept a stream whose stored length is wrong, and count its entries
+	recounted bool // the last value read was a stream whose stored length was wrong
 
-	short str // the last value, if it was a short string
+	short str // buffer that is reused for short string values: see stringValue
 }
 
 func newRDBReader(r io.Reader, unpackLimit uint64) *rdbReader {
 	return &rdbReader{Reader: rdbenc.NewReader(r, unpackLimit)}
 }
 
-// rdbKey is a key as a file has it. The key and a short string are valid only until the next one is read.
+// rdbKey is a key with its value and metadata, as read from an RDB file. The key's name and a short string value are
+// valid only until the next key is read.
 type rdbKey struct {
 	db       uint64
 	key      []byte
-	deadline Millis // 0 means never
-	idle     Millis // time since the key was used; -1 if the file does not say
-	uses     uint8  // how often it was used
+	deadline Millis // 0 if the key never expires
+	idle     Millis // time since the key was last accessed; -1 if the file does not say
+	uses     uint8  // LFU access counter; 0 if the file does not say
 	value    value
-	foreign  string // the type of a value that Holdfast does not support; otherwise ""
+	foreign  string // name of the value's type if Holdfast does not support it; otherwise ""
 
-	recounted bool // see DumpedKey
+	recounted bool // the value is a stream whose stored length was wrong: see DumpedKey.Recounted
 }
 
-// rdbVisitor receives the contents of a file. Each function may return an error, which ends
-// the reading.
+// rdbVisitor holds the callbacks that receive the contents of an RDB file. An error from a callback aborts the reading.
 type rdbVisitor struct {
 	aux func(name string, data []byte) error
 	key func(rdbKey) error
 
-	library func(source []byte) error // a library of functions
+	library func(source []byte) error // receives the source of each function library; may be nil
 
-	lenient bool // accept what Redis has written in error: collections without elements, whose value is nil, and miscounted streams
+	// lenient accepts two defects that Redis has written: empty collections, which are passed with a nil value, and
+	// streams whose stored length is wrong.
+	lenient bool
 }
 
-// readRDB reads a file and checks its checksum. An error names the offset.
+// readRDB reads an RDB file, passes its contents to visit, and verifies its checksum. An error names the offset in the
+// file.
 func readRDB(from io.Reader, visit rdbVisitor) error {
 	in := newRDBReader(bufio.NewReaderSize(from, DumpBuffer), math.MaxUint64)
 	err := in.file(visit)
@@ -121,7 +124,8 @@ func (r *rdbReader) file(visit rdbVisitor) error {
 	}
 }
 
-// deadline reads a deadline: 4 bytes for seconds, or 8 for milliseconds.
+// deadline reads a key's expiry time from an RDB file: a Unix time in seconds if size is 4 bytes, or in milliseconds if
+// it is 8.
 func (r *rdbReader) deadline(size int) (Millis, error) {
 	b, err := r.Fixed(size)
 	if err != nil {
@@ -130,7 +134,7 @@ func (r *rdbReader) deadline(size int) (Millis, error) {
 	if size == 4 {
 		return max(1, Millis(binary.LittleEndian.Uint32(b))*1000), nil
 	}
-	return max(1, Millis(binary.LittleEndian.Uint64(b))), nil // 0 would mean never
+	return max(1, Millis(binary.LittleEndian.Uint64(b))), nil // at least 1, because the deadline 0 would mean never
 }
 
 func (r *rdbReader) aux(visit rdbVisitor) error {
@@ -153,7 +157,7 @@ func (r *rdbReader) library(visit rdbVisitor) error {
 	return visit.library(source)
 }
 
-// key reads a key and its value of the given type.
+// key reads a key and its value of the RDB type kind into k, and passes k to visit.key.
 func (r *rdbReader) key(kind byte, k *rdbKey, visit rdbVisitor) (err error) {
 	k.key, err = r.StringInto(k.key)
 	if err != nil {
@@ -184,7 +188,8 @@ func (r *rdbReader) key(kind byte, k *rdbKey, visit rdbVisitor) (err error) {
 	return nil
 }
 
-// stringValue reads the string at a key. Most keys have short ones, which newObject copies. So they share memory.
+// stringValue reads the string value of key. To save allocations, all short strings are returned in the same reused
+// buffer, so they are valid only until the next call; newObject copies them anyway.
 func (r *rdbReader) stringValue(key []byte) (value, error) {
 	b, err := r.StringInto(r.short.b)
 	r.short.b = b

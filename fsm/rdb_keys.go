@@ -7,25 +7,30 @@ import (
 	"slices"
 )
 
-// DumpedKey is a key of an RDB file, or a library of functions, for programs that copy it to another server.
+// DumpedKey is a key or a function library from an RDB file or a snapshot, for tools that copy it to another server.
 type DumpedKey struct {
 	DB       uint64
 	Key      []byte
-	Deadline Millis // 0 means never
-	Type     string // as in the answer of TYPE; of unsupported values the name in rdbForeign
-	Empty    bool   // a collection without elements: some versions of Redis have written them
-	Library  []byte // the source for FUNCTION LOAD, if this is a library. Then Key is its name, and nothing else is set
+	Deadline Millis // 0 if the key never expires
+	Type     string // the type as TYPE reports it; for an unsupported value, a description such as "module value"
+	Empty    bool   // the value is a collection without elements, which some versions of Redis have written
+	// Library is the source for FUNCTION LOAD if this is a function library. Key is then the library's name, and no
+	// other field is set.
+	Library []byte
 
-	// Record is what the session index knows of the key, for SESSION RESTORE. Only an Undo sets it.
+	// Record is the key's record in the session index, as an argument for SESSION RESTORE. It is set only in the keys
+	// that an Undo yields.
 	Record []byte
 
-	// Recounted says that the stored length of a stream differs from the number of its entries, which counts. Redis loads such files.
+	// Recounted says that the value is a stream whose stored length differed from the number of its entries, and that
+	// the actual number was used. Redis also loads such files.
 	Recounted bool
 
-	value value // nil if it is unsupported or empty
+	value value // nil for an unsupported type, an empty collection or a library
 }
 
-// Foreign reports whether Holdfast does not support the value. Type says what it is.
+// Foreign reports whether the value has a type that Holdfast does not support, such as a module's. The field Type names
+// it.
 func (k *DumpedKey) Foreign() bool { return k.value == nil && !k.Empty && k.Library == nil }
 
 // Text returns the value of a string, or false for other types.
@@ -33,10 +38,10 @@ func (k *DumpedKey) Text() ([]byte, bool) {
 	return bytesOf(k.value)
 }
 
-// Dump returns the value for RESTORE. The key must be neither foreign nor empty, and no library.
+// Dump returns the value as a payload for RESTORE. It must not be called for a library, or if Foreign or Empty is true.
 func (k *DumpedKey) Dump() []byte { return dumpOf(k.value) }
 
-// dumped returns a copy that stays valid.
+// dumped converts k to a DumpedKey, and copies the parts that the reader reuses, so that the result stays valid.
 func (k rdbKey) dumped() DumpedKey {
 	key := DumpedKey{DB: k.db, Key: slices.Clone(k.key), Deadline: k.deadline, Type: k.foreign, Empty: k.value == nil && k.foreign == ""}
 	if k.value != nil {
@@ -46,13 +51,14 @@ func (k rdbKey) dumped() DumpedKey {
 	return key
 }
 
-// DumpBuffer is the size of a bufio.Reader that ReadDump and Replay.Load use as it is. Afterwards it holds what follows the file.
+// DumpBuffer is the read buffer size of ReadDump and Replay.Load, in bytes. They use a bufio.Reader of at least this
+// size without wrapping it, so the caller can then continue to read whatever follows the RDB file.
 const DumpBuffer = 256 << 10
 
 var errEnough = errors.New("enough")
 
-// ReadDump reads the keys and the libraries of an RDB file and checks the whole file. If there is an error, it
-// comes with the last pair and names the offset.
+// ReadDump iterates over the keys and function libraries of an RDB file, and verifies the whole file. An error is
+// yielded last, with a zero DumpedKey, and names the offset in the file.
 func ReadDump(r io.Reader) iter.Seq2[DumpedKey, error] {
 	return func(yield func(DumpedKey, error) bool) {
 		err := readRDB(r, rdbVisitor{lenient: true, key: func(k rdbKey) error {
@@ -73,7 +79,7 @@ func ReadDump(r io.Reader) iter.Seq2[DumpedKey, error] {
 	}
 }
 
-// All returns the libraries and the keys, expired ones too.
+// All iterates over the snapshot's function libraries and then its keys, including keys that have expired.
 func (s *Snapshot) All() iter.Seq[DumpedKey] {
 	return func(yield func(DumpedKey) bool) {
 		more := s.libraries(yield)
@@ -86,7 +92,7 @@ func (s *Snapshot) All() iter.Seq[DumpedKey] {
 	}
 }
 
-// libraries yields the libraries, and reports whether yield wants more.
+// libraries yields the snapshot's function libraries. It returns false if yield has stopped the iteration.
 func (s *Snapshot) libraries(yield func(DumpedKey) bool) bool {
 	for _, l := range s.functions.libraries {
 		if !yield(DumpedKey{Key: []byte(l.name), Library: []byte(l.source)}) {

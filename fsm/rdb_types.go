@@ -12,36 +12,36 @@ const (
 	rdbString          = 0
 	rdbList            = 1
 	rdbSet             = 2
-	rdbZset            = 3 // scores as text
+	rdbZset            = 3 // sorted set with scores as text
 	rdbHash            = 4
-	rdbZset2           = 5 // scores as doubles
-	rdbModule          = 6 // of Redis 4.0 before its release
+	rdbZset2           = 5 // sorted set with scores as binary doubles
+	rdbModule          = 6 // module value from a pre-release of Redis 4.0
 	rdbModule2         = 7
 	rdbHashZipmap      = 9
 	rdbListZiplist     = 10
 	rdbSetIntset       = 11
 	rdbZsetZiplist     = 12
 	rdbHashZiplist     = 13
-	rdbListQuicklist   = 14 // of ziplists
+	rdbListQuicklist   = 14 // list as a sequence of ziplists
 	rdbStream          = 15
 	rdbHashListpack    = 16
 	rdbZsetListpack    = 17
-	rdbListQuicklist2  = 18 // of listpacks
-	rdbStream2         = 19 // with more about the stream and its groups
+	rdbListQuicklist2  = 18 // list as a sequence of listpacks
+	rdbStream2         = 19 // stream of Redis 7.0, which adds counters of the entries added and read
 	rdbSetListpack     = 20
-	rdbStream3         = 21 // with more about its consumers
-	rdbHashMetadataPre = 22 // with deadlines of fields, of Redis 7.4 before its release
-	rdbHashListpackPre = 23 // the same
-	rdbHashMetadata    = 24 // with deadlines of fields
-	rdbHashListpackEx  = 25 // the same
-	rdbStream4         = 26 // of Redis 8.6, with what XADD IDMP remembers
-	rdbStream5         = 27 // of Redis 8.8, with the entries that XNACK has released
+	rdbStream3         = 21 // stream of Redis 7.2, which adds each consumer's active time
+	rdbHashMetadataPre = 22 // hash with field deadlines, from a pre-release of Redis 7.4
+	rdbHashListpackPre = 23 // listpack hash with field deadlines, from a pre-release of Redis 7.4
+	rdbHashMetadata    = 24 // hash with field deadlines
+	rdbHashListpackEx  = 25 // listpack hash with field deadlines
+	rdbStream4         = 26 // stream of Redis 8.6, which adds the state of XADD IDMP
+	rdbStream5         = 27 // stream of Redis 8.8, which adds the entries that XNACK has released
 	rdbArray           = 28
 
-	rdbValkeyHash = 22 // with deadlines of fields; Valkey shares only the types before it with Redis
+	rdbValkeyHash = 22 // Valkey's hash with field deadlines; only the types below 22 are the same as in Redis
 )
 
-// rdbLoaders read the values of each type that Holdfast supports.
+// rdbLoaders maps each RDB type that Holdfast supports to the function that reads a value of that type.
 var rdbLoaders = map[byte]func(r *rdbReader) (value, error){
 	rdbString:          loadString,
 	rdbList:            loadList,
@@ -81,10 +81,11 @@ var rdbForeign = map[byte]struct {
 	rdbArray:   {"sparse array", (*rdbReader).SkipArray},
 }
 
-// knows reports whether the tables above apply to a type.
+// knows reports whether an RDB type has the meaning that it has in Redis, so that rdbLoaders and rdbForeign apply. That
+// is false for Valkey's types from 22 on.
 func (r *rdbReader) knows(kind byte) bool { return !r.valkey || kind < rdbValkeyHash }
 
-// value reads a value of a supported type.
+// value reads a value of the RDB type kind. It returns an error for a type that is unknown or unsupported.
 func (r *rdbReader) value(kind byte) (value, error) {
 	if !r.knows(kind) {
 		if kind == rdbValkeyHash {

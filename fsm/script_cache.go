@@ -10,35 +10,36 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// scripts is the script cache: sources by their hash. It is part of the state, so EVALSHA
-// finds a script on every node. Scripts that came with EVAL are dropped when there are too
-// many, because some programs write their data into the script. Those of SCRIPT LOAD stay.
+// scripts is the script cache: it maps SHA-1 hashes to sources. It is part of the replicated state, so EVALSHA finds a
+// script on every node. Scripts that arrived with EVAL are evicted when there are too many, because some applications
+// embed their data in the source. Scripts from SCRIPT LOAD are never evicted.
 type scripts struct {
 	byHash   map[string]*script
-	passing  []string     // hashes of the scripts that came with EVAL, the oldest first
-	bytes    int          // of all scripts: see scriptBytes
-	rollback *rollbackLog // of the machine
+	passing  []string     // hashes of the scripts that arrived only with EVAL, oldest first
+	bytes    int          // estimated memory of all cached scripts: see scriptBytes
+	rollback *rollbackLog // the machine's rollback log, which records how to undo changes of the cache
 }
 
 type script struct {
 	hash   string
 	source string
-	loaded bool // by SCRIPT LOAD, so it stays
+	loaded bool // the script was added with SCRIPT LOAD, so it is never evicted
 }
 
 const (
-	maxPassing     = 500      // as many as Redis 7.4 keeps
-	maxScriptBytes = 64 << 20 // of all scripts
+	maxPassing     = 500      // most scripts from EVAL that are cached, as in Redis 7.4
+	maxScriptBytes = 64 << 20 // limit for the estimated memory of all cached scripts
 )
 
 var errScriptsFull = limitError("ERR", fmt.Sprintf("more than %d bytes of scripts are loaded: SCRIPT FLUSH forgets them", maxScriptBytes))
 
-// scriptBytes returns what a script takes in memory. Most of a short one is its place in the cache.
+// scriptBytes estimates the memory of a cached script. For a short script, most of it is the cache's fixed overhead.
 func scriptBytes(source string) int { return len(source) + scriptOverhead }
 
 const scriptOverhead = 256
 
-// fits reports whether there is room for one more script. Version 1 counts no overhead.
+// fits reports whether the cache has room for one more script with the given source. overhead says whether
+// scriptOverhead is counted for each script; it is false at cluster version 1.
 func (s *scripts) fits(source string, overhead bool) bool {
 	bytes := s.bytes + scriptBytes(source)
 	if !overhead {
@@ -58,7 +59,8 @@ func scriptHash(source []byte) string {
 
 func (s *scripts) get(hash string) *script { return s.byHash[strings.ToLower(hash)] }
 
-// add adds a script, or marks a known one as loaded.
+// add caches a script, and evicts the oldest scripts from EVAL to make room. loaded means that it comes from SCRIPT
+// LOAD, which also protects an already cached script from eviction. overhead is passed to scripts.fits.
 func (s *scripts) add(hash, source string, loaded, overhead bool) error {
 	if known := s.byHash[hash]; known != nil {
 		if loaded && !known.loaded {
@@ -89,7 +91,7 @@ func (s *scripts) add(hash, source string, loaded, overhead bool) error {
 	return nil
 }
 
-// keep marks a script that came with EVAL as loaded.
+// markLoaded protects a script that arrived with EVAL from eviction, as if it had come from SCRIPT LOAD.
 func (s *scripts) keep(known *script) {
 	passing := s.passing
 	s.rollback.add(func() { known.loaded, s.passing = false, passing })
@@ -109,8 +111,8 @@ func (s *scripts) forgetOldest() {
 	delete(s.byHash, oldest.hash)
 }
 
-// encode writes the cache for an AUX field of the snapshot. Loaded scripts are sorted by hash.
-// Then come the others, the oldest first:
+// encode serializes the script cache for an AUX field of the snapshot. The scripts from SCRIPT LOAD come first, sorted
+// by hash, and then those from EVAL, oldest first:
 //
 //	count | { loaded u8 | source }
 func (s *scripts) encode() []byte {

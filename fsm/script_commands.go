@@ -36,7 +36,7 @@ var (
 func evalCommand(byHash, readOnly bool) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
 		if byHash && len(args[1]) != 2*sha1.Size {
-			return nil, errNoScript // as in Redis, this check comes first
+			return nil, errNoScript // as in Redis, a malformed hash is reported before a wrong numkeys
 		}
 		keys, rest, err := scriptArgs(args)
 		if err != nil {
@@ -62,7 +62,7 @@ func evalCommand(byHash, readOnly bool) Handler {
 	}
 }
 
-// scriptArgs returns the keys of an EVAL, and the arguments behind them.
+// scriptArgs splits the command line of EVAL, FCALL or a similar command into the keys and the arguments after them.
 func scriptArgs(args [][]byte) (keys, rest [][]byte, err error) {
 	numKeys, err := intArg(args[2])
 	switch {
@@ -76,9 +76,9 @@ func scriptArgs(args [][]byte) (keys, rest [][]byte, err error) {
 	return args[3 : 3+numKeys], args[3+numKeys:], nil
 }
 
-// CheckScript returns the error that a command line would get because its script cannot be compiled.
-// A node asks before it replicates the command, so such scripts do not get into the log. It is safe
-// for concurrent use. Nodes rely on the check that follows when they apply the entry.
+// CheckScript returns the error that an EVAL or SCRIPT LOAD would get because its script does not compile, and nil for
+// other commands. A node calls it before replicating the command, to keep such scripts out of the log. That is only an
+// optimization: the script is checked again when the entry is applied. CheckScript is safe for concurrent use.
 func (m *Machine) CheckScript(args [][]byte) error {
 	var source []byte
 	switch {

@@ -8,52 +8,56 @@ import (
 	"holdfast/fsm/lua"
 )
 
-// What the commands of a script are charged from version 4 on, beside or instead of the numbers in cost.go. Version 3 charges
-// every argument as if it were searched in a collection of middling size, which is too much for the fields of a new hash and
-// too little for the members of a large sorted set.
+// Charges, in instructions, for the commands that a script calls. They apply from cluster version 4 on, in addition to
+// or instead of those in cost.go. Version 3 charges every argument as if it were searched in a collection of medium
+// size, which is too much for the fields of a new hash and too little for the members of a large sorted set.
 const (
-	scriptCallWork     = 140 // for a command
-	scriptArgumentWork = 20  // for converting an argument
-	scriptPublishWork  = 400 // for a message
-	newKeyWork         = 400 // for each new key of a command but the first, which has scatteredWork
-	scanWork           = 3   // for an element of a compact collection that is searched
-	levelWork          = 8   // for each doubling of a tree that is searched
-	seekWork           = 8   // for an element of the block of a stream in which an entry is searched
-	errorWork          = 200 // for a command that fails
-	geoSearchWork      = 600 // for finding the nine areas of a search
-	flushWork          = 500 // for a database that is replaced, and that the rollback log keeps
-	keptPerStep        = 8   // bytes that stay in memory until the script ends
+	scriptCallWork     = 140 // per command that a script calls
+	scriptArgumentWork = 20  // per argument, for converting it from a Lua value
+	scriptPublishWork  = 400 // per published message
+	newKeyWork         = 400 // per key that a command creates, except the first, which is charged scatteredWork
+	scanWork           = 3   // per element in a linear search of a packed collection
+	levelWork          = 8   // per binary level (log2 of the size) in a search of a tree
+	seekWork           = 8   // per listpack element of the stream block in which an entry is searched
+	errorWork          = 200 // per command that returns an error
+	geoSearchWork      = 600 // per geo search, for computing the nine cells to scan
+	flushWork          = 500 // per flushed database, which the rollback log has to keep
+	keptPerStep        = 8   // not a charge: bytes kept for a rollback that cost one instruction
 )
 
-// hasSupplements reports whether a script runs that has the charges of version 4.
+// hasSupplements reports whether the current command was called by a script that runs with the charges of cluster
+// version 4: see lua.VM.Supplement.
 func (tx *Tx) hasSupplements() bool {
 	return tx.script != nil && tx.script.vm != nil && tx.script.vm.Supplements()
 }
 
-// supplement charges such a script for what version 3 undercharges in a command.
+// supplement charges work, in instructions, that cluster version 3 omitted from a command's cost. It has no effect
+// unless a script has called the command and runs with the charges of version 4.
 func (tx *Tx) supplement(work int) {
 	if tx.hasSupplements() {
 		tx.charge(work)
 	}
 }
 
-// chargeLine charges for a command line, whether it runs or not.
+// chargeLine charges the script the fixed cost of a redis.call and its arguments, whether or not the command then runs.
 func (r *scriptRun) chargeLine(args [][]byte) {
 	if !r.tx.hasSupplements() {
 		r.tx.charge(callWork + argumentWork*len(args))
 		return
 	}
-	r.vm.Charge(scriptCallWork + scriptArgumentWork*len(args) + len(args[0])/4) // an unknown name is copied and converted
+	// The command's name is charged by length, because an unknown name is copied and converted to lower case.
+	r.vm.Charge(scriptCallWork + scriptArgumentWork*len(args) + len(args[0])/4)
 }
 
-// chargeArguments charges for what a command may do with its arguments.
+// chargeArguments charges the script, before a command runs, for searching its arguments, copying them and parsing them
+// as numbers. It applies from cluster version 4 on.
 func (r *scriptRun) chargeArguments(cmd *Command, args [][]byte) {
 	if !r.tx.hasSupplements() {
 		return
 	}
 	r.vm.Charge(r.findingWork(cmd, args))
 	for i, arg := range args[1:] {
-		if i == 0 || cmd.Group != "string" { // strings are copied in pieces, unlike keys and elements
+		if i == 0 || cmd.Group != "string" { // String values are copied in preemptible pieces, but keys and elements are not.
 			r.vm.ChargeCopies(len(arg))
 		}
 		if cmd.Group == "sorted-set" || cmd.Group == "geo" || cmd.Flags&Blocking != 0 {
@@ -62,18 +66,19 @@ func (r *scriptRun) chargeArguments(cmd *Command, args [][]byte) {
 	}
 }
 
-// findingWork returns the work of finding the arguments of a command in the keyspace, or in the set or sorted set at its key.
-// A write changes what it searches, so it calls chargeSearch for each of its elements instead, as do all commands on hashes.
+// findingWork returns the instructions to charge for looking up a command's arguments in the keyspace, or in the set or
+// sorted set at its key. It omits the per-member searches of writes, which change the collection as they go, and all
+// commands on hashes. Those handlers call Tx.chargeSearch for each element instead.
 func (r *scriptRun) findingWork(cmd *Command, args [][]byte) int {
-	const included = 4 // words of a command on a sorted set that scriptCallWork covers
+	const included = 4 // arguments of a sorted-set command, with its name, that scriptCallWork already covers
 	searches, passes := len(args)-2, 0
 	switch {
 	case len(args) < 3:
 		return 0
 	case cmd.Keys.Last < 0:
-		return lookupWork * (len(args) - 2) // further keys, each elsewhere in memory
+		return lookupWork * (len(args) - 2) // each key after the first is at another place in memory
 	case cmd.Group == "sorted-set" || cmd.Group == "geo":
-		searches, passes = max(len(args)-included, 0), 3 // for the two ends of a range, and what lies between
+		searches, passes = max(len(args)-included, 0), 3 // three passes: one for each end of a range, and one for its members
 	case cmd.Group != "set":
 		return 0
 	}
@@ -90,7 +95,8 @@ func (r *scriptRun) findingWork(cmd *Command, args [][]byte) int {
 	return searches * levelWork * bits.Len(uint(n))
 }
 
-// chargeSearch charges a script for finding an element in a collection of some shape.
+// chargeSearch charges a script for finding one element in a collection of the given form and size: linearly if it is
+// packed, and otherwise logarithmically.
 func (tx *Tx) chargeSearch(s shape) {
 	if s.form == packedForm {
 		tx.supplement(scanWork * s.elements)
@@ -99,29 +105,29 @@ func (tx *Tx) chargeSearch(s shape) {
 	}
 }
 
-// chargeNewSet charges a script for a set or a sorted set that is made a member at a time. While it is compact, each is
-// compared with all earlier ones.
+// chargeNewSet charges a script for building a set or a sorted set one member at a time. The cost is quadratic while
+// the collection is packed, because each new member is compared with all earlier ones.
 func (tx *Tx) chargeNewSet(members int) {
 	compact := min(members, maxPacked)
 	tx.supplement(compact * compact)
 }
 
-// chargeScans charges a script for searching a set or a sorted set of some size many times. A compact one is scanned from
-// its beginning for each search.
+// chargeScans charges a script for a number of searches in a set or a sorted set with size members. Only a collection
+// that is small enough to be packed is charged, because every search scans it from the beginning.
 func (tx *Tx) chargeScans(searches, size int) {
 	if size <= maxPacked {
 		tx.supplement(searches * size)
 	}
 }
 
-// chargeSeek charges a script for finding the place of an id in a stream.
+// chargeSeek charges a script for scanning the stream's block that holds id.
 func (s *stream) chargeSeek(tx *Tx, id streamID) {
 	if tx.hasSupplements() {
 		tx.charge(seekWork * s.elementsBeside(id))
 	}
 }
 
-// chargeMessage charges for a message of a script, which every subscriber of every node gets.
+// chargeMessage charges a script for publishing a message, which every node delivers to all its subscribers.
 func (tx *Tx) chargeMessage() {
 	if tx.hasSupplements() {
 		tx.charge(scriptPublishWork)
@@ -130,8 +136,8 @@ func (tx *Tx) chargeMessage() {
 	}
 }
 
-// chargeLongDouble charges a script for INCRBYFLOAT with a number. Converting one between binary and decimal takes a time
-// that grows with the square of its exponent.
+// chargeLongDouble charges a script for the number in text, an operand of INCRBYFLOAT or HINCRBYFLOAT. Converting a
+// number between binary and decimal takes time that grows with the square of its exponent.
 func (tx *Tx) chargeLongDouble(text []byte) {
 	if !tx.hasSupplements() || len(text) > maxFloatBytes {
 		return

@@ -2,8 +2,8 @@ package fsm
 
 import "holdfast/fsm/lua"
 
-// ScriptWrites reports whether EVAL, EVALSHA or FCALL may write: it does unless the script or function is known to have
-// the flag no-writes. It is safe for concurrent use.
+// ScriptWrites reports whether an EVAL, EVALSHA or FCALL command line may write. That is true unless the script or
+// function is known to have the flag no-writes. It is safe for concurrent use.
 func (m *Machine) ScriptWrites(args [][]byte) bool {
 	var source string
 	switch {

@@ -1,25 +1,26 @@
 package fsm
 
-// ScriptWatcher hears which commands a script calls, for MONITOR, SLOWLOG and the statistics of a node. Nothing that it
-// does may have an influence on the keyspace, and it must not call the machine. The arguments are valid only during
-// the call.
+// ScriptWatcher observes the commands that a script calls, for a node's MONITOR, SLOWLOG and statistics. It must not
+// affect the keyspace or call the Machine. The arguments of its methods are valid only during the call.
 type ScriptWatcher interface {
-	// Calls says that the script calls a command.
+	// Calls is invoked before each command that the script calls.
 	Calls(args [][]byte)
 
-	// Called says that it has ended. ran is false if the command was refused, for example because of its arity.
+	// Called is invoked after each command that the script calls, with its reply. ran is false if the command was
+	// refused, for example because of its arity.
 	Called(db int, args [][]byte, ran bool, reply Reply)
 
-	// Ended says what the script answers.
+	// Ended is invoked with the script's reply when the script has finished.
 	Ended(reply Reply)
 }
 
-// DenialWatcher is a ScriptWatcher that also hears what the script's user was not allowed, for ACL LOG.
+// DenialWatcher is an optional interface of a ScriptWatcher. It is told of each command that ACL rules deny to the
+// script's user, for ACL LOG.
 type DenialWatcher interface {
 	Denied(user string, denial *Denial)
 }
 
-// watchedCall is like call, and tells the watcher.
+// watchedCall runs a command like scriptRun.call, and reports it to the run's ScriptWatcher if there is one.
 func (r *scriptRun) watchedCall(args [][]byte) (Reply, error) {
 	if r.watcher == nil {
 		return r.call(args)
@@ -34,7 +35,7 @@ func (r *scriptRun) watchedCall(args [][]byte) (Reply, error) {
 	return reply, nil
 }
 
-// watch begins to watch the run, if somebody wants to.
+// watch gets the run's ScriptWatcher from Machine.OnScript, if that hook is set.
 func (r *scriptRun) watch() {
 	if m := r.tx.m; m.OnScript != nil {
 		r.watcher = m.OnScript(r.tx.origin)

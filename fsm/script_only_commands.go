@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// scriptOnlyCommands are commands for scripts that a connection answers itself when a client
-// sends them.
+// scriptOnlyCommands are the variants of PING, SELECT, PUBLISH and similar commands that scripts call. When a client
+// sends such a command, its connection in package resp answers it instead.
 var scriptOnlyCommands = []Command{
 	{Name: "ECHO", Arity: 2, Flags: ReadOnly | Internal | ScriptOnly, Group: "connection", Since: "1.0.0", Summary: "Returns the given string.", Cost: "O(1)",
 		Run: func(_ *Tx, args [][]byte) (Reply, error) { return Bulk(args[1]), nil }},
@@ -52,8 +52,9 @@ var connectionOnly = func() map[string]bool {
 	return names
 }()
 
-// publishCommand records the message as an event of the entry. Every node sends it to its own
-// subscribers. Their number is not known here, so the answer is 0.
+// publishCommand returns the handler of PUBLISH, or of SPUBLISH if shard is set, for scripts. It records the message as
+// an event of the log entry, and every node delivers it to its own subscribers. The state machine does not know the
+// number of subscribers, so the reply is always 0.
 func publishCommand(shard bool) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
 		if !tx.readOnly {

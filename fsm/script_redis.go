@@ -8,13 +8,14 @@ import (
 	"holdfast/fsm/lua"
 )
 
-// What scripts see, and what functions see. It never changes.
+// The Lua environments (global variables and libraries) of scripts and of functions. They are immutable, and shared by
+// all runs.
 var (
 	scriptEnvironment   = lua.NewEnvironment(redisLibrary())
 	functionEnvironment = lua.NewLibraryEnvironment(loadingLibrary(), functionLibrary())
 )
 
-// functionLibrary returns the global table redis of functions.
+// functionLibrary returns the members of the global table "redis" that a function sees during FCALL.
 func functionLibrary() map[string]lua.Value {
 	members := redisLibrary()
 	for _, name := range []string{"breakpoint", "debug", "replicate_commands"} {
@@ -23,7 +24,8 @@ func functionLibrary() map[string]lua.Value {
 	return members
 }
 
-// loadingLibrary returns the global table redis as a library of functions sees it while it is loaded.
+// loadingLibrary returns the members of the global table "redis" that a library's top-level code sees while it
+// registers its functions.
 func loadingLibrary() map[string]lua.Value {
 	members := map[string]lua.Value{"register_function": registerFunction}
 	for name, value := range redisLibrary() {
@@ -34,7 +36,7 @@ func loadingLibrary() map[string]lua.Value {
 	return members
 }
 
-// redisLibrary returns the global table redis of scripts.
+// redisLibrary returns the members of the global table "redis" that a script sees.
 func redisLibrary() map[string]lua.Value {
 	members := map[string]lua.Value{
 		"acl_check_cmd": aclCheckCommand,
@@ -46,8 +48,8 @@ func redisLibrary() map[string]lua.Value {
 		"sha1hex":       sha1hex,
 		"status_reply":  replyTable("ok"),
 
-		// These have no effect: the log replicates the script itself, and there is no
-		// debugger.
+		// The functions for debugging and replication have no effect, because there is no debugger, and the log
+		// replicates the script itself.
 		"breakpoint":         constantly(false),
 		"debug":              constantly(),
 		"replicate_commands": constantly(true),
@@ -73,14 +75,16 @@ func constantly(results ...lua.Value) lua.Native {
 	return func(*lua.VM, []lua.Value) []lua.Value { return results }
 }
 
-// redisCall is redis.call or, if protected is set, redis.pcall, which returns an error instead
-// of raising it.
+// redisCall returns the implementation of redis.call or, if protected is set, of redis.pcall, which returns an error
+// instead of raising it.
 func redisCall(protected bool) lua.Native {
 	return func(vm *lua.VM, args []lua.Value) []lua.Value {
 		run := vm.Host.(*scriptRun)
 		before := vm.MemoryLeft() + run.tx.kept
 		reply, err := run.callValues(args)
-		garbage := before - vm.MemoryLeft() - run.tx.kept // the arguments and the reply, less what the command keeps
+		// Bytes charged for the arguments and the encoded reply are garbage after the call, except those that the
+		// command keeps.
+		garbage := before - vm.MemoryLeft() - run.tx.kept
 		if err != nil {
 			reply = ErrorReply(err)
 		}
@@ -93,7 +97,7 @@ func redisCall(protected bool) lua.Native {
 	}
 }
 
-// callValues runs the command line that is in the arguments of a Lua function.
+// callValues converts the Lua arguments of redis.call or redis.pcall to a command line, and runs the command.
 func (r *scriptRun) callValues(args []lua.Value) (Reply, error) {
 	if len(args) == 0 {
 		return nil, NewError("ERR", "Please specify at least one argument for this redis lib call")
@@ -114,14 +118,15 @@ func (r *scriptRun) callValues(args []lua.Value) (Reply, error) {
 	return r.watchedCall(line)
 }
 
-// raise raises an error as redis.call does.
+// raise raises a Lua error in the form that redis.call uses: a table whose field "err" is "ERR " plus text. It never
+// returns.
 func raise(vm *lua.VM, text string) []lua.Value {
 	vm.Throw(tableOf(vm, "err", "ERR "+text))
 	return nil
 }
 
-// replyTable is redis.error_reply or redis.status_reply. They return a table with one field,
-// err or ok.
+// replyTable returns the implementation of redis.error_reply (name "err") or redis.status_reply (name "ok"). Either
+// wraps its argument in a table with the single field name.
 func replyTable(name string) lua.Native {
 	return func(vm *lua.VM, args []lua.Value) []lua.Value {
 		if len(args) != 1 || !isString(args[0]) {
@@ -144,12 +149,12 @@ func sha1hex(vm *lua.VM, args []lua.Value) []lua.Value {
 		return raise(vm, "wrong number of arguments")
 	}
 	s, _ := lua.Text(args[0])
-	vm.Allocate(4 * len(s)) // hashing takes longer than copying
+	vm.Allocate(4 * len(s)) // charged as four copies, because hashing takes longer than copying
 	vm.Supplement(30)
 	return vm.Results(scriptHash(pieces.Bytes(s)))
 }
 
-// redisLog checks its arguments and does nothing else, because the keyspace has no log.
+// redisLog implements redis.log. It only validates its arguments, because package fsm writes no log messages.
 func redisLog(vm *lua.VM, args []lua.Value) []lua.Value {
 	if len(args) < 2 {
 		return raise(vm, "redis.log() requires two arguments or more.")
@@ -175,7 +180,7 @@ func setRESP(vm *lua.VM, args []lua.Value) []lua.Value {
 	return nil
 }
 
-// aclCheckCommand is redis.acl_check_cmd. It tells whether the client may run a command.
+// aclCheckCommand implements redis.acl_check_cmd, which reports whether the script's ACL user may run a command.
 func aclCheckCommand(vm *lua.VM, args []lua.Value) []lua.Value {
 	var line [][]byte
 	for _, arg := range args {

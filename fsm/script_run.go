@@ -8,28 +8,57 @@ import (
 	"holdfast/fsm/lua"
 )
 
-// scriptRun is one run of a script or of a function.
+// scriptRun is one execution of a script (EVAL) or a function (FCALL). It connects a fresh lua.VM to the Tx in which
+// the script's commands run.
+//
+// The log holds the script and not its effects, so every node runs it while applying the entry, and again on every
+// replay. Meanwhile all clients wait, and a timeout or SCRIPT KILL would stop it at a different point on each node.
+// Scripts are therefore deterministic, and bounded by counted work and memory instead of time. Package lua explains the
+// interpreter's part; the state machine keeps these rules:
+//
+//  1. Every input is replicated. The time and the seed of math.random come from the entry; the script cache, the
+//     libraries, the ACL users and the limits are state. With any local input, the nodes would diverge.
+//  2. The commands that a script calls use the script's budgets: while Tx.script is set, Tx.charge and Tx.copies charge
+//     the VM. Otherwise a short loop of expensive commands would block the cluster. The scripts of a transaction share
+//     one instruction budget (Tx.scriptWork).
+//  3. No charge depends on a node's own condition, such as which values a running snapshot forces it to copy
+//     (Tx.stores) or which scripts it has compiled (Tx.compileWork). Otherwise a script near a limit would finish on
+//     one node and fail on another.
+//  4. What a script stores counts against its memory until the request ends, even if it deletes it again, because the
+//     rollback log keeps it (Tx.keeps). Otherwise overwriting one key in a loop could exhaust every node's memory.
+//  5. At a limit, the VM panics with a lua.LimitError, which no pcall catches. Tx.handle recovers it and rolls back all
+//     of the script's writes and events, or those of its whole transaction from cluster version 3 on. Otherwise a
+//     script that Redis would have finished would be left half done. An ordinary Lua error rolls back nothing, as in
+//     Redis.
+//  6. Changing a charge or a fixed limit takes a new cluster version, and old entries keep their charges (Tx.surcharge,
+//     Tx.supplement, and package luav1 for version 1). Otherwise an old log would replay to a different state.
+//
+// TestScriptLimits, TestScriptLimitsAfterSnapshot and TestScriptCharges guard these rules. See
+// docs/internals/keyspace.md#scripts.
 type scriptRun struct {
-	tx       *Tx
-	vm       *lua.VM // nil at version 1: see scriptV1
-	name     string  // in errors: the hash of the script, or the name of the function
-	chunk    string  // as well: "user_script" or "user_function"
+	tx    *Tx
+	vm    *lua.VM // nil at cluster version 1, whose scripts run in package luav1: see scriptV1
+	name  string  // SHA-1 of the script or name of the function, as errors show it
+	chunk string  // name of the Lua chunk in errors: "user_script" or "user_function"
+	// readOnly forbids write commands. It is set by the flag no-writes, and by commands such as EVAL_RO, which are
+	// reads and normally run on one node without a log entry.
 	readOnly bool
-	db       int  // the database of redis.call, which SELECT changes
-	resp3    bool // redis.setresp(3)
-	wrote    bool // it has called a command that may change the keyspace, or may run when memory is full
+	db       int  // database in which redis.call runs commands; a SELECT in the script changes it
+	resp3    bool // the script has selected RESP3 with redis.setresp(3)
+	wrote    bool // the script has called a write command or has the flag allow-oom, so full memory does not refuse its commands
 
 	watcher ScriptWatcher
 
-	// For redis.register_function.
-	registers  *library        // that is being loaded by FUNCTION LOAD; nil in an FCALL
-	registered map[string]bool // lower-case names of its functions
-	callback   *lua.Function   // of the function that FCALL calls
+	// State for redis.register_function.
+	registers  *library        // the library that FUNCTION LOAD is building; nil in an FCALL
+	registered map[string]bool // lower-case names of the functions that the library has registered so far
+	callback   *lua.Function   // Lua function that FCALL calls, captured when the library registers it
 }
 
 var errMayWrite = NewError("ERR", "Can not execute a script with write flag using *_ro command.")
 
-// newRun prepares to run a script or a function. readOnly is set for commands such as EVAL_RO.
+// newRun checks the flags of a script or a function, creates its VM with the current limits, and makes the run
+// tx.script. readOnly is set for commands such as EVAL_RO.
 func (tx *Tx) newRun(env *lua.Environment, name string, flags lua.Flags, readOnly bool) (*scriptRun, error) {
 	switch {
 	case flags&(lua.Undeclared|lua.NoWrites) != 0:
@@ -45,7 +74,9 @@ func (tx *Tx) newRun(env *lua.Environment, name string, flags lua.Flags, readOnl
 	if tx.since(VersionLimitSettings) && tx.m.requestLimits.forScripts {
 		run.vm.SetLimits(tx.scriptLimits())
 	}
-	if tx.since(seededScripts) && !tx.replaying { // only Redis before 7.0 has scripts in its append-only file, and it seeds them with 0
+	if tx.since(seededScripts) && !tx.replaying {
+		// The scripts in an append-only file keep the seed 0, because only Redis before 7.0 writes scripts there, and
+		// it seeds them with 0.
 		run.vm.Seed(tx.Rand().Uint64())
 	}
 	run.watch()
@@ -71,7 +102,8 @@ func (tx *Tx) runScript(hash, source string, keys, args [][]byte, readOnly bool)
 	return run.answer(work, func() (lua.Value, error) { return run.vm.Run(program, keys, args) })
 }
 
-// callFunction is like runScript, for a function. It runs the library first: see functions.
+// callFunction is like runScript, for an FCALL of f. It first runs f's library again, because no Lua state survives
+// between calls: see the type functions.
 func (tx *Tx) callFunction(f *function, keys, args [][]byte, readOnly bool) (Reply, error) {
 	program, err := tx.m.libraries.Compile(f.library.hash, f.library.source)
 	if err != nil {
@@ -86,16 +118,17 @@ func (tx *Tx) callFunction(f *function, keys, args [][]byte, readOnly bool) (Rep
 		if err := run.vm.Load(program); err != nil {
 			return nil, err
 		}
-		if run.callback == nil { // only if the rules have changed since it was loaded
+		if run.callback == nil { // possible only if the interpreter's rules have changed since FUNCTION LOAD
 			return nil, NewError("ERR", fmt.Sprintf("Library %s does not register %s any more", f.library.name, f.name))
 		}
 		return run.vm.Call(run.callback, keys, args)
 	})
 }
 
-// answer runs a script and returns its result as a reply. before is the work that was done already.
+// execute calls run, which runs the Lua code, converts its result or error to a reply, and releases the VM. before is
+// the work in instructions to charge up front, for compiling.
 func (r *scriptRun) answer(before int, run func() (lua.Value, error)) (Reply, error) {
-	r.vm.Charge(r.tx.scriptWork + before) // the scripts of a transaction share the limit
+	r.vm.Charge(r.tx.scriptWork + before) // the scripts of a transaction share one instruction limit
 	result, err := run()
 	var reply Reply
 	var raised *lua.Error
@@ -110,22 +143,24 @@ func (r *scriptRun) answer(before int, run func() (lua.Value, error)) (Reply, er
 	return reply, err
 }
 
-// end must be called when the script has ended, unless it has ended at a limit.
+// end adds the script's work to that of its request, and clears tx.script. It must be called when the script has
+// finished, unless it has panicked at a limit.
 func (r *scriptRun) end() {
 	r.tx.endScript()
 	r.tx.script, r.tx.db = nil, r.db
 }
 
-// explain returns the answer to a script that has raised an error. It says where.
+// replyError converts an uncaught Lua error to the error for the client, which names the script and the line as Redis
+// does.
 func (r *scriptRun) explain(raised *lua.Error) error {
 	code, text := raised.Reply()
 	if r.tx.since(oneLineCodes) {
 		code = oneLine(code)
 	}
-	r.vm.Allocate(6 * len(text)) // for copies of it
+	r.vm.Allocate(6 * len(text)) // building the reply copies the error text several times
 	r.vm.ChargeCopies(len(text))
 	if raised.Line == 0 && r.chunk == functionEnvironment.Chunk {
-		return NewError(code, text) // a function that is not written in Lua
+		return NewError(code, text) // the registered callback is a built-in function, so there is no line to name
 	}
 	if text != "" {
 		text += " "
@@ -153,7 +188,7 @@ func (r *scriptRun) call(args [][]byte) (Reply, error) {
 		return nil, NewError("ERR", "Write commands are not allowed from read-only scripts.")
 	}
 	if tx.full && !r.wrote && cmd.Flags&DenyOOM != 0 {
-		return nil, errOOM // as in Redis, only before the first write: a script is not stopped in the middle
+		return nil, errOOM // as in Redis, OOM refuses a command only before the script's first write, and never midway
 	}
 	r.wrote = r.wrote || cmd.Flags&Write != 0
 	if tx.user != nil {
@@ -176,7 +211,7 @@ func (r *scriptRun) call(args [][]byte) (Reply, error) {
 	r.chargeArguments(cmd, args)
 	reply, err := cmd.Run(tx, args)
 	r.db = tx.db
-	if cmd.Flags&(Write|MayReplicate) != 0 { // it may have stored its arguments without saying so
+	if cmd.Flags&(Write|MayReplicate) != 0 { // count the arguments as kept, because a handler may store them without calling Tx.keeps
 		tx.kept = max(tx.kept, kept+lineBytes(args)) + keptPerCall + keptPerArgument*len(args)
 		if r.vm != nil && (d.keys.keys != keys || cmd.Group == "sorted-set") {
 			r.vm.Surcharge(scatteredWork)
@@ -184,7 +219,7 @@ func (r *scriptRun) call(args [][]byte) (Reply, error) {
 		tx.supplement(newKeyWork*max(0, d.keys.keys-keys-1) + (tx.kept-kept)/keptPerStep)
 	}
 	if tx.atomic && FateOf(err) == FateOverLimit {
-		panic(refusal{err}) // no pcall must hide it
+		panic(refusal{err}) // an exceeded limit must abort the whole transaction, even inside pcall
 	}
 	return reply, err
 }

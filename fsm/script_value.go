@@ -16,7 +16,7 @@ func (r *scriptRun) reply(value lua.Value) Reply {
 	return b.Reply()
 }
 
-const maxReplyDepth = 24 // connections accept more
+const maxReplyDepth = 24 // deepest nesting of tables in a script's reply; less than connections accept
 
 func (r *scriptRun) appendReply(b *Builder, value lua.Value, depth int) {
 	r.vm.Charge(5)
@@ -80,7 +80,7 @@ func (r *scriptRun) appendTable(b *Builder, t *lua.Table, depth int) {
 		return
 	}
 	if text, ok := t.Get("big_number").(string); ok {
-		r.appendLine(b, appendBigNumber, text) // RESP2 clients get a bulk string
+		r.appendLine(b, appendBigNumber, text) // RESP2 clients get a big number as a bulk string
 		return
 	}
 	if verbatim, ok := t.Get("verbatim_string").(*lua.Table); ok {
@@ -99,11 +99,13 @@ func (r *scriptRun) appendTable(b *Builder, t *lua.Table, depth int) {
 	}
 }
 
-// grow makes room in b for a text of length bytes, its header, and the header of what follows it. It has to be called
-// before anything is written: see lua.VM.Grow.
+// grow reserves room in b for a text of length bytes, its RESP header, and the header of the next element, and charges
+// the script for the memory. It must be called before anything is written to b: see lua.VM.Grow. It aborts the script
+// if the reply becomes too long.
 func (r *scriptRun) grow(b *Builder, length int) {
 	b.buf = r.vm.Grow(b.buf, length+64)
-	if len(b.buf)+length > r.tx.m.requestLimits.scriptReply() { // never within the memory of version 2
+	if len(b.buf)+length > r.tx.m.requestLimits.scriptReply() {
+		// This limit cannot be reached within the fixed script memory of cluster version 2.
 		panic(refusal{errLongReply})
 	}
 }
@@ -115,7 +117,7 @@ func (r *scriptRun) appendLine(b *Builder, encode func([]byte, string) []byte, t
 
 func appendBigNumber(buf []byte, digits string) []byte { return appendLine(buf, '(', digits) }
 
-// value converts the first reply to a Lua value, and returns the bytes after it.
+// value converts the first RESP value in reply to a Lua value, and returns the remaining bytes.
 func (r *scriptRun) value(reply Reply) (lua.Value, Reply) {
 	end := 0
 	for reply[end] != '\n' {
@@ -169,7 +171,8 @@ func (r *scriptRun) value(reply Reply) (lua.Value, Reply) {
 	return r.collection(kind, n, rest)
 }
 
-// collection converts an array, a set, a map or an array of pairs with n members.
+// collection converts the n members of a RESP aggregate, which begin at rest, to a Lua table, and returns the remaining
+// bytes. kind is the aggregate's type byte: an array, a set, a map or an array of pairs.
 func (r *scriptRun) collection(kind byte, n int, rest Reply) (lua.Value, Reply) {
 	t := r.vm.NewTable(0, 0)
 	var key, element lua.Value

@@ -9,13 +9,14 @@ import (
 	"holdfast/fsm/internal/container"
 )
 
-// set is a set of strings. Its members decide which of three forms it has:
+// set is the value of a Redis set. It has one of three forms, determined only by its members:
 //
 //   - up to maxInts integers, in ascending order
-//   - few short members, packed, in the order of their hashes
-//   - a tree, in the order of their hashes
+//   - up to maxPacked short members, packed, in the order of their hashes
+//   - a tree, in the order of the members' hashes
 //
-// So the form and the order do not depend on the history of the set.
+// Neither the form nor the order depends on the set's history, so both are the same on a node that was restored from a
+// snapshot.
 type set struct {
 	form   setForm
 	ints   container.Intset
@@ -25,7 +26,7 @@ type set struct {
 	n       int
 	notInts int // number of members that are not integers
 	long    int // number of members that are longer than maxPackedBytes
-	bytes   int // of the members, as Go allocates them
+	bytes   int // memory of the members' strings, rounded up to Go's size classes
 }
 
 type setForm uint8
@@ -39,13 +40,14 @@ const (
 // maxInts is the largest number of members in intsForm (Redis: set-max-intset-entries).
 const maxInts = 512
 
-// The limits of packed sets and sorted sets (Redis: zset-max-listpack-entries and -value).
+// The limits of packed sets and sorted sets: the number of members, and the bytes of one member (Redis:
+// zset-max-listpack-entries and -value). maxPackedBytes also limits the names and values of a packed hash.
 const (
 	maxPacked      = 128
 	maxPackedBytes = 64
 )
 
-// member is a string with its hash. It is ordered by the hash.
+// member is a member of a set with its 64-bit hash. Members are ordered by hash, and then by their bytes.
 type member struct {
 	hash uint64
 	s    string
@@ -75,7 +77,7 @@ func (s *set) clone() value {
 
 func (s *set) shape() shape { return shape{s.form, s.n} }
 
-// bestForm returns the form that the members decide.
+// bestForm returns the most compact form that can hold the set's members.
 func (s *set) bestForm() setForm {
 	switch {
 	case s.notInts == 0 && s.n <= maxInts:
@@ -86,7 +88,8 @@ func (s *set) bestForm() setForm {
 	return treeForm
 }
 
-// count updates the numbers that decide the form.
+// count updates the set's counters, which determine its form, for a member m that is added (by is 1) or removed (by is
+// -1).
 func (s *set) count(m []byte, by int) {
 	s.n += by
 	s.bytes += by * sizeClass(len(m))
@@ -98,7 +101,7 @@ func (s *set) count(m []byte, by int) {
 	}
 }
 
-// changeForm changes the form to the one that the members decide.
+// changeForm converts the set to the form that bestForm returns, if it has another.
 func (s *set) changeForm() {
 	form := s.bestForm()
 	if form == s.form {
@@ -109,7 +112,9 @@ func (s *set) changeForm() {
 		to.tree = container.NewTree[member]()
 	}
 	insert := to.insert
-	if s.form == treeForm && form == packedForm { // the order is the same, and searching would hash all earlier members for each
+	if s.form == treeForm && form == packedForm {
+		// A tree and a packed set have the same order, so append; set.insert would hash all earlier members again for
+		// each one.
 		insert = func(m []byte) { to.packed.Splice(len(to.packed.Bytes()), 0, m) }
 	}
 	s.each(func(m []byte) bool {
@@ -136,11 +141,11 @@ func (s *set) has(m []byte) bool {
 	if found == nil || found.s == string(m) {
 		return found != nil
 	}
-	_, ok := s.tree.Get(newMember(m)) // another member has the same hash
+	_, ok := s.tree.Get(newMember(m)) // hash collision: search again by hash and bytes
 	return ok
 }
 
-// findHash returns a member of the tree that has a hash, or nil.
+// findHash returns any member with the given hash from a set in tree form, or nil if there is none.
 func (s *set) findHash(hash uint64) (found *member) {
 	for search := s.search(hash); search.node != nil; {
 		found = search.step()
@@ -148,24 +153,26 @@ func (s *set) findHash(hash uint64) (found *member) {
 	return found
 }
 
-// memberSearch looks for a hash in the tree of a set. Hashes are spread evenly, so it begins in each node where
-// the hash should be (interpolation search). A binary search waits for memory at each of its steps.
+// memberSearch is the state of a search for a hash in a set's tree, which advances one tree node at a time. Hashes are
+// distributed evenly, so it uses interpolation search within a node; a binary search would incur a cache miss at each
+// step.
 type memberSearch struct {
 	hash      uint64
-	node      *container.Node[member] // nil when the search has ended
-	low, high uint64                  // the hashes in node are between these
+	node      *container.Node[member] // tree node to search next; nil when the search has finished
+	low, high uint64                  // bounds of the hashes that node can hold
 }
 
 func (s *set) search(hash uint64) memberSearch {
 	return memberSearch{hash: hash, node: s.tree.Root(), high: math.MaxUint64}
 }
 
-// guess returns where the hash should be among the items of the node: from 0 to their number.
+// guess interpolates the index of the wanted hash among the current node's items, from 0 to the number of items.
 func (s *memberSearch) guess() int {
 	return int((s.hash - s.low) / ((s.high-s.low)/uint64(len(s.node.Items())+1) + 1))
 }
 
-// step returns the member if the node has it. Otherwise the search goes on at a child, if there is one.
+// step searches the current node, and returns the member with the wanted hash if the node has it. Otherwise it returns
+// nil and descends to the right child, or finishes the search at a leaf.
 func (s *memberSearch) step() *member {
 	items, children := s.node.Items(), s.node.Children()
 	i := s.guess()
@@ -202,7 +209,7 @@ func (s *set) add(m []byte) bool {
 	return true
 }
 
-// insert adds a new member that the present form can hold.
+// insert stores a new member in the set's current form, which must be able to hold it. It does not update the counters.
 func (s *set) insert(m []byte) {
 	switch s.form {
 	case intsForm:
@@ -259,7 +266,7 @@ func (s *set) at(i int) []byte {
 	return []byte(s.tree.At(i).s)
 }
 
-// each visits the members until visit returns false. They are valid during the visit.
+// each calls visit for every member, until visit returns false. The member's bytes are valid only during that call.
 func (s *set) each(visit func(m []byte) bool) {
 	switch s.form {
 	case intsForm:

@@ -2,12 +2,12 @@ package fsm
 
 import "slices"
 
-// operation computes a union, an intersection or a difference, and visits its members. They
-// are valid during the visit. visit returns false to stop. A nil set counts as an empty one.
+// operation computes the union, intersection or difference of sets, and calls visit for each member of the result until
+// visit returns false. The member's bytes are valid only during that call. A nil set counts as empty.
 type operation func(tx *Tx, sets []*set, visit func(m []byte) bool)
 
 func union(tx *Tx, sets []*set, visit func(m []byte) bool) {
-	if tx.since(mergedUnions) { // it changes the order of the members
+	if tx.since(mergedUnions) { // merging changes the order of the result, so it needs a cluster version
 		sets = merged(tx, sets)
 	}
 	for i, s := range sets {
@@ -30,7 +30,8 @@ func union(tx *Tx, sets []*set, visit func(m []byte) bool) {
 	}
 }
 
-// merged makes one set of many. To look for a member in each of them would take too long.
+// merged returns the union of more than four sets as a single set, because looking up every member in each of many sets
+// would be too slow. It returns four or fewer sets unchanged.
 func merged(tx *Tx, sets []*set) []*set {
 	if len(sets) <= 4 {
 		return sets
@@ -49,7 +50,7 @@ func inAny(sets []*set, m []byte) bool {
 	return slices.ContainsFunc(sets, func(s *set) bool { return s != nil && s.has(m) })
 }
 
-// chargeSearches charges a script for looking up some members in each of the sets.
+// chargeSearches charges a script for looking up the given number of members in each of the sets.
 func chargeSearches(tx *Tx, members int, sets []*set) {
 	for _, s := range sets {
 		if s != nil {
@@ -94,7 +95,7 @@ func difference(tx *Tx, sets []*set, visit func(m []byte) bool) {
 	sets[0].each(func(m []byte) bool { return inAny(others, m) || visit(m) })
 }
 
-// setsAt returns the sets at some keys. A set is nil if there is no key.
+// setsAt returns the set at each key, with nil for a key that does not exist.
 func setsAt(tx *Tx, keys [][]byte) ([]*set, error) {
 	sets := make([]*set, len(keys))
 	for i, key := range keys {

@@ -58,7 +58,7 @@ func saddCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(int64(added)), nil
 }
 
-// addMember is set.add for a command.
+// addMember adds m like set.add, and charges the command for the search and for any conversion of the set's form.
 func (s *set) addMember(tx *Tx, m []byte) bool {
 	before := s.shape()
 	added := s.add(m)
@@ -66,8 +66,9 @@ func (s *set) addMember(tx *Tx, m []byte) bool {
 	return added
 }
 
-// removeMember is set.remove. A set of integers then shrinks to the width of those that are left, because otherwise a node that
-// has restored it from a snapshot would count less memory than the others, and evict other keys.
+// removeMember removes m like set.remove, and charges the command for the work. From cluster version 4 on, it also
+// narrows a set of integers to the width that the remaining members need. Otherwise a node that has restored the set
+// from a snapshot would count less memory than the other nodes, and evict different keys.
 func (s *set) removeMember(tx *Tx, m []byte) bool {
 	before := s.shape()
 	removed := s.remove(m)
@@ -145,7 +146,8 @@ func smoveCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if string(args[1]) == string(args[2]) {
 		return Int(1), nil
 	}
-	if tx.m.room() < 0 && !tx.exists(args[2]) { // a key takes much more than a member
+	if tx.m.room() < 0 && !tx.exists(args[2]) {
+		// SMOVE may run in full memory, but must not create a key, which takes much more memory than a member.
 		return nil, errOOM
 	}
 	source, _, _ = edit[*set](tx, args[1])
@@ -236,7 +238,7 @@ func sscanCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !ok { // options are not even checked
+	if !ok { // as in Redis, the options are not validated if the key is missing
 		return scanReply(0, 0, nil), nil
 	}
 	o, err := parseScan(args[1:])

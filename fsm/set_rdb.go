@@ -32,7 +32,8 @@ func loadSet(r *rdbReader) (value, error) {
 	return s, notEmpty(s.n)
 }
 
-// loadSetOf returns the loader of sets that are one packed string.
+// loadSetOf returns the loader for sets that are serialized as one string (an intset or a listpack), which unpack
+// decodes.
 func loadSetOf(unpack rdbenc.Unpacker) func(r *rdbReader) (value, error) {
 	return func(r *rdbReader) (value, error) {
 		s := newSet()
@@ -43,7 +44,7 @@ func loadSetOf(unpack rdbenc.Unpacker) func(r *rdbReader) (value, error) {
 	}
 }
 
-// addOnce adds a member from a file, which must not have it twice.
+// addOnce adds a member read from RDB data, and returns an error if it is a duplicate.
 func (s *set) addOnce(m []byte) error {
 	if !s.add(m) {
 		return fmt.Errorf("duplicate member %q", m)

@@ -8,17 +8,19 @@ import (
 	"holdfast/fsm/internal/container"
 )
 
-// stream is a sequence of entries, each with an id and fields. It may be empty, unlike other collections.
+// stream is the value of a Redis stream: a sequence of entries, each with an id and fields. Unlike other collections,
+// it may be empty.
 //
-// The ids of the entries ascend. Those of deleted ones need not, because XSETID can go back to the last one that is left.
+// The ids of the live entries ascend. Those of deleted entries need not, because XSETID can set the last id back to
+// that of the last live entry.
 //
-// The entries are in blocks. Which entries share a block is part of the state, because XTRIM with "~" deletes
-// whole blocks. So snapshots have the same blocks.
+// The entries are stored in blocks. The block boundaries are part of the replicated state, because XTRIM with "~"
+// deletes whole blocks, so snapshots preserve them.
 type stream struct {
 	blocks  *container.Tree[streamBlock]
-	n       int      // entries that are not deleted
-	bytes   int      // of the blocks, as Go allocates them
-	last    streamID // the greatest id that an entry ever had, or what XSETID has set
+	n       int      // number of live (not deleted) entries
+	bytes   int      // memory of the blocks, rounded up to Go's size classes
+	last    streamID // last id: the greatest id that an entry ever had, unless XSETID has set another
 	deleted streamID // the greatest id that XDEL has deleted
 	added   uint64   // how many entries were ever added
 	groups  streamGroups
@@ -34,11 +36,11 @@ func (s *stream) clone() value {
 	return &c
 }
 
-// owners returns the owners of all trees.
+// owners returns the copy-on-write owners of all the stream's trees, so that the rollback log can record their changes.
 func (s *stream) owners() []*container.Owner { return append(s.groups.owners(), s.blocks.Owner()) }
 
-// own returns a block whose bytes may be changed. Bytes that are appended need no undo, because nobody reads
-// beyond the length that a block had.
+// own returns b for modification, with its bytes copied if they belong to another clone of the stream. Appending to the
+// bytes needs no undo record, because a rollback restores the block's old length, and nothing reads beyond it.
 func (s *stream) own(b streamBlock) streamBlock {
 	if b.owner != s.blocks.Owner() {
 		b.b, b.owner = slices.Clone(b.b), s.blocks.Owner()
@@ -46,7 +48,7 @@ func (s *stream) own(b streamBlock) streamBlock {
 	return b
 }
 
-// put adds or replaces a block.
+// put adds a block, or replaces the block with the same first id, and updates the stream's memory count.
 func (s *stream) put(b streamBlock) {
 	old, _ := s.blocks.Set(b)
 	s.bytes += sizeClass(len(b.b)) - sizeClass(len(old.b))
@@ -58,13 +60,13 @@ func (s *stream) drop(b streamBlock) {
 	s.n -= b.live
 }
 
-// add appends an entry. Its id must be greater than the last one. pairs are names and values.
+// add appends an entry, whose id must be greater than the stream's last id. pairs alternates field names and values.
 func (s *stream) add(id streamID, pairs [][]byte, limits *encodingLimits) {
 	var b streamBlock
 	for b = range s.blocks.Backward(s.blocks.Len() - 1) {
 		break
 	}
-	if s.n == 0 && id.before(b.first) { // XSETID has gone back, and what is in the blocks is deleted
+	if s.n == 0 && id.before(b.first) { // XSETID has lowered the last id, and the blocks hold only deleted entries
 		for s.blocks.Len() > 0 {
 			s.drop(s.blocks.At(0))
 		}
@@ -87,7 +89,7 @@ func (s *stream) add(id streamID, pairs [][]byte, limits *encodingLimits) {
 	s.last = id
 }
 
-// entries visits the entries with ids in a range, or the same ones in reverse order.
+// entries iterates over the live entries whose ids are in the inclusive range, in descending order if backward is set.
 func (s *stream) entries(from, to streamID, backward bool) iter.Seq[streamEntry] {
 	if backward {
 		return s.backward(from, to)
@@ -106,14 +108,15 @@ func (s *stream) entries(from, to streamID, backward bool) iter.Seq[streamEntry]
 	}
 }
 
-// blockWith returns the rank of the block that has an id, if there is an entry with it.
+// blockWith returns the index of the block that would hold id: the last block that does not begin after id, or 0 if
+// there is none.
 func (s *stream) blockWith(id streamID) int {
 	return max(0, s.blocks.Search(func(b streamBlock) bool { return !id.before(b.first) })-1)
 }
 
 func (s *stream) backward(from, to streamID) iter.Seq[streamEntry] {
 	return func(yield func(streamEntry) bool) {
-		var list []streamEntry // of a block
+		var list []streamEntry // the current block's entries, which decode only forwards
 		for b := range s.blocks.Backward(s.blockWith(to)) {
 			list = list[:0]
 			for e := range b.entries() {
@@ -130,8 +133,8 @@ func (s *stream) backward(from, to streamID) iter.Seq[streamEntry] {
 	}
 }
 
-// elementsBeside returns how many elements of a block are visited, at most, to find an entry. One that is alone in its block
-// may have a million fields, but find does not look at them.
+// elementsBeside returns the most listpack elements that stream.find scans to look up id, for charging the work. A
+// block with a single entry counts as 1: that entry may have a million fields, but find does not examine them.
 func (s *stream) elementsBeside(id streamID) int {
 	if s.blocks.Len() == 0 {
 		return 0
@@ -164,7 +167,7 @@ func (s *stream) hasAfter(id streamID) bool {
 	return false
 }
 
-// edge returns the first or the last entry.
+// edge returns the first live entry, or the last one if last is set. ok is false if the stream is empty.
 func (s *stream) edge(last bool) (e streamEntry, ok bool) {
 	for e := range s.entries(streamID{}, lastStreamID, last) {
 		return e, true
@@ -186,12 +189,13 @@ func (s *stream) delete(id streamID) bool {
 	return true
 }
 
-// mark marks entries of a block as deleted. As in Redis, trimming can mark all of them.
+// markDeleted sets the deleted flag on entries of block b, which keep their bytes. As in Redis, trimming can leave a
+// block with only deleted entries.
 func (s *stream) mark(b streamBlock, entries ...streamEntry) {
 	b = s.own(b)
 	bytes := b.b
 	for _, e := range entries {
-		bytes[e.start] |= isDeleted // a small integer is one byte
+		bytes[e.start] |= isDeleted // the flags are a small listpack integer, which is encoded as one plain byte
 		s.blocks.Owner().Record(func() { bytes[e.start] &^= isDeleted })
 	}
 	b.live -= len(entries)
@@ -200,16 +204,16 @@ func (s *stream) mark(b streamBlock, entries ...streamEntry) {
 	s.n -= len(entries)
 }
 
-// trimming says which entries at the beginning of a stream are deleted.
+// trimming holds the options of XTRIM or XADD that select which of a stream's oldest entries are deleted.
 type trimming struct {
 	byID   bool
-	maxLen int64    // keep so many entries, unless byID is set
-	minID  streamID // delete entries before this one, if byID is set
-	approx bool     // delete only whole blocks
-	limit  int64    // how many entries may be deleted; 0: any number
+	maxLen int64    // MAXLEN: number of entries to keep; unused if byID is set
+	minID  streamID // MINID: entries with smaller ids are deleted; used only if byID is set
+	approx bool     // "~": delete only whole blocks
+	limit  int64    // LIMIT: the most entries to delete; 0 for no limit
 }
 
-// trim deletes entries and returns how many.
+// trim deletes the oldest entries as t specifies, and returns how many it deleted.
 func (s *stream) trim(t trimming) (deleted int64) {
 	for s.blocks.Len() > 0 && (t.byID || int64(s.n) > t.maxLen) {
 		b := s.blocks.At(0)
@@ -229,7 +233,8 @@ func (s *stream) trim(t trimming) (deleted int64) {
 	return deleted
 }
 
-// trimBlock deletes entries of the first block, but not all of it.
+// trimBlock flags as deleted the entries that t selects in b, the stream's first block, and returns their number. The
+// block itself stays.
 func (s *stream) trimBlock(b streamBlock, t trimming) int64 {
 	most := int64(math.MaxInt64)
 	if !t.byID {

@@ -11,36 +11,39 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// streamBlock holds some entries of a stream in one piece of memory. It is a listpack with the content that
-// it also has in Redis and in RDB files:
+// streamBlock holds consecutive entries of a stream in one allocation. It is a listpack with the same content as in
+// Redis and in RDB files:
 //
-//	entries | deleted | fields | { name } | 0 | { entry }
-//	entry:  1 if deleted | ms | seq | fields | { name | value } | elements so far
-//	        the same + 2 | ms | seq | { value } | elements so far      if the names are those of the block
+//	live count | deleted count | number of names | { name } | 0 | { entry }
+//	entry:  flags | ms | seq | number of fields | { name | value } | element count
+//	        flags | ms | seq | { value } | element count        with the flag sharesNames
 //
-// The names of the block are those of its first entry. ms and seq are differences to the first id. A deleted entry is
-// only marked. "entries" counts the others.
+// The block's names are the field names of its first entry; an entry with the same names omits them. ms and seq are
+// differences from the block's first id. The element count is the number of the entry's preceding listpack elements. A
+// deleted entry stays in the block, with the flag isDeleted.
 type streamBlock struct {
-	first         streamID         // of the first entry, which may be deleted
-	b             []byte           // the elements from "fields" on
-	elements      int              // in b
-	live, deleted int              // entries
-	owner         *container.Owner // of the tree that may change b: see stream.own
+	first         streamID         // id of the block's first entry, which may be deleted
+	b             []byte           // the listpack's elements without the two leading counts
+	elements      int              // number of listpack elements in b
+	live, deleted int              // numbers of live and of deleted entries
+	owner         *container.Owner // owner of the tree that may change b in place: see stream.own
 }
 
-// The marks of an entry.
+// The flags of an entry in a stream block. sharesNames means that the entry has the block's field names, and omits
+// them.
 const (
 	isDeleted   = 1
 	sharesNames = 2
 )
 
-// listpackFrame is how many bytes a listpack of a block has around b: its header, two small numbers and its end.
+// listpackFrame is the number of bytes that a block's full listpack has besides streamBlock.b: the header, the two
+// entry counts (assumed small) and the terminator.
 const listpackFrame = 6 + 2*2 + 1
 
 func (a streamBlock) Compare(b streamBlock) int { return a.first.compare(b.first) }
 
-// newStreamBlock returns a block with the names of its first entry, but without the entry. pairs are names and
-// values.
+// newStreamBlock returns an empty block for the first entry with the given id and pairs (alternating field names and
+// values). It stores only the field names; the caller adds the entry.
 func newStreamBlock(id streamID, pairs [][]byte, o *container.Owner) streamBlock {
 	b := streamBlock{first: id, owner: o, elements: 2 + len(pairs)/2}
 	b.b = rdbenc.AppendListpackInt(nil, int64(len(pairs)/2))
@@ -51,13 +54,14 @@ func newStreamBlock(id streamID, pairs [][]byte, o *container.Owner) streamBlock
 	return b
 }
 
-// hasRoom reports whether a further entry belongs into the block. The rule is that of Redis, because it decides
-// what XTRIM leaves with "~".
+// hasRoom reports whether an entry with the given names and values still fits in the block. The rule is that of Redis,
+// because block boundaries determine what XTRIM with "~" leaves.
 func (b *streamBlock) hasRoom(pairs [][]byte, l *encodingLimits) bool {
 	return b.live+b.deleted < l.streamEntries && len(b.b)+listpackFrame+lineBytes(pairs) < l.streamBytes
 }
 
-// add appends an entry. Only the owner may call it.
+// add appends an entry, where pairs alternates field names and values. The caller must own the block's bytes: see
+// stream.own.
 func (b *streamBlock) add(id streamID, pairs [][]byte) {
 	marks, elements := int64(0), 4+len(pairs)
 	if b.hasNames(pairs) {
@@ -79,7 +83,8 @@ func (b *streamBlock) add(id streamID, pairs [][]byte) {
 	b.live++
 }
 
-// hasNames reports whether the names in pairs are those of the block.
+// hasNames reports whether the field names in pairs (alternating names and values) equal the block's shared field
+// names.
 func (b *streamBlock) hasNames(pairs [][]byte) bool {
 	var digits [20]byte
 	names := wire.Decoder{Buf: b.b}
@@ -94,16 +99,16 @@ func (b *streamBlock) hasNames(pairs [][]byte) bool {
 	return true
 }
 
-// shrink gives back the memory for further entries.
+// shrink releases the spare capacity of a block that will get no more entries.
 func (b *streamBlock) shrink() {
 	if cap(b.b)-len(b.b) > len(b.b)/16 {
 		b.b = slices.Clone(b.b)
 	}
 }
 
-// listpack returns the whole listpack.
+// listpack returns the block as a complete listpack, with header, entry counts and terminator, as RDB files store it.
 func (b *streamBlock) listpack() []byte {
-	const manyElements = 65535 // Redis counts them when it needs to
+	const manyElements = 65535 // header value for an unknown element count, which Redis then computes by scanning
 	lp := make([]byte, 6, listpackFrame+16+len(b.b))
 	lp = rdbenc.AppendListpackInt(rdbenc.AppendListpackInt(lp, int64(b.live)), int64(b.deleted))
 	lp = append(append(lp, b.b...), 0xff)
@@ -112,15 +117,15 @@ func (b *streamBlock) listpack() []byte {
 	return lp
 }
 
-// streamEntry is an entry of a block. It is valid until the block changes.
+// streamEntry is a decoded reference to an entry in a stream block. It is valid until the block changes.
 type streamEntry struct {
 	id      streamID
 	deleted bool
 	fields  int
 	block   []byte
-	start   int // the offset of its marks in the block
-	names   int // of the first name; 0: each name is before its value
-	values  int // of the first value or name
+	start   int // offset in block of the entry's flags, its first element
+	names   int // offset in block of the shared field names; 0 if each name precedes its value in the entry
+	values  int // offset in block of the entry's first value, or of its first name if it has its own names
 }
 
 // entries visits all entries in order, including deleted ones.
@@ -158,7 +163,7 @@ func (b *streamBlock) last() (id streamID) {
 	return id
 }
 
-// pairs visits the names and values of an entry. They are valid during the call.
+// pairs calls visit with the name and the value of each field of the entry. The slices are valid only during that call.
 func (e *streamEntry) pairs(visit func(name, value []byte)) {
 	var a, b [20]byte
 	values := &wire.Decoder{Buf: e.block, At: e.values}
@@ -172,7 +177,7 @@ func (e *streamEntry) pairs(visit func(name, value []byte)) {
 	}
 }
 
-// streamEntry writes an entry: its id, and names and values in one list.
+// streamEntry appends a stream entry to the reply: its id, and a flat array of field names and values.
 func (b *Builder) streamEntry(e *streamEntry) {
 	b.Array(2)
 	b.streamID(e.id)

@@ -1,6 +1,7 @@
 package fsm
 
-// Entries, without groups. The rows of the other commands are in streamReadCommands and streamGroupCommands.
+// streamCommands are the commands that add, delete and list the entries of a stream. The other stream commands are in
+// streamReadCommands, streamGroupCommands, streamPendingCommands and streamInfoCommands.
 var streamCommands = []Command{
 	{Name: "XADD", Arity: -5, Flags: Write | DenyOOM | Fast, Keys: firstKey, Group: "stream", Since: "5.0.0",
 		Summary: "Adds an entry to a stream, and optionally trims it.",
@@ -28,17 +29,17 @@ const xrangeCost = "O(N) with N being the number of elements returned. If N is c
 
 // xaddOptions are the options of XADD and XTRIM.
 type xaddOptions struct {
-	mustExist bool // NOMKSTREAM
+	mustExist bool // NOMKSTREAM: do not create a missing stream
 	trims     bool
 	trim      trimming
 
-	auto    bool // the time decides on the whole id
-	autoSeq bool // the id is a time without the rest: "5-*"
+	auto    bool // the id is "*", so it is generated from the current time
+	autoSeq bool // the id is like "5-*", so only its sequence number is generated
 	id      streamID
 	pairs   [][]byte
 }
 
-// parseXadd reads the arguments after the key. Those of XTRIM have no entry.
+// parseXadd parses the arguments after the key of XADD, or of XTRIM if hasEntry is false.
 func (l *encodingLimits) parseXadd(args [][]byte, hasEntry bool) (o xaddOptions, err error) {
 	limited, found := false, false
 	for i := 0; i < len(args) && !found; i++ {
@@ -99,7 +100,8 @@ func (t *trimming) threshold(arg []byte) (err error) {
 	return err
 }
 
-// checkTrim checks the options about trimming together. limited means that there is a LIMIT.
+// checkTrim validates the combination of trimming options. limited means that LIMIT was given, and hasEntry that the
+// command is XADD instead of XTRIM.
 func (o *xaddOptions) checkTrim(limited, hasEntry bool) error {
 	switch {
 	case limited && o.trim.limit > 0 && !o.trims:
@@ -112,7 +114,8 @@ func (o *xaddOptions) checkTrim(limited, hasEntry bool) error {
 	return nil
 }
 
-// newStreamIDArg reads the id of a new entry. autoSeq means that only the time is given: "5-*".
+// newStreamIDArg parses the id of XADD's new entry. autoSeq reports that the id is like "5-*", with the sequence number
+// left to be generated.
 func newStreamIDArg(arg []byte) (id streamID, autoSeq bool, err error) {
 	if n := len(arg) - 2; n > 0 && string(arg[n:]) == "-*" {
 		id, err = streamIDArg(arg[:n], 0)
@@ -122,7 +125,8 @@ func newStreamIDArg(arg []byte) (id streamID, autoSeq bool, err error) {
 	return id, false, err
 }
 
-// nextID returns the id of a new entry. ok is false if it would not be greater than the last one.
+// nextID returns the id for XADD's new entry, given the stream's last id and the current time. ok is false if the id
+// would not be greater than last.
 func (o *xaddOptions) nextID(last streamID, now Millis) (id streamID, ok bool) {
 	switch {
 	case o.auto && uint64(now) > last.ms:
@@ -189,7 +193,8 @@ func xtrimCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(deleted), nil
 }
 
-// chargedTrim is stream.trim, with a script's charge for going through the first block. To trim by id reads it twice.
+// chargedTrim trims like stream.trim, and charges a script for scanning the first block. An exact trim by id scans that
+// block twice.
 func (s *stream) chargedTrim(tx *Tx, t trimming) (deleted int64) {
 	if t.byID {
 		s.chargeSeek(tx, streamID{})
@@ -208,7 +213,7 @@ func xlenCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(int64(s.n)), nil
 }
 
-// streamIDArgs reads ids of entries.
+// streamIDArgs parses a list of stream ids. A missing sequence number is 0.
 func streamIDArgs(args [][]byte) (ids []streamID, err error) {
 	ids = make([]streamID, len(args))
 	for i, arg := range args {
@@ -246,7 +251,7 @@ func xdelCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(int64(deleted)), nil
 }
 
-// streamCountArg reads the number of entries of XRANGE and its like. A negative one means none.
+// streamCountArg parses the COUNT of XRANGE and similar commands. A negative count becomes 0.
 func streamCountArg(arg []byte) (int64, error) {
 	n, err := intArg(arg)
 	return max(n, 0), err
@@ -291,7 +296,7 @@ func xrangeCommand(backward bool) Handler {
 // xsetidOptions are the options of XSETID.
 type xsetidOptions struct {
 	last, deleted streamID
-	added         int64 // or -1
+	added         int64 // value of ENTRIESADDED; -1 if the option is absent
 }
 
 func parseXsetid(args [][]byte) (o xsetidOptions, err error) {

@@ -18,15 +18,16 @@ var streamGroupCommands = []Command{
 		}},
 }
 
-// groupChanged records an event about a group. As in Redis, clients that watch the key do not mind: the entries are the same.
+// groupChanged emits a keyspace event for a change of a consumer group. As in Redis, it does not count as a change of
+// the key for WATCH, because the stream's entries stay the same.
 func (tx *Tx) groupChanged(event string, key []byte) {
 	tx.m.emit(tx.db, streamEvent, event, string(key))
 }
 
 // xgroupOptions are the options of XGROUP CREATE and SETID.
 type xgroupOptions struct {
-	create bool  // MKSTREAM
-	read   int64 // ENTRIESREAD, or unknownRead
+	create bool  // MKSTREAM: create the stream if it is missing
+	read   int64 // value of ENTRIESREAD; unknownRead if the option is absent
 }
 
 func parseXgroup(args [][]byte) (o xgroupOptions, err error) {
@@ -51,7 +52,8 @@ func parseXgroup(args [][]byte) (o xgroupOptions, err error) {
 	return o, nil
 }
 
-// namedGroup returns the stream and the group that a subcommand of XGROUP names. The stream must exist.
+// namedGroup returns the stream and the consumer group that an XGROUP subcommand names. A missing stream is an error;
+// ok is false if only the group is missing.
 func namedGroup(tx *Tx, args [][]byte) (s *stream, group streamGroup, ok bool, err error) {
 	s, ok, err = get[*stream](tx, args[2])
 	if err == nil && !ok {
@@ -65,7 +67,7 @@ func namedGroup(tx *Tx, args [][]byte) (s *stream, group streamGroup, ok bool, e
 	return s, group, ok, nil
 }
 
-// editGroup is like namedGroup, for a group that must exist, in a stream that may be changed.
+// editGroup is like namedGroup, but a missing group is an error too, and the caller may modify the returned stream.
 func editGroup(tx *Tx, args [][]byte) (s *stream, group streamGroup, err error) {
 	_, group, ok, err := namedGroup(tx, args)
 	if err == nil && !ok {
@@ -82,7 +84,7 @@ func errNoGroupIn(key, group []byte) error {
 	return NewError("NOGROUP", "No such consumer group '"+string(group)+"' for key name '"+string(key)+"'")
 }
 
-// groupIDArg reads the id after which a group begins.
+// groupIDArg parses the id after which a consumer group starts reading. "$" is the last id of s, or 0-0 if s is nil.
 func groupIDArg(arg []byte, s *stream) (streamID, error) {
 	if string(arg) != "$" {
 		return streamIDArg(arg, 0)
@@ -105,7 +107,7 @@ func xgroupCreateCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(args) > 8 { // an option is there twice
+	if len(args) > 8 { // more than 8 arguments mean that an option is repeated
 		return nil, ErrSubcommandSyntax("XGROUP", args[1])
 	}
 	id, err := groupIDArg(args[4], s)
@@ -163,7 +165,7 @@ func xgroupDestroyCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	s, _, _ := edit[*stream](tx, args[2])
 	s.groups.destroyGroup(group)
-	tx.m.waiters.touch(tx.db, args[2]) // those who wait in the group get an error
+	tx.m.waiters.touch(tx.db, args[2]) // wake the clients blocked in the group, which get an error
 	tx.groupChanged("xgroup-destroy", args[2])
 	return Int(1), nil
 }

@@ -9,49 +9,52 @@ import (
 	"holdfast/fsm/internal/container"
 )
 
-// streamGroups are the consumer groups of a stream. There is one tree for each kind of thing, and not one for each group:
-// so copy on write and undo are those of trees. The trees are nil until the stream has a group.
+// streamGroups holds the consumer groups of a stream. All groups share four trees, instead of each having its own, so
+// that container.Tree provides copy-on-write and rollback for all of them. The trees are nil until the first group is
+// created.
 type streamGroups struct {
 	byName    *container.Tree[streamGroup]
-	consumers *container.Tree[streamConsumer] // by group and name
-	pending   *container.Tree[pendingEntry]   // by group and id
-	owned     *container.Tree[ownedEntry]     // the same entries by consumer and id
-	numbers   uint64                          // the last number of a group or a consumer; nobody sees it
-	bytes     int                             // of the names, as Go allocates them
+	consumers *container.Tree[streamConsumer] // all consumers, ordered by group number and name
+	pending   *container.Tree[pendingEntry]   // all pending entries, ordered by group number and id
+	owned     *container.Tree[ownedEntry]     // index of the pending entries, ordered by consumer number and id
+	numbers   uint64                          // last internal number given to a group or a consumer; clients never see it
+	bytes     int                             // memory of the group and consumer names, rounded up to Go's size classes
 }
 
-// streamGroup is a consumer group. All its consumers together get each entry once.
+// streamGroup is a consumer group, which delivers each new entry of the stream to one of its consumers.
 type streamGroup struct {
 	name   string
 	number uint64
-	last   streamID // of the last entry that a consumer got
-	read   int64    // how many entries there were up to this one, or unknownRead
+	last   streamID // id of the last entry delivered to the group
+	read   int64    // entries-read: how many entries were ever added up to last; or unknownRead
 }
 
 const unknownRead = -1
 
-// streamConsumer is a consumer of a group.
+// streamConsumer is a consumer in a stream's consumer group.
 type streamConsumer struct {
 	*consumerName
-	seen Millis // when it last asked for entries
+	seen Millis // seen-time: when the consumer last read or claimed entries
 }
 
-// consumerName is the part of a consumer that never changes.
+// consumerName is the immutable identity of a consumer, which its pending entries point to: its group's number, its own
+// number and its name.
 type consumerName struct {
 	group, number uint64
 	name          string
 }
 
-// pendingEntry is an entry that a consumer got and did not acknowledge. The stream may have deleted it.
+// pendingEntry records a stream entry that was delivered to a consumer and is not yet acknowledged (Redis: the PEL).
+// The entry itself may have been deleted from the stream.
 type pendingEntry struct {
 	group      uint64
 	id         streamID
 	consumer   *consumerName
-	delivered  Millis // when it was delivered last
+	delivered  Millis // time of the last delivery
 	deliveries int64
 }
 
-// ownedEntry finds the pending entries of a consumer.
+// ownedEntry is an item in the index of pending entries by consumer: the consumer's internal number and the entry's id.
 type ownedEntry struct {
 	consumer uint64
 	id       streamID
@@ -105,7 +108,7 @@ func (g *streamGroups) group(name []byte) (group streamGroup, ok bool) {
 	return g.byName.Get(streamGroup{name: string(name)})
 }
 
-// all visits the groups by name.
+// all iterates over the consumer groups in the order of their names.
 func (g *streamGroups) all() iter.Seq[streamGroup] {
 	if g.byName == nil {
 		return func(func(streamGroup) bool) {}
@@ -113,7 +116,8 @@ func (g *streamGroups) all() iter.Seq[streamGroup] {
 	return g.byName.From(0)
 }
 
-// createGroup adds a group. There must be none of this name.
+// createGroup adds a consumer group, whose name must be new. last is its last delivered id, and read its entries-read
+// counter.
 func (g *streamGroups) createGroup(name []byte, last streamID, read int64) streamGroup {
 	if g.byName == nil {
 		g.byName, g.consumers = container.NewTree[streamGroup](), container.NewTree[streamConsumer]()
@@ -138,7 +142,7 @@ func (g *streamGroups) consumer(group streamGroup, name []byte) (c streamConsume
 	return g.consumers.Get(streamConsumer{consumerName: &consumerName{group: group.number, name: string(name)}})
 }
 
-// consumersOf visits the consumers of a group by name.
+// consumersOf iterates over the consumers of a group in the order of their names.
 func (g *streamGroups) consumersOf(group streamGroup) iter.Seq[streamConsumer] {
 	rank := g.consumers.Rank(streamConsumer{consumerName: &consumerName{group: group.number}})
 	return while(g.consumers.From(rank), func(c streamConsumer) bool { return c.group == group.number })
@@ -157,7 +161,7 @@ func (g *streamGroups) createConsumer(group streamGroup, name []byte, now Millis
 	return c
 }
 
-// deleteConsumer also deletes its pending entries, and returns how many there were.
+// deleteConsumer deletes a consumer with its pending entries, and returns how many entries were pending.
 func (g *streamGroups) deleteConsumer(c streamConsumer) int {
 	pending := slices.Collect(g.ownedBy(c.consumerName, streamID{}))
 	for _, p := range pending {
@@ -206,7 +210,8 @@ func (g *streamGroups) countOwned(c streamConsumer) int {
 	return g.owned.Rank(ownedEntry{consumer: c.number + 1}) - g.owned.Rank(ownedEntry{consumer: c.number})
 }
 
-// deliver adds a pending entry, or replaces the one with its id, which may be of another consumer.
+// deliver records p as pending for its consumer. It replaces the group's pending entry with the same id, even if that
+// belongs to another consumer.
 func (g *streamGroups) deliver(p pendingEntry) {
 	old, there := g.pending.Set(p)
 	if there && old.consumer != p.consumer {
@@ -217,25 +222,27 @@ func (g *streamGroups) deliver(p pendingEntry) {
 	}
 }
 
-// acknowledge deletes a pending entry.
+// acknowledge removes p from the pending entries of its group and of its consumer.
 func (g *streamGroups) acknowledge(p pendingEntry) {
 	g.pending.Delete(p)
 	g.owned.Delete(ownedEntry{p.consumer.number, p.id})
 }
 
-// firstID returns the id of the first entry, or 0-0. The functions below get it from their callers: there may be many deleted
-// entries before it, and nobody should pass them for each entry or each group.
+// firstID returns the id of the first live entry, or 0-0 if there is none. It may have to skip many deleted entries, so
+// callers compute it once and pass it as the parameter first to hasGapAfter, position, lag and advanceGroup.
 func (s *stream) firstID() streamID {
 	first, _ := s.edge(false)
 	return first.id
 }
 
-// hasGapAfter reports whether XDEL has deleted an entry with an id, or after it, and others before that one are left.
+// hasGapAfter reports whether XDEL has left a gap at or after id: it has deleted an entry there, and earlier entries
+// still exist. first is the stream's firstID.
 func (s *stream) hasGapAfter(id, first streamID) bool {
 	return s.n > 0 && !s.deleted.before(id) && !s.deleted.before(first)
 }
 
-// position returns how many entries were ever added up to an id, or unknownRead.
+// position returns how many entries were ever added up to and including id, or unknownRead if that cannot be derived.
+// first is the stream's firstID.
 func (s *stream) position(id, first streamID) int64 {
 	switch order := id.compare(s.last); {
 	case s.added == 0:
@@ -252,7 +259,8 @@ func (s *stream) position(id, first streamID) int64 {
 	return unknownRead
 }
 
-// lag returns how many entries a group has not read yet. ok is false if this is unknown.
+// lag returns how many entries a group has yet to read. ok is false if that cannot be derived. first is the stream's
+// firstID.
 func (s *stream) lag(g streamGroup, first streamID) (lag int64, ok bool) {
 	read := g.read
 	switch {
@@ -264,7 +272,8 @@ func (s *stream) lag(g streamGroup, first streamID) (lag int64, ok bool) {
 	return int64(s.added) - read, read != unknownRead
 }
 
-// pass moves a group to an entry that one of its consumers gets.
+// advanceGroup updates a group's last delivered id and its entries-read counter when the entry id is delivered to one
+// of its consumers. first is the stream's firstID.
 func (s *stream) pass(g *streamGroup, id, first streamID) {
 	if g.read != unknownRead && !s.hasGapAfter(id, first) {
 		g.read++
@@ -274,7 +283,7 @@ func (s *stream) pass(g *streamGroup, id, first streamID) {
 	g.last = id
 }
 
-// while visits the items of a sequence up to the first one for which holds is false.
+// while returns the leading items of a sequence for which holds is true.
 func while[T any](items iter.Seq[T], holds func(T) bool) iter.Seq[T] {
 	return func(yield func(T) bool) {
 		for item := range items {

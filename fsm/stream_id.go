@@ -9,7 +9,7 @@ import (
 
 // streamID identifies an entry of a stream. The ids of a stream ascend.
 type streamID struct {
-	ms  uint64 // usually the Unix time at which the entry was added
+	ms  uint64 // usually the Unix time in milliseconds at which the entry was added
 	seq uint64 // distinguishes entries of the same millisecond
 }
 
@@ -52,7 +52,7 @@ func (a streamID) append(buf []byte) []byte {
 	return strconv.AppendUint(append(strconv.AppendUint(buf, a.ms, 10), '-'), a.seq, 10)
 }
 
-// streamID writes the id of an entry.
+// streamID appends a stream id to the reply, as the bulk string "ms-seq".
 func (b *Builder) streamID(id streamID) {
 	var digits [41]byte
 	b.Bulk(id.append(digits[:0]))
@@ -60,7 +60,8 @@ func (b *Builder) streamID(id streamID) {
 
 var errStreamID = NewError("ERR", "Invalid stream ID specified as stream command argument")
 
-// streamIDArg reads an id. If it has only milliseconds, the rest is seq.
+// streamIDArg parses a stream id of the form "ms-seq" or "ms". In the second form, the parameter seq supplies the
+// sequence number.
 func streamIDArg(arg []byte, seq uint64) (id streamID, err error) {
 	ms, rest, complete := bytes.Cut(arg, []byte("-"))
 	first, ok := unsignedArg(ms)
@@ -74,15 +75,16 @@ func streamIDArg(arg []byte, seq uint64) (id streamID, err error) {
 	return id, nil
 }
 
-// unsignedArg reads a number up to 2^64-1 as C does: blanks and a plus sign may be before it.
+// unsignedArg parses a uint64 as C does, which allows leading blanks and a plus sign.
 func unsignedArg(arg []byte) (uint64, bool) {
 	digits := bytes.TrimPrefix(bytes.TrimLeft(arg, " \t\n\v\f\r"), []byte("+"))
 	n, err := strconv.ParseUint(string(digits), 10, 64)
 	return n, err == nil
 }
 
-// streamEndArg reads an end of a range. "-" and "+" are the first and the last id. After "(" the id
-// itself is not in the range. Without it, a bare time means all ids of this millisecond.
+// streamEndArg parses the start or the end of a range of stream ids, and returns it as an inclusive bound. "-" and "+"
+// are the smallest and the greatest id, and the prefix "(" excludes the id. A missing sequence number is 0 at the start
+// of a range, and the maximum at its end.
 func streamEndArg(arg []byte, isStart bool) (id streamID, err error) {
 	arg, exclusive := bytes.CutPrefix(arg, []byte("("))
 	seq, name, step := uint64(math.MaxUint64), "end", streamID.previous
@@ -106,7 +108,7 @@ func streamEndArg(arg []byte, isStart bool) (id streamID, err error) {
 	return id, nil
 }
 
-// streamRangeArgs reads both ends of a range.
+// streamRangeArgs parses both ends of a range of stream ids with streamEndArg.
 func streamRangeArgs(start, end []byte) (from, to streamID, err error) {
 	from, err = streamEndArg(start, true)
 	if err == nil {

@@ -14,7 +14,7 @@ var streamInfoCommands = []Command{
 		}},
 }
 
-// getStream returns a stream that must exist.
+// getStream returns the stream at a key, or ErrNoSuchKey if the key does not exist.
 func getStream(tx *Tx, key []byte) (*stream, error) {
 	s, ok, err := get[*stream](tx, key)
 	if err == nil && !ok {
@@ -72,7 +72,8 @@ func xinfoGroupsCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return b.Reply(), nil
 }
 
-// writeProgress writes the three fields that say how far a group is.
+// writeProgress appends a group's fields last-delivered-id, entries-read and lag to an XINFO reply. first is the
+// stream's firstID.
 func (s *stream) writeProgress(b *Builder, group streamGroup, first streamID) {
 	b.BulkString("last-delivered-id")
 	b.streamID(group.last)
@@ -131,7 +132,8 @@ func xinfoStreamCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return b.Reply(), nil
 }
 
-// writeNumbers writes the seven fields that both forms of XINFO STREAM begin with. Redis has a radix tree.
+// writeNumbers appends the seven fields with which both forms of XINFO STREAM begin. Holdfast has no radix tree, so the
+// two fields about Redis's are derived from the number of blocks.
 func (s *stream) writeNumbers(b *Builder) {
 	b.BulkString("length")
 	b.Int(int64(s.n))
@@ -158,7 +160,8 @@ func (s *stream) writeEdge(b *Builder, name string, last bool) {
 	}
 }
 
-// writeFullGroup writes a group with its pending entries and consumers, but at most count entries of each.
+// writeFullGroup appends a consumer group to the reply of XINFO STREAM FULL, with its consumers. Each list of pending
+// entries is limited to count entries, unless count is 0.
 func (s *stream) writeFullGroup(b *Builder, tx *Tx, group streamGroup, first streamID, count int64) {
 	b.Map(7)
 	b.BulkString("name")
@@ -201,7 +204,7 @@ func (s *stream) writeFullGroup(b *Builder, tx *Tx, group streamGroup, first str
 	}
 }
 
-// atMost returns n, or count if that is less. 0 means no limit.
+// atMost returns the smaller of n and count. A count of 0 means no limit.
 func atMost(n int, count int64) int {
 	if count > 0 {
 		return int(min(int64(n), count))

@@ -20,7 +20,8 @@ var streamPendingCommands = []Command{
 		Cost: "O(N) with N being the number of elements returned, so asking for a small fixed number of entries per call is O(1).", Run: xpendingCommand},
 }
 
-// getGroup returns a group, and the stream of it. ok is false if the key or the group does not exist.
+// getGroup returns the stream at a key, and its consumer group with the given name. ok is false if the key or the group
+// does not exist.
 func getGroup(tx *Tx, key, name []byte) (s *stream, group streamGroup, ok bool, err error) {
 	s, ok, err = get[*stream](tx, key)
 	if ok {
@@ -50,12 +51,12 @@ func xackCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(acknowledged), nil
 }
 
-// xpendingOptions are the arguments of XPENDING, if it asks for single entries.
+// xpendingOptions are the arguments of the extended form of XPENDING, which lists individual entries.
 type xpendingOptions struct {
 	idle     Millis
 	from, to streamID
 	count    int64
-	consumer []byte // or nil
+	consumer []byte // name of the consumer whose entries are listed; nil for the whole group
 }
 
 func parseXpending(args [][]byte) (o xpendingOptions, err error) {
@@ -124,7 +125,7 @@ func xpendingCommand(tx *Tx, args [][]byte) (Reply, error) {
 		list.BulkString(p.consumer.name)
 		list.Int(int64(max(0, idle)))
 		list.Int(p.deliveries)
-		tx.checkReply(&list) // the name of a consumer can be long
+		tx.checkReply(&list) // checked after each entry, because a consumer's name can be long
 	}
 	var b Builder
 	b.Array(int(n))
@@ -132,8 +133,8 @@ func xpendingCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return b.Reply(), nil
 }
 
-// pendingSummary answers with the number of pending entries, the first and the last one, and their number for each
-// consumer.
+// pendingSummary returns the reply to the summary form of XPENDING: the number of a group's pending entries, their
+// smallest and greatest id, and the number for each consumer.
 func (s *stream) pendingSummary(tx *Tx, group streamGroup) Reply {
 	var b Builder
 	b.Array(4)
@@ -166,25 +167,25 @@ func (s *stream) pendingSummary(tx *Tx, group streamGroup) Reply {
 	return b.Reply()
 }
 
-// claim gives pending entries to another consumer, for XCLAIM and XAUTOCLAIM.
+// claim is the state of an XCLAIM or XAUTOCLAIM, which transfers pending entries to another consumer.
 type claim struct {
 	tx       *Tx
 	key      []byte
 	s        *stream
 	group    streamGroup
-	name     []byte // of the consumer
+	name     []byte // name of the consumer that receives the entries
 	consumer streamConsumer
-	idle     Millis // only entries that were delivered so long ago
-	time     Millis // becomes the time of the delivery
-	retries  int64  // becomes the number of deliveries, unless it is negative
+	idle     Millis // min-idle-time: entries delivered more recently are not claimed
+	time     Millis // delivery time to record for each claimed entry
+	retries  int64  // RETRYCOUNT: delivery count to record for each claimed entry; negative if absent
 	justID   bool
 
 	claimed int
-	list    Builder // what was claimed
+	list    Builder // reply elements for the entries claimed so far
 }
 
-// take claims an entry that exists in the stream, unless it was delivered too recently. A consumer that gets
-// nothing is not created.
+// take transfers the pending entry p, whose stream entry is e, to the claiming consumer. It returns false if p has not
+// been idle long enough. The consumer is created only when it gets its first entry.
 func (c *claim) take(p pendingEntry, e *streamEntry) bool {
 	if p.consumer != nil && c.idle > 0 && c.tx.Now()-p.delivered < c.idle {
 		return false
@@ -222,8 +223,8 @@ type xclaimOptions struct {
 	ids     []streamID
 	force   bool
 	justID  bool
-	time    Millis // or -1
-	retries int64  // or -1
+	time    Millis // delivery time to record, from IDLE or TIME; the current time by default
+	retries int64  // value of RETRYCOUNT; -1 if the option is absent
 	last    streamID
 }
 
@@ -265,7 +266,7 @@ func parseXclaim(args [][]byte, now Millis) (o xclaimOptions, err error) {
 			err = NewError("ERR", "Unrecognized XCLAIM option '"+string(args[i])+"'")
 		}
 	}
-	if o.time < 0 || o.time > now { // the clock of the client may be wrong
+	if o.time < 0 || o.time > now { // an implausible time is no error, because the client's clock may be wrong
 		o.time = now
 	}
 	return o, err
@@ -335,7 +336,7 @@ func parseXautoclaim(args [][]byte) (o xautoclaimOptions, err error) {
 	for i := 6; i < len(args); i++ {
 		switch {
 		case is(args[i], "COUNT") && i+1 < len(args):
-			const most = math.MaxInt64 / 16 // as in Redis
+			const most = math.MaxInt64 / 16 // largest COUNT that Redis accepts
 			i++
 			if n, ok := ParseInt(args[i]); ok && 0 < n && n <= most {
 				o.count = n
@@ -366,7 +367,7 @@ func xautoclaimCommand(tx *Tx, args [][]byte) (Reply, error) {
 	s, _, _ := edit[*stream](tx, args[1])
 	c := claim{tx: tx, key: args[1], s: s, group: group, name: args[3],
 		idle: o.idle, time: tx.Now(), retries: -1, justID: o.justID}
-	const attempts = 10 // Redis looks at so many entries for each that it may return
+	const attempts = 10 // as in Redis, at most this many pending entries are examined per unit of COUNT
 	var deleted []streamID
 	p, more := s.groups.nextPending(group, o.from)
 	for looked := int64(0); more && looked < attempts*o.count && int64(c.claimed+len(deleted)) < o.count; looked++ {
@@ -385,7 +386,7 @@ func xautoclaimCommand(tx *Tx, args [][]byte) (Reply, error) {
 	}
 	var b Builder
 	b.Array(3)
-	b.streamID(p.id) // where the next call goes on; 0-0 at the end
+	b.streamID(p.id) // cursor for the next XAUTOCLAIM; 0-0 if the scan is complete
 	c.appendTo(&b)
 	b.Array(len(deleted))
 	for _, id := range deleted {

@@ -10,7 +10,7 @@ import (
 
 func (s *stream) rdbType() byte { return rdbStream2 }
 
-// writeRDB writes a stream as Redis 7.0 does:
+// writeRDB writes a stream in the RDB format of Redis 7.0 (type 19). The right column gives the encodings:
 //
 //	blocks | { first id, listpack }                                            strings
 //	entries | last id | first id | last deleted id | added                     numbers; an id is two
@@ -18,7 +18,8 @@ func (s *stream) rdbType() byte { return rdbStream2 }
 //	           pending | { id, delivered | deliveries } |                      16 and 8 bytes, and a number
 //	           consumers | { name | seen, [active] | pending | { id } } }      8 bytes each
 //
-// Type 15, of Redis 5.0, lacks the first id, the last deleted id, "added" and "read". Later types add:
+// Type 15, of Redis 5.0, lacks the first id, the last deleted id, "added" and "read". The later types, which are only
+// read, add:
 //
 //   - 21, of Redis 7.2: "active"
 //   - 26, of Redis 8.6: producers, at the end; see rdbenc.Reader.SkipProducers
@@ -64,7 +65,7 @@ func (g *streamGroups) writeGroup(w *rdbenc.Writer, group streamGroup) {
 	}
 }
 
-// appendStreamKey appends an id in 16 bytes, whose order is that of the ids.
+// appendStreamKey appends a stream id as 16 big-endian bytes, which sort in the same order as the ids.
 func appendStreamKey(buf []byte, id streamID) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(buf, id.ms), id.seq)
 }
@@ -85,7 +86,7 @@ func (r *rdbReader) streamID() (id streamID, err error) {
 	return id, err
 }
 
-// loadStream returns the loader for one of the five types of streams.
+// loadStream returns the loader for one of the five RDB types of streams: version 1 is rdbStream, and 5 is rdbStream5.
 func loadStream(version int) func(r *rdbReader) (value, error) {
 	return func(r *rdbReader) (value, error) {
 		s := newStream()
@@ -111,7 +112,7 @@ func (r *rdbReader) streamNumbers(s *stream, version int) error {
 	if err != nil {
 		return err
 	}
-	newest := s.last // that was read
+	newest := s.last // id of the last live entry in the blocks that were read
 	s.last, err = r.streamID()
 	if err != nil {
 		return err
@@ -126,7 +127,7 @@ func (r *rdbReader) streamNumbers(s *stream, version int) error {
 	if version == 1 {
 		return nil
 	}
-	if _, err := r.streamID(); err != nil { // the first id follows from the entries
+	if _, err := r.streamID(); err != nil { // skip the stored first id, which is derived from the entries
 		return err
 	}
 	s.deleted, err = r.streamID()
@@ -140,7 +141,8 @@ func (r *rdbReader) streamNumbers(s *stream, version int) error {
 	return err
 }
 
-// streamBlock reads a block and adds it to a stream. Until all are read, the last id is that of the last entry.
+// streamBlock reads one block from RDB data, validates it and appends it to s. It sets s.last to the id of the last
+// live entry so far, until streamNumbers reads the stored last id.
 func (r *rdbReader) streamBlock(s *stream) error {
 	key, err := r.String()
 	if err != nil {
@@ -160,8 +162,9 @@ func (r *rdbReader) streamBlock(s *stream) error {
 	if n := s.blocks.Len(); n > 0 && (!s.last.before(b.first) || s.blocks.At(n-1).Compare(b) >= 0) {
 		return fmt.Errorf("stream blocks out of order: %s after %s", b.first, s.last)
 	}
-	// No setting allows such long blocks, except for one entry. The encoding of an entry can take some times as much as
-	// hasRoom counts.
+	// Keep the block as it is, unless it has several entries and is longer than any setting allows; then its entries
+	// are added one by one. The factor 8 allows for an entry's encoding being several times what streamBlock.hasRoom
+	// counts.
 	n := b.live + b.deleted
 	asItIs := n == 1 || len(b.b) < 8*maxStreamBlockBytes
 	last := s.last
@@ -173,7 +176,9 @@ func (r *rdbReader) streamBlock(s *stream) error {
 			return fmt.Errorf("stream ids out of order: %s after %s", e.id, last)
 		}
 		last = e.id
-		asItIs = asItIs && !e.id.before(b.first) && (n > 1 || e.id == b.first) // see stream.add and stream.find
+		// stream.add and stream.find assume that no live entry precedes the block's first id, and that a sole entry has
+		// that id.
+		asItIs = asItIs && !e.id.before(b.first) && (n > 1 || e.id == b.first)
 	}
 	if asItIs {
 		b.owner = s.blocks.Owner()
@@ -196,7 +201,8 @@ func (e *streamEntry) copyPairs() (pairs [][]byte) {
 	return pairs
 }
 
-// readStreamBlock checks the listpack of a block, but not the ids in it.
+// readStreamBlock validates the structure of a stream block's listpack, and returns the block with a copy of the bytes.
+// The caller must check the order of the ids.
 func readStreamBlock(first streamID, piece []byte) (b streamBlock, err error) {
 	elements := 0
 	if err := rdbenc.UnpackListpack(piece, func([]byte) error { elements++; return nil }); err != nil {
@@ -237,7 +243,8 @@ func readStreamBlock(first streamID, piece []byte) (b streamBlock, err error) {
 	return b, nil
 }
 
-// blockChecker reads the elements of a listpack that may not be a block.
+// blockChecker reads the elements of a valid listpack that is not yet known to be a well-formed stream block. It sets
+// failed at the first element that does not fit.
 type blockChecker struct {
 	d      wire.Decoder
 	failed bool
@@ -275,7 +282,8 @@ func (c *blockChecker) skip(elements int) {
 	}
 }
 
-// streamGroup reads a consumer group.
+// streamGroup reads a consumer group with its pending entries and consumers, and adds it to s. first is the stream's
+// firstID, and version is that of loadStream.
 func (r *rdbReader) streamGroup(s *stream, first streamID, version int) error {
 	name, err := r.String()
 	if err != nil {
@@ -314,7 +322,8 @@ func (r *rdbReader) streamGroup(s *stream, first streamID, version int) error {
 	return nil
 }
 
-// pendingEntry reads a pending entry. Its consumer follows later.
+// pendingEntry reads one pending entry of a group. The entry has no consumer yet, because the consumers come later in
+// the file.
 func (r *rdbReader) pendingEntry(s *stream, group streamGroup) error {
 	b, err := r.Fixed(16)
 	if err != nil {
@@ -360,8 +369,9 @@ func (r *rdbReader) streamConsumer(s *stream, group streamGroup, version int) er
 	return r.Repeat(func() error { return r.ownedEntry(s, c) })
 }
 
-// releasedEntry reads the id of a pending entry that has no consumer. Here each has one. So it goes to the consumer
-// with the empty name, which is what XPENDING of Redis shows for it. Others can claim it at once.
+// releasedEntry reads the id of a pending entry that Redis's XNACK has released from its consumer. In Holdfast every
+// pending entry has a consumer, so it is assigned to the consumer with the empty name, which is also what Redis's
+// XPENDING shows for it. Other consumers can claim it at once.
 func (r *rdbReader) releasedEntry(s *stream, group streamGroup) error {
 	c, there := s.groups.consumer(group, nil)
 	if !there {
@@ -370,7 +380,7 @@ func (r *rdbReader) releasedEntry(s *stream, group streamGroup) error {
 	return r.ownedEntry(s, c)
 }
 
-// ownedEntry reads the id of a pending entry, and gives the entry to a consumer.
+// ownedEntry reads the id of a pending entry that was loaded earlier, and assigns that entry to the consumer c.
 func (r *rdbReader) ownedEntry(s *stream, c streamConsumer) error {
 	b, err := r.Fixed(16)
 	if err != nil {

@@ -6,8 +6,9 @@ import (
 	"strconv"
 )
 
-// These commands do not wait here. Clients of XREAD wait at their node: see XAWAIT. Those of XREADGROUP wait in the
-// keyspace: see AWAIT.
+// streamReadCommands are XREAD, XREADGROUP and the internal XAWAIT. Their handlers never block. A client blocked in
+// XREAD waits at its own node, which uses XAWAIT; one blocked in XREADGROUP waits in the replicated state, through the
+// internal command AWAIT.
 var streamReadCommands = []Command{
 	{Name: "XAWAIT", Arity: -4, Flags: ReadOnly | Partial | Internal, Keys: KeySpec{Streams: 1}, Group: "stream", Since: notInRedis,
 		Summary: "Answers like XREAD, or with the ids after which a client has to wait for entries.", Syntax: "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]",
@@ -25,13 +26,13 @@ var streamReadCommands = []Command{
 
 // xreadOptions are the options of XREAD and XREADGROUP.
 type xreadOptions struct {
-	count           int64 // 0: all
+	count           int64 // COUNT: the most entries to return per stream; 0 for no limit
 	group, consumer []byte
 	noAck, blocks   bool
 	keys, ids       [][]byte
 }
 
-// parseXread reads the arguments.
+// parseXread parses a command line of XREAD, or of XREADGROUP if inGroup is set. inScript forbids the option BLOCK.
 func parseXread(args [][]byte, inGroup, inScript bool) (o xreadOptions, err error) {
 	for i := 1; i < len(args); i++ {
 		left := len(args) - 1 - i
@@ -77,7 +78,7 @@ func parseXread(args [][]byte, inGroup, inScript bool) (o xreadOptions, err erro
 	return o, ErrSyntax
 }
 
-// blockTime reads the time of BLOCK; 0 means for ever.
+// blockTime parses the timeout of BLOCK in milliseconds; 0 means no timeout.
 func blockTime(arg []byte) (Millis, error) {
 	n, ok := ParseInt(arg)
 	switch {
@@ -86,7 +87,7 @@ func blockTime(arg []byte) (Millis, error) {
 	case n < 0:
 		return 0, NewError("ERR", "timeout is negative")
 	}
-	return Millis(min(n, math.MaxInt64/2)), nil // it is added to the time
+	return Millis(min(n, math.MaxInt64/2)), nil // capped so that adding the current time cannot overflow
 }
 
 func xreadCommand(tx *Tx, args [][]byte) (Reply, error) {
@@ -98,9 +99,10 @@ func xreadCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return reply, err
 }
 
-// xawaitCommand is XREAD for a client that can wait. If there are no entries, it returns the command with which the client
-// has to ask again. That one has ids for "$", and no BLOCK. Without BLOCK the client waits already: as in Redis, a value of
-// another type then counts as no stream.
+// xawaitCommand implements the internal XAWAIT, which is XREAD for a client that may block. If there are no entries, it
+// replies with the command line for the retry, in which "$" is resolved to an id and BLOCK is omitted. An XAWAIT
+// without BLOCK therefore comes from a client that is already blocked, and as in Redis, a key of another type then
+// counts as a missing stream.
 func xawaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 	o, err := parseXread(args, false, false)
 	if err != nil {
@@ -125,7 +127,8 @@ func xawaitCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return b.Reply(), nil
 }
 
-// readStreams returns the entries after given ids, and these ids. With anyType, it leaves out keys that have no stream.
+// readStreams returns the XREAD reply for the keys and ids in o. after holds those ids with "$" and "+" resolved. If
+// anyType is set, a key of another type is skipped instead of causing WRONGTYPE.
 func (tx *Tx) readStreams(o xreadOptions, anyType bool) (reply Reply, after []streamID, err error) {
 	after = make([]streamID, len(o.keys))
 	for i, arg := range o.ids {
@@ -165,7 +168,7 @@ func (tx *Tx) readStreams(o xreadOptions, anyType bool) (reply Reply, after []st
 	return found.reply(), after, nil
 }
 
-// streamsReply is the answer of XREAD: the entries of each stream that has any.
+// streamsReply builds the reply to XREAD or XREADGROUP: a key and its entries for each stream that has a result.
 type streamsReply struct {
 	n       int
 	streams Builder
@@ -188,13 +191,13 @@ func (r *streamsReply) reply() Reply {
 	return b.Reply()
 }
 
-// chargedHasAfter is stream.hasAfter, with a script's charge.
+// chargedHasAfter reports whether the stream has entries after id, and charges a script for the search.
 func (s *stream) chargedHasAfter(tx *Tx, id streamID) bool {
 	s.chargeSeek(tx, id)
 	return s.hasAfter(id)
 }
 
-// entriesReply returns count entries, or all if count is not positive.
+// entriesReply returns an array reply with the first count entries of a sequence, or with all if count is not positive.
 func (tx *Tx) entriesReply(entries iter.Seq[streamEntry], count int64) Reply {
 	var list Builder
 	n := 0
@@ -222,7 +225,8 @@ func errMeaninglessID(id string) error {
 		"by specifying a proper ID, or use the > ID to get new messages. The "+id+" ID would just return an empty result set.")
 }
 
-// newEntries stands for ">". As in Redis, clients can also send it as a number.
+// newEntries represents XREADGROUP's special id ">", which asks for entries not yet delivered. It is the greatest id,
+// so as in Redis, a client can also send it as a number.
 var newEntries = lastStreamID
 
 func xreadgroupCommand(tx *Tx, args [][]byte) (Reply, error) {
@@ -266,8 +270,9 @@ func xreadgroupCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return found.reply(), nil
 }
 
-// serves returns the consumer that gets an answer, and creates it if necessary. As in Redis, one that gets nothing is
-// not created.
+// ensureConsumer returns the group's consumer with the given name, creates it if necessary, and updates its seen-time.
+// As in Redis, a request for new entries or a claim creates its consumer only if it gets an entry, so callers check
+// that first.
 func (s *stream) serves(tx *Tx, key []byte, group streamGroup, name []byte) streamConsumer {
 	c, ok := s.groups.consumer(group, name)
 	if !ok {
@@ -280,7 +285,8 @@ func (s *stream) serves(tx *Tx, key []byte, group streamGroup, name []byte) stre
 	return c
 }
 
-// deliver returns entries that no consumer of the group had yet.
+// deliver implements XREADGROUP with the id ">": it returns the entries that the group has not yet delivered, and
+// advances the group. Unless NOACK is set, the entries become pending for consumer c.
 func (s *stream) deliver(tx *Tx, group streamGroup, c streamConsumer, o xreadOptions) Reply {
 	from, _ := group.last.next()
 	first := s.firstID()
@@ -306,7 +312,8 @@ func (s *stream) deliver(tx *Tx, group streamGroup, c streamConsumer, o xreadOpt
 	return reply
 }
 
-// history returns entries that a consumer has got before, and did not acknowledge.
+// history implements XREADGROUP with an explicit id: it returns up to count of the consumer's pending entries after
+// that id, and counts them as delivered again.
 func (s *stream) history(tx *Tx, c streamConsumer, after streamID, count int64) Reply {
 	from, _ := after.next()
 	var list Builder

@@ -66,14 +66,14 @@ var stringCommands = []Command{
 		Summary: "Returns a range of the string at a key; deprecated in favor of GETRANGE.", Syntax: "key start end", Cost: "O(N) where N is the length of the part", Run: getrangeCommand},
 }
 
-// getReply answers with the string at a key, or nil.
+// getReply returns the reply to GET: the string at a key, or Nil if the key does not exist.
 func getReply(tx *Tx, key []byte) (Reply, error) {
 	b, ok, err := getString(tx, key)
 	if err != nil || !ok {
 		return Nil, err
 	}
 	if tx.leavesOut(len(b)) {
-		return tx.leftOut(), nil // do not copy it in vain
+		return tx.leftOut(), nil // the reply is too large to be sent, so do not copy the value
 	}
 	tx.copies(len(b))
 	return tx.replyMemory.bulk(b), nil
@@ -85,13 +85,13 @@ func getCommand(tx *Tx, args [][]byte) (Reply, error) { return getReply(tx, args
 type setOptions struct {
 	nx, xx, get, keepTTL, persist bool
 
-	expiry, value []byte // EX, PX, EXAT or PXAT, and its argument; nil if there is none
+	expiry, value []byte // the option EX, PX, EXAT or PXAT, and its argument; both nil without such an option
 
 	condition condition
 }
 
-// parseExpiry reads option i and its argument if it is EX, PX, EXAT or PXAT. Otherwise it
-// returns false. The same option may be repeated: then only the last argument counts.
+// parseExpiry records args[i] and its argument if args[i] is EX, PX, EXAT or PXAT, and reports whether it did. It
+// refuses a second, different expiry option. The same option may be repeated, and then its last argument counts.
 func (o *setOptions) parseExpiry(args [][]byte, i int) bool {
 	option := args[i]
 	if i+1 == len(args) || o.expiry != nil && !is(option, string(o.expiry)) {
@@ -120,7 +120,7 @@ func (o *setOptions) deadline(now Millis, name string) (Millis, error) {
 	return positiveDeadlineArg(o.value, 1, 0, name)
 }
 
-// parseSet reads the options of SET and MSETEX, which begin at an index.
+// parseSet parses the options of SET or MSETEX, which begin at args[at].
 func parseSet(args [][]byte, at int) (o setOptions, err error) {
 	for i := at; i < len(args); i++ {
 		switch {
@@ -143,7 +143,7 @@ func parseSet(args [][]byte, at int) (o setOptions, err error) {
 
 func setReturnsValue(args [][]byte) bool {
 	if !slices.ContainsFunc(args[3:], func(arg []byte) bool { return is(arg, "GET") }) {
-		return false // nearly always, and quicker than parsing
+		return false // fast path without parsing: nearly every SET lacks the option GET
 	}
 	o, err := parseSet(args, 3)
 	return err == nil && o.get
@@ -189,7 +189,8 @@ func setCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return reply, nil
 }
 
-// putString sets a key to a string. hasExpiry means that the command has set a deadline.
+// putString sets a key to the string s, and emits the keyspace event "set". hasExpiry means that the command has
+// specified a deadline, which also emits "expire".
 func (tx *Tx) putString(key, s []byte, deadline Millis, hasExpiry bool) {
 	tx.setString(key, s, deadline)
 	tx.changed(stringEvent, "set", key)
@@ -265,7 +266,7 @@ func getexCommand(tx *Tx, args [][]byte) (Reply, error) {
 	if err != nil || s.missing() {
 		return reply, err
 	}
-	deadline, err := o.deadline(tx.Now(), "getex") // as in Redis, this error comes only if the key exists
+	deadline, err := o.deadline(tx.Now(), "getex") // as in Redis, an invalid expiry is reported only if the key exists
 	switch {
 	case err != nil:
 		return nil, err
@@ -476,7 +477,7 @@ func addTo(tx *Tx, key []byte, n int64) (Reply, error) {
 }
 
 func incrbyfloatCommand(tx *Tx, args [][]byte) (Reply, error) {
-	tx.visits(10) // long doubles are slow
+	tx.visits(10) // extra charge: long double arithmetic is slow
 	b, ok, err := getString(tx, args[1])
 	if err != nil {
 		return nil, err

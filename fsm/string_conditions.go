@@ -14,7 +14,8 @@ var (
 	errDelexType = NewError("ERR", "Key should be of string type if conditions are specified")
 )
 
-// condition is an option of SET or DELEX that compares the string at the key: with a value, or by their digests.
+// condition is an option of SET or DELEX that compares the string at the key with a given value (IFEQ, IFNE), or the
+// string's digest with a given digest (IFDEQ, IFDNE).
 type condition struct {
 	option string // IFEQ, IFNE, IFDEQ or IFDNE; "" if there is none
 	value  []byte
@@ -22,7 +23,8 @@ type condition struct {
 
 var conditions = []string{"IFEQ", "IFNE", "IFDEQ", "IFDNE"}
 
-// conditionVersion is the column OptionsVersion of SET.
+// conditionVersion is the Command.OptionsVersion of SET. It returns the first cluster version that has conditions such
+// as IFEQ if the command line uses one, and otherwise 0.
 func conditionVersion(args [][]byte) Version {
 	for _, arg := range args[min(3, len(args)):] {
 		if slices.ContainsFunc(conditions, func(option string) bool { return is(arg, option) }) {
@@ -32,7 +34,8 @@ func conditionVersion(args [][]byte) Version {
 	return 0
 }
 
-// parse reads option i and its argument if it is a condition. Otherwise it returns false.
+// parse records args[i] and its argument if args[i] is a condition such as IFEQ and c has none yet. It reports whether
+// it did.
 func (c *condition) parse(args [][]byte, i int) bool {
 	n := slices.IndexFunc(conditions, func(option string) bool { return is(args[i], option) })
 	if n < 0 || i+1 == len(args) || c.option != "" {
@@ -66,7 +69,7 @@ func (c *condition) holds(tx *Tx, key []byte) (bool, error) {
 // digest returns the hash XXH3 of a string, as 16 hexadecimal digits.
 func digest(b []byte) string { return fmt.Sprintf("%016x", xxh3.Hash(b)) }
 
-// delexCommand reports a missing key before anything else, as Redis does.
+// delexCommand implements DELEX. As in Redis, a missing key gives 0 before the condition is validated.
 func delexCommand(tx *Tx, args [][]byte) (Reply, error) {
 	s := tx.lookup(args[1])
 	if s.missing() {

@@ -6,8 +6,8 @@ import (
 	"holdfast/fsm/internal/pieces"
 )
 
-// setString sets a key to a copy of a string. It uses the memory of the old one if that is neither too small nor much
-// too large: a session is usually replaced by one of about the same size.
+// setString sets a key to a copy of b, with the given deadline. It reuses the memory of the old string unless that is
+// too small or much too large, because a session is usually replaced by one of about the same size.
 func (tx *Tx) setString(key, b []byte, deadline Millis) {
 	if deadline == 0 || deadline > tx.horizon() {
 		done := tx.overwrite(key, b, deadline)
@@ -25,14 +25,16 @@ func (tx *Tx) setString(key, b []byte, deadline Millis) {
 // replaceString is like setString, but the key keeps its deadline.
 func (tx *Tx) replaceString(key, b []byte) { tx.setString(key, b, tx.lookup(key).deadline) }
 
-// maxOverwritten is the length of the longest string that overwrite replaces. The rollback log keeps a
-// copy of it.
+// maxOverwritten is the length in bytes of the longest string that Tx.overwrite replaces in place. It is limited
+// because the rollback log must copy the old bytes.
 const maxOverwritten = 64 << 10
 
-// wasted is how many bytes of memory a short string may leave unused.
+// stringSlackBytes is the tolerance with which Tx.overwrite reuses memory: the new string plus this many bytes must
+// fill at least half of the old string's capacity.
 const wasted = 16
 
-// overwrite replaces the string at a key in its memory, if that fits and nobody else uses it.
+// overwrite tries to replace the string at a key in place, and reports whether it did. That requires that b fits the
+// old string's memory, and that no snapshot or other key shares that memory.
 func (tx *Tx) overwrite(key, b []byte, deadline Millis) bool {
 	d := tx.m.dbs[tx.db]
 	bucket, s := d.keys.inPlace(hashOf(key), key, tx.m.epoch)
@@ -80,8 +82,9 @@ func (tx *Tx) appendString(key, more []byte) {
 	tx.put(key, &str{b: pieces.Append(slices.Clip(b), more)}, s.deadline)
 }
 
-// openString returns the string at a key, with at least to bytes. The caller may change b[from:to] in place, until
-// the next change of the keyspace. A missing key is created, and missing bytes are zeros.
+// openString returns the string at a key for modification, padded with zeros to a length of at least to bytes. A
+// missing key is created. The caller may change only the bytes in the range [from:to], and only until the next change
+// of the keyspace.
 func (tx *Tx) openString(key []byte, from, to int) ([]byte, error) {
 	b, exists, err := getString(tx, key)
 	if err != nil {

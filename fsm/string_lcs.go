@@ -1,6 +1,6 @@
 package fsm
 
-// maxLCSCells limits the table of LCS to 256 MiB.
+// maxLCSCells limits the dynamic-programming table of the LCS command to 256 MiB, at 4 bytes per cell.
 const maxLCSCells = 64 << 20
 
 type lcsOptions struct {
@@ -51,7 +51,7 @@ func lcsCommand(tx *Tx, args [][]byte) (Reply, error) {
 	switch cells := (len(a) + 1) * (len(b) + 1); {
 	case 4*cells > maxStringBytes && tx.since(lcsBulkLimit):
 		return nil, NewError("ERR", "Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len")
-	case cells > maxLCSCells: // Redis has no such limit, and says this when its allocation fails
+	case cells > maxLCSCells: // Redis has no such limit, but gives the same error when its allocation fails
 		return nil, NewError("ERR", "Insufficient memory, failed allocating transient memory for LCS")
 	}
 	tx.copies(4 * len(a) * len(b))
@@ -97,8 +97,8 @@ func lcsCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return reply.Reply(), nil
 }
 
-// lcsTable is the table of the textbook algorithm. Cell (i, j) is the length for the first i
-// bytes of a and the first j bytes of b.
+// lcsTable computes the dynamic-programming table for the longest common subsequence, in rows of len(b)+1 cells. Cell
+// (i, j) is the subsequence's length for a[:i] and b[:j].
 func lcsTable(a, b []byte) []uint32 {
 	width := len(b) + 1
 	table := make([]uint32, (len(a)+1)*width)
@@ -114,11 +114,12 @@ func lcsTable(a, b []byte) []uint32 {
 	return table
 }
 
-// lcsMatch is a run of bytes that both strings have, at the offsets a and b.
+// lcsMatch is a contiguous run of bytes that both strings of LCS have, at offset a in the first and offset b in the
+// second.
 type lcsMatch struct{ a, b, length int64 }
 
-// lcsWalk follows the table from its end. It returns the subsequence, and its runs from the
-// last to the first, as Redis does.
+// lcsWalk backtracks through the result of lcsTable. It returns the longest common subsequence, and its contiguous runs
+// from last to first, as Redis does.
 func lcsWalk(table []uint32, a, b []byte) (text []byte, matches []lcsMatch) {
 	width := len(b) + 1
 	i, j := len(a), len(b)

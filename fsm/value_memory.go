@@ -2,11 +2,11 @@ package fsm
 
 import "math/bits"
 
-// The memory of a key and its value beside the bytes of its elements, on 64-bit machines. It consists of
-// structs, and of slots in tables, heaps and trees, including the average number of free ones.
+// Estimated overheads in bytes of keys, values and elements on 64-bit machines, without the data itself. They cover
+// structs, and slots in tables, heaps and trees, including the average share of free slots.
 //
-// All nodes must count alike. If a later version has other numbers, it may use them only once all nodes have that
-// version: otherwise one node refuses a command, or deletes a key, and another does not.
+// All nodes must count alike. A later release may use other numbers only from a new cluster version on; otherwise one
+// node would refuse a command or evict a key, and another would not.
 const (
 	slotBytes     = 56
 	boxedBytes    = 48
@@ -16,15 +16,15 @@ const (
 	setBytes      = 160
 	hashBytes     = 64
 	zsetBytes     = 64
-	memberBytes   = 36 // of a set, in its tree
+	memberBytes   = 36 // per member of a set in tree form
 	fieldBytes    = 36
 	timeBytes     = 48
-	scoredBytes   = 84 // of a sorted set, in both trees
+	scoredBytes   = 84 // per member of a large sorted set, for both of its trees
 	streamBytes   = 260
-	blockBytes    = 120 // of a stream
+	blockBytes    = 120 // per block of a stream
 	groupBytes    = 64
 	consumerBytes = 80
-	pendingBytes  = 84 // an entry that a consumer did not acknowledge, in both trees
+	pendingBytes  = 84 // per pending entry of a consumer group, for both trees that hold it
 )
 
 // sizeClass returns the bytes that the Go runtime allocates for n bytes. Its size classes are
@@ -45,8 +45,8 @@ func (o *object) memory() int {
 	return slotBytes + sizeClass(max(minBlock, headerBytes+int(o.keyLen+o.text)))
 }
 
-// countMemory returns what the keyspace counts for an object that it takes in, and forgetMemory what it had
-// counted for one that it drops. A collection has usually changed meanwhile.
+// countMemory returns the bytes to count for an object that enters the keyspace. A boxed object remembers that figure,
+// because its value may change in place, and forgetMemory must return the same figure when the object leaves.
 func (o *object) countMemory() int {
 	n := o.memory()
 	if o.isBoxed {
@@ -64,8 +64,8 @@ func (o *object) forgetMemory() int {
 	return n
 }
 
-// recount must be called after the value of an object has changed in place. The object may have left the
-// keyspace meanwhile.
+// recount updates the keyspace's memory usage, and must be called after an object's value has changed in place. It does
+// nothing if the object has left the keyspace meanwhile.
 func (k *keyspace) recount(o *object) {
 	if o.isBoxed && o.box().bytes != 0 {
 		k.bytes -= o.forgetMemory()
@@ -73,7 +73,7 @@ func (k *keyspace) recount(o *object) {
 	}
 }
 
-// setText changes a short string in place.
+// setText replaces the short string in o with s in place, and updates the keyspace's memory usage.
 func (k *keyspace) setText(o *object, s []byte) {
 	k.bytes -= o.memory()
 	o.setText(s)

@@ -17,19 +17,19 @@ import (
 // scored is a member of a sorted set with its score. Members are ordered by score, and those
 // with equal scores by their bytes.
 type scored struct {
-	score  float64 // never NaN
+	score  float64 // the member's score; never NaN
 	member string
 }
 
 func (a scored) Compare(b scored) int {
-	if a.score != b.score { // -0 equals 0
+	if a.score != b.score { // a float comparison, so the scores -0 and 0 are equal
 		return cmp.Compare(a.score, b.score)
 	}
 	return strings.Compare(a.member, b.member)
 }
 
-// hashedMember is a member in the order of hashes. This order is used to find the score of a
-// member, and for ZSCAN.
+// hashedMember is a member of a sorted set, ordered by the hash of its bytes. That order serves to look up a member's
+// score, and for ZSCAN.
 type hashedMember struct {
 	hash uint64
 	scored
@@ -46,22 +46,23 @@ func hashMember(e scored) hashedMember { return hashedMember{xxhash.Sum64String(
 
 func (a hashedMember) hashOf() uint64 { return a.hash }
 
-// zset is a sorted set. A small one is packed: each member is followed by its score. A large
-// one has two trees of the same members. The form depends only on the members.
+// zset is the value of a Redis sorted set. A small one is packed in score order, with each member followed by its
+// score. A large one has two trees of the same members, ordered by score and by hash. The form depends only on the
+// members.
 type zset struct {
 	packed  container.Packed
-	byScore *container.Tree[scored] // nil in a small set
+	byScore *container.Tree[scored] // the members in score order; nil while the set is packed
 	byHash  *container.Tree[hashedMember]
 	long    int // number of members that are longer than maxPackedBytes
-	bytes   int // of the members of a large set, as Go allocates them
+	bytes   int // memory of a large set's member strings, rounded up to Go's size classes
 }
 
 func newZset() *zset { return &zset{} }
 
 var errTwice = errors.New("duplicate member")
 
-// newZsetFrom makes a sorted set of the items, which it sorts. It keeps their strings. It
-// returns an error if there are no items, or if a member occurs twice.
+// newZsetFrom builds a sorted set from items. It sorts items in place, and may retain their strings without copying. It
+// returns an error if items is empty or has a member twice.
 func newZsetFrom(items []scored) (*zset, error) {
 	if err := notEmpty(len(items)); err != nil {
 		return nil, err
@@ -128,7 +129,7 @@ func (z *zset) score(member string) (score float64, ok bool) {
 	return score, true
 }
 
-// pair returns the member at an offset of a small set, its score, and the offset of the next
+// pair decodes the member and the score at a byte offset of a packed sorted set, and returns the offset of the next
 // member.
 func (z *zset) pair(offset int) (member []byte, score float64, next int) {
 	member, offset = z.packed.At(offset)
@@ -159,7 +160,7 @@ func (z *zset) add(member string, score float64) {
 	z.packed.Splice(offset, 0, []byte(member), encodeScore(score))
 }
 
-// move changes the score of a member.
+// move changes the score of an existing member, whose current score must be from.
 func (z *zset) move(member string, from, to float64) {
 	if z.byScore == nil {
 		z.remove(member, from)
@@ -171,7 +172,7 @@ func (z *zset) move(member string, from, to float64) {
 	z.bytes -= sizeClass(len(member))
 }
 
-// put adds a member to both trees and reports whether it was in the set.
+// put adds a member to both trees of a large sorted set, and reports whether the member already existed.
 func (z *zset) put(e scored) bool {
 	z.bytes += sizeClass(len(e.member))
 	z.byScore.Set(e)
@@ -179,7 +180,7 @@ func (z *zset) put(e scored) bool {
 	return there
 }
 
-// remove removes a member, which must have this score.
+// remove removes an existing member, whose current score must be passed as score.
 func (z *zset) remove(member string, score float64) {
 	if z.byScore == nil {
 		offset, _ := z.packed.Find([]byte(member), 2)
@@ -190,7 +191,7 @@ func (z *zset) remove(member string, score float64) {
 	z.packIfSmall()
 }
 
-// take removes a member from both trees.
+// take removes a member from both trees of a large sorted set, without converting the set to the packed form.
 func (z *zset) take(e scored) {
 	z.byScore.Delete(e)
 	z.byHash.Delete(hashMember(e))
@@ -212,17 +213,17 @@ func (z *zset) removeRange(first, end int) {
 	z.packIfSmall()
 }
 
-// toTrees turns a small set into a large one.
+// toTrees converts a packed sorted set to the form with two trees.
 func (z *zset) toTrees() {
 	items := z.list(0, z.len())
 	z.packed, z.byScore, z.byHash = container.Packed{}, container.NewTree[scored](), container.NewTree[hashedMember]()
 	for _, e := range items {
-		e.member = strings.Clone(e.member) // a part of the string would keep all of it in memory
+		e.member = strings.Clone(e.member) // a substring would keep the copy of the whole packed set in memory
 		z.put(e)
 	}
 }
 
-// packIfSmall turns a large set into a small one if it fits.
+// packIfSmall converts a sorted set from trees to the packed form, if it is within maxPacked and maxPackedBytes.
 func (z *zset) packIfSmall() {
 	if z.long > 0 || z.len() > maxPacked {
 		return
@@ -234,7 +235,8 @@ func (z *zset) packIfSmall() {
 	}
 }
 
-// list returns the members of a small set with ranks from first up to but not including end. They are parts of one string.
+// list returns the members of a packed sorted set with ranks from first up to but not including end. The members are
+// substrings of one shared string, so clone any that is kept.
 func (z *zset) list(first, end int) []scored {
 	items := make([]scored, 0, end-first)
 	from := z.packed.Skip(0, 2*first)
@@ -266,13 +268,13 @@ func (z *zset) at(rank int) scored {
 	return scored{score, string(member)}
 }
 
-// rank returns the number of members before one.
+// rank returns the number of members that sort before e.
 func (z *zset) rank(e scored) int {
 	return z.search(func(other scored) bool { return other.Compare(e) < 0 })
 }
 
-// search returns the number of members for which before is true. They must be the first ones, and before must not
-// keep them.
+// search returns the number of members for which before is true. Those members must form a prefix of the score order.
+// before must not retain the member's string.
 func (z *zset) search(before func(scored) bool) int {
 	if z.byScore != nil {
 		return z.byScore.Search(before)
@@ -288,8 +290,8 @@ func (z *zset) search(before func(scored) bool) int {
 	return n
 }
 
-// searcher returns a function that visits the members from a score on. It is for several searches in a set that
-// does not change meanwhile.
+// searcher returns a function that iterates over the members whose score is at least a given one. It decodes a packed
+// set only once for several searches, so the set must not change while the function is in use.
 func (z *zset) searcher() func(score float64) iter.Seq[scored] {
 	if z.byScore != nil {
 		return func(score float64) iter.Seq[scored] {
@@ -303,9 +305,9 @@ func (z *zset) searcher() func(score float64) iter.Seq[scored] {
 	}
 }
 
-// walk visits the members with ranks from first up to but not including end, or the same ones
-// in reverse order. The set must not change during the visit. The members of a small set are
-// parts of one string: clone what you keep.
+// walk iterates over the members with ranks from first up to but not including end, in descending order if backward is
+// set. The set must not change meanwhile. The members of a packed set are substrings of one shared string, so clone any
+// that is kept.
 func (z *zset) walk(first, end int, backward bool) iter.Seq[scored] {
 	return func(yield func(scored) bool) {
 		left := end - first
@@ -339,9 +341,9 @@ func (z *zset) walk(first, end int, backward bool) iter.Seq[scored] {
 
 func (z *zset) all() iter.Seq[scored] { return z.walk(0, z.len(), false) }
 
-// encodeScore writes a score for a small set. Integers, which are most scores, take up to 7
-// bytes: in zigzag encoding, without leading zeros. Other scores are the 8 bytes of the float.
-// As in Redis, small sets do not distinguish -0 from 0.
+// encodeScore encodes a score for a packed sorted set. Most scores are integers, which take up to 7 bytes:
+// zigzag-encoded, big-endian and without leading zeros. Other scores take the 8 bytes of the float. As in Redis, a
+// packed set does not distinguish -0 from 0.
 func encodeScore(score float64) []byte {
 	b := make([]byte, 8)
 	if n := int64(score); math.Abs(score) < 1<<54 && float64(n) == score {

@@ -12,7 +12,7 @@ var (
 // zaddOptions are the options of ZADD.
 type zaddOptions struct{ nx, xx, gt, lt, ch, incr bool }
 
-// parseZadd reads the options, and the scores and members after them.
+// parseZadd parses a command line of ZADD or ZINCRBY into its options and its score-member pairs.
 func parseZadd(args [][]byte) (o zaddOptions, items []scored, err error) {
 	o.incr = is(args[0], "ZINCRBY")
 	i := 2
@@ -57,8 +57,8 @@ options:
 	return o, items, nil
 }
 
-// becomes returns the new score of a member. there says whether it is in the set, and old is
-// its score then. The result is false if the member does not change.
+// newScore returns the score that a member has after ZADD with the given score argument. there says whether the member
+// exists, and old is its current score if so. The second result is false if NX, XX, GT or LT prevents the update.
 func (o zaddOptions) becomes(score, old float64, there bool) (float64, bool) {
 	if !there {
 		return score, !o.xx
@@ -80,7 +80,7 @@ func zaddCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return o.add(tx, args[1], items)
 }
 
-// add adds members to the sorted set at a key, or changes their scores, and answers.
+// add adds members to the sorted set at a key or updates their scores, as the options allow, and returns ZADD's reply.
 func (o zaddOptions) add(tx *Tx, key []byte, items []scored) (Reply, error) {
 	z, ok, err := edit[*zset](tx, key)
 	switch {
@@ -99,15 +99,15 @@ func (o zaddOptions) add(tx *Tx, key []byte, items []scored) (Reply, error) {
 		last, done = o.becomes(e.score, old, there)
 		switch {
 		case !done:
-		case math.IsNaN(last): // only possible with INCR, which has a single member
+		case math.IsNaN(last): // NaN arises only with INCR, which has a single member, so nothing has changed yet
 			return nil, errScore
 		case !there:
 			z.add(e.member, last)
 			tx.chargeChange(before, z.shape())
 			added++
 		case last != old:
-			tx.chargeSearch(before) // for the old place
-			tx.chargeSearch(before) // and for the new one
+			tx.chargeSearch(before) // charge for removing the member at its old score
+			tx.chargeSearch(before) // charge for inserting the member at its new score
 			z.move(e.member, old, last)
 			updated++
 		}
@@ -122,8 +122,8 @@ func (o zaddOptions) add(tx *Tx, key []byte, items []scored) (Reply, error) {
 	return o.reply(added, updated, last, done), nil
 }
 
-// reply answers ZADD. last is the new score of the last member, and done is false if that one
-// did not change.
+// reply builds ZADD's reply from the numbers of added and updated members. With INCR, last is the member's new score,
+// and done is false if a condition prevented the update.
 func (o zaddOptions) reply(added, updated int, last float64, done bool) Reply {
 	switch {
 	case o.incr && done:

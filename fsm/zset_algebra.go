@@ -14,7 +14,7 @@ import (
 type scores interface {
 	len() int
 	score(member string) (score float64, ok bool)
-	all() iter.Seq[scored] // in an order that depends only on the content
+	all() iter.Seq[scored] // iterates over the members in an order that depends only on the content
 }
 
 // scoresAt returns the set or sorted set at a key, or nil if there is no key.
@@ -32,7 +32,7 @@ func scoresAt(tx *Tx, key []byte) (scores, error) {
 	return nil, ErrWrongType
 }
 
-// unscored is a set as an operand.
+// unscored adapts a plain set to the interface scores, with the score 1 for every member.
 type unscored struct{ set *set }
 
 func (u unscored) len() int { return u.set.n }
@@ -50,9 +50,9 @@ func (u unscored) all() iter.Seq[scored] {
 	}
 }
 
-// input is an operand with its weight.
+// input is an operand of ZUNION or a similar command, with its factor from WEIGHTS.
 type input struct {
-	scores // nil if there is no key
+	scores // nil if the operand's key does not exist
 	weight float64
 }
 
@@ -74,7 +74,7 @@ func (in input) weighted(score float64) float64 {
 // aggregate combines two scores of the same member.
 type aggregate func(a, b float64) float64
 
-// sumScores returns 0 for the sum of opposite infinities.
+// sumScores is the aggregate SUM. The sum of opposite infinities is 0 instead of NaN.
 func sumScores(a, b float64) float64 {
 	if sum := a + b; !math.IsNaN(sum) {
 		return sum
@@ -82,7 +82,7 @@ func sumScores(a, b float64) float64 {
 	return 0
 }
 
-// minScores and maxScores return a if both are equal, which matters for 0 and -0.
+// minScores is the aggregate MIN. Like maxScores, it returns a if both scores are equal, which matters for 0 and -0.
 func minScores(a, b float64) float64 {
 	if b < a {
 		return b
@@ -97,27 +97,26 @@ func maxScores(a, b float64) float64 {
 	return a
 }
 
-// combination is a parsed command line of ZUNION, ZINTER, ZDIFF, or of one that stores or
-// counts.
+// combination is a parsed command line of ZUNION, ZINTER or ZDIFF, of their STORE variants, or of ZINTERCARD.
 type combination struct {
 	tx         *Tx
 	inputs     []input
 	aggregate  aggregate
 	withScores bool
-	limit      int64 // of ZINTERCARD; 0: none
+	limit      int64 // LIMIT of ZINTERCARD; 0 for no limit
 }
 
-// algebraOptions are the options that a command has.
+// algebraOptions is a bit set of the options that ZUNION or a similar command accepts.
 type algebraOptions uint8
 
 const (
-	takesWeights algebraOptions = 1 << iota // with AGGREGATE
+	takesWeights algebraOptions = 1 << iota // the options WEIGHTS and AGGREGATE
 	takesWithScores
 	takesLimit
 )
 
-// parseCombination reads the operands, whose number is args[at], and then the options. As in
-// Redis, a wrong type of a key is reported before wrong options.
+// parseCombination parses numkeys at args[at], looks up the operands, and then parses the options that takes allows. As
+// in Redis, a key of the wrong type is reported before invalid options.
 func parseCombination(tx *Tx, args [][]byte, at int, takes algebraOptions) (c combination, err error) {
 	n, err := intArg(args[at])
 	if err != nil {
@@ -189,14 +188,14 @@ func parseAggregate(arg []byte) (aggregate, error) {
 	return nil, ErrSyntax
 }
 
-// bySize sorts the operands by size, like Redis. Scores are added in this order, and the sum
-// of floats depends on the order.
+// bySize sorts the operands by ascending size, as Redis does, and returns them. The order matters because scores are
+// added in it, and floating-point sums depend on the order.
 func (c combination) bySize() []input {
 	slices.SortStableFunc(c.inputs, func(a, b input) int { return cmp.Compare(a.size(), b.size()) })
 	return c.inputs
 }
 
-// union returns the members of all operands.
+// union returns the members that are in any operand, with their weighted and aggregated scores.
 func (c combination) union() []scored {
 	var items []scored
 	at := map[string]int{}
@@ -204,7 +203,7 @@ func (c combination) union() []scored {
 		if in.scores == nil {
 			continue
 		}
-		c.tx.visits(in.size()) // once more than other commands: the result is collected and sorted
+		c.tx.visits(in.size()) // a second charge per member, because the result is also collected and sorted
 		for e := range in.all() {
 			score := in.weighted(e.score)
 			if i, there := at[e.member]; there {
@@ -235,7 +234,7 @@ func (c combination) inter() iter.Seq[scored] {
 				if !there {
 					continue members
 				}
-				sum = c.aggregate(sum, float64(in.weight*score)) // unlike in a union, this can be NaN
+				sum = c.aggregate(sum, float64(in.weight*score)) // unlike in a union, a product of 0 and infinity stays NaN here
 			}
 			if !yield(scored{sum, e.member}) {
 				return
@@ -244,8 +243,8 @@ func (c combination) inter() iter.Seq[scored] {
 	}
 }
 
-// diff returns the members of the first operand that no other has. It either looks up each of
-// them in the others, or visits all members of the others, whichever is less work.
+// diff returns the members of the first operand that are in no other operand. It either looks up each of those members
+// in the other operands, or collects all members of the other operands first, whichever is less work.
 func (c combination) diff() []scored {
 	first, others, total := c.inputs[0], c.inputs[1:], 0
 	if first.scores == nil {
@@ -284,14 +283,14 @@ func (c combination) diff() []scored {
 	return items
 }
 
-// chargeSearches charges a script for looking up some members in each of the operands.
+// chargeSearches charges a script for looking up the given number of members in each of the operands.
 func (c combination) chargeSearches(members int, operands []input) {
 	for _, in := range operands {
 		c.tx.chargeScans(members, in.size())
 	}
 }
 
-// evaluator returns the members of a combination, in any order.
+// evaluator computes the union, intersection or difference of a combination's operands, in any order.
 type evaluator func(combination) []scored
 
 func interMembers(c combination) []scored { return slices.Collect(c.inter()) }

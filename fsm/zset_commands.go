@@ -106,7 +106,7 @@ var zsetCommands = []Command{
 		Cost: "O(N)+O(M*log(M)) where N is the sum of the sizes and M the size of the result", Run: algebraStoreCommand(combination.union, takesWeights, "zunionstore")},
 }
 
-// zsetReply answers with reply for the sorted set at a key, or with empty if there is no key.
+// zsetReply returns the result of calling reply on the sorted set at a key, or empty if the key does not exist.
 func zsetReply(tx *Tx, key []byte, empty Reply, reply func(*zset) Reply) (Reply, error) {
 	z, ok, err := get[*zset](tx, key)
 	if err != nil || !ok {
@@ -132,7 +132,8 @@ func zmscoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return eachScore(tx, args, (*Builder).Double, (*Builder).Nil)
 }
 
-// eachScore answers with something about each member in a command line. missing is for those that are not there.
+// eachScore builds an array reply for a command line "COMMAND key member [member ...]". For each member it calls write
+// with the member's score, or missing if the sorted set lacks the member.
 func eachScore(tx *Tx, args [][]byte, write func(*Builder, float64), missing func(*Builder)) (Reply, error) {
 	z, ok, err := get[*zset](tx, args[1])
 	if err != nil {
@@ -153,10 +154,11 @@ func eachScore(tx *Tx, args [][]byte, write func(*Builder, float64), missing fun
 	return b.Reply(), nil
 }
 
-// rankVersion is the column OptionsVersion of ZRANK and ZREVRANK.
+// rankVersion is the Command.OptionsVersion of ZRANK and ZREVRANK. It returns the first cluster version that has
+// WITHSCORE if the command line has an option, and otherwise 0.
 func rankVersion(args [][]byte) Version {
 	if len(args) > 3 {
-		return ranksWithScores // WITHSCORE
+		return ranksWithScores // the only option is WITHSCORE
 	}
 	return 0
 }
@@ -165,7 +167,7 @@ func rankVersion(args [][]byte) Version {
 func rankCommand(reverse bool) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
 		if !tx.since(rankVersion(args)) {
-			return nil, errScriptArity // only a script gets this far
+			return nil, errScriptArity // only a script can use WITHSCORE before the cluster version allows it
 		}
 		missing, withScore := Nil, len(args) == 4
 		switch {
@@ -222,10 +224,10 @@ func zremCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return Int(int64(removed)), nil
 }
 
-// zscanCommand visits a large set in the order of hashes: see Tx.scan. As in Redis, one call
-// visits all of a small set.
+// zscanCommand implements ZSCAN. It visits a large sorted set in the order of the members' hashes: see Tx.scan. As in
+// Redis, one call returns all of a packed set.
 func zscanCommand(tx *Tx, args [][]byte) (Reply, error) {
-	// Redis looks at the key before it looks at the options.
+	// Check only the cursor here, because Redis looks up the key before it parses the options.
 	if _, err := parseScan(args[1:3]); err != nil {
 		return nil, err
 	}
@@ -259,8 +261,8 @@ func zscanCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return scanReply(next, count, found.Reply()), nil
 }
 
-// scanScore writes a score as ZSCAN does. It depends on the form that the set has in Redis: in
-// a small set, integers have no exponent.
+// scanScore formats a score for ZSCAN. As in Redis, the text depends on the set's form: in a packed set, integer scores
+// never have an exponent.
 func (z *zset) scanScore(score float64) string {
 	if n := int64(score); z.byScore == nil && math.Abs(score) <= 1<<62 && float64(n) == score {
 		return strconv.FormatInt(n, 10)

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// zpopCommand returns the handler of ZPOPMIN or ZPOPMAX. Without a count, the reply is a
-// single pair, which is not nested in RESP3 either.
+// zpopCommand returns the handler of ZPOPMIN, or of ZPOPMAX if fromTop is set. Without a count, the reply is a flat
+// array of one member and its score, even in RESP3.
 func zpopCommand(fromTop bool) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
 		if len(args) > 3 {

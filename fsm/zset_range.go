@@ -12,21 +12,21 @@ var (
 	errLexScores   = NewError("ERR", "syntax error, WITHSCORES not supported in combination with BYLEX")
 )
 
-// rangeBy says what the bounds of an interval are.
+// rangeBy says whether the bounds of a sorted-set range are ranks, scores or members.
 type rangeBy byte
 
 const (
 	byRank rangeBy = iota
 	byScore
-	byLex // by member; all scores must be equal
+	byLex // lexicographically by member, which assumes that all scores are equal
 )
 
-// interval is a range of a sorted set.
+// interval is a range of a sorted set, given either by ranks or by two predicates on the members.
 type interval struct {
-	start, stop int64 // ranks; negative ones count from the end; only used if below is nil
+	start, stop int64 // inclusive ranks, negative ones counting from the end; used only if below is nil
 
-	below func(scored) bool // true for members before the interval
-	upTo  func(scored) bool // true for members before it and in it
+	below func(scored) bool // true for the members before the interval; nil for a range of ranks
+	upTo  func(scored) bool // true for the members before or in the interval
 }
 
 // parseInterval reads the bounds of an interval.
@@ -41,7 +41,7 @@ func parseInterval(by rangeBy, low, high []byte) (interval, error) {
 	return interval{start: start, stop: stop}, err
 }
 
-// scoreInterval reads bounds such as 1.5, (1.5 and +inf.
+// scoreInterval parses the bounds of a score range, such as "1.5", "(1.5" and "+inf".
 func scoreInterval(low, high []byte) (interval, error) {
 	from, fromOpen, ok1 := scoreBound(low)
 	to, toOpen, ok2 := scoreBound(high)
@@ -54,8 +54,8 @@ func scoreInterval(low, high []byte) (interval, error) {
 	}, nil
 }
 
-// scoreBound reads a bound as C's strtod does: it skips blanks and stops at a zero byte. An
-// empty string is 0.
+// scoreBound parses one bound of a score range; open reports the prefix "(", which excludes the bound. Like C's strtod,
+// it skips leading blanks and stops at a zero byte. An empty string is 0.
 func scoreBound(arg []byte) (score float64, open, ok bool) {
 	s, _, _ := strings.Cut(string(arg), "\x00")
 	s, open = strings.CutPrefix(s, "(")
@@ -66,7 +66,7 @@ func scoreBound(arg []byte) (score float64, open, ok bool) {
 	return score, open, ok
 }
 
-// lexInterval reads bounds such as [a, (a, - and +.
+// lexInterval parses the bounds of a lexicographical range, such as "[a", "(a", "-" and "+".
 func lexInterval(low, high []byte) (interval, error) {
 	from, fromOpen, ok1 := lexBound(low)
 	to, toOpen, ok2 := lexBound(high)
@@ -79,10 +79,10 @@ func lexInterval(low, high []byte) (interval, error) {
 	}, nil
 }
 
-// lexEnd is a member, or a point before or after all members.
+// lexEnd is one bound of a lexicographical range: a member, or a point before or after all members.
 type lexEnd struct {
 	member string
-	beyond int // -1: before all members, 1: after them
+	beyond int // -1 for "-" (before all members), 1 for "+" (after all members), 0 if member is the bound
 }
 
 func (b lexEnd) above(e scored) bool { return b.beyond > 0 || b.beyond == 0 && e.member < b.member }
@@ -116,12 +116,12 @@ type rangeQuery struct {
 	interval
 	reverse       bool
 	withScores    bool
-	offset, limit int64 // limit -1 means all
+	offset, limit int64 // arguments of LIMIT; a negative limit means no limit
 }
 
-// parseRangeQuery reads the arguments after the key: both bounds and the options. by and
-// reverse are given by the command. general is for ZRANGE, where options can set them. store
-// means that there is no option WITHSCORES.
+// parseRangeQuery parses the arguments after the key of ZRANGE or a similar command: both bounds and the options. by
+// and reverse are implied by the command's name. general allows the options BYSCORE, BYLEX and REV to override them, as
+// in ZRANGE. store forbids WITHSCORES.
 func parseRangeQuery(args [][]byte, by rangeBy, reverse, general, store bool) (s rangeQuery, err error) {
 	s.limit, s.reverse = -1, reverse
 	open := general && by == byRank
@@ -163,11 +163,11 @@ func parseRangeQuery(args [][]byte, by rangeBy, reverse, general, store bool) (s
 	return s, err
 }
 
-// ranks returns the ranks of the members that a query selects.
+// ranks returns the half-open range of ascending ranks that a query selects, after applying its LIMIT.
 func (z *zset) ranks(s rangeQuery) (first, end int) {
 	first, end = z.span(s.interval)
 	if s.below == nil {
-		if s.reverse { // the ranks of the query count from the end
+		if s.reverse { // a reversed query counts its ranks from the highest score
 			return z.len() - end, z.len() - first
 		}
 		return first, end
@@ -188,7 +188,7 @@ func (z *zset) ranks(s rangeQuery) (first, end int) {
 	return first, first + int(left)
 }
 
-// membersReply answers with n members.
+// membersReply returns an array reply of the n members in items, with their scores if withScores is set.
 func (tx *Tx) membersReply(items iter.Seq[scored], n int, withScores bool) Reply {
 	var b Builder
 	if withScores {
@@ -206,7 +206,8 @@ func (tx *Tx) membersReply(items iter.Seq[scored], n int, withScores bool) Reply
 	return b.Reply()
 }
 
-// rangeCommand returns the handler of ZRANGE, or of an older command that does a part of it.
+// rangeCommand returns the handler of ZRANGE, or of an older, more specific command such as ZREVRANGEBYSCORE. The
+// parameters are passed to parseRangeQuery.
 func rangeCommand(by rangeBy, reverse, general bool) Handler {
 	return func(tx *Tx, args [][]byte) (Reply, error) {
 		s, err := parseRangeQuery(args[2:], by, reverse, general, false)
@@ -241,15 +242,15 @@ func zrangestoreCommand(tx *Tx, args [][]byte) (Reply, error) {
 	return storeZset(tx, args[1], items, "zrangestore"), nil
 }
 
-// storeZset sets a key to a sorted set of the items and answers with their number. Without
-// items it deletes the key. No member may occur twice.
+// storeZset replaces the value at a key with a sorted set of items, emits the given keyspace event, and replies with
+// the number of items. If items is empty, it deletes the key. items must not have a member twice.
 func storeZset(tx *Tx, key []byte, items []scored, event string) Reply {
 	if len(items) == 0 {
 		tx.delAndNotify(key)
 		return Int(0)
 	}
 	for i := range items {
-		items[i].member = strings.Clone(items[i].member) // it may be part of a larger string
+		items[i].member = strings.Clone(items[i].member) // a substring would keep a larger string in memory
 	}
 	tx.chargeNewSet(len(items))
 	z, err := newZsetFrom(items)

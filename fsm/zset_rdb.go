@@ -21,7 +21,8 @@ func (z *zset) writeRDB(w *rdbenc.Writer) {
 func loadZset(r *rdbReader) (value, error)  { return r.zset((*rdbReader).textScore) }
 func loadZset2(r *rdbReader) (value, error) { return r.zset((*rdbReader).score) }
 
-// zset reads a sorted set. The parameter reads a score.
+// zset reads a sorted set in the plain RDB encoding: a count, then members and scores. The function score reads one
+// score.
 func (r *rdbReader) zset(score func(*rdbReader) (float64, error)) (value, error) {
 	n, err := r.Length()
 	if err != nil {
@@ -49,8 +50,8 @@ func (r *rdbReader) zset(score func(*rdbReader) (float64, error)) (value, error)
 	return z, nil
 }
 
-// loadZsetOf returns the loader of sorted sets that are one packed string: each member comes
-// before its score, which is text.
+// loadZsetOf returns the loader for sorted sets that are serialized as one string (a ziplist or a listpack), which
+// unpack decodes. Each member is followed by its score as text.
 func loadZsetOf(unpack rdbenc.Unpacker) func(r *rdbReader) (value, error) {
 	return func(r *rdbReader) (value, error) {
 		z := newZset()
@@ -82,8 +83,8 @@ func (r *rdbReader) score() (float64, error) {
 	return math.Float64frombits(binary.LittleEndian.Uint64(b)), nil
 }
 
-// textScore reads a score as text after its length. Three lengths stand for infinities and
-// NaN.
+// textScore reads a score that is stored as a length byte and text. The lengths 253, 254 and 255 stand for NaN, +inf
+// and -inf.
 func (r *rdbReader) textScore() (float64, error) {
 	n, err := r.Byte()
 	if err != nil {

@@ -8,10 +8,11 @@ import (
 	"hash/crc64"
 )
 
-// Table is for one polynomial. Row n has what a byte adds to the checksum if n other bytes follow it.
+// Table holds the slicing-by-16 lookup tables for one polynomial. Row n gives a byte's contribution to the checksum
+// when n more bytes follow it.
 type Table [16]crc64.Table
 
-// MakeTable is like crc64.MakeTable.
+// MakeTable returns the Table for a polynomial, which is given as for crc64.MakeTable.
 func MakeTable(polynomial uint64) *Table {
 	t := &Table{*crc64.MakeTable(polynomial)}
 	for n := 1; n < len(t); n++ {
@@ -22,7 +23,7 @@ func MakeTable(polynomial uint64) *Table {
 	return t
 }
 
-// Update is like crc64.Update.
+// Update returns the result of adding the bytes in p to the checksum sum, like crc64.Update.
 func (t *Table) Update(sum uint64, p []byte) uint64 {
 	sum = ^sum
 	if canFold && len(p) >= 8*foldBytes {
@@ -34,9 +35,10 @@ func (t *Table) Update(sum uint64, p []byte) uint64 {
 
 const foldBytes = 64
 
-// folded reduces p to 64 bytes with the same remainder (Gopal et al., "Fast CRC Computation for Generic Polynomials
-// Using PCLMULQDQ Instruction", 2009). Bits are reflected: 1 stands for x^63, and a product comes out one bit short.
-// So the factors are x^(512+63) and x^511.
+// folded is like Table.sliced, for a p whose length is a multiple of 64. It first reduces p to 64 bytes with the same
+// remainder (Gopal et al., "Fast CRC Computation for Generic Polynomials Using PCLMULQDQ Instruction", 2009). Bits are
+// reflected, so 1 stands for x^63 and a product comes out one bit short; the folding factors are therefore x^(512+63)
+// and x^511.
 func (t *Table) folded(sum uint64, p []byte) uint64 {
 	var zeros [foldBytes]byte
 	state := [foldBytes]byte(p)
@@ -45,7 +47,7 @@ func (t *Table) folded(sum uint64, p []byte) uint64 {
 	return t.sliced(0, state[:])
 }
 
-// sliced is Update without the inversions at both ends.
+// sliced adds p to the checksum with slicing-by-16. Unlike Update, it does not invert the checksum before and after.
 func (t *Table) sliced(sum uint64, p []byte) uint64 {
 	for ; len(p) >= 16; p = p[16:] {
 		rest := t[7][p[8]] ^ t[6][p[9]] ^ t[5][p[10]] ^ t[4][p[11]] ^ t[3][p[12]] ^ t[2][p[13]] ^ t[1][p[14]] ^ t[0][p[15]]

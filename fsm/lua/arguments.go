@@ -5,7 +5,7 @@ import (
 	"math"
 )
 
-// Functions of libraries read their arguments with the methods here, which raise the errors of Lua.
+// Native functions read their arguments with the helpers in this file, which raise the same errors as Lua 5.1.
 // Arguments are numbered from 1.
 
 func argument(args []Value, n int) Value {
@@ -15,7 +15,8 @@ func argument(args []Value, n int) Value {
 	return nil
 }
 
-// failArgument raises an error about an argument.
+// failArgument raises the Lua error "bad argument #n" for the running native function, with the formatted text as the
+// reason.
 func (vm *VM) failArgument(n int, format string, details ...any) {
 	vm.chargeDetails(details)
 	problem, name := fmt.Sprintf(format, details...), "?"
@@ -41,7 +42,7 @@ func (vm *VM) failType(args []Value, n int, wanted string) {
 	vm.failArgument(n, "%s expected, got %s", wanted, got)
 }
 
-// anyArg returns an argument that must be there, though it may be nil.
+// anyArg returns the n-th argument, and raises an error if it was not passed. An explicit nil is allowed.
 func (vm *VM) anyArg(args []Value, n int) Value {
 	if n > len(args) {
 		vm.failArgument(n, "value expected")
@@ -49,7 +50,7 @@ func (vm *VM) anyArg(args []Value, n int) Value {
 	return args[n-1]
 }
 
-// text is Text with its work charged.
+// text converts a string or a number to a string like the function Text, and charges for formatting a number.
 func (vm *VM) text(v Value) (string, bool) {
 	if _, ok := v.(float64); ok {
 		vm.Charge(20)
@@ -58,7 +59,8 @@ func (vm *VM) text(v Value) (string, bool) {
 	return Text(v)
 }
 
-// Text is text for the places that were not charged before cluster version 4.
+// Text converts a string or a number to a string like the function Text. It charges for formatting a number only from
+// cluster version 4 on, and is for the call sites that earlier versions did not charge.
 func (vm *VM) Text(v Value) (string, bool) {
 	if _, ok := v.(float64); ok {
 		vm.Supplement(20)
@@ -89,10 +91,11 @@ func (vm *VM) numberArg(args []Value, n int) float64 {
 	return f
 }
 
-// intArg returns an argument that Lua keeps in an int of C: the low 32 bits count.
+// intArg returns the n-th argument as an integer. Only the low 32 bits count, because Lua stores it in a C int.
 func (vm *VM) intArg(args []Value, n int) int { return int(int32(ToInt(vm.numberArg(args, n)))) }
 
-// positionArg returns a position in a string, or otherwise if the argument is missing or nil.
+// positionArg returns the n-th argument as a 64-bit position in a string, or fallback if the argument is missing or
+// nil.
 func (vm *VM) positionArg(args []Value, n, otherwise int) int {
 	if argument(args, n) == nil {
 		return otherwise
@@ -100,7 +103,7 @@ func (vm *VM) positionArg(args []Value, n, otherwise int) int {
 	return ToInt(vm.numberArg(args, n))
 }
 
-// optionalInt returns otherwise if the argument is missing or nil.
+// optionalInt returns the n-th argument like intArg, or fallback if the argument is missing or nil.
 func (vm *VM) optionalInt(args []Value, n, otherwise int) int {
 	if argument(args, n) == nil {
 		return otherwise
@@ -124,7 +127,8 @@ func (vm *VM) functionArg(args []Value, n int) *Function {
 	return f
 }
 
-// ToInt converts a number like C on x86, which Go leaves to the processor if it is out of range.
+// ToInt converts a number to an integer as C does on x86: NaN and values out of range become math.MinInt64. Go's own
+// conversion of such values depends on the processor.
 func ToInt(f float64) int {
 	if f != f || f >= 1<<63 || f < -(1<<63) {
 		return math.MinInt64
@@ -132,7 +136,8 @@ func ToInt(f float64) int {
 	return int(f)
 }
 
-// toUint is ToInt for numbers without a sign.
+// toUint converts a number to a uint64 as C does on x86, with the same result on every processor even if it is out of
+// range.
 func toUint(f float64) uint64 {
 	if f >= 1<<63 {
 		return uint64(ToInt(f-1<<63)) ^ 1<<63

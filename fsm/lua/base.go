@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// baseLibrary has the functions that are in no table.
+// baseLibrary holds Lua's basic functions, such as pairs and pcall, which are globals instead of members of a library
+// table.
 var baseLibrary = map[string]Value{
 	"_VERSION":       "Lua 5.1",
 	"assert":         baseAssert,
@@ -42,8 +43,8 @@ func baseAssert(vm *VM, args []Value) []Value {
 	return args
 }
 
-// collectGarbage does nothing, because the memory of a script is not known here. What it tells is
-// the same on every node.
+// collectGarbage implements collectgarbage. It only validates its option and returns 0, because the script's real
+// memory use is unknown, and the result must be the same on every node.
 func collectGarbage(vm *VM, args []Value) []Value {
 	if argument(args, 1) != nil {
 		option := vm.stringArg(args, 1)
@@ -55,8 +56,8 @@ func collectGarbage(vm *VM, args []Value) []Value {
 	return vm.one(0.)
 }
 
-// baseError is error(value, level). At level 1, a text gets the place of the call of error, and at
-// level 2 that of the call of the function around it.
+// baseError implements error(value, level). A string value is prefixed with a source position: at level 1 that of the
+// call of error, at level 2 that of the call of the enclosing function, and so on.
 func baseError(vm *VM, args []Value) []Value {
 	value, level := argument(args, 1), vm.optionalInt(args, 2, 1)
 	if text, ok := Text(value); ok && level > 0 {
@@ -65,9 +66,9 @@ func baseError(vm *VM, args []Value) []Value {
 			vm.Charge(1)
 			at = nil
 			if f == nil {
-				break // there are not so many functions
+				break // the level is deeper than the call stack
 			}
-			if !f.direct { // a function of a library has called it
+			if !f.direct { // a native function has called this one, and counts as a level too
 				level--
 				if level == 1 {
 					break
@@ -131,7 +132,7 @@ var nextKey = &Function{native: func(vm *VM, args []Value) []Value {
 	return vm.nextEntry(vm.tableArg(args, 1), &position{key: argument(args, 2)})
 }}
 
-// nextEntry moves to the next key of a table, and returns it with its value.
+// nextEntry advances the iterator p to the next key of t, and returns that key and its value, or nil at the end.
 func (vm *VM) nextEntry(t *Table, p *position) []Value {
 	if s, ok := p.key.(string); ok {
 		vm.chargeKey(t, s)
@@ -159,7 +160,8 @@ var ipairsStep = &Function{native: func(vm *VM, args []Value) []Value {
 
 func ipairs(vm *VM, args []Value) []Value { return vm.Results(ipairsStep, vm.tableArg(args, 1), 0.) }
 
-// pcall returns the text of an error of redis.call instead of the table that was raised.
+// pcall implements Lua's pcall. If the error is a table with a field "err", as redis.call raises it, pcall returns that
+// field's text instead of the table.
 func pcall(vm *VM, args []Value) []Value {
 	if len(args) == 0 {
 		return vm.Results(false, "bad argument #1 to 'pcall' (value expected)")
@@ -178,7 +180,8 @@ func pcall(vm *VM, args []Value) []Value {
 	return append([]Value{true}, results...)
 }
 
-// xpcall calls the handler after the stack was unwound, so that nested ones cannot use up the stack.
+// xpcall implements Lua's xpcall. It calls the error handler only after the stack has been unwound, so that nested
+// handlers cannot exhaust the stack.
 func xpcall(vm *VM, args []Value) []Value {
 	handler, success := vm.anyArg(args, 2), true
 	results, err := vm.try(args[0], nil)
@@ -261,7 +264,7 @@ func baseToNumber(vm *VM, args []Value) []Value {
 	return vm.one(nil)
 }
 
-// parseInteger reads an integer of another base as C's strtoul does.
+// parseInteger parses an integer in a base other than 10 for tonumber, as C's strtoul does.
 func parseInteger(text string, base int) (f float64, ok bool) {
 	text = strings.Trim(cString(text), " \t\n\v\f\r")
 	digits, negative := strings.CutPrefix(text, "-")
@@ -299,7 +302,7 @@ func loadString(vm *VM, args []Value) []Value {
 	return vm.load(source, name)
 }
 
-// load takes the parts of the source from a function.
+// load implements Lua's load, which calls a function repeatedly to get the parts of the source.
 func load(vm *VM, args []Value) []Value {
 	f, name := vm.functionArg(args, 1), "=(load)"
 	if argument(args, 2) != nil {
@@ -324,7 +327,7 @@ func load(vm *VM, args []Value) []Value {
 }
 
 func (vm *VM) load(source, name string) []Value {
-	vm.Charge(300) // however short it is
+	vm.Charge(300) // fixed cost of compiling, however short the source is
 	vm.Surcharge(400)
 	vm.Allocate(parseBytes * len(source))
 	vm.Surcharge(25 * len(source))

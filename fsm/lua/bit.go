@@ -6,7 +6,7 @@ import (
 	"math/bits"
 )
 
-// bitLibrary is the library bit (LuaBitOp): operations on 32 bits.
+// bitLibrary holds the functions of the library "bit" (LuaBitOp), which operate on 32-bit integers.
 var bitLibrary = map[string]Value{
 	"tobit": fold(func(a, _ int32) int32 { return a }),
 	"band":  fold(func(a, b int32) int32 { return a & b }),
@@ -27,7 +27,7 @@ var bitLibrary = map[string]Value{
 func fold(op func(a, b int32) int32) Native {
 	return func(vm *VM, args []Value) []Value {
 		v := vm.bitArg(args, 1)
-		for i := len(args); i > 1; i-- { // if several are wrong, the error is about the last one
+		for i := len(args); i > 1; i-- { // backwards, so that the error names the last of several invalid arguments
 			v = op(v, vm.bitArg(args, i))
 		}
 		return vm.one(number(float64(v)))

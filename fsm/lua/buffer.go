@@ -6,11 +6,11 @@ import (
 	"holdfast/fsm/internal/pieces"
 )
 
-// Grow returns buf with room for n more bytes. If there is too little, it doubles the memory, and
-// charges for all of it: new memory takes time, also the part that is never used.
+// Grow returns buf with capacity for n more bytes. If it has to reallocate, it at least doubles the capacity, and
+// charges the script for all of it, because even unused new memory takes time.
 //
-// Whoever appends to buf must have called Grow for it. When append makes the room, the capacity depends on the
-// version of Go, and so would what the script is charged next.
+// Every append to buf must be preceded by Grow. If append reallocated instead, the capacity would depend on the Go
+// version, and so would the script's later charges.
 func (vm *VM) Grow(buf []byte, n int) []byte {
 	if len(buf)+n <= cap(buf) {
 		return buf
@@ -21,7 +21,7 @@ func (vm *VM) Grow(buf []byte, n int) []byte {
 	return pieces.Grow(buf, size-len(buf))
 }
 
-// buffer makes a string of many parts.
+// buffer builds a string from many parts, and charges the script for the memory.
 type buffer struct {
 	vm  *VM
 	buf []byte
@@ -31,5 +31,5 @@ func (b *buffer) write(part string) { b.buf = pieces.AppendString(b.vm.Grow(b.bu
 
 func (b *buffer) writeByte(c byte) { b.buf = append(b.vm.Grow(b.buf, 1), c) }
 
-// String returns the string without copying it, so nothing may be written after it.
+// String returns the buffer's contents without copying them, so nothing may be written to the buffer afterwards.
 func (b *buffer) String() string { return unsafe.String(unsafe.SliceData(b.buf), len(b.buf)) }

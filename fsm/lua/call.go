@@ -1,14 +1,15 @@
 package lua
 
-// callExpression is a call in a script.
+// callExpression is a compiled function call or method call in a script.
 type callExpression struct {
-	callee func(f *frame) Value // or the object, if it calls a method
-	method Value                // the name of the method, or nil
+	callee func(f *frame) Value // evaluates the function to call, or the object in a method call
+	method Value                // name of the method in obj:name(...); nil in a plain call
 	args   []operand
 	at     *site
 }
 
-// callOf parses the arguments of a call. method is "" if it calls the value itself.
+// callOf parses the arguments of a call, and returns the call expression. method is the method's name in
+// callee:method(...), and "" if callee itself is called.
 func (p *parser) callOf(callee expression, method string, line int) expression {
 	c := &callExpression{callee: callee.eval, at: p.site(line)}
 	depth := callee.depth
@@ -42,7 +43,8 @@ func (p *parser) callOf(callee expression, method string, line int) expression {
 	return p.node(e)
 }
 
-// run evaluates the arguments and calls the function. They become its first local variables.
+// run evaluates the arguments, calls the function and returns its results. For a Lua function without "...", the
+// arguments become its first local variables without being copied.
 func (c *callExpression) run(f *frame) []Value {
 	vm := f.vm
 	free := vm.locals
@@ -61,8 +63,8 @@ func (c *callExpression) run(f *frame) []Value {
 	return results
 }
 
-// prepare evaluates the function and its arguments. code is nil unless it is a function of a
-// script. Then args has room for its variables.
+// prepare evaluates the callee and the arguments. code is the callee's compiled code if it is a Lua function, and nil
+// otherwise. If code is set, args has capacity for all of the function's local variables.
 func (c *callExpression) prepare(f *frame) (callee Value, args []Value, code *function) {
 	callee = c.callee(f)
 	head, object := 0, callee
@@ -80,8 +82,8 @@ func (c *callExpression) prepare(f *frame) (callee Value, args []Value, code *fu
 	return callee, args, code
 }
 
-// tail is the statement "return f(x)". A function of a script does not use more of the stack for
-// that: see VM.run.
+// tail executes the statement "return f(x)". If f is a Lua function, this is a proper tail call, which takes no more
+// stack: see VM.run.
 func (c *callExpression) tail(f *frame) flow {
 	callee, args, code := c.prepare(f)
 	if code == nil {
@@ -94,8 +96,8 @@ func (c *callExpression) tail(f *frame) flow {
 	return tailCall
 }
 
-// evaluateAll evaluates a list of expressions, the last with all its values. head is the number of
-// free places before them, and room the number of places that the result must have at least.
+// evaluateAll evaluates a list of expressions, and expands the last one to all its values. The result begins with head
+// unset slots for the caller to fill, and has a capacity of at least room.
 func (f *frame) evaluateAll(list []operand, head, room int) []Value {
 	n := head + len(list)
 	values := f.vm.newLocals(max(n, room))
@@ -108,7 +110,7 @@ func (f *frame) evaluateAll(list []operand, head, room int) []Value {
 		results := e.all(f)
 		n += len(results) - 1
 		if n > len(values) {
-			// The results may be in the memory that newLocals returns, so they are copied first.
+			// Copy the call's results first, because they may lie in the memory that newLocals returns.
 			larger := f.vm.newLocals(max(n, room))
 			copy(larger[head+i:], results)
 			copy(larger, values[:head+i])
@@ -120,7 +122,8 @@ func (f *frame) evaluateAll(list []operand, head, room int) []Value {
 	return values[:n]
 }
 
-// evaluate evaluates a list of expressions to a number of values. Missing ones are nil.
+// evaluate evaluates a list of expressions into values, as an assignment does: surplus results are dropped, and missing
+// ones are nil.
 func (f *frame) evaluate(list []operand, values []Value) {
 	for i := range list {
 		e := &list[i]
@@ -138,8 +141,8 @@ func (f *frame) evaluate(list []operand, values []Value) {
 	clear(values[min(len(list), len(values)):])
 }
 
-// call calls any value for a library, or for a metamethod. The results are valid until the next
-// call.
+// call calls any callable value: a Lua function, a native function, or a table with the metamethod __call. at is the
+// call site in the script, or nil if Go code is calling. The results are valid until the next call.
 func (vm *VM) call(callee Value, args []Value, at *site) []Value {
 	fn, ok := callee.(*Function)
 	if !ok {
@@ -161,8 +164,8 @@ func (vm *VM) call(callee Value, args []Value, at *site) []Value {
 	return results
 }
 
-// callMetamethod calls a function for an operator. In an error of the function, at is the place
-// without the name of an operand.
+// callMetamethod calls the metamethod f for an operator at the site at. It strips the operand's name from the site, so
+// that errors in f show only the position.
 func (vm *VM) callMetamethod(f Value, at *site, args ...Value) []Value {
 	if at != nil {
 		at = &site{chunk: at.chunk, line: at.line}
@@ -186,8 +189,8 @@ func (vm *VM) callNative(fn *Function, args []Value, at *site) []Value {
 	return results
 }
 
-// run runs a function of a script with its variables, of which the parameters are set. If the
-// function ends with "return g(x)", run goes on with g.
+// run executes the Lua function fn. locals holds the slots of its local variables, with the parameters already set. If
+// the function ends in a tail call "return g(x)", run loops and executes g in the same frame.
 func (vm *VM) run(fn *Function, locals, varargs []Value, at *site) []Value {
 	f := vm.newFrame(at)
 	free := vm.locals
@@ -196,7 +199,7 @@ func (vm *VM) run(fn *Function, locals, varargs []Value, at *site) []Value {
 		levels := callLevels + code.depth
 		vm.enter(levels, at)
 		if vm.isCrowded() {
-			vm.Charge(2 * vm.fetch(fn.id, 0)) // the function, and then its cells
+			vm.Charge(2 * vm.fetch(fn.id, 0)) // a cache miss counts twice: for the function and for its upvalue cells
 		}
 		if code.arg > 0 {
 			locals[code.arg-1] = vm.argTable(varargs)
@@ -218,8 +221,8 @@ func (vm *VM) run(fn *Function, locals, varargs []Value, at *site) []Value {
 	return f.results
 }
 
-// parameters returns the variables of a function that is called with args, and the arguments for
-// its "...".
+// parameters allocates the local variables for a call of code, and sets its parameters from args. varargs holds the
+// remaining arguments if the function takes "...".
 func (vm *VM) parameters(code *function, args []Value) (locals, varargs []Value) {
 	locals = vm.newLocals(code.size)
 	copied := copy(locals[:code.params], args)
@@ -230,7 +233,8 @@ func (vm *VM) parameters(code *function, args []Value) (locals, varargs []Value)
 	return locals, varargs
 }
 
-// argTable returns the variable arg, which Lua 5.0 had for "...".
+// argTable builds the implicit variable "arg" of a vararg function: a table of its extra arguments, which is how Lua
+// 5.0 exposed "...".
 func (vm *VM) argTable(varargs []Value) Value {
 	t := vm.NewTable(len(varargs), 1)
 	t.array = append(t.array, varargs...)

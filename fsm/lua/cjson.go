@@ -7,8 +7,8 @@ import (
 	"strconv"
 )
 
-// jsonLibrary is the library cjson: lua-cjson 2.1 with its settings. A setting ends with the script
-// that makes it, because a next script must not depend on it.
+// jsonLibrary holds the members of the library "cjson" (lua-cjson 2.1), including its configuration functions. A
+// changed setting lasts only for the script that changes it, because no script may affect the next.
 var jsonLibrary = map[string]Value{
 	"_NAME":                   "cjson",
 	"_VERSION":                "2.1.0",
@@ -25,15 +25,16 @@ var jsonLibrary = map[string]Value{
 }
 
 type jsonSettings struct {
-	encodeDepth, decodeDepth     int    // levels of tables
-	encodeInvalid, decodeInvalid string // "on" if infinite numbers and those that are none are allowed
-	keepBuffer                   string // has no effect
-	precision                    int    // digits of a number
-	sparseConvert                bool   // a sparse array becomes an object
+	encodeDepth, decodeDepth     int    // deepest nesting of tables that encoding and decoding accept
+	encodeInvalid, decodeInvalid string // "on" if infinity and NaN are allowed; encodeInvalid may also be "null"
+	keepBuffer                   string // setting of encode_keep_buffer, which has no effect
+	precision                    int    // significant digits of an encoded number
+	sparseConvert                bool   // encode an excessively sparse array as an object, instead of failing
 	sparseRatio, sparseSafe      int
 }
 
-// maxJSONDepth is the largest depth that a script can set. Each level takes a part of Go's stack.
+// maxJSONDepth caps the nesting depth of JSON and MessagePack data, whatever a script configures, because each level
+// takes Go stack.
 const maxJSONDepth = 1000
 
 func (vm *VM) jsonSettings() *jsonSettings {
@@ -44,7 +45,8 @@ func (vm *VM) jsonSettings() *jsonSettings {
 	return vm.json
 }
 
-// jsonNumber returns a function that sets a number, from 1 to most, and returns it.
+// jsonNumber returns a cjson configuration function for a numeric setting from 1 to most. That function stores its
+// argument if it gets one, and returns the setting's value.
 func jsonNumber(most int, field func(*jsonSettings) *int) Native {
 	return func(vm *VM, args []Value) []Value {
 		setting := field(vm.jsonSettings())
@@ -64,8 +66,9 @@ func (vm *VM) setJSONNumber(args []Value, n, least, most int, setting *int) {
 	*setting = value
 }
 
-// jsonSwitch returns a function that sets "off", "on" or another word, and returns it. For the
-// first two, it takes and returns a boolean.
+// jsonSwitch returns a cjson configuration function for a setting that is "off", "on" or one of others. That function
+// stores its argument if it gets one, and returns the setting's value. A boolean stands for "off" or "on", both as
+// argument and as result.
 func jsonSwitch(field func(*jsonSettings) *string, others ...string) Native {
 	return func(vm *VM, args []Value) []Value {
 		setting := field(vm.jsonSettings())
@@ -99,7 +102,7 @@ func jsonSparseArray(vm *VM, args []Value) []Value {
 	return vm.Results(s.sparseConvert, number(float64(s.sparseRatio)), number(float64(s.sparseSafe)))
 }
 
-// jsonEncoder is cjson.encode.
+// jsonEncoder is the state of one call of cjson.encode.
 type jsonEncoder struct {
 	*jsonSettings
 	buffer
@@ -159,8 +162,8 @@ func (e *jsonEncoder) number(f float64) {
 	}
 }
 
-// listLength returns the highest index if a table becomes an array, otherwise 0. All keys of an
-// array are integers from 1 on, and not too many are missing.
+// listLength returns the table's highest index if it is to be encoded as a JSON array, and 0 if as an object. An array
+// has only positive integer keys, and is not excessively sparse.
 func (e *jsonEncoder) listLength(t *Table) int {
 	e.vm.Charge(len(t.entries) / 2)
 	highest, n := float64(len(t.array)), len(t.array)
@@ -195,7 +198,7 @@ func (e *jsonEncoder) list(t *Table, n, depth int) {
 }
 
 func (e *jsonEncoder) object(t *Table, depth int) {
-	e.vm.Supplement(len(t.array) / 2) // it may have holes
+	e.vm.Supplement(len(t.array) / 2) // charge for the whole array part, because Each also steps over its nil holes
 	e.write("{")
 	first := true
 	t.Each(func(key, value Value) bool {
@@ -215,7 +218,7 @@ func (e *jsonEncoder) object(t *Table, depth int) {
 	e.write("}")
 }
 
-// jsonEscapes has what takes the place of a byte in a string, if anything does.
+// jsonEscapes maps each byte to its escape sequence in a JSON string, or to "" if it needs none.
 var jsonEscapes = func() (escapes [256]string) {
 	for c := range 0x20 {
 		escapes[c] = fmt.Sprintf(`\u%04x`, c)

@@ -9,7 +9,7 @@ import (
 	"holdfast/fsm/internal/pieces"
 )
 
-// jsonDecoder is cjson.decode.
+// jsonDecoder is the state of one call of cjson.decode.
 type jsonDecoder struct {
 	*jsonSettings
 	vm *VM
@@ -17,11 +17,12 @@ type jsonDecoder struct {
 	at int
 
 	token jsonToken
-	value Value // of the token
-	start int   // of the token, or where it is wrong
+	value Value // Lua value of the current token, if it is a string, number, boolean or null
+	start int   // offset of the current token, or of the defect in an invalid one
 }
 
-// jsonToken is a token as errors call it, or what is wrong with it.
+// jsonToken is the kind of a JSON token, as cjson's error messages name it. For an invalid token it is the description
+// of the defect.
 type jsonToken string
 
 const (
@@ -57,12 +58,12 @@ func jsonDecode(vm *VM, args []Value) []Value {
 	return vm.one(value)
 }
 
-// fail raises an error about the present token.
+// fail raises the error that the current token is not the expected one.
 func (d *jsonDecoder) fail(expected string) {
 	d.vm.Fail("Expected %s but found %s at character %d", expected, d.token, d.start+1)
 }
 
-// read returns the value that begins with the present token.
+// read decodes the JSON value that begins with the current token. depth is the number of enclosing arrays and objects.
 func (d *jsonDecoder) read(depth int) Value {
 	switch d.token {
 	case jsonString, jsonNumeral, jsonBoolean, jsonNull:
@@ -133,7 +134,7 @@ func (d *jsonDecoder) array(depth int) Value {
 	}
 }
 
-// next reads the next token. A zero byte is the end, as it is in C.
+// next reads the next token. A zero byte ends the input, as it does in cjson's C code.
 func (d *jsonDecoder) next() {
 	for d.at < len(d.in) && isJSONSpace(d.in[d.at]) {
 		d.at++
@@ -174,7 +175,8 @@ func (d *jsonDecoder) next() {
 
 func isJSONSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\r' }
 
-// isInvalidNumber reports whether a text begins with a number that C reads and JSON does not have.
+// isInvalidNumber reports whether s begins with a number that C's strtod accepts but JSON forbids, such as "+1", "01",
+// "0x1" or "inf".
 func isInvalidNumber(s string) bool {
 	if s[0] == '+' {
 		return true
@@ -187,7 +189,7 @@ func isInvalidNumber(s string) bool {
 	return word == "inf" || word == "nan"
 }
 
-// number reads as much of a text as C's strtod does.
+// number reads the longest prefix of s that C's strtod would accept, as the current token.
 func (d *jsonDecoder) number(s string) {
 	n := numberLength(s)
 	d.vm.Supplement(NumberSteps(s[:n]) + n/4)
@@ -234,7 +236,7 @@ func span(s, set string) int { return len(s) - len(strings.TrimLeft(s, set)) }
 func (d *jsonDecoder) string() {
 	begin := d.at + 1
 	if end := strings.IndexAny(d.in[begin:], "\"\\"); end >= 0 && d.in[begin+end] == '"' {
-		d.token, d.value, d.at = jsonString, d.in[begin:begin+end], begin+end+1 // without a copy
+		d.token, d.value, d.at = jsonString, d.in[begin:begin+end], begin+end+1 // a string without escapes needs no copy
 		return
 	}
 	var text []byte
@@ -265,7 +267,8 @@ func (d *jsonDecoder) string() {
 	d.token, d.start = "unexpected end of string", d.at
 }
 
-// jsonEscape returns the length and the meaning of an escape code, or what is wrong with it.
+// jsonEscape decodes the escape sequence at the start of s, and returns its length in bytes and its character. problem
+// describes an invalid sequence, and is "" otherwise.
 func jsonEscape(s string) (length int, r rune, problem jsonToken) {
 	if len(s) < 2 {
 		return len(s), 0, ""
@@ -287,7 +290,8 @@ func jsonEscape(s string) (length int, r rune, problem jsonToken) {
 	return length, r, ""
 }
 
-// codeUnit reads an escape code like \u00e9. It returns -1 if there is none.
+// codeUnit decodes the UTF-16 code unit of an escape sequence like \u00e9 at the start of s. It returns -1 if s begins
+// with no such sequence.
 func codeUnit(s string) rune {
 	if len(s) < 6 || s[:2] != `\u` {
 		return -1

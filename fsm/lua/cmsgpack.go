@@ -7,7 +7,7 @@ import (
 	"holdfast/fsm/internal/pieces"
 )
 
-// msgpackLibrary is the library cmsgpack (lua-cmsgpack).
+// msgpackLibrary holds the members of the library "cmsgpack" (lua-cmsgpack), which encodes and decodes MessagePack.
 var msgpackLibrary = map[string]Value{
 	"_COPYRIGHT":   "Copyright (C) 2012, Salvatore Sanfilippo",
 	"_DESCRIPTION": "MessagePack C implementation for Lua",
@@ -37,13 +37,13 @@ var msgpackLibrary = map[string]Value{
 	},
 }
 
-const maxPackDepth = 16 // as in lua-cmsgpack; deeper tables become nil
+const maxPackDepth = 16 // deepest nesting that is encoded; as in lua-cmsgpack, deeper tables become nil
 
 type packer struct{ buffer }
 
 func (p *packer) value(v Value, depth int) {
 	p.vm.Charge(10)
-	p.buf = p.vm.Grow(p.buf, 9+textLength(v)) // 9 is the most that length and packNumber write
+	p.buf = p.vm.Grow(p.buf, 9+textLength(v)) // a length header or a number takes at most 9 bytes
 	switch v := v.(type) {
 	case string:
 		p.length(len(v), 0xa0, 32, 0xd9, 0xda, 0xdb)
@@ -66,9 +66,9 @@ func (p *packer) value(v Value, depth int) {
 	}
 }
 
-// length writes the first bytes of a string, an array or a map. A length below small is part of
-// the first byte. A longer one follows a byte that says how many bytes it has: one, two or four.
-// one is 0 for types without that form.
+// length appends the MessagePack header of a string, an array or a map of length n. A length below small is combined
+// with the type byte first. A greater length takes one, two or four bytes, after the type byte one, two or four. one is
+// 0 for types that have no one-byte form.
 func (p *packer) length(n int, first byte, small int, one, two, four byte) {
 	switch {
 	case n < small:
@@ -110,7 +110,7 @@ func packNumber(buf []byte, f float64) []byte {
 	return binary.BigEndian.AppendUint64(append(buf, 0xd3), uint64(n))
 }
 
-// table writes an array if the keys are the integers from 1 on, otherwise a map.
+// table encodes t as a MessagePack array if its keys are exactly 1 to n, and otherwise as a map.
 func (p *packer) table(t *Table, depth int) {
 	n := p.vm.Count(t)
 	if n == len(t.array) {
@@ -145,7 +145,8 @@ func (u *unpacker) values(most int) (values []Value) {
 	return values
 }
 
-// limited unpacks up to n values. Its first result is the offset of the next one, or -1 at the end.
+// limited implements unpack_one and unpack_limit: it decodes up to n values. They are preceded in the results by the
+// offset of the next value, or by -1 at the end of the input.
 func (u *unpacker) limited(n int) []Value {
 	if u.at < 0 || n < 0 {
 		u.vm.Fail("Invalid request to unpack with offset of %d and limit of %d.", u.at, len(u.in))
@@ -180,7 +181,7 @@ func (u *unpacker) uint(bytes int) (v uint64) {
 	return v
 }
 
-// value unpacks the next value. The first byte tells what it is.
+// value decodes the next MessagePack value. depth is the number of enclosing arrays and maps.
 func (u *unpacker) value(depth int) Value {
 	u.vm.Charge(5)
 	c := byte(u.uint(1))

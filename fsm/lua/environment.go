@@ -5,26 +5,27 @@ import (
 	"slices"
 )
 
-// Environment is what scripts can reach when they begin: the libraries. No script can change it,
-// so all scripts share it, even those that run at the same time.
+// Environment holds the global variables that a script starts with: the basic functions and the libraries. No script
+// can change it, so all scripts share it, even those that run concurrently.
 //
-// It has nothing that looks at the machine, such as os and io.
+// It exposes nothing of the host machine: there is no library io, and os has only a deterministic clock.
 type Environment struct {
-	Chunk     string // the name of scripts in errors: "user_script"
-	compiling string // what errors of the compiler call a script
+	Chunk     string // chunk name in error messages: "user_script" or "user_function"
+	compiling string // how compile errors describe the source, as in "Error compiling function"
 
-	globals    *Table // all global variables but KEYS, ARGV and _G
-	strings    *Table // the library string: "x":rep(3) finds its functions there
+	globals    *Table // all global variables except KEYS, ARGV and _G
+	strings    *Table // the library "string", in which a call like s:rep(3) finds its method
 	stringMeta *Table // what getmetatable("") returns
 	globalMeta *Table // what getmetatable(_G) returns
-	loading    *Table // the global variables of a library while it is loaded; nil if this is for scripts
+	loading    *Table // globals that a function library sees while it loads; nil in an Environment for scripts
 }
 
-// Native is a function of a library. args are valid until it calls another function. Its results
-// are read before the next call.
+// Native is a function that is implemented in Go and callable from Lua. args is valid only until it calls another
+// function. Its results are consumed before the next call, so they may be in reused memory: see VM.Results.
 type Native = func(vm *VM, args []Value) []Value
 
-// NewEnvironment returns an environment with the library redis, beside those of this package.
+// NewEnvironment returns an Environment for scripts. It has this package's libraries, and a library "redis" with the
+// given members.
 func NewEnvironment(redis map[string]Value) *Environment {
 	e := &Environment{Chunk: "user_script", compiling: "script (new function)", strings: library(stringLibrary)}
 	members := maps.Clone(baseLibrary)
@@ -41,9 +42,9 @@ func NewEnvironment(redis map[string]Value) *Environment {
 	return e
 }
 
-// NewLibraryEnvironment returns an environment for libraries of functions. While a library is loaded, it
-// sees only one global variable: redis with the members of loading. The functions of a library see what
-// scripts see, but not KEYS and ARGV: they get their keys and arguments as parameters.
+// NewLibraryEnvironment returns an Environment for function libraries (FUNCTION LOAD). While a library's top-level code
+// runs, its only global variable is "redis", with the members in loading. Its functions later see the same globals as
+// scripts, with the members in redis, but without KEYS and ARGV: they get their keys and arguments as parameters.
 func NewLibraryEnvironment(loading, redis map[string]Value) *Environment {
 	e := NewEnvironment(redis)
 	e.Chunk, e.compiling = "user_function", "function"
@@ -53,7 +54,8 @@ func NewLibraryEnvironment(loading, redis map[string]Value) *Environment {
 	return e
 }
 
-// library returns a table that no script can change. Its order is that of the names.
+// library returns a read-only table of the given members. They are inserted in sorted order, so that iteration is
+// deterministic.
 func library(members map[string]Value) *Table {
 	t := &Table{}
 	for _, name := range slices.Sorted(maps.Keys(members)) {
@@ -71,7 +73,8 @@ func missingGlobal(vm *VM, args []Value) []Value {
 	return vm.one(vm.global(plain(argument(args, 2)), vm.place()))
 }
 
-// missingMember is for what redis does not have while a library is loaded.
+// missingMember is the __index metamethod of the restricted table "redis" that a function library sees while it loads.
+// It raises an error for every missing member.
 func missingMember(vm *VM, args []Value) []Value {
 	vm.failGlobal(plain(argument(args, 2)), vm.place())
 	return nil
@@ -81,7 +84,8 @@ func (vm *VM) failGlobal(name string, at *site) {
 	vm.fail(at, "Script attempted to access nonexistent global variable '%s'", name)
 }
 
-// global returns a global variable that is not in the environment, or any of a library that is loaded.
+// global looks up a global variable that the parser could not resolve to a constant: KEYS, ARGV, _G, or any global
+// while a function library loads. It raises an error if the variable does not exist.
 func (vm *VM) global(name string, at *site) Value {
 	switch {
 	case vm.loading:
@@ -90,7 +94,7 @@ func (vm *VM) global(name string, at *site) Value {
 		}
 	case name == "_G":
 		return vm.globalTable()
-	case vm.env.loading != nil: // functions get them as parameters
+	case vm.env.loading != nil: // functions have no KEYS and ARGV, but get their keys and arguments as parameters
 	case name == "KEYS":
 		return vm.keys
 	case name == "ARGV":
@@ -100,7 +104,7 @@ func (vm *VM) global(name string, at *site) Value {
 	return nil
 }
 
-// globalTable returns _G.
+// globalTable returns _G, a read-only table of all global variables, which it builds on first use.
 func (vm *VM) globalTable() Value {
 	if vm.globals == nil {
 		t := vm.NewTable(0, len(vm.env.globals.entries)+3)

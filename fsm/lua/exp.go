@@ -2,13 +2,13 @@ package lua
 
 import "math"
 
-// exp is e to the power of x. That of Go depends on whether the processor can multiply and add in one
-// step, so nodes on different processors would store different numbers.
+// exp returns e to the power of x. It replaces math.Exp, whose result depends on whether the processor has fused
+// multiply-add, so that nodes on different processors would store different numbers.
 //
-// x is k*ln(2) + r, where r is small. So the result is 2^k times the power series of r.
+// It writes x as k*ln(2) + r with a small r, and returns 2^k times the power series of e^r.
 func exp(x float64) float64 {
 	const (
-		high = 6.93147180369123816490e-01 // ln(2) in two parts: k*high is exact
+		high = 6.93147180369123816490e-01 // ln(2) is split into high + low, so that k*high is exact
 		low  = 1.90821492927058770002e-10
 	)
 	switch {
@@ -28,7 +28,8 @@ func exp(x float64) float64 {
 	return math.Ldexp(sum, int(k))
 }
 
-// power is x^y. math.Pow needs Exp only for the part of y behind the point, and not for square roots.
+// power returns x^y without calling the processor-dependent math.Exp. math.Pow calls it only for a fractional y other
+// than a square root, so power handles that case with exp.
 func power(x, y float64) float64 {
 	whole, part := math.Modf(y)
 	if part == 0 || math.Abs(y) == 0.5 || !(x > 0) || math.IsInf(x, 0) || math.IsInf(y, 0) {
@@ -43,7 +44,7 @@ func power(x, y float64) float64 {
 
 func sinh(x float64) float64 {
 	if math.Abs(x) <= 0.5 {
-		return math.Sinh(x) // without Exp
+		return math.Sinh(x) // in this range, math.Sinh does not call the processor-dependent math.Exp
 	}
 	e := exp(math.Abs(x))
 	return math.Copysign((e-1/e)/2, x)
@@ -56,7 +57,7 @@ func cosh(x float64) float64 {
 
 func tanh(x float64) float64 {
 	if math.Abs(x) < 0.625 {
-		return math.Tanh(x) // without Exp
+		return math.Tanh(x) // in this range, math.Tanh does not call the processor-dependent math.Exp
 	}
 	return math.Copysign(1-2/(exp(2*math.Abs(x))+1), x)
 }

@@ -1,31 +1,31 @@
 package lua
 
-// expression is what the parser knows about an expression. Only the functions in it stay in memory.
+// expression is a compiled expression, with what the parser knows about it. Only its closures outlive the parsing.
 type expression struct {
 	operand
 	label label
-	value Value // of a constant, which is not nil
-	depth int   // of the nodes below it
+	value Value // the value if the expression is a constant other than nil; otherwise nil
+	depth int   // height of the expression's syntax tree; 0 for a leaf
 
-	variable    reference // if isVariable
+	variable    reference // where the variable is stored; valid only if isVariable
 	isVariable  bool
-	object, key func(f *frame) Value // of object[key]
+	object, key func(f *frame) Value // evaluate the two parts if the expression is object[key]; otherwise nil
 	at          *site
 
-	concatenated *concatenation // if it is one
+	concatenated *concatenation // set if the expression is a concatenation, so that a..b..c becomes one node
 }
 
-// operand computes a value in a function that runs.
+// operand is the run-time part of an expression: the closure that evaluates it in a frame.
 type operand struct {
 	eval func(f *frame) Value
-	call *callExpression // if it is a call
-	dots bool            // it is "..."
+	call *callExpression // the call, if the expression is one; otherwise nil
+	dots bool            // the expression is "..."
 }
 
-// multiple reports whether an expression may have more values than one, or none.
+// multiple reports whether the expression can yield any number of values, as a call or "..." does.
 func (o *operand) multiple() bool { return o.call != nil || o.dots }
 
-// all returns every value of such an expression. They are valid until the next call.
+// all evaluates a call or "...", and returns all its values. They are valid until the next call.
 func (o *operand) all(f *frame) []Value {
 	if o.dots {
 		return f.varargs
@@ -41,10 +41,11 @@ func constant(v Value) expression {
 	return e
 }
 
-// maxList is the length of the longest list of expressions. Lua 5.1 has a similar limit.
+// maxList is the most expressions that a comma-separated list may have, such as a call's arguments. Lua 5.1 has a
+// similar limit.
 const maxList = 250
 
-// list parses a list of expressions. depth is that of the deepest one.
+// list parses a comma-separated list of expressions. depth is the greatest expression.depth among them.
 func (p *parser) list() (list []operand, depth int) {
 	for more := true; more; more = p.accept(",") {
 		if len(list) == maxList {
@@ -58,8 +59,8 @@ func (p *parser) list() (list []operand, depth int) {
 
 func (p *parser) expression() expression { return p.operation(0) }
 
-// operators have priorities on the left and on the right. The right one is lower if a op b op c
-// means a op (b op c).
+// operators maps each binary operator to its left and right priority. The right priority is the lower one if the
+// operator is right-associative.
 var operators = map[string][2]int{
 	"or": {1, 1}, "and": {2, 2},
 	"<": {3, 3}, ">": {3, 3}, "<=": {3, 3}, ">=": {3, 3}, "~=": {3, 3}, "==": {3, 3},
@@ -99,10 +100,12 @@ func (p *parser) operation(limit int) expression {
 	return left
 }
 
-// predictedDepth is about the number of nested calls from which a processor mispredicts their returns.
+// predictedDepth is roughly the depth of nested calls beyond which a processor mispredicts their returns. Deeper
+// expressions are charged extra.
 const predictedDepth = 32
 
-// node finishes an expression made of others.
+// node completes an expression e with the subexpressions parts: it computes e's depth, and counts e as one step of the
+// current block.
 func (p *parser) node(e expression, parts ...expression) expression {
 	for _, part := range parts {
 		e.depth = max(e.depth, part.depth+1)
@@ -145,7 +148,7 @@ func (p *parser) simple() expression {
 	return p.suffixed()
 }
 
-// suffixed parses a name or an expression in parentheses, and the fields and calls behind it.
+// suffixed parses a name or a parenthesized expression, followed by any field accesses and calls.
 func (p *parser) suffixed() expression {
 	line := p.token.line
 	var e expression
@@ -178,14 +181,15 @@ func (p *parser) suffixed() expression {
 	}
 }
 
-// reference is how a function finds a variable: at a place among its own, or as the shared-th of those
-// that it shares. A global variable has neither, but a site for the error if a script sets it.
+// reference locates a variable at run time. A local variable has its index in frame.locals as slot. An upvalue has slot
+// -1, and its index in frame.cells as upvalue. For a global variable only global is set: the site for the error that
+// assigning to it raises.
 type reference struct {
 	place, shared int
 	global        *site
 }
 
-// variable returns the variable with a name. Local ones hide global ones.
+// variable returns the expression for the variable with the given name: a local variable, an upvalue, or else a global.
 func (p *parser) variable(name string) (e expression) {
 	if p.visible[name] == 0 {
 		return p.node(p.global(name))
@@ -211,7 +215,7 @@ func (p *parser) variable(name string) (e expression) {
 	return p.node(e)
 }
 
-// set changes a variable.
+// set assigns v to the variable. Assigning to a global variable raises an error.
 func (r reference) set(f *frame, v Value) {
 	switch {
 	case r.global != nil:
@@ -223,8 +227,8 @@ func (r reference) set(f *frame, v Value) {
 	}
 }
 
-// global returns a global variable. Scripts cannot change them, so most are constants. But a library sees fewer
-// of them while it is loaded.
+// global returns the expression for a global variable. Scripts cannot change globals, so most compile to constants. In
+// a function library they are checked at run time, because its top-level code sees fewer of them.
 func (p *parser) global(name string) (e expression) {
 	at := p.site(p.token.line)
 	switch v := p.env.globals.Get(name); {
@@ -244,7 +248,7 @@ func (p *parser) global(name string) (e expression) {
 	return e
 }
 
-// function parses the parameters and the body of a function. A method has the parameter self.
+// function parses the parameters and the body of a function. A method gets the implicit first parameter self.
 func (p *parser) function(line int, method bool) expression {
 	p.fn = &scope{function: &function{}, outer: p.fn, line: line, level: p.level}
 	nodes, code := p.nodes, p.fn.function
@@ -254,7 +258,7 @@ func (p *parser) function(line int, method bool) expression {
 	p.parameters()
 	code.params = len(p.fn.variables)
 	arg := &variable{}
-	if code.vararg { // as in Lua 5.1, there is also a table for "..."
+	if code.vararg { // as in Lua 5.1, a vararg function also has its extra arguments in the table "arg"
 		arg = p.declare("arg")
 	}
 	params := p.fn.variables
@@ -289,7 +293,7 @@ func (p *parser) parameters() {
 	p.expect(")")
 }
 
-// closure returns a new function that shares variables with f.
+// closure creates a Lua function from code, and captures its upvalues from the frame f.
 func (f *frame) closure(code *function) Value {
 	f.vm.Charge(10)
 	f.vm.Allocate(96 + 8*len(code.shared))
@@ -305,16 +309,16 @@ func (f *frame) closure(code *function) Value {
 	return fn
 }
 
-// constructor is a table constructor. Values without a key get the indexes 1, 2, 3, ...
+// constructor is a compiled table constructor, such as {1, 2, x = 3}. Items without a key get the indexes 1, 2, 3, ...
 type constructor struct {
 	items  []item
-	listed int  // items without a key
-	mixed  bool // a key may be such an index
+	listed int  // number of items without a key
+	mixed  bool // some key is not a string constant, so it may collide with an item's implicit index
 	at     *site
 }
 
 type item struct {
-	key   func(f *frame) Value // nil: the next index
+	key   func(f *frame) Value // evaluates the item's key; nil for an item that gets the next index
 	value operand
 }
 
@@ -343,7 +347,8 @@ func (p *parser) table() expression {
 	return p.node(e)
 }
 
-// itemKey parses "name =" or "[key] =", if the next item begins like this.
+// itemKey parses "name =" or "[key] =" at the start of an item in a table constructor. ok is false if the item has no
+// key.
 func (p *parser) itemKey() (key expression, ok bool) {
 	switch {
 	case p.token.kind == nameToken && p.following("="):
@@ -398,7 +403,7 @@ func (c *constructor) eval(f *frame) Value {
 	return t
 }
 
-// following reports whether a symbol comes after the present token.
+// following reports whether the token after the current one is the given keyword or operator.
 func (p *parser) following(text string) bool {
 	if p.ahead.text == "" {
 		p.ahead = p.lexer.next()

@@ -1,6 +1,6 @@
 package lua
 
-// field parses what comes after an object: ".name" or "[key]".
+// field returns the expression object[key], for the already parsed syntax ".name" or "[key]".
 func (p *parser) field(object, key expression, line int) expression {
 	at := p.site(line)
 	at.label = object.label
@@ -10,22 +10,22 @@ func (p *parser) field(object, key expression, line int) expression {
 	}
 	get, getKey := object.eval, key.eval
 	e := evaluated(func(f *frame) Value { return f.vm.index(get(f), getKey(f), at) })
-	if t, ok := object.value.(*Table); ok && key.value != nil { // of a library, which no script can change
+	if t, ok := object.value.(*Table); ok && key.value != nil { // a constant table is a read-only library, so its member is a constant too
 		if v := t.get(key.value); v != nil {
 			e = constant(v)
 		}
 	}
-	p.nodes += 2 // to find a key takes longer than other operations
+	p.nodes += 2 // two extra steps, because a table lookup is slower than other nodes
 	e.label, e.object, e.key, e.at = label{"field", name}, get, getKey, at
 	return p.node(e, object, key)
 }
 
 const errReadOnly = "Attempt to modify a readonly table"
 
-// maxChain is the largest number of tables that __index or __newindex may lead through.
+// maxMetaHops is the most tables that one lookup or assignment may pass through by following __index or __newindex.
 const maxChain = 100
 
-// index returns object[key].
+// index returns object[key], following the metamethod __index.
 func (vm *VM) index(object, key Value, at *site) Value {
 	for hops := range maxChain {
 		vm.Charge(5 * min(hops, 1))
@@ -54,7 +54,7 @@ func (vm *VM) index(object, key Value, at *site) Value {
 	return nil
 }
 
-// setIndex does object[key] = value.
+// setIndex performs object[key] = value, following the metamethod __newindex.
 func (vm *VM) setIndex(object, key, value Value, at *site) {
 	for hops := range maxChain {
 		vm.Charge(5 * min(hops, 1))
@@ -79,7 +79,7 @@ func (vm *VM) setIndex(object, key, value Value, at *site) {
 	vm.fail(at, "loop in settable")
 }
 
-// get returns a value of a table without metamethods.
+// get returns t[key] without using metamethods, and charges for the lookup.
 func (vm *VM) get(t *Table, key Value) Value {
 	vm.reach(t, key)
 	if s, ok := key.(string); ok {
@@ -93,7 +93,8 @@ func (vm *VM) get(t *Table, key Value) Value {
 	return t.get(key)
 }
 
-// element returns a value of a list for a library, which has charged for those in the array.
+// element returns t[i] for a native function, without using metamethods. It charges only for a lookup outside the array
+// part, because the caller has already charged for that part.
 func (vm *VM) element(t *Table, i int) Value {
 	if uint(i-1) < uint(len(t.array)) {
 		return t.array[i-1]
@@ -102,7 +103,7 @@ func (vm *VM) element(t *Table, i int) Value {
 	return t.get(float64(i))
 }
 
-// chargeSearch charges for finding a key among the entries of a table.
+// chargeSearch charges for looking up a key in the hash part of a table (Table.entries).
 func (vm *VM) chargeSearch(t *Table) { vm.Surcharge(searchSteps(t)) }
 
 func searchSteps(t *Table) int {
@@ -112,7 +113,7 @@ func searchSteps(t *Table) int {
 	return 50
 }
 
-// cachedEntries is the number of entries up to which a table fits into the processor's cache.
+// cachedEntries is the number of entries up to which a table is assumed to fit in the processor's cache.
 const cachedEntries = 10_000
 
 // chargeKey charges for hashing and comparing a long key.
@@ -123,22 +124,22 @@ func (vm *VM) chargeKey(t *Table, key string) {
 	}
 }
 
-// chargeIndex charges for hashing the keys of a table whose index was built anew.
+// chargeIndex charges for hashing all string keys of a table whose Table.index has just been rebuilt.
 func (vm *VM) chargeIndex(t *Table) {
 	for _, e := range t.entries {
 		vm.Supplement(textLength(e.key) / 32)
 	}
 }
 
-// checkWritable raises an error if scripts share the table. It must be called before anything in a
-// table changes.
+// checkWritable raises an error if t is read-only, as the tables that all scripts share are. It must be called before
+// any change of a table.
 func (vm *VM) checkWritable(t *Table, at *site) {
 	if t.readOnly {
 		vm.fail(at, errReadOnly)
 	}
 }
 
-// set sets a value of a table without metamethods.
+// set performs t[key] = value without using metamethods, and charges for the work and for the table's growth.
 func (vm *VM) set(t *Table, key, value Value, at *site) {
 	vm.checkWritable(t, at)
 	switch k := key.(type) {
@@ -161,10 +162,10 @@ func (vm *VM) set(t *Table, key, value Value, at *site) {
 	case newElement:
 		vm.enlarge(elementBytes)
 		vm.Surcharge(8)
-		vm.Supplement(len(t.array) >> 20) // the collector reads all of them
+		vm.Supplement(len(t.array) >> 20) // grows with the array, because the garbage collector scans all its elements
 	case newEntry:
 		vm.enlarge(entryBytes)
-		if !vm.exact || t.index != nil { // the index is what takes long
+		if !vm.exact || t.index != nil { // the cost is that of the index, so from cluster version 3 on, a table without one is exempt
 			vm.Charge(100)
 		}
 		if t.index != nil && (!indexed || len(t.entries) <= entries) {
@@ -175,17 +176,19 @@ func (vm *VM) set(t *Table, key, value Value, at *site) {
 	vm.holdValue(value)
 }
 
-// Set is set for the functions of the library redis.
+// Set performs t[key] = value without using metamethods, and charges for it. It is for the host's native functions.
 func (vm *VM) Set(t *Table, key, value Value) { vm.set(t, key, value, nil) }
 
-// The memory of a table, and of its parts on average: a table grows in leaps.
+// Bytes charged for a table, for an element of its array part, and for an entry of its hash part. The last two are
+// averages, because a table grows in large steps.
 const (
 	tableBytes   = 96
 	elementBytes = 32
 	entryBytes   = 112
 )
 
-// NewTable returns an empty table with room for a list and for other entries.
+// NewTable returns an empty table with capacity for list array elements and for entries other keys, and charges for the
+// memory.
 func (vm *VM) NewTable(list, entries int) *Table {
 	vm.Allocate(tableBytes + 16*list + 32*entries)
 	vm.Surcharge(10)
@@ -199,7 +202,7 @@ func (vm *VM) NewTable(list, entries int) *Table {
 	return t
 }
 
-// assignment returns the statement target = value.
+// assignment returns the statement "target = value", where get evaluates the value.
 func assignment(target expression, get func(f *frame) Value) statement {
 	if variable := target.variable; target.isVariable {
 		return func(f *frame) flow {
@@ -222,7 +225,7 @@ func assignments(targets []expression, values []operand) statement {
 	return func(f *frame) flow {
 		f.vm.Supplement(2 * n)
 		free := f.vm.locals
-		places := f.vm.newLocals(3 * n) // objects, keys, values
+		places := f.vm.newLocals(3 * n) // three runs of n values: the targets' objects, their keys, and the new values
 		for i, target := range targets {
 			if target.object != nil {
 				places[i], places[n+i] = target.object(f), target.key(f)

@@ -2,25 +2,25 @@ package lua
 
 import "strings"
 
-// Flags are what a script or a function says of itself: "#!lua flags=no-writes,allow-oom".
+// Flags are the properties that a script or a function declares, as in "#!lua flags=no-writes,allow-oom".
 type Flags uint8
 
 const (
-	NoWrites   Flags = 1 << iota // it calls no command that writes
-	AllowOOM                     // it may run when memory is full
-	AllowStale                   // the others make no difference here
+	NoWrites   Flags = 1 << iota // no-writes: the script may not call write commands
+	AllowOOM                     // allow-oom: the script may run when memory is full
+	AllowStale                   // allow-stale: accepted but ignored, like NoCluster and AllowCrossSlotKeys
 	NoCluster
 	AllowCrossSlotKeys
 
-	// Undeclared means that a script has no line "#!". It may always begin, and each command that it calls is
-	// checked.
+	// Undeclared means that a script has no "#!" line. Such a script is never refused up front; instead, each command
+	// that it calls is checked.
 	Undeclared
 )
 
-// flagNames has the names in the order of the constants.
+// flagNames holds the names of the Flags in the order of their bits.
 var flagNames = [...]string{"no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"}
 
-// FlagOf returns the flag with a name.
+// FlagOf returns the flag with the given name, such as "no-writes", ignoring case. ok is false for an unknown name.
 func FlagOf(name string) (f Flags, ok bool) {
 	for i, known := range flagNames {
 		if strings.EqualFold(name, known) {

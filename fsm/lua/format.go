@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// stringFormat is string.format, which takes the options of C's printf.
+// stringFormat implements string.format, which takes the conversion specifications of C's printf.
 func stringFormat(vm *VM, args []Value) []Value {
 	format := vm.stringArg(args, 1)
 	b := buffer{vm: vm}
@@ -44,7 +44,8 @@ func stringFormat(vm *VM, args []Value) []Value {
 	return vm.one(b.String())
 }
 
-// formatOption returns where the letter of an option is, after its flags, width and precision.
+// formatOption skips the flags, width and precision of a conversion specification that begin at format[i], and returns
+// the index of its conversion letter.
 func (vm *VM) formatOption(format string, i int) int {
 	digits := func() {
 		for most := i + 2; i < most && i < len(format) && isDigit(format[i]); {
@@ -69,14 +70,15 @@ func (vm *VM) formatOption(format string, i int) int {
 	return i
 }
 
-// formatValue writes an argument with an option: its flags, width and precision, and its letter.
+// formatValue formats the n-th argument for one conversion specification of string.format. flags holds the
+// specification's flags, width and precision, and verb is its conversion letter.
 func (vm *VM) formatValue(flags string, verb byte, args []Value, n int) string {
 	switch verb {
 	case 'c':
 		flags, _, _ = strings.Cut(flags, ".")
 		c := vm.numberArg(args, n)
 		if c >= 1<<31 || c < -1<<31 {
-			c = 0 // as C does with a number that is no int
+			c = 0 // C's conversion of a number outside the range of an int gives a zero byte
 		}
 		return cString(pad(flags, string([]byte{byte(ToInt(c))})))
 	case 'd', 'i', 'o', 'u', 'x', 'X':
@@ -101,9 +103,10 @@ func (vm *VM) formatValue(flags string, verb byte, args []Value, n int) string {
 		if verb|0x20 == 'g' && !strings.Contains(flags, ".") {
 			flags += ".6"
 		}
-		vm.Supplement(2 * max(0, exponent(f)-64, -exponent(f)-64)) // it may be shifted digit by digit
+		// Go may format a number with an extreme exponent by shifting it digit by digit.
+		vm.Supplement(2 * max(0, exponent(f)-64, -exponent(f)-64))
 		text := fmt.Sprintf("%"+flags+string(verb), f)
-		vm.Charge(4 * len(text)) // many digits take long
+		vm.Charge(4 * len(text)) // formatting a float takes time for each digit
 		return text
 	case 'q':
 		s := vm.stringArg(args, n)
@@ -115,13 +118,14 @@ func (vm *VM) formatValue(flags string, verb byte, args []Value, n int) string {
 		if len(s) >= 100 && !strings.Contains(flags, ".") {
 			return s
 		}
-		return pad(flags, cString(s)) // as in C, a shorter string ends at its first zero byte
+		return pad(flags, cString(s)) // as in Lua's C code, a string under 100 bytes or with a precision ends at a zero byte
 	}
 	vm.Fail("invalid option '%%%s' to 'format'", cString(string([]byte{verb})))
 	return ""
 }
 
-// formatInteger writes an integer as C does. Go has other rules for zero, and for the flags "#0".
+// formatInteger formats an integer as C's printf does. Go's fmt has different rules for the value zero, and for the
+// flags "#0".
 func formatInteger(flags string, verb byte, f float64) string {
 	size := strings.TrimLeft(flags, "-+ #0")
 	flags = flags[:len(flags)-len(size)]
@@ -144,10 +148,10 @@ func formatInteger(flags string, verb byte, f float64) string {
 		}
 	}
 	width, precision, exact := strings.Cut(size, ".")
-	least := 0 // digits
+	least := 0 // minimum number of digits, reached by padding with zeros
 	if exact {
 		least, _ = strconv.Atoi(precision)
-		digits = strings.TrimPrefix(digits, "0") // only zero begins with it
+		digits = strings.TrimPrefix(digits, "0") // only the value 0 begins with "0", and it has no digits at precision 0
 	} else if has("0") && !has("-") {
 		least, _ = strconv.Atoi(width)
 		least -= len(sign)
@@ -159,7 +163,8 @@ func formatInteger(flags string, verb byte, f float64) string {
 	return pad(flags+width, sign+digits)
 }
 
-// pad applies the width and the precision of "%-5.3s". Unlike Go's, they count bytes.
+// pad applies the width and the precision in flags, such as "-5.3", to s. Unlike in Go's fmt, both count bytes instead
+// of runes.
 func pad(flags, s string) string {
 	size, precision, cut := strings.Cut(strings.TrimLeft(flags, "-+ #0"), ".")
 	width, _ := strconv.Atoi(size)
@@ -175,5 +180,5 @@ func pad(flags, s string) string {
 
 var escapes = strings.NewReplacer(`"`, `\"`, `\`, `\\`, "\n", "\\\n", "\r", `\r`, "\x00", `\000`)
 
-// quote writes a string so that Lua can read it.
+// quote implements the format "%q": it returns s as a Lua string literal.
 func quote(s string) string { return `"` + escapes.Replace(s) + `"` }

@@ -1,19 +1,19 @@
 package lua
 
-// frame is one call of a function of a script.
+// frame is the activation record of one call of a Lua function.
 type frame struct {
 	vm      *VM
-	locals  []Value // a variable that inner functions use is in a *cell
-	cells   []*cell // variables of the functions around this one
-	varargs []Value // the values of "..."
+	locals  []Value // local variables by slot; one that an inner function captures is boxed in a *cell
+	cells   []*cell // upvalues: the variables captured from enclosing functions
+	varargs []Value // the extra arguments of a vararg function, which "..." yields
 	results []Value
-	next    *Function // after "return g(x)": g, whose arguments are in results
-	site    *site     // where the script has called the function, or the library that has called it
-	direct  bool      // no library has called it
-	caller  *frame    // or the next one in VM.frames
+	next    *Function // the callee g of a pending tail call "return g(x)", whose arguments are in results
+	site    *site     // call site of this function, or of the native function that has called it
+	direct  bool      // this function was called from Lua code, and not from a native function
+	caller  *frame    // the calling frame; in an unused frame, the next one in the free list VM.frames
 }
 
-// declare begins a variable.
+// declare initializes a new local variable. If an inner function captures it, the variable gets a fresh cell.
 func (f *frame) declare(v *variable, value Value) {
 	if v.boxed {
 		f.vm.Allocate(32)
@@ -22,7 +22,7 @@ func (f *frame) declare(v *variable, value Value) {
 	f.locals[v.place] = value
 }
 
-// assign changes a variable.
+// assign sets the local variable in a slot, or its cell if an inner function has captured it.
 func (f *frame) assign(place int, value Value) {
 	if c, ok := f.locals[place].(*cell); ok {
 		c.value = value

@@ -2,33 +2,35 @@ package lua
 
 import "holdfast/fsm/internal/pieces"
 
-// heap estimates what the size of a script's data costs, from cluster version 4 on. An operation that takes nanoseconds
-// among a thousand objects takes ten times as long among millions: the garbage collector marks each of them again and
-// again, and the processor waits for memory. A script with little data is charged for neither.
+// heap is a deterministic model of the slowdown that a script's data size causes, which is charged from cluster version
+// 4 on. An operation that takes nanoseconds among a thousand objects takes ten times as long among millions, because
+// the garbage collector marks each of them repeatedly, and the processor misses its cache. A script with little data is
+// charged for neither.
 type heap struct {
-	made int // objects
-	held int // of those, the ones that a table or a function may keep alive
+	made int // number of objects that the script has allocated
+	held int // number of allocated objects that a table or a function may keep alive
 
-	crowded int                 // VM.memory below which the data may not fit into the processor's cache; 0 before version 4
-	lastID  uint32              // of a table or a function
-	probes  uint32              // searches in the indexes of tables
-	cache   *[cacheLines]uint32 // a model of that cache, direct-mapped
+	crowded int                 // VM.memory below which the data may exceed the processor's cache; 0 before cluster version 4
+	lastID  uint32              // last id given to a table or a function; ids stand in for addresses
+	probes  uint32              // number of lookups in tables' indexes; stands in for the hashes of keys
+	cache   *[cacheLines]uint32 // direct-mapped model of the processor's cache: the line held in each position
 }
 
 const (
-	markShift = 23 // a new byte costs a step once a script holds 1<<markShift objects
+	markShift = 23 // allocating a byte costs one step when the script holds 1<<collectionShift objects
 
-	cachedBytes = 1 << 18 // the second level: the third is shared with other machines in a cloud
+	cachedBytes = 1 << 18 // assumed size of the L2 cache; L3 is ignored, because virtual machines share it
 	cacheLines  = 1 << 9
-	lineSlots   = 16 // elements or entries that are cached together
-	lineObjects = 4  // those that were made in a row are neighbours in memory
+	lineSlots   = 16 // consecutive elements or entries of a table that share one modeled cache line
+	lineObjects = 4  // objects created in a row that share one modeled cache line
 	missSteps   = 50
 )
 
-// hold counts objects that are kept alive. One may be stored many times, so no more count than were made.
+// hold adds to the number of objects that the script keeps alive. An object may be stored many times, so the number is
+// capped at that of the objects allocated.
 func (vm *VM) hold(objects int) { vm.held = min(vm.held+objects, vm.made) }
 
-// holdValue is hold for a value that is stored in a table.
+// holdValue counts v as kept alive, if it is a string, a table or a function. It is called when v is stored in a table.
 func (vm *VM) holdValue(v Value) {
 	switch v.(type) {
 	case string, *Table, *Function:
@@ -36,10 +38,11 @@ func (vm *VM) holdValue(v Value) {
 	}
 }
 
-// collect charges for the share of a collection that so many new bytes cause, which marks all that the script holds.
+// chargeCollection charges for the garbage collection that allocating the given bytes causes. The charge is
+// proportional to the objects that the script keeps alive, because a collection marks them all.
 func (vm *VM) collect(bytes int) { vm.Supplement(bytes * vm.held >> markShift) }
 
-// newID numbers a new table or function, which is in the cache.
+// newID returns the id for a new table or function, and puts that object into the modeled cache.
 func (vm *VM) newID() uint32 {
 	vm.lastID++
 	if vm.isCrowded() {
@@ -50,28 +53,30 @@ func (vm *VM) newID() uint32 {
 
 func (vm *VM) isCrowded() bool { return vm.memory < vm.crowded }
 
-// reach charges for the place of a key in a table, unless the script has used it or a neighbour lately.
+// chargeAccess charges a cache miss for accessing t[key], unless the modeled cache holds that slot or the script's data
+// is small.
 func (vm *VM) reach(t *Table, key Value) {
 	if vm.isCrowded() {
-		vm.fetchKey(t, key) // so that reach is inlined
+		vm.fetchKey(t, key) // a separate function, so that chargeAccess can be inlined
 	}
 }
 
 func (vm *VM) fetchKey(t *Table, key Value) { vm.Charge(vm.fetch(t.id, vm.slot(t, key))) }
 
-// slot returns about where a key is in the memory of a table.
+// slot returns the approximate position of a key within a table's memory, for the cache model.
 func (vm *VM) slot(t *Table, key Value) uint32 {
 	if k, ok := key.(float64); ok && k >= 1 && k <= float64(len(t.array)) {
 		return uint32(k)
 	}
-	if t.index == nil || len(t.entries) > cachedEntries { // searchSteps has the misses of a larger one
+	if t.index == nil || len(t.entries) > cachedEntries { // searchSteps already charges the cache misses of a larger table
 		return 0
 	}
-	vm.probes++ // stands in for the hash of the key, which differs from node to node
+	vm.probes++ // a counter stands in for the key's hash, which differs from node to node
 	return vm.probes % uint32(len(t.entries))
 }
 
-// fetch brings a slot of an object into the cache, and returns the steps that this takes.
+// fetch loads a slot of the object id into the modeled cache. It returns the steps to charge: missSteps for a miss, and
+// 0 for a hit.
 func (vm *VM) fetch(id, slot uint32) (steps int) {
 	if vm.cache == nil {
 		vm.cache = new([cacheLines]uint32)
@@ -88,9 +93,10 @@ func (vm *VM) fetch(id, slot uint32) (steps int) {
 
 const longTable = 1024
 
-// makeRoom doubles the memory of a long table that is full. The built-in append would add only a quarter, and so copy the
-// table five times over, without a pause: see package pieces. Before version 4 a list has to grow that way, because table.sort goes
-// on in the old memory if its comparison moves it.
+// makeRoom doubles the capacity of a long table that is full. The built-in append would add only a quarter, and so copy
+// the table five times over in total, without preemption: see package pieces. Before cluster version 4 the array part
+// must still grow by append, because the moment of reallocation is observable: table.sort keeps sorting the old memory
+// if its comparison function makes the array move.
 func (vm *VM) makeRoom(t *Table) {
 	if n := len(t.array); n >= longTable && n == cap(t.array) && vm.limits.Supplements {
 		t.array = pieces.Grow(t.array, n)

@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// token is a word of a script. Names and keywords are in text, as are operators; kind tells them
-// apart from strings and numbers.
+// token is a lexical token of a script. For a name, a keyword or an operator, text identifies it; for a string or a
+// number, value holds its value.
 type token struct {
 	kind  tokenKind
-	text  string // as errors show it
-	value Value  // of a string or a number
+	text  string // the token's source text, as error messages show it
+	value Value  // value of a string or number literal
 	line  int
 }
 
@@ -34,7 +34,7 @@ var keywords = func() map[string]bool {
 	return words
 }()
 
-// lexer splits a script into tokens. Its errors have the words of Lua 5.1.
+// lexer splits a script into tokens. Its error messages are those of Lua 5.1.
 type lexer struct {
 	chunk  string // the name of the script in errors
 	source string
@@ -42,7 +42,8 @@ type lexer struct {
 	line   int
 }
 
-// literalSteps returns the NumberSteps of all that may be a number in a source.
+// literalSteps returns the charge for parsing the number literals in source: the sum of NumberSteps over every run of
+// digits.
 func literalSteps(source string) (steps int) {
 	for i := range len(source) {
 		if isDigit(source[i]) && (i == 0 || !isDigit(source[i-1])) {
@@ -52,10 +53,11 @@ func literalSteps(source string) (steps int) {
 	return steps
 }
 
-// syntaxError is what the parser panics with. compile recovers it.
+// syntaxError is the message with which the lexer and the parser panic on invalid source. Environment.compile recovers
+// it.
 type syntaxError string
 
-// fail ends the parsing. near is the text of the token that does not fit, or "".
+// fail aborts the compilation by panicking with a syntaxError. near is the text of the offending token, or "".
 func (l *lexer) fail(line int, message, near string) {
 	if near != "" {
 		message += " near '" + near + "'"
@@ -63,7 +65,7 @@ func (l *lexer) fail(line int, message, near string) {
 	panic(syntaxError(fmt.Sprintf("%s:%d: %s", l.chunk, line, message)))
 }
 
-// peek returns the byte at an offset from the present one, or 0 at the end.
+// peek returns the source byte at an offset from the current position, or 0 beyond the end.
 func (l *lexer) peek(offset int) byte {
 	if l.at+offset < len(l.source) {
 		return l.source[l.at+offset]
@@ -101,7 +103,7 @@ func (l *lexer) next() token {
 		l.at += operatorLength(l.source[l.at:])
 		t.text = l.source[start:l.at]
 	}
-	t.line = l.line // where it ends
+	t.line = l.line // a token that spans several lines has the number of its last line
 	return t
 }
 
@@ -173,8 +175,8 @@ func (l *lexer) number() Value {
 	return number(f)
 }
 
-// longBracket returns the number of '=' in a bracket like [==[ that begins here, or -1. A "[="
-// that is none is an error.
+// longBracket returns the number of '=' in an opening long bracket like [==[ at the current position, or -1 if there is
+// none. It consumes nothing; lexer.next reports a "[=" that opens no long bracket as an error.
 func (l *lexer) longBracket() int {
 	if l.peek(0) != '[' {
 		return -1
@@ -189,7 +191,8 @@ func (l *lexer) longBracket() int {
 	return -1
 }
 
-// long reads a long string or comment.
+// long reads a long string or comment such as [==[...]==], whose brackets have level equals signs. what is "string" or
+// "comment", for the error message.
 func (l *lexer) long(level int, what string) Value {
 	opening := "[" + strings.Repeat("=", level) + "["
 	closing := strings.ReplaceAll(opening, "[", "]")
@@ -246,7 +249,7 @@ func (l *lexer) string(quote byte) Value {
 	}
 }
 
-// escape reads what follows a backslash in a string.
+// escape decodes the escape sequence after a backslash in a string literal, and appends the resulting byte to text.
 func (l *lexer) escape(text []byte, quote byte) []byte {
 	c := l.peek(0)
 	switch {

@@ -5,40 +5,44 @@ import (
 	"math"
 )
 
-// The limits of a script count what it does instead of time, so that every node stops it at the same place.
+// The fixed limits of a script. Limits count operations and bytes instead of time, so that every node stops a script at
+// the same point.
 //
-// A limit, and what anything is charged, decide the outcome of entries that are already in a log. Changing either
-// takes a new cluster version, with the old values kept for earlier entries: see docs/internals/formats.md#cluster-versions.
+// The limits and all charges determine the outcome of entries that are already in a log. Changing either takes a new
+// cluster version, with the old values kept for earlier entries: see docs/internals/formats.md#cluster-versions.
 const (
-	// maxSteps and maxMemory hold unless SetLimits is called: at cluster version 2, and while a library is registered.
+	// maxSteps and maxMemory (in bytes) apply unless SetLimits is called: at cluster version 2, and while a function
+	// library is loaded to register its functions.
 	maxSteps  = 30_000_000
 	maxMemory = 48 << 20
 
-	// maxLevels bounds the use of Go's stack, see VM.enter.
+	// maxLevels bounds a script's use of Go's stack, in estimated Go stack frames: see VM.enter.
 	maxLevels = 200_000
 
-	// parseBytes is the memory of a compiled script for each byte of its source, in bad cases.
+	// parseBytes is the memory charged per byte of source that a script compiles at run time, which covers unfavorable
+	// sources.
 	parseBytes = 100
 )
 
-// Limits bound one run.
+// Limits are the budgets of one run of a script, and the selection of its charges.
 type Limits struct {
-	// Steps is the largest number of steps. A step is the evaluation of one node of the syntax tree: at most about
-	// 7 ns. Whatever takes longer is charged as several.
+	// Steps is the most steps that the script may take; errors call them instructions. A step is the evaluation of one
+	// node of the syntax tree, at most about 7 ns. Slower operations are charged as several steps.
 	Steps int
 
-	// Memory bounds the bytes that a script allocates, whether it still uses them or not, less those passed to Free.
+	// Memory bounds the total bytes that the script allocates, whether or not it still uses them, minus those passed to
+	// VM.Free.
 	Memory int
 
-	// The settings behind the two, for errors.
+	// StepsSetting and MemorySetting name the settings from which Steps and Memory come, for the text of a LimitError.
 	StepsSetting, MemorySetting string
 
-	// Supplements selects the charges of cluster version 4: see VM.Supplement.
+	// Supplements enables the additional charges of cluster version 4: see VM.Supplement.
 	Supplements bool
 }
 
-// SetLimits replaces the fixed limits, and selects the charges of cluster version 3: see Surcharge and Free. It must be
-// called before anything is charged.
+// SetLimits replaces the fixed limits with l, and enables the accounting of cluster version 3: see Surcharge and Free.
+// It must be called before anything is charged.
 func (vm *VM) SetLimits(l Limits) {
 	vm.limits = l
 	vm.steps, vm.memory = l.Steps, l.Memory
@@ -48,13 +52,13 @@ func (vm *VM) SetLimits(l Limits) {
 	}
 }
 
-// LimitError is the limit that a script has exceeded. Charge and Allocate panic with it, and no
-// pcall catches it. The caller of VM.Run must recover the panic and undo what the script has changed.
+// LimitError describes the limit that a script has exceeded. VM.Charge and VM.Allocate panic with it, and no pcall
+// catches it. The caller of VM.Run must recover the panic and undo what the script has changed.
 type LimitError string
 
 func (e LimitError) Error() string { return "Script exceeded the limit of " + string(e) }
 
-// Charge counts steps, and ends the script if there are too many.
+// Charge subtracts steps from the script's budget, and panics with a LimitError if the budget is exceeded.
 func (vm *VM) Charge(steps int) {
 	vm.steps -= steps
 	if vm.steps < 0 {
@@ -62,51 +66,57 @@ func (vm *VM) Charge(steps int) {
 	}
 }
 
-// Surcharge is Charge for what cluster version 2 undercharges. It counts only after SetLimits.
+// Surcharge is like Charge, for the charges that cluster version 3 added to those of version 2. It has no effect unless
+// SetLimits was called.
 func (vm *VM) Surcharge(steps int) {
 	if vm.exact {
 		vm.Charge(steps)
 	}
 }
 
-// Supplement is Charge for what cluster version 3 undercharges. It counts only with Limits.Supplements.
+// Supplement is like Charge, for the charges that cluster version 4 added to those of version 3. It has no effect
+// unless Limits.Supplements is set.
 func (vm *VM) Supplement(steps int) {
 	if vm.limits.Supplements {
 		vm.Charge(steps)
 	}
 }
 
-// Supplements reports whether Supplement counts.
+// Supplements reports whether the charges of cluster version 4 apply, so that VM.Supplement has an effect.
 func (vm *VM) Supplements() bool { return vm.limits.Supplements }
 
-// ChargeCopies is Supplement for a text that is about to be copied in one piece, during which the node may stand still: see
-// package pieces. The default limit admits no more than 80 MB that way.
+// ChargeCopies charges for a string of the given length that is about to be copied without preemption, which can stall
+// the whole node: see package pieces. The first 16 MiB are free, and the default limit admits at most 80 MB. It applies
+// from cluster version 4 on.
 func (vm *VM) ChargeCopies(bytes int) {
 	const harmless = 16 << 20
 	vm.Supplement(4 * max(0, bytes-harmless))
 }
 
-// chargeMagnitude is Supplement for computing with a number so small or so large that a step of the computation may be
-// subnormal. Intel's processors handle those in microcode, at more than a hundred cycles for each.
+// chargeMagnitude charges for computing with f if f is so small or so large that an intermediate result may be
+// subnormal. Intel's processors handle subnormal numbers in microcode, at more than a hundred cycles each. It applies
+// from cluster version 4 on.
 func (vm *VM) chargeMagnitude(f float64) {
-	const least, most = 0x1p-160, 0x1p160 // even the cube of their quotient is normal
+	const least, most = 0x1p-160, 0x1p160 // within these bounds, even the cube of a quotient is a normal number
 	f = math.Abs(f)
 	if f < least && f != 0 || f > most && f <= math.MaxFloat64 {
 		vm.Supplement(200)
 	}
 }
 
-// Work returns the number of instructions so far.
+// Work returns the number of steps (instructions) charged so far.
 func (vm *VM) Work() int { return vm.limits.Steps - vm.steps }
 
-// Allocate counts bytes of memory, and the time that it takes to fill and to collect them. It ends
-// the script if there are too many. It must be called before memory is allocated.
+// Allocate charges for a new object of the given size: its bytes against the memory limit, and steps for filling and
+// garbage-collecting them. It panics with a LimitError if a limit is exceeded, and must be called before the memory is
+// allocated.
 func (vm *VM) Allocate(bytes int) {
 	vm.made += min(bytes, 1)
 	vm.enlarge(bytes)
 }
 
-// enlarge is Allocate for a part of an object that is counted already.
+// enlarge is like Allocate, for the growth of an existing object: it charges the bytes, but does not count a new
+// object.
 func (vm *VM) enlarge(bytes int) {
 	vm.memory -= bytes
 	if vm.memory < 0 || bytes < 0 {
@@ -118,8 +128,8 @@ func (vm *VM) enlarge(bytes int) {
 	vm.collect(bytes)
 }
 
-// Free takes back bytes that are known to be garbage; a negative number adds to those in use. It counts only after
-// SetLimits.
+// Free credits the script for bytes that are known to be garbage; a negative number charges it instead. It has no
+// effect unless SetLimits was called.
 func (vm *VM) Free(bytes int) {
 	if vm.exact {
 		vm.memory += bytes

@@ -2,10 +2,10 @@ package lua
 
 import "math"
 
-// random is the generator of math.random in Redis, that of C's drand48. Each VM has its own.
+// random is the state of math.random: the 48-bit generator of C's drand48, as in Redis. Each VM has its own.
 type random uint64
 
-// Seed sets all 48 bits of the state of math.random. Without it, a VM begins as after math.randomseed(0).
+// Seed sets all 48 bits of the state of math.random. A VM that is not seeded starts as after math.randomseed(0).
 func (vm *VM) Seed(bits uint64) { vm.random = random(bits) }
 
 func (r *random) seed(n uint32) { *r = random(uint64(n)<<16 | 0x330e) }
@@ -67,7 +67,8 @@ func mathFunction(f func(float64) float64) Native {
 	}
 }
 
-// mathOperator returns a function of two numbers. As in Lua, an error about the second comes first.
+// mathOperator wraps f as a Lua function of two numbers. As in Lua, an invalid second argument is reported before an
+// invalid first one.
 func mathOperator(f func(a, b float64) float64) Native {
 	return func(vm *VM, args []Value) []Value {
 		b := vm.numberArg(args, 2)
@@ -79,25 +80,26 @@ func mathOperator(f func(a, b float64) float64) Native {
 }
 
 func pow(vm *VM, args []Value) []Value {
-	vm.Supplement(20) // as for the operator
+	vm.Supplement(20) // extra charge for the slow exponentiation, as the operator ^ has one
 	return mathOperator(power)(vm, args)
 }
 
 func fmod(vm *VM, args []Value) []Value {
-	vm.Charge(50) // for a large quotient
+	vm.Charge(50) // fixed charge, because math.Mod is slow for a large quotient
 	return mathOperator(func(a, b float64) float64 {
-		vm.Supplement(3 * max(0, exponent(a)-exponent(b)-32)) // Mod subtracts once for each bit of the quotient
+		vm.Supplement(3 * max(0, exponent(a)-exponent(b)-32)) // math.Mod subtracts once for each bit of the quotient
 		return math.Mod(a, b)
 	})(vm, args)
 }
 
-// exponent returns the binary exponent of a number, and 0 if it has none.
+// exponent returns the binary exponent of f as math.Frexp defines it, which is 0 for zero, infinity and NaN.
 func exponent(f float64) int {
 	_, e := math.Frexp(f)
 	return e
 }
 
-// extreme is math.max or math.min.
+// extreme returns the implementation of math.max or math.min. better reports whether a is to replace the best value so
+// far, b.
 func extreme(better func(a, b float64) bool) Native {
 	return func(vm *VM, args []Value) []Value {
 		best := vm.numberArg(args, 1)

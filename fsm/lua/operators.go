@@ -7,15 +7,15 @@ import (
 	"holdfast/fsm/internal/pieces"
 )
 
-// operator is an operator at a place in a script.
+// operator is one use of a Lua operator in a script, with what its errors need.
 type operator struct {
-	compute func(a, b float64) float64 // nil if it is not arithmetic
-	event   string                     // of metatables
+	compute func(a, b float64) float64 // computes the result for two numbers; nil if the operator is not arithmetic
+	event   string                     // name of the operator's metamethod, such as "__add"
 	at      *site
-	labels  []label // of the operands
+	labels  []label // how error messages name each operand
 }
 
-// binary returns the expression left operator right.
+// binary returns the expression that applies the binary operator symbol to left and right.
 func (p *parser) binary(symbol string, left, right expression, line int) expression {
 	op := operator{at: p.site(line), labels: []label{left.label, right.label}}
 	a, b := left.eval, right.eval
@@ -60,8 +60,8 @@ func (p *parser) binary(symbol string, left, right expression, line int) express
 	return p.node(evaluated(eval), left, right)
 }
 
-// arithmetic is computed with one rounding for each operator on every processor: the conversions
-// in "%" are there for that.
+// arithmetic defines the arithmetic operators. Every operation must be rounded separately on every processor, so "%"
+// has a float64 conversion that keeps the compiler from fusing its multiplication and subtraction.
 var arithmetic = map[string]operator{
 	"+": {event: "__add", compute: func(a, b float64) float64 { return a + b }},
 	"-": {event: "__sub", compute: func(a, b float64) float64 { return a - b }},
@@ -71,7 +71,8 @@ var arithmetic = map[string]operator{
 	"^": {event: "__pow", compute: power},
 }
 
-// apply computes the result for numbers, for strings that look like numbers, or by a metamethod.
+// apply applies an arithmetic operator to a and b. It converts numeric strings to numbers, and falls back on a
+// metamethod for other values.
 func (op *operator) apply(vm *VM, a, b Value) Value {
 	if x, ok := a.(float64); ok {
 		if y, ok := b.(float64); ok {
@@ -99,14 +100,15 @@ func (op *operator) apply(vm *VM, a, b Value) Value {
 	return nil
 }
 
-// fail raises an error about an operand.
+// fail raises the error that action is impossible for v, the operand with the given zero-based index.
 func (op *operator) fail(vm *VM, action string, v Value, operand int) {
 	at := *op.at
 	at.label = op.labels[operand]
 	vm.failOperand(&at, action, v)
 }
 
-// failOperand raises an error about an operand, whose name is in at.
+// failOperand raises the error that action, such as "index" or "call", is impossible for the value v. The message names
+// v by the label of at, if there is one.
 func (vm *VM) failOperand(at *site, action string, v Value) {
 	if at == nil || at.label.kind == "" {
 		vm.fail(at, "attempt to %s a %s value", action, typeName(v))
@@ -120,7 +122,7 @@ func textLength(v Value) int {
 	return len(s)
 }
 
-// metamethod returns what the metatable of a value has for an event, or nil.
+// metamethod returns v's metamethod for an event such as "__add", or nil if it has none.
 func metamethod(v Value, event string) Value {
 	if t, ok := v.(*Table); ok && t.meta != nil {
 		return t.meta.Get(event)
@@ -128,7 +130,7 @@ func metamethod(v Value, event string) Value {
 	return nil
 }
 
-// handler returns the metamethod of the first operand that has one.
+// handler returns the metamethod for a binary event: that of a, or else that of b, or nil.
 func handler(a, b Value, event string) Value {
 	if f := metamethod(a, event); f != nil {
 		return f
@@ -169,7 +171,7 @@ func (p *parser) length(e expression, line int) expression {
 	}), e)
 }
 
-// equal is a == b.
+// equal evaluates Lua's a == b, including the metamethod __eq.
 func (vm *VM) equal(a, b Value) bool {
 	switch x := a.(type) {
 	case string:
@@ -193,7 +195,7 @@ func (vm *VM) equal(a, b Value) bool {
 	return a == b
 }
 
-// less is a < b.
+// less evaluates Lua's a < b, including the metamethod __lt.
 func (vm *VM) less(a, b Value, at *site) bool {
 	switch x := a.(type) {
 	case float64:
@@ -214,7 +216,7 @@ func (vm *VM) less(a, b Value, at *site) bool {
 	return result
 }
 
-// lessOrEqual is a <= b. Without the metamethod __le it is not (b < a).
+// lessOrEqual evaluates Lua's a <= b. For tables without the metamethod __le, it falls back on "not (b < a)".
 func (vm *VM) lessOrEqual(a, b Value, at *site) bool {
 	switch x := a.(type) {
 	case float64:
@@ -238,7 +240,8 @@ func (vm *VM) lessOrEqual(a, b Value, at *site) bool {
 	return !result
 }
 
-// compare asks the metamethod of two tables. ok is false if they have none in common.
+// compare calls the comparison metamethod for event, "__lt" or "__le". ok is false unless a and b have the same such
+// metamethod.
 func (vm *VM) compare(a, b Value, event string) (result, ok bool) {
 	f := metamethod(a, event)
 	if f == nil || f != metamethod(b, event) {
@@ -254,7 +257,8 @@ func (vm *VM) failOrder(a, b Value, at *site) {
 	vm.fail(at, "attempt to compare %s with %s", typeName(a), typeName(b))
 }
 
-// concatenation is a .. b .. c. It is one node, which copies every string once.
+// concatenation is a compiled expression a .. b .. c with any number of parts. It is evaluated as one node, so that
+// each string is copied only once.
 type concatenation struct {
 	parts []operand
 	op    operator
@@ -283,8 +287,8 @@ func (c *concatenation) eval(f *frame) Value {
 	return result
 }
 
-// concat joins strings and numbers. If there are other values, it goes from the right to the left
-// and asks metamethods.
+// concat concatenates strings and numbers. If any value has another type, it concatenates pairwise from right to left,
+// using the metamethod __concat.
 func (vm *VM) concat(values []Value, op *operator) Value {
 	length := 0
 	var texts [8]string
@@ -304,7 +308,7 @@ func (vm *VM) concat(values []Value, op *operator) Value {
 
 func (vm *VM) concatPairs(values []Value, op *operator) Value {
 	vm.Supplement(15 * len(values))
-	values = append([]Value(nil), values...) // metamethods may use the memory
+	values = append([]Value(nil), values...) // copied, because a metamethod may reuse the slice's memory
 	b := values[len(values)-1]
 	for i := len(values) - 2; i >= 0; i-- {
 		a := values[i]

@@ -6,85 +6,86 @@ import (
 	"strings"
 )
 
-// The parser turns a script into Go functions that call each other: one for each node of the
-// syntax tree. There is no byte code. The grammar and the errors are those of Lua 5.1.
+// parser compiles a script to Go closures that call each other, one for each node of the syntax tree. There is no
+// bytecode. The grammar and the error messages are those of Lua 5.1.
 type parser struct {
 	lexer
-	token   token // the present one
-	ahead   token // the one after it, if it was looked at
-	last    int   // line of the one before it
+	token   token // the current token
+	ahead   token // the token after the current one, if it has been read ahead
+	last    int   // line of the previous token
 	env     *Environment
-	chunk   string // the name of the script in errors while it runs
+	chunk   string // the script's name in run-time errors
 	fn      *scope
-	nodes   int            // of the present block, without the blocks in it: the steps that it costs
-	level   int            // nesting of blocks and expressions
-	visible map[string]int // local variables with a name, in all functions around this place
+	nodes   int            // syntax nodes in the current block, without nested blocks; becomes its cost in steps
+	level   int            // current nesting depth of blocks and expressions
+	visible map[string]int // number of local variables in scope with each name, in all enclosing functions
 }
 
-// Limits of Lua 5.1, and one of our own: maxDepth.
+// Limits of the parser. All are those of Lua 5.1, except maxDepth.
 const (
-	maxNesting   = 200 // of blocks and expressions
-	maxVariables = 200 // that are visible at one place of a function
-	maxShared    = 60  // variables of the functions around it that a function uses
+	maxNesting   = 200 // deepest nesting of blocks and expressions
+	maxVariables = 200 // most local variables in scope at once in one function
+	maxShared    = 60  // most variables that a function may capture from enclosing functions
 
-	// maxDepth bounds a + b + c + ..., which is not nested for the parser, but is when it runs.
+	// maxDepth bounds the height of an expression's syntax tree. A chain like a + b + c + ... is parsed in a loop, so
+	// maxNesting does not limit it, but it is evaluated recursively.
 	maxDepth = 5000
 )
 
-// function is a function of a script after parsing.
+// function is the compiled code of a Lua function, which all closures (Function) created from it share.
 type function struct {
 	params int
 	vararg bool
-	arg    int       // the place of the variable arg plus 1; 0 if the function does not use it
-	size   int       // places for local variables
-	boxed  []int     // parameters that inner functions use: they are moved to cells
-	shared []capture // the cells that a new Function gets
+	arg    int       // 1 plus the slot of the implicit variable "arg"; 0 if the function does not use it
+	size   int       // number of slots for local variables, including the parameters
+	boxed  []int     // slots of the parameters that inner functions capture, which each call moves to cells
+	shared []capture // where a new closure finds each of its upvalues
 	body   *block
-	depth  int // nesting of its nodes: see VM.enter
+	depth  int // estimated Go stack frames for the function's deepest node: see VM.enter
 }
 
-// capture says where the function that creates another one finds a variable to share with it.
+// capture says where a new closure finds one of its upvalues in the frame of the enclosing function.
 type capture struct {
-	local bool // among its own variables, otherwise among its cells
+	local bool // index is a slot in frame.locals if true, and an index in frame.cells if false
 	index int
 }
 
-// scope is what the parser knows about the function that it reads.
+// scope is the parser's state for a function that it is compiling.
 type scope struct {
 	*function
 	outer     *scope
-	line      int         // of its beginning; 0 for the script itself
-	level     int         // the parser's level there
-	variables []*variable // that are visible
-	names     []string    // of the variables in shared
-	loops     int         // around the present statement
-	dots      bool        // it uses "..."
+	line      int         // line at which the function begins; 0 for the script's main function
+	level     int         // parser.level at the start of the function
+	variables []*variable // the function's local variables that are currently in scope
+	names     []string    // names of the function's upvalues, in the order of function.upvalues
+	loops     int         // number of loops around the current statement
+	dots      bool        // the function's body uses "..."
 }
 
 type variable struct {
 	name  string
 	place int
-	boxed bool // an inner function uses it, so it is in a cell
+	boxed bool // an inner function captures the variable, so it is stored in a cell
 	used  bool
 }
 
-// block is a sequence of statements.
+// block is a compiled sequence of statements, with the steps that are charged whenever it is entered.
 type block struct {
 	statements []statement
 	steps      int
 }
 
-// statement runs a statement of a function.
+// statement is a compiled statement: it executes in frame f, and returns how control continues.
 type statement func(f *frame) flow
 
-// flow tells where to go on after a statement.
+// flow says how control continues after a statement.
 type flow uint8
 
 const (
 	goOn flow = iota
 	leaveLoop
-	leaveFunction // the results are in the frame
-	tailCall      // go on with another function: see VM.run
+	leaveFunction // a return statement has put the results in frame.results
+	tailCall      // a tail call has set frame.next and its arguments: see VM.run
 )
 
 func (b *block) run(f *frame) flow {
@@ -97,7 +98,7 @@ func (b *block) run(f *frame) flow {
 	return goOn
 }
 
-// compile parses a script.
+// compile compiles source, and returns its main function. name is the chunk name for error messages: see chunkName.
 func (e *Environment) compile(source, name string) (main *function, err error) {
 	defer func() {
 		switch p := recover().(type) {
@@ -105,7 +106,7 @@ func (e *Environment) compile(source, name string) (main *function, err error) {
 		case syntaxError:
 			err = errors.New(string(p))
 		default:
-			panic(p) // a defect in the parser
+			panic(p) // any other panic is a bug in the parser
 		}
 	}()
 	p := &parser{lexer: lexer{chunk: chunkName(name, 80), source: source, line: 1}, env: e, visible: map[string]int{}, chunk: chunkName(name, 60)}
@@ -127,10 +128,10 @@ func (p *parser) advance() {
 	p.token = p.lexer.next()
 }
 
-// is reports whether the present token is a keyword or an operator.
+// is reports whether the current token is the given keyword or operator.
 func (p *parser) is(text string) bool { return p.token.kind == symbol && p.token.text == text }
 
-// accept skips a keyword or an operator, and reports whether it was there.
+// accept consumes the current token if it is the given keyword or operator, and reports whether it was.
 func (p *parser) accept(text string) bool {
 	if !p.is(text) {
 		return false
@@ -149,7 +150,8 @@ func (p *parser) expect(text string) {
 	}
 }
 
-// expectClosing expects the end of something that began at a line.
+// expectClosing consumes the closing token text, such as "end". If that is missing, the error names the token opening
+// at the given line, unless that is the current line.
 func (p *parser) expectClosing(text, opening string, line int) {
 	if !p.accept(text) {
 		if line == p.lexer.line {
@@ -180,19 +182,21 @@ func (p *parser) leave() { p.level-- }
 
 func (p *parser) tooDeep() { p.lexer.fail(p.lexer.line, "chunk has too many syntax levels", "") }
 
-// count counts a node of the syntax tree with the nesting of the nodes below it.
+// count adds a syntax node to the cost of the current block, and updates the function's stack estimate. depth is the
+// height of the node's syntax tree.
 func (p *parser) count(depth int) {
 	p.nodes++
 	if depth > maxDepth {
 		p.tooDeep()
 	}
-	p.fn.depth = max(p.fn.depth, depth+4*(p.level-p.fn.level)) // a block needs four levels
+	p.fn.depth = max(p.fn.depth, depth+4*(p.level-p.fn.level)) // each enclosing block counts as four Go stack frames
 }
 
-// site returns the present place of the script.
+// site returns a new site for a line of the script that is being compiled.
 func (p *parser) site(line int) *site { return &site{chunk: &p.chunk, line: line} }
 
-// declare makes a variable visible. A variable must not be visible in its own first value.
+// declare brings a new local variable into scope. Callers parse its initializer first, because a variable is not in
+// scope there.
 func (p *parser) declare(name string) *variable {
 	if len(p.fn.variables) == maxVariables {
 		p.tooMany(maxVariables, "local variables")
@@ -204,7 +208,7 @@ func (p *parser) declare(name string) *variable {
 	return v
 }
 
-// hide ends the scope of all variables of the function but the first n.
+// hide ends the scope of all local variables of the current function except the first n.
 func (p *parser) hide(n int) {
 	for _, v := range p.fn.variables[n:] {
 		p.visible[v.name]--
@@ -220,8 +224,8 @@ func (p *parser) tooMany(limit int, what string) {
 	p.lexer.fail(p.lexer.line, fmt.Sprintf("%s has more than %d %s", where, limit, what), "")
 }
 
-// find returns a local variable of the function, or its index among the shared ones. Both are
-// missing if the name is global.
+// find resolves a name in the function s. It returns the local variable, or else nil and the index of an upvalue, which
+// it captures from the enclosing functions if necessary. For a global name it returns nil and -1.
 func (p *parser) find(s *scope, name string) (local *variable, shared int) {
 	for i := len(s.variables) - 1; i >= 0; i-- {
 		local = s.variables[i]
@@ -254,7 +258,7 @@ func (p *parser) find(s *scope, name string) (local *variable, shared int) {
 	return nil, len(s.shared) - 1
 }
 
-// block parses statements up to a keyword that ends them.
+// block parses statements up to the keyword that closes the block, and then ends the scope of the block's variables.
 func (p *parser) block() *block {
 	visible := len(p.fn.variables)
 	b := p.openBlock()
@@ -262,7 +266,8 @@ func (p *parser) block() *block {
 	return b
 }
 
-// openBlock is a block whose variables stay visible.
+// openBlock parses a block like parser.block, but leaves its variables in scope, as the condition of repeat-until
+// needs.
 func (p *parser) openBlock() *block {
 	p.enter()
 	b, outer := &block{}, p.nodes
@@ -277,13 +282,13 @@ func (p *parser) openBlock() *block {
 	return b
 }
 
-// atEnd reports whether the present token ends a block.
+// atEnd reports whether the current token closes a block.
 func (p *parser) atEnd() bool {
 	return p.token.kind == endToken || p.is("end") || p.is("else") || p.is("elseif") || p.is("until")
 }
 
-// chunkName returns a name of a script for errors, which has less than size bytes. As in Lua, "=x" and
-// "@x" mean x, and anything else is the source itself.
+// chunkName formats a chunk's name for error messages, in fewer than size bytes. As in Lua, "=x" and "@x" stand for the
+// name x; any other name is the source itself, and is shown as [string "..."].
 func chunkName(name string, size int) string {
 	switch {
 	case strings.HasPrefix(name, "="):

@@ -2,31 +2,32 @@ package lua
 
 import "strings"
 
-// matcher matches a string with a pattern as lstrlib.c of Lua 5.1 does, and charges for each step:
-// with a pattern like "a*a*a*a*b", the time grows with the fifth power of the length of the string.
+// matcher matches a string against a Lua pattern, as lstrlib.c of Lua 5.1 does. It charges for every step, because
+// backtracking can be very slow: with a pattern like "a*a*a*a*b", the time grows with the fifth power of the string's
+// length.
 type matcher struct {
 	vm       *VM
 	subject  string
 	pattern  string
 	captures [32]captured
-	level    int // number of captures that have begun
-	depth    int // of calls of match
-	steps    int // that are not charged yet
+	level    int // number of captures that have been opened
+	depth    int // recursion depth of matcher.match
+	steps    int // steps that are counted but not yet charged to the VM
 }
 
-// captured is a part of the subject. length may also be one of the two values below.
+// captured is a capture of a pattern, as a range of the subject. length may also be unfinished or positionCapture.
 type captured struct{ start, length int }
 
 const (
 	unfinished = -1
-	place      = -2 // "()" captures where it is
+	place      = -2 // length of the capture "()", which yields its position instead of a string
 )
 
-// maxMatchDepth is the largest number of calls of match within each other. Lua 5.2 has the same
-// limit.
+// maxMatchDepth limits the recursion depth of matcher.match. Lua 5.2 has the same limit.
 const maxMatchDepth = 200
 
-// newMatcher returns a matcher. A zero byte ends the pattern, as it does in C.
+// newMatcher returns a matcher, and charges for setting it up. A zero byte ends the pattern, as it does in Lua's C
+// code.
 func newMatcher(vm *VM, subject, pattern string) *matcher {
 	vm.Charge(50 + len(pattern)/16)
 	vm.Surcharge(150)
@@ -54,7 +55,7 @@ func (m *matcher) count(steps int) {
 	}
 }
 
-// at returns a byte of the pattern, or 0 behind its end.
+// at returns the pattern's byte at index p, or 0 beyond its end.
 func (m *matcher) at(p int) byte {
 	if p < len(m.pattern) {
 		return m.pattern[p]
@@ -62,7 +63,8 @@ func (m *matcher) at(p int) byte {
 	return 0
 }
 
-// find looks for the first match at or behind an index. It returns a negative end if there is none.
+// find returns the range of the first match that starts at or after the index from, or exactly there if anchored is
+// set. end is negative if there is no match.
 func (m *matcher) find(from int, anchored bool) (start, end int) {
 	for start = from; start <= len(m.subject); start++ {
 		m.level = 0
@@ -74,8 +76,8 @@ func (m *matcher) find(from int, anchored bool) (start, end int) {
 	return start, -1
 }
 
-// match matches the rest of the pattern, from p on, at an index of the subject. It returns the end
-// of the match, or -1.
+// match matches the pattern from index p on against the subject at index s. It returns the subject's index after the
+// match, or -1.
 func (m *matcher) match(s, p int) (end int) {
 	m.depth++
 	if m.depth > maxMatchDepth {
@@ -138,7 +140,8 @@ func (m *matcher) matchRest(s, p int) int {
 	return s
 }
 
-// longest matches an item that is repeated as often as possible, and at least a number of times.
+// longest matches the item pattern[p:end] greedily ("*" or "+"), at least least times, and then the rest of the
+// pattern. It returns the end of the match, or -1.
 func (m *matcher) longest(s, p, end, least int) int {
 	n := 0
 	for m.single(s+n, p, end) {
@@ -152,7 +155,8 @@ func (m *matcher) longest(s, p, end, least int) int {
 	return -1
 }
 
-// shortest matches an item that is repeated as seldom as possible.
+// shortest matches the item pattern[p:end] lazily ("-"), and then the rest of the pattern. It returns the end of the
+// match, or -1.
 func (m *matcher) shortest(s, p, end int) int {
 	for {
 		if found := m.match(s, end+1); found >= 0 {
@@ -194,7 +198,7 @@ func (m *matcher) endCapture(s, p int) int {
 	return end
 }
 
-// repeated matches the text of an earlier capture: "%1".
+// repeated matches a back-reference such as "%1" at index s of the subject. It returns the index after it, or -1.
 func (m *matcher) repeated(s int, digit byte) int {
 	i := int(digit) - '1'
 	if i < 0 || i >= m.level || m.captures[i].length == unfinished {
@@ -208,7 +212,8 @@ func (m *matcher) repeated(s int, digit byte) int {
 	return s + c.length
 }
 
-// balanced matches "%bxy": from an x to the y that closes it.
+// balanced matches "%bxy", from an x to the y that balances it, at index s of the subject. It returns the index after
+// the y, or -1.
 func (m *matcher) balanced(s, p int) int {
 	if p+1 >= len(m.pattern) {
 		m.vm.Fail("unbalanced pattern")
@@ -231,8 +236,8 @@ func (m *matcher) balanced(s, p int) int {
 	return -1
 }
 
-// frontier matches "%f[set]": the empty string before the first byte of a set. It returns the
-// place in the pattern behind the set.
+// frontier matches "%f[set]": the empty string between a byte outside the set and a byte in it. It returns s, or -1 if
+// there is no match, and the pattern's index after the set.
 func (m *matcher) frontier(s, p int) (int, int) {
 	if m.at(p) != '[' {
 		m.vm.Fail("missing '[' after '%%f' in pattern")
@@ -251,7 +256,8 @@ func (m *matcher) frontier(s, p int) (int, int) {
 	return s, end
 }
 
-// itemEnd returns the end of the item at p: a byte, a class or a set.
+// itemEnd returns the index after the pattern item at p, which is a single byte, a class such as %a, or a set in
+// brackets.
 func (m *matcher) itemEnd(p int) int {
 	c := m.pattern[p]
 	p++
@@ -281,7 +287,7 @@ func (m *matcher) itemEnd(p int) int {
 	return p + 1
 }
 
-// single reports whether the item from p to end matches the byte at s.
+// single reports whether the item pattern[p:end] matches the subject's byte at index s.
 func (m *matcher) single(s, p, end int) bool {
 	m.count(1)
 	if s >= len(m.subject) {
@@ -299,7 +305,7 @@ func (m *matcher) single(s, p, end int) bool {
 	return m.pattern[p] == c
 }
 
-// inSet reports whether a set, from its '[' at p to its ']' at end, has a byte.
+// inSet reports whether c is in the pattern's set whose '[' is at index p and whose ']' is at index end.
 func (m *matcher) inSet(c byte, p, end int) bool {
 	m.count((end - p) / 4)
 	p++
@@ -327,8 +333,8 @@ func (m *matcher) inSet(c byte, p, end int) bool {
 	return !found
 }
 
-// inClass reports whether a class like %a has a byte. %A has the others. Every other letter or sign
-// means itself.
+// inClass reports whether c is in the character class with the letter class, such as 'a' for %a. An upper-case letter
+// denotes the complement, and a character that names no class matches only itself.
 func inClass(c, class byte) (is bool) {
 	letter := c|0x20 >= 'a' && c|0x20 <= 'z'
 	switch class | 0x20 {
@@ -358,7 +364,8 @@ func inClass(c, class byte) (is bool) {
 	return is == (class >= 'a')
 }
 
-// value returns a capture. Without captures, the first one is the whole match.
+// value returns the capture with the zero-based index i. If the pattern has no captures, capture 0 is the whole match,
+// from start to end.
 func (m *matcher) value(i, start, end int) Value {
 	if i >= m.level {
 		if i > 0 {

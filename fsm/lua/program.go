@@ -11,24 +11,24 @@ import (
 // Program is a compiled script.
 type Program struct {
 	main  *function
-	Flags Flags // of a script, from its line "#!"
+	Flags Flags // flags from the script's "#!" line; Undeclared if it has none
 }
 
-// Programs is a cache of compiled scripts. It is safe for concurrent use, because scripts
-// that only read run in parallel.
+// Programs is a node-local cache of compiled scripts. It is safe for concurrent use, because read-only scripts run in
+// parallel.
 type Programs struct {
 	Environment *Environment
 
 	mu     sync.Mutex
 	byHash map[string]*Program
-	bytes  int // of their sources
+	bytes  int // total length of the cached programs' sources
 }
 
 const (
-	maxSource = 1 << 20 // length of a script in bytes
+	maxSource = 1 << 20 // longest source that can be compiled, in bytes
 
-	// CacheBytes is the length of the scripts that a cache can hold together. If there are more, a node may have to
-	// compile a script each time.
+	// CacheBytes is the total length of the sources whose programs a cache holds before it is emptied. If the scripts
+	// in use are longer together, a node may have to recompile a script on every call.
 	CacheBytes = 1 << 20
 )
 
@@ -39,14 +39,15 @@ func (p *Programs) Forget() {
 	p.byHash, p.bytes = nil, 0
 }
 
-// known returns a script by its hash, or nil if it is not in the cache.
+// known returns the cached program whose source has the given hash, or nil.
 func (p *Programs) known(hash string) *Program {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.byHash[hash]
 }
 
-// Compile returns a script by its hash, and compiles it if it is not in the cache.
+// Compile returns the program for source, from the cache if possible. hash is the cache key, and must identify the
+// source.
 func (p *Programs) Compile(hash, source string) (*Program, error) {
 	if known := p.known(hash); known != nil {
 		return known, nil
@@ -65,17 +66,18 @@ func (p *Programs) Compile(hash, source string) (*Program, error) {
 	return compiled, nil
 }
 
-// compileError has the words of Redis.
+// compileError is an error in a script's source, worded as in Redis.
 type compileError string
 
 func (e compileError) Error() string { return string(e) }
 
-// lengthError refuses a source that is longer than maxSource.
+// lengthError is the error for a source that is longer than maxSource.
 type lengthError string
 
 func (e lengthError) Error() string { return string(e) }
 
-// OverLimit tells the host that Redis would have compiled the source.
+// OverLimit is a marker method. It tells the host that the error comes from a limit of Holdfast, and that Redis would
+// have compiled the source.
 func (lengthError) OverLimit() {}
 
 func (e *Environment) compileScript(source string) (*Program, error) {
@@ -85,12 +87,12 @@ func (e *Environment) compileScript(source string) (*Program, error) {
 	p := &Program{Flags: Undeclared}
 	if rest, ok := strings.CutPrefix(source, "#!"); ok {
 		first, _, ended := strings.Cut(rest, "\n")
-		if e.loading == nil { // the first line of a library says nothing about how it runs
+		if e.loading == nil { // a function library's "#!" line has no flags, and the host parses it
 			if err := p.declare(first, ended); err != nil {
 				return nil, err
 			}
 		}
-		source = source[2+len(first):] // an empty first line stays: line numbers do not change
+		source = source[2+len(first):] // keep the newline of the "#!" line, so that line numbers stay the same
 	}
 	main, err := e.compile(source, "@"+e.Chunk)
 	if err != nil {
@@ -100,7 +102,8 @@ func (e *Environment) compileScript(source string) (*Program, error) {
 	return p, nil
 }
 
-// declare reads the first line of a script behind "#!".
+// declare parses a script's shebang line, without its "#!", and sets p.Flags. ended says whether the line ends with a
+// newline, which is required.
 func (p *Program) declare(line string, ended bool) error {
 	if !ended {
 		return compileError("Invalid script shebang")

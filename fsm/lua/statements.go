@@ -60,7 +60,7 @@ func (p *parser) ifStatement(line int) statement {
 	}
 }
 
-// loop parses the body of a loop.
+// loop parses the body of a loop by calling parse, with "break" allowed inside.
 func (p *parser) loop(parse func() *block) *block {
 	p.fn.loops++
 	body := parse()
@@ -68,8 +68,8 @@ func (p *parser) loop(parse func() *block) *block {
 	return body
 }
 
-// repeated parses a condition that is evaluated whenever a block runs, and adds its steps to those
-// of the block.
+// repeated parses the condition of a while or repeat loop, and adds its cost to *steps, so that it is charged with
+// every iteration.
 func (p *parser) repeated(steps *int) func(f *frame) Value {
 	before := p.nodes
 	condition := p.expression()
@@ -98,7 +98,7 @@ func (p *parser) whileStatement(line int) statement {
 	}
 }
 
-// repeatStatement parses a loop whose condition sees the variables of its body.
+// repeatStatement parses a repeat-until loop, whose condition can see the local variables of its body.
 func (p *parser) repeatStatement(line int) statement {
 	visible := len(p.fn.variables)
 	body := p.loop(p.openBlock)
@@ -137,7 +137,7 @@ func (p *parser) forStatement(line int) statement {
 	return s
 }
 
-// forBody parses the body of a for loop, in which its variables are visible.
+// forBody parses "do ... end" of a for loop, with the loop variables names in scope.
 func (p *parser) forBody(names []string, line int) (variables []*variable, body *block) {
 	p.expect("do")
 	for _, name := range names {
@@ -199,7 +199,7 @@ func (p *parser) genericFor(name string, line int) statement {
 	at.label = label{"local", "(for generator)"}
 	variables, body := p.forBody(names, line)
 	return func(f *frame) flow {
-		var control [3]Value // the function, its state, and the last key
+		var control [3]Value // the iterator function, its state, and the previous key
 		f.evaluate(values, control[:])
 		f.vm.Supplement(4)
 		var p position
@@ -228,10 +228,11 @@ func (p *parser) genericFor(name string, line int) statement {
 	}
 }
 
-// iterate calls the function of a for loop with its state and the last key.
+// iterate runs one step of a generic for loop: it calls the iterator function control[0] with the state and the
+// previous key. For the built-in next it takes a fast path, in which p remembers the position in the table.
 func (vm *VM) iterate(control []Value, p *position, at *site) []Value {
 	if _, ok := control[0].(*Function); !ok {
-		at = &site{chunk: at.chunk, line: at.line} // an error about the function does not name it
+		at = &site{chunk: at.chunk, line: at.line} // omit the label, so that the error for a non-function does not name it
 	}
 	if t, ok := control[1].(*Table); ok && control[0] == Value(nextKey) {
 		p.key = control[2]
@@ -244,7 +245,7 @@ func (p *parser) localFunction(line int) statement {
 	v := p.declare(p.name())
 	create := p.function(line, false).eval
 	return func(f *frame) flow {
-		f.declare(v, nil) // the function can use its own variable
+		f.declare(v, nil) // declared before the closure is created, so that the function can call itself
 		f.assign(v.place, create(f))
 		return goOn
 	}

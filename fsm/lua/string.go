@@ -28,8 +28,8 @@ var stringLibrary = map[string]Value{
 	"upper":   func(vm *VM, args []Value) []Value { return vm.mapBytes(args, 'a', 'z') },
 }
 
-// offset converts a position in a string, which counts from the end if it is negative, to one that
-// counts from 1 on. Before the string it is 0.
+// offset converts a Lua string position, which counts from the end if it is negative, to a position that counts from 1.
+// A position before the string becomes 0.
 func offset(position, length int) int {
 	if position < 0 {
 		position += length + 1
@@ -37,7 +37,8 @@ func offset(position, length int) int {
 	return max(position, 0)
 }
 
-// part returns what is between the positions in the arguments 2 and 3, or nothing.
+// part returns the substring of argument 1 between the inclusive positions in arguments 2 and 3, as string.sub does.
+// first and last are the defaults for those positions.
 func (vm *VM) part(args []Value, first, last int) string {
 	s := vm.stringArg(args, 1)
 	first = max(offset(vm.positionArg(args, 2, first), len(s)), 1)
@@ -86,7 +87,7 @@ func stringChar(vm *VM, args []Value) []Value {
 func stringRepeat(vm *VM, args []Value) []Value {
 	s, n := vm.stringArg(args, 1), max(vm.intArg(args, 2), 0)
 	if len(s) > 0 && n > vm.limits.Memory/len(s) {
-		n = vm.limits.Memory/len(s) + 1 // too much
+		n = vm.limits.Memory/len(s) + 1 // just enough to exceed the memory limit, without overflowing the product
 	}
 	vm.Allocate(16 + len(s)*n)
 	return vm.one(pieces.Repeat(s, n))
@@ -102,7 +103,7 @@ func stringReverse(vm *VM, args []Value) []Value {
 	return vm.one((&buffer{buf: text}).String())
 }
 
-// mapBytes changes the case of the letters in a range.
+// mapBytes implements string.lower and string.upper: it flips the case of the bytes from first to last in argument 1.
 func (vm *VM) mapBytes(args []Value, first, last byte) []Value {
 	s := vm.stringArg(args, 1)
 	vm.Allocate(2 * len(s))
@@ -115,7 +116,7 @@ func (vm *VM) mapBytes(args []Value, first, last byte) []Value {
 	return vm.one((&buffer{buf: text}).String())
 }
 
-// search is string.find or string.match.
+// search implements string.find if find is set, and otherwise string.match.
 func (vm *VM) search(args []Value, find bool) []Value {
 	s, pattern := vm.stringArg(args, 1), vm.stringArg(args, 2)
 	vm.Charge(len(pattern) / 8)
@@ -124,7 +125,7 @@ func (vm *VM) search(args []Value, find bool) []Value {
 		vm.Charge((len(s) - from + len(pattern)) / 8)
 		vm.Surcharge(len(pattern) / 8)
 		i := strings.Index(s[from:], pattern)
-		if len(pattern) > 32 { // Index may fall back on a rolling hash
+		if len(pattern) > 32 { // for a long pattern, strings.Index may fall back on a slower rolling hash
 			vm.Supplement((len(s) - from) / 8)
 		}
 		if i < 0 {
@@ -147,19 +148,20 @@ func (vm *VM) search(args []Value, find bool) []Value {
 	return results
 }
 
-// isPlain reports whether a pattern matches only itself.
+// isPlain reports whether a pattern has no special characters, so that a substring search can replace matching.
 func isPlain(pattern string) bool {
 	return !strings.ContainsAny(cString(pattern), "^$*+?.([%-")
 }
 
-// stringMatches returns a function that returns the next match whenever it is called.
+// stringMatches implements string.gmatch: it returns an iterator function that yields the captures of each match in
+// turn.
 func stringMatches(vm *VM, args []Value) []Value {
 	s, pattern := vm.stringArg(args, 1), vm.stringArg(args, 2)
 	at := 0
 	vm.Allocate(128)
 	return vm.one(&Function{native: func(vm *VM, _ []Value) []Value {
 		m := newMatcher(vm, s, pattern)
-		start, end := m.find(at, false) // "^" has no special meaning here
+		start, end := m.find(at, false) // in gmatch, "^" is not an anchor
 		if end < 0 {
 			at = len(s) + 1
 			return vm.one(nil)
@@ -183,7 +185,7 @@ func stringReplace(vm *VM, args []Value) []Value {
 	m := newMatcher(vm, s, pattern)
 	anchored := m.anchor()
 	result := buffer{vm: vm}
-	n, copied := 0, 0 // replacements, and how much of s is in the result
+	n, copied := 0, 0 // matches so far, and the length of the prefix of s that the result covers
 	for from := 0; n < most; {
 		start, end := m.find(from, anchored)
 		if end < 0 {
@@ -209,7 +211,8 @@ func stringReplace(vm *VM, args []Value) []Value {
 	return vm.Results(result.String(), number(float64(n)))
 }
 
-// replacement returns what comes in the place of a match. ok is false if the match stays.
+// replacement returns the text with which string.gsub replaces the match from start to end. by is gsub's third
+// argument: a string, a table or a function. ok is false if the match is to stay unchanged.
 func (m *matcher) replacement(by Value, start, end int) (text string, ok bool) {
 	var v Value
 	switch by := by.(type) {
@@ -231,7 +234,7 @@ func (m *matcher) replacement(by Value, start, end int) (text string, ok bool) {
 	return text, true
 }
 
-// expand replaces %0 to %9 in a text by the match and its captures.
+// expand returns gsub's replacement text with %0 replaced by the match, and %1 to %9 by its captures.
 func (m *matcher) expand(text string, start, end int) string {
 	if strings.IndexByte(text, '%') < 0 {
 		return text
@@ -244,7 +247,7 @@ func (m *matcher) expand(text string, start, end int) string {
 		case text[i] != '%':
 			b.writeByte(text[i])
 		case i+1 == len(text):
-			b.write("\x00") // the end of a string in C
+			b.write("\x00") // after a trailing '%', Lua's C code reads the string's terminating zero
 		case !isDigit(text[i+1]):
 			i++
 			b.writeByte(text[i])

@@ -8,7 +8,8 @@ import (
 	"holdfast/fsm/internal/pieces"
 )
 
-// structLibrary is the library struct, by Roberto Ierusalimschy for Lua 5.1.
+// structLibrary holds the functions of the library "struct", Roberto Ierusalimschy's binary packing library for Lua
+// 5.1.
 var structLibrary = map[string]Value{
 	"pack":   structPack,
 	"size":   structSize,
@@ -45,7 +46,7 @@ func structUnpack(vm *VM, args []Value) []Value {
 		}
 		vm.Allocate(32)
 		at += f.padding(at)
-		if f.option == 'c' && f.size == 0 { // the last value is the length
+		if f.option == 'c' && f.size == 0 { // for "c0", the previously unpacked value is the length
 			length, ok := last(values).(float64)
 			if !ok {
 				vm.Fail("format 'c0' needs a previous size")
@@ -81,16 +82,16 @@ func structSize(vm *VM, args []Value) []Value {
 	return vm.one(number(float64(size)))
 }
 
-// structFormat reads the options of a format one by one.
+// structFormat iterates over the options in a format string of struct.pack, struct.unpack or struct.size.
 type structFormat struct {
 	vm    *VM
 	text  string
 	at    int
 	big   bool
-	align int // the largest alignment; 1: none
+	align int // maximum alignment in bytes, set by the option "!"; 1 for no alignment
 
 	option byte
-	size   int // bytes of the option's value; 0 if the value decides
+	size   int // size in bytes of the current option's value; 0 if it depends on the value
 }
 
 func newStructFormat(vm *VM, args []Value) *structFormat {
@@ -100,7 +101,7 @@ func newStructFormat(vm *VM, args []Value) *structFormat {
 	return &structFormat{vm: vm, text: cString(text), align: 1}
 }
 
-// number reads digits. Without any it returns otherwise.
+// number parses the decimal number at the current position of the format, or returns fallback if there are no digits.
 func (f *structFormat) number(otherwise int) int {
 	n, found := 0, false
 	for f.at < len(f.text) && isDigit(f.text[f.at]) {
@@ -169,7 +170,7 @@ func (f *structFormat) padding(at int) int {
 	return -at & (align - 1)
 }
 
-// pack appends the n-th argument.
+// pack appends the n-th argument to buf, encoded as the current option requires.
 func (f *structFormat) pack(buf []byte, args []Value, n int) []byte {
 	switch f.option {
 	case 'x':
@@ -199,7 +200,8 @@ func (f *structFormat) pack(buf []byte, args []Value, n int) []byte {
 	return f.putInt(buf, toUint(v), 0)
 }
 
-// putInt writes v in size bytes; those beyond 8 are fill.
+// putInt appends v as an integer of the current option's size and byte order. If the size exceeds 8 bytes, the high
+// bytes are set to fill.
 func (f *structFormat) putInt(buf []byte, v uint64, fill byte) []byte {
 	begin := len(buf)
 	for i := range f.size {
@@ -215,7 +217,8 @@ func (f *structFormat) putInt(buf []byte, v uint64, fill byte) []byte {
 	return buf
 }
 
-// unpack appends the value of the option to values. The data is long enough.
+// unpack decodes the current option's value at data[*at], appends it to values, and advances *at. The caller must have
+// checked that f.size bytes are left.
 func (f *structFormat) unpack(values []Value, data string, at *int) []Value {
 	if f.option == 's' {
 		length := strings.IndexByte(data[*at:], 0)

@@ -5,22 +5,21 @@ import (
 	"slices"
 )
 
-// Table is a table of Lua. The order in which next visits its keys depends only on what was done
-// to it, so it is the same on every node: first 1, 2, 3, ..., then the other keys in the order in
-// which they were added.
+// Table is a Lua table. Its iteration order depends only on the operations applied to it, so it is the same on every
+// node: first the keys 1, 2, 3, ... of the array part, then the other keys in insertion order.
 type Table struct {
-	array    []Value         // the values of the keys from 1 on; the last one is not nil
-	entries  []entry         // the other keys
-	index    map[Value]int32 // the places of keys in entries; nil while there are few
-	deleted  int             // entries without a value; they keep their place until the table grows
+	array    []Value         // array part: the values of the keys from 1 on; the last value is never nil
+	entries  []entry         // hash part: all other keys with their values, in insertion order
+	index    map[Value]int32 // position of each key in entries; nil while there are at most fewEntries
+	deleted  int             // number of entries with a nil value, which stay in place until Table.add compacts them
 	meta     *Table          // the metatable, or nil
-	readOnly bool            // the table is shared by all scripts: see VM.checkWritable
-	id       uint32          // see VM.newID
+	readOnly bool            // scripts may not change the table, as with a shared library: see VM.checkWritable
+	id       uint32          // identifies the table in the cache model: see VM.newID
 }
 
 type entry struct{ key, value Value }
 
-// fewEntries is the number of entries up to which a search is faster than the map.
+// fewEntries is the number of entries up to which a linear search is faster than the map Table.index.
 const fewEntries = 8
 
 // get returns the value of a key, or nil.
@@ -39,7 +38,7 @@ func (t *Table) get(key Value) Value {
 	return nil
 }
 
-// Get returns the value of a field, or nil.
+// Get returns the value of a string key, or nil. It uses no metamethods and charges nothing.
 func (t *Table) Get(key string) Value {
 	if t.index != nil {
 		if i, ok := t.index[key]; ok {
@@ -55,7 +54,7 @@ func (t *Table) Get(key string) Value {
 	return nil
 }
 
-// find returns the place of a key in entries, or -1.
+// find returns the index of a key in t.entries, or -1.
 func (t *Table) find(key Value) int {
 	if t.index != nil {
 		if i, ok := t.index[key]; ok {
@@ -71,16 +70,17 @@ func (t *Table) find(key Value) int {
 	return -1
 }
 
-// growth is what has become larger in a table.
+// growth says which part of a table has grown in Table.put, so that the caller can charge for the memory.
 type growth uint8
 
 const (
 	nothing    growth = iota
-	newElement        // of the array
+	newElement        // a value was appended to the array part
 	newEntry
 )
 
-// put sets the value of a key, which must be neither nil nor NaN.
+// put sets t[key] without using metamethods or charging, and reports which part of the table has grown. key must be
+// neither nil nor NaN.
 func (t *Table) put(key, value Value) growth {
 	if k, ok := key.(float64); ok {
 		if i := int(k); float64(i) == k {
@@ -115,7 +115,7 @@ func (t *Table) put(key, value Value) growth {
 	return nothing
 }
 
-// trim removes the values at the end of the array that are nil.
+// trim removes trailing nil values from the array part.
 func (t *Table) trim() {
 	n := len(t.array)
 	for n > 0 && t.array[n-1] == nil {
@@ -124,7 +124,8 @@ func (t *Table) trim() {
 	t.array = t.array[:n]
 }
 
-// push appends a value to the array, and moves the entries there that come next.
+// push appends a value to the array part, and moves the values of the directly following integer keys there from the
+// hash part.
 func (t *Table) push(value Value) {
 	for value != nil {
 		t.array = append(t.array, value)
@@ -135,7 +136,8 @@ func (t *Table) push(value Value) {
 	}
 }
 
-// take removes an entry for good and returns its value, or nil.
+// take removes a key from the hash part, so that it can move to the array part, and returns its value, or nil if it has
+// none.
 func (t *Table) take(key Value) (value Value) {
 	i := t.find(key)
 	if i < 0 || t.entries[i].value == nil {
@@ -148,10 +150,11 @@ func (t *Table) take(key Value) (value Value) {
 	return value
 }
 
-// taken is the key of an entry that is in the array now. It equals no value of a script.
+// movedKey replaces the key of an entry whose value has moved to the array part. It equals no Lua value.
 var taken Value = struct{}{}
 
-// add adds an entry with a new key. If half of the others are deleted, it removes those.
+// add appends an entry with a new key to the hash part. If more than half of the existing entries are deleted, it
+// compacts them first.
 func (t *Table) add(key, value Value) {
 	if len(t.entries) >= fewEntries && t.deleted > len(t.entries)/2 {
 		t.entries = slices.DeleteFunc(t.entries, func(e entry) bool { return e.value == nil })
@@ -169,17 +172,17 @@ func (t *Table) add(key, value Value) {
 	}
 }
 
-// position is where next has found a key.
+// position is the state of an iteration with Table.next: the current key and value, and where they are stored.
 type position struct {
 	key, value Value
-	entry      int // the index in entries, if it is there
-	skipped    int // places without a value before it
+	entry      int // index of the key in Table.entries, if it is in the hash part
+	skipped    int // number of empty slots that the last step has skipped, for charging
 }
 
-// next moves to the next key and value, or from the key nil to the first ones. After the last one, the
-// key is nil. It returns false if the table has never had the present key.
+// next advances p to the table's next key and value, like Lua's next. A nil key starts the iteration, and the key is
+// nil again after the last one. It returns false if p's key is not a key of the table.
 func (t *Table) next(p *position) bool {
-	i := 0 // an index in the array, or behind it one in entries
+	i := 0 // next position: an index in the array part, or len(t.array) plus an index in t.entries
 	switch f, isNumber := p.key.(float64); {
 	case p.key == nil:
 	case isNumber && f >= 1 && f <= float64(len(t.array)) && f == math.Trunc(f):
@@ -187,7 +190,7 @@ func (t *Table) next(p *position) bool {
 	case p.entry < len(t.entries) && t.entries[p.entry].key == p.key:
 		i = p.entry + 1 + len(t.array)
 	default:
-		// A number may have been the end of the array.
+		// A missing integer key is no error: it may have been at the end of the array part, which has shrunk since.
 		i = t.find(p.key)
 		if i < 0 && (!isNumber || f < 1 || f > 1<<31 || f != math.Trunc(f)) {
 			return false
@@ -211,10 +214,10 @@ func (t *Table) next(p *position) bool {
 	return true
 }
 
-// At returns the value of an index, or nil.
+// At returns t[i], or nil. It uses no metamethods and charges nothing.
 func (t *Table) At(i int) Value { return t.get(float64(i)) }
 
-// Each visits the keys and values in the order of next, until visit returns false.
+// Each calls visit for every key and value in the table's iteration order, until visit returns false.
 func (t *Table) Each(visit func(key, value Value) bool) {
 	for i, v := range t.array {
 		if v != nil && !visit(number(float64(i+1)), v) {
@@ -228,7 +231,7 @@ func (t *Table) Each(visit func(key, value Value) bool) {
 	}
 }
 
-// Count returns the number of keys.
+// Count returns the number of keys in t, and charges for counting them.
 func (vm *VM) Count(t *Table) (n int) {
 	vm.Charge((len(t.array) + len(t.entries)) / 2)
 	t.Each(func(Value, Value) bool { n++; return true })

@@ -16,7 +16,7 @@ var tableLibrary = map[string]Value{
 
 func tableConcat(vm *VM, args []Value) []Value {
 	separator := ""
-	if argument(args, 2) != nil { // as in Lua, an error about it comes first
+	if argument(args, 2) != nil { // as in Lua, an invalid separator is reported before an invalid table
 		separator = vm.stringArg(args, 2)
 	}
 	t := vm.tableArg(args, 1)
@@ -37,7 +37,8 @@ func tableConcat(vm *VM, args []Value) []Value {
 	return vm.one(pieces.Join(parts, separator))
 }
 
-// tableForeach calls a function for each key until it returns something.
+// tableForeach implements table.foreach: it calls a function with each key and value, until the function returns a
+// non-nil result.
 func tableForeach(vm *VM, args []Value) []Value {
 	t, f := vm.tableArg(args, 1), vm.functionArg(args, 2)
 	for p := (position{}); ; {
@@ -91,7 +92,7 @@ func tableInsert(vm *VM, args []Value) []Value {
 		vm.Surcharge((n - at) / 3)
 		copy(t.array[at:n], t.array[at-1:n-1])
 	} else {
-		for i := n + 1; i > at; i-- { // as Lua does
+		for i := n + 1; i > at; i-- { // a position outside the array: shift element by element, as Lua does
 			vm.Charge(10)
 			vm.set(t, float64(i), t.get(float64(i-1)), nil)
 		}
@@ -116,13 +117,13 @@ func tableRemove(vm *VM, args []Value) []Value {
 	return vm.one(value)
 }
 
-// sorter sorts like Lua 5.1, step by step. So a function that contradicts itself has the same effect
-// on every node, and as in Redis.
+// sorter implements table.sort with exactly the algorithm of Lua 5.1, so that even an inconsistent comparison function
+// gives the same result on every node, and as in Redis.
 type sorter struct {
 	vm   *VM
 	list []Value
-	less Value   // the function that compares, or nil
-	args []Value // for it
+	less Value   // the script's comparison function; nil to compare with "<"
+	args []Value // reused buffer for the two arguments of less
 }
 
 func tableSort(vm *VM, args []Value) []Value {
@@ -139,7 +140,7 @@ func tableSort(vm *VM, args []Value) []Value {
 	return nil
 }
 
-// at returns an element, or nil outside of the list. The first one has the index 1.
+// at returns the element at the one-based index i, or nil if i is out of range.
 func (s *sorter) at(i int) Value {
 	if i < 1 || i > len(s.list) {
 		return nil
@@ -151,7 +152,7 @@ func (s *sorter) swap(i, j int) { s.list[i-1], s.list[j-1] = s.list[j-1], s.list
 
 func (s *sorter) isLess(a, b Value) bool {
 	s.vm.Charge(5)
-	if len(s.list) > cachedEntries && isString(a) { // the bytes of each are elsewhere in memory
+	if len(s.list) > cachedEntries && isString(a) { // in a long list, comparing strings misses the cache
 		s.vm.Supplement(8)
 	}
 	if s.less == nil {
@@ -161,7 +162,8 @@ func (s *sorter) isLess(a, b Value) bool {
 	return truth(first(s.vm.call(s.less, s.args, nil)))
 }
 
-// sort is quicksort. The pivot is the median of the first, the last and the middle element.
+// sort sorts the elements from low to high, inclusive, with quicksort. The pivot is the median of the first, the middle
+// and the last element.
 func (s *sorter) sort(low, high int) {
 	for low < high {
 		if s.isLess(s.at(high), s.at(low)) {
@@ -183,7 +185,7 @@ func (s *sorter) sort(low, high int) {
 		s.swap(middle, high-1)
 		i := s.partition(pivot, low, high)
 		s.swap(high-1, i)
-		if i-low < high-i { // the smaller part first, so that calls nest little
+		if i-low < high-i { // recurse into the smaller part only, to bound the depth of the stack
 			s.sort(low, i-1)
 			low = i + 1
 		} else {
@@ -193,7 +195,8 @@ func (s *sorter) sort(low, high int) {
 	}
 }
 
-// partition moves what is less than the pivot to the left, and returns where the rest begins.
+// partition moves the elements between low and high that are less than pivot to the left, and returns the index at
+// which the other elements begin.
 func (s *sorter) partition(pivot Value, low, high int) int {
 	i, j := low, high-1
 	for {

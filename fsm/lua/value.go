@@ -7,7 +7,7 @@ import (
 	"unsafe"
 )
 
-// Value is a value of Lua: nil, a bool, a float64, a string, a *Table, a *Function or Null.
+// Value is a Lua value: nil, a bool, a float64, a string, a *Table, a *Function or Null.
 type Value = any
 
 // Null is cjson.null. It is the only value of the type "userdata".
@@ -15,18 +15,18 @@ var Null Value = &userdata{}
 
 type userdata struct{ _ byte }
 
-// Function is a function of a script, or of a library.
+// Function is a Lua function value: either a closure of compiled Lua code, or a native function implemented in Go.
 type Function struct {
-	native func(vm *VM, args []Value) []Value // of a library; nil in a function of a script
+	native func(vm *VM, args []Value) []Value // the Go implementation; nil for a function written in Lua
 	code   *function
-	cells  []*cell // the variables that it shares with the functions around it
-	id     uint32  // see VM.newID
+	cells  []*cell // upvalues: the variables captured from enclosing functions
+	id     uint32  // identifies the function in the cache model: see VM.newID
 }
 
-// cell holds a local variable that several functions use.
+// cell holds a local variable that a closure has captured, so that several functions can share it.
 type cell struct{ value Value }
 
-// smallNumbers are numbers that need no memory of their own.
+// smallNumbers holds the integers 0 to 1023 as ready-made Values, so that converting them does not allocate.
 var smallNumbers = func() (values [1024]Value) {
 	for i := range values {
 		values[i] = float64(i)
@@ -34,7 +34,7 @@ var smallNumbers = func() (values [1024]Value) {
 	return values
 }()
 
-// number returns f as a Value.
+// number returns f as a Value, without allocating if it is a small integer.
 func number(f float64) Value {
 	if i := int(f); uint(i) < uint(len(smallNumbers)) && float64(i) == f && (i != 0 || !math.Signbit(f)) {
 		return smallNumbers[i]
@@ -42,8 +42,9 @@ func number(f float64) Value {
 	return f
 }
 
-// number is the function number for hot paths. Converting a float64 to a Value allocates, which takes longer than the
-// arithmetic; this allocates for four at a time. With more, one number could keep much more memory than it is charged for.
+// number returns f as a Value, for hot paths. Converting a float64 to an interface allocates, which takes longer than
+// the arithmetic, so this method allocates four numbers at a time. With larger blocks, one live number could retain
+// much more memory than it is charged for.
 func (vm *VM) number(f float64) Value {
 	if f < float64(len(smallNumbers)) && f > 0 && float64(int(f)) == f {
 		return smallNumbers[int(f)]
@@ -54,12 +55,13 @@ func (vm *VM) number(f float64) Value {
 	}
 	v := smallNumbers[0]
 	vm.numbers[0] = f
-	(*[2]unsafe.Pointer)(unsafe.Pointer(&v))[1] = unsafe.Pointer(&vm.numbers[0]) // an interface is a type and a pointer
+	// Point the interface's data word at the new number; its type word already says float64.
+	(*[2]unsafe.Pointer)(unsafe.Pointer(&v))[1] = unsafe.Pointer(&vm.numbers[0])
 	vm.numbers = vm.numbers[1:]
 	return v
 }
 
-// truth reports whether a condition is met: everything is true except nil and false.
+// isTruthy reports whether v counts as true in a Lua condition, as everything does except nil and false.
 func truth(v Value) bool {
 	if b, ok := v.(bool); ok {
 		return b
@@ -67,7 +69,7 @@ func truth(v Value) bool {
 	return v != nil
 }
 
-// typeName returns what the function type returns.
+// typeName returns the name of v's type, as Lua's function "type" does.
 func typeName(v Value) string {
 	switch v.(type) {
 	case nil:
@@ -86,7 +88,7 @@ func typeName(v Value) string {
 	return "userdata"
 }
 
-// Text returns a string, or a number as text. ok is false for other values.
+// Text returns v if it is a string, or formats it with "%.14g" if it is a number. ok is false for other values.
 func Text(v Value) (text string, ok bool) {
 	switch v := v.(type) {
 	case string:
@@ -97,8 +99,8 @@ func Text(v Value) (text string, ok bool) {
 	return "", false
 }
 
-// plain returns a value as tostring shows it. Tables and functions have no addresses, because
-// those differ from node to node.
+// displayString returns v as tostring shows it, without using metamethods. Tables and functions all show the address
+// 0x0, because real addresses differ from node to node.
 func plain(v Value) string {
 	switch v := v.(type) {
 	case string:
@@ -115,10 +117,10 @@ func plain(v Value) string {
 	return typeName(v) + ": 0x0"
 }
 
-// formatNumber writes a number as Lua does, with "%.14g".
+// formatNumber formats a number as Lua does, with "%.14g".
 func formatNumber(f float64) string { return FormatNumber(f, 14) }
 
-// FormatNumber writes a number as C's "%.*g".
+// FormatNumber formats a number like C's "%.*g" with the given precision.
 func FormatNumber(f float64, precision int) string {
 	if i := int64(f); precision >= 14 && float64(i) == f && i > -1e14 && i < 1e14 && (i != 0 || !math.Signbit(f)) {
 		return strconv.FormatInt(i, 10)
@@ -129,12 +131,13 @@ func FormatNumber(f float64, precision int) string {
 	case math.IsInf(f, -1):
 		return "-inf"
 	case math.IsNaN(f):
-		return "nan" // C also writes "-nan", which depends on the processor
+		return "nan" // never C's "-nan", because the sign of a NaN depends on the processor
 	}
 	return strconv.FormatFloat(f, 'g', precision, 64)
 }
 
-// toNumber converts a number, or a string that looks like one.
+// toNumber returns v as a number if it is a number or a numeric string. It charges for parsing a slow string: see
+// NumberSteps.
 func (vm *VM) toNumber(v Value) (f float64, ok bool) {
 	switch v := v.(type) {
 	case float64:
@@ -146,9 +149,9 @@ func (vm *VM) toNumber(v Value) (f float64, ok bool) {
 	return 0, false
 }
 
-// NumberSteps returns the charge for reading a number that strconv.ParseFloat may have to shift digit by digit, which takes
-// up to a thousand times as long as usual: one with very many digits, or at the end of the range of a float64. For other
-// numbers, and for most other texts, it is 0.
+// NumberSteps returns the steps to charge for parsing text as a number. It is 0 unless the number has very many digits,
+// or is near the limits of a float64. strconv.ParseFloat may have to shift such a number digit by digit, which takes up
+// to a thousand times as long as usual. For most texts that are no numbers, it is 0 too.
 func NumberSteps[T string | []byte](text T) int {
 	const fewDigits, usualExponent, mostDigits, mostExponent = 19, 280, 800, 330
 	digits, exponent, inExponent := 0, 0, false
@@ -162,7 +165,7 @@ scan:
 		case c|0x20 == 'e' && digits > 0 && !inExponent:
 			inExponent = true
 		case c > ' ' && c != '+' && c != '-' && c != '.':
-			break scan // ParseFloat reads the number before it, and fails only then
+			break scan // ParseFloat converts the digits so far before it rejects this byte, so they are still charged
 		}
 	}
 	if digits <= fewDigits && exponent < usualExponent {
@@ -171,15 +174,15 @@ scan:
 	return min(digits+exponent, mostExponent) * (15 + min(digits, mostDigits)/16)
 }
 
-// parseNumber reads a number as Lua does: decimal or hexadecimal, with white space around it.
+// parseNumber parses a number as Lua does: decimal or hexadecimal, with optional white space around it.
 func parseNumber(s string) (f float64, ok bool) {
 	s = strings.Trim(cString(s), " \t\n\v\f\r")
-	if strings.IndexByte(s, '_') >= 0 { // Go accepts it between digits
+	if strings.IndexByte(s, '_') >= 0 { // Go accepts underscores between digits, and Lua does not
 		return 0, false
 	}
 	if digits := strings.TrimLeft(s, "+-"); len(digits) > 1 && digits[0] == '0' && digits[1]|0x20 == 'x' && !strings.ContainsAny(digits, "pP") {
-		s += "p0" // Go wants an exponent
+		s += "p0" // Go requires an exponent in a hexadecimal float
 	}
 	f, err := strconv.ParseFloat(s, 64)
-	return f, err == nil || math.IsInf(f, 0) // a number that is too large is infinite
+	return f, err == nil || math.IsInf(f, 0) // as in Lua, a number that overflows becomes infinite
 }

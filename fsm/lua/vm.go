@@ -8,45 +8,46 @@ import (
 	"holdfast/fsm/internal/pieces"
 )
 
-// VM runs one script, and is not used again: nothing that a script leaves behind can reach the
-// next one. All that scripts share is the Environment, which no script can change.
+// VM runs one script and is never reused, so nothing that a script leaves behind can reach the next one. Scripts share
+// only the Environment, which none can change.
 type VM struct {
-	// Host is what the functions of the library redis work with.
+	// Host is the caller's state for this run, as passed to NewVM. The native functions of the library "redis" get it
+	// from here.
 	Host any
 
 	env        *Environment
-	loading    bool   // Load is running
+	loading    bool   // Load is running a function library's top-level code
 	keys, args *Table // the global variables KEYS and ARGV of a script
-	globals    *Table // _G, if the script has asked for it
+	globals    *Table // the table _G; nil until the script uses it
 	random     random
-	json       *jsonSettings // nil until a script needs them
+	json       *jsonSettings // this run's cjson settings; nil until the script uses cjson
 
 	limits        Limits
-	exact         bool // SetLimits was called
-	steps, memory int  // that are left
-	levels        int  // of Go's stack: see enter
+	exact         bool // SetLimits was called, which enables Surcharge and Free (cluster version 3)
+	steps, memory int  // remaining budgets of steps and of bytes
+	levels        int  // remaining budget of Go stack frames: see enter
 	heap
 
-	frame   *frame // the innermost function of the script that runs
-	frames  *frame // that are free
-	site    *site  // where the script has called the innermost function of a library
-	direct  bool   // that function was not called by another library function
+	frame   *frame // frame of the innermost running Lua function
+	frames  *frame // free list of frames for reuse, linked by frame.caller
+	site    *site  // site of the innermost running call from Lua code to a native function
+	direct  bool   // the running native function was called from Lua code, and not from Go
 	stack   *stack
-	locals  []Value   // the free part of stack
-	few     [3]Value  // for results: see Results
-	numbers []float64 // free memory for VM.number
+	locals  []Value   // the unused part of stack, from which newLocals allocates
+	few     [3]Value  // reused buffer for the results of a function: see Results
+	numbers []float64 // preallocated space for the numbers that VM.number boxes
 
-	thrown *Error // the error that is being raised
+	thrown *Error // the Lua error that is currently propagating as a panic; otherwise nil
 }
 
-// site is a place in a script, where an operator is applied or a function called.
+// site is the position in a script of an operator or a call, for error messages.
 type site struct {
 	chunk *string // the name of the script in errors
 	line  int
-	label label // of the operand or the function
+	label label // how errors name the operand or the called function
 }
 
-// label is how errors call a value: "local 'x'". Values without a name have none.
+// label is how an error message names a value, as in "local 'x'". It is zero for a value without a name.
 type label struct{ kind, name string }
 
 func (s *site) position() string {
@@ -56,7 +57,7 @@ func (s *site) position() string {
 	return fmt.Sprintf("%s:%d: ", *s.chunk, s.line)
 }
 
-// NewVM returns a VM for one script.
+// NewVM returns a VM for one run of a script, with the fixed limits. host becomes VM.Host.
 func (e *Environment) NewVM(host any) *VM {
 	vm := &VM{
 		Host:   host,
@@ -72,26 +73,28 @@ func (e *Environment) NewVM(host any) *VM {
 	return vm
 }
 
-// stack is the memory for the first variables of a script. It is used again, because a short script needs little else.
+// stack holds the first local variables of a run. Stacks are pooled, because a short script allocates little else.
 type stack [64]Value
 
 var stacks = sync.Pool{New: func() any { return new(stack) }}
 
-// Release leaves the memory of the variables to another script, empty. The VM must not run anything after that.
+// Release clears the VM's stack of local variables, and returns it to a pool for other scripts. The VM must not run
+// anything afterwards.
 func (vm *VM) Release() {
 	clear(vm.stack[:])
 	stacks.Put(vm.stack)
 	vm.stack, vm.locals = nil, nil
 }
 
-// Run runs a script and returns its first result. An error is an *Error. A script that exceeds a
-// limit ends with a panic: see LimitError.
+// Run runs a script with the given KEYS and ARGV, and returns its first result. A Lua error is returned as an *Error.
+// If the script exceeds a limit, Run panics with a LimitError.
 func (vm *VM) Run(p *Program, keys, args [][]byte) (Value, error) {
 	vm.keys, vm.args = vm.stringTable(keys), vm.stringTable(args)
 	return vm.result(&Function{code: p.main}, nil)
 }
 
-// Load runs a library of functions, which registers them with the host. Then Call can call one of them.
+// Load runs the top-level code of a function library, which registers its functions with the host. Afterwards, Call can
+// call one of those functions.
 func (vm *VM) Load(p *Program) error {
 	vm.loading = true
 	_, err := vm.result(&Function{code: p.main}, nil)
@@ -99,7 +102,8 @@ func (vm *VM) Load(p *Program) error {
 	return err
 }
 
-// Call is like Run, for a function that Load has registered.
+// Call is like Run, for a function that a library has registered during Load. The function gets keys and args as its
+// two parameters.
 func (vm *VM) Call(f *Function, keys, args [][]byte) (Value, error) {
 	return vm.result(f, []Value{vm.stringTable(keys), vm.stringTable(args)})
 }
@@ -131,11 +135,11 @@ func first(values []Value) Value {
 	return values[0]
 }
 
-// Results returns up to three results of a function without using more memory. They are valid until
+// Results returns up to three values as the results of a native function, without allocating. The slice is valid until
 // the next call.
 func (vm *VM) Results(values ...Value) []Value { return vm.few[:copy(vm.few[:], values)] }
 
-// one is Results for one value.
+// one is like Results, for a single value.
 func (vm *VM) one(v Value) []Value {
 	vm.few[0] = v
 	return vm.few[:1]
@@ -144,7 +148,7 @@ func (vm *VM) one(v Value) []Value {
 // Error is an error that a script has raised.
 type Error struct {
 	Value Value
-	Line  int // of the script where it was raised; 0 if it is not known
+	Line  int // line of the script at which the error was raised; 0 if unknown
 }
 
 func (e *Error) Error() string {
@@ -152,8 +156,8 @@ func (e *Error) Error() string {
 	return code + " " + text
 }
 
-// Reply returns the error as the answer to the client. The code is its first word, such as "ERR" or
-// "WRONGTYPE". redis.call raises a table with the whole answer in the field err.
+// Reply returns the error as the code and the text of an error reply. If the raised value is a table with a field
+// "err", as from redis.call, the code is that field's first word, such as "WRONGTYPE". Otherwise the code is "ERR".
 func (e *Error) Reply() (code, text string) {
 	if t, ok := e.Value.(*Table); ok {
 		if answer, ok := t.Get("err").(string); ok {
@@ -164,7 +168,8 @@ func (e *Error) Reply() (code, text string) {
 	return "ERR", plain(e.Value)
 }
 
-// throw raises an error with any value.
+// throw raises a Lua error with any value, by a panic that VM.try recovers. line is the script's line for the error
+// reply.
 func (vm *VM) throw(value Value, line int) {
 	vm.Charge(150)
 	vm.Surcharge(300)
@@ -172,7 +177,7 @@ func (vm *VM) throw(value Value, line int) {
 	panic(vm.thrown)
 }
 
-// fail raises an error at a place of the script, or without one if at is nil.
+// fail raises a Lua error with a formatted message. The message begins with the position of at, unless at is nil.
 func (vm *VM) fail(at *site, format string, args ...any) {
 	line := vm.Line()
 	if at != nil {
@@ -184,7 +189,7 @@ func (vm *VM) fail(at *site, format string, args ...any) {
 	vm.throw(text, line)
 }
 
-// chargeDetails charges for the arguments of an error's format.
+// chargeDetails charges for copying the string arguments of an error message's format.
 func (vm *VM) chargeDetails(details []any) {
 	for _, detail := range details {
 		vm.ChargeCopies(textLength(detail))
@@ -192,14 +197,14 @@ func (vm *VM) chargeDetails(details []any) {
 	}
 }
 
-// Fail raises an error of the library's function that runs.
+// Fail raises a Lua error from the running native function. The formatted message begins with the position of its call,
+// if Lua code has called it. Fail never returns.
 func (vm *VM) Fail(format string, args ...any) { vm.fail(vm.place(), format, args...) }
 
-// Throw raises an error with any value, and without a position in the text.
+// Throw raises a Lua error with any value, without adding a position to it. It never returns.
 func (vm *VM) Throw(value Value) { vm.throw(value, vm.Line()) }
 
-// place returns where the script has called the library's function that runs, or nil if another
-// library function has called it.
+// callSite returns the site at which Lua code has called the running native function, or nil if Go code has called it.
 func (vm *VM) place() *site {
 	if vm.direct {
 		return vm.site
@@ -207,7 +212,8 @@ func (vm *VM) place() *site {
 	return nil
 }
 
-// Line returns the line of the script that has called the library's function that runs.
+// Line returns the script's line of the innermost running call from Lua code to a native function, or 0 if there is
+// none.
 func (vm *VM) Line() int {
 	if vm.site == nil {
 		return 0
@@ -215,13 +221,13 @@ func (vm *VM) Line() int {
 	return vm.site.line
 }
 
-// try calls a function and returns the error that it raises. It does not catch the end of a script
-// at a limit, nor a defect of this program.
+// try calls f in protected mode, and returns the Lua error that it raises. It does not catch a LimitError, nor a panic
+// that a bug causes.
 func (vm *VM) try(f Value, args []Value) (results []Value, thrown *Error) {
 	levels := vm.levels
 	results, thrown = vm.catch(f, args)
 	if thrown != nil {
-		vm.Charge((levels - vm.levels) / 2) // for the calls that have ended
+		vm.Charge((levels - vm.levels) / 2) // charge for unwinding the calls that the error has aborted
 		vm.Surcharge(levels - vm.levels)
 		vm.Supplement((levels - vm.levels) / 2)
 		vm.levels = levels
@@ -241,8 +247,9 @@ func (vm *VM) catch(f Value, args []Value) (results []Value, thrown *Error) {
 	return vm.call(f, args, nil), nil
 }
 
-// enter counts the levels of Go's stack that a call needs, and raises an error if they exceed
-// maxLevels. A process does not survive the end of its stack, which is at 1 GB.
+// enter charges for a call, and reserves the Go stack frames (levels) that it needs; the caller gives them back. It
+// raises the Lua error "stack overflow" beyond maxLevels, because a process does not survive exceeding Go's stack limit
+// of 1 GB.
 func (vm *VM) enter(levels int, at *site) {
 	vm.Charge(10)
 	if vm.levels < maxLevels-shallowLevels {
@@ -256,13 +263,13 @@ func (vm *VM) enter(levels int, at *site) {
 }
 
 const (
-	shallowLevels = 2000 // a deeper stack does not fit into the processor's cache
+	shallowLevels = 2000 // calls beyond this many levels cost extra, because the stack exceeds the processor's cache
 	nativeLevels  = 10
-	callLevels    = 6 // beside those of the function's own nodes
+	callLevels    = 6 // stack levels for a call of a Lua function, in addition to its function.depth
 )
 
-// newLocals returns memory for n values, which have to be set. It is given back when vm.locals
-// gets its former value.
+// newLocals returns n uninitialized slots for values, which the caller must set. They come from the VM's stack if it
+// has room; the caller releases them by restoring the previous value of vm.locals.
 func (vm *VM) newLocals(n int) []Value {
 	if n > len(vm.locals) {
 		vm.Allocate(16 * n)

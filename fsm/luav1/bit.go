@@ -7,7 +7,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// bitFunctions is the library bit (LuaBitOp): operations on 32 bits.
+// bitFunctions returns the functions of the library "bit" (LuaBitOp), which operate on 32-bit integers.
 func bitFunctions() map[string]lua.LGFunction {
 	fold := func(op func(a, b int32) int32) lua.LGFunction {
 		return func(l *lua.LState) int {
@@ -44,7 +44,7 @@ func bitFunctions() map[string]lua.LGFunction {
 	}
 }
 
-// toBit brings a number into 32 bits, as adding 2^52+2^51 and taking the low word does.
+// toBit converts a number to 32 bits as LuaBitOp does, which adds 2^52+2^51 and takes the low word.
 func toBit(n lua.LNumber) int32 {
 	const magic = 1<<52 + 1<<51
 	sum := float64(n) + magic

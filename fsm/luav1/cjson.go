@@ -10,7 +10,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// jsonFunctions is the library cjson (lua-cjson) with its settings as they are at first.
+// jsonFunctions returns the functions of the library "cjson" (lua-cjson). Its settings are fixed at their defaults.
 func jsonFunctions(h allocator) map[string]lua.LGFunction {
 	return map[string]lua.LGFunction{
 		"encode": func(l *lua.LState) int {
@@ -53,7 +53,7 @@ func (e *jsonEncoder) value(v lua.LValue, depth int) {
 		e.l.RaiseError("Cannot serialise, excessive depth (%d)", depth)
 	}
 	if len(e.buf) > 1<<20 && len(e.buf)%(1<<20) < 64 {
-		e.h.Allocated(e.l, 0) // a chance to end what grows too long
+		e.h.Allocated(e.l, 0) // allocates nothing, but aborts the script if it is already over its memory limit
 	}
 	switch v := v.(type) {
 	case lua.LString:
@@ -80,8 +80,8 @@ func (e *jsonEncoder) value(v lua.LValue, depth int) {
 	}
 }
 
-// table writes an array where all keys are integers from 1 on and not too many are
-// missing, otherwise an object.
+// table encodes t as a JSON array if all its keys are positive integers, and otherwise as an object. An excessively
+// sparse array is an error.
 func (e *jsonEncoder) table(t *lua.LTable, depth int) {
 	highest, n, list := 0, 0, true
 	each(t, func(key, _ lua.LValue) bool {

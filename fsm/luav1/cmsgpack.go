@@ -7,7 +7,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// msgpackFunctions is the library cmsgpack (lua-cmsgpack).
+// msgpackFunctions returns the functions of the library "cmsgpack" (lua-cmsgpack), which encodes and decodes
+// MessagePack.
 func msgpackFunctions(h allocator) map[string]lua.LGFunction {
 	return map[string]lua.LGFunction{
 		"pack": func(l *lua.LState) int {
@@ -42,7 +43,7 @@ func msgpackFunctions(h allocator) map[string]lua.LGFunction {
 	}
 }
 
-const maxPackDepth = 16 // as lua-cmsgpack; deeper tables become nil
+const maxPackDepth = 16 // deepest nesting that is encoded; as in lua-cmsgpack, deeper tables become nil
 
 func pack(l *lua.LState, h allocator, buf []byte, v lua.LValue, depth int) []byte {
 	switch v := v.(type) {
@@ -65,8 +66,9 @@ func pack(l *lua.LState, h allocator, buf []byte, v lua.LValue, depth int) []byt
 	return append(buf, 0xc0)
 }
 
-// packLength writes the head of a string, an array or a map: the length in the first byte
-// where it is below small, else behind it. No one-byte form (0) means there is none.
+// packLength appends the MessagePack header of a string, an array or a map of length n. A length below small is
+// combined with the type byte first. A greater length takes one, two or four bytes, after the type byte one, two or
+// four. one is 0 for types that have no one-byte form.
 func packLength(buf []byte, n int, first byte, small int, one, two, four byte) []byte {
 	switch {
 	case n < small:
@@ -107,7 +109,7 @@ func packNumber(buf []byte, f float64) []byte {
 	return binary.BigEndian.AppendUint64(append(buf, 0xd3), uint64(n))
 }
 
-// packTable writes an array where the keys are the integers from 1 on, otherwise a map.
+// packTable appends t as a MessagePack array if its keys are exactly 1 to n, and otherwise as a map.
 func packTable(l *lua.LState, h allocator, buf []byte, t *lua.LTable, depth int) []byte {
 	n, highest, list := 0, 0, true
 	each(t, func(key, _ lua.LValue) bool {
@@ -141,7 +143,8 @@ type unpacker struct {
 	at int
 }
 
-// limited unpacks up to n values; first of all it returns where to go on, -1 at the end.
+// limited implements unpack_one and unpack_limit. It pushes the offset of the next value (-1 at the end of the input)
+// and up to n decoded values, and returns the number of values pushed.
 func (u *unpacker) limited(n int) int {
 	if u.at < 0 || n < 0 {
 		u.l.RaiseError("Invalid request to unpack with offset of %d and limit of %d.", u.at, len(u.in))

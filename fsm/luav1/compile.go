@@ -11,7 +11,7 @@ import (
 
 // Program is a compiled script.
 type Program struct {
-	Writes bool // false if it says that it does not: "#!lua flags=no-writes"
+	Writes bool // false if the script declares "#!lua flags=no-writes"
 	hash   string
 	proto  *lua.FunctionProto
 }
@@ -24,7 +24,8 @@ type Engine struct {
 
 const maxPrograms = 4096
 
-// Compile returns the program with a hash, and compiles it if it is not cached.
+// Compile returns the program for source, from the cache if possible. hash is the script's SHA-1, and serves as the
+// cache key.
 func (e *Engine) Compile(hash, source string) (*Program, error) {
 	if known := e.byHash[hash]; known != nil {
 		return known, nil
@@ -49,7 +50,7 @@ func compileScript(source string) (*Program, error) {
 		if err := p.shebang(strings.TrimSpace(shebang)); err != nil {
 			return nil, err
 		}
-		source = source[2+len(shebang):] // the line stays, empty, so that the others keep their numbers
+		source = source[2+len(shebang):] // keep the newline of the "#!" line, so that line numbers stay the same
 	}
 	proto, err := compileChunk(source, chunkName)
 	if err != nil {
@@ -82,12 +83,12 @@ func (p *Program) shebang(line string) error {
 	return nil
 }
 
-// concatName is the global that "a .. b" is compiled to a call of, so that the memory it
-// takes can be counted; a script cannot spell it.
+// concatName names the global function to which "a .. b" is compiled, so that the result's memory can be counted. The
+// leading space keeps scripts from writing it as an identifier.
 const concatName = " concat"
 
 func compileChunk(source, name string) (proto *lua.FunctionProto, err error) {
-	defer func() { // the parser panics on some inputs that are no Lua
+	defer func() { // gopher-lua's parser panics on some invalid sources
 		if p := recover(); p != nil {
 			err = fmt.Errorf("%s: %v", name, p)
 		}
@@ -107,7 +108,7 @@ func compileChunk(source, name string) (proto *lua.FunctionProto, err error) {
 	return lua.Compile(chunk, name)
 }
 
-// countConcats turns every "a .. b" below some statements into a call of concatName.
+// countConcats rewrites every "a .. b" within the statements to a call of the function concatName.
 func countConcats(statements []ast.Stmt) {
 	for _, s := range statements {
 		switch s := s.(type) {

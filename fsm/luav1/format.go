@@ -9,23 +9,23 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// allocator counts the memory that the libraries take; it may end the script.
+// allocator counts the memory that library functions allocate, and aborts the script if it exceeds its memory limit.
 type allocator interface {
 	Allocated(l *lua.LState, bytes int)
 }
 
-// libraries are the functions of each library.
+// libraries returns the functions of cjson, cmsgpack, bit and struct, by library name.
 func libraries(h allocator) map[string]map[string]lua.LGFunction {
 	return map[string]map[string]lua.LGFunction{
 		"cjson": jsonFunctions(h), "cmsgpack": msgpackFunctions(h), "bit": bitFunctions(), "struct": structFunctions(h),
 	}
 }
 
-// jsonNull is cjson.null.
+// jsonNull is the value of cjson.null, which represents JSON's null in Lua.
 var jsonNull = &lua.LUserData{}
 
-// each visits what a table has, in the order of Lua's next: the array part, then keys in
-// the order in which they were first set.
+// each calls visit for every key and value of t until visit returns false. The order is that of Lua's next: the array
+// part, then the other keys in the order in which they were first set.
 func each(t *lua.LTable, visit func(key, value lua.LValue) bool) {
 	for key, value := t.Next(lua.LNil); key != lua.LNil; key, value = t.Next(key) {
 		if !visit(key, value) {
@@ -34,13 +34,13 @@ func each(t *lua.LTable, visit func(key, value lua.LValue) bool) {
 	}
 }
 
-// countKeys is how many keys a table has.
+// countKeys returns the number of keys in a table.
 func countKeys(t *lua.LTable) (n int) {
 	each(t, func(lua.LValue, lua.LValue) bool { n++; return true })
 	return n
 }
 
-// formatNumber writes a number as Lua does: "%.14g" of C.
+// formatNumber formats a number as Lua does, with C's "%.14g".
 func formatNumber(f float64) string { return formatG(f, 14) }
 
 func formatG(f float64, precision int) string {
@@ -55,7 +55,7 @@ func formatG(f float64, precision int) string {
 	return strconv.FormatFloat(f, 'g', precision, 64)
 }
 
-// formatArgument writes a number as redis.call hands it to a command.
+// formatArgument formats a number that redis.call passes to a command.
 func formatArgument(f float64) string {
 	if f == math.Trunc(f) && math.Abs(f) < 1<<63 {
 		return strconv.FormatInt(int64(f), 10)
@@ -63,7 +63,7 @@ func formatArgument(f float64) string {
 	return formatG(f, 17)
 }
 
-// luaFormat is string.format; plain writes a value for %s.
+// luaFormat implements string.format for the arguments on l's stack. plain converts a value to text for "%s".
 func luaFormat(l *lua.LState, plain func(lua.LValue) string) (string, error) {
 	format := l.CheckString(1)
 	var b strings.Builder

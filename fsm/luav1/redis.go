@@ -8,7 +8,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// redisCall serves redis.call and redis.pcall.
+// redisCall returns the implementation of redis.call or, if protected is set, of redis.pcall, which returns an error
+// instead of raising it.
 func (v *vm) redisCall(protected bool) lua.LGFunction {
 	return func(l *lua.LState) int {
 		reply := v.command(l)
@@ -26,7 +27,7 @@ func (v *vm) redisCall(protected bool) lua.LGFunction {
 	}
 }
 
-// command runs the command whose words are the arguments of a call.
+// command runs the Redis command whose arguments are on l's stack, and returns its encoded reply.
 func (v *vm) command(l *lua.LState) []byte {
 	if l.GetTop() == 0 {
 		return errorReply("ERR Please specify at least one argument for this redis lib call")
@@ -46,7 +47,7 @@ func (v *vm) command(l *lua.LState) []byte {
 }
 
 func (v *vm) redisFunctions() map[string]lua.LGFunction {
-	single := func(name string) lua.LGFunction { // redis.error_reply and redis.status_reply
+	single := func(name string) lua.LGFunction { // implements redis.error_reply ("err") or redis.status_reply ("ok")
 		return func(l *lua.LState) int {
 			s, ok := l.Get(1).(lua.LString)
 			if !ok || l.GetTop() != 1 {
@@ -78,7 +79,7 @@ func (v *vm) redisFunctions() map[string]lua.LGFunction {
 			l.Push(lua.LString(fmt.Sprintf("%x", sha1.Sum([]byte(s)))))
 			return 1
 		},
-		"log": func(l *lua.LState) int { // a keyspace has no log: the level is checked, and that is all
+		"log": func(l *lua.LState) int { // only validates its arguments, because the state machine writes no log messages
 			if l.GetTop() < 2 {
 				return raise(l, "redis.log() requires two arguments or more.")
 			}

@@ -15,7 +15,7 @@ func (e scriptError) Error() string { return e.text }
 
 func newError(code, text string) error { return scriptError{code, text} }
 
-// builder writes a reply in the encoding of fsm.Reply. Its methods are for the types of RESP3, which redcon lacks.
+// builder builds a reply in the encoding of fsm.Reply. Its methods write the RESP3 types, which redcon lacks.
 type builder struct{ buf []byte }
 
 func (b *builder) header(kind byte, n int64) { b.buf = fmt.Appendf(b.buf, "%c%d\r\n", kind, n) }

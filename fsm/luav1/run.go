@@ -10,27 +10,27 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The limits of a script. They are counted in what the script does and not in time, so
-// that every node stops it at the same instruction.
+// The limits of a script. They count instructions and bytes instead of time, so that every node stops a script at the
+// same instruction.
 const (
 	maxInstructions = 5_000_000
-	maxMemory       = 64 << 20 // bytes of all strings that it makes
+	maxMemory       = 64 << 20 // total bytes of the strings that a script creates
 )
 
-// Host runs the commands of a script.
+// Host runs the Redis commands that a script calls.
 type Host interface {
-	// Call returns the reply to a command, which may be an error reply.
+	// Call runs a command and returns its encoded reply, which may be an error reply.
 	Call(args [][]byte) []byte
 
 	// Allows reports whether the client may run a command, and whether that command exists.
 	Allows(args [][]byte) (allowed, known bool)
 }
 
-// vm runs scripts, one at a time.
+// vm is a sandboxed gopher-lua state, which is reused to run scripts one at a time.
 type vm struct {
 	state *lua.LState
-	// globals is what a script sees; it gets at it through an empty table that it cannot
-	// write to, so that nothing is left behind for the next script.
+	// globals holds the global variables. A script reads them through an empty, read-only proxy table, so that it
+	// leaves nothing behind for the next script.
 	globals   *lua.LTable
 	protected map[*lua.LTable]bool
 	run       *scriptRun
@@ -40,20 +40,20 @@ type vm struct {
 type scriptRun struct {
 	host  Host
 	hash  string
-	resp3 bool // redis.setresp(3)
+	resp3 bool // the script has selected RESP3 with redis.setresp(3)
 	rand  scriptRand
 	meter
 }
 
-// meter counts what a script does. It is the context of its Lua state, which asks Done
-// before every instruction.
+// meter counts a script's instructions and memory. It serves as the context of the Lua state, because gopher-lua calls
+// the context's Done method before every instruction.
 type meter struct {
 	context.Context
 	steps, memory int64
 	exceeded      error
 }
 
-// LimitError is which limit a script has exceeded.
+// LimitError describes the limit that a script has exceeded.
 type LimitError string
 
 func (e LimitError) Error() string {
@@ -75,10 +75,10 @@ func (m *meter) Done() <-chan struct{} {
 
 func (m *meter) Err() error { return m.exceeded }
 
-// charge counts work that is done within one instruction.
+// charge adds steps for work that a library function does within a single instruction.
 func (m *meter) charge(steps int) { m.steps += int64(steps) }
 
-// allocate counts a string, and ends the script if that is too much.
+// allocate counts the bytes of a new string, and aborts the script if they exceed its memory limit.
 func (m *meter) allocate(l *lua.LState, bytes int) {
 	m.memory += int64(bytes)
 	m.charge(bytes / 64)
@@ -104,7 +104,7 @@ func (e *Engine) Run(p *Program, host Host, keys, args [][]byte) (reply []byte, 
 	v.run = run
 	v.state.SetContext(&run.meter)
 	reply, err = v.call(p, keys, args)
-	if run.exceeded != nil { // the interpreter may be in any state, and is not used again
+	if run.exceeded != nil { // after a limit, the interpreter may be in any state, so it is discarded
 		return nil, int(run.steps), fmt.Errorf("%w script: %s", run.exceeded, p.hash)
 	}
 	v.run, e.idle = nil, v
@@ -141,7 +141,7 @@ var (
 	whereLine = regexp.MustCompile(`^[^:]*:(\d+):`)
 )
 
-// lineOf is the line of the script that is running, 0 if that is not known.
+// lineOf returns the line of the script that is currently running, or 0 if it is unknown.
 func lineOf(l *lua.LState) int {
 	for level := 0; level < 4; level++ {
 		if found := whereLine.FindStringSubmatch(l.Where(level)); found != nil {
@@ -152,8 +152,8 @@ func lineOf(l *lua.LState) int {
 	return 0
 }
 
-// scriptError is the answer to a script that raised an error: as Redis has it, with the
-// hash of the script and the line.
+// scriptError converts an uncaught Lua error to the error for the client, which names the script's hash and the line as
+// Redis does.
 func (v *vm) scriptError(err error, line int) error {
 	code, text := "ERR", err.Error()
 	if raised, ok := err.(*lua.ApiError); ok {
@@ -178,8 +178,8 @@ func (v *vm) scriptError(err error, line int) error {
 	return newError(code, fmt.Sprintf("%s script: %s, on @%s:%d.", text, v.run.hash, chunkName, max(line, 1)))
 }
 
-// scriptRand is the generator of math.random in Redis, which begins anew with each
-// script: that of drand48.
+// scriptRand is the state of math.random: the 48-bit generator of C's drand48, as in Redis. Each run starts with the
+// seed 0.
 type scriptRand uint64
 
 func (r *scriptRand) seed(n uint32) { *r = scriptRand(uint64(n)<<16 | 0x330e) }

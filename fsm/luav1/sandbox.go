@@ -7,8 +7,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// What of Lua's own libraries a script sees: nothing that looks at the machine, writes
-// beside the keyspace, or runs where instructions are not counted (coroutines).
+// The members of Lua's standard libraries that a script may use. Nothing is included that inspects the host machine,
+// writes outside the keyspace, or runs without instruction counting (coroutines).
 var (
 	baseNames = []string{"assert", "error", "getmetatable", "ipairs", "next", "pairs", "rawequal", "rawget",
 		"select", "tonumber", "type", "unpack", "xpcall", "_VERSION"}
@@ -56,7 +56,7 @@ func newVM() *vm {
 	for _, name := range []string{"lower", "upper", "reverse", "sub", "char"} {
 		strings.RawSetString(name, v.counted(strings.RawGetString(name).(*lua.LFunction)))
 	}
-	// "x":rep(3) finds the functions through the metatable of strings, which is nobody's.
+	// A call like s:rep(3) finds its method through the metatable of strings, which luaGetMetatable hides from scripts.
 	meta := l.NewTable()
 	meta.RawSetString("__index", strings)
 	meta.RawSetString("__metatable", lua.LNil)
@@ -68,7 +68,7 @@ func newVM() *vm {
 		tables.RawSetString(name, v.shifting(tables.RawGetString(name).(*lua.LFunction)))
 	}
 	library("math", mathNames, map[string]lua.LGFunction{"random": v.luaRandom, "randomseed": v.luaRandomSeed})
-	v.globals.RawSetString("os", lua.LTrue) // only reserves a place in the table's order: there is no such library
+	v.globals.RawSetString("os", lua.LTrue) // only reserves a position in the globals' iteration order; there is no library "os"
 	v.globals.RawSetString("os", lua.LNil)
 	library("redis", nil, v.redisFunctions())
 	v.redisConstants(v.protectedTable("redis"))
@@ -97,7 +97,7 @@ func newVM() *vm {
 	return v
 }
 
-// protect returns an empty table through which another one can be read.
+// protect returns a read-only proxy for t: an empty table whose metamethods read from t and refuse writes.
 func (v *vm) protect(t *lua.LTable, metatable lua.LValue) *lua.LTable {
 	l := v.state
 	proxy, meta := l.NewTable(), l.NewTable()
@@ -114,16 +114,16 @@ func (v *vm) protect(t *lua.LTable, metatable lua.LValue) *lua.LTable {
 	return proxy
 }
 
-// protectedTable is the library behind the proxy of its name.
+// protectedTable returns the real table of the named library, which scripts see only through its read-only proxy.
 func (v *vm) protectedTable(name string) *lua.LTable {
 	proxy := v.globals.RawGetString(name).(*lua.LTable)
 	return proxy.Metatable.(*lua.LTable).RawGetString("__index").(*lua.LTable)
 }
 
-// Allocated counts memory for package
+// Allocated implements allocator: it counts bytes against the running script's memory limit.
 func (v *vm) Allocated(l *lua.LState, bytes int) { v.run.allocate(l, bytes) }
 
-// counted counts the string that a function returns.
+// counted wraps a library function so that the string it returns counts against the script's memory limit.
 func (v *vm) counted(f *lua.LFunction) lua.LValue {
 	return v.state.NewFunction(func(l *lua.LState) int {
 		n := f.GFunction(l)
@@ -135,12 +135,12 @@ func (v *vm) counted(f *lua.LFunction) lua.LValue {
 }
 
 const (
-	maxMatchWork  = 1e10 // of a pattern, at worst
+	maxMatchWork  = 1e10 // limit for the estimated worst-case steps of matching one pattern
 	maxGsubResult = 256 << 20
 )
 
-// bounded refuses patterns that might take too long, and replacements that might become
-// too large: both happen within one instruction.
+// bounded wraps a pattern-matching function so that it refuses patterns that might take too long, and replacements that
+// might become too large. The meter cannot stop either, because they happen within one instruction.
 func (v *vm) bounded(f *lua.LFunction) lua.LValue {
 	return v.state.NewFunction(func(l *lua.LState) int {
 		subject, pattern := l.CheckString(1), l.CheckString(2)
@@ -168,7 +168,7 @@ func (v *vm) bounded(f *lua.LFunction) lua.LValue {
 	})
 }
 
-// shifting counts the elements that table.insert and table.remove move.
+// shifting wraps table.insert or table.remove so that the script is charged for the elements that it may shift.
 func (v *vm) shifting(f *lua.LFunction) lua.LValue {
 	return v.state.NewFunction(func(l *lua.LState) int {
 		v.run.charge(l.CheckTable(1).Len() / 64)
@@ -176,7 +176,7 @@ func (v *vm) shifting(f *lua.LFunction) lua.LValue {
 	})
 }
 
-// concat is a .. b.
+// concat implements the operator "..", and counts the result against the script's memory limit: see concatName.
 func (v *vm) concat(l *lua.LState) int {
 	a, aok := text(l.Get(1))
 	b, bok := text(l.Get(2))
@@ -203,7 +203,8 @@ func (v *vm) concat(l *lua.LState) int {
 	return 0
 }
 
-// text is a string, or a number as Lua writes it: with 14 digits.
+// text converts a string or a number to a string, a number with 14 significant digits as in Lua. It returns false for
+// other values.
 func text(value lua.LValue) (string, bool) {
 	switch value := value.(type) {
 	case lua.LString:
@@ -214,7 +215,7 @@ func text(value lua.LValue) (string, bool) {
 	return "", false
 }
 
-// luaToString tells nothing of addresses, which differ from node to node.
+// luaToString implements tostring without revealing addresses, which differ from node to node.
 func (v *vm) luaToString(l *lua.LState) int {
 	value := l.CheckAny(1)
 	if meta := l.GetMetaField(value, "__tostring"); meta != lua.LNil {
@@ -297,7 +298,8 @@ func (v *vm) luaSetMetatable(l *lua.LState) int {
 	return 1
 }
 
-// luaGetMetatable hides the metatables that protect.
+// luaGetMetatable implements getmetatable. It hides the metatables of strings and of read-only tables, so that scripts
+// cannot change them.
 func (v *vm) luaGetMetatable(l *lua.LState) int {
 	value := l.CheckAny(1)
 	t, ok := value.(*lua.LTable)
@@ -317,7 +319,8 @@ func (v *vm) luaGetMetatable(l *lua.LState) int {
 	return 1
 }
 
-// luaPCall gives the text of an error of redis.call, and not the table that is raised.
+// luaPCall implements pcall. If the error is a table with a field "err", as redis.call raises it, it returns that
+// field's text instead of the table.
 func (v *vm) luaPCall(l *lua.LState) int {
 	l.CheckAny(1)
 	err := l.PCall(l.GetTop()-1, lua.MultRet, nil)

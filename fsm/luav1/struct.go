@@ -7,7 +7,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// structFunctions is the library struct (Roberto Ierusalimschy's, of Lua 5.1).
+// structFunctions returns the functions of the library "struct", Roberto Ierusalimschy's binary packing library for Lua
+// 5.1.
 func structFunctions(h allocator) map[string]lua.LGFunction {
 	return map[string]lua.LGFunction{
 		"pack": func(l *lua.LState) int {
@@ -49,16 +50,16 @@ func structFunctions(h allocator) map[string]lua.LGFunction {
 	}
 }
 
-// format reads the options of a format one by one.
+// format iterates over the options in a format string of struct.pack, struct.unpack or struct.size.
 type format struct {
 	l     *lua.LState
 	text  string
 	at    int
 	big   bool
-	align int // at most; 1: none
+	align int // maximum alignment in bytes, set by the option "!"; 1 for no alignment
 
 	option byte
-	size   int // bytes that the option takes; 0 for what tells itself
+	size   int // size in bytes of the current option's value; 0 if it depends on the value
 	last   lua.LValue
 }
 
@@ -68,7 +69,8 @@ func newFormat(l *lua.LState) *format {
 
 const maxIntegral = 32
 
-// number reads digits, or returns otherwise.
+// number parses the decimal number at the current position of the format. If there are no digits, it returns its
+// argument.
 func (f *format) number(otherwise int) int {
 	n, found := 0, false
 	for f.at < len(f.text) && f.text[f.at] >= '0' && f.text[f.at] <= '9' {
@@ -169,7 +171,8 @@ func (f *format) pack(buf []byte, next *int) []byte {
 
 func (f *format) putUint(buf []byte, v uint64) []byte { return f.putInt(buf, v, 0) }
 
-// putInt writes size bytes of v; what is beyond 8 is filled up.
+// putInt appends v as an integer of the current option's size and byte order. If the size exceeds 8 bytes, the high
+// bytes are set to fill.
 func (f *format) putInt(buf []byte, v uint64, fill byte) []byte {
 	bytes := make([]byte, f.size)
 	for i := range bytes {
@@ -186,7 +189,8 @@ func (f *format) putInt(buf []byte, v uint64, fill byte) []byte {
 	return append(buf, bytes...)
 }
 
-// unpack pushes the value and returns how many that is: none for padding.
+// unpack decodes the current option's value at data[*at], pushes it, and advances *at. It returns by how many values
+// the stack has grown: 0 for padding and for "c0", and otherwise 1.
 func (f *format) unpack(data string, at *int) int {
 	size := f.size
 	if f.option == 'c' && size == 0 {
@@ -194,7 +198,7 @@ func (f *format) unpack(data string, at *int) int {
 		if !ok {
 			f.l.RaiseError("format 'c0' needs a previous size")
 		}
-		f.l.Pop(1) // the size stands for itself no more
+		f.l.Pop(1) // for "c0", the string replaces the previously unpacked length
 		size = int(n)
 		defer func() { f.last = nil }()
 		if size < 0 || size > len(data)-*at {

@@ -7,14 +7,14 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// reply turns what a script returns into a reply (Redis, "Lua API", conversions).
+// reply converts a script's result to an encoded reply (Redis, "Lua API", conversions).
 func (v *vm) reply(value lua.LValue) []byte {
 	var b builder
 	v.appendReply(&b, value, 0)
 	return b.buf
 }
 
-const maxReplyDepth = 24 // less than what a connection accepts
+const maxReplyDepth = 24 // deepest nesting of tables in a script's reply; less than connections accept
 
 func (v *vm) appendReply(b *builder, value lua.LValue, depth int) {
 	switch value := value.(type) {
@@ -42,8 +42,8 @@ func (v *vm) appendReply(b *builder, value lua.LValue, depth int) {
 	}
 }
 
-// truncate is what C's conversion to long long does on x86, which it leaves open beyond
-// the range.
+// truncate converts a number to an integer as C's conversion to long long does on x86, where NaN and values out of
+// range become the smallest int64.
 func truncate(n lua.LNumber) int64 {
 	if n != n || n >= 1<<63 || n < -(1<<63) {
 		return -1 << 63
@@ -100,7 +100,7 @@ func (v *vm) appendTable(b *builder, t *lua.LTable, depth int) {
 	}
 }
 
-// value turns the first of some replies into what a script sees, and returns the rest.
+// value converts the first RESP value in reply to a Lua value, and returns the remaining bytes.
 func (v *vm) value(reply []byte) (lua.LValue, []byte) {
 	l := v.state
 	end := 0

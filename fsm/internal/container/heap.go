@@ -3,19 +3,20 @@ package container
 // Heap is a binary heap whose items know their index in it, so that any item can be moved or removed. If Before
 // is a total order, items come out in the same order on every node, whatever the history of the heap.
 type Heap[T HeapItem[T]] struct {
-	items []T // no item is before its parent, and *items[i].HeapIndex() == i
+	items []T // invariant: no item is Before its parent, and *items[i].HeapIndex() == i
 }
 
-// HeapItem is an item of at most one Heap.
+// HeapItem is the constraint for the items of a Heap. An item stores its own index, so it can be in only one Heap at a
+// time.
 type HeapItem[T any] interface {
 	Before(T) bool
-	HeapIndex() *int32 // where the item stores its index
+	HeapIndex() *int32 // returns the address of the field in which the Heap keeps the item's index
 }
 
 // Items returns all items, in an order that depends on the heap's history. The caller must not change the slice.
 func (h *Heap[T]) Items() []T { return h.items }
 
-// First returns the item that is before all others.
+// First returns the smallest item by Before, without removing it. ok is false if the heap is empty.
 func (h *Heap[T]) First() (item T, ok bool) {
 	if len(h.items) == 0 {
 		return item, false
@@ -59,10 +60,10 @@ func (h *Heap[T]) Remove(item T) {
 	}
 }
 
-// Replace puts an item in the place of an equal one.
+// Replace puts item at the position of old, which must be in the heap and sort equal to item.
 func (h *Heap[T]) Replace(old, item T) { h.place(int(*old.HeapIndex()), item) }
 
-// Fix moves an item to its new place after it has changed.
+// Fix restores the heap order after the sort key of item has changed.
 func (h *Heap[T]) Fix(item T) {
 	if i := int(*item.HeapIndex()); !h.down(i) {
 		h.up(i)

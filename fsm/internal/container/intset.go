@@ -6,12 +6,12 @@ import (
 	"slices"
 )
 
-// Intset is a small set of integers in ascending order. As in Redis, all integers have the
-// width that the largest needs.
+// Intset is a small set of integers, stored in ascending order in one allocation. As in Redis, all integers have the
+// width that the widest one needs.
 type Intset struct {
 	b      []byte // distinct integers, ascending, each little-endian
-	width  int    // of an integer: 2, 4 or 8 bytes, or 0 before the first Add
-	shared bool   // another set uses the same bytes: copy them before changing them
+	width  int    // bytes per integer: 2, 4 or 8, or 0 before the first Add
+	shared bool   // b is shared with another Intset, and must be copied before a change
 }
 
 // Bytes returns the encoded integers without copying them. Later changes may overwrite them in place.
@@ -40,7 +40,7 @@ func (s *Intset) At(i int) int64 {
 	return int64(binary.LittleEndian.Uint64(b))
 }
 
-// Find returns the index of n, or the index where it belongs.
+// Find returns the index of n and true, or the index at which n would be inserted and false.
 func (s *Intset) Find(n int64) (int, bool) {
 	low, high := 0, s.Len()
 	for low < high {
@@ -77,7 +77,8 @@ func (s *Intset) Add(n int64) bool {
 	return true
 }
 
-// Remove removes n and reports whether it was in the set. The width of the others stays.
+// Remove removes n and reports whether it was in the set. It does not reduce the width of the remaining integers: see
+// Narrow.
 func (s *Intset) Remove(n int64) bool {
 	at, found := s.Find(n)
 	if found {
@@ -87,7 +88,8 @@ func (s *Intset) Remove(n int64) bool {
 	return found
 }
 
-// Narrow gives the integers the width that the largest of them needs, which is the one that they have after a restore.
+// Narrow reduces the integers' width to what the widest of them needs. That is the width that the set would have after
+// being restored from a snapshot.
 func (s *Intset) Narrow() {
 	if s.Len() == 0 {
 		return
@@ -105,7 +107,8 @@ func (s *Intset) setWidth(width int) {
 	*s = to
 }
 
-// own copies the bytes if another set uses them, or if there is no room for more.
+// own makes the set's bytes safe to modify, with spare capacity for room more bytes. It copies them if they are shared
+// or lack that capacity.
 func (s *Intset) own(room int) {
 	if s.shared || cap(s.b)-len(s.b) < room {
 		s.b, s.shared = append(make([]byte, 0, len(s.b)+room+len(s.b)/8), s.b...), false

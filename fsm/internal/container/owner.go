@@ -1,17 +1,19 @@
 package container
 
-// Owner is the identity of a copy-on-write structure, such as a Tree. Each part of the structure points to the Owner that
-// may change it in place; any other has to copy it first. The Owner also knows where the structure records how to undo
-// its changes. The zero Owner records nothing.
+// Owner is the identity of a copy-on-write structure, such as a Tree. Each part of the structure points to the Owner
+// that may change it in place; a structure with a different Owner must copy the part first. An Owner also holds the
+// UndoLog in which its structure records how to undo changes. The zero Owner records nothing.
 type Owner struct {
-	log     UndoLog // nil unless changes are recorded
-	changes int     // announced to Plan since RecordTo
+	log     UndoLog // receives the undo functions; nil unless changes are being recorded
+	changes int     // number of changes announced to Plan since the last RecordTo
 }
 
-// UndoLog collects functions that undo changes. It has to stop the recording before it calls them, in reverse order.
+// UndoLog collects functions that undo changes. To roll back, it must first stop the recording with
+// Owner.RecordTo(nil), and then call the functions in reverse order.
 type UndoLog interface{ Record(undo func()) }
 
-// maxInverses is the number of changes beyond which it is cheaper to keep the old structure than to undo each.
+// maxInverses is the number of changes beyond which keeping the whole old structure for a rollback is cheaper than
+// recording the inverse of each change.
 const maxInverses = 64
 
 // RecordTo starts recording changes in log, or stops it if log is nil.
@@ -20,8 +22,9 @@ func (o *Owner) RecordTo(log UndoLog) { o.log, o.changes = log, 0 }
 // Recording reports whether changes are recorded.
 func (o *Owner) Recording() bool { return o.log != nil }
 
-// Plan announces a number of changes, and says how to make them undoable. With inverse, the structure has to Record the
-// inverse of each. With fork, it has to Record how to return to its present parts, and continue under a new Owner.
+// Plan announces a number of upcoming changes, and tells the structure how to make them undoable. If inverse is true,
+// it must Record the inverse of each change. If fork is true, it must Record one function that restores its current
+// parts, and continue copy-on-write under a new Owner. Both are false if no changes are being recorded.
 func (o *Owner) Plan(changes int) (inverse, fork bool) {
 	if !o.Recording() {
 		return false, false
@@ -30,7 +33,7 @@ func (o *Owner) Plan(changes int) (inverse, fork bool) {
 	return o.changes <= maxInverses, o.changes > maxInverses
 }
 
-// Record passes undo to the log, if there is one.
+// Record adds undo to the owner's UndoLog. It does nothing if no changes are being recorded.
 func (o *Owner) Record(undo func()) {
 	if o.Recording() {
 		o.log.Record(undo)

@@ -6,15 +6,15 @@ import (
 	"slices"
 )
 
-// Packed is a short sequence of byte strings in one piece of memory, like Redis's listpack.
-// Small collections have this form. Each string comes after its length, a uvarint. Strings are
-// found by reading from the beginning, so Packed is good for some hundred of them.
+// Packed is a short sequence of byte strings in one allocation, like Redis's listpack, and is the form of small
+// collections. Each string is preceded by its length as a uvarint. Lookups scan from the beginning, so Packed suits up
+// to a few hundred elements.
 //
-// An element is identified by its offset. The offset of the end is len(Bytes()).
+// An element is identified by its byte offset. The offset of the end is len(Bytes()).
 type Packed struct {
-	b      []byte // exactly n elements
+	b      []byte // the encoding of exactly n elements
 	n      int    // number of elements
-	shared bool   // another sequence uses the same bytes: copy them before changing them
+	shared bool   // b is shared with another Packed, and must be copied before a change
 }
 
 // Clone returns an equal sequence that shares the bytes until it changes. The original must
@@ -62,7 +62,7 @@ func (p *Packed) Find(s []byte, step int) (offset int, ok bool) {
 	return len(p.b), false
 }
 
-// Skip returns the offset that is n elements after another one.
+// Skip returns the offset of the element that is n elements after the one at offset.
 func (p *Packed) Skip(offset, n int) int {
 	if n == p.n {
 		return len(p.b)
@@ -77,8 +77,8 @@ func (p *Packed) Skip(offset, n int) int {
 	return offset
 }
 
-// Splice replaces a number of elements from an offset on by others. The new ones must not be
-// part of this sequence.
+// Splice removes the given number of elements at offset, and inserts elements in their place. The new elements must not
+// point into this sequence's memory.
 func (p *Packed) Splice(offset, removed int, elements ...[]byte) {
 	end := p.Skip(offset, removed)
 	size := 0
@@ -88,8 +88,7 @@ func (p *Packed) Splice(offset, removed int, elements ...[]byte) {
 	growth := size - (end - offset)
 	fits := len(p.b)+growth <= cap(p.b)
 	if p.shared || !fits {
-		// Only little room for more, because most collections are read more often than
-		// changed.
+		// Allocate only an eighth of spare capacity, because most collections are read more often than changed.
 		room := max(len(p.b), len(p.b)+growth)
 		p.b, p.shared = append(make([]byte, 0, room+room/8), p.b...), false
 	}
@@ -107,7 +106,7 @@ func (p *Packed) Splice(offset, removed int, elements ...[]byte) {
 	p.shrink()
 }
 
-// shrink gives memory back when most of it is unused.
+// shrink reallocates the bytes if less than a quarter of their capacity is used.
 func (p *Packed) shrink() {
 	const small = 256
 	mostlyUnused := cap(p.b) > small && len(p.b) < cap(p.b)/4
@@ -116,10 +115,10 @@ func (p *Packed) shrink() {
 	}
 }
 
-// Push appends elements.
+// Push appends copies of the elements to the sequence.
 func (p *Packed) Push(elements ...[]byte) { p.Splice(len(p.b), 0, elements...) }
 
-// PackedLen returns how many bytes an element takes.
+// PackedLen returns how many bytes an element takes in a Packed, including its length prefix.
 func PackedLen(element []byte) int { return UvarintLen(len(element)) + len(element) }
 
 // UvarintLen returns how many bytes n takes as a uvarint.

@@ -13,11 +13,12 @@ import (
 // A clone takes constant time and shares the nodes. A tree copies a node of another owner
 // before changing it.
 type Tree[T Ordered[T]] struct {
-	root  *Node[T] // nil if the tree is empty
-	owner *Owner   // never nil
+	root  *Node[T] // the top node; nil if the tree is empty
+	owner *Owner   // owner of the nodes that the tree may change in place; never nil
 }
 
-// Sorted is a *Tree for a field that the types of fsm's API lead to: see the package comment.
+// Sorted is an interface for *Tree. Fields that are reachable from fsm's exported types use it, so that importers of
+// fsm need not compile Tree's methods again: see the package comment.
 type Sorted[T any] interface {
 	Len() int
 	Get(key T) (item T, ok bool)
@@ -28,15 +29,16 @@ type Sorted[T any] interface {
 	From(rank int) iter.Seq[T]
 }
 
-// Ordered is a total order. Items that compare as 0 are the same item.
+// Ordered is the constraint for the items of a Tree. Compare must be a total order, and items that compare as 0 count
+// as the same item.
 type Ordered[T any] interface{ Compare(T) int }
 
 // Node is a node of a Tree. Callers that can guess where an item lies may search the nodes themselves.
 type Node[T any] struct {
-	owner    *Owner     // only a tree with this owner may change the node
-	items    []T        // ascending; between changes, from 1 to maxItems
-	children []*Node[T] // nil in a leaf, otherwise one more than items
-	count    int        // number of items here and below
+	owner    *Owner     // only a tree with this owner may change the node in place
+	items    []T        // in ascending order; 1 to maxItems items, except during a change
+	children []*Node[T] // nil in a leaf; otherwise there are len(items)+1 children
+	count    int        // number of items in this node and all its descendants
 }
 
 // Items returns the items of the node in order. The caller must not change them.
@@ -47,16 +49,17 @@ func (n *Node[T]) Children() []*Node[T] { return n.children }
 
 const (
 	maxItems = 64
-	minItems = maxItems / 4 // less than half, so that alternating sets and deletes do not split and merge each time
+	minItems = maxItems / 4 // a smaller node is merged; below half, so that alternating Set and Delete do not split and merge each time
 )
 
 // NewTree returns an empty tree.
 func NewTree[T Ordered[T]]() *Tree[T] { return &Tree[T]{owner: new(Owner)} }
 
-// Clone returns an equal tree. The original must not be changed any more.
+// Clone returns an equal tree in constant time. The two share their nodes, so the original must never be changed again.
 func (t *Tree[T]) Clone() *Tree[T] { return &Tree[T]{root: t.root, owner: new(Owner)} }
 
-// Owner returns the tree's present owner. A recorded change may replace it.
+// Owner returns the tree's current owner. While changes are being recorded, a change may give the tree a new owner: see
+// Owner.Plan.
 func (t *Tree[T]) Owner() *Owner { return t.owner }
 
 // Root returns the top node, or nil if the tree is empty. It is valid until the tree changes.
@@ -92,7 +95,7 @@ func (t *Tree[T]) Get(key T) (item T, ok bool) {
 	return item, false
 }
 
-// own returns n to be changed, as a copy if another tree owns it.
+// own returns n for modification: n itself if the tree owns it, and otherwise a copy.
 func (t *Tree[T]) own(n *Node[T]) *Node[T] {
 	if n.owner == t.owner {
 		return n
@@ -100,7 +103,8 @@ func (t *Tree[T]) own(n *Node[T]) *Node[T] {
 	return &Node[T]{owner: t.owner, items: slices.Clone(n.items), children: slices.Clone(n.children), count: n.count}
 }
 
-// records reports whether a change has to record its inverse: see Owner.Plan.
+// recordsInverse announces one change, and reports whether the caller must record its inverse for a rollback. After
+// many changes it saves the whole tree and continues under a new owner instead: see Owner.Plan.
 func (t *Tree[T]) records() bool {
 	inverse, fork := t.owner.Plan(1)
 	if fork {
@@ -146,7 +150,7 @@ func (t *Tree[T]) setIn(n *Node[T], item T) (old T, replaced bool) {
 		old, n.items[i] = n.items[i], item
 		return old, true
 	case n.children == nil:
-		if len(n.items) == cap(n.items) { // in small steps, because most nodes are not full
+		if len(n.items) == cap(n.items) { // grow by only a quarter, because most nodes never fill up
 			n.items = append(make([]T, 0, len(n.items)+1+len(n.items)/4), n.items...)
 		}
 		n.items = slices.Insert(n.items, i, item)
@@ -174,7 +178,8 @@ func (t *Tree[T]) split(n *Node[T], i int) {
 	t.cut(n, i, middle)
 }
 
-// cut splits the i-th child of n at one of its items. The tree must own the child.
+// cut splits the i-th child of n at the child's item with the index at, which moves up into n. The tree must own the
+// child.
 func (t *Tree[T]) cut(n *Node[T], i, at int) {
 	child := n.children[i]
 	item := child.items[at]
@@ -212,7 +217,7 @@ func (t *Tree[T]) Delete(key T) (item T, ok bool) {
 	return item, true
 }
 
-// shrink removes a root without items.
+// shrink removes the root if it has no items left, which makes the tree one level shorter or empty.
 func (t *Tree[T]) shrink() {
 	if len(t.root.items) > 0 {
 		return
@@ -224,7 +229,8 @@ func (t *Tree[T]) shrink() {
 	}
 }
 
-// deleteIn deletes key, which must exist, below n.
+// deleteIn deletes key from the subtree at n, and returns the deleted item. The key must exist, and the tree must own
+// n.
 func (t *Tree[T]) deleteIn(n *Node[T], key T) (item T) {
 	i, found := n.find(key, compare[T])
 	n.count--
@@ -234,7 +240,7 @@ func (t *Tree[T]) deleteIn(n *Node[T], key T) (item T) {
 		return item
 	}
 	n.children[i] = t.own(n.children[i])
-	if found { // replace it by the item before it
+	if found { // replace the item in this inner node with its predecessor
 		item = n.items[i]
 		n.items[i] = t.deleteLast(n.children[i])
 	} else {
@@ -307,7 +313,8 @@ func (t *Tree[T]) Rank(key T) int {
 	return t.Search(func(item T) bool { return item.Compare(key) < 0 })
 }
 
-// Search returns the number of items for which before is true. They must be the first ones.
+// Search returns the number of items for which before is true, by binary search. Those items must form a prefix of the
+// tree's order.
 func (t *Tree[T]) Search(before func(T) bool) (rank int) {
 	for n := t.root; n != nil; {
 		low, high := 0, len(n.items)
@@ -339,7 +346,8 @@ func (t *Tree[T]) From(rank int) iter.Seq[T] {
 	}
 }
 
-// visit skips a number of items and visits the others until yield returns false.
+// visit calls yield for the subtree's items in order, except for the first skip items. It returns false if yield has
+// stopped the iteration.
 func (n *Node[T]) visit(skip int, yield func(T) bool) bool {
 	if n.children == nil {
 		for _, item := range n.items[min(skip, len(n.items)):] {

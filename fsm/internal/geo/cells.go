@@ -2,30 +2,31 @@ package geo
 
 import "math"
 
-// Cell is a part of the map. At level n there are 2^n by 2^n cells, counted from the south-west. The points of
-// a cell have scores that follow each other, because the bits of x and y alternate in a score. So a search only
-// looks at the members in some ranges of scores.
+// Cell is a rectangle of the geohash grid. At level n the map has 2^n by 2^n cells, counted from the south-west. A
+// score interleaves the bits of x and y, so the points of a cell have consecutive scores, and a search has to scan only
+// a few score ranges.
 type Cell struct {
 	level int
-	x, y  uint32 // 2^level for the highest longitude and latitude
+	x, y  uint32 // column and row; they reach 2^level only at the maximum longitude and latitude
 }
 
-// cellOf returns the cell of a level that has a point.
+// cellOf returns the cell at the given level that contains p.
 func cellOf(p Point, level int) Cell {
 	return Cell{level, share(p.Longitude, MaxLongitude, level), share(p.Latitude, MaxLatitude, level)}
 }
 
-// share returns which of 2^level equal parts of the range from -most to most has a coordinate.
+// gridIndex divides the range from -most to most into 2^level equal parts, and returns the index of the part that
+// contains coordinate.
 func share(coordinate, most float64, level int) uint32 {
 	return uint32((coordinate + most) / (most + most) * float64(uint64(1)<<level))
 }
 
-// number returns the bits of x and y in turns. The lowest bit is one of y.
+// number returns the cell's geohash: the interleaved bits of x and y, with y in the lowest bit.
 func (c Cell) number() uint64 { return spread(c.x)<<1 | spread(c.y) }
 
 func cellWith(number uint64, level int) Cell { return Cell{level, gather(number >> 1), gather(number)} }
 
-// spread moves bit i to bit 2i, and gather moves it back.
+// spread moves each bit i of n to bit 2i. Its inverse is gather.
 func spread(n uint32) (bits uint64) {
 	bits = uint64(n)
 	bits = (bits | bits<<16) & 0x0000ffff0000ffff
@@ -55,14 +56,14 @@ func (c Cell) corners() (low, high Point) {
 	return at(c.x, c.y), at(c.x+1, c.y+1)
 }
 
-// Scores returns the range of scores of a cell. end is not part of it.
+// Scores returns the half-open range of sorted-set scores of the points in the cell.
 func (c Cell) Scores() (first, end float64) {
 	bits, shift := c.number(), 2*(finest-c.level)
 	return float64(bits << shift), float64((bits + 1) << shift)
 }
 
-// neighbor returns the cell that is some cells to the east and to the north. The map has no edges: a cell has
-// neighbors on the other side.
+// neighbor returns the cell that lies the given numbers of cells to the east and to the north. The grid wraps around at
+// all edges.
 func (c Cell) neighbor(east, north int) Cell {
 	last := uint32(1)<<c.level - 1
 	if east != 0 {
@@ -74,13 +75,13 @@ func (c Cell) neighbor(east, north int) Cell {
 	return c
 }
 
-// directions has the neighbors in the order in which Redis searches them. It decides the order of a result that
-// is not sorted.
+// directions lists the offsets of a cell and its eight neighbors in the order in which Redis searches them. That
+// determines the order of an unsorted result.
 var directions = []struct{ east, north int }{{0, 0}, {0, 1}, {0, -1}, {1, 0}, {-1, 0}, {1, 1}, {-1, 1}, {1, -1}, {-1, -1}}
 
-// CellsAround returns the cells that have all points within some meters to the east and west, and to the north
-// and south: the cell of the center, and those of its neighbors that are needed. radius is the distance of the
-// farthest of these points.
+// CellsAround returns the cells that cover a search area: the cell of center, and those of its eight neighbors that are
+// needed. The area extends width meters to the east and to the west, and height meters to the north and to the south.
+// radius is the distance of its farthest point in meters.
 func CellsAround(center Point, width, height, radius float64) (cells []Cell) {
 	c := cellOf(center, levelFor(radius, center.Latitude))
 	var low, high Point
@@ -100,7 +101,7 @@ func CellsAround(center Point, width, height, radius float64) (cells []Cell) {
 		next := c.neighbor(d.east, d.north)
 		isBeyond := c.level > 1 && (d.north < 0 && from.Latitude < low.Latitude || d.north > 0 && to.Latitude > high.Latitude ||
 			d.east < 0 && from.Longitude < low.Longitude || d.east > 0 && to.Longitude > high.Longitude)
-		if isBeyond || i > 0 && next == last { // at level 1 there are only four cells
+		if isBeyond || i > 0 && next == last { // at level 1 there are only four cells, so neighbors can repeat
 			continue
 		}
 		cells = append(cells, next)
@@ -109,10 +110,10 @@ func CellsAround(center Point, width, height, radius float64) (cells []Cell) {
 	return cells
 }
 
-// levelFor returns the finest level at which a cell and its neighbors have all points within a radius, for most
-// centers.
+// levelFor estimates the finest grid level at which a cell and its neighbors cover all points within radius meters of a
+// center at the given latitude. For some centers the estimate is too fine, which CellsAround corrects.
 func levelFor(radius, latitude float64) int {
-	const halfWay = 20037726.37 // around the earth, in meters
+	const halfWay = 20037726.37 // half of the earth's circumference, in meters
 	if radius == 0 {
 		return finest
 	}
@@ -130,10 +131,11 @@ func levelFor(radius, latitude float64) int {
 	return min(max(level, 1), finest)
 }
 
-// boundsAround returns the lowest and the highest coordinates within some meters of a point.
+// boundsAround returns the south-west and north-east corners of the bounding box that extends width meters east and
+// west of center, and height meters north and south.
 func boundsAround(center Point, width, height float64) (low, high Point) {
 	north := height / earthRadius / radian
-	widest := center.Latitude + north // the latitude at which the same width has the most degrees
+	widest := center.Latitude + north // the box's edge nearer the pole, where width spans the most degrees of longitude
 	if center.Latitude < 0 {
 		widest = center.Latitude - north
 	}

@@ -12,26 +12,26 @@ type Point struct{ Longitude, Latitude float64 }
 
 const (
 	MaxLongitude = 180
-	MaxLatitude  = 85.05112878    // that of web maps, which are square
-	earthRadius  = 6372797.560856 // in meters
+	MaxLatitude  = 85.05112878    // the limit of the Web Mercator projection, at which its map is square
+	earthRadius  = 6372797.560856 // radius of the earth in meters, the same value as in Redis
 	radian       = float64(math.Pi) / 180
 )
 
-// finest is the level at which a cell is one score: see Cell.
+// finest is the highest level of the geohash grid, at which each Cell corresponds to one 52-bit score.
 const finest = 26
 
-// Score returns the number of the finest cell that has the point.
+// Score returns the sorted-set score of the point: the 52-bit geohash of the finest cell that contains it.
 func (p Point) Score() float64 { return float64(cellOf(p, finest).number()) }
 
-// PointOf returns the middle of the cell that a score stands for. Other scores than those of GEOADD are
-// converted to integers as C does on x86.
+// PointOf returns the center of the cell that a sorted-set score stands for. A score that does not come from GEOADD is
+// first converted to an integer as C does on x86.
 func PointOf(score float64) Point {
 	low, high := cellWith(cBits(score), finest).corners()
 	middle := func(low, high, most float64) float64 { return min(max((low+high)/2, -most), most) }
 	return Point{middle(low.Longitude, high.Longitude, MaxLongitude), middle(low.Latitude, high.Latitude, MaxLatitude)}
 }
 
-// cBits converts a number to an integer of 64 bits without a sign.
+// cBits converts f to a uint64 as C does on x86, even if f is out of range.
 func cBits(f float64) uint64 {
 	switch {
 	case f >= 1<<64:
@@ -56,8 +56,9 @@ func (p Point) Distance(q Point) float64 {
 	return 2 * earthRadius * arcsine(min(math.Sqrt(square), 1))
 }
 
-// ApproxDistance returns the distance with an error of less than a millionth. It takes a tenth of the time of Distance, but the last bits
-// differ from processor to processor.
+// ApproxDistance returns the distance between two points in meters, with a relative error below one millionth. It takes
+// a tenth of the time of Distance, but its last bits differ between processors, so compare its results only with
+// CompareApprox.
 func (p Point) ApproxDistance(q Point) float64 {
 	from, to := float64(p.Latitude*radian), float64(q.Latitude*radian)
 	v, u := math.Sin((float64(q.Longitude*radian)-float64(p.Longitude*radian))/2), math.Sin((to-from)/2)
@@ -65,7 +66,8 @@ func (p Point) ApproxDistance(q Point) float64 {
 	return 2 * earthRadius * math.Asin(min(math.Sqrt(square), 1))
 }
 
-// CompareApprox compares two distances of which it only knows about how long they are. It returns 0 if they may be equal.
+// CompareApprox compares two approximate distances like cmp.Compare, but returns 0 if they differ by at most one
+// millionth. The caller must then compare the exact distances.
 func CompareApprox(a, b float64) int {
 	if math.Abs(a-b) <= 1e-6*max(a, b) {
 		return 0
@@ -73,13 +75,13 @@ func CompareApprox(a, b float64) int {
 	return cmp.Compare(a, b)
 }
 
-// LatitudeDistance returns the distance of the circles of latitude that two points are on.
+// LatitudeDistance returns the north-south distance between two points in meters, ignoring their longitudes.
 func (p Point) LatitudeDistance(q Point) float64 {
 	return earthRadius * math.Abs(float64(q.Latitude*radian)-float64(p.Latitude*radian))
 }
 
-// Geohash returns the point in the form of geohash.org: 11 characters with 5 bits each. There, latitudes go up
-// to 90 degrees. Scores have no bits for the last character, which is always 0.
+// Geohash returns the point's standard geohash, as on geohash.org: 11 characters of 5 bits each, with latitudes up to
+// 90 degrees. A score has no bits for the last character, which is therefore always 0.
 func (p Point) Geohash() string {
 	const alphabet = "0123456789bcdefghjkmnpqrstuvwxyz"
 	number := Cell{finest, share(p.Longitude, MaxLongitude, finest), share(p.Latitude, 90, finest)}.number()

@@ -2,16 +2,18 @@ package geo
 
 import "math"
 
-// The functions of package math give other bits on other processors: some are written in assembler, and the
-// compiler may merge a product and a sum. The functions here give the same bits everywhere. They calculate with
-// about 100 bits, so the result is the nearest float64 in almost all cases, as in the C library.
+// The trigonometric functions of package math give different bits on different processors: some are written in
+// assembly, and the compiler may fuse a multiplication and an addition. The functions in this file give the same bits
+// everywhere. They calculate with about 100 bits, so the result is the nearest float64 in almost all cases, as in the C
+// library.
 
-// sine returns the sine of an angle. It is made for angles within a turn.
+// sine returns the sine of an angle in radians, with the same bits on every processor. It is meant for angles of at
+// most 2*pi in magnitude.
 func sine(angle float64) float64 { return turnedSine(angle, 0).value() }
 
 func cosine(angle float64) float64 { return turnedSine(angle, 1).value() }
 
-// turnedSine returns the sine of an angle plus a number of quarter turns.
+// turnedSine returns sin(angle + quarters*pi/2) in extended precision.
 func turnedSine(angle float64, quarters int) double {
 	turns := math.RoundToEven(angle / quarterTurn.high)
 	rest := plus(angle-float64(turns*quarterTurn.high), float64(-turns*quarterTurn.low))
@@ -28,12 +30,12 @@ func turnedSine(angle float64, quarters int) double {
 	return result
 }
 
-// arcsine returns the angle from 0 to a quarter turn that has a sine.
+// arcsine returns the arcsine of a value from 0 to 1, in radians, with the same bits on every processor.
 func arcsine(sine float64) float64 {
 	if sine <= 0.5 {
 		return smallArcsine(double{high: sine}).value()
 	}
-	square := (1 - sine) / 2 // of the sine of half the angle between this one and a quarter turn
+	square := (1 - sine) / 2 // sin^2((pi/2 - result) / 2), by the half-angle formula
 	if square <= 0 {
 		return quarterTurn.high
 	}
@@ -42,7 +44,8 @@ func arcsine(sine float64) float64 {
 	return quarterTurn.plus(double{-2 * half.high, -2 * half.low}).value()
 }
 
-// smallArcsine is for sines up to 0.5. It begins with the series, and corrects the angle by the sine that it has.
+// smallArcsine returns the arcsine of a value up to 0.5 in extended precision. It estimates the angle with the power
+// series, and then corrects it by the error of the estimate's sine.
 func smallArcsine(sine double) double {
 	square, angle := float64(sine.high*sine.high), 0.0
 	for i := len(arcsineTerms) - 1; i >= 0; i-- {
@@ -54,10 +57,10 @@ func smallArcsine(sine double) double {
 	return plus(angle, more-float64(more*more*sine.high/(2*cosine)))
 }
 
-// double is the sum of two numbers, of which low is much smaller than high.
+// doubleDouble is an extended-precision number: the unevaluated sum high + low, where low is much smaller than high.
 type double struct{ high, low float64 }
 
-// plus returns the sum of two numbers without an error.
+// plus returns the exact sum of a and b: the rounded sum and its rounding error (the TwoSum algorithm).
 func plus(a, b float64) double {
 	sum := a + b
 	part := sum - a
@@ -71,17 +74,18 @@ func (a double) plus(b double) double {
 
 func (a double) times(b double) double {
 	product := float64(a.high * b.high)
-	low := math.FMA(a.high, b.high, -product) // exact
+	low := math.FMA(a.high, b.high, -product) // the exact rounding error of the product
 	return plus(product, low+(float64(a.high*b.low)+float64(a.low*b.high)))
 }
 
 func (a double) negative() double { return double{-a.high, -a.low} }
 func (a double) value() float64   { return a.high + a.low }
 
-// inverse returns 1/n.
+// inverse returns 1/n in extended precision.
 func inverse(n float64) double { return double{1 / n, math.FMA(-1/n, n, 1) / n} }
 
-// series returns the sum of all terms[i] * x^i. The later terms are so small that float64 is enough for them.
+// series evaluates the polynomial with the coefficients terms at x. Only the first four terms need extended precision;
+// the later ones are so small that float64 suffices.
 func (x double) series(terms []double) (sum double) {
 	const exact = 4
 	for i := len(terms) - 1; i >= exact; i-- {
@@ -95,7 +99,7 @@ func (x double) series(terms []double) (sum double) {
 
 var (
 	quarterTurn     = double{0x1.921fb54442d18p+0, 0x1.1a62633145c07p-54} // pi/2
-	quarterTurnRest = -0x1.f1976b7ed8fbcp-110                             // what is missing in it
+	quarterTurnRest = -0x1.f1976b7ed8fbcp-110                             // the part of pi/2 that quarterTurn lacks
 
 	oddTerms     = inverseFactorials(1, 21) // 1/1!, 1/3!, ...: the series of the sine
 	evenTerms    = inverseFactorials(0, 22) // 1/0!, 1/2!, ...: the series of the cosine

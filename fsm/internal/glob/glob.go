@@ -4,7 +4,7 @@ package glob
 
 import "math"
 
-// Match reports whether a string matches a pattern as Redis has them for KEYS and SCAN:
+// Match reports whether s matches a glob-style pattern of Redis, as in KEYS and SCAN:
 //
 //	?       one byte
 //	*       any number of bytes
@@ -12,14 +12,14 @@ import "math"
 //	[^a-c]  one byte that is not in the class
 //	\x      x without its special meaning
 //
-// It takes at most time proportional to the product of the lengths: if the rest of the pattern
-// does not match after a '*', earlier ones need not be tried again.
+// Its time is at most proportional to the product of the two lengths, because it backtracks only to the latest '*'.
 func Match(pattern, s []byte) bool {
 	steps := math.MaxInt
 	return MatchWithin(pattern, s, &steps)
 }
 
-// MatchWithin is like Match, but gives up when no steps are left. Each byte of the pattern that it compares takes one of them.
+// MatchWithin is like Match, but gives up and returns false when *steps reaches 0. Each pattern byte compared subtracts
+// one from *steps.
 func MatchWithin(pattern, s []byte, steps *int) bool {
 	matches, left := match(pattern, s, *steps)
 	*steps = left
@@ -31,7 +31,7 @@ func match(pattern, s []byte, steps int) (matches bool, left int) {
 		return len(pattern) == 0 || len(pattern) == 1 && pattern[0] == '*', steps
 	}
 	p, i := 0, 0
-	star, retry := -1, 0 // in pattern after the last '*', and in s where its match ends
+	star, retry := -1, 0 // where to backtrack: the index in pattern after the last '*', and the index in s where its match ends
 	for i < len(s) {
 		if steps <= 0 {
 			return false, 0
@@ -47,7 +47,7 @@ func match(pattern, s []byte, steps int) (matches bool, left int) {
 		}
 		if p < len(pattern) {
 			next, ok := matchOne(pattern, p, s[i])
-			steps -= next - p - 1 // a class may be long
+			steps -= next - p - 1 // a character class costs one step for each of its bytes
 			if ok {
 				p, i = next, i+1
 				continue
@@ -65,8 +65,8 @@ func match(pattern, s []byte, steps int) (matches bool, left int) {
 	return p == len(pattern), steps
 }
 
-// matchOne matches c against the part of the pattern at p. It returns the offset of the next
-// part.
+// matchOne matches the byte c against the pattern item at offset p: a literal, an escape, '?' or a class. It returns
+// the offset of the next item.
 func matchOne(pattern []byte, p int, c byte) (next int, ok bool) {
 	switch pattern[p] {
 	case '?':

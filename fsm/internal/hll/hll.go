@@ -10,22 +10,23 @@ import (
 	"math/bits"
 )
 
-// Sketch estimates how many different elements were added to it. It is a string with the bytes that
-// Redis gives it:
+// Sketch is a HyperLogLog, which estimates how many distinct elements were added to it. It is a string with the same
+// bytes as in Redis:
 //
 //	"HYLL" | form u8 | 3 unused bytes | estimate u64 | registers
 //
-// The estimate is that of the last PFCOUNT. Its highest bit means that the registers have changed since.
+// The estimate is cached from the last PFCOUNT. Its highest bit is set if the registers have changed since.
 //
-// There are 16384 registers. The hash of an element chooses one of them, and the register keeps the highest
-// rank of its elements: see RankOf. In the dense form, each register takes 6 bits, the lowest first. The
-// sparse form has runs of equal registers:
+// There are 16384 registers. An element's hash selects a register, which keeps the highest rank of its elements: see
+// RankOf. In the dense form, each register takes 6 bits, lowest bit first. The sparse form encodes runs of equal
+// registers:
 //
 //	00xxxxxx            x+1 registers are 0
 //	01xxxxxx xxxxxxxx   x+1 registers are 0
 //	1vvvvvxx            x+1 registers are v+1
 //
-// A sparse one becomes dense when a register exceeds 32, or when it would be longer than the setting hll-sparse-max-bytes.
+// A sparse sketch becomes dense when a register exceeds 32, or when it would grow beyond the setting
+// hll-sparse-max-bytes.
 type Sketch []byte
 
 const (
@@ -37,10 +38,10 @@ const (
 	sparseForm = 1
 
 	registerCount = 1 << 14
-	rankBits      = 64 - 14 // of a hash, after those that choose the register
+	rankBits      = 64 - 14 // bits of an element's hash that remain after 14 have selected the register
 	denseBytes    = HeaderBytes + registerCount*6/8
 	maxSparseRank = 32
-	maxSparseRun  = 4 // Registers with a rank
+	maxSparseRun  = 4 // most registers in a sparse run with a nonzero rank
 )
 
 // ErrCorrupt means that the runs of a sparse sketch do not add up to the number of registers.
@@ -54,7 +55,8 @@ func New() Sketch {
 	return appendRun(h, registerRun{length: registerCount})
 }
 
-// IsValid checks the header. The runs of the sparse form are checked when they are read.
+// IsValid reports whether h has a valid header, and the right length if it is dense. The runs of the sparse form are
+// validated only when they are read.
 func (h Sketch) IsValid() bool {
 	return len(h) >= HeaderBytes && bytes.HasPrefix(h, []byte("HYLL")) &&
 		(h[formOffset] == sparseForm || h[formOffset] == denseForm && len(h) == denseBytes)
@@ -77,8 +79,8 @@ func (h Sketch) SetEstimate(estimate int64) {
 // ForgetEstimate marks the cached estimate as stale.
 func (h Sketch) ForgetEstimate() { h[EstimateOffset+7] |= 1 << 7 }
 
-// RankOf returns the register of an element, and its rank: how many bits the rest of its hash has up to the
-// first 1.
+// RankOf hashes an element, and returns the register that the hash selects and the element's rank: one plus the number
+// of trailing zeros in the rest of the hash.
 func RankOf(element []byte) (register int, rank byte) {
 	hash := murmur(element)
 	return int(hash % registerCount), byte(bits.TrailingZeros64(hash>>14|1<<rankBits) + 1)
@@ -101,13 +103,15 @@ func murmur(b []byte) uint64 {
 	return hash ^ hash>>47
 }
 
-// Registers are the ranks of all registers.
+// Registers is an unpacked sketch, with one byte for the rank of each register. It serves to merge sketches and to
+// compute estimates.
 type Registers [registerCount]byte
 
-// RaiseTo raises each register to that of h, if it is lower.
+// RaiseTo merges h into r: each register becomes the maximum of the two. It returns ErrCorrupt for an invalid sparse
+// sketch.
 func (r *Registers) RaiseTo(h Sketch) error {
 	if h.IsDense() {
-		for i, b := 0, h[HeaderBytes:]; len(b) >= 3; i, b = i+4, b[3:] { // 3 bytes have 4 registers
+		for i, b := 0, h[HeaderBytes:]; len(b) >= 3; i, b = i+4, b[3:] { // every 3 bytes hold 4 registers of 6 bits
 			four := r[i : i+4]
 			four[0] = max(four[0], b[0]&63)
 			four[1] = max(four[1], (b[0]>>6|b[1]<<2)&63)
@@ -136,11 +140,11 @@ func (r *Registers) RaiseTo(h Sketch) error {
 	return nil
 }
 
-// Estimate returns the number of different elements. It follows Otmar Ertl, "New cardinality estimation
-// algorithms for HyperLogLog sketches", section 4. The conversions to float64 forbid the compiler to merge
-// a product and a sum, which it does for some processors only.
+// Estimate returns the estimated number of distinct elements. It follows Otmar Ertl, "New cardinality estimation
+// algorithms for HyperLogLog sketches", section 4. The result is the same on every processor, because explicit float64
+// conversions keep the compiler from fusing a multiplication and an addition.
 func (r *Registers) Estimate() int64 {
-	var counts [64]int // of registers by rank
+	var counts [64]int // histogram: the number of registers with each rank
 	for _, rank := range r {
 		counts[rank]++
 	}
@@ -152,7 +156,7 @@ func (r *Registers) Estimate() int64 {
 	z += float64(m * sigma(float64(counts[0])/m))
 	const alpha = 0.721347520444481703680 // 1 / (2 ln 2)
 	estimate := math.Round(alpha * m * m / z)
-	if estimate >= 1<<63 { // somebody has written to the registers
+	if estimate >= 1<<63 { // an estimate this large means that a client has written the registers directly
 		return math.MinInt64
 	}
 	return int64(estimate)

@@ -2,7 +2,8 @@ package hll
 
 import "slices"
 
-// RaiseAll raises each register to that of r, if it is lower. It may change the bytes of h.
+// RaiseAll merges r into h, so that each register is the maximum of the two, and returns the result. It may change the
+// bytes of h. sparseBytes is the length beyond which a sparse sketch becomes dense.
 func (h Sketch) RaiseAll(r *Registers, sparseBytes int) (raised Sketch, err error) {
 	from := firstRun
 	for register, rank := range r {
@@ -13,18 +14,17 @@ func (h Sketch) RaiseAll(r *Registers, sparseBytes int) (raised Sketch, err erro
 	return h, err
 }
 
-// Raise raises a register to a rank, if it is lower. It may change the bytes of h. sparseBytes is how long the sparse
-// form may become.
+// Raise sets a register to rank if it is lower, and returns the resulting sketch. It may change the bytes of h.
+// sparseBytes is the length beyond which a sparse sketch becomes dense.
 func (h Sketch) Raise(register int, rank byte, sparseBytes int) (Sketch, error) {
 	h, _, err := h.raise(firstRun, register, rank, sparseBytes)
 	return h, err
 }
 
-// raise implements Raise. Runs are split, merged and
-// converted as in Redis, so that the bytes are equal.
+// raise implements Raise. It splits, merges and converts runs exactly as Redis does, so that the bytes are identical.
 //
-// The search for the register begins at the run from. It returns the run before that of the register: there the
-// search for a higher register can begin.
+// The search for the register begins at the run from. The result before is the run preceding the register's, where a
+// later search for a higher register can begin.
 func (h Sketch) raise(from runStart, register int, rank byte, sparseBytes int) (raised Sketch, before runStart, err error) {
 	if h.IsDense() {
 		h.RaiseDense(register, rank)
@@ -56,7 +56,7 @@ func (h Sketch) raise(from runStart, register int, rank byte, sparseBytes int) (
 	return h, before, nil
 }
 
-// Has reports whether a register has at least a rank. Then Raise would change nothing.
+// Has reports whether a register already has at least the given rank, in which case Raise would change nothing.
 func (h Sketch) Has(register int, rank byte) bool {
 	if h.IsDense() {
 		return h.denseRank(register) >= rank
@@ -79,13 +79,15 @@ func (h Sketch) denseRank(register int) byte {
 	return rank & 63
 }
 
-// DenseSpan returns the offsets of the bytes that RaiseDense may change for a register, apart from the estimate.
+// DenseSpan returns the half-open range of byte offsets that RaiseDense may change for a register. RaiseDense also
+// changes the cached estimate, which is not in that range.
 func DenseSpan(register int) (from, to int) {
 	from = HeaderBytes + register*6/8
 	return from, min(from+2, denseBytes)
 }
 
-// RaiseDense is Raise for the dense form, in place.
+// RaiseDense sets a register of a dense sketch to rank if it is lower, in place, and then marks the cached estimate as
+// stale.
 func (h Sketch) RaiseDense(register int, rank byte) {
 	if h.denseRank(register) >= rank {
 		return
@@ -98,7 +100,7 @@ func (h Sketch) RaiseDense(register int, rank byte) {
 	h.ForgetEstimate()
 }
 
-// ToDense returns the dense form of a sparse one.
+// ToDense returns a copy of a sparse sketch in the dense form.
 func (h Sketch) ToDense() (Sketch, error) {
 	var r Registers
 	if err := r.RaiseTo(h); err != nil {
@@ -128,14 +130,14 @@ func (h Sketch) runAt(at int) (run registerRun, size int) {
 		return registerRun{b>>2&31 + 1, int(b&3) + 1}, 1
 	case b>>6 == 0:
 		return registerRun{0, int(b) + 1}, 1
-	case at+1 == len(h): // damaged
+	case at+1 == len(h): // corrupt: the second byte of a two-byte run is missing
 		return registerRun{0, int(b&63)<<8 + 1}, 1
 	default:
 		return registerRun{0, (int(b&63)<<8 | int(h[at+1])) + 1}, 2
 	}
 }
 
-// appendRun encodes a run. An empty one takes no bytes.
+// appendRun appends the sparse encoding of a run. A run of length 0 takes no bytes.
 func appendRun(b []byte, run registerRun) []byte {
 	last := run.length - 1
 	switch {
@@ -149,13 +151,13 @@ func appendRun(b []byte, run registerRun) []byte {
 	return append(b, 1<<6|byte(last>>8), byte(last))
 }
 
-// runStart is where a run begins.
-type runStart struct{ at, first int } // its offset, and its first register
+// runStart is the position at which a run of a sparse sketch begins.
+type runStart struct{ at, first int } // the run's byte offset in the sketch, and the number of its first register
 
 var firstRun = runStart{at: HeaderBytes}
 
-// find returns the run that has a register, and the run before it, or from if there is none. The search begins
-// at from. If no run has the register, found is the end of h.
+// find searches a sparse sketch, starting at the run from, for the run that contains a register. before is the
+// preceding run, or from if there is none. If no run contains the register, found is the end of h.
 func (h Sketch) find(from runStart, register int) (found, before runStart) {
 	found, before = from, from
 	for found.at < len(h) {
@@ -169,8 +171,8 @@ func (h Sketch) find(from runStart, register int) (found, before runStart) {
 	return found, before
 }
 
-// mergeRuns merges runs of equal ranks. It looks at the few runs from an offset on that a change can have
-// affected.
+// mergeRuns merges adjacent sparse runs of equal nonzero rank. It examines only the few runs from byte offset at on
+// that one raised register can have affected.
 func (h Sketch) mergeRuns(at int) Sketch {
 	for range 5 {
 		if at >= len(h) {

@@ -1,17 +1,17 @@
-// Package pieces copies long slices and strings a piece at a time.
+// Package pieces copies long slices and strings a piece at a time, so that the goroutine can be preempted in between.
 //
-// Go cannot preempt a goroutine inside copy, append or a conversion. A long copy usually follows the allocation that has
-// started a garbage collection, and the collector then stops all other goroutines until the copy ends. Into memory that the
-// process has not touched yet, a few hundred megabytes take longer than an election timeout, and the node sends no heartbeat
-// meanwhile.
+// Go cannot preempt a goroutine inside copy, append or a conversion. A long copy usually follows an allocation that has
+// started a garbage collection, and the collector then stops all other goroutines until the copy finishes. Copying a
+// few hundred megabytes into memory that the process has not touched yet takes longer than an election timeout, and the
+// node sends no heartbeat meanwhile.
 package pieces
 
 import "unsafe"
 
-// Size is the number of elements that are copied without a pause.
+// Size is the length of a piece: the most elements that are copied without a preemption point.
 const Size = 256 << 10
 
-// Append is the built-in append.
+// Append returns append(to, from...), but copies at most Size elements at a time.
 func Append[E any](to, from []E) []E {
 	if len(to)+len(from) <= Size {
 		return append(to, from...)
@@ -24,7 +24,8 @@ func Append[E any](to, from []E) []E {
 	return to
 }
 
-// Reserve prepares s so that the built-in append of n more elements does not have to move more than a piece.
+// Reserve returns s, reallocated piecewise if necessary, so that a built-in append of n more elements will not have to
+// move more than Size existing ones.
 func Reserve[E any](s []E, n int) []E {
 	if len(s)+n <= max(Size, cap(s)) {
 		return s
@@ -32,7 +33,8 @@ func Reserve[E any](s []E, n int) []E {
 	return Grow(s, n+len(s)/4)
 }
 
-// appendPiece is a function of its own because a call is where a goroutine can be preempted.
+// appendPiece is the built-in append. It is never inlined, because the function call is the point at which the
+// goroutine can be preempted.
 //
 //go:noinline
 func appendPiece[E any](to, from []E) []E { return append(to, from...) }
@@ -45,10 +47,10 @@ func AppendString(to []byte, from string) []byte {
 	return Append(to, unsafe.Slice(unsafe.StringData(from), len(from)))
 }
 
-// Bytes is []byte(s).
+// Bytes returns []byte(s), copied a piece at a time.
 func Bytes(s string) []byte { return AppendString(make([]byte, 0, len(s)), s) }
 
-// String is string(b).
+// String returns string(b), copied a piece at a time.
 func String(b []byte) string {
 	if len(b) <= Size {
 		return string(b)
@@ -56,7 +58,7 @@ func String(b []byte) string {
 	return unsafe.String(&Grow(b, 0)[0], len(b))
 }
 
-// Repeat is strings.Repeat.
+// Repeat is like strings.Repeat, but copies a piece at a time.
 func Repeat(s string, count int) string {
 	if count == 0 || s == "" {
 		return ""
@@ -68,7 +70,7 @@ func Repeat(s string, count int) string {
 	return unsafe.String(&b[0], len(b))
 }
 
-// Join is strings.Join.
+// Join is like strings.Join, but copies a piece at a time.
 func Join(parts []string, separator string) string {
 	length := len(separator) * max(len(parts)-1, 0)
 	for _, part := range parts {

@@ -9,29 +9,29 @@ import (
 	"holdfast/fsm/crc"
 )
 
-// Layout of an RDB file, the format of Redis. It is also the format of snapshots:
+// Versions of RDB, the file format of Redis and also of Holdfast's snapshots. A file has this layout:
 //
 //	"REDIS" version(4 digits) | { AUX name value } | { database } | EOF | CRC-64
 //	database: SELECTDB n | RESIZEDB keys expires | { [EXPIRETIME_MS deadline] type key value }
 //
-// State that only Holdfast has is in AUX fields, which other programs skip. Equal states have
-// equal files: databases and keys are in a fixed order.
+// State that only Holdfast has is in AUX fields, which other programs skip. Equal states give identical files, because
+// databases and keys are written in a fixed order.
 const (
-	Version               = 10 // of Redis 7.0
-	VersionFieldDeadlines = 12 // of Redis 7.4, the first with deadlines of hash fields
-	VersionValkey         = 80 // of Valkey 9.0, whose files begin with "VALKEY" and 3 digits
+	Version               = 10 // the RDB version of Redis 7.0
+	VersionFieldDeadlines = 12 // the RDB version of Redis 7.4, the first with deadlines of hash fields
+	VersionValkey         = 80 // the RDB version of Valkey 9.0, whose files begin with "VALKEY" and 3 digits
 )
 
-// The latest versions of files that are read.
+// The latest RDB versions that Reader.Header accepts.
 const (
-	maxVersion       = 15 // of Redis 8.10
-	maxVersionValkey = 81 // of Valkey 9.2
+	maxVersion       = 15 // written by Redis 8.10
+	maxVersionValkey = 81 // written by Valkey 9.2
 )
 
-// Opcodes stand where the type of the next key could.
+// The opcodes of an RDB file. An opcode appears in place of the type byte that begins a key.
 const (
-	OpTemplates    = 0xf2 // the field names that hashes share, in Redis 8.10
-	OpKeyMeta      = 0xf3 // in Valkey, a slot that is being imported
+	OpTemplates    = 0xf2 // hash templates of Redis 8.10: field names that several hashes share
+	OpKeyMeta      = 0xf3 // module metadata of the next key; in Valkey, a slot that is being imported
 	OpSlotInfo     = 0xf4
 	OpFunction2    = 0xf5
 	OpFunction     = 0xf6
@@ -50,10 +50,11 @@ const (
 // of hash/crc64 at both ends.
 var jones = crc.MakeTable(0x95ac9329ac4bc9b5)
 
-// UpdateCRC adds p to a checksum, which begins as 0.
+// UpdateCRC adds p to an RDB checksum (Redis's CRC-64), whose initial value is 0.
 func UpdateCRC(sum uint64, p []byte) uint64 { return ^jones.Update(^sum, p) }
 
-// Header reads the beginning of a file. Exactly the files of Valkey 9 have a version from VersionValkey on.
+// Header reads the magic string at the start of an RDB file, and returns the file's version. The version is at least
+// VersionValkey if and only if the file is from Valkey 9.
 func (r *Reader) Header() (version int, err error) {
 	magic, err := r.Fixed(9)
 	if err != nil {
@@ -86,7 +87,7 @@ func (r *Reader) VerifyChecksum(version int) error {
 	if err != nil {
 		return err
 	}
-	if got := binary.LittleEndian.Uint64(b); got != 0 && got != want { // 0: written without a checksum
+	if got := binary.LittleEndian.Uint64(b); got != 0 && got != want { // a stored 0 means that the file was written without a checksum
 		return fmt.Errorf("checksum mismatch (stored %016x, computed %016x): the file is corrupt", got, want)
 	}
 	return nil

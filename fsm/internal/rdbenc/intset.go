@@ -25,7 +25,7 @@ func UnpackIntset(piece []byte, visit func(element []byte) error) error {
 	}
 	var digits [20]byte
 	var previous int64
-	unused := 64 - 8*width // high bits, which take the sign
+	unused := 64 - 8*width // high bits of an int64 that sign extension must fill
 	for d := (wire.Decoder{Buf: piece, At: 8}); d.Left() > 0; {
 		at := d.At
 		n := int64(littleEndian(&d, int(width))<<unused) >> unused

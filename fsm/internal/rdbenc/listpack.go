@@ -48,7 +48,8 @@ func UnpackListpack(piece []byte, visit func(element []byte) error) error {
 	return nil
 }
 
-// listpackElement reads an element as text. An integer is written into digits.
+// listpackElement decodes a listpack element as text, without consuming its back-length. An integer is formatted in
+// decimal into the buffer digits.
 func listpackElement(d *wire.Decoder, digits []byte) (element []byte, ok bool) {
 	text, n, ok := ListpackValue(d)
 	if ok && text == nil {
@@ -57,15 +58,16 @@ func listpackElement(d *wire.Decoder, digits []byte) (element []byte, ok bool) {
 	return text, ok
 }
 
-// ListpackValue reads an element, which is an integer if text is nil. Its first byte tells its type.
+// ListpackValue decodes a listpack element, without consuming its back-length. The element is the integer n if text is
+// nil. ok is false if it is invalid or truncated.
 func ListpackValue(d *wire.Decoder) (text []byte, n int64, ok bool) {
 	first := d.Byte()
 	switch {
-	case first < 0x80: // 7 bits
+	case first < 0x80: // 7-bit unsigned integer
 		n = int64(first)
 	case first < 0xc0:
 		text = d.Fixed(int(first & 0x3f))
-	case first < 0xe0: // 13 bits
+	case first < 0xe0: // 13-bit signed integer
 		n = int64(int16(uint16(first)<<11|uint16(d.Byte())<<3)) >> 3
 	case first < 0xf0:
 		text = d.Fixed(int(first&0xf)<<8 | int(d.Byte()))
@@ -85,7 +87,8 @@ func ListpackValue(d *wire.Decoder) (text []byte, n int64, ok bool) {
 	return text, n, d.Err == nil
 }
 
-// AppendListpack appends an element. Like Redis, it stores digits as an integer.
+// AppendListpack appends a listpack element with its back-length. Like Redis, it stores a string that is a canonical
+// decimal integer as an integer.
 func AppendListpack(buf, element []byte) []byte {
 	if n, ok := wire.ParseInt(element); ok {
 		return AppendListpackInt(buf, n)
@@ -103,6 +106,7 @@ func AppendListpack(buf, element []byte) []byte {
 	return AppendListpackBackLength(buf, len(buf)-from)
 }
 
+// AppendListpackInt appends an integer as a listpack element in its shortest encoding, with its back-length.
 func AppendListpackInt(buf []byte, n int64) []byte {
 	from := len(buf)
 	switch {
@@ -122,7 +126,7 @@ func AppendListpackInt(buf []byte, n int64) []byte {
 	return AppendListpackBackLength(buf, len(buf)-from)
 }
 
-// littleEndian reads a number of n bytes, the lowest first.
+// littleEndian reads a little-endian unsigned integer of n bytes.
 func littleEndian(d *wire.Decoder, n int) (v uint64) {
 	for i, b := range d.Fixed(n) {
 		v |= uint64(b) << (8 * i)
@@ -130,9 +134,9 @@ func littleEndian(d *wire.Decoder, n int) (v uint64) {
 	return v
 }
 
-// AppendListpackBackLength appends the length of an element as it is written after the element, for
-// readers that come from the end. Each byte has 7 bits of it, the last byte the lowest. All bytes
-// except the first have the top bit set.
+// AppendListpackBackLength appends the back-length that follows a listpack element of n bytes, for readers that
+// traverse backwards. Each byte holds 7 bits of n, with the lowest bits in the last byte. All bytes except the first
+// have the top bit set.
 func AppendListpackBackLength(buf []byte, n int) []byte {
 	bytes := ListpackBackBytes(n)
 	buf = append(buf, byte(n>>(7*(bytes-1)))&0x7f)
@@ -142,8 +146,8 @@ func AppendListpackBackLength(buf []byte, n int) []byte {
 	return buf
 }
 
-// ListpackBackBytes returns how many bytes this length takes. Redis uses one more than necessary if all
-// bits would be set, unless it is a single byte.
+// ListpackBackBytes returns the size in bytes of the back-length that follows a listpack element of n bytes. Redis uses
+// one byte more than necessary if all bits would be set, unless the back-length is a single byte.
 func ListpackBackBytes(n int) int {
 	bytes := 1
 	for ; n > 127 && n >= 1<<(7*bytes)-1; bytes++ {
@@ -151,9 +155,8 @@ func ListpackBackBytes(n int) int {
 	return bytes
 }
 
-// The functions below read on in a listpack that is known to be valid.
-
-// ListpackNext reads an element as text. An integer is written into digits.
+// ListpackNext reads the next element of a listpack that is known to be valid, as text. An integer is formatted in
+// decimal into the buffer digits.
 func ListpackNext(d *wire.Decoder, digits []byte) []byte {
 	from := d.At
 	element, _ := listpackElement(d, digits)
@@ -161,7 +164,8 @@ func ListpackNext(d *wire.Decoder, digits []byte) []byte {
 	return element
 }
 
-// ListpackNextInt reads an element that is an integer.
+// ListpackNextInt reads the next element of a listpack that is known to be valid, as an integer. It returns 0 for a
+// string element.
 func ListpackNextInt(d *wire.Decoder) int64 {
 	from := d.At
 	_, n, _ := ListpackValue(d)
@@ -169,6 +173,7 @@ func ListpackNextInt(d *wire.Decoder) int64 {
 	return n
 }
 
+// ListpackSkip skips a number of elements in a listpack that is known to be valid.
 func ListpackSkip(d *wire.Decoder, elements int) {
 	for range elements {
 		ListpackNextInt(d)

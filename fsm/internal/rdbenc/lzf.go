@@ -4,14 +4,14 @@ import "errors"
 
 var errLZF = errors.New("corrupt LZF data")
 
-// DecompressLZF unpacks what Redis has compressed with LibLZF. The data is a sequence of two
-// kinds of items, which differ in their first byte c:
+// DecompressLZF decompresses a string that Redis has compressed with LibLZF, and fails unless the result has exactly
+// size bytes. The input is a sequence of two kinds of items, which differ in their first byte c:
 //
 //	c < 32   c+1 literal bytes follow
 //	c >= 32  a copy of earlier output. Its length is (c>>5)+2, and if c>>5 is 7, plus the next
 //	         byte. The distance is 1 plus 13 bits: the low 5 of c and the last byte.
 func DecompressLZF(in []byte, size uint64) ([]byte, error) {
-	// At most 264 bytes of output come from one byte of input.
+	// Reject an impossible size before allocating: one byte of input yields at most 264 bytes of output.
 	if size > uint64(len(in))*264+264 {
 		return nil, errLZF
 	}
@@ -45,7 +45,7 @@ func DecompressLZF(in []byte, size uint64) ([]byte, error) {
 		if from < 0 || uint64(len(out)+length) > size {
 			return nil, errLZF
 		}
-		for k := range length { // byte by byte, because the copy may overlap its source
+		for k := range length { // copy byte by byte, because a back-reference may overlap its own output
 			out = append(out, out[from+k])
 		}
 	}

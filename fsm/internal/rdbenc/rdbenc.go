@@ -12,7 +12,7 @@ import "fmt"
 // names the offset of the corruption.
 type Unpacker func(piece []byte, visit func(element []byte) error) error
 
-// Corrupt returns the error for a piece in the named encoding that is invalid at offset at.
+// Corrupt returns the error for a blob, a serialized collection in the named encoding, that is invalid at offset at.
 func Corrupt(encoding string, piece []byte, at int, problem string) error {
 	return fmt.Errorf("%s of %d bytes, corrupt at offset %d: %s", encoding, len(piece), at, problem)
 }

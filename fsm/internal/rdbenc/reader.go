@@ -14,28 +14,29 @@ import (
 type Reader struct {
 	r   io.Reader
 	n   int64    // bytes consumed, including window[:taken]
-	crc uint64   // of the bytes consumed, without window[:taken]
+	crc uint64   // checksum of the bytes consumed, excluding window[:taken]
 	tmp [16]byte // backs the result of Fixed when the window is too short
 
 	// If r is a bufio.Reader, small reads are served from its buffer, and checksummed together.
-	window []byte // the next bytes of r, or nil
+	window []byte // the bytes that r has buffered and not yet discarded, or nil
 	taken  int    // window[:taken] is consumed, but r still holds it
 
-	unpackLimit uint64 // how many bytes compressed strings may still produce
-	overLimit   bool   // see OverLimit
+	unpackLimit uint64 // remaining budget, in bytes, for the decompressed size of LZF strings
+	overLimit   bool   // a string of plausible size has exceeded unpackLimit: see OverLimit
 }
 
-// NewReader returns a Reader of r, which should be in memory or a bufio.Reader, because most reads are small. All
-// compressed strings together may produce unpackLimit bytes.
+// NewReader returns a Reader of r, which should be in memory or a bufio.Reader, because most reads are small.
+// unpackLimit bounds the total decompressed size of all compressed strings, in bytes.
 func NewReader(r io.Reader, unpackLimit uint64) Reader { return Reader{r: r, unpackLimit: unpackLimit} }
 
 // Offset returns the number of bytes consumed.
 func (r *Reader) Offset() int64 { return r.n }
 
-// OverLimit reports whether a read has failed because a compressed string of a plausible size exceeded the limit.
+// OverLimit reports whether a read has failed because a compressed string exceeded the unpackLimit of NewReader. It is
+// false if the string's declared size is impossible for its data, which indicates corruption.
 func (r *Reader) OverLimit() bool { return r.overLimit }
 
-// take returns the next n bytes if the window has them. They are valid until the next read.
+// take consumes and returns the next n bytes if they are already in r.window. The bytes are valid until the next read.
 func (r *Reader) take(n uint64) ([]byte, bool) {
 	if n > uint64(len(r.window)-r.taken) {
 		return nil, false
@@ -61,7 +62,7 @@ func (r *Reader) openWindow() {
 	}
 }
 
-// Fixed reads up to 16 bytes. They are valid until the next read.
+// Fixed reads exactly n bytes, where n is at most 16. The bytes are valid until the next read.
 func (r *Reader) Fixed(n int) ([]byte, error) {
 	if b, ok := r.take(uint64(n)); ok {
 		return b, nil
@@ -86,7 +87,8 @@ func (r *Reader) Byte() (byte, error) {
 	return b[0], nil
 }
 
-// Raw reads n bytes into buf, or into new memory if it is too small. Memory grows with what was really read.
+// Raw reads n bytes into buf, or into new memory if buf is too small. It allocates in chunks as data arrives, so a
+// corrupt n cannot force a huge allocation.
 func (r *Reader) Raw(buf []byte, n uint64) ([]byte, error) {
 	const chunk = 1 << 20
 	if n > 1<<32 {
@@ -115,7 +117,8 @@ func (r *Reader) Raw(buf []byte, n uint64) ([]byte, error) {
 	return b, nil
 }
 
-// lengthOrEncoding reads a length, or the number of a special encoding of strings.
+// lengthOrEncoding reads an RDB length. If encoded is true, n is instead the number of a special string encoding: an
+// integer or LZF.
 func (r *Reader) lengthOrEncoding() (n uint64, encoded bool, err error) {
 	first, err := r.Byte()
 	if err != nil {
@@ -166,7 +169,7 @@ func (r *Reader) SkipLengths(n int) error {
 	return nil
 }
 
-// String reads a string. It may be stored as it is, as an integer, or compressed.
+// String reads an RDB string, which may be stored verbatim, as an integer, or compressed with LZF.
 func (r *Reader) String() ([]byte, error) { return r.StringInto(nil) }
 
 // StringInto is like String, but uses the memory of buf if the string fits there.
@@ -179,7 +182,7 @@ func (r *Reader) StringInto(buf []byte) ([]byte, error) {
 		return r.Raw(buf, n)
 	}
 	switch n {
-	case 0, 1, 2: // an integer of 1, 2 or 4 bytes
+	case 0, 1, 2: // the string is stored as an integer of 1, 2 or 4 bytes
 		b, err := r.Fixed(1 << n)
 		if err != nil {
 			return nil, err
@@ -214,14 +217,14 @@ func (r *Reader) compressed() ([]byte, error) {
 		return nil, err
 	}
 	if size > r.unpackLimit {
-		r.overLimit = size <= 88*uint64(len(data)) // LZF does no better, so more is damage
+		r.overLimit = size <= 88*uint64(len(data)) // LZF cannot expand data more than 88-fold, so a larger size is corruption
 		return nil, fmt.Errorf("compressed string of %d bytes exceeds the remaining limit of %d", size, r.unpackLimit)
 	}
 	r.unpackLimit -= size
 	return DecompressLZF(data, size)
 }
 
-// Repeat reads a number and calls do as often.
+// Repeat reads a count, and calls do that many times or until it returns an error.
 func (r *Reader) Repeat(do func() error) error {
 	n, err := r.Length()
 	if err != nil {

@@ -2,7 +2,7 @@ package rdbenc
 
 import "fmt"
 
-// The types of the fields that a module writes.
+// The opcodes that give the type of each field in the RDB data of a Redis module.
 const (
 	moduleEnd = iota
 	moduleSigned
@@ -12,7 +12,7 @@ const (
 	moduleString
 )
 
-// SkipModule skips the value of a module: its id, fields and an end.
+// SkipModule skips a value of a Redis module: the module's id, typed fields, and an end opcode.
 func (r *Reader) SkipModule() error {
 	if err := r.SkipLengths(1); err != nil {
 		return err
@@ -20,8 +20,8 @@ func (r *Reader) SkipModule() error {
 	return r.skipModuleFields()
 }
 
-// SkipModuleAux skips what a module stores beside its values: its id, the time for reading it,
-// fields and an end.
+// SkipModuleAux skips a module's auxiliary data: the module's id, a number that says when to load the data, typed
+// fields, and an end opcode.
 func (r *Reader) SkipModuleAux() error {
 	if err := r.SkipLengths(1); err != nil {
 		return err
@@ -39,7 +39,8 @@ func (r *Reader) SkipModuleAux() error {
 	return r.skipModuleFields()
 }
 
-// SkipKeyMeta skips what modules have attached to the next key: for each of them 4 bytes, fields and an end.
+// SkipKeyMeta skips the metadata that modules have attached to the next key: a count, and for each item 4 bytes, typed
+// fields, and an end opcode.
 func (r *Reader) SkipKeyMeta() error {
 	return r.Repeat(func() error {
 		if _, err := r.Fixed(4); err != nil {
@@ -107,7 +108,7 @@ func (r *Reader) skipArrayElement() error {
 	return err
 }
 
-// SkipProducers skips what a stream remembers for the option IDMP of XADD, which Holdfast does not have:
+// SkipProducers skips a stream's deduplication state for XADD's option IDMP, which Holdfast does not support:
 //
 //	seconds | limit | producers | { name | messages | { name | id } } | added | duplicates
 func (r *Reader) SkipProducers() error {

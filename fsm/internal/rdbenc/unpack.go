@@ -4,7 +4,8 @@ import (
 	"fmt"
 )
 
-// Packed reads a packed string and visits its elements.
+// Packed reads a string that holds a serialized collection, such as a listpack, decodes it with unpack, and calls visit
+// for each element.
 func (r *Reader) Packed(unpack Unpacker, visit func(element []byte) error) error {
 	piece, err := r.String()
 	if err != nil {
@@ -13,8 +14,8 @@ func (r *Reader) Packed(unpack Unpacker, visit func(element []byte) error) error
 	return unpack(piece, visit)
 }
 
-// PackedGroups is like Packed, for elements that belong together, such as a field and its
-// value.
+// PackedGroups is like Packed, but calls visit with groups of size consecutive elements, such as a field and its value.
+// It fails if the last group is incomplete.
 func (r *Reader) PackedGroups(size int, unpack Unpacker, visit func(group [][]byte) error) error {
 	group, n := make([][]byte, size), 0
 	err := r.Packed(unpack, func(element []byte) error {

@@ -5,14 +5,15 @@ import (
 	"io"
 )
 
-// Writer buffers the parts of a file and writes them in large pieces.
+// Writer encodes an RDB file or a DUMP payload. It buffers the output, writes it to To in large blocks, and computes
+// the checksum.
 type Writer struct {
 	To  io.Writer
-	Buf []byte // not flushed yet; callers may append to it
+	Buf []byte // output that is not flushed yet; callers may append to it
 
-	n   int64  // bytes passed to To
-	crc uint64 // of those bytes
-	err error  // the first error of To, after which it gets nothing more
+	n   int64  // number of bytes passed to To
+	crc uint64 // checksum of the bytes passed to To
+	err error  // the first error from To; later output is discarded
 }
 
 // Written returns the number of bytes flushed.
@@ -21,7 +22,7 @@ func (w *Writer) Written() int64 { return w.n }
 // Err returns the first error of a flush.
 func (w *Writer) Err() error { return w.err }
 
-// FlushIfLarge writes the buffer if it is large. Values call it after each element.
+// FlushIfLarge flushes the buffer if it holds more than 16 KiB. The encoders of collections call it after each element.
 func (w *Writer) FlushIfLarge() {
 	if len(w.Buf) > 16<<10 {
 		w.Flush()
@@ -72,8 +73,7 @@ func AppendString[T string | []byte](buf []byte, s T) []byte {
 	return append(AppendLength(buf, uint64(len(s))), s...)
 }
 
-// AppendLength writes a length in 1, 2, 5 or 9 bytes. The top two bits of the first byte
-// tell how many.
+// AppendLength appends an RDB length, which takes 1, 2, 5 or 9 bytes. The first byte determines which.
 func AppendLength(buf []byte, n uint64) []byte {
 	switch {
 	case n < 1<<6:

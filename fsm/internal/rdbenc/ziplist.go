@@ -55,8 +55,8 @@ func UnpackZiplist(piece []byte, visit func(element []byte) error) error {
 	return nil
 }
 
-// ziplistElement reads an element. Its first byte tells its type. An integer is written into
-// digits.
+// ziplistElement decodes a ziplist element, whose first byte gives its encoding. An integer is formatted in decimal
+// into the buffer digits.
 func ziplistElement(d *wire.Decoder, digits []byte) (element []byte, ok bool) {
 	first := d.Byte()
 	var n int64
@@ -84,7 +84,7 @@ func ziplistElement(d *wire.Decoder, digits []byte) (element []byte, ok bool) {
 		n = int64(int32(littleEndian(d, 3))<<8) >> 8
 	case first == 0xfe:
 		n = int64(int8(d.Byte()))
-	case first > 0xf0 && first < 0xfe: // 0 to 12
+	case first > 0xf0 && first < 0xfe: // an integer from 0 to 12, stored in the encoding byte itself
 		n = int64(first) - 0xf1
 	default:
 		return nil, false
