@@ -9,17 +9,20 @@ import (
 	"slices"
 )
 
-// catalog is what the listings of a destination say.
+// catalog is the inventory of a destination: its backups, labels and archive segments. It is parsed from file names
+// alone.
 type catalog struct {
-	backups  []entry // the newest first
+	backups  []entry // sorted newest first
 	labels   []label
-	segments map[string][]segment // by chain, in the order of their beginnings
-	ends     []segment
-	names    []string // of all files
+	segments map[string][]segment // keyed by log chain id; each slice is sorted by the index at which a segment begins
+	// ends holds the segments that end markers name: see segment.endName.
+	ends  []segment
+	names []string // every listed file name, including those that could not be parsed
 }
 
-// catalog lists the backups before and after the rest, and counts those that were there both times. A writer may be at work,
-// but it adds a backup after its label, and removes it before its segments.
+// catalog lists the destination and returns its inventory. A leader may be writing concurrently, so catalog lists the
+// backups both before and after the labels and segments, and keeps only backups that are in both listings. Their labels
+// and segments are then listed too, because a leader adds a backup after its label and removes it before its segments.
 func (d destination) catalog(ctx context.Context) (*catalog, error) {
 	before, err := d.list(ctx, "", "")
 	if err != nil {
@@ -62,8 +65,9 @@ func catalogOf(names []string) *catalog {
 	return c
 }
 
-// label returns a backup's label. For one without, as release 0.1.0 writes them, it returns what the name tells, and false.
-// If an attempt was repeated within a second, the last label is that of the file.
+// label returns the label of a backup. If the backup has none (release 0.1.0 writes no labels), it returns a label
+// derived from the backup's name, and false. Attempts within the same second produce several labels for one name; the
+// label with the highest index describes the stored file.
 func (c *catalog) label(e entry) (_ label, found bool) {
 	best := label{backup: e, chain: noChain, Position: Position{Time: e.at}, watch: maxWatchInterval}
 	for _, l := range c.labels {
@@ -74,8 +78,9 @@ func (c *catalog) label(e entry) (_ label, found bool) {
 	return best, found
 }
 
-// follow returns the segments that lead on from an index without a gap, as far as any do. Segments overlap where a new leader
-// did not know of its predecessor's last one.
+// contiguousSegments returns the longest sequence of segments that continues the log after index without a gap.
+// logChain holds the sorted segments of one log chain. They may overlap, if a new leader did not know of its
+// predecessor's last segment.
 func follow(chain []segment, index uint64) (path []segment) {
 	for {
 		var best segment
@@ -92,10 +97,11 @@ func follow(chain []segment, index uint64) (path []segment) {
 	}
 }
 
-// still returns the last position at which a backup itself is the state. Nothing was applied between its last entry and its making.
+// unchangedUntil returns the last position at which the labelled backup alone is the cluster's state: the index of its
+// last entry, and the time at which the backup was made, because no entry was applied in between.
 func (l label) still() Position { return Position{l.Index, later(l.Time, l.backup.at)} }
 
-// reach returns how far a restore from a backup can go.
+// reach returns the latest position that can be restored from the labelled backup and the segments that follow it.
 func (c *catalog) reach(l label) Position {
 	p := l.still()
 	for _, s := range follow(c.segments[l.chain], l.Index) {
@@ -104,7 +110,7 @@ func (c *catalog) reach(l label) Position {
 	return p
 }
 
-// end returns the last position that a chain is known to have reached.
+// end returns the last position that a log chain is known to have reached, according to its segments and end markers.
 func (c *catalog) end(chain string) (last Position) {
 	for _, segments := range [][]segment{c.segments[chain], c.ends} {
 		for _, s := range segments {
@@ -116,8 +122,9 @@ func (c *catalog) end(chain string) (last Position) {
 	return last
 }
 
-// stretch returns the index up to which the log belongs to a backup, and is kept with it: that of the next backup in its chain,
-// whether that still exists or not.
+// retainedUntil returns the index up to which archive segments are retained together with the labelled backup. This is
+// the index of the next backup in the same log chain, even if that backup has been removed, or math.MaxUint64 if there
+// is no next backup.
 func (c *catalog) stretch(of label) (last uint64) {
 	for _, l := range c.labels {
 		isNext := l.chain == of.chain && l.backup.number == of.backup.number+1
@@ -128,7 +135,8 @@ func (c *catalog) stretch(of label) (last uint64) {
 	return cmp.Or(last, math.MaxUint64)
 }
 
-// hasFailed reports whether a label is that of an attempt whose number another one has used.
+// hasFailed reports whether a label belongs to a failed attempt, that is, whether a different backup has the same
+// number.
 func (c *catalog) hasFailed(l label) bool {
 	return c.hasNumber(l.backup.number) && !slices.Contains(c.backups, l.backup)
 }
@@ -137,13 +145,15 @@ func (c *catalog) hasNumber(number int) bool {
 	return slices.ContainsFunc(c.backups, func(e entry) bool { return e.number == number })
 }
 
-// hasHole reports whether a segment is missing that belongs to a backup.
+// hasHole reports whether a segment is missing from the part of the archive that is retained with the labelled backup.
 func (c *catalog) hasHole(l label) bool {
 	return c.reach(l).Index < min(c.stretch(l), c.end(l.chain).Index)
 }
 
-// checkNewest returns a backup that was to follow the newest one, which reaches an index. The label of one that has not arrived
-// looks like that of one that was removed, so this is an error only if a chain of the archive has begun with it.
+// checkNewest looks for labels of backups that are newer than newest, the newest existing backup, and that a restore up
+// to the index reached does not cover. It returns the name of such a missing backup. An unfinished upload cannot be
+// told from a removed backup, so a missing backup is an error only if it began another log chain that has archived
+// entries.
 func (c *catalog) checkNewest(newest label, reached uint64) (missing string, err error) {
 	for _, l := range c.labels {
 		if l.backup.number <= newest.backup.number || l.chain == newest.chain && l.Index <= reached {
@@ -157,14 +167,14 @@ func (c *catalog) checkNewest(newest label, reached uint64) (missing string, err
 	return missing, nil
 }
 
-// allSegments returns the segments of all chains, the oldest first.
+// allSegments returns the segments of all log chains, oldest first.
 func (c *catalog) allSegments() []segment {
 	all := slices.Concat(slices.Collect(maps.Values(c.segments))...)
 	slices.SortFunc(all, func(a, b segment) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Index, b.Index)) })
 	return all
 }
 
-// Window is a part of the log to every entry of which a restore can go.
+// Window is a range of the log, including both ends, in which every entry is a possible restore point.
 type Window struct {
 	From Position `json:"from"`
 	To   Position `json:"to"`
@@ -172,7 +182,7 @@ type Window struct {
 
 func (w Window) has(p Point) bool { return p.compare(w.From) >= 0 && p.compare(w.To) <= 0 }
 
-// windows returns all windows, the oldest first.
+// windows returns the restorable ranges of the log, oldest first. Backups share a window if the archive connects them.
 func (c *catalog) windows() (all []Window) {
 	chain := noChain
 	for _, e := range slices.Backward(c.backups) {
@@ -187,7 +197,8 @@ func (c *catalog) windows() (all []Window) {
 	return all
 }
 
-// unbrokenSince returns the position of the oldest backup from which on the newest chain has everything.
+// unbrokenSince returns the position of the oldest backup from which the newest log chain lacks no backup and no
+// segment.
 func (c *catalog) unbrokenSince() (since Position) {
 	newest, _ := c.label(c.backups[0])
 	for i, e := range c.backups {

@@ -18,7 +18,8 @@ import (
 	"holdfast/internal/timetext"
 )
 
-// stallTimeout ends a transfer without progress, since an upload holds a snapshot in memory.
+// stallTimeout cancels a store operation that makes no progress, because a stalled upload would keep a snapshot in
+// memory.
 const stallTimeout = 2 * time.Minute
 
 var (
@@ -27,7 +28,8 @@ var (
 	errWrongKey  = errors.New("no identity in backup-key-file decrypts it")
 )
 
-// isRefused reports whether an error is about a file's content, so that reading it again cannot help.
+// isRefused reports whether an error means that a file's content was rejected (damaged, unsupported or not
+// decryptable), so that retrying the read cannot help.
 func isRefused(err error) bool {
 	refusals := []error{
 		fsm.ErrDamagedBackup, fsm.ErrNoFullBackup, fsm.ErrNoSessions, fsm.ErrUnsupported, errOtherHistory, errEncrypted, errWrongKey,
@@ -35,19 +37,20 @@ func isRefused(err error) bool {
 	return slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) })
 }
 
-// Access is what a location needs beside its address.
+// Access holds the encryption keys and S3 settings that are needed to use a backup location.
 type Access struct {
-	KeyFile string // age identities; the first one encrypts. "": nothing is encrypted
+	KeyFile string // path of a file of age identities, the first of which encrypts; "" disables encryption
 	store.S3
 
-	// Store takes the place of the location's store. The simulation sets it.
+	// Store, if set, is used instead of the directory or bucket that the location names. The simulation tests set it.
 	Store store.Store
 }
 
-// destination is a store of backups.
+// destination is the directory or bucket that holds a cluster's backups and log archive. It adds encryption and stall
+// timeouts to a store.Store.
 type destination struct {
 	store.Store
-	keyFile string // read at each use, so that keys rotate without a restart
+	keyFile string // path of the age identities; read at each use, so that keys can rotate without a restart
 }
 
 func openDestination(location string, access Access) (d destination, err error) {
@@ -58,7 +61,7 @@ func openDestination(location string, access Access) (d destination, err error) 
 	return d, err
 }
 
-// list returns the names in a folder that sort after a name.
+// list returns the file names in folder that sort after the name after.
 func (d destination) list(ctx context.Context, folder, after string) ([]string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, stallTimeout, errStalled)
 	defer cancel()
@@ -69,14 +72,14 @@ func (d destination) list(ctx context.Context, folder, after string) ([]string, 
 	return names, nil
 }
 
-// entries lists the scheduled backups, the newest first.
+// listBackups returns the scheduled backups in the destination, newest first.
 func (d destination) entries(ctx context.Context) ([]entry, error) {
 	names, err := d.list(ctx, "", "")
 	return entriesOf(names), err
 }
 
-// lacks reports whether a listing succeeds and is without a backup. S3 may deny a GET of a missing object, as it does to
-// whoever may not list the whole bucket.
+// lacks reports whether a successful listing shows that the named backup does not exist. A failed GET cannot prove
+// that, because S3 answers a GET of a missing object with "access denied" unless the user may list the whole bucket.
 func (d destination) lacks(ctx context.Context, name string) bool {
 	names, err := d.list(ctx, "", "")
 	return err == nil && !slices.Contains(names, name)
@@ -91,7 +94,7 @@ func (d destination) remove(ctx context.Context, name string) error {
 	return nil
 }
 
-// touch stores a file that says everything by its name.
+// touch stores a marker file, whose name carries all of its information and whose content is a placeholder.
 func (d destination) touch(ctx context.Context, name string) error {
 	return d.putBytes(ctx, name, []byte("holdfast\n"))
 }
@@ -105,7 +108,7 @@ func (d destination) putBytes(ctx context.Context, name string, data []byte) err
 	return nil
 }
 
-// write streams a file of any size to the store, encrypted if there is a recipient.
+// write streams a file of any size to the store. It encrypts the file for the recipient to, unless to is nil.
 func (d destination) write(ctx context.Context, name string, content func(io.Writer) (int64, error), to age.Recipient) error {
 	r, w := io.Pipe()
 	ctx, progress := watch(ctx, r)
@@ -139,7 +142,8 @@ func encode(w io.Writer, content func(io.Writer) (int64, error), to age.Recipien
 	return encrypted.Close()
 }
 
-// read passes a file's plain text to load, and returns its stored size.
+// read fetches a file, decrypts it if necessary, and passes the plain text to load. It returns the file's stored size
+// in bytes.
 func (d destination) read(ctx context.Context, name string, load func(io.Reader) error) (size int64, err error) {
 	ctx, progress := watch(ctx, nil)
 	defer progress.stop()
@@ -155,7 +159,9 @@ func (d destination) read(ctx context.Context, name string, load func(io.Reader)
 	return progress.bytes, nil
 }
 
-// decode tells the store's errors, which may pass, from damage: whatever age reports of bytes that did arrive is damage.
+// decode decrypts a stored file if necessary and passes the plain text to load. It distinguishes errors of the store,
+// which may be transient, from damage: an otherwise unclassified error about bytes that did arrive becomes
+// fsm.ErrDamagedBackup.
 func (d destination) decode(stored *watched, load func(io.Reader) error) error {
 	const magic = "age-encryption.org/"
 	in := bufio.NewReader(stored)
@@ -197,11 +203,12 @@ func causeOr(ctx context.Context, err error) error {
 	return err
 }
 
-// watched is a reader whose context ends when nothing is read for stallTimeout.
+// stallReader wraps a reader, counts the bytes read, and cancels its context when nothing has been read for
+// stallTimeout.
 type watched struct {
 	r      io.Reader
 	bytes  int64
-	err    error // the first other than io.EOF
+	err    error // first read error other than io.EOF; every later Read returns it
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	timer  *time.Timer

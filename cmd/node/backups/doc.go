@@ -1,7 +1,7 @@
-// Package backups makes a cluster's scheduled backups and the archive of its log, and restores a state from them.
-// docs/internals/transfer.md#backups explains the design.
+// Package backups makes a cluster's scheduled backups, archives its Raft log, and restores a state from both. The
+// comment on the type archiver explains the log archive; see also docs/internals/transfer.md#backups.
 //
-// Writing begins in schedule.go, which every node runs, and the files term* have what only a leader does. Reading begins in
-// restore.go, which chooses a backup and loads it before replay.go applies the archive. Both directions learn from catalog.go how the
-// files of a destination fit together.
+// Writing begins in schedule.go, which every node runs; the files term*.go hold the work of the leader. Restoring
+// begins in restore.go, which chooses and loads a backup before replay.go applies the archived entries. Both directions
+// use catalog.go to learn how the files of a destination fit together, and name.go defines the names of those files.
 package backups

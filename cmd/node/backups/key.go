@@ -14,14 +14,16 @@ import (
 	"holdfast/resp/text"
 )
 
-// identities returns none without a key file. Its errors quote neither the path nor the text: either may be a key.
+// identities reads the age identities from the key file, and also returns the recipient of the first identity, which is
+// used to encrypt. Both are nil if no key file is configured. Errors quote neither the path nor the file's text,
+// because either may be a secret key.
 func (d destination) identities() (all []age.Identity, first age.Recipient, err error) {
 	if d.keyFile == "" {
 		return nil, nil, nil
 	}
 	data, err := os.ReadFile(d.keyFile)
 	if err != nil {
-		return nil, nil, fmt.Errorf("backup-key-file: %v", errors.Unwrap(err)) // not wrapped: fs.ErrNotExist means a missing backup
+		return nil, nil, fmt.Errorf("backup-key-file: %v", errors.Unwrap(err)) // not wrapped: fs.ErrNotExist would mean a missing backup
 	}
 	lines, err := text.Lines(data)
 	if err != nil {
@@ -47,7 +49,7 @@ func (d destination) identities() (all []age.Identity, first age.Recipient, err 
 	return nil, nil, errors.New("backup-key-file: want the output of age-keygen, with lines that begin with AGE-SECRET-KEY-")
 }
 
-// fingerprint identifies a key by its public half. It is "" without one.
+// fingerprint returns a short hash of a public key, or "" if to is nil.
 func fingerprint(to age.Recipient) string {
 	if to == nil {
 		return ""

@@ -15,14 +15,15 @@ import (
 	"holdfast/cmd/node/backups/store"
 )
 
-// The files of a destination. Their names say all that retention and the choice of a restore need, so both work from listings
-// and without a key. Other files are never touched.
+// Folders and suffixes of the files in a destination. File names carry everything that retention and the choice of a
+// backup to restore need, so both work from listings alone and without a decryption key. Files with other names are
+// never touched.
 //
-//	holdfast-SERIES-NUMBER-TIME-Nkeys.rdb[.age]         a backup
-//	labels/BACKUP.CHAIN-INDEX-CLOCK-Ns[-first]          its label
-//	log/CHAIN-INDEX-afterINDEX-CLOCK-MARK[-flush].zst[.age]  a segment of the archive
-//	labels/SEGMENT.end                                  says that the archive has reached this segment
-//	claim-TIME-RANDOM[.refused]                         a claim of the series, and the answer of its writer
+//	holdfast-SERIES-NUMBER-TIME-Nkeys.rdb[.age]                     a backup
+//	labels/BACKUP.LOGCHAIN-INDEX-CLOCK-Ns[-first]                   the backup's label, which places it in the log
+//	log/LOGCHAIN-INDEX-afterINDEX-CLOCK-CHECKSUM[-flush].zst[.age]  a segment of the log archive
+//	labels/SEGMENT.end                                              an end marker: the archive has reached this segment
+//	claim-TIME-RANDOM[.refused]                                     a request to take over the destination, and its refusal
 const (
 	labelFolder = "labels/"
 	logFolder   = "log/"
@@ -32,11 +33,11 @@ const (
 	refusedSuffix   = ".refused"
 )
 
-// entry is a scheduled backup.
+// backupFile describes a scheduled backup, as parsed from its file name.
 type entry struct {
 	name   string
-	series string // shared by a cluster and those that were recovered or restored from it
-	number int    // orders a series, whatever the clocks say
+	series string // id shared by the backups of a cluster and of all clusters recovered or restored from it
+	number int    // sequence number; it orders the backups of a series regardless of clocks
 	at     time.Time
 	keys   int
 }
@@ -70,12 +71,12 @@ func parseName(name string) (e entry, ok bool) {
 	}
 	at, err := time.Parse(timeLayout, m[3])
 	e = entry{name: name, series: m[1], at: at}
-	e.number, _ = strconv.Atoi(m[2]) // the pattern bounds both numbers
+	e.number, _ = strconv.Atoi(m[2]) // cannot fail: the pattern limits both numbers to 18 digits
 	e.keys, _ = strconv.Atoi(m[4])
 	return e, err == nil
 }
 
-// entriesOf returns the backups among some names, the newest first.
+// backupFilesOf returns the scheduled backups among the given file names, newest first.
 func entriesOf(names []string) (entries []entry) {
 	for _, name := range names {
 		if e, ok := parseName(name); ok {
@@ -86,7 +87,8 @@ func entriesOf(names []string) (entries []entry) {
 	return entries
 }
 
-// foreign returns the newest backup that is not of a series.
+// foreign returns the newest backup that does not belong to the given series, and so was written by an unrelated
+// cluster.
 func foreign(entries []entry, series string) (entry, bool) {
 	i := slices.IndexFunc(entries, func(e entry) bool { return e.series != series })
 	if i < 0 {
@@ -95,16 +97,19 @@ func foreign(entries []entry, series string) (entry, bool) {
 	return entries[i], true
 }
 
-// label places a backup in the log. It is written before the backup, and outlives it as long as the preceding backup needs it.
+// label is a marker file whose name records where a backup lies in the log. It is written before its backup. It is kept
+// after its backup has been removed for as long as the preceding backup exists, because it shows where that backup's
+// segments end.
 type label struct {
 	backup   entry
-	chain    string // of the segments that can be replayed on the backup; noChain without an archive
-	Position        // of the snapshot
+	chain    string // id of the log chain whose segments can be replayed on the backup; noLogChain without an archive
+	Position        // log position of the backup's snapshot
 
-	watch time.Duration // the interval at which the writer looks for claims
-	first bool          // the preceding backup is another cluster's, and has writes that this one lacks
+	watch time.Duration // how often the cluster that wrote the backup checks for takeover claims
+	first bool          // the preceding backup is from another cluster and may have writes that this backup lacks
 }
 
+// noLogChain replaces the log chain id in the label of a backup that was made without a log archive.
 const noChain = "none"
 
 var labelName = regexp.MustCompile(`^labels/(.*)\.([0-9a-f]{16}|none)-(\d{1,19})-([\dT.]{19}Z)-(\d{1,2})s(-first)?$`)
@@ -129,25 +134,26 @@ func parseLabel(name string) (l label, ok bool) {
 	l.backup, ok = parseName(m[1])
 	l.chain = m[2]
 	l.first = m[6] != ""
-	l.Index, _ = strconv.ParseUint(m[3], 10, 64) // a wrong field makes a different name
+	l.Index, _ = strconv.ParseUint(m[3], 10, 64) // a parse error is caught below, by comparing the rebuilt name
 	l.Time, _ = time.Parse(clockLayout, m[4])
 	l.watch, _ = time.ParseDuration(m[5] + "s")
 	return l, ok && l.name() == name
 }
 
-// segment is a file with the entries after one index, up to and including another.
+// segment describes one file of the log archive. The file holds the log entries with indexes in (after, Index].
 type segment struct {
-	chain     string // an unbroken run of the archive, of one cluster
+	chain     string // id of the log chain: an unbroken run of segments that one cluster wrote
 	after     uint64
-	Position         // of the last entry; Time is the latest of all
-	mark      uint32 // of the last entry: see markOf
+	Position         // index of the last entry, and the latest timestamp of any entry in the segment
+	mark      uint32 // entryChecksum of the last entry
 	flushes   bool
 	encrypted bool
 }
 
 var segmentName = regexp.MustCompile(`^log/([0-9a-f]{16})-(\d{12,19})-after(\d{1,19})-([\dT.]{19}Z)-([0-9a-f]{8})(-flush)?\.zst(\.age)?$`)
 
-// segmentsFrom returns a name that sorts before the segments that reach an index, and after the chain's others.
+// segmentsFrom returns the name after which to start a listing in order to get the segments of a log chain that end at
+// or after index. The log chain's earlier segments sort before this name.
 func segmentsFrom(chain string, index uint64) string {
 	return fmt.Sprintf("%s%s-%012d", logFolder, chain, index)
 }
@@ -163,7 +169,7 @@ func parseSegment(name string) (s segment, ok bool) {
 		return segment{}, false
 	}
 	s = segment{chain: m[1], flushes: m[6] != "", encrypted: m[7] != ""}
-	s.Index, _ = strconv.ParseUint(m[2], 10, 64) // a wrong field makes a different name
+	s.Index, _ = strconv.ParseUint(m[2], 10, 64) // a parse error is caught below, by comparing the rebuilt name
 	s.after, _ = strconv.ParseUint(m[3], 10, 64)
 	s.Time, _ = time.Parse(clockLayout, m[4])
 	mark, _ := strconv.ParseUint(m[5], 16, 32)
@@ -171,7 +177,8 @@ func parseSegment(name string) (s segment, ok bool) {
 	return s, s.after < s.Index && s.name() == name
 }
 
-// endName returns the name of the file without which the loss of a chain's last segments would go unnoticed.
+// endName returns the name of the segment's end marker, a file which shows that the log chain has reached this segment.
+// Without it, the loss of a log chain's last segments would go unnoticed.
 func (s segment) endName() string {
 	return labelFolder + strings.TrimPrefix(s.name(), logFolder) + endSuffix
 }
@@ -183,7 +190,7 @@ func parseEnd(name string) (segment, bool) {
 
 var claimName = regexp.MustCompile(`^claim-(\d{8}T\d{6}Z)-[0-9a-f]{16}(\.refused)?$`)
 
-// claimTime returns the zero time for a name that is neither a claim nor its answer.
+// claimTime returns the time in the name of a takeover claim or of its refusal, and the zero time for any other name.
 func claimTime(name string) (at time.Time) {
 	if m := claimName.FindStringSubmatch(name); m != nil {
 		at, _ = time.Parse(timeLayout, m[1])
@@ -195,5 +202,6 @@ func newClaim() string { return "claim-" + time.Now().UTC().Format(timeLayout) +
 
 func randomID() string { return fmt.Sprintf("%016x", rand.Uint64()) }
 
-// unfinished matches what a killed node leaves in a directory. Release 0.1.0 adds no number.
+// unfinished matches the temporary file that a node leaves in a directory if it is killed during a write. The first
+// group is the intended file name. Release 0.1.0 omits the random number before the suffix.
 var unfinished = regexp.MustCompile(`^(.*?)(\.\d+)?` + regexp.QuoteMeta(store.PartialSuffix) + `$`)

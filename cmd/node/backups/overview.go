@@ -9,25 +9,25 @@ import (
 	"holdfast/fsm"
 )
 
-// Overview is what a destination holds. Its lists are the oldest first.
+// Overview describes the contents of a backup destination. Backups, Windows and Flushes are sorted oldest first.
 type Overview struct {
 	Backups []Backup `json:"backups"`
 	Windows []Window `json:"windows"`
 	Flushes []Flush  `json:"flushes"`
-	Faults  []string `json:"faults"` // pieces that are missing or cannot be read
+	Faults  []string `json:"faults"` // messages about missing, unreadable or foreign files
 	Notes   []string `json:"notes"`
 }
 
-// Backup is a scheduled backup.
+// Backup describes one scheduled backup in an Overview.
 type Backup struct {
 	Name  string    `json:"name"`
 	Time  time.Time `json:"time"`
 	Keys  int       `json:"keys"`
-	Index uint64    `json:"index"`          // 0 if it has no label
-	Kept  string    `json:"kept,omitempty"` // why retention leaves it
+	Index uint64    `json:"index"`          // log index of the snapshot; 0 if the backup has no label file
+	Kept  string    `json:"kept,omitempty"` // why the backup is exempt from retention; "" if it is not
 }
 
-// Flush is an entry that has emptied databases.
+// Flush describes a log entry that emptied one or more databases.
 type Flush struct {
 	Position
 	Keys      int   `json:"keys"`
@@ -43,10 +43,12 @@ func flushOf(at Position, flushes []fsm.Flush) Flush {
 	return all
 }
 
-// maxFlushSegments is how many segments List reads, for an application that flushes a cache all day.
+// maxFlushSegments limits how many segments List downloads to describe flushes, because an application may flush a
+// cache all day.
 const maxFlushSegments = 1000
 
-// List describes a destination. It reads only the segments with flushes, and none unless flushes is true.
+// List returns an overview of the backups and the log archive at a location. If flushes is true, it downloads the
+// segments that contain flushes in order to describe them; otherwise it only lists file names.
 func List(ctx context.Context, location string, access Access, flushes bool) (*Overview, error) {
 	d, err := openDestination(location, access)
 	if err != nil {
@@ -56,7 +58,7 @@ func List(ctx context.Context, location string, access Access, flushes bool) (*O
 	if err != nil {
 		return nil, err
 	}
-	// An empty list is not nil, so that JSON has [] for it.
+	// The lists start empty instead of nil, so that JSON encodes them as [] and not as null.
 	o := &Overview{Backups: []Backup{}, Windows: []Window{}, Flushes: []Flush{}, Faults: []string{}, Notes: []string{}}
 	o.Windows = append(o.Windows, c.windows()...)
 	for i, e := range slices.Backward(c.backups) {
@@ -88,7 +90,8 @@ func (o *Overview) noteNewest(c *catalog, newest label) {
 	}
 }
 
-// awaitsArchive reports whether the newest backup has joined a chain whose entries up to it are still to be archived.
+// awaitsArchive reports whether the newest backup is in the same log chain as its predecessor, but the entries between
+// the two have not all been archived yet.
 func (c *catalog) awaitsArchive(newest label) bool {
 	if newest.chain == noChain || len(c.backups) < 2 {
 		return false
@@ -103,7 +106,7 @@ func (o *Overview) readFlushes(ctx context.Context, d destination, c *catalog) e
 		segments = segments[skipped:]
 		o.Notes = append(o.Notes, fmt.Sprintf("flushes before %v are not listed", segments[0].Position))
 	}
-	seen := map[Position]bool{} // segments may overlap
+	seen := map[Position]bool{} // segments may overlap, so the same flush can appear twice
 	for f := range d.readAhead(ctx, segments) {
 		if ctx.Err() != nil {
 			return ctx.Err()

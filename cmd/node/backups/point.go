@@ -11,9 +11,9 @@ import (
 	"holdfast/fsm"
 )
 
-// Position is a place in the log: an entry's index, and the cluster's clock there.
+// Position is a place in the Raft log: an entry's index, and the cluster's clock at that entry.
 type Position struct {
-	Index uint64    `json:"index"` // 0 if it is unknown, as for a backup without a label
+	Index uint64    `json:"index"` // log index; 0 if unknown, as for a backup without a label file
 	Time  time.Time `json:"time"`
 }
 
@@ -26,7 +26,7 @@ func (p Position) String() string {
 	return fmt.Sprintf("%s (index %d)", FormatTime(p.Time), p.Index)
 }
 
-// FormatTime writes a time so that ParsePoint reads the same.
+// FormatTime formats a time in UTC with milliseconds, in a form that ParsePoint accepts.
 func FormatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
 
 func later(a, b time.Time) time.Time {
@@ -36,16 +36,19 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// Point is where a restore stops: after the entry at an index, or after those up to a time. The zero Point is the end.
+// Point is where a restore stops: after the entry with a given index, or after all entries up to a given time. The zero
+// Point means the end of the archive.
 type Point struct {
 	index uint64
 	time  time.Time
 }
 
-// printedPosition matches Position.String. Its index counts, because several entries can have one time.
+// printedPosition matches the output of Position.String and captures the index. The index is used instead of the time,
+// because several entries can have the same time.
 var printedPosition = regexp.MustCompile(`^\S+ \(index (\d+)\)$`)
 
-// ParsePoint reads a time or a Position as the program prints them, an index, or "" for the end.
+// ParsePoint parses a restore point: a log index, a time or a Position as holdfast prints them, or "" for the end of
+// the archive.
 func ParsePoint(text string) (Point, error) {
 	if text == "" {
 		return Point{}, nil
@@ -61,7 +64,7 @@ func ParsePoint(text string) (Point, error) {
 	return Point{time: at.Truncate(time.Millisecond)}, nil
 }
 
-// IsEnd reports whether a restore goes as far as it can.
+// IsEnd reports whether the point is the end of the archive, so that a restore replays every available entry.
 func (p Point) IsEnd() bool { return p.index == 0 && p.time.IsZero() }
 
 func (p Point) String() string {
@@ -74,7 +77,8 @@ func (p Point) String() string {
 	return FormatTime(p.time)
 }
 
-// compare returns a negative number if the point precedes a position, and a positive one if it follows. The end follows all.
+// compare returns a negative number if the point precedes the position to, a positive number if it follows it, and
+// otherwise 0. The end of the archive follows every position.
 func (p Point) compare(to Position) int {
 	switch {
 	case p.IsEnd():

@@ -12,58 +12,65 @@ import (
 	"holdfast/fsm"
 )
 
-// Record is the outcome of the scheduled backups. It is a replicated setting, so every node knows it, also after a restart.
-// A leader of release 0.1.0 keeps only the first five fields.
+// Record is the status of the scheduled backups and the log archive. It is stored as a replicated setting, so every
+// node knows it, even after a restart. A leader of release 0.1.0 preserves only the first five fields.
 type Record struct {
-	Name  string    `json:"name,omitempty"` // of the last backup that was read back
-	At    time.Time `json:"at,omitzero"`    // of its snapshot
+	Name  string    `json:"name,omitempty"` // file name of the last backup that was verified by reading it back
+	At    time.Time `json:"at,omitzero"`    // when the last verified backup's snapshot was taken
 	Bytes int64     `json:"bytes,omitempty"`
-	Error string    `json:"error,omitempty"` // of the last attempt
+	Error string    `json:"error,omitempty"` // error of the last backup attempt; "" if it succeeded
 
-	// Pending is recorded before a file is written. It does not count until a leader has read it back.
+	// Pending is the file name of the backup in progress, recorded before the upload begins. That backup becomes Name
+	// only after a leader has read it back.
 	Pending string `json:"pending,omitempty"`
 
-	Cluster   string `json:"cluster,omitempty"`   // whose record this is; a recovered cluster finds its predecessor's
-	To        string `json:"to,omitempty"`        // the destination
-	Key       string `json:"key,omitempty"`       // the fingerprint of the key of the last attempt
-	Former    string `json:"former,omitempty"`    // another own backup that may be the newest: the one before Name, or one that was given up
-	Redo      bool   `json:"redo,omitempty"`      // a backup is due, whatever the time
-	Answered  uint64 `json:"answered,omitempty"`  // the number of the last Request that an attempt has followed
-	Retention string `json:"retention,omitempty"` // why files that should have been removed are left
+	Cluster string `json:"cluster,omitempty"` // id of the owning cluster; a recovered cluster starts with its predecessor's
+	To      string `json:"to,omitempty"`      // address of the destination
+	Key     string `json:"key,omitempty"`     // fingerprint of the encryption key of the last attempt
+	// Former names another backup of this cluster that may be the newest file in the destination: the predecessor of
+	// Name, or an abandoned attempt.
+	Former    string `json:"former,omitempty"`
+	Redo      bool   `json:"redo,omitempty"`      // a backup is due regardless of the schedule
+	Answered  uint64 `json:"answered,omitempty"`  // Number of the last Request for which a backup was attempted
+	Retention string `json:"retention,omitempty"` // why retention could not remove old files; "" if it succeeded
 
-	Cloned  bool   `json:"cloned,omitempty"`  // a cluster with this very record has written to the archive
-	Claims  bool   `json:"claims,omitempty"`  // the leader waits for an answer to its claim
-	Barred  bool   `json:"barred,omitempty"`  // another cluster has refused a claim
-	Follows string `json:"follows,omitempty"` // the newest backup when a claim succeeded, until this cluster has made one
-	Lacks   bool   `json:"lacks,omitempty"`   // this cluster may lack writes that Follows and its log have
+	Cloned bool `json:"cloned,omitempty"` // a clone of this cluster, with the same Record, has written to the archive
+	Claims bool `json:"claims,omitempty"` // the leader has asked to take over the destination and awaits an answer
+	Barred bool `json:"barred,omitempty"` // another cluster has refused to let this cluster take over the destination
+	// Follows names the backup that was newest when this cluster took over the destination. It is cleared once this
+	// cluster has verified a backup of its own.
+	Follows string `json:"follows,omitempty"`
+	Lacks   bool   `json:"lacks,omitempty"` // this cluster may lack writes that the backup Follows and its archive contain
 
-	Lost Incident `json:"lost,omitzero"` // the last time that a verified backup had vanished
-	Gap  Incident `json:"gap,omitzero"`  // the last time that a chain of the archive has ended
+	Lost Incident `json:"lost,omitzero"` // the last time that a verified backup was found missing
+	Gap  Incident `json:"gap,omitzero"`  // the last time that the log archive broke off and had to start anew
 	Log  Chain    `json:"log,omitzero"`
 }
 
-// Incident is a fault that was mended at once, and that an operator should hear of all the same.
+// Incident is a fault that was repaired automatically, but that the operator should still be told about.
 type Incident struct {
 	At   time.Time `json:"at"`
 	What string    `json:"what"`
 }
 
-// Chain is the present run of the archive. It is zero while there is none.
+// Chain describes the current log chain: the unbroken run of archive segments to which the leader appends. It is the
+// zero value while there is none.
 type Chain struct {
 	ID          string    `json:"id"`
-	Base        uint64    `json:"base,omitempty"`        // the index of its last verified backup; 0 before the first
-	PendingBase uint64    `json:"pendingBase,omitempty"` // that of Record.Pending, if that belongs to this chain
-	Since       time.Time `json:"since,omitzero"`        // the earliest time that can be restored
-	Position              // of the last entry that is archived
-	Mark        uint32    `json:"mark,omitempty"` // of that entry, or 0
+	Base        uint64    `json:"base,omitempty"`        // index of the log chain's last verified backup; 0 before the first
+	PendingBase uint64    `json:"pendingBase,omitempty"` // index of the backup Record.Pending, if that is in this log chain
+	Since       time.Time `json:"since,omitzero"`        // earliest time that can be restored from this log chain
+	Position              // position of the last archived entry
+	Mark        uint32    `json:"mark,omitempty"` // CRC-32 checksum of the last archived entry; 0 if unknown
 }
 
-// Settings is a node, or what is left of one.
+// Settings provides a cluster's replicated settings. It may be a running node, or only the state that is left of a
+// node.
 type Settings interface {
 	Setting(name string) (string, bool)
 }
 
-// decodeSetting returns the zero value for a setting that is unset or unreadable.
+// decodeSetting decodes a replicated setting from JSON. It returns the zero value if the setting is unset or malformed.
 func decodeSetting[T any](from Settings, name string) T {
 	var value, zero T
 	text, _ := from.Setting(name)
@@ -73,15 +80,17 @@ func decodeSetting[T any](from Settings, name string) T {
 	return value
 }
 
-// RecordOf returns the record as far as a node has applied it.
+// RecordOf returns the backup Record according to the log entries that the node has applied so far.
 func RecordOf(node Settings) Record { return decodeSetting[Record](node, fsm.BackupRecordSetting) }
 
-// owns reports whether no other writer has added to a series since this cluster has.
+// owns reports whether this cluster is still the destination's only writer: either there is no backup, or the record
+// names the newest backup and no clone of the cluster has been detected. backups must be sorted newest first.
 func (r Record) owns(entries []entry) bool {
 	return len(entries) == 0 || !r.Cloned && slices.Contains([]string{r.Name, r.Pending, r.Former, r.Follows}, entries[0].name)
 }
 
-// endChain makes the archive start again from a new backup.
+// endLogChain ends the current log chain and records the gap with its reason. The archive then restarts from a new
+// backup.
 func (r *Record) endChain(why string) {
 	if r.Log.ID != "" {
 		r.Gap = Incident{time.Now().UTC(), fmt.Sprintf("it ends at %s, since %.500s", FormatTime(r.Log.Time), why)}
@@ -89,13 +98,15 @@ func (r *Record) endChain(why string) {
 	r.Log = Chain{}
 }
 
-// Request asks the leader for a backup outside the schedule. It is a replicated setting too, so any node can ask.
+// Request asks the leader for a backup outside the schedule. It is stored as a replicated setting, so any node can make
+// one.
 type Request struct {
 	Number   uint64 `json:"number"`
-	TakeOver bool   `json:"takeOver,omitempty"` // claim the series again, although that was refused
+	TakeOver bool   `json:"takeOver,omitempty"` // try again to take over the destination, despite an earlier refusal
 }
 
-// Ask returns the number of a new Request. A backup that answers it begins after the call.
+// Ask requests a backup outside the schedule, and returns the Number of the new Request. The backup that answers the
+// request begins after the call.
 func (s *Schedule) Ask(ctx context.Context, takeOver bool) (uint64, error) {
 	if err := s.catchUp(ctx); err != nil {
 		return 0, err
@@ -109,7 +120,7 @@ func (s *Schedule) request() Request { return decodeSetting[Request](s.node, fsm
 func encodeJSON(value any) string {
 	text, err := json.Marshal(value)
 	if err != nil {
-		panic(err) // only for a time beyond the year 9999
+		panic(err) // encoding fails only for a time beyond the year 9999
 	}
 	return string(text)
 }
@@ -123,7 +134,7 @@ func (s *Schedule) set(ctx context.Context, name, value string) error {
 	return err
 }
 
-// catchUp waits until the cluster has formed, and until this node has applied all that is committed.
+// catchUp waits until the cluster has bootstrapped and this node has applied every committed entry.
 func (s *Schedule) catchUp(ctx context.Context) error {
 	_, err := s.node.Read(ctx, []fsm.Call{{Args: [][]byte{[]byte("DBSIZE")}}}, 0)
 	return err

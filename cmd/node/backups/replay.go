@@ -14,33 +14,36 @@ import (
 	"holdfast/fsm"
 )
 
-// State is what a restore has reached.
+// State is the result of a restore: a state machine that was loaded from a backup and advanced by replaying archived
+// entries.
 type State struct {
 	Machine  *fsm.Machine
-	Position        // of the last entry applied
-	Backup   string // the name of the one that it began with
-	Bytes    int64  // of that
-	Entries  int    // replayed on it
+	Position        // position of the last applied entry
+	Backup   string // file name of the backup that was loaded
+	Bytes    int64  // stored size of the backup file
+	Entries  int    // number of archived entries replayed on the backup
 	Warnings []string
 
 	destination destination
-	segments    []segment // of its chain, less those that cannot be read
-	end         Position  // of its chain
-	mark        uint32    // of the last entry applied; 0 for that of the backup
-	damage      error     // of the last segment that could not be read
+	segments    []segment // segments of the backup's log chain, except those found unreadable
+	end         Position  // last position that the backup's log chain is known to have reached
+	mark        uint32    // entryChecksum of the last replayed entry; 0 before the first
+	damage      error     // error of the last unreadable segment; reset once another segment has been replayed
 	lastFlush   Flush
-	unlisted    bool                        // it may have an archive, for which nobody has looked
-	onApply     func(archived, []fsm.Flush) // may be nil
+	unlisted    bool                        // the backup may have an archive, but the destination has not been listed
+	onApply     func(archived, []fsm.Flush) // called after each replayed entry with the flushes it caused; may be nil
 }
 
-// follow lets a state continue in the archive.
+// attachArchive gives the state the segments of its backup's log chain, so that replay can apply them. base is the
+// backup's label.
 func (s *State) follow(c *catalog, base label) {
 	s.segments = slices.Clone(c.segments[base.chain])
 	s.end = c.end(base.chain)
 }
 
-// replay applies entries up to a point, and reports whether it has met one beyond it. Otherwise it has gone as far as it
-// can, which fault judges.
+// replay applies archived entries up to the point until. passed reports that it stopped at an entry beyond that point.
+// If passed is false, replay ran out of usable segments, and State.fault tells whether that was before the end of the
+// archive.
 func (s *State) replay(ctx context.Context, until Point) (passed bool, err error) {
 	for f := range s.destination.readAhead(ctx, follow(s.segments, s.Index)) {
 		if f.err == nil && !s.isContinuedBy(f) {
@@ -49,7 +52,7 @@ func (s *State) replay(ctx context.Context, until Point) (passed bool, err error
 		if isRefused(f.err) || errors.Is(f.err, fs.ErrNotExist) {
 			s.damage = f.err
 			s.segments = slices.DeleteFunc(s.segments, func(other segment) bool { return other == f.segment })
-			return s.replay(ctx, until) // another segment may have the same entries
+			return s.replay(ctx, until) // an overlapping segment may have the same entries
 		}
 		if f.err != nil {
 			return false, f.err
@@ -68,7 +71,8 @@ func (s *State) replay(ctx context.Context, until Point) (passed bool, err error
 	return false, ctx.Err()
 }
 
-// isContinuedBy reports whether a segment belongs to the history of the last entry applied, as far as their marks can tell.
+// isContinuedBy reports whether a fetched segment continues the state's history: it must contain or directly follow the
+// last applied entry, and have the same checksum for that entry. A checksum of 0 is unknown and matches any other.
 func (s *State) isContinuedBy(f fetched) bool {
 	mark := f.before
 	i := slices.IndexFunc(f.entries, func(a archived) bool { return a.index == s.Index })
@@ -94,7 +98,8 @@ func (s *State) apply(entry archived) {
 	}
 }
 
-// fault returns why a replay has ended before the archive does, or nil.
+// fault returns the reason why replay stopped before the end of the archive (a damaged or missing segment), or nil if
+// it reached the end.
 func (s *State) fault() error {
 	switch {
 	case s.Index >= s.end.Index:
@@ -106,7 +111,8 @@ func (s *State) fault() error {
 		s.end, s.Index, s.destination.Address(logFolder))
 }
 
-// IsCopy reports whether the state is from a time when a migration had made the old Redis the truth.
+// IsCopy reports whether the state dates from a phase of a migration in which the old Redis was authoritative, so that
+// the cluster held only a copy of the keys.
 func (s *State) IsCopy() bool {
 	text, _ := s.Machine.Setting(fsm.MigrationSetting)
 	record, _ := status.ParseMigration(text)
@@ -123,17 +129,18 @@ func (s *State) warn() {
 	}
 }
 
-// fetched is the outcome of readSegment.
+// fetched is a segment together with the result of readSegment: its entries, or an error.
 type fetched struct {
 	segment
 	content
 	err error
 }
 
-// readAheadSegments hide the latency of a bucket, and bound the memory of a restore beside its state.
+// readAheadSegments is the number of segments that are downloaded concurrently. Reading ahead hides the latency of a
+// bucket, and the limit bounds the memory that a restore needs in addition to the restored state.
 const readAheadSegments = 4
 
-// readAhead reads segments in order.
+// readAhead yields the segments of path in order, downloading up to readAheadSegments of them concurrently.
 func (d destination) readAhead(ctx context.Context, path []segment) iter.Seq[fetched] {
 	return func(yield func(fetched) bool) {
 		var reading sync.WaitGroup

@@ -21,20 +21,21 @@ import (
 
 const restoreRetry = 5 * time.Second
 
-// Restore reads a state from a backup and the archive.
+// Restore rebuilds a cluster's state in memory from a backup and the log archive.
 type Restore struct {
 	from        string
 	until       Point
 	destination destination
-	name        string // of the backup; "": the one that until needs
+	name        string // file name of the backup to load; "" chooses the backup that suits the restore point
 	log         *slog.Logger
 }
 
-// NewRestore checks a location without touching it. One that ends in .rdb or .age names a backup, which is restored as it is
-// unless until is set. Any other is a directory or a prefix with scheduled ones. log may be nil.
+// NewRestore validates the location from without accessing it. A location that ends in .rdb or .age names one backup,
+// which is restored without the archive unless until is set. Any other location is a directory or an S3 prefix with
+// scheduled backups. log may be nil.
 func NewRestore(from string, until Point, access Access, log *slog.Logger) (*Restore, error) {
 	r := &Restore{from: from, until: until, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
-	if _, err := openDestination(from, access); err != nil { // this checks the name too, which later errors repeat
+	if _, err := openDestination(from, access); err != nil { // also validates the file name, which later errors quote
 		return nil, err
 	}
 	folder := from
@@ -46,36 +47,40 @@ func NewRestore(from string, until Point, access Access, log *slog.Logger) (*Res
 	return r, err
 }
 
-// NamesOne reports whether a location is that of one backup.
+// NamesOne reports whether a location names a single backup file (.rdb or .age) rather than a directory or an S3
+// prefix.
 func NamesOne(location string) bool {
 	extension := path.Ext(location)
 	return extension == ".rdb" || extension == encryptedSuffix
 }
 
-// IsFinal reports whether an error of a restore is a refusal, which another attempt would repeat.
+// IsFinal reports whether an error of a restore is permanent, so that a retry would fail in the same way.
 func IsFinal(err error) bool { return retry.IsFinal(err) }
 
-// finalf returns a failure that another attempt would repeat.
+// finalf formats a permanent error, for which IsFinal reports true.
 func finalf(format string, args ...any) error { return retry.Final(fmt.Errorf(format, args...)) }
 
-// Note says what a cluster was restored from.
+// Note records which backup and restore point a cluster was restored from. It is stored as a replicated setting.
 type Note struct {
 	From  string    `json:"from"`
 	Until string    `json:"until,omitempty"`
 	At    time.Time `json:"at"`
 
-	Server string `json:"server,omitempty"` // see store.Server; release 0.2.0 notes none
+	Server string `json:"server,omitempty"` // S3 server, as store.Server returns it; release 0.2.0 does not record it
 
-	// The cluster began with everything of this backup and its archive up to this index. Both are unset without the sessions.
+	// Backup and Index say that the cluster began with the complete contents of this backup, and of its archive up to
+	// this log index. Both are unset if the restore left out the sessions.
 	Backup string `json:"backup,omitempty"`
 	Index  uint64 `json:"index,omitempty"`
 }
 
-// NoteOf returns the zero Note for a cluster that was not restored, or by release 0.1.0.
+// NoteOf returns a cluster's restore Note. The Note is zero if the cluster was not restored, or was restored by release
+// 0.1.0.
 func NoteOf(node Settings) Note { return decodeSetting[Note](node, fsm.RestoreNoteSetting) }
 
-// Seed is a cluster.Config.Seed. It waits for a store that is down or refuses, and never falls back to an older state or to none.
-// Unless sessions is true, the keys under session policies are left out.
+// Seed restores the initial state of a new cluster, for use as cluster.Config.Seed. It keeps retrying while the store
+// is unreachable or denies access, and never falls back to an older or empty state. If sessions is false, keys under
+// session policies are left out.
 func (r *Restore) Seed(ctx context.Context, sessions bool) (*fsm.Machine, error) {
 	for {
 		state, err := r.Read(ctx)
@@ -116,12 +121,13 @@ func (r *Restore) seed(state *State, sessions bool) (*fsm.Machine, error) {
 
 func withoutSessions(snapshot *fsm.Snapshot) (*fsm.Machine, error) {
 	r, w := io.Pipe()
-	defer r.Close() // this ends the writer if the load fails
+	defer r.Close() // unblocks the writing goroutine if loading fails
 	go func() { w.CloseWithError(encode(w, snapshot.WriteBackup, nil)) }()
 	return fsm.LoadBackup(r, false)
 }
 
-// Read restores the state into memory.
+// Read makes one attempt to load the backup and replay the archive up to the restore point, and returns the resulting
+// state.
 func (r *Restore) Read(ctx context.Context) (*State, error) {
 	c, err := r.catalog(ctx)
 	if err != nil {
@@ -161,7 +167,8 @@ func (r *Restore) Read(ctx context.Context) (*State, error) {
 	return state, nil
 }
 
-// catalog lists nothing for a named backup alone, so that the right to read it is enough.
+// catalog lists the destination. If a single named backup is restored without the archive, it returns an empty catalog
+// instead, so that permission to read that one file is sufficient.
 func (r *Restore) catalog(ctx context.Context) (*catalog, error) {
 	if r.name != "" && r.until.IsEnd() {
 		return catalogOf(nil), nil
@@ -173,22 +180,24 @@ func (r *Restore) catalog(ctx context.Context) (*catalog, error) {
 	return c, err
 }
 
-// byNameTime returns the restore of a backup alone, if the point is the time in its name and no archive reaches that. A name has
-// only whole seconds, so its time lies just before the backup's.
+// byNameTime handles a restore point that equals the time in a backup's file name. Names have only whole seconds, so
+// that time lies just before the backup itself. If no restorable window contains the point, byNameTime returns a
+// Restore of that backup alone; in all other cases it returns r.
 func (r *Restore) byNameTime(c *catalog) *Restore {
 	i := slices.IndexFunc(c.backups, func(e entry) bool { return e.at.Equal(r.until.time) && (r.name == "" || r.name == e.name) })
 	if i < 0 || slices.ContainsFunc(c.windows(), func(w Window) bool { return w.has(r.until) }) {
 		return r
 	}
 	if _, mixed := foreign(c.backups, c.backups[i].series); mixed && r.name == "" {
-		return r // choose refuses that
+		return r // Restore.choose will refuse a destination with backups of several clusters
 	}
 	alone := *r
 	alone.name, alone.until = c.backups[i].name, Point{}
 	return &alone
 }
 
-// choose returns the newest backup from which the point can be reached. Without one, it returns the one that gets closest.
+// choose returns the name of the newest backup from which the restore point can be reached. If there is none, it
+// returns the newest backup that precedes the point.
 func (r *Restore) choose(c *catalog) (string, error) {
 	if len(c.backups) == 0 {
 		return "", finalf("no scheduled backup in %s: name a file that ends in .rdb or .age, or unset it to start empty",
@@ -240,7 +249,8 @@ func (r *Restore) load(ctx context.Context, name string) (state *State, isBase b
 	return state, isBase, nil
 }
 
-// replay takes a state to the point, or says how far it can go.
+// replay advances state to the restore point. If the archive does not reach the point, the error names the latest
+// restorable position.
 func (r *Restore) replay(ctx context.Context, state *State, c *catalog, base label) error {
 	start := Position{state.Index, cmp.Or(base.Time, state.Time)}
 	if r.until.compare(start) < 0 {
@@ -272,7 +282,7 @@ func (r *Restore) replay(ctx context.Context, state *State, c *catalog, base lab
 	return finalf("%w; nothing was restored. The latest restorable time is %v: give that as restore-until, or as --until", fault, reached)
 }
 
-// older tells the operator what to try after a backup.
+// older returns advice, for an error message, on which backup to try after the named backup has failed to load.
 func (r *Restore) older(ctx context.Context, name string) string {
 	c, err := r.destination.catalog(ctx)
 	if err != nil {

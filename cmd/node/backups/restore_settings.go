@@ -5,16 +5,18 @@ import (
 	"holdfast/fsm"
 )
 
-// Settings returns the flags that decide which state Seed returns, as cluster.Config.SeedSettings. The others, such as keys and
-// the region, decide only whether it can be read. No value is a secret, because locations and endpoints take no credentials.
+// Settings returns the flags that determine which state Seed returns, for use as cluster.Config.SeedSettings. It omits
+// flags that only affect access to the backups, such as keys and the region. No value is secret, because locations and
+// endpoints cannot contain credentials.
 func (r *Restore) Settings(sessions bool) map[string]string {
 	return settingsOf(r.from, r.until.String(), store.Server(r.destination.Store), sessions)
 }
 
-// NoRestore returns the Settings of a node without restore-from.
+// NoRestore returns the counterpart of Restore.Settings for a node that was started without restore-from.
 func NoRestore() map[string]string { return map[string]string{"restore-from": ""} }
 
-// SettingsOf returns the Settings that a cluster began with, or nil if release 0.1.0 has restored it, which notes nothing.
+// SettingsOf returns the restore flags with which a cluster was bootstrapped, in the form of Restore.Settings. It
+// returns nil for a cluster that was restored by release 0.1.0, which does not record them.
 func SettingsOf(node Settings) map[string]string {
 	note := NoteOf(node)
 	if note.From != "" {

@@ -13,13 +13,13 @@ import (
 	"holdfast/cmd/node/internal/plural"
 )
 
-// Why a backup is kept beyond Config.Keep.
+// Reasons why a backup is exempt from retention, and so is kept in addition to the Config.Keep newest backups.
 const (
 	keptForKeys   = "every later backup has at most half its keys"
 	keptForWrites = "the cluster that took over the destination may lack some of its writes"
 )
 
-// protection returns why retention never removes the ith backup, or "".
+// protection returns the reason why the i-th newest backup is exempt from retention, or "" if it is not exempt.
 func (c *catalog) protection(i int) string {
 	e := c.backups[i]
 	switch {
@@ -31,8 +31,9 @@ func (c *catalog) protection(i int) string {
 	return ""
 }
 
-// recent returns the names of the newest of some backups. Beside those it has the last of as many intervals, so that backups
-// outside the schedule do not shorten the history.
+// recent returns the names of the backups to keep: the Keep newest, and the last backup of each of the Keep newest
+// intervals that have one. The second rule keeps backups outside the schedule from shortening the history. backups must
+// be sorted newest first.
 func (c Config) recent(backups []entry) map[string]bool {
 	names := map[string]bool{}
 	intervals := map[time.Time]bool{}
@@ -46,13 +47,14 @@ func (c Config) recent(backups []entry) map[string]bool {
 	return names
 }
 
-// surplus is a file that retention removes.
+// surplus is a file that retention should remove.
 type surplus struct {
 	name string
-	at   time.Time // as its name tells, which is a little before it was stored
+	at   time.Time // time in the file's name, which is slightly before the file was stored
 }
 
-// surplusBackups counts a second time without the backups that have no keys, so that those do not push the others out.
+// surplusBackups returns the backups that retention should remove, oldest first. It applies Config.recent a second time
+// to only the backups that have keys, so that empty backups cannot displace them.
 func (c *catalog) surplusBackups(config Config) (files []surplus) {
 	recent := config.recent(c.backups)
 	recentWithKeys := config.recent(slices.DeleteFunc(slices.Clone(c.backups), func(e entry) bool { return e.keys == 0 }))
@@ -64,7 +66,8 @@ func (c *catalog) surplusBackups(config Config) (files []surplus) {
 	return files
 }
 
-// surplusLog returns the segments that belong to no backup, after their end markers, and the labels that none needs.
+// surplusLog returns the end markers, segments and labels that no retained backup needs. End markers precede segments
+// in the result.
 func (c *catalog) surplusLog() (files []surplus) {
 	type stretch struct {
 		chain       string
@@ -77,7 +80,8 @@ func (c *catalog) surplusLog() (files []surplus) {
 	}
 	newest, _ := c.label(c.backups[0])
 	isSurplus := func(s segment) bool {
-		// A later one may be of a chain whose first backup is on its way, unless a wrong clock has dated it.
+		// A segment that is not older than the newest backup may belong to a log chain whose first backup is still
+		// being uploaded. Keep it, unless it is dated far in the future by a wrong clock.
 		isLater := !s.Time.Before(newest.Time) && time.Until(s.Time) < litterAge
 		return !isLater && !slices.ContainsFunc(kept, func(k stretch) bool { return k.chain == s.chain && s.Index > k.after && s.after < k.last })
 	}
@@ -99,20 +103,23 @@ func (c *catalog) surplusLog() (files []surplus) {
 	return files
 }
 
-// needs reports whether a label is that of a backup, of one that is on its way, or ends the stretch of one.
+// needs reports whether a label must be kept: its backup exists or is still being uploaded, or the preceding backup
+// exists and the label shows where that backup's segments end.
 func (c *catalog) needs(l label) bool {
 	number := l.backup.number
 	return !c.hasFailed(l) && (c.hasNumber(number) || number > c.backups[0].number || c.hasNumber(number-1))
 }
 
-// litterAge is long enough for a claim, and for an upload. That of a backup may take longer, but none runs beside prune.
+// leftoverAge is the age at which a takeover claim or a partial file counts as abandoned. It exceeds the duration of a
+// claim and of an upload. Uploading a backup may take longer, but never runs concurrently with prune.
 const litterAge = time.Hour
 
-// litter returns what killed nodes and claimants have left long ago, or under a wrong clock.
+// leftovers returns the partial files and takeover claims that killed nodes have left behind: those dated more than
+// leftoverAge in the past or, because of a wrong clock, in the future.
 func (c *catalog) litter() (files []surplus) {
 	for _, name := range c.names {
 		if claim, isAnswer := strings.CutSuffix(name, refusedSuffix); isAnswer && slices.Contains(c.names, claim) {
-			continue // or the claim might be answered again
+			continue // keep a refusal while its claim exists, or else the claim might be refused again
 		}
 		at := claimTime(name)
 		if m := unfinished.FindStringSubmatch(name); m != nil {
@@ -129,7 +136,8 @@ func (c *catalog) litter() (files []surplus) {
 	return files
 }
 
-// prune applies retention after a backup, and returns the catalog of the backups that are left.
+// prune applies retention after the backup named newest has been verified. It returns a catalog that lists the
+// remaining backups.
 func (d destination) prune(ctx context.Context, newest string, config Config) (*catalog, error) {
 	c, err := d.catalog(ctx)
 	if err != nil {
@@ -144,18 +152,21 @@ func (d destination) prune(ctx context.Context, newest string, config Config) (*
 	return c, cmp.Or(backupsErr, logErr)
 }
 
-// isOverdue reports whether a file is older than the history that is to be kept. A younger one may be under a bucket's lock that
-// fits the settings, as are the end markers and the labels of failed attempts.
+// isOverdue reports whether a surplus file is older than the retained history of Keep intervals, so that failing to
+// remove it is an error. A younger file, such as an end marker or the label of a failed attempt, may still be under a
+// bucket's object lock whose duration matches the retention settings.
 func (c Config) isOverdue(f surplus) bool {
 	return time.Since(f.at).Abs()/c.Every >= time.Duration(c.Keep)
 }
 
-// After maxRefusals in a row a removal changes its order, and after as many again it ends, so that a store which refuses
-// everything gets few requests.
+// maxRefusals limits the requests to a store that refuses every deletion. After this many consecutive failures,
+// removeAll shuffles the remaining files, and after as many again it gives up.
 const maxRefusals = 100
 
-// removeAll goes on past files that cannot be removed, and fails if one is left that is overdue. It begins with the oldest,
-// since a bucket's lock covers the younger ones. But many old files may be under a hold, so it gets past them in random order.
+// removeAll deletes files, continuing past failures, and returns the names that it removed. It returns an error only if
+// an overdue file remains (see Config.isOverdue). It starts with the oldest files, because a bucket's object lock
+// covers the younger ones. Many old files may be under a legal hold, though, so after maxRefusals consecutive failures
+// it continues in random order.
 func (d destination) removeAll(ctx context.Context, files []surplus, config Config) (removed map[string]bool, err error) {
 	slices.SortStableFunc(files, func(a, b surplus) int { return a.at.Compare(b.at) })
 	removed = map[string]bool{}

@@ -16,7 +16,7 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// Node is what a schedule needs of a cluster.Node.
+// Node is the part of cluster.Node that a Schedule uses.
 type Node interface {
 	Settings
 	Membership() status.Status
@@ -31,12 +31,12 @@ type Node interface {
 	KeepLog(from func() uint64)
 }
 
-// Config describes the scheduled backups. Every node needs the same.
+// Config configures the scheduled backups and the log archive. All nodes of a cluster need the same Config.
 type Config struct {
-	To       string        // a directory, or s3://BUCKET/PREFIX
-	Every    time.Duration // at least 1 s
-	Keep     int           // at least 1
-	LogEvery time.Duration // at least 1 s, or 0 for no archive
+	To       string        // destination: a directory, or s3://BUCKET/PREFIX
+	Every    time.Duration // interval between backups; at least 1 s
+	Keep     int           // number of backups to retain; at least 1
+	LogEvery time.Duration // interval between uploads of the log; at least 1 s, or 0 to disable the archive
 	Access
 }
 
@@ -45,27 +45,29 @@ const (
 	maxWatchInterval = 20 * time.Second
 )
 
-// watchInterval is how often a leader lists the backups, which finds claims and losses.
+// watchInterval returns how often the leader lists the destination, to detect lost backups and other clusters' takeover
+// claims.
 func (c Config) watchInterval() time.Duration {
 	return min(c.Every.Round(time.Second), maxWatchInterval)
 }
 
-// auditInterval is how often it lists the archive, and how often every node looks for the last backup.
+// auditInterval returns how often the leader checks the log archive for missing segments, and how often every node
+// checks that it can see the last backup.
 func (c Config) auditInterval() time.Duration { return 3 * c.watchInterval() }
 
-// Schedule makes one backup in each interval while its node leads, and archives the log between them.
+// Schedule makes one backup per interval while its node is the leader, and archives the log between backups.
 type Schedule struct {
 	Config
 	destination destination
 	node        Node
 	log         *slog.Logger
-	poll        time.Duration // pollInterval, except in the test of a month
+	poll        time.Duration // polling period: pollInterval, except in TestMonthOfBackups
 
-	term   atomic.Pointer[term]   // nil unless this node leads
-	unseen atomic.Pointer[string] // see look
+	term   atomic.Pointer[term]   // state of the current leadership term; nil unless this node is the leader
+	unseen atomic.Pointer[string] // why this node cannot see the last backup, or "" if it can: see checkVisible
 }
 
-// NewSchedule checks a configuration, without touching the location. log may be nil.
+// NewSchedule validates c and returns a Schedule, without accessing the destination. log may be nil.
 func NewSchedule(c Config, log *slog.Logger) (*Schedule, error) {
 	switch {
 	case c.Every < time.Second:
@@ -87,15 +89,16 @@ func NewSchedule(c Config, log *slog.Logger) (*Schedule, error) {
 	return s, nil
 }
 
-// stopTimeout bounds the wait for an attempt to end. Nothing interrupts a call to a hung network file system.
+// stopTimeout bounds how long stopping a Schedule waits for work in progress, because a call to a hung network file
+// system cannot be interrupted.
 const stopTimeout = 5 * time.Second
 
-// Start runs the schedule until stop is called. It must precede the other methods. A leader's stop archives the last entries,
-// so it should precede the node's.
+// Start runs the schedule in the background until stop is called. Call it before any other method. On a leader, stop
+// archives the last log entries, so call stop before stopping the node.
 func (s *Schedule) Start(node Node) (stop func()) {
 	s.node = node
 	if s.LogEvery > 0 {
-		node.KeepLog(func() uint64 { return s.Record().Log.Index }) // at every node, since any may lead next
+		node.KeepLog(func() uint64 { return s.Record().Log.Index }) // every node keeps unarchived entries, as it may lead next
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
@@ -119,7 +122,8 @@ func (s *Schedule) Start(node Node) (stop func()) {
 	})
 }
 
-// Record returns the outcome as this node knows it. A leader knows more than it could replicate.
+// Record returns the backup status as this node knows it. On the leader it includes changes that have not been
+// replicated yet.
 func (s *Schedule) Record() Record {
 	if t := s.term.Load(); t != nil {
 		return t.get()
@@ -127,7 +131,8 @@ func (s *Schedule) Record() Record {
 	return RecordOf(s.node)
 }
 
-// keepLooking runs at every node, so that one with another folder or wrong credentials is known before it leads.
+// watchVisibility periodically calls checkVisible until ctx ends. It runs on every node, so that a node with an
+// unshared folder or wrong credentials is noticed before it becomes the leader.
 func (s *Schedule) keepLooking(ctx context.Context) {
 	var sought string
 	next := time.Now()
@@ -150,7 +155,8 @@ func (s *Schedule) keepLooking(ctx context.Context) {
 	}
 }
 
-// look returns an error unless this node finds a backup or a later one.
+// checkVisible returns an error unless this node can read its key file, list the destination, and find the named backup
+// or a later one there.
 func (s *Schedule) look(ctx context.Context, name string) error {
 	if _, _, err := s.destination.identities(); err != nil {
 		return err
@@ -171,13 +177,14 @@ func errorText(err error) string {
 	return fmt.Sprintf("%.700s", err)
 }
 
-// Key returns the fingerprint of the key that this node would encrypt with, or "" if it has none or cannot read it.
+// Key returns the fingerprint of the key that this node would encrypt with, or "" if it has no key file or cannot read
+// it.
 func (s *Schedule) Key() string {
 	_, recipient, _ := s.destination.identities()
 	return fingerprint(recipient)
 }
 
-// Health returns this node's part of the cluster's health.
+// Health returns this node's view of the backups and the log archive, for the cluster's health report.
 func (s *Schedule) Health() *health.Backups {
 	r := s.Record()
 	b := &health.Backups{

@@ -14,33 +14,37 @@ import (
 	"holdfast/fsm/wire"
 )
 
-// A segment is one zstd frame with a checksum. In the encoding of package wire, it holds
+// segmentMagic begins the content of a segment of the log archive. A segment file is one zstd frame with a checksum. In
+// the encoding of package wire, the frame holds
 //
-//	segmentMagic | chain | after | mark of the entry at after, or 0 | { index, less the one before | entry | count | { db | keys } }
+//	segmentMagic | log chain id | after | entryChecksum of the entry at index after, or 0 | { index delta | entry | count | { db | keys } }
 //
-// The pairs at the end of an entry are the databases that it has flushed. Entries are as the Raft log has them, each with the
+// The index delta is the entry's index minus that of the preceding entry. The count pairs behind an entry list the
+// databases that it flushed, with their numbers of keys. Entries are stored as in the Raft log, so each carries the
 // cluster version by whose rules it is replayed.
 const segmentMagic = "holdfast-log 1"
 
 const (
-	// A segment ends at segmentBytes, where an entry counts for entryBytes more than its length. So it has at most a quarter
-	// of what a snapshot leaves in the log by default, and a restore can hold a few in memory.
+	// segmentBytes is the size at which a segment is full, where each entry counts as its length plus entryBytes. A
+	// segment thus holds at most a quarter of the log that a snapshot retains by default, and a restore can keep
+	// several segments in memory.
 	segmentBytes = 16 << 20
 	entryBytes   = 256
 
-	maxSegmentBytes = 4 << 30 // far above segmentBytes and the longest entry
+	maxSegmentBytes = 4 << 30 // limit for a decompressed segment; far above segmentBytes plus the longest entry
 )
 
 var errOtherHistory = errors.New("it does not continue this log: two copies of one cluster have written this archive")
 
-// markOf tells an entry from that of another history at the same index.
+// entryChecksum returns the CRC-32 of a log entry. It distinguishes the entry from one that a clone of the cluster has
+// written at the same index.
 func markOf(entry []byte) uint32 { return crc32.ChecksumIEEE(entry) }
 
-// draft is a segment that is being filled.
+// draft is the archive segment that is being filled and compressed in memory, before its upload.
 type draft struct {
 	segment
-	writes bool // it has a write of a client
-	effort int  // see segmentBytes
+	writes bool // the draft contains a client's write, and not only housekeeping entries
+	effort int  // size so far, for comparison with segmentBytes
 
 	encoder    *zstd.Encoder
 	compressed bytes.Buffer
@@ -51,12 +55,14 @@ type draft struct {
 func newEncoder() *zstd.Encoder {
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20))
 	if err != nil {
-		panic(err) // the options are constant
+		panic(err) // cannot happen: the options are constant
 	}
 	return encoder
 }
 
-// newDraft takes over the encoder. Writes to it cannot fail, since they end in memory.
+// newDraft starts the segment that follows the entry at index after, whose entryChecksum is checksum. It resets encoder
+// and uses it exclusively until the draft is sealed. Writes to the encoder cannot fail, because its output goes to
+// memory.
 func newDraft(encoder *zstd.Encoder, chain string, after uint64, mark uint32) *draft {
 	d := &draft{segment: segment{chain: chain, after: after, Position: Position{Index: after}, mark: mark}, encoder: encoder}
 	encoder.Reset(&d.compressed)
@@ -88,7 +94,8 @@ func (d *draft) add(index uint64, entry []byte, flushes []fsm.Flush) {
 	d.effort += entryBytes + len(entry)
 }
 
-// seal returns the file. Nothing may be added afterwards.
+// seal completes the draft and returns the compressed file. It may be called repeatedly, but no entry may be added
+// afterwards.
 func (d *draft) seal() []byte {
 	if !d.sealed {
 		d.encoder.Write(d.scratch.Buf)
@@ -98,9 +105,9 @@ func (d *draft) seal() []byte {
 	return d.compressed.Bytes()
 }
 
-// content is what a segment holds.
+// content is a decoded segment of the log archive.
 type content struct {
-	before  uint32 // the mark of the entry that precedes it, or 0
+	before  uint32 // entryChecksum of the entry that precedes the segment; 0 if unknown
 	entries []archived
 }
 
@@ -112,7 +119,8 @@ type archived struct {
 
 func (a archived) position() Position { return Position{a.index, timeOf(fsm.TimeOf(a.data))} }
 
-// readSegment returns entries that are what the name says, and that can all be applied.
+// readSegment downloads and decodes a segment. It verifies that the content matches the segment's name, and that this
+// release can apply every entry.
 func (d destination) readSegment(ctx context.Context, s segment) (c content, err error) {
 	_, err = d.read(ctx, s.name(), func(compressed io.Reader) error {
 		decoder, err := zstd.NewReader(compressed, zstd.WithDecoderConcurrency(1))
@@ -149,7 +157,7 @@ func decodeSegment(plain []byte, s segment) (c content, err error) {
 		}
 		err := fsm.CheckEntry(next.data)
 		if errors.Is(err, fsm.ErrUnsupported) {
-			return content{}, fsm.ErrUnsupported // the rest of the error may quote a key
+			return content{}, fsm.ErrUnsupported // not err itself, whose text may quote a key
 		}
 		if err != nil || next.index <= last.index {
 			d.Fail()

@@ -15,24 +15,26 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// term is the work of one leader. Its record is the truth, and the replicated one follows it: so a backup is made and its
-// failure reported even while the cluster can commit nothing, and a late write of the previous leader does no harm.
+// term holds the backup work of this node during one Raft term as the leader. Its in-memory record is authoritative,
+// and is copied to the replicated setting in the background. A backup can therefore be made, and its failure reported,
+// even while the cluster cannot commit, and a late write of the record by the previous leader does no harm.
 type term struct {
 	*Schedule
 	number  uint64
 	series  string
-	derived bool // the cluster was restored or recovered
+	derived bool // this cluster was restored from a backup, or recovered from another cluster
 
-	mayWrite atomic.Bool // the last survey has found the series to be this cluster's
+	mayWrite atomic.Bool // this cluster owns the destination, according to the last survey or takeover
 
 	mu           sync.Mutex
 	record       Record
-	complete     time.Time // the last moment up to which the archive had every write
+	complete     time.Time // latest time up to which the archive is known to contain every write
 	archiveError string
 	surveyError  string
 }
 
-// lead returns when this node has ceased to lead in a term.
+// lead makes backups, archives the log and replicates the record while this node is the leader in the Raft term number.
+// It returns when that leadership or ctx ends.
 func (s *Schedule) lead(ctx context.Context, number uint64) {
 	t := &term{Schedule: s, number: number, complete: time.Now()}
 	ctx, cancel := context.WithCancel(ctx)
@@ -63,12 +65,13 @@ func (s *Schedule) lead(ctx context.Context, number uint64) {
 	running.Wait()
 	last, cancelLast := context.WithTimeout(context.WithoutCancel(ctx), lastSaveTimeout)
 	defer cancelLast()
-	t.save(last) // if the node stops while it leads; otherwise its successor repeats some work
+	t.save(last) // succeeds only if the node is stopping while still the leader; otherwise the next leader repeats some work
 }
 
 func (t *term) leads() bool { return t.node.LeaderTerm() == t.number }
 
-// begin takes over what still holds of the replicated record.
+// begin initializes the term from the replicated record. It discards the parts that are out of date because the cluster
+// id, the destination or the archive setting has changed.
 func (t *term) begin() {
 	cluster := t.node.Membership().ClusterID
 	to := t.destination.Address("")
@@ -80,7 +83,7 @@ func (t *term) begin() {
 	if r.Cluster != "" && r.Cluster != cluster {
 		r = Record{To: r.To, Barred: r.Barred, Answered: r.Answered}
 	}
-	if r.To != "" && r.To != to { // the new destination needs a backup at once
+	if r.To != "" && r.To != to { // the destination has changed, and needs a backup at once
 		r.Former = cmp.Or(r.Name, r.Former)
 		r.Name = ""
 		r.Barred = false
@@ -114,7 +117,7 @@ const (
 
 var errDeposed = errors.New("this node has lost the leadership")
 
-// save replicates the record, if it has changed.
+// save writes the in-memory record to the replicated setting, if the two differ.
 func (t *term) save(ctx context.Context) error {
 	if !t.leads() {
 		return errDeposed
@@ -128,7 +131,8 @@ func (t *term) save(ctx context.Context) error {
 	return t.set(ctx, fsm.BackupRecordSetting, text)
 }
 
-// watch surveys the destination at intervals, and sooner while the archive waits for that.
+// watch calls survey once per watchInterval until ctx ends. It retries a failed survey sooner if the archiver is
+// waiting for permission to write.
 func (t *term) watch(ctx context.Context) {
 	for {
 		_, err := t.survey(ctx)
@@ -145,8 +149,9 @@ func (t *term) watch(ctx context.Context) {
 	}
 }
 
-// survey lists the destination, and returns the names at its top. It fails if this cluster must not write there whatever it
-// claims. It also answers the claims of others.
+// survey lists the top level of the destination and returns the file names. It updates mayWrite, and refuses other
+// clusters' takeover claims if this cluster owns the destination. It returns an error if this cluster must not write
+// there even after a takeover: see checkSeries.
 func (t *term) survey(ctx context.Context) (names []string, err error) {
 	before := t.get()
 	names, err = t.destination.list(ctx, "", "")
@@ -166,28 +171,31 @@ func (t *term) survey(ctx context.Context) (names []string, err error) {
 			t.noteChanges(r, names, key)
 		}
 	})
-	if owns { // also if this node cannot write, for the cluster lives
+	if owns { // refuse claims even if this node cannot write, because its cluster is alive
 		err = t.refuseClaims(ctx, names)
 	}
 	return names, cmp.Or(refusal, err)
 }
 
-// noteChanges makes a backup due if the last one is gone, has another key, or is no longer the newest.
+// noteChanges makes a backup due if the last backup has vanished, was encrypted with another key, or is not the newest
+// in the destination. names is the destination's listing, and key is the fingerprint of this node's key.
 func (t *term) noteChanges(r *Record, names []string, key string) {
 	gone := r.Name != "" && !slices.Contains(names, r.Name)
 	if what := t.destination.Address(r.Name); gone && r.Lost.What != what {
 		t.log.Error("the last verified backup is missing; making a new one", "file", what)
 		r.Lost = Incident{time.Now().UTC(), what}
 	}
-	rekeyed := r.Key != key && (r.Key != "" || t.LogEvery > 0) // release 0.1.0 records no key
+	rekeyed := r.Key != key && (r.Key != "" || t.LogEvery > 0) // release 0.1.0 records no key fingerprint
 	if r.Pending == "" && (gone || rekeyed || !t.mayWrite.Load()) {
 		r.Redo = true
 	}
 }
 
-// checkSeries returns the fingerprint of this node's key, if it may continue the backups.
+// checkSeries returns the fingerprint of this node's encryption key. It fails if the destination has backups of an
+// unrelated cluster, or if the backups are encrypted and this node has no usable key.
 func (t *term) checkSeries(entries []entry) (key string, err error) {
-	// Most likely this cluster has started empty by mistake, and must neither displace the backups nor become the latest.
+	// Backups of an unrelated cluster most likely mean that this cluster has started empty by mistake. Its backups must
+	// neither displace the existing ones nor become the latest.
 	if e, found := foreign(entries, t.series); found {
 		return "", fmt.Errorf("%s is a backup of another cluster: start a new cluster from it with restore-from, or choose another backup-to",
 			t.destination.Address(e.name))
@@ -200,7 +208,8 @@ func (t *term) checkSeries(entries []entry) (key string, err error) {
 	return fingerprint(recipient), err
 }
 
-// isEncrypted reports whether the series is. The record counts too, since this node may see a folder of its own.
+// isEncrypted reports whether the newest of the listed backups, or the last backup in the record, is encrypted. The
+// record is consulted because this node may see an unshared folder that lacks the other nodes' backups.
 func (t *term) isEncrypted(entries []entry) bool {
 	last, _ := parseName(t.get().Name)
 	return last.encrypted() || len(entries) > 0 && entries[0].encrypted()

@@ -19,23 +19,52 @@ import (
 
 const (
 	maxArchiveRetry = 5 * time.Second
-	lastSegmentTime = 2 * time.Second // for the upload at the end of a term
-	flushDelay      = time.Second     // after the last segment, at which one with a flush is due: somebody will soon want it undone
+	lastSegmentTime = 2 * time.Second // time allowed for a leader's final upload at the end of its term
+	flushDelay      = time.Second     // minimum gap before uploading a flush, which is urgent: someone may want it undone
 )
 
-// archiver copies applied entries from the node's log into segments. It holds one segment at most. While that cannot be
-// stored, the rest waits in the log, as long as that has room: see cluster.Node.KeepLog.
+// archiver copies the leader's applied log entries to the destination, so that a restore can replay them on a backup
+// and stop at any entry. It reads the entries from the node's log after they are applied, so no client waits for an
+// upload. It buffers one segment (one uploaded file) at most; while that cannot be stored, later entries wait in the
+// Raft log.
+//
+// A replay is correct only if it skips no entry and mixes no two histories. But the destination offers only put, get,
+// list and delete, files can vanish, and a restored or cloned cluster reuses the log indexes of the original. Segments
+// are therefore grouped into log chains. A log chain is an unbroken run of segments with a random id. It begins at a
+// backup, and each backup's label file names the log chain that can be replayed on it. The invariants are:
+//
+//  1. Record.Log, the replicated position of the archive, advances only after a segment has been uploaded, read back
+//     and given its end marker. Otherwise a failed upload would leave a hole behind that position.
+//  2. Every node keeps its Raft log from that position on, as far as the log's size limit allows
+//     (cluster.Node.KeepLog). Otherwise a new leader could not resume without a gap. It may upload some entries again;
+//     the overlap is harmless, because committed entries are the same on all nodes.
+//  3. A log chain ends permanently when the leader's log lacks an entry to archive, when audit finds a segment or label
+//     missing, or when another cluster has written to the destination. The next backup is then due, and begins a log
+//     chain with a new id. Otherwise one id could span a gap or two histories.
+//  4. Clones of a cluster's machines share the id. So a segment's name has the checksum of its last entry, and its
+//     content has that of the preceding entry. A leader compares the names with its own log (checkHistory), and a
+//     replay checks that each segment continues the last applied entry (State.isContinuedBy). Otherwise a restore could
+//     mix the clones' writes.
+//  5. After each segment the leader writes an end marker, a small file that names the segment, and then removes the
+//     previous marker. Otherwise a log chain that has lost its last segments would look complete, and a restore would
+//     silently return an older state.
+//  6. A leader archives only while its cluster owns the destination (term.mayWrite; see term.takeOver). Otherwise a
+//     copy of a running cluster could displace the history of the original.
+//
+// TestNoSilentOlderState, TestMissingPieceEndsTheLogChain and TestClonesDoNotMixTheirHistories guard these rules. See
+// docs/internals/transfer.md#chains.
 type archiver struct {
 	*term
 	encoder *zstd.Encoder
-	draft   *draft    // nil without a chain
-	cut     time.Time // when the last segment that was stored had been sealed
-	sealed  time.Time // when draft was
+	draft   *draft    // segment being filled or uploaded; nil between segments, or without a log chain
+	cut     time.Time // when the last stored segment was sealed
+	sealed  time.Time // when the current draft was sealed
 	audited time.Time
-	lastEnd string // the name of the last segment's end
+	lastEnd string // file name of the last stored segment's end marker
 }
 
-// archive runs until the term ends. Then it stores the entries that are left, for the cluster may be ending too.
+// archive uploads log segments until ctx ends with the leader's term. It then tries to upload the remaining entries,
+// because the whole cluster may be shutting down.
 func (t *term) archive(ctx context.Context) {
 	a := archiver{term: t, encoder: newEncoder()}
 	wait := t.poll
@@ -56,7 +85,8 @@ func (t *term) archive(ctx context.Context) {
 	}
 }
 
-// finish stores what is applied by now. Clients may still be writing.
+// finish uploads the entries that were applied before the call. It does not wait for later entries, because clients may
+// still be writing.
 func (a *archiver) finish(ctx context.Context) error {
 	applied, _ := a.node.Applied()
 	for !a.audited.IsZero() && a.get().Log.Index < applied {
@@ -82,7 +112,8 @@ func (t *term) noteArchiveError(err error) {
 	t.archiveError = errorText(err)
 }
 
-// archiveState returns for how long the archive has lacked a write, and why if that is known.
+// archiveState returns the archive's lag, which is the time since it last contained every write, and the error that
+// causes the lag, if one is known.
 func (t *term) archiveState() (lag time.Duration, why string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -93,7 +124,7 @@ func (t *term) archiveState() (lag time.Duration, why string) {
 	return time.Since(t.complete), why
 }
 
-// advance stores all segments that are due.
+// advance audits the archive if an audit is due, and then fills and uploads segments until no more are due.
 func (a *archiver) advance(ctx context.Context) error {
 	for ctx.Err() == nil {
 		if a.mayWrite.Load() && time.Since(a.audited) >= a.auditInterval() {
@@ -122,8 +153,10 @@ func (a *archiver) advance(ctx context.Context) error {
 	return nil
 }
 
-// skipOrEnd follows an entry that this node's log lacks. If the node has caught up by a snapshot, the previous leader may have
-// stored that entry without recording so. Otherwise there is a gap.
+// skipOrEnd handles an entry that is missing from this node's log; cause is the error from reading it. If this node
+// caught up through a snapshot, the previous leader may have archived the entry without recording that. skipOrEnd
+// therefore waits for that leader's final upload, and resumes from a later end marker if there is one. If there is
+// none, the archive has a gap and the log chain ends.
 func (a *archiver) skipOrEnd(ctx context.Context, cause error) error {
 	ctxtime.Sleep(ctx, lastSegmentTime)
 	names, err := a.destination.list(ctx, labelFolder, "")
@@ -141,7 +174,7 @@ func (a *archiver) skipOrEnd(ctx context.Context, cause error) error {
 			}
 		}
 	})
-	a.audited = time.Time{} // the next audit checks that the store has all before that end
+	a.audited = time.Time{} // forces an audit, which checks that no segment before the new position is missing
 	a.endChain(d.chain, func(Chain) error { return cause })
 	return nil
 }
@@ -154,7 +187,8 @@ func (a *archiver) noteComplete(at time.Time) {
 	}
 }
 
-// fill adds the new entries to the draft, as far as they fit.
+// fill appends newly applied log entries to the draft until it is full, and starts a draft if there is none. It drops
+// the draft if there is no log chain, or if this cluster does not own the destination.
 func (a *archiver) fill() error {
 	chain := a.get().Log
 	if chain.ID == "" || !a.mayWrite.Load() {
@@ -187,8 +221,9 @@ func (a *archiver) fill() error {
 	return nil
 }
 
-// isDue reports whether the draft is to be stored. Housekeeping alone waits for the next write, unless a snapshot has some of
-// it: a node that is sent this snapshot would lack those entries when it leads.
+// isDue reports whether the draft should be uploaded now. A draft with only housekeeping entries (no client writes)
+// waits for the next write, unless it is full or a Raft snapshot covers some of its entries: a node that receives that
+// snapshot would lack those entries when it becomes the leader.
 func (a *archiver) isDue() bool {
 	d := a.draft
 	_, snapshot := a.node.Applied()
@@ -199,7 +234,8 @@ func (a *archiver) isDue() bool {
 	return d.sealed || d.full() || inSnapshot || writesDue || flushDue
 }
 
-// store uploads the draft. It counts once it has been read back, and its end is marked.
+// store uploads the draft. It advances the archive's position in the record only after it has read the segment back and
+// written its end marker.
 func (a *archiver) store(ctx context.Context) error {
 	d := a.draft
 	if !d.sealed {
@@ -214,7 +250,8 @@ func (a *archiver) store(ctx context.Context) error {
 	if err := encode(&file, bytes.NewReader(d.seal()).WriteTo, recipient); err != nil {
 		return err
 	}
-	// A locked bucket refuses to replace what an earlier attempt has stored, so what is there decides.
+	// A bucket with object lock refuses to overwrite a file that an earlier attempt has stored, so success is decided
+	// by reading the file back and not by the result of the upload.
 	refusal := a.destination.putBytes(ctx, d.name(), file.Bytes())
 	if _, err := a.destination.read(ctx, d.name(), d.compare); err != nil {
 		return cmp.Or(refusal, err)
@@ -233,7 +270,7 @@ func (a *archiver) store(ctx context.Context) error {
 		a.noteComplete(a.sealed)
 	}
 	if a.lastEnd != "" {
-		a.destination.remove(ctx, a.lastEnd) // if this fails, retention removes it
+		a.destination.remove(ctx, a.lastEnd) // if this fails, retention removes the old end marker later
 	}
 	a.draft = nil
 	a.cut = a.sealed
@@ -249,7 +286,9 @@ func (d *draft) compare(stored io.Reader) error {
 	return err
 }
 
-// endChain ends a chain, if it is still the present one and has a fault. Who has written to it beside this cluster may live.
+// endLogChain ends the log chain with the given id, if it is still the current one and fault returns an error for it.
+// If that error shows that a clone of this cluster has written to the log chain, the clone may still be running, so
+// this cluster stops writing until it has taken over the destination again.
 func (t *term) endChain(id string, fault func(Chain) error) {
 	t.update(func(r *Record) {
 		err := fault(r.Log)
@@ -265,7 +304,8 @@ func (t *term) endChain(id string, fault func(Chain) error) {
 	})
 }
 
-// audit ends the chain unless the store has all of it since its last backup, and nothing that this cluster has not written.
+// audit lists the current log chain, and ends it if the label of its last backup or a later segment is missing, or if
+// it has a segment that this cluster did not write.
 func (t *term) audit(ctx context.Context) error {
 	chain := t.get().Log
 	if chain.ID == "" {
@@ -282,20 +322,23 @@ func (t *term) audit(ctx context.Context) error {
 	if err := t.catchUp(ctx); err != nil {
 		return err
 	}
-	// The listing runs on into the chains that sort later, which may have days of segments.
+	// The listing also includes the log chains whose ids sort later, which may have days of segments. Drop their names
+	// before parsing.
 	segments = slices.DeleteFunc(segments, func(name string) bool { return !strings.HasPrefix(name, logFolder+chain.ID) })
 	c := catalogOf(slices.Concat(labels, segments))
 	fault := cmp.Or(t.checkHistory(c.segments[chain.ID]), c.checkChain(chain))
 	t.endChain(chain.ID, func(now Chain) error {
 		if now.Base != chain.Base {
-			return nil // retention may have been at work
+			return nil // a backup was verified meanwhile, so retention may have removed files during the listing
 		}
 		return fault
 	})
 	return nil
 }
 
-// checkHistory finds the segments of a cluster with this one's record: a clone of its machines, or itself before they were set back.
+// checkHistory returns errOtherHistory if a segment does not match this node's log. Such a segment was written by a
+// cluster with the same backup record: a clone of this cluster's machines, or this cluster before its machines were
+// reverted to an earlier state.
 func (t *term) checkHistory(segments []segment) error {
 	applied, _ := t.node.Applied()
 	for _, s := range segments {

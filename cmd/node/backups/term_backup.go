@@ -15,12 +15,14 @@ import (
 )
 
 const (
-	retryAfter = time.Minute // or Config.Every, if that is shorter
-	clockSlack = time.Minute // how far the previous leader's clock may have been ahead
+	retryAfter = time.Minute // wait after a failed backup; Config.Every is used if it is shorter
+	clockSlack = time.Minute // how far the previous leader's clock may have been ahead of this node's
 )
 
-// isDue reports whether the present interval lacks a backup. Intervals are aligned to UTC, so that all nodes agree on them.
-// A backup from the future was made under a wrong clock, and must not suspend the schedule.
+// isDue reports whether a backup should be made: the current interval has none, an earlier attempt is unfinished or has
+// failed, Record.Redo is set, or the log archive lacks its first backup. Intervals are aligned to UTC, so that all
+// nodes agree on them. A backup dated in the future was made under a wrong clock and does not count, so that it cannot
+// suspend the schedule.
 func (c Config) isDue(r Record, now time.Time) bool {
 	isOwed := r.Pending != "" || r.Redo || r.Error != ""
 	archiveLacksBase := c.LogEvery > 0 && r.Log.Base == 0
@@ -28,9 +30,10 @@ func (c Config) isDue(r Record, now time.Time) bool {
 	return isOwed || archiveLacksBase || !isCurrent
 }
 
-// backUp makes a backup whenever one is due or asked for, and records the outcome.
+// backUp makes a backup whenever one is due or requested, records the outcome and applies retention. It runs until ctx
+// or the leadership ends.
 func (t *term) backUp(ctx context.Context) {
-	notBefore := time.Now() // an operator's request does not wait for it
+	notBefore := time.Now() // earliest time for the next scheduled attempt; an operator's request ignores it
 	for {
 		request, r := t.request(), t.get()
 		asked := request.Number > r.Answered
@@ -45,12 +48,13 @@ func (t *term) backUp(ctx context.Context) {
 				r.Error = errorText(err)
 				r.Answered = max(r.Answered, request.Number)
 			})
-			t.save(ctx) // if this fails, lead saves the record a moment later
+			t.save(ctx) // if this fails, Schedule.lead saves the record a moment later
 			if err != nil {
 				t.log.Error("backup failed", "error", err)
 				notBefore = time.Now().Add(min(retryAfter, t.Every))
 			} else {
-				// Without this pause, a store that is too slow for the archive would get one backup after another.
+				// Pause after a success too. A store that is too slow for the log archive would otherwise get one
+				// backup after another.
 				notBefore = time.Now().Add(min(retryAfter, time.Since(began)))
 				t.prune(ctx)
 			}
@@ -62,7 +66,7 @@ func (t *term) backUp(ctx context.Context) {
 }
 
 func (t *term) attempt(ctx context.Context, asked, insist bool) error {
-	if t.get().Pending != "" { // an earlier attempt was interrupted, perhaps after its upload
+	if t.get().Pending != "" { // an earlier attempt was interrupted, perhaps after its upload had finished
 		if err := t.confirm(ctx); err != nil && t.get().Pending != "" {
 			return err
 		}
@@ -80,7 +84,8 @@ func (t *term) attempt(ctx context.Context, asked, insist bool) error {
 	return t.confirm(ctx)
 }
 
-// prepare makes sure that this cluster is the writer of the series, and returns the highest number in it.
+// prepare makes sure that this cluster owns the destination, taking it over if necessary, and returns the highest
+// backup number used so far. insist is passed to takeOver.
 func (t *term) prepare(ctx context.Context, insist bool) (last int, err error) {
 	names, err := t.survey(ctx)
 	if err != nil {
@@ -88,7 +93,7 @@ func (t *term) prepare(ctx context.Context, insist bool) (last int, err error) {
 	}
 	entries := entriesOf(names)
 	if t.mayWrite.Load() {
-		err = t.audit(ctx) // the backup must not join a chain that is broken, or a clone's
+		err = t.audit(ctx) // the backup must not join a log chain that is broken or that a clone has written to
 	}
 	if err == nil && !t.mayWrite.Load() {
 		err = t.takeOver(ctx, insist)
@@ -98,7 +103,7 @@ func (t *term) prepare(ctx context.Context, insist bool) (last int, err error) {
 	}
 	for _, name := range names {
 		if m := unfinished.FindStringSubmatch(name); m != nil && entryName.MatchString(m[1]) {
-			t.destination.remove(ctx, name) // to make room; it does no other harm
+			t.destination.remove(ctx, name) // only frees space, so a failure is harmless
 		}
 	}
 	r := t.get()
@@ -108,7 +113,8 @@ func (t *term) prepare(ctx context.Context, insist bool) (last int, err error) {
 	return last, nil
 }
 
-// write stores a new backup as the pending one. Without a chain, it begins one.
+// write takes a snapshot, stores its label, records the backup as pending, and uploads it. If the archive is enabled
+// and has no log chain, the backup begins one.
 func (t *term) write(ctx context.Context, number int) error {
 	_, recipient, err := t.destination.identities()
 	if err != nil {
@@ -143,16 +149,17 @@ func (t *term) write(ctx context.Context, number int) error {
 	})
 	err = t.save(ctx)
 	if errors.Is(err, errDeposed) || errors.Is(err, outbox.ErrClosed) || ctx.Err() != nil {
-		return err // the next leader makes it, and would take this one for another cluster's
+		return err // leave the backup to the next leader, which would take an unrecorded backup for another cluster's
 	}
-	if err != nil { // without a majority that can store entries, this node's memory may be the last copy
+	if err != nil { // upload anyway: if the cluster cannot commit, this node's memory may be the last copy of the data
 		t.log.Warn("the cluster cannot commit the record of this backup; making it anyway", "error", err)
 	}
 	return t.destination.write(ctx, l.backup.name, content, recipient)
 }
 
-// confirm reads the pending backup back and makes it the last one. If it is missing or bad, it is dropped, with an error. It
-// stays pending if the store cannot tell.
+// confirm reads the pending backup back and, if it is intact, records it as the last verified backup. If the backup is
+// missing or unusable, confirm abandons it and returns an error. After a transient error of the store, the backup stays
+// pending.
 func (t *term) confirm(ctx context.Context) error {
 	e, _ := parseName(t.get().Pending)
 	size, err := t.check(ctx, e)
@@ -170,12 +177,12 @@ func (t *term) confirm(ctx context.Context) error {
 		t.log.Info("backup verified", "file", t.destination.Address(e.name), "keys", e.keys, "bytes", size)
 		return nil
 	case errors.Is(err, fs.ErrNotExist), !isRefused(err) && t.destination.lacks(ctx, e.name):
-	case errors.Is(err, errEncrypted), errors.Is(err, errWrongKey): // another leader's, and as good as its key
+	case errors.Is(err, errEncrypted), errors.Is(err, errWrongKey): // keep the file: another leader wrote it with a different key
 	case !isRefused(err):
 		return err
 	default:
 		if failed := t.destination.remove(ctx, e.name); failed != nil {
-			err = fmt.Errorf("%w; %w", err, failed) // the next one will have a higher number
+			err = fmt.Errorf("%w; %w", err, failed) // the bad file remains, but the next backup gets a higher number
 		}
 	}
 	t.update(func(r *Record) {
@@ -199,7 +206,8 @@ func (t *term) check(ctx context.Context, e entry) (size int64, err error) {
 	})
 }
 
-// prune reports its failure apart, since the backup is good.
+// prune applies retention after a successful backup. It records a failure in Record.Retention instead of Record.Error,
+// because the backup itself is good.
 func (t *term) prune(ctx context.Context) {
 	left, err := t.destination.prune(ctx, t.get().Name, t.Config)
 	if ctx.Err() != nil {

@@ -11,11 +11,14 @@ import (
 	"holdfast/internal/ctxtime"
 )
 
-// A cluster that finds a backup which it has not made must not simply continue the series: it may be a copy, restored with the
-// settings of a cluster that is alive. So it writes a claim and waits. A leader that owns the series answers each claim that
-// it sees with a refusal, and that bars the claimant until an operator has it claim again.
+// This file keeps two clusters from writing to one destination. A cluster that finds that another cluster made the
+// newest backup must not simply continue the series, because it may be a copy that was restored with the settings of a
+// cluster that is still running. It therefore writes a claim file and waits. The leader of the cluster that owns the
+// destination answers each claim with a refusal file. A refusal bars the claimant until an operator tells it to claim
+// again; without a refusal, the claimant takes over. See docs/internals/transfer.md#ownership.
 
-// claimSlack is what a claimant waits beyond two of the writer's intervals, for an election or a slow listing.
+// claimSlack is how long a cluster waits for a refusal of its takeover claim, in addition to two of the owner's watch
+// intervals. It allows for an election or a slow listing.
 const claimSlack = 5 * time.Second
 
 func (t *term) errBarred() error {
@@ -23,7 +26,9 @@ func (t *term) errBarred() error {
 		"or stop that cluster and run holdfast backups now --take-over", t.destination.Address(""))
 }
 
-// takeOver makes this cluster the writer of the series, unless another one lives. Unless an operator insists, it does not ask twice.
+// takeOver makes this cluster the owner of the destination, unless the cluster that wrote the newest backup is still
+// running and refuses. After a refusal, later calls fail at once unless insist is set, which happens at an operator's
+// request.
 func (t *term) takeOver(ctx context.Context, insist bool) error {
 	if t.get().Barred && !insist {
 		return t.errBarred()
@@ -42,7 +47,8 @@ func (t *term) takeOver(ctx context.Context, insist bool) error {
 		r.endChain("another cluster may have written " + newest.backup.name)
 	})
 	defer t.update(func(r *Record) { r.Claims = false })
-	// A writer of release 0.1.0 answers no claim, but has shown that it lives if it has followed this cluster's backup.
+	// A cluster of release 0.1.0 writes no labels and answers no claims. If it has made a backup after this cluster's
+	// last backup, it is evidently running, which counts as a refusal.
 	last, _ := parseName(t.get().Name)
 	refused := !insist && !labelled && t.derived && last.name != "" && newest.backup.number > last.number
 	if !refused {
@@ -55,7 +61,7 @@ func (t *term) takeOver(ctx context.Context, insist bool) error {
 		t.update(func(r *Record) { r.Barred = true })
 		return t.errBarred()
 	}
-	c, err = t.destination.catalog(ctx) // the archive may have grown until its writer ended
+	c, err = t.destination.catalog(ctx) // list again: the previous owner may have archived more before it stopped
 	if err != nil {
 		return err
 	}
@@ -70,13 +76,14 @@ func (t *term) takeOver(ctx context.Context, insist bool) error {
 	return nil
 }
 
-// claim reports whether another cluster has refused, or has made a backup meanwhile, as one of release 0.1.0 can only.
+// claim writes a takeover claim to the destination and waits for an answer. It reports whether another cluster has
+// refused the claim or has made a backup meanwhile, which is the only sign of life from a cluster of release 0.1.0.
 func (t *term) claim(ctx context.Context, newest label) (refused bool, err error) {
 	name := newClaim()
 	wait := 2*newest.watch + claimSlack
 	t.log.Info("another cluster wrote the newest backup; waiting to see whether it still runs before taking over the destination",
 		"file", t.destination.Address(newest.backup.name), "wait", wait)
-	defer func() { // retention removes what is left
+	defer func() { // if a removal fails, retention removes the file later
 		t.destination.remove(ctx, name)
 		t.destination.remove(ctx, name+refusedSuffix)
 	}()
@@ -99,13 +106,13 @@ func (t *term) claim(ctx context.Context, newest label) (refused bool, err error
 	return false, nil
 }
 
-// refuseClaims answers those among some names that have no answer.
+// refuseClaims writes a refusal for each takeover claim among the listed names that has none yet.
 func (t *term) refuseClaims(ctx context.Context, names []string) error {
 	for _, name := range names {
 		if !claimName.MatchString(name) || strings.HasSuffix(name, refusedSuffix) || slices.Contains(names, name+refusedSuffix) {
 			continue
 		}
-		if err := t.catchUp(ctx); err != nil || !t.leads() { // the claim may be that of this cluster's next leader
+		if err := t.catchUp(ctx); err != nil || !t.leads() { // if this node was deposed, the claim may be its successor's
 			return cmp.Or(err, errDeposed)
 		}
 		t.log.Warn("another cluster has the same backup-to; refusing to let it take over the destination", "file", t.destination.Address(name))

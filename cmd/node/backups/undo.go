@@ -8,20 +8,20 @@ import (
 	"holdfast/fsm"
 )
 
-// Undo is a state whose keys are to return to a running cluster.
+// Undo holds the keys of an earlier state that are to be imported into a running cluster, usually to undo a flush.
 type Undo struct {
 	Keys  *fsm.Undo
-	Notes []string // they say which logouts Keys knows of
+	Notes []string // messages for the operator, which say up to when logouts and revokes were taken into account
 
-	// Clean says that a flush is all that has happened to the keys between the state and what Keys knows. Otherwise a session
-	// may have ended by the very mistake that is to be undone.
+	// Clean reports that the archive shows a flush after the earlier state, and no client write between the two. If
+	// Clean is false, a session may have been ended by the very mistake that is being undone.
 	Clean bool
 }
 
-// sequel is what the archive shows after the state that is imported.
+// laterHistory summarizes what the log archive shows after the state that is being imported.
 type sequel struct {
 	flushes []Position
-	between bool // clients have written before the first
+	between bool // clients wrote between the imported state and the first flush
 }
 
 func (q *sequel) noteEntry(entry archived, flushes []fsm.Flush) {
@@ -34,14 +34,15 @@ func (q *sequel) noteEntry(entry archived, flushes []fsm.Flush) {
 
 const comeBack = "come back unless a fence stops them"
 
-// UndoAll returns the keys as they are in the state, whatever has happened since.
+// UndoAll returns all keys of the state for an import, regardless of later writes, deletions and logouts.
 func (s *State) UndoAll() *Undo {
 	revived := fmt.Sprintf("with --replace, sessions that were logged out since %v %s", s.Position, comeBack)
 	return &Undo{Keys: s.Machine.BeginUndo(), Notes: append(s.Warnings, revived)}
 }
 
-// Undo replays the rest of the archive, to learn what was written, deleted or revoked after the next flush: to bring that back
-// would not undo the flush, but a later write. The state moves on.
+// Undo returns the keys of the state for an import that undoes the next flush. It replays the rest of the archive to
+// learn which keys were written, deleted or revoked after that flush, because importing those keys would undo a later
+// write instead. The replay advances s.
 func (s *State) Undo(ctx context.Context) (*Undo, error) {
 	from, keys := s.Position, s.Machine.BeginUndo()
 	if s.unlisted {
@@ -59,7 +60,8 @@ func (s *State) Undo(ctx context.Context) (*Undo, error) {
 	return &Undo{Keys: keys, Notes: s.Warnings, Clean: q.flushes != nil && !q.between}, nil
 }
 
-// followAfterAll looks for the archive of a backup that was named. The right to read that one file is enough to import it.
+// findArchive lists the destination and attaches the log archive of a backup that was restored by its file name. A
+// failure only adds a warning, because permission to read that one file must be enough to import it.
 func (s *State) followAfterAll(ctx context.Context) {
 	c, err := s.destination.catalog(ctx)
 	if err != nil {
@@ -72,7 +74,8 @@ func (s *State) followAfterAll(ctx context.Context) {
 	}
 }
 
-// notes says which logouts are known, if the replay has led from one position to another.
+// notes returns messages that tell the operator which logouts an undo takes into account. from is the position of the
+// imported state, and to is where the replay of the archive ended.
 func (q *sequel) notes(from, to Position) []string {
 	if q.flushes == nil {
 		return []string{fmt.Sprintf("logouts and revokes are known up to %v, so sessions that ended after that %s", from, comeBack)}
@@ -91,8 +94,9 @@ func (q *sequel) notes(from, to Position) []string {
 	return notes
 }
 
-// ChangedSinceFlush is Undo for a caller that has a snapshot of the state. It tells which of its keys must not come back, and adds
-// the notes to the warnings.
+// ChangedSinceFlush is a variant of Undo for a caller that has already taken a snapshot of the state. The returned
+// function reports whether a key was written, deleted or revoked after the flush, and so must not be imported. The
+// notes of the undo are appended to s.Warnings.
 func (s *State) ChangedSinceFlush(ctx context.Context) (func(db int, key []byte) bool, error) {
 	u, err := s.Undo(ctx)
 	if err != nil {

@@ -11,10 +11,11 @@ import (
 	"holdfast/internal/atomicfile"
 )
 
-// directory is a store in the file system.
+// directory is a Store in the file system. Its value is the directory's path.
 type directory string
 
-// PartialSuffix ends the name of a file that is being written to a directory, or that a killed node has left.
+// PartialSuffix is the suffix of the temporary file that Put writes in a directory. A node that is killed during a
+// write leaves such a file behind.
 const PartialSuffix = ".partial"
 
 func (d directory) Address(name string) string { return filepath.Join(string(d), name) }
@@ -24,7 +25,7 @@ func (d directory) Put(_ context.Context, name string, r io.Reader, _ int64) err
 	if err := d.make(folder); err != nil {
 		return err
 	}
-	file, err := os.CreateTemp(folder, base+".*"+PartialSuffix) // two nodes may write one name at a change of leader
+	file, err := os.CreateTemp(folder, base+".*"+PartialSuffix) // unique, as the old and the new leader may write the same name
 	if err != nil {
 		return err
 	}
@@ -32,7 +33,8 @@ func (d directory) Put(_ context.Context, name string, r io.Reader, _ int64) err
 	return atomicfile.Finish(atomicfile.System{}, file, file.Name(), d.Address(name), err)
 }
 
-// make creates the directory or a folder in it. A folder gets the directory's mode, since nodes may write as different users.
+// make creates folder, which is the store's directory or a subdirectory of it, if it does not exist. A subdirectory
+// gets the mode of the store's directory, because the nodes may write as different users.
 func (d directory) make(folder string) error {
 	if _, err := os.Stat(folder); err == nil {
 		return nil
@@ -41,12 +43,13 @@ func (d directory) make(folder string) error {
 		return err
 	}
 	if top, err := os.Stat(string(d)); err == nil {
-		os.Chmod(folder, top.Mode()) // some network file systems have no modes
+		os.Chmod(folder, top.Mode()) // error ignored: some network file systems have no modes
 	}
 	return atomicfile.SyncDir(string(d))
 }
 
-// syncingWriter syncs a file in small parts. The Raft log may share the disk, and its fsyncs would wait behind a large one.
+// syncingWriter writes to a file and fsyncs it after every 2 MiB. The Raft log may be on the same disk, and its fsyncs
+// would be delayed by one large fsync.
 type syncingWriter struct {
 	file     *os.File
 	unsynced int

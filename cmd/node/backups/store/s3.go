@@ -17,21 +17,23 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
-// partBytes is what an upload holds in memory. S3 takes 10,000 parts, so a backup can have 78 GiB.
+// partBytes is the size of one part of a multipart upload, which is buffered in memory. S3 allows 10,000 parts, so a
+// backup can have up to 78 GiB.
 const partBytes = 8 << 20
 
-// bucket is a store below a prefix in S3.
+// bucket is a Store under a key prefix in an S3 bucket.
 type bucket struct {
 	name   string
-	prefix string // "", or ends with a slash
+	prefix string // key prefix; either "" or ending with a slash
 
 	endpoint    *url.URL
-	options     minio.Options // Creds is nil without credentials
+	options     minio.Options // client options; Creds is nil if no credentials are configured
 	fixedRegion bool
 	client      atomic.Pointer[regional]
 }
 
-// regional is a client that signs for one region, or with "" for the one that the server reports.
+// regional is an S3 client together with the region for which it signs requests. If region is "", the client uses the
+// region that the server reports.
 type regional struct {
 	*minio.Client
 	region string
@@ -39,8 +41,9 @@ type regional struct {
 
 var lookups = map[string]minio.BucketLookupType{"path": minio.BucketLookupPath, "virtual": minio.BucketLookupDNS}
 
-// openBucket takes BUCKET/PREFIX. Missing credentials fail only its use: a member may have kept restore-from without them.
-// transport is nil except in tests.
+// openBucket returns the store for a location of the form BUCKET/PREFIX. Missing credentials are reported only when the
+// store is used, because a node that is already a member may still have restore-from set without them. transport is nil
+// except in tests.
 func openBucket(location string, s3 S3, transport http.RoundTripper) (*bucket, error) {
 	name, prefix, _ := strings.Cut(location, "/")
 	if s3utils.CheckValidBucketName(name) != nil || strings.Contains(name, ":") || strings.ContainsAny(location, "@?#\r\n") {
@@ -91,7 +94,9 @@ func (b *bucket) signFor(region string) error {
 	if err != nil {
 		return err
 	}
-	if _, isPinned := options.Transport.(pinned); isPinned { // so that the usual names need no move, and errors quote them
+	if _, isPinned := options.Transport.(pinned); isPinned {
+		// Make minio-go choose the pinned host itself for the usual host names. Requests then need no rewriting, and
+		// errors quote the right host.
 		client.SetS3EnableDualstack(strings.Contains(b.endpoint.Host, "dualstack"))
 	}
 	b.client.Store(&regional{client, region})
@@ -100,8 +105,9 @@ func (b *bucket) signFor(region string) error {
 
 var regionName = regexp.MustCompile(`^[\w-]{1,64}$`)
 
-// call runs a request. If the server says that the bucket is in another region than AWS_REGION, which is the host's, later
-// requests go there, and so does this one if it can be repeated.
+// call runs request with the current client. The client may sign for the wrong region, because AWS_REGION names the
+// host's region and not the bucket's. If the server names another region and none was configured explicitly, later
+// requests use that region, and this request is retried there if it is repeatable.
 func (b *bucket) call(repeatable bool, request func(*minio.Client) error) error {
 	if b.options.Creds == nil {
 		return ErrNoCredentials
@@ -127,8 +133,9 @@ func (b *bucket) Address(name string) string { return "s3://" + b.name + "/" + b
 
 func (b *bucket) Put(ctx context.Context, name string, r io.Reader, size int64) error {
 	return b.call(false, func(c *minio.Client) error {
-		// Not every server decodes chunked signatures, and buckets with Object Lock require the MD5. Google's server gets a
-		// file in one request, whose MD5 is unknown while its size is.
+		// Send an MD5 instead of chunked signatures: not every server decodes those signatures, and buckets with Object
+		// Lock require the MD5. Google Cloud Storage is the exception for a file of unknown size, because it receives
+		// the file in a single request, so the MD5 cannot be computed in advance.
 		md5 := size >= 0 || !s3utils.IsGoogleEndpoint(*c.EndpointURL())
 		_, err := c.PutObject(ctx, b.name, b.prefix+name, r, size, minio.PutObjectOptions{
 			PartSize: partBytes, SendContentMd5: md5, DisableContentSha256: true, ContentType: "application/octet-stream"})
@@ -159,7 +166,7 @@ func (b *bucket) List(ctx context.Context, folder, after string) (names []string
 				names = append(names, name)
 			}
 		}
-		return ctx.Err() // the iterator may end silently with ctx
+		return ctx.Err() // the iterator may stop without an error when ctx is canceled
 	})
 	return names, err
 }
@@ -174,7 +181,8 @@ func (b *bucket) Remove(ctx context.Context, name string) error {
 	return err
 }
 
-// explain reduces a server's refusal to its status and code. The text may echo the request with its token.
+// explain reduces an S3 error response to its HTTP status and error code, because the server's message may echo the
+// request, including its token. A missing object becomes fs.ErrNotExist.
 func explain(err error) error {
 	var refusal minio.ErrorResponse
 	switch {

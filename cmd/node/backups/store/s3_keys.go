@@ -11,18 +11,21 @@ import (
 	"holdfast/cmd/node/internal/typed"
 )
 
-// ErrNoCredentials is the error of every use of a bucket without credentials.
+// ErrNoCredentials is returned by every operation on a bucket for which no credentials are configured.
 var ErrNoCredentials = errors.New("no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, backup-s3-keys-file or backup-s3-iam")
 
 func variable(name string) string { return typed.Clean(os.Getenv(name)) }
 
-// keysOf returns the credentials that some variables name.
+// keysOf returns static credentials from AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, which it looks
+// up with variable. ok is false if the id or the secret is missing.
 func keysOf(variable func(string) string) (_ *credentials.Credentials, ok bool) {
 	id, secret := variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY")
 	return credentials.NewStaticV4(id, secret, variable("AWS_SESSION_TOKEN")), id != "" && secret != ""
 }
 
-// credentialsOf returns nil if there are none. It uses no chain of providers, so nothing asks a metadata service unbidden.
+// credentialsOf returns the credentials from the keys file, else from the environment, else from IAM if that is
+// enabled, and otherwise nil. It avoids the usual provider chain, so that no metadata service is contacted unless the
+// operator has asked for it.
 func credentialsOf(s3 S3) (*credentials.Credentials, error) {
 	if s3.KeysFile != "" {
 		keys, err := readKeys(s3.KeysFile)
@@ -40,11 +43,12 @@ func credentialsOf(s3 S3) (*credentials.Credentials, error) {
 	return nil, nil
 }
 
-// readKeys quotes neither the path nor the text in its errors: either may be a key.
+// readKeys reads S3 credentials from a file of NAME=VALUE lines. Errors quote neither the path nor the file's text,
+// because either may be a secret key.
 func readKeys(path string) (*credentials.Credentials, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
-		return nil, errors.New(cmp.Or(errors.Unwrap(err), err).Error()) // not wrapped: fs.ErrNotExist means a missing backup
+		return nil, errors.New(cmp.Or(errors.Unwrap(err), err).Error()) // not wrapped: fs.ErrNotExist would mean a missing backup
 	}
 	values, err := typed.Variables(data)
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package store keeps files in a directory or below a prefix in S3. It knows nothing of what they hold.
+// Package store keeps files in a directory or under a prefix in an S3 bucket. It does not interpret their contents.
 package store
 
 import (
@@ -9,37 +9,39 @@ import (
 	"strings"
 )
 
-// Store is a place for files. A name is FILE or FOLDER/FILE.
+// Store is a directory or an S3 prefix that holds files. A file's name has the form FILE or FOLDER/FILE.
 type Store interface {
-	// Put stores a file under its name only if r ends without an error. size is -1 if it is unknown.
+	// Put stores the contents of r under name. The file appears only if r is read to its end without an error. size is
+	// the length in bytes, or -1 if it is unknown.
 	Put(ctx context.Context, name string, r io.Reader, size int64) error
 
-	// Get returns an error that wraps fs.ErrNotExist if there is no such file.
+	// Get opens a file for reading. If the file does not exist, the error wraps fs.ErrNotExist.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
 
-	// List returns the names in a folder, which is "" or ends with a slash, that sort after a name.
+	// List returns the names in folder that sort after the name after. folder is "" or ends with a slash.
 	List(ctx context.Context, folder, after string) ([]string, error)
 
-	// Remove succeeds if there is no such file.
+	// Remove deletes a file. It also succeeds if the file does not exist.
 	Remove(ctx context.Context, name string) error
 
-	// Address returns how an operator names a file, or with "" the store.
+	// Address returns a file's path or s3:// URL, as an operator would write it. For the name "" it returns that of the
+	// store.
 	Address(name string) string
 }
 
-// S3 is what a bucket needs beside its address.
+// S3 holds the settings for reaching a bucket, other than its name and prefix.
 type S3 struct {
-	Endpoint   string // as http[s]://HOST[:PORT]. Default: AWS
-	Region     string // Default: that in the endpoint's name or AWS_REGION, until the server names the bucket's
-	Addressing string // "path" or "virtual"; anything else lets the endpoint decide
-	KeysFile   string // has AWS_ACCESS_KEY_ID and its kin, and precedes the environment
-	IAM        bool   // without keys, get credentials from STS or a metadata service
+	Endpoint   string // http[s]://HOST[:PORT]; the default is AWS
+	Region     string // defaults to the region in Endpoint or AWS_REGION, until the server names the bucket's region
+	Addressing string // "path" or "virtual"; any other value chooses the style by the endpoint
+	KeysFile   string // file with AWS_ACCESS_KEY_ID and related variables; it overrides the environment
+	IAM        bool   // if no static keys are set, get credentials from STS or a metadata service
 }
 
-// IsS3 reports whether a location is a bucket.
+// IsS3 reports whether a location is an s3:// URL.
 func IsS3(location string) bool { return strings.HasPrefix(location, "s3://") }
 
-// Canonical returns the same text for all spellings of a location that Open accepts.
+// Canonical normalizes a location that Open accepts, so that different spellings of it compare equal.
 func Canonical(location string) string {
 	rest, isS3 := strings.CutPrefix(location, "s3://")
 	if !isS3 {
@@ -49,7 +51,8 @@ func Canonical(location string) string {
 	return "s3://" + strings.TrimSuffix(name+"/"+strings.Trim(prefix, "/"), "/")
 }
 
-// Open checks a location without touching it. Its errors do not repeat the location, which may hold a misplaced secret.
+// Open validates a location, which is a path or s3://BUCKET/PREFIX, and returns its Store without accessing it. Errors
+// do not quote the location, which may hold a misplaced secret.
 func Open(location string, s3 S3) (Store, error) {
 	if rest, ok := strings.CutPrefix(location, "s3://"); ok {
 		return openBucket(rest, s3, nil)

@@ -1,8 +1,9 @@
-// Package failover is "holdfast drill". It finds or starts the store and makes the faults; package drill measures and judges.
+// Package failover implements "holdfast drill". It connects to or starts the store under test and injects the faults;
+// package drill generates the load, measures it and evaluates the result.
 //
-//	own*       the drill of a cluster that it starts itself
-//	deployed*  the drill of a store that has other users
-//	whole.go   the check that no member is left down
+//	own*       the drill of a cluster that the command starts itself
+//	deployed*  the drill of a deployed store, which has other users
+//	all_up.go  the check that no member is left down
 package failover
 
 import (
@@ -23,7 +24,8 @@ import (
 	"holdfast/internal/drill"
 )
 
-// Command is "holdfast drill". Nothing that breaks a node has a variable, so only the command line can ask for it.
+// Command holds the flags of "holdfast drill". The flags that inject faults have no environment variables, so that only
+// the command line can enable them.
 type Command struct {
 	cli.Reach
 	For      time.Duration `env:"-" default:"1m" help:"Test a deployed cluster for this long, at most a day."`
@@ -34,10 +36,10 @@ type Command struct {
 	Report   string        `env:"-" help:"Write an HTML report to this file." placeholder:"FILE"`
 
 	isDeployed bool
-	nodeFlags  []string // of its own cluster
+	nodeFlags  []string // extra flags from HOLDFAST_FLAGS, for the nodes that the drill starts itself
 }
 
-// Help explains the two kinds of drill.
+// Help returns the long help text, which explains the two kinds of drill.
 func (Command) Help() string {
 	return `Without --nodes or --config on the command line, the drill starts three nodes of its own, and kills,
 freezes, partitions and stops them in turn, which takes less than a minute. It then ignores all
@@ -55,13 +57,15 @@ The exit status is 1 if a write was lost or applied twice, a read was stale, a c
 surviving node got an error, a member is down at the end, or the drill could not finish.`
 }
 
-// isGiven reports whether the command line has a flag that matches.
+// isGiven reports whether the command line itself, as opposed to the environment, has a flag whose name satisfies
+// matches.
 func isGiven(ctx *kong.Context, matches func(flag string) bool) bool {
 	return slices.ContainsFunc(ctx.Path, func(p *kong.Path) bool { return p.Flag != nil && matches(p.Flag.Name) })
 }
 
-// AfterApply is kong's hook between the command line and the variables. Those of a host may describe its production cluster, so a
-// drill of its own cluster drops them unread.
+// AfterApply is a kong hook that runs after the command line is parsed and before environment variables are read. A
+// host's HOLDFAST_ variables may describe its production cluster, so a drill that starts its own cluster unsets all of
+// them except HOLDFAST_FLAGS.
 func (c *Command) AfterApply(ctx *kong.Context) error {
 	c.isDeployed = isGiven(ctx, func(flag string) bool { return flag == "nodes" || flag == "config" })
 	if c.isDeployed {
@@ -99,7 +103,7 @@ func (c *Command) check(ctx *kong.Context) error {
 	return drill.CheckWritable(c.Report)
 }
 
-// Run runs the drill, and fails unless it passes.
+// Run runs the drill and prints its report. It returns an error unless the drill passes.
 func (c *Command) Run(parsed *kong.Context) error {
 	if err := c.check(parsed); err != nil {
 		return err
@@ -123,25 +127,28 @@ func (c *Command) Run(parsed *kong.Context) error {
 }
 
 const (
-	rest = 50 * time.Millisecond // between two rounds of a client's commands
+	rest = 50 * time.Millisecond // pause between two rounds of a load client's commands
 
-	// replyTimeout exceeds the 10 s after which nodes and agents answer with an error themselves.
+	// replyTimeout is how long the drill waits for a reply. It exceeds the 10 s after which nodes and agents answer
+	// with an error themselves.
 	replyTimeout = 15 * time.Second
 )
 
-// interruptible returns a context that ends with Ctrl-C, SIGTERM or the terminal. Until stop is called, neither these nor a closed
-// output, such as that of an interrupted tee, end the process, because it may have a node to mend.
+// interruptible returns a context that is canceled by Ctrl-C, SIGTERM or SIGHUP. Until stop is called, neither these
+// signals nor a closed output (such as the pipe to an interrupted tee) terminate the process, because it may still have
+// to repair a node.
 func interruptible() (ctx context.Context, stop func()) {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
+	if !signal.Ignored(syscall.SIGHUP) { // under nohup, SIGHUP must stay ignored
 		signals = append(signals, syscall.SIGHUP)
 	}
 	return signal.NotifyContext(context.Background(), signals...)
 }
 
-// announceInterrupt tells the user that the drill is ending, which takes a moment. The result ends that, and returns the text for
-// Report.Shortened.
+// announceInterrupt prints a message when ctx is canceled, because cleaning up takes a moment. Calling the returned
+// function stops watching ctx, and returns the text for Report.Shortened: "interrupted", or "" if there was no
+// interrupt.
 func announceInterrupt(ctx context.Context, run *drill.Run) (shortened func() string) {
 	cancel := context.AfterFunc(ctx, func() { run.Say("interrupted: cleaning up") })
 	return func() string {

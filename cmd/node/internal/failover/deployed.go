@@ -17,9 +17,10 @@ import (
 )
 
 const (
-	deployedClients = 2 // at each address
+	deployedClients = 2 // number of load clients per address
 
-	// ttlMargin is how long keys outlive --for, so that none expires before the final check, however slowly a node is mended.
+	// ttlMargin is added to --for to get the TTL of the drill's keys, so that no key expires before the final check,
+	// even if repairing a node is slow.
 	ttlMargin = time.Hour
 )
 
@@ -29,7 +30,7 @@ func (c *Command) drillDeployed() (*drill.Report, error) {
 		return nil, err
 	}
 	const idLength = 8
-	prefix := c.Prefix + strings.ToLower(rand.Text()[:idLength]) + ":" // two drills share no key
+	prefix := c.Prefix + strings.ToLower(rand.Text()[:idLength]) + ":" // random, so that two drills share no key
 	s, err := openStore(cluster, prefix)
 	if err != nil {
 		return nil, err
@@ -54,7 +55,8 @@ func (c *Command) drillDeployed() (*drill.Report, error) {
 	return report, nil
 }
 
-// observe runs the load until the time is up and everything is mended. faults may be nil.
+// observe runs the load against a deployed store until --for has elapsed and every injected fault is repaired, and
+// returns the report. faults is nil if the drill injects no faults.
 func (c *Command) observe(s *store, faults *breaker, prefix string) *drill.Report {
 	ctx, stop := interruptible()
 	watching, endWatch := context.WithCancel(context.Background())
@@ -76,20 +78,21 @@ func (c *Command) observe(s *store, faults *breaker, prefix string) *drill.Repor
 	}
 	missing := s.awaitWhole(ctx, run, gracePeriod)
 	why := shortened()
-	stop() // nothing is left to mend, so another interrupt may end the process
+	stop() // nothing is left to repair, so another interrupt may terminate the process
 	endWatch()
 	observer.Wait()
 
 	report := run.Finish(run.Serving())
 	report.Missing = missing
 	if report.Unfinished == nil {
-		run.Load.Clear(run.Serving()) // they expire otherwise
+		run.Load.Clear(run.Serving()) // if this fails or is skipped, the keys expire by their TTL
 	}
 	report.Unfinished, report.Shortened = errors.Join(err, report.Unfinished), why
 	return report
 }
 
-// qualify adds what the counts alone would hide.
+// addRemarks adds caveats to the report that its counters do not show, for example that no failover happened. It also
+// marks the drill as unfinished if --break never caused a failover.
 func (c *Command) qualify(r *drill.Report, s *store) {
 	remark := func(text string) { r.Remarks = append(r.Remarks, text) }
 	if r.Missing == nil && r.Unfinished == nil {

@@ -15,23 +15,23 @@ import (
 )
 
 const (
-	warmUp         = 2 * time.Second  // so that there are writes to lose
-	brokenFor      = 5 * time.Second  // after --break has taken effect
-	effectTimeout  = 30 * time.Second // for that effect, after the command has returned
-	silentAfter    = 2 * time.Second  // without a reply, a server counts as broken
-	faultsApart    = 20 * time.Second // from a node's return to the next fault
-	askAgainAfter  = 2 * time.Second  // a refusal of may-stop
-	commandTimeout = 5 * time.Minute  // also for a mended node's return, since its host may have to boot
+	warmUp         = 2 * time.Second  // load before the first fault, so that there are writes to lose
+	brokenFor      = 5 * time.Second  // how long a node stays broken after --break has taken effect
+	effectTimeout  = 30 * time.Second // how long to wait for --break to take effect after it has returned
+	silentAfter    = 2 * time.Second  // a server that does not reply for this long counts as broken
+	faultsApart    = 20 * time.Second // time from a node's recovery to the next fault
+	askAgainAfter  = 2 * time.Second  // wait before retrying if the cluster is not ready for a fault
+	commandTimeout = 5 * time.Minute  // limit for a shell command, and for a node's recovery, which may need a boot
 )
 
-// breaker makes the faults that the command line has asked for, one at a time.
+// faultInjector injects the faults that --break or --handover asks for into a deployed store, one at a time.
 type breaker struct {
-	breaks, mends string          // shell commands; "": hand leadership over
-	operator      *tools.Operator // nil for Redis, which has no may-stop
+	breaks, mends string          // shell commands of --break and --mend; "" means a leadership transfer instead
+	operator      *tools.Operator // runs may-stop checks and handovers; nil for Redis, which has neither
 	store         *store
 }
 
-// newBreaker returns nil if no fault is wanted.
+// newFaultInjector returns the injector for --break or --handover, or nil if neither flag is given.
 func (c *Command) newBreaker(s *store, cluster cli.Cluster) (*breaker, error) {
 	b := &breaker{breaks: c.Break, mends: c.Mend, store: s}
 	switch {
@@ -54,14 +54,15 @@ func (c *Command) newBreaker(s *store, cluster cli.Cluster) (*breaker, error) {
 	return b, nil
 }
 
-// repeat makes faults until the end, or until ctx ends. It fails if the cluster was never fit for one.
+// repeat injects faults until the time end, or until ctx is canceled. It returns an error if a fault or its repair
+// fails, or if the cluster was never healthy enough for a fault.
 func (b *breaker) repeat(ctx context.Context, run *drill.Run, end time.Time) error {
 	var refusal error
 	made := 0
 	for wait := warmUp; ctxtime.Sleep(ctx, wait); {
 		victim, err := b.choose(ctx, run)
 		switch {
-		case ctx.Err() != nil, run.Load.Findings().Bad(): // a store that is failing its users gets no further fault
+		case ctx.Err() != nil, run.Load.Findings().Bad(): // inject no further fault into a store that has violated a guarantee
 			return nil
 		case err != nil:
 			if refusal == nil {
@@ -85,7 +86,8 @@ func (b *breaker) repeat(ctx context.Context, run *drill.Run, end time.Time) err
 	return nil
 }
 
-// choose returns the leader, if it may stop and the cluster is whole.
+// choose returns the node to break, which is the leader. It returns an error unless the leader passes the may-stop
+// check and all members are up. For Redis, it returns the first address without any check.
 func (b *breaker) choose(ctx context.Context, run *drill.Run) (tools.Member, error) {
 	if b.operator == nil {
 		addr := b.store.servers[0].addr
@@ -96,13 +98,13 @@ func (b *breaker) choose(ctx context.Context, run *drill.Run) (tools.Member, err
 	if i < 0 {
 		return tools.Member{}, cmp.Or(err, errors.New("no node leads"))
 	}
-	missing := b.store.checkWhole(run.Serving()) // first, because it may take long, and the answer of may-stop ages
+	missing := b.store.checkWhole(run.Serving()) // before may-stop: this may be slow, and that answer must be fresh
 	_, err = b.operator.MayStop(ctx, members[i].ID)
 	return members[i], cmp.Or(err, missing)
 }
 
 func (b *breaker) inflict(ctx context.Context, run *drill.Run, victim tools.Member) error {
-	defer ctxtime.Sleep(ctx, warmUp) // so that the last fault is seen to its end
+	defer ctxtime.Sleep(ctx, warmUp) // keep the load running, so that the last fault's effects are fully measured
 	if b.breaks == "" {
 		_, err := b.operator.Handover(context.WithoutCancel(ctx), "")
 		return err
@@ -111,7 +113,7 @@ func (b *breaker) inflict(ctx context.Context, run *drill.Run, victim tools.Memb
 	if failed == nil {
 		ctxtime.Sleep(ctx, brokenFor)
 	}
-	err := shell("--mend", b.mends, victim) // also after a failure, which may have done half its work
+	err := shell("--mend", b.mends, victim) // also after a failed --break, which may have had a partial effect
 	if err == nil {
 		err = b.store.awaitWhole(ctx, run, commandTimeout)
 	}
@@ -121,13 +123,14 @@ func (b *breaker) inflict(ctx context.Context, run *drill.Run, victim tools.Memb
 	return errors.Join(failed, err)
 }
 
-// breakNode runs --break and waits for its effect, because a --mend that overtakes a request to power off leaves the node down.
+// breakNode runs --break and waits until the leader or the Redis process has changed or stopped answering. Without the
+// wait, --mend could overtake an asynchronous request to power off, and the node would stay down.
 func (b *breaker) breakNode(ctx context.Context, run *drill.Run, victim tools.Member) error {
 	witness, section := b.store.at(run.Serving()), "raft"
 	if b.store.kind == redisKind {
 		witness, section = b.store.servers[0], "server"
 	}
-	leadership := func() [3]string { // it also changes if the witness falls silent
+	leadership := func() [3]string { // the result also changes if the queried server stops answering
 		info := witness.info(section)
 		return [3]string{info["raft_leader_id"], info["raft_term"], info["run_id"]}
 	}

@@ -13,14 +13,16 @@ import (
 
 const infoInterval = 250 * time.Millisecond
 
-// leadership finds failovers in the INFO of several servers: a later term of Holdfast, or another process of Redis at an address.
+// leadership detects failovers from the INFO replies of several servers: a higher Raft term for Holdfast, or a new
+// run_id at an address for Redis.
 type leadership struct {
 	mu     sync.Mutex
 	term   int
-	runIDs map[string]string // by address
+	runIDs map[string]string // last seen run_id, keyed by address
 }
 
-// update returns a sentence about a failover, or "".
+// update records the INFO fields of the server at addr. It returns a description of the failover that they show, or ""
+// if there was none.
 func (l *leadership) update(addr string, info map[string]string) (news string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -36,7 +38,8 @@ func (l *leadership) update(addr string, info map[string]string) (news string) {
 	return ""
 }
 
-// watchLeader prints who leads, and sends a sentence for each failover until ctx ends.
+// watchLeader prints the current leader, and returns a channel that receives a description of each failover until ctx
+// ends. The channel is nil if the store refuses INFO.
 func (s *store) watchLeader(ctx context.Context) <-chan string {
 	section := map[storeKind]string{holdfastKind: "raft", redisKind: "server"}[s.kind]
 	if section == "" {
@@ -63,7 +66,8 @@ func (s *store) watchLeader(ctx context.Context) <-chan string {
 	return failovers
 }
 
-// pollInfo keeps its connection, to spare the server a handshake and a login each time.
+// pollInfo passes the fields of an INFO section to use every infoInterval, until ctx ends. It reuses its connection, to
+// spare the server a handshake and a login for each poll.
 func (s server) pollInfo(ctx context.Context, section string, use func(map[string]string)) {
 	for ; ctx.Err() == nil; ctxtime.Sleep(ctx, infoInterval) {
 		conn, err := s.dialer.Dial(s.addr)

@@ -12,11 +12,12 @@ import (
 	"holdfast/cmd/node/internal/tools"
 )
 
-// shell runs the command of a flag for a node. The node's names go into variables, so that they are never parsed as code.
+// shell runs the command of --break or --mend against a node; flag names the flag in errors. The node's id and host are
+// passed in environment variables, so that they are never parsed as shell code.
 //
-// The command has a session of its own, because Ctrl-C must neither stop a mend nor leave a break to race with it. Its output goes
-// to a file, because a server that it starts would hold a pipe open. An error only names that file, because the output may
-// repeat a password of the command.
+// The command runs in its own session, because Ctrl-C must neither abort a repair nor leave a break command racing with
+// the repair. Its output goes to a file, because a server started by the command would hold a pipe open. An error only
+// names that file, because the output may repeat a password from the command.
 func shell(flag, command string, node tools.Member) error {
 	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
 	defer cancel()
@@ -26,7 +27,8 @@ func shell(flag, command string, node tools.Member) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	var outputFile string
-	if output, err := os.CreateTemp("", "holdfast-drill-"); err == nil { // a full disk must not prevent a mend
+	if output, err := os.CreateTemp("", "holdfast-drill-"); err == nil {
+		// go without the file on error: a full disk must not block a repair
 		outputFile = output.Name()
 		defer output.Close()
 		cmd.Stdout, cmd.Stderr = output, output

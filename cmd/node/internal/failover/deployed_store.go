@@ -15,24 +15,26 @@ import (
 	"holdfast/internal/drill"
 )
 
-// store is what the addresses of a drill lead to.
+// store is the system under test: the Holdfast nodes, agents or Redis servers at the drill's addresses.
 type store struct {
 	servers []server
-	nodes   []string // the addresses that are no agents
+	nodes   []string // addresses of the servers that are not agents
 	kind    storeKind
-	probe   string         // a key that the drill may use
-	evicted map[string]int // keys at the beginning, by address
+	probe   string         // key that the drill uses for its preflight and liveness checks
+	evicted map[string]int // evicted_keys counter at the start of the drill, keyed by address
 }
 
 type storeKind int
 
 const (
-	unknownKind storeKind = iota // INFO is refused
+	unknownKind storeKind = iota // the servers refuse INFO, so their kind cannot be determined
 	redisKind
 	holdfastKind
 )
 
-// openStore refuses what would later pass for a broken guarantee: a missing permission, a replica, separate stores or a session limit.
+// openStore connects to every address and runs preflight checks. It rejects setups that would later look like a
+// violated guarantee: a missing permission, a read-only replica, addresses of separate stores, or a policy that may end
+// the drill's keys early.
 func openStore(cluster cli.Cluster, prefix string) (*store, error) {
 	s := &store{probe: prefix + "probe", evicted: map[string]int{}}
 	dialer := drill.Dialer{User: cluster.User, Password: cluster.Password, TLS: cluster.TLS, Timeout: replyTimeout}
@@ -71,7 +73,8 @@ func (s *store) add(at server) {
 	s.evicted[at.addr] = at.evictedKeys()
 }
 
-// tryCommands sends each command of the load, and returns how often the key has been incremented.
+// tryCommands sends each command that the load uses, and returns the value of key after one INCR. Successive calls at
+// different addresses therefore count up only if the addresses belong to one store.
 func (s server) tryCommands(key string) (count int64, err error) {
 	const ttl = "600"
 	conn, err := s.dialer.Dial(s.addr)
@@ -102,12 +105,13 @@ func advice(err error) string {
 	return ""
 }
 
-// checkPolicies fails if a policy may end a key before its TTL. Under a prefix with USER none does, because a bare number is
-// no session there.
+// checkPolicies returns an error if a LIFETIME or IDLE policy could delete the drill's key before its TTL. Under a
+// prefix that also has a USER policy this cannot happen, because a value that is a bare number does not count as a
+// session there.
 func (s server) checkPolicies(key string) error {
 	reply, _ := s.do("POLICY", "TEST", key)
 	rows, _ := reply.([]any)
-	prefixes := map[string]string{} // by option
+	prefixes := map[string]string{} // prefix of the policy that applies to the key, keyed by policy option
 	for _, row := range rows {
 		if fields, _ := redis.Strings(row, nil); len(fields) > 1 {
 			prefixes[strings.ToUpper(fields[1])] = fields[0]
@@ -142,7 +146,7 @@ func (s *store) at(addr string) server { return s.servers[slices.Index(s.addrs()
 
 func (s *store) dial(addr string) (drill.Conn, error) { return s.at(addr).dialer.Dial(addr) }
 
-// served names what may never fail a client.
+// served returns the report's name for the servers whose clients must never get an error, such as "surviving nodes".
 func (s *store) served() string {
 	switch {
 	case len(s.nodes) == 0:

@@ -11,9 +11,9 @@ import (
 	"holdfast/internal/lan"
 )
 
-const ownClients = 10 // at each node
+const ownClients = 10 // number of load clients per node
 
-// ownFault is a way to break a node of the drill's own cluster, and to mend it.
+// ownFault describes how to break a node of the cluster that the drill has started, and how to repair it.
 type ownFault struct {
 	verb          string
 	breaks, mends func(*ownNode) error
@@ -29,7 +29,8 @@ var ownFaults = []ownFault{
 	{"stop", (*ownNode).stop, (*ownNode).start, drill.Restart},
 }
 
-// drillOwn keeps the nodes' directory only if something has gone wrong.
+// drillOwn starts a three-node cluster in a temporary directory and runs the drill against it. It keeps the directory,
+// with the nodes' data and logs, only if something went wrong.
 func (c *Command) drillOwn() (*drill.Report, error) {
 	if err := lan.Isolate(); err != nil {
 		fmt.Println("drill: skipping the network partitions, because", err)
@@ -82,7 +83,8 @@ func runOwn(ctx context.Context, dir string, flags []string) (*drill.Report, err
 	return report, nil
 }
 
-// inflictAll makes each fault that the machine allows, and returns their names. When ctx ends, it finishes the one under way.
+// injectAll injects each fault that this machine supports, and returns the names of their kinds. If ctx ends, it
+// finishes the fault in progress and stops.
 func (c *ownCluster) inflictAll(ctx context.Context, run *drill.Run) (made []string, err error) {
 	if err := run.Rest(); err != nil {
 		return nil, err
@@ -105,7 +107,7 @@ func (c *ownCluster) inflictAll(ctx context.Context, run *drill.Run) (made []str
 	return made, nil
 }
 
-// plan makes a step once the roles are known.
+// plan builds a drill step once the current leader and one of its followers are known.
 type plan func(leader, follower *ownNode) drill.Step
 
 func plans() (all []plan) {
@@ -125,8 +127,9 @@ func handOver(leader, follower *ownNode) drill.Step {
 	return drill.Step{Kind: "failover-leader", Victim: leader.id, Break: follower.takeOver}
 }
 
-// briefPauses returns how often to look for stale reads at a waking leader. Those race with the news of its successor, and win
-// about one time in three. A cut has no such race.
+// briefPauses returns how many times the drill briefly freezes the leader, to look for stale reads when it resumes.
+// Such reads race with the news of the leader's successor and win about one time in three. A network partition has no
+// such race, so fewer freezes suffice if partitions are available.
 func briefPauses() int {
 	if lan.Inside() {
 		return 4

@@ -19,11 +19,12 @@ import (
 
 const ownNodes = 3
 
-// ownCluster is three child processes, on a private network if there is one and otherwise on loopback.
+// ownCluster is the cluster that the drill starts itself: three child processes, on a private network if one is
+// available and otherwise on loopback.
 type ownCluster struct {
 	store   store
 	nodes   []*ownNode
-	release func() // gives up the network or the ports
+	release func() // releases the private network or the reserved ports
 }
 
 func newOwnCluster(dir string, flags []string) (*ownCluster, error) {
@@ -38,7 +39,7 @@ func newOwnCluster(dir string, flags []string) (*ownCluster, error) {
 		n.dialer.Timeout = replyTimeout
 		host := "127.0.0.1"
 		if place != nil {
-			host, n.dialer.From = place.IP, place.DialContext // so a cut does not separate a node from its clients
+			host, n.dialer.From = place.IP, place.DialContext // dial from the node's own namespace, so that a partition spares its clients
 			n.args = []string{"--protected-mode", "no"}
 		}
 		n.addr = fmt.Sprint(host, ":", base+1+i)
@@ -55,13 +56,15 @@ func newOwnCluster(dir string, flags []string) (*ownCluster, error) {
 	return c, nil
 }
 
-// These ports are below those of outgoing connections, one of which could take the port of a node while that is down.
+// The range of ports for the drill's own nodes. It lies below the ephemeral ports, because an outgoing connection could
+// otherwise take the port of a node while that node is down.
 const (
 	firstBase, lastBase = 24000, 25000
 	portsPerBase        = 1 + 2*ownNodes
 )
 
-// openNetwork returns a place for each node, which is nil on loopback. Listening on the base reserves its ports against other drills.
+// openNetwork returns the first port of a free block, and for each node its place in the private network, or nil on
+// loopback. On loopback it listens on the base port, which reserves the block against other drills.
 func (c *ownCluster) openNetwork() (base int, places []*lan.Place, err error) {
 	if lan.Inside() {
 		network, err := lan.New(ownNodes)
@@ -118,7 +121,7 @@ func (c *ownCluster) close() {
 	c.release()
 }
 
-// roles waits for a node that leads, and one that follows it.
+// roles waits until one node is the leader and another node follows it, and returns both.
 func (c *ownCluster) roles(ctx context.Context) (leader, follower *ownNode, err error) {
 	err = retry.Poll(ctx, drill.Patience, func() error {
 		for i, n := range c.nodes {

@@ -17,12 +17,12 @@ import (
 	"holdfast/internal/lan"
 )
 
-// ownNode is a child process that can end, and start again with its data.
+// ownNode is a node that the drill runs as a child process. It can be stopped, and restarted with its data.
 type ownNode struct {
 	server
-	dir   string // of the cluster
+	dir   string // the cluster's directory, which holds each node's data and log file
 	args  []string
-	place *lan.Place // nil on loopback
+	place *lan.Place // the node's place in the private network; nil on loopback
 
 	process *os.Process
 	ended   chan struct{}
@@ -41,7 +41,7 @@ func (n *ownNode) start() error {
 	}
 	defer log.Close()
 	cmd := exec.Command(program, n.args...)
-	cmd.Env = []string{} // those of systemd or Kubernetes would make it act as the host's real node
+	cmd.Env = []string{} // empty: variables of systemd or Kubernetes would make the child act as the host's real node
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = childAttributes()
 	if n.place != nil {
@@ -61,7 +61,7 @@ func (n *ownNode) start() error {
 	return nil
 }
 
-// awaitReady waits for a read, which a node answers only once it has caught up with a leader.
+// awaitReady waits until the node answers a read, which it does only once it has caught up with a leader.
 func (n *ownNode) awaitReady(ctx context.Context) error {
 	return retry.Poll(ctx, drill.Patience, func() error {
 		select {

@@ -5,10 +5,10 @@ import (
 	"holdfast/internal/infotext"
 )
 
-// server is an address that speaks the Redis protocol.
+// server is one endpoint that speaks the Redis protocol: a node, an agent or a Redis server.
 type server struct {
 	addr   string
-	id     string // of the Holdfast node; "" for an agent or another store
+	id     string // Holdfast node id; "" for an agent or for a server that is not Holdfast
 	dialer drill.Dialer
 }
 
@@ -22,7 +22,7 @@ func (s server) do(args ...string) (any, error) {
 	return conn.Do(args...)
 }
 
-// info returns the fields of a section of INFO, or none if the server does not tell.
+// info returns the fields of a section of INFO. The map is empty if the server is unreachable or refuses the command.
 func (s server) info(section string) map[string]string {
 	reply, _ := s.do("INFO", section)
 	return infoFields(reply)

@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	gracePeriod = 15 * time.Second // for a node that is restarting when the drill ends or is interrupted
-	quietWait   = 3 * time.Second  // after which the drill says what it is waiting for
+	gracePeriod = 15 * time.Second // time allowed for a restarting node when the drill ends or is interrupted
+	quietWait   = 3 * time.Second  // after waiting this long, the drill prints what it is waiting for
 )
 
-// wholeRemarks say how much a success of checkWhole shows.
+// allUpRemarks holds, for each kind of store, the report's sentence about what a successful checkAllUp proves.
 var wholeRemarks = map[storeKind]string{
 	holdfastKind: "All members of the cluster are up at the end.",
 	redisKind:    "Every address serves at the end. The drill cannot tell whether the replicas of Redis are up.",
@@ -27,8 +27,8 @@ var wholeRemarks = map[storeKind]string{
 
 var peerField = regexp.MustCompile(`^id=([^,]+),reachable=(\d)`)
 
-// checkWhole fails unless every member works and every address answers a read. It asks the address witness about the members,
-// with INFO, because that also works through an agent and with an application's login.
+// checkAllUp returns an error unless every cluster member is up and every address answers a read. It learns the members
+// from INFO at the address witness, because INFO also works through an agent and with an application's login.
 func (s *store) checkWhole(witness string) (err error) {
 	var members []string
 	if s.kind == holdfastKind {
@@ -39,7 +39,7 @@ func (s *store) checkWhole(witness string) (err error) {
 	}
 	for _, at := range s.servers {
 		if at.id != "" && !slices.Contains(members, at.id) {
-			continue // it has been removed from the cluster
+			continue // this node has been removed from the cluster
 		}
 		if _, err := at.do("GET", s.probe); err != nil {
 			return fmt.Errorf("%s does not serve: %w", at.addr, err)
@@ -48,7 +48,8 @@ func (s *store) checkWhole(witness string) (err error) {
 	return nil
 }
 
-// workingMembers returns the ids of all members in INFO raft, or an error if any of them does not work.
+// workingMembers returns the ids of all members, given the fields of INFO raft. It returns an error if a member is
+// unreachable or a voter does not acknowledge writes.
 func workingMembers(raft map[string]string) ([]string, error) {
 	if raft["raft_node_id"] == "" {
 		return nil, errors.New("no node answers INFO")
@@ -76,7 +77,8 @@ func (s *store) awaitWhole(interrupt context.Context, run *drill.Run, limit time
 	return await(interrupt, run, limit, func() error { return s.checkWhole(run.Serving()) })
 }
 
-// await repeats a check until it succeeds, the limit passes, or gracePeriod has passed since an interrupt.
+// await repeats check until it succeeds, limit has elapsed, or gracePeriod has elapsed since interrupt was canceled. It
+// returns the last result of check.
 func await(interrupt context.Context, run *drill.Run, limit time.Duration, check func() error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()

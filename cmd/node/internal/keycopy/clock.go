@@ -7,33 +7,34 @@ import (
 )
 
 const (
-	clockLife    = 5 * time.Second      // of a measurement
-	clockSamples = 3                    // at most; the fastest counts
-	clockGood    = 5 * time.Millisecond // a round trip that needs no second sample
+	clockLife    = 5 * time.Second      // how long a measurement of a server's clock stays valid
+	clockSamples = 3                    // maximum samples per measurement; the fastest round trip counts
+	clockGood    = 5 * time.Millisecond // a round trip this short needs no further sample
 )
 
-// clock converts between a node's deadlines and this machine's. Its zero value stands for a node that does not tell the
-// time or is older than Redis 7: deadlines then travel as TTLs, and end late by the time in transit.
+// clock converts deadlines between a server's clock and this machine's. The zero value stands for a server that does
+// not reveal its time or is older than Redis 7: deadlines are then transferred as TTLs, and expire late by the time in
+// transit.
 type clock struct {
 	known    bool
-	ahead    int64 // of this machine's, in milliseconds
+	ahead    int64 // milliseconds by which the server's clock is ahead of this machine's
 	measured time.Time
 }
 
-// syncClocks measures the clocks of all nodes, unless it has just done so.
+// syncClocks measures the clock offset of each primary whose last measurement is older than clockMaxAge.
 func (s *side) syncClocks(ctx context.Context) error {
 	if err := s.ensureKnown(ctx); err != nil || s.major < 7 {
 		return err
 	}
 	now := command{"TIME"}
-	if s.holdfast { // TIME is a node's own clock; a script sees the cluster's, by which keys expire
+	if s.holdfast { // TIME returns a node's own clock; a script sees the cluster's clock, by which keys expire
 		now = command{"EVAL_RO", "return redis.call('TIME')", 0}
 	}
 	for _, address := range s.primaries {
 		if time.Since(s.clocks[address].measured) < clockLife {
 			continue
 		}
-		best, fastest := clock{measured: time.Now()}, time.Second // a slower answer says too little
+		best, fastest := clock{measured: time.Now()}, time.Second // a sample slower than 1 s is too imprecise to use
 		for i := 0; i < clockSamples && fastest > clockGood; i++ {
 			asked, c := time.Now(), newCall("", now)
 			if err := s.at(ctx, address, anyDB, c); err != nil {
@@ -50,7 +51,8 @@ func (s *side) syncClocks(ctx context.Context) error {
 			fastest = trip
 			micros, _ := strconv.ParseInt(text(nth(c.replies[0], 1)), 10, 64)
 			ahead := time.Unix(seconds, micros*1000).Sub(asked.Add(trip / 2))
-			if ahead.Abs() <= trip/2+2*time.Millisecond { // as far as can be told they agree, and deadlines stay exact
+			if ahead.Abs() <= trip/2+2*time.Millisecond {
+				// Treat an offset within the measurement error as zero, so that deadlines are copied exactly.
 				ahead = 0
 			}
 			best.known, best.ahead = true, ahead.Milliseconds()
@@ -62,7 +64,8 @@ func (s *side) syncClocks(ctx context.Context) error {
 
 func (s *side) clockOf(key string) clock { return s.clocks[s.ownerOf(key)] }
 
-// either chooses between the words for a deadline and for a TTL.
+// either chooses between two spellings of a command or option: deadline (absolute time) if the server's clock is known,
+// and ttl (relative time) if it is not.
 func (c clock) either(deadline, ttl string) string {
 	if c.known {
 		return deadline
@@ -70,9 +73,10 @@ func (c clock) either(deadline, ttl string) string {
 	return ttl
 }
 
-// read returns the deadline in a reply to PEXPIRETIME or PTTL, as either has chosen. It is zero for a negative reply.
+// read converts a reply to PEXPIRETIME (if the server's clock is known) or PTTL (if not) into a deadline on this
+// machine's clock. It returns the zero time for a negative reply.
 func (c clock) read(reply int64) time.Time {
-	const latest = 1 << 62 // far from overflow
+	const latest = 1 << 62 // caps the reply, so that the arithmetic cannot overflow
 	switch {
 	case reply < 0:
 		return time.Time{}
@@ -82,7 +86,8 @@ func (c clock) read(reply int64) time.Time {
 	return time.UnixMilli(time.Now().UnixMilli() + min(reply, latest))
 }
 
-// write returns the argument for PEXPIREAT or PEXPIRE, as either has chosen. It is positive.
+// write converts a deadline on this machine's clock into the argument of PEXPIREAT (if the server's clock is known) or
+// PEXPIRE (if not). The result is at least 1.
 func (c clock) write(deadline time.Time) int64 {
 	if c.known {
 		return max(deadline.UnixMilli()+c.ahead, 1)

@@ -11,10 +11,12 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// Tolerance is how far two deadlines may be apart and still be equal, beside the time that it took to read them.
+// Tolerance is how far two deadlines may differ and still compare as equal. The time that it took to read them is
+// allowed in addition.
 const Tolerance = 2 * time.Second
 
-// Compare compares the keys that match, on both sides. It reports a key that is written meanwhile as it finds it.
+// Compare compares the keys that match Options.Match between source and target, and reports the outcome for each key.
+// It takes no snapshot, so a key that is written during the comparison may be reported as different.
 func (c *Copier) Compare(ctx context.Context, db DB) error {
 	if err := c.scanSource(ctx, db, c.compare); err != nil {
 		return err
@@ -27,13 +29,13 @@ func (c *Copier) Compare(ctx context.Context, db DB) error {
 	})
 }
 
-// digest is the sink that sums up a value, whatever its encoding and its pieces. Of a stream it leaves out idle times and the
-// counters of Redis 7, which versions compute differently.
+// digest is a sink that hashes a value, independently of its encoding and of how it was split into pieces. For a stream
+// it omits idle times and the counters added in Redis 7, which server versions compute differently.
 type digest struct {
 	sum       uint64
-	position  int                  // in a string, list or stream
-	seen      map[uint64]bool      // the elements of the other types, which a scan can repeat
-	deadlines map[string]time.Time // of a hash's fields
+	position  int                  // number of elements so far in an ordered value: a string, list or stream
+	seen      map[uint64]bool      // hashes of the set, hash or zset elements so far; a scan can repeat an element
+	deadlines map[string]time.Time // deadlines of hash fields, keyed by field name
 }
 
 func (d *digest) restart() { *d = digest{} }
@@ -47,7 +49,9 @@ func (d *digest) add(_ context.Context, elements []element) error {
 			d.deadlines[text(e.args[0])] = e.at
 			continue
 		}
-		if e.verb == "XGROUP CREATECONSUMER" && text(e.args[1]) == "" { // holds at the target what XNACK has released at the source
+		if e.verb == "XGROUP CREATECONSUMER" && text(e.args[1]) == "" {
+			// Skip the nameless consumer, which at the target holds the pending entries that XNACK has released at the
+			// source.
 			continue
 		}
 		h := xxhash.New()
@@ -69,7 +73,7 @@ func (d *digest) add(_ context.Context, elements []element) error {
 	return nil
 }
 
-// digests reads items, and returns the digest of each.
+// digests reads the values of items, and returns the digest of each value that exists.
 func (r reader) digests(ctx context.Context, items []*item) (map[*item]*digest, error) {
 	digests := map[*item]*digest{}
 	if err := r.survey(ctx, items); err != nil {
@@ -86,11 +90,11 @@ func (r reader) digests(ctx context.Context, items []*item) (map[*item]*digest, 
 		for _, it := range group {
 			d := &digest{}
 			if it.dump != nil {
-				d.sum = xxhash.Sum64(it.dump[:max(len(it.dump)-10, 0)]) // without version and checksum
+				d.sum = xxhash.Sum64(it.dump[:max(len(it.dump)-10, 0)]) // skip the payload's trailing RDB version and checksum
 			}
 			d.add(ctx, it.elements)
 			digests[it] = d
-			d.seen, it.dump, it.elements = nil, nil, nil // only the sum has to stay in memory
+			d.seen, it.dump, it.elements = nil, nil, nil // free the value; the comparison needs only its digest
 		}
 	}
 	for _, it := range where(items, func(it *item) bool { return it.exists() && digests[it] == nil }) {
@@ -127,7 +131,7 @@ func (c *Copier) compare(ctx context.Context, db DB, items []*item) error {
 	if err != nil {
 		return err
 	}
-	var timed []*item // only their deadlines differ
+	var timed []*item // items that differ only in their deadlines
 	details := map[*item]string{}
 	for i, a := range items {
 		b := copies[i]
@@ -168,7 +172,8 @@ func (c *Copier) compare(ctx context.Context, db DB, items []*item) error {
 	return nil
 }
 
-// excuseDeadlines counts as Equal the items whose deadlines a policy of the target shortens.
+// exemptDeadlines takes items that differ only in their deadlines, and marks as Equal those under a policy of the
+// target that shortens deadlines (LIFETIME, IDLE or PROBATION).
 func (c *Copier) excuseDeadlines(ctx context.Context, db DB, items []*item) error {
 	if !c.writer.policies {
 		return nil
@@ -184,7 +189,7 @@ func (c *Copier) excuseDeadlines(ctx context.Context, db DB, items []*item) erro
 	})
 }
 
-// testPolicies returns the call that lists the target's policies for an item.
+// testPolicies returns the POLICY TEST call that lists the target's policies for an item's key.
 func (c *Copier) testPolicies(it *item) *call {
 	return newCall("", command{"POLICY", "TEST", c.options.Prefix + it.key})
 }

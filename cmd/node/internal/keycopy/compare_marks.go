@@ -7,8 +7,9 @@ import (
 	"holdfast/fsm/session/scan"
 )
 
-// differByMarks returns the items whose copies differ only by the mark that a policy of the target has added. differs says
-// whether the strings of the i-th item differ at all.
+// differBySessionMarks returns the items whose value at the target differs from the source only by a session mark, the
+// small number that the target's MARK policy adds to a session value. differs reports whether the string values of
+// items[i] differ at all.
 func (c *Copier) differByMarks(ctx context.Context, db DB, items []*item, differs func(i int) bool) (map[*item]bool, error) {
 	var suspects []*item
 	for i, it := range items {
@@ -32,7 +33,7 @@ func (c *Copier) differByMarks(ctx context.Context, db DB, items []*item, differ
 	}
 	suspects = where(suspects, func(it *item) bool { return paths[it].String() != "" })
 
-	// A longer value cannot be marked, so its start is enough to tell.
+	// A value longer than scan.MaxValueBytes never gets a session mark, so reading only its beginning is enough.
 	read := func(s *side, db int, prefix string) (values map[*item]string, err error) {
 		values = map[*item]string{}
 		get := func(it *item) *call { return newCall("", command{"GETRANGE", prefix + it.key, 0, scan.MaxValueBytes}) }

@@ -11,7 +11,7 @@ import (
 	"holdfast/cmd/node/internal/retry"
 )
 
-// Copy copies the keys that match.
+// Copy copies the source's keys that match Options.Match to the target, and reports the outcome for each key.
 func (c *Copier) Copy(ctx context.Context, db DB) error {
 	if err := c.persist(ctx, func() error { return c.checkDistinct(ctx, db) }); err != nil {
 		return err
@@ -25,8 +25,8 @@ func (c *Copier) Copy(ctx context.Context, db DB) error {
 	})
 }
 
-// CopyKeys copies the given keys, and removes from the target those that the source lacks. It ignores a database that the
-// source lacks.
+// CopyKeys copies the given keys, and removes from the target those that the source does not have. It does nothing if
+// the source does not have the database.
 func (c *Copier) CopyKeys(ctx context.Context, db DB, keys []string) error {
 	err := c.each(ctx, db, keys, func(ctx context.Context, db DB, items []*item) error {
 		if err := c.copy(ctx, db, items); err != nil {
@@ -34,14 +34,14 @@ func (c *Copier) CopyKeys(ctx context.Context, db DB, keys []string) error {
 		}
 		return c.remove(ctx, db, where(items, absent))
 	})
-	if c.source.lacks(err) { // the keys were named by a command that has failed, such as MOVE
+	if c.source.lacks(err) { // the keys come from a command that failed, such as a MOVE to a nonexistent database
 		return nil
 	}
 	return err
 }
 
-// Prune removes the target's keys that have the prefix and match, if the source says that it lacks them. A key about which
-// the source refuses to answer stays, and is reported as Failed.
+// Prune removes from the target the keys that match Options.Prefix and Options.Match but do not exist at the source. If
+// the source refuses to say whether a key exists, the key stays and is reported as Failed.
 func (c *Copier) Prune(ctx context.Context, db DB) error {
 	return c.scanTarget(ctx, db, func(ctx context.Context, db DB, items []*item) error {
 		if err := c.ignoreExisting(ctx, db, items); err != nil {
@@ -51,7 +51,7 @@ func (c *Copier) Prune(ctx context.Context, db DB) error {
 		if len(items) > 0 && c.options.DistrustEmpty {
 			sizes, err := c.Databases(ctx)
 			if err != nil {
-				return Stop(err) // Databases has already waited for Patience
+				return Stop(err) // Databases has already retried for Options.RetryTimeout
 			}
 			if sizes[db.From] == 0 {
 				return retry.Final(fmt.Errorf("database %d of the source is empty: refusing to remove the target's keys", db.From))
@@ -63,7 +63,8 @@ func (c *Copier) Prune(ctx context.Context, db DB) error {
 
 func absent(it *item) bool { return !it.exists() }
 
-// checkDistinct refuses to copy a database onto itself, which would undo concurrent writes, or with a prefix never end.
+// checkDistinct returns an error if source and target are the same database. Such a copy would undo concurrent writes
+// or, with a prefix, never end.
 func (c *Copier) checkDistinct(ctx context.Context, db DB) error {
 	source, err := c.source.link(ctx, "")
 	if err != nil {
@@ -88,7 +89,7 @@ func (c *Copier) checkDistinct(ctx context.Context, db DB) error {
 
 var replicationID = regexp.MustCompile(`(?m)^master_replid:\w+`)
 
-// sameCluster reports whether both sides say that they are nodes of one Holdfast cluster.
+// sameCluster reports whether source and target have the same replication id, and so are nodes of one Holdfast cluster.
 func (c *Copier) sameCluster(ctx context.Context) (bool, error) {
 	var ids []string
 	for _, s := range []*side{c.source, c.target} {
@@ -101,7 +102,8 @@ func (c *Copier) sameCluster(ctx context.Context) (bool, error) {
 	return ids[0] != "" && ids[0] == ids[1], nil
 }
 
-// ignoreExisting leaves undecided only the items that the source lacks.
+// ignoreExisting sets the outcome ignored on every item that exists at the source, so that only the items absent from
+// the source remain without an outcome.
 func (c *Copier) ignoreExisting(ctx context.Context, db DB, items []*item) error {
 	return c.source.ask(ctx, db.From, items, func(it *item) *call { return newCall(it.key, command{"EXISTS", it.key}) },
 		func(it *item, replies []any) {
@@ -111,7 +113,8 @@ func (c *Copier) ignoreExisting(ctx context.Context, db DB, items []*item) error
 		})
 }
 
-// onTarget runs a command that counts keys on each item, and gives it one outcome for 1 and another for 0.
+// onTarget runs the command name (EXISTS or DEL) on each item's key at the target. An item gets the outcome one if the
+// command counted the key, and the outcome zero if not.
 func (c *Copier) onTarget(ctx context.Context, db DB, items []*item, name string, one, zero Outcome) error {
 	return c.target.ask(ctx, db.To, items,
 		func(it *item) *call {
@@ -139,7 +142,8 @@ func (c *Copier) remove(ctx context.Context, db DB, items []*item) error {
 	return c.onTarget(ctx, db, items, "DEL", Removed, Gone)
 }
 
-// copy decides all items but those that the source lacks.
+// copy copies a batch of items and sets their outcomes. Items that do not exist at the source are left without an
+// outcome, for the caller to handle.
 func (c *Copier) copy(ctx context.Context, db DB, items []*item) error {
 	if !c.options.Replace {
 		if err := c.onTarget(ctx, db, items, "EXISTS", Present, ""); err != nil {
@@ -182,7 +186,8 @@ func (c *Copier) failForeign(items []*item) {
 	}
 }
 
-// Survey reports as Failed the keys that match and cannot be copied, because of their type or the source's ACL. It reads no values.
+// Survey scans the source's keys that match Options.Match, and reports as Failed those that cannot be copied because of
+// their type or the source's ACL. It reads no values.
 func (c *Copier) Survey(ctx context.Context, db DB) error {
 	return c.scanSource(ctx, db, func(ctx context.Context, db DB, items []*item) error {
 		if err := (reader{c.source, db.From, c.pace}).types(ctx, items); err != nil {
@@ -201,11 +206,13 @@ func (c *Copier) MayHaveForeignTypes() bool {
 	return c.target.holdfast && (c.source.modules || c.source.major >= 8)
 }
 
-// plainHashes are the RDB types of hashes without field deadlines. The others hold moments on the source's clock.
+// plainHashes lists the RDB types of hashes without field deadlines. The other hash types contain absolute times on the
+// source's clock, so they are not copied by DUMP.
 var plainHashes = []byte{4, 9, 13, 16}
 
-// copyGroup copies small values: collections by DUMP, and by type if either server refuses that. It leaves undecided the
-// streams that cannot go by DUMP, and the values that prove larger than estimated.
+// copyGroup copies a group of small values. It transfers collections by DUMP and RESTORE, and falls back to
+// type-specific commands if either server refuses those. Streams that cannot be dumped, and values that turn out larger
+// than estimated, are left without an outcome, for the caller to copy in pieces.
 func (c *Copier) copyGroup(ctx context.Context, from reader, db DB, items []*item) error {
 	refused := func(it *item, err error) {
 		if it.foreign() {
@@ -247,7 +254,8 @@ func (c *Copier) copyGroup(ctx context.Context, from reader, db DB, items []*ite
 	return err
 }
 
-// CopyFunctions copies the function libraries. A source that has no FUNCTION has none to copy, and any other refusal gets a notice.
+// CopyFunctions copies the function libraries. A source without the FUNCTION command has none to copy; any other
+// refusal to list them is passed to Options.Notice.
 func (c *Copier) CopyFunctions(ctx context.Context) error {
 	var libraries *call
 	err := c.persist(ctx, func() error {

@@ -13,30 +13,34 @@ type stopError struct{ error }
 
 func (e stopError) Unwrap() error { return e.error }
 
-// Stop marks an error that ends a method of a Copier at once, as a final one does. But the caller may succeed by starting afresh.
+// Stop wraps an error so that the running Copier method returns it at once instead of retrying. Unlike an error wrapped
+// by retry.Final, it does not claim to be permanent: the caller may succeed by starting over.
 func Stop(err error) error { return stopError{err} }
 
-// errChanged asks for another attempt at a key.
+// errChanged makes the Copier retry the unfinished keys of a batch, the first few times without delay.
 var errChanged = errors.New("a key was replaced, or its temporary copy evicted, while it was copied")
 
-// errAborted is the refusal of a transaction whose watched key has changed.
+// errAborted is stored in call.refusal if EXEC did not run a transaction because a watched key had changed.
 var errAborted = errors.New("the transaction was aborted")
 
-// Code returns the first word of the error reply in err's chain, or "".
+// Code returns the error code (the first word) of the Redis error reply that err wraps, or "" if it wraps none. For
+// EXECABORT with a stated cause, it returns the code of the cause.
 func Code(err error) string {
 	reply, _ := errors.AsType[redis.Error](err)
 	code, _, _ := strings.Cut(strings.TrimPrefix(string(reply), "EXECABORT Transaction discarded because of: "), " ")
 	return code
 }
 
-// IsDenied reports whether a server has said no to a command: it lacks the command, or the user may not run it. Any other error,
-// including the reply of a server that is not ready, leaves the question open.
+// IsDenied reports whether err is a server's definite refusal of a command, for example because the command is unknown
+// or the user may not run it. It returns false for network errors and for the replies of a server that is temporarily
+// unavailable, since these do not show whether the command is allowed.
 func IsDenied(err error) bool {
 	reply, replied := errors.AsType[redis.Error](err)
 	return replied && !isTemporary(reply)
 }
 
-// isTemporary reports whether an error reply is about a passing state of the server, and not about the command.
+// isTemporary reports whether an error reply describes a transient state of the server, rather than a problem with the
+// command.
 func isTemporary(reply redis.Error) bool {
 	switch Code(reply) {
 	case "CLUSTERDOWN", "UNCERTAIN", "LOADING", "TRYAGAIN", "BUSY", "MASTERDOWN", "READONLY", "NOREPLICAS":
@@ -45,7 +49,8 @@ func isTemporary(reply redis.Error) bool {
 	return strings.HasPrefix(string(reply), "ERR max number of clients")
 }
 
-// severity returns nil for an error reply that concerns only its command, and else the error that ends the pipeline.
+// severity returns nil if an error reply affects only its own command. If the reply must abort the whole pipeline,
+// severity returns it as an error, which is marked as final if retrying cannot help.
 func severity(refusal redis.Error) error {
 	switch code := Code(refusal); {
 	case isTemporary(refusal), code == "MOVED", code == "ASK":
@@ -56,7 +61,8 @@ func severity(refusal redis.Error) error {
 	return nil
 }
 
-// withoutArguments cuts off what the error for an unknown command echoes: a password, or a value.
+// withoutArguments removes the arguments that Redis echoes in an "unknown command" error, because they may include a
+// password or a value.
 func withoutArguments(refusal redis.Error) redis.Error {
 	text, _, _ := strings.Cut(string(refusal), ", with args")
 	return redis.Error(text)

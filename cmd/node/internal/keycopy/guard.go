@@ -8,17 +8,18 @@ import (
 	"github.com/gomodule/redigo/redis"
 )
 
-// errGuard says that a key that Options.Guard has watched has changed, so that nothing was written.
+// errGuard means that a key watched by Options.Guard has changed, so the transaction was aborted and wrote nothing.
 var errGuard = errors.New("the condition for writing no longer holds")
 
-// exchangeGuarded runs calls as one transaction behind a guard. If the server refuses to queue some, it repeats the others.
+// exchangeGuarded runs guard, which may WATCH keys, and then runs all calls as one transaction. If the server refuses
+// to queue some of the calls, it records their refusals and repeats the transaction without them.
 func (l *link) exchangeGuarded(ctx context.Context, guard func(redis.Conn, int) error, calls []*call) error {
 	defer context.AfterFunc(ctx, func() { l.conn.Close() })()
 	for len(calls) > 0 {
 		if err := guard(l.conn, l.db); err != nil {
 			return Stop(err)
 		}
-		if _, err := l.conn.Do("MULTI"); err != nil { // alone, or else a refusal would let the rest run unguarded
+		if _, err := l.conn.Do("MULTI"); err != nil { // not pipelined: if MULTI were refused, the writes would run unguarded
 			return err
 		}
 		if err := l.queue(calls); err != nil {
@@ -39,8 +40,9 @@ func (l *link) exchangeGuarded(ctx context.Context, guard func(redis.Conn, int) 
 	return nil
 }
 
-// exchangeTogether runs transactions as one, since a cluster commits each of a connection's before it reads the next. If that one
-// is refused as a whole, nothing has run, and they go one by one.
+// exchangeTogether merges the calls' transactions into one, because a Holdfast cluster commits each transaction of a
+// connection before it reads the next. If the merged transaction is refused as a whole, nothing has run, and the calls
+// are sent again as separate transactions.
 func (l *link) exchangeTogether(ctx context.Context, calls []*call) error {
 	err := l.exchangeGuarded(ctx, func(redis.Conn, int) error { return nil }, calls)
 	if !refusedWith(err, "NOPERM") && !refusedWith(err, "EXECABORT") {
@@ -52,11 +54,11 @@ func (l *link) exchangeTogether(ctx context.Context, calls []*call) error {
 	return l.exchange(ctx, calls...)
 }
 
-// queue sends the commands of calls inside a transaction, and notes the refusals.
+// queue sends the commands of calls after MULTI, and records in each call whether the server refused to queue them.
 func (l *link) queue(calls []*call) error {
 	for _, c := range calls {
 		for _, command := range c.commands {
-			l.conn.Send(command[0].(string), command[1:]...) // if it fails, so does Do
+			l.conn.Send(command[0].(string), command[1:]...) // a failed Send also makes the following Do fail
 		}
 	}
 	replies, err := redis.Values(l.conn.Do(""))
@@ -66,7 +68,7 @@ func (l *link) queue(calls []*call) error {
 	return shareOut(replies, calls)
 }
 
-// shareOut gives each call the replies to its commands.
+// distributeReplies assigns to each call the replies to its commands, in order, and records its first error reply.
 func shareOut(replies []any, calls []*call) error {
 	for _, c := range calls {
 		if len(replies) < len(c.commands) {

@@ -16,84 +16,94 @@ import (
 
 // Options configure a Copier.
 type Options struct {
-	Source, Target Server // without a Source, only Store and the methods about the target work
+	Source, Target Server // if Source is unset, only Store and the methods that query the target work
 
-	Match         string        // the glob that Copy, Prune and Compare select the source's keys with; "" for all
-	Prefix        string        // added to keys at the target
-	Replace       bool          // overwrite existing keys
-	KeepFunctions bool          // but no existing library
+	Match         string        // glob that selects the source's keys for Copy, Prune and Compare; "" selects all
+	Prefix        string        // prepended to each key at the target
+	Replace       bool          // overwrite keys that exist at the target
+	KeepFunctions bool          // never overwrite an existing function library, even with Replace
 	DryRun        bool          // report what would happen, but write nothing
 	Batch         int           // keys per pipeline; 0 means 512
-	Rate          int           // keys, or pieces of large ones, per second; 0 means no limit
-	Patience      time.Duration // how long to retry without progress; 0 means one attempt
+	Rate          int           // limit on keys, or pieces of large values, per second; 0 means no limit
+	Patience      time.Duration // how long to keep retrying without progress; 0 means one attempt
 
-	// DistrustEmpty makes Prune stop at a source database without any key: more often than not, that is the wrong server, or
-	// one that has restarted without its data.
+	// DistrustEmpty makes Prune fail if the source database has no keys. An empty source usually is the wrong server,
+	// or a server that has restarted without its data.
 	DistrustEmpty bool
 
-	// Records says that Store gets the keys of a cluster's earlier state, which are no new logins: see Value.Record. With
-	// NeedsRecords, it fails for a user who may not write them so.
+	// Records says that the values passed to Store come from an earlier state of a cluster, so sessions are restored
+	// with their session index records (Value.Record) instead of counting as new logins. With NeedsRecords, Store fails
+	// if the user may not run SESSION RESTORE.
 	Records, NeedsRecords bool
 
-	// Tracked says that the caller copies again whatever changes meanwhile. A value and its deadline are then read without a
-	// transaction, each of which costs a cluster a round to its quorum.
+	// Tracked says that the caller tracks concurrent writes and copies the affected keys again. A value and its
+	// deadline are then read without a transaction, which at a Holdfast cluster would cost a quorum round trip.
 	Tracked bool
 
-	// Guard, if set, runs before each pipeline of writes to the target, which then is one transaction. So they do not run if a key
-	// that Guard watches has changed. It gets the connection, and has to leave the given database selected.
+	// Guard, if set, runs before each pipeline of writes to the target, and the pipeline then runs as one transaction.
+	// The writes therefore do not run if a key that Guard has watched changes. Guard receives the connection, and must
+	// leave the database db selected.
 	Guard func(conn redis.Conn, db int) error
 
-	MayRemove func(context.Context) error    // runs between the source's word that it lacks keys and their removal; may be nil
-	OnLarge   func(key string, length int64) // gets each value that is copied in pieces; may be nil
-	Skip      func(db int, key string) bool  // keys, named as at the source, that every method ignores on both sides; may be nil
-	OnTarget  func(redis.Conn) error         // runs on each new connection to the target; an error ends the method. May be nil.
-	Report    func(Event)                    // gets each key's outcome, on the caller's goroutine; again if a scan repeats the key. May be nil.
-	Notice    func(string)                   // gets remarks that are no failures; may be nil
+	// MayRemove, if set, runs after the source has reported keys as absent and before they are removed from the target.
+	// An error stops the running method.
+	MayRemove func(context.Context) error
+	OnLarge   func(key string, length int64) // called for each value that is copied in pieces; may be nil
+	// Skip, if set, selects keys that every method ignores on both sides. It receives the key's database and name at
+	// the source.
+	Skip func(db int, key string) bool
+	// OnTarget, if set, runs on each new connection to the target. An error stops the running method.
+	OnTarget func(redis.Conn) error
+	// Report, if set, receives each key's outcome on the caller's goroutine. A key is reported again if a scan repeats
+	// it.
+	Report func(Event)
+	Notice func(string) // receives messages that are not failures, such as retries; may be nil
 }
 
-// DB pairs a database of the source with one of the target.
+// DB pairs the number of a source database with the number of the target database that receives its keys.
 type DB struct{ From, To int }
 
-// Event is what became of a key.
+// Event reports the outcome for one key or function library.
 type Event struct {
-	DB      int    // at the source; -1 for a function library
-	Key     string // at the source; or the library's name
+	DB      int    // database number at the source; -1 for a function library
+	Key     string // key name at the source, or the name of the function library
 	Outcome Outcome
-	Detail  string    // for Failed and Differs
-	Until   time.Time // for Fenced and Blocked: by when that has ended, if the target tells
+	Detail  string    // explanation, for the outcomes Failed and Differs
+	Until   time.Time // for Fenced and Blocked: when the fence or block ends, if the target reports it
 }
 
-// Outcome is the result for one key.
+// Outcome is the result of copying, removing or comparing one key.
 type Outcome string
 
 const (
 	Copied  Outcome = "copied"
-	Present Outcome = "present" // at the target, and Replace is not set
-	Gone    Outcome = "gone"    // from the source, and nothing was removed
-	Removed Outcome = "removed" // from the target
-	Fenced  Outcome = "fenced"  // the session has ended at the target, whose fence has dropped the write
-	Blocked Outcome = "blocked" // the target drops the sessions of its user; only with Records, and otherwise Fenced
-	Failed  Outcome = "failed"  // a server refused this key; others may succeed
+	Present Outcome = "present" // the key already exists at the target, and Replace is not set
+	Gone    Outcome = "gone"    // the key has expired or is absent from the source, and nothing was removed
+	Removed Outcome = "removed" // the key was deleted from the target
+	Fenced  Outcome = "fenced"  // the session has ended at the target, whose logout fence dropped the write
+	Blocked Outcome = "blocked" // the target blocks the session's user; reported as Fenced without Options.Records
+	Failed  Outcome = "failed"  // a server refused this key; other keys may still succeed
 	Equal   Outcome = "equal"
-	Missing Outcome = "missing" // at the target
-	Extra   Outcome = "extra"   // only the target has it
+	Missing Outcome = "missing" // only the source has the key
+	Extra   Outcome = "extra"   // only the target has the key
 	Differs Outcome = "differs"
 
-	ignored Outcome = "ignored" // not reported
+	ignored Outcome = "ignored" // the key needs no action, and no Event is reported for it
 )
 
-// Copier copies from one source to one target. It is not safe for concurrent use. A method returns an error if it had to
-// stop; a key that fails by itself is only reported. Every method can be repeated.
+// Copier copies keys from one source to one target. It is not safe for concurrent use. A method returns an error only
+// if it had to stop; the failure of a single key is reported through Options.Report. Every method is safe to repeat.
 type Copier struct {
 	options        Options
 	source, target *side
-	refusedDumps   map[string]bool // the types that go element by element, because DUMP or RESTORE was refused
+	refusedDumps   map[string]bool // types that are copied element by element, because DUMP or RESTORE was refused
 	recordsRefused error
 	writer         writer
-	due            time.Time // when Rate admits more work
+	due            time.Time // earliest time at which Options.Rate allows more work
 }
 
-// Open connects to both servers. It retries only while a server answers that it is not ready, so that a wrong address is reported at once.
+// Open connects to both servers and returns a Copier. It retries only while a server replies that it is not ready, so
+// that a wrong address is reported at once.
 func Open(ctx context.Context, o Options) (*Copier, error) {
 	o.Match = cmp.Or(o.Match, "*")
 	o.Batch = cmp.Or(o.Batch, 512)
@@ -128,25 +138,25 @@ func (c *Copier) discover(ctx context.Context) error {
 	return c.target.discover(ctx)
 }
 
-// Close closes all connections. A later call of another method opens new ones.
+// Close closes all connections. The Copier remains usable, and reconnects when another method is called.
 func (c *Copier) Close() {
 	c.source.close()
 	c.target.close()
 }
 
-// item is a key on its way through a batch.
+// item holds the state of one key while its batch is processed.
 type item struct {
 	key     string
-	outcome Outcome // "" while undecided
+	outcome Outcome // "" until the key has been dealt with; such an item is called undecided
 	detail  string
 	until   time.Time
-	sent    bool // a write of its value may have run
+	sent    bool // a SET of the value was sent and may have run
 	value
 }
 
 func (it *item) fail(cause error) { it.outcome, it.detail = Failed, cause.Error() }
 
-// where returns the undecided items that meet a condition.
+// where returns the items that have no outcome yet and satisfy condition.
 func where(items []*item, condition func(*item) bool) (found []*item) {
 	for _, it := range items {
 		if it.outcome == "" && condition(it) {
@@ -158,10 +168,10 @@ func where(items []*item, condition func(*item) bool) (found []*item) {
 
 func undecided(items []*item) []*item { return where(items, func(*item) bool { return true }) }
 
-// step decides the outcome of all items, or returns an error.
+// step processes one batch. It must set the outcome of every item, or return an error.
 type step func(ctx context.Context, db DB, items []*item) error
 
-// each runs a step on keys in batches, and reports the outcomes.
+// each splits keys into batches, runs the step on each batch with retries, and reports the outcomes.
 func (c *Copier) each(ctx context.Context, db DB, keys []string, run step) error {
 	var all []*item
 	for _, key := range keys {
@@ -180,7 +190,7 @@ func (c *Copier) eachItem(ctx context.Context, db DB, all []*item, run step) err
 		err := c.retry(ctx, func() (progress bool, err error) {
 			open := undecided(items)
 			for _, it := range open {
-				it.value = value{} // a retry reads again, so that it never writes an old value
+				it.value = value{} // make a retry read the value again, so that it never writes a stale value
 			}
 			err = run(ctx, db, open)
 			before := left
@@ -210,7 +220,8 @@ func (c *Copier) notice(format string, args ...any) {
 	}
 }
 
-// retry repeats an attempt until it succeeds, fails for good, or has made no progress for Patience.
+// retry repeats attempt with backoff until it succeeds, fails with a final or Stop error, or has made no progress for
+// Options.RetryTimeout.
 func (c *Copier) retry(ctx context.Context, attempt func() (progress bool, err error)) error {
 	var since time.Time
 	for failures := 0; ; failures++ {
@@ -240,12 +251,12 @@ func (c *Copier) retry(ctx context.Context, attempt func() (progress bool, err e
 	}
 }
 
-// persist is retry for an attempt that has no partial success.
+// retryCall is Copier.retry for an attempt that cannot make partial progress.
 func (c *Copier) persist(ctx context.Context, attempt func() error) error {
 	return c.retry(ctx, func() (bool, error) { return false, attempt() })
 }
 
-// pace waits until Rate admits more work, and books n units of it.
+// throttle waits until Options.Rate allows more work, and then charges n keys or pieces against the rate.
 func (c *Copier) pace(ctx context.Context, n int) error {
 	if c.options.Rate <= 0 {
 		return nil

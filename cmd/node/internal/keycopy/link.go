@@ -7,18 +7,18 @@ import (
 	"github.com/gomodule/redigo/redis"
 )
 
-// command is a name and its arguments.
+// command is a Redis command: its name followed by its arguments.
 type command []any
 
-// call is one command, or several in a transaction, with the replies.
+// call is one command, or several commands that normally run as a transaction, together with their replies.
 type call struct {
-	key      string // decides which node of a Redis Cluster gets it
+	key      string // routing key, which selects the node in a Redis Cluster
 	commands []command
 	writes   bool
-	loose    bool  // it needs no transaction
-	replies  []any // at least one per command
-	atomic   bool  // EXEC has run the commands
-	refusal  error // the first error reply, which concerns only this call
+	loose    bool  // send the commands without MULTI and EXEC
+	replies  []any // set when the call has run; at least one reply per command
+	atomic   bool  // the commands ran inside a successful EXEC
+	refusal  error // first error reply; it fails only this call, not the pipeline
 }
 
 func newCall(key string, commands ...command) *call { return &call{key: key, commands: commands} }
@@ -27,25 +27,25 @@ func newWrite(key string, commands ...command) *call {
 	return &call{key: key, commands: commands, writes: true}
 }
 
-// link is a connection to one node.
+// link is a connection to one node of the source or target.
 type link struct {
 	conn    redis.Conn
 	db      int
-	process string // the node's run_id, or else a name for this connection: SCAN cursors hold only within it
-	plain   bool   // reads go without MULTI, which Redis 7.0 refuses while it is full
+	process string // the server's run_id, or else a random id; SCAN cursors are valid only while it is the same
+	plain   bool   // send reads without MULTI, because Redis 7.0 refuses transactions at maxmemory
 }
 
 func (l *link) isTransaction(c *call) bool {
 	return len(c.commands) > 1 && !c.loose && (c.writes || !l.plain)
 }
 
-// exchange runs calls in one pipeline. After an error the link is unusable.
+// exchange sends calls in one pipeline and stores their replies in them. After an error the link is unusable.
 func (l *link) exchange(ctx context.Context, calls ...*call) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	defer context.AfterFunc(ctx, func() { l.conn.Close() })()
-	for _, c := range calls { // if a Send fails, so does Flush
+	for _, c := range calls { // errors of Send are ignored, because they also make Flush fail
 		if l.isTransaction(c) {
 			l.conn.Send("MULTI")
 		}
@@ -86,17 +86,18 @@ func (l *link) receive(c *call) error {
 	switch results := list(replies[n-1]); {
 	case !l.isTransaction(c):
 		c.replies = replies
-	case replies[0] != "OK": // a user without MULTI, whose commands have run one by one
+	case replies[0] != "OK": // MULTI was refused, so the commands ran one by one
 		c.replies = replies[1 : n-1]
 	case len(results) == n-2:
 		c.replies, c.atomic = results, true
-	default: // the cause is the first error, if there is one
+	default: // the transaction was aborted; findRefusal replaces errAborted with the first error reply, if any
 		c.replies, c.refusal = replies[1:], errAborted
 	}
 	return c.findRefusal()
 }
 
-// findRefusal notes the first error among the replies, and returns it if it ends the pipeline.
+// findRefusal stores the call's first error reply in c.refusal. It returns an error only if that reply must abort the
+// whole pipeline: see severity.
 func (c *call) findRefusal() error {
 	for _, reply := range c.replies {
 		if refusal, ok := reply.(redis.Error); ok {
@@ -107,7 +108,7 @@ func (c *call) findRefusal() error {
 	return nil
 }
 
-// text returns a reply that is a string or a number, and "" for any other.
+// text converts a string or integer reply to a string. It returns "" for any other reply.
 func text(reply any) string {
 	switch reply := reply.(type) {
 	case []byte:
@@ -120,13 +121,13 @@ func text(reply any) string {
 	return ""
 }
 
-// list returns a reply that is an array, and nil for any other.
+// list returns the elements of an array reply, or nil for any other reply.
 func list(reply any) []any {
 	elements, _ := reply.([]any)
 	return elements
 }
 
-// nth returns an element of an array, or nil.
+// nth returns the element of an array reply at index i, or nil if there is none.
 func nth(reply any, i int) any {
 	if elements := list(reply); i < len(elements) {
 		return elements[i]
@@ -134,7 +135,7 @@ func nth(reply any, i int) any {
 	return nil
 }
 
-// field returns a value from an array of names and values, or nil.
+// field returns the value that follows name in a reply of alternating names and values, or nil if there is none.
 func field(reply any, name string) any {
 	for i := 0; i < len(list(reply)); i += 2 {
 		if text(nth(reply, i)) == name {

@@ -11,34 +11,34 @@ import (
 )
 
 const (
-	pieceBytes    = 512 << 10 // of a command or reply, roughly; half of the lowest proto-max-bulk-len
+	pieceBytes    = 512 << 10 // approximate size of one piece of a large value; half the lowest proto-max-bulk-len
 	pieceElements = 1000
-	groupBytes    = 2 << 20 // of the small values in memory at once, roughly
+	groupBytes    = 2 << 20 // approximate limit on the small values that are held in memory at once
 )
 
-// value is what is known of a key's content.
+// value holds what has been read about a key so far: its type, size, deadline and content.
 type value struct {
-	kind         string // as TYPE names it; "none" if the key does not exist
-	length, size int64  // in elements, and estimated in bytes
+	kind         string // type as TYPE reports it; "none" if the key does not exist
+	length, size int64  // number of elements (bytes for a string), and estimated size in bytes
 
-	deadline time.Time     // on this machine's clock; zero means never
-	exact    bool          // the deadline is a moment from a file, which no clock corrects
-	slack    time.Duration // how much earlier the deadline may really be
-	dump     []byte        // the payload for RESTORE; if nil, elements has the content
+	deadline time.Time     // expiry time on this machine's clock; zero means never
+	exact    bool          // the deadline is an absolute time from a file, and gets no clock correction
+	slack    time.Duration // time that the read took; the true deadline may be earlier by this much
+	dump     []byte        // payload for RESTORE; if nil, the content is in elements
 	elements []element
 
-	temporary string // the key at the target that has the elements so far
+	temporary string // name of the temporary key under which the value is being built at the target
 }
 
-// element is a part of a value, as the command that adds it.
+// element is one part of a value, such as a hash field, in the form of the command that adds it.
 type element struct {
 	verb     string
-	args     []any     // after the key: each a string or []byte
-	at       time.Time // the deadline of HPEXPIRE; the last delivery of XCLAIM
-	counters []any     // further arguments that only Redis 7 and later know
+	args     []any     // arguments after the key, each a string or []byte
+	at       time.Time // for HPEXPIRE, the field's deadline; for XCLAIM, the time of the last delivery
+	counters []any     // extra stream arguments that are sent only to Redis 7 and later
 }
 
-// size returns the length of the arguments.
+// size returns the total length of the element's arguments in bytes.
 func (e element) size() (n int) {
 	for _, arg := range e.args {
 		n += lengthOf(arg)
@@ -46,10 +46,11 @@ func (e element) size() (n int) {
 	return n
 }
 
-// kinds says how to read each type. Any other is a module's.
+// kinds holds, for each supported type, the commands that read and write it. Any other type, such as a module's, is
+// called foreign.
 var kinds = map[string]struct {
 	length string
-	whole  command // without the key
+	whole  command // command that reads the entire value; the key is inserted as its first argument
 	scan   string
 	verb   string
 	stride int
@@ -65,31 +66,33 @@ var kinds = map[string]struct {
 func (v *value) exists() bool  { return v.kind != "none" }
 func (v *value) foreign() bool { return v.exists() && kinds[v.kind].length == "" }
 
-// large reports whether reading the value at once would stall a server.
+// large reports whether reading the value in one command would stall a server, so that it has to be copied in pieces.
 func (v *value) large() bool {
 	return !v.foreign() && (v.size > pieceBytes || v.kind != "string" && v.length > 4*pieceElements)
 }
 
-// reader reads values in one database.
+// reader reads values from one database of the source or target.
 type reader struct {
 	*side
 	db   int
 	pace func(context.Context, int) error
 }
 
-// deadlineOf returns the command that asks for a key's deadline.
+// deadlineOf returns the command that reads a key's deadline: PEXPIRETIME if the server's clock is known, and otherwise
+// PTTL.
 func (r reader) deadlineOf(key string) command {
 	return command{r.clockOf(key).either("PEXPIRETIME", "PTTL"), key}
 }
 
-// withDeadline returns the call that reads a value, and then its deadline.
+// withDeadline returns a call that runs the command read and then reads the key's deadline.
 func (r reader) withDeadline(key string, read command) *call {
 	c := newCall(key, read, r.deadlineOf(key))
 	c.loose = r.tracked
 	return c
 }
 
-// setDeadline takes the reply to the command of deadlineOf, which was sent at asked.
+// setDeadline stores an item's deadline from the reply to the command of deadlineOf, which was sent at the time asked.
+// If the reply shows that the key does not exist, it marks the item as absent.
 func (r reader) setDeadline(it *item, reply any, asked time.Time) {
 	it.deadline, it.slack = r.clockOf(it.key).read(number(reply)), time.Since(asked)
 	if number(reply) == -2 {
@@ -102,13 +105,14 @@ func (r reader) types(ctx context.Context, items []*item) error {
 		func(it *item, replies []any) { it.kind = text(replies[0]) })
 }
 
-// survey finds the type and size of items.
+// survey reads the type, length and estimated size of each item.
 func (r reader) survey(ctx context.Context, items []*item) error {
 	err := r.types(ctx, items)
 	if err != nil {
 		return err
 	}
-	// A refusal leaves an estimate, and shows again when the value is read.
+	// A refused size query is ignored and leaves a rough estimate. If the key itself is denied, reading its value
+	// reports that later.
 	err = r.try(ctx, r.db, where(items, func(it *item) bool { return it.exists() && !it.foreign() }),
 		func(it *item) *call { return newCall(it.key, command{kinds[it.kind].length, it.key}) },
 		func(it *item, c *call) {
@@ -128,7 +132,8 @@ func (r reader) survey(ctx context.Context, items []*item) error {
 		})
 }
 
-// groups splits the items that exist and are not large into those that fit into memory together.
+// groups splits the items that exist and are not large into groups of about groupBytes, each of which is held in memory
+// at once.
 func groups(items []*item) (all [][]*item) {
 	size := int64(groupBytes)
 	for _, it := range where(items, func(it *item) bool { return it.exists() && !it.large() }) {
@@ -142,7 +147,7 @@ func groups(items []*item) (all [][]*item) {
 	return all
 }
 
-// dumps reads payloads and deadlines. It passes refusals to refused.
+// dumps reads each item's DUMP payload and deadline. If the server refuses an item, dumps calls refused with the error.
 func (r reader) dumps(ctx context.Context, items []*item, refused func(*item, error)) error {
 	asked := time.Now()
 	return r.try(ctx, r.db, items,
@@ -161,7 +166,8 @@ func (r reader) dumps(ctx context.Context, items []*item, refused func(*item, er
 		})
 }
 
-// whole reads the elements and deadlines of items that are neither streams nor foreign.
+// whole reads the complete value and the deadline of each item in one call. The items must be neither streams nor of
+// foreign (module) types.
 func (r reader) whole(ctx context.Context, items []*item) error {
 	asked, changed := time.Now(), false
 	err := r.try(ctx, r.db, items,
@@ -211,19 +217,20 @@ func elementsOf(kind string, reply any) (elements []element) {
 	return elements
 }
 
-// score spells a score in one way, whichever version has printed it.
+// score normalizes the text of a sorted-set score, which server versions print differently.
 func score(printed string) string {
 	switch f, err := strconv.ParseFloat(printed, 64); {
 	case err != nil || math.IsInf(f, 0):
 		return printed
-	case f == 0: // whether -0 survives depends on the encoding
+	case f == 0: // normalize -0, which only some encodings of a sorted set preserve
 		return "0"
 	default:
 		return strconv.FormatFloat(f, 'g', -1, 64)
 	}
 }
 
-// fieldDeadlines adds to the fields of hashes an element for each deadline.
+// fieldDeadlines reads the deadlines of the hash fields in each item's elements, and appends an HPEXPIRE element for
+// each field that has one.
 func (r reader) fieldDeadlines(ctx context.Context, items []*item) error {
 	return r.try(ctx, r.db, where(items, func(it *item) bool { return it.kind == "hash" && len(it.elements) > 0 && !r.noFieldTTLs }),
 		func(it *item) *call {
@@ -248,7 +255,8 @@ func (r reader) fieldDeadlines(ctx context.Context, items []*item) error {
 		})
 }
 
-// do runs one command on a key.
+// do runs one command on a key and returns its reply. It returns errChanged if the reply shows that the key was
+// replaced or deleted.
 func (r reader) do(ctx context.Context, key string, args ...any) (any, error) {
 	c := newCall(key, args)
 	switch err := r.run(ctx, r.db, c); {
@@ -262,15 +270,16 @@ func (r reader) do(ctx context.Context, key string, args ...any) (any, error) {
 	return c.replies[0], nil
 }
 
-// sink takes a value's elements piece by piece. After restart it forgets those that it has.
+// sink receives a value's elements piece by piece. restart discards everything received so far.
 type sink interface {
 	add(ctx context.Context, elements []element) error
 	restart()
 }
 
-// pieces reads a surveyed value piece by piece, and then its deadline. If a set, hash, sorted set or stream changes
-// meanwhile, the sink gets at least the elements that were there throughout. Strings and lists, whose parts have only a
-// position, are always of one moment.
+// pieces reads a large value into a sink piece by piece, and then reads its deadline. reader.survey must have run on
+// the item. If a set, hash, sorted set or stream changes meanwhile, the sink gets at least the elements that existed
+// throughout. Strings and lists are always read as of a single moment, because their parts are identified only by
+// position.
 func (r reader) pieces(ctx context.Context, it *item, to sink) (err error) {
 	count := min(max(pieceBytes*it.length/max(it.size, 1), 1), pieceElements)
 	add := func(elements []element) error {
@@ -299,7 +308,8 @@ func (r reader) pieces(ctx context.Context, it *item, to sink) (err error) {
 	return err
 }
 
-// finish reads the deadline after the last piece. steady means that EXEC has found no watched key changed.
+// finish reads the item's deadline after its last piece, and checks that its type is unchanged. steady reports that the
+// read ran in a successful transaction, so that no watched key has changed.
 func (r reader) finish(ctx context.Context, it *item) (steady bool, err error) {
 	if err := r.syncClocks(ctx); err != nil {
 		return false, err
@@ -326,7 +336,8 @@ func (r reader) atOnce(ctx context.Context, it *item, add func([]element) error)
 	return add(elements)
 }
 
-// listPieces reads a list under WATCH, and reports whether it has stayed the same.
+// listPieces reads a list in ranges of count elements under WATCH, and reports whether the list stayed unchanged
+// throughout.
 func (r reader) listPieces(ctx context.Context, it *item, count int64, add func([]element) error) (steady bool, err error) {
 	watch := newCall(it.key, command{"WATCH", it.key})
 	if err := r.run(ctx, r.db, watch); err != nil || watch.refusal != nil {
@@ -338,13 +349,13 @@ func (r reader) listPieces(ctx context.Context, it *item, count int64, add func(
 			err = add(elementsOf("list", reply))
 		}
 		if err != nil {
-			r.close() // or the WATCH would abort another key's transaction
+			r.close() // reconnect, because the leftover WATCH would abort another key's transaction
 			return false, err
 		}
 		short := int64(len(list(reply))) < count
-		if short || start > it.length { // the latter if it has grown
+		if short || start > it.length { // start exceeds the surveyed length only if the list has grown
 			steady, err := r.finish(ctx, it)
-			if errors.As(err, new(keyError)) { // a cluster that is a copy refuses a watched transaction
+			if errors.As(err, new(keyError)) { // a cluster that holds a migration's copy refuses watched transactions
 				return false, nil
 			}
 			return steady && short, err

@@ -12,7 +12,7 @@ import (
 	"holdfast/fsm"
 )
 
-// maxRescans bounds how often a scan starts over.
+// maxRescans limits how often a scan is started, if the server keeps restarting, failing over or moving slots.
 const maxRescans = 10
 
 var (
@@ -25,7 +25,7 @@ func (c *Copier) Databases(ctx context.Context) (map[int]int64, error) {
 	return c.databases(ctx, c.source)
 }
 
-// TargetDatabases is Databases for the target.
+// TargetDatabases returns the number of keys in each of the target's databases that has any.
 func (c *Copier) TargetDatabases(ctx context.Context) (map[int]int64, error) {
 	return c.databases(ctx, c.target)
 }
@@ -46,7 +46,8 @@ func (c *Copier) databases(ctx context.Context, s *side) (sizes map[int]int64, e
 	return sizes, err
 }
 
-// countKeys adds a node's keys to sizes. Without INFO, it tries one database after the other.
+// countKeys adds the number of keys in each database of one node to sizes. If INFO lists no database, it runs DBSIZE in
+// each database instead.
 func (s *side) countKeys(ctx context.Context, address string, sizes map[int]int64) error {
 	add := func(db int, keys int64) {
 		if keys > 0 {
@@ -80,12 +81,13 @@ func (s *side) countKeys(ctx context.Context, address string, sizes map[int]int6
 	return nil
 }
 
-// scanSource runs a step on the source's keys that match.
+// scanSource runs a step on batches of the source's keys that match Options.Match.
 func (c *Copier) scanSource(ctx context.Context, db DB, run step) error {
 	return c.scan(ctx, c.source, db.From, c.options.Match, func(keys []string) error { return c.each(ctx, db, keys, run) })
 }
 
-// scanTarget runs a step on the target's keys that have the prefix and then match, under their names at the source.
+// scanTarget runs a step on batches of the target's keys that consist of Options.Prefix and a name that matches
+// Options.Match. The step receives the names without the prefix, and no temporary keys.
 func (c *Copier) scanTarget(ctx context.Context, db DB, run step) error {
 	return c.scan(ctx, c.target, db.To, globEscapes.Replace(c.options.Prefix)+c.options.Match, func(found []string) error {
 		var keys []string
@@ -98,8 +100,9 @@ func (c *Copier) scanTarget(ctx context.Context, db DB, run step) error {
 	})
 }
 
-// scan visits at least once every key that exists throughout. It keeps its cursor across broken connections. It starts over
-// if another process answers, whose cursors mean something else, or if slots have moved, perhaps to a node that was done.
+// scan passes every matching key that exists throughout the scan to visit, at least once. It keeps its cursor across
+// reconnects. It starts over if a different server process answers, because cursors are valid only within one process,
+// or if slots have moved, because keys may have moved to a node that was already scanned.
 func (c *Copier) scan(ctx context.Context, s *side, db int, match string, visit func([]string) error) error {
 	discover := func() error { return s.discover(ctx) }
 	if err := c.persist(ctx, discover); err != nil {
@@ -130,7 +133,8 @@ func (c *Copier) scan(ctx context.Context, s *side, db int, match string, visit 
 	return fmt.Errorf("the %s has changed during each of %d scans", s.name, maxRescans)
 }
 
-// scanNode reports whether one process has answered from the first cursor to the last.
+// scanNode scans one node and passes its keys to visit in batches. whole reports that the same server process answered
+// from the first cursor to the last; if it is false, keys may have been missed.
 func (c *Copier) scanNode(ctx context.Context, s *side, address string, db int, match string, visit func([]string) error) (whole bool, err error) {
 	var keys []string
 	for cursor, process := "0", ""; ; {

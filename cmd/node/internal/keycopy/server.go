@@ -20,18 +20,18 @@ import (
 )
 
 const (
-	connectTimeout = 5 * time.Second // for a TCP connect or a TLS handshake; the name lookup has its own bound
+	connectTimeout = 5 * time.Second // limit for a TCP connect or a TLS handshake; the DNS lookup has its own limit
 	replyTimeout   = 30 * time.Second
 )
 
 // Server says how to reach a source or a target.
 type Server struct {
-	URLs []typed.URL // tried in turn; of a Redis Cluster, one node is enough. Their databases are ignored.
-	TLS  *tls.Config // for rediss://; nil trusts the system's roots
+	URLs []typed.URL // tried in order; one node of a Redis Cluster is enough; database numbers are ignored
+	TLS  *tls.Config // used for rediss:// URLs; nil trusts the system's root certificates
 
-	Timeout time.Duration // for each reply; 0 means 30 seconds
+	Timeout time.Duration // timeout for each reply; 0 means 30 seconds
 
-	// Dial, if set, replaces TCP and TLS.
+	// Dial, if set, opens connections in place of the built-in TCP and TLS dialer.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 }
 
@@ -76,7 +76,7 @@ func authenticate(conn redis.Conn, u typed.URL) (err error) {
 		_, err = conn.Do("AUTH", u.User, u.Password)
 	case u.Password != "":
 		_, err = conn.Do("AUTH", u.Password)
-	default: // shows whether the server speaks in the clear
+	default: // without credentials, PING detects a server that expects TLS
 		_, err = conn.Do("PING")
 		if Code(err) != "" {
 			return nil
@@ -88,7 +88,8 @@ func authenticate(conn redis.Conn, u typed.URL) (err error) {
 	return err
 }
 
-// LoginError turns the error reply to AUTH into an error without the password. It is final unless the server is not ready.
+// LoginError converts an error reply to AUTH into an error that does not contain the password. The error is final (see
+// retry.Final) unless the reply says that the server is temporarily unavailable.
 func LoginError(u typed.URL, reply string) error {
 	text := string(withoutArguments(redis.Error(reply)))
 	if u.Password != "" {
@@ -100,7 +101,8 @@ func LoginError(u typed.URL, reply string) error {
 	return retry.Final(errors.New(text))
 }
 
-// ExplainHangUp adds the usual cause to the error of a first command in the clear, if the server has closed the connection.
+// ExplainHangUp adds a hint about the usual causes, a wrong port or missing TLS, if err shows that the server closed a
+// plaintext connection at the first command. It returns any other error unchanged.
 func ExplainHangUp(u typed.URL, err error) error {
 	hungUp := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
 	if hungUp && !u.TLS {
@@ -115,7 +117,7 @@ func Dial(ctx context.Context, u typed.URL, config *tls.Config) (net.Conn, error
 	if err != nil || !u.TLS {
 		return nc, err
 	}
-	host, _, _ := net.SplitHostPort(u.Address) // ParseURL has joined them
+	host, _, _ := net.SplitHostPort(u.Address) // cannot fail: ParseURL built the address from a host and a port
 	config = cmp.Or(config, &tls.Config{}).Clone()
 	config.ServerName = cmp.Or(config.ServerName, host)
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)

@@ -22,27 +22,27 @@ import (
 	"holdfast/internal/hashslot"
 )
 
-const anyDB = -1 // for commands that need no SELECT
+const anyDB = -1 // database argument for commands that need no SELECT
 
-// side is the source or the target.
+// side holds the connections to the source or the target, and what is known about that server.
 type side struct {
 	name      string
 	server    Server
-	links     map[string]*link            // by address; "" is the first of the URLs that answers
-	known     bool                        // whether discover has run since the last error
-	owners    []string                    // in a Redis Cluster, the address of each slot's primary
-	primaries []string                    // the addresses of the nodes that together have all keys
-	clocks    map[string]clock            // by address
-	greet     func(redis.Conn) error      // for each new connection; may be nil
-	guard     func(redis.Conn, int) error // see Options.Guard
-	tracked   bool                        // see Options.Tracked
+	links     map[string]*link            // open connections, keyed by address; "" is the first URL that answers
+	known     bool                        // discover has succeeded since the connections were last closed
+	owners    []string                    // address of each hash slot's primary; nil unless this is a Redis Cluster
+	primaries []string                    // addresses of the nodes that together have all keys
+	clocks    map[string]clock            // clock offset of each primary, keyed by address
+	greet     func(redis.Conn) error      // runs on each new connection; may be nil
+	guard     func(redis.Conn, int) error // runs before each pipeline of writes; may be nil: see Options.Guard
+	tracked   bool                        // read values and deadlines without transactions: see Options.Tracked
 
-	major       int  // the version that HELLO reports; 0 before Redis 6
-	modules     bool // HELLO lists some
-	full        bool // it has refused a read for lack of memory: see link.plain
-	holdfast    bool // it has the command POLICY
-	policies    bool // it has key policies, or does not tell
-	noFieldTTLs bool // it lacks the commands for deadlines of fields
+	major       int  // major version that HELLO reports; 0 before Redis 6
+	modules     bool // HELLO lists at least one module
+	full        bool // the server has refused a read with OOM, so new links set plainReads
+	holdfast    bool // the server is Holdfast, recognized by its POLICY command
+	policies    bool // the server has key policies, or the user may not list them
+	noFieldTTLs bool // the server lacks the commands for deadlines of hash fields
 }
 
 func newSide(name string, server Server) *side {
@@ -59,7 +59,8 @@ func (s *side) close() {
 	s.known = false
 }
 
-// failed names the side in an error, and prepares a fresh start at the next URL.
+// failed closes all connections, rotates the URLs so that the next attempt tries another one first, and returns err
+// prefixed with the side's name.
 func (s *side) failed(err error) error {
 	s.close()
 	if urls := s.server.URLs; len(urls) > 1 {
@@ -68,12 +69,13 @@ func (s *side) failed(err error) error {
 	return fmt.Errorf("%s: %w", s.name, err)
 }
 
-// final is the error for a refusal that no key can do without.
+// final returns a permanent error for a refusal that prevents the whole operation and not just one key. what names the
+// refused action.
 func (s *side) final(what string, refusal error) error {
 	return retry.Final(fmt.Errorf("%s: %s: %w", s.name, what, refusal))
 }
 
-// discover learns what the server is, and which nodes of a Redis Cluster have the slots.
+// discover learns the server's version and features and, for a Redis Cluster, which node owns each slot.
 func (s *side) discover(ctx context.Context) error {
 	hello, slots := newCall("", command{"HELLO", 2}), newCall("", command{"CLUSTER", "SLOTS"})
 	policies := newCall("", command{"POLICY", "LIST"})
@@ -86,7 +88,7 @@ func (s *side) discover(ctx context.Context) error {
 	major, _, _ := strings.Cut(text(field(hello.replies[0], "version")), ".")
 	s.major, _ = strconv.Atoi(major)
 	s.modules = len(list(field(hello.replies[0], "modules"))) > 0
-	if s.holdfast || slots.refusal != nil { // any node of Holdfast has all keys, even if it emulates a Redis Cluster
+	if s.holdfast || slots.refusal != nil { // no sharding: every Holdfast node has all keys, even in emulated cluster mode
 		if !s.holdfast && text(field(hello.replies[0], "mode")) == "cluster" {
 			return s.final("list the nodes of the Redis Cluster", slots.refusal)
 		}
@@ -119,7 +121,7 @@ func (s *side) ensureKnown(ctx context.Context) error {
 	return s.discover(ctx)
 }
 
-// ownerOf returns the address of the node that has a key.
+// ownerOf returns the address of the Redis Cluster node that owns a key, or "" if the server is not sharded.
 func (s *side) ownerOf(key string) string {
 	if s.owners == nil {
 		return ""
@@ -127,7 +129,7 @@ func (s *side) ownerOf(key string) string {
 	return s.owners[hashslot.Of(key)]
 }
 
-// run sends each call to the node that has its key.
+// run sends each call to the node that owns its key, in one pipeline per node.
 func (s *side) run(ctx context.Context, db int, calls ...*call) error {
 	if err := s.ensureKnown(ctx); err != nil {
 		return err
@@ -145,7 +147,8 @@ func (s *side) run(ctx context.Context, db int, calls ...*call) error {
 	return nil
 }
 
-// ask runs a call for each item, and passes the replies to use. A refusal fails the item.
+// ask runs the call that build returns for each item, and passes the replies to use. If the server refuses a call, its
+// item gets the outcome Failed instead.
 func (s *side) ask(ctx context.Context, db int, items []*item, build func(*item) *call, use func(*item, []any)) error {
 	return s.try(ctx, db, items, build, func(it *item, c *call) {
 		if c.refusal != nil {
@@ -156,12 +159,13 @@ func (s *side) ask(ctx context.Context, db int, items []*item, build func(*item)
 	})
 }
 
-// try is ask for callers that handle refusals.
+// try runs the call that build returns for each item, and passes the completed call to use. Unlike ask, it leaves
+// refusals for use to handle.
 func (s *side) try(ctx context.Context, db int, items []*item, build func(*item) *call, use func(*item, *call)) error {
 	if len(items) == 0 {
 		return nil
 	}
-	if err := s.syncClocks(ctx); err != nil { // build and use see the same clocks
+	if err := s.syncClocks(ctx); err != nil { // measured up front, so that build and use see the same clock offsets
 		return err
 	}
 	calls := make([]*call, len(items))
@@ -177,12 +181,12 @@ func (s *side) try(ctx context.Context, db int, items []*item, build func(*item)
 	return nil
 }
 
-// keyError is a refusal that fails one key.
+// keyError wraps a server's refusal that fails one key, but does not stop the copy.
 type keyError struct{ error }
 
 func (s *side) blame(refusal error) error { return keyError{fmt.Errorf("%s: %w", s.name, refusal)} }
 
-// at runs calls on one node.
+// at runs calls on the node at address, in the database db. Writes go through the side's guard, if it has one.
 func (s *side) at(ctx context.Context, address string, db int, calls ...*call) error {
 	l, err := s.link(ctx, address)
 	if err == nil && db != anyDB && l.db != db {
@@ -203,7 +207,7 @@ func (s *side) at(ctx context.Context, address string, db int, calls ...*call) e
 	default:
 		err = l.exchange(ctx, calls...)
 	}
-	if Code(err) == "OOM" && !writes && !s.full { // the next attempt reads without transactions
+	if Code(err) == "OOM" && !writes && !s.full { // the server is at maxmemory, so retry the reads without transactions
 		s.full = true
 		err = errChanged
 	}
@@ -213,7 +217,8 @@ func (s *side) at(ctx context.Context, address string, db int, calls ...*call) e
 	return nil
 }
 
-// databaseError is the refusal of SELECT.
+// databaseError is a server's refusal to SELECT a database. Its text says how to raise the number of databases, if that
+// is the cause.
 type databaseError struct {
 	refusal error
 	side    *side
@@ -237,7 +242,7 @@ func (e databaseError) Error() string {
 	}
 }
 
-// lacks reports whether an error says that this side does not have a database.
+// lacks reports whether err says that a database number is out of range on this side.
 func (s *side) lacks(err error) bool {
 	var refused databaseError
 	return errors.As(err, &refused) && refused.side == s && refused.isOutOfRange()
@@ -264,7 +269,7 @@ func (s *side) link(ctx context.Context, address string) (*link, error) {
 	}
 	l := &link{conn: conn, process: rand.Text(), plain: s.full}
 	info := newCall("", command{"INFO", "server"})
-	noTouch := newCall("", command{"CLIENT", "NO-TOUCH", "ON"}) // where it exists, a session that is read does not count as used
+	noTouch := newCall("", command{"CLIENT", "NO-TOUCH", "ON"}) // if supported, keeps reads from counting as use of a session
 	if err := l.exchange(ctx, noTouch, info); err != nil {
 		conn.Close()
 		return nil, err
@@ -276,7 +281,8 @@ func (s *side) link(ctx context.Context, address string) (*link, error) {
 	return l, nil
 }
 
-// nodes returns how to reach an address. For "" these are the URLs, and then the nodes of a Redis Cluster.
+// nodes returns a Server that connects to the node at address. For "" it tries the configured URLs, followed by the
+// known primaries of a Redis Cluster.
 func (s *side) nodes(address string) Server {
 	server := s.server
 	node := func(address string) typed.URL {
@@ -296,7 +302,7 @@ func (s *side) nodes(address string) Server {
 	server.URLs = []typed.URL{node(address)}
 	seed, _, _ := net.SplitHostPort(s.server.URLs[0].Address)
 	if host, _, _ := net.SplitHostPort(address); net.ParseIP(host) != nil && net.ParseIP(seed) == nil {
-		// A node that announces only its IP address has to show a certificate for the name in the URL.
+		// A node that announces only its IP address must present a certificate for the host name in the configured URL.
 		server.TLS = cmp.Or(server.TLS, &tls.Config{}).Clone()
 		server.TLS.ServerName = cmp.Or(server.TLS.ServerName, seed)
 	}

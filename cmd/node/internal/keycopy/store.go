@@ -5,16 +5,17 @@ import (
 	"time"
 )
 
-// Value is a key that the caller has read.
+// Value is a key with its content, which the caller has read elsewhere (for example from a file) and passes to
+// Copier.Store.
 type Value struct {
 	Key      string
 	Content  []byte
-	Dump     bool      // Content is a payload for RESTORE, and else a string
-	Deadline time.Time // zero means never
-	Record   []byte    // see fsm.DumpedKey; only with Options.Records
+	Dump     bool      // Content is a payload for RESTORE; if false, Content is a string value
+	Deadline time.Time // expiry time; zero means never
+	Record   []byte    // the key's session index record (see fsm.DumpedKey); used only with Options.Records
 }
 
-// Store writes values to a database of the target, and reports each outcome.
+// Store writes values to a database of the target, and passes each outcome to Options.Report.
 func (c *Copier) Store(ctx context.Context, db int, values []Value) error {
 	items, given := make([]*item, len(values)), map[*item]Value{}
 	for i, v := range values {
@@ -26,7 +27,7 @@ func (c *Copier) Store(ctx context.Context, db int, values []Value) error {
 			if err := c.restoreSessions(ctx, db.To, items, given); err != nil {
 				return err
 			}
-			items = undecided(items) // all, if the target is too old
+			items = undecided(items) // all items remain if the target refuses SESSION RESTORE
 		}
 		if c.options.DryRun {
 			return c.pretend(ctx, db, items)
@@ -52,7 +53,7 @@ func (c *Copier) pretend(ctx context.Context, db DB, items []*item) error {
 	return c.onTarget(ctx, db, items, "EXISTS", Present, Copied)
 }
 
-// StoreLibrary loads a library of functions at the target, and reports the outcome.
+// StoreLibrary loads a function library at the target, and passes the outcome to Options.Report.
 func (c *Copier) StoreLibrary(ctx context.Context, name string, code []byte) error {
 	it := &item{key: name}
 	if err := c.persist(ctx, func() error { return c.loadLibrary(ctx, it, code) }); err != nil {
@@ -62,5 +63,6 @@ func (c *Copier) StoreLibrary(ctx context.Context, name string, code []byte) err
 	return nil
 }
 
-// MissesFences reports whether Store may have counted as Copied what a fence has dropped, because the user lacks the commands to tell.
+// MissesFences reports whether Store may have reported keys as Copied that a logout fence at the target dropped. This
+// happens if the user may not run the commands for temporary keys, by which such drops are detected.
 func (c *Copier) MissesFences() bool { return c.writer.unstaged }

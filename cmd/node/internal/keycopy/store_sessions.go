@@ -7,16 +7,19 @@ import (
 	"time"
 )
 
-// restoresSessions reports whether Store uses SESSION RESTORE. A target without policies has no use for records, and no fences.
+// restoresSessions reports whether Store should write with SESSION RESTORE. A target without policies does not need
+// that command, because it has neither session records nor fences.
 func (c *Copier) restoresSessions() bool {
 	return c.options.Records && c.target.policies && c.recordsRefused == nil
 }
 
-// RecordsRefused returns why Store has written values without their records, and why its dry run has not met fences: the target is
-// too old for that, or the user lacks the right. Otherwise it returns nil.
+// RecordsRefused returns the target's refusal of SESSION RESTORE, or nil if there was none. After a refusal, Store
+// writes sessions without their records, and a dry run cannot detect fences. The cause is a target that is too old, or
+// a user without permission.
 func (c *Copier) RecordsRefused() error { return c.recordsRefused }
 
-// restoreSessions writes values with their records. The target decides each outcome, and does so in a dry run too.
+// restoreSessions writes values and their session records with SESSION RESTORE. The target's reply determines each
+// outcome, also in a dry run.
 func (c *Copier) restoreSessions(ctx context.Context, db int, items []*item, given map[*item]Value) error {
 	build := func(it *item) *call { return c.restoreCall(given[it]) }
 	err := c.target.try(ctx, db, items, build, func(it *item, restore *call) {
@@ -53,7 +56,7 @@ func (c *Copier) restoreCall(v Value) *call {
 	return newWrite(key, restore)
 }
 
-// noteRestore takes the outcome from a reply to SESSION RESTORE.
+// noteRestore sets the item's outcome, and the end of any fence or block, from a reply to SESSION RESTORE.
 func (it *item) noteRestore(reply string) {
 	verdict, until, _ := strings.Cut(reply, " ")
 	switch verdict {

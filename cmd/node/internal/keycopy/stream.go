@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// streamID is the id of a stream's entry: milliseconds and sequence number.
+// streamID is the id of a stream entry: its milliseconds and its sequence number.
 type streamID [2]uint64
 
 func parseID(reply any) (id streamID) {
@@ -26,7 +26,8 @@ func (id streamID) compare(other streamID) int {
 	return cmp.Or(cmp.Compare(id[0], other[0]), cmp.Compare(id[1], other[1]))
 }
 
-// pages reads a range of a stream or of a group's pending entries, both of which begin with their id.
+// pages iterates over the entries of a stream, or over the pending entries of a consumer group. read fetches up to
+// count entries from the id start on, each of which must begin with its id, and visit receives each page.
 func pages(count int64, read func(start string) (any, error), visit func([]any) error) error {
 	for next := (streamID{}); ; {
 		reply, err := read(next.String())
@@ -48,9 +49,11 @@ func pages(count int64, read func(start string) (any, error), visit func([]any) 
 	}
 }
 
-// stream reads a stream. It reads the groups first, so that they never refer to an entry that is newer than the copy.
+// stream reads a stream and passes the commands that rebuild it to add. It reads the consumer groups first, so that
+// they never refer to an entry that is newer than the copy.
 //
-// XCLAIM makes only existing entries pending, so one that is pending but deleted gets a placeholder, which goes at the end.
+// XCLAIM can make only existing entries pending. An entry that is pending but deleted therefore gets a placeholder,
+// which the last commands remove again.
 func (r reader) stream(ctx context.Context, key string, count int64, add func([]element) error) error {
 	groups, pending, err := r.streamGroups(ctx, key)
 	if err != nil {
@@ -61,13 +64,14 @@ func (r reader) stream(ctx context.Context, key string, count int64, add func([]
 		return err
 	}
 	last := text(field(info, "last-generated-id"))
-	// No command but this one creates a stream without using an id.
+	// Create the empty stream through a throwaway group, because MKSTREAM is the only way to create a stream without
+	// using up an id.
 	piece := []element{{verb: "XGROUP CREATE", args: []any{"-", "0", "MKSTREAM"}}, {verb: "XGROUP DESTROY", args: []any{"-"}}}
 	var cleanup []element
 	entries := 0
 	placehold := func(id streamID) {
 		piece = append(piece, element{verb: "XADD", args: []any{id.String(), "", ""}})
-		if entries > 0 { // earlier ones are trimmed, which does not count as a deletion
+		if entries > 0 { // placeholders before the first real entry are removed by XTRIM, which does not count as a deletion
 			cleanup = append(cleanup, element{verb: "XDEL", args: []any{id.String()}})
 		}
 	}
@@ -100,7 +104,8 @@ func (r reader) stream(ctx context.Context, key string, count int64, add func([]
 	return add(slices.Concat(piece, []element{setID}, groups, cleanup, []element{trim}))
 }
 
-// streamGroups returns the elements for a stream's groups, consumers and pending entries, and the sorted ids of the latter.
+// streamGroups returns the elements that recreate a stream's consumer groups, consumers and pending entries. It also
+// returns the sorted ids of the pending entries.
 func (r reader) streamGroups(ctx context.Context, key string) (elements []element, pending []streamID, err error) {
 	groups, err := r.do(ctx, key, "XINFO", "GROUPS", key)
 	if err != nil {
@@ -124,7 +129,7 @@ func (r reader) streamGroups(ctx context.Context, key string) (elements []elemen
 			return r.do(ctx, key, "XPENDING", key, name, start, "+", pieceElements)
 		}
 		err = pages(pieceElements, read, func(page []any) error {
-			for _, p := range page { // id, consumer, idle time, deliveries
+			for _, p := range page { // each pending entry is: id, consumer, idle time in ms, delivery count
 				pending = append(pending, parseID(nth(p, 0)))
 				elements = append(elements, element{
 					verb: "XCLAIM", args: []any{name, nth(p, 1), "0", nth(p, 0), "RETRYCOUNT", text(nth(p, 3)), "FORCE", "JUSTID"},

@@ -7,12 +7,14 @@ import (
 	"strconv"
 )
 
-// TryDatabase returns a final error if the target lacks a database. It names the setting that provides it.
+// TryDatabase returns a permanent error if the target does not have the database db. The error names the setting to
+// raise.
 func (c *Copier) TryDatabase(ctx context.Context, db int) error {
 	return c.persist(ctx, func() error { return c.target.at(ctx, "", db) })
 }
 
-// CheckDatabase is TryDatabase for an import that has yet to write.
+// CheckDatabase is like TryDatabase, for an import that has not written anything yet. Its error says so, and suggests
+// --db.
 func (c *Copier) CheckDatabase(ctx context.Context, db int) error {
 	err := c.TryDatabase(ctx, db)
 	if errors.As(err, new(databaseError)) {
@@ -21,7 +23,7 @@ func (c *Copier) CheckDatabase(ctx context.Context, db int) error {
 	return err
 }
 
-// Longest returns the length of the longest argument that the target accepts.
+// Longest returns the length in bytes of the longest argument that the target accepts (proto-max-bulk-len).
 func (c *Copier) Longest(ctx context.Context) (int, error) {
 	err := c.persist(ctx, func() error { return c.writer.learnLongest(ctx) })
 	return c.writer.longest, err
@@ -36,7 +38,7 @@ func (w *writer) learnLongest(ctx context.Context) error {
 		return err
 	}
 	w.longest, _ = strconv.Atoi(setting)
-	switch { // the defaults
+	switch { // if the setting cannot be read, assume the default of Holdfast or Redis
 	case w.longest != 0:
 	case w.holdfast:
 		w.longest = 32 << 20
@@ -46,7 +48,8 @@ func (w *writer) learnLongest(ctx context.Context) error {
 	return nil
 }
 
-// Capacity returns the target's maxmemory. It is 0 if the target has none, makes room by eviction, is sharded or does not tell.
+// Capacity returns the target's maxmemory in bytes. It returns 0 if the target has no limit, evicts keys, is sharded or
+// does not reveal its settings.
 func (c *Copier) Capacity(ctx context.Context) (bytes int64, err error) {
 	err = c.persist(ctx, func() error {
 		policy, err := c.target.setting(ctx, "maxmemory-policy")
@@ -60,7 +63,7 @@ func (c *Copier) Capacity(ctx context.Context) (bytes int64, err error) {
 	return bytes, err
 }
 
-// setting returns "" if the user may not read it.
+// setting returns the value of a setting from CONFIG GET, or "" if the user may not read it.
 func (s *side) setting(ctx context.Context, name string) (string, error) {
 	get := newCall("", command{"CONFIG", "GET", name})
 	if err := s.run(ctx, anyDB, get); err != nil {

@@ -14,24 +14,27 @@ import (
 )
 
 const (
-	temporaryMark = "holdfast-import:" // in the name of each temporary key
-	temporaryTTL  = 10 * time.Minute   // after its last piece, in case the copier dies
+	temporaryMark = "holdfast-import:" // part of the name of every temporary key
+	temporaryTTL  = 10 * time.Minute   // TTL of a temporary key after its last piece, in case the copier dies
 )
 
-// writer writes values to the target. What takes several commands is built under a temporary key and then renamed.
-// Under policies every value is: a fence drops a write without saying so, but a dropped RENAME leaves its source behind.
+// writer writes values to the target. A value that takes several commands is staged: it is built under a temporary key
+// and then renamed, so that clients never see a part of it. If the target has policies, every value is staged, because
+// a logout fence drops a write silently, whereas a dropped RENAME can be detected by the temporary key that it leaves
+// behind.
 type writer struct {
 	*side
 	prefix  string
 	replace bool
 
-	longest  int             // the longest argument that it accepts; 0 until needed
-	beside   bool            // its ACL refuses temporaryMark as a prefix, so temporary keys begin with the real key
-	unstaged bool            // its ACL refuses a command for temporary keys, so the values of files go without, and fences go unnoticed
-	litter   map[string]bool // temporary keys that may exist
+	longest  int             // longest argument that the target accepts, in bytes; 0 until first needed
+	beside   bool            // the ACL denies keys that begin with temporaryTag, so it follows the real key's name
+	unstaged bool            // the ACL denies a staging command, so Store writes directly and cannot detect fences
+	litter   map[string]bool // temporary keys that may still exist at the target, for sweep to delete
 }
 
-// store writes values that have been read. It passes the refusal of a payload to refused.
+// store writes items whose values have been read completely, and sets their outcomes. If the target refuses a value,
+// store calls refused with the error.
 func (w *writer) store(ctx context.Context, db int, items []*item, refused func(*item, error)) error {
 	for _, it := range items {
 		err := w.checkLengths(ctx, it.dump, it.elements)
@@ -87,8 +90,9 @@ func (w *writer) store(ctx context.Context, db int, items []*item, refused func(
 	return err
 }
 
-// put returns the call that writes a payload or a short string. If it may have run before and must not replace, it also reads the
-// string, which tells that earlier write from somebody else's.
+// put returns the call that writes a DUMP payload or a short string directly to its key. When a SET NX is retried, the
+// first attempt may have run, so put adds GET, which lets hasWritten distinguish that earlier write from another
+// client's.
 func (w *writer) put(it *item) *call {
 	key := w.prefix + it.key
 	clock := w.clockFor(it, key)
@@ -119,7 +123,8 @@ func (w *writer) put(it *item) *call {
 	return newWrite(key, set)
 }
 
-// hasWritten reports whether the key has the value of a call of put that was not refused.
+// hasWritten reports whether the key holds the value of a completed call from writer.put, as opposed to a value that
+// was there before. The call must not have been refused.
 func hasWritten(put *call) bool {
 	words, reply := put.commands[0], put.replies[0]
 	if last, _ := words[len(words)-1].(string); last == "GET" {
@@ -135,7 +140,8 @@ func (w *writer) clockFor(it *item, key string) clock {
 	return w.clockOf(key)
 }
 
-// fill returns the call that adds to an item's temporary key. Its first reply says whether that existed.
+// fill returns the call that runs commands on an item's temporary key and renews that key's TTL. It chooses the key's
+// name on first use. The call's first reply says whether the temporary key already existed.
 func (w *writer) fill(it *item, commands func(key string) []command) *call {
 	if it.temporary == "" {
 		it.temporary = w.temporaryFor(w.prefix + it.key)
@@ -145,7 +151,8 @@ func (w *writer) fill(it *item, commands func(key string) []command) *call {
 	return newWrite(key, slices.Concat([]command{{"EXISTS", key}}, commands(key), []command{{"PEXPIRE", key, temporaryTTL.Milliseconds()}})...)
 }
 
-// temporaryFor returns a new name in a key's slot. No attempt reuses one, since a piece whose reply was lost may still arrive.
+// temporaryFor returns a new temporary name in the same hash slot as key. Names are never reused, because a piece from
+// a failed attempt may still arrive at the target.
 func (w *writer) temporaryFor(key string) string {
 	name := temporaryMark + rand.Text()
 	if w.beside {
@@ -161,7 +168,8 @@ func (w *writer) temporaryFor(key string) string {
 	}
 }
 
-// renames reports whether an item's temporary key deserves another attempt under a name that begins with the real key.
+// retryWithSuffix reports whether refusal shows that the ACL denies the name of an item's temporary key. If so, it sets
+// tagAsSuffix, so that a retry uses a name that begins with the real key.
 func (w *writer) renames(it *item, refusal error) bool {
 	keyDenied := refusedWith(refusal, "NOPERM") && strings.Contains(refusal.Error(), "key")
 	otherName := strings.HasPrefix(it.temporary, temporaryMark) && !strings.HasPrefix(w.prefix+it.key, temporaryMark)
@@ -172,14 +180,15 @@ func (w *writer) renames(it *item, refusal error) bool {
 	return true
 }
 
-// unstages reports whether a value of a file deserves another attempt without a temporary key.
+// retryUnstaged reports whether refusal shows that the ACL denies a staging command for a value that was passed to
+// Copier.Store. If so, it sets unstaged, so that a retry writes the value without a temporary key.
 func (w *writer) unstages(it *item, refusal error) bool {
 	denied := it.exact && deniesCommand(refusal)
 	w.unstaged = w.unstaged || denied
 	return denied
 }
 
-// deniesCommand reports whether the ACL has refused a command as such, and not one of its keys.
+// deniesCommand reports whether the ACL has refused a command itself, rather than one of its keys.
 func deniesCommand(refusal error) bool {
 	return refusedWith(refusal, "NOPERM") && strings.HasSuffix(refusal.Error(), " command")
 }
@@ -212,14 +221,16 @@ func (w *writer) commands(key string, elements []element) (all []command) {
 	return all
 }
 
-// commit gives temporary keys their deadlines and their real names.
+// commit sets the deadline of each item's temporary key, renames it to the real key, and sets the item's outcome.
 func (w *writer) commit(ctx context.Context, db int, items []*item) error {
-	if slices.ContainsFunc(items, func(it *item) bool { return it.temporary == "" }) { // it was absent while its pieces were read
+	// An item has no temporary key if its source key was absent while the pieces were read.
+	if slices.ContainsFunc(items, func(it *item) bool { return it.temporary == "" }) {
 		return errChanged
 	}
 	vanished := false
 	err := w.try(ctx, db, items, func(it *item) *call {
-		// Without PERSIST, a TOUCH policy would take the deadline for an extension, and add its slack.
+		// Clear the temporary TTL first. A TOUCH policy would otherwise treat the real deadline as an extension, and
+		// add its slack to it.
 		commands := []command{{"PERSIST", it.temporary}}
 		if clock := w.clockFor(it, it.temporary); !it.deadline.IsZero() {
 			commands = append(commands, command{clock.either("PEXPIREAT", "PEXPIRE"), it.temporary, clock.write(it.deadline)})
@@ -233,8 +244,9 @@ func (w *writer) commit(ctx context.Context, db int, items []*item) error {
 		renamed, leftBehind := c.replies[len(c.replies)-2], c.replies[len(c.replies)-1]
 		switch {
 		case refusedWith(c.refusal, "ERR no such key") && it.exact && !it.deadline.IsZero() && time.Until(it.deadline) < Tolerance:
-			it.outcome = Gone // a file has no newer deadline for another attempt
-		case refusedWith(c.refusal, "ERR no such key"), w.unstages(it, c.refusal): // evicted, or its deadline has just passed
+			it.outcome = Gone // the key has just expired, and a retry would get the same deadline from the file
+		case refusedWith(c.refusal, "ERR no such key"), w.unstages(it, c.refusal):
+			// Retry: the temporary key was evicted, its deadline has just passed, or the ACL denies staging.
 			vanished = true
 		case c.refusal != nil:
 			it.fail(w.blame(c.refusal))
@@ -254,7 +266,8 @@ func (w *writer) commit(ctx context.Context, db int, items []*item) error {
 	return err
 }
 
-// sweep deletes the temporary keys of failed attempts. If it fails too, they expire.
+// sweep deletes the temporary keys that failed attempts have left behind. It ignores errors, because those keys also
+// expire.
 func (w *writer) sweep(ctx context.Context, db int) {
 	var calls []*call
 	for key := range w.litter {
@@ -266,7 +279,8 @@ func (w *writer) sweep(ctx context.Context, db int) {
 	}
 }
 
-// checkLengths refuses an argument for which the target would close the connection.
+// checkLengths returns a keyError if the payload or an element's argument exceeds the target's proto-max-bulk-len,
+// because the target would close the connection on receiving it.
 func (w *writer) checkLengths(ctx context.Context, dump []byte, elements []element) error {
 	longest := len(dump)
 	for _, e := range elements {
@@ -293,7 +307,7 @@ func lengthOf(arg any) int {
 	return len(text(arg))
 }
 
-// stage is the sink that builds one large value at the target.
+// stage is a sink that builds one large value under a temporary key at the target.
 type stage struct {
 	*writer
 	db int
